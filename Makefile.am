@@ -58,7 +58,8 @@ dist_check_SCRIPTS += $(CHECKS)
 TESTS += $(CHECKS)
 EXTRA_DIST += tools/named-tests.mk tools/circles.txt tools/size-debt.txt tools/promises-0.1.txt tools/unit-pairs.txt tools/steps.sh tools/check-install.sh \
     $(FOLDER_READMES) $(DOCUMENTS)
-FOLDER_READMES = $(wildcard $(srcdir)/src/*/README.md $(srcdir)/src/*/*/README.md $(srcdir)/tests/*/README.md)
+FOLDER_READMES = $(wildcard $(srcdir)/src/*/README.md $(srcdir)/src/*/*/README.md $(srcdir)/tests/*/README.md) \
+    src/README.md include/README.md tests/README.md tools/README.md examples/README.md packaging/README.md clients/README.md
 
 DOCUMENTS = $(wildcard $(srcdir)/doc/*.md $(srcdir)/doc/*.png $(srcdir)/doc/adr/*.md)
 

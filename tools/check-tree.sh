@@ -1,6 +1,6 @@
 #!/bin/sh
 #  check-tree.sh: every src/core/X.c has its tests/unit/check_X.c, or stands in unit-pairs.txt with
-#  the program that tests it; every folder of src/ and tests/ has a README.md of at most 20 lines.
+#  the program that tests it; every folder of source has a README.md of at most 20 lines.
 #  SPDX-License-Identifier: MPL-2.0
 srcdir=${srcdir:-.}
 cd "$srcdir" || exit 1
@@ -27,7 +27,7 @@ for file in src/core/*/*.c; do
     fi
 done
 folders=0
-for folder in src/*/ src/core/*/ src/actors/*/ tests/*/; do
+for folder in src/ src/*/ src/core/*/ src/actors/*/ tests/ tests/*/ include/ tools/ examples/ packaging/ clients/; do
     folders=$((folders + 1))
     if [ ! -f "${folder}README.md" ]; then
         echo "$folder: no README.md"
