@@ -1,21 +1,35 @@
 #!/usr/bin/python3 -B
-#  check-circles.py: files whose functions need each other in a ring can only be understood together. Those
-#  that do stand in circles.txt with the reason; none of them may reach into a second folder.
+#  check-circles.py: files whose functions or tables need each other in a ring can only be understood
+#  together. Those that do stand in circles.txt with the reason; none of them may reach into a second folder.
 #  SPDX-License-Identifier: MPL-2.0
 import collections
 import os
 import pathlib
 import re
+import subprocess
 import sys
 
 os.chdir (os.environ.get ("srcdir") or ".")
 FUNCTION = re.compile (r"^([a-z][^\n;{}()=]*)\n(\w+) \([^;{}]*\)\n\{", re.M)
+TABLE = re.compile (r"^([a-z][^\n;{}()=]*?)(\w+)(?:\[\w*\])? = \{", re.M)
+
+
+def with_lists (path):
+    """The source of a file; and again with the rows of its .def lists, whose macros may name functions."""
+    source = path.read_text (encoding="utf-8")
+    if path.suffix != ".c" or '.def"' not in source:
+        return source
+    lists = re.sub (r'^#\s*include (?!.*\.def").*', "", source, flags=re.M)
+    return source + subprocess.run (["cpp", "-P", "-w", f"-I{path.parent}", "-Isrc/core", "-Isrc", "-Iinclude"],
+                                    input=lists, stdout=subprocess.PIPE, encoding="utf-8", check=True).stdout
+
+
 text, home = {}, {}
 for path in pathlib.Path ("src").rglob ("*.[ch]"):
-    source = re.sub (r'//[^\n]*|"(?:\\.|[^"\\\n])*"', "", path.read_text (encoding="utf-8"))
+    source = re.sub (r'//[^\n]*|"(?:\\.|[^"\\\n])*"', "", with_lists (path))
     module = str (path.with_suffix (""))[len ("src/"):]
     text[module] = text.get (module, "") + (source if path.suffix == ".c" else "")
-    for kind, name in FUNCTION.findall (source):
+    for kind, name in FUNCTION.findall (source) + TABLE.findall (source):
         if name != "main" and (path.suffix == ".h" or not kind.startswith ("static")):
             home[name] = module
 

@@ -21,7 +21,7 @@ print_commands (void)
 {
     printf ("| Command | Group | What it does | State |\n|---|---|---|---|\n");
     for (const command_t *command = commands; command < commands + commands_count; command++) {
-        if (!command->run)
+        if (!command_has_handler (command))
             continue;
         bool different = command->state == COMMAND_DIFFERENT;
         printf ("| ");

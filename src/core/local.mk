@@ -72,7 +72,7 @@ libzgrid_core_la_SOURCES += src/core/redis/acl.c src/core/redis/acl.h src/core/r
     src/core/redis/cmd_latency.c src/core/redis/cmd_lcs.c src/core/redis/cmd_many.c src/core/redis/cmd_multi.c \
     src/core/redis/cmd_olric.c src/core/redis/cmd_pubsub.c src/core/redis/cmd_scan.c \
     src/core/redis/cmd_script.c src/core/redis/cmd_server.c src/core/redis/cmd_string.c src/core/redis/cmd_tracking.c \
-    src/core/redis/command.c src/core/redis/commits.c src/core/redis/commits.h src/core/redis/command.def src/core/redis/command.h src/core/redis/commands.h \
+    src/core/redis/command.c src/core/redis/commits.c src/core/redis/commits.h src/core/redis/command.def src/core/redis/command.h src/core/redis/commands.c src/core/redis/commands.h \
     src/core/redis/config.def src/core/redis/dispatch.c src/core/redis/exec_value.c \
     src/core/redis/evaluation.c src/core/redis/evaluation.h src/core/redis/exec_value.h src/core/redis/gateway.c src/core/redis/gateway.h \
     src/core/redis/gateway_impl.h src/core/redis/gateway_stat.def src/core/redis/info.c src/core/redis/info.h src/core/redis/info_section.def \

@@ -8,6 +8,7 @@
 #include "client/local.h"
 #include "base/mem.h"
 #include "node_impl.h"
+#include "redis/commands.h"
 
 _Static_assert(GATEWAY_READS_MAX <= LOCAL_BATCH_MAX, "one read takes as many");
 
@@ -131,6 +132,7 @@ s_config (const zgrid_node_t *self)
                                 .window_records = s_window (self),
                                 .window_bytes = s_number (self, SETTING_limits_window_bytes),
                                 .deadline = s_number (self, SETTING_gateway_deadline),
+                                .execute = commands_execute,
                                 .interpreter = lua_interpreter (),
                                 .script_steps = s_number (self, SETTING_gateway_script_steps),
                                 .script_bytes = s_number (self, SETTING_gateway_script_bytes),

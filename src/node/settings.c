@@ -9,15 +9,6 @@
 #include "base/mem.h"
 #include "base/text.h"
 
-const setting_info_t settings_infos[SETTING_LIMIT] = {
-#define SETTING(section, name, type, standard, min, max, unit, purpose)                                      \
-    [SETTING_##section##_##name] = {                                                                         \
-        #section, #name, #section "." #name, SETTING_TYPE_##type, standard, min, max, unit, purpose          \
-    },
-#include "setting.def"
-#undef SETTING
-};
-
 settings_t *
 settings_new (void)
 {

@@ -1,4 +1,4 @@
-//  settings_assign: converts a text into a value, and checks its type and range.
+//  settings_assign: the types and ranges of settings; converts a text into a value, and checks it.
 //  SPDX-License-Identifier: MPL-2.0
 #include "settings_impl.h"
 
@@ -10,6 +10,15 @@
 #include "base/quantity.h"
 #include "base/text.h"
 #include "base/utf8.h"
+
+const setting_info_t settings_infos[SETTING_LIMIT] = {
+#define SETTING(section, name, type, standard, min, max, unit, purpose)                                      \
+    [SETTING_##section##_##name] = {                                                                         \
+        #section, #name, #section "." #name, SETTING_TYPE_##type, standard, min, max, unit, purpose          \
+    },
+#include "setting.def"
+#undef SETTING
+};
 
 //  Parses a number with the setting's unit.
 static quantity_kind_t

@@ -2,6 +2,8 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "redis_rig.h"
 
+#include "redis/commands.h"
+
 #include <stdio.h>
 #include <stdlib.h>
 #include <zgrid_error.h>
@@ -14,6 +16,7 @@ gateway_config_t
 redis_rig_config (void)
 {
     return (gateway_config_t) {
+        .execute = commands_execute,
         .limits = { .bulk_max = 128u << 20, .request_max = 128u << 20, .args_max = RESP_ARGS_MAX },
         .value_max = 64u << 20,
         .map = "default",

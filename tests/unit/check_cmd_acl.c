@@ -83,7 +83,7 @@ START_TEST (every_command_is_refused_without_its_rights)
 {
     for (uint32_t at = 0; at < commands_count; at++) {
         const command_t *command = &commands[at];
-        if (!command->run)
+        if (!command_has_handler (command))
             continue;
         bool changes = command->flags & COMMAND_WRITE;
         ck_assert_msg (!changes || command->rights & (RIGHT_WRITE | RIGHT_LOCK), "%s writes", command->name);

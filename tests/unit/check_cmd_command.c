@@ -127,7 +127,7 @@ START_TEST (what_is_told_of_all_is_well_formed)
 {
     uint32_t commands_told = 0, count = 0;
     for (uint32_t at = 0; at < commands_count; at++)
-        if (!strchr (commands[at].name, '|') && commands[at].run)
+        if (!strchr (commands[at].name, '|') && command_has_handler (&commands[at]))
             commands_told++;
     static const char *const requests[] = { "COMMAND\r\n", "COMMAND INFO\r\n", "COMMAND DOCS\r\n",
                                             "COMMAND LIST\r\n", "COMMAND HELP\r\n" };
@@ -180,7 +180,7 @@ START_TEST (the_table_is_whole)
     for (uint32_t at = 0; at < commands_count; at++) {
         const command_t *command = &commands[at];
         bool runs = command->state == COMMAND_SUPPORTED || command->state == COMMAND_DIFFERENT;
-        ck_assert_msg (runs == (command->run != NULL), "%s", command->name);
+        ck_assert_msg (runs == command_has_handler (command), "%s", command->name);
         bool olric = strcmp (command->group, "olric") == 0; // Redis never had them
         ck_assert_msg (!runs || (command->arity && *command->summary), "%s", command->name);
         ck_assert_msg (!runs || olric || *command->since, "%s", command->name);

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "redis/commands.h"
 #include "redis/gateway_impl.h"
 #include "lib/test.h"
 #include "base/mem.h"
@@ -161,6 +162,7 @@ static void
 s_set_up (void)
 {
     gateway_config_t config = { .limits = { 1 << 20, 1 << 20, 1000 },
+                                .execute = commands_execute,
                                 .value_max = 1 << 20,
                                 .map = "default",
                                 .databases = 16,

@@ -158,7 +158,7 @@ s_asked (redis_request_t *request)
         request_fail_word (request, "ERR Command '", name, "' not found");
         return NULL;
     }
-    if (!command->run
+    if (!command_has_handler (command)
         || (command->arity < 0 ? count < (uint32_t) -command->arity : count != (uint32_t) command->arity)) {
         request_fail_word (request, "ERR wrong number of arguments for '", name, "' command");
         return NULL;

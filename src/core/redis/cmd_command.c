@@ -48,7 +48,7 @@ s_next_sub (const command_t *container, const command_t *sub)
     for (; sub < commands + commands_count; sub++) {
         if (strncmp (sub->name, container->name, size) != 0 || sub->name[size] != '|')
             return NULL;
-        if (sub->run)
+        if (command_has_handler (sub))
             return sub;
     }
     return NULL;
@@ -63,7 +63,7 @@ s_first_sub (const command_t *container)
 static bool
 s_is_listed (const command_t *command)
 {
-    return command->run || s_first_sub (command);
+    return command_has_handler (command) || s_first_sub (command);
 }
 
 static bytes_t
@@ -373,11 +373,12 @@ s_write_list (redis_request_t *request, filter_t filter, bytes_t word, bool cont
 {
     uint32_t count = 0;
     for (uint32_t at = 0; at < commands_count; at++)
-        count += (containers || commands[at].run) && s_passes (&commands[at], filter, word);
+        count += (containers || command_has_handler (&commands[at]))
+                 && s_passes (&commands[at], filter, word);
     resp_writer_t writer = request_writer (request);
     resp_write_array (writer, count);
     for (uint32_t at = 0; at < commands_count; at++)
-        if ((containers || commands[at].run) && s_passes (&commands[at], filter, word))
+        if ((containers || command_has_handler (&commands[at])) && s_passes (&commands[at], filter, word))
             s_write_name (writer, &commands[at]);
     request_done (request);
 }
@@ -440,9 +441,9 @@ s_asked (redis_request_t *request, command_keys_t *keys)
 {
     uint32_t count = request_count (request) - 2;
     const command_t *command = s_find (request_arg (request, 2));
-    if (command && !command->run)
+    if (command && !command_has_handler (command))
         command = count > 1 ? command_find_sub (command, request_arg (request, 3)) : NULL;
-    if (!command || !command->run)
+    if (!command || !command_has_handler (command))
         request_fail (request, "ERR Invalid command specified");
     else if (!command->first && !(command->flags & COMMAND_MOVABLEKEYS))
         request_fail (request, "ERR The command has no key arguments");

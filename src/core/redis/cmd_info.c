@@ -39,7 +39,7 @@ s_blocked (const gateway_t *gateway)
     TAILQ_FOREACH (connection, &gateway->connections, list)
         blocked += connection->state == CONNECTION_PAUSED
                    || (connection->first && connection->first->command
-                       && connection->first->command->run == cmd_dm_lock);
+                       && strcmp (connection->first->command->name, "DM.LOCK") == 0);
     return blocked;
 }
 

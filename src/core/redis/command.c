@@ -3,31 +3,20 @@
 #include "command.h"
 
 #include "args.h"
-#include "commands.h"
 
 #define S_NAME_MAX 64 // Bytes; names are shorter
-
-#define GROUPED(function, name, arity, flags, right, first, last, step, group, since, complexity, state,     \
-                summary, note, run)                                                                          \
-    { name,  arity,      flags,   RIGHT_##right,   first, last, step,           group,                       \
-      since, complexity, summary, COMMAND_##state, note,  run,  sizeof name - 1 },
 
 const command_t commands[] = {
 #define COMMAND(function, name, arity, flags, right, first, last, step, group, since, complexity, state,     \
                 summary, note)                                                                               \
-    GROUPED (function, name, arity, flags, right, first, last, step, group, since, complexity, state,        \
-             summary, note, cmd_##function)
-#define LATER(function, name, arity, flags, right, first, last, step, group, since, complexity, state,       \
-              summary, note)                                                                                 \
-    GROUPED (function, name, arity, flags, right, first, last, step, group, since, complexity, ABSENT,       \
-             summary, note, NULL)
+    { name,  arity, flags,      RIGHT_##right, first,           last, step,                                  \
+      group, since, complexity, summary,       COMMAND_##state, note, sizeof name - 1 },
 #define CONTAINER(name, arity, group, since)                                                                 \
-    { name, arity, 0, 0, 0, 0, 0, group, since, "", "", COMMAND_CONTAINER, "", NULL, sizeof name - 1 },
+    { name, arity, 0, 0, 0, 0, 0, group, since, "", "", COMMAND_CONTAINER, "", sizeof name - 1 },
 #define ABSENT(name, group)                                                                                  \
-    { name, 0, 0, 0, 0, 0, 0, group, "", "", "", COMMAND_ABSENT, "", NULL, sizeof name - 1 },
+    { name, 0, 0, 0, 0, 0, 0, group, "", "", "", COMMAND_ABSENT, "", sizeof name - 1 },
 #include "command.def"
 #undef COMMAND
-#undef LATER
 #undef CONTAINER
 #undef ABSENT
 };

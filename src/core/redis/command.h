@@ -55,12 +55,18 @@ typedef struct command {
     const char *since, *complexity, *summary;
     command_state_t state;
     const char *note; // For doc/redis.md: how it differs, or what to use instead
-    command_fn *run;  // NULL: a container or absent
     size_t size;      // Length of the name
 } command_t;
 
 extern const command_t commands[];
 extern const uint32_t commands_count;
+
+//  False: a container, or absent.
+static inline bool
+command_has_handler (const command_t *command)
+{
+    return command->state == COMMAND_SUPPORTED || command->state == COMMAND_DIFFERENT;
+}
 
 //  Ignores case. NULL: unknown command.
 const command_t *

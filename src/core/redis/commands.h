@@ -1,4 +1,4 @@
-//  commands: declares the handler of each command in command.def.
+//  commands: the handler of each command in command.def.
 //  SPDX-License-Identifier: MPL-2.0
 #ifndef COMMANDS_H_INCLUDED
 #define COMMANDS_H_INCLUDED
@@ -8,15 +8,17 @@
 #define COMMAND(function, name, arity, flags, right, first, last, step, group, since, complexity, state, \
                 summary, note) \
     void cmd_##function (redis_request_t *request);
-#define LATER(function, name, arity, flags, right, first, last, step, group, since, complexity, state, \
-              summary, note)
 #define CONTAINER(name, arity, group, since)
 #define ABSENT(name, group)
 #include "command.def"
 #undef COMMAND
-#undef LATER
 #undef CONTAINER
 #undef ABSENT
+
+//  Calls the handler of the request's command. A gateway gets this function with its configuration: scripts
+//  and transactions execute commands in turn, and would otherwise depend on all handlers, their own included.
+void
+    commands_execute (redis_request_t *request);
 
 //  cmd_many.c: sends one operation for each key from args[first] on, and replies with the number of keys that
 //  succeeded. There must be at least one key.

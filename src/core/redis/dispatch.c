@@ -4,7 +4,6 @@
 #include <stdio.h>
 
 #include "cluster_redirect.h"
-#include "commands.h"
 #include "gateway_impl.h"
 #include "base/endpoint.h"
 #include "base/mem.h"
@@ -119,7 +118,7 @@ s_is_paused (const pause_t *self, const command_t *command, const multi_t *multi
 static bool
 s_must_pause (const redis_connection_t *self, const command_t *command, uint32_t count)
 {
-    return command && command->run && s_has_arity (command, count)
+    return command && command_has_handler (command) && s_has_arity (command, count)
            && (self->authenticated || command->flags & COMMAND_NO_AUTH)
            && s_is_paused (&self->gateway->pause, command, &self->multi);
 }
@@ -194,7 +193,7 @@ s_may (redis_request_t *request, const command_t *command, const command_t *inne
         s_unknown (request);
     else if (inner != command && count == 1)
         request_fail_arity (request);
-    else if (!inner || !inner->run)
+    else if (!inner || !command_has_handler (inner))
         s_unknown_sub (request, command);
     else if (!s_has_arity (inner, count) && s_is_exec (inner))
         s_fail_exec (request);
@@ -243,7 +242,7 @@ s_execute (redis_connection_t *self, const bytes_t *args, uint32_t count)
         if (queues)
             s_queue (request);
         else if (!request_is_done (request))
-            inner->run (request);
+            self->gateway->config.execute (request);
     }
     request_release (request);
     return CONNECTION_RUNNING;

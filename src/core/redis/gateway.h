@@ -17,6 +17,7 @@
 
 typedef struct gateway gateway_t;
 struct interpreter_port; // interpreter.h
+struct request;          // redis_request.h
 struct script_job;       // script_runner.h
 typedef struct connection redis_connection_t;
 
@@ -53,6 +54,7 @@ typedef struct {
     uint32_t port;
     uint64_t started;             // moment_t.wall
     uint8_t seed[HASH_SEED_SIZE]; // Random
+    void (*execute) (struct request *request);  // commands_execute
     const struct interpreter_port *interpreter; // NULL: only the scripts of usual locks are known
     uint64_t script_steps;                      // Most instructions of one script
     uint64_t script_bytes;                      // Most memory of scripts

@@ -253,7 +253,7 @@ s_is_possible (const command_t *command, uint32_t count)
     static const char *const plain[] = { "PING", "ECHO", "TIME" };
     if (command->rights == RIGHT_PUBLISH)
         return true;
-    if (!command->run || command->flags & (COMMAND_NOSCRIPT | COMMAND_PUBSUB | COMMAND_ADMIN)
+    if (!command_has_handler (command) || command->flags & (COMMAND_NOSCRIPT | COMMAND_PUBSUB | COMMAND_ADMIN)
         || strcmp (command->group, "olric") == 0)
         return false;
     if (command->first)
@@ -396,7 +396,7 @@ s_run (rehearsal_t *self, redis_request_t *request)
 {
     gateway_body_t body;
     request_begin (request);
-    request->command->run (request);
+    self->gateway->config.execute (request);
     request_release (request);
     while (gateway_body (self->gateway, &body)) {
         s_execute (self, body.body, &self->replies);

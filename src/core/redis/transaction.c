@@ -136,7 +136,7 @@ s_begin (queued_t *queued)
 {
     redis_request_t *request = queued->request;
     request_begin (request);
-    queued->command->run (request);
+    request->gateway->config.execute (request);
     request_release (request);
 }
 

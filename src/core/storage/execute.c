@@ -13,7 +13,8 @@
 
 #define S_GROUP 16
 
-op_fn *const ops_table[OP_LIMIT] = {
+//  By operation: its handler in op.def. NULL: an unused number.
+static op_fn *const s_handlers[OP_LIMIT] = {
 #define OP(name, number, routing, writes, repeatable, handler, answer, right, arguments, reply, statuses,    \
            purpose)                                                                                          \
     [number] = handler,
@@ -158,15 +159,15 @@ s_execute_key (call_t *call, s_item_t *item)
         return;
     ++*(op_info (item->request.op)->writes ? &call->partition->writes : &call->partition->reads);
     if (op_is_lock (item->request.op)) {
-        lock_operation (call);
+        lock_operation (call, s_handlers[item->request.op]);
         return;
     }
     if (item->request.op == OP_EXEC) {
-        exec_operation (call);
+        exec_operation (call, s_handlers);
         return;
     }
     if (op_is_archive (item->request.op)) {
-        ops_table[item->request.op](call);
+        s_handlers[item->request.op](call);
         call_finish (call);
         return;
     }
@@ -176,7 +177,7 @@ s_execute_key (call_t *call, s_item_t *item)
     if (!s_find (call, item->hash, call->store == item->store ? &item->hint : NULL))
         return;
     if (!(call->options.given & OPT_fence) || call_fence (call))
-        ops_table[item->request.op](call);
+        s_handlers[item->request.op](call);
     call_finish (call);
 }
 
@@ -225,7 +226,7 @@ s_perform (call_t *call, s_item_t *item)
     }
     if (!call->map)
         call->map = map_find (self, item->request.map);
-    ops_table[item->request.op](call);
+    s_handlers[item->request.op](call);
 }
 
 //  Notes the reply's offsets if it has to wait for a commit.

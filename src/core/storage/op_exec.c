@@ -18,6 +18,7 @@ typedef struct {
 
 typedef struct {
     call_t *call;
+    op_fn *const *handlers; // By operation
     const request_t *asked;
     s_item_t *items; // Conditions, records; then records and conditions of the intent that it prepares
     uint32_t conditions, records, later, later_conditions;
@@ -383,7 +384,7 @@ s_run (s_exec_t *self, buf_t *replies)
         if (replies->size > call->storage->config.value_max)
             s_refuse (call, ZGRID_TOOBIG, "the replies together are longer than limits.value_max");
         else
-            ops_table[request->op](call);
+            self->handlers[request->op](call);
         //  The first record ends an intent: without that nothing else may happen
         if (at == 0 && self->records > 1 && self->ends && call->status != ZGRID_OK)
             break;
@@ -438,9 +439,9 @@ s_exec (s_exec_t *self)
 }
 
 void
-exec_operation (call_t *call)
+exec_operation (call_t *call, op_fn *const handlers[OP_LIMIT])
 {
-    s_exec_t exec = { .call = call, .asked = call->request };
+    s_exec_t exec = { .call = call, .handlers = handlers, .asked = call->request };
     s_exec (&exec);
     call->request = exec.asked;
     call_finish (call);

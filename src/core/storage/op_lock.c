@@ -285,10 +285,10 @@ op_lease (call_t *call)
 }
 
 void
-lock_operation (call_t *call)
+lock_operation (call_t *call, op_fn *handler)
 {
     call->lock_moves = call->parked = false;
-    ops_table[call->request->op](call);
+    handler (call);
     call_finish (call);
     //  Consequences have a log entry of their own
     lock_t *lock = call->lock_moves

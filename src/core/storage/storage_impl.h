@@ -149,9 +149,6 @@ typedef void (op_fn) (call_t *call);
             (call)->map->counts->field++;                                                                    \
     } while (0)
 
-//  By operation: its handler in op.def. NULL: an unused number.
-extern op_fn *const ops_table[OP_LIMIT];
-
 //  Finds maps by name and number, concurrently with local readers.
 static inline directory_t *
 map_directory (storage_t *self)
@@ -424,14 +421,14 @@ bool
     exec_check_place (call_t *call, const request_t *request);
 //  Executes EXEC, after call_admit.
 void
-    exec_operation (call_t *call);
+    exec_operation (call_t *call, op_fn *const handlers[OP_LIMIT]);
 
 //  replica_lock.c: repeats the reply of log entry `seq` if it was not recorded for lack of memory.
 void
     lock_replay (call_t *call, uint64_t seq);
 //  op_lock.c: executes LOCK and the related operations, after call_admit.
 void
-    lock_operation (call_t *call);
+    lock_operation (call_t *call, op_fn *handler);
 //  Checks the option fence before the operation. False: replied, and it must not be executed.
 bool
     call_fence (call_t *call);
