@@ -23,6 +23,12 @@
     Operations on one key are executed in the order in which they were started on the handle, as long as
     no server refuses one. While an operation waits for a retry, later ones on its key wait too.
 
+    After a fork the child may use the handles that it has inherited, unless another thread was using them at
+    that moment. Each connects anew with its first call, under a session of its own and with an empty near
+    cache; the parent's connections, requests and locks are not touched. Futures that were unfinished belong
+    to the parent: in the child they end with ZGRID_MAYBE (writes) or ZGRID_UNAVAILABLE (reads). Handles of an
+    embedded node, and of inproc endpoints, need the parent's threads: the child can only destroy them.
+
     Errors that every call to a server may return, besides those listed with it:
       ZGRID_TIMEOUT      no reply in time, and nothing was changed (a write was never sent, or was refused
                          each time)
@@ -30,7 +36,7 @@
                          without sessions, and after an outage of many minutes in which a session expired
       ZGRID_BUSY         a queue was full until the deadline; nothing was changed
       ZGRID_UNAVAILABLE  no member could serve this partition before the deadline; nothing was changed. Also,
-                         immediately, for a handle created before a fork: the new process needs its own
+                         immediately, after a fork, for a handle that the child cannot use
       ZGRID_MALFORMED    invalid argument
       ZGRID_TOOBIG       key, value or map name exceeds a limit; nothing was changed
       ZGRID_NOMEM        out of memory, here or at the owner; the old value is kept
@@ -94,10 +100,11 @@ typedef struct {
 
 //  Creates a client for the servers at the endpoints, and waits until one of them has answered HELLO; the
 //  others may be down. The caller owns it. Returns ZGRID_OK; ZGRID_MALFORMED if an endpoint or the key file
-//  is invalid; ZGRID_DENIED if the servers do not know the key, or want one;
+//  is invalid; ZGRID_DENIED if the servers want a key, do not know this one, have none, or have another one
+//  than the file names;
 //  ZGRID_TIMEOUT if no server answered within timeout_ms; ZGRID_BUSY if those that answered have no open
 //  files left for another client; ZGRID_NOMEM if this process is out of memory, threads or open files.
-//  *self_p is NULL unless it returned ZGRID_OK.
+//  *self_p is NULL unless it returned ZGRID_OK; then zgrid_client_error (NULL) has the reason.
 //  The client stays with the cluster that answered, even if all its members are replaced over time. Only if
 //  no member answers any more, and another cluster does at one of these endpoints (for example because the
 //  server was restarted), it switches to that one: writes in flight end with ZGRID_MAYBE, and
@@ -117,6 +124,7 @@ ZGRID_EXPORT void
     zgrid_client_destroy (zgrid_client_t **self_p);
 
 //  The error message of the last failed call, with the offending name. Never NULL. Valid until the next call.
+//  self NULL: that of the last zgrid_client_new that has failed on this thread.
 ZGRID_EXPORT const char *
     zgrid_client_error (const zgrid_client_t *self);
 
@@ -402,7 +410,8 @@ ZGRID_EXPORT void
 
 //  ----------------------------------------------------------------------------------------------
 //  Integration in other event loops. The descriptor becomes readable when there may be something to do: then
-//  call zgrid_client_process, and at the latest after zgrid_client_timeout milliseconds.
+//  call zgrid_client_process, and at the latest after zgrid_client_timeout milliseconds. In the child of a
+//  fork the descriptor is closed, and zgrid_client_fd returns a new one.
 
 ZGRID_EXPORT int
     zgrid_client_fd (zgrid_client_t *self);
@@ -421,7 +430,7 @@ ZGRID_EXPORT int
 //  Cluster events, as seen by the server that this client is connected to. Each is a JSON object;
 //  doc/protocol-admin.md lists them.
 
-//  json is valid during the call, which must not use the client.
+//  json is valid during the call, which must neither use the client nor fork.
 typedef void (zgrid_event_fn) (void *arg, zgrid_bytes_t json, uint64_t version);
 
 //  Calls fn (arg, json, version) for each event from now on, from within zgrid_client_process or any call

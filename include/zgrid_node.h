@@ -11,9 +11,9 @@
     (RLIMIT_NOFILE) itself before the start; the last eighth, at most 512, is not available to clients. If
     a standard stream is closed, /dev/null is opened in its place, so that no connection gets its number.
 
-    After a fork the new process has none of these threads. Handles created before return
-    ZGRID_UNAVAILABLE there, and can be destroyed; the new process can create its own nodes, clients and
-    subscribers. Ports and connections of the node remain with the parent.
+    After a fork the new process has none of these threads. The node, its clients and all subscribers return
+    ZGRID_UNAVAILABLE there, and can be destroyed; the new process can create its own. Clients over tcp or
+    ipc connect anew (zgrid_client.h). Ports and connections of the node remain with the parent.
 */
 #ifndef ZGRID_NODE_H_INCLUDED
 #define ZGRID_NODE_H_INCLUDED

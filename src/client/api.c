@@ -23,7 +23,7 @@ int
 zgrid_client_get (zgrid_client_t *self, const char *map, zgrid_bytes_t key, const zgrid_options_t *options,
                   zgrid_entry_t *entry)
 {
-    bool here = !self->inside && self->life == context_life ();
+    bool here = !self->inside && !fork_is_inherited (self);
     int read;
     int64_t *age = s_age (options, &read);
     if (age)
@@ -56,7 +56,7 @@ zgrid_client_get_future (zgrid_client_t *self, const char *map, zgrid_bytes_t ke
 {
     bytes_t named = request_bytes (key);
     zgrid_entry_t entry;
-    if (self->cached && near_cache_allows (options) && !client_inherited (self)) {
+    if (self->cached && near_cache_allows (options) && client_claim (self)) {
         near_cache_begin (self);
         wait_pushes (self);
         if (near_cache_get (self, bytes_str (map), named, &entry))
@@ -545,13 +545,16 @@ s_run (zgrid_client_t *self, op_t op, const char *map, zgrid_bytes_t key, uint64
 static void
 s_await_session (zgrid_client_t *self)
 {
-    if (client_inherited (self) || self->inside || self->guard_apart || !self->guard || self->asked_apart)
+    if (!client_claim (self) || self->inside || self->guard_apart || self->asked_apart
+        || !(self->guard || self->awaits_session))
         return;
     self->asked_apart = true;
     uint64_t until = wait_clock () + S_SESSION_MS;
-    learn_soon (self);
-    while (!self->guard_apart && wait_clock () < until)
+    while (!self->guard_apart && wait_clock () < until) {
+        if (!learn_busy (self))
+            learn_soon (self);
         wait_turn (self, until);
+    }
 }
 
 int

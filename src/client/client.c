@@ -9,17 +9,19 @@
 
 #define S_INNER_MS 1000 // Time that a client of an embedded node waits for its table
 
+static _Thread_local const char *s_why_not; // Of this thread's last zgrid_client_new that failed
+
 //  Takes over the context.
 static zgrid_client_t *
 s_new (const zgrid_client_options_t *options, context_t *context)
 {
-    zgrid_client_t *self = mem_alloc_zero (1, sizeof *self);
+    zgrid_client_t *self = descriptor_watch_forks () ? mem_alloc_zero (1, sizeof *self) : NULL;
     if (!self) {
         context_release (&context);
         return NULL;
     }
     self->context = context;
-    self->life = context_life ();
+    self->forks = descriptor_forks ();
     self->timeout_ms = options->timeout_ms ? options->timeout_ms : CLIENT_TIMEOUT_MS;
     self->batch_records = options->batch_records ? options->batch_records : CLIENT_BATCH_RECORDS;
     self->batch_bytes = options->batch_bytes ? options->batch_bytes : CLIENT_BATCH_BYTES;
@@ -30,7 +32,7 @@ s_new (const zgrid_client_options_t *options, context_t *context)
     self->later_at = self->expire_at = self->look_at = self->learn_at = TIME_NEVER;
     for (size_t at = 0; at < sizeof self->lanes / sizeof self->lanes[0]; at++)
         STAILQ_INIT (&self->lanes[at].items);
-    self->epoll = -1;
+    self->epoll = DESCRIPTOR_CLOSED;
     self->one.kept = self->many.kept = &self->kept;
     return self;
 }
@@ -73,8 +75,8 @@ s_learn_first (zgrid_client_t *self, uint32_t timeout_ms)
     while (learn_busy (self) && wait_clock () < until);
 }
 
-int
-zgrid_client_new (zgrid_client_t **self_p, const zgrid_client_options_t *options)
+static int
+s_connect (zgrid_client_t **self_p, const zgrid_client_options_t *options, const char **why)
 {
     zgrid_client_options_t used;
     *self_p = NULL;
@@ -90,7 +92,7 @@ zgrid_client_new (zgrid_client_t **self_p, const zgrid_client_options_t *options
     else if (!(self->endpoints = mem_text (used.endpoints)))
         status = ZGRID_NOMEM;
     if (status == ZGRID_OK)
-        status = hello_find (self, self->endpoints, &endpoint);
+        status = hello_find (self, self->endpoints, &endpoint, why);
     s_settle (self);
     if (status == ZGRID_OK && !connection_to (self, endpoint))
         status = ZGRID_NOMEM;
@@ -103,6 +105,16 @@ zgrid_client_new (zgrid_client_t **self_p, const zgrid_client_options_t *options
         *self_p = self;
     } else
         zgrid_client_destroy (&self);
+    return status;
+}
+
+int
+zgrid_client_new (zgrid_client_t **self_p, const zgrid_client_options_t *options)
+{
+    const char *why = NULL;
+    int status = s_connect (self_p, options, &why);
+    if (status != ZGRID_OK)
+        s_why_not = why ? why : status_text (status);
     return status;
 }
 
@@ -182,17 +194,16 @@ zgrid_client_destroy (zgrid_client_t **self_p)
     zgrid_client_t *self = *self_p;
     if (!self)
         return;
-    if (!client_inherited (self)) {
-        self->closing = true;
-        if (self->connection_count)
-            future_abandon (self);
-    }
+    if (fork_is_inherited (self))
+        fork_end_requests (self);
+    self->closing = true;
+    if (self->connection_count)
+        future_abandon (self);
     //  Their records were freed with them; no item uses a connection now
     for (size_t at = 0; at < self->connection_count; at++)
         connection_destroy (&self->connections[at]);
     mem_free (self->connections);
-    if (self->epoll != -1)
-        close (self->epoll);
+    descriptor_close (&self->epoll);
     for (char **end = self->inner_ends; end && *end; end++)
         mem_free (*end);
     mem_free (self->inner_ends);
@@ -223,7 +234,7 @@ zgrid_client_destroy (zgrid_client_t **self_p)
 int
 client_enter (zgrid_client_t *self)
 {
-    if (client_inherited (self))
+    if (!client_claim (self))
         return ZGRID_UNAVAILABLE;
     if (self->inside)
         return ZGRID_MALFORMED;
@@ -245,5 +256,5 @@ client_forget (zgrid_client_t *self)
 const char *
 zgrid_client_error (const zgrid_client_t *self)
 {
-    return self->error;
+    return self ? self->error : s_why_not ? s_why_not : "";
 }

@@ -22,6 +22,7 @@
 #include <czmq.h>
 #include <zgrid_client.h>
 
+#include "descriptor.h"
 #include "local.h"
 #include "stream.h"
 #include "wire/status.h"
@@ -273,7 +274,7 @@ struct zgrid_client {
     context_t *context; // Where its sockets are
     const curve_config_t *keys; // Its own, and the server's; NULL: connections are not encrypted
     curve_config_t keys_room;
-    unsigned life;      // Identifies the process that created it (context_life)
+    unsigned forks;     // Identifies the process that it belongs to (descriptor_forks)
     uint32_t timeout_ms, batch_records, batch_bytes, window_records;
     size_t window_bytes, frame_max;
     bool indirect;
@@ -311,6 +312,7 @@ struct zgrid_client {
     uint16_t guard; // Number of the present session; 0: none
     uint16_t guard_apart; // The same of the session for LOCK
     uint16_t guard_last; // The last number used
+    bool awaits_session; // After a fork: writes wait in their lanes until HELLO is answered
     bool asked_apart; // A LOCK has waited for that session
     size_t forsaken; // Abandoned locks that may still be granted
     char **inner_ends; // Client of an embedded node: pairs of public and inproc endpoint, then NULL
@@ -329,7 +331,7 @@ struct zgrid_client {
     buf_t replied; // Replies of local_run
     buf_t called[2]; // Replies of local_call: the last one, and the one before
     buf_t listed; // Result of a query for names
-    int epoll; // -1: no descriptor was requested
+    descriptor_t epoll; // Closed: no descriptor was requested
     zgrid_event_fn *on_event; // NULL: no handler
     void *event_arg;
     client_counters_t counters;
@@ -343,7 +345,7 @@ struct zgrid_client {
 //  client.c
 
 //  Begins a blocking call. Returns ZGRID_OK; ZGRID_MALFORMED within a future's function; ZGRID_UNAVAILABLE
-//  after a fork.
+//  for a handle that is refused after a fork.
 int
     client_enter (zgrid_client_t *self);
 
@@ -355,9 +357,9 @@ void
 //  discovery.c
 
 //  Sends HELLO to all endpoints, and applies limits and session of the first reply; *endpoint is a copy of
-//  its endpoint (the caller frees it). Returns as zgrid_client_new.
+//  its endpoint (the caller frees it). Returns as zgrid_client_new; with ZGRID_DENIED *why is the reason.
 int
-    hello_find (zgrid_client_t *self, const char *endpoints, char **endpoint);
+    hello_find (zgrid_client_t *self, const char *endpoints, char **endpoint, const char **why);
 
 //  ------------------------------------------------------------------------------------------------
 //  connection.c
@@ -368,6 +370,17 @@ connection_t *
     connection_new (zgrid_client_t *client, const char *endpoint, size_t frame_max, uint32_t replies_max);
 void
     connection_destroy (connection_t **self_p);
+
+//  After a fork: drops what the parent was sending and receiving. It must have no items.
+void
+    connection_restart (connection_t *self);
+
+//  Why its server does not admit this client; NULL: it does, or that is not known.
+static inline const char *
+connection_denial (const connection_t *self)
+{
+    return self->stream ? stream_denial (self->stream) : NULL;
+}
 
 void
     connection_queue (connection_t *self, item_t *item);
@@ -421,10 +434,6 @@ void
 //  Reads the keys of a client. endpoints NULL: those of the file. ZGRID_OK, or a status.
 int
     client_take_key (zgrid_client_t *self, const char *file, const char *endpoints);
-
-//  True if the server has refused its key, or that it showed none.
-bool
-    client_is_denied (const connection_t *connection);
 
 //  ------------------------------------------------------------------------------------------------
 //  routes.c
@@ -591,19 +600,39 @@ uint64_t
     wait_next (const zgrid_client_t *self);
 
 //  ------------------------------------------------------------------------------------------------
-//  api.c, future.c, local_read.c, local_call.c
+//  fork.c
 
-//  Ends what the parent process had begun; true.
-bool
-    client_end_inherited (zgrid_client_t *self);
-
-//  True if this process was forked from the one that created the client: the threads of its sockets do not
-//  exist here. All requests have ended, and new ones fail.
+//  True in the child of a fork, until it has taken the handle over.
 static inline bool
-client_inherited (zgrid_client_t *self)
+fork_is_inherited (const zgrid_client_t *self)
 {
-    return self->life != context_life () && client_end_inherited (self);
+    return self->forks != descriptor_forks ();
 }
+
+//  True if a child cannot: the handle needs threads of the parent, those of a node or of ZeroMQ.
+static inline bool
+fork_is_refused (const zgrid_client_t *self)
+{
+    return self->context && fork_is_inherited (self);
+}
+
+//  Ends what the parent has begun, without sending anything.
+void
+    fork_end_requests (zgrid_client_t *self);
+
+//  Does that, and prepares connections and a session for this process. False: the handle is refused.
+bool
+    fork_take_over (zgrid_client_t *self);
+
+//  Every call begins with this. False: the handle is refused in this process; all requests have ended.
+static inline bool
+client_claim (zgrid_client_t *self)
+{
+    return !fork_is_inherited (self) || fork_take_over (self);
+}
+
+//  ------------------------------------------------------------------------------------------------
+//  api.c, future.c, local_read.c, local_call.c
 
 //  Sends one record and waits for the reply. given: the caller's options. entry may be NULL. Returns its
 //  status.
@@ -653,6 +682,11 @@ future_call (zgrid_client_t *client)
     if (!LIST_EMPTY (&client->ready))
         future_call_ready (client);
 }
+
+//  Ends all futures with this text, because another process gets their replies. Their functions are not
+//  called yet.
+void
+    future_disown (zgrid_client_t *client, const char *why);
 
 //  Ends all futures, because the client is destroyed.
 void

@@ -151,6 +151,10 @@ retry_expect (zgrid_client_t *client, const item_t *item, uint64_t now)
 void
     retry_due (zgrid_client_t *client, uint64_t now);
 
+//  Ends the pauses of all lanes.
+void
+    retry_now (zgrid_client_t *client);
+
 //  Resends items whose reply is overdue, and drops connections that do not answer.
 void
     retry_look (zgrid_client_t *client, uint64_t now);
@@ -212,6 +216,8 @@ wait_start (zgrid_client_t *self, item_t *item)
         near_cache_started (self, item);
     if (retry_waits (self, item->slot))
         retry_behind (self, item);
+    else if (self->awaits_session && item->guarded)
+        retry_later (self, item, CLIENT_LEARN_MS);
     else
         connection_queue (routes_of (self, item), item);
 }

@@ -72,6 +72,18 @@ connection_destroy (connection_t **self_p)
     }
 }
 
+void
+connection_restart (connection_t *self)
+{
+    assert (self->queued + self->flying == 0);
+    if (self->has_unsent)
+        zmq_msg_close (&self->unsent);
+    self->has_unsent = self->more = false;
+    self->watched = 0;
+    self->invalidated = 0;
+    stream_restart (self->stream);
+}
+
 //  Replaces an endpoint that the embedding node advertises by the one within this process.
 static const char *
 s_nearer (const zgrid_client_t *client, const char *endpoint)
@@ -383,7 +395,7 @@ connection_silent (zgrid_client_t *client, connection_t *connection)
 void
 connection_watch (zgrid_client_t *self, connection_t *connection)
 {
-    if (self->epoll == -1 || (connection->watched && !connection->stream))
+    if (self->epoll.number == -1 || (connection->watched && !connection->stream))
         return;
     zmq_pollitem_t item = connection_poll (connection);
     size_t size = sizeof item.fd;
@@ -395,8 +407,8 @@ connection_watch (zgrid_client_t *self, connection_t *connection)
     struct epoll_event event = { .events = item.events & ZMQ_POLLOUT && !item.socket ? EPOLLIN | EPOLLOUT
                                                                                      : EPOLLIN };
     //  Closed descriptors leave the epoll set automatically
-    if (epoll_ctl (self->epoll, EPOLL_CTL_MOD, item.fd, &event) == 0
-        || epoll_ctl (self->epoll, EPOLL_CTL_ADD, item.fd, &event) == 0) {
+    if (epoll_ctl (self->epoll.number, EPOLL_CTL_MOD, item.fd, &event) == 0
+        || epoll_ctl (self->epoll.number, EPOLL_CTL_ADD, item.fd, &event) == 0) {
         connection->watched = number;
         connection->watched_events = item.events;
     }

@@ -203,7 +203,7 @@ s_denied (const s_probe_t *probes, size_t count)
 {
     size_t denied = 0;
     for (size_t at = 0; at < count; at++)
-        denied += client_is_denied (probes[at].connection);
+        denied += connection_denial (probes[at].connection) != NULL;
     return denied;
 }
 
@@ -262,7 +262,7 @@ s_make (zgrid_client_t *self, const char *endpoints, s_probe_t *probes)
 }
 
 int
-hello_find (zgrid_client_t *self, const char *endpoints, char **endpoint)
+hello_find (zgrid_client_t *self, const char *endpoints, char **endpoint, const char **why)
 {
     s_probe_t probes[S_ENDPOINTS_MAX];
     memset (probes, 0, sizeof probes);
@@ -276,8 +276,9 @@ hello_find (zgrid_client_t *self, const char *endpoints, char **endpoint)
         status = ZGRID_OK;
     } else if (count > 0 && s_full (probes, (size_t) count))
         status = ZGRID_BUSY;
-    else if (count > 0 && s_denied (probes, (size_t) count))
-        status = ZGRID_DENIED;
+    for (int at = 0; at < count && status == ZGRID_TIMEOUT; at++)
+        if ((*why = connection_denial (probes[at].connection)))
+            status = ZGRID_DENIED;
     for (size_t at = 0; at < S_ENDPOINTS_MAX; at++)
         connection_destroy (&probes[at].connection);
     return status;
@@ -378,6 +379,9 @@ learn_hello (zgrid_client_t *client, connection_t *connection, bytes_t tree)
         return;
     }
     session_take (client, hello.session, hello.era);
+    if (client->awaits_session)
+        retry_now (client);
+    client->awaits_session = false;
     if (connection == client->connections[0]) {
         client->router_epoch = hello.epoch;
         scout_ours (client);

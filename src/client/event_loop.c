@@ -3,8 +3,6 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "client_impl.h"
 
-#include <sys/epoll.h>
-
 #define S_POLL_MAX 64 // Sockets polled together; further ones take turns of S_SHORT_MS
 #define S_SHORT_MS 5
 #define S_SETTLE_MS 20 // Longest wait of a flush for a connection that is being made
@@ -202,8 +200,11 @@ zgrid_future_wait (zgrid_future_t *self, uint32_t timeout_ms)
     //  A finished future may outlive its client
     if (zgrid_future_done (self) || client->inside)
         return zgrid_future_done (self);
-    if (client_inherited (client)) // Which has ended it; its function may have destroyed it
+    if (fork_is_inherited (client)) {
+        client_claim (client); // Ends it
+        future_call (client);
         return true;
+    }
     until = timeout_ms ? wait_clock () + timeout_ms : until;
     //  Its function may destroy the future, so it is called last
     bool done = false;
@@ -226,30 +227,31 @@ zgrid_future_wait (zgrid_future_t *self, uint32_t timeout_ms)
 static void
 s_watch_all (zgrid_client_t *self)
 {
-    for (size_t at = 0; self->epoll != -1 && at < self->connection_count; at++)
+    for (size_t at = 0; self->epoll.number != -1 && at < self->connection_count; at++)
         connection_watch (self, self->connections[at]);
 }
 
 int
 zgrid_client_fd (zgrid_client_t *self)
 {
-    if (self->epoll == -1 && !client_inherited (self)) {
-        self->epoll = epoll_create1 (EPOLL_CLOEXEC);
+    if (client_claim (self) && self->epoll.number == -1) {
+        descriptor_open_epoll (&self->epoll);
         s_watch_all (self);
         self->poked = true;
     }
-    return self->epoll;
+    return self->epoll.number;
 }
 
 size_t
 zgrid_client_process (zgrid_client_t *self)
 {
-    if (self->inside || client_inherited (self))
+    if (self->inside)
         return 0;
     self->finished = 0;
     if (self->cached)
         near_cache_begin (self);
-    wait_none (self);
+    if (client_claim (self))
+        wait_none (self);
     future_call (self);
     s_watch_all (self);
     return self->finished;
@@ -259,6 +261,8 @@ int
 zgrid_client_timeout (const zgrid_client_t *self)
 {
     bool flying = false;
+    if (fork_is_inherited (self))
+        return self->closing && LIST_EMPTY (&self->ready) ? -1 : 0;
     for (size_t at = 0; at < self->connection_count; at++) {
         flying = flying || self->connections[at]->flying;
         if (connection_ready (self->connections[at], self))
@@ -279,14 +283,26 @@ zgrid_client_timeout (const zgrid_client_t *self)
     return left < INT_MAX ? (int) left : INT_MAX;
 }
 
+//  The first writes after a fork leave only when their session is there.
+static void
+s_settle_session (zgrid_client_t *self)
+{
+    uint64_t until = wait_clock () + S_SETTLE_MS;
+    while (self->awaits_session && self->later_count && wait_clock () < until)
+        wait_turn (self, until);
+    retry_due (self, wait_clock ());
+}
+
 void
 zgrid_client_flush (zgrid_client_t *self)
 {
-    if (client_inherited (self))
+    if (!client_claim (self))
         return;
+    if (self->awaits_session && self->epoll.number == -1 && !self->inside)
+        s_settle_session (self);
     wait_flush (self, true);
     //  Without an event loop, the caller may not return soon, and expects that the requests leave now
-    for (size_t at = 0; self->epoll == -1 && at < self->connection_count; at++)
+    for (size_t at = 0; self->epoll.number == -1 && at < self->connection_count; at++)
         if (self->connections[at]->stream)
             stream_settle (self->connections[at]->stream, S_SETTLE_MS);
     s_watch_all (self);

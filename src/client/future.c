@@ -177,19 +177,19 @@ future_abandon (zgrid_client_t *client)
     future_call (client);
 }
 
-bool
-client_end_inherited (zgrid_client_t *self)
+void
+future_disown (zgrid_client_t *client, const char *why)
 {
-    if (self->closing)
-        return true;
-    self->closing = true; // No request can begin any more
-    for (size_t at = 0; at < self->connection_count; at++) {
-        connection_set_state (self->connections[at], CONNECTION_LOST);
-        self->connections[at]->sock = NULL; // A mutex in it may be locked forever
+    zgrid_future_t *self;
+    LIST_FOREACH (self, &client->open, place) {
+        //  The parent also sends what is still queued
+        self->entry = entry_of (self->item.writes ? ZGRID_MAYBE : ZGRID_UNAVAILABLE);
+        self->entry.error = why;
+        connection_end (client, &self->item);
     }
-    self->near = NULL; // The same
-    future_abandon (self);
-    return true;
+    wait_sweep (client);
+    while (!LIST_EMPTY (&client->open))
+        s_done (client, LIST_FIRST (&client->open));
 }
 
 //  ------------------------------------------------------------------------------------------------
@@ -217,7 +217,7 @@ s_end (zgrid_future_t *self, zgrid_entry_t entry)
 static void
 s_start (zgrid_client_t *client, zgrid_future_t *self)
 {
-    if (client_inherited (client) || client->closing) {
+    if (!client_claim (client) || client->closing) {
         s_end (self, entry_of (ZGRID_UNAVAILABLE));
         return;
     }

@@ -7,7 +7,6 @@
 #include "base/mem.h"
 #include "host/key_pair.h"
 #include "host/secret_file.h"
-#include "wire/zmtp.h"
 
 //  False: see why.
 static bool
@@ -52,11 +51,4 @@ client_take_key (zgrid_client_t *self, const char *file, const char *endpoints)
     }
     sodium_memzero (&key, sizeof key);
     return !good ? ZGRID_MALFORMED : self->endpoints ? ZGRID_OK : ZGRID_NOMEM;
-}
-
-bool
-client_is_denied (const connection_t *connection)
-{
-    const char *fault = connection->stream ? stream_fault (connection->stream) : NULL;
-    return fault && (strcmp (fault, ZMTP_WANTS_KEY) == 0 || strcmp (fault, ZMTP_REFUSED_KEY) == 0);
 }

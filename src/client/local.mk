@@ -2,7 +2,8 @@
 libzgrid_inner_la_SOURCES += src/client/adopt.c src/client/api.c src/client/batch.c src/client/client.c \
     src/client/client_batch.h src/client/client_failover.h src/client/client_impl.h \
     src/client/client_inner.h src/client/client_near_cache.h src/client/client_retry.h \
-    src/client/connection.c src/client/discovery.c src/client/event_loop.c src/client/future.c \
+    src/client/connection.c src/client/descriptor.c src/client/descriptor.h src/client/discovery.c \
+    src/client/event_loop.c src/client/fork.c src/client/future.c \
     src/client/iterator.c src/client/key_file.c src/client/local.h src/client/local_call.c \
     src/client/local_read.c src/client/many.c \
     src/client/near_cache.c src/client/pending.c src/client/pipeline.c src/client/reply.c \

@@ -190,7 +190,7 @@ int
 client_fail (zgrid_client_t *self, int status, const char *what, bytes_t map, const char *why)
 {
     int size = map.size < WIRE_MAP_NAME_MAX ? (int) map.size : WIRE_MAP_NAME_MAX;
-    if (self->life != context_life ())
+    if (fork_is_refused (self))
         why = CLIENT_INHERITED;
     snprintf (self->error, sizeof self->error, "%s%s%.*s: %s", what ? what : "?", size ? " " : "", size,
               size ? (const char *) map.data : "", why ? why : status_text (status));
@@ -215,7 +215,10 @@ bytes_t
 reply_cause (const zgrid_client_t *client, const item_t *item, int status)
 {
     bool said = item->refused && item->refused == client->cause_status && status != ZGRID_MAYBE;
-    return said ? bytes_str (client->cause) : bytes_of (NULL, 0);
+    if (said)
+        return bytes_str (client->cause);
+    //  The keys of a server may change while a handle lives
+    return bytes_str (item->connection ? connection_denial (item->connection) : NULL);
 }
 
 int

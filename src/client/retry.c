@@ -91,6 +91,11 @@ retry_due (zgrid_client_t *client, uint64_t now)
     client->later_at = TIME_NEVER;
     while (*link) {
         lane_t *lane = *link;
+        //  HELLO is in the lane of those without a slot
+        if (client->awaits_session && lane->due <= now && lane != s_lane (client, SLOT_NONE)) {
+            lane->due = now + CLIENT_LEARN_MS;
+            learn_soon (client);
+        }
         if (lane->due > now) {
             client->later_at = lane->due < client->later_at ? lane->due : client->later_at;
             link = &lane->next;
@@ -104,6 +109,13 @@ retry_due (zgrid_client_t *client, uint64_t now)
             connection_queue (s_target (client, item), item);
         }
     }
+}
+
+void
+retry_now (zgrid_client_t *client)
+{
+    for (lane_t *lane = client->waiting; lane; lane = lane->next)
+        lane->due = client->later_at = 0;
 }
 
 void

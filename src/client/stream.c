@@ -28,6 +28,7 @@
 #define S_READ 16384      // Bytes read at once
 #define S_DIRECT 16384    // Larger frames are read directly into their buffer
 #define S_FRAMES_MAX 1024 // Of a message
+#define S_UNWELCOME 3     // So many times without WELCOME are no accident
 #define S_KEEP 1048576    // Buffer size that is kept for the next message
 
 struct stream {
@@ -36,8 +37,10 @@ struct stream {
     const curve_config_t *keys; // NULL: no encryption
     bool bare;                  // The next connection does without it (keys->optional)
     const char *fault;          // Why the last handshake failed
+    const char *denial;         // See stream_denial
+    unsigned unwelcome;         // Handshakes in a row that the server has ended instead of sending WELCOME
     enum { S_WAITS, S_CONNECTS, S_GREETS, S_OPEN } state;
-    int fd;
+    descriptor_t socket;
     uint64_t again;   // In S_WAITS: when to connect
     uint32_t attempt; // Index of the address, if a name has several
     struct addrinfo *addresses;
@@ -77,8 +80,7 @@ s_lose (stream_t *self)
     bool open = self->state == S_OPEN;
     if (self->state == S_GREETS && self->keys && self->keys->optional)
         self->bare = !self->bare;
-    close (self->fd);
-    self->fd = -1;
+    descriptor_close (&self->socket);
     curve_destroy (&self->peer.curve);
     self->state = S_WAITS;
     self->again = wait_clock () + (open ? 0 : S_AGAIN_MS);
@@ -131,13 +133,12 @@ s_connect (stream_t *self)
     for (uint32_t left = self->attempt % count; left; left--)
         info = info->ai_next;
     int on = 1;
-    self->fd = socket (info->ai_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
-    if (self->fd < 0)
+    if (!descriptor_open_socket (&self->socket, info->ai_family))
         return;
-    setsockopt (self->fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
-    setsockopt (self->fd, SOL_SOCKET, SO_KEEPALIVE, &on, sizeof on);
+    setsockopt (self->socket.number, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
+    setsockopt (self->socket.number, SOL_SOCKET, SO_KEEPALIVE, &on, sizeof on);
     self->state = S_CONNECTS;
-    if (connect (self->fd, info->ai_addr, info->ai_addrlen) != 0 && errno != EINPROGRESS)
+    if (connect (self->socket.number, info->ai_addr, info->ai_addrlen) != 0 && errno != EINPROGRESS)
         s_lose (self);
 }
 
@@ -145,19 +146,20 @@ s_connect (stream_t *self)
 static void
 s_greet (stream_t *self)
 {
-    int error = 0, flags = fcntl (self->fd, F_GETFL);
+    int error = 0, flags = fcntl (self->socket.number, F_GETFL);
     socklen_t size = sizeof error;
     buf_t greeting = BUF_INIT;
-    getsockopt (self->fd, SOL_SOCKET, SO_ERROR, &error, &size);
+    getsockopt (self->socket.number, SOL_SOCKET, SO_ERROR, &error, &size);
     bool seals = self->keys && !self->bare;
     curve_t *curve = !error && seals ? curve_new (self->keys, false) : NULL;
     if (seals && !curve)
         error = error ? error : ENOMEM;
     if (!error) {
-        fcntl (self->fd, F_SETFL, flags & ~O_NONBLOCK); // So that one system call waits for a reply and reads
-                                                        // it
+        fcntl (self->socket.number, F_SETFL,
+               flags & ~O_NONBLOCK); // So that one system call waits for a reply and reads
+                                     // it
         zmtp_connect (&self->peer, curve, &greeting);
-        if (send (self->fd, greeting.data, greeting.size, MSG_NOSIGNAL | MSG_DONTWAIT)
+        if (send (self->socket.number, greeting.data, greeting.size, MSG_NOSIGNAL | MSG_DONTWAIT)
             != (ssize_t) greeting.size)
             error = EPIPE;
         buf_clear (&greeting);
@@ -179,13 +181,28 @@ s_empty (buf_t *self)
         buf_clear (self);
 }
 
+//  The server has ended the connection. One that cannot open the HELLO of CURVE does that without a reason
+//  (RFC 26), but so does one that is stopped at that moment: further attempts, at once, show which.
+static void
+s_take_end (stream_t *self)
+{
+    bool unwelcome = self->state == S_GREETS && self->peer.state == ZMTP_READY && self->peer.sealed
+                     && self->peer.curve->state == CURVE_GREETED;
+    s_lose (self);
+    self->unwelcome = unwelcome ? self->unwelcome + 1 : 0;
+    if (self->unwelcome >= S_UNWELCOME)
+        self->denial = STREAM_OTHER_SERVER_KEY;
+    else if (unwelcome)
+        self->again = 0;
+}
+
 //  Reads once. False: no data.
 static bool
 s_read (stream_t *self, int wait_ms)
 {
     if (wait_ms && self->receive_ms != wait_ms) {
         struct timeval time = { wait_ms / 1000, wait_ms % 1000 * 1000 };
-        setsockopt (self->fd, SOL_SOCKET, SO_RCVTIMEO, &time, sizeof time);
+        setsockopt (self->socket.number, SOL_SOCKET, SO_RCVTIMEO, &time, sizeof time);
         self->receive_ms = wait_ms;
     }
     uint8_t *to = NULL;
@@ -206,13 +223,13 @@ s_read (stream_t *self, int wait_ms)
         to = self->in.data + self->in.size;
         room = self->in.room - self->in.size;
     }
-    ssize_t size = recv (self->fd, to, room, wait_ms ? 0 : MSG_DONTWAIT);
+    ssize_t size = recv (self->socket.number, to, room, wait_ms ? 0 : MSG_DONTWAIT);
     if (size > 0) {
         *(direct ? &self->filled : &self->in.size) += (size_t) size;
         return true;
     }
     if (size == 0 || (errno != EAGAIN && errno != EWOULDBLOCK && errno != EINTR))
-        s_lose (self);
+        s_take_end (self);
     return false;
 }
 
@@ -222,7 +239,8 @@ s_fail (stream_t *self)
 {
     buf_reset (&self->out);
     self->written = 0;
-    if (self->taken == self->in.size && self->frames_count == 0 && !s_read (self, 0) && self->fd >= 0)
+    if (self->taken == self->in.size && self->frames_count == 0 && !s_read (self, 0)
+        && self->socket.number >= 0)
         s_lose (self);
 }
 
@@ -230,8 +248,8 @@ static void
 s_flush (stream_t *self)
 {
     while (self->state == S_OPEN && self->written < self->out.size) {
-        ssize_t size = send (self->fd, self->out.data + self->written, self->out.size - self->written,
-                             MSG_NOSIGNAL | MSG_DONTWAIT);
+        ssize_t size = send (self->socket.number, self->out.data + self->written,
+                             self->out.size - self->written, MSG_NOSIGNAL | MSG_DONTWAIT);
         if (size >= 0)
             self->written += (size_t) size;
         else if (errno == EAGAIN || errno == EWOULDBLOCK)
@@ -370,6 +388,15 @@ s_seal_queue (stream_t *self)
         s_lose (self);
 }
 
+//  What a fault of the handshake says about keys; NULL: nothing.
+static const char *
+s_denial_of (const stream_t *self, const char *fault)
+{
+    if (strcmp (fault, ZMTP_WANTS_KEY) == 0 || strcmp (fault, ZMTP_REFUSED_KEY) == 0)
+        return fault;
+    return self->peer.sealed && self->peer.state == ZMTP_MECHANISM ? STREAM_NO_SERVER_KEY : NULL;
+}
+
 //  Continues the handshake. What is to be sent fits into any socket's buffer.
 static void
 s_shake_hands (stream_t *self)
@@ -383,8 +410,13 @@ s_shake_hands (stream_t *self)
         self->taken += size;
     } while (size && self->peer.state != ZMTP_OPEN);
     bool sent = out.size == 0
-                || send (self->fd, out.data, out.size, MSG_NOSIGNAL | MSG_DONTWAIT) == (ssize_t) out.size;
+                || send (self->socket.number, out.data, out.size, MSG_NOSIGNAL | MSG_DONTWAIT)
+                       == (ssize_t) out.size;
     buf_clear (&out);
+    if (self->fault || self->peer.state == ZMTP_OPEN) {
+        self->denial = self->fault ? s_denial_of (self, self->fault) : NULL;
+        self->unwelcome = 0;
+    }
     if (!sent || self->fault
         || (self->peer.state != ZMTP_OPEN && self->in.size - self->taken > ZMTP_HANDSHAKE_MAX)) {
         s_lose (self);
@@ -412,7 +444,7 @@ s_advance (stream_t *self, int wait_ms)
         s_connect (self);
     }
     if (self->state == S_CONNECTS) {
-        struct pollfd item = { self->fd, POLLOUT, 0 };
+        struct pollfd item = { self->socket.number, POLLOUT, 0 };
         if (poll (&item, 1, wait_ms) > 0)
             s_greet (self);
     }
@@ -452,7 +484,7 @@ stream_new (const char *endpoint, size_t frame_max, const curve_config_t *keys)
     self->endpoint = read;
     self->frame_max = frame_max;
     self->keys = keys;
-    self->fd = -1;
+    self->socket = DESCRIPTOR_CLOSED;
     s_connect (self);
     return self;
 }
@@ -464,8 +496,7 @@ stream_destroy (stream_t **self_p)
     if (!self)
         return;
     s_drop_frames (self);
-    if (self->fd >= 0)
-        close (self->fd);
+    descriptor_close (&self->socket);
     buf_clear (&self->in);
     buf_clear (&self->out);
     curve_destroy (&self->peer.curve);
@@ -476,10 +507,21 @@ stream_destroy (stream_t **self_p)
     *self_p = NULL;
 }
 
+void
+stream_restart (stream_t *self)
+{
+    s_lose (self);
+    s_drop_frames (self);
+    buf_reset (&self->out);
+    self->written = 0;
+    self->again = 0;
+    self->attempt--; // The same address
+}
+
 int
 stream_fd (const stream_t *self)
 {
-    return self->fd;
+    return self->socket.number;
 }
 
 short
@@ -505,6 +547,12 @@ const char *
 stream_fault (const stream_t *self)
 {
     return self->fault;
+}
+
+const char *
+stream_denial (const stream_t *self)
+{
+    return self->denial;
 }
 
 uint64_t
@@ -559,7 +607,7 @@ stream_send (stream_t *self, bytes_t message)
     struct iovec parts[2] = { { header.data, header.size },
                               { (void *) (uintptr_t) message.data, message.size } };
     struct msghdr both = { .msg_iov = parts, .msg_iovlen = 2 };
-    ssize_t size = sendmsg (self->fd, &both, MSG_NOSIGNAL | MSG_DONTWAIT);
+    ssize_t size = sendmsg (self->socket.number, &both, MSG_NOSIGNAL | MSG_DONTWAIT);
     if (size == (ssize_t) (header.size + message.size))
         return true;
     if (size >= 0)
@@ -578,7 +626,7 @@ stream_settle (stream_t *self, int wait_ms)
         if (now >= until)
             return;
         int left = (int) (until - now);
-        struct pollfd item = { self->fd, stream_events (self), 0 };
+        struct pollfd item = { self->socket.number, stream_events (self), 0 };
         if (self->state == S_OPEN) {
             item.events = POLLOUT;
             poll (&item, 1, left);

@@ -22,6 +22,10 @@ stream_t *
 void
     stream_destroy (stream_t **self_p);
 
+//  Drops the connection, and all that is queued or received. The next call connects anew.
+void
+    stream_restart (stream_t *self);
+
 //  Sends a message of one frame, or queues it until it is connected. False: the queue is full, try again
 //  later.
 bool
@@ -53,6 +57,13 @@ bool
 //  Why the last attempt to connect was refused; NULL: it was not.
 const char *
     stream_fault (const stream_t *self);
+
+//  Why the server does not admit this client, until a handshake succeeds: one of these, ZMTP_WANTS_KEY or
+//  ZMTP_REFUSED_KEY. NULL: it does, or that is not known.
+#define STREAM_OTHER_SERVER_KEY "the server has another key than the key file names"
+#define STREAM_NO_SERVER_KEY "the server has no keys, and a client with a key file does not connect in clear"
+const char *
+    stream_denial (const stream_t *self);
 
 //  When to call it for the next attempt to connect, on wait_clock; UINT64_MAX: connected or connecting.
 uint64_t

@@ -351,16 +351,14 @@ s_run (tool_plan_t *plan)
         return tool_tell (tool, status, server_no_client (status));
     if (status == ZGRID_DENIED)
         return tool_tell (tool, status,
-                          key ? "the server does not know this key"
+                          key ? zgrid_client_error (NULL)
                               : "the server admits only clients with a key: --key names its file");
     if (status != ZGRID_OK) {
         bool silent = status == ZGRID_TIMEOUT;
         char detail[1024];
-        snprintf (detail, sizeof detail, "%s%s%s%s",
-                  status == ZGRID_MALFORMED ? "" : "no server answered at ",
+        snprintf (detail, sizeof detail, "%s%s%s", status == ZGRID_MALFORMED ? "" : "no server answered at ",
                   named ? tool->endpoint : "the endpoints of the key file",
-                  silent ? "; of a node's ports, node.client is the one for clients" : "",
-                  silent && key ? ", and it answers only key files of its own cluster" : "");
+                  silent ? "; of a node's ports, node.client is the one for clients" : "");
         return tool_fail (tool, status, detail);
     }
     int code = plan->command->run (tool);

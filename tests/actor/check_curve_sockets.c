@@ -353,6 +353,28 @@ START_TEST (our_client_knows_why_it_is_refused)
 }
 END_TEST
 
+START_TEST (our_client_notices_another_server_key)
+{
+    curve_config_t keys = s_client_keys;
+    keys.server_key[0] ^= 1;
+    stream_t *client = stream_new (s_endpoint, S_FRAME_MAX, &keys);
+    for (int wait = 0; !stream_denial (client); wait++) {
+        zmq_msg_t reply;
+        bool more;
+        ck_assert_int_lt (wait, S_WAIT_MS);
+        ck_assert (!stream_receive (client, &reply, &more, 1));
+        ck_assert (!s_turn (0));
+    }
+    ck_assert_str_eq (stream_denial (client), STREAM_OTHER_SERVER_KEY);
+    ck_assert_uint_eq (s_counters.handshakes_refused, 3);
+    //  It keeps trying, because keys change
+    keys.server_key[0] ^= 1;
+    s_talk (client, s_echo_here, NULL);
+    ck_assert_ptr_null (stream_denial (client));
+    stream_destroy (&client);
+}
+END_TEST
+
 Suite *
 test_suite (void)
 {
@@ -369,6 +391,7 @@ test_suite (void)
     tcase_add_test (tcase, both_ends_of_ours_talk);
     tcase_add_test (tcase, a_server_of_zeromq_serves_our_client);
     tcase_add_loop_test (tcase, our_client_knows_why_it_is_refused, 0, 2);
+    tcase_add_test (tcase, our_client_notices_another_server_key);
     suite_add_tcase (suite, tcase);
     return suite;
 }

@@ -20,7 +20,7 @@ from zmq.utils import z85
 from cluster import BUILD, PATIENCE, Cluster, check, say, wait
 import zgp
 
-TIMEOUT, DENIED = 3, 5  # Exit codes of the tool
+DENIED = 5  # Exit code of the tool
 
 
 def tool(*words, code=0):
@@ -103,8 +103,14 @@ def check_other_cluster(cluster, folder):
     """A node with the keys of another cluster never joins."""
     other = os.path.join(folder, "other")
     tool("keys", "new", other, "--members", "127.0.0.1", "--key", os.path.join(folder, "other.key"))
-    said = tool("-s", cluster.endpoints, "--key", os.path.join(folder, "other.key"), "get", "k", code=TIMEOUT)
-    check("key files of its own cluster" in said, said)
+    said = tool("-s", cluster.endpoints, "--key", os.path.join(folder, "other.key"), "get", "k", code=DENIED)
+    check("another key than the key file names" in said, said)
+    with Cluster(copies=1) as plain:
+        plain.add("n1")
+        plain.start("n1")
+        plain.nodes["n1"].ready()
+        said = tool("-s", plain.endpoints, "--key", os.path.join(folder, "other.key"), "get", "k", code=DENIED)
+        check("the server has no keys" in said, said)
     cluster.add("n4")
     cluster.start("n4", "--set", "node.keys=" + other)
     check(not cluster.nodes["n4"].ready(3, wanted=False) and cluster.nodes["n4"].alive, "a node of another cluster is served")
