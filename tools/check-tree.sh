@@ -27,7 +27,8 @@ for file in src/core/*/*.c; do
     fi
 done
 folders=0
-for folder in src/ src/*/ src/core/*/ src/actors/*/ tests/ tests/*/ include/ tools/ examples/ packaging/ clients/; do
+for folder in src/ src/*/ src/core/*/ src/actors/*/ tests/ tests/*/ \
+    include/ tools/ examples/ packaging/ clients/; do
     folders=$((folders + 1))
     if [ ! -f "${folder}README.md" ]; then
         echo "$folder: no README.md"

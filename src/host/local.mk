@@ -3,7 +3,7 @@ libzgrid_inner_la_SOURCES += \
     src/host/bridge.c src/host/bridge.h \
     src/host/certificate.c src/host/certificate.h \
     src/host/connect.c src/host/connect.h src/host/context.c src/host/context.h \
-    src/host/fd_queue.c src/host/fd_queue.h src/host/files.c src/host/files.h \
+    src/host/files.c src/host/files.h \
     src/host/folder.c src/host/folder.h \
     src/host/guests.c src/host/guests.h \
     src/host/key_pair.c src/host/key_pair.h src/host/keyring.c src/host/keyring.h \

@@ -53,6 +53,7 @@ s_client_socket_config (const zgrid_node_t *self)
         .large_max = bytes / 2,
         .frame_max = (int64_t) frame_max,
         .io_affinity = shared ? 0 : 1,
+        .table = self->connections,
         .curve = node_listens_with (self),
         .keyring = node_keyring (self),
         .denials = node_denials (self),
@@ -172,9 +173,9 @@ s_start_storage (zgrid_node_t *self, uint32_t index, const char *endpoint, const
 static bool
 s_start_router (zgrid_node_t *self)
 {
-    if (!node_open_redis_clients (self))
-        return false;
-    if (!conn_queue_open (&self->subs)) {
+    bool redis = node_shares_redis (self), http = node_shares_http (self);
+    if (!conn_queue_open (&self->subs) || (redis && !conn_queue_open (&self->redis_clients))
+        || (http && !conn_queue_open (&self->http_clients))) {
         node_fail (self, "no descriptors");
         return false;
     }
@@ -205,10 +206,8 @@ s_start_router (zgrid_node_t *self)
                                  .info = &self->info,
                                  .note = node_note (self) };
     args.client_socket.subs = &self->subs;
-    if (self->redis_clients.in >= 0) {
-        args.client_socket.pass = node_pass_redis_client;
-        args.client_socket.pass_arg = self;
-    }
+    args.client_socket.redis = redis ? &self->redis_clients : NULL;
+    args.client_socket.http = http ? &self->http_clients : NULL;
     buf_t why = BUF_INIT;
     self->router = actor_new (&router_actor_spec, &args, &why);
     if (!self->router)
@@ -235,7 +234,8 @@ s_make_storages (zgrid_node_t *self)
     if (self->epochs && threads_have_barrier ())
         epochs_set_barrier (self->epochs, threads_barrier);
     self->budgets = budgets_new ();
-    bool made = self->epochs && self->budgets;
+    self->connections = conn_table_new ();
+    bool made = self->epochs && self->budgets && self->connections;
     if (made) {
         budget_pair_t *node = budgets_node (self->budgets);
         budget_set (&node->bytes, s_memory (self->settings));
@@ -341,7 +341,8 @@ s_stop_all (zgrid_node_t *self)
     node_stop_http (self, drain);
     node_stop_gateway (self, drain);
     actor_destroy (&self->router, drain);
-    fd_queue_close (&self->redis_clients);
+    conn_queue_close (&self->redis_clients);
+    conn_queue_close (&self->http_clients);
     local_close (&self->router_runs);
     for (uint32_t index = NODE_ACTORS_MAX; index-- > 0;) {
         actor_destroy (&self->storage_actors[index], drain);
@@ -358,6 +359,7 @@ s_stop_all (zgrid_node_t *self)
     actor_destroy (&self->rebalancer, 0);
     actor_destroy (&self->pubsub, drain); // After the actors that publish
     conn_queue_close (&self->subs);
+    conn_table_destroy (&self->connections);
     bridge_destroy (&self->bridge); // After the last replies
     //  It renews the lease that the last replies needed; it holds the endpoints' names
     actor_destroy (&self->beacon, 0);
@@ -523,8 +525,7 @@ zgrid_node_new (void)
     zgrid_node_t *self = mem_alloc_zero (1, sizeof (zgrid_node_t));
     if (!self)
         return NULL;
-    self->redis_clients = (fd_queue_t) FD_QUEUE_NONE;
-    self->subs = (conn_queue_t) CONN_QUEUE_NONE;
+    self->redis_clients = self->http_clients = self->subs = (conn_queue_t) CONN_QUEUE_NONE;
     self->settings = settings_new ();
     //  An embedded node logs nothing and has no endpoints unless configured
     if (!self->settings || settings_set (self->settings, "node.client", "none", &self->why) != ZGRID_OK

@@ -251,7 +251,7 @@ s_ports (const zgrid_node_t *self, size_t place)
     return s_places[place].each ? self->actors : 1;
 }
 
-//  Each port is bound once.
+//  Each port is bound once; HTTP may do without one of its own.
 static int
 s_check_ports (zgrid_node_t *self, size_t place, const endpoint_t *endpoint)
 {
@@ -271,7 +271,9 @@ s_check_ports (zgrid_node_t *self, size_t place, const endpoint_t *endpoint)
         bool meet = endpoint->port && other.port && endpoint->port < other.port + s_ports (self, at)
                     && other.port <= last
                     && (endpoint_covers (endpoint, &other) || endpoint_covers (&other, endpoint));
-        if (!inside && !meet)
+        bool shared = s_places[place].id == SETTING_http_endpoint && s_places[at].id == SETTING_node_client
+                      && node_shares_http (self);
+        if ((!inside && !meet) || shared)
             continue;
         if (s_ports (self, place) == 1 && s_ports (self, at) == 1)
             node_fail (self, "%s: %s is that of %s: each needs its own", s_name (place), text, s_name (at));
@@ -309,4 +311,31 @@ node_bound (const zgrid_node_t *self, actor_t *actor, const char *command)
     char *told = node_advertised (self, bound ? bound : "");
     zstr_free (&bound);
     return told;
+}
+
+//  Both settings; false if one is not of TCP.
+static bool
+s_read_endpoints (const zgrid_node_t *self, endpoint_t *http, endpoint_t *client)
+{
+    return node_listens (self)
+           && !endpoint_read_tcp (bytes_str (node_text (self, SETTING_http_endpoint)), http)
+           && !endpoint_read_tcp (bytes_str (node_text (self, SETTING_node_client)), client);
+}
+
+//  Pages are not offered at an address that http.endpoint leaves out.
+bool
+node_shares_http (const zgrid_node_t *self)
+{
+    endpoint_t http, client;
+    return s_read_endpoints (self, &http, &client)
+           && (endpoint_covers (&http, &client)
+               || (endpoint_is_loopback (&http) && endpoint_is_loopback (&client)));
+}
+
+bool
+node_has_http_port (const zgrid_node_t *self)
+{
+    endpoint_t http, client;
+    return !node_shares_http (self) || !s_read_endpoints (self, &http, &client) || !http.port
+           || http.port != client.port;
 }

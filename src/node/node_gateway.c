@@ -22,9 +22,8 @@ struct node_gateway {
     char scripts_inproc[64];
 };
 
-//  Redis clients may come to the router's port.
-static bool
-s_is_shared (const zgrid_node_t *self)
+bool
+node_shares_redis (const zgrid_node_t *self)
 {
     return settings_bool (self->settings, SETTING_gateway_shared) && node_listens (self)
            && strncmp (node_text (self, SETTING_node_client), "inproc:", 7) != 0;
@@ -33,23 +32,7 @@ s_is_shared (const zgrid_node_t *self)
 bool
 node_has_gateway (const zgrid_node_t *self)
 {
-    return *node_text (self, SETTING_gateway_endpoint) || s_is_shared (self);
-}
-
-bool
-node_open_redis_clients (zgrid_node_t *self)
-{
-    if (!s_is_shared (self) || fd_queue_open (&self->redis_clients))
-        return true;
-    node_fail (self, "no descriptors");
-    return false;
-}
-
-bool
-node_pass_redis_client (void *arg, int fd, tls_t *tls)
-{
-    const zgrid_node_t *self = arg;
-    return fd_queue_put (&self->redis_clients, fd, tls);
+    return *node_text (self, SETTING_gateway_endpoint) || node_shares_redis (self);
 }
 
 static void
@@ -119,7 +102,6 @@ s_config (const zgrid_node_t *self)
                                 .databases = (uint32_t) s_number (self, SETTING_gateway_databases),
                                 .password = node_text (self, SETTING_gateway_password),
                                 .redirect = s_redirect (node_text (self, SETTING_gateway_redirect)),
-                                .connections_max = (uint32_t) s_number (self, SETTING_gateway_clients),
                                 .requests_max = (uint32_t) s_number (self, SETTING_gateway_pipeline),
                                 .input_max = s_number (self, SETTING_gateway_input_bytes),
                                 .output_hard = s_number (self, SETTING_gateway_output_hard),
@@ -194,9 +176,11 @@ node_start_gateway (zgrid_node_t *self)
     const char *endpoint = node_text (self, SETTING_gateway_endpoint);
     gateway_actor_args_t args = {
         .config = s_config (self),
-        .endpoint = *endpoint ? endpoint : NULL,
-        .passed = self->redis_clients.out,
-        .backlog = (int) s_number (self, SETTING_gateway_backlog),
+        .server = { .endpoint = *endpoint ? endpoint : NULL,
+                    .backlog = (int) s_number (self, SETTING_gateway_backlog),
+                    .passed = node_shares_redis (self) ? &self->redis_clients : NULL,
+                    .clients_max = (uint32_t) s_number (self, SETTING_gateway_clients),
+                    .table = self->connections },
         .port = { .arg = self->gateway_own, .read = s_read, .exec = s_exec, .setting = s_setting },
         .note = node_note (self),
         .run = local_run,

@@ -15,6 +15,9 @@ node_start_http (zgrid_node_t *self)
                     .memory_process = settings_uint (self->settings, SETTING_memory_process),
                     .memory_entries = settings_uint (self->settings, SETTING_memory_entries) },
         .endpoint = endpoint,
+        .listens = node_has_http_port (self),
+        .passed = node_shares_http (self) ? &self->http_clients : NULL,
+        .connections = self->connections,
         .router_inproc = self->router_inproc,
         .keyring = node_keyring (self),
         .password_inproc = node_passwords (self),
@@ -27,7 +30,7 @@ node_start_http (zgrid_node_t *self)
     buf_clear (&why);
     if (!self->http)
         return false;
-    self->http_endpoint = actor_command (self->http, "ENDPOINT");
+    self->http_endpoint = args.listens ? actor_command (self->http, "ENDPOINT") : strdup (self->endpoint);
     return self->http_endpoint != NULL;
 }
 

@@ -21,7 +21,6 @@
 #include "storage/budget.h"
 #include "client/client_inner.h"
 #include "host/bridge.h"
-#include "host/fd_queue.h"
 #include "log.h"
 #include "settings.h"
 
@@ -60,8 +59,8 @@ struct zgrid_node {
     char *journal_inproc;
     bool view_unkept; // Used by the beacon: the last view could not be written
     node_gateway_t *gateway_own;
-    fd_queue_t redis_clients; // That came to the router
-    conn_queue_t subs;        // Connections of SUB sockets: the same
+    conn_table_t *connections;
+    conn_queue_t redis_clients, http_clients, subs; // Connections that the router passes on
     char *gateway_endpoint;
     char *http_endpoint; // NULL: none
     char *client_inprocs[NODE_ACTORS_MAX]; // Of the storage actors, for local clients
@@ -201,6 +200,12 @@ bool
 //  True if there are endpoints for remote clients.
 bool
     node_listens (const zgrid_node_t *self);
+//  True if HTTP is served at the router's port as well.
+bool
+    node_shares_http (const zgrid_node_t *self);
+//  False: http.endpoint names the port of node.client.
+bool
+    node_has_http_port (const zgrid_node_t *self);
 
 //  True if there are endpoints for other members.
 bool
@@ -274,12 +279,9 @@ bool
 //  True if there is an endpoint for Redis clients.
 bool
     node_has_gateway (const zgrid_node_t *self);
-//  Called before the router starts: the queue for connections of Redis clients. False: node_fail was called.
+//  True if Redis clients may come to the router's port.
 bool
-    node_open_redis_clients (zgrid_node_t *self);
-//  A client_socket_config_t.pass.
-bool
-    node_pass_redis_client (void *arg, int fd, tls_t *tls);
+    node_shares_redis (const zgrid_node_t *self);
 //  Starts the gateway, if configured, after the actors that it uses.
 bool
     node_start_gateway (zgrid_node_t *self);

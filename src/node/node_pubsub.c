@@ -21,6 +21,7 @@ s_start (zgrid_node_t *self, const char *endpoint, const char *mesh_endpoint)
         .node = self->id,
         .endpoint = endpoint,
         .clients = &self->subs,
+        .connections = self->connections,
         .mesh_endpoint = mesh_endpoint,
         .local_inproc = self->subscribe_inproc,
         .gateway_inproc = self->gateway_inproc,

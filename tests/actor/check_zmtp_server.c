@@ -22,16 +22,7 @@ static multipart_t s_message;
 static char *s_endpoint;
 static uint64_t s_now;
 static void *s_context;
-static int s_passed;
-
-static bool
-s_pass (void *arg, int fd, tls_t *tls)
-{
-    (void) arg;
-    (void) tls;
-    s_passed = fd;
-    return true;
-}
+static conn_queue_t s_passed;
 
 static void
 s_setup (void)
@@ -42,12 +33,12 @@ s_setup (void)
                                     .output_max = S_OUTPUT_MAX,
                                     .waiting = &s_waiting,
                                     .linger = 1000,
-                                    .pass = s_pass };
+                                    .redis = &s_passed };
     s_counters = (stats_t) { 0 };
     atomic_store (&s_waiting.bytes, 0);
     atomic_store (&s_waiting.most, UINT64_MAX);
     s_now = 1000;
-    s_passed = -1;
+    ck_assert (conn_queue_open (&s_passed));
     s_context = zmq_ctx_new ();
     s_server = zmtp_server_new (&config, &s_counters);
     ck_assert_ptr_nonnull (s_server);
@@ -59,6 +50,7 @@ s_setup (void)
 static void
 s_teardown (void)
 {
+    conn_queue_close (&s_passed);
     multipart_close (&s_message);
     zmtp_server_destroy (&s_server);
     ck_assert_uint_eq (atomic_load (&s_waiting.bytes), 0);
@@ -325,14 +317,15 @@ START_TEST (another_protocol_is_passed_on)
     char command[16] = "";
     ck_assert_int_eq (send (fd, "PING\r\n", 6, 0), 6);
 
-    for (int wait = 0; s_passed < 0; wait++) {
+    moved_conn_t moved;
+    for (int wait = 0; !conn_queue_take (&s_passed, &moved); wait++) {
         ck_assert_int_lt (wait, S_WAIT_MS / 10);
         ck_assert (!s_turn (10));
     }
 
-    ck_assert_int_eq (recv (s_passed, command, sizeof command, 0), 6);
+    ck_assert_int_eq (recv (moved.fd, command, sizeof command, 0), 6);
     ck_assert_str_eq (command, "PING\r\n");
-    close (s_passed);
+    moved_conn_close (&moved);
     close (fd);
 }
 END_TEST

@@ -1,10 +1,11 @@
 #!/usr/bin/python3 -B
-"""check_one_port: ZeroMQ clients, Redis clients and strangers at the port of node.client, on plain sockets.
+"""check_one_port: ZeroMQ clients, Redis clients, HTTP and strangers at the port of node.client, on plain sockets.
 
 SPDX-License-Identifier: MPL-2.0
 """
 import json
 import os
+import re
 import socket
 import subprocess
 import sys
@@ -14,6 +15,8 @@ BUILD = os.environ.get("ZGRID_BUILD", ".")
 SILENT = 1000
 GREETING = b"\xff" + bytes(8) + b"\x7f\x03\x00NULL" + bytes(48)
 READY = b"\x04\x1c\x05READY\x0bSocket-Type\0\0\0\x06DEALER"
+PAGE = b"GET /healthz HTTP/1.1\r\nHost: localhost\r\n\r\n"
+HTTP = ("--set", "http.endpoint=tcp://127.0.0.1:*")
 
 
 def start(*flags):
@@ -58,21 +61,79 @@ def zmtp_ping(port):
     return time.monotonic() - began
 
 
+def tool(port, *words):
+    return subprocess.run([BUILD + "/zgrid", "--server", "tcp://127.0.0.1:%d" % port, "--json", *words],
+                          capture_output=True, text=True)
+
+
+def clients(port):
+    return {row["client"]: row for row in json.loads(tool(port, "clients").stdout)["rows"]}
+
+
+def drain(link):
+    """Reads until the connection ends."""
+    try:
+        while link.recv(1 << 20):
+            pass
+    except ConnectionResetError:
+        pass
+
+
 def check_disconnect(port):
-    """An operator closes a connection, by its number in `zgrid clients`."""
-    def tool(*words):
-        return subprocess.run([BUILD + "/zgrid", "--server", "tcp://127.0.0.1:%d" % port, "--json", *words],
-                              capture_output=True, text=True)
-    with connect(port, GREETING + READY) as link:
-        assert read(link, 64 + 30)[:1] == b"\xff"
-        link.sendall(b"\x00\x0aZG\x01\x92\x01\xa4PING")
-        assert read(link, 2)
-        rows = json.loads(tool("clients").stdout)["rows"]
-        oldest = max((row for row in rows if row["address"] != "local"), key=lambda row: row["idle_ms"])
-        assert tool("disconnect", oldest["client"]).returncode == 0
-        while read(link, 1):
-            pass  # The rest of the answer, then the end
-        assert tool("disconnect", oldest["client"]).returncode == 1
+    """Each connection is in `zgrid clients`, and an operator closes it by its number there."""
+    ping = GREETING + READY + b"\x00\x0aZG\x01\x92\x01\xa4PING"
+    subscribe = GREETING + b"\x04\x19\x05READY\x0bSocket-Type\0\0\0\x03SUB" + b"\x00\x02\x01c"
+    storage = int(re.search(r"127.0.0.1:(\d+)", tool(port, "routes").stdout).group(1))
+    for door, at, first, messages in (("redis", port, b"PING\r\nPING\r\n", 2), ("http", port, PAGE, 1),
+                                      ("pubsub", port, subscribe, 1), ("storage", storage, ping, 1),
+                                      ("storage", storage, GREETING + READY, 0), ("router", port, ping, 1)):
+        before, until, rows = clients(port), time.monotonic() + 20, []
+        with connect(at, first) as link:
+            assert read(link, 1)
+            while not rows:  # The tool's own connections have sent more bytes, in HELLO and STATS
+                assert time.monotonic() < until, (door, clients(port))
+                rows = [row for client, row in clients(port).items()
+                        if client not in before and row["door"].startswith(door) and row["messages"] == messages
+                        and row["bytes_in"] <= (10 if first.startswith(GREETING + READY) else len(first))
+                        and row["address"] == "127.0.0.1" and (messages or door != "router")]
+            assert len(rows) == 1, rows
+            assert tool(port, "disconnect", rows[0]["client"]).returncode == 0
+            drain(link)
+            assert tool(port, "disconnect", rows[0]["client"]).returncode == 1
+    assert tool(port, "disconnect", "no number").returncode == 1
+
+
+def check_http(port):
+    """Pages at the port of clients; what only looks like a request for one is a command."""
+    with connect(port) as link:
+        link.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        for byte in PAGE:
+            link.sendall(bytes([byte]))
+            zmtp_ping(port)  # The router has seen this byte alone
+        assert read(link, 12) == b"HTTP/1.1 200"
+    with connect(port) as link:
+        redis(link, b"SET /healthz 1\r\nGET /healthz\r\n", b"+OK\r\n$1\r\n1\r\n")
+    with connect(port, b"POST / HTTP/1.1\r\nHost: localhost\r\n\r\nSET /healthz 2\r\n") as page:
+        assert read(page, 12) == b"HTTP/1.1 405"
+    with connect(port) as link:
+        redis(link, b"*2\r\n$3\r\nGET\r\n$8\r\n/healthz\r\n", b"$1\r\n1\r\n")
+    with connect(port, b"GET /half") as link:
+        assert read(link, 1) == b"", "half a line has the deadline of a handshake"
+
+
+def check_one_bound(port):
+    """Redis subscribers that do not read count towards limits.waiting_bytes, far below their own limits."""
+    deaf = [connect(port) for _ in range(4)]
+    for link in deaf:
+        redis(link, b"SUBSCRIBE c\r\n", b"*3\r\n$9\r\nsubscribe\r\n$1\r\nc\r\n:1\r\n")
+    with connect(port) as link:
+        for _ in range(250):  # 16 MB: half of gateway.pubsub_hard
+            link.sendall(b"*3\r\n$7\r\nPUBLISH\r\n$1\r\nc\r\n$65536\r\n" + bytes(65536) + b"\r\n")
+            assert read(link, 4)[:1] == b":"
+    for link in deaf:
+        drain(link)
+        link.close()
+    assert json.loads(tool(port, "stats").stdout)["gateway_slow"] == len(deaf)
 
 
 def check_protocols(port):
@@ -115,7 +176,8 @@ def check_password(port):
 
 
 def main():
-    for flags, check in ((), check_protocols), ((), check_times), ((), check_disconnect), ((), check_strangers), \
+    for flags, check in ((), check_protocols), ((), check_times), (HTTP, check_disconnect), ((), check_strangers), \
+                        (HTTP, check_http), (("--set", "limits.waiting_bytes=1048576"), check_one_bound), \
                         (("--set", "gateway.password=x"), check_password):
         server, port = start(*flags)
         try:
@@ -125,9 +187,17 @@ def main():
         finally:
             server.terminate()
             assert server.wait(60) == 0
-    server, port = start("--set", "gateway.shared=false")
+    server, port = start("--set", "gateway.shared=false", *HTTP)
+    with connect(port, PAGE) as link:
+        assert read(link, 12) == b"HTTP/1.1 200"
     with connect(port, b"PING\r\n") as link:
         assert read(link, 1) == b"", "Redis clients are not wanted there"
+    server.terminate()
+    assert server.wait(60) == 0
+    same = "tcp://127.0.0.1:%d" % port
+    server, port = start("--client", same, "--set", "http.endpoint=" + same)
+    with connect(port, PAGE) as link:
+        assert read(link, 12) == b"HTTP/1.1 200", "pages need no port of their own"
     server.terminate()
     return server.wait(60)
 

@@ -156,7 +156,7 @@ is "operations, not counted but at the router" "op" \
     "$(tool stats operations | grep -v HELLO | grep -v ROUTES | awk '{ print $1 }')"
 is "maps, nevertheless" "1" "$(tool stats maps | cell entries default)"
 is "latencies, not taken" "2" "$(tool latency | grep -c 'mean us')"
-is "clients, not known" "1" "$(tool clients | grep -c .)"
+matches "clients, those that are connected" '.* router +127\.0\.0\.1 .*' "$(tool clients | grep router)"
 stop
 
 sum_up

@@ -46,6 +46,11 @@ TESTS += tests/unit/check_zap
 tests_unit_check_zap_CPPFLAGS = $(UNIT_CPPFLAGS)
 tests_unit_check_zap_LDADD = $(UNIT_LIBS)
 
+check_PROGRAMS += tests/unit/check_first_line
+TESTS += tests/unit/check_first_line
+tests_unit_check_first_line_CPPFLAGS = $(UNIT_CPPFLAGS)
+tests_unit_check_first_line_LDADD = $(UNIT_LIBS)
+
 check_PROGRAMS += tests/unit/check_zmtp
 TESTS += tests/unit/check_zmtp
 tests_unit_check_zmtp_CPPFLAGS = $(UNIT_CPPFLAGS)

@@ -58,6 +58,12 @@ s_protocol_read (void *connection, size_t size)
     http_connection_read (connection, size);
 }
 
+static uint64_t
+s_protocol_requests (const void *connection)
+{
+    return http_connection_requests (connection);
+}
+
 static void
 s_protocol_finish (void *connection)
 {
@@ -116,10 +122,18 @@ s_protocol_refuse (void *service)
                       "Content-Type: text/plain\r\n\r\ntoo many connections\n");
 }
 
-static const tcp_protocol_t s_protocol = { .open = s_protocol_open,
+static void
+s_protocol_count_slow (void *service)
+{
+    http_stats (service)->slow++;
+}
+
+static const tcp_protocol_t s_protocol = { .door = "http",
+                                           .open = s_protocol_open,
                                            .close = s_protocol_close,
                                            .room = s_protocol_room,
                                            .read = s_protocol_read,
+                                           .requests = s_protocol_requests,
                                            .finish = s_protocol_finish,
                                            .wants = s_protocol_wants,
                                            .output = s_protocol_output,
@@ -128,7 +142,8 @@ static const tcp_protocol_t s_protocol = { .open = s_protocol_open,
                                            .refused = s_protocol_refused,
                                            .has_room = s_protocol_has_room,
                                            .ready = s_protocol_ready,
-                                           .refuse = s_protocol_refuse };
+                                           .refuse = s_protocol_refuse,
+                                           .count_slow = s_protocol_count_slow };
 
 //  ------------------------------------------------------------------------------------------------
 //  Users
@@ -183,7 +198,12 @@ s_make (s_http_t *self, const http_actor_args_t *given, buf_t *why)
     bool local = endpoint_read (bytes_str (given->endpoint), &endpoint) == NULL
                  && endpoint_is_loopback (&endpoint);
     self->status = given->status;
-    self->server = tcp_server_new (&s_protocol, given->endpoint, S_BACKLOG, -1, S_CONNECTIONS_MAX, why);
+    tcp_server_config_t server = { .endpoint = given->listens ? given->endpoint : NULL,
+                                   .backlog = S_BACKLOG,
+                                   .passed = given->passed,
+                                   .clients_max = S_CONNECTIONS_MAX,
+                                   .table = given->connections };
+    self->server = tcp_server_new (&s_protocol, &server, why);
     self->http = self->server ? http_new (local) : NULL;
     site_config_t config = given->config;
     config.visitors = (visitors_t) { .arg = self, .prove = s_prove };

@@ -5,6 +5,8 @@
 #define HTTP_ACTOR_H_INCLUDED
 
 #include "actors/runtime/actor.h"
+#include "actors/runtime/conn_queue.h"
+#include "actors/runtime/conn_table.h"
 #include "host/keyring.h"
 #include "http/site.h"
 
@@ -18,6 +20,9 @@ typedef struct {
 typedef struct {
     site_config_t config;      // visitors are set by the actor
     const char *endpoint;      // tcp_server.h
+    bool listens;              // There. False: it is the router's
+    const conn_queue_t *passed; // Connections that came to the router; NULL: none. Not owned
+    conn_table_t *connections; // Lists the connections; NULL: none does. Not owned
     const char *router_inproc; // Must be bound before the start
     keyring_t *keyring;        // Users; NULL: there are none
     const char *password_inproc; // password_actor.h, if there are users. Must be bound before the start

@@ -421,6 +421,7 @@ s_make_clients (pubsub_actor_t *self, const pubsub_actor_args_t *given)
                                     .names_max = given->names_max };
     subscribers_port_t port = pubsub_subscribers_port (self->pubsub);
     sub_server_config_t options = { .queue = given->clients,
+                                    .table = given->connections,
                                     .keyring = given->keyring,
                                     .queue_max = given->queue_max,
                                     .linger = S_LINGER_MS,

@@ -17,6 +17,7 @@
 
 #include "actors/runtime/actor.h"
 #include "actors/runtime/conn_queue.h"
+#include "actors/runtime/conn_table.h"
 #include "actors/runtime/log_fn.h"
 #include "host/keyring.h"
 
@@ -47,6 +48,7 @@ typedef struct {
     node_id_t node; // This member
     const char *endpoint; // For subscribers; NULL: only inproc
     const conn_queue_t *clients; // Subscribers who came to the port for clients; NULL: none. Not owned
+    conn_table_t *connections;   // Lists them; NULL: none does. Not owned
     const char *mesh_endpoint; // For other members (tcp); NULL: a node without cluster
     const char *local_inproc; // For subscribers in this process
     const char *gateway_inproc; // For the gateway, which subscribes for many clients; NULL: there is none

@@ -15,8 +15,7 @@
 struct sub_server {
     zmtp_server_t *server;
     subscribers_t *subscribers;
-    waiting_t waiting; // Unsent bytes of all: apart from replies, which slow subscribers must not delay
-    stats_t counters;  // Of the server: nobody reads them
+    stats_t counters; // Of the server: nobody reads them
     multipart_t frames;
     keyring_t *keyring;
     const keyring_state_t *users; // Of it, and its version
@@ -53,7 +52,11 @@ sub_server_new (const sub_server_config_t *config)
     zmtp_server_config_t server = { .frame_max = SUBSCRIBERS_FRAME_MAX + 1,
                                     .message_max = 2 * SUBSCRIBERS_FRAME_MAX,
                                     .output_max = config->queue_max,
-                                    .waiting = &self->waiting,
+                                    .waiting = inflight_replies_waiting (),
+                                    .yields = true,
+                                    .table = config->table,
+                                    .door = "pubsub",
+                                    .counts = true,
                                     .linger = config->linger,
                                     .from = config->queue,
                                     .gone = s_gone,
@@ -150,7 +153,6 @@ uint64_t
 sub_server_turn (sub_server_t *self, uint64_t now)
 {
     self->now = now;
-    atomic_store (&self->waiting.most, atomic_load (&inflight_replies_waiting ()->most)); // May change
     if (self->keyring && keyring_version (self->keyring) != self->users_version) {
         s_change_t change = { .before = self->users };
         change.now = self->users = keyring_take (self->keyring, &self->users_version);

@@ -6,11 +6,13 @@
 #define SUB_SERVER_H_INCLUDED
 
 #include "actors/runtime/conn_queue.h"
+#include "actors/runtime/conn_table.h"
 #include "host/keyring.h"
 #include "pubsub/subscribers.h"
 
 typedef struct {
     const conn_queue_t *queue;  // NULL: nobody comes. Not owned
+    conn_table_t *table;        // Lists the connections. NULL: none does. Not owned
     keyring_t *keyring;         // Keys and rights of users; NULL: there are no keys. Not owned
     uint64_t queue_max;         // Unsent bytes for one subscriber; above it messages are lost
     int linger;                 // Milliseconds for sending them at the end

@@ -291,8 +291,7 @@ static bool
 s_make (s_gateway_t *self, const gateway_actor_args_t *given, buf_t *why)
 {
     node_msg_t here = { .kind = NODE_MSG_HERE, .index = NODE_MSG_GATEWAY };
-    uint32_t most = given->config.connections_max;
-    self->server = tcp_server_new (&redis_tcp, given->endpoint, given->backlog, given->passed, most, why);
+    self->server = tcp_server_new (&redis_tcp, &given->server, why);
     self->router = self->server ? s_connect (given->router_inproc) : NULL;
     self->beacon = self->router ? s_connect (given->beacon_inproc) : NULL;
     if (!self->beacon)
@@ -304,7 +303,7 @@ s_make (s_gateway_t *self, const gateway_actor_args_t *given, buf_t *why)
     if (given->hear_inproc && !(self->xpub = redis_subscriber_new (given->hear_inproc)))
         return false;
     gateway_config_t config = given->config;
-    if (given->endpoint)
+    if (given->server.endpoint)
         config.port = tcp_server_port (self->server);
     config.connections_max = tcp_server_most (self->server);
     s_random (NULL, config.seed, sizeof config.seed);

@@ -8,6 +8,7 @@
 #include "actors/runtime/actor.h"
 #include "actors/runtime/denial_log.h"
 #include "actors/runtime/log_fn.h"
+#include "actors/runtime/tcp_server.h"
 #include "wire/run_fn.h"
 #include "host/keyring.h"
 #include "redis/gateway.h"
@@ -22,9 +23,7 @@ typedef struct {
 typedef struct {
     gateway_config_t config; // Its strings must outlive the actor; connections_max and seed are set by it,
                              // and port if there is an endpoint
-    const char *endpoint;    // tcp_server.h; NULL: clients only come by `passed`
-    int passed;              // Connections accepted by the router (host/fd_queue.h); -1: none
-    int backlog;             // Queue of connections not accepted yet
+    tcp_server_config_t server;
     gateway_port_t port;     // read, exec and setting, with their arg; the others are set by the actor
     log_fn_t note;           // Writes to the log
     run_fn *run;             // local_run: executes requests on this thread

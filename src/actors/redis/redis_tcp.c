@@ -32,6 +32,12 @@ s_read (void *connection, size_t size)
     redis_connection_read (connection, size);
 }
 
+static uint64_t
+s_requests (const void *connection)
+{
+    return redis_connection_commands (connection);
+}
+
 static void
 s_finish (void *connection)
 {
@@ -89,10 +95,18 @@ s_refuse (void *service)
     return bytes_str ("-ERR max number of clients reached\r\n");
 }
 
-const tcp_protocol_t redis_tcp = { .open = s_open,
+static void
+s_count_slow (void *service)
+{
+    gateway_stats (service)->slow++;
+}
+
+const tcp_protocol_t redis_tcp = { .door = "redis",
+                                   .open = s_open,
                                    .close = s_close,
                                    .room = s_room,
                                    .read = s_read,
+                                   .requests = s_requests,
                                    .finish = s_finish,
                                    .wants = s_wants,
                                    .output = s_output,
@@ -101,4 +115,5 @@ const tcp_protocol_t redis_tcp = { .open = s_open,
                                    .refused = s_refused,
                                    .has_room = s_has_room,
                                    .ready = s_ready,
-                                   .refuse = s_refuse };
+                                   .refuse = s_refuse,
+                                   .count_slow = s_count_slow };

@@ -76,7 +76,10 @@ s_create (const void *args, buf_t *why)
         buf_add (why, "cannot reach the pubsub actor", 29);
     else if (router_join (self, given, why)) {
         const char *endpoints[] = { given->client_endpoint, given->client_inproc };
-        self->clients = client_socket_new (&given->client_socket, endpoints, 2, &self->counters, why);
+        client_socket_config_t clients = given->client_socket;
+        clients.door = "router";
+        self->connections = clients.table;
+        self->clients = client_socket_new (&clients, endpoints, 2, &self->counters, why);
     }
     if (!self->clients)
         s_destroy ((void **) &self);

@@ -195,7 +195,7 @@ s_refuse (router_t *self, group_t *group, uint64_t id, unsigned status, const ch
     forward_said (group, 1);
 }
 
-//  ADMIN with "disconnect" and a client's number concerns connections of this router. False: another request.
+//  ADMIN with "disconnect" and a client's number concerns this member only. False: another request.
 static bool
 s_disconnect (router_t *self, group_t *group, const request_t *request)
 {
@@ -206,12 +206,12 @@ s_disconnect (router_t *self, group_t *group, const request_t *request)
         || !mp_bytes (&reader, &word) || !bytes_equal (word, bytes_str ("disconnect"))
         || !mp_bytes (&reader, &client))
         return false;
-    if (client_socket_disconnect (self->clients, client, self->now)) {
+    if (conn_table_disconnect (self->connections, client)) {
         wire_reply (forward_replies (group), request->id, ZGRID_OK, value_nil (), 0, NULL);
         forward_said (group, 1);
     } else
         s_refuse (self, group, request->id, ZGRID_NOTFOUND,
-                  "the router of this member has no connection over TCP with that number");
+                  "this member has no open connection with that number");
     return true;
 }
 

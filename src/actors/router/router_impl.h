@@ -49,6 +49,7 @@ typedef enum {
 
 typedef struct {
     client_socket_t *clients;
+    conn_table_t *connections; // Of all clients of the node; not owned
     stats_t counters;
     fan_in_t *fan_in;
     router_storage_t *storages;

@@ -292,7 +292,9 @@ static void
 s_sheet (router_t *self, stats_table_t *sheet, buf_t *out)
 {
     stats_table_id_t which = stats_table_which (sheet);
-    if ((which == SHEET_clients && !client_socket_report (self->clients, "router", sheet, self->now))
+    if ((which == SHEET_clients
+         && !(client_socket_report (self->clients, sheet, self->now)
+              && conn_table_report (self->connections, sheet, self->now)))
         || (which == SHEET_operations && !s_operations (self, sheet)))
         out->failed = true;
     else

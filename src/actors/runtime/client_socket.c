@@ -20,6 +20,7 @@ struct client_socket {
     void *socket;
     void *handle; // The same, for libzmq
     zmtp_server_t *server;
+    const char *door;
     int linger;
     backpressure_t *flow;
     inflight_replies_t *large;
@@ -74,8 +75,11 @@ s_make_server (const client_socket_config_t *config, stats_t *counters)
                                     .output_max = config->large_max,
                                     .waiting = inflight_replies_waiting (),
                                     .linger = config->linger,
-                                    .pass = config->pass,
-                                    .pass_arg = config->pass_arg,
+                                    .table = config->table,
+                                    .door = config->door,
+                                    .counts = !config->client_stats_max,
+                                    .redis = config->redis,
+                                    .http = config->http,
                                     .subs = config->subs,
                                     .curve = config->curve };
     return zmtp_server_new (&server, counters);
@@ -91,6 +95,7 @@ client_socket_new (const client_socket_config_t *config, const char *const *endp
         return NULL;
     }
     self->counters = counters;
+    self->door = config->door;
     self->linger = config->linger;
     self->keyring = config->keyring;
     self->denials = config->denials;
@@ -364,22 +369,7 @@ client_socket_flight (client_socket_t *self, bytes_t route, int64_t change)
 }
 
 bool
-client_socket_disconnect (client_socket_t *self, bytes_t number, uint64_t now)
-{
-    const client_stat_t *client;
-    char id[2 * sizeof client->route + 1];
-    self->sender = NULL; // It may be removed
-    for (uint32_t at = 0; self->client_stats && (client = client_stats_at (self->client_stats, at, now));
-         at++) {
-        bytes_t route = bytes_of (client->route, client->route_size);
-        if (bytes_equal (number, bytes_str (stats_request_hex (route, id, sizeof id))))
-            return zmtp_server_disconnect (self->server, route);
-    }
-    return false;
-}
-
-bool
-client_socket_report (client_socket_t *self, const char *name, stats_table_t *sheet, uint64_t now)
+client_socket_report (client_socket_t *self, stats_table_t *sheet, uint64_t now)
 {
     const client_stat_t *client;
     char id[2 * sizeof client->route + 1];
@@ -392,7 +382,7 @@ client_socket_report (client_socket_t *self, const char *name, stats_table_t *sh
                            + zmtp_server_unread (self->server, route);
         cell_t cells[STATS_TABLE_COLUMNS_MAX] = {
             [CELL_clients_client] = { .bytes = bytes_str (stats_request_hex (route, id, sizeof id)) },
-            [CELL_clients_door] = { .bytes = bytes_str (name) },
+            [CELL_clients_door] = { .bytes = bytes_str (self->door) },
             [CELL_clients_address] = { .bytes = bytes_str (client->address) },
             [CELL_clients_messages] = { .number = client->messages },
             [CELL_clients_records] = { .number = client->records },

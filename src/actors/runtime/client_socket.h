@@ -8,6 +8,7 @@
 
 #include "clients/backpressure.h"
 #include "conn_queue.h"
+#include "conn_table.h"
 #include "denial_log.h"
 #include "multipart.h"
 #include "clients/client_stats.h"
@@ -24,10 +25,9 @@ typedef struct {
     int io_affinity;     // 0: any I/O thread
     int linger;          // Milliseconds for sending queued replies when it is closed
     uint32_t client_stats_max; // Clients with their own statistics; 0: none
-    //  Takes over a TCP connection that does not speak ZMTP (zmtp_server.h). NULL: it is closed
-    bool (*pass) (void *arg, int fd, tls_t *tls);
-    void *pass_arg;
-    const conn_queue_t *subs; // Takes the connections of SUB sockets. NULL: they are refused. Not owned
+    const char *door;    // Its name in the table `clients`. Not owned
+    conn_table_t *table; // Lists its connections over TCP and ipc. NULL: none does. Not owned
+    const conn_queue_t *redis, *http, *subs; // Take the connections of other clients (zmtp_server.h)
     const curve_config_t *curve; // Keys of the server; NULL: no encryption. Not owned
     keyring_t *keyring;          // Keys and rights of users; NULL: there are no keys. Not owned
     denial_log_t *denials;       // Then. Not owned
@@ -103,17 +103,13 @@ backpressure_sent_t
 void
     client_socket_records (client_socket_t *self, uint64_t records);
 
-//  Closes a connection over TCP or ipc by its number in the table clients. False: there is none.
-bool
-    client_socket_disconnect (client_socket_t *self, bytes_t number, uint64_t now);
-
 //  Changes a client's number of requests in flight.
 void
     client_socket_flight (client_socket_t *self, bytes_t route, int64_t change);
 
-//  Adds the rows of the table `clients`; name: of this client socket. False without memory.
+//  Adds the rows of the table `clients`, with what it counts of each client. False without memory.
 bool
-    client_socket_report (client_socket_t *self, const char *name, stats_table_t *sheet, uint64_t now);
+    client_socket_report (client_socket_t *self, stats_table_t *sheet, uint64_t now);
 
 //  Retries sending queued replies. Returns as backpressure_next.
 uint64_t

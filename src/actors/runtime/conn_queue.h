@@ -1,5 +1,5 @@
-//  conn_queue: passes open connections of ZMTP from one thread's zmtp_server to that of another, which polls
-//  the queue's own descriptor.
+//  conn_queue: passes open connections from the router's zmtp_server to the server of another thread, which
+//  polls the queue's own descriptor.
 //  SPDX-License-Identifier: MPL-2.0
 #ifndef CONN_QUEUE_H_INCLUDED
 #define CONN_QUEUE_H_INCLUDED
@@ -10,7 +10,7 @@
 typedef struct {
     int fd;
     tls_t *tls; // NULL: not encrypted by TLS
-    zmtp_t peer;
+    zmtp_t peer; // All zero if it speaks another protocol
     buf_t in; // Received, but not looked at
 } moved_conn_t;
 

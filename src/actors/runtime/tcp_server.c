@@ -14,9 +14,9 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "host/fd_queue.h"
 #include "host/files.h"
 #include "base/mem.h"
+#include "inflight_replies.h"
 
 #define S_EVENTS 512               // Per turn
 #define S_ACCEPTS 64               // Per turn
@@ -39,12 +39,15 @@ typedef struct conn {
     uint64_t discarded; // Bytes received after the error
     bool paused;        // In the list of connections that are read without an event, if at all
     LIST_ENTRY (conn) all, pauses;
+    conn_entry_t entry;
 } tcp_conn_t;
 
 struct server {
     const tcp_protocol_t *protocol;
     void *service; // NULL: not open yet
-    int epoll, listener, passed;
+    int epoll, listener;
+    const conn_queue_t *passed;
+    conn_table_t *table;
     bool guarded; // The first byte tells whether a client speaks TLS
     const certificate_t *certificate;
     int steps;             // Of handshakes, in this turn
@@ -93,8 +96,7 @@ s_bind (tcp_server_t *self, const char *endpoint, int backlog, buf_t *why)
 }
 
 tcp_server_t *
-tcp_server_new (const tcp_protocol_t *protocol, const char *endpoint, int backlog, int passed,
-                uint32_t clients_max, buf_t *why)
+tcp_server_new (const tcp_protocol_t *protocol, const tcp_server_config_t *config, buf_t *why)
 {
     tcp_server_t *self = mem_alloc_zero (1, sizeof (tcp_server_t));
     if (!self) {
@@ -102,9 +104,10 @@ tcp_server_new (const tcp_protocol_t *protocol, const char *endpoint, int backlo
         return NULL;
     }
     self->protocol = protocol;
-    self->passed = passed;
-    self->listener = endpoint ? s_bind (self, endpoint, backlog, why) : -1;
-    bool bound = !endpoint || self->listener >= 0;
+    self->passed = config->passed;
+    self->table = config->table;
+    self->listener = config->endpoint ? s_bind (self, config->endpoint, config->backlog, why) : -1;
+    bool bound = !config->endpoint || self->listener >= 0;
     self->epoll = bound ? epoll_create1 (EPOLL_CLOEXEC) : -1;
     self->farewell = UINT64_MAX;
     if (bound && self->epoll < 0)
@@ -112,7 +115,7 @@ tcp_server_new (const tcp_protocol_t *protocol, const char *endpoint, int backlo
     if (self->epoll < 0)
         tcp_server_destroy (&self);
     else
-        self->most = s_most (clients_max);
+        self->most = s_most (config->clients_max);
     return self;
 }
 
@@ -134,9 +137,25 @@ s_pause (tcp_server_t *self, tcp_conn_t *conn)
     LIST_INSERT_HEAD (&self->paused, conn, pauses);
 }
 
+//  Output that the socket has not taken counts towards the limit for all clients. False: that is exceeded,
+//  and more waits for this client than before.
+static bool
+s_count (tcp_conn_t *conn, uint64_t unsent)
+{
+    uint64_t before = atomic_load_explicit (&conn->entry.waiting_bytes, memory_order_relaxed);
+    if (unsent == before)
+        return true;
+    waiting_t *all = inflight_replies_waiting ();
+    conn_entry_set (&conn->entry.waiting_bytes, unsent);
+    uint64_t others = atomic_fetch_add (&all->bytes, unsent - before) - before;
+    return unsent < before || others + unsent <= atomic_load (&all->most);
+}
+
 static void
 s_end (tcp_server_t *self, tcp_conn_t *conn)
 {
+    conn_table_remove (self->table, &conn->entry);
+    s_count (conn, 0);
     s_unpause (self, conn);
     if (conn->waited & EPOLLOUT)
         self->unwritten--;
@@ -222,8 +241,8 @@ s_listen (tcp_server_t *self, bool on)
     struct epoll_event event = { .events = EPOLLIN, .data.ptr = NULL };
     bool changed = self->listener < 0 || epoll_ctl (self->epoll, change, self->listener, &event) == 0;
     event.data.ptr = &self->passed;
-    if (self->passed >= 0)
-        changed = epoll_ctl (self->epoll, change, self->passed, &event) == 0 && changed;
+    if (self->passed)
+        changed = epoll_ctl (self->epoll, change, self->passed->out, &event) == 0 && changed;
     if (changed)
         self->listening = on;
 }
@@ -273,9 +292,9 @@ s_begin (tcp_server_t *self, tcp_conn_t *conn)
     return conn->connection != NULL;
 }
 
-//  known: its first byte has been looked at. False: out of memory or descriptors; the caller keeps fd and
+//  known: its first byte has been looked at. NULL: out of memory or descriptors; the caller keeps fd and
 //  tls.
-static bool
+static tcp_conn_t *
 s_add (tcp_server_t *self, int fd, tls_t *tls, bool known)
 {
     int on = 1;
@@ -283,14 +302,14 @@ s_add (tcp_server_t *self, int fd, tls_t *tls, bool known)
     setsockopt (fd, SOL_SOCKET, SO_KEEPALIVE, &on, sizeof on);
     tcp_conn_t *conn = mem_alloc_zero (1, sizeof (tcp_conn_t));
     if (!conn)
-        return false;
+        return NULL;
     struct epoll_event event = { .events = EPOLLIN, .data.ptr = conn };
     *conn = (tcp_conn_t) { .fd = fd, .tls = tls, .waited = EPOLLIN };
     if ((known && !s_begin (self, conn)) || epoll_ctl (self->epoll, EPOLL_CTL_ADD, fd, &event) != 0) {
         if (conn->connection)
             self->protocol->close (conn->connection);
         mem_free (conn);
-        return false;
+        return NULL;
     }
     if (!known) {
         conn->farewell = self->now + TLS_HANDSHAKE_MS;
@@ -300,7 +319,9 @@ s_add (tcp_server_t *self, int fd, tls_t *tls, bool known)
         s_pause (self, conn);
     LIST_INSERT_HEAD (&self->all, conn, all);
     self->count++;
-    return true;
+    conn_entry_init (&conn->entry, fd, self->protocol->door, 0, self->now);
+    conn_table_add (self->table, &conn->entry);
+    return conn;
 }
 
 //  Refuses a connection above the limit of clients, with the protocol's error.
@@ -314,15 +335,44 @@ s_refuse (tcp_server_t *self, int fd, tls_t *tls)
     close (fd);
 }
 
+//  `size` bytes have been put into the protocol's buffer.
+static void
+s_received (const tcp_server_t *self, tcp_conn_t *conn, size_t size)
+{
+    self->protocol->read (conn->connection, size);
+    conn_entry_add (&conn->entry.bytes_in, size);
+    conn_entry_set (&conn->entry.messages, self->protocol->requests (conn->connection));
+    conn_entry_set (&conn->entry.last, self->now);
+}
+
+//  Gives the protocol what the router has read already. False: out of memory.
+static bool
+s_replay (const tcp_server_t *self, tcp_conn_t *conn, bytes_t received)
+{
+    size_t room = 0;
+    if (received.size == 0 || self->protocol->end (conn->connection) != TCP_OPEN)
+        return true;
+    uint8_t *at = self->protocol->room (conn->connection, &room);
+    if (room < received.size)
+        return false;
+    memcpy (at, received.data, received.size);
+    s_received (self, conn, received.size);
+    return true;
+}
+
 //  Connections that came to the router's port and do not speak ZMTP.
 static void
 s_take_passed (tcp_server_t *self)
 {
-    int fd;
-    tls_t *tls;
-    for (int count = 0; count < S_ACCEPTS && (fd = fd_queue_take (self->passed, &tls)) >= 0; count++)
-        if (self->count >= self->most || !s_add (self, fd, tls, true))
-            s_refuse (self, fd, tls);
+    moved_conn_t moved;
+    for (int count = 0; count < S_ACCEPTS && conn_queue_take (self->passed, &moved); count++) {
+        tcp_conn_t *conn = self->count < self->most ? s_add (self, moved.fd, moved.tls, true) : NULL;
+        if (!conn)
+            s_refuse (self, moved.fd, moved.tls);
+        else if (!s_replay (self, conn, buf_bytes (&moved.in)))
+            s_end (self, conn);
+        buf_clear (&moved.in);
+    }
 }
 
 //  Without descriptors, connections wait in the kernel's queue.
@@ -378,7 +428,7 @@ s_read_socket (tcp_server_t *self, tcp_conn_t *conn)
             s_wait_for (self, conn, conn->waited & EPOLLOUT);
             return true;
         }
-        self->protocol->read (conn->connection, (size_t) size);
+        s_received (self, conn, (size_t) size);
         if ((size_t) size < room || self->protocol->end (conn->connection) != TCP_OPEN)
             return true;
     }
@@ -482,12 +532,15 @@ s_write (tcp_server_t *self, tcp_conn_t *conn)
             continue;
         if (size < 0 && (errno == EAGAIN || errno == EWOULDBLOCK)) {
             s_wait_for (self, conn, conn->waited | EPOLLOUT);
+            s_count (conn, output.size); // One reply is always allowed
             return true;
         }
         if (size < 0)
             return false;
         self->protocol->wrote (conn->connection, (size_t) size);
+        conn_entry_add (&conn->entry.bytes_out, (uint64_t) size);
     }
+    s_count (conn, 0);
     if (self->protocol->end (conn->connection) != TCP_OPEN)
         return s_part (self, conn);
     s_wait_for (self, conn, conn->waited & ~(uint32_t) EPOLLOUT);
@@ -536,10 +589,16 @@ tcp_server_write (tcp_server_t *self)
     bool any = false;
     while (self->service && (conn = self->protocol->ready (self->service))) {
         any = true;
-        //  The rest is written when the descriptor is writable
+        bool alive;
         if (!(conn->waited & EPOLLOUT) || self->protocol->end (conn->connection) == TCP_DEAD)
-            if (!s_write (self, conn))
-                s_end (self, conn);
+            alive = s_write (self, conn);
+        else { // The rest is written when the descriptor is writable
+            alive = s_count (conn, self->protocol->output (conn->connection).size);
+            if (!alive)
+                self->protocol->count_slow (self->service);
+        }
+        if (!alive)
+            s_end (self, conn);
     }
     return any;
 }

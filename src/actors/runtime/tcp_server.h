@@ -6,7 +6,8 @@
 #define TCP_SERVER_H_INCLUDED
 
 #include "base/buf.h"
-#include "host/tls.h"
+#include "conn_queue.h"
+#include "conn_table.h"
 #include "tcp_listen.h"
 
 //  TCP_LAST: close the connection when all output is written. TCP_DEAD: close it now.
@@ -14,6 +15,7 @@ typedef enum { TCP_OPEN, TCP_LAST, TCP_DEAD } tcp_end_t;
 
 //  The functions of a protocol. A service has the connections; they are pure logic.
 typedef struct {
+    const char *door; // Its name in the table `clients`
     //  address, local: "host:port", to be copied. sealed: it is encrypted. owner: returned by `ready`. NULL:
     //  out of memory.
     void *(*open) (void *service, const char *address, const char *local, bool sealed, void *owner);
@@ -22,6 +24,8 @@ typedef struct {
     uint8_t *(*room) (void *connection, size_t *room);
     //  Processes `size` bytes read into that buffer.
     void (*read) (void *connection, size_t size);
+    //  Requests so far.
+    uint64_t (*requests) (const void *connection);
     //  The client has closed its side.
     void (*finish) (void *connection);
     //  False: stop reading for now.
@@ -38,17 +42,25 @@ typedef struct {
     void *(*ready) (void *service);
     //  Counts a connection above the limit; returns the error that is sent to it.
     bytes_t (*refuse) (void *service);
+    //  Counts a connection that is closed because limits.waiting_bytes is reached.
+    void (*count_slow) (void *service);
 } tcp_protocol_t;
 
 typedef struct server tcp_server_t;
 
-//  Binds and listens; endpoint: "tcp://HOST:PORT", HOST * for all addresses, PORT 0 or * for one chosen by
-//  the system; NULL: does not listen. passed: a queue of accepted connections (host/fd_queue.h), not owned;
-//  -1: none. clients_max: maximum number of connections; the process's descriptors may allow fewer. NULL:
-//  failed, see why. The caller owns it.
+typedef struct {
+    //  "tcp://HOST:PORT", HOST * for all addresses, PORT 0 or * for one chosen by the system; NULL: does not
+    //  listen
+    const char *endpoint;
+    int backlog;                // Connections waiting to be accepted
+    const conn_queue_t *passed; // Connections that the router has accepted; NULL: none. Not owned
+    uint32_t clients_max;       // The process's descriptors may allow fewer
+    conn_table_t *table;        // Lists the connections. NULL: none does. Not owned
+} tcp_server_config_t;
+
+//  Binds and listens. NULL: failed, see why. The caller owns it.
 tcp_server_t *
-    tcp_server_new (const tcp_protocol_t *protocol, const char *endpoint, int backlog, int passed,
-                    uint32_t clients_max, buf_t *why);
+    tcp_server_new (const tcp_protocol_t *protocol, const tcp_server_config_t *config, buf_t *why);
 //  Closes all connections. Accepts NULL.
 void
     tcp_server_destroy (tcp_server_t **self_p);

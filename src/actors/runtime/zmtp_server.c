@@ -7,37 +7,31 @@
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <poll.h>
-#include <stdio.h>
 #include <string.h>
 #include <sys/epoll.h>
-#include <sys/eventfd.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
 #include "base/mem.h"
-#include "host/context.h"
-#include "host/files.h"
+#include "base/timer_heap.h"
 #include "host/guests.h"
-#include "host/local_socket.h"
+#include "listeners.h"
 #include "tcp_listen.h"
+#include "wire/first_line.h"
 #include "wire/zmtp.h"
 
-#define S_EVENTS 256          // Per turn
-#define S_ACCEPTS 64          // Per turn
-#define S_BACKLOG 1024        // Connections waiting to be accepted
-#define S_ACCEPT_AGAIN_MS 100 // After running out of memory or descriptors
-#define S_HANDSHAKE_MS 3000   // Timeout of the handshake
-#define S_READY_MS 2000       // A SUB that is taken for a DEALER gives up for good
-#define S_READ 65536          // Bytes read at once
-#define S_WRITE 65536         // More reply bytes than this are written before the end of the turn
-#define S_KEEP 65536          // Buffer size that is kept for the next message
+#define S_EVENTS 256        // Per turn
+#define S_HANDSHAKE_MS 3000 // Timeout of the handshake
+#define S_READY_MS 2000     // A SUB that is taken for a DEALER gives up for good
+#define S_READ 65536        // Bytes read at once
+#define S_WRITE 65536       // More reply bytes than this are written before the end of the turn
+#define S_KEEP 65536        // Buffer size that is kept for the next message
 //  Connections that may keep a buffer of that size for the rest of a message; others keep only what they need
 #define S_HALVES 64
-#define S_STEPS 4          // Of handshakes with keys per turn; each takes 0.1 ms
-#define S_SHARED_MIN 65536 // Frames of larger messages are passed without copying
-#define S_LISTENERS_MAX 4
+#define S_STEPS 4                                // Of handshakes with keys per turn; each takes 0.1 ms
+#define S_SHARED_MIN 65536                       // Frames of larger messages are passed without copying
 #define S_LISTENER UINT64_C (0xffffffff00000000) // Marks a listener in an event, with its index
-#define S_QUEUE (S_LISTENER | S_LISTENERS_MAX)   // Marks the queue of connections
+#define S_QUEUE (S_LISTENER | LISTENERS_MAX)     // Marks the queue of connections
 #define S_RESERVE 8       // Fraction of the common limit reserved for replies to accepted requests
 #define S_KEEPALIVE_S 60  // For subscribers, to whom nothing may be sent for long
 #define S_FAREWELL_MS 100 // How long to wait for the client to close its end
@@ -60,9 +54,10 @@ typedef struct conn {
     bool broken;       // To be closed
     bool half;         // One of `halves`
     bool leaves;       // To be passed on
+    bool foreign;      // It does not speak ZMTP: `in` has the beginning of its first line
     struct conn *next_changed;
     struct conn *older, *younger; // The list of connections in their handshake
-    char address[TCP_NAME_MAX];
+    conn_entry_t entry;
 } conn_t;
 
 struct zmtp_server {
@@ -70,17 +65,12 @@ struct zmtp_server {
     stats_t *counters;
     const certificate_t *certificate; // For TLS, or NULL
     int epoll;
-    int spare; // A reserved descriptor, used to refuse a client when there are no others
-    int listeners[S_LISTENERS_MAX];
-    size_t listeners_count;
-    bool deaf; // Listeners are ignored until accept_again
-    uint64_t accept_again;
+    listeners_t listeners;
     uint64_t now;
     conn_t **conns; // By index; NULL: free
     uint32_t conns_room, conns_end, free_from;
     uint32_t blocked; // Connections
     uint32_t halves;  // The same
-    uint32_t generation;
     conn_t *changed;
     conn_t *oldest, *youngest;
     conn_t *waited; // The oldest of those whose READY is still waited for
@@ -94,14 +84,6 @@ struct zmtp_server {
 
 //  ------------------------------------------------------------------------------------------------
 //  Connections
-
-static void
-s_route (const conn_t *conn, uint8_t route[ZMTP_SERVER_ROUTE])
-{
-    route[0] = 0;
-    memcpy (route + 1, &conn->place, 4);
-    memcpy (route + 5, &conn->generation, 4);
-}
 
 static conn_t *
 s_at (const zmtp_server_t *self, uint32_t place, uint32_t generation)
@@ -126,6 +108,8 @@ static void
 s_count (zmtp_server_t *self, conn_t *conn)
 {
     uint64_t bytes = conn->blocked ? conn->out.size - conn->written : 0;
+    if (self->config.counts)
+        conn_entry_set (&conn->entry.waiting_bytes, bytes);
     if (conn->in.room > 2 * S_KEEP)
         bytes += conn->in.room;
     if (bytes == conn->counted)
@@ -171,6 +155,7 @@ static void
 s_drop (zmtp_server_t *self, conn_t *conn, bool closes)
 {
     s_grow_up (self, conn);
+    conn_table_remove (self->config.table, &conn->entry);
     if (self->config.gone)
         self->config.gone (self->config.gone_arg, conn->place);
     atomic_fetch_sub (&self->config.waiting->bytes, conn->counted);
@@ -231,14 +216,10 @@ s_register (zmtp_server_t *self, int fd, const zmtp_t *peer)
         return NULL;
     setsockopt (fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
     setsockopt (fd, SOL_SOCKET, SO_KEEPALIVE, &on, sizeof on);
-    tcp_name (fd, true, conn->address);
-    char *port = strrchr (conn->address, ':');
-    if (port)
-        *port = 0;
     conn->fd = fd;
     conn->peer = *peer;
     conn->place = self->free_from;
-    conn->generation = self->generation = (self->generation + 1) % UINT32_MAX;
+    conn->generation = conn_entry_init (&conn->entry, fd, self->config.door, conn->place, self->now);
     uint64_t mark = (uint64_t) conn->generation << 32 | conn->place;
     struct epoll_event event = { .events = EPOLLIN, .data.u64 = mark };
     if (epoll_ctl (self->epoll, EPOLL_CTL_ADD, fd, &event) != 0) {
@@ -246,13 +227,15 @@ s_register (zmtp_server_t *self, int fd, const zmtp_t *peer)
         return NULL;
     }
     self->conns[conn->place] = conn;
+    conn_table_add (self->config.table, &conn->entry);
     return conn;
 }
 
 //  False without memory.
 static bool
-s_add (zmtp_server_t *self, int fd)
+s_add (void *arg, int fd)
 {
+    zmtp_server_t *self = arg;
     zmtp_t peer = { .server = true, .takes_sub = self->config.subs != NULL };
     if (self->config.curve)
         peer.curve = curve_new (self->config.curve, true);
@@ -273,14 +256,14 @@ s_add (zmtp_server_t *self, int fd)
 
 //  Passes it on.
 static void
-s_move (zmtp_server_t *self, conn_t *conn)
+s_move (zmtp_server_t *self, conn_t *conn, const conn_queue_t *to)
 {
     moved_conn_t moved = { .fd = conn->fd, .tls = conn->tls, .peer = conn->peer, .in = conn->in };
     conn->tls = NULL;
     conn->peer.curve = NULL;
     conn->in = (buf_t) BUF_INIT;
     s_drop (self, conn, false);
-    if (!conn_queue_put (self->config.subs, &moved))
+    if (!conn_queue_put (to, &moved))
         moved_conn_close (&moved);
 }
 
@@ -305,12 +288,6 @@ s_take_moved (zmtp_server_t *self)
 //  ------------------------------------------------------------------------------------------------
 //  Create and destroy
 
-static int
-s_nothing (void)
-{
-    return eventfd (0, EFD_CLOEXEC);
-}
-
 zmtp_server_t *
 zmtp_server_new (const zmtp_server_config_t *config, stats_t *counters)
 {
@@ -320,45 +297,20 @@ zmtp_server_new (const zmtp_server_config_t *config, stats_t *counters)
     self->config = *config;
     self->counters = counters;
     self->epoll = epoll_create1 (EPOLL_CLOEXEC);
-    self->spare = s_nothing ();
+    self->listeners = (listeners_t) {
+        .epoll = self->epoll, .mark = S_LISTENER, .members = config->members, .add = s_add, .arg = self
+    };
     struct epoll_event event = { .events = EPOLLIN, .data.u64 = S_QUEUE };
-    if (self->epoll < 0 || self->spare < 0
+    if (!listeners_open (&self->listeners) || self->epoll < 0
         || (config->from && epoll_ctl (self->epoll, EPOLL_CTL_ADD, config->from->out, &event) != 0))
         zmtp_server_destroy (&self);
     return self;
 }
 
-static void
-s_listen (zmtp_server_t *self, bool on)
-{
-    for (size_t at = 0; at < self->listeners_count; at++) {
-        struct epoll_event event = { .events = EPOLLIN, .data.u64 = S_LISTENER | at };
-        epoll_ctl (self->epoll, on ? EPOLL_CTL_ADD : EPOLL_CTL_DEL, self->listeners[at], &event);
-    }
-    self->deaf = !on;
-}
-
 char *
 zmtp_server_listen (zmtp_server_t *self, const char *endpoint, const char **why)
 {
-    char name[TCP_NAME_MAX], text[TCP_NAME_MAX + 8];
-    bool local = strncmp (endpoint, "ipc:", 4) == 0;
-    *why = "too many endpoints";
-    int fd = self->listeners_count == S_LISTENERS_MAX ? -1
-             : local                                  ? local_socket_listen (endpoint, S_BACKLOG, why)
-                                                      : tcp_listen (endpoint, S_BACKLOG, why);
-    if (fd < 0)
-        return NULL;
-    struct epoll_event event = { .events = EPOLLIN, .data.u64 = S_LISTENER | self->listeners_count };
-    epoll_ctl (self->epoll, EPOLL_CTL_ADD, fd, &event);
-    self->listeners[self->listeners_count++] = fd;
-    if (local) {
-        context_serve (files_place (fd));
-        return local_socket_endpoint (fd);
-    }
-    tcp_name (fd, false, name);
-    snprintf (text, sizeof text, "tcp://%s", name);
-    return strdup (text);
+    return listeners_add (&self->listeners, endpoint, why);
 }
 
 void
@@ -386,49 +338,6 @@ zmtp_server_is_idle (const zmtp_server_t *self)
 }
 
 //  ------------------------------------------------------------------------------------------------
-//  Accepting clients
-
-//  Without a free descriptor, the reserved one accepts the client and closes it: otherwise the client would
-//  wait, and the listener would stay readable.
-static bool
-s_turn_away (zmtp_server_t *self, int listener)
-{
-    if (self->spare >= 0)
-        close (self->spare);
-    int fd = accept4 (listener, NULL, NULL, SOCK_CLOEXEC);
-    if (fd >= 0)
-        close (fd);
-    self->spare = s_nothing ();
-    files_count_refused (fd >= 0);
-    return fd >= 0;
-}
-
-static void
-s_accept (zmtp_server_t *self, int listener)
-{
-    for (int count = 0; count < S_ACCEPTS; count++) {
-        int fd = accept4 (listener, NULL, NULL, SOCK_NONBLOCK | SOCK_CLOEXEC);
-        if (fd < 0 && (errno == ECONNABORTED || errno == EINTR))
-            continue;
-        if (fd < 0 && (errno == EAGAIN || errno == EWOULDBLOCK))
-            return;
-        if (fd < 0 && (errno == EMFILE || errno == ENFILE) && s_turn_away (self, listener))
-            continue;
-        bool reserved = !self->config.members && fd >= files_reserve_begin ();
-        if (fd >= 0 && !reserved && s_add (self, fd))
-            continue;
-        if (fd >= 0)
-            close (fd);
-        files_count_refused (reserved);
-        if (reserved)
-            continue;
-        s_listen (self, false);
-        self->accept_again = self->now + S_ACCEPT_AGAIN_MS;
-        return;
-    }
-}
-
-//  ------------------------------------------------------------------------------------------------
 //  Reading
 
 //  Looks at the client's first byte, inside TLS if there is any. As recv.
@@ -446,38 +355,70 @@ s_peek (zmtp_server_t *self, conn_t *conn, uint8_t *first)
     return conn->tls ? tls_recv (conn->tls, conn->fd, first, 1, true) : -1;
 }
 
-//  True: the connection does not speak ZMTP, and was passed on or closed; or its handshake of TLS goes on.
+//  Receives more of the first line, which tells HTTP from Redis. After a peek the socket would stay
+//  readable.
+static first_line_t
+s_read_first_line (zmtp_server_t *self, conn_t *conn)
+{
+    uint8_t part[FIRST_LINE_MAX];
+    size_t room = sizeof part - conn->in.size;
+    ssize_t size = conn->tls ? tls_recv (conn->tls, conn->fd, part, room, false)
+                             : recv (conn->fd, part, room, MSG_DONTWAIT);
+    if (size > 0)
+        buf_add (&conn->in, part, (size_t) size);
+    if (size == 0 || (size < 0 && errno != EAGAIN && errno != EINTR) || conn->in.failed
+        || !s_is_welcome (self, conn)) {
+        s_break (self, conn);
+        return FIRST_LINE_INCOMPLETE;
+    }
+    return first_line_protocol (buf_bytes (&conn->in));
+}
+
+//  Passes on a connection that does not speak ZMTP as soon as its protocol is known, or closes it.
+static void
+s_pass_foreign (zmtp_server_t *self, conn_t *conn)
+{
+    first_line_t protocol = self->config.http ? s_read_first_line (self, conn) : FIRST_LINE_REDIS;
+    if (protocol == FIRST_LINE_INCOMPLETE)
+        return;
+    const conn_queue_t *to = protocol == FIRST_LINE_HTTP ? self->config.http : self->config.redis;
+    if (to) {
+        curve_destroy (&conn->peer.curve);
+        conn->peer = (zmtp_t) { 0 };
+        s_move (self, conn, to);
+        return;
+    }
+    uint8_t nowhere[4096]; // Closing with unread input would reset the connection
+    self->counters->foreign++;
+    (void) !recv (conn->fd, nowhere, sizeof nowhere, MSG_DONTWAIT);
+    s_drop (self, conn, true);
+}
+
+//  True: the connection does not speak ZMTP, or its first byte has not arrived yet.
 static bool
 s_pass (zmtp_server_t *self, conn_t *conn)
 {
-    uint8_t first;
-    if (conn->peer.greeted || conn->in.size)
-        return false;
-    ssize_t size = s_peek (self, conn, &first);
-    if (conn->peer.covered && size <= 0) {
-        if (size == 0 || errno != EAGAIN)
+    if (!conn->foreign) {
+        uint8_t first;
+        if (conn->peer.greeted || conn->in.size)
+            return false;
+        ssize_t size = s_peek (self, conn, &first);
+        if (size == 0 || (size < 0 && errno != EAGAIN && errno != EINTR))
             s_break (self, conn);
-        return true;
+        if (size <= 0 || first == ZMTP_FIRST_BYTE)
+            return size <= 0;
+        conn->foreign = true;
     }
-    if (size != 1 || first == ZMTP_FIRST_BYTE)
-        return false;
-    bool passed = self->config.pass && self->config.pass (self->config.pass_arg, conn->fd, conn->tls);
-    if (passed)
-        conn->tls = NULL;
-    else {
-        uint8_t nowhere[4096]; // Closing with unread input would reset the connection
-        self->counters->foreign++;
-        (void) !recv (conn->fd, nowhere, sizeof nowhere, MSG_DONTWAIT);
-    }
-    s_drop (self, conn, !passed);
+    s_pass_foreign (self, conn);
     return true;
 }
 
 static bool
 s_has_room (const zmtp_server_t *self, uint64_t bytes)
 {
+    uint64_t most = atomic_load_explicit (&self->config.waiting->most, memory_order_relaxed);
     return atomic_load_explicit (&self->config.waiting->bytes, memory_order_relaxed) + bytes
-           <= atomic_load_explicit (&self->config.waiting->most, memory_order_relaxed);
+           <= (self->config.yields ? most / 2 : most);
 }
 
 //  Reads once. True if there was data.
@@ -507,6 +448,9 @@ s_read (zmtp_server_t *self, conn_t *conn)
     ssize_t size = conn->tls ? tls_recv (conn->tls, conn->fd, end, room, false)
                              : recv (conn->fd, end, room, MSG_DONTWAIT);
     if (size > 0) {
+        conn_entry_set (&conn->entry.last, self->now);
+        if (self->config.counts)
+            conn_entry_add (&conn->entry.bytes_in, (uint64_t) size);
         conn->in.size += (size_t) size;
         conn->missing -= (size_t) size < conn->missing ? (size_t) size : conn->missing;
         return conn->missing == 0;
@@ -565,6 +509,8 @@ s_write (zmtp_server_t *self, conn_t *conn)
         size_t rest = conn->out.size - conn->written;
         ssize_t size = conn->tls ? tls_send (conn->tls, conn->fd, data, rest)
                                  : send (conn->fd, data, rest, MSG_NOSIGNAL | MSG_DONTWAIT);
+        if (size >= 0 && self->config.counts)
+            conn_entry_add (&conn->entry.bytes_out, (uint64_t) size);
         if (size >= 0)
             conn->written += (size_t) size;
         else if (errno == EAGAIN || errno == EWOULDBLOCK)
@@ -700,10 +646,10 @@ s_share (conn_t *conn, multipart_t *message)
 static void
 s_deliver (conn_t *conn, multipart_t *message)
 {
-    s_route (conn, message->route);
+    memcpy (message->route, conn->entry.id, ZMTP_SERVER_ROUTE);
     message->frames[0] = bytes_of (message->route, ZMTP_SERVER_ROUTE);
     message->count = 1;
-    message->address = conn->address;
+    message->address = conn->entry.address;
     for (size_t at = conn->begin; at < conn->scanned;) {
         zmtp_frame_t frame;
         zmtp_frame (bytes_of (conn->in.data + at, conn->scanned - at), &frame);
@@ -738,7 +684,7 @@ s_event (zmtp_server_t *self, const struct epoll_event *event)
         return;
     }
     if (event->data.u64 >= S_LISTENER) {
-        s_accept (self, self->listeners[event->data.u64 & UINT32_MAX]);
+        listeners_accept (&self->listeners, event->data.u64, self->now);
         return;
     }
     conn_t *conn = s_at (self, (uint32_t) event->data.u64, (uint32_t) (event->data.u64 >> 32));
@@ -762,6 +708,8 @@ zmtp_server_receive (zmtp_server_t *self, multipart_t *message, uint64_t now)
         conn_t *conn = self->current;
         if (conn && !conn->broken && (conn->peer.state == ZMTP_OPEN || s_shake_hands (self, conn))
             && s_scan (self, conn)) {
+            if (self->config.counts)
+                conn_entry_add (&conn->entry.messages, 1);
             s_deliver (conn, message);
             return true;
         }
@@ -859,15 +807,6 @@ zmtp_server_check_users (zmtp_server_t *self)
     zmtp_server_review (self, s_knows, &curve);
 }
 
-bool
-zmtp_server_disconnect (zmtp_server_t *self, bytes_t route)
-{
-    conn_t *conn = s_find (self, route);
-    if (conn)
-        s_break (self, conn);
-    return conn != NULL;
-}
-
 void
 zmtp_server_refuse (zmtp_server_t *self, bytes_t route, const char *reason)
 {
@@ -909,7 +848,7 @@ s_write_all (zmtp_server_t *self)
         if (conn->broken || (conn->leaves && conn->blocked))
             s_drop (self, conn, true);
         else if (conn->leaves)
-            s_move (self, conn);
+            s_move (self, conn, self->config.subs);
     }
 }
 
@@ -933,17 +872,13 @@ zmtp_server_turn (zmtp_server_t *self, uint64_t now)
     self->now = now;
     self->polled = false;
     self->steps = 0;
-    if (self->deaf && now >= self->accept_again)
-        s_listen (self, true);
     while (self->oldest && self->oldest->deadline <= now) {
         self->counters->handshakes_late += !self->oldest->broken;
         s_break (self, self->oldest);
         s_grow_up (self, self->oldest);
     }
-    uint64_t next = s_go_first (self);
+    uint64_t next = sooner (s_go_first (self), listeners_turn (&self->listeners, now));
     s_write_all (self);
-    if (self->deaf && self->accept_again - now < next)
-        next = self->accept_again - now;
     if (self->oldest && self->oldest->deadline - now < next)
         next = self->oldest->deadline - now;
     return next;
@@ -983,16 +918,13 @@ zmtp_server_destroy (zmtp_server_t **self_p)
     zmtp_server_t *self = *self_p;
     if (!self)
         return;
-    for (size_t at = 0; at < self->listeners_count; at++)
-        local_socket_close (self->listeners[at]);
+    listeners_close (&self->listeners);
     s_say_farewell (self);
     for (uint32_t place = 0; place < self->conns_end; place++)
         if (self->conns[place])
             s_drop (self, self->conns[place], true);
     if (self->epoll >= 0)
         close (self->epoll);
-    if (self->spare >= 0)
-        close (self->spare);
     buf_clear (&self->spare_in);
     mem_free (self->conns);
     mem_free (self);

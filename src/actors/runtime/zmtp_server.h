@@ -8,6 +8,7 @@
 
 #include "clients/backpressure.h"
 #include "conn_queue.h"
+#include "conn_table.h"
 #include "host/tls.h"
 #include "multipart.h"
 #include "wire/curve.h"
@@ -19,10 +20,13 @@ typedef struct {
     waiting_t *waiting;   // Unsent bytes for all clients of the process
     bool members;         // Connections of members may use the descriptors that clients leave (files.h)
     int linger;           // Milliseconds for sending queued replies when the server is destroyed
-    //  Takes over a connection whose first byte, still unread, is not that of ZMTP. tls: NULL if it is not
-    //  encrypted. False: it is closed. May be NULL.
-    bool (*pass) (void *arg, int fd, tls_t *tls);
-    void *pass_arg;
+    bool yields;          // Only half of `waiting` may be used: the rest is kept for replies
+    conn_table_t *table;  // Lists its connections. NULL: none does. Not owned
+    const char *door;     // Their name there. Not owned
+    bool counts;          // Their messages and bytes are counted there
+    //  Where connections go that do not speak ZMTP. NULL: those of HTTP go with those of Redis, and those are
+    //  closed. Not owned
+    const conn_queue_t *redis, *http;
     const curve_config_t *curve; // Keys of the server; NULL: no encryption. Not owned
     const conn_queue_t *subs;    // Where the connections of SUB sockets go; NULL: they are refused. Not owned
     const conn_queue_t *from;    // Where connections come from; NULL: none do. Not owned
@@ -32,7 +36,7 @@ typedef struct {
 
 typedef struct zmtp_server zmtp_server_t;
 
-#define ZMTP_SERVER_ROUTE 9 // Bytes of a routing id; libzmq's have 5
+#define ZMTP_SERVER_ROUTE CONN_ID_SIZE // Bytes of a routing id
 
 //  NULL without memory or descriptors. Counters are the owner's statistics; not owned.
 zmtp_server_t *
@@ -81,11 +85,7 @@ backpressure_sent_t
 const uint8_t *
     zmtp_server_user (const zmtp_server_t *self, bytes_t route);
 
-//  Closes a connection at the end of this turn. False: there is none.
-bool
-    zmtp_server_disconnect (zmtp_server_t *self, bytes_t route);
-
-//  The same, and tells the client why.
+//  Closes a connection at the end of this turn, and sends the client the reason.
 void
     zmtp_server_refuse (zmtp_server_t *self, bytes_t route, const char *reason);
 

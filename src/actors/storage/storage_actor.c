@@ -33,8 +33,7 @@ s_report (storage_actor_t *self, const request_t *request, const stats_request_t
     buf_t tree = BUF_INIT;
     stats_table_t *sheet = stats_table_new (report->which, report->most);
     bool told = sheet && storage_report (self->storage, sheet, report, self->moment)
-                && (report->which != SHEET_clients
-                    || client_socket_report (self->clients, self->name, sheet, self->now))
+                && (report->which != SHEET_clients || client_socket_report (self->clients, sheet, self->now))
                 && (report->which != SHEET_storage
                     || journal_link_report (self->journal, self->journal_status, self->storage, self->now,
                                             sheet));
@@ -507,7 +506,9 @@ s_create (const void *args, buf_t *why)
     self->reply_max = given->client_socket.flow.window_bytes;
     pace_init (&self->pace, actor_nanoseconds ());
     const char *endpoints[] = { given->client_endpoint, given->client_inproc, given->forward_endpoint };
-    self->clients = client_socket_new (&given->client_socket, endpoints, 3, self->counters, why);
+    client_socket_config_t clients = given->client_socket;
+    clients.door = self->name;
+    self->clients = client_socket_new (&clients, endpoints, 3, self->counters, why);
     self->pressure = (pressure_watch_t) { .budgets = given->budgets,
                                           .waiting = given->waiting_max,
                                           .note = given->note,

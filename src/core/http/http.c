@@ -33,8 +33,9 @@ struct http_connection {
     buf_t head;   // Of the answer, and a body without owner
     bytes_t body; // Of `shared`
     shared_buffer_t *shared;
-    size_t written; // Of the head and the body
-    size_t size;    // Of the input
+    uint64_t answers; // So far
+    size_t written;   // Of the head and the body
+    size_t size;      // Of the input
     uint8_t input[HTTP_HEAD_MAX];
 };
 
@@ -204,6 +205,7 @@ http_answer (http_connection_t *self, const http_answer_t *answer)
 {
     char head[1024];
     bool refused = answer->status != 200 && answer->status != 503;
+    self->answers++;
     self->http->stats.requests++;
     self->http->stats.refused += refused;
     self->ending = self->ending || self->finished || !self->request.keep;
@@ -348,6 +350,12 @@ http_connection_read (http_connection_t *self, size_t size)
     self->size += size;
     if (self->state == S_READING)
         s_parse (self);
+}
+
+uint64_t
+http_connection_requests (const http_connection_t *self)
+{
+    return self->answers + (self->state == S_ASKING || self->state == S_WAITING);
 }
 
 void

@@ -94,6 +94,8 @@ uint8_t *
     http_connection_room (http_connection_t *self, size_t *room);
 void
     http_connection_read (http_connection_t *self, size_t size);
+uint64_t
+    http_connection_requests (const http_connection_t *self);
 void
     http_connection_finish (http_connection_t *self);
 bool

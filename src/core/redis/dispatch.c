@@ -232,6 +232,7 @@ s_execute (redis_connection_t *self, const bytes_t *args, uint32_t count)
         return CONNECTION_RUNNING;
     }
     self->gateway->stats.commands++;
+    self->commands++;
     request->command = inner ? inner : command ? command : &s_none;
     request_begin (request);
     if (!s_may (request, command, inner))

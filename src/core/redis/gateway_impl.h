@@ -150,7 +150,7 @@ struct connection {
     gateway_t *gateway;
     void *owner;
     char *address, *local;
-    uint64_t id, began;
+    uint64_t id, began, commands;
     resp_t *resp;
     resp_limits_t limits; // Smaller before AUTH
     buf_t input, output;

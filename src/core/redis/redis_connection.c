@@ -26,6 +26,12 @@ redis_connection_owner (const redis_connection_t *self)
     return self->owner;
 }
 
+uint64_t
+redis_connection_commands (const redis_connection_t *self)
+{
+    return self->commands;
+}
+
 unsigned
 redis_connection_protocol (const redis_connection_t *self)
 {

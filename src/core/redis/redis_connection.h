@@ -47,6 +47,9 @@ void
 //  The connection's subscriptions; destroyed with it. NULL: none so far or, with make, out of memory.
 subscriber_t *
     redis_connection_subscriber (redis_connection_t *self, bool make);
+//  Commands that it has sent so far.
+uint64_t
+    redis_connection_commands (const redis_connection_t *self);
 //  The RESP version: 2 or 3.
 unsigned
     redis_connection_protocol (const redis_connection_t *self);

@@ -1,0 +1,72 @@
+//  conn_table: the open connections of all clients of a node, whichever actor serves them, for `zgrid
+//  clients` and `zgrid disconnect`. An owner takes the table's lock only when a connection begins or ends.
+//  SPDX-License-Identifier: MPL-2.0
+#ifndef CONN_TABLE_H_INCLUDED
+#define CONN_TABLE_H_INCLUDED
+
+#include <stdatomic.h>
+#include <sys/queue.h>
+
+#include "clients/client_stats.h"
+#include "stats/stats_table.h"
+
+#define CONN_ID_SIZE 9 // Bytes; libzmq's routing ids have 5
+
+typedef struct conn_table conn_table_t;
+
+//  Part of its owner's connection.
+typedef struct conn_entry {
+    //  Set by the owner before conn_table_add
+    int fd;
+    uint8_t id[CONN_ID_SIZE];
+    const char *door; // Not owned
+    char address[CLIENT_STATS_ADDRESS_MAX + 1];
+    uint64_t began; // Milliseconds of the boot clock, as `last`
+    //  Changed by the owner alone, with conn_entry_set
+    _Atomic uint64_t last, messages, bytes_in, bytes_out, waiting_bytes;
+    //  Protected by the table's lock
+    LIST_ENTRY (conn_entry) link;
+    bool listed;
+} conn_entry_t;
+
+//  Sets its descriptor, address, times and id. place: any number of the owner. Returns the other part of the
+//  id: a number below UINT32_MAX that no other open connection of the process has.
+uint32_t
+    conn_entry_init (conn_entry_t *self, int fd, const char *door, uint32_t place, uint64_t now);
+
+static inline void
+conn_entry_set (_Atomic uint64_t *field, uint64_t value)
+{
+    atomic_store_explicit (field, value, memory_order_relaxed);
+}
+
+static inline void
+conn_entry_add (_Atomic uint64_t *field, uint64_t more)
+{
+    conn_entry_set (field, atomic_load_explicit (field, memory_order_relaxed) + more);
+}
+
+//  NULL without memory.
+conn_table_t *
+    conn_table_new (void);
+//  It must be empty. Accepts NULL.
+void
+    conn_table_destroy (conn_table_t **self_p);
+
+//  All these accept NULL for the table, which then is empty.
+void
+    conn_table_add (conn_table_t *self, conn_entry_t *entry);
+//  To be called before the descriptor is closed or passed on.
+void
+    conn_table_remove (conn_table_t *self, conn_entry_t *entry);
+
+//  Adds a row of the table `clients` for each connection. False without memory.
+bool
+    conn_table_report (conn_table_t *self, stats_table_t *sheet, uint64_t now);
+
+//  Shuts down the socket of a connection, so that its owner closes it. id: in hex, as in the table `clients`.
+//  False: there is none.
+bool
+    conn_table_disconnect (conn_table_t *self, bytes_t id);
+
+#endif
