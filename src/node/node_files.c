@@ -8,8 +8,8 @@
 #include "base/endpoint.h"
 
 //  Descriptors of a node without clients and other members: the measured number and a reserve
-#define S_FILES 60
-#define S_FILES_ACTOR 12 // For each storage actor
+#define S_FILES 70
+#define S_FILES_ACTOR 13 // For each storage actor
 #define S_THREADS 9      // Without storage actors: three of ZeroMQ, and the other actors
 
 bool

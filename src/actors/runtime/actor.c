@@ -6,8 +6,8 @@
 #include "actor.h"
 
 #include <locale.h>
-#include <poll.h>
 #include <stdatomic.h>
+#include <sys/epoll.h>
 #include <sys/eventfd.h>
 #include <time.h>
 
@@ -21,6 +21,7 @@
 #define S_UNWANTED_MS 50       // Interval for writing replies while no requests are read
 #define S_BORROW_NS 100000     // Longest wait of a borrower
 #define S_DESCRIPTORS (ACTOR_MEMBERS_MAX + 1)
+#define S_BELL (ACTOR_SOCKETS_MAX + S_DESCRIPTORS) // Number of the bell in events, behind all others
 
 struct actor {
     const actor_spec_t *spec;
@@ -28,7 +29,8 @@ struct actor {
     buf_t *why;         // The same
     context_t *context; // For its sockets
     pthread_t thread;
-    int bell; // Event descriptor: readable when there is a command
+    int bell;  // Event descriptor: readable when there is a command
+    int epoll; // Waits for the bell and all sockets: poll would register each of them anew for every request
     pthread_mutex_t mutex;
     pthread_cond_t changed;
     //  Protected by the mutex
@@ -59,12 +61,12 @@ typedef struct {
     actor_t *actor;
     void *state;
     void *sockets[ACTOR_SOCKETS_MAX];
-    int fds[ACTOR_SOCKETS_MAX]; // The sockets' descriptors
     size_t socket_count;
     //  The actor's additional descriptors. Messages are received from the first `receiving` of them, like
     //  from further sockets.
     int descriptors[S_DESCRIPTORS];
     size_t descriptor_count, receiving;
+    bool ignored[S_DESCRIPTORS];                   // Not waited for
     bool ready[ACTOR_SOCKETS_MAX + S_DESCRIPTORS]; // May have messages
     bool stopping;
     uint64_t stop_by; // Deadline for stopping, in milliseconds of the boot clock
@@ -196,41 +198,45 @@ s_take_turn (const s_run_t *self)
     atomic_store (&self->actor->wanted, false);
 }
 
+//  which: its number in events. False without memory.
+static bool
+s_watch (const s_run_t *self, int operation, int fd, size_t which, uint32_t events)
+{
+    struct epoll_event event = { .events = events, .data.u64 = which };
+    return fd < 0 || epoll_ctl (self->actor->epoll, operation, fd, &event) == 0;
+}
+
 //  Waits until a socket may be readable, or writable again for messages that could not be sent. zmq_poll is
 //  not suitable: it does not return when a peer's queue has space, because a ROUTER is always "writable".
 static void
 s_wait (s_run_t *self, uint64_t now, uint64_t timeout)
 {
-    struct pollfd fds[ACTOR_SOCKETS_MAX + S_DESCRIPTORS + 1];
-    for (size_t which = 0; which < self->socket_count; which++) {
-        //  The socket must not be read now: clear its signal, or it would end each wait at once
+    struct epoll_event events[S_BELL + 1];
+    //  A socket that must not be read now: clear its signal, or it would end each wait at once
+    for (size_t which = 0; which < self->socket_count; which++)
         if (self->ready[which])
             s_ask (self, which);
-        fds[which] = (struct pollfd) { .fd = self->fds[which], .events = POLLIN };
+    timeout = sooner (timeout, S_WAIT_MAX);
+    for (size_t at = 0, which = self->socket_count; at < self->receiving; at++, which++) {
+        bool ignored = !s_wants (self, which); // The same for a descriptor
+        if (ignored != self->ignored[at])
+            s_watch (self, EPOLL_CTL_MOD, self->descriptors[at], which, ignored ? 0 : EPOLLIN);
+        self->ignored[at] = ignored;
+        if (ignored)
+            timeout = sooner (timeout, S_UNWANTED_MS);
     }
-    timeout = timeout > S_WAIT_MAX ? S_WAIT_MAX : timeout;
-    size_t count = self->socket_count;
-    for (size_t at = 0; at < self->descriptor_count; at++) {
-        bool wanted = at >= self->receiving || s_wants (self, count);
-        //  What has to wait there would end each wait at once
-        fds[count++] = (struct pollfd) { .fd = wanted ? self->descriptors[at] : -1, .events = POLLIN };
-        if (!wanted)
-            timeout = timeout < S_UNWANTED_MS ? timeout : S_UNWANTED_MS;
-    }
-    fds[count] = (struct pollfd) { .fd = self->actor->bell, .events = POLLIN };
     self->actor->sleeps_until = now + timeout;
     s_give_turn (self);
-    poll (fds, count + 1, (int) timeout);
+    int count = epoll_wait (self->actor->epoll, events, S_BELL + 1, (int) timeout);
     s_take_turn (self);
-    for (size_t which = 0; which < self->socket_count; which++)
-        if (fds[which].revents || self->actor->touched)
-            self->ready[which] = true;
+    if (self->actor->touched)
+        memset (self->ready, true, self->socket_count);
     self->actor->touched = false;
-    for (size_t which = self->socket_count; which < s_sources (self); which++)
-        if (fds[which].revents)
-            self->ready[which] = true;
-    if (fds[count].revents)
-        s_obey (self);
+    for (int at = 0; at < count; at++)
+        if (events[at].data.u64 == S_BELL)
+            s_obey (self);
+        else
+            self->ready[events[at].data.u64] = true;
 }
 
 static void
@@ -257,7 +263,8 @@ s_loop (s_run_t *self)
     }
 }
 
-static void
+//  False without memory.
+static bool
 s_look_up (s_run_t *self)
 {
     if (self->spec->members)
@@ -266,8 +273,13 @@ s_look_up (s_run_t *self)
     if (self->spec->descriptor)
         self->descriptors[self->descriptor_count++] = self->spec->descriptor (self->state);
     self->socket_count = self->spec->sockets (self->state, self->sockets);
-    for (size_t which = 0; which < self->socket_count; which++)
-        self->fds[which] = (int) zsock_fd (self->sockets[which]);
+    bool watched = s_watch (self, EPOLL_CTL_ADD, self->actor->bell, S_BELL, EPOLLIN);
+    for (size_t which = 0; watched && which < self->socket_count + self->descriptor_count; which++) {
+        int fd = which < self->socket_count ? (int) zsock_fd (self->sockets[which])
+                                            : self->descriptors[which - self->socket_count];
+        watched = s_watch (self, EPOLL_CTL_ADD, fd, which, EPOLLIN);
+    }
+    return watched;
 }
 
 static void
@@ -288,11 +300,12 @@ s_thread (void *arg)
     locale_t before = uselocale (actor->neutral);
     context_enter (actor->context);
     self.state = actor->spec->create (actor->args, actor->why);
+    if (self.state && !s_look_up (&self))
+        self.spec->destroy (&self.state);
     if (!self.state && actor->why->size == 0)
         buf_add (actor->why, "out of memory or sockets", 24);
     s_tell (actor, self.state != NULL);
     if (self.state) {
-        s_look_up (&self);
         s_take_turn (&self);
         actor->state_lent = self.state;
         s_loop (&self);
@@ -312,6 +325,8 @@ s_free (actor_t *self)
 {
     if (self->bell >= 0)
         close (self->bell);
+    if (self->epoll >= 0)
+        close (self->epoll);
     pthread_cond_destroy (&self->changed);
     pthread_mutex_destroy (&self->mutex);
     pthread_mutex_destroy (&self->turn);
@@ -337,9 +352,9 @@ s_init_turn (actor_t *self)
 static bool
 s_start (actor_t *self, buf_t *why)
 {
-    int error = self->bell < 0 ? errno : threads_start (&self->thread, s_thread, self);
+    int error = self->epoll < 0 ? errno : threads_start (&self->thread, s_thread, self);
     if (error) {
-        const char *text = strerror (error), *what = self->bell < 0 ? "no descriptor: " : "no thread: ";
+        const char *text = strerror (error), *what = self->epoll < 0 ? "no descriptor: " : "no thread: ";
         buf_add (why, what, strlen (what));
         buf_add (why, text, strlen (text));
         return false;
@@ -367,6 +382,7 @@ actor_new (const actor_spec_t *spec, const void *args, buf_t *why)
     self->why = why;
     self->context = context_here ();
     self->bell = eventfd (0, EFD_CLOEXEC | EFD_NONBLOCK);
+    self->epoll = self->bell < 0 ? -1 : epoll_create1 (EPOLL_CLOEXEC);
     pthread_mutex_init (&self->mutex, NULL);
     pthread_cond_init (&self->changed, NULL);
     s_init_turn (self);
