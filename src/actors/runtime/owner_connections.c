@@ -13,6 +13,7 @@
 #include "host/connect.h"
 #include "multipart.h"
 #include "host/context.h"
+#include "base/hash_table.h"
 #include "base/mem.h"
 #include "poll_hint.h"
 #include "wire/wire.h"
@@ -36,7 +37,7 @@ typedef struct {
 } owner_route_t;
 
 typedef struct owner_connection {
-    struct owner_connection *next;
+    hash_link_t in_table;
     node_id_t node;
     uint32_t actor;
     bool inside; // In this process: never idle, and always connected
@@ -58,15 +59,12 @@ typedef struct retired {
     char endpoint[S_ENDPOINT_MAX];
 } s_retired_t;
 
-#define S_HEADS 256 // A power of two
-
 struct owner_connections {
     owner_connections_config_t config;
     void *socket;
     void *handle;
     multipart_t frames;
-    owner_connection_t *heads[S_HEADS];
-    uint32_t count;
+    hash_table_t lines;
     uint32_t last_route;
     s_retired_t *retired;
     uint64_t look_at; // Time of the next search for idle connections
@@ -97,13 +95,26 @@ owner_connections_new (const owner_connections_config_t *config)
     return self;
 }
 
-static owner_connection_t **
-s_place (const owner_connections_t *self, node_id_t node, uint32_t actor)
+static uint64_t
+s_hash (node_id_t node, uint32_t actor)
 {
-    owner_connection_t *const *at = &self->heads[(node ^ node >> 32 ^ actor * 31u) % S_HEADS];
-    while (*at && ((*at)->node != node || (*at)->actor != actor))
-        at = &(*at)->next;
-    return (owner_connection_t **) (uintptr_t) at;
+    return node ^ node >> 32 ^ actor * 31u;
+}
+
+static owner_connection_t *
+s_find (const owner_connections_t *self, node_id_t node, uint32_t actor)
+{
+    owner_connection_t *line = (owner_connection_t *) hash_table_find (&self->lines, s_hash (node, actor));
+    while (line && (line->node != node || line->actor != actor))
+        line = (owner_connection_t *) hash_table_next (&line->in_table);
+    return line;
+}
+
+//  As hash_table_each.
+static owner_connection_t *
+s_each (const owner_connections_t *self, size_t *place, const owner_connection_t *before)
+{
+    return (owner_connection_t *) hash_table_each (&self->lines, place, (const hash_link_t *) before);
 }
 
 //  Closes replaced connections whose time is over.
@@ -124,13 +135,11 @@ s_close_retired (owner_connections_t *self, uint64_t now)
 }
 
 static void
-s_close (owner_connections_t *self, owner_connection_t **place)
+s_close (owner_connections_t *self, owner_connection_t *line)
 {
-    owner_connection_t *line = *place;
     touch ();
     zmq_disconnect (self->handle, line->endpoint);
-    *place = line->next;
-    self->count--;
+    hash_table_remove (&self->lines, &line->in_table);
     mem_free (line);
 }
 
@@ -140,9 +149,12 @@ owner_connections_destroy (owner_connections_t **self_p)
     owner_connections_t *self = *self_p;
     if (!self)
         return;
-    for (uint32_t at = 0; at < S_HEADS; at++)
-        while (self->heads[at])
-            s_close (self, &self->heads[at]);
+    size_t place = 0;
+    for (owner_connection_t *line = s_each (self, &place, NULL), *next; line; line = next) {
+        next = s_each (self, &place, line);
+        s_close (self, line);
+    }
+    hash_table_clear (&self->lines, NULL);
     s_close_retired (self, UINT64_MAX);
     multipart_close (&self->frames);
     sock_close (&self->socket);
@@ -159,18 +171,18 @@ owner_connections_socket (owner_connections_t *self)
 bool
 owner_connections_knows (const owner_connections_t *self, node_id_t node, uint32_t actor)
 {
-    return *s_place (self, node, actor) != NULL;
+    return s_find (self, node, actor) != NULL;
 }
 
-//  The link to the connection that was idle longest; NULL: none can be closed.
-static owner_connection_t **
+//  The connection that was idle longest; NULL: none can be closed.
+static owner_connection_t *
 s_oldest (owner_connections_t *self)
 {
-    owner_connection_t **oldest = NULL;
-    for (uint32_t at = 0; at < S_HEADS; at++)
-        for (owner_connection_t **place = &self->heads[at]; *place; place = &(*place)->next)
-            if (!(*place)->inside && (!oldest || (*place)->used < (*oldest)->used))
-                oldest = place;
+    size_t place = 0;
+    owner_connection_t *oldest = NULL;
+    for (owner_connection_t *line = NULL; (line = s_each (self, &place, line));)
+        if (!line->inside && (!oldest || line->used < oldest->used))
+            oldest = line;
     return oldest;
 }
 
@@ -225,15 +237,15 @@ bool
 owner_connections_open (owner_connections_t *self, node_id_t node, uint32_t actor, const char *endpoint,
                         bool bare, uint64_t now)
 {
-    owner_connection_t **oldest = self->count >= self->config.most ? s_oldest (self) : NULL;
+    owner_connection_t *oldest = self->lines.count >= self->config.most ? s_oldest (self) : NULL;
     if (oldest)
         s_close (self, oldest);
-    owner_connection_t **place = s_place (self, node, actor);
-    owner_connection_t *line = *place || strlen (endpoint) >= S_ENDPOINT_MAX
-                                   ? NULL
-                                   : mem_alloc_zero (1, sizeof *line);
+    if (s_find (self, node, actor))
+        return true;
+    bool fits = strlen (endpoint) < S_ENDPOINT_MAX && hash_table_reserve (&self->lines);
+    owner_connection_t *line = fits ? mem_alloc_zero (1, sizeof *line) : NULL;
     if (!line)
-        return *place != NULL;
+        return false;
     line->node = node;
     line->actor = actor;
     line->used = now;
@@ -248,21 +260,21 @@ owner_connections_open (owner_connections_t *self, node_id_t node, uint32_t acto
         mem_free (line);
         return false;
     }
-    *place = line;
-    self->count++;
+    line->in_table.hash = s_hash (node, actor);
+    hash_table_add (&self->lines, &line->in_table);
     return true;
 }
 
 static bool
-s_send (owner_connections_t *self, owner_connection_t **place, uint64_t mark, bytes_t body)
+s_send (owner_connections_t *self, owner_connection_t *line, uint64_t mark, bytes_t body)
 {
     uint8_t envelope[S_MARK_SIZE] = { S_MARK };
     memcpy (envelope + 1, &mark, sizeof mark);
     bytes_t frames[] = { bytes_of (envelope, sizeof envelope), bytes_of (NULL, 0), body };
-    bytes_t route = bytes_of (&(*place)->route, sizeof (*place)->route);
+    bytes_t route = bytes_of (&line->route, sizeof line->route);
     int code = multipart_send (self->handle, route, bytes_of (NULL, 0), frames, 3, NULL);
     if (code == EHOSTUNREACH) // Closing another connection to the same endpoint has closed this one too
-        s_close (self, place);
+        s_close (self, line);
     return code == 0;
 }
 
@@ -270,8 +282,8 @@ bool
 owner_connections_send (owner_connections_t *self, node_id_t node, uint32_t actor, uint64_t mark,
                         bytes_t body, uint64_t now)
 {
-    owner_connection_t **place = s_place (self, node, actor), *line = *place;
-    if (!line || !s_send (self, place, mark, body))
+    owner_connection_t *line = s_find (self, node, actor);
+    if (!line || !s_send (self, line, mark, body))
         return false;
     line->used = now;
     line->since = line->since ? line->since : now;
@@ -279,23 +291,22 @@ owner_connections_send (owner_connections_t *self, node_id_t node, uint32_t acto
 }
 
 static void
-s_ask (owner_connections_t *self, owner_connection_t **place, uint64_t now)
+s_ask (owner_connections_t *self, owner_connection_t *line, uint64_t now)
 {
     buf_t body = BUF_INIT;
     wire_begin (&body);
     wire_request (&body, 1, OP_PING, bytes_str (""), NULL, NULL, NULL);
-    owner_connection_t *line = *place;
     line->used = line->asked = now;
     line->asked_first = line->asked_first ? line->asked_first : now;
     if (!body.failed)
-        s_send (self, place, S_PING_MARK, buf_bytes (&body));
+        s_send (self, line, S_PING_MARK, buf_bytes (&body));
     buf_clear (&body);
 }
 
 bool
 owner_connections_is_ready (owner_connections_t *self, node_id_t node, uint32_t actor, uint64_t now)
 {
-    owner_connection_t **place = s_place (self, node, actor), *line = *place;
+    owner_connection_t *line = s_find (self, node, actor);
     if (!line)
         return false;
     if (line->inside)
@@ -304,16 +315,16 @@ owner_connections_is_ready (owner_connections_t *self, node_id_t node, uint32_t 
     if (line->ready)
         return true;
     if (!line->asked || now - line->asked >= S_SILENT_MS)
-        s_ask (self, place, now);
+        s_ask (self, line, now);
     return false;
 }
 
 void
 owner_connections_ask (owner_connections_t *self, node_id_t node, uint32_t actor, uint64_t now)
 {
-    owner_connection_t **place = s_place (self, node, actor), *line = *place;
+    owner_connection_t *line = s_find (self, node, actor);
     if (line && !line->inside && (!line->asked || now - line->asked >= S_SILENT_MS))
-        s_ask (self, place, now);
+        s_ask (self, line, now);
 }
 
 static bool
@@ -328,12 +339,11 @@ size_t
 owner_connections_silent (const owner_connections_t *self, uint64_t now, uint64_t milliseconds,
                           node_id_t *nodes, size_t room)
 {
-    size_t count = 0;
-    for (uint32_t at = 0; at < S_HEADS; at++)
-        for (const owner_connection_t *line = self->heads[at]; line && count < room; line = line->next)
-            if (line->asked_first && now - line->asked_first >= milliseconds
-                && !s_is_listed (nodes, count, line->node))
-                nodes[count++] = line->node;
+    size_t count = 0, place = 0;
+    for (const owner_connection_t *line = NULL; count < room && (line = s_each (self, &place, line));)
+        if (line->asked_first && now - line->asked_first >= milliseconds
+            && !s_is_listed (nodes, count, line->node))
+            nodes[count++] = line->node;
     return count;
 }
 
@@ -349,7 +359,7 @@ s_hear (owner_connections_t *self, bytes_t from)
     memcpy (&route, from.data, sizeof route);
     memcpy (&node, route.node, sizeof node);
     memcpy (&actor, route.actor, sizeof actor);
-    owner_connection_t *line = *s_place (self, node, actor);
+    owner_connection_t *line = s_find (self, node, actor);
     if (!line || memcmp (&line->route, &route, sizeof route) != 0)
         return;
     bool was = line->ready;
@@ -390,13 +400,11 @@ typedef bool (s_may_go_fn) (const owner_connections_t *self, const owner_connect
 static void
 s_close_some (owner_connections_t *self, s_may_go_fn *may_go, const void *arg)
 {
-    for (uint32_t at = 0; at < S_HEADS; at++) {
-        owner_connection_t **place = &self->heads[at];
-        while (*place)
-            if (!(*place)->inside && may_go (self, *place, arg))
-                s_close (self, place);
-            else
-                place = &(*place)->next;
+    size_t place = 0;
+    for (owner_connection_t *line = s_each (self, &place, NULL), *next; line; line = next) {
+        next = s_each (self, &place, line);
+        if (!line->inside && may_go (self, line, arg))
+            s_close (self, line);
     }
 }
 
@@ -437,9 +445,9 @@ owner_connections_turn (owner_connections_t *self, uint64_t now)
         return;
     self->look_at = now + 1000;
     s_close_some (self, s_is_idle, &now);
-    for (uint32_t at = 0; at < S_HEADS; at++)
-        for (owner_connection_t *line = self->heads[at]; line; line = line->next)
-            if (!line->inside && line->keys != context_connects_with ())
-                s_replace (self, line, now);
+    size_t place = 0;
+    for (owner_connection_t *line = NULL; (line = s_each (self, &place, line));)
+        if (!line->inside && line->keys != context_connects_with ())
+            s_replace (self, line, now);
     s_close_retired (self, now);
 }

@@ -18,11 +18,11 @@
 #include "multipart.h"
 #include "base/tsan_annotate.h"
 #include "host/context.h"
+#include "base/hash_table.h"
 #include "base/mem.h"
 #include "poll_hint.h"
 #include "zmtp_client.h"
 
-#define S_BUCKETS 256
 #define S_OPENING_MS 1000          // Longest wait of messages for a new link
 #define S_OPENING_BYTES (1u << 20) // And their total size
 #define S_RECONNECT_MS 50
@@ -33,7 +33,7 @@
 #define S_EVENTS 16        // Handled at once
 
 typedef struct peer_link {
-    struct peer_link *next; // In the bucket
+    hash_link_t in_table;
     node_id_t node;
     char *endpoint;
     const curve_config_t *keys; // That it was made with
@@ -56,10 +56,9 @@ struct peer_links {
     int epoll; // Of plain sockets
     context_t *context;
     const view_t *view; // NULL: not known
-    uint32_t count;
-    uint32_t opening; // Links with messages in `waiting`
-    uint64_t look_at; // Time of the next search for idle ones
-    peer_link_t *buckets[S_BUCKETS];
+    uint32_t opening;   // Links with messages in `waiting`
+    uint64_t look_at;   // Time of the next search for idle ones
+    hash_table_t links;
 };
 
 peer_links_t *
@@ -76,21 +75,26 @@ peer_links_new (const peer_links_config_t *config)
     return self;
 }
 
-static peer_link_t **
-s_bucket (peer_links_t *self, node_id_t node, const char *endpoint)
+static uint64_t
+s_hash (node_id_t node, const char *endpoint)
 {
     uint64_t hash = node ^ UINT64_C (0xcbf29ce484222325);
     for (const char *at = endpoint; *at; at++)
         hash = (hash ^ (uint8_t) *at) * UINT64_C (0x100000001b3);
-    return &self->buckets[(hash ^ hash >> 32) % S_BUCKETS];
+    return hash ^ hash >> 32;
 }
 
-//  Removes a link from its bucket and closes it.
-static void
-s_close (peer_links_t *self, peer_link_t **place)
+//  As hash_table_each.
+static peer_link_t *
+s_each (const peer_links_t *self, size_t *place, const peer_link_t *before)
 {
-    peer_link_t *link = *place;
-    *place = link->next;
+    return (peer_link_t *) hash_table_each (&self->links, place, (const hash_link_t *) before);
+}
+
+static void
+s_close (peer_links_t *self, peer_link_t *link)
+{
+    hash_table_remove (&self->links, &link->in_table);
     if (link->waiting.size)
         self->opening--;
     zmtp_client_destroy (&link->client);
@@ -99,7 +103,6 @@ s_close (peer_links_t *self, peer_link_t **place)
     buf_clear (&link->waiting);
     mem_free (link->endpoint);
     mem_free (link);
-    self->count--;
 }
 
 void
@@ -108,9 +111,12 @@ peer_links_destroy (peer_links_t **self_p)
     peer_links_t *self = *self_p;
     if (!self)
         return;
-    for (size_t at = 0; at < S_BUCKETS; at++)
-        while (self->buckets[at])
-            s_close (self, &self->buckets[at]);
+    size_t place = 0;
+    for (peer_link_t *link = s_each (self, &place, NULL), *next; link; link = next) {
+        next = s_each (self, &place, link);
+        s_close (self, link);
+    }
+    hash_table_clear (&self->links, NULL);
     if (self->epoll >= 0)
         close (self->epoll);
     mem_free (self);
@@ -121,11 +127,11 @@ peer_links_destroy (peer_links_t **self_p)
 static void
 s_close_oldest (peer_links_t *self)
 {
-    peer_link_t **oldest = NULL;
-    for (size_t at = 0; at < S_BUCKETS; at++)
-        for (peer_link_t **place = &self->buckets[at]; *place; place = &(*place)->next)
-            if (!oldest || (*place)->used < (*oldest)->used)
-                oldest = place;
+    size_t place = 0;
+    peer_link_t *oldest = NULL;
+    for (peer_link_t *link = NULL; (link = s_each (self, &place, link));)
+        if (!oldest || link->used < oldest->used)
+            oldest = link;
     if (oldest)
         s_close (self, oldest);
 }
@@ -251,9 +257,9 @@ s_renew_socket (const peer_links_t *self, peer_link_t *link, uint64_t now)
 static peer_link_t *
 s_open (peer_links_t *self, node_id_t node, const char *endpoint, uint64_t now)
 {
-    if (self->count >= self->config.links_max)
+    if (self->links.count >= self->config.links_max)
         s_close_oldest (self);
-    peer_link_t *link = mem_alloc_zero (1, sizeof (peer_link_t));
+    peer_link_t *link = hash_table_reserve (&self->links) ? mem_alloc_zero (1, sizeof (peer_link_t)) : NULL;
     if (!link)
         return NULL;
     size_t size = strlen (endpoint) + 1;
@@ -262,12 +268,10 @@ s_open (peer_links_t *self, node_id_t node, const char *endpoint, uint64_t now)
     link->endpoint = mem_alloc (size);
     if (link->endpoint)
         memcpy (link->endpoint, endpoint, size);
-    peer_link_t **bucket = s_bucket (self, node, endpoint);
-    link->next = *bucket;
-    *bucket = link;
-    self->count++;
+    link->in_table.hash = s_hash (node, endpoint);
+    hash_table_add (&self->links, &link->in_table);
     if (!link->endpoint || !s_connect (self, link)) {
-        s_close (self, bucket);
+        s_close (self, link);
         return NULL;
     }
     self->stats.opened++;
@@ -277,9 +281,9 @@ s_open (peer_links_t *self, node_id_t node, const char *endpoint, uint64_t now)
 static peer_link_t *
 s_find (peer_links_t *self, node_id_t node, const char *endpoint)
 {
-    peer_link_t *link = *s_bucket (self, node, endpoint);
+    peer_link_t *link = (peer_link_t *) hash_table_find (&self->links, s_hash (node, endpoint));
     while (link && (link->node != node || strcmp (link->endpoint, endpoint) != 0))
-        link = link->next;
+        link = (peer_link_t *) hash_table_next (&link->in_table);
     return link;
 }
 
@@ -391,13 +395,11 @@ peer_links_queued (peer_links_t *self, node_id_t node, const char *endpoint)
 void
 peer_links_keep (peer_links_t *self, const view_t *view)
 {
-    for (size_t at = 0; at < S_BUCKETS; at++) {
-        peer_link_t **place = &self->buckets[at];
-        while (*place)
-            if (view_member (view, (*place)->node))
-                place = &(*place)->next;
-            else
-                s_close (self, place);
+    size_t place = 0;
+    for (peer_link_t *link = s_each (self, &place, NULL), *next; link; link = next) {
+        next = s_each (self, &place, link);
+        if (!view_member (view, link->node))
+            s_close (self, link);
     }
 }
 
@@ -451,21 +453,18 @@ peer_links_turn (peer_links_t *self, uint64_t now)
 {
     bool look = now >= self->look_at;
     if (!look && self->opening == 0)
-        return self->count ? self->look_at - now : UINT64_MAX;
-    for (size_t at = 0; at < S_BUCKETS; at++) {
-        peer_link_t **place = &self->buckets[at];
-        while (*place) {
-            if ((*place)->waiting.size)
-                s_flush (self, *place, now);
-            if (look && now > (*place)->used + self->config.idle)
-                s_close (self, place);
-            else
-                place = &(*place)->next;
-        }
+        return self->links.count ? self->look_at - now : UINT64_MAX;
+    size_t place = 0;
+    for (peer_link_t *link = s_each (self, &place, NULL), *next; link; link = next) {
+        next = s_each (self, &place, link);
+        if (link->waiting.size)
+            s_flush (self, link, now);
+        if (look && now > link->used + self->config.idle)
+            s_close (self, link);
     }
     if (look)
         self->look_at = now + (self->config.idle < 4000 ? self->config.idle / 4 + 1 : 1000);
-    return self->opening ? 1 : self->count ? self->look_at - now : UINT64_MAX;
+    return self->opening ? 1 : self->links.count ? self->look_at - now : UINT64_MAX;
 }
 
 bool
