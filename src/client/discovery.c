@@ -350,7 +350,9 @@ static void
 s_follow_keys (zgrid_client_t *client)
 {
     const curve_config_t *present = client->inner && client->keys ? context_keys (client->context) : NULL;
-    if (present && memcmp (present->public_key, client->keys_room.public_key, CURVE_KEY) != 0)
+    if (present
+        && (memcmp (present->public_key, client->keys_room.public_key, CURVE_KEY) != 0
+            || memcmp (present->server_key, client->keys_room.server_key, CURVE_KEY) != 0))
         client->keys_room = *present;
 }
 

@@ -353,30 +353,135 @@ s_new (tool_t *self, const char *folder)
 //  ------------------------------------------------------------------------------------------------
 //  rotate
 
+static bool
+s_replace_cluster (buf_t *why, const char *path, const cluster_keys_t *keys)
+{
+    buf_t text = BUF_INIT;
+    buf_reserve (&text, 1024); // A growing buffer would leave copies
+    keys_write_cluster (keys, &text);
+    bool good = !text.failed && secret_file_replace (path, buf_bytes (&text), why);
+    secret_file_forget (&text);
+    return good;
+}
+
 //  Replaces the key that admits members. That of the server, which clients know, stays.
 static int
 s_rotate (const tool_t *self, const char *folder)
 {
-    buf_t why = BUF_INIT, text = BUF_INIT;
+    buf_t why = BUF_INIT;
     char path[S_PATH_MAX];
     cluster_keys_t keys;
     public_key_t half;
-    buf_reserve (&text, 1024); // A growing buffer would leave copies
     bool good = s_path (&why, path, folder, "cluster.key", "") && s_read_cluster (&why, path, &keys);
     if (good) {
         keys.member_count = 1;
         key_pair_new (&keys.member[0], &half);
-        keys_write_cluster (&keys, &text);
-        good = !text.failed && secret_file_replace (path, buf_bytes (&text), &why);
+        good = s_replace_cluster (&why, path, &keys);
     }
     sodium_memzero (&keys, sizeof keys);
-    secret_file_forget (&text);
     if (!good)
         return s_fail (self, &why);
     if (self->json)
         return tool_print_json (json_pack ("{s:s}", "folder", folder));
     printf ("%s: members have a new key; copy the file to each of them, then zgrid reload\n", path);
     return EXIT_DONE;
+}
+
+//  ------------------------------------------------------------------------------------------------
+//  server
+
+//  Adds a second server key, or drops the first one. False: see why.
+static bool
+s_change_servers (buf_t *why, const char *path, cluster_keys_t *keys, bool adds)
+{
+    public_key_t half;
+    if (adds == (keys->server_count == KEYS_TWO)) {
+        text_printf (why, "%s: %s", path,
+                     adds ? "has two server keys already: keys server drop removes the old one"
+                          : "has only one server key: keys server add makes a new one");
+        return false;
+    }
+    if (adds)
+        key_pair_new (&keys->server[1], &half);
+    else
+        keys->server[0] = keys->server[1];
+    keys->server_count = adds ? KEYS_TWO : 1;
+    return s_replace_cluster (why, path, keys);
+}
+
+static int
+s_server_step (const tool_t *self, const char *folder, bool adds)
+{
+    buf_t why = BUF_INIT;
+    char path[S_PATH_MAX], hex[KEYS_HEX_MAX];
+    cluster_keys_t keys;
+    public_key_t newest;
+    bool good = s_path (&why, path, folder, "cluster.key", "") && s_read_cluster (&why, path, &keys)
+                && s_change_servers (&why, path, &keys, adds);
+    if (good)
+        keys_public (&keys.server[keys.server_count - 1], &newest);
+    sodium_memzero (&keys, sizeof keys);
+    if (!good)
+        return s_fail (self, &why);
+    keys_to_hex (newest.bytes, hex);
+    if (self->json)
+        return tool_print_json (json_pack ("{s:s, s:s}", "folder", folder, "server", hex));
+    if (adds)
+        printf ("%s: has a second server key; copy the file to each member, and restart one after the other\n"
+                "then give clients the line `server %s` (zgrid keys server update FILE...)\n",
+                path, hex);
+    else
+        printf ("%s: the old server key is gone; copy the file to each member, then zgrid reload\n", path);
+    return EXIT_DONE;
+}
+
+//  Lets a user's key file name the newest server key alone. False: see why.
+static bool
+s_update_client (buf_t *why, const char *path, const cluster_keys_t *keys)
+{
+    client_key_t key;
+    buf_t text = BUF_INIT;
+    buf_reserve (&text, sizeof key + 512); // A growing buffer would leave copies
+    bool good = s_read_client (why, path, &key);
+    if (good) {
+        key.server_count = 1;
+        keys_public (&keys->server[keys->server_count - 1], &key.server[0]);
+        keys_write_client (&key, &text);
+        good = !text.failed && secret_file_replace (path, buf_bytes (&text), why);
+    }
+    sodium_memzero (&key, sizeof key);
+    secret_file_forget (&text);
+    return good;
+}
+
+static int
+s_server_update (const tool_t *self, const char *folder)
+{
+    buf_t why = BUF_INIT;
+    char path[S_PATH_MAX];
+    cluster_keys_t keys;
+    bool good = s_path (&why, path, folder, "cluster.key", "") && s_read_cluster (&why, path, &keys);
+    for (int at = 2; good && at < self->operand_count; at++) {
+        good = s_update_client (&why, self->operands[at], &keys);
+        if (good && !self->json)
+            printf ("%s: names the newest server key\n", self->operands[at]);
+    }
+    sodium_memzero (&keys, sizeof keys);
+    if (!good)
+        return s_fail (self, &why);
+    return self->json ? tool_print_json (json_pack ("{s:s}", "folder", folder)) : EXIT_DONE;
+}
+
+static int
+s_server (const tool_t *self, const char *folder)
+{
+    const char *step = self->operand_count > 1 ? self->operands[1] : "";
+    bool adds = strcmp (step, "add") == 0;
+    if ((adds || strcmp (step, "drop") == 0) && self->operand_count <= 3)
+        return s_server_step (self, self->operand_count == 3 ? self->operands[2] : folder, adds);
+    if (strcmp (step, "update") == 0 && self->operand_count > 2)
+        return s_server_update (self, folder);
+    return tool_complain (self, "keys server takes add FOLDER, update FILE..., or drop FOLDER");
 }
 
 //  ------------------------------------------------------------------------------------------------
@@ -452,9 +557,9 @@ s_know_cluster (buf_t *why, const tool_t *self, const char *folder, client_key_t
     cluster_keys_t keys;
     if (!s_path (why, path, folder, "cluster.key", "") || !s_read_cluster (why, path, &keys))
         return false;
-    key->server_count = keys.server_count;
-    for (unsigned at = 0; at < keys.server_count; at++)
-        keys_public (&keys.server[at], &key->server[at]);
+    //  Of two server keys the newer one, so that the file is still good when the old one is gone
+    key->server_count = 1;
+    keys_public (&keys.server[keys.server_count - 1], &key->server[0]);
     sodium_memzero (&keys, sizeof keys);
     return s_know_endpoints (why, self, key->endpoints);
 }
@@ -576,6 +681,9 @@ command_keys (tool_t *self)
         return s_tls (self, self->operand_count == 2 ? self->operands[1] : folder);
     if (strcmp (word, "rotate") == 0 && self->operand_count <= 2)
         return s_rotate (self, self->operand_count == 2 ? self->operands[1] : folder);
+    if (strcmp (word, "server") == 0)
+        return s_server (self, folder);
     return tool_complain (
-        self, "keys takes new FOLDER, user NAME RIGHT..., show FILE, tls FOLDER, or rotate FOLDER");
+        self,
+        "keys takes new FOLDER, user NAME RIGHT..., show FILE, tls FOLDER, rotate FOLDER, or server STEP");
 }

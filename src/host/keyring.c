@@ -24,6 +24,8 @@ typedef struct {
 struct keyring {
     char *folder;
     bool optional;
+    public_key_t served[KEYS_TWO]; // Ports keep the server keys of the start
+    unsigned served_count;
     void (*changed) (void *arg);
     void *changed_arg;
     pthread_mutex_t reloads; // One at a time: the last one to read the files is the last one to count
@@ -149,7 +151,10 @@ keyring_new (const char *folder, bool optional, buf_t *why)
         text_printf (why, "the system has no random numbers");
     else if (self->folder)
         self->present = s_load (self, why);
-    if (!self->present)
+    if (self->present) {
+        memcpy (self->served, self->present->state.servers, sizeof self->served);
+        self->served_count = self->present->state.keys.server_count;
+    } else
         keyring_destroy (&self);
     return self;
 }
@@ -177,12 +182,27 @@ keyring_watch (keyring_t *self, void (*changed) (void *arg), void *arg)
     self->changed_arg = arg;
 }
 
+//  Members connect to each other by the first server key, so they must serve with it.
+static bool
+s_serves (const keyring_t *self, const keyring_state_t *state, buf_t *why)
+{
+    for (unsigned at = 0; at < self->served_count; at++)
+        if (memcmp (&self->served[at], &state->servers[0], KEYS_SIZE) == 0)
+            return true;
+    text_printf (
+        why, "%s/cluster.key: the first server key was not there when this member was started: restart it",
+        self->folder);
+    return false;
+}
+
 static bool
 s_reload (keyring_t *self, buf_t *why)
 {
     s_shared_t *next = s_load (self, why);
-    if (!next)
+    if (!next || !s_serves (self, &next->state, why)) {
+        s_drop (next);
         return false;
+    }
     pthread_mutex_lock (&self->lock);
     s_shared_t *before = self->present;
     int64_t now = (int64_t) time (NULL);

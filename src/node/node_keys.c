@@ -148,20 +148,20 @@ s_check_certificate (const node_keys_t *self)
     buf_clear (&why);
 }
 
-//  Shows the present key from now on. Without memory that begins with the next reload.
+//  Connects with the present keys from now on. Without memory that begins with the next reload.
 static void
 s_show (void *arg)
 {
     node_keys_t *self = arg;
     const keyring_state_t *state = keyring_take (self->keyring, NULL);
     s_shown_t *before = self->shown;
-    bool same = before && memcmp (before->config.public_key, &state->shown_half, CURVE_KEY) == 0;
+    bool same = before && memcmp (before->config.public_key, &state->shown_half, CURVE_KEY) == 0
+                && memcmp (before->config.server_key, &state->servers[0], CURVE_KEY) == 0;
     s_shown_t *shown = same ? NULL : mem_alloc_zero (1, sizeof *shown);
     if (shown) {
         shown->before = before;
         shown->config = (curve_config_t) { .random = randombytes_buf, .optional = self->optional };
-        //  Servers have theirs from their start to their end
-        memcpy (shown->config.server_key, self->listens.public_key, CURVE_KEY);
+        memcpy (shown->config.server_key, &state->servers[0], CURVE_KEY);
         memcpy (shown->config.public_key, &state->shown_half, CURVE_KEY);
         memcpy (shown->config.secret_key, &state->shown, CURVE_KEY);
         self->shown = shown;
@@ -181,6 +181,9 @@ s_set_keys (node_keys_t *self)
                                        .optional = self->optional };
     memcpy (self->listens.public_key, &state->servers[0], CURVE_KEY);
     memcpy (self->listens.secret_key, &state->keys.server[0], CURVE_KEY);
+    self->listens.has_second = state->keys.server_count == KEYS_TWO;
+    memcpy (self->listens.second_public, &state->servers[1], CURVE_KEY);
+    memcpy (self->listens.second_secret, &state->keys.server[1], CURVE_KEY);
     self->stranger = (curve_config_t) { .random = randombytes_buf };
     memcpy (self->stranger.server_key, &state->servers[0], CURVE_KEY);
     crypto_box_keypair (self->stranger.public_key, self->stranger.secret_key);
@@ -310,6 +313,18 @@ s_answers_early (const void *arg, uint16_t port)
     return !redis && !http && !s_answers_late (self, port);
 }
 
+//  With each key of the server. False: see why.
+static bool
+s_are_closed (const zgrid_node_t *self, bool member, buf_t *why)
+{
+    const curve_config_t *listens = &self->keys->listens;
+    curve_config_t stranger = self->keys->stranger;
+    bool (*tries) (const void *, uint16_t) = member ? s_answers_late : s_answers_early;
+    bool closed = port_test_all (&stranger, tries, self, why);
+    memcpy (stranger.server_key, listens->second_public, CURVE_KEY);
+    return closed && (!listens->has_second || port_test_all (&stranger, tries, self, why));
+}
+
 bool
 node_test_ports (zgrid_node_t *self, bool member)
 {
@@ -317,9 +332,7 @@ node_test_ports (zgrid_node_t *self, bool member)
     if (!self->keys)
         return true;
     context_t *before = context_enter (self->context);
-    bool closed = self->keys->optional
-                  || port_test_all (&self->keys->stranger, member ? s_answers_late : s_answers_early, self,
-                                    &why);
+    bool closed = self->keys->optional || s_are_closed (self, member, &why);
     context_enter (before);
     if (closed) { // The end of the last connections is seen a moment later
         if (!self->keys->tells_at)

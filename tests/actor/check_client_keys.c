@@ -12,8 +12,9 @@
 
 #define S_KEYS 32 // Of all owners
 #define S_TRIES 1000
+#define S_FOLDER "/tmp/zgrid-client-keys-XXXXXX"
 
-static char s_folder[] = "/tmp/zgrid-client-keys-XXXXXX";
+static char s_folder[sizeof S_FOLDER];
 
 static void
 s_remove (const char *name)
@@ -33,7 +34,7 @@ s_write (const char *name, const buf_t *text)
     ck_assert (secret_file_create (path, buf_bytes (text), &why));
 }
 
-//  The server's key stays.
+//  With a new key of members.
 static void
 s_write_keys (cluster_keys_t *keys)
 {
@@ -88,15 +89,18 @@ s_open_stream (const zgrid_client_t *client)
     return NULL;
 }
 
+//  _i: the server gets a new one, too.
 START_TEST (an_embedded_client_follows_a_new_key)
 {
     zgrid_client_t *client;
-    cluster_keys_t keys = { .server_count = 1, .member_count = 1 };
+    cluster_keys_t keys = { .server_count = 1 + (unsigned) _i, .member_count = 1 };
     public_key_t half;
     buf_t users = BUF_INIT;
     ck_assert (key_pair_start ());
+    strcpy (s_folder, S_FOLDER);
     ck_assert_ptr_nonnull (mkdtemp (s_folder));
     key_pair_new (&keys.server[0], &half);
+    key_pair_new (&keys.server[1], &half);
     s_write_keys (&keys);
     s_write ("users", &users);
     zgrid_node_t *nodes[2] = { s_node ("a", NULL) };
@@ -109,6 +113,8 @@ START_TEST (an_embedded_client_follows_a_new_key)
     }
     uint32_t before = stream_number (s_open_stream (client));
 
+    keys.server[0] = keys.server[_i];
+    keys.server_count = 1;
     s_write_keys (&keys);
     for (int step = 0; step < 3; step++)
         for (int at = 0; at < 2; at++)
@@ -121,6 +127,8 @@ START_TEST (an_embedded_client_follows_a_new_key)
         s_put_all (client);
         zmq_poll (NULL, 0, 10);
     }
+    keys_public (&keys.server[0], &half);
+    ck_assert_mem_eq (client->keys->server_key, &half, sizeof half);
     zgrid_client_destroy (&client);
     zgrid_node_destroy (&nodes[1]);
     zgrid_node_destroy (&nodes[0]);
@@ -136,7 +144,7 @@ test_suite (void)
     Suite *suite = suite_create ("client keys");
     TCase *tcase = tcase_create ("client keys");
     tcase_set_timeout (tcase, TEST_TIMEOUT);
-    tcase_add_test (tcase, an_embedded_client_follows_a_new_key);
+    tcase_add_loop_test (tcase, an_embedded_client_follows_a_new_key, 0, 2);
     suite_add_tcase (suite, tcase);
     return suite;
 }

@@ -1,9 +1,11 @@
 #!/usr/bin/python3 -B
-"""check_keys_on: a running cluster gets keys by two rolling restarts, and then a new key of members, all under load.
+"""check_keys_on: a running cluster gets keys by two rolling restarts, then new keys of members and of the server, all under
+load.
 
 SPDX-License-Identifier: MPL-2.0
 """
 import os
+import shutil
 import signal
 import socket
 import subprocess
@@ -11,9 +13,10 @@ import tempfile
 import time
 
 from cluster import BUILD, Cluster, check, main, say, wait
-from check_cluster_keys import context_of, is_served, listening, log_of, tool
+from check_cluster_keys import context_of, is_admitted, is_served, listening, log_of, tool
 
 NAMES = ("n1", "n2", "n3")
+REFUSED = 5  # Exit code of the tool
 
 
 def restart(cluster, name, *flags):
@@ -146,11 +149,57 @@ def go_ahead(cluster, keys, admin):
                 node.send(signal.SIGHUP)
             time.sleep(0.7)
     check(refusals(cluster) > refused, "nobody was refused")
+    check_published(cluster, admin)
+
+
+def check_published(cluster, admin):
+    """From one member to a subscriber at another one."""
     words = (BUILD + "/zgrid", "--key", admin, "-s")
-    publish = [*words, others[0].endpoint, "publish", "news", "x"]
-    with subprocess.Popen([*words, first.endpoint, "subscribe", "news", "--count", "1"], stdout=subprocess.PIPE) as hears:
-        wait("a message from another member",
-             lambda: subprocess.call(publish, stdout=subprocess.DEVNULL) == 0 and hears.poll() == 0, 20)
+    publish = [*words, cluster.living[1].endpoint, "publish", "news", "x"]
+    subscribe = [*words, cluster.living[0].endpoint, "subscribe", "news", "--count", "1"]
+    with subprocess.Popen(subscribe, stdout=subprocess.PIPE) as subscriber:
+        try:
+            wait("a message from another member",
+                 lambda: subprocess.call(publish, stdout=subprocess.DEVNULL) == 0 and subscriber.poll() == 0, 20)
+        finally:
+            subscriber.kill()
+
+
+def replace_server(cluster, keys, admin):
+    """One rolling restart; clients with the old key and with the new one notice nothing."""
+    old, flags = shutil.copy(admin, admin + ".old"), ("--set", "node.keys=" + keys)
+    load = cluster.load(key=old)
+    tool("keys", "server", "add", keys)
+    check("two server keys already" in tool("keys", "server", "add", keys, code=REFUSED), "a third key")
+    for name in NAMES:
+        restart(cluster, name, *flags)
+    cluster.wait_safe(3)
+    tool("keys", "server", "update", admin, "--folder", keys)
+    with context_of(old) as before, context_of(admin) as after:
+        for node in cluster.living:
+            ports = listening(node)
+            admitted = [{port for port in ports if is_admitted(context, node, port)} for context in (before, after)]
+            check(admitted[0] == admitted[1] and node.client_port in admitted[0] and node.port not in admitted[0], admitted)
+    for key in old, admin:
+        check_published(cluster, key)
+    load.finish(0)
+    cluster.context.destroy(linger=0)
+    cluster.context, load = context_of(admin), cluster.load(key=admin)
+    tool("keys", "server", "drop", keys)
+    reload(cluster, admin)
+    #  It serves with the new key alone, so the others must know it by that
+    restart(cluster, "n1", *flags)
+    cluster.wait_safe(3)
+    load.finish(0)
+    check_published(cluster, admin)
+    with context_of(old) as before:
+        check(not is_admitted(before, cluster.nodes["n1"], cluster.nodes["n1"].client_port), "the old server key is in use")
+    #  Without the restart, members would connect by a key that none of them serves with
+    tool("keys", "server", "add", keys)
+    tool("keys", "server", "drop", keys)
+    said = tool("-s", cluster.endpoints, "--key", admin, "reload", code=1)
+    check(said.count("the first server key was not there when this member was started") == 3, said)
+    cluster.wait_safe(3)
 
 
 def scenario():
@@ -166,6 +215,8 @@ def scenario():
             rotate_and_lose(cluster, keys, admin)
             start_between(cluster, keys, admin)
             go_ahead(cluster, keys, admin)
+            say("new keys of members")
+            replace_server(cluster, keys, admin)
             wait("all members answer", lambda: len(cluster.living) == 3, 5)
 
 

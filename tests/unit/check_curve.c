@@ -226,6 +226,29 @@ START_TEST (another_key_of_the_server_is_refused)
 }
 END_TEST
 
+START_TEST (a_server_with_two_keys_is_known_by_either)
+{
+    curve_config_t second;
+    s_make_pair (&second);
+    memcpy (s_server_keys.second_public, second.public_key, CURVE_KEY);
+    memcpy (s_server_keys.second_secret, second.secret_key, CURVE_KEY);
+    s_server_keys.has_second = true;
+    s_open ();
+    ck_assert (!curve_is_for_second (&s_server_keys, bytes_of (s_hello, sizeof s_hello)));
+    memcpy (s_client_keys.server_key, second.public_key, CURVE_KEY);
+    s_open ();
+    ck_assert (curve_is_for_second (&s_server_keys, bytes_of (s_hello, sizeof s_hello)));
+    ck_assert (!curve_is_for_second (&s_server_keys, bytes_of (s_hello, sizeof s_hello - 1)));
+    s_server_keys.has_second = false;
+    s_begin ();
+    ck_assert (!s_say_hello ());
+    s_server_keys.has_second = true;
+    s_client_keys.server_key[0] ^= 1;
+    s_begin ();
+    ck_assert (!s_say_hello ());
+}
+END_TEST
+
 //  Who names the public key of another one must have its secret half.
 START_TEST (a_public_key_alone_proves_nothing)
 {
@@ -299,6 +322,7 @@ test_suite (void)
     tcase_add_test (tcase, a_frame_opens_once_unchanged_and_at_the_other_end);
     tcase_add_test (tcase, a_recorded_handshake_opens_no_other_connection);
     tcase_add_test (tcase, another_key_of_the_server_is_refused);
+    tcase_add_test (tcase, a_server_with_two_keys_is_known_by_either);
     tcase_add_test (tcase, a_public_key_alone_proves_nothing);
     tcase_add_test (tcase, the_ciphers_give_the_published_bytes);
     suite_add_tcase (suite, tcase);

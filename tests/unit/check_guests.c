@@ -131,8 +131,8 @@ s_meet (const char *mechanism, int port)
 {
     uint8_t greeting[S_GREETING] = { 0xff, [8] = 1, [9] = 0x7f, [10] = 3 }, got[S_GREETING];
     memcpy (greeting + 12, mechanism, strlen (mechanism));
-    char *endpoint = relay_listen (s_relay, "tcp://127.0.0.1:*", "member", files_port (s_listeners[0]),
-                                   files_port (s_listeners[1]));
+    relay_ports_t inner = { .plain = files_port (s_listeners[0]), .sealed = files_port (s_listeners[1]) };
+    char *endpoint = relay_listen (s_relay, "tcp://127.0.0.1:*", "member", inner);
     s_client = s_reach (endpoint);
     free (endpoint);
     ck_assert_int_eq (send (s_client, greeting, sizeof greeting, 0), sizeof greeting);
@@ -212,8 +212,8 @@ START_TEST (who_waits_makes_way_for_others)
     int silent[40];
     char got[16];
     s_open ();
-    char *endpoint = relay_listen (s_relay, "tcp://127.0.0.1:*", "member", files_port (s_listeners[0]),
-                                   files_port (s_listeners[1]));
+    relay_ports_t inner = { .plain = files_port (s_listeners[0]), .sealed = files_port (s_listeners[1]) };
+    char *endpoint = relay_listen (s_relay, "tcp://127.0.0.1:*", "member", inner);
     for (int at = 0; at < 40; at++) {
         silent[at] = s_reach (endpoint);
         s_take (silent[at], got, 11); // Each of them is greeted

@@ -232,7 +232,8 @@ s_is_ours (const xpub_socket_t *self, int descriptor)
         return false;
     uint16_t port = endpoint_port (self->endpoint);
     const curve_config_t *keys = context_listens_with ();
-    if (keys && keys->optional && name.any.sa_family == AF_INET) // Its own ports are behind a relay
+    bool relayed = keys && (keys->optional || keys->has_second); // Then its own ports are others
+    if (relayed && name.any.sa_family == AF_INET)
         return context_serves (ntohs (name.v4.sin_port));
     return name.any.sa_family == AF_INET    ? ntohs (name.v4.sin_port) == port
            : name.any.sa_family == AF_INET6 ? ntohs (name.v6.sin6_port) == port

@@ -18,6 +18,7 @@
 
 #define S_TRIES 100 // One per millisecond
 #define S_FRAME_MAX 65536
+#define S_INNER "tcp://127.0.0.1:*"
 
 //  Not for all sockets: IPv6 sockets report IPv4 addresses in another form.
 static void
@@ -67,41 +68,57 @@ s_bind (void *handle, const char *endpoint)
     return strdup (text);
 }
 
-//  Whether the relay is needed: if keys are optional, or if the socket reads frames that are longer than
-//  what a stranger may make it hold.
+//  Whether the relay is needed: if keys are optional, if the server has two, or if the socket reads frames
+//  that are longer than what a stranger may make it hold.
 static bool
 s_needs_relay (void *handle, const char *endpoint)
 {
     int64_t frame = 0;
     size_t size = sizeof frame;
     return context_relay () && strncmp (endpoint, "tcp:", 4) == 0
-           && (context_listens_with ()->optional
+           && (context_listens_with ()->optional || context_listens_with ()->has_second
                || (zmq_getsockopt (handle, ZMQ_MAXMSGSIZE, &frame, &size) == 0
                    && (frame < 0 || frame > S_FRAME_MAX)));
+}
+
+//  Binds one more port on loopback, which keeps the keys that the socket has now. 0: see errno.
+static uint16_t
+s_bind_inner (void *handle)
+{
+    char *bound = s_bind (handle, S_INNER);
+    uint16_t port = bound ? endpoint_port (bound) : 0;
+    free (bound);
+    return port;
+}
+
+//  False: see errno.
+static bool
+s_bind_all_inner (void *handle, const char *domain, relay_ports_t *inner)
+{
+    const curve_config_t *keys = inner->keys;
+    s_set_family (handle, false);
+    if (keys->optional && !(inner->plain = s_bind_inner (handle)))
+        return false;
+    if (sock_seal (handle, S_INNER, domain) != 0 || !(inner->sealed = s_bind_inner (handle)))
+        return false;
+    if (keys->has_second && zmq_setsockopt (handle, ZMQ_CURVE_SECRETKEY, keys->second_secret, CURVE_KEY) == 0)
+        inner->second = s_bind_inner (handle);
+    return inner->second || !keys->has_second;
 }
 
 static char *
 s_bind_relay (void *handle, const char *endpoint, const char *domain)
 {
-    static const char s_inner[] = "tcp://127.0.0.1:*";
     char relayed[32];
     snprintf (relayed, sizeof relayed, "%s%s", ZAP_RELAYED, domain);
-    struct relay *relay = context_relay ();
-    bool optional = context_listens_with ()->optional;
-    s_set_family (handle, false);
-    char *plain = optional ? s_bind (handle, s_inner) : strdup ("");
-    char *sealed = plain && sock_seal (handle, s_inner, relayed) == 0 ? s_bind (handle, s_inner) : NULL;
+    relay_ports_t inner = { .keys = context_listens_with () };
     char *bound = NULL;
-    for (int left = sealed ? S_TRIES : 0; !bound && left; left--) {
-        bound = relay_listen (relay, endpoint, domain, endpoint_port (plain), endpoint_port (sealed));
+    for (int left = s_bind_all_inner (handle, relayed, &inner) ? S_TRIES : 0; !bound && left; left--) {
+        bound = relay_listen (context_relay (), endpoint, domain, inner);
         if (bound || errno != EADDRINUSE)
             break;
         zmq_poll (NULL, 0, 1);
     }
-    int error = errno;
-    free (plain);
-    free (sealed);
-    errno = error;
     return bound;
 }
 

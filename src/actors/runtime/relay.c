@@ -1,6 +1,7 @@
 //  relay: see relay.h. A client of ZMTP names its mechanism only after it has seen the version of the server,
 //  so the relay sends the beginning of the server's greeting itself, and leaves it out of what the server
-//  sends later.
+//  sends later. With two keys it sends all of the greeting, because only the client's HELLO shows which of
+//  them it knows.
 //  SPDX-License-Identifier: MPL-2.0
 #include "relay.h"
 
@@ -38,12 +39,16 @@
 #define S_VERSION 10     // Place of the version in a greeting
 #define S_MECHANISM 12   // That of the mechanism
 #define S_GREETING 32    // Bytes up to its end
+#define S_WHOLE 64       // Bytes of all of it
+#define S_HELLO 66       // Place of HELLO, behind the header of its frame
 #define S_HEARD_MAX 4096 // Of a client that is not known yet
 //  A server says no more before it knows the client (RFC 26): greeting 64, WELCOME 170, ERROR 12; with READY
 //  in its place there are 290 at least
 #define S_SAID 260
 
-static const uint8_t s_greeting[] = { 0xff, 0, 0, 0, 0, 0, 0, 0, 1, 0x7f, 3 };
+static const uint8_t s_greeting[S_WHOLE] = {
+    0xff, 0, 0, 0, 0, 0, 0, 0, 1, 0x7f, 3, 0, 'C', 'U', 'R', 'V', 'E'
+};
 
 typedef enum { S_LISTENER, S_END } s_kind_t;
 
@@ -51,7 +56,7 @@ typedef enum { S_LISTENER, S_END } s_kind_t;
 typedef struct {
     s_kind_t kind;
     int fd;
-    uint16_t inner[2]; // Without and with keys
+    relay_ports_t inner;
     const char *domain;
 } s_listener_t;
 
@@ -67,7 +72,7 @@ typedef struct {
 typedef struct s_pair {
     struct s_pair *next;
     s_end_t ends[2]; // The client, and the socket of ZeroMQ
-    uint16_t inner[2];
+    const relay_ports_t *inner;
     const char *domain;
     char address[TCP_NAME_MAX]; // Of the client, without its port
     bool chosen;                // The second end is connected, or was
@@ -214,13 +219,13 @@ s_watch (const port_relay_t *self, s_end_t *end, uint32_t events, bool add)
     end->events = events;
 }
 
-//  Connects to the port for clients without keys, or with them.
+//  Connects to one of the inner ports.
 static void
-s_connect (port_relay_t *self, s_pair_t *pair, bool sealed)
+s_connect (port_relay_t *self, s_pair_t *pair, uint16_t port)
 {
     s_end_t *server = &pair->ends[1];
     struct sockaddr_in to = { .sin_family = AF_INET,
-                              .sin_port = htons (pair->inner[sealed]),
+                              .sin_port = htons (port),
                               .sin_addr.s_addr = htonl (INADDR_LOOPBACK) };
     int on = 1;
     server->fd = socket (AF_INET, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
@@ -230,7 +235,7 @@ s_connect (port_relay_t *self, s_pair_t *pair, bool sealed)
         return;
     }
     setsockopt (server->fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
-    pair->known = !sealed;
+    pair->known = port == pair->inner->plain;
     if (pair->known)
         guests_hold (&pair->guest, 0);
     pair->chosen = true;
@@ -239,18 +244,47 @@ s_connect (port_relay_t *self, s_pair_t *pair, bool sealed)
     s_watch (self, server, EPOLLOUT, true);
 }
 
+//  Sends the server's greeting up to this size. False: the client is gone.
+static bool
+s_greet (s_pair_t *pair, size_t size)
+{
+    size_t more = size - pair->skip;
+    const uint8_t *from = s_greeting + pair->skip;
+    pair->skip = size;
+    return more == 0 || send (pair->ends[0].fd, from, more, MSG_DONTWAIT | MSG_NOSIGNAL) == (ssize_t) more;
+}
+
+//  Waits for HELLO, which shows the key that the client knows the server by.
+static void
+s_choose_key (port_relay_t *self, s_pair_t *pair)
+{
+    const relay_ports_t *inner = pair->inner;
+    bytes_t hello = bytes_of (pair->ends[0].data + S_HELLO, CURVE_HELLO);
+    if (!s_greet (pair, S_WHOLE))
+        s_finish (self, pair);
+    else if (pair->ends[0].end >= S_HELLO + CURVE_HELLO)
+        s_connect (self, pair, curve_is_for_second (inner->keys, hello) ? inner->second : inner->sealed);
+}
+
 //  Reads the client's greeting, which tells whether it has a key.
 static void
 s_meet (port_relay_t *self, s_pair_t *pair)
 {
     const s_end_t *client = &pair->ends[0];
     const uint8_t *in = client->data;
+    uint16_t without_key = pair->inner->plain ? pair->inner->plain : pair->inner->sealed;
     if (!s_read (pair, 0) || (client->end && in[0] != s_greeting[0]))
         s_finish (self, pair);
     else if (client->end > S_VERSION && in[S_VERSION] < 3)
-        s_connect (self, pair, false);
-    else if (client->end >= S_GREETING)
-        s_connect (self, pair, memcmp (in + S_MECHANISM, "CURVE", 6) == 0);
+        s_connect (self, pair, without_key);
+    else if (client->end < S_GREETING)
+        return;
+    else if (memcmp (in + S_MECHANISM, "CURVE", 6) != 0)
+        s_connect (self, pair, without_key);
+    else if (pair->inner->second)
+        s_choose_key (self, pair);
+    else
+        s_connect (self, pair, pair->inner->sealed);
 }
 
 //  Passes on what there is, and waits for what is missing.
@@ -306,8 +340,8 @@ s_add (port_relay_t *self, const s_listener_t *listener, int fd)
         pair->ends[at].kind = S_END;
         pair->ends[at].fd = at ? -1 : fd;
         pair->ends[at].pair = pair;
-        pair->inner[at] = listener->inner[at];
     }
+    pair->inner = &listener->inner;
     pair->domain = listener->domain;
     tcp_name (fd, true, pair->address);
     char *port = strrchr (pair->address, ':');
@@ -322,11 +356,9 @@ s_add (port_relay_t *self, const s_listener_t *listener, int fd)
         return;
     }
     s_watch (self, &pair->ends[0], EPOLLIN, true);
-    if (!pair->inner[0])
-        s_connect (self, pair, true);
-    else if (send (fd, s_greeting, sizeof s_greeting, MSG_DONTWAIT | MSG_NOSIGNAL) == sizeof s_greeting)
-        pair->skip = sizeof s_greeting;
-    else
+    if (!pair->inner->plain && !pair->inner->second)
+        s_connect (self, pair, pair->inner->sealed);
+    else if (!s_greet (pair, pair->inner->plain ? S_VERSION + 1 : S_WHOLE))
         s_finish (self, pair);
 }
 
@@ -428,7 +460,7 @@ relay_destroy (port_relay_t **self_p)
 }
 
 char *
-relay_listen (port_relay_t *self, const char *endpoint, const char *domain, uint16_t plain, uint16_t sealed)
+relay_listen (port_relay_t *self, const char *endpoint, const char *domain, relay_ports_t inner)
 {
     const char *why;
     char name[TCP_NAME_MAX], text[TCP_NAME_MAX + 8];
@@ -438,7 +470,7 @@ relay_listen (port_relay_t *self, const char *endpoint, const char *domain, uint
         return NULL;
     assert (place < S_LISTENERS_MAX); // A node has fewer ports
     s_listener_t *listener = &self->listeners[place];
-    *listener = (s_listener_t) { .kind = S_LISTENER, .fd = fd, .inner = { plain, sealed }, .domain = domain };
+    *listener = (s_listener_t) { .kind = S_LISTENER, .fd = fd, .inner = inner, .domain = domain };
     struct epoll_event event = { .events = EPOLLIN, .data.ptr = listener };
     if (epoll_ctl (self->epoll, EPOLL_CTL_ADD, fd, &event) != 0)
         return NULL;

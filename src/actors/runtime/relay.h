@@ -1,12 +1,13 @@
 //  relay: ports in front of sockets of ZeroMQ that are bound on loopback. It passes on the bytes of each
 //  connection, and does what these sockets cannot: serve clients with keys and without at the same port
-//  (node.keys_optional), and read little from a client that has not shown its key yet. ZeroMQ itself reads a
-//  whole frame, and reserves memory for what its header promises.
+//  (node.keys_optional), serve with two keys while one replaces the other, and read little from a client that
+//  has not shown its key yet. ZeroMQ itself reads a whole frame, and reserves memory for what its header
+//  promises.
 //  SPDX-License-Identifier: MPL-2.0
 #ifndef RELAY_H_INCLUDED
 #define RELAY_H_INCLUDED
 
-#include <stdint.h>
+#include "wire/curve.h"
 
 typedef struct relay port_relay_t;
 
@@ -24,12 +25,17 @@ port_relay_t *
 void
     relay_destroy (port_relay_t **self_p);
 
-//  Listens at tcp://HOST:PORT, until relay_destroy. plain, sealed: the ports on loopback for clients
-//  without keys and with keys; plain 0: all go to the other one, which refuses them. domain: the kind of
-//  port, a lasting text. Thread-safe. Returns the endpoint with the real port, which the caller frees; NULL:
-//  see errno.
+//  The ports on loopback that clients are passed to.
+typedef struct {
+    uint16_t plain;  // Clients without keys; 0: they go to the next one, which refuses them
+    uint16_t sealed; // Clients with keys
+    uint16_t second; // Those of them who know the server by the second of `keys`; 0: it has only one
+    const curve_config_t *keys; // Not owned
+} relay_ports_t;
+
+//  Listens at tcp://HOST:PORT, until relay_destroy. domain: the kind of port, a lasting text. Thread-safe.
+//  Returns the endpoint with the real port, which the caller frees; NULL: see errno.
 char *
-    relay_listen (port_relay_t *self, const char *endpoint, const char *domain, uint16_t plain,
-                  uint16_t sealed);
+    relay_listen (port_relay_t *self, const char *endpoint, const char *domain, relay_ports_t inner);
 
 #endif

@@ -2,7 +2,8 @@
 //  start of a line.
 //    cluster.key       server HEX, member HEX: the secrets of a cluster, the same at every member
 //    NAME.key          user NAME, secret HEX, server HEX, endpoints LIST: all that a client needs to connect
-//  During a rotation there are two lines `server` or `member`: the first key is presented, both are accepted.
+//  During a rotation there are two lines `server` or `member`: connections are made with the first key, both
+//  are accepted.
 //  No message contains any part of a key.
 //  SPDX-License-Identifier: MPL-2.0
 #ifndef KEYS_H_INCLUDED

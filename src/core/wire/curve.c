@@ -88,19 +88,44 @@ curve_hello (curve_t *self, uint8_t out[CURVE_HELLO])
     self->state = CURVE_GREETED;
 }
 
+static bool
+s_is_hello (bytes_t hello)
+{
+    return hello.size == CURVE_HELLO && s_is (hello, "\5HELLO\1", 8, CURVE_HELLO);
+}
+
+//  True if HELLO was made for this key of the server. shared: the key of s and C'.
+static bool
+s_open_hello (bytes_t hello, const uint8_t *secret, uint8_t shared[CURVE_KEY])
+{
+    uint8_t zeros[64];
+    s_nonce_t nonce;
+    s_nonce (nonce, "CurveZMQHELLO---", hello.data + 112);
+    return crypto_box_beforenm (shared, hello.data + 80, secret) == 0
+           && crypto_box_open_easy_afternm (zeros, hello.data + 120, 80, nonce, shared) == 0;
+}
+
+bool
+curve_is_for_second (const curve_config_t *config, bytes_t hello)
+{
+    uint8_t shared[CURVE_KEY];
+    bool is = config->has_second && s_is_hello (hello) && s_open_hello (hello, config->second_secret, shared);
+    sodium_memzero (shared, sizeof shared);
+    return is;
+}
+
 //  WELCOME: name 8, half a nonce 16, a box from s to C' with S' 32 and the cookie 96
 bool
 curve_welcome (curve_t *self, bytes_t hello, uint8_t out[CURVE_WELCOME])
 {
-    uint8_t shared[CURVE_KEY], pair[2 * CURVE_KEY], plain[CURVE_KEY + S_COOKIE], zeros[64];
+    uint8_t shared[CURVE_KEY], pair[2 * CURVE_KEY], plain[CURVE_KEY + S_COOKIE];
     s_nonce_t nonce;
     const uint8_t *client = hello.data + 80;
-    if (self->state != CURVE_NEW || hello.size != CURVE_HELLO || !s_is (hello, "\5HELLO\1", 8, CURVE_HELLO)
-        || !s_take_number (self, hello.data + 112)
-        || crypto_box_beforenm (shared, client, self->config->secret_key) != 0)
+    if (self->state != CURVE_NEW || !s_is_hello (hello) || !s_take_number (self, hello.data + 112))
         return false;
-    s_nonce (nonce, "CurveZMQHELLO---", hello.data + 112);
-    if (crypto_box_open_easy_afternm (zeros, hello.data + 120, 80, nonce, shared) != 0)
+    self->second = !s_open_hello (hello, self->config->secret_key, shared);
+    if (self->second
+        && !(self->config->has_second && s_open_hello (hello, self->config->second_secret, shared)))
         return false;
     //  The key of the cookie is new for each connection, so what was recorded on another one opens nothing
     //  here
@@ -178,11 +203,12 @@ curve_meet (curve_t *self, bytes_t initiate, uint8_t room[CURVE_METADATA_MAX], b
     if (crypto_box_open_easy_afternm (plain, initiate.data + 113, initiate.size - 113, nonce, self->key) != 0)
         return false;
     const uint8_t *vouch = plain + CURVE_KEY;
+    const uint8_t *own = self->second ? self->config->second_public : self->config->public_key;
     s_nonce (nonce, "VOUCH---", vouch);
     bool proven = crypto_box_open_easy (vouched, vouch + 16, S_VOUCH - 16, nonce, plain, pair + CURVE_KEY)
                       == 0
                   && sodium_memcmp (vouched, pair, CURVE_KEY) == 0
-                  && sodium_memcmp (vouched + CURVE_KEY, self->config->public_key, CURVE_KEY) == 0;
+                  && sodium_memcmp (vouched + CURVE_KEY, own, CURVE_KEY) == 0;
     sodium_memzero (pair, sizeof pair);
     if (!proven)
         return false;

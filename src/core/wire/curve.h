@@ -18,6 +18,9 @@
 typedef struct {
     uint8_t public_key[CURVE_KEY], secret_key[CURVE_KEY];
     uint8_t server_key[CURVE_KEY]; // Client: the public key of the server
+    //  Server: while its key is being replaced, clients may know it by this pair instead
+    bool has_second;
+    uint8_t second_public[CURVE_KEY], second_secret[CURVE_KEY];
     void (*random) (void *data, size_t size);
     //  Server: true if the owner of this public key may connect.
     bool (*knows) (void *arg, const uint8_t *user);
@@ -33,6 +36,7 @@ typedef struct {
     const curve_config_t *config;
     enum { CURVE_NEW, CURVE_GREETED, CURVE_KNOWN, CURVE_OPEN } state;
     bool server;
+    bool second;             // Server: the client knows it by its second key
     uint8_t key[CURVE_KEY];  // Server: of the cookie; client: its secret; once they have met: that of both
     uint8_t peer[CURVE_KEY]; // Server: the public key of the user. Client: its own for this connection
     uint64_t sent, received; // The last nonces
@@ -51,6 +55,10 @@ void
 //  Client: the first command.
 void
     curve_hello (curve_t *self, uint8_t out[CURVE_HELLO]);
+
+//  Server: true if HELLO was made for the second key. Takes about 50 µs.
+bool
+    curve_is_for_second (const curve_config_t *config, bytes_t hello);
 
 //  Server: reads HELLO and makes WELCOME. Takes about 0.1 ms.
 bool
