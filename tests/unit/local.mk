@@ -76,6 +76,11 @@ TESTS += tests/unit/check_users
 tests_unit_check_users_CPPFLAGS = $(UNIT_CPPFLAGS)
 tests_unit_check_users_LDADD = $(UNIT_LIBS)
 
+check_PROGRAMS += tests/unit/check_password_queue
+TESTS += tests/unit/check_password_queue
+tests_unit_check_password_queue_CPPFLAGS = $(UNIT_CPPFLAGS)
+tests_unit_check_password_queue_LDADD = $(UNIT_LIBS)
+
 check_PROGRAMS += tests/unit/check_permission
 TESTS += tests/unit/check_permission
 tests_unit_check_permission_CPPFLAGS = $(UNIT_CPPFLAGS)

@@ -12,6 +12,7 @@
 #include "host/files.h"
 #include "host/guests.h"
 #include "host/tls.h"
+#include "proofs.h"
 
 //  Reads a number after a word at the beginning of a line.
 static uint64_t
@@ -99,6 +100,8 @@ s_numbers (const node_info_t *info, uint64_t now, buf_t *out)
         { "tls_refused", tls_refused () },
         { "guest_bytes", guests_bytes () },
         { "guests_refused", guests_refused () },
+        { "passwords_wrong", proofs_wrong () },
+        { "passwords_refused", proofs_refused () },
     };
     uint32_t count = sizeof numbers / sizeof numbers[0];
     wire_add_map (out, count + 10);

@@ -1,6 +1,6 @@
 //  proofs: the users of an actor that asks clients for a name and a password: the folder of keys, and the
-//  passwords that are being checked. Of each address one is checked at a time, so that wrong ones delay
-//  those who send them. Connections with the same password share its check: a pool opens many at once.
+//  passwords that are being checked. Wrong ones delay those who send them (security/password_queue.h).
+//  Connections with the same password share its check: a pool opens many at once.
 //  SPDX-License-Identifier: MPL-2.0
 #ifndef PROOFS_H_INCLUDED
 #define PROOFS_H_INCLUDED
@@ -39,5 +39,11 @@ void
 //  will tell.
 user_proof_t
     proofs_prove (proofs_t *self, void *question, bytes_t password, const char *hash, const char *address);
+
+//  Passwords since the start of the process: those found wrong, and those refused because too many waited.
+uint64_t
+    proofs_wrong (void);
+uint64_t
+    proofs_refused (void);
 
 #endif

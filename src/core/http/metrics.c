@@ -345,6 +345,10 @@ static const s_fact_t s_process[] = {
       "Held for clients that have not shown who they are yet", 1 },
     { "process_refused_guests", "", S_COUNTER, "guests_refused",
       "Clients refused because of limits.guest_bytes", 1 },
+    { "process_wrong_passwords", "", S_COUNTER, "passwords_wrong", "Passwords that were checked, and wrong",
+      1 },
+    { "process_refused_passwords", "", S_COUNTER, "passwords_refused",
+      "Passwords refused because too many waited", 1 },
 };
 
 //  The table `storage`, which has one row.

@@ -46,7 +46,7 @@ s_ask (const visitors_t *self, http_connection_t *client, const user_t *user, by
             http_judge_now (client, true);
             break;
         case USER_PROOF_BUSY:
-            s_refuse (client, 503, "another password from this address is being checked: try again\n");
+            s_refuse (client, 503, "too many passwords are being checked: try again\n");
             break;
     }
 }

@@ -1,0 +1,54 @@
+//  password_queue: in which order passwords are checked, one at a time. A check takes some 20 to 40 ms, so
+//  whoever has sent a wrong password lately goes behind those who have not: first his connection, then others
+//  of his address. A client at another address waits only for the check that has begun.
+//  SPDX-License-Identifier: MPL-2.0
+#ifndef PASSWORD_QUEUE_H_INCLUDED
+#define PASSWORD_QUEUE_H_INCLUDED
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#define PASSWORD_QUEUE_RANKS 3       // Nothing was wrong; a password of the address; one of the connection
+#define PASSWORD_QUEUE_OF_RANK 32    // Passwords that may wait in each rank
+#define PASSWORD_QUEUE_OF_ADDRESS 8  // Of these, from one address
+#define PASSWORD_QUEUE_PLACES (PASSWORD_QUEUE_RANKS * PASSWORD_QUEUE_OF_RANK)
+#define PASSWORD_QUEUE_NONE PASSWORD_QUEUE_PLACES
+#define PASSWORD_QUEUE_FAILURES 1024 // Addresses that are remembered, and as many connections
+#define PASSWORD_QUEUE_MEMORY_MS 600000 // For so long
+#define PASSWORD_QUEUE_PASSED 8 // Times that the last rank is passed by the middle one, at most
+
+//  Who sends a password: hashes that he cannot choose.
+typedef struct {
+    uint64_t address, connection;
+} password_source_t;
+
+typedef struct {
+    uint64_t hash, until;
+} password_failure_t;
+
+//  All zero: empty.
+typedef struct {
+    struct {
+        password_source_t source;
+        uint64_t number; // In the order of arrival; 0: the place is free
+    } places[PASSWORD_QUEUE_PLACES];
+    uint64_t last_number;
+    bool checking;
+    uint32_t checked; // The place, if so
+    uint32_t passed;  // Checks of the middle rank since one of the last
+    password_failure_t addresses[PASSWORD_QUEUE_FAILURES], connections[PASSWORD_QUEUE_FAILURES];
+} password_queue_t;
+
+//  Returns the place of a new password. PASSWORD_QUEUE_NONE: too many like it wait.
+uint32_t
+    password_queue_add (password_queue_t *self, password_source_t source, uint64_t now);
+
+//  The place of the password to check now. PASSWORD_QUEUE_NONE: none waits, or one is being checked.
+uint32_t
+    password_queue_begin (password_queue_t *self, uint64_t now);
+
+//  Ends the check that was begun, and frees its place, which it returns.
+uint32_t
+    password_queue_end (password_queue_t *self, bool good, uint64_t now);
+
+#endif
