@@ -50,7 +50,7 @@ s_path (const char *folder, const char *name, char path[PATH_MAX], buf_t *why)
 #    include "secret_file.h"
 
 #    define S_FILE_MAX 262144 // Bytes
-#    define S_CHAIN_MAX 16    // Certificates in a file
+#    define S_CHAIN_MAX 512   // Certificates in a file
 
 //  Adds OpenSSL's reason, which says what a file has instead of a certificate or key.
 static bool
@@ -158,7 +158,26 @@ s_make_context (void)
     return context;
 }
 
-//  chain: the server's certificate, and those that have signed it.
+//  Moves the certificates for the server's own key from the chain to self->hosts. False: out of memory.
+static bool
+s_take_hosts (certificate_t *self, STACK_OF (X509) * chain, EVP_PKEY *key)
+{
+    for (int at = 0; at < sk_X509_num (chain);) {
+        X509 *one = sk_X509_value (chain, at);
+        if (X509_check_private_key (one, key) != 1) {
+            at++;
+            continue;
+        }
+        self->hosts = self->hosts ? self->hosts : sk_X509_new_null ();
+        if (!self->hosts || !sk_X509_push (self->hosts, one))
+            return false;
+        sk_X509_delete (chain, at);
+    }
+    ERR_clear_error ();
+    return true;
+}
+
+//  chain: all certificates of the file.
 static bool
 s_use (certificate_t *self, const char *path, STACK_OF (X509) * chain, EVP_PKEY *key, buf_t *why)
 {
@@ -166,7 +185,8 @@ s_use (certificate_t *self, const char *path, STACK_OF (X509) * chain, EVP_PKEY 
     bool good = X509_check_private_key (own, key) == 1;
     if (!good)
         s_refuse (why, path, "not the key of tls.crt");
-    else if (!(good = SSL_CTX_use_cert_and_key (self->context, own, key, chain, 1) == 1))
+    else if (!(good = s_take_hosts (self, chain, key)
+                      && SSL_CTX_use_cert_and_key (self->context, own, key, chain, 1) == 1))
         s_refuse (why, path, "cannot be used with tls.crt");
     self->begins = s_seconds (X509_get0_notBefore (own));
     self->ends = s_seconds (X509_get0_notAfter (own));
@@ -192,6 +212,7 @@ void
 certificate_clear (certificate_t *self)
 {
     SSL_CTX_free (self->context);
+    sk_X509_pop_free (self->hosts, X509_free);
     *self = (certificate_t) { .context = NULL };
 }
 

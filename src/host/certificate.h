@@ -1,5 +1,8 @@
 //  certificate: what TLS clients know a server by: tls.crt and tls.key in the folder of keys. If there is a
 //  tls-clients.crt, clients must show a certificate that one of those in it has signed.
+//
+//  Behind the first certificate of tls.crt stand those that have signed it, or others for the same key. A
+//  client is shown the one for the host that it has asked for, and so learns no other host.
 //  SPDX-License-Identifier: MPL-2.0
 #ifndef CERTIFICATE_H_INCLUDED
 #define CERTIFICATE_H_INCLUDED
@@ -8,6 +11,7 @@
 
 typedef struct {
     struct ssl_ctx_st *context; // OpenSSL's SSL_CTX; NULL: there is no certificate. Connections keep it alive
+    struct stack_st_X509 *hosts; // The others for the same key; NULL: none
     int64_t begins, ends;       // When it is valid, in seconds since 1970
 } certificate_t;
 

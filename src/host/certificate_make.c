@@ -2,6 +2,9 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "certificate_make.h"
 
+#include <inttypes.h>
+#include <stdio.h>
+
 #include "base/endpoint.h"
 #include "base/text.h"
 
@@ -13,29 +16,25 @@
 #    include <openssl/x509v3.h>
 
 #    define S_DAY 86400
+#    define S_NAME_MAX (ENDPOINT_HOST_MAX + 8)
 
-//  "DNS:a,IP:10.0.0.1": all hosts of the list. False: see why.
+//  "DNS:a" or "IP:10.0.0.1"; "" if the endpoint has no host. False: see why.
 static bool
-s_write_names (const char *endpoints, buf_t *names, buf_t *why)
+s_write_name (bytes_t text, char name[S_NAME_MAX], buf_t *why)
 {
-    text_printf (names, "DNS:localhost,IP:127.0.0.1,IP:::1");
-    for (const char *at = endpoints; *at;) {
-        size_t size = strcspn (at, ",");
-        endpoint_t endpoint;
-        const char *fault = endpoint_read (bytes_of (at, size), &endpoint);
-        if (fault) {
-            text_printf (why, "%.*s: %s", (int) size, at, fault);
-            return false;
-        }
-        size_t host = strlen (endpoint.host), brackets = endpoint.kind == ENDPOINT_IPV6;
-        bool number = endpoint.kind == ENDPOINT_IPV4 || brackets;
-        if (endpoint.kind == ENDPOINT_NAME || number)
-            text_printf (names, ",%s:%.*s", number ? "IP" : "DNS", (int) (host - 2 * brackets),
-                         endpoint.host + brackets);
-        at += size + (at[size] == ',');
+    endpoint_t endpoint;
+    const char *fault = endpoint_read (text, &endpoint);
+    if (fault) {
+        text_printf (why, "%.*s: %s", (int) text.size, (const char *) text.data, fault);
+        return false;
     }
-    buf_add (names, "", 1);
-    return !names->failed;
+    size_t host = strlen (endpoint.host), brackets = endpoint.kind == ENDPOINT_IPV6;
+    bool number = endpoint.kind == ENDPOINT_IPV4 || brackets;
+    *name = 0;
+    if (endpoint.kind == ENDPOINT_NAME || number)
+        snprintf (name, S_NAME_MAX, "%s:%.*s", number ? "IP" : "DNS", (int) (host - 2 * brackets),
+                  endpoint.host + brackets);
+    return true;
 }
 
 static bool
@@ -54,15 +53,19 @@ static bool
 s_fill (X509 *certificate, EVP_PKEY *key, const char *names)
 {
     uint64_t serial = 0;
+    char common[32];
     X509_NAME *subject = X509_get_subject_name (certificate);
-    return RAND_bytes ((unsigned char *) &serial, sizeof serial) == 1
-           && ASN1_INTEGER_set_uint64 (X509_get_serialNumber (certificate), serial >> 1 | 1)
+    if (RAND_bytes ((unsigned char *) &serial, sizeof serial) != 1)
+        return false;
+    //  Clients look up what they trust by its subject, so each has another one
+    snprintf (common, sizeof common, "zgrid %016" PRIx64, serial);
+    return ASN1_INTEGER_set_uint64 (X509_get_serialNumber (certificate), serial >> 1 | 1)
            && X509_set_version (certificate, 2)
            //  Members' clocks may differ
            && X509_gmtime_adj (X509_getm_notBefore (certificate), -S_DAY)
            && X509_gmtime_adj (X509_getm_notAfter (certificate), (long) CERTIFICATE_DAYS * S_DAY)
-           && X509_NAME_add_entry_by_txt (subject, "CN", MBSTRING_ASC, (const unsigned char *) "zgrid", -1,
-                                          -1, 0)
+           && X509_NAME_add_entry_by_txt (subject, "CN", MBSTRING_ASC, (const unsigned char *) common, -1, -1,
+                                          0)
            && X509_set_issuer_name (certificate, subject) && X509_set_pubkey (certificate, key)
            && s_extend (certificate, NID_basic_constraints, "critical,CA:FALSE")
            && s_extend (certificate, NID_key_usage, "critical,digitalSignature")
@@ -86,6 +89,28 @@ s_take (BIO *bio, bool written, buf_t *out)
     return written && size > 0 && !out->failed;
 }
 
+//  False: see why.
+static bool
+s_fail (buf_t *why)
+{
+    const char *reason = ERR_reason_error_string (ERR_peek_last_error ());
+    text_printf (why, "no certificate can be made: %s", reason ? reason : "out of memory");
+    ERR_clear_error ();
+    return false;
+}
+
+//  Appends a certificate for these names. False: see why.
+static bool
+s_add (EVP_PKEY *pair, const char *names, buf_t *out, buf_t *why)
+{
+    X509 *made = X509_new ();
+    BIO *bio = BIO_new (BIO_s_mem ());
+    bool good = s_take (bio, made && bio && s_fill (made, pair, names) && PEM_write_bio_X509 (bio, made),
+                        out);
+    X509_free (made);
+    return good || s_fail (why);
+}
+
 bool
 certificate_is_possible (void)
 {
@@ -95,27 +120,19 @@ certificate_is_possible (void)
 bool
 certificate_make (const char *endpoints, buf_t *certificate, buf_t *key, buf_t *why)
 {
-    buf_t names = BUF_INIT;
-    if (!s_write_names (endpoints, &names, why)) {
-        buf_clear (&names);
-        return false;
-    }
     EVP_PKEY *pair = EVP_EC_gen ("P-256");
-    X509 *made = X509_new ();
-    BIO *first = BIO_new (BIO_s_mem ()), *second = BIO_new (BIO_s_mem ());
-    bool good = pair && made && first && second && s_fill (made, pair, (const char *) names.data);
-    good = s_take (first, good && PEM_write_bio_X509 (first, made), certificate) && good;
-    good = s_take (second, good && PEM_write_bio_PKCS8PrivateKey (second, pair, NULL, NULL, 0, NULL, NULL),
-                   key)
-           && good;
-    if (!good) {
-        const char *reason = ERR_reason_error_string (ERR_peek_last_error ());
-        text_printf (why, "no certificate can be made: %s", reason ? reason : "out of memory");
-        ERR_clear_error ();
+    BIO *bio = BIO_new (BIO_s_mem ());
+    bool good = s_take (
+        bio, pair && bio && PEM_write_bio_PKCS8PrivateKey (bio, pair, NULL, NULL, 0, NULL, NULL), key);
+    good = good ? s_add (pair, "DNS:localhost,IP:127.0.0.1,IP:::1", certificate, why) : s_fail (why);
+    for (const char *at = endpoints; good && *at;) {
+        char name[S_NAME_MAX];
+        size_t size = strcspn (at, ",");
+        good = s_write_name (bytes_of (at, size), name, why)
+               && (!*name || s_add (pair, name, certificate, why));
+        at += size + (at[size] == ',');
     }
-    X509_free (made);
     EVP_PKEY_free (pair);
-    buf_clear (&names);
     return good;
 }
 

@@ -12,8 +12,8 @@
 bool
     certificate_is_possible (void);
 
-//  Makes a certificate and its key, as PEM. endpoints: of the servers, with commas between them; their
-//  hosts are the names in it, besides localhost. False: see why. Wipe the key afterwards.
+//  Makes a key, and certificates for it, as PEM: one for localhost, and one for the host of each endpoint.
+//  endpoints: with commas between them. False: see why. Wipe the key afterwards.
 bool
     certificate_make (const char *endpoints, buf_t *certificate, buf_t *key, buf_t *why);
 

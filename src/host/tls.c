@@ -7,8 +7,10 @@
 
 #ifdef HAVE_OPENSSL
 
+#    include <netinet/in.h>
 #    include <openssl/err.h>
 #    include <openssl/ssl.h>
+#    include <openssl/x509v3.h>
 #    include <stdatomic.h>
 #    include <sys/socket.h>
 
@@ -24,16 +26,18 @@
 
 struct tls {
     SSL *ssl;
-    bytes_t in;        // Arrived and not decrypted
-    buf_t held;        // Keeps it between two calls
-    buf_t out;         // Encrypted
-    size_t left;       // Bytes of it that the socket has taken
-    size_t owed;       // Bytes of the caller whose encrypted form is in `out`
-    uint64_t arrived;  // Bytes during the handshake
-    bool more;         // The caller's room was full
-    bool open, failed; // The handshake has succeeded; or anything has gone wrong
-    bool ended;        // The client sends nothing more
-    uint64_t guest;    // Bytes of its handshake
+    int fd;
+    STACK_OF (X509) * hosts; // Until the handshake has succeeded: certificates to choose from
+    bytes_t in;              // Arrived and not decrypted
+    buf_t held;              // Keeps it between two calls
+    buf_t out;               // Encrypted
+    size_t left;             // Bytes of it that the socket has taken
+    size_t owed;             // Bytes of the caller whose encrypted form is in `out`
+    uint64_t arrived;        // Bytes during the handshake
+    bool more;               // The caller's room was full
+    bool open, failed;       // The handshake has succeeded; or anything has gone wrong
+    bool ended;              // The client sends nothing more
+    uint64_t guest;          // Bytes of its handshake
 };
 
 static _Atomic uint64_t s_accepted, s_refused;
@@ -105,6 +109,56 @@ s_bio_method (void)
 }
 
 //  ------------------------------------------------------------------------------------------------
+//  The certificate for the host that a client has asked for
+
+//  NULL: there is none.
+static X509 *
+s_for_name (const tls_t *self)
+{
+    const char *name = SSL_get_servername (self->ssl, TLSEXT_NAMETYPE_host_name);
+    //  With a dot in front, OpenSSL would take it for any name in that domain
+    for (int at = 0; name && *name != '.' && at < sk_X509_num (self->hosts); at++)
+        if (X509_check_host (sk_X509_value (self->hosts, at), name, 0, 0, NULL) == 1)
+            return sk_X509_value (self->hosts, at);
+    return NULL;
+}
+
+//  A client that connects to a number sends no name.
+static X509 *
+s_for_address (const tls_t *self)
+{
+    union {
+        struct sockaddr any;
+        struct sockaddr_in v4;
+        struct sockaddr_in6 v6;
+    } own;
+    socklen_t room = sizeof own;
+    memset (&own, 0, sizeof own);
+    if (getsockname (self->fd, &own.any, &room) != 0)
+        return NULL;
+    bytes_t address = bytes_of (&own.v4.sin_addr, 4);
+    if (own.any.sa_family == AF_INET6)
+        address = IN6_IS_ADDR_V4MAPPED (&own.v6.sin6_addr) ? bytes_of (own.v6.sin6_addr.s6_addr + 12, 4)
+                                                           : bytes_of (own.v6.sin6_addr.s6_addr, 16);
+    for (int at = 0; at < sk_X509_num (self->hosts); at++)
+        if (X509_check_ip (sk_X509_value (self->hosts, at), address.data, address.size, 0) == 1)
+            return sk_X509_value (self->hosts, at);
+    return NULL;
+}
+
+//  Called by OpenSSL when it has read the client's first message. Without a choice it is the file's first.
+static int
+s_choose (SSL *ssl, void *arg)
+{
+    const char *name = SSL_get_servername (ssl, TLSEXT_NAMETYPE_host_name);
+    if (name && X509_check_host (SSL_get_certificate (ssl), name, 0, 0, NULL) == 1)
+        return 1;
+    X509 *chosen = s_for_name (arg);
+    chosen = chosen ? chosen : s_for_address (arg);
+    return !chosen || SSL_use_certificate (ssl, chosen) == 1;
+}
+
+//  ------------------------------------------------------------------------------------------------
 //  Connections
 
 tls_t *
@@ -119,7 +173,9 @@ tls_new (const certificate_t *certificate)
         return NULL;
     }
     self->ssl = SSL_new (certificate->context);
-    BIO *bio = self->ssl ? BIO_new (method) : NULL;
+    //  The folder may be read anew during the handshake
+    self->hosts = certificate->hosts ? X509_chain_up_ref (certificate->hosts) : NULL;
+    BIO *bio = self->ssl && (self->hosts || !certificate->hosts) ? BIO_new (method) : NULL;
     if (!bio) {
         tls_destroy (&self);
         return NULL;
@@ -127,6 +183,8 @@ tls_new (const certificate_t *certificate)
     BIO_set_data (bio, self);
     BIO_set_init (bio, 1);
     SSL_set_bio (self->ssl, bio, bio);
+    if (self->hosts)
+        SSL_set_cert_cb (self->ssl, s_choose, self);
     SSL_set_accept_state (self->ssl);
     return self;
 }
@@ -140,6 +198,7 @@ tls_destroy (tls_t **self_p)
     guests_hold (&self->guest, 0);
     s_refused += !self->open;
     SSL_free (self->ssl);
+    sk_X509_pop_free (self->hosts, X509_free);
     buf_clear (&self->held);
     buf_clear (&self->out);
     mem_free (self);
@@ -201,6 +260,8 @@ s_decrypt (tls_t *self, uint8_t *data, size_t room, bool peek)
     if (!self->open && SSL_is_init_finished (self->ssl)) {
         self->open = true;
         guests_hold (&self->guest, 0);
+        sk_X509_pop_free (self->hosts, X509_free);
+        self->hosts = NULL;
         s_accepted++;
     }
     self->more = self->in.size || SSL_pending (self->ssl) || self->ended || self->failed;
@@ -225,6 +286,7 @@ tls_recv (tls_t *self, int fd, void *data, size_t room, bool peek)
 {
     uint8_t arrived[S_ARRIVED];
     size_t done = 0;
+    self->fd = fd;
     if (!self->failed && !self->ended) {
         self->in = buf_bytes (&self->held);
         if (!self->more) {

@@ -129,6 +129,13 @@ def answer(host, port, text, tls, speaks=True):
     return said
 
 
+def certificate_of(host):
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
+    with context.wrap_socket(socket.create_connection((host, PORTS["client"]), 20 * PATIENCE)) as link:
+        return link.getpeercert(True)
+
+
 def ask_as_stranger(hosts):
     """Runs on the fourth machine. Prints what servers said to one without a key."""
     commands = b"".join(b"%s\r\n" % line for line in (
@@ -138,6 +145,8 @@ def ask_as_stranger(hosts):
     for option, value in ((zmq.CURVE_SERVERKEY, public), (zmq.CURVE_PUBLICKEY, public), (zmq.CURVE_SECRETKEY, secret)):
         unknown.setsockopt(option, value)
     for host in hosts:
+        shown = certificate_of(host)
+        check([one for one in hosts if b"\x87\x04" + socket.inet_aton(one) in shown] == [host], "a certificate has other hosts")
         for tls in (False, True):
             print("redis", tls, answer(host, PORTS["client"], commands, tls))
             for path in ("/", "/metrics", "/safez", "/api/members", "/healthz", "/readyz"):

@@ -22,6 +22,7 @@ import zmq
 from cluster import BUILD, check, zgp
 
 HOST = "127.0.0.1"
+LOCAL = ["localhost", HOST, "0:0:0:0:0:0:0:1"]
 
 
 def run(*words, code=0, env=None):
@@ -328,6 +329,20 @@ def check_renewal(node):
     link.close()
 
 
+def check_hosts(node):
+    """A client is shown the certificate for the host that it asks for, and verifies it; none names another member."""
+    tool("keys", "tls", node.keys, "--members", "a.example,b.example,192.0.2.7")
+    node.reload()
+    context = node.context()
+    for name, hosts in ("a.example", ["a.example"]), ("b.example", ["b.example"]), ("localhost", LOCAL), (HOST, LOCAL):
+        with context.wrap_socket(socket.create_connection((HOST, node.ports[0]), 20), server_hostname=name) as link:
+            shown = [value for _, value in link.getpeercert()["subjectAltName"]]
+            check(shown == hosts, (name, shown))
+    context.check_hostname = False
+    with context.wrap_socket(socket.create_connection((HOST, node.ports[0]), 20), server_hostname="c.example") as link:
+        check([value for _, value in link.getpeercert()["subjectAltName"]] == LOCAL, "a stranger is shown a member's host")
+
+
 def main():
     warnings.simplefilter("ignore", DeprecationWarning)  # TLS 1.1 is tried
     with tempfile.TemporaryDirectory() as folder:
@@ -342,6 +357,7 @@ def main():
             check_http(node)
             check_plain(node)
             check_renewal(node)
+            check_hosts(node)
         finally:
             node.process.terminate()
             check(node.process.wait(60) == 0, "the end")
