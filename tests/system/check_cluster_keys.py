@@ -4,9 +4,9 @@
 SPDX-License-Identifier: MPL-2.0
 """
 import contextlib
+import itertools
 import os
 import re
-import signal
 import socket
 import struct
 import subprocess
@@ -17,10 +17,12 @@ import time
 import zmq
 from zmq.utils import z85
 
-from cluster import BUILD, PATIENCE, Cluster, check, say, wait
+from cluster import BUILD, PATIENCE, SOURCE, Cluster, check, say, wait
 import zgp
 
 DENIED = 5  # Exit code of the tool
+RIGHTS = {"read": "read:default", "write": "write:default", "lock": "lock:*", "publish": "publish:*", "subscribe": "subscribe:*",
+          "monitor": "monitor"}
 
 
 def tool(*words, code=0):
@@ -51,9 +53,9 @@ def is_served(context, endpoint, seconds):
             return False
 
 
-def listening(node):
-    """All its TCP ports on the address that others know it by."""
-    wanted = "%08X" % int.from_bytes(socket.inet_aton(node.host), "little")
+def listening(node, host=None):
+    """All its TCP ports on the address that others know it by, or on another one."""
+    wanted = "%08X" % int.from_bytes(socket.inet_aton(host or node.host), "little")
     own, folder = set(), "/proc/%d/fd/" % node.process.pid
     for name in os.listdir(folder):
         with contextlib.suppress(OSError):
@@ -64,34 +66,58 @@ def listening(node):
             if row[3] == "0A" and row[1].split(":")[0] == wanted and "socket:[%s]" % row[9] in own]
 
 
-def is_admitted(context, node, port):
-    """True if a port admits the key of a context."""
-    socket_of = context.socket(zmq.DEALER)
-    monitor = socket_of.get_monitor_socket()
-    socket_of.connect("tcp://%s:%d" % (node.host, port))
-    event = 0
-    while event not in (zmq.EVENT_HANDSHAKE_SUCCEEDED, zmq.EVENT_HANDSHAKE_FAILED_AUTH, zmq.EVENT_HANDSHAKE_FAILED_PROTOCOL,
-                        zmq.EVENT_HANDSHAKE_FAILED_NO_DETAIL, zmq.EVENT_DISCONNECTED):
-        check(monitor.poll(20000), "port %d does not answer" % port)
-        event = struct.unpack("=hi", monitor.recv_multipart()[0])[0]
-    socket_of.disable_monitor()
-    monitor.close()
-    socket_of.close(linger=0)
-    return event == zmq.EVENT_HANDSHAKE_SUCCEEDED
+def addresses_of(node):
+    """Where it listens, behind its relay too."""
+    return {"%s:%d" % (host, port) for host in (node.host, "127.0.0.1") for port in listening(node, host)}
 
 
-def check_ports(cluster, reader):
-    """A user's key opens the ports that clients are told, and those between members not; a foreign key opens none."""
-    user, stranger = context_of(reader), context_of(reader, zmq.curve_keypair()[1])
-    told = {int(port) for port in re.findall(r":(\d+)", repr(cluster.living[0].ask(op="ROUTES").value))}
-    for node in cluster.living:
-        ports = listening(node)
-        admitted = {port for port in ports if is_admitted(user, node, port)}
-        check(node.client_port in admitted and admitted <= told, "a user's key opens %s" % (admitted - told))
-        check(node.port in ports and len(admitted) <= len(ports) - 4, "ports between members: %s" % ports)
-        check(not any(is_admitted(stranger, node, port) for port in ports), "a foreign key opens a port")
-    user.destroy(linger=0)
-    stranger.destroy(linger=0)
+def admitted(contexts, addresses):
+    """For each context the addresses that admit it, with any type of socket: a port refuses one of the wrong type whatever
+    its key. All are tried at once, because a port for members lets a stranger wait for three seconds."""
+    ends = (zmq.EVENT_HANDSHAKE_SUCCEEDED | zmq.EVENT_HANDSHAKE_FAILED_AUTH | zmq.EVENT_HANDSHAKE_FAILED_PROTOCOL
+            | zmq.EVENT_HANDSHAKE_FAILED_NO_DETAIL | zmq.EVENT_DISCONNECTED)
+    found, tries = [set() for _ in contexts], []
+    for (context, ports), address, kind in itertools.product(zip(contexts, found), addresses, (zmq.DEALER, zmq.PUSH, zmq.SUB)):
+        one = context.socket(kind)
+        one.reconnect_ivl = -1
+        tries.append((one, one.get_monitor_socket(ends, "inproc://try-%d" % next(admitted.numbers)), ports, address))
+        one.connect("tcp://" + address)
+    for one, monitor, ports, address in tries:
+        check(monitor.poll(20000 * PATIENCE), "%s does not answer" % address)
+        if struct.unpack("=hi", monitor.recv_multipart()[0])[0] == zmq.EVENT_HANDSHAKE_SUCCEEDED:
+            ports.add(address)
+        one.disable_monitor()
+        monitor.close()
+        one.close(linger=0)
+    return found
+
+
+admitted.numbers = itertools.count()
+
+
+def member_context(keys, client):
+    """A context whose sockets show the key of members that the folder has now."""
+    with open(os.path.join(keys, "cluster.key"), encoding="ascii") as lines:
+        return context_of(client, z85.encode(bytes.fromhex(dict(line.split() for line in lines)["member"])))
+
+
+def check_ports(cluster, keys, reader):
+    """The key of members opens all ports; a user's those that clients are told; a foreign key, NULL and PLAIN none."""
+    node, plain = cluster.living[0], zmq.Context()
+    with open(reader, encoding="ascii") as lines:
+        plain.setsockopt(zmq.PLAIN_PASSWORD, dict(line.split() for line in lines)["secret"].encode())
+    plain.setsockopt(zmq.PLAIN_USERNAME, b"reader")
+    contexts = {"members": member_context(keys, reader), "a user": context_of(reader), "NULL": zmq.Context(), "PLAIN": plain,
+                "a foreign key": context_of(reader, zmq.curve_keypair()[1])}
+    addresses = addresses_of(node)
+    opened = dict(zip(contexts, admitted(contexts.values(), addresses)))
+    for context in contexts.values():
+        context.destroy(linger=0)
+    told = addresses & set(re.findall(r"tcp://([\d.:]+)", repr(node.ask(op="ROUTES").value)))
+    check(opened.pop("members") == addresses and len(addresses - told) >= 4, "ports between members: %s" % addresses)
+    user = opened.pop("a user")
+    check(node.endpoint[6:] in user and user <= told, "a user's key opens %s" % (user - told))
+    check(not any(opened.values()), "strangers are let in: %s" % opened)
 
 
 def log_of(node):
@@ -176,41 +202,137 @@ def check_forbidden(cluster, reader):
     context.destroy(linger=0)
 
 
-def check_removed(cluster, keys, reader):
-    """A user who is removed is disconnected, although nothing is asked; a mistake in the file changes nothing."""
-    node, path = cluster.living[0], os.path.join(keys, "users")
-    context = context_of(reader)
-    socket_of = context.socket(zmq.DEALER)
-    monitor = socket_of.get_monitor_socket(zmq.EVENT_DISCONNECTED | zmq.EVENT_HANDSHAKE_SUCCEEDED)
-    socket_of.connect(node.endpoint)
-    check(monitor.poll(20000), "no handshake")
-    monitor.recv_multipart()
-    #  One who only listens, and never says anything again
-    listener = context.socket(zmq.SUB)
-    silent = listener.get_monitor_socket(zmq.EVENT_DISCONNECTED | zmq.EVENT_HANDSHAKE_SUCCEEDED)
-    listener.connect(next(end for end in node.ask(op="ROUTES").value["pubsub"] if node.host in end))
-    listener.setsockopt(zmq.SUBSCRIBE, b"s0\0")
-    check(silent.poll(20000), "no handshake of a subscriber")
-    silent.recv_multipart()
+def operations():
+    """Names and rights, of the operations that need any."""
+    with open(os.path.join(SOURCE, "src", "core", "wire", "op.def"), encoding="utf-8") as file:
+        rows = re.findall(r"^OP \((\w+), \d+, (\w+), \d, \d, \w+, \w+, (\w+),", file.read(), re.MULTILINE)
+    check(len(rows) > 40, "op.def cannot be read")
+    return [(name, scope, {"read", "write"} if right == "BOTH" else {right.lower()}) for name, scope, right in rows
+            if right != "NONE"]
+
+
+def make_lacking(folder, keys):
+    """For each right the key file of a user who has all others but admin."""
+    files = {right: os.path.join(folder, "no-%s.key" % right) for right in (*RIGHTS, "admin")}
+    for lacks, file in files.items():
+        words = [word for right, word in RIGHTS.items() if right != lacks]
+        tool("keys", "user", "no-" + lacks, *words, "read,write:own", "--folder", keys, "--members", "127.0.0.1", "--key", file)
+    return files
+
+
+def check_operations(cluster, lacking):
+    """Each operation without each of its rights: at the owner of the key, at members that would forward it, at storage
+    endpoints, and inside EXEC."""
+    ends = {node.endpoint for node in cluster.living} | set(cluster.living[0].ask(op="ROUTES").value["endpoints"])
+    check(len(ends) > 3, "no storage endpoints: %s" % ends)
+    with zgp.Peer(cluster.context, cluster.living[0].endpoint, 20) as admin:
+        state = [("GET", "default", "k"), ("SIZE", "default"), ("SIZE", "own")]
+        check(admin.ask("PUT", "own", "k", "v").status == zgp.OK, "PUT")
+        before = [reply[1:4] for reply in admin.batch(state)]
+        for lacks, file in lacking.items():
+            needing = [(name, scope) for name, scope, rights in operations() if lacks in rights]
+            requests = [(name, "default", "k", "1") for name, _ in needing]
+            requests += [("EXEC", "own", "k", [[], [[1, "DEL", "own", "k"], [2, name, "default", "k", "1"]]])
+                         for name, scope in needing if scope == "KEY"]
+            requests += [(name, "own", "k", "{k}2", {"into": "default"}) for name in ("COPY", "RENAME") if lacks == "write"]
+            with context_of(file) as context:
+                for end in ends if requests else []:
+                    with zgp.Peer(context, end, 20) as peer:
+                        for request, reply in zip(requests, peer.batch(requests)):
+                            check(reply.status == zgp.DENIED and "user no-%s may not " % lacks in reply.meta["error"],
+                                  "%r without %s at %s: %r" % (request, lacks, end, reply))
+        check(before == [reply[1:4] for reply in admin.batch(state)], "a refused request has changed something")
+        check(admin.ask("TRYLOCK", "default", "k", None, {"px": 1}).status == zgp.OK, "a refused request has taken a lock")
+
+
+def check_sessions(cluster, admin, other):
+    """A session lets its owner ask for an answer again. Who counts from his own does not arrive at it."""
+    end = cluster.living[0].endpoint
+    with context_of(admin) as first, context_of(other) as second, zgp.Peer(first, end, 20) as owner, \
+            zgp.Peer(second, end, 20) as guesser:
+        check(owner.ask("PUT", "private", "s", "carrot").status == zgp.OK, "PUT")
+        session, own = (peer.ask("HELLO").value["session"] for peer in (owner, guesser))
+
+        def ask(peer, name, under):
+            return peer.raw(zgp.body([99, "GETPUT", name, "s", "turnip", {"session": under}]), 99)[0].value
+        answer = ask(owner, "private", session)
+        check(answer in ("carrot", b"carrot") and ask(owner, "private", session) == answer, "the answer is not recorded")
+        for place, step in itertools.product(range(len(own)), (-3, -2, -1, 1, 2, 3)):
+            guess = (int.from_bytes(own, "big") + (step << 8 * place)) % (1 << 8 * len(own))
+            check(ask(guesser, "own", guess.to_bytes(len(own), "big")) != answer, "another user's answer is given")
+        check(sum(one != two for one, two in zip(session, own)) > 5, "sessions are alike: %r, %r" % (session, own))
+
+
+class Connection:
+    """A socket of a user, and what becomes of its connection."""
+
+    def __init__(self, context, endpoint, kind=zmq.DEALER):
+        self.peer = zgp.Peer(context, "inproc://nowhere", 20, kind)
+        self.peer.socket.disconnect("inproc://nowhere")
+        self.monitor = self.peer.socket.get_monitor_socket(zmq.EVENT_DISCONNECTED | zmq.EVENT_HANDSHAKE_SUCCEEDED)
+        self.peer.socket.connect(endpoint)
+        self.name = "%s at %s" % (kind, endpoint)
+        check(self.monitor.poll(20000), "no handshake of " + self.name)
+        self.monitor.recv_multipart()
+
+    def close(self):
+        self.peer.socket.disable_monitor()
+        self.monitor.close()
+        self.peer.close()
+
+
+def connect_everywhere(cluster, context):
+    """At each member one that has views and one that holds a lock; at each storage endpoint one; and subscribers, who
+    never send anything again."""
+    routes, connections = cluster.living[0].ask(op="ROUTES").value, []
+    for node in cluster.living:
+        connections += [Connection(context, node.endpoint) for _ in range(2)]
+        check(connections[-2].peer.ask("HELLO", None, None, None, {"views": True}).status == zgp.OK, "HELLO")
+        check(connections[-1].peer.ask("LOCK", "default", node.name, None, {"ex": 60}).status == zgp.OK, "LOCK")
+    connections += [Connection(context, end) for end in routes["endpoints"]]
+    for end in [node.endpoint for node in cluster.living] + routes["pubsub"]:
+        connections.append(Connection(context, end, zmq.SUB))
+        connections[-1].peer.socket.setsockopt(zmq.SUBSCRIBE, b"s%d\0" % len(connections))
+        check(connections[-1].peer.receive(), "no answer to a subscriber's token")
+    return connections
+
+
+def check_removed(cluster, keys, admin, user):
+    """A user whose key is gone, even if another one has his name now, is disconnected everywhere, whatever he does."""
+    path, context = os.path.join(keys, "users"), context_of(user)
+    connections, writer = connect_everywhere(cluster, context), zgp.Peer(context, cluster.living[1].endpoint, 20)
+    with open(user, encoding="ascii") as file:
+        fields = dict(line.split() for line in file)
+    links = [socket.create_connection((node.host, node.client_port), 20) for node in cluster.living]
+    for link in links:
+        link.sendall(("AUTH %(user)s %(secret)s\r\n" % fields).encode())
+        check(link.recv(100) == b"+OK\r\n", "AUTH")
     with open(path, encoding="utf-8") as file:
-        users = file.readlines()
-
-    def write(lines):
-        with open(path, "w", encoding="utf-8") as file:
-            file.writelines(lines)
-        node.send(signal.SIGHUP)
-
-    write(users + ["reader key=12 read:*\n"])
-    wait("the mistake is told", lambda: "keys and users stay as they were" in log_of(node), 20)
-    check(not monitor.poll(700), "a mistake disconnects a user")
-    write([line for line in users if not line.startswith("reader")])
-    removed = time.monotonic()
-    check(monitor.poll(20000) and silent.poll(20000), "a user who was removed stays connected")
-    check(time.monotonic() - removed < 2 * PATIENCE, "a user who was removed stays connected for long")
-    silent.close()
-    listener.disable_monitor()
-    monitor.close()
-    socket_of.disable_monitor()
+        users = file.read()
+    with open(path, "w", encoding="utf-8") as file:
+        file.write(re.sub(r"(?m)^(%s key=)\w+" % fields["user"], r"\g<1>" + os.urandom(32).hex(), users))
+    check(writer.ask("INCR", "default", "count").status == zgp.OK, "INCR")
+    check(not any(one.monitor.poll(0) for one in connections), "disconnected before the reload")
+    with subprocess.Popen([BUILD + "/zgrid", "-s", cluster.endpoints, "--key", admin, "reload"],
+                          stdout=subprocess.DEVNULL) as reload:
+        while reload.poll() is None:
+            writer.send(zgp.body(writer.request("INCR", "default", "count")))
+            writer.receive(0.01)
+    check(reload.returncode == 0, "reload")
+    end = time.monotonic() + PATIENCE
+    for one in connections:
+        check(one.monitor.poll(max(0, end - time.monotonic()) * 1000), "%s is connected after a second" % one.name)
+    for link in links:
+        link.settimeout(max(0.001, end - time.monotonic()))
+        with link, contextlib.suppress(ConnectionError):
+            check(link.recv(1) == b"", "a Redis client stays connected")
+    count = ("-s", cluster.endpoints, "--key", admin, "get", "count")
+    before = tool(*count)
+    with contextlib.suppress(zmq.Again):
+        writer.socket.send(zgp.body(writer.request("INCR", "default", "count")), zmq.DONTWAIT)
+    check(not is_served(context, cluster.living[1].endpoint, 0.3) and tool(*count) == before, "he writes on")
+    for one in connections:
+        one.close()
     context.destroy(linger=0)
 
 
@@ -220,6 +342,7 @@ def main():
         os.environ["XDG_CONFIG_HOME"] = os.path.join(folder, "config")
         tool("keys", "new", keys, "--members", "127.0.0.1", "--key", admin)
         tool("keys", "user", "reader", "read:*", "--folder", keys, "--members", "127.0.0.1", "--key", reader)
+        lacking = make_lacking(folder, keys)
         with Cluster(copies=2, sets={"node.keys": keys}, context=context_of(admin)) as cluster:
             cluster.add("n1", "n2", "n3")
             cluster.start("n1", "--set", "cluster.expect=3")
@@ -232,17 +355,20 @@ def main():
             cluster.wait_safe(3)
             say("three members with keys")
             check_rights(cluster, admin, reader)
+            check_operations(cluster, lacking)
             say("rights")
+            check_sessions(cluster, admin, lacking["admin"])
+            say("sessions")
             check_contexts(cluster, reader, os.environ["XDG_CONFIG_HOME"])
             say("contexts")
             check_strangers(cluster, admin)
-            check_ports(cluster, reader)
+            check_ports(cluster, keys, reader)
             say("strangers")
             check_other_cluster(cluster, folder)
             say("another cluster")
             check_forbidden(cluster, reader)
             say("a forbidden channel")
-            check_removed(cluster, keys, reader)
+            check_removed(cluster, keys, admin, lacking["admin"])
             say("a removed user")
 
 

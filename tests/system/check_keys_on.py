@@ -13,7 +13,7 @@ import tempfile
 import time
 
 from cluster import BUILD, Cluster, check, main, say, wait
-from check_cluster_keys import context_of, is_admitted, is_served, listening, log_of, tool
+from check_cluster_keys import addresses_of, admitted, context_of, is_served, listening, log_of, member_context, tool
 
 NAMES = ("n1", "n2", "n3")
 REFUSED = 5  # Exit code of the tool
@@ -77,14 +77,7 @@ def refusals(cluster):
 
 def rotate(cluster, keys, admin):
     """A new key of members: the old one opens nothing afterwards."""
-    with open(os.path.join(keys, "cluster.key"), encoding="ascii") as file:
-        lines = [line.split() for line in file if line.strip() and not line.startswith("#")]
-    with open(admin, encoding="ascii") as file:
-        server = [line for line in file if line.startswith("server")]
-    stolen = os.path.join(cluster.folder, "stolen.key")
-    with open(os.open(stolen, os.O_CREAT | os.O_WRONLY, 0o600), "w", encoding="ascii") as file:
-        file.writelines(["user thief\n", "secret %s\n" % dict(lines)["member"], *server])
-    thief = context_of(stolen)
+    thief = member_context(keys, admin)
     check(is_served(thief, cluster.nodes["n1"].endpoint, 5), "the key of members may do everything")
     before, refused = cluster.newest(), refusals(cluster)
     load = cluster.load(key=admin)
@@ -94,7 +87,7 @@ def rotate(cluster, keys, admin):
     cluster.wait_safe(3)
     after = cluster.newest()
     check(before["coordinator"] == after["coordinator"] and before["table"] == after["table"], "a member was replaced")
-    check(not is_served(thief, cluster.nodes["n1"].endpoint, 0.5), "the old key is still accepted")
+    check(admitted([thief], addresses_of(cluster.nodes["n1"])) == [set()], "the old key is still accepted")
     thief.destroy(linger=0)
     #  Members reach each other by the new key alone
     restart(cluster, "n2", "--set", "node.keys=" + keys)
@@ -175,11 +168,10 @@ def replace_server(cluster, keys, admin):
         restart(cluster, name, *flags)
     cluster.wait_safe(3)
     tool("keys", "server", "update", admin, "--folder", keys)
-    with context_of(old) as before, context_of(admin) as after:
-        for node in cluster.living:
-            ports = listening(node)
-            admitted = [{port for port in ports if is_admitted(context, node, port)} for context in (before, after)]
-            check(admitted[0] == admitted[1] and node.client_port in admitted[0] and node.port not in admitted[0], admitted)
+    node = cluster.nodes["n1"]
+    addresses = {address for address in addresses_of(node) if address.startswith(node.host)}
+    with member_context(keys, old) as before, member_context(keys, admin) as after:
+        check(admitted([before, after], addresses) == [addresses] * 2, "a port serves with one key only")
     for key in old, admin:
         check_published(cluster, key)
     load.finish(0)
@@ -193,7 +185,7 @@ def replace_server(cluster, keys, admin):
     load.finish(0)
     check_published(cluster, admin)
     with context_of(old) as before:
-        check(not is_admitted(before, cluster.nodes["n1"], cluster.nodes["n1"].client_port), "the old server key is in use")
+        check(admitted([before], addresses_of(node)) == [set()], "the old server key is in use")
     #  Without the restart, members would connect by a key that none of them serves with
     tool("keys", "server", "add", keys)
     tool("keys", "server", "drop", keys)

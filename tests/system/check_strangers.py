@@ -93,13 +93,14 @@ def check_strangers(node, context):
         more = (most - before) / MB
         say("port %d: %.1f MB more, the longest answer to others took %.0f ms" % (port, more, others.longest * 1e3))
         check(SANITIZED or more < 100, "port %d takes %.1f MB of strangers" % (port, more))
-    silent = connect(node, node.client_port, 1000)
-    others = Others(context, node.endpoint)
-    time.sleep(0.5)
-    others.finish()
-    check(SANITIZED or memory(node) - before < 100 * MB, "silent strangers take memory")
-    for link in silent:
-        link.close()
+    for port in node.client_port, node.port:
+        silent = connect(node, port, 1000)
+        others = Others(context, node.endpoint)
+        time.sleep(0.5)
+        others.finish()
+        check(SANITIZED or memory(node) - before < 100 * MB, "silent strangers take memory at port %d" % port)
+        for link in silent:
+            link.close()
 
 
 def check_secrets(node, keys, admin):
@@ -111,7 +112,9 @@ def check_secrets(node, keys, admin):
         secrets += [value for name, value in fields if name in (("secret",) if path == admin else ("server", "member"))]
     check(len(secrets) >= 3, "secrets")
     with socket.create_connection((node.host, node.client_port), 20) as link:
-        link.sendall(b"AUTH admin %s\r\nSLOWLOG GET 100\r\nCLIENT LIST\r\nCONFIG GET *\r\nQUIT\r\n" % secrets[-1].encode())
+        lines = ("AUTH admin SECRET", "AUTH nobody SECRET", "AUTH SECRET", "HELLO 2 AUTH admin SECRET", "HELLO 2 AUTH SECRET",
+                 "KEYS *", "SLOWLOG GET 100", "CLIENT LIST", "CONFIG GET *", "ACL LIST", "ACL GETUSER admin", "QUIT", "")
+        link.sendall("\r\n".join(lines).replace("SECRET", secrets[-1]).encode())
         said = b""
         while True:
             some = link.recv(65536)
@@ -123,6 +126,8 @@ def check_secrets(node, keys, admin):
     for name in node.log, "/proc/%d/cmdline" % node.process.pid, "/proc/%d/environ" % node.process.pid:
         with open(name, encoding="utf-8", errors="replace") as file:
             texts[name] = file.read()
+    texts["the slow records"] = tool("-s", node.endpoint, "--key", admin, "slow")
+    check("SCAN" in texts["the slow records"], "nothing is slow: %s" % texts["the slow records"])
     texts["--print-config"] = subprocess.run([BUILD + "/zgridd", "--set", "node.keys=" + keys, "--print-config"],
                                              stdout=subprocess.PIPE, text=True, timeout=60, check=True).stdout
     with open("/proc/%d/limits" % node.process.pid, encoding="ascii") as lines:
@@ -137,7 +142,7 @@ def scenario():
     with tempfile.TemporaryDirectory() as folder:
         keys, admin = os.path.join(folder, "keys"), os.path.join(folder, "admin.key")
         tool("keys", "new", keys, "--members", "127.0.0.1", "--key", admin)
-        with Cluster(copies=1, sets={"node.keys": keys}, context=context_of(admin)) as cluster:
+        with Cluster(copies=1, sets={"node.keys": keys, "stats.slow": 1}, context=context_of(admin)) as cluster:
             cluster.add("n1")
             node = cluster.start("n1", "--set", "cluster.bootstrap=yes")
             node.ready()

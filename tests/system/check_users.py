@@ -3,15 +3,21 @@
 
 SPDX-License-Identifier: MPL-2.0
 """
+import contextlib
+import itertools
 import os
+import select
+import shutil
 import socket
+import statistics
 import subprocess
 import sys
 import tempfile
-import threading
 import time
 
 BUILD = os.environ.get("ZGRID_BUILD", ".")
+QUICK = "$argon2id$v=19$m=8,t=1,p=1$%s$%s" % ("A" * 22, "A" * 43)  # Of no password
+IDLE = (b"getex", b"setnx", b"msetnx")  # They change nothing here, and a script is refused for what it changes
 WRONG = b"-WRONGPASS invalid username-password pair or user is disabled.\r\n"
 
 
@@ -61,27 +67,120 @@ def check_pool(port):
     check(said == {b"+OK\r\n"}, said)
 
 
-def check_patience(port, secret):
-    """Wrong passwords take 40 ms each; nobody else waits for them, although they come from several addresses."""
-    stop = threading.Event()
+class Guessers:
+    """Ten at addresses of their own, and one at that of everybody else. Each has one wrong password on the way."""
 
-    def guess(address):
-        link = Redis(port, address)
-        while not stop.is_set():
-            link.ask("AUTH report wrong")
-    threads = [threading.Thread(target=guess, args=("127.0.0.%d" % at,)) for at in range(2, 12)]
-    for thread in threads:
-        thread.start()
-    took = []
-    for _ in range(20):
-        start = time.monotonic()
-        link = Redis(port)
-        check(link.ask("AUTH app " + secret) == b"+OK\r\n", "app")
-        took.append(time.monotonic() - start)
-    stop.set()
-    for thread in threads:
-        thread.join()
-    check(sorted(took)[10] < 0.1, "others wait for wrong passwords: %s" % took)
+    def __init__(self, port):
+        self.links = [Redis(port, "127.0.0.%d" % at).link for at in range(1, 12)]
+        self.numbers, self.failed = itertools.count(), set()
+        for link in self.links:
+            self.guess(link)
+        while len(self.failed) < len(self.links):
+            self.go_on(select.select(self.links, [], [], 60)[0])
+
+    def guess(self, link):
+        link.sendall(b"AUTH report wrong%d\r\n" % next(self.numbers))
+
+    def go_on(self, links):
+        check(links, "no answer to guesses")
+        for link in links:
+            check(link.recv(4096) == WRONG, "a guess is not refused as wrong")
+            self.failed.add(link)
+            self.guess(link)
+
+    def end(self):
+        for link in self.links:
+            with link:
+                link.recv(4096)
+
+
+def wrong_passwords(boss):
+    return next(int(line.split()[1]) for line in tool(*boss, "stats", "process").splitlines() if "passwords_wrong" in line)
+
+
+def check_guessers(port, server):
+    """Another user waits for the guess that is being checked, not for the others: of eleven answers to guessers, most come
+    after his. bench/tls measures how long that is. GUESS_SECONDS=300 goes on for five minutes."""
+    guessers, end, passed = Guessers(port), time.monotonic() + int(os.environ.get("GUESS_SECONDS", "0")), []
+    while len(passed) < 8 or time.monotonic() < end:
+        tool(*server, "reload")  # His password is checked anew
+        user = Redis(port, "127.0.0.%d" % (20 if len(passed) % 2 else 1))
+        check(user.ask("PING").startswith(b"-NOAUTH"), "a stranger is served")
+        for _ in guessers.links:
+            guessers.go_on(select.select(guessers.links, [], [], 60)[0])
+        user.link.sendall(b"AUTH report sesame\r\n")
+        check(user.link.recv(100) == b"+OK\r\n", "the user is refused")
+        passed.append(len(select.select(guessers.links, [], [], 0)[0]))
+        user.link.close()
+    guessers.end()
+    #  This process may be late to look, now and then
+    check(all(statistics.median_low(passed[at::2]) <= 3 for at in (0, 1)), "guesses answered before the user: %s" % passed)
+
+
+def check_bad_passwords(port, server, app):
+    """One of a megabyte, and a thousand wrong ones; those are for a hash that takes no time."""
+    link = Redis(port).link
+    with contextlib.suppress(ConnectionError):
+        link.sendall(b"*3\r\n$4\r\nAUTH\r\n$6\r\nreport\r\n$1048576\r\n" + b"x" * 1048576 + b"\r\n")
+    said = link.recv(4096)
+    check(said == b"-ERR Protocol error: unauthenticated bulk length\r\n", said)
+    before, link = wrong_passwords(server), Redis(port, "127.0.0.30").link
+    for first in range(0, 1000, 100):
+        link.sendall(b"".join(b"AUTH quick wrong%d\r\n" % at for at in range(first, first + 100)))
+        check(app.ask("GET k") == b"$1\r\nv\r\n", "others are not served meanwhile")
+    with link.makefile("rb") as answers:
+        check(answers.read(1000 * len(WRONG)) == 1000 * WRONG, "a thousand wrong passwords")
+    check(wrong_passwords(server) == before + 1000, "they are not counted")
+
+
+def read_reply(answers):
+    """Of RESP 2; an error or a status as its line."""
+    line = answers.readline().rstrip()
+    if line[:1] == b"*":
+        return [read_reply(answers) for _ in range(int(line[1:]))]
+    if line[:1] == b"$" and line != b"$-1":
+        return answers.read(int(line[1:]) + 2)[:-2]
+    return int(line[1:]) if line[:1] == b":" else line
+
+
+def check_commands(port, secrets):
+    """Each command that writes or reads, by a user who may do that in another map only: alone, in MULTI, and in a script."""
+    for user, flag in ("reader", b"+write"), ("writer", b"+readonly"):
+        link = Redis(port).link
+        answers = link.makefile("rb")
+
+        def ask(*words):
+            link.sendall(b"*%d\r\n" % len(words) + b"".join(b"$%d\r\n%s\r\n" % (len(word), word) for word in words))
+            return read_reply(answers)
+        check(ask(b"AUTH", user.encode(), secrets[user].encode()) == b"+OK", "AUTH")
+        commands = [[name, b"k", *[b"1"] * 5][:abs(arity)] for name, arity, flags, *_ in ask(b"COMMAND")
+                    if flag in flags and not name.startswith((b"eval", b"dm.", b"lolwut"))]
+        check(len(commands) > 15, commands)
+        for words in commands:
+            said = [ask(*words), ask(b"MULTI"), ask(*words), ask(b"EXEC")]
+            check(said[0][:7] == said[2][:7] == b"-NOPERM" and said[3].startswith(b"-EXECABORT"), (words, said))
+            said = ask(b"EVAL", b"return redis.call(unpack(ARGV))", b"1", b"k", *words)
+            check(words[0] in IDLE or isinstance(said, bytes) and said[:1] == b"-", (words, said))
+
+
+def check_bad_files(server, keys, app):
+    """A file that others can read, or that is gone: a reload keeps the old state, and no node starts. So with a mistake."""
+    users = os.path.join(keys, "users")
+    shutil.copy(users, users + ".good")
+
+    def mistake():
+        with open(users, "w", encoding="ascii") as file:
+            file.write("app key=12 read:*\n")
+    for spoil, words in ((lambda: os.chmod(users, 0o644), "users: others can access it"), (mistake, "users:1: "),
+                         (lambda: os.remove(users), "users: No such file")):
+        spoil()
+        said = tool(*server, "reload", code=1)
+        check(words in said, said)
+        check(app.ask("GET k") == b"$1\r\nv\r\n" and "admin" in tool(*server, "whoami"), "the users have changed")
+        done = subprocess.run([BUILD + "/zgridd", "--client", "tcp://127.0.0.1:0", "--set", "node.keys=" + keys],
+                              capture_output=True, text=True, timeout=20, check=False)
+        check(done.returncode == 1 and words in done.stderr and not done.stdout, done)
+        shutil.copy(users + ".good", users)
 
 
 def check_load(port, secret, wrong):
@@ -112,14 +211,24 @@ def check_reload(server, folder, app, port, boss):
     check(app.link.recv(10) == b"", "a removed user stays connected")
 
 
+def add_user(keys, name, *rights):
+    """Returns his secret."""
+    key = os.path.join(os.path.dirname(keys), name + ".key")
+    tool("keys", "user", name, *rights, "--folder", keys, "--members", "127.0.0.1", "--key", key)
+    with open(key, encoding="ascii") as file:
+        return dict(line.split() for line in file)["secret"]
+
+
 def main():
     with tempfile.TemporaryDirectory() as folder:
         keys, admin, key = (os.path.join(folder, name) for name in ("keys", "admin.key", "app.key"))
         tool("keys", "new", keys, "--members", "127.0.0.1", "--key", admin)
-        tool("keys", "user", "app", "read,write:default", "--folder", keys, "--members", "127.0.0.1", "--key", key)
+        secret = add_user(keys, "app", "read,write:default")
+        secrets = {name: add_user(keys, name, right, "read,write:other")
+                   for name, right in (("reader", "read:default"), ("writer", "write:default"))}
         tool("keys", "user", "report", "read:*", "--password", "--folder", keys, said="sesame\n")
-        with open(key, encoding="ascii") as file:
-            secret = dict(line.split() for line in file)["secret"]
+        with open(os.path.join(keys, "users"), "a", encoding="ascii") as file:
+            file.write("quick password=%s read:*\n" % QUICK)
         node = subprocess.Popen([BUILD + "/zgridd", "--name", "n1", "--client", "tcp://127.0.0.1:0", "--set",
                                  "node.keys=" + keys, "--set", "gateway.endpoint=tcp://127.0.0.1:*"],
                                 stdout=subprocess.PIPE, text=True)
@@ -132,7 +241,11 @@ def main():
             check(said == "app, at n1, may: read,write:default\n", said)
             check_pool(port)
             app = check_redis(port, secret)
-            check_patience(port, secret)
+            check_commands(port, secrets)
+            check(app.ask("GET k") == b"$1\r\nv\r\n" and app.ask("DBSIZE") == b":1\r\n", "a refused command had effect")
+            check_guessers(port, server)
+            check_bad_passwords(port, server, app)
+            check_bad_files(server, keys, app)
             check_redis(int(words["client"].rsplit(":", 1)[1]), secret).link.close()
             with open(admin, encoding="ascii") as file:
                 check_reload(server, folder, app, port, dict(line.split() for line in file)["secret"])
