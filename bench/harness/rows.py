@@ -11,6 +11,7 @@ import time
 import urllib.request
 
 from . import machine, processes
+from .bad_input import bad_input
 from .document import Result
 from .expiry import expiry
 from .gateway import gateway
@@ -519,9 +520,9 @@ def scrape (bench):
 
 #  Those of the table in doc/benchmarks.md; the others are measured by name
 TABLE = ('pipelined', 'batches', 'single', 'client', 'latency', 'unpipelined', 'embedded', 'copies', 'fanout', 'storage',
-         'memory', 'grow')
+         'memory', 'grow', 'bad-input')
 ROWS = {'pipelined': pipelined, 'batches': batches, 'unpipelined': unpipelined, 'latency': latency, 'client': client,
         'embedded': embedded, 'near': near, 'memory': memory, 'grow': grow, 'copies': copies,
         'moves-stream': moves_stream, 'expiry': expiry, 'locks': locks, 'mix': mix, 'scan': scan,
         'fanout': fanout, 'statistics': stats_cost, 'scrape': scrape, 'gateway': gateway, 'single': single,
-        'storage': storage}
+        'storage': storage, 'bad-input': bad_input}
