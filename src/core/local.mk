@@ -92,7 +92,7 @@ libzgrid_core_la_SOURCES += src/core/replication/apply.c src/core/replication/ba
     src/core/replication/change_feed.c src/core/replication/change_feed.h src/core/replication/dedup.c \
     src/core/replication/dedup.h src/core/replication/learner.c src/core/replication/leave.c \
     src/core/replication/leave.h src/core/replication/log_entry.c src/core/replication/log_entry.h \
-    src/core/replication/log_times.c \
+    src/core/replication/log_times.c src/core/replication/range_sums.c src/core/replication/range_sums.h \
     src/core/replication/migration.c src/core/replication/migration.h \
     src/core/replication/migration_frame.c src/core/replication/migration_frame.h \
     src/core/replication/migration_state.def src/core/replication/oplog.c src/core/replication/oplog.h \

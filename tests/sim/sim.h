@@ -540,7 +540,7 @@ const view_t *
     TOTAL (commits) TOTAL (commits_changed) TOTAL (commits_refused) TOTAL (commits_lost) \
     TOTAL (commits_resolved) \
     TOTAL (syncs) TOTAL (snapshots) TOTAL (torn) TOTAL (restarts) TOTAL (blackouts) TOTAL (full_disks) \
-    TOTAL (recovered) TOTAL (cut_off) \
+    TOTAL (recovered) TOTAL (cut_off) TOTAL (ranges_equal) TOTAL (ranges_replaced) \
     TOTAL (deltas_sent) TOTAL (deltas_applied) TOTAL (asked_for_whole) TOTAL (delta_bytes_saved)
 
 typedef struct {
@@ -679,6 +679,10 @@ bool
 //  All of them.
 bool
     scenarios_run (void);
+
+//  sim_head_start.c: the scenario of the rules for copies that come back from a disk.
+void
+    head_start_run (char *why, size_t size);
 
 //  sim_moves.c: in each state of a move, its source, its target and the coordinator die, stop, are cut off,
 //  one after the other.

@@ -556,5 +556,7 @@ actor_destroy (actor_t *self)
             self->process->sim->totals.ended[self->moves[partition]]++;
     self->process->sim->totals.deduplicated += storage_stats (self->storage)->deduplicated;
     self->process->sim->totals.ap_merged += storage_stats (self->storage)->ap_merged;
+    self->process->sim->totals.ranges_equal += storage_stats (self->storage)->ranges_equal;
+    self->process->sim->totals.ranges_replaced += storage_stats (self->storage)->ranges_replaced;
     storage_destroy (&self->storage);
 }

@@ -302,6 +302,8 @@ s_missing (const s_options_t *options, const totals_t *sum)
     }
     if (options->sides & SIDE_DISKS) {
         S_NEED (restarts)
+        S_NEED (ranges_equal)
+        S_NEED (ranges_replaced)
         S_NEED (blackouts)
         S_NEED (full_disks) S_NEED (snapshots) S_NEED (torn) S_NEED (recovered) S_NEED (cut_off)
     }

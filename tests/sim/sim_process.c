@@ -259,7 +259,7 @@ s_start_beacon (process_t *self, bool first, const cluster_vote_t *vote, const u
     //  ever
     bool old = self->index == 1 || (self->index == plan->slots && !plan->disks);
     cluster_config_t config = { .self = self->self,
-                                .level = (plan->levels && !old) || plan->later ? VIEW_LEVEL : 1,
+                                .level = (plan->levels ? !old : plan->disks) || plan->later ? VIEW_LEVEL : 1,
                                 .partitions = plan->partitions,
                                 .copies = (uint8_t) plan->copies,
                                 .voters_max = (uint8_t) plan->voters_max,

@@ -213,15 +213,22 @@ s_lease_after (sim_t *sim, char *why, size_t size)
                   status_name ((int) status));
 }
 
+//  It needs a cluster of its own, with disks.
+static void
+s_head_start (sim_t *sim, char *why, size_t size)
+{
+    (void) sim;
+    head_start_run (why, size);
+}
+
 typedef void (s_scenario_fn) (sim_t *sim, char *why, size_t size);
 
 static const struct {
     const char *rule;
     s_scenario_fn *run;
-} s_scenarios[] = { { "single_vote", s_single_vote },
-                    { "lease_view", s_lease_view },
-                    { "lease_cfg", s_lease_cfg },
-                    { "lease_after", s_lease_after },
+} s_scenarios[] = { { "single_vote", s_single_vote }, { "range_replaced", s_head_start },
+                    { "range_logged", s_head_start }, { "lease_view", s_lease_view },
+                    { "lease_cfg", s_lease_cfg },     { "lease_after", s_lease_after },
                     { "delta_base", s_delta_base } };
 
 bool

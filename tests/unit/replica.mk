@@ -32,6 +32,12 @@ TESTS += tests/unit/check_forward_sessions
 tests_unit_check_forward_sessions_CPPFLAGS = $(UNIT_CPPFLAGS)
 tests_unit_check_forward_sessions_LDADD = $(UNIT_LIBS)
 
+#  Copies that come back from a disk
+check_PROGRAMS += tests/unit/check_range_sums
+TESTS += tests/unit/check_range_sums
+tests_unit_check_range_sums_CPPFLAGS = $(UNIT_CPPFLAGS)
+tests_unit_check_range_sums_LDADD = $(UNIT_LIBS)
+
 #  Copies of one partition
 check_PROGRAMS += tests/unit/check_replica
 TESTS += tests/unit/check_replica

@@ -88,6 +88,7 @@ typedef struct {
     uint64_t lives_at; // Its last heartbeat as a process that the view lists; 0: none
     uint64_t later, later_at; // A later start of its folder, and when that was first heard
     uint64_t suspect_at; // Coordinator: when it saw the commit of SUSPECT; 0: not SUSPECT
+    uint64_t listed_at; // Coordinator: when it listed a new start of its folder; 0: it has not
     uint64_t suspect_version; // The state with that status, or a later one
     uint64_t deaf_hold, held_until; // It received nothing: how long it stays SUSPECT
     bool stops; // Coordinator: it has asked to leave by itself
@@ -222,6 +223,7 @@ typedef struct {
     uint32_t asks_count;
     uint16_t *asked; // By partition: index in asks + 1
     uint8_t *lost;   // By partition: 1: has no live copy, and that was reported
+    node_id_t *former; // By partition: the member with a folder whose copy is missing; 0: none is known
     joiner_t *joiners;
     uint32_t joiners_count;
     blocked_t blocked[CLUSTER_BLOCKED_MAX];

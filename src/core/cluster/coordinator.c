@@ -12,6 +12,7 @@ coordinator_free (cluster_t *self)
         buf_clear (&coord->requests[index].words);
     mem_free (coord->asked);
     mem_free (coord->lost);
+    mem_free (coord->former);
     mem_free (coord->asks);
     mem_free (coord->joiners);
 }
@@ -37,6 +38,7 @@ s_on_elected (cluster_t *self)
     coord->even_version = 0;
     memset (coord->pleas, 0, sizeof coord->pleas);
     memset (coord->lost, 0, self->config.partitions);
+    memset (coord->former, 0, self->config.partitions * sizeof *coord->former);
     for (uint32_t index = 0; index < self->peers_count; index++)
         self->peers[index].suspect_at = 0;
 }
@@ -93,10 +95,11 @@ coordinator_new (cluster_t *self)
     coord->decide_at = coord->check_at = coord->era_at = CLUSTER_NEVER;
     coord->asked = mem_alloc_zero (self->config.partitions, sizeof *coord->asked);
     coord->lost = mem_alloc_zero (self->config.partitions, sizeof *coord->lost);
+    coord->former = mem_alloc_zero (self->config.partitions, sizeof *coord->former);
     self->reg.on_elected = s_on_elected;
     self->reg.on_deposed = s_on_deposed;
     self->reg.on_committed = s_on_committed;
-    return coord->asked && coord->lost;
+    return coord->asked && coord->lost && coord->former;
 }
 
 //  ------------------------------------------------------------------------------------------------

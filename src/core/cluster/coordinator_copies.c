@@ -6,6 +6,7 @@
 #include "plan.h"
 
 #define S_BLOCKED_ENOUGH 8
+#define S_RETURNED_MOVES 32 // Copies that a returned member brings up to date at the same time
 
 //  Copies and handovers in progress, while a draft is made.
 typedef struct {
@@ -166,20 +167,40 @@ s_placement (draft_t *draft)
 //  ------------------------------------------------------------------------------------------------
 //  Steps
 
-//  Adds the planned learner of a partition if source and target are below their limits.
+//  Durability 21: the member that had the missing copy, if it has just come back with its folder; else 0.
+static node_id_t
+s_returned (const moving_t *moving, uint32_t partition)
+{
+    const cluster_t *self = moving->draft->cluster;
+    const view_t *view = moving->draft->view;
+    node_id_t node = self->coord.former[partition];
+    const member_t *member = node ? view_member (view, node) : NULL;
+    const peer_t *peer = member ? peer_find (self, node) : NULL;
+    bool back = peer && peer->listed_at && self->now - peer->listed_at < self->config.timing.forget
+                && member->status == MEMBER_UP && !member->witness && member->weight > 0;
+    return back && !s_barred (self, partition, node) ? node : 0;
+}
+
+//  Adds the planned learner of a partition if source and target are below their limits. Those for a returned
+//  copy are higher: little is sent, and most of its time is spent waiting for views.
 static void
 s_learn (moving_t *moving, uint32_t partition)
 {
     draft_t *draft = moving->draft;
     part_t *part = &draft->view->parts[partition];
-    node_id_t node = placement_learner (moving->placement, partition);
+    node_id_t node = placement_learner (moving->placement, partition),
+              returned = s_returned (moving, partition);
+    uint32_t most = s_moves_max (moving);
     if (!node)
         return;
+    if (returned) {
+        node = returned;
+        most = most > S_RETURNED_MOVES ? most : S_RETURNED_MOVES;
+    }
     uint32_t *feeds = s_counter (moving, moving->feeds, part->primary),
              *learns = s_counter (moving, moving->learns, node);
-    if (*feeds >= s_moves_max (moving) || *learns >= s_moves_max (moving)
-        || s_barred (draft->cluster, partition, node) || s_takes_nothing (draft->cluster, node)
-        || !part_raise (draft, partition)) {
+    if (*feeds >= most || *learns >= most || s_barred (draft->cluster, partition, node)
+        || s_takes_nothing (draft->cluster, node) || !part_raise (draft, partition)) {
         moving->waits = true;
         return;
     }
@@ -321,6 +342,22 @@ s_step_all (moving_t *moving)
 //  ------------------------------------------------------------------------------------------------
 //  Whether there is anything to do
 
+//  Remembers whose copy a partition lacks. Another coordinator does not know it, and treats the member like
+//  any other.
+static void
+s_note_former (draft_t *draft, uint32_t partition, bool missing)
+{
+    const part_t *before = &draft->base->parts[partition], *part = &draft->view->parts[partition];
+    node_id_t *former = &draft->cluster->coord.former[partition];
+    for (unsigned index = 0; before->epoch != part->epoch && index < before->reps_count; index++) {
+        const member_t *member = view_member (draft->view, before->reps[index]);
+        if (member && member_starts (member) && !part_has (part, member->id))
+            *former = member->id;
+    }
+    if (!missing || part_has (part, *former))
+        *former = 0;
+}
+
 //  Drops learners that are not UP; they start again elsewhere. True if copies are missing or surplus.
 static bool
 s_look (moving_t *moving)
@@ -333,6 +370,7 @@ s_look (moving_t *moving)
         if (part->learner && !member_is (view, part->learner, MEMBER_UP) && part_raise (draft, partition))
             part->learner = 0;
         bool missing = s_lasting (view, part) < moving->copies;
+        s_note_former (draft, partition, missing);
         moving->missing |= missing;
         needs |= missing || part->learner || part->reps_count != moving->copies;
     }

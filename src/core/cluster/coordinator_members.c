@@ -50,6 +50,9 @@ s_list (draft_t *draft, member_t *member, const member_t *now)
         if (learns)
             part->learner = 0;
     }
+    peer_t *peer = peer_find (draft->cluster, member->id);
+    if (peer)
+        peer->listed_at = draft->cluster->now;
     *member = *now;
     member->status = MEMBER_UP;
     member->generation = member_starts (now) << MEMBER_STARTS_SHIFT | back;

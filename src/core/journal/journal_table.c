@@ -36,7 +36,7 @@ s_note (journal_table_t *self, uint64_t position, const journal_record_t *record
         *place = (journal_place_t) { 0, gone ? JOURNAL_NONE : position };
     } else {
         self->joins = self->joins
-                      || (record->what == JOURNAL_ENTRIES ? record->count == 0
+                      || (record->what == JOURNAL_ENTRIES ? record->count == 0 && record->number
                                                           : record->count & JOURNAL_LAST);
         if (place->first == JOURNAL_NONE)
             place->first = position;

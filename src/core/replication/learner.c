@@ -3,11 +3,12 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "base/mem.h"
 #include "wire/status.h"
-#include "storage/storage_impl.h"
+#include "range_sums.h"
 #include "snapshot_chunk.h"
 
 #define S_TOMBS_MAX (64u << 20) // Bytes of tombstones
 #define S_LATE_MAX (16u << 20)  // Bytes of lock changes that wait for the locks
+#define S_LEARNING 4            // Learners of a storage actor that get their full credit; more share it
 #define S_FREED 16              // Steps of lazy_free.h per removal
 
 //  Tombstones of one map since the snapshot began: keys without values, in their own store.
@@ -29,6 +30,10 @@ struct receiver {
     uint64_t accepted; // Last accepted chunk
     uint64_t accepted_at;
     bool complete;
+    bool counted;    // In replication_t.learning
+    uint64_t wanted; // It has a head start, and asks for so many ranges; 0: it began empty
+    range_sums_t ranges;
+    bool reports;           // Which ranges differ: the last accepted chunk had the last sums
     uint64_t from;          // It needs the log from that entry on, and no chunks; 0: it needs them
     uint64_t batch;         // The last chunk was given to the disk in that one; UINT64_MAX: it was not
     buf_t large;            // Data split over several chunks
@@ -87,12 +92,22 @@ s_forget_removals (storage_t *self, partition_t *part)
     part->by_number = false;
 }
 
+//  No more chunks come.
+static void
+s_end_chunks (storage_t *self, partition_t *part)
+{
+    s_forget_removals (self, part);
+    range_sums_end (&part->receiver->ranges);
+    self->cluster.learning -= part->receiver->counted;
+    part->receiver->counted = false;
+}
+
 void
 replica_learn_end (storage_t *self, partition_t *part)
 {
     if (!part->receiver)
         return;
-    s_forget_removals (self, part);
+    s_end_chunks (self, part);
     buf_clear (&part->receiver->large);
     buf_clear (&part->receiver->late);
     mem_free (part->receiver);
@@ -194,6 +209,8 @@ s_credit (const storage_t *self)
     uint64_t most = REPLICA_CHUNKS * self->config.move_bytes, room = s_room (self);
     if (self->cluster.halt) // The disk is behind
         return 0;
+    if (self->cluster.learning > S_LEARNING)
+        most = most * S_LEARNING / self->cluster.learning;
     return room < most ? room : most;
 }
 
@@ -222,46 +239,96 @@ s_decline (storage_t *self, const partition_t *part, uint64_t snapshot)
     wire_add_uint (out, 0);
 }
 
-void
-replica_learn_begin (storage_t *self, partition_t *part, uint64_t snapshot, uint64_t base, uint64_t tenure,
-                     uint64_t first, uint64_t now)
+//  Otherwise it keeps its entries until they turn out to differ (durability 22). Not those from before a
+//  backup was restored: the same versions have other deadlines now.
+static bool
+s_may_compare (const storage_t *self, const partition_t *part, uint64_t base)
 {
+    return part->ahead && part->commit && part->commit <= base
+           && part->commit >> REPLICA_FRESH_SHIFT >= self->cluster.view->restored;
+}
+
+//  The log goes on behind `base`, on top of the entries that are there. Sessions and locks come whole.
+static void
+s_keep_entries (partition_t *part, uint64_t base)
+{
+    dedup_clear (&part->sessions);
+    locks_clear (&part->locks);
+    part->sequence = part->commit = part->sure = base;
+    oplog_reset (&part->log, base);
+    part->old = 0;
+}
+
+//  False: it cannot be a head start, because the disk would not know.
+static bool
+s_begin_ahead (storage_t *self, partition_t *part, uint64_t base)
+{
+    uint64_t numbers[2] = { part->commit, base };
+    if (!replica_write_piece (self, part, CHUNK_AHEAD, bytes_of (numbers, sizeof numbers)))
+        return false;
+    part->receiver->ranges.since = part->commit;
+    part->receiver->wanted = range_sums_wanted (self, part);
+    s_keep_entries (part, base);
+    replica_void (self, part, 0);
+    part->written = part->synced = part->noted = base;
+    return true;
+}
+
+//  Begins with the log alone, with a head start, or empty. Without memory there is no receiver.
+static void
+s_begin (storage_t *self, partition_t *part, const uint64_t *fields, uint64_t now)
+{
+    uint64_t base = fields[1], first = fields[3], compares = fields[4];
+    replica_learn_end (self, part);
+    receiver_t *receiver = part->receiver = mem_alloc_zero (1, sizeof (receiver_t));
+    if (!receiver)
+        return;
+    receiver->id = fields[0];
+    receiver->accepted_at = now;
+    if (s_goes_on (part, first, base)) {
+        base = part->sequence = part->sure = part->commit;
+        receiver->complete = true;
+        receiver->from = base + 1;
+        oplog_reset (&part->log, base);
+        replica_void (self, part, base);
+    } else if (!compares || !s_may_compare (self, part, base) || !s_begin_ahead (self, part, base)) {
+        replica_drop_data (self, part);
+        part->sequence = part->commit = part->sure = base;
+        oplog_reset (&part->log, base);
+        replica_begin (self, part, JOURNAL_BEGINS_LEARNER);
+    }
+    part->ahead = false;
+    part->primary_commit = base;
+    part->synced_tenure = fields[2];
+    receiver->counted = !receiver->complete;
+    self->cluster.learning += receiver->counted;
+}
+
+void
+replica_learn_begin (storage_t *self, partition_t *part, const uint64_t *fields, uint64_t now)
+{
+    uint64_t snapshot = fields[0], first = fields[3];
     if (replica_learn_id (part) > snapshot)
         return;
     if (self->cluster.halt >= HALT_FULL) {
         s_decline (self, part, snapshot);
         return;
     }
-    if (replica_learn_id (part) != snapshot) {
-        bool goes_on = s_goes_on (part, first, base);
-        base = goes_on ? part->commit : base;
-        replica_learn_end (self, part);
-        if (!goes_on)
-            replica_drop_data (self, part);
-        part->receiver = mem_alloc_zero (1, sizeof (receiver_t));
-        part->ahead = false;
-        if (!part->receiver)
-            return;
-        part->receiver->id = snapshot;
-        part->receiver->accepted_at = now;
-        part->receiver->complete = goes_on;
-        part->receiver->from = goes_on ? base + 1 : 0;
-        part->sequence = part->commit = part->sure = part->primary_commit = base;
-        oplog_reset (&part->log, base);
-        part->synced_tenure = tenure;
-        if (goes_on)
-            replica_void (self, part, base);
-        else
-            replica_begin (self, part, JOURNAL_BEGINS_LEARNER);
-    }
-    buf_t *out = replica_out (self, part, part->primary, replica_actor (self, part, part->primary),
-                              PEER_SNAP_BEGIN_ACK, first ? 3 : 2);
+    if (replica_learn_id (part) != snapshot)
+        s_begin (self, part, fields, now);
+    const receiver_t *receiver = part->receiver;
+    uint32_t actor = replica_actor (self, part, part->primary);
+    buf_t *out = receiver ? replica_out (self, part, part->primary, actor, PEER_SNAP_BEGIN_ACK, first ? 5 : 2)
+                          : NULL;
     if (!out)
         return;
     wire_add_uint (out, snapshot);
     wire_add_uint (out, s_credit (self));
-    if (first)
-        wire_add_uint (out, part->receiver->from);
+    if (!first)
+        return;
+    wire_add_uint (out, receiver->from);
+    wire_add_uint (out, receiver->ranges.since);
+    wire_add_uint (out, receiver->wanted);
 }
 
 //  Durability 7: with the last chunk it says that it can be in sync, which is true when the disk has
@@ -271,7 +338,7 @@ s_send_ack (storage_t *self, const partition_t *part, unsigned status)
 {
     const receiver_t *receiver = part->receiver;
     buf_t *out = replica_out (self, part, part->primary, replica_actor (self, part, part->primary),
-                              PEER_SNAP_ACK, 4);
+                              PEER_SNAP_ACK, receiver->reports ? 5 : 4);
     if (!out)
         return;
     wire_add_uint (out, receiver->id);
@@ -279,6 +346,8 @@ s_send_ack (storage_t *self, const partition_t *part, unsigned status)
                             - (receiver->complete && receiver->batch && !LEFT_OUT (learner_synced)));
     wire_add_uint (out, status);
     wire_add_uint (out, s_credit (self));
+    if (receiver->reports)
+        wire_add_bytes (out, buf_bytes (&receiver->ranges.differ));
 }
 
 void
@@ -407,6 +476,8 @@ s_apply_entries (storage_t *self, partition_t *part, bytes_t entries, uint64_t n
 static bool
 s_is_sound (const receiver_t *receiver, uint64_t flags, bytes_t entries)
 {
+    if (flags & (CHUNK_SUMS | CHUNK_AHEAD | CHUNK_REMOVAL))
+        return false;
     if (flags & CHUNK_SESSIONS)
         return !receiver->large.size && !(flags & CHUNK_MORE);
     return flags & (CHUNK_LOCKS | CHUNK_MORE) || receiver->large.size || snapshot_chunk_is_sound (entries);
@@ -525,7 +596,7 @@ static void
 s_complete (storage_t *self, partition_t *part)
 {
     part->receiver->complete = true;
-    s_forget_removals (self, part);
+    s_end_chunks (self, part);
     for (uint32_t number = 0;; number++) {
         map_t *map = map_numbered (self, number);
         if (!map)
@@ -544,9 +615,27 @@ replica_learn_expect (partition_t *part)
     return part->receiver != NULL;
 }
 
+//  What has been read back so far is the head start that it was then. It is whole again with the last piece.
+static bool
+s_restore_ahead (storage_t *self, partition_t *part, bytes_t numbers)
+{
+    if (numbers.size != 2 * sizeof (uint64_t))
+        return false;
+    bool same = part->commit == bytes_load8 (numbers.data);
+    replica_learn_end (self, part);
+    s_keep_entries (part, bytes_load8 (numbers.data + 8));
+    part->learnt = part->commit;
+    part->synced_tenure = 0;
+    return replica_learn_expect (part) && same;
+}
+
 bool
 replica_learn_stored (storage_t *self, partition_t *part, uint64_t flags, bytes_t entries, uint64_t now)
 {
+    if (flags == CHUNK_AHEAD)
+        return s_restore_ahead (self, part, entries);
+    if (flags == CHUNK_REMOVAL)
+        return range_sums_remove (self, part, entries);
     if (!replica_learn_expect (part) || !s_is_sound (part->receiver, flags, entries))
         return false;
     if (s_apply_sound (self, part, flags, entries, now) != S_TAKEN)
@@ -566,6 +655,23 @@ s_write (storage_t *self, partition_t *part, uint64_t flags, bytes_t entries)
     uint64_t batch = replica_write_piece (self, part, flags, entries);
     if (batch == 0 || flags & CHUNK_LAST)
         receiver->batch = batch ? batch : UINT64_MAX;
+}
+
+//  Durability 22. The disk learns of the ranges that differ, and nothing of the others.
+static s_applied_t
+s_compare (storage_t *self, partition_t *part, uint64_t flags, bytes_t sums)
+{
+    range_sums_t *ranges = &part->receiver->ranges;
+    buf_t removal = BUF_INIT;
+    if (flags != CHUNK_SUMS || !range_sums_are_sound (ranges, sums))
+        return S_BROKEN;
+    bool compared = range_sums_compare (ranges, self, part, sums, &removal);
+    if (removal.size && !LEFT_OUT (range_replaced))
+        range_sums_remove (self, part, buf_bytes (&removal));
+    if (removal.size && !LEFT_OUT (range_logged))
+        s_write (self, part, CHUNK_REMOVAL, buf_bytes (&removal));
+    buf_clear (&removal);
+    return compared ? S_TAKEN : S_NO_ROOM;
 }
 
 void
@@ -590,7 +696,9 @@ replica_learn_chunk (storage_t *self, partition_t *part, uint64_t snapshot, uint
     }
     if (!receiver->complete && index > receiver->accepted
         && HOLDS (chunk_order, index == receiver->accepted + 1)) {
-        s_applied_t applied = s_apply (self, part, flags, entries, now);
+        bool compares = receiver->wanted && !range_sums_done (&receiver->ranges);
+        s_applied_t applied = compares ? s_compare (self, part, flags, entries)
+                                       : s_apply (self, part, flags, entries, now);
         if (applied == S_BROKEN) {
             self->stats.peer_refused++;
             return;
@@ -603,7 +711,9 @@ replica_learn_chunk (storage_t *self, partition_t *part, uint64_t snapshot, uint
         }
         receiver->accepted = index;
         receiver->accepted_at = now;
-        s_write (self, part, flags, entries);
+        receiver->reports = compares && range_sums_done (&receiver->ranges);
+        if (!compares)
+            s_write (self, part, flags, entries);
         if (flags & CHUNK_LAST)
             s_complete (self, part);
     } else

@@ -25,6 +25,7 @@
 #define REPLICA_PARTS 16                 // Parts of one entry in flight
 #define REPLICA_CHUNKS 8                 // Snapshot chunks in flight
 #define REPLICA_CHUNK_MAX (4u << 20)     // Bytes of one chunk; only sessions exceed REPLICA_MESSAGE_MAX
+#define REPLICA_FRESH_SHIFT 40 // A partition that starts anew goes on at epoch << 40, above its old versions
 #define REPLICA_SEALED 1000    // Milliseconds until a handover that has not been requested is given up
 #define REPLICA_AHEAD 60000    // Milliseconds for which a returned member keeps copies that others do without
 #define REPLICA_IDLE 1000      // Milliseconds between messages to an idle copy
@@ -82,6 +83,8 @@ typedef struct {
     uint64_t commit;
     uint64_t sure; // Backup, learner: up to there the log is the primary's; the rest is of an earlier tenure
     uint64_t written, synced; // Last log entry given to the journal, and the last one on disk
+    uint64_t noted, noted_at; // The commit that the journal was last given, and when
+    uint64_t noted_tenure;    // The tenure beside it
     uint64_t ahead_until;     // Then that data is dropped, if others have all copies
     uint64_t old, old_at;     // Entries up to `old` were read from the disk: their TTLs count from old_at
     uint64_t removed;         // Last log entry that removed something
@@ -143,6 +146,7 @@ typedef struct {
     uint64_t idle_at;                     // When a message to an idle copy was last due
     uint64_t floor_at;                    // When old sessions were last dropped
     uint64_t snapshots;                   // Counter for snapshot ids
+    uint32_t learning;                    // Learners that wait for chunks
     uint32_t stream_first;                // Partition that may send first when the channel accepts more
     ap_t *ap;                             // NULL until a map in ap mode is declared, or read back
     moment_t returned;                    // storage_return
@@ -327,6 +331,9 @@ replica_joins (const partition_t *part)
 //  Gives the partitions' new log entries to the journal.
 void
 replica_write (storage_t *self, const uint32_t *locals, uint32_t count);
+//  Tells the disk of a commit that no later entry has told it of, once the partition is idle.
+void
+replica_write_commit (storage_t *self, partition_t *part, uint64_t now);
 //  In clusters: the copy begins anew, behind part->sequence. What the disk has of it is void.
 void
 replica_begin (storage_t *self, partition_t *part, journal_begins_t how);
@@ -346,15 +353,14 @@ replica_unsynced (storage_t *self);
 //  snapshot_sender.c: sends the snapshot --------------------------------------------------
 void
 replica_snapshot_tick (storage_t *self, partition_t *part, uint64_t now);
-//  credit: bytes that the learner can receive. next: the first entry that it needs, as it has everything
-//  before; 0: it has nothing.
+//  fields: snapshot, credit, next, since, ranges (peer.def).
 void
-replica_snapshot_begun (storage_t *self, partition_t *part, node_id_t from, uint64_t snapshot,
-                        uint64_t credit, uint64_t next, uint64_t now);
-//  fields: snapshot, index, status, credit.
+replica_snapshot_begun (storage_t *self, partition_t *part, node_id_t from, const uint64_t *fields,
+                        uint64_t now);
+//  fields: snapshot, index, status, credit. differ: as in range_sums_t, or empty.
 void
 replica_snapshot_ack (storage_t *self, partition_t *part, node_id_t from, const uint64_t *fields,
-                      uint64_t now);
+                      bytes_t differ, uint64_t now);
 //  Sends chunks as far as credit and pace allow.
 void
 replica_snapshot_send (storage_t *self, partition_t *part, uint64_t now);
@@ -365,14 +371,15 @@ void
 replica_snapshot_end (partition_t *part);
 uint64_t
 replica_snapshot_id (const partition_t *part); // 0: none
+uint64_t
+replica_snapshot_chunks (const partition_t *part); // How many have been sent
 bool
 replica_snapshot_running (const partition_t *part); // Chunks are still being read or in flight
 
 //  learner.c: receives the snapshot --------------------------------------------------
-//  first: the first entry that the primary's log still has; 0: not known.
+//  fields: snapshot, base, tenure, first, compares (peer.def).
 void
-replica_learn_begin (storage_t *self, partition_t *part, uint64_t snapshot, uint64_t base, uint64_t tenure,
-                     uint64_t first, uint64_t now);
+replica_learn_begin (storage_t *self, partition_t *part, const uint64_t *fields, uint64_t now);
 void
 replica_learn_chunk (storage_t *self, partition_t *part, uint64_t snapshot, uint64_t index, uint64_t flags,
                      bytes_t entries, uint64_t now);

@@ -72,7 +72,12 @@ s_add_entries (storage_t *self, partition_t *part, buf_t *out)
         record.count = 0; // It has to be on disk before the copy counts (durability 7)
         journal_record_end (out, journal_record_begin (&record, out));
     }
-    return s_added (out, before);
+    if (!s_added (out, before))
+        return false;
+    part->noted = record.commit;
+    part->noted_tenure = record.tenure;
+    part->noted_at = self->cluster.now;
+    return true;
 }
 
 static void
@@ -134,6 +139,26 @@ replica_kept (const storage_t *self, const partition_t *part)
     return waits && part->synced < part->sure && !LEFT_OUT (ack_synced) ? part->synced : part->sure;
 }
 
+//  Durability 21: else a returned copy would not count its last writes, although nothing has changed since.
+void
+replica_write_commit (storage_t *self, partition_t *part, uint64_t now)
+{
+    replication_t *cluster = &self->cluster;
+    if (part->noted >= part->commit || part->written != part->commit || now - part->noted_at < REPLICA_IDLE
+        || (part->role != ROLE_PRIMARY && part->role != ROLE_BACKUP) || !part->stored || part->begins
+        || part->doubtful || cluster->halt)
+        return;
+    journal_record_t record = { .partition = (uint16_t) part->id,
+                                .what = JOURNAL_ENTRIES,
+                                .commit = part->commit,
+                                .tenure = (uint32_t) part->noted_tenure };
+    buf_t *out = cluster->port.journal (cluster->port.arg, ++cluster->batch);
+    size_t before = out->size;
+    journal_record_end (out, journal_record_begin (&record, out));
+    if (s_added (out, before))
+        part->noted = part->commit;
+}
+
 void
 replica_void (storage_t *self, partition_t *part, uint64_t last)
 {
@@ -159,7 +184,7 @@ void
 replica_begin (storage_t *self, partition_t *part, journal_begins_t how)
 {
     replica_void (self, part, 0);
-    part->written = part->synced = part->sequence;
+    part->written = part->synced = part->noted = part->sequence;
     if (!self->config.member || (how == JOURNAL_BEGINS_GONE && !part->stored && !part->begins))
         return;
     if (part->cut)

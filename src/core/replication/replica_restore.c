@@ -179,7 +179,8 @@ storage_restored (storage_t *self)
         const uint64_t *sound_to = self->config.sound_to;
         part->doubtful = sound_to && sound_to[part->id] && !LEFT_OUT (doubts); // All of it may be missing
         part->removed = part->written = part->synced = part->sequence;
-        part->primary_commit = part->sure = part->commit;
+        part->primary_commit = part->sure = part->noted = part->commit;
+        part->noted_tenure = part->synced_tenure;
         read = read && (!whole || !part->unread);
     }
     return read;

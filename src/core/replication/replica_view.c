@@ -4,8 +4,6 @@
 #include "base/mem.h"
 #include "storage/storage_impl.h"
 
-#define S_FRESH_SHIFT 40 // A partition restarted as empty continues above its old versions
-
 void
 storage_join (storage_t *self, node_id_t self_id, const lease_t *lease, const storage_port_t *port)
 {
@@ -67,7 +65,7 @@ s_begin_empty (storage_t *self, partition_t *part, const part_t *row)
 {
     bool fresh = row->epoch > 1 && !(self->config.returns && row->reps_count > 1);
     replica_drop_data (self, part);
-    part->sequence = part->commit = part->sure = fresh ? row->epoch << S_FRESH_SHIFT : 0;
+    part->sequence = part->commit = part->sure = fresh ? row->epoch << REPLICA_FRESH_SHIFT : 0;
     oplog_reset (&part->log, part->sequence);
     replica_begin (self, part, JOURNAL_BEGINS_EMPTY);
 }
@@ -84,15 +82,16 @@ s_has_data (const partition_t *part)
 static void
 s_go_on (partition_t *part, const part_t *row)
 {
-    uint64_t next = row->epoch << S_FRESH_SHIFT;
+    uint64_t next = row->epoch << REPLICA_FRESH_SHIFT;
     part->sequence = part->commit = next > part->sequence ? next : part->sequence;
     part->written = part->synced = part->sequence;
     oplog_reset (&part->log, part->sequence);
 }
 
-//  An empty entry: after the next start the disk tells which numbers may not be used again.
+//  An empty entry. After the next start the disk tells by it which numbers may not be used again; and that of
+//  a copy that has just joined, that all it has learnt was committed.
 static void
-s_note_start (storage_t *self, partition_t *part)
+s_append_empty (storage_t *self, partition_t *part)
 {
     if (!oplog_open (&part->log, LOG_ENTRY_HEAD))
         return; // Without memory the next write tells it
@@ -164,7 +163,7 @@ s_become_backup (storage_t *self, partition_t *part, const part_t *row)
 static void
 s_renew (storage_t *self, partition_t *part, const part_t *row)
 {
-    uint64_t start = (uint64_t) self->cluster.view->restored << S_FRESH_SHIFT;
+    uint64_t start = (uint64_t) self->cluster.view->restored << REPLICA_FRESH_SHIFT;
     if (part->sequence >= start || !part_has (row, self->cluster.self))
         return;
     if (part->role == ROLE_PRIMARY) {
@@ -217,6 +216,8 @@ replica_apply_row (storage_t *self, partition_t *part, const part_t *row, uint64
     bool skips = part->doubtful || (part->restored && self->config.member && !self->config.returns);
     if (role == ROLE_PRIMARY && part->doubtful && row->reps_count > 1)
         role = ROLE_BACKUP; // Until it is known what the others have (durability 17)
+    bool joined = replica_joins (part) && part->learner.keeps && part_has (row, part->learner.id)
+                  && replica_snapshot_chunks (part) > 0;
     read_guard_stop (part->shared);
     //  A new epoch ends what was in progress in the old one
     bool goes_on = LEFT_OUT (move_epoch) && role == ROLE_PRIMARY && replica_learns (part)
@@ -226,6 +227,7 @@ replica_apply_row (storage_t *self, partition_t *part, const part_t *row, uint64
     if (part->cut && role != old)
         storage_cut_end (self);
     part->requested_at = 0;
+    part->noted_at = now;
     part->epoch = row->epoch;
     if (role != ROLE_PRIMARY && old == ROLE_PRIMARY)
         replica_lock_abandon (self, part);
@@ -261,8 +263,8 @@ replica_apply_row (storage_t *self, partition_t *part, const part_t *row, uint64
     part->streaming = part->others_count || self->cluster.watch || self->config.durable;
     if (!part->streaming)
         oplog_reset (&part->log, part->sequence);
-    if (skips)
-        s_note_start (self, part);
+    if (skips || joined)
+        s_append_empty (self, part);
     s_settle (self, part);
     if (row->learner && part->move.state == MIGRATION_NONE)
         replica_move_begin (self, part, MOVE_LEARNER, row->learner, now);

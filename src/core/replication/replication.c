@@ -17,19 +17,27 @@ typedef struct {
 //  Fields of each data message after partition and epoch: number of integers, and index of the bytes (or -1).
 typedef struct {
     int fields, bytes_at;
+    int later; // Further fields that some members send; those that are missing are 0, or empty
 } s_shape_t;
 
 static const s_shape_t s_shapes[PEER_LIMIT] = {
-    [PEER_NEW_EPOCH] = { 3, -1 },      // tenure, tenure start, commit
-    [PEER_NEW_EPOCH_ACK] = { 1, -1 },  // last
-    [PEER_REPL] = { 5, 4 },            // snapshot, first, count, commit, entries
-    [PEER_REPL_PART] = { 6, 5 },       // snapshot, seq, offset, total, commit, bytes
-    [PEER_REPL_ACK] = { 4, -1 },       // snapshot, last, bytes of the next, commit
-    [PEER_SNAP_BEGIN] = { 3, -1 },     // snapshot, base, tenure; first entry of the log
-    [PEER_SNAP_BEGIN_ACK] = { 2, -1 }, // snapshot, credit; next entry
-    [PEER_SNAP_CHUNK] = { 4, 3 },      // snapshot, index, flags, entries
-    [PEER_SNAP_ACK] = { 4, -1 },       // snapshot, index, status, credit
+    [PEER_NEW_EPOCH] = { 3, -1, 0 },      // tenure, tenure start, commit
+    [PEER_NEW_EPOCH_ACK] = { 1, -1, 0 },  // last
+    [PEER_REPL] = { 5, 4, 0 },            // snapshot, first, count, commit, entries
+    [PEER_REPL_PART] = { 6, 5, 0 },       // snapshot, seq, offset, total, commit, bytes
+    [PEER_REPL_ACK] = { 4, -1, 0 },       // snapshot, last, bytes of the next, commit
+    [PEER_SNAP_BEGIN] = { 3, -1, 2 },     // snapshot, base, tenure; first, compares
+    [PEER_SNAP_BEGIN_ACK] = { 2, -1, 3 }, // snapshot, credit; next, since, ranges
+    [PEER_SNAP_CHUNK] = { 4, 3, 0 },      // snapshot, index, flags, entries
+    [PEER_SNAP_ACK] = { 4, 4, 1 },        // snapshot, index, status, credit; differ
 };
+
+static inline bool
+s_read_field (mp_reader_t *reader, const s_shape_t *shape, int field, s_message_t *message)
+{
+    return field == shape->bytes_at ? mp_bytes (reader, &message->bytes)
+                                    : mp_uint (reader, &message->number[field]);
+}
 
 static bool
 s_read (mp_reader_t *reader, uint32_t count, const s_shape_t *shape, uint64_t *partition, uint64_t *epoch,
@@ -38,17 +46,21 @@ s_read (mp_reader_t *reader, uint32_t count, const s_shape_t *shape, uint64_t *p
     if (shape->fields == 0 || count < (uint32_t) shape->fields + 2 || !mp_uint (reader, partition)
         || !mp_uint (reader, epoch))
         return false;
-    for (int field = 0; field < shape->fields; field++) {
-        bool read = field == shape->bytes_at ? mp_bytes (reader, &message->bytes)
-                                             : mp_uint (reader, &message->number[field]);
-        if (!read)
+    for (int field = 0; field < shape->fields; field++)
+        if (!s_read_field (reader, shape, field, message))
             return false;
-    }
-    //  Later releases may append fields (doc/upgrading.md). The first one, if it is a number; else 0
+    //  Later releases may append fields (doc/upgrading.md)
     count -= (uint32_t) shape->fields + 2;
     mp_reader_t more = *reader;
-    if (count == 0 || !mp_uint (&more, &message->number[shape->fields]))
-        message->number[shape->fields] = 0;
+    bool there = true;
+    for (int field = shape->fields; field < shape->fields + shape->later; field++) {
+        there = there && (uint32_t) (field - shape->fields) < count
+                && s_read_field (&more, shape, field, message);
+        if (!there && field == shape->bytes_at)
+            message->bytes = bytes_of (NULL, 0);
+        else if (!there)
+            message->number[field] = 0;
+    }
     for (; count; count--)
         if (!mp_skip (reader))
             return false;
@@ -83,7 +95,7 @@ s_from_primary (storage_t *self, partition_t *part, peer_type_t type, uint64_t e
             return;
         case PEER_SNAP_BEGIN:
             if (current && part->role == ROLE_LEARNER)
-                replica_learn_begin (self, part, number[0], number[1], number[2], number[3], now);
+                replica_learn_begin (self, part, number, now);
             return;
         default:
             if (current && part->role == ROLE_LEARNER)
@@ -109,9 +121,9 @@ s_from_copy (storage_t *self, partition_t *part, node_id_t from, peer_type_t typ
     if (type == PEER_NEW_EPOCH_ACK)
         replica_new_epoch_ack (self, part, from, number[0], now);
     else if (type == PEER_SNAP_BEGIN_ACK)
-        replica_snapshot_begun (self, part, from, number[0], number[1], number[2], now);
+        replica_snapshot_begun (self, part, from, number, now);
     else
-        replica_snapshot_ack (self, part, from, number, now);
+        replica_snapshot_ack (self, part, from, number, message->bytes, now);
 }
 
 static bool
@@ -279,6 +291,8 @@ storage_replicate (storage_t *self, uint64_t now)
             replica_drop_data (self, part);
             replica_begin (self, part, JOURNAL_BEGINS_GONE);
         }
+        if (self->config.member)
+            replica_write_commit (self, part, now);
         if (part->role == ROLE_PRIMARY)
             busy = replica_tick (self, part, now) || busy;
         else if (part->role != ROLE_NONE && part->primary_commit > part->commit)

@@ -19,6 +19,24 @@ snapshot_reader_end (snapshot_reader_t *self)
 {
     buf_clear (&self->large);
     buf_clear (&self->items);
+    range_sums_end (&self->ranges);
+}
+
+bool
+snapshot_reader_compare (snapshot_reader_t *self, storage_t *storage, const partition_t *part, uint64_t since,
+                         uint64_t wanted)
+{
+    self->stage = SNAPSHOT_READER_AT_SUMS;
+    return range_sums_begin (&self->ranges, storage, part, since, wanted);
+}
+
+bool
+snapshot_reader_narrow (snapshot_reader_t *self, bytes_t differ)
+{
+    if (!range_sums_accept (&self->ranges, differ))
+        return false;
+    self->stage = SNAPSHOT_READER_AT_ENTRIES;
+    return true;
 }
 
 void
@@ -79,7 +97,10 @@ s_describe (const s_visit_t *visit, const entry_t *entry, snapshot_chunk_entry_t
 static bool
 s_qualifies (const s_visit_t *visit, const entry_t *entry, uint64_t hash)
 {
-    return hash >= visit->low && hash <= visit->last && entry_version (entry) <= visit->reader->newest;
+    const snapshot_reader_t *reader = visit->reader;
+    uint64_t version = entry_version (entry);
+    return hash >= visit->low && hash <= visit->last && version <= reader->newest
+           && (reader->ranges.bits == 0 || range_sums_needs (&reader->ranges, hash, version));
 }
 
 static void
@@ -189,8 +210,9 @@ static bool
 s_read_map (s_visit_t *visit, store_t *store, const snapshot_chunk_map_t *map, snapshot_reader_place_t *place)
 {
     buf_t *out = visit->out;
+    const range_sums_t *ranges = &visit->reader->ranges;
     visit->low = place->hash;
-    while (visit->low <= visit->last) {
+    while ((ranges->bits == 0 || range_sums_skip (ranges, &visit->low)) && visit->low <= visit->last) {
         size_t before = out->size;
         uint64_t entries = visit->entries;
         visit->overflows = false;
@@ -285,6 +307,19 @@ s_read_entries (snapshot_reader_t *self, storage_t *storage, partition_t *part, 
 }
 
 static void
+s_read_sums (snapshot_reader_t *self, storage_t *storage, const partition_t *part, buf_t *out,
+             snapshot_reader_piece_t *piece)
+{
+    range_sums_t *ranges = &self->ranges;
+    *piece = (snapshot_reader_piece_t) { .kind = SNAPSHOT_READER_SUMS,
+                                         .flags = CHUNK_SUMS,
+                                         .first = ranges->next };
+    ranges->next = range_sums_write (ranges, storage, part, ranges->next, self->most, out);
+    if (range_sums_done (ranges))
+        self->stage = SNAPSHOT_READER_AT_DIFFERENCES;
+}
+
+static void
 s_read_large (snapshot_reader_t *self, const partition_t *part, buf_t *out, snapshot_reader_piece_t *piece)
 {
     size_t left = self->large.size - self->large_at;
@@ -364,6 +399,8 @@ snapshot_reader_next (snapshot_reader_t *self, storage_t *storage, partition_t *
 {
     size_t begin = out->size;
     self->upto = part->sequence;
+    if (self->stage == SNAPSHOT_READER_AT_SUMS)
+        s_read_sums (self, storage, part, out, piece);
     if (self->large_at == self->large.size && self->stage == SNAPSHOT_READER_AT_ENTRIES)
         s_read_entries (self, storage, part, out, piece, now);
     if (self->stage == SNAPSHOT_READER_AT_LOCKS && !out->failed && out->size == begin)
@@ -396,6 +433,8 @@ snapshot_reader_again (snapshot_reader_t *self, storage_t *storage, partition_t 
     self->upto = part->sequence;
     if (piece->kind == SNAPSHOT_READER_ENTRIES)
         s_read (storage, part, &place, &piece->to, &visit);
+    else if (piece->kind == SNAPSHOT_READER_SUMS)
+        range_sums_write (&self->ranges, storage, part, piece->first, self->most, out);
     else if (piece->kind == SNAPSHOT_READER_LARGE)
         buf_add (out, self->large.data + piece->begin, piece->end - piece->begin);
     else if (piece->kind == SNAPSHOT_READER_SESSIONS && piece->shuffles == part->sessions.shuffles)

@@ -6,7 +6,7 @@
 #ifndef SNAPSHOT_READER_H_INCLUDED
 #define SNAPSHOT_READER_H_INCLUDED
 
-#include "storage/storage_impl.h"
+#include "range_sums.h"
 
 //  Position: all maps with smaller numbers are read, and of this map all entries with smaller hashes.
 typedef struct {
@@ -15,7 +15,7 @@ typedef struct {
 } snapshot_reader_place_t;
 
 typedef enum { SNAPSHOT_READER_ENTRIES, SNAPSHOT_READER_LARGE, SNAPSHOT_READER_SESSIONS,
-    SNAPSHOT_READER_LAST } snapshot_reader_kind_t;
+    SNAPSHOT_READER_LAST, SNAPSHOT_READER_SUMS } snapshot_reader_kind_t;
 
 //  Describes a piece, so that it can be read again.
 typedef struct {
@@ -23,13 +23,15 @@ typedef struct {
     unsigned flags;                   // CHUNK_LAST…
     snapshot_reader_place_t from, to; // ENTRIES: the range, without `to`
     size_t begin, end;                // LARGE: the range in snapshot_reader_t.large
-    uint32_t first, next;             // SESSIONS: slots of their table; next 0: to the end
+    uint32_t first, next;             // SESSIONS: slots of their table; next 0: to the end. SUMS: first range
     uint32_t shuffles;                // dedup_t.shuffles at that time
     size_t bytes;                     // Size when it was first read
 } snapshot_reader_piece_t;
 
+//  For a learner with a head start it begins AT_SUMS, and waits AT_DIFFERENCES for snapshot_reader_narrow.
 typedef enum { SNAPSHOT_READER_AT_ENTRIES, SNAPSHOT_READER_AT_LOCKS, SNAPSHOT_READER_AT_SESSIONS,
-    SNAPSHOT_READER_AT_LAST, SNAPSHOT_READER_AT_END } snapshot_reader_stage_t;
+    SNAPSHOT_READER_AT_LAST, SNAPSHOT_READER_AT_END, SNAPSHOT_READER_AT_SUMS,
+    SNAPSHOT_READER_AT_DIFFERENCES } snapshot_reader_stage_t;
 
 typedef struct snapshot_reader {
     snapshot_reader_stage_t stage;
@@ -45,12 +47,22 @@ typedef struct snapshot_reader {
     bool tired;       // It scanned many buckets without finding entries to send; continues later
     buf_t items;      // Scratch
     uint64_t entries; // Number of entries read, without repetitions
+    range_sums_t ranges; // Its bits are 0 if all entries are read
 } snapshot_reader_t;
 
 void
     snapshot_reader_begin (snapshot_reader_t *self, uint64_t base, size_t most);
 void
     snapshot_reader_end (snapshot_reader_t *self);
+
+//  Before the first piece: the learner has a copy without versions above `since`, and wants so many ranges.
+//  False: out of memory.
+bool
+    snapshot_reader_compare (snapshot_reader_t *self, storage_t *storage, const partition_t *part,
+                             uint64_t since, uint64_t wanted);
+//  The learner has compared all sums: only what it lacks is read. False: malformed.
+bool
+    snapshot_reader_narrow (snapshot_reader_t *self, bytes_t differ);
 
 //  Appends the next piece to out. all_there: the learner has all pieces so far, which the last one requires.
 //  False: not now (large_waits, tired, or the last one), or out of memory (out->failed); nothing changed

@@ -30,6 +30,12 @@ replica_snapshot_id (const partition_t *part)
     return part->sender ? part->sender->id : 0;
 }
 
+uint64_t
+replica_snapshot_chunks (const partition_t *part)
+{
+    return part->sender ? part->sender->chunks_read : 0;
+}
+
 bool
 replica_snapshot_running (const partition_t *part)
 {
@@ -124,14 +130,14 @@ s_send_next (storage_t *self, partition_t *part, uint64_t now)
     snapshot_reader_t *reader = &sender->reader;
     bool all_there = sender->acked == sender->chunks_read;
     if (reader->stage == SNAPSHOT_READER_AT_END || (reader->stage == SNAPSHOT_READER_AT_LAST && !all_there)
-        || (reader->large_waits && reader->large.size))
+        || reader->stage == SNAPSHOT_READER_AT_DIFFERENCES || (reader->large_waits && reader->large.size))
         return false;
     uint64_t number = sender->chunks_read + 1,
              left = part->move.total > part->move.bytes ? part->move.total - part->move.bytes : 0;
     buf_t out = BUF_INIT;
     snapshot_reader_piece_t piece = { .flags = 0 };
     size_t size = left + S_HEAD < self->config.move_bytes ? left + S_HEAD : self->config.move_bytes;
-    s_head_t places = s_begin_chunk (self, part, number, size, &out);
+    s_head_t places = s_begin_chunk (self, part, number, reader->ranges.bits ? 0 : size, &out);
     if (!snapshot_reader_next (reader, self, part, &out, &piece, all_there, now)) {
         if (reader->tired)
             part->learner.progress_at = now;
@@ -165,6 +171,8 @@ void
 replica_snapshot_send (storage_t *self, partition_t *part, uint64_t now)
 {
     sender_t *sender = part->sender;
+    if (sender->failed)
+        return;
     //  Lost chunks first: the learner accepts nothing after a gap
     while (sender->again && sender->again <= sender->chunks_read && s_may_send (self, part))
         s_send_again (self, part, sender->again++, now);
@@ -199,15 +207,18 @@ static void
 s_send_begin (storage_t *self, partition_t *part, sender_t *sender, uint64_t now)
 {
     copy_t *copy = &part->learner;
-    bool more = self->config.member && self->cluster.view->level > 1; // Release 0.1 refuses further fields
-    buf_t *out = replica_out (self, part, copy->id, copy->actor, PEER_SNAP_BEGIN, 3 + more);
+    //  Release 0.1 refuses further fields
+    bool more = (self->config.member || copy->keeps) && self->cluster.view->level > 1;
+    buf_t *out = replica_out (self, part, copy->id, copy->actor, PEER_SNAP_BEGIN, more ? 5 : 3);
     if (!out)
         return;
     wire_add_uint (out, sender->id);
     wire_add_uint (out, sender->reader.base);
     wire_add_uint (out, part->tenure);
-    if (more)
+    if (more) {
         wire_add_uint (out, part->log.base + 1);
+        wire_add_uint (out, 1); // It can compare ranges
+    }
     sender->sent_at = now;
 }
 
@@ -233,10 +244,12 @@ s_begin (storage_t *self, partition_t *part, uint64_t now)
 }
 
 void
-replica_snapshot_begun (storage_t *self, partition_t *part, node_id_t from, uint64_t snapshot,
-                        uint64_t credit, uint64_t next, uint64_t now)
+replica_snapshot_begun (storage_t *self, partition_t *part, node_id_t from, const uint64_t *fields,
+                        uint64_t now)
 {
     sender_t *sender = part->sender;
+    uint64_t snapshot = fields[0], credit = fields[1], next = fields[2], since = fields[3],
+             ranges = fields[4];
     if (!sender || from != part->learner.id || snapshot != sender->id || part->move.state != MOVE_LEARNER)
         return;
     replica_move (self, part, MOVE_SNAPSHOT, now);
@@ -246,7 +259,8 @@ replica_snapshot_begun (storage_t *self, partition_t *part, node_id_t from, uint
         sender->reader.stage = SNAPSHOT_READER_AT_END;
         replica_renew_times (self, part, next, now);
         replica_move (self, part, MOVE_CATCHING_UP, now);
-    }
+    } else if (ranges)
+        sender->failed = !snapshot_reader_compare (&sender->reader, self, part, since, ranges);
     sender->credit = credit;
     part->learner.progress_at = sender->progress_at = now;
     replica_touch (self, part);
@@ -270,7 +284,7 @@ s_acknowledge (sender_t *sender, uint64_t index)
 
 void
 replica_snapshot_ack (storage_t *self, partition_t *part, node_id_t from, const uint64_t *fields,
-                      uint64_t now)
+                      bytes_t differ, uint64_t now)
 {
     sender_t *sender = part->sender;
     uint64_t snapshot = fields[0], index = fields[1], status = fields[2], credit = fields[3];
@@ -281,7 +295,7 @@ replica_snapshot_ack (storage_t *self, partition_t *part, node_id_t from, const 
         sender->failed = true;
         return;
     }
-    if (index < sender->acked || index > sender->chunks_read)
+    if (sender->failed || index < sender->acked || index > sender->chunks_read)
         return;
     sender->credit = credit;
     if (index > sender->acked) {
@@ -289,6 +303,9 @@ replica_snapshot_ack (storage_t *self, partition_t *part, node_id_t from, const 
         sender->progress_at = sender->sent_at = now;
         sender->tries = 0;
     }
+    //  Durability 22: each acknowledgement of the last sums says which ranges differ
+    if (sender->reader.stage == SNAPSHOT_READER_AT_DIFFERENCES && index == sender->chunks_read)
+        sender->failed = !snapshot_reader_narrow (&sender->reader, differ);
     replica_snapshot_send (self, part, now);
     //  Replication 9, rule 4: everything that was ever read
     if (HOLDS (join_complete,

@@ -1,0 +1,337 @@
+//  range_sums: see range_sums.h.
+//  SPDX-License-Identifier: MPL-2.0
+#include "range_sums.h"
+
+#include <stdlib.h>
+
+#define S_RANGE_ENTRIES 64
+#define S_RANGE_BYTES 16384 // Of keys and values
+#define S_SUMS_HEAD 12
+#define S_REMOVAL_HEAD 12
+#define S_FILTER 512 // Words of the filter in front of the search for names
+
+static uint32_t
+s_load4 (const uint8_t *at)
+{
+    uint32_t number;
+    memcpy (&number, at, sizeof number);
+    return number;
+}
+
+static bool
+s_bit (const buf_t *bits, uint32_t range)
+{
+    return bits->data[range / 8] >> range % 8 & 1;
+}
+
+static void
+s_set_bit (buf_t *bits, uint32_t range)
+{
+    bits->data[range / 8] |= (uint8_t) (1u << range % 8);
+}
+
+//  False: out of memory.
+static bool
+s_make_bits (buf_t *bits, uint32_t log2)
+{
+    size_t size = (size_t) 1 << (log2 - 3);
+    buf_clear (bits);
+    if (!buf_reserve (bits, size))
+        return false;
+    memset (bits->data, 0, size);
+    bits->size = size;
+    return true;
+}
+
+void
+range_sums_end (range_sums_t *self)
+{
+    buf_clear (&self->differ);
+    buf_clear (&self->newer);
+}
+
+uint64_t
+range_sums_wanted (storage_t *storage, const partition_t *part)
+{
+    uint64_t entries = 0, bytes = 0;
+    map_t *map;
+    for (uint32_t number = 0; (map = map_numbered (storage, number)) != NULL; number++) {
+        const store_t *store = map_store (map, (uint32_t) (part - storage->partitions));
+        entries += store ? store_entries (store) : 0;
+        bytes += store ? store->data_bytes : 0;
+    }
+    uint64_t by_entries = entries / S_RANGE_ENTRIES, by_bytes = bytes / S_RANGE_BYTES;
+    return 1 + (by_entries > by_bytes ? by_entries : by_bytes);
+}
+
+//  ------------------------------------------------------------------------------------------------
+//  Visiting the entries of some ranges
+
+typedef struct {
+    uint64_t since;
+    uint32_t bits, first, count;
+    store_t *store; // Being visited, and the hash of its map
+    uint64_t map;
+    const hash_secret_t *secret;
+    uint64_t *sums;
+    buf_t *newer; // Primary: as in range_sums_t; the names are appended to `out`
+    buf_t *out;
+    size_t room;            // For so many more
+    bytes_t names;          // Learner
+    const uint64_t *filter; // A bit for the end of each of them
+} s_span_t;
+
+static void
+s_visit (s_span_t *span, storage_t *storage, const partition_t *part, index_visit_fn *visit)
+{
+    uint64_t low = (uint64_t) span->first << (32 - span->bits);
+    uint64_t high = (uint64_t) (span->first + span->count) << (32 - span->bits);
+    map_t *map;
+    span->secret = &storage->secret;
+    for (uint32_t number = 0; (map = map_numbered (storage, number)) != NULL; number++) {
+        span->store = map_store (map, (uint32_t) (part - storage->partitions));
+        span->map = hash_mix (map->hash); // Else key "a" of map "b" had the name of key "b" of map "a"
+        for (uint64_t at = low; span->store && at < high;)
+            at = index_visit (&span->store->index, at, visit, span);
+    }
+}
+
+//  Counted from the first one. A bucket may reach beyond the last one.
+static uint32_t
+s_range (const s_span_t *span, uint64_t hash)
+{
+    return (uint32_t) (hash >> (64 - span->bits)) - span->first;
+}
+
+static uint64_t
+s_name (const s_span_t *span, uint64_t hash)
+{
+    return hash_mix (hash ^ span->map);
+}
+
+//  The value counts too: after all copies have lost the end of their logs, a version may have named another
+//  value on one of them.
+static uint64_t
+s_term (const s_span_t *span, const entry_t *entry, uint64_t name)
+{
+    uint64_t state = entry_version (entry) * 2 + (entry_deadline (entry) != 0);
+    return hash_mix (name + state) ^ hash_key (span->secret, entry_value (entry));
+}
+
+static int
+s_by_name (const void *a, const void *b)
+{
+    uint64_t left = bytes_load8 (a), right = bytes_load8 (b);
+    return left < right ? -1 : left > right;
+}
+
+//  ------------------------------------------------------------------------------------------------
+//  Primary
+
+bool
+range_sums_begin (range_sums_t *self, storage_t *storage, const partition_t *part, uint64_t since,
+                  uint64_t wanted)
+{
+    uint64_t own = range_sums_wanted (storage, part);
+    *self = (range_sums_t) { .since = since, .bits = RANGE_SUMS_BITS_MIN };
+    while (self->bits < RANGE_SUMS_BITS_MAX && UINT64_C (1) << self->bits < (own > wanted ? own : wanted))
+        self->bits++;
+    return s_make_bits (&self->differ, self->bits) && s_make_bits (&self->newer, self->bits);
+}
+
+static void
+s_sum_or_name (void *arg, slot_t *slot, entry_t *entry, uint64_t hash)
+{
+    s_span_t *span = arg;
+    uint32_t range = s_range (span, hash);
+    (void) slot;
+    if (range >= span->count)
+        return;
+    uint64_t name = s_name (span, hash);
+    if (entry_version (entry) <= span->since) {
+        span->sums[range] += s_term (span, entry, name);
+        return;
+    }
+    s_set_bit (span->newer, span->first + range);
+    if (span->room) {
+        span->room--;
+        buf_add (span->out, &name, sizeof name);
+    }
+}
+
+uint32_t
+range_sums_write (range_sums_t *self, storage_t *storage, const partition_t *part, uint32_t first,
+                  size_t most, buf_t *out)
+{
+    uint64_t sums[RANGE_SUMS_SPAN] = { 0 };
+    size_t fit = most / 2 / sizeof *sums + 1; // Half for the sums, half for the names
+    uint32_t count = fit < RANGE_SUMS_SPAN ? (uint32_t) fit : RANGE_SUMS_SPAN;
+    uint32_t left = (1u << self->bits) - first;
+    s_span_t span = { .since = self->since,
+                      .bits = self->bits,
+                      .first = first,
+                      .count = count < left ? count : left,
+                      .sums = sums,
+                      .newer = &self->newer,
+                      .out = out,
+                      .room = fit < RANGE_SUMS_NAMES ? fit : RANGE_SUMS_NAMES };
+    uint32_t head[] = { span.bits, span.first, span.count };
+    buf_add (out, head, sizeof head);
+    size_t sums_at = out->size, names_at = sums_at + span.count * sizeof *sums;
+    buf_add (out, sums, names_at - sums_at);
+    s_visit (&span, storage, part, s_sum_or_name);
+    if (out->failed)
+        return first;
+    memcpy (out->data + sums_at, sums, names_at - sums_at);
+    qsort (out->data + names_at, (out->size - names_at) / sizeof *sums, sizeof *sums, s_by_name);
+    return first + span.count;
+}
+
+bool
+range_sums_accept (range_sums_t *self, bytes_t differ)
+{
+    if (differ.size != self->differ.size)
+        return false;
+    memcpy (self->differ.data, differ.data, differ.size);
+    return true;
+}
+
+bool
+range_sums_needs (const range_sums_t *self, uint64_t hash, uint64_t version)
+{
+    return version > self->since || s_bit (&self->differ, (uint32_t) (hash >> (64 - self->bits)));
+}
+
+bool
+range_sums_skip (const range_sums_t *self, uint64_t *hash)
+{
+    uint32_t own = (uint32_t) (*hash >> (64 - self->bits));
+    for (uint32_t range = own; range < 1u << self->bits; range = (range | 7) + 1) {
+        unsigned marked = (unsigned) (self->differ.data[range / 8] | self->newer.data[range / 8])
+                          >> range % 8;
+        if (!marked)
+            continue;
+        range += (uint32_t) __builtin_ctz (marked);
+        if (range != own)
+            *hash = (uint64_t) range << (64 - self->bits);
+        return true;
+    }
+    return false;
+}
+
+//  ------------------------------------------------------------------------------------------------
+//  Learner
+
+static bool
+s_bits_are_sound (uint32_t bits)
+{
+    return bits >= RANGE_SUMS_BITS_MIN && bits <= RANGE_SUMS_BITS_MAX;
+}
+
+bool
+range_sums_are_sound (const range_sums_t *self, bytes_t sums)
+{
+    if (sums.size < S_SUMS_HEAD || (sums.size - S_SUMS_HEAD) % 8 != 0)
+        return false;
+    uint32_t bits = s_load4 (sums.data), first = s_load4 (sums.data + 4), count = s_load4 (sums.data + 8);
+    size_t numbers = (sums.size - S_SUMS_HEAD) / 8;
+    return s_bits_are_sound (bits) && (self->bits == 0 || bits == self->bits) && first == self->next
+           && count >= 1 && count <= RANGE_SUMS_SPAN && count <= (1u << bits) - first && numbers >= count
+           && numbers - count <= RANGE_SUMS_NAMES;
+}
+
+static bool
+s_is_named (const s_span_t *span, uint64_t name)
+{
+    if (!(span->filter[name / 64 % S_FILTER] >> name % 64 & 1))
+        return false;
+    size_t low = 0, high = span->names.size / 8;
+    while (low < high) {
+        size_t middle = (low + high) / 2;
+        uint64_t there = bytes_load8 (span->names.data + middle * 8);
+        if (there == name)
+            return true;
+        if (there < name)
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    return false;
+}
+
+//  A named entry is replaced later, by a chunk or by the log.
+static void
+s_sum_unnamed (void *arg, slot_t *slot, entry_t *entry, uint64_t hash)
+{
+    s_span_t *span = arg;
+    uint32_t range = s_range (span, hash);
+    uint64_t name = s_name (span, hash);
+    (void) slot;
+    if (range < span->count && entry_version (entry) <= span->since && !s_is_named (span, name))
+        span->sums[range] += s_term (span, entry, name);
+}
+
+bool
+range_sums_compare (range_sums_t *self, storage_t *storage, const partition_t *part, bytes_t sums,
+                    buf_t *removal)
+{
+    uint64_t own[RANGE_SUMS_SPAN] = { 0 }, filter[S_FILTER] = { 0 };
+    s_span_t span = { .since = self->since,
+                      .bits = s_load4 (sums.data),
+                      .first = self->next,
+                      .count = s_load4 (sums.data + 8),
+                      .sums = own,
+                      .filter = filter };
+    if (!buf_reserve (removal, S_REMOVAL_HEAD + span.count * sizeof span.first)
+        || (self->bits == 0 && !s_make_bits (&self->differ, span.bits)))
+        return false;
+    self->bits = span.bits;
+    size_t names_at = S_SUMS_HEAD + span.count * sizeof *own;
+    span.names = bytes_of (sums.data + names_at, sums.size - names_at);
+    for (size_t at = 0; at < span.names.size; at += 8) {
+        uint64_t name = bytes_load8 (span.names.data + at);
+        filter[name / 64 % S_FILTER] |= UINT64_C (1) << name % 64;
+    }
+    s_visit (&span, storage, part, s_sum_unnamed);
+    for (uint32_t at = 0; at < span.count; at++, self->next++) {
+        if (own[at] == bytes_load8 (sums.data + S_SUMS_HEAD + at * sizeof *own)) {
+            storage->stats.ranges_equal++;
+            continue;
+        }
+        if (removal->size == 0) {
+            buf_add (removal, &self->bits, sizeof self->bits);
+            buf_add (removal, &self->since, sizeof self->since);
+        }
+        buf_add (removal, &self->next, sizeof self->next);
+        s_set_bit (&self->differ, self->next);
+        storage->stats.ranges_replaced++;
+    }
+    return true;
+}
+
+static void
+s_remove_old (void *arg, slot_t *slot, entry_t *entry, uint64_t hash)
+{
+    s_span_t *span = arg;
+    place_t place = { .slot = slot, .entry = entry };
+    if (s_range (span, hash) < span->count && entry_version (entry) <= span->since)
+        store_remove (span->store, &place);
+}
+
+bool
+range_sums_remove (storage_t *storage, const partition_t *part, bytes_t removal)
+{
+    if (removal.size < S_REMOVAL_HEAD || removal.size % 4 != 0 || !s_bits_are_sound (s_load4 (removal.data)))
+        return false;
+    s_span_t span = { .bits = s_load4 (removal.data), .since = bytes_load8 (removal.data + 4) };
+    for (size_t at = S_REMOVAL_HEAD; at < removal.size;) {
+        span.first = s_load4 (removal.data + at);
+        span.count = 0;
+        for (; at < removal.size && s_load4 (removal.data + at) == span.first + span.count; at += 4)
+            span.count++; // Neighbours are visited together
+        if ((uint64_t) span.first + span.count > UINT64_C (1) << span.bits)
+            return false;
+        s_visit (&span, storage, part, s_remove_old);
+    }
+    return true;
+}
