@@ -27,7 +27,7 @@ libzgrid_inner_la_SOURCES += src/actors/redis/gateway_actor.c src/actors/redis/g
     src/actors/redis/redis_subscriber.c src/actors/redis/redis_subscriber.h src/actors/redis/redis_tcp.c \
     src/actors/redis/redis_tcp.h
 libzgrid_inner_la_SOURCES += src/actors/router/router_actor.c src/actors/router/router_actor.h \
-    src/actors/router/router_forward.c src/actors/router/router_impl.h src/actors/router/router_local.c src/actors/router/router_parts.c \
+    src/actors/router/router_forward.c src/actors/router/router_impl.h src/actors/router/router_local.c src/actors/router/router_parts.c src/actors/router/router_series.c \
     src/actors/router/router_pubsub.c src/actors/router/router_reach.c
 libzgrid_inner_la_SOURCES += src/actors/runtime/actor.c src/actors/runtime/actor.h \
     src/actors/runtime/answerer.c src/actors/runtime/answerer.h src/actors/runtime/inner_msg.c \

@@ -5,11 +5,18 @@ SPDX-License-Identifier: MPL-2.0
 """
 import json
 import os
+import random
 import re
 import socket
 import subprocess
 import sys
 import time
+
+try:
+    import msgpack
+except ImportError:
+    print("python3-msgpack is not installed")
+    sys.exit(77)
 
 BUILD = os.environ.get("ZGRID_BUILD", ".")
 SILENT = 1000
@@ -147,6 +154,39 @@ def check_protocols(port):
         redis(link, b"GET a\r\n", b"$1\r\n1\r\n")
 
 
+def check_series(port):
+    """Messages that arrive together are executed in order, and each has a reply of its own, also where large values,
+    options or requests for other actors stand between them."""
+    dice, model, wanted, sent = random.Random(1), {}, {}, []
+    for number in range(1, 20001):
+        key, kind = b"k%d" % dice.randrange(6), dice.random()
+        if kind < 0.01:
+            record, reply = [number, "SIZE", "m"], None
+        elif kind < 0.02:  # Its options end with its message
+            record, reply = [number, "WITH", None, None, None, {"nx": True}], "none"
+        elif kind < 0.5:
+            model[key] = b"%d" % number * (20000 if kind < 0.025 else 1)
+            record, reply = [number, "PUT", "m", key, model[key]], (0, None)
+        else:
+            record, reply = [number, "GET", "m", key], (0, model[key]) if key in model else (1, None)
+        if reply != "none":
+            wanted[number] = reply
+        body = b"ZG\x01" + msgpack.packb(record)
+        sent.append(b"\x02" + len(body).to_bytes(8, "big") + body)
+    with connect(port, GREETING + READY) as link, link.makefile("rb") as replies:
+        assert replies.read(64 + 30)[:1] == b"\xff"
+        for begin in range(0, len(sent), 100):
+            link.sendall(b"".join(sent[begin:begin + 100]))
+            while any(number in wanted for number in range(begin + 1, begin + 101)):
+                size = int.from_bytes(replies.read(8 if replies.read(1)[0] & 2 else 1), "big")
+                body = replies.read(size)[3:]
+                if body:
+                    number, status, value = msgpack.unpackb(body, raw=True)[:3]  # Refuses a second record
+                    assert wanted.pop(number) in (None, (status, value)), (number, status)
+        link.sendall(b"\x00\x0fZG\x01\x94\x01\xa3GET\xa1m\xa3key" * 2 + b"\x02" + (1 << 40).to_bytes(8, "big"))
+        assert replies.read().count(b"ZG\x01") == 2, "what came before a frame that ends the connection is answered"
+
+
 def check_times(port):
     """A time that is given twice is the same time."""
     with connect(port) as link:
@@ -177,6 +217,7 @@ def check_password(port):
 
 def main():
     for flags, check in ((), check_protocols), ((), check_times), (HTTP, check_disconnect), ((), check_strangers), \
+                        ((), check_series), \
                         (HTTP, check_http), (("--set", "limits.waiting_bytes=1048576"), check_one_bound), \
                         (("--set", "gateway.password=x"), check_password):
         server, port = start(*flags)

@@ -2,6 +2,8 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "router_impl.h"
 
+#include <sys/param.h>
+
 #include "actors/storage/storage_actor.h"
 #include "host/context.h"
 #include "base/mem.h"
@@ -31,6 +33,9 @@ s_destroy (void **self_p)
     buf_clear (&self->left);
     buf_clear (&self->with);
     buf_clear (&self->apart);
+    buf_clear (&self->series);
+    buf_clear (&self->series_left);
+    buf_clear (&self->single);
     mem_free (self);
     *self_p = NULL;
 }
@@ -65,6 +70,8 @@ s_create (const void *args, buf_t *why)
     self->batch_max = given->batch_max;
     self->run = given->run;
     self->near = given->near;
+    uint64_t series = MIN (given->client_socket.flow.window_bytes / ROUTER_SERIES_REPLY, given->peer_hwm);
+    self->series_max = given->run ? (uint32_t) MIN (series, ROUTER_SERIES_MAX) : 0;
     self->fan_in = fan_in_new (ROUTER_TICKETS_MAX, given->actors, given->partitions);
     self->storages = mem_alloc_zero (given->actors + 1, sizeof (router_storage_t));
     bool connected = self->fan_in && self->storages;
@@ -135,7 +142,9 @@ s_receive_client (router_t *self, bool plain)
 {
     client_msg_t arrival;
     client_socket_step_t step = client_socket_receive (self->clients, plain, &arrival, self->now);
-    if (step == CLIENT_SOCKET_TAKEN && self->mode == ROUTER_ALONE)
+    if (step == CLIENT_SOCKET_TAKEN && self->mode == ROUTER_ALONE && plain)
+        router_series (self, &arrival);
+    else if (step == CLIENT_SOCKET_TAKEN && self->mode == ROUTER_ALONE)
         router_divide (self, &arrival);
     else if (step == CLIENT_SOCKET_TAKEN)
         router_forward (self, &arrival);

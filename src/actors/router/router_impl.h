@@ -16,6 +16,8 @@
 
 #define ROUTER_TICKETS_MAX 4096
 #define ROUTER_TICKET_MS 5000
+#define ROUTER_SERIES_MAX 32      // Messages that are executed as one body
+#define ROUTER_SERIES_REPLY 36864 // Bytes of the window for each: larger entries are not read by this thread
 #define ROUTER_PUBSUB_MAX 65536 // Bytes for the pubsub actor that wait for the end of the turn
 
 //  The replies to a forwarded body.
@@ -68,6 +70,8 @@ typedef struct {
     uint64_t apart_records;
     uint32_t attached; // Storage actors that still need its attachments
     bool deferred;     // The present message must be forwarded after all
+    uint32_t series_max;
+    buf_t series, series_left, single; // A body of those messages; what is left of it; one of its records
     uint64_t now;
     bool stirred;                 // Something other than a request that was answered at once has happened
     uint64_t turned_at, next_at; // The last turn with more than that, and the next one; UINT64_MAX: none
@@ -160,6 +164,10 @@ void
 router_divide (router_t *self, const client_msg_t *arrival);
 bool
 router_receive_storage (router_t *self, uint32_t actor);
+
+//  router_series.c: as router_divide for a message over TCP or ipc, and for those that were read with it.
+void
+    router_series (router_t *self, client_msg_t *arrival);
 
 //  router_pubsub.c
 bool

@@ -300,6 +300,12 @@ client_socket_receive (client_socket_t *self, bool plain, client_msg_t *arrival,
     return CLIENT_SOCKET_TAKEN;
 }
 
+bool
+client_socket_has_more (client_socket_t *self)
+{
+    return zmtp_server_has_more (self->server);
+}
+
 static backpressure_sent_t
 s_send_frames (client_socket_t *self, bytes_t route, const bytes_t *frames, size_t count)
 {

@@ -88,6 +88,10 @@ typedef enum {
 client_socket_step_t
     client_socket_receive (client_socket_t *self, bool plain, client_msg_t *arrival, uint64_t now);
 
+//  As zmtp_server_has_more.
+bool
+    client_socket_has_more (client_socket_t *self);
+
 //  Sends a reply with some records; queues it, or drops and counts it, if the client is slow. frames: body
 //  and attachments; envelope is sent before them.
 void

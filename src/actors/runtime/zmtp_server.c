@@ -53,6 +53,7 @@ typedef struct conn {
     bool changed;      // In the list of those to be written
     bool broken;       // To be closed
     bool half;         // One of `halves`
+    bool complete;     // The next message has been scanned to its end
     bool leaves;       // To be passed on
     bool foreign;      // It does not speak ZMTP: `in` has the beginning of its first line
     struct conn *next_changed;
@@ -581,17 +582,20 @@ s_may_have (const zmtp_server_t *self, const conn_t *conn, const zmtp_frame_t *f
            && (!frame->command || frame->size <= ZMTP_HANDSHAKE_MAX);
 }
 
-//  Finds the end of the next message. False: incomplete, or the connection ends.
+//  Finds the end of the next message. False: incomplete, or the connection ends. ahead: earlier messages
+//  are not answered yet, so a frame that is too large must not end it now.
 static bool
-s_scan (zmtp_server_t *self, conn_t *conn)
+s_scan (zmtp_server_t *self, conn_t *conn, bool ahead)
 {
-    for (;;) {
+    while (!conn->complete) {
         zmtp_frame_t frame;
         bytes_t rest = bytes_of (conn->in.data + conn->scanned, conn->in.size - conn->scanned);
         if (!zmtp_frame (rest, &frame))
             return false;
         uint64_t before = conn->scanned - conn->begin + frame.header;
         if (!s_may_have (self, conn, &frame, before)) {
+            if (ahead)
+                return false;
             self->counters->toobig++;
             s_refuse (self, conn);
             return false;
@@ -619,9 +623,9 @@ s_scan (zmtp_server_t *self, conn_t *conn)
             continue;
         }
         conn->frames++;
-        if (!frame.more)
-            return true;
+        conn->complete = !frame.more;
     }
+    return true;
 }
 
 //  A large message keeps its buffer; the bytes after it are moved.
@@ -666,6 +670,7 @@ s_deliver (conn_t *conn, multipart_t *message)
         s_share (conn, message);
     conn->begin = conn->scanned;
     conn->frames = 0;
+    conn->complete = false;
 }
 
 //  Handshakes with keys take long: others are served between them. Its descriptor stays readable.
@@ -701,13 +706,20 @@ s_event (zmtp_server_t *self, const struct epoll_event *event)
 }
 
 bool
+zmtp_server_has_more (zmtp_server_t *self)
+{
+    conn_t *conn = self->current;
+    return conn && !conn->broken && s_scan (self, conn, true);
+}
+
+bool
 zmtp_server_receive (zmtp_server_t *self, multipart_t *message, uint64_t now)
 {
     self->now = now;
     for (;;) {
         conn_t *conn = self->current;
         if (conn && !conn->broken && (conn->peer.state == ZMTP_OPEN || s_shake_hands (self, conn))
-            && s_scan (self, conn)) {
+            && s_scan (self, conn, false)) {
             if (self->config.counts)
                 conn_entry_add (&conn->entry.messages, 1);
             s_deliver (conn, message);

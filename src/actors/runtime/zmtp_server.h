@@ -64,6 +64,10 @@ int
 bool
     zmtp_server_receive (zmtp_server_t *self, multipart_t *message, uint64_t now);
 
+//  True if the next message is complete, and of the same connection as the last one, which stays valid.
+bool
+    zmtp_server_has_more (zmtp_server_t *self);
+
 //  Sends a message without its routing id; it leaves with the next turn.
 backpressure_sent_t
     zmtp_server_send (zmtp_server_t *self, bytes_t route, const bytes_t *frames, size_t count);
