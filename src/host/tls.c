@@ -230,6 +230,14 @@ s_flush (tls_t *self, int fd)
     return true;
 }
 
+//  SSL_get_error needs an empty queue of errors. Looking is much cheaper than emptying it.
+static void
+s_clear_errors (void)
+{
+    if (ERR_peek_error ())
+        ERR_clear_error ();
+}
+
 //  OpenSSL has not done what it was asked for.
 static void
 s_judge (tls_t *self, int result)
@@ -247,7 +255,7 @@ s_decrypt (tls_t *self, uint8_t *data, size_t room, bool peek)
 {
     size_t done = 0, size = 0;
     int result = 1;
-    ERR_clear_error ();
+    s_clear_errors ();
     while (done < room && result == 1) {
         result = peek ? SSL_peek_ex (self->ssl, data, room, &size)
                       : SSL_read_ex (self->ssl, data + done, room - done, &size);
@@ -317,7 +325,7 @@ tls_send (tls_t *self, int fd, const void *data, size_t size)
     size_t most = size < S_SENT ? size : S_SENT;
     if (self->owed < most && !self->left && !self->failed) {
         size_t taken = 0;
-        ERR_clear_error ();
+        s_clear_errors ();
         buf_reserve (&self->out, most - self->owed + S_HEADERS);
         if (SSL_write_ex (self->ssl, bytes + self->owed, most - self->owed, &taken) != 1)
             self->failed = true;
@@ -334,7 +342,7 @@ tls_send (tls_t *self, int fd, const void *data, size_t size)
 void
 tls_finish (tls_t *self, int fd)
 {
-    ERR_clear_error ();
+    s_clear_errors ();
     if (self->open && !self->failed && !(SSL_get_shutdown (self->ssl) & SSL_SENT_SHUTDOWN))
         SSL_shutdown (self->ssl);
     s_flush (self, fd);
