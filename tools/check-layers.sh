@@ -15,6 +15,7 @@ allowed="$allowed|(__)?is(nan|inf|finite)[fl]?"
 #  libsodium's functions of bytes, but none that draws random numbers by itself
 allowed="$allowed|crypto_(secret)?box_(open_)?(easy|detached)(_afternm)?"
 allowed="$allowed|crypto_box_beforenm|crypto_scalarmult(_base)?"
+allowed="$allowed|crypto_stream_xsalsa20(_xor_ic)?|crypto_onetimeauth_poly1305"
 allowed="$allowed|crypto_pwhash_str_verify|crypto_generichash"
 allowed="$allowed|sodium_(memcmp|memzero|is_zero|bin2hex|hex2bin|base642bin)"
 #  What compilers put in for sanitizers, fuzzing and coverage

@@ -6,6 +6,7 @@
 
 #include "base/mem.h"
 #include "host/key_pair.h"
+#include "host/poly1305.h"
 #include "host/secret_file.h"
 
 //  False: see why.
@@ -43,6 +44,7 @@ client_take_key (zgrid_client_t *self, const char *file, const char *endpoints)
     if (good) {
         keys_public (&key.secret, &own);
         self->keys_room.random = randombytes_buf;
+        self->keys_room.poly1305 = poly1305_compute;
         memcpy (self->keys_room.secret_key, &key.secret, CURVE_KEY);
         memcpy (self->keys_room.public_key, &own, CURVE_KEY);
         memcpy (self->keys_room.server_key, &key.server[0], CURVE_KEY);

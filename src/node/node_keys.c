@@ -12,6 +12,7 @@
 #include "actors/runtime/zap_actor.h"
 #include "base/endpoint.h"
 #include "base/mem.h"
+#include "host/poly1305.h"
 #include "node_impl.h"
 #include "port_test.h"
 
@@ -160,7 +161,9 @@ s_show (void *arg)
     s_shown_t *shown = same ? NULL : mem_alloc_zero (1, sizeof *shown);
     if (shown) {
         shown->before = before;
-        shown->config = (curve_config_t) { .random = randombytes_buf, .optional = self->optional };
+        shown->config = (curve_config_t) { .random = randombytes_buf,
+                                           .poly1305 = poly1305_compute,
+                                           .optional = self->optional };
         memcpy (shown->config.server_key, &state->servers[0], CURVE_KEY);
         memcpy (shown->config.public_key, &state->shown_half, CURVE_KEY);
         memcpy (shown->config.secret_key, &state->shown, CURVE_KEY);
@@ -175,6 +178,7 @@ s_set_keys (node_keys_t *self)
 {
     const keyring_state_t *state = keyring_take (self->keyring, NULL);
     self->listens = (curve_config_t) { .random = randombytes_buf,
+                                       .poly1305 = poly1305_compute,
                                        .knows = s_knows,
                                        .admits = s_admits,
                                        .arg = self,

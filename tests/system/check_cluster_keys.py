@@ -158,6 +158,14 @@ def check_rights(cluster, admin, reader):
     check("--key" in tool(*server, "get", "k", code=DENIED), "who has no key is told so")
 
 
+def check_large(cluster):
+    """Large frames are sealed in another way than small ones; ZeroMQ's own CURVE agrees with both."""
+    value = os.urandom(300001)
+    with zgp.Peer(cluster.context, cluster.living[0].endpoint, 20) as peer:
+        check(peer.ask("PUT", "large", "k", value).status == zgp.OK, "PUT")
+        check(peer.ask("GET", "large", "k").value == value, "a large value has changed")
+
+
 def check_contexts(cluster, reader, config):
     """The tool finds its key: default.key, which names the servers, or that of a context."""
     os.makedirs(os.path.join(config, "zgrid"))
@@ -356,6 +364,7 @@ def main():
             say("three members with keys")
             check_rights(cluster, admin, reader)
             check_operations(cluster, lacking)
+            check_large(cluster)
             say("rights")
             check_sessions(cluster, admin, lacking["admin"])
             say("sessions")

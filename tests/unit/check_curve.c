@@ -204,6 +204,45 @@ START_TEST (a_frame_opens_once_unchanged_and_at_the_other_end)
 }
 END_TEST
 
+static unsigned s_authenticated;
+
+//  Mostly it leaves the work to the caller.
+static bool
+s_poly1305 (uint8_t mac[16], bytes_t data, const uint8_t key[32])
+{
+    return s_authenticated++ % 3 == 0 && crypto_onetimeauth (mac, data.data, data.size, key) == 0;
+}
+
+START_TEST (a_large_frame_is_the_box_of_libsodium)
+{
+    enum { MOST = CURVE_LARGE + 70 };
+    static uint8_t content[MOST], frame[CURVE_SEAL + MOST], opened[1 + MOST];
+    uint8_t nonce[24], flags;
+    s_client_keys.poly1305 = s_server_keys.poly1305 = s_poly1305;
+    s_open ();
+    s_random (content, sizeof content);
+    for (size_t size = CURVE_LARGE - 2; size <= MOST; size++) {
+        memcpy (frame + CURVE_SEAL, content, size);
+        curve_seal (s_client, 1, bytes_of (size % 2 ? content : frame + CURVE_SEAL, size), frame);
+        memcpy (nonce, "CurveZMQMESSAGEC", 16);
+        memcpy (nonce + 16, frame + 8, 8);
+        ck_assert_int_eq (crypto_box_open_easy_afternm (opened, frame + 16, size + 17, nonce, s_server->key),
+                          0);
+        ck_assert (opened[0] == 1 && memcmp (opened + 1, content, size) == 0);
+        const size_t places[] = { 16, 31, 32, 64, CURVE_SEAL + size - 1 };
+        for (size_t at = 0; at < sizeof places / sizeof places[0]; at++) {
+            curve_t other = *s_server;
+            frame[places[at]] ^= 1;
+            ck_assert (!curve_open (&other, frame, CURVE_SEAL + size, &flags));
+            frame[places[at]] ^= 1;
+        }
+        ck_assert (curve_open (s_server, frame, CURVE_SEAL + size, &flags));
+        ck_assert (flags == 1 && memcmp (frame + CURVE_SEAL, content, size) == 0);
+    }
+    ck_assert_uint_gt (s_authenticated, 0);
+}
+END_TEST
+
 START_TEST (a_recorded_handshake_opens_no_other_connection)
 {
     uint8_t hello[CURVE_HELLO], initiate[CURVE_INITIATE];
@@ -320,6 +359,7 @@ test_suite (void)
     tcase_add_test (tcase, a_changed_byte_is_refused);
     tcase_add_test (tcase, a_step_of_another_size_or_time_is_refused);
     tcase_add_test (tcase, a_frame_opens_once_unchanged_and_at_the_other_end);
+    tcase_add_test (tcase, a_large_frame_is_the_box_of_libsodium);
     tcase_add_test (tcase, a_recorded_handshake_opens_no_other_connection);
     tcase_add_test (tcase, another_key_of_the_server_is_refused);
     tcase_add_test (tcase, a_server_with_two_keys_is_known_by_either);

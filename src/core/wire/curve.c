@@ -11,6 +11,10 @@
 #define S_COOKIE (16 + S_MAC + 2 * CURVE_KEY) // Half a nonce, and C' and s' in a box
 #define S_VOUCH (16 + S_MAC + 2 * CURVE_KEY)  // Half a nonce, and C' and S in a box
 
+#define S_BLOCK 64 // Of Salsa20
+#define S_MAC_KEY crypto_onetimeauth_poly1305_KEYBYTES
+#define S_FIRST (S_BLOCK - S_MAC_KEY) // Bytes of a box that the first block encrypts
+
 typedef uint8_t s_nonce_t[crypto_box_NONCEBYTES];
 
 //  A nonce: the name of its purpose, then a number or random bytes.
@@ -251,6 +255,54 @@ curve_finish (curve_t *self, bytes_t ready, uint8_t room[CURVE_METADATA_MAX], by
     return true;
 }
 
+//  The box of a large frame is made of its two parts, as NaCl defines it: the first 32 bytes of the stream of
+//  XSalsa20 are the key of Poly1305, the others encrypt. The bytes are those of crypto_box, which would need
+//  a copy of the content behind the flags, and takes no other Poly1305.
+
+static void
+s_authenticate (const curve_t *self, uint8_t mac[S_MAC], bytes_t sealed, const uint8_t block[S_BLOCK])
+{
+    if (!self->config->poly1305 || !self->config->poly1305 (mac, sealed, block))
+        crypto_onetimeauth_poly1305 (mac, sealed.data, sealed.size, block);
+}
+
+//  Encrypts or decrypts a box whose first S_FIRST bytes are in their place already.
+static void
+s_apply_stream (const curve_t *self, uint8_t *box, bytes_t rest, const s_nonce_t nonce,
+                const uint8_t block[S_BLOCK])
+{
+    for (size_t at = 0; at < S_FIRST; at++)
+        box[at] ^= block[S_MAC_KEY + at];
+    crypto_stream_xsalsa20_xor_ic (box + S_FIRST, rest.data, rest.size, nonce, 1, self->key);
+}
+
+//  mac: the box follows it, and begins with the flags.
+static void
+s_seal_large (const curve_t *self, uint8_t *mac, bytes_t content, const s_nonce_t nonce)
+{
+    uint8_t block[S_BLOCK], *box = mac + S_MAC;
+    const size_t first = S_FIRST - 1;
+    crypto_stream_xsalsa20 (block, sizeof block, nonce, self->key);
+    memmove (box + 1, content.data, first);
+    s_apply_stream (self, box, bytes_of (content.data + first, content.size - first), nonce, block);
+    s_authenticate (self, mac, bytes_of (box, 1 + content.size), block);
+    sodium_memzero (block, sizeof block);
+}
+
+//  size: of the box, which follows mac. False: forged, and nothing is decrypted.
+static bool
+s_open_large (const curve_t *self, uint8_t *mac, size_t size, const s_nonce_t nonce)
+{
+    uint8_t block[S_BLOCK], expected[S_MAC], *box = mac + S_MAC;
+    crypto_stream_xsalsa20 (block, sizeof block, nonce, self->key);
+    s_authenticate (self, expected, bytes_of (box, size), block);
+    bool genuine = sodium_memcmp (expected, mac, S_MAC) == 0;
+    if (genuine)
+        s_apply_stream (self, box, bytes_of (box + S_FIRST, size - S_FIRST), nonce, block);
+    sodium_memzero (block, sizeof block);
+    return genuine;
+}
+
 //  A sealed frame: name 8, number 8, the authenticator 16, and encrypted: flags 1, the content
 void
 curve_seal (curve_t *self, uint8_t flags, bytes_t content, uint8_t *out)
@@ -261,6 +313,10 @@ curve_seal (curve_t *self, uint8_t flags, bytes_t content, uint8_t *out)
     s_nonce (nonce, self->server ? "CurveZMQMESSAGES" : "CurveZMQMESSAGEC", out + 8);
     uint8_t *plain = out + 16 + S_MAC;
     *plain = flags;
+    if (content.size >= CURVE_LARGE) {
+        s_seal_large (self, out + 16, content, nonce);
+        return;
+    }
     if (content.size && content.data != plain + 1)
         memcpy (plain + 1, content.data, content.size);
     crypto_box_detached_afternm (plain, out + 16, plain, 1 + content.size, nonce, self->key);
@@ -275,8 +331,10 @@ curve_open (curve_t *self, uint8_t *frame, size_t size, uint8_t *flags)
         return false;
     s_nonce (nonce, self->server ? "CurveZMQMESSAGEC" : "CurveZMQMESSAGES", frame + 8);
     uint8_t *sealed = frame + 16 + S_MAC;
-    if (crypto_box_open_detached_afternm (sealed, sealed, frame + 16, size - 16 - S_MAC, nonce, self->key)
-        != 0)
+    size_t box = size - 16 - S_MAC;
+    if (box > CURVE_LARGE
+            ? !s_open_large (self, frame + 16, box, nonce)
+            : crypto_box_open_detached_afternm (sealed, sealed, frame + 16, box, nonce, self->key) != 0)
         return false;
     *flags = *sealed;
     return true;

@@ -13,6 +13,7 @@
 #define CURVE_INITIATE (257 + CURVE_METADATA_MAX)
 #define CURVE_READY (30 + CURVE_METADATA_MAX)
 #define CURVE_SEAL 33 // Bytes that a sealed frame has in front of its content
+#define CURVE_LARGE 65536 // Bytes of content from which a frame is large
 
 //  Of all connections of one end. Keys are those of Curve25519.
 typedef struct {
@@ -22,6 +23,8 @@ typedef struct {
     bool has_second;
     uint8_t second_public[CURVE_KEY], second_secret[CURVE_KEY];
     void (*random) (void *data, size_t size);
+    //  A faster Poly1305 than libsodium's, for large frames. NULL, or false: that one is used.
+    bool (*poly1305) (uint8_t mac[16], bytes_t data, const uint8_t key[32]);
     //  Server: true if the owner of this public key may connect.
     bool (*knows) (void *arg, const uint8_t *user);
     //  Server: the same for the mechanism PLAIN: true if that is the user's secret key, as text. Sets his
