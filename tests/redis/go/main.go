@@ -262,5 +262,9 @@ func main() {
 		sums(os.Args[3:])
 		return
 	}
+	if len(os.Args) > 3 && os.Args[2] == "tls" {
+		insideTLS(os.Args[3])
+		return
+	}
 	groups(os.Args[1], os.Args[2:])
 }
