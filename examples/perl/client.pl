@@ -1,6 +1,6 @@
 #!/usr/bin/perl
 #  client: a client in Perl, written from doc/protocol.md. Debian: libzmq-ffi-perl libdata-messagepack-perl
-#  Usage: client.pl ENDPOINT
+#  Usage: client.pl ENDPOINT. Servers with keys: ZGRID_CURVE=$(zgrid keys show --z85)
 #  SPDX-License-Identifier: MPL-2.0
 use strict;
 use warnings;
@@ -10,6 +10,7 @@ use ZMQ::FFI qw(ZMQ_DEALER ZMQ_RCVTIMEO);
 my @statuses = qw(OK NOTFOUND EXISTS MISMATCH WRONGTYPE OVERFLOW);
 my $packer = Data::MessagePack->new->prefer_integer(0);
 my $context = ZMQ::FFI->new;
+my %curve = split ' ', $ENV{ZGRID_CURVE} // '';
 my ($last_id, %sockets) = (0);
 
 sub slot {
@@ -30,6 +31,7 @@ sub exchange {
         my $new = $context->socket(ZMQ_DEALER);
         $new->set_linger(0);
         $new->set(ZMQ_RCVTIMEO, 'int', 5000);
+        $new->set(ZMQ::FFI::Constants->$_, 'string', $curve{$_}) for keys %curve;
         $new->connect($endpoint);
         $new;
     };

@@ -1,10 +1,11 @@
 #!/usr/bin/python3
 """client: a client in Python, written from doc/protocol.md: it hashes keys and goes straight to their owners.
-Usage: client.py ENDPOINT
+Usage: client.py ENDPOINT. Servers with keys: ZGRID_CURVE=$(zgrid keys show --z85)
 SPDX-License-Identifier: MPL-2.0
 """
 import binascii
 import io
+import os
 import sys
 import time
 
@@ -12,6 +13,9 @@ import msgpack
 import zmq
 
 NOTFOUND, SESSION_EXPIRED, AGAIN = 1, 15, (10, 11, 12, 13)  # MOVED, TRYAGAIN, BUSY, UNAVAILABLE: nothing has happened
+
+for option, key in map(str.split, os.environ.get("ZGRID_CURVE", "").splitlines()):
+    zmq.Context.instance().setsockopt(getattr(zmq, option[len("ZMQ_"):]), key.encode())  # Of all its sockets
 
 
 class Client:

@@ -1,6 +1,6 @@
 #!/usr/bin/python3
 """subscriber: listens to a channel with a plain SUB socket, written from doc/protocol.md section 15 alone.
-Usage: subscriber.py ENDPOINT CHANNEL COUNT
+Usage: subscriber.py ENDPOINT CHANNEL COUNT. Servers with keys: ZGRID_CURVE=$(zgrid keys show --z85)
 SPDX-License-Identifier: MPL-2.0
 """
 import os
@@ -8,6 +8,9 @@ import sys
 
 import msgpack
 import zmq
+
+for option, key in map(str.split, os.environ.get("ZGRID_CURVE", "").splitlines()):
+    zmq.Context.instance().setsockopt(getattr(zmq, option[len("ZMQ_"):]), key.encode())  # Of all its sockets
 
 
 def records(frame):

@@ -15,4 +15,12 @@ INCR {camel}s: OK 2
 slots 12739 3443 8363 0" "$(out)"
 stop
 is "zgridd ends in the ordinary way" 0 "$code"
+
+"${ZGRID_BUILD:-.}/zgrid" keys new "$folder/keys" --key "$folder/admin.key" > /dev/null
+ZGRID_CURVE=$("${ZGRID_BUILD:-.}/zgrid" keys show --z85 "$folder/admin.key")
+export ZGRID_CURVE
+start --set node.keys="$folder/keys"
+run perl "$ZGRID_SOURCE/examples/perl/client.pl" "$endpoint"
+is "the client succeeds with a key" 0 "$code"
+stop
 sum_up

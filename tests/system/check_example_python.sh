@@ -69,4 +69,20 @@ exec 4>&-
 wait "$program"
 is "the program of the document ends" 0 $?
 stop
+
+"${ZGRID_BUILD:-.}/zgrid" keys new "$folder/keys" --key "$folder/admin.key" > /dev/null
+ZGRID_CURVE=$("${ZGRID_BUILD:-.}/zgrid" keys show --z85 "$folder/admin.key")
+export ZGRID_CURVE
+start --set node.keys="$folder/keys"
+run $python "$ZGRID_SOURCE/examples/python/client.py" "$endpoint"
+is "the client succeeds with a key" 0 "$code"
+timeout 60 $python "$ZGRID_SOURCE/examples/python/subscriber.py" "$endpoint" news 1 > "$folder/said" &
+program=$!
+exec 5< "$folder/said"
+read -r said <&5
+"${ZGRID_BUILD:-.}/zgrid" -s "$endpoint" --key "$folder/admin.key" publish news hello > /dev/null
+read -r said <&5
+is "the subscriber with a key" "news: hello" "$said"
+wait "$program"
+stop
 sum_up
