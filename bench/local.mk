@@ -1,6 +1,7 @@
 #  SPDX-License-Identifier: MPL-2.0
 #  Not built by make all: `make bench-programs`, and `make bench` measures.
-EXTRA_PROGRAMS = bench-echo bench-fanout bench-hiredis bench-hits bench-load bench-local bench-near bench-operations bench-scan bench-stream
+EXTRA_PROGRAMS = bench-echo bench-fanout bench-hiredis bench-hits bench-load bench-local bench-misses \
+    bench-near bench-operations bench-scan bench-stream
 CLEANFILES += $(EXTRA_PROGRAMS)
 bench_echo_CPPFLAGS = $(ZMQ_CFLAGS)
 bench_echo_SOURCES = bench/echo.c
@@ -18,6 +19,7 @@ bench_load_LDADD = libzgrid-core.la
 bench_local_CPPFLAGS = $(USER_CPPFLAGS)
 bench_local_SOURCES = bench/local_read.c bench/uthash.c bench/baseline.h
 bench_local_LDADD = libzgrid.la
+bench_misses_SOURCES = bench/misses.c
 bench_near_CPPFLAGS = $(USER_CPPFLAGS)
 bench_near_SOURCES = bench/near_cache.c bench/uthash.c bench/baseline.h
 bench_near_LDADD = libzgrid.la

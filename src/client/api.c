@@ -19,9 +19,10 @@ s_age (const zgrid_options_t *options, int *read)
     return knows ? options->age_ms : NULL;
 }
 
-int
-zgrid_client_get (zgrid_client_t *self, const char *map, zgrid_bytes_t key, const zgrid_options_t *options,
-                  zgrid_entry_t *entry)
+//  near: the embedded node has not been tried yet.
+static __attribute__ ((noinline)) int
+s_get (zgrid_client_t *self, const char *map, zgrid_bytes_t key, const zgrid_options_t *options,
+       zgrid_entry_t *entry, bool near)
 {
     bool here = !self->inside && !fork_is_inherited (self);
     int read;
@@ -29,7 +30,7 @@ zgrid_client_get (zgrid_client_t *self, const char *map, zgrid_bytes_t key, cons
     if (age)
         *age = -1;
     //  Reads of an embedded node's own keys need no request
-    if (self->near && here && read == ZGRID_READ_LEASE) {
+    if (near && here && read == ZGRID_READ_LEASE) {
         zgrid_entry_t unseen;
         zgrid_entry_t *found = entry ? entry : &unseen;
         if (near_get (self, bytes_str (map), key, options && options->want_ttl, found))
@@ -48,6 +49,24 @@ zgrid_client_get (zgrid_client_t *self, const char *map, zgrid_bytes_t key, cons
     if (age)
         *age = self->age;
     return status;
+}
+
+int
+zgrid_client_get (zgrid_client_t *self, const char *map, zgrid_bytes_t key, const zgrid_options_t *options,
+                  zgrid_entry_t *entry)
+{
+    //  The usual read of an embedded node: each instruction here delays the cache misses of the next one
+    if (!self->near || options || !entry || self->inside || fork_is_inherited (self)
+        || near_needs_other_copy (self, key))
+        return s_get (self, map, key, options, entry, self->near);
+    local_entry_t found;
+    bytes_t named = request_bytes (key);
+    buf_reset (&self->copy);
+    local_read (self->near, bytes_str (map), &named, 1, &self->copy, &found);
+    if (found.status == LOCAL_ASK)
+        return s_get (self, map, key, NULL, entry, false);
+    near_fill (entry, &found, &self->copy, -2);
+    return found.status;
 }
 
 zgrid_future_t *

@@ -57,6 +57,7 @@
 #define CLIENT_ROUTERS_MAX 64u       // Most public endpoints that are remembered
 #define CLIENT_LANES 256u            // Groups of slots whose records are retried together
 #define CLIENT_SCOUTS 3u             // Candidates asked at once when another router is needed
+#define CLIENT_COPY_MAX (16u << 20)  // A larger buffer for local reads is freed at the next call
 #define CLIENT_GUARDS 8u             // Sessions remembered for requests in flight
 
 //  Overhead of a record in the window, as if it were alone in its body
@@ -691,6 +692,25 @@ void
 //  Ends all futures, because the client is destroyed.
 void
     future_abandon (zgrid_client_t *client);
+
+//  True if the buffer for local reads cannot simply be emptied: it is too large to keep, or the key is a
+//  result of the previous call.
+static inline bool
+near_needs_other_copy (const zgrid_client_t *self, zgrid_bytes_t key)
+{
+    const buf_t *copy = &self->copy;
+    return copy->room > CLIENT_COPY_MAX || (uintptr_t) key.data - (uintptr_t) copy->data < copy->room;
+}
+
+//  Makes an entry of the result of a local read.
+static inline void
+near_fill (zgrid_entry_t *entry, const local_entry_t *found, const buf_t *copy, int64_t ttl_ms)
+{
+    bool has_value = found->status == ZGRID_OK;
+    const char *data = !has_value ? NULL : found->size ? (const char *) copy->data + found->offset : "";
+    *entry = (zgrid_entry_t) { found->status, has_value, { data, found->size }, 0, found->version, ttl_ms,
+                               NULL };
+}
 
 //  Local reads. True if the entry is filled.
 bool

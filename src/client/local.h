@@ -7,24 +7,12 @@
 #include "wire/run_fn.h"
 #include "base/buf.h"
 #include "host/context.h"
+#include "storage/storage_reader.h"
 #include "wire/wire.h"
 
 typedef struct local local_t; // One per client handle, for one thread at a time
 
-//  The result of a local read.
-typedef struct {
-    int status;    // ZGRID_OK, ZGRID_NOTFOUND, or LOCAL_ASK
-    size_t offset; // Offset of the value in `copy`
-    size_t size;   // Bytes of the value
-    uint64_t version;
-    int64_t ttl_ms; // -1: none
-} local_entry_t;
-
-#define LOCAL_ASK (-1) // Not possible locally: send the request to the storage actor
-
-//  Reads `count` keys of a map (at most LOCAL_BATCH_MAX). Values are appended to copy; without memory the
-//  result is LOCAL_ASK. The entries are in the order of the keys.
-#define LOCAL_BATCH_MAX 64
+//  Reads `count` keys of a map (at most LOCAL_BATCH_MAX), as storage_reader_get_many does.
 void
     local_read (local_t *self, bytes_t map, const bytes_t *keys, size_t count, buf_t *copy,
                 local_entry_t *entries);

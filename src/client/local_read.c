@@ -3,38 +3,16 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "client_impl.h"
 
-#define S_GROUP 16             // Keys per lookup
-#define S_COPY_MAX (16u << 20) // A larger buffer is freed at the next call
-
-//  Valid also if nothing was copied.
-static const char s_empty[1];
-
-static inline void
-s_fill (zgrid_entry_t *entry, const local_entry_t *found, const buf_t *copy, int64_t ttl_ms)
-{
-    bool has_value = found->status == ZGRID_OK;
-    *entry = (zgrid_entry_t) {
-        .status = found->status, .has_value = has_value, .ttl_ms = ttl_ms, .version = found->version
-    };
-    if (has_value)
-        entry->value = (zgrid_bytes_t) { found->size ? (const char *) copy->data + found->offset : s_empty,
-                                         found->size };
-}
-
-static inline bool
-s_within (const buf_t *copy, const void *data)
-{
-    return (uintptr_t) data - (uintptr_t) copy->data < copy->room;
-}
+#define S_GROUP 16 // Keys per lookup
 
 //  Empties the buffer. If a key points into it, because it is the result of an earlier call, the old buffer
 //  moves to *before, which the caller clears at the end.
 static inline void
 s_begin (zgrid_client_t *self, const zgrid_bytes_t *keys, size_t count, buf_t *before)
 {
-    bool within = self->copy.room > S_COPY_MAX;
+    bool within = false;
     for (size_t at = 0; at < count && !within; at++)
-        within = s_within (&self->copy, keys[at].data);
+        within = near_needs_other_copy (self, keys[at]);
     if (within) {
         *before = self->copy;
         self->copy = (buf_t) BUF_INIT;
@@ -52,7 +30,7 @@ near_get (zgrid_client_t *self, bytes_t map, zgrid_bytes_t key, bool want_ttl, z
     local_read (self->near, map, &named, 1, &self->copy, &found);
     bool here = found.status != LOCAL_ASK;
     if (here)
-        s_fill (entry, &found, &self->copy, want_ttl && found.status == ZGRID_OK ? found.ttl_ms : -2);
+        near_fill (entry, &found, &self->copy, want_ttl && found.status == ZGRID_OK ? found.ttl_ms : -2);
     if (before.data) {
         //  Keys for the storage actor are encoded before anything is freed
         if (here)
@@ -95,7 +73,7 @@ near_mget (zgrid_client_t *self, bytes_t map, const zgrid_bytes_t *keys, size_t 
                 entries[at + k] = entry_of (ZGRID_TRYAGAIN);
                 asked++;
             } else
-                s_fill (&entries[at + k], &found[k], &self->copy, -2);
+                near_fill (&entries[at + k], &found[k], &self->copy, -2);
         }
     }
     return count - asked;

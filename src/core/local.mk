@@ -127,12 +127,13 @@ libzgrid_core_la_SOURCES += src/core/storage/alarm.c src/core/storage/alarm.h sr
     src/core/storage/op_scan.c src/core/storage/scan_filter.c src/core/storage/scan_filter.h \
     src/core/storage/scan_page.c src/core/storage/scan_page.h src/core/storage/storage.c \
     src/core/storage/storage.h src/core/storage/storage_impl.h src/core/storage/storage_limits.c \
-    src/core/storage/storage_maps.c src/core/storage/storage_reader.c
+    src/core/storage/storage_maps.c src/core/storage/storage_reader.c src/core/storage/storage_reader.h
 libzgrid_core_la_SOURCES += src/core/store/access_clock.c src/core/store/access_clock.h \
     src/core/store/entry.h src/core/store/eviction.c src/core/store/eviction.h src/core/store/fifo.c \
     src/core/store/fifo.h src/core/store/ghost.c src/core/store/ghost.h src/core/store/index.c \
     src/core/store/index.h src/core/store/index_impl.h src/core/store/page_runs.c \
-    src/core/store/page_runs.h src/core/store/reclaim.c src/core/store/reclaim.h src/core/store/slab.c \
+    src/core/store/page_runs.h src/core/store/reclaim.c src/core/store/reclaim.h src/core/store/reclaim_impl.h \
+    src/core/store/slab.c \
     src/core/store/slab.h src/core/store/store.c src/core/store/store.h
 libzgrid_core_la_SOURCES += src/core/wire/curve.c src/core/wire/curve.h \
     src/core/wire/op.def src/core/wire/option.def src/core/wire/run_fn.h src/core/wire/slot.c \

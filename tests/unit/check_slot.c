@@ -53,6 +53,19 @@ START_TEST (a_key_without_a_tag_is_hashed_whole)
 }
 END_TEST
 
+START_TEST (a_tag_is_found_at_every_place)
+{
+    for (size_t size = 3; size < 40; size++)
+        for (size_t at = 0; at + 3 <= size; at++) {
+            uint8_t key[40];
+            memset (key, at % 2 ? 0xfb : 'z', size); // Bytes that are nearly a brace
+            ck_assert_uint_eq (slot_of_key (bytes_of (key, size)), s_crc_slow (key, size) % SLOT_COUNT);
+            memcpy (key + at, "{t}", 3);
+            ck_assert_uint_eq (slot_of_key (bytes_of (key, size)), s_crc ("t") % SLOT_COUNT);
+        }
+}
+END_TEST
+
 START_TEST (a_key_with_a_tag_has_the_slot_of_its_tag)
 {
     static const char *const s_pairs[][2] = {
@@ -116,6 +129,7 @@ test_suite (void)
     tcase_add_test (tcase, the_crc_equals_its_definition_at_every_length);
     tcase_add_test (tcase, a_key_without_a_tag_is_hashed_whole);
     tcase_add_test (tcase, a_key_with_a_tag_has_the_slot_of_its_tag);
+    tcase_add_test (tcase, a_tag_is_found_at_every_place);
     tcase_add_test (tcase, a_tag_is_looked_for_inside_the_key_only);
     tcase_add_test (tcase, partitions_are_in_range_ordered_and_even);
     suite_add_tcase (suite, tcase);

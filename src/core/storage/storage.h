@@ -407,60 +407,10 @@ void
 void
     storage_verify (storage_t *self);
 
-//  ------------------------------------------------------------------------------------------------
-//  Local readers (storage_reader.c): any thread, inside an epoch
-
-typedef struct {
-    int status; // ZGRID_OK, ZGRID_NOTFOUND, or -1: ask the actor
-    const entry_t *entry;
-    uint64_t version, deadline; // Version and deadline of the entry: consistent, or newer
-} shared_t;
-
 typedef struct map map_t;
 
-//  Counts removed maps; each time, results of storage_map and storage_place become invalid.
-uint32_t
-    storage_maps_gone (const storage_t *self);
-
-//  NULL: there is no map of that name.
-const map_t *
-    storage_map (storage_t *self, bytes_t name);
-
-//  The location of the pointer to a map's store in one of this actor's partitions.
-typedef _Atomic (store_t *) storage_place_t;
-storage_place_t *
-    storage_place (storage_t *self, const map_t *map, uint32_t partition);
-
-//  The owner's read guard of a partition (replication/read_guard.h). Valid until the storage is destroyed.
-struct read_guard;
-const struct read_guard *
-    storage_word (const storage_t *self, uint32_t partition);
-
-//  This member's lease, to be checked after all lookups; NULL: there is no view, so no other member can be
-//  the owner.
-const lease_t *
-    storage_lease (const storage_t *self);
-
-//  True: a key that is not found may be in a map in ap mode; ask the actor.
-bool
-    storage_has_ap (storage_t *self);
-
+//  The hash of a key in this cluster's tables.
 uint64_t
     storage_hash (const storage_t *self, bytes_t key);
-
-//  The access clock (entry.h) at the actor's last turn.
-uint32_t
-    storage_clock (storage_t *self);
-
-//  Prefetches what storage_find_shared will read: stage 0, then stage 1. The hint connects them.
-void
-    storage_prefetch_shared (storage_place_t *place, uint64_t hash, int stage, index_hint_t *hint);
-
-//  Finds the entry of a key. hint: of stage 1, or NULL. now () returns the boot clock and is called only for
-//  entries with a deadline; expired entries are left to the actor (-1).
-typedef uint64_t (storage_clock_fn) (void);
-shared_t
-    storage_find_shared (storage_place_t *place, uint64_t hash, bytes_t key, const index_hint_t *hint,
-                         uint32_t clock, storage_clock_fn *now);
 
 #endif

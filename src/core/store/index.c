@@ -124,9 +124,6 @@ index_probes (const index_t *self, uint64_t hash)
     return walked;
 }
 
-static inline entry_t *
-s_hinted (const index_t *self, bytes_t key, const index_hint_t *hint);
-
 slot_t *
 index_find (const index_t *self, uint64_t hash, bytes_t key)
 {
@@ -136,12 +133,9 @@ index_find (const index_t *self, uint64_t hash, bytes_t key)
 }
 
 entry_t *
-index_find_shared (const index_t *self, uint64_t hash, bytes_t key, const index_hint_t *hint, bool *torn)
+index_find_shared (const index_t *self, uint64_t hash, bytes_t key, bool *torn)
 {
     index_t *index = (index_t *) (uintptr_t) self;
-    entry_t *entry = s_hinted (self, key, hint);
-    if (entry)
-        return entry;
     for (int tries = 0; tries < 4; tries++) {
         uint32_t before = atomic_load_explicit (&index->sequence, memory_order_acquire);
         if (before & 1)

@@ -175,8 +175,8 @@ void
     index_fill (index_t *self, slot_t *vacancy, uint64_t hash, entry_t *entry, unsigned code);
 
 //  For local readers, within an epoch. Returns the entry, or NULL if there is none, or sets *torn: the table
-//  was changed meanwhile; send the request to the owner. hint may be NULL; it must be from the same epoch.
+//  was changed meanwhile; send the request to the owner.
 entry_t *
-    index_find_shared (const index_t *self, uint64_t hash, bytes_t key, const index_hint_t *hint, bool *torn);
+    index_find_shared (const index_t *self, uint64_t hash, bytes_t key, bool *torn);
 
 #endif

@@ -1,4 +1,4 @@
-//  index_impl: internals of the index. For index.c only.
+//  index_impl: internals of the index. For index.c and storage_reader.c only.
 //  SPDX-License-Identifier: MPL-2.0
 #ifndef INDEX_IMPL_H_INCLUDED
 #define INDEX_IMPL_H_INCLUDED
@@ -107,6 +107,31 @@ index_in_table_for (const index_t *self, uint32_t position)
     if (__builtin_expect (old != NULL, 0) && index_in_rank (position, old) >= index_in_moved (self))
         return old;
     return index_in_table (self);
+}
+
+//  For local readers, a shortcut to most entries that exist: the home bucket of a hash. NULL: there is no
+//  table, or entries are moving.
+static inline const slot_t *
+index_in_shared_bucket (const index_t *self, uint64_t hash)
+{
+    if (index_in_sequence (self) & 1)
+        return NULL;
+    const index_table_t *table = index_in_table_for (self, index_position (hash));
+    return table ? table->slots + (size_t) index_in_home (index_position (hash), table) * INDEX_BUCKET : NULL;
+}
+
+//  The first entry of that bucket with the hash's tag, or NULL. If it has the key, it is a hit as valid as
+//  one of index_find_shared, which is needed otherwise. A branch for each slot would be mispredicted.
+static inline entry_t *
+index_in_guess (const slot_t *bucket, uint64_t hash)
+{
+    uint64_t tag = (hash & 0xff) << 48, found = 0;
+#pragma GCC unroll 8
+    for (int at = INDEX_BUCKET - 1; at >= 0; at--) {
+        uint64_t slot = index_in_load (&bucket[at]) ^ tag;
+        found = __builtin_expect_with_probability (slot & UINT64_C (0xff) << 48, 0, 0.5) ? found : slot;
+    }
+    return index_is_entry (found) ? index_entry (found) : NULL;
 }
 
 #endif

@@ -1,29 +1,14 @@
 //  reclaim: see reclaim.h.
 //  SPDX-License-Identifier: MPL-2.0
-#include "reclaim.h"
+#include "reclaim_impl.h"
 
 #include <assert.h>
 
 #include "base/mem.h"
 
-#define S_LINE 64 // Bytes of a cache line
 //  Items and bytes that are worth a barrier
 #define S_MANY 64
 #define S_LARGE (1u << 20)
-
-typedef struct {
-    _Alignas(S_LINE) _Atomic uint64_t epoch; // Epoch in which the reader began; 0: not reading
-    _Atomic bool taken;
-    _Atomic uint64_t reads; // Written by the reader only
-} s_place_t;
-
-struct epochs {
-    _Alignas(S_LINE) _Atomic uint64_t now; // Starts at 1
-    uint32_t count;
-    void (*barrier) (void);
-    void *block; // Memory to free
-    s_place_t places[];
-};
 
 typedef struct {
     reclaim_fn *release;
@@ -47,11 +32,11 @@ struct reclaim {
 epochs_t *
 epochs_new (uint32_t readers)
 {
-    size_t size = sizeof (epochs_t) + readers * sizeof (s_place_t);
-    uint8_t *block = mem_alloc_zero (1, size + S_LINE);
+    size_t size = sizeof (epochs_t) + readers * sizeof (epoch_place_t);
+    uint8_t *block = mem_alloc_zero (1, size + EPOCHS_LINE);
     if (!block)
         return NULL;
-    epochs_t *self = (epochs_t *) (block + S_LINE - ((uintptr_t) block & (S_LINE - 1)));
+    epochs_t *self = (epochs_t *) (block + EPOCHS_LINE - ((uintptr_t) block & (EPOCHS_LINE - 1)));
     self->block = block;
     self->count = readers;
     atomic_store (&self->now, 1);
@@ -90,30 +75,22 @@ epochs_leave (epochs_t *self, int place)
     atomic_store (&self->places[place].taken, false);
 }
 
-//  Either the owner sees this reader's epoch, or the reader sees what the owner has unlinked: that needs a
-//  barrier here, or the owner's on all threads.
 void
 epochs_enter (epochs_t *self, int place)
 {
-    uint64_t now = atomic_load_explicit (&self->now, memory_order_acquire);
-    if (self->barrier) {
-        atomic_store_explicit (&self->places[place].epoch, now, memory_order_release);
-        atomic_signal_fence (memory_order_seq_cst);
-    } else
-        atomic_exchange_explicit (&self->places[place].epoch, now, memory_order_seq_cst);
+    epochs_in_enter (self, &self->places[place]);
 }
 
 void
 epochs_exit (epochs_t *self, int place)
 {
-    atomic_store_explicit (&self->places[place].epoch, 0, memory_order_release);
+    epochs_in_exit (&self->places[place]);
 }
 
 void
 epochs_count (epochs_t *self, int place, uint64_t reads)
 {
-    uint64_t sum = atomic_load_explicit (&self->places[place].reads, memory_order_relaxed) + reads;
-    atomic_store_explicit (&self->places[place].reads, sum, memory_order_relaxed);
+    epochs_in_count (&self->places[place], reads);
 }
 
 uint64_t
