@@ -78,7 +78,7 @@ def facts (source, build):
 def touch_memory (size):
     """Uses large pages once: a virtual machine gets new ones from its host slowly, which would be measured."""
     block = b'x' * (2 << 20)
-    with mmap.mmap (-1, size) as memory:
+    with mmap.mmap (-1, size, flags=mmap.MAP_PRIVATE) as memory:  # Shared memory gets no large pages
         memory.madvise (mmap.MADV_HUGEPAGE)
         while memory.tell () + len (block) <= size:
             memory.write (block)
