@@ -23,5 +23,5 @@ EXTRA_DIST += clients/java/README.md clients/java/checkstyle.xml clients/java/po
     $(JAVA_CLIENT_TESTS:%=clients/java/src/test/java/zgrid/%.java)
 GO_CLIENT = README.md go.mod cases_test.go codec.go core.go errors.go grid.go history_test.go kill_test.go lead.go \
     lock.go map.go msgpack.go near.go near_test.go options.go retry.go routes.go safety.go search.go server_test.go sockets.go \
-    topics.go url.go wire.go write_other.go write_unix.go
+    quick_linux.go quick_other.go socket_other.go socket_unix.go topics.go url.go wire.go
 EXTRA_DIST += $(GO_CLIENT:%=clients/go/%)

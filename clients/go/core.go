@@ -101,6 +101,8 @@ func newRequest(kind kind, slot int, elements ...any) (*request, error) {
 			size += len(one)
 		case []byte:
 			size += len(one)
+		case string:
+			size += len(one)
 		}
 	}
 	made := &request{kind: kind, slot: slot, count: len(elements), body: make([]byte, 0, size)}

@@ -23,6 +23,7 @@ type reading struct {
 	alone   int
 	watch   *time.Timer
 	watched bool // watch is set
+	quick   quickReader
 }
 
 // quiet: no server owes an answer.
@@ -98,7 +99,7 @@ func (s *sockets) lead(ctx context.Context, t *transport, r *request) {
 		defer context.AfterFunc(ctx, func() { s.abandon(r) })()
 	}
 	for more := true; more; {
-		size, err := t.conn.Read(t.data)
+		size, err := t.readQuickly()
 		more = s.led(t, r, t.data[:size], err)
 	}
 }

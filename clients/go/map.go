@@ -177,7 +177,7 @@ func (m *Map[V]) put(ctx context.Context, key string, value V, options []WriteOp
 		return 0, err
 	}
 	r, err := m.write(ctx, "PUT", key, data, options, "px", "fence", "nx", "xx", "keepttl", "ifversion", "ifeq")
-	if failure := (*Error)(nil); errors.As(err, &failure) && failure.Status == StatusNotFound {
+	if failure, ok := err.(*Error); ok && failure.Status == StatusNotFound {
 		failure.kind = ErrConflict
 		failure.Detail = ErrNotFound.Error()
 	}

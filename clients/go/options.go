@@ -96,6 +96,9 @@ type writing struct {
 
 // writingOf reads the options that an operation takes: names of the protocol.
 func writingOf(op string, codec Codec, ttl int64, options []WriteOption, taken ...string) ([]pair, error) {
+	if len(options) == 0 && ttl == 0 {
+		return nil, nil
+	}
 	w := writing{codec: codec}
 	for _, option := range options {
 		if err := option.writeOption(&w); err != nil {

@@ -71,12 +71,7 @@ func (s *sockets) run(ctx context.Context, requests ...*request) error {
 		s.lead(ctx, led, requests[0])
 	}
 	for _, r := range requests {
-		select {
-		case <-r.done:
-		case <-ctx.Done():
-			s.abandon(r)
-			<-r.done
-		}
+		s.await(ctx, r)
 		signals.Put(r.done)
 		r.done = nil
 		if r.status >= 0 && r.status != StatusOK {
@@ -89,6 +84,18 @@ func (s *sockets) run(ctx context.Context, requests ...*request) error {
 		}
 	}
 	return nil
+}
+
+func (s *sockets) await(ctx context.Context, r *request) {
+	if len(r.done) == 0 { // Whoever has read its own answer needs no select
+		select {
+		case <-r.done:
+			return
+		case <-ctx.Done():
+			s.abandon(r)
+		}
+	}
+	<-r.done
 }
 
 // ask hands requests to the state machine. Whoever is ready to run may ask, too, before they are sent. It returns the

@@ -12,3 +12,9 @@ type tryWriter struct{}
 func (*tryWriter) write(syscall.RawConn, []byte) int {
 	return 0
 }
+
+type quickReader struct{}
+
+func (t *transport) readQuickly() (int, error) {
+	return t.conn.Read(t.data)
+}
