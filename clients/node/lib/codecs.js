@@ -1,6 +1,7 @@
 //  codecs: what values are in a program, and the bytes that the servers store. { name, encode, decode }: programs may
 //  make their own.
 //  SPDX-License-Identifier: MPL-2.0
+import { Buffer } from 'node:buffer';
 import v8 from 'node:v8';
 import { CodecError } from './errors.js';
 

@@ -9,7 +9,7 @@
 //  slot wait together, so that none overtakes an earlier one for its key.
 //  SPDX-License-Identifier: MPL-2.0
 import { S } from './errors.js';
-import { Decoder, encode } from './msgpack.js';
+import { Decoder, encode, encodeRecord } from './msgpack.js';
 import { Search } from './search.js';
 import { Broken, Frames, SIGNATURE, frame } from './wire.js';
 
@@ -122,7 +122,7 @@ export class Machine {
     this.now = now;
     request.deadline = now + this.timeout + (request.kind === WAITS ? request.record[4].wait ?? 0 : 0);
     this.lookAt = Math.min(this.lookAt, request.deadline);
-    request.data = encode([this.lastId + 1, ...request.record]); // Throws for a value that the protocol does not have
+    request.data = encodeRecord(this.lastId + 1, request.record); // Throws for a value that the protocol does not have
     request.id = ++this.lastId;
     (request.kind === WAITS ? this.locks : this.open).set(request.id, request);
     this.place(request);
@@ -261,7 +261,7 @@ export class Machine {
       before = at;
       at = this.writeSome(link, at);
     }
-    link.queue.splice(0, at);
+    link.queue = at < link.queue.length ? link.queue.slice(at) : [];
     if (link.out.length) {
       this.sends.push(link);
       this.lookAt = Math.min(this.lookAt, this.now + SILENCE);
@@ -271,7 +271,10 @@ export class Machine {
   //  A message of what fits, from this place on. Returns the place behind it.
   writeSome(link, first) {
     const parts = [SIGNATURE, NOTHING]; // Room for WITH
-    let [guard, waits, size, at] = [null, false, 0, first];
+    let guard = null;
+    let waits = false;
+    let size = 0;
+    let at = first;
     for (; at < link.queue.length && at - first < this.batch && !waits; at++) {
       const request = link.queue[at];
       if (request.state !== QUEUED || request.link !== link) continue; // It was given up
@@ -281,7 +284,7 @@ export class Machine {
         continue;
       }
       if (link.flying && (link.flying >= this.window || link.bytes + cost > this.windowBytes)) break;
-      const another = guard && request.guard && !request.guard.equals(guard);
+      const another = guard && request.guard && request.guard !== guard && !request.guard.equals(guard);
       if (parts.length > 2 && (another || size + cost > BODY || request.kind === WAITS)) break;
       waits = request.kind === WAITS;
       guard ??= request.guard;
@@ -301,6 +304,7 @@ export class Machine {
   }
 
   //  WITH: what is behind it belongs to a session. The server may forget its results of requests before `ack`.
+  //  Valid until the next call.
   head(guard, known) {
     const ack = known.keys().next().value;
     let head = this.heads.get(guard);
@@ -309,10 +313,9 @@ export class Machine {
       head = encode([1, 'WITH', null, null, null, { session: guard, ack: 2 ** 32 }]);
       this.heads.set(guard, head);
     }
-    const data = Buffer.from(head);
-    data.writeUInt32BE(Math.floor(ack / 2 ** 32), data.length - 8); // The last element, in eight bytes
-    data.writeUInt32BE(ack % 2 ** 32, data.length - 4);
-    return data;
+    head.writeUInt32BE(Math.floor(ack / 2 ** 32), head.length - 8); // The last element, in eight bytes
+    head.writeUInt32BE(ack % 2 ** 32, head.length - 4);
+    return head;
   }
 
   //  ------------------------------------------------------------------------------------------------

@@ -1,9 +1,10 @@
 //  grid: the client as programs see it.
 //  SPDX-License-Identifier: MPL-2.0
-import { isUtf8 } from 'node:buffer';
+import { Buffer, isUtf8 } from 'node:buffer';
 import { codecOf, decodeWith, encodeWith } from './codecs.js';
 import { READ, Request, UNGUARDED, WAITS, WRITE } from './core.js';
 import { Conflict, LockLost, Locked, Maybe, S, errorOf } from './errors.js';
+import { writeAscii } from './msgpack.js';
 import { Near } from './near.js';
 import { safetyOf } from './safety.js';
 import { Sockets } from './sockets.js';
@@ -19,7 +20,10 @@ const READS = new Set(('GET EXISTS TTL TOUCH IDLE SCAN SIZE HELLO ROUTES PING ST
   + 'NUMPAT').split(' '));
 
 function bytesOf(key) {
-  if (typeof key === 'string') return Buffer.from(key);
+  if (typeof key === 'string') {
+    const data = key.length <= 64 && Buffer.allocUnsafe(key.length);
+    return data && writeAscii(key, data, 0) ? data : Buffer.from(key);
+  }
   if (key instanceof Uint8Array) return Buffer.from(key.buffer, key.byteOffset, key.length);
   throw new TypeError(`keys are strings or bytes, not ${typeof key}`);
 }

@@ -1,5 +1,6 @@
 //  msgpack: MessagePack as the protocol uses it. Bytes are Buffers, integers beyond 2^53 are BigInts.
 //  SPDX-License-Identifier: MPL-2.0
+import { Buffer } from 'node:buffer'; // The globals of Node.js are getters: each use would be a call
 
 let out = Buffer.allocUnsafe(65536);
 let at = 0;
@@ -43,7 +44,23 @@ function integer(given) {
   }
 }
 
+//  Copies a short text of ASCII, which is faster than a call of Node's. False: it is none.
+export function writeAscii(value, to, from) {
+  for (let place = 0; place < value.length; place++) {
+    const code = value.charCodeAt(place);
+    if (code > 127) return false;
+    to[from + place] = code;
+  }
+  return true;
+}
+
 function text(value) {
+  room(32);
+  if (value.length < 32 && writeAscii(value, out, at + 1)) {
+    out[at] = 0xa0 | value.length;
+    at += 1 + value.length;
+    return;
+  }
   const size = Buffer.byteLength(value);
   head(size, 0xa0, 31, [0xd9, 0xda, 0xdb]);
   room(size);
@@ -84,12 +101,32 @@ function any(value) {
   } else throw new TypeError(`the protocol has no ${typeof value}`);
 }
 
+//  The first bytes of a buffer, in one of their own.
+export function copyOf(buffer, size) {
+  const data = Buffer.allocUnsafe(size);
+  if (size > 64) data.set(new Uint8Array(buffer.buffer, buffer.byteOffset, size));
+  else for (let place = 0; place < size; place++) data[place] = buffer[place];
+  return data;
+}
+
 //  One record.
 export function encode(value) {
   at = 0;
   any(value);
-  const data = Buffer.allocUnsafe(at);
-  out.copy(data, 0, 0, at);
+  return encoded();
+}
+
+//  A record of an id and these elements.
+export function encodeRecord(id, elements) {
+  at = 0;
+  head(1 + elements.length, 0x90, 15, [0, 0xdc, 0xdd]);
+  integer(id);
+  for (let place = 0; place < elements.length; place++) any(elements[place]);
+  return encoded();
+}
+
+function encoded() {
+  const data = copyOf(out, at);
   if (out.length > 1 << 22) out = Buffer.allocUnsafe(65536); // A large value does not keep its memory
   return data;
 }
@@ -115,6 +152,8 @@ export class Decoder {
   number(size, signed) {
     const from = this.take(size);
     if (size < 8) return signed ? this.data.readIntBE(from, size) : this.data.readUIntBE(from, size);
+    const high = this.data.readUInt32BE(from);
+    if (high < 2 ** 21) return high * 2 ** 32 + this.data.readUInt32BE(from + 4);
     const value = signed ? this.data.readBigInt64BE(from) : this.data.readBigUInt64BE(from);
     const small = Number(value);
     return Number.isSafeInteger(small) ? small : value;

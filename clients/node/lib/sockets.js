@@ -1,8 +1,11 @@
 //  sockets: gives the state machine its connections and its time. What one turn of the event loop asks goes into one
 //  message.
 //  SPDX-License-Identifier: MPL-2.0
+import { performance } from 'node:perf_hooks';
+import process from 'node:process';
 import { Machine } from './core.js';
 import { Closed } from './errors.js';
+import { copyOf } from './msgpack.js';
 import { dial } from './safety.js';
 
 export class Sockets {
@@ -46,7 +49,7 @@ export class Sockets {
       machine.flush(performance.now());
       const { closes, connects, sends } = machine;
       if (closes.length) this.destroy(closes.splice(0));
-      for (const link of connects.splice(0)) this.connect(link);
+      if (connects.length) for (const link of connects.splice(0)) this.connect(link);
       machine.sends = [];
       for (const link of sends) {
         const { out } = link;
@@ -80,7 +83,7 @@ export class Sockets {
   connect(link) {
     const callback = (size, buffer) => {
       if (link.transport !== socket) return;
-      this.machine.receive(link, Buffer.from(buffer.subarray(0, size)), performance.now());
+      this.machine.receive(link, copyOf(buffer, size), performance.now());
       this.act();
     };
     const onread = { buffer: Buffer.allocUnsafeSlow(65536), callback }; // Cheaper than events

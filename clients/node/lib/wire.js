@@ -1,5 +1,6 @@
 //  wire: frames of ZMTP 3, and slots of keys. No sockets.
 //  SPDX-License-Identifier: MPL-2.0
+import { Buffer } from 'node:buffer';
 
 export const SIGNATURE = Buffer.from([0x5a, 0x47, 1]);
 const FRAME_MAX = 2 ** 31 - 1;
@@ -133,12 +134,16 @@ const TABLE = Uint16Array.from({ length: 256 }, (_, byte) => {
   return crc;
 });
 
+function crcOf(data, start, end) {
+  let crc = 0;
+  for (let at = start; at < end; at++) crc = ((crc << 8) ^ TABLE[(crc >> 8) ^ data[at]]) & 0xffff;
+  return crc;
+}
+
 //  Where a key belongs: the part in braces counts, if there is one.
 export function slotOf(key) {
-  let start = key.indexOf(0x7b) + 1;
-  let end = start ? key.indexOf(0x7d, start) : -1;
-  if (end <= start) [start, end] = [0, key.length];
-  let crc = 0;
-  for (let at = start; at < end; at++) crc = ((crc << 8) ^ TABLE[(crc >> 8) ^ key[at]]) & 0xffff;
-  return crc & 16383;
+  let start = 0;
+  while (start < key.length && key[start] !== 0x7b) start++;
+  const end = ++start < key.length ? key.indexOf(0x7d, start) : -1;
+  return (end > start ? crcOf(key, start, end) : crcOf(key, 0, key.length)) & 16383;
 }
