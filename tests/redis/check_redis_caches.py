@@ -7,7 +7,7 @@ import time
 
 import servers
 from servers import Grid, check, wait
-from wire import Wire
+from wire import Error, Wire
 
 
 def told(reader):
@@ -24,9 +24,9 @@ def begin(address, *words):
     return reader
 
 
-def is_kept(reader, key):
-    """Reads it; in the first seconds it is told at once as changed."""
-    reader.ask("GET", key)
+def is_kept(reader, *words):
+    """Reads a key, or sends a command; in the first seconds its key is told at once as changed."""
+    reader.ask(*words if words[1:] else ("GET", *words))
     reader.send(b"PING\r\n")
     kind, _ = reader.reply()
     if kind == b"+":
@@ -55,14 +55,32 @@ def changes(addresses):
     all_keys.close()
 
 
+def scripts(addresses):
+    """What locks do that wait for an invalidation: a script writes a key and reads it."""
+    with begin(addresses[0], "OPTOUT", "NOLOOP") as holder, Wire(addresses[-1]) as other:
+        wait("keys that are kept", lambda: is_kept(holder, "any"), 20)
+        if isinstance(holder.value("EVAL", "return 1", 0), Error):
+            return  # Built without Lua
+        other.ask("SET", "held", "other")
+        acquire = "redis.call('SET', KEYS[1], 'me', 'NX') return redis.call('GET', KEYS[1])"
+        for key in "held", "free":
+            #  The event of a write may come before its reply, and is told then
+            wait("a key of a script that is kept", lambda key=key: other.ask("DEL", "free") and is_kept(
+                holder, "EVAL", acquire, 1, key), 20)
+            other.ask("DEL", key)
+            check(told(holder) == [key.encode()], "another key is told")
+
+
 def scenario():
     with servers.one_node() as grid:
         grid.up()
         changes([grid.address])
+        scripts([grid.address])
     with Grid(copies=2) as grid:
         grid.up(3)
         grid.wait_safe(3)
         changes([grid.addresses[name] for name in sorted(grid.addresses)])
+        scripts([grid.addresses[name] for name in sorted(grid.addresses)])
     return "told at every member"
 
 

@@ -395,6 +395,62 @@ START_TEST (long_scripts_run_elsewhere)
 }
 END_TEST
 
+static void
+s_run_elsewhere (script_runner_t *runner, const char *reply)
+{
+    script_runner_run (runner, s_rig.job);
+    gateway_evaluated (s_rig.gateway, s_rig.question);
+    redis_rig_turn (&s_rig);
+    ck_assert_str_eq (s_said (0), reply);
+}
+
+START_TEST (a_script_that_was_stopped_is_not_tried_here_again)
+{
+    gateway_config_t config = s_config ();
+    script_runner_t *strict = script_runner_new (&config, 25000, config.script_bytes);
+    script_runner_t *runner = script_runner_new (&config, config.script_steps, config.script_bytes);
+    s_eval_long (0, 30000);
+    s_run_elsewhere (strict, "-ERR long\r\n");
+    s_eval (0, "PING", ""); // Others are
+    ck_assert_str_eq (s_said (0), "+PONG\r\n");
+    s_runs = 0;
+    s_eval_long (0, 30000);
+    ck_assert_uint_eq (s_runs, 0);
+    s_run_elsewhere (runner, "$1\r\n1\r\n");
+    s_runs = 0;
+    s_eval_long (0, 30000); // It has ended well
+    ck_assert_uint_eq (s_runs, 1);
+    s_run_elsewhere (strict, "-ERR long\r\n");
+    s_eval_long (0, 30000); // The other thread has no memory
+    gateway_evaluated (s_rig.gateway, s_rig.question);
+    redis_rig_turn (&s_rig);
+    ck_assert_str_eq (s_said (0), "-OOM command not allowed when used memory > 'maxmemory'.\r\n");
+    script_runner_destroy (&runner);
+    script_runner_destroy (&strict);
+}
+END_TEST
+
+START_TEST (a_script_that_found_no_room_is_not_tried_here_again)
+{
+    buf_t text = BUF_INIT;
+    for (unsigned at = 0; at < 30000; at++)
+        buf_add (&text, "PING;", 5);
+    buf_add (&text, "PING", 5);
+    for (unsigned away = 0; away < 16; away++) {
+        s_eval (1, (const char *) text.data, "");
+        redis_connection_destroy (&s_rig.talks[1]);
+        s_rig.talks[1] = redis_connection_new (s_rig.gateway, "127.0.0.1:50000", "127.0.0.1:6380", &s_rig);
+    }
+    s_runs = 0;
+    for (unsigned time = 0; time < 3; time++) {
+        s_eval (0, (const char *) text.data, "");
+        ck_assert_ptr_nonnull (strstr (s_said (0), "-BUSY"));
+    }
+    ck_assert_uint_eq (s_runs, 1);
+    buf_clear (&text);
+}
+END_TEST
+
 Suite *
 test_suite (void)
 {
@@ -416,6 +472,8 @@ test_suite (void)
     tcase_add_test (all, hashes_keep_their_place_in_a_pipeline);
     tcase_add_test (all, too_many_changes_are_none);
     tcase_add_test (all, long_scripts_run_elsewhere);
+    tcase_add_test (all, a_script_that_was_stopped_is_not_tried_here_again);
+    tcase_add_test (all, a_script_that_found_no_room_is_not_tried_here_again);
     suite_add_tcase (suite, all);
     return suite;
 }

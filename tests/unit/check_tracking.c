@@ -239,8 +239,7 @@ START_TEST (own_changes_may_be_left_out)
     uint64_t version = s_rig.version;
     s_changed ("a", version, 0);
     s_hears (0, "");
-    s_says (0, "GET a\r\n", "$1\r\n1\r\n");
-    s_changed ("a", version + 1, 0);
+    s_changed ("a", version + 1, 0); // It has read the key after its own change
     s_hears (0, TOLD ("a"));
 }
 END_TEST

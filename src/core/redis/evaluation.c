@@ -18,6 +18,7 @@
 #define S_SHORT_STEPS 20000 // Longer scripts run on another thread, as do those that need more memory
 #define S_SHORT_BYTES (4u << 20)
 #define S_AWAY_MAX 16   // Scripts on the other thread, or waiting for it
+#define S_RUNAWAYS 1024 // Connections with the same remainder replace each other
 #define S_LINES_MAX 100 // Of redis.log that are written in a second
 #define S_NOTICE 2      // The least level that is written
 
@@ -45,6 +46,14 @@ typedef struct {
     TAILQ_HEAD (, evaluation) waiting;
 } s_turn_t;
 
+//  A script that has taken long and then failed. If its connection repeats it, it goes to the other thread at
+//  once: each attempt on this one would delay all clients by a millisecond. Other connections may give it
+//  better arguments, so they are not concerned.
+typedef struct {
+    uint64_t connection; // 0: none
+    char id[SCRIPT_ID_SIZE];
+} s_runaway_t;
+
 struct scripting {
     script_runner_t *runner;
     script_texts_t texts;
@@ -53,6 +62,7 @@ struct scripting {
     TAILQ_HEAD (, evaluation) woken; // Their turn has come
     TAILQ_HEAD (, evaluation) away;
     uint32_t away_count;
+    s_runaway_t runaways[S_RUNAWAYS];
     uint64_t second; // In which so many lines were written
     uint32_t lines;
 };
@@ -252,7 +262,8 @@ static void
 s_executed (redis_request_t *request, const reply_t *reply, uint64_t mark)
 {
     evaluation_t *self = request->evaluation;
-    mp_reader_t reader;
+    mp_reader_t reader, records = mp_of (buf_bytes (&self->job.value.records));
+    request_t record;
     reply_t one = { .status = ZGRID_MAYBE };
     (void) mark;
     if (reply->status == ZGRID_MISMATCH) {
@@ -276,6 +287,8 @@ s_executed (redis_request_t *request, const reply_t *reply, uint64_t mark)
             s_fail_status (self, &one);
             return;
         }
+        if (request->connection->tracker && wire_next_request (&records, &record) == WIRE_RECORD)
+            tracker_note_write (request->connection->tracker, record.key, one.version);
     }
     s_publish (self);
 }
@@ -461,13 +474,40 @@ s_send_away (evaluation_t *self)
     return true;
 }
 
+static s_runaway_t *
+s_runaway (const evaluation_t *self)
+{
+    return &self->request->gateway->scripting->runaways[self->request->connection->id % S_RUNAWAYS];
+}
+
+static bool
+s_is_runaway (const evaluation_t *self)
+{
+    const s_runaway_t *runaway = s_runaway (self);
+    return runaway->connection == self->request->connection->id
+           && memcmp (runaway->id, self->job.id, sizeof runaway->id) == 0;
+}
+
+static void
+s_mark_runaway (const evaluation_t *self)
+{
+    s_runaway_t *runaway = s_runaway (self);
+    runaway->connection = self->request->connection->id;
+    memcpy (runaway->id, self->job.id, sizeof runaway->id);
+}
+
 //  A redis_reply_fn.
 static void
 s_came_back (redis_request_t *request, const reply_t *reply, uint64_t mark)
 {
+    evaluation_t *self = request->evaluation;
     (void) reply;
     (void) mark;
-    s_go_on (request->evaluation);
+    if (self->job.end != SCRIPT_LEFT && self->job.reply.size && *self->job.reply.data == '-')
+        s_mark_runaway (self);
+    else if (s_is_runaway (self))
+        s_runaway (self)->connection = 0;
+    s_go_on (self);
 }
 
 static void
@@ -505,11 +545,18 @@ s_run (evaluation_t *self)
     job->changes.count = self->count;
     job->changes.fetch = s_fetch;
     job->changes.arg = self;
-    script_runner_run (gateway->scripting->runner, job);
-    if (!gateway->port.evaluate || (job->end != SCRIPT_LONG && job->end != SCRIPT_LARGE))
+    job->end = SCRIPT_LEFT; // Without keys that are missing: it stays so if the other thread has no memory
+    bool is_long = s_is_runaway (self);
+    if (!is_long) {
+        script_runner_run (gateway->scripting->runner, job);
+        is_long = gateway->port.evaluate && (job->end == SCRIPT_LONG || job->end == SCRIPT_LARGE);
+    }
+    if (!is_long)
         s_go_on (self);
-    else if (!s_send_away (self))
+    else if (!s_send_away (self)) {
+        s_mark_runaway (self);
         s_fail (self, s_busy);
+    }
 }
 
 //  ------------------------------------------------------------------------------------------------

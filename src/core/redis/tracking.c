@@ -58,6 +58,7 @@ struct tracking {
     uint64_t fresh_until;  // Boot clock
     uint64_t events;       // So far
     s_change_t present;    // The event that is being told
+    tracker_t *writer;     // Has made it with NOLOOP, and tracks the key
     bool lost;
     uint64_t recent[S_RECENT]; // By hash: the number of the last event
     s_source_t sources[S_SOURCES];
@@ -183,7 +184,9 @@ s_push (void *arg, bytes_t route, const bytes_t *frames, size_t count)
     tracker_t *tracker = (tracker_t *) hash_table_find (&self->trackers, s_id_hash (id));
     if (!tracker)
         return BACKPRESSURE_GONE;
-    if (count != 1 || !wire_open (frames[0], &reader) || s_is_own (tracker, &self->present))
+    if (s_is_own (tracker, &self->present))
+        self->writer = tracker;
+    if (count != 1 || !wire_open (frames[0], &reader) || self->writer == tracker)
         return BACKPRESSURE_SENT;
     while (!mp_at_end (&reader)) {
         uint32_t parts, names;
@@ -340,11 +343,17 @@ tracking_watches (const gateway_t *gateway, uint32_t database)
 //  ------------------------------------------------------------------------------------------------
 //  Commands
 
+//  As in Redis 7.0, a script counts as reading the keys in KEYS. rueidislock waits for their invalidation.
+static bool
+s_reads (const command_t *command)
+{
+    return command->flags & (COMMAND_READONLY | COMMAND_MOVABLEKEYS) && multi_has_keys (command);
+}
+
 static bool
 s_tracks (const tracker_t *self, const command_t *command)
 {
-    bool reads = command->flags & COMMAND_READONLY && multi_has_keys (command);
-    return reads
+    return s_reads (command)
            && (self->options.mode == TRACKER_ALL || (self->options.mode == TRACKER_OPTIN && self->excepted)
                || (self->options.mode == TRACKER_OPTOUT && !self->excepted));
 }
@@ -376,17 +385,24 @@ tracker_begin (redis_request_t *request, bool queued)
         self->excepted = false;
 }
 
+//  False: there is no room for it.
+static bool
+s_add_reader (const tracker_t *self, bytes_t map, bytes_t key, uint64_t hash)
+{
+    invalidation_client_t client = { bytes_of (&self->connection->id, sizeof self->connection->id), NULL, 0 };
+    return invalidation_add (self->tracking->keys, &client, map, key, hash, 0);
+}
+
 static void
 s_register (tracker_t *self, bytes_t key, uint64_t began)
 {
     tracking_t *tracking = self->tracking;
     const redis_connection_t *connection = self->connection;
     uint64_t hash = s_hash (tracking, key);
-    invalidation_client_t client = { bytes_of (&connection->id, sizeof connection->id), NULL, 0 };
     bool late = tracking->recent[hash % S_RECENT] >= began
                 || connection->gateway->moment.now < tracking->fresh_until
                 || !tracking_watches (connection->gateway, connection->database);
-    if (late || !invalidation_add (tracking->keys, &client, buf_bytes (&connection->map), key, hash, 0))
+    if (late || !s_add_reader (self, buf_bytes (&connection->map), key, hash))
         s_tell_key (self, key);
 }
 
@@ -404,7 +420,7 @@ s_replied (redis_request_t *request)
         buf_reset (&self->queued);
         return;
     }
-    if (!(command->flags & COMMAND_READONLY) || !request->kept_args)
+    if (!s_reads (command) || !request->kept_args)
         return;
     command_keys (command, request->count, request->count > 2 ? request->args[2] : bytes_of (NULL, 0), &keys);
     for (uint32_t index = 0; index < keys.count; index++)
@@ -417,6 +433,13 @@ s_wrote (const redis_request_t *request, uint64_t version)
     tracker_t *self = request->connection->tracker;
     if (self->options.noloop && request->tracked && request->command->flags & COMMAND_WRITE)
         self->own[self->own_next++ % S_OWN] = (s_change_t) { request->tracked, version };
+}
+
+void
+tracker_note_write (tracker_t *self, bytes_t key, uint64_t version)
+{
+    if (self->options.noloop)
+        self->own[self->own_next++ % S_OWN] = (s_change_t) { s_hash (self->tracking, key), version };
 }
 
 bool
@@ -513,6 +536,10 @@ tracking_event (tracking_t *self, uint32_t database, bytes_t json)
     change_feed_change_t gone = { .kind = CHANGE_FEED_PUT, .map = buf_bytes (&map), .key = change.key };
     invalidation_change (self->keys, &gone, self->present.hash);
     (void) invalidation_turn (self->keys, s_push, self);
+    //  The event comes after the reply, and the writer may have read the key since
+    if (self->writer && !s_add_reader (self->writer, gone.map, change.key, self->present.hash))
+        s_tell_key (self->writer, change.key);
+    self->writer = NULL;
     tracker_t *tracker;
     LIST_FOREACH (tracker, &self->bcast, bcast)
         if (s_has_prefix (tracker, change.key) && !s_is_own (tracker, &self->present))

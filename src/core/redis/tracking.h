@@ -59,6 +59,9 @@ bool
 //  A command begins, or is queued between MULTI and EXEC.
 void
     tracker_begin (redis_request_t *request, bool queued);
+//  A script of the connection has given a key this version.
+void
+    tracker_note_write (tracker_t *self, bytes_t key, uint64_t version);
 //  An event, as key_event_encode writes it.
 void
     tracking_event (tracking_t *self, uint32_t database, bytes_t json);
