@@ -155,6 +155,7 @@ s_start_storage (zgrid_node_t *self, uint32_t index, const char *endpoint, const
                                   .budgets = index == 0 ? self->budgets : NULL,
                                   .waiting_max = settings_uint (self->settings,
                                                                 SETTING_limits_waiting_bytes) };
+    args.client_socket.redis = index == 0 && node_sends_redis_to_storage (self) ? &self->redis_clients : NULL;
     buf_t why = BUF_INIT;
     const actor_spec_t *spec = self->journal ? &storage_actor_disk_spec : &storage_actor_spec;
     self->storage_actors[index] = actor_new (spec, &args, &why);
@@ -170,15 +171,21 @@ s_start_storage (zgrid_node_t *self, uint32_t index, const char *endpoint, const
     return self->endpoints[index] && self->forward_endpoints[index] && self->data_endpoints[index];
 }
 
+//  For connections that are accepted by one actor and served by another.
+static bool
+s_open_queues (zgrid_node_t *self)
+{
+    bool open = conn_queue_open (&self->subs)
+                && (!node_shares_redis (self) || conn_queue_open (&self->redis_clients))
+                && (!node_shares_http (self) || conn_queue_open (&self->http_clients));
+    if (!open)
+        node_fail (self, "no descriptors");
+    return open;
+}
+
 static bool
 s_start_router (zgrid_node_t *self)
 {
-    bool redis = node_shares_redis (self), http = node_shares_http (self);
-    if (!conn_queue_open (&self->subs) || (redis && !conn_queue_open (&self->redis_clients))
-        || (http && !conn_queue_open (&self->http_clients))) {
-        node_fail (self, "no descriptors");
-        return false;
-    }
     self->router_runs = local_open (self);
     if (!self->router_runs) {
         node_fail (self, "out of memory");
@@ -206,8 +213,8 @@ s_start_router (zgrid_node_t *self)
                                  .info = &self->info,
                                  .note = node_note (self) };
     args.client_socket.subs = &self->subs;
-    args.client_socket.redis = redis ? &self->redis_clients : NULL;
-    args.client_socket.http = http ? &self->http_clients : NULL;
+    args.client_socket.redis = node_shares_redis (self) ? &self->redis_clients : NULL;
+    args.client_socket.http = node_shares_http (self) ? &self->http_clients : NULL;
     buf_t why = BUF_INIT;
     self->router = actor_new (&router_actor_spec, &args, &why);
     if (!self->router)
@@ -283,7 +290,7 @@ s_start_all (zgrid_node_t *self)
     self->moves_inproc = zsys_sprintf ("inproc://zgrid-%p-moves", (void *) self);
     self->router_inproc = zsys_sprintf ("inproc://zgrid-%p-router", (void *) self);
     node_name_pubsub (self);
-    started = started && node_start_journal (self);
+    started = started && s_open_queues (self) && node_start_journal (self);
     for (uint32_t index = 0; started && index < self->actors; index++) {
         char *endpoint = node_storage_endpoint (self, index), *forward = node_forward_endpoint (self, index);
         char *data = node_data_endpoint (self, index);
@@ -341,7 +348,6 @@ s_stop_all (zgrid_node_t *self)
     node_stop_http (self, drain);
     node_stop_gateway (self, drain);
     actor_destroy (&self->router, drain);
-    conn_queue_close (&self->redis_clients);
     conn_queue_close (&self->http_clients);
     local_close (&self->router_runs);
     for (uint32_t index = NODE_ACTORS_MAX; index-- > 0;) {
@@ -354,6 +360,7 @@ s_stop_all (zgrid_node_t *self)
         s_free_text (&self->forward_endpoints[index]);
         s_free_text (&self->data_endpoints[index]);
     }
+    conn_queue_close (&self->redis_clients);
     s_say_gone (self, entries);
     node_stop_journal (self, drain, kept);
     actor_destroy (&self->rebalancer, 0);

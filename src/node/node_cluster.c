@@ -82,7 +82,7 @@ s_fill_member (const zgrid_node_t *self, member_t *member)
     member->move_port = self->move_endpoint ? node_port (self->move_endpoint, member->host) : 0;
     member->pubsub_port = node_port (self->subscribe_endpoint, member->host);
     member->mesh_port = node_port (self->mesh_endpoint, member->host);
-    member->gateway_port = node_port (self->gateway_endpoint, member->host);
+    member->gateway_port = node_gateway_port (self, member->host);
     for (uint16_t at = 0; at < member->actors; at++) {
         const char *forward = self->forward_endpoints[at];
         member->client_ports[at] = node_port (*forward ? forward : self->endpoints[at], member->host);

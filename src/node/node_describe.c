@@ -9,6 +9,7 @@
 #include "node_impl.h"
 
 #include "cluster/plan.h"
+#include "redis/slots.h"
 #include "wire/wire.h"
 
 #define S_NOBODY 0xffff
@@ -329,7 +330,7 @@ s_member (const zgrid_node_t *self, const beacon_question_t *question, const mem
     s_text (out, "router", s_public (self, member, false, text, sizeof text));
     *text = 0;
     if (member->gateway_port)
-        s_endpoint (member, member->gateway_port, text, sizeof text);
+        s_endpoint (member, slots_plain_port (member), text, sizeof text);
     s_text (out, "redis", text);
     s_number (out, "primaries", primaries);
     s_number (out, "copies", copies);

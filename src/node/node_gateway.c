@@ -35,6 +35,35 @@ node_has_gateway (const zgrid_node_t *self)
     return *node_text (self, SETTING_gateway_endpoint) || node_shares_redis (self);
 }
 
+//  Only their port tells cluster clients from others (ADR 42). With gateway.endpoint they are sent there,
+//  as by release 0.1, whose firewalls may let nothing else through.
+bool
+node_sends_redis_to_storage (const zgrid_node_t *self)
+{
+    char *forward = node_forward_endpoint (self, 0);
+    bool in_view = !forward; // slots_plain_port recognizes the port by that
+    free (forward);
+    return in_view && node_shares_redis (self) && node_has_peers (self)
+           && !*node_text (self, SETTING_gateway_endpoint)
+           && strcmp (node_text (self, SETTING_gateway_redirect), "auto") == 0;
+}
+
+//  0: cluster clients have no port of their own there.
+static uint16_t
+s_storage_port (const zgrid_node_t *self, const char *host)
+{
+    return node_sends_redis_to_storage (self) && node_port (self->endpoint, host)
+               ? node_port (self->endpoints[0], host)
+               : 0;
+}
+
+uint16_t
+node_gateway_port (const zgrid_node_t *self, const char *host)
+{
+    uint16_t port = s_storage_port (self, host);
+    return port ? port : node_port (self->gateway_endpoint, host);
+}
+
 static void
 s_read (void *arg, bytes_t map, const bytes_t *keys, size_t count, buf_t *copy, gateway_found_t *found)
 {
@@ -124,6 +153,7 @@ s_config (const zgrid_node_t *self)
                                 .run_id = self->gateway_own->run_id,
                                 .endpoint_host = self->gateway_own->host,
                                 .port = node_port (self->endpoint, self->gateway_own->host),
+                                .cluster_port = s_storage_port (self, self->gateway_own->host),
                                 .started = actor_moment ().wall };
 }
 

@@ -282,6 +282,12 @@ bool
 //  True if Redis clients may come to the router's port.
 bool
     node_shares_redis (const zgrid_node_t *self);
+//  True if Redis Cluster clients are sent to the port of the first storage actor.
+bool
+    node_sends_redis_to_storage (const zgrid_node_t *self);
+//  The port that Redis Cluster clients are told with this host; 0: none.
+uint16_t
+    node_gateway_port (const zgrid_node_t *self, const char *host);
 //  Starts the gateway, if configured, after the actors that it uses.
 bool
     node_start_gateway (zgrid_node_t *self);

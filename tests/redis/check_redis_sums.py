@@ -8,6 +8,8 @@ import contextlib
 import json
 import os
 import shutil
+import ssl
+import tempfile
 
 import scripts
 import servers
@@ -81,10 +83,18 @@ def go_redis(address):
 
 
 def three(mode):
-    with Grid(copies=2, sets={"gateway.redirect": mode}) as grid, contextlib.ExitStack() as stack:
+    """mode: of gateway.redirect, with a gateway.endpoint; "default": neither is set."""
+    default = mode == "default"
+    sets = {} if default else {"gateway.redirect": mode}
+    with Grid(copies=2, sets=sets, shared=default) as grid, contextlib.ExitStack() as stack:
         grid.up(3)
         grid.wait_safe(3)
-        wires = [stack.enter_context(Wire(address)) for address in grid.addresses.values()]
+        with Wire(grid.address) as wire:
+            masters = {(master[0].decode(), master[1]) for _, _, master, *_ in wire.value("CLUSTER", "SLOTS")}
+            members = {member[0].decode() for member in wire.value("CLUSTER.MEMBERS")}
+        check(default or masters == set(grid.addresses.values()), "cluster clients are sent to %s" % masters)
+        check(members == {"%s:%d" % address for address in grid.addresses.values()}, "Olric's are sent to %s" % members)
+        wires = [stack.enter_context(Wire(address)) for address in masters]
         for key in KEYS:
             for wire in wires:
                 if wire.value("SET", key, 1) == b"OK":
@@ -101,13 +111,40 @@ def three(mode):
         redis_py(grid.address)
         node_js(grid.address)
         go_redis(grid.address)
-        if mode == "endpoint":
+        if mode != "always":
             plain = [stack.enter_context(Wire((node.host, node.client_port))) for node in grid.nodes.values()]
             same(plain, 3, "plain clients beside them")
             check(plain[0].value("MGET", *KEYS) == [b"1"] * len(KEYS), "plain clients are not redirected")
 
 
+def with_keys():
+    """The port of cluster clients asks for a user, and speaks TLS, as the other one does."""
+    with tempfile.TemporaryDirectory() as folder:
+        keys, key = os.path.join(folder, "keys"), os.path.join(folder, "admin.key")
+        run([BUILD + "/zgrid", "keys", "new", keys, "--members", "127.0.3.1", "--key", key])
+        run([BUILD + "/zgrid", "keys", "user", "app", "read:default", "--folder", keys, "--members", "127.0.3.1",
+             "--key", key + ".app"])
+        with open(key + ".app", encoding="ascii") as file:
+            secret = dict(line.split() for line in file)["secret"]
+        with servers.one_node(shared=True, **{"node.keys": keys}) as grid:
+            grid.add("n1")
+            check(grid.start("n1", "--set", "cluster.bootstrap=true").ready(), "no member")
+            with Wire(grid.address) as wire:
+                wire.value("AUTH", "app", secret)
+                host, port = wire.value("CLUSTER", "SLOTS")[0][2][:2]
+            check(port != grid.address[1], "cluster clients have no port of their own")
+            with Wire((host, port)) as wire:
+                certificate = os.path.join(keys, "tls.crt")
+                if os.path.exists(certificate):  # Built with TLS
+                    context = ssl.create_default_context(cafile=certificate)
+                    wire.socket = context.wrap_socket(wire.socket, server_hostname=host.decode())
+                check(wire.value("DBSIZE").startswith("NOAUTH"), "a stranger is served")
+                check(wire.value("AUTH", "app", secret) == b"OK" and wire.value("DBSIZE") == 0, "a user is not served")
+
+
 def scenario():
+    with_keys()
+    three("default")
     three("auto")
     three("always")
     three("endpoint")

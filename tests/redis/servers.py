@@ -68,14 +68,19 @@ def answers(address, seconds=20):
 
 
 class Grid(Cluster):
-    """Nodes with a gateway each. addresses: where Redis clients connect, by the node's name."""
+    """Nodes with a gateway each. addresses: where Redis clients connect, by the node's name. shared: at the port of
+    node.client, as without settings; else at a gateway.endpoint."""
 
-    def __init__(self, *, sets=(), **others):
+    def __init__(self, *, sets=(), shared=False, **others):
         super().__init__(sets=sets, **others)
+        self.shared = shared
         self.addresses = {}
 
     def start(self, name, *flags):
         node = self.nodes[name]
+        if self.shared:
+            self.addresses[name] = (node.host, node.client_port)
+            return super().start(name, *flags)
         if name not in self.addresses:
             self.addresses[name] = (node.host, cluster.free_ports(node.host, 1)[0])
         return super().start(name, "--set", "gateway.endpoint=tcp://%s:%d" % self.addresses[name], *flags)
@@ -92,10 +97,10 @@ class Grid(Cluster):
         return self.addresses[self.living[0].name]
 
 
-def one_node(**settings):
+def one_node(shared=False, **settings):
     """A grid of one node."""
     settings = {"cluster.copies": 1, "cluster.voters": 1, **settings}
-    return Grid(copies=1, voters=1, sets=settings)
+    return Grid(copies=1, voters=1, sets=settings, shared=shared)
 
 
 class Load:

@@ -424,6 +424,23 @@ START_TEST (members_are_told_with_their_slots)
 }
 END_TEST
 
+START_TEST (a_member_that_was_replaced_is_not_listed)
+{
+    s_open_cluster ();
+    for (unsigned replaced = 0; replaced < 2; replaced++) {
+        view_t *view = s_view ();
+        view->version += 1 + replaced;
+        for (uint32_t at = 0; at < view->members_count; at++)
+            view->members[at].status = view->members[at].id == S_NODE ? MEMBER_UP : MEMBER_SUSPECT;
+        if (replaced)
+            view->parts[1] = view->parts[0];
+        gateway_set_view (s_rig.gateway, &view);
+        ck_assert_uint_eq (strstr (s_ask ("CLUSTER NODES\r\n"), "two:6381") == NULL, replaced);
+    }
+    redis_rig_close (&s_rig);
+}
+END_TEST
+
 START_TEST (who_knows_the_cluster_is_sent_to_the_owner)
 {
     s_open_cluster ();
@@ -546,6 +563,7 @@ test_suite (void)
     tcase_add_test (tests, alone_a_node_has_all_slots);
     tcase_add_test (tests, keys_of_a_slot_are_told);
     tcase_add_test (tests, members_are_told_with_their_slots);
+    tcase_add_test (tests, a_member_that_was_replaced_is_not_listed);
     tcase_add_test (tests, who_knows_the_cluster_is_sent_to_the_owner);
     tcase_add_test (tests, long_lists_of_words_are_refused);
     tcase_add_test (tests, without_memory_each_command_is_answered);

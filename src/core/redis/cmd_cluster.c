@@ -253,19 +253,37 @@ s_add_node (redis_request_t *request, buf_t *out, const member_t *member)
     s_add_text (out, text);
 }
 
-static void
-s_add_runs (buf_t *out, const s_runs_t *all, node_id_t node)
+//  The first range of a master among sorted ones, or where it would be.
+static uint32_t
+s_first_run (const s_runs_t *all, node_id_t node)
 {
-    char text[32];
     uint32_t at = 0, end = all->count;
-    while (at < end) { // Its first range
+    while (at < end) {
         uint32_t middle = at + (end - at) / 2;
         if (all->runs[middle].master < node)
             at = middle + 1;
         else
             end = middle;
     }
-    for (; at < all->count && all->runs[at].master == node; at++) {
+    return at;
+}
+
+//  A member that has failed and was replaced is left out. As long as it is listed, Lettuce keeps commands
+//  for it until they time out, and asks it for its keys.
+static bool
+s_is_shown (const gateway_t *gateway, const s_runs_t *all, const member_t *member)
+{
+    uint32_t at = s_first_run (all, member->id);
+    bool has_slots = at < all->count && all->runs[at].master == member->id;
+    return member->id == gateway->config.node
+           || (member->gateway_port && (has_slots || member->status != MEMBER_SUSPECT));
+}
+
+static void
+s_add_runs (buf_t *out, const s_runs_t *all, node_id_t node)
+{
+    char text[32];
+    for (uint32_t at = s_first_run (all, node); at < all->count && all->runs[at].master == node; at++) {
         const slots_t *run = &all->runs[at];
         snprintf (text, sizeof text, run->first == run->last ? " %u" : " %u-%u", run->first, run->last);
         s_add_text (out, text);
@@ -288,7 +306,7 @@ cmd_cluster_nodes (redis_request_t *request)
     s_sort (&all);
     for (uint32_t at = 0; at < (view ? view->members_count : 1); at++) {
         const member_t *member = view ? &view->members[at] : NULL;
-        if (member && !member->gateway_port && member->id != gateway->config.node)
+        if (member && !s_is_shown (gateway, &all, member))
             continue;
         s_add_node (request, out, member);
         s_add_runs (out, &all, member ? member->id : gateway->config.node);

@@ -10,6 +10,7 @@
 #include "base/json.h"
 #include "commands.h"
 #include "gateway_impl.h"
+#include "slots.h"
 #include "args.h"
 
 #define S_HOUR_MS 3600000u // The longest lease
@@ -494,7 +495,7 @@ s_write_member (redis_request_t *request, node_id_t id)
     const member_t *member = gateway->view ? view_member (gateway->view, id) : NULL;
     char text[VIEW_HOST_MAX + 16];
     if (member)
-        snprintf (text, sizeof text, "%s:%u", member->host, (unsigned) member->gateway_port);
+        snprintf (text, sizeof text, "%s:%u", member->host, (unsigned) slots_plain_port (member));
     else
         snprintf (text, sizeof text, "%s:%u", gateway->config.endpoint_host, (unsigned) gateway->config.port);
     resp_write_text (request_writer (request), text);

@@ -52,6 +52,7 @@ typedef struct {
     const char *run_id;        // 40 hexadecimal digits
     const char *endpoint_host; // Address for clients; "": none
     uint32_t port;
+    uint32_t cluster_port;        // With REDIRECT_AUTO: all who come to it are cluster clients; 0: none
     uint64_t started;             // moment_t.wall
     uint8_t seed[HASH_SEED_SIZE]; // Random
     void (*execute) (struct request *request);  // commands_execute

@@ -68,8 +68,8 @@ redis_connection_forget_cluster (redis_connection_t *self)
 {
     const gateway_config_t *config = &self->gateway->config;
     const char *port = strrchr (self->local, ':');
-    self->clustered = self->adds_up = config->redirect == REDIRECT_ENDPOINT && port
-                                      && strtoul (port + 1, NULL, 10) == config->port;
+    uint32_t theirs = config->redirect == REDIRECT_ENDPOINT ? config->port : config->cluster_port;
+    self->clustered = self->adds_up = theirs && port && strtoul (port + 1, NULL, 10) == theirs;
     self->readonly = false;
 }
 

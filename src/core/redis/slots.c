@@ -68,6 +68,13 @@ slots_next (const view_t *view, node_id_t self, uint32_t *partition, slots_t *ru
     return true;
 }
 
+uint16_t
+slots_plain_port (const member_t *member)
+{
+    bool apart = member->actors && member->gateway_port && member->gateway_port == member->client_ports[0];
+    return apart ? member->router_port : member->gateway_port;
+}
+
 void
 slots_id (node_id_t node, char id[SLOTS_ID_SIZE + 1])
 {

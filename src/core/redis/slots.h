@@ -35,6 +35,11 @@ bool
 bool
     slots_same (const slots_t *one, const slots_t *other);
 
+//  The member's port for clients that do not know slots. gateway_port is for those that do: where it is a
+//  storage actor's, the others use the router's.
+uint16_t
+    slots_plain_port (const member_t *member);
+
 //  Formats a Redis node id: 40 digits and a zero; the first 16 hold our id.
 void
     slots_id (node_id_t node, char id[SLOTS_ID_SIZE + 1]);
