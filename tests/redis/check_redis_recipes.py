@@ -1,13 +1,15 @@
 #!/usr/bin/python3 -B
 """check_redis_recipes: current clients and frameworks, as programs use them: caches, sessions, locks, limits and
-pipelines (recipes/). With one node, and with three, of which one is killed: then they go on by themselves. Clients of a
-cluster that ask all members for their keys get every key once. recipes/install.sh installs them; `make interop` also
-those of Go, Java and Rust, and Olric's own client. LANGUAGES="Go Rust" takes some.
+pipelines (recipes/), and commands of every group (recipes/commands.txt). With one node, and with three, of which one is
+killed: then they go on by themselves. Clients of a cluster that ask all members for their keys get every key once. The
+gateways have their default settings. recipes/install.sh installs the clients; `make interop` also those of Go, Java and
+Rust, and Olric's own client. LANGUAGES="Go Rust" takes some.
 
 SPDX-License-Identifier: MPL-2.0
 """
 import contextlib
 import os
+import re
 import subprocess
 import threading
 
@@ -17,6 +19,7 @@ from wire import Wire
 
 FOLDER = os.path.abspath(os.environ.get("REDIS_RECIPES") or os.path.join(BUILD, "redis-recipes"))
 CALM = 5  # Rounds in a row
+COMMANDS = os.environ["COMMANDS"] = os.path.join(HERE, "recipes", "commands.txt")
 
 
 class Program(threading.Thread):
@@ -64,20 +67,22 @@ def of_languages():
                          NODE_PATH=os.path.join(FOLDER, "node", "node_modules")),
         "Go": there("go_recipes", os.path.join(FOLDER, "go_recipes")),
         "Olric": there("olric_recipes", os.path.join(FOLDER, "olric_recipes")),
-        "Java": there("java", "java", "-Xmx200m", "-cp", "%s/java:%s/java/*" % (FOLDER, FOLDER), "Recipes"),
+        "Java": there("java", "java", "-Xmx200m", "-XX:TieredStopAtLevel=1",
+                      "-cp", "%s/java:%s/java/*" % (FOLDER, FOLDER), "Recipes"),
         "Rust": there("rust", os.path.join(FOLDER, "rust", "debug", "redis-recipes")),
     }
     wanted = os.environ.get("LANGUAGES", " ".join(found)).split()
     return {language: one for language, one in found.items() if one and language in wanted}
 
 
-WITHOUT_SUMS = ("django", "django-redis", "connect-redis", "locks", "dmap")
+WITHOUT_SUMS = ("django", "django-redis", "connect-redis", "locks", "rueidislock", "redis_rate", "dmap", "redisson",
+                "spring-integration")
 LIBRARIES = {
     "Python": ["redis", "valkey", "django", "django-redis"],
     "Node.js": ["redis", "ioredis", "connect-redis"],
-    "Go": ["go-redis", "rueidis", "valkey-go", "locks"],
+    "Go": ["go-redis", "rueidis", "valkey-go", "locks", "rueidislock", "redis_rate"],
     "Olric": ["dmap"],
-    "Java": ["jedis", "lettuce", "spring"],
+    "Java": ["jedis", "lettuce", "spring", "redisson", "spring-integration"],
     "Rust": ["blocking", "async"],
 }
 
@@ -103,11 +108,11 @@ def running(grid, languages, kinds):
 
 def play(languages):
     say("%s, one node" % ", ".join(languages))
-    with servers.one_node() as grid:
+    with servers.one_node(shared=True) as grid:
         grid.up()
         with running(grid, languages, ["one"]):
             pass
-    with Grid(copies=2) as grid:
+    with Grid(copies=2, shared=True) as grid:
         grid.up(3)
         grid.wait_safe(3)
         with running(grid, languages, ["one", "cluster"]) as programs:
@@ -122,14 +127,12 @@ def play(languages):
 
 
 def count_keys(languages):
-    """Where all clients know clusters."""
-    with Grid(copies=2, sets={"gateway.redirect": "always"}) as grid:
+    with Grid(copies=2, shared=True) as grid:
         grid.up(3)
         grid.wait_safe(3)
-        with contextlib.ExitStack() as stack:
-            wires = [stack.enter_context(Wire(address)) for address in grid.addresses.values()]
+        with Wire(grid.address) as wire:
             for number in range(200):
-                check(any(wire.value("SET", "key:%d" % number, 1) == b"OK" for wire in wires), "SET")
+                check(wire.value("SET", "key:%d" % number, 1) == b"OK", "SET")
         for language, (command, environment) in languages.items():
             for library in LIBRARIES[language]:
                 if library not in WITHOUT_SUMS:
@@ -138,7 +141,17 @@ def count_keys(languages):
                     check(set(found) == {"200"}, "%s %s counts %s" % (language, library, found))
 
 
+def check_groups():
+    """No group of commands is forgotten."""
+    with open(os.path.join(servers.cluster.SOURCE, "src", "core", "redis", "command.def"), encoding="utf-8") as file:
+        groups = set(re.findall(r'^COMMAND \(\w+, "[^"]+",[^"]+"([a-z]+)"', file.read(), re.M))
+    with open(COMMANDS, encoding="ascii") as file:
+        listed = set(re.findall(r"^# ([a-z]+)$", file.read(), re.M))
+    check(groups == listed | {"transactions", "pubsub"}, "commands.txt has %s of %s" % (sorted(listed), sorted(groups)))
+
+
 def scenario():
+    check_groups()
     languages = of_languages()
     if not languages:
         servers.absent("redis-recipes (tests/redis/recipes/install.sh)")

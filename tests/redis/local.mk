@@ -5,7 +5,8 @@ EXTRA_DIST += tests/redis/servers.py tests/redis/transcript.py tests/redis/wire.
     tests/redis/node/install.sh tests/redis/node/script.js tests/redis/node/ioredis_script.js tests/redis/node/sums_script.js \
     tests/redis/node/node_redis_script.js tests/redis/go/go.mod \
     tests/redis/go/go.sum tests/redis/go/main.go tests/redis/go/load.go tests/redis/go/sums.go tests/redis/lines \
-    tests/redis/recipes/install.sh tests/redis/recipes/recipes.py tests/redis/recipes/node/package.json \
+    tests/redis/recipes/install.sh tests/redis/recipes/commands.txt tests/redis/recipes/recipes.py \
+    tests/redis/recipes/node/package.json \
     tests/redis/recipes/node/package-lock.json tests/redis/recipes/node/recipes.js tests/redis/recipes/go/go.mod \
     tests/redis/recipes/go/go.sum tests/redis/recipes/go/recipes.go \
     tests/redis/recipes/olric/go.mod tests/redis/recipes/olric/go.sum tests/redis/recipes/olric/main.go tests/redis/recipes/java/pom.xml \

@@ -7,6 +7,7 @@ set -e
 here=$(cd "$(dirname "$0")" && pwd)
 mkdir -p "${1:?a folder is missing}"
 folder=$(cd "$1" && pwd)
+#  Django 6 needs a newer Python than that of Debian 12
 python="redis==8.2.1 valkey==6.2.0 Django==5.2.20 django-redis==7.0.0"
 
 if [ "$(cat "$folder/python.installed" 2>/dev/null)" != "$python" ]; then

@@ -1,12 +1,14 @@
 #!/usr/bin/python3 -B
 """recipes: what programs in Python do with Redis, again and again: pages in a cache, sessions, locks, limits and
-pipelines. Arguments: redis|valkey|django|django-redis one|cluster HOST:PORT. Prints "good" for each round, or why it
-was not. With "sums", a client of the cluster prints how many keys SCAN, KEYS and DBSIZE find.
+pipelines, and the commands in the file that COMMANDS names. Arguments: redis|valkey|django|django-redis one|cluster
+HOST:PORT. Prints "good" for each round, or why it was not. With "sums", a client of the cluster prints how many keys SCAN,
+KEYS and DBSIZE find.
 
 SPDX-License-Identifier: MPL-2.0
 """
 import importlib
 import logging
+import os
 import sys
 import time
 
@@ -16,11 +18,23 @@ def equal(found, wanted):
         raise AssertionError("%r, not %r" % (found, wanted))
 
 
+def flat(reply):
+    """As commands.txt writes it."""
+    if isinstance(reply, dict):
+        reply = list(reply.items())
+    if isinstance(reply, (list, tuple)):
+        return " ".join(flat(part) for part in reply)
+    return "nil" if reply is None else str(int(reply) if isinstance(reply, bool) else reply)
+
+
 class Client:
     """redis-py, or valkey-py, which has another name for everything."""
 
     def __init__(self, package, kind, host, port):
         module = importlib.import_module(package)
+        self.module, self.cluster = module, kind != "one"
+        with open(os.environ["COMMANDS"], encoding="ascii") as file:
+            self.lines = [line.strip().split(" => ") for line in file if " => " in line]
         name = {"redis": "Redis", "valkey": "Valkey"}[package] + ("" if kind == "one" else "Cluster")
         self.one = getattr(module, name)(host=host, port=port, socket_timeout=20, decode_responses=True)
         self.allow = self.one.register_script("""
@@ -33,8 +47,47 @@ class Client:
         return (len(list(self.one.scan_iter(count=100))), len(self.one.keys("*", target_nodes="primaries")),
                 self.one.dbsize(target_nodes="primaries"))
 
+    def commands(self, tag):
+        for command, wanted in self.lines:
+            words = command.replace("@", tag).split()
+            if words[1:] and words[1].isupper():  # The library reads replies by the names of subcommands
+                words[:2] = [" ".join(words[:2])]
+            where = {"target_nodes": self.one.get_node_from_key(tag)} if self.cluster else {}
+            try:
+                found = flat(self.one.execute_command(*words, **where))
+            except self.module.ResponseError as fault:
+                found = str(fault)
+            if not (wanted[1:] in found if wanted[0] == "~" else found in wanted.split("|")):
+                raise AssertionError("%s: %s" % (command, found))
+
+    def transaction(self, key):
+        """A watched key that somebody else changes. The cluster client of valkey-py has no transactions."""
+        if self.cluster and self.module.__name__ == "valkey":
+            return
+        with self.one.pipeline(transaction=True) as pipe:
+            pipe.watch(key)
+            pipe.multi()
+            equal(pipe.set(key, 1, ex=60).incr(key).execute()[1], 2)
+            pipe.watch(key)
+            self.one.incr(key)
+            pipe.multi()
+            try:
+                equal(pipe.incr(key).execute(), "refused")
+            except self.module.WatchError:
+                equal(self.one.get(key), "3")
+
+    def messages(self, channel):
+        with self.one.pubsub() as subscriber:
+            subscriber.subscribe(channel)
+            equal(subscriber.get_message(timeout=20)["type"], "subscribe")
+            self.one.publish(channel, "hello")
+            equal(subscriber.get_message(timeout=20)["data"], "hello")
+
     def play(self, name):
         one = self.one
+        self.commands("{%s}" % name)
+        self.transaction(name + "watched")
+        self.messages(name + "news")
         equal(one.set(name + "page", "<html>", ex=60), True)
         equal(one.get(name + "page"), "<html>")
         one.set(name + "session", '{"user": 7}', ex=60)
@@ -108,7 +161,7 @@ def main():
         except Exception as fault:  # pylint: disable=broad-except
             print("%s: %s" % (type(fault).__name__, str(fault).replace("\n", " ")[:200]), flush=True)
         #  One round after the other for as long as members come and go, without filling the processors
-        time.sleep(0.02)
+        time.sleep(0.1)
 
 
 main()

@@ -1,24 +1,29 @@
-// recipes: what programs in Go do with Redis, again and again: a cache, locks, limits and pipelines. Arguments:
-// go-redis|rueidis|valkey-go|locks one|cluster HOST:PORT. Prints "good" for each round, or why it was not.
-// With "sums", a client of the cluster prints how many keys SCAN, KEYS and DBSIZE find.
+// recipes: what programs in Go do with Redis, again and again: a cache, sessions, locks, limits and pipelines, and the
+// commands in the file that COMMANDS names. Arguments: go-redis|rueidis|valkey-go|locks|rueidislock|redis_rate
+// one|cluster HOST:PORT. Prints "good" for each round, or why it was not. With "sums", a client of the cluster prints
+// how many keys SCAN, KEYS and DBSIZE find. The cluster clients of rueidis and valkey-go have their default options.
 // SPDX-License-Identifier: MPL-2.0
 
 package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"reflect"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
 
 	"github.com/bsm/redislock"
+	"github.com/go-redis/redis_rate/v10"
 	"github.com/go-redsync/redsync/v4"
 	"github.com/go-redsync/redsync/v4/redis/goredis/v9"
 	"github.com/redis/go-redis/v9"
 	"github.com/redis/rueidis"
+	"github.com/redis/rueidis/rueidislock"
 	"github.com/valkey-io/valkey-go"
 )
 
@@ -51,7 +56,61 @@ type store struct {
 	get  func(ctx context.Context, key string) string
 	del  func(ctx context.Context, key string) int64
 	eval func(ctx context.Context, script, key, word string) int64
-	many func(ctx context.Context, keys []string) []int64 // Increments all at once
+	many func(ctx context.Context, keys []string) []int64 // Increments all in a transaction
+	// Any command; words[key] is a key, unless that is the end. nil is no error.
+	send func(ctx context.Context, words []string, key int) (any, error)
+	// Subscribes, publishes, and returns the message that arrives.
+	echo func(ctx context.Context, channel string) string
+}
+
+// flat is a reply as commands.txt writes it.
+func flat(reply any) string {
+	var parts []string
+	switch value := reflect.ValueOf(reply); value.Kind() {
+	case reflect.Invalid:
+		return "nil"
+	case reflect.Slice:
+		for at := range value.Len() {
+			parts = append(parts, flat(value.Index(at).Interface()))
+		}
+	case reflect.Map:
+		for key, part := range value.Seq2() {
+			parts = append(parts, flat(key.Interface()), flat(part.Interface()))
+		}
+	default:
+		return fmt.Sprint(reply)
+	}
+	return strings.Join(parts, " ")
+}
+
+func (db store) commands(ctx context.Context, tag string) {
+	for line := range strings.Lines(string(must(os.ReadFile(os.Getenv("COMMANDS"))))) {
+		command, wanted, ok := strings.Cut(strings.TrimSpace(line), " => ")
+		if !ok {
+			continue
+		}
+		words := strings.Fields(strings.ReplaceAll(command, "@", tag))
+		key := slices.IndexFunc(append(words, tag), func(word string) bool { return strings.HasPrefix(word, tag) })
+		reply, fault := db.send(ctx, words, key)
+		found := flat(reply)
+		if fault != nil {
+			found = fault.Error()
+		}
+		part, some := strings.CutPrefix(wanted, "~")
+		if !(some && strings.Contains(found, part)) && !slices.Contains(strings.Split(wanted, "|"), found) {
+			panic(wrong{fmt.Errorf("%s: %s", command, found)})
+		}
+	}
+}
+
+// first waits for a message.
+func first(ctx context.Context, messages chan string) string {
+	select {
+	case message := <-messages:
+		return message
+	case <-ctx.Done():
+		return "no message"
+	}
 }
 
 func goRedis(db redis.UniversalClient) store {
@@ -79,6 +138,24 @@ func goRedis(db redis.UniversalClient) store {
 			}
 			return found
 		},
+		func(ctx context.Context, words []string, key int) (any, error) {
+			var args []any
+			for _, word := range words {
+				args = append(args, word)
+			}
+			reply, fault := db.Do(ctx, args...).Result()
+			if fault == redis.Nil {
+				return nil, nil
+			}
+			return reply, fault
+		},
+		func(ctx context.Context, channel string) string {
+			subscriber := db.Subscribe(ctx, channel)
+			defer subscriber.Close()
+			must(subscriber.Receive(ctx))
+			must(db.Publish(ctx, channel, "hello").Result())
+			return must(subscriber.ReceiveMessage(ctx)).Payload
+		},
 	}
 }
 
@@ -103,14 +180,32 @@ func rueidisOf(db rueidis.Client) store {
 			return must(scripts[script].Exec(ctx, db, []string{key}, []string{word}).AsInt64())
 		},
 		func(ctx context.Context, keys []string) (found []int64) {
-			commands := rueidis.Commands{}
+			commands := rueidis.Commands{db.B().Multi().Build()}
 			for _, key := range keys {
 				commands = append(commands, db.B().Incr().Key(key).Build())
 			}
-			for _, one := range db.DoMulti(ctx, commands...) {
-				found = append(found, must(one.AsInt64()))
+			return must(db.DoMulti(ctx, append(commands, db.B().Exec().Build())...)[len(commands)].AsIntSlice())
+		},
+		func(ctx context.Context, words []string, key int) (any, error) {
+			command := db.B().Arbitrary(words[:key]...)
+			if key < len(words) {
+				command = command.Keys(words[key]).Args(words[key+1:]...)
 			}
-			return found
+			reply, fault := db.Do(ctx, command.Build()).ToAny()
+			if rueidis.IsRedisNil(fault) {
+				return nil, nil
+			}
+			return reply, fault
+		},
+		func(ctx context.Context, channel string) string {
+			subscriber, end := db.Dedicate()
+			defer end()
+			messages := make(chan string, 1)
+			subscriber.SetPubSubHooks(rueidis.PubSubHooks{
+				OnMessage: func(found rueidis.PubSubMessage) { messages <- found.Message }})
+			must(0, subscriber.Do(ctx, db.B().Subscribe().Channel(channel).Build()).Error())
+			must(0, db.Do(ctx, db.B().Publish().Channel(channel).Message("hello").Build()).Error())
+			return first(ctx, messages)
 		},
 	}
 }
@@ -136,14 +231,32 @@ func valkeyOf(db valkey.Client) store {
 			return must(scripts[script].Exec(ctx, db, []string{key}, []string{word}).AsInt64())
 		},
 		func(ctx context.Context, keys []string) (found []int64) {
-			commands := valkey.Commands{}
+			commands := valkey.Commands{db.B().Multi().Build()}
 			for _, key := range keys {
 				commands = append(commands, db.B().Incr().Key(key).Build())
 			}
-			for _, one := range db.DoMulti(ctx, commands...) {
-				found = append(found, must(one.AsInt64()))
+			return must(db.DoMulti(ctx, append(commands, db.B().Exec().Build())...)[len(commands)].AsIntSlice())
+		},
+		func(ctx context.Context, words []string, key int) (any, error) {
+			command := db.B().Arbitrary(words[:key]...)
+			if key < len(words) {
+				command = command.Keys(words[key]).Args(words[key+1:]...)
 			}
-			return found
+			reply, fault := db.Do(ctx, command.Build()).ToAny()
+			if valkey.IsValkeyNil(fault) {
+				return nil, nil
+			}
+			return reply, fault
+		},
+		func(ctx context.Context, channel string) string {
+			subscriber, end := db.Dedicate()
+			defer end()
+			messages := make(chan string, 1)
+			subscriber.SetPubSubHooks(valkey.PubSubHooks{
+				OnMessage: func(found valkey.PubSubMessage) { messages <- found.Message }})
+			must(0, subscriber.Do(ctx, db.B().Subscribe().Channel(channel).Build()).Error())
+			must(0, db.Do(ctx, db.B().Publish().Channel(channel).Message("hello").Build()).Error())
+			return first(ctx, messages)
 		},
 	}
 }
@@ -194,6 +307,11 @@ func sums(library, address string) (scan, keys, size int64) {
 }
 
 func (db store) play(ctx context.Context, name string) {
+	db.commands(ctx, "{"+name+"}")
+	equal(db.echo(ctx, name+"news"), "hello")
+	equal(db.set(ctx, name+"session", `{"user":7}`, true), true)
+	equal(must(db.send(ctx, []string{"GETEX", name + "session", "EX", "1200"}, 1)), `{"user":7}`)
+	equal(db.del(ctx, name+"session"), int64(1))
 	equal(db.set(ctx, name+"page", "<html>", false), true)
 	equal(db.get(ctx, name+"page"), "<html>")
 	equal(db.del(ctx, name+"page"), int64(1))
@@ -232,6 +350,45 @@ func locks(db redis.UniversalClient) func(ctx context.Context, name string) {
 	}
 }
 
+// notifiedLock is that of rueidislock, which waits for CLIENT TRACKING to report that a lock is free.
+func notifiedLock(option rueidis.ClientOption) func(ctx context.Context, name string) {
+	// By default it waits 20 ms for a reply, which a busy machine does not keep
+	options := rueidislock.LockerOption{ClientOption: option, TryNextAfter: 5 * time.Second}
+	other := must(rueidislock.NewLocker(options))
+	options.NoLoopTracking = true
+	one := must(rueidislock.NewLocker(options))
+	return func(ctx context.Context, name string) {
+		_, unlock, fault := one.WithContext(ctx, name)
+		must(0, fault)
+		defer unlock()
+		if _, _, fault = other.TryWithContext(ctx, name); !errors.Is(fault, rueidislock.ErrNotLocked) {
+			panic(wrong{fmt.Errorf("two have the lock: %v", fault)})
+		}
+		taken := make(chan string, 1)
+		go func() {
+			_, unlock, fault := other.WithContext(ctx, name)
+			if fault == nil {
+				unlock()
+			}
+			taken <- fmt.Sprint(fault)
+		}()
+		unlock()
+		equal(first(ctx, taken), "<nil>")
+	}
+}
+
+// rate is the limiter of redis_rate.
+func rate(db redis.UniversalClient) func(ctx context.Context, name string) {
+	limiter := redis_rate.NewLimiter(db)
+	return func(ctx context.Context, name string) {
+		for _, allowed := range []int{1, 1, 0} {
+			equal(must(limiter.Allow(ctx, name, redis_rate.PerHour(2))).Allowed, allowed)
+		}
+		must(0, limiter.Reset(ctx, name))
+		equal(must(limiter.AllowAtMost(ctx, name, redis_rate.PerHour(2), 5)).Allowed, 2)
+	}
+}
+
 func connect(library string, cluster bool, address string) func(ctx context.Context, name string) {
 	switch library {
 	case "rueidis":
@@ -240,10 +397,15 @@ func connect(library string, cluster bool, address string) func(ctx context.Cont
 	case "valkey-go":
 		return valkeyOf(must(valkey.NewClient(valkey.ClientOption{
 			InitAddress: []string{address}, ForceSingleClient: !cluster}))).play
+	case "rueidislock":
+		return notifiedLock(rueidis.ClientOption{InitAddress: []string{address}, ForceSingleClient: !cluster})
 	}
 	db := redis.NewUniversalClient(&redis.UniversalOptions{Addrs: []string{address}, IsClusterMode: cluster})
-	if library == "locks" {
+	switch library {
+	case "locks":
 		return locks(db)
+	case "redis_rate":
+		return rate(db)
 	}
 	return goRedis(db).play
 }
@@ -252,8 +414,8 @@ func round(play func(ctx context.Context, name string), name string) (said strin
 	ctx, end := context.WithTimeout(context.Background(), 20*time.Second)
 	defer end()
 	defer func() {
-		if fault, ok := recover().(wrong); ok {
-			said = strings.ReplaceAll(fault.Error(), "\n", " ")
+		if fault := recover(); fault != nil {
+			said = strings.ReplaceAll(fmt.Sprint(fault), "\n", " ")
 		}
 	}()
 	play(ctx, name)
@@ -268,6 +430,6 @@ func main() {
 	play := connect(os.Args[1], os.Args[2] == "cluster", os.Args[3])
 	for number := 1; ; number++ {
 		fmt.Println(round(play, fmt.Sprintf("go:%s:%s:%d:", os.Args[1], os.Args[2], number)))
-		time.Sleep(20 * time.Millisecond)
+		time.Sleep(100 * time.Millisecond)
 	}
 }

@@ -1,6 +1,6 @@
 //  recipes: what programs in Node.js do with Redis, again and again: sessions of Express, a cache, locks, limits and
-//  pipelines. Arguments: redis|ioredis|connect-redis one|cluster HOST:PORT. Prints "good" for each round, or why it was
-//  not.
+//  pipelines, and the commands in the file that COMMANDS names. Arguments: redis|ioredis|connect-redis one|cluster
+//  HOST:PORT. Prints "good" for each round, or why it was not.
 //  With "sums", a client of the cluster prints how many keys SCAN, KEYS and DBSIZE find.
 //  SPDX-License-Identifier: MPL-2.0
 'use strict';
@@ -15,6 +15,24 @@ const ALLOW = `local count = redis.call('INCR', KEYS[1])
   if count == 1 then redis.call('EXPIRE', KEYS[1], 60) end
   return count <= tonumber(ARGV[1]) and 1 or 0`;
 const NUMBERS = Array.from({ length: 20 }, (_, number) => number);
+const LINES = require('fs').readFileSync(process.env.COMMANDS, 'ascii').split('\n')
+  .filter((line) => line.includes(' => ')).map((line) => line.split(' => '));
+
+//  A reply as commands.txt writes it
+function flat(reply) {
+  if (reply === null)
+    return 'nil';
+  if (typeof reply !== 'object')
+    return String(reply);
+  return (Array.isArray(reply) ? reply : Object.entries(reply)).map(flat).join(' ');
+}
+
+//  The result of a promise, which may never come when a member has died
+function soon(promise) {
+  return Promise.race([promise, new Promise((_, reject) => {
+    setTimeout(reject, 20000, new Error('no message')).unref();
+  })]);
+}
 
 //  What ioredis and node-redis say differently
 async function ioredis() {
@@ -27,14 +45,21 @@ async function ioredis() {
       return one.nodes('master').map((node) => ({
         scan: () => node.scanStream({ count: 100 }), keys: () => node.keys('*'), size: () => node.dbsize() }));
     },
+    send: (_, words) => one.call(...words),
+    subscribe: async (channel, receive) => {
+      const other = one.duplicate();
+      other.on('error', () => {}).on('message', (_, message) => receive(message));
+      await other.subscribe(channel);
+      return () => other.disconnect();
+    },
+    publish: (channel, message) => one.publish(channel, message),
     set: (key, value, ...more) => one.set(key, value, ...more),
     get: (key) => one.get(key),
     expire: async (key, time) => Boolean(await one.expire(key, time)),
     del: (key) => one.del(key),
     run: (script, key, word) => one.eval(script, 1, key, word),
-    //  A pipeline of a cluster has one slot
     many: async (keys) => {
-      const pipe = kind === 'cluster' ? one.pipeline() : one.multi();
+      const pipe = one.multi();
       keys.forEach((key) => pipe.incr(key));
       return (await pipe.exec()).map(([, reply]) => reply);
     },
@@ -58,6 +83,13 @@ async function nodeRedis() {
       const node = await one.nodeClient(master);
       return { scan: () => node.scanIterator({ COUNT: 100 }), keys: () => node.keys('*'), size: () => node.dbSize() };
     })),
+    send: (key, words) => (kind === 'one' ? one.sendCommand(words) : one.sendCommand(key, false, words)),
+    subscribe: async (channel, receive) => {
+      const other = await connected();
+      await other.subscribe(channel, receive);
+      return () => other.destroy();
+    },
+    publish: (channel, message) => one.publish(channel, message),
     set: (key, value, ...more) => one.set(key, value, options(more)),
     get: (key) => one.get(key),
     expire: async (key, time) => Boolean(await one.expire(key, time)),
@@ -79,16 +111,40 @@ async function sums(one) {
   process.exit(0);
 }
 
+async function commands(one, tag) {
+  for (const [command, wanted] of LINES) {
+    const found = await one.send(tag, command.replaceAll('@', tag).split(' ')).then(flat, (fault) => fault.message);
+    assert.ok(wanted[0] === '~' ? found.includes(wanted.slice(1)) : wanted.split('|').includes(found), `${command}: ${found}`);
+  }
+}
+
+async function messages(one, channel) {
+  let receive;
+  const received = new Promise((resolve) => { receive = resolve; });
+  const end = await soon(one.subscribe(channel, receive));
+  try {
+    await one.publish(channel, 'hello');
+    equal(await soon(received), 'hello');
+  } finally {
+    end();
+  }
+}
+
 async function recipes(one, name) {
+  await commands(one, `{${name}}`);
+  await messages(one, `${name}news`);
+  equal(await one.set(`${name}session`, '{"user":7}', 'EX', 60), 'OK');
+  equal(await one.expire(`${name}session`, 1200), true);
+  equal(await one.del(`${name}session`), 1);
   equal(await one.set(`${name}page`, '<html>', 'EX', 60), 'OK');
   equal(await one.get(`${name}page`), '<html>');
-  equal(await one.expire(`${name}page`, 100), true);
   equal(await one.set(`${name}lock`, 'me', 'PX', 20000, 'NX'), 'OK');
   equal(await one.set(`${name}lock`, 'you', 'PX', 20000, 'NX'), null);
   equal(await one.run(RELEASE, `${name}lock`, 'you'), 0);
   equal(await one.run(RELEASE, `${name}lock`, 'me'), 1);
   for (const allowed of [1, 1, 0])
     equal(await one.run(ALLOW, `${name}limit`, '2'), allowed);
+  //  A transaction of a client of the cluster has one slot
   const keys = NUMBERS.map((number) => (kind === 'cluster' ? `{${name}}${number}` : `${name}${number}`));
   equal(await one.many(keys), NUMBERS.map(() => 1));
   equal(await one.del(keys[0]), 1);
@@ -96,7 +152,9 @@ async function recipes(one, name) {
 
 //  Sessions of Express: what its middleware asks of its store
 async function sessions() {
-  const { RedisStore } = require('connect-redis');
+  //  It is a module of ECMAScript, and those are not looked for in NODE_PATH
+  const folder = `${process.env.NODE_PATH}/connect-redis`;
+  const { RedisStore } = await import(`${folder}/${require(`${folder}/package.json`).exports['.'].import}`);
   const store = new RedisStore({ client: await connected(), prefix: `sessions:${kind}:`, ttl: 100 });
   const call = (method, ...words) => new Promise((resolve, reject) => {
     store[method](...words, (fault, found) => (fault ? reject(fault) : resolve(found)));
@@ -126,7 +184,7 @@ async function main() {
     } catch (fault) {
       console.log(String(fault).replace(/\n/g, ' ').slice(0, 300));
     }
-    await new Promise((resolve) => { setTimeout(resolve, 20); });
+    await new Promise((resolve) => { setTimeout(resolve, 100); });
   }
 }
 

@@ -61,7 +61,7 @@ func entries(ctx context.Context, maps olric.DMap) {
 		found := must(maps.Get(ctx, fmt.Sprint("key", at)))
 		equal(must(found.Int()), at)
 		left := time.Until(time.UnixMilli(found.TTL()))
-		equal(left > 0 && left <= time.Minute, true)
+		equal(left > 0 && left < time.Minute+time.Second, true) // Clocks of the server are rounded
 	}
 	fails(maps.Put(ctx, "key0", 1, olric.NX()), olric.ErrKeyFound)
 	fails(maps.Put(ctx, "absent", 1, olric.XX()), olric.ErrKeyNotFound)

@@ -1,7 +1,7 @@
 //! The same with tokio. These connections are kept: they look for new owners, and connect again, by themselves.
 //!
 //! SPDX-License-Identifier: MPL-2.0
-use super::{equal, Outcome, ALLOW, RELEASE};
+use super::{answered, commands, equal, Outcome, ALLOW, RELEASE};
 use redis::{aio::ConnectionLike, cluster::ClusterClient, AsyncCommands, Client, Script};
 use std::time::Duration;
 
@@ -11,6 +11,9 @@ async fn play<C: ConnectionLike + AsyncCommands>(one: &mut C, name: &str) -> Out
     equal(one.get(&page).await, "<html>".to_string())?;
     equal(one.expire(&page, 100).await, true)?;
     equal(one.del(&page).await, 1)?;
+    for (command, wanted) in commands(name) {
+        answered(command.query_async(one).await, &wanted)?;
+    }
     equal(one.set_nx(&lock, "me").await, true)?;
     equal(one.set_nx(&lock, "you").await, false)?;
     let (release, allow) = (Script::new(RELEASE), Script::new(ALLOW));
@@ -31,7 +34,7 @@ async fn repeat<C: ConnectionLike + AsyncCommands>(mut one: C, kind: &str) {
     for number in 1.. {
         let outcome = play(&mut one, &format!("rust:async:{kind}:{number}:")).await;
         println!("{}", outcome.err().map_or("good".to_string(), |fault| fault.replace('\n', " ")));
-        tokio::time::sleep(Duration::from_millis(20)).await;
+        tokio::time::sleep(Duration::from_millis(100)).await;
     }
 }
 

@@ -1,12 +1,12 @@
-//! What programs in Rust do with Redis, again and again: a cache, locks, limits and pipelines. Arguments:
-//! blocking|async one|cluster HOST:PORT. Prints "good" for each round, or why it was not. With "sums", a client of the
-//! cluster prints how many keys KEYS and DBSIZE find.
+//! What programs in Rust do with Redis, again and again: a cache, sessions, locks, limits and pipelines, and the
+//! commands in the file that COMMANDS names. Arguments: blocking|async one|cluster HOST:PORT. Prints "good" for each
+//! round, or why it was not. With "sums", a client of the cluster prints how many keys KEYS and DBSIZE find.
 //!
 //! SPDX-License-Identifier: MPL-2.0
 use redis::{cluster::ClusterClient, cluster::ClusterConnection, cluster::ClusterPipeline, Client, Commands, Connection,
-            RedisResult, Script};
+            Cmd, RedisResult, Script, Value};
 mod asynchronous;
-use std::{env, fmt::Debug, thread, time::Duration};
+use std::{env, fmt::Debug, fs, thread, time::Duration};
 
 const RELEASE: &str =
     "if redis.call('get',KEYS[1]) == ARGV[1] then return redis.call('del',KEYS[1]) else return 0 end";
@@ -21,6 +21,51 @@ fn equal<T: PartialEq + Debug>(found: RedisResult<T>, wanted: T) -> Outcome {
         Ok(found) => Err(format!("{found:?}, not {wanted:?}")),
         Err(fault) => Err(fault.to_string()),
     }
+}
+
+/// A reply as commands.txt writes it.
+fn flat(reply: &Value) -> String {
+    match reply {
+        Value::Nil => "nil".to_string(),
+        Value::Array(parts) => parts.iter().map(flat).collect::<Vec<_>>().join(" "),
+        //  What each member has answered
+        Value::Map(parts) => flat(&parts[0].1),
+        other => redis::from_redis_value_ref(other).unwrap_or_else(|fault| fault.to_string()),
+    }
+}
+
+/// The lines of commands.txt: a command, and its reply.
+fn commands(name: &str) -> Vec<(Cmd, String)> {
+    let text = fs::read_to_string(env::var("COMMANDS").expect("COMMANDS")).expect("a file");
+    let line = |(words, wanted): (&str, &str)| {
+        let mut command = Cmd::new();
+        command.arg(words.replace('@', &format!("{{{name}}}")).split(' ').collect::<Vec<_>>());
+        (command, wanted.to_string())
+    };
+    text.lines().filter_map(|text| text.split_once(" => ")).map(line).collect()
+}
+
+fn answered(reply: RedisResult<Value>, wanted: &str) -> Outcome {
+    let found = reply.map_or_else(|fault| fault.to_string(), |value| flat(&value));
+    match wanted.strip_prefix('~') {
+        Some(part) if found.contains(part) => Ok(()),
+        None if wanted.split('|').any(|form| form == found) => Ok(()),
+        _ => Err(format!("{found}, not {wanted}")),
+    }
+}
+
+/// Subscribes at the address of the program, which blocking cluster clients leave to a plain one.
+fn echo(channel: &str, publish: impl FnOnce() -> RedisResult<()>) -> RedisResult<String> {
+    let mut connection = Client::open(url())?.get_connection()?;
+    let mut subscriber = connection.as_pubsub();
+    subscriber.set_read_timeout(Some(Duration::from_secs(20)))?;
+    subscriber.subscribe(channel)?;
+    publish()?;
+    subscriber.get_message()?.get_payload()
+}
+
+fn url() -> String {
+    format!("redis://{}/", env::args().nth(3).expect("an address"))
 }
 
 /// Increments all keys at once: in a transaction, or at their nodes.
@@ -53,8 +98,14 @@ fn play<C: redis::ConnectionLike + Many>(one: &mut C, name: &str) -> Outcome {
     let (page, lock, limit) = (format!("{name}page"), format!("{name}lock"), format!("{name}limit"));
     equal(one.set_ex(&page, "<html>", 60), "OK".to_string())?;
     equal(one.get(&page), "<html>".to_string())?;
-    equal(one.expire(&page, 100), true)?;
-    equal(one.del(&page), 1)?;
+    let (session, news) = (format!("{name}session"), format!("{name}news"));
+    equal(one.set_ex(&session, "{\"user\":7}", 60), "OK".to_string())?;
+    equal(one.expire(&session, 1200), true)?;
+    equal(one.del(&session), 1)?;
+    equal(echo(&news, || one.publish(&news, "hello")), "hello".to_string())?;
+    for (command, wanted) in commands(name) {
+        answered(command.query(one), &wanted)?;
+    }
     equal(one.set_nx(&lock, "me"), true)?;
     equal(one.set_nx(&lock, "you"), false)?;
     let (release, allow) = (Script::new(RELEASE), Script::new(ALLOW));
@@ -84,13 +135,13 @@ fn repeat<C: redis::ConnectionLike + Many>(name: &str, connect: impl Fn() -> Red
         };
         println!("{}", outcome.err().map_or("good".to_string(), |fault| fault.replace('\n', " ")));
         // One round after the other for as long as members come and go, without filling the processors
-        thread::sleep(Duration::from_millis(20));
+        thread::sleep(Duration::from_millis(100));
     }
 }
 
 fn main() {
     let args: Vec<String> = env::args().collect();
-    let (library, kind, url) = (&args[1], &args[2], format!("redis://{}/", args[3]));
+    let (library, kind, url) = (&args[1], &args[2], url());
     if library == "async" {
         asynchronous::run(kind, url);
     } else if kind == "one" {
