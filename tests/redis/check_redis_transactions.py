@@ -1,6 +1,7 @@
 #!/usr/bin/python3 -B
 """check_redis_transactions: transactions over several slots, at a node alone, and at three members of which one is killed:
-nobody sees a part of one, and nothing is lost of what was moved between accounts.
+nobody sees a part of one, and nothing is lost of what was moved between accounts. Neither is there a part
+of one whose client has died.
 
 SPDX-License-Identifier: MPL-2.0
 """
@@ -10,7 +11,7 @@ import threading
 
 import servers
 from servers import Grid, check, cluster, say, wait
-from wire import Closed, Error, Wire
+from wire import Closed, Error, Wire, request
 
 GROUP = ["group:%d" % number for number in range(6)]
 ACCOUNTS = ["account:%d" % number for number in range(10)]
@@ -90,7 +91,22 @@ def end(grid, workers):
         sum(worker.done for worker in workers), sum(worker.changed for worker in workers))
 
 
+def abandoned(grid):
+    """Clients end at any byte of a transaction, or before they have its reply. Others can use its keys afterwards."""
+    whole = request("MULTI") + b"".join(request("SET", key, "new") for key in GROUP) + request("EXEC")
+    with Wire(grid.address) as wire:
+        for size in [*range(1, len(whole), 23), len(whole) - 1, *[len(whole)] * 5]:
+            check(transaction(wire, *[("SET", key, "old") for key in GROUP]) == [b"OK"] * len(GROUP), "keys are held")
+            with Wire(grid.address) as dying:
+                dying.ask("PING")
+                dying.send(whole[:size])
+            wait("the end of a client", lambda: len(wire.value("CLIENT", "LIST").splitlines()) == 1, 20)
+            found = set(transaction(wire, *[("GET", key) for key in GROUP]))
+            check(found == {b"old"} or (found == {b"new"} and size == len(whole)), "after %d bytes: %r" % (size, found))
+
+
 def begin(grid):
+    abandoned(grid)
     with Wire(grid.address) as wire:
         check(transaction(wire, *[("SET", key, START) for key in ACCOUNTS]) == [b"OK"] * len(ACCOUNTS), "accounts")
     workers = [Worker(grid, number) for number in range(6)]
