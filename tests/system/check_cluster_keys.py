@@ -7,6 +7,7 @@ import contextlib
 import itertools
 import os
 import re
+import signal
 import socket
 import struct
 import subprocess
@@ -317,6 +318,10 @@ def check_removed(cluster, keys, admin, user):
         check(link.recv(100) == b"+OK\r\n", "AUTH")
     with open(path, encoding="utf-8") as file:
         users = file.read()
+    with open(path, "a", encoding="utf-8") as file:
+        file.write("other key=12 read:*\n")
+    cluster.living[0].send(signal.SIGHUP)
+    wait("the mistake is reported", lambda: "keys and users stay as they were" in log_of(cluster.living[0]), 20)
     with open(path, "w", encoding="utf-8") as file:
         file.write(re.sub(r"(?m)^(%s key=)\w+" % fields["user"], r"\g<1>" + os.urandom(32).hex(), users))
     check(writer.ask("INCR", "default", "count").status == zgp.OK, "INCR")

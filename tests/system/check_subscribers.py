@@ -15,7 +15,7 @@ import msgpack
 import zmq
 from zmq.utils import z85
 
-from cluster import BUILD, PATIENCE, check
+from cluster import BUILD, PATIENCE, check, zgp
 
 HOST, WAIT = "127.0.0.1", 20 * PATIENCE
 
@@ -251,7 +251,35 @@ def check_keys(folder):
             check(sub.is_closed(), "who has other rights stays connected")
 
 
+def check_two_server_keys(folder):
+    """At the port of ZeroMQ's own socket, too: either key is served, and a forbidden channel ends the connection."""
+    keys, file = os.path.join(folder, "keys"), os.path.join(folder, "news.key")
+    old = words_of(file)
+    tool("keys", "server", "add", keys)
+    tool("keys", "server", "update", file, "--folder", keys)
+    check(old["server"] != words_of(file)["server"], "the key file is as it was")
+    for optional in "no", "yes":
+        with server("--set", "node.keys=" + keys, "--set", "node.keys_optional=" + optional, "--set",
+                    "pubsub.endpoint=tcp://%s:*" % HOST) as words:
+            for user in old, words_of(file):
+                with zmq.Context() as context:
+                    secret = z85.encode(bytes.fromhex(user["secret"]))
+                    context.curve_serverkey = z85.encode(bytes.fromhex(user["server"]))
+                    context.curve_publickey, context.curve_secretkey, context.linger = zmq.curve_public(secret), secret, 0
+                    with zgp.Peer(context, words["client"], WAIT) as peer:
+                        endpoint = peer.ask("HELLO").value["pubsub"]
+                    check(endpoint != words["client"], endpoint)
+                    with context.socket(zmq.SUB) as sub, sub.get_monitor_socket(zmq.EVENT_DISCONNECTED) as monitor:
+                        sub.connect(endpoint)
+                        sub.subscribe(b"stoken\0")
+                        check(sub.poll(WAIT * 1000) and not monitor.poll(0), "no answer to a token")
+                        sub.subscribe(b"cweather\0")
+                        check(monitor.poll(WAIT * 1000), "a user without the right stays subscribed")
+                        sub.disable_monitor()
+
+
 if __name__ == "__main__":
     check_plain()
     with tempfile.TemporaryDirectory() as place:
         check_keys(place)
+        check_two_server_keys(place)

@@ -324,6 +324,11 @@ def check_renewal(node):
     if shutil.which("openssl"):
         run("openssl", "x509", "-in", files[0], "-signkey", files[1], "-days", "-1", "-out", files[0] + ".old")
         os.replace(files[0] + ".old", files[0])
+        with subprocess.Popen([BUILD + "/zgridd", "--client", "tcp://%s:0" % HOST, "--set", "node.keys=" + node.keys],
+                              stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True) as other:
+            ready = other.stdout.readline()
+            other.terminate()
+            check(ready.startswith("ready") and "has expired on" in other.communicate()[1], "a start with it")
         refused("tls.crt: the certificate has expired on")
     node.reload()
     link.close()
