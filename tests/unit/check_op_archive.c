@@ -9,6 +9,7 @@
 #include "lib/rig.h"
 #include "lib/test.h"
 #include "replication/archive.h"
+#include "replication/log_entry.h"
 #include "replication/snapshot_chunk.h"
 
 #define KEYS 3000
@@ -290,6 +291,31 @@ START_TEST (what_is_restored_is_the_same_on_all_copies_and_keeps_its_version)
 }
 END_TEST
 
+//  As the log is read back from a disk, when the time to live that the backup had is long over.
+START_TEST (what_was_restored_and_then_prolonged_is_not_lost)
+{
+    buf_t chunk = BUF_INIT, log = BUF_INIT;
+    const bytes_t none = bytes_of (NULL, 0);
+    s_add (&chunk, "a", "1", 77, 5000);
+    size_t begin = log_entry_begin (&log);
+    log_entry_change (&log, CHANGE_RESTORE, bytes_str ("map"), none, buf_bytes (&chunk), none, 6000);
+    log_entry_end (&log, begin);
+    begin = log_entry_begin (&log);
+    log_entry_change (&log, CHANGE_DEADLINE, bytes_str ("map"), bytes_str ("a"), none, none, 0);
+    log_entry_end (&log, begin);
+    const journal_record_t record = {
+        .what = JOURNAL_ENTRIES, .number = 100, .count = 2, .body = buf_bytes (&log)
+    };
+    storage_config_t config = rig_config (1, 1);
+    storage_t *storage = storage_new (&config, NULL);
+    ck_assert (storage_restore (storage, &record, &(restore_clock_t) { 1000, 1000 }));
+    ck_assert_uint_eq (storage_stats (storage)->entries, 1);
+    storage_destroy (&storage);
+    buf_clear (&chunk);
+    buf_clear (&log);
+}
+END_TEST
+
 START_TEST (entries_are_refused_unless_the_partition_has_begun_anew)
 {
     buf_t chunk = BUF_INIT;
@@ -324,6 +350,7 @@ test_suite (void)
     tcase_add_test (tests, one_reader_at_a_time);
     tcase_add_test (tests, a_map_that_is_destroyed_ends_the_reading);
     tcase_add_test (tests, what_is_restored_is_the_same_on_all_copies_and_keeps_its_version);
+    tcase_add_test (tests, what_was_restored_and_then_prolonged_is_not_lost);
     tcase_add_test (tests, entries_are_refused_unless_the_partition_has_begun_anew);
     suite_add_tcase (suite, tests);
     return suite;

@@ -142,12 +142,12 @@ static bool
 s_store_entry (storage_t *self, store_t *store, const snapshot_chunk_entry_t *item, uint64_t passed,
                uint64_t now)
 {
-    if (item->left && item->left <= passed)
-        return true; // It has expired meanwhile
     place_t place = store_find (store, hash_key (&self->secret, item->key), item->key);
     if (place.entry && entry_version (place.entry) >= item->version)
         return true;
-    uint64_t deadline = replica_deadline (now, item->left ? item->left - passed : 0);
+    //  Also what has expired meanwhile: only the primary removes it, and a later entry may have prolonged it
+    uint64_t left = item->left == 0 ? 0 : item->left > passed ? item->left - passed : 1;
+    uint64_t deadline = replica_deadline (now, left);
     return store_set (store, &place, item->value, bytes_of (NULL, 0), item->version, deadline,
                       storage_access_before (self, (uint64_t) item->age << ACCESS_CLOCK_TICK_SHIFT));
 }
