@@ -430,7 +430,7 @@ s_exec (s_exec_t *self)
     else {
         s_run (self, &replies);
         if (self->records > 1 && self->ends && call->partition->sequence == call->before)
-            s_refuse (call, ZGRID_NOMEM, "out of memory");
+            call_refuse_halt (call); // Nothing could be logged
         else
             s_reply (call, self->records, &replies);
         buf_clear (&replies);
