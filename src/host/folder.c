@@ -292,7 +292,9 @@ s_identify (folder_t *self, bool adopt, buf_t *why)
     self->copied = self->self.inode != s_inode (self)
                    || memcmp (self->self.machine, machine, sizeof machine) != 0;
     return !self->copied || adopt
-           || folder_say (why, "%s was copied. Is the original gone for good? Start once with --adopt",
+           || folder_say (why,
+                          "%s was copied. Is the original gone for good? Start once with --adopt. "
+                          "Else start with an empty folder",
                           self->path);
 }
 

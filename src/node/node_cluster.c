@@ -374,7 +374,8 @@ zgrid_node_state (zgrid_node_t *self)
         zstr_free (&why);
         return ZGRID_CLUSTER_MISMATCH;
     }
-    if (self->journal_status.failed && node_has_peers (self)) {
+    //  Durability 25: with the last copy of a partition it stays, and serves reads
+    if (self->journal_status.failed && node_has_peers (self) && !atomic_load (&self->status.last_copy)) {
         node_fail (self, "storage.path cannot be written: this member ends, and others take over");
         return ZGRID_CLUSTER_MISMATCH;
     }

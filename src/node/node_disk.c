@@ -89,6 +89,26 @@ node_open_disk (zgrid_node_t *self)
     return s_may_found (self);
 }
 
+static void
+s_log_damage (zgrid_node_t *self)
+{
+    const journal_load_t *disk = &self->disk;
+    const buf_t *found = &disk->damage.found;
+    char text[1200];
+    uint32_t copies = 0;
+    if (found->size == 0)
+        return;
+    for (uint32_t at = 0; disk->member && at < self->partitions; at++)
+        copies += disk->damage.places[at].hit && part_has (&disk->view->parts[at], self->id);
+    if (disk->member && view_copies (disk->view) > 1)
+        snprintf (text, sizeof text, "%.*s: %" PRIu32 " partitions are fetched from other members",
+                  (int) found->size, (const char *) found->data, copies);
+    else
+        snprintf (text, sizeof text, "%.*s: went on without what is damaged", (int) found->size,
+                  (const char *) found->data);
+    log_line (self->log, LEVEL_WARNING, text, NULL);
+}
+
 bool
 node_read_disk (zgrid_node_t *self)
 {
@@ -105,9 +125,7 @@ node_read_disk (zgrid_node_t *self)
         entries += storage_stats (self->storages[index])->entries;
     snprintf (count, sizeof count, "%" PRIu64, entries);
     snprintf (milliseconds, sizeof milliseconds, "%" PRIu64, actor_boot () - self->disk_config.now.now);
-    if (self->disk.damages)
-        log_line (self->log, LEVEL_WARNING, "went on without what is damaged", "path", self->disk.folder.path,
-                  NULL);
+    s_log_damage (self);
     if (self->disk.view)
         log_line (self->log, LEVEL_INFO, "read back", "path", self->disk.folder.path, "entries", count,
                   "milliseconds", milliseconds, NULL);

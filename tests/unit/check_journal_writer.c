@@ -257,7 +257,8 @@ START_TEST (a_copy_that_is_in_doubt_for_several_starts_keeps_its_time)
     s_check_sound (300, 0, 100);
     ck_assert (journal_sound_write (folder, false, bytes_of (none, sizeof none)));
     ck_assert (journal_sound_read (folder, PARTITIONS, 400, &sound_to));
-    ck_assert_uint_eq (sound_to.size, 0);
+    ck_assert (!journal_sound_doubts (buf_bytes (&sound_to)));
+    buf_clear (&sound_to);
 }
 END_TEST
 

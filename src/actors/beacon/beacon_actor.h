@@ -51,6 +51,7 @@ typedef struct {
     _Atomic uint64_t foreign; // Messages to the peer endpoint that are not of this protocol
     _Atomic uint64_t refused; // Connections that others did not let in: their keys are different
     _Atomic uint32_t held; // Copies, primaries and votes of this node in the view
+    _Atomic bool last_copy; // Of some partition no other member that is UP has a copy in sync
     _Atomic uint64_t left_at; // Last progress while leaving (leave.h); 0: not leaving
     _Atomic int64_t wall; // Difference of the cluster's wall clock and the boot clock; 0: unknown
 } beacon_status_t;

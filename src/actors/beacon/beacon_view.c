@@ -183,6 +183,15 @@ s_held (const view_t *view, node_id_t node)
     return held;
 }
 
+static bool
+s_has_last_copy (const view_t *view, node_id_t node)
+{
+    for (uint32_t partition = 0; partition < view->partitions; partition++)
+        if (view->parts[partition].primary == node && view_live (view, &view->parts[partition]) == 1)
+            return true;
+    return false;
+}
+
 static void
 s_adopt (beacon_t *self, view_t *view)
 {
@@ -200,6 +209,7 @@ s_adopt (beacon_t *self, view_t *view)
     uint32_t held = s_held (view, self->id);
     leave_update (&self->leave, held, self->now);
     atomic_store (&self->status->held, held);
+    atomic_store (&self->status->last_copy, s_has_last_copy (view, self->id));
     beacon_end_moves (self);
 }
 

@@ -45,7 +45,9 @@ typedef struct {
     uint32_t actors;
     s_client_t clients[S_ACTORS_MAX];
     halt_t halt;
-    uint64_t retry_at; // While it is full
+    bool stuck;        // It is full, and not even the space that was held back takes the next block
+    uint64_t retry_at; // Then
+    uint64_t room_at;  // While it is full: when to look whether it has room again
     //  Messages for the next block
     zmq_msg_t messages[JOURNAL_PARTS];
     size_t count, bytes;
@@ -171,23 +173,42 @@ static bool
 s_check (s_journal_t *self, journal_outcome_t outcome, uint64_t now)
 {
     const char *const pairs[] = { "reason", strerror (errno), NULL };
-    if (outcome == JOURNAL_WRITTEN) {
-        if (self->halt == HALT_FULL)
-            self->note.line (self->note.arg, NOTE_INFO, "storage.path has room again: writes are accepted",
-                             (const char *const[]) { NULL });
-        s_set_halt (self, HALT_NONE);
+    self->stuck = outcome == JOURNAL_FULL;
+    if (outcome == JOURNAL_WRITTEN)
         return true;
-    }
     halt_t halt = outcome == JOURNAL_FULL ? HALT_FULL : HALT_FAILED;
     if (halt != self->halt)
         self->note.line (self->note.arg, NOTE_ERROR,
                          halt == HALT_FULL ? "storage.path is full: writes are refused"
                                            : "cannot write to storage.path: from now on writes are refused",
                          pairs);
-    self->retry_at = now + S_RETRY_MS;
+    self->retry_at = self->room_at = now + S_RETRY_MS;
+    if (self->stuck && !journal_writer_is_short (self->writer)) {
+        journal_writer_release (self->writer);
+        self->retry_at = self->cut_at = now;
+    }
     self->status->failed = halt == HALT_FAILED;
     s_set_halt (self, halt);
     return false;
+}
+
+//  Durability 25: writes are refused as long as no space is held back.
+static void
+s_look_for_room (s_journal_t *self, uint64_t now)
+{
+    if (self->halt == HALT_FAILED || self->stuck || now < self->room_at
+        || !journal_writer_is_short (self->writer))
+        return;
+    self->room_at = now + S_RETRY_MS;
+    if (self->halt == HALT_NONE) { // Since the start
+        errno = ENOSPC;
+        s_check (self, JOURNAL_FULL, now);
+        self->stuck = false;
+    } else if (journal_writer_reserve (self->writer)) {
+        self->note.line (self->note.arg, NOTE_INFO, "storage.path has room again: writes are accepted",
+                         (const char *const[]) { NULL });
+        s_set_halt (self, HALT_NONE);
+    }
 }
 
 //  What the actors have sent so far is done.
@@ -248,7 +269,7 @@ s_commit (s_journal_t *self, uint64_t now)
 {
     bool idle = self->count == 0;
     if (self->halt == HALT_FAILED || !s_write (self, now))
-        return self->halt == HALT_FULL ? S_RETRY_MS : UINT64_MAX;
+        return UINT64_MAX;
     bool due = self->settled || self->sync == JOURNAL_ALWAYS
                || (self->sync == JOURNAL_SECOND && now >= self->sync_at)
                || journal_writer_joins (self->writer);
@@ -276,10 +297,11 @@ s_drop_cut (s_journal_t *self)
 }
 
 //  One byte for each byte of the log, so that snapshots never take more of the disk's time than writes do.
+//  On a full disk nothing else is written, and they do not wait.
 static void
 s_go_on (s_journal_t *self, uint64_t now)
 {
-    if (self->halt != HALT_NONE || now < self->cut_at)
+    if (self->halt == HALT_FAILED || self->stuck || now < self->cut_at)
         return;
     uint32_t partition = self->cutting ? UINT32_MAX : journal_writer_due (self->writer);
     uint32_t actor = partition % self->partitions % self->actors;
@@ -290,7 +312,8 @@ s_go_on (s_journal_t *self, uint64_t now)
         self->cut_from = journal_writer_bytes (self->writer);
         s_tell (self, self->cut_actor, (journal_msg_t) { .kind = JOURNAL_MSG_CUT, .number = partition });
     }
-    if (self->wants && self->cut_bytes <= journal_writer_bytes (self->writer) - self->cut_from + S_AHEAD) {
+    bool behind = self->cut_bytes <= journal_writer_bytes (self->writer) - self->cut_from + S_AHEAD;
+    if (self->wants && (behind || self->halt == HALT_FULL)) {
         self->wants = false;
         s_tell (self, self->cut_actor, (journal_msg_t) { .kind = JOURNAL_MSG_MORE });
     }
@@ -368,8 +391,7 @@ s_wants (void *arg, size_t which)
 {
     const s_journal_t *self = arg;
     (void) which;
-    return self->count < JOURNAL_PARTS && (self->count == 0 || self->bytes < S_BLOCK_MAX)
-           && self->halt != HALT_FULL;
+    return self->count < JOURNAL_PARTS && (self->count == 0 || self->bytes < S_BLOCK_MAX) && !self->stuck;
 }
 
 static bool
@@ -423,18 +445,21 @@ s_report (s_journal_t *self, uint64_t now)
         self->status->free_bytes = journal_writer_free (self->writer);
         self->look_at = now + S_LOOK_MS;
     }
-    return S_IDLE_MS;
+    return self->halt == HALT_FULL ? S_RETRY_MS : S_IDLE_MS;
 }
 
 static uint64_t
 s_turn (void *arg, const moment_t *moment)
 {
     s_journal_t *self = arg;
-    uint64_t next = self->retry_at - moment->now;
-    if (self->halt != HALT_FULL || moment->now >= self->retry_at) {
+    uint64_t next = UINT64_MAX;
+    if (!self->stuck || moment->now >= self->retry_at) {
         next = s_commit (self, moment->now);
+        s_look_for_room (self, moment->now);
         s_go_on (self, moment->now);
     }
+    if (self->stuck)
+        next = self->retry_at > moment->now ? self->retry_at - moment->now : 1;
     uint64_t report = s_report (self, moment->now);
     return next < report ? next : report;
 }
@@ -444,7 +469,7 @@ s_drained (void *arg, const moment_t *moment)
 {
     const s_journal_t *self = arg;
     (void) moment;
-    return self->count == 0 || self->halt != HALT_NONE;
+    return self->count == 0 || self->halt == HALT_FAILED || self->stuck;
 }
 
 const actor_spec_t journal_actor_spec = {

@@ -27,6 +27,7 @@ s_take_vote (journal_load_t *self, const journal_register_t *kept)
     vote->accepted_version = kept->accepted_version;
     vote->voted = kept->voted;
     vote->committed = kept->committed;
+    vote->adopted = self->folder.copied;
     vote->view = self->view;
     self->member = kept->head.version > JOURNAL_VERSION_ALONE;
     if (self->member)
@@ -161,6 +162,13 @@ s_read_blocks (s_round_t *self, int file, const journal_span_t *span)
 }
 
 static bool
+s_later (const folder_t *folder, const journal_head_t *head, buf_t *why)
+{
+    return folder_say (why, "%s was written by a later release (format %u; this one reads up to %u)",
+                       folder->path, head->version, JOURNAL_VERSION);
+}
+
+static bool
 s_read_head (s_round_t *self, int file, const journal_span_t *span, const char *name, buf_t *why)
 {
     const folder_t *folder = &self->load->folder;
@@ -169,8 +177,7 @@ s_read_head (s_round_t *self, int file, const journal_span_t *span, const char *
         return folder_fail (folder, "read", name, why);
     journal_state_t state = journal_head_decode (&head, JOURNAL_LOG, buf_bytes (s_buffer (self)));
     if (state == JOURNAL_LATER)
-        return folder_say (why, "%s was written by a later release (format %u; this one reads up to %u)",
-                           folder->path, head.version, JOURNAL_VERSION);
+        return s_later (folder, &head, why);
     if (state == JOURNAL_SOUND && (head.folder != folder->self.head.folder || head.number != span->position))
         return folder_say (why, "%s/%s belongs to another folder, or had another name", folder->path, name);
     return true;
@@ -195,7 +202,10 @@ static void
 s_note (void *arg, const journal_block_t *block, bytes_t records)
 {
     s_round_t *self = arg;
-    self->has_table = self->has_table || block->position == self->table_at;
+    if (block->position == self->table_at) {
+        self->has_table = true;
+        journal_table_stated (&self->load->state.table, block->position);
+    }
     journal_table_note (&self->load->state.table, block->position, records);
 }
 
@@ -226,49 +236,54 @@ s_read_table (journal_load_t *self, journal_reader_t *reader, buf_t *why)
     return read;
 }
 
-static const char *
-s_remedy (const journal_load_config_t *config)
-{
-    return config->member ? "move the folder away, and this member fetches its data from the others"
-                          : "bring back the folder from a copy, or go on without what is missing: start once "
-                            "with --accept-data-loss";
-}
-
 //  The log is begun before a view is kept.
-static bool
-s_check_log (journal_load_t *self, const journal_load_config_t *config, buf_t *why)
+static void
+s_check_log (journal_load_t *self)
 {
-    if (!self->view || self->state.files_count)
-        return true;
-    self->damages = 1;
-    return (config->accept_loss && !config->member)
-           || folder_say (why, "%s has lost its log: %s", self->folder.path, s_remedy (config));
+    if (self->view && self->state.files_count == 0)
+        journal_damage_no_log (&self->damage);
 }
 
-//  Something is missing that was on disk.
+//  A file has the size that was reserved, or ends with its last block. The mark behind that may be torn.
 static bool
-s_check_damage (journal_load_t *self, const journal_load_config_t *config, const journal_reader_t *reader,
-                buf_t *why)
+s_was_cut (const journal_load_t *self, const journal_span_t *last)
+{
+    return last->size % JOURNAL_PAGE && last->size != self->last_size
+           && last->size != self->last_size + JOURNAL_BLOCK;
+}
+
+//  Finds what is missing of the log, although it was on disk.
+static void
+s_check_damage (journal_load_t *self, const journal_reader_t *reader)
 {
     const journal_state_at_start_t *state = &self->state;
-    uint64_t first = state->files_count ? state->files[0].position : 0, position = reader->damaged;
-    bool damaged = reader->damages && reader->damaged_last >= state->table.accepted;
-    if (!damaged && journal_table_needed (&state->table) < first && first > state->table.accepted) {
-        damaged = true;
-        position = journal_table_needed (&state->table);
-    }
-    if (!damaged)
-        return true;
-    self->damages += reader->damages + 1;
-    if (config->accept_loss && !config->member)
-        return true;
-    const journal_span_t *span = state->files;
-    for (uint32_t at = 1; at < state->files_count && state->files[at].position <= position; at++)
-        span = &state->files[at];
-    char name[JOURNAL_NAME];
-    journal_log_name (name, span->position);
-    return folder_say (why, "%s/%s is damaged at %" PRIu64 ": %s", self->folder.path, name,
-                       position > span->position ? position - span->position : 0, s_remedy (config));
+    if (state->files_count == 0)
+        return;
+    const journal_span_t *last = &state->files[state->files_count - 1];
+    uint64_t needed = journal_table_needed (&state->table);
+    if (reader->damages)
+        journal_damage_log (&self->damage, reader->damaged, reader->damaged_end);
+    if (needed < state->files[0].position)
+        journal_damage_log (&self->damage, needed, state->files[0].position);
+    if (s_was_cut (self, last))
+        journal_damage_log (&self->damage, last->position + self->last_size, last->position + last->size);
+}
+
+//  Durability 14: a member fetches from others what is damaged. Where there are none, an operator decides.
+static bool
+s_judge_damage (journal_load_t *self, const journal_load_config_t *config, buf_t *why)
+{
+    const buf_t *found = &self->damage.found;
+    if (found->failed)
+        return folder_say (why, "out of memory");
+    if (found->size && !config->accept_loss && !(self->member && view_copies (self->view) > 1))
+        return folder_say (why,
+                           "%.*s: bring back the folder from a copy, or go on without what is missing: start "
+                           "once with --accept-data-loss",
+                           (int) found->size, (const char *) found->data);
+    if (self->member)
+        journal_damage_mark (&self->damage, config->accept_loss, &self->sound_to);
+    return true;
 }
 
 bool
@@ -283,7 +298,8 @@ journal_load_open (journal_load_t *self, const journal_load_config_t *config, bu
     state->version = config->member ? JOURNAL_VERSION : JOURNAL_VERSION_ALONE;
     state->clock = config->now.wall;
     state->boot = config->now.now;
-    if (!journal_table_begin (&state->table, JOURNAL_PLACES * config->partitions))
+    if (!journal_table_begin (&state->table, JOURNAL_PLACES * config->partitions)
+        || !journal_damage_begin (&self->damage, state))
         return folder_say (why, "out of memory");
     s_list_log (self);
     s_read_view (self);
@@ -294,8 +310,9 @@ journal_load_open (journal_load_t *self, const journal_load_config_t *config, bu
         return folder_say (why, "%s belongs to a member of a cluster: node.peer is missing",
                            self->folder.path);
     journal_reader_t reader;
-    if (!s_read_table (self, &reader, why) || !s_check_log (self, config, why))
+    if (!s_read_table (self, &reader, why))
         return false;
+    s_check_log (self);
     //  The view is on disk before anything is stored
     if (!self->view && (state->table.numbers || journal_table_needed (&state->table) != JOURNAL_NONE))
         return folder_say (why, "%s/register.0 and register.1 are damaged or missing", self->folder.path);
@@ -334,9 +351,9 @@ s_apply (void *arg, const journal_block_t *block, bytes_t records)
             s_restore (self, &record, block->clock);
 }
 
-//  False: incomplete, damaged, or of another folder.
+//  False: incomplete, damaged, or of another folder. sound: bytes at its beginning that are not.
 static bool
-s_apply_part (s_round_t *self, uint32_t partition, uint64_t number, bytes_t file)
+s_apply_part (s_round_t *self, uint32_t partition, uint64_t number, bytes_t file, size_t *sound)
 {
     uint64_t folder = self->load->folder.self.head.folder;
     journal_head_t head;
@@ -346,11 +363,11 @@ s_apply_part (s_round_t *self, uint32_t partition, uint64_t number, bytes_t file
     if (journal_head_decode (&head, JOURNAL_PART, file) != JOURNAL_SOUND || head.number != number
         || head.folder != folder)
         return false;
-    for (size_t at = JOURNAL_HEAD;
+    for (*sound = JOURNAL_HEAD;
          record.what != JOURNAL_WHOLE
-         && journal_block_decode (&block, folder, number << JOURNAL_SHIFT | at,
-                                  bytes_of (file.data + at, file.size - at), &records);
-         at += block.size)
+         && journal_block_decode (&block, folder, number << JOURNAL_SHIFT | *sound,
+                                  bytes_of (file.data + *sound, file.size - *sound), &records);
+         *sound += block.size)
         while (journal_record_next (&record, &records))
             if (record.partition == partition)
                 s_restore (self, &record, block.clock);
@@ -380,12 +397,13 @@ s_read_part (s_round_t *self, uint32_t partition, uint64_t number, buf_t *why)
         return folder_fail (&load->folder, "read", name, why);
     load->state.snapshots += files->size - begin;
     bytes_t file = bytes_of (files->data + begin, files->size - begin);
-    if (there && s_apply_part (self, partition, number, file))
-        return true;
-    load->damages++;
-    return (self->config->accept_loss && !self->config->member)
-           || folder_say (why, "%s/%s is %s: %s", load->folder.path, name, there ? "damaged" : "missing",
-                          s_remedy (self->config));
+    size_t sound = 0;
+    journal_head_t head;
+    if (there && journal_head_decode (&head, JOURNAL_PART, file) == JOURNAL_LATER)
+        return s_later (&load->folder, &head, why);
+    if (!there || !s_apply_part (self, partition, number, file, &sound))
+        journal_damage_part (&load->damage, partition, there, sound);
+    return true;
 }
 
 static bool
@@ -430,17 +448,21 @@ journal_load_read (journal_load_t *self, const journal_load_config_t *config, st
     for (uint32_t actor = 0; actor < actors; actor++)
         storage_return (storages[actor], (moment_t) { config->now.now, self->state.clock }, self->left);
     s_begin_round (&round);
-    bool read = s_read_parts (&round, why) && s_read_log (&round, why)
-                && s_check_damage (self, config, &round.reader, why);
+    bool read = s_read_parts (&round, why) && s_read_log (&round, why);
     bool restored = journal_crew_done (round.crew);
     journal_crew_destroy (&round.crew);
     if (!read)
+        return false;
+    s_check_damage (self, &round.reader);
+    if (!s_judge_damage (self, config, why))
         return false;
     for (uint32_t actor = 0; actor < actors; actor++)
         restored = storage_restored (storages[actor]) && restored;
     if (!restored && (config->member || !config->accept_loss))
         return folder_say (why, "%s cannot be read back: out of memory, or written by a later release",
                            self->folder.path);
+    if (!journal_sound_doubts (buf_bytes (&self->sound_to)))
+        buf_reset (&self->sound_to);
     return true;
 }
 
@@ -460,6 +482,9 @@ journal_load_begin (journal_load_t *self, const journal_load_config_t *config, b
 {
     journal_state_at_start_t *state = &self->state;
     char name[JOURNAL_NAME];
+    //  First, because the next start no longer finds the damage
+    if (config->member && !journal_sound_write (&self->folder, config->later, buf_bytes (&self->sound_to)))
+        return folder_fail (&self->folder, "write", "unsynced", why);
     for (uint32_t at = 0; at < state->files_count; at++) {
         const journal_span_t *span = &state->files[at];
         uint64_t size = at + 1 < state->files_count ? span->size : self->last_size;
@@ -467,11 +492,9 @@ journal_load_begin (journal_load_t *self, const journal_load_config_t *config, b
         if (!folder_cut (&self->folder, name, size))
             return folder_fail (&self->folder, "sync", name, why);
     }
-    if (self->damages)
-        state->table.accepted = state->end;
+    if (!journal_damage_accept (&self->damage, why))
+        return false;
     folder_list (&self->folder, "part-", s_remove_part, self); // Unfinished ones
-    if (config->member && !journal_sound_write (&self->folder, config->later, buf_bytes (&self->sound_to)))
-        return folder_fail (&self->folder, "write", "unsynced", why);
     const folder_use_t use = { state->version, state->node, config->now.wall, self->member };
     return folder_begin (&self->folder, &use, why);
 }
@@ -527,6 +550,7 @@ journal_load_end (journal_load_t *self)
     mem_free (self->state.files);
     self->state.files = NULL;
     buf_clear (&self->sound_to);
+    journal_damage_end (&self->damage);
     view_destroy (&self->view);
     folder_close (&self->folder);
 }

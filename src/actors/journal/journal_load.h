@@ -6,6 +6,7 @@
 
 #include "cluster/cluster.h"
 #include "journal/journal_reader.h"
+#include "journal_damage.h"
 #include "journal_writer.h"
 #include "storage/storage.h"
 
@@ -19,8 +20,8 @@ typedef struct {
     uint64_t left;      // The folder's clock when it was last written
     uint64_t last_size; // Of the log's last file without a torn end
     bool finished;      // The last process has ended in order (journal_writer_finish)
-    uint64_t damages;   // That an operator has accepted now
-    buf_t sound_to;     // As in cluster_config_t; empty: the disk has everything
+    journal_damage_t damage;
+    buf_t sound_to;     // As in cluster_config_t; empty: the disk has everything. Reading changes it in place
 } journal_load_t;
 
 typedef struct {

@@ -4,6 +4,8 @@
 
 #include <errno.h>
 
+#include "cluster/sound_to.h"
+
 #define S_NAME "unsynced"
 
 //  Reads the file. False: see errno, unless there is none.
@@ -19,10 +21,10 @@ journal_sound_read (const folder_t *folder, uint32_t partitions, uint64_t clock,
     buf_t file = BUF_INIT;
     bool read = s_read (folder, &file);
     bool later = file.size >= sizeof clock && bytes_load8 (file.data);
-    for (uint32_t partition = 0; read && file.size && partition < partitions; partition++) {
+    for (uint32_t partition = 0; read && partition < partitions; partition++) {
         size_t at = (partition + 1) * sizeof clock;
         uint64_t before = at + sizeof clock <= file.size ? bytes_load8 (file.data + at) : 0;
-        uint64_t now = before ? before : !later ? 0 : clock ? clock : 1;
+        uint64_t now = before ? before : !later ? 0 : clock ? clock : SOUND_EARLIEST;
         buf_add (sound_to, &now, sizeof now);
     }
     buf_clear (&file);
@@ -32,14 +34,20 @@ journal_sound_read (const folder_t *folder, uint32_t partitions, uint64_t clock,
 }
 
 bool
+journal_sound_doubts (bytes_t sound_to)
+{
+    for (size_t at = 0; at < sound_to.size; at += sizeof (uint64_t))
+        if (bytes_load8 (sound_to.data + at) != SOUND_WHOLE)
+            return true;
+    return false;
+}
+
+bool
 journal_sound_write (const folder_t *folder, bool later, bytes_t sound_to)
 {
     uint64_t head = later;
-    bool any = later;
     buf_t file = BUF_INIT;
-    for (size_t at = 0; at < sound_to.size && !any; at += sizeof head)
-        any = bytes_load8 (sound_to.data + at) != 0;
-    if (!any) {
+    if (!later && !journal_sound_doubts (sound_to)) {
         folder_remove (folder, S_NAME);
         return folder_sync (folder);
     }

@@ -6,10 +6,14 @@
 
 #include "host/folder.h"
 
-//  For each partition, as cluster_config_t.sound_to; nothing if the disk has everything. clock: the time of
-//  the last block in the log. False: see errno.
+//  For each partition, as cluster_config_t.sound_to. clock: the time of the last block in the log. False:
+//  see errno.
 bool
     journal_sound_read (const folder_t *folder, uint32_t partitions, uint64_t clock, buf_t *sound_to);
+
+//  True if some copy is in doubt.
+bool
+    journal_sound_doubts (bytes_t sound_to);
 
 //  sound_to: of copies that were read back and are still in doubt. later: the member acknowledges what is not
 //  on disk yet. False: see errno.

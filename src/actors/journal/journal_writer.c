@@ -4,6 +4,7 @@
 
 #include <assert.h>
 #include <errno.h>
+#include <fcntl.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <sys/statvfs.h>
@@ -18,6 +19,10 @@
 #define S_AHEAD (256u << 10)
 #define S_MINUTE_MS 60000
 #define S_SPARE "spare" // A file of the log that is no longer needed
+#define S_RESERVE "reserve"
+#define S_RESERVE_MIN (4u << 20)
+#define S_FREE_PART 20         // Of a full disk this part has to become free
+#define S_LAST_ROOM (1u << 20) // No snapshot begins with less: the log and the vote need it
 
 struct journal_writer {
     const folder_t *folder;
@@ -39,6 +44,7 @@ struct journal_writer {
     uint8_t *zeros;  // S_AHEAD of them; NULL: the log is not synced often
     uint64_t filled; // Position up to which they were written
     bool spare;      // There is one, with the size of the next file
+    bool short_of_room;
     buf_t table_records;
     //  The snapshot being written
     int part; // -1: none
@@ -241,7 +247,8 @@ s_next_file (journal_writer_t *self, uint64_t size)
     if (records->failed)
         return JOURNAL_FULL;
     size += JOURNAL_HEAD + JOURNAL_BLOCK + records->size + JOURNAL_BLOCK;
-    size = size > self->file_bytes ? (size + 4095) & ~UINT64_C (4095) : self->file_bytes;
+    uint64_t least = self->short_of_room ? S_FILE_MIN : self->file_bytes;
+    size = size > least ? (size + JOURNAL_PAGE - 1) / JOURNAL_PAGE * JOURNAL_PAGE : least;
     int file = s_create (self, position, size);
     if (file < 0)
         return s_failed ();
@@ -335,13 +342,63 @@ journal_writer_free (const journal_writer_t *self)
 }
 
 //  ------------------------------------------------------------------------------------------------
+//  A full disk
+
+void
+journal_writer_release (journal_writer_t *self)
+{
+    folder_remove (self->folder, S_RESERVE);
+    folder_remove (self->folder, S_SPARE);
+    self->spare = false;
+    self->short_of_room = true;
+}
+
+bool
+journal_writer_is_short (const journal_writer_t *self)
+{
+    return self->short_of_room;
+}
+
+static uint64_t
+s_reserve_bytes (const journal_writer_t *self)
+{
+    return self->file_bytes > S_RESERVE_MIN ? self->file_bytes : S_RESERVE_MIN;
+}
+
+static bool
+s_hold_back (journal_writer_t *self)
+{
+    int file = folder_create (self->folder, S_RESERVE, s_reserve_bytes (self));
+    if (file >= 0)
+        close (file);
+    self->short_of_room = file < 0;
+    return file >= 0;
+}
+
+bool
+journal_writer_reserve (journal_writer_t *self)
+{
+    struct statvfs disk;
+    //  A file system that does not know its size is simply tried
+    if (fstatvfs (self->folder->folder, &disk) == 0 && disk.f_blocks
+        && (disk.f_bavail < disk.f_blocks / S_FREE_PART
+            || (uint64_t) disk.f_bavail * disk.f_frsize < s_reserve_bytes (self) + self->file_bytes))
+        return false;
+    return s_hold_back (self);
+}
+
+//  ------------------------------------------------------------------------------------------------
 //  Snapshots
 
 uint32_t
 journal_writer_due (const journal_writer_t *self)
 {
     uint64_t most = self->snapshots > self->log_bytes ? self->snapshots : self->log_bytes;
-    return self->part >= 0 ? UINT32_MAX : journal_table_due (&self->table, self->end, most);
+    if (self->part >= 0 || (self->short_of_room && journal_writer_free (self) < S_LAST_ROOM))
+        return UINT32_MAX;
+    if (self->short_of_room)
+        most = self->end - self->files[self->files_count - 1].position;
+    return journal_table_due (&self->table, self->end, most);
 }
 
 journal_outcome_t
@@ -385,7 +442,7 @@ s_delete (journal_writer_t *self, const journal_span_t *span)
     journal_log_name (name, span->position);
     uint64_t size = folder_size (self->folder, name);
     self->logs -= size;
-    if (!self->spare && size == self->file_bytes)
+    if (!self->spare && size == self->file_bytes && !self->short_of_room)
         self->spare = folder_rename (self->folder, name, S_SPARE);
     else
         folder_remove (self->folder, name);
@@ -442,7 +499,53 @@ journal_writer_cut_done (journal_writer_t *self)
     return JOURNAL_WRITTEN;
 }
 
+bool
+journal_part_seal (const journal_state_at_start_t *start, uint32_t place, uint64_t sound)
+{
+    const journal_writer_t writer = { .folder = start->folder,
+                                      .version = start->version,
+                                      .node = start->node,
+                                      .cluster = start->cluster,
+                                      .clock = start->clock,
+                                      .boot = start->boot };
+    uint64_t number = start->table.places[place].snapshot, offset = sound ? sound : JOURNAL_HEAD;
+    char name[JOURNAL_NAME];
+    journal_part_name (name, place, number);
+    int file = openat (start->folder->folder, name, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
+    if (file < 0)
+        return false;
+    const journal_record_t whole = { .partition = (uint16_t) place, .what = JOURNAL_WHOLE };
+    journal_block_t block = { .position = number << JOURNAL_SHIFT | offset };
+    buf_t record = BUF_INIT;
+    journal_record_end (&record, journal_record_begin (&whole, &record));
+    bytes_t bytes = buf_bytes (&record);
+    //  The head last: behind a new one, blocks that were left out would count
+    bool sealed = !record.failed
+                  && s_write_block (&writer, file, offset, &block, &bytes, 1) == JOURNAL_WRITTEN
+                  && fsync (file) == 0 && (sound || s_write_head (&writer, file, JOURNAL_PART, number))
+                  && fsync (file) == 0;
+    int error = record.failed ? ENOMEM : errno;
+    close (file);
+    buf_clear (&record);
+    errno = error;
+    return sealed;
+}
+
 //  ------------------------------------------------------------------------------------------------
+
+//  On a full disk too, so that reads are served.
+static bool
+s_begin_log (journal_writer_t *self)
+{
+    folder_remove (self->folder, S_SPARE); // It may have another size
+    journal_outcome_t outcome = s_next_file (self, 0);
+    if (outcome == JOURNAL_FULL) {
+        journal_writer_release (self);
+        outcome = s_next_file (self, 0);
+    } else if (outcome == JOURNAL_WRITTEN)
+        s_hold_back (self);
+    return outcome == JOURNAL_WRITTEN;
+}
 
 journal_writer_t *
 journal_writer_new (journal_state_at_start_t *start, uint64_t log_bytes, bool often, buf_t *why)
@@ -469,7 +572,7 @@ journal_writer_new (journal_state_at_start_t *start, uint64_t log_bytes, bool of
                                  .part = -1 };
     self->file_bytes = log_bytes / 4 < S_FILE_MIN   ? S_FILE_MIN
                        : log_bytes / 4 > S_FILE_MAX ? S_FILE_MAX
-                                                    : log_bytes / 4 & ~UINT64_C (4095);
+                                                    : log_bytes / 4 / JOURNAL_PAGE * JOURNAL_PAGE;
     self->zeros = often ? mem_alloc_zero (1, S_AHEAD) : NULL; // Without memory syncs take longer
     start->table.places = NULL;
     start->files = NULL;
@@ -478,8 +581,7 @@ journal_writer_new (journal_state_at_start_t *start, uint64_t log_bytes, bool of
         journal_log_name (name, self->files[at].position);
         self->logs += folder_size (self->folder, name);
     }
-    folder_remove (self->folder, S_SPARE); // It may have another size
-    if (s_next_file (self, 0) != JOURNAL_WRITTEN) {
+    if (!s_begin_log (self)) {
         folder_fail (self->folder, "write to", NULL, why);
         journal_writer_destroy (&self);
     }

@@ -11,6 +11,7 @@
 #define JOURNAL_NAME 40  // Room for the name of a file
 #define JOURNAL_SHIFT 40 // A block of a snapshot has the position number << 40 | offset
 #define JOURNAL_FILES_MAX 65536
+#define JOURNAL_PAGE 4096 // What is reserved for a file is a multiple of this
 
 //  One file of the log.
 typedef struct {
@@ -93,6 +94,20 @@ uint64_t
     journal_writer_free (const journal_writer_t *self);
 
 //  ------------------------------------------------------------------------------------------------
+//  A full disk (durability 25). A file holds space back: for the entries that are under way then, and for
+//  snapshots that make files of the log dispensable.
+
+//  Releases that space. From now on files of the log are small, and all but the last are due for snapshots.
+void
+    journal_writer_release (journal_writer_t *self);
+//  True from then on, or if there was no space to hold back at the start.
+bool
+    journal_writer_is_short (const journal_writer_t *self);
+//  Holds it back again, if a twentieth of the disk is free, and enough for a file of the log as well.
+bool
+    journal_writer_reserve (journal_writer_t *self);
+
+//  ------------------------------------------------------------------------------------------------
 //  Snapshots: one at a time
 
 //  The partition that should get one now; UINT32_MAX: none.
@@ -110,6 +125,11 @@ void
     journal_writer_cut_drop (journal_writer_t *self);
 
 //  ------------------------------------------------------------------------------------------------
+
+//  Ends a damaged snapshot behind its sound bytes, so that it is read in the same way from now on. Creates a
+//  missing one. False: see errno.
+bool
+    journal_part_seal (const journal_state_at_start_t *start, uint32_t place, uint64_t sound);
 
 void
     journal_log_name (char name[JOURNAL_NAME], uint64_t position);

@@ -27,6 +27,7 @@ typedef struct {
     uint64_t accepted_version;
     bool voted; // The view is the accepted state; else a committed one on which it has not voted
     bool committed; // It was a member: before that there is nothing to return to
+    bool adopted; // Read at the start: the folder is a copy, and perhaps not of the newest state
     uint64_t listed; // The newest start of its folder that the cluster has listed
     const view_t *view;
     bytes_t encoded; // The same

@@ -272,6 +272,7 @@ struct cluster {
     node_id_t coordinator; // The last known one
     uint64_t coordinator_at;
     bool returns; // It was a member before it started, and has its folder still
+    uint64_t abstains_until; // That is a copy: until then it votes only if the cluster lists this start
     bool listed;  // The known view lists this start; always true without a folder
     bool leaving; // This process is shutting down
     bool drained; // An operator drained it, and has not cancelled that
@@ -476,6 +477,9 @@ bool
     doubts_has (const draft_t *draft, uint32_t partition, node_id_t id);
 bool
     doubts_has_not (const draft_t *draft, uint32_t partition, node_id_t id);
+//  The copy cannot serve: it is damaged, or in doubt beside others.
+bool
+    doubts_bar (const draft_t *draft, uint32_t partition, node_id_t id);
 //  The field of a heartbeat; false: malformed.
 void
     doubts_write (cluster_t *self);

@@ -295,7 +295,7 @@ s_is_coming (const cluster_t *self, const member_t *member)
 {
     const peer_t *peer = member->status == MEMBER_SUSPECT ? peer_find (self, member->id) : NULL;
     return peer && !member->witness && member_starts (member) && peer->suspect_at
-           && self->now - peer->suspect_at < self->config.return_wait;
+           && self->now - peer->suspect_at < self->config.return_wait && !LEFT_OUT (return_wait);
 }
 
 //  The next step of one partition towards its target.
@@ -332,7 +332,7 @@ s_step_all (moving_t *moving)
     for (uint32_t step = 0; step < view->partitions; step++) {
         uint32_t partition = (first + step) % view->partitions;
         if (view->parts[partition].epoch != draft->base->parts[partition].epoch
-            || member_is (view, view->parts[partition].primary, MEMBER_SUSPECT))
+            || member_is (view, view->parts[partition].primary, MEMBER_SUSPECT) || coord->lost[partition])
             moving->waits = true;
         else
             s_heal (moving, partition);

@@ -22,7 +22,8 @@ s_may_follow (const draft_t *draft, uint32_t partition, const member_t *member)
     const cluster_t *self = draft->cluster;
     const part_t *part = &draft->view->parts[partition];
     return member->id != part->primary && member->status != MEMBER_SUSPECT && !member->witness
-           && coordinator_hears (self, member->id) && HOLDS (promote_in_sync, part_has (part, member->id))
+           && HOLDS (promote_heard, coordinator_hears (self, member->id))
+           && HOLDS (promote_in_sync, part_has (part, member->id))
            && doubts_has_not (draft, partition, member->id);
 }
 
@@ -67,8 +68,7 @@ s_live (const draft_t *draft, uint32_t partition)
     const part_t *part = &view->parts[partition];
     for (unsigned index = 0; index < part->reps_count; index++) {
         const member_t *member = view_member (view, part->reps[index]);
-        if (member && member->status != MEMBER_SUSPECT
-            && (part->reps_count == 1 || !doubts_has (draft, partition, member->id)))
+        if (member && member->status != MEMBER_SUSPECT && !doubts_bar (draft, partition, member->id))
             return true;
     }
     return false;
@@ -101,6 +101,9 @@ s_lost (draft_t *draft, uint32_t partition)
     }
     if (draft->view->on_lost == ON_LOST_WIPE && !s_may_return (draft, part))
         coordinator_wipe (draft, partition);
+    else if (part->learner && !member_is (draft->view, part->primary, MEMBER_SUSPECT)
+             && part_raise (draft, partition))
+        part->learner = 0; // Nobody can feed it, and it would keep other moves waiting
 }
 
 bool

@@ -1,14 +1,22 @@
 //  doubts: a member that does not sync always (storage.sync) may come back without the last of what it had
 //  acknowledged. Its copies are in doubt then: they count only where no copy in sync has gone on living, and
-//  none is known to have everything (durability 17 and 18).
+//  none is known to have everything (durability 17 and 18). Copies that need a damaged part of a disk are in
+//  doubt too, and never count (durability 14).
 //  SPDX-License-Identifier: MPL-2.0
 #include "cluster_impl.h"
+#include "sound_to.h"
 
 //  The numbers of doubts_t; NULL: no copy is in doubt.
 static uint64_t *
 s_numbers (const doubts_t *self)
 {
     return self->sound_to.size ? (uint64_t *) (void *) self->sound_to.data : NULL;
+}
+
+static bool
+s_is_damaged (uint64_t sound_to)
+{
+    return sound_to == SOUND_DAMAGED && !LEFT_OUT (damage_barred);
 }
 
 //  Whoever has the only copy in sync has the truth, and whoever has none learns it.
@@ -24,9 +32,10 @@ s_settle (cluster_t *self, peer_t *peer)
     for (uint32_t partition = 0; partition < view->partitions; partition++) {
         const part_t *part = &view->parts[partition];
         bool has = part_has (part, peer->id);
-        if (sound_to[partition] && has && part->reps_count == 1 && peer->id == self->id)
+        bool counts = has && part->reps_count == 1 && !s_is_damaged (sound_to[partition]);
+        if (sound_to[partition] && counts && peer->id == self->id)
             cluster_event (self, EVENT_PARTITION_RECOVERED, partition, peer->id, NULL);
-        if (!has || part->reps_count == 1)
+        if (!has || counts)
             sound_to[partition] = 0;
         any = any || sound_to[partition];
     }
@@ -50,7 +59,7 @@ s_copy (const draft_t *draft, uint32_t partition, node_id_t id)
     const member_t *member = view_member (draft->view, id);
     if (LEFT_OUT (doubts))
         return S_WHOLE;
-    if (!peer || !member || member_starts (member) != peer->doubts.starts)
+    if (!peer || !member || !HOLDS (doubts_start, member_starts (member) == peer->doubts.starts))
         return S_UNKNOWN; // It has just come back
     const uint64_t *sound_to = s_numbers (&peer->doubts);
     return sound_to && sound_to[partition] ? S_DOUBTFUL : S_WHOLE;
@@ -66,6 +75,14 @@ bool
 doubts_has_not (const draft_t *draft, uint32_t partition, node_id_t id)
 {
     return s_copy (draft, partition, id) == S_WHOLE;
+}
+
+bool
+doubts_bar (const draft_t *draft, uint32_t partition, node_id_t id)
+{
+    return doubts_has (draft, partition, id)
+           && (draft->view->parts[partition].reps_count > 1
+               || s_is_damaged (s_numbers (&peer_find (draft->cluster, id)->doubts)[partition]));
 }
 
 bool
@@ -192,10 +209,16 @@ s_look (const draft_t *draft, uint32_t partition)
         }
         uint64_t sound_to = s_numbers (&peer_find (self, id)->doubts)[partition];
         copies.heard++;
-        if (sound_to > copies.sound_to) {
+        if (HOLDS (doubts_best, sound_to > copies.sound_to) && !s_is_damaged (sound_to)) {
             copies.best = id;
             copies.sound_to = sound_to;
         }
+    }
+    for (uint32_t index = 0; LEFT_OUT (doubts_set) && copies.best && index < draft->view->members_count;
+         index++) {
+        const member_t *member = &draft->view->members[index];
+        if (!member->witness && !part_has (part, member->id) && coordinator_hears (self, member->id))
+            copies.best = member->id;
     }
     return copies;
 }
@@ -249,6 +272,7 @@ doubts_decide (draft_t *draft, uint32_t partition)
     draft->cluster->coord.restless = true;
     if (copies.whole)
         s_drop (draft, partition, copies.whole);
-    else if (copies.heard == part->reps_count) // Else another one may have gone on
+    else if (copies.best
+             && HOLDS (doubts_all, copies.heard == part->reps_count)) // Else another one may have gone on
         s_choose (draft, partition, copies.best);
 }

@@ -7,6 +7,10 @@
 #include "base/text.h"
 #include "cluster_impl.h"
 
+//  An older copy of a folder has forgotten votes. Members that are running tell it so within that many times
+//  of detection; if they need its vote to go on at all, it gives it then.
+#define S_ABSTAINS 10
+
 static ballot_t
 s_ballot (const uint64_t numbers[2])
 {
@@ -24,6 +28,8 @@ returning_begin (cluster_t *self, const cluster_vote_t *vote)
     self->returns = true;
     self->cluster = view->cluster;
     self->state = CLUSTER_JOINING;
+    if (vote->adopted && view->members_count > 1 && !LEFT_OUT (adopted_waits))
+        self->abstains_until = self->now + S_ABSTAINS * self->config.timing.detection;
     reg->promised = s_ballot (vote->promised);
     reg->accepted_ballot = s_ballot (vote->accepted);
     reg->accepted_version = vote->accepted_version;
@@ -54,6 +60,9 @@ returning_keep (cluster_t *self)
     const edition_t *edition = reg->accepted ? reg->accepted : self->known;
     if (!reg->unkept || !self->port.keep || !edition)
         return true;
+    if (self->now < self->abstains_until
+        && s_listed (self, edition->view) != member_starts (&self->config.self))
+        return false;
     cluster_vote_t vote = { .promised = { reg->promised.counter, reg->promised.node },
                             .accepted = { reg->accepted_ballot.counter, reg->accepted_ballot.node },
                             .accepted_version = reg->accepted_version,

@@ -3,11 +3,11 @@
 #include "journal_reader.h"
 
 static void
-s_damage (journal_reader_t *self, uint64_t position)
+s_damage (journal_reader_t *self, uint64_t position, uint64_t end)
 {
     if (self->damages++ == 0)
         self->damaged = position;
-    self->damaged_last = position;
+    self->damaged_end = end;
 }
 
 //  A part of a log, and where no block begins any more: space that was reserved is zero.
@@ -66,7 +66,7 @@ static void
 s_check_first (journal_reader_t *self, size_t offset, const journal_block_t *block)
 {
     if (offset == JOURNAL_HEAD && self->end && block->synced != self->end)
-        s_damage (self, self->end);
+        s_damage (self, self->end, block->position);
 }
 
 size_t
@@ -97,7 +97,7 @@ journal_reader_rest (journal_reader_t *self, uint64_t position, size_t offset, b
             //  Else it was not synced either, and what came before it is missing
             if (!s_was_synced (self, &file, at, file.position + expected))
                 break;
-            s_damage (self, file.position + expected);
+            s_damage (self, file.position + expected, block.position);
         }
         s_take (self, &block, records);
         at += block.size;

@@ -14,10 +14,10 @@ typedef struct {
     uint64_t folder;
     journal_reader_fn *each;
     void *arg;
-    uint64_t end;                   // Position behind the last sound block; 0: none yet
-    uint64_t clock;                 // The largest one of a block
-    uint64_t damages;               // Number of places where something is missing that was synced;
-    uint64_t damaged, damaged_last; // positions of the first and the last
+    uint64_t end;                  // Position behind the last sound block; 0: none yet
+    uint64_t clock;                // The largest one of a block
+    uint64_t damages;              // Number of places where something is missing that was synced;
+    uint64_t damaged, damaged_end; // where the first begins, and where the last ends
 } journal_reader_t;
 
 //  Reads one file, whose first byte has that position. After damage it goes on with the next sound block.

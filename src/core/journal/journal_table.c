@@ -28,12 +28,12 @@ s_note (journal_table_t *self, uint64_t position, const journal_record_t *record
 {
     journal_place_t *place = &self->places[record->partition];
     if (record->what == JOURNAL_SNAPSHOT && record->body.size == 8) {
-        *place = (journal_place_t) { record->number, bytes_load8 (record->body.data) };
+        *place = (journal_place_t) { record->number, bytes_load8 (record->body.data), position };
         self->numbers = record->number > self->numbers ? record->number : self->numbers;
     } else if (record->what == JOURNAL_BEGINS) {
         bool gone = record->count == JOURNAL_BEGINS_GONE;
         self->voided = self->voided || place->snapshot;
-        *place = (journal_place_t) { 0, gone ? JOURNAL_NONE : position };
+        *place = (journal_place_t) { 0, gone ? JOURNAL_NONE : position, position };
     } else {
         self->joins = self->joins
                       || (record->what == JOURNAL_ENTRIES ? record->count == 0 && record->number
@@ -62,6 +62,19 @@ journal_table_wants (const journal_table_t *self, uint64_t position, const journ
 {
     return record->what != JOURNAL_SNAPSHOT && record->what != JOURNAL_ACCEPTED
            && record->partition < self->partitions && position >= self->places[record->partition].first;
+}
+
+void
+journal_table_stated (journal_table_t *self, uint64_t position)
+{
+    for (uint32_t at = 0; at < self->partitions; at++)
+        self->places[at].stated = position;
+}
+
+bool
+journal_table_needs (const journal_table_t *self, uint32_t place, uint64_t position)
+{
+    return self->places[place].first < position || self->places[place].stated < position;
 }
 
 uint64_t
@@ -111,7 +124,7 @@ journal_table_cut_done (journal_table_t *self, buf_t *out)
     assert (self->cut < self->partitions);
     journal_place_t *place = &self->places[self->cut];
     uint64_t before = place->snapshot;
-    *place = (journal_place_t) { self->numbers, self->cut_first };
+    *place = (journal_place_t) { .snapshot = self->numbers, .first = self->cut_first };
     s_add (self->cut, place->snapshot, place->first, out);
     self->cut = UINT32_MAX;
     return before;

@@ -15,6 +15,7 @@
 typedef struct {
     uint64_t snapshot; // Number of the one that counts; 0: none
     uint64_t first;    // Position of the first record that is not in it; JOURNAL_NONE: all are
+    uint64_t stated;   // Position of the last block that has both, whatever came before it; 0: none
 } journal_place_t;
 
 typedef struct {
@@ -43,6 +44,15 @@ void
 //  True if that record of the log is needed beside the snapshots.
 bool
     journal_table_wants (const journal_table_t *self, uint64_t position, const journal_record_t *record);
+
+//  The block at that position, which is noted next, has the whole table (journal_table_encode).
+void
+    journal_table_stated (journal_table_t *self, uint64_t position);
+
+//  True if that place may need something of the log in front of a position. What is damaged there may also
+//  have said where its records begin.
+bool
+    journal_table_needs (const journal_table_t *self, uint32_t place, uint64_t position);
 
 //  The position from which the log must be kept; JOURNAL_NONE: from its end.
 uint64_t

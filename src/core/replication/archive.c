@@ -68,7 +68,7 @@ archive_keep (storage_t *self, const store_t *store, const entry_t *entry)
     archive_t *archive = self->archive;
     const map_t *map = store->map;
     const snapshot_reader_place_t *place = &archive->reader.place;
-    if (archive->whole || &self->partitions[store->partition] != archive->part
+    if (LEFT_OUT (archive_kept) || archive->whole || &self->partitions[store->partition] != archive->part
         || entry_version (entry) > archive->reader.base || map->number < place->map)
         return;
     snapshot_chunk_entry_t item = { .version = entry_version (entry) };

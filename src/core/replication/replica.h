@@ -66,6 +66,7 @@ typedef struct {
     bool broken;       // A backup without data: never in sync
     bool restored;     // Its data was read from the disk, and it has had no role since
     bool doubtful;     // It may lack its end since the start: it counts if there is no other copy in sync
+    bool damaged;      // It is in doubt, and does not count even then
     uint64_t learnt;   // It was read back as a learner has got it, and shows entries up to there that may
                        // never have been committed, unless a later one was; 0: none
     bool ahead;        // It has no role, or begins to learn, but has its data of an earlier time
@@ -349,6 +350,10 @@ replica_kept (const storage_t *self, const partition_t *part);
 //  A partition whose last entry reaches the disk after all others of this storage; NULL: all are there.
 partition_t *
 replica_unsynced (storage_t *self);
+
+//  replica_restore.c: raises an alarm while a damaged copy is among those in sync.
+void
+replica_report_damage (storage_t *self, uint64_t now);
 
 //  snapshot_sender.c: sends the snapshot --------------------------------------------------
 void

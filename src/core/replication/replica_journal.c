@@ -339,7 +339,8 @@ storage_cut (storage_t *self, uint32_t partition)
     uint64_t base = part->sequence;
     if (self->config.member && !LEFT_OUT (cut_committed)) {
         //  Durability 9 and 11: what is not committed is written again, behind it
-        base = part->written = part->commit;
+        base = LEFT_OUT (cut_base) ? base : part->commit;
+        part->written = LEFT_OUT (cut_log) ? part->written : part->commit;
         replica_touch (self, part);
     }
     snapshot_reader_begin (reader, base, self->config.move_bytes);
@@ -370,7 +371,7 @@ static bool
 s_counts (const storage_t *self, const partition_t *part)
 {
     uint64_t upto = self->cluster.cut_upto;
-    return !self->config.member || LEFT_OUT (cut_committed)
+    return !self->config.member || LEFT_OUT (cut_committed) || LEFT_OUT (cut_counts)
            || (part->written >= upto && (part->role != ROLE_PRIMARY || part->commit >= upto));
 }
 

@@ -2,6 +2,7 @@
 //  cluster.
 //  SPDX-License-Identifier: MPL-2.0
 #include "base/fault_rules.h"
+#include "cluster/sound_to.h"
 #include "journal/journal_block.h"
 #include "storage/storage_impl.h"
 
@@ -176,12 +177,27 @@ storage_restored (storage_t *self)
         replica_learn_end (self, part);
         if (!whole) // The process ended while it learned
             replica_drop_data (self, part);
-        const uint64_t *sound_to = self->config.sound_to;
-        part->doubtful = sound_to && sound_to[part->id] && !LEFT_OUT (doubts); // All of it may be missing
+        uint64_t sound_to = self->config.sound_to ? self->config.sound_to[part->id] : SOUND_WHOLE;
+        bool holes = sound_to == SOUND_DAMAGED || sound_to == SOUND_ACCEPTED;
+        part->doubtful = sound_to && !LEFT_OUT (doubts); // All of it may be missing
+        part->damaged = sound_to == SOUND_DAMAGED && !LEFT_OUT (damage_barred);
+        if (holes) // It is no head start: not every hole shows in versions
+            part->learnt = UINT64_MAX;
         part->removed = part->written = part->synced = part->sequence;
         part->primary_commit = part->sure = part->noted = part->commit;
         part->noted_tenure = part->synced_tenure;
-        read = read && (!whole || !part->unread);
+        read = read && (!whole || !part->unread || holes);
     }
     return read;
+}
+
+void
+replica_report_damage (storage_t *self, uint64_t now)
+{
+    const partition_t *found = NULL;
+    for (uint32_t local = 0; self->config.returns && local < self->local_partitions && !found; local++)
+        found = self->partitions[local].damaged ? &self->partitions[local] : NULL;
+    if (found)
+        alarms_raise (&self->alarms, FINDING_DAMAGED, found->id, 0, bytes_str (""), now);
+    alarms_stand (&self->alarms, FINDING_DAMAGED, found != NULL);
 }

@@ -117,7 +117,7 @@ s_become_primary (storage_t *self, partition_t *part, const part_t *row, uint64_
                 return;
             }
             part->commit = commit;
-            if (part->doubtful || (part->restored && !self->config.returns))
+            if ((part->doubtful && !LEFT_OUT (numbers_jump)) || (part->restored && !self->config.returns))
                 s_go_on (part, row);
             part->restored = false;
             part->removed = part->sequence;
@@ -204,17 +204,20 @@ s_settle (storage_t *self, partition_t *part)
     if (part->doubtful)
         buf_add (settled, &id, sizeof id);
     settled->failed = false;
-    part->doubtful = false;
+    part->doubtful = part->damaged = false;
 }
 
 void
 replica_apply_row (storage_t *self, partition_t *part, const part_t *row, uint64_t now)
 {
-    s_renew (self, part, row);
+    if (!LEFT_OUT (restore_anew))
+        s_renew (self, part, row);
+    if (LEFT_OUT (copy_kept) && part->restored)
+        replica_drop_data (self, part);
     role_t role = part_role (row, self->cluster.self);
     role_t old = part->role;
     bool skips = part->doubtful || (part->restored && self->config.member && !self->config.returns);
-    if (role == ROLE_PRIMARY && part->doubtful && row->reps_count > 1)
+    if (role == ROLE_PRIMARY && part->doubtful && (row->reps_count > 1 || part->damaged))
         role = ROLE_BACKUP; // Until it is known what the others have (durability 17)
     bool joined = replica_joins (part) && part->learner.keeps && part_has (row, part->learner.id)
                   && replica_snapshot_chunks (part) > 0;
@@ -333,6 +336,7 @@ storage_set_view (storage_t *self, const view_t *view, uint64_t now)
         replica_share (self, part);
     }
     limits_refresh (self);
+    replica_report_damage (self, now);
     for (uint32_t local = 0; local < self->local_partitions; local++)
         replica_advance (self, &self->partitions[local], now);
     return true;
