@@ -1,7 +1,8 @@
 #!/bin/sh
 #  check_sim.sh: schedules of whole clusters, as many as there is time for, a fifth of them once more with
 #  a map in ap mode, with locks, with EXEC, with transactions over several partitions, with members of two
-#  releases, and with disks; the seeds that once were wrong; and larger clusters at rest.
+#  releases, and with disks, their mishaps and backups; the seeds that once were wrong; and larger clusters
+#  at rest.
 #  ZGRID_SCHEDULES says how many of each kind.
 #  SPDX-License-Identifier: MPL-2.0
 sim=$ZGRID_BUILD/tests/sim/sim
@@ -14,6 +15,7 @@ count=${ZGRID_SCHEDULES:-$count}
 jobs=$(getconf _NPROCESSORS_ONLN 2>/dev/null || echo 2)
 [ "$jobs" -gt 16 ] && jobs=16
 single=$((count / 25 + 10))
+few=$((count / 50 + 10))
 
 "$sim" --seeds "$ZGRID_SOURCE/tests/sim/seeds.txt" || exit 1
 for copies in 2 3; do
@@ -26,7 +28,11 @@ for copies in 2 3; do
     "$sim" --first 1 --count $((count / 5 + 20)) --copies $copies --jobs "$jobs" --need --calls || exit 1
     "$sim" --first 1 --count $((count / 5 + 20)) --copies $copies --jobs "$jobs" --need --disks || exit 1
     "$sim" --first 1 --count $((count / 10 + 20)) --copies $copies --jobs "$jobs" --disks --ap || exit 1
+    "$sim" --first 1 --count $((count / 10 + 99)) --copies $copies --jobs "$jobs" --need --mishaps || exit 1
+    "$sim" --first 1 --count $few --copies $copies --jobs "$jobs" --mishaps --locks --ap || exit 1
+    "$sim" --first 1 --count $few --copies $copies --jobs "$jobs" --mishaps --backup || exit 1
 done
+"$sim" --first 150 --count $((count / 20 + 20)) --jobs "$jobs" --mishaps --exec --commits || exit 1
 "$sim" --first 1 --count $single --copies 1 --jobs "$jobs" || exit 1
 "$sim" --first 1 --count $single --copies 1 --jobs "$jobs" --locks || exit 1
 "$sim" --scenarios || exit 1

@@ -1,7 +1,7 @@
 #!/bin/sh
 #  mutants.sh COUNT: leaves out each rule in turn, in COUNT schedules for 2 copies and as many for 3.
 #  Lines without # are fit for mutants.txt: rule, copies, the first seed, how many were wrong
-#  (and the word for its side: locks, exec, calls, commits, disks).
+#  (and the word for its side: locks, exec, calls, commits, disks, mishaps, backup).
 #  SPDX-License-Identifier: MPL-2.0
 count=${1:-5000}
 sim=tests/sim/sim-mutants
@@ -14,6 +14,8 @@ for rule in $($sim --list); do
         call*) side=--calls ;;
         intent*) side=--commits ;;
         vote_synced | ack_synced | start_* | learner_synced | cut_committed | doubts) side=--disks ;;
+        cut_* | read_synced | copy_kept | doubts_* | numbers_jump | damage_* | adopted_*) side=--mishaps ;;
+        archive_kept | restore_anew) side=--backup ;;
         *) side= ;;
     esac
     for copies in 2 3; do

@@ -25,6 +25,7 @@
 #define SIM_BEACON_PORT 7000
 #define SIM_ROUTER_PORT 6000
 #define SIM_AP_CLIENT 100   // Who asks for the map in ap mode; clients are numbered below it
+#define SIM_BACKUP_CLIENT 101 // Who makes backups, and restores one
 #define SIM_LOCK_CLIENT 200 // Who asks for locks, from there on
 #define SIM_COMMIT_CLIENT 300 // Who changes keys of several partitions together, from there on
 
@@ -215,6 +216,7 @@ struct process {
     uint64_t router_wake;
     const view_t *view; // The newest its beacon showed
     bool leaving;
+    bool outdated; // It was started with an older copy of its machine's disk
     uint32_t actors_count;
     actor_t actors[SIM_ACTORS_MAX];
 };
@@ -281,6 +283,30 @@ void
     disk_cut (actor_t *actor, uint32_t partition);
 bool
     disk_cut_on (actor_t *actor);
+
+//  What may happen to a disk that no process uses. It loses a byte of its log, or the end of a snapshot.
+//  False: there is nothing to damage.
+bool
+    disk_damage (sim_t *sim, disk_t *self);
+//  Its next start is one with --accept-data-loss.
+void
+    disk_accept_loss (disk_t *self);
+//  It is never used again.
+void
+    disk_lose (sim_t *sim, disk_t *self);
+//  Returns a copy, whose next start is one with --adopt. The caller owns it.
+disk_t *
+    disk_copy (const disk_t *self);
+typedef struct {
+    uint64_t member, starts;
+    const view_t *view; // Of its vote; NULL: none
+    uint64_t harmed_at; // When it was damaged last, or lost; 0: never
+    bool lost, full, copied;
+    bool harmed;              // It has damage that no start has found, or a copy is in doubt for it
+    const uint64_t *sound_to; // As of its last start
+} disk_state_t;
+disk_state_t
+    disk_state (const disk_t *self);
 
 //  What storage actors and operators ask of its beacon.
 void
@@ -460,7 +486,45 @@ void
     commit_side_check (sim_t *sim);
 
 //  ------------------------------------------------------------------------------------------------
+//  Backups, and their restoring into another cluster (sim_backup.c), if the plan has them
+
+typedef struct backup_side backup_side_t;
+
+//  Makes backups; or restores the one that sim->backup has already, and starts the clients then.
+void
+    backup_side_start (sim_t *sim);
+void
+    backup_side_destroy (backup_side_t **self_p);
+event_fn backup_side_on_reply;
+//  An entry of the log is committed, for the first time.
+void
+    backup_side_committed (sim_t *sim, uint32_t partition, bytes_t entry);
+//  Each partition is saved, or restored. why: what is missing.
+bool
+    backup_side_settled (sim_t *sim, char *why, size_t size);
+//  Then: a restored cluster has what the backup has.
+void
+    backup_side_check (sim_t *sim);
+
+//  ------------------------------------------------------------------------------------------------
+//  Disks that are lost, damaged or copied, and operators who accept losses (sim_mishap.c)
+
+void
+    mishap_start (sim_t *sim);
+//  A process has ended.
+void
+    mishap_on_end (process_t *process);
+void
+    mishap_destroy (sim_t *sim);
+
+//  ------------------------------------------------------------------------------------------------
 //  Faults (sim_nemesis.c)
+
+//  The cluster can do without that process and its disk; only the voters are asked about, unless `copies`.
+bool
+    nemesis_may_lose (sim_t *sim, const process_t *victim, bool copies);
+void
+    nemesis_black_out (sim_t *sim);
 
 event_fn nemesis_on_step;
 void
@@ -493,6 +557,7 @@ typedef struct {
     uint64_t views_room, newest;
     node_id_t *primaries[SIM_PARTITIONS_MAX]; // By epoch
     bool cut[SIM_PARTITIONS_MAX]; // Its end was lost, as may be: clients miss what they were told
+    uint64_t accepted[SIM_PARTITIONS_MAX]; // Version of the view when a loss was accepted; 0: none
     uint64_t kept[SIM_PARTITIONS_MAX]; // The last entry that was not, before it went on with other numbers
     uint64_t epochs_room[SIM_PARTITIONS_MAX];
 } check_t;
@@ -541,6 +606,8 @@ const view_t *
     TOTAL (commits_resolved) \
     TOTAL (syncs) TOTAL (snapshots) TOTAL (torn) TOTAL (restarts) TOTAL (blackouts) TOTAL (full_disks) \
     TOTAL (recovered) TOTAL (cut_off) TOTAL (ranges_equal) TOTAL (ranges_replaced) \
+    TOTAL (lost_disks) TOTAL (damages) TOTAL (moved_disks) TOTAL (outdated_disks) TOTAL (accepted_losses) \
+    TOTAL (saved_partitions) TOTAL (restored_entries) \
     TOTAL (deltas_sent) TOTAL (deltas_applied) TOTAL (asked_for_whole) TOTAL (delta_bytes_saved)
 
 typedef struct {
@@ -588,6 +655,10 @@ typedef struct {
     uint64_t later, never; // Machines that acknowledge what is not on disk: storage.sync second, and no
     uint64_t slow_sync; // Microseconds that a sync may take
     double full_disk;   // Probability that a disk is full when it shall sync
+    bool mishaps;       // Disks are lost, damaged and copied;
+    bool reckless;      // also those with the last copy
+    uint64_t return_wait; // cluster.return_wait
+    bool backup;        // Backups are made, or one is restored
     bool on_time;   // No faults, no drift: for figures
 } plan_t;
 
@@ -620,6 +691,8 @@ struct sim {
     ap_side_t *ap;      // NULL: no map in ap mode
     lock_side_t *locks; // NULL: no locks
     commit_side_t *commits; // NULL: no transactions over several partitions
+    backup_side_t *backup;  // NULL: no backups
+    struct mishaps *mishaps; // NULL: none
     totals_t totals;
     bool faults_on;
     uint64_t cut_until;
@@ -639,6 +712,8 @@ struct sim {
 #define SIDE_CALLS 16u // Requests that routers execute themselves
 #define SIDE_COMMITS 32u // Transactions over several partitions
 #define SIDE_DISKS 64u // Members keep their data, and all of them may end at once
+#define SIDE_MISHAPS 1024u // And their disks are lost, damaged and copied
+#define SIDE_BACKUP 2048u // Backups are made, and the last one is restored into another cluster with disks
 
 //  Runs one schedule. why: at least 400 bytes.
 verdict_t
@@ -660,10 +735,17 @@ void
     plan_make (plan_t *plan, chance_t *chance, uint32_t copies);
 void
     plan_disks (plan_t *plan, chance_t *chance);
+void
+    plan_mishaps (plan_t *plan, chance_t *chance);
 
 //  sim_scale.c: a cluster at rest: without faults, delays or drift.
 void
     quiet_set_up (sim_t *sim, uint32_t members);
+//  The same in two steps, between which the plan may be changed.
+void
+    quiet_plan (sim_t *sim, uint32_t members);
+void
+    quiet_start (sim_t *sim);
 void
     quiet_run (sim_t *sim, uint64_t time_us);
 //  Runs until all is well. False: it never is.
@@ -683,6 +765,12 @@ bool
 //  sim_head_start.c: the scenario of the rules for copies that come back from a disk.
 void
     head_start_run (char *why, size_t size);
+
+//  sim_scenario_disk.c: the same for members with disks.
+bool
+    disk_scenario_run (const char *rule, char *why, size_t size);
+bool
+    disk_scenarios_run (void);
 
 //  sim_moves.c: in each state of a move, its source, its target and the coordinator die, stop, are cut off,
 //  one after the other.

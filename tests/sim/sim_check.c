@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "cluster/sound_to.h"
 #include "replication/log_entry.h"
 #include "sim.h"
 #include "wire/slot.h"
@@ -20,6 +21,11 @@ s_hash (bytes_t entry)
     buf_add (&copy, entry.data, entry.size);
     assert (!copy.failed);
     log_entry_age (copy.data, UINT64_MAX);
+    log_entry_t decoded;
+    change_t change;
+    if (log_entry_open (buf_bytes (&copy), &decoded) && log_entry_next (&decoded, &change)
+        && change.kind == CHANGE_RESTORE)
+        log_entry_set_left (copy.data, &change, 0);
     uint64_t hash = 0xcbf29ce484222325 ^ copy.size;
     for (size_t at = 0; at < copy.size; at++)
         hash = (hash ^ copy.data[at]) * 0x100000001b3;
@@ -171,7 +177,8 @@ s_process_then (const sim_t *sim, node_id_t id, uint64_t time)
     const process_t *last = NULL;
     for (uint32_t at = 0; at < sim->processes_count; at++) {
         const process_t *process = sim->processes[at];
-        if (process->id == id && process->started <= time && (!last || process->started >= last->started))
+        if (process->id == id && !process->outdated && process->started <= time
+            && (!last || process->started >= last->started))
             last = process;
     }
     return last;
@@ -183,6 +190,8 @@ static bool
 s_may_lack (const sim_t *sim, node_id_t id, uint64_t committed)
 {
     const process_t *process = s_process_then (sim, id, committed);
+    if (process && process->disk && disk_state (process->disk).harmed_at)
+        return true;
     if (!process || process->alive || !process->disk || !disk_is_later (sim, process->slot))
         return false;
     bool stood = process->paused_until > committed || sim->plan.full_disk > 0;
@@ -190,6 +199,15 @@ s_may_lack (const sim_t *sim, node_id_t id, uint64_t committed)
         stood = stood || process->actors[at].stalled_until > committed;
     return stood || sim->plan.never >> process->slot & 1
            || process->ended <= committed + S_SECOND + 2 * sim->plan.slow_sync;
+}
+
+static void
+s_begin_anew (check_t *check, uint32_t partition, uint64_t base)
+{
+    if (check->room[partition])
+        memset (check->log[partition], 0, check->room[partition] * sizeof (committed_t));
+    check->last[partition] = 0;
+    check->base[partition] = base;
 }
 
 //  All copies in sync have ended, and the partition goes on from what one disk has (durability 18, 19). What
@@ -203,10 +221,22 @@ s_check_recovery (const actor_t *actor, uint32_t partition, uint64_t epoch, uint
     uint64_t kept = stored > check->base[partition] ? stored & S_SEQ_MASK : 0;
     while (version && (!check->views[version] || check->views[version]->parts[partition].epoch >= epoch))
         version--;
+    if (check->accepted[partition] && check->accepted[partition] < version) // It may have skipped views
+        version = check->accepted[partition];
     const part_t *part = version ? &check->views[version]->parts[partition] : NULL;
     TRACE (sim, "p%" PRIu32 " goes on from n%" PRIu32 ", with %" PRIu64 " of %" PRIu64 " entries", partition,
            actor->process->slot, kept, check->last[partition]);
-    for (uint64_t seq = kept + 1; part && seq <= check->last[partition]; seq++)
+    uint64_t sound_to = disk_state (actor->process->disk).sound_to[partition];
+    bool holes = sound_to == SOUND_DAMAGED || sound_to == SOUND_ACCEPTED;
+    bool in_sync = part && part_has (part, actor->process->id);
+    if (holes && !check->accepted[partition])
+        sim_fail (sim, "p%" PRIu32 " goes on from the damaged disk of n%" PRIu32, partition,
+                  actor->process->slot);
+    if (sim->plan.mishaps && !in_sync && !check->accepted[partition])
+        sim_fail (sim, "p%" PRIu32 " goes on from n%" PRIu32 ", which was not in sync", partition,
+                  actor->process->slot);
+    uint64_t sure = holes || (check->accepted[partition] && !in_sync) ? 0 : kept;
+    for (uint64_t seq = sure + 1; part && seq <= check->last[partition]; seq++)
         for (unsigned rep = 0; rep < part->reps_count; rep++)
             if (!s_may_lack (sim, part->reps[rep], check->log[partition][seq].at))
                 sim_fail (sim,
@@ -215,13 +245,24 @@ s_check_recovery (const actor_t *actor, uint32_t partition, uint64_t epoch, uint
                           partition, actor->process->slot, seq, (double) check->log[partition][seq].at / 1e6,
                           process_of (sim, part->reps[rep])->slot);
     sim->totals.recovered++;
-    sim->totals.cut_off += kept < check->last[partition];
-    check->cut[partition] = check->cut[partition] || kept < check->last[partition];
+    sim->totals.cut_off += sure < check->last[partition];
+    check->cut[partition] = check->cut[partition] || holes || !in_sync || sure < check->last[partition];
     check->kept[partition] = check->base[partition] + kept;
-    if (check->room[partition])
-        memset (check->log[partition], 0, check->room[partition] * sizeof (committed_t));
-    check->last[partition] = 0;
-    check->base[partition] = base;
+    s_begin_anew (check, partition, base);
+}
+
+//  The numbers of a partition may have jumped to that base.
+static void
+s_check_base (const actor_t *actor, uint32_t partition, uint64_t epoch, uint64_t base)
+{
+    sim_t *sim = actor->process->sim;
+    if (base <= sim->check.base[partition])
+        return;
+    if (base == (uint64_t) check_newest (sim)->restored << 40) { // Clients were kept out so far
+        sim->check.kept[partition] = base;
+        s_begin_anew (&sim->check, partition, base);
+    } else if ((sim->plan.later || sim->plan.mishaps) && actor->process->disk)
+        s_check_recovery (actor, partition, epoch, base);
 }
 
 //  ------------------------------------------------------------------------------------------------
@@ -234,8 +275,7 @@ check_committed (void *arg, uint32_t partition, uint64_t epoch, uint64_t seq, by
     sim_t *sim = actor->process->sim;
     check_t *check = &sim->check;
     uint64_t base = seq & ~S_SEQ_MASK; // A partition that begins anew begins there
-    if (sim->plan.later && actor->process->disk && base > check->base[partition])
-        s_check_recovery (actor, partition, epoch, base);
+    s_check_base (actor, partition, epoch, base);
     if (base < check->base[partition] && seq <= check->kept[partition])
         return; // A former primary, late
     if (check->last[partition] && check->base[partition] != base)
@@ -261,6 +301,7 @@ check_committed (void *arg, uint32_t partition, uint64_t epoch, uint64_t seq, by
     if (!place->content) {
         *place = (committed_t) { content, epoch, sim->now };
         lock_side_committed (sim, partition, seq | base, entry);
+        backup_side_committed (sim, partition, entry);
     }
     if (seq > check->last[partition])
         check->last[partition] = seq;
@@ -281,8 +322,7 @@ s_check_primary (actor_t *actor, uint32_t partition, const partition_state_t *be
     if (before->role == ROLE_PRIMARY)
         return;
     sim->totals.takeovers++;
-    if (sim->plan.later && (now->last & ~S_SEQ_MASK) > check->base[partition])
-        s_check_recovery (actor, partition, now->epoch, now->last & ~S_SEQ_MASK);
+    s_check_base (actor, partition, now->epoch, now->last & ~S_SEQ_MASK);
     uint64_t seq = check->last[partition];
     bool empty = !actor->process->disk
                  && (before->role == ROLE_NONE || (before->role == ROLE_LEARNER && !before->complete));

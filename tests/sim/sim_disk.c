@@ -7,20 +7,23 @@
 #include <stdlib.h>
 
 #include "base/fault_rules.h"
+#include "cluster/sound_to.h"
 #include "journal/journal_reader.h"
 #include "journal/journal_table.h"
 #include "sim.h"
 
 #define S_LOG_MAX 3000 // Bytes of a partition's log from which it gets a new snapshot
 #define S_PARTS_MAX 512
-#define S_SECOND 300000 // Microseconds between two syncs with storage.sync=second: schedules are short
-#define S_NEVER 4000000 // With storage.sync=no, at most
+#define S_ADOPTIONS 1024 // As in host/folder.c
+#define S_SECOND 300000  // Microseconds between two syncs with storage.sync=second: schedules are short
+#define S_NEVER 4000000  // With storage.sync=no, at most
 
 //  A snapshot: pieces, each with its time and size in front.
 typedef struct {
     uint32_t partition;
     uint64_t number;
     buf_t pieces;
+    bool damaged; // Its end is missing, and no start has found that
 } s_part_t;
 
 struct disk {
@@ -38,6 +41,9 @@ struct disk {
     //  As the file `unsynced` in the folder
     bool later;
     uint64_t sound_to[SIM_PARTITIONS_MAX], sound_now[SIM_PARTITIONS_MAX]; // And as it was at the start
+    uint64_t table_at; // Where a start has written the whole table, as into a new file; 0: nowhere
+    uint64_t harmed_at;
+    bool harmed, lost, copied, accepts; // See disk_state, and disk_accept_loss
     //  While a process uses it
     buf_t waiting; // Records for the next block
     bool syncing;
@@ -45,8 +51,8 @@ struct disk {
     uint64_t given[SIM_ACTORS_MAX], written[SIM_ACTORS_MAX], // Last batch of each actor in `waiting`,
         syncing_batch[SIM_ACTORS_MAX], told[SIM_ACTORS_MAX]; // in the log, in the running sync, and reported
     bool cutting;
-    bool full;
-    uint64_t sync_at; // Its next sync, if it acknowledges before; 0: none is due
+    bool halted, full; // Actors refuse writes; not even the space that was held back takes any
+    uint64_t sync_at;  // Its next sync, if it acknowledges before; 0: none is due
     enum { S_OPEN, S_SETTLED, S_SYNCING } settled[SIM_PARTITIONS_MAX]; // See storage_settled
 };
 
@@ -101,7 +107,7 @@ s_sync (process_t *process)
 {
     sim_t *sim = process->sim;
     disk_t *self = process->disk;
-    if (!self->full && !self->syncing && sim->faults_on && sim->plan.full_disk > 0
+    if (!self->halted && !self->syncing && sim->faults_on && sim->plan.full_disk > 0
         && chance_of (&sim->chance, sim->plan.full_disk))
         s_set_full (process, true);
     if (self->full)
@@ -199,12 +205,13 @@ s_on_second (sim_t *sim, event_t *event)
     event_free (event);
 }
 
-//  Full for a while: actors are told, and nothing is written.
+//  Full for a while: actors are told, and nothing is written, unless space was held back.
 static void
 s_set_full (process_t *process, bool full)
 {
     sim_t *sim = process->sim;
-    process->disk->full = full;
+    process->disk->halted = full;
+    process->disk->full = full && !(sim->plan.mishaps && chance_of (&sim->chance, 0.5));
     for (uint32_t actor = 0; actor < process->actors_count; actor++)
         s_tell (process, ITEM_HALT, actor, full ? HALT_FULL : HALT_NONE);
     if (!full)
@@ -296,6 +303,7 @@ disk_keep (void *arg, const cluster_vote_t *vote)
     self->vote.view = self->view;
     self->vote.encoded = bytes_of (NULL, 0);
     self->voted = true;
+    self->copied = self->copied && vote->listed != self->starts;
     return true;
 }
 
@@ -357,6 +365,12 @@ typedef struct {
     uint64_t clock;
 } s_round_t;
 
+typedef struct {
+    disk_t *disk;
+    uint64_t from; // Of the blocks that are noted
+    bool has_table;
+} s_noting_t;
+
 static void
 s_restore (const s_round_t *self, const journal_record_t *record, uint64_t clock)
 {
@@ -373,8 +387,28 @@ s_restore (const s_round_t *self, const journal_record_t *record, uint64_t clock
 static void
 s_note (void *arg, const journal_block_t *block, bytes_t records)
 {
-    const s_round_t *self = arg;
-    journal_table_note (&self->process->disk->table, block->position, records);
+    s_noting_t *self = arg;
+    if (block->position == self->from) {
+        self->has_table = true;
+        journal_table_stated (&self->disk->table, block->position);
+    }
+    if (block->position >= self->from)
+        journal_table_note (&self->disk->table, block->position, records);
+}
+
+//  As journal_load_open does. Cuts off a torn end.
+static journal_reader_t
+s_read_table (const sim_t *sim, disk_t *self)
+{
+    for (s_noting_t noting = { self, self->table_at, false };; noting.from = 0) {
+        journal_reader_t reader = { .folder = self->id, .each = s_note, .arg = &noting };
+        journal_table_end (&self->table);
+        bool begun = journal_table_begin (&self->table, JOURNAL_PLACES * sim->plan.partitions);
+        assert (begun);
+        self->log.size = journal_reader_file (&reader, 0, buf_bytes (&self->log));
+        if (noting.has_table || noting.from == 0)
+            return reader;
+    }
 }
 
 static void
@@ -415,6 +449,26 @@ s_remove_void (disk_t *self)
     self->parts_count = kept;
 }
 
+static void
+s_pass (void *arg, const journal_block_t *block, bytes_t records)
+{
+    (void) arg;
+    (void) block;
+    (void) records;
+}
+
+//  As a new file of the log begins.
+static void
+s_write_table (sim_t *sim, disk_t *self)
+{
+    buf_t records = BUF_INIT;
+    journal_table_encode (&self->table, &records);
+    self->table_at = self->log.size;
+    s_write_block (sim, self, buf_bytes (&records));
+    self->synced = self->log.size;
+    buf_clear (&records);
+}
+
 void
 disk_read (process_t *process)
 {
@@ -422,15 +476,11 @@ disk_read (process_t *process)
     s_round_t round = { process, s_clock (process->sim) };
     if (!self)
         return;
-    journal_reader_t reader = { .folder = self->id, .each = s_note, .arg = &round };
-    journal_table_end (&self->table);
-    bool begun = journal_table_begin (&self->table, JOURNAL_PLACES * process->sim->plan.partitions);
-    assert (begun);
-    self->log.size = journal_reader_file (&reader, 0, buf_bytes (&self->log));
-    if (reader.damages)
+    journal_reader_t reader = { .folder = self->id, .each = s_pass };
+    journal_reader_file (&reader, 0, buf_bytes (&self->log));
+    if (reader.damages && !self->harmed_at)
         sim_fail (process->sim, "n%" PRIu32 ": the log has lost what was synced at %" PRIu64, process->slot,
                   reader.damaged);
-    s_remove_void (self);
     for (uint32_t at = 0; at < process->actors_count; at++) {
         moment_t moment = actor_moment (&process->actors[at]);
         storage_return (process->actors[at].storage, moment, moment.wall - (round.clock - reader.clock));
@@ -446,7 +496,11 @@ disk_read (process_t *process)
         actor_t *actor = &process->actors[at % process->actors_count];
         actor->stored[at] = storage_partition_state (actor->storage, at).last;
     }
+    if (LEFT_OUT (read_synced))
+        return;
     self->synced = self->log.size; // Durability 13
+    if (process->sim->plan.mishaps)
+        s_write_table (process->sim, self);
 }
 
 //  ------------------------------------------------------------------------------------------------
@@ -463,12 +517,35 @@ disk_new (uint64_t id)
     return self;
 }
 
-static void
-s_pass (void *arg, const journal_block_t *block, bytes_t records)
+//  True if that place has a snapshot that is damaged, or missing. From now on it counts as it is.
+static bool
+s_seal (disk_t *self, uint32_t place)
 {
-    (void) arg;
-    (void) block;
-    (void) records;
+    uint64_t number = self->table.places[place].snapshot;
+    for (s_part_t *part = self->parts; part < self->parts + self->parts_count; part++)
+        if (part->partition == place) {
+            bool damaged = part->damaged;
+            part->damaged = false;
+            return damaged;
+        }
+    if (number)
+        self->parts[self->parts_count++] = (s_part_t) { .partition = place, .number = number };
+    return number != 0;
+}
+
+//  As journal_damage.c does.
+static void
+s_find_damage (const sim_t *sim, disk_t *self, const journal_reader_t *reader)
+{
+    bool log = reader->damages && reader->damaged_end > self->table.accepted;
+    for (uint32_t at = 0; at < sim->plan.partitions; at++) {
+        bool hit = s_seal (self, at) || (log && journal_table_needs (&self->table, at, reader->damaged_end));
+        if ((hit && !LEFT_OUT (damage_doubt)) || self->sound_to[at] == SOUND_DAMAGED)
+            self->sound_to[at] = self->accepts ? SOUND_ACCEPTED : SOUND_DAMAGED;
+    }
+    if (log)
+        self->table.accepted = reader->damaged_end;
+    self->harmed = self->accepts = false;
 }
 
 const cluster_vote_t *
@@ -479,14 +556,17 @@ disk_start (const sim_t *sim, uint32_t slot, uint64_t *id, uint64_t *starts, con
     if (returns)
         *id = self->member;
     self->member = *id;
-    *starts = ++self->starts;
-    journal_reader_t reader = { .folder = self->id, .each = s_pass };
-    if (self->later)
-        journal_reader_file (&reader, 0, buf_bytes (&self->log));
+    self->starts = sim->plan.mishaps && !self->copied ? (self->starts / S_ADOPTIONS + 1) * S_ADOPTIONS
+                                                      : self->starts + 1;
+    *starts = self->starts;
+    self->vote.adopted = self->copied;
+    journal_reader_t reader = s_read_table (sim, self);
+    s_remove_void (self);
+    s_find_damage (sim, self, &reader);
     *sound_to = NULL;
     for (uint32_t at = 0; at < sim->plan.partitions && returns; at++) {
         if (self->later && self->sound_to[at] == 0)
-            self->sound_to[at] = reader.clock ? reader.clock : 1;
+            self->sound_to[at] = reader.clock ? reader.clock : SOUND_EARLIEST;
         if (self->sound_to[at])
             *sound_to = self->sound_now;
     }
@@ -506,7 +586,7 @@ static bool
 s_stops_whole (process_t *process)
 {
     const disk_t *self = process->disk;
-    if (self->full || self->waiting.size || !chance_of (&process->sim->chance, 0.2))
+    if (self->halted || self->waiting.size || !chance_of (&process->sim->chance, 0.2))
         return false;
     for (uint32_t at = 0; at < process->actors_count; at++)
         if (!storage_is_kept (process->actors[at].storage))
@@ -525,7 +605,8 @@ disk_stop (process_t *process)
         self->later = false;
     }
     uint32_t rest = (uint32_t) (self->log.size - self->synced);
-    if (rest) {
+    bool cached = sim->plan.mishaps && chance_of (&sim->chance, 0.4); // Only the process has ended
+    if (rest && !cached) {
         uint32_t kept = chance_below (&sim->chance, rest + 1);
         if (kept && chance_of (&sim->chance, 0.3))
             self->log.data[self->synced + chance_below (&sim->chance, kept)] ^= 0x55;
@@ -533,12 +614,107 @@ disk_stop (process_t *process)
         sim->totals.torn += kept < rest;
     }
     buf_reset (&self->waiting);
-    self->syncing = self->cutting = self->full = false;
+    self->syncing = self->cutting = self->halted = self->full = false;
     self->sync_at = 0;
     memset (self->settled, 0, sizeof self->settled);
     memset (self->given, 0, sizeof self->given);
     memset (self->written, 0, sizeof self->written);
     memset (self->told, 0, sizeof self->told);
+}
+
+//  ------------------------------------------------------------------------------------------------
+//  Mishaps
+
+static void
+s_see_synced (void *arg, const journal_block_t *block, bytes_t records)
+{
+    (void) records;
+    *(uint64_t *) arg = block->synced;
+}
+
+//  Damage behind what the last block calls synced cannot be told from a torn end. That block stays, too.
+bool
+disk_damage (sim_t *sim, disk_t *self)
+{
+    uint64_t synced = 0;
+    journal_reader_t reader = { .folder = self->id, .each = s_see_synced, .arg = &synced };
+    self->synced = self->log.size = journal_reader_file (&reader, 0, buf_bytes (&self->log));
+    s_part_t *part = self->parts_count && chance_of (&sim->chance, 0.3)
+                         ? &self->parts[chance_below (&sim->chance, self->parts_count)]
+                         : NULL;
+    if (part && part->pieces.size) {
+        size_t most = chance_below (&sim->chance, (uint32_t) part->pieces.size), sound = 0;
+        for (size_t at = 0; at <= most;
+             at += 2 * sizeof (uint64_t) + bytes_load8 (part->pieces.data + at + 8))
+            sound = at;
+        part->pieces.size = sound;
+        part->damaged = true;
+    } else if (synced > JOURNAL_HEAD) {
+        uint64_t from = synced > S_LOG_MAX && chance_of (&sim->chance, 0.5)
+                            ? synced - S_LOG_MAX + JOURNAL_HEAD
+                            : JOURNAL_HEAD;
+        self->log.data[chance_between (&sim->chance, from, synced)]++;
+    } else
+        return false;
+    self->harmed = true;
+    self->harmed_at = sim->now;
+    return true;
+}
+
+void
+disk_accept_loss (disk_t *self)
+{
+    self->accepts = true;
+}
+
+void
+disk_lose (sim_t *sim, disk_t *self)
+{
+    self->lost = true;
+    self->harmed_at = sim->now;
+}
+
+static buf_t
+s_copy_of (const buf_t *buf)
+{
+    buf_t copy = BUF_INIT;
+    buf_add (&copy, buf->data, buf->size);
+    assert (!copy.failed);
+    return copy;
+}
+
+disk_t *
+disk_copy (const disk_t *self)
+{
+    disk_t *copy = malloc (sizeof *copy);
+    assert (copy);
+    *copy = *self;
+    copy->copied = true;
+    copy->vote.view = copy->view = self->view ? view_copy (self->view) : NULL;
+    copy->log = s_copy_of (&self->log);
+    copy->waiting = (buf_t) BUF_INIT;
+    copy->table.places = NULL;
+    for (uint32_t at = 0; at < self->parts_count; at++)
+        copy->parts[at].pieces = s_copy_of (&self->parts[at].pieces);
+    return copy;
+}
+
+disk_state_t
+disk_state (const disk_t *self)
+{
+    disk_state_t state = { .member = self->member,
+                           .starts = self->starts,
+                           .view = self->voted && self->vote.committed ? self->view : NULL,
+                           .harmed_at = self->harmed_at,
+                           .lost = self->lost,
+                           .full = self->halted,
+                           .copied = self->copied,
+                           .harmed = self->harmed,
+                           .sound_to = self->sound_now };
+    for (uint32_t at = 0; at < SIM_PARTITIONS_MAX; at++)
+        state.harmed = state.harmed || self->sound_to[at] == SOUND_DAMAGED
+                       || self->sound_to[at] == SOUND_ACCEPTED;
+    return state;
 }
 
 void

@@ -14,6 +14,8 @@
 //    sim --levels               and members are of two releases, until the format level is raised
 //    sim --calls                and routers execute requests themselves where they can
 //    sim --disks                and members keep their data on disks, and may all end at once
+//    sim --mishaps              and disks are lost, damaged and copied
+//    sim --backup               and backups are made; the last one is restored into another cluster
 //    sim --need                 fails if no failover, join… happened in any of them
 //    sim --stop N               stops at the Nth schedule that is wrong (8 without it)
 //  With the rules of fault_rule.def compiled in as mutants (sim-mutants):
@@ -78,6 +80,8 @@ s_report (const s_options_t *options, uint64_t seed, const char *why)
              : options->sides & SIDE_CALLS   ? " calls"
              : options->sides & SIDE_COMMITS ? " commits"
              : options->sides & SIDE_DISKS   ? " disks"
+             : options->sides & SIDE_MISHAPS ? " mishaps"
+             : options->sides & SIDE_BACKUP  ? " backup"
                                              : "",
              why);
 }
@@ -307,6 +311,13 @@ s_missing (const s_options_t *options, const totals_t *sum)
         S_NEED (blackouts)
         S_NEED (full_disks) S_NEED (snapshots) S_NEED (torn) S_NEED (recovered) S_NEED (cut_off)
     }
+    if (options->sides == SIDE_MISHAPS) {
+        S_NEED (lost_disks)
+        S_NEED (damages) S_NEED (moved_disks) S_NEED (outdated_disks) S_NEED (accepted_losses)
+    }
+    if (options->sides & SIDE_BACKUP) {
+        S_NEED (saved_partitions) S_NEED (restored_entries)
+    }
     if (options->sides & SIDE_LOCKS) {
         S_NEED (locks_granted)
         S_NEED (locks_passed)
@@ -362,6 +373,8 @@ s_sides (const char *word)
            : strcmp (word, "calls") == 0   ? SIDE_CALLS
            : strcmp (word, "commits") == 0 ? SIDE_COMMITS
            : strcmp (word, "disks") == 0   ? SIDE_DISKS
+           : strcmp (word, "mishaps") == 0 ? SIDE_MISHAPS
+           : strcmp (word, "backup") == 0  ? SIDE_BACKUP
                                            : 0;
 }
 
@@ -531,6 +544,12 @@ s_set (s_options_t *options, int option)
         case 'D':
             options->sides |= SIDE_DISKS;
             return true;
+        case 'H':
+            options->sides |= SIDE_MISHAPS;
+            return true;
+        case 'K':
+            options->sides |= SIDE_BACKUP;
+            return true;
         case 'N':
             options->need = true;
             return true;
@@ -553,7 +572,7 @@ s_parse (s_options_t *options, int argc, char **argv)
         { "mutants", 1, NULL, 'M' }, { "list", 0, NULL, 'l' },      { "ap", 0, NULL, 'A' },
         { "locks", 0, NULL, 'L' },   { "exec", 0, NULL, 'X' },      { "levels", 0, NULL, 'V' },
         { "calls", 0, NULL, 'B' },   { "commits", 0, NULL, 'P' },   { "disks", 0, NULL, 'D' },
-        { NULL, 0, NULL, 0 }
+        { "mishaps", 0, NULL, 'H' }, { "backup", 0, NULL, 'K' },    { NULL, 0, NULL, 0 }
     };
     for (int option; (option = getopt_long (argc, argv, "", s_long, NULL)) != -1;) {
         uint64_t number = optarg ? strtoull (optarg, NULL, 10) : 0;

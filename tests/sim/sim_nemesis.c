@@ -23,7 +23,8 @@ s_lives (const void *arg, node_id_t id)
 {
     const s_living_t *living = arg;
     const process_t *process = process_of (living->sim, id);
-    return id != living->without && process && (process->alive || process->disk);
+    return id != living->without && process
+           && (process->alive || (process->disk && !disk_state (process->disk).lost));
 }
 
 //  Neither it nor one of its actors has stopped within the last second: its primaries may have asked for
@@ -33,6 +34,9 @@ s_healthy (const sim_t *sim, const process_t *process)
 {
     if (!process || !process->alive || process->paused_until + SIM_SECOND > sim->now)
         return false;
+    if (sim->plan.mishaps
+        && (disk_state (process->disk).harmed || disk_state (process->disk).full || process->outdated))
+        return false;
     for (uint32_t at = 0; at < process->actors_count; at++)
         if (process->actors[at].stalled_until + SIM_SECOND > sim->now)
             return false;
@@ -41,12 +45,12 @@ s_healthy (const sim_t *sim, const process_t *process)
 
 //  In this state, whoever may still act on it, the cluster can do without the process.
 static bool
-s_survives (sim_t *sim, const view_t *state, const view_t *newest, const process_t *victim)
+s_survives (sim_t *sim, const view_t *state, const view_t *newest, const process_t *victim, bool copies)
 {
     s_living_t living = { sim, victim->id };
     if (!view_quorum (state, s_lives, &living))
         return false;
-    for (uint32_t partition = 0; partition < state->partitions; partition++) {
+    for (uint32_t partition = 0; copies && partition < state->partitions; partition++) {
         const part_t *part = &state->parts[partition];
         if (!part_has (part, victim->id))
             continue;
@@ -75,15 +79,13 @@ s_shrinks (sim_t *sim)
 }
 
 //  The worst case over every state that anyone has accepted or learnt.
-static bool
-s_may_die (sim_t *sim, const process_t *victim)
+bool
+nemesis_may_lose (sim_t *sim, const process_t *victim, bool copies)
 {
     const view_t *newest = check_newest (sim);
-    if (victim->disk && newest) // It comes back with everything
-        return true;
     if (s_shrinks (sim))
         return false;
-    if (!newest || !s_survives (sim, newest, newest, victim))
+    if (!newest || !s_survives (sim, newest, newest, victim, copies))
         return false;
     for (uint32_t slot = 0; slot < sim->plan.slots_max; slot++) {
         const process_t *process = process_at (sim, slot);
@@ -94,11 +96,18 @@ s_may_die (sim_t *sim, const process_t *victim)
             return false;
         const view_t *accepted = cluster_accepted (process->cluster),
                      *known = cluster_view (process->cluster);
-        if ((accepted && !s_survives (sim, accepted, newest, victim))
-            || (known && !s_survives (sim, known, newest, victim)))
+        if ((accepted && !s_survives (sim, accepted, newest, victim, copies))
+            || (known && !s_survives (sim, known, newest, victim, copies)))
             return false;
     }
     return true;
+}
+
+//  With a disk it comes back with everything.
+static bool
+s_may_die (sim_t *sim, const process_t *victim)
+{
+    return (victim->disk && check_newest (sim)) || nemesis_may_lose (sim, victim, true);
 }
 
 //  The only voter leaves. Whoever cuts it off from all others makes it believe that they are dead, and that
@@ -133,8 +142,8 @@ s_kill (sim_t *sim)
 }
 
 //  All machines with disks lose power at once, and return in any order.
-static void
-s_black_out (sim_t *sim)
+void
+nemesis_black_out (sim_t *sim)
 {
     uint64_t most = chance_of (&sim->chance, 0.5) ? 300000 : 4000000;
     if (!check_newest (sim) || !sim->plan.disks)
@@ -498,7 +507,7 @@ nemesis_on_step (sim_t *sim, event_t *event)
     if (sim->plan.levels)
         s_upgrade (sim);
     if (sim->plan.disks && chance_of (&sim->chance, 0.05))
-        s_black_out (sim);
+        nemesis_black_out (sim);
     switch (chance_below (&sim->chance, 20)) {
         case 0:
         case 1:

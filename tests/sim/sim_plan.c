@@ -55,3 +55,12 @@ plan_disks (plan_t *plan, chance_t *chance)
     plan->later = chance_of (chance, 0.5) ? 0 : chance_of (chance, 0.3) ? UINT64_MAX : chance_next (chance);
     plan->never = chance_of (chance, 0.7) ? 0 : plan->later & chance_next (chance);
 }
+
+void
+plan_mishaps (plan_t *plan, chance_t *chance)
+{
+    plan->mishaps = true;
+    plan->without_disk = 0;
+    plan->reckless = chance_of (chance, 0.4);
+    plan->return_wait = chance_of (chance, 0.3) ? 0 : chance_between (chance, 500, 5000);
+}

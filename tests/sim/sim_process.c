@@ -268,6 +268,7 @@ s_start_beacon (process_t *self, bool first, const cluster_vote_t *vote, const u
                                 .seeds = seeds,
                                 .seeds_count = plan->slots,
                                 .moves_max = 2,
+                                .return_wait = plan->return_wait,
                                 .vote = vote,
                                 .sound_to = sound_to,
                                 .timing = plan->timing };
@@ -386,6 +387,7 @@ process_kill (process_t *self, uint64_t again_after)
 {
     sim_t *sim = self->sim;
     process_destroy (self);
+    mishap_on_end (self);
     event_t *event = event_new (s_on_restart, bytes_of (NULL, 0));
     event->slot = self->slot;
     sim_at (sim, sim->now + again_after, event);

@@ -263,10 +263,11 @@ route_reply (process_t *from, const route_t *route, bytes_t body)
 {
     sim_t *sim = from->sim;
     bool routed = route->via != SIM_NOBODY;
-    event_t *event = event_new (routed                             ? router_on_reply
-                                : route->client >= SIM_LOCK_CLIENT ? lock_side_on_reply
-                                : route->client == SIM_AP_CLIENT   ? ap_side_on_reply
-                                                                   : client_on_reply,
+    event_t *event = event_new (routed                               ? router_on_reply
+                                : route->client >= SIM_LOCK_CLIENT   ? lock_side_on_reply
+                                : route->client == SIM_BACKUP_CLIENT ? backup_side_on_reply
+                                : route->client == SIM_AP_CLIENT     ? ap_side_on_reply
+                                                                     : client_on_reply,
                                 body);
     event->number = route->client;
     event->a = route->mark;

@@ -94,7 +94,8 @@ s_on_look (sim_t *sim, event_t *event)
             else if (check_settled (sim, run->missing, sizeof run->missing)
                      && ap_side_settled (sim, run->missing, sizeof run->missing)
                      && lock_side_settled (sim, run->missing, sizeof run->missing)
-                     && commit_side_settled (sim, run->missing, sizeof run->missing)) {
+                     && commit_side_settled (sim, run->missing, sizeof run->missing)
+                     && backup_side_settled (sim, run->missing, sizeof run->missing)) {
                 if (run->phase == PHASE_HEAL)
                     clients_judge (sim);
                 run->phase++;
@@ -146,7 +147,10 @@ s_set_up (sim_t *sim)
     }
     for (uint32_t slot = 0; slot < sim->plan.slots; slot++)
         process_start (sim, slot);
-    clients_start (sim);
+    if (!sim->backup) // Else when it is restored
+        clients_start (sim);
+    backup_side_start (sim);
+    mishap_start (sim);
     ap_side_start (sim);
     lock_side_start (sim);
     commit_side_start (sim);
@@ -166,6 +170,7 @@ s_tear_down (sim_t *sim)
     for (uint32_t slot = 0; slot < SIM_SLOTS_MAX; slot++)
         disk_destroy (&sim->disks[slot]);
     kernel_clear (sim);
+    mishap_destroy (sim);
     ap_side_destroy (sim);
     lock_side_destroy (sim);
     commit_side_destroy (sim);
@@ -173,27 +178,43 @@ s_tear_down (sim_t *sim)
     free (sim->network);
 }
 
-verdict_t
-sim_run (uint64_t seed, uint32_t copies, unsigned sides, unsigned trace, totals_t *totals, char *why)
+static void
+s_plan (sim_t *sim, uint32_t copies, unsigned sides)
 {
-    static s_run_t run;
-    memset (&run, 0, sizeof run);
-    sim_t *sim = &run.sim;
-    sim->seed = seed;
-    sim->trace = trace;
-    sim->chance.state = seed * 0x9e3779b97f4a7c15 + copies;
+    sim->chance.state = sim->seed * 0x9e3779b97f4a7c15 + copies + (sim->backup ? 16 : 0);
     plan_make (&sim->plan, &sim->chance, copies);
+    sim->plan.backup = sides & SIDE_BACKUP;
+    if (sim->plan.backup)
+        sim->plan.memory_limit = 0;
     //  Copies without memory for it cannot become equal
     sim->plan.ap = (sides & SIDE_AP) && !sim->plan.memory_limit;
     sim->plan.exec = sides & SIDE_EXEC;
     sim->plan.levels = sides & SIDE_LEVELS;
     sim->plan.calls = sides & SIDE_CALLS;
     sim->plan.commits = (sides & SIDE_COMMITS) && !sim->plan.memory_limit;
-    if (sides & SIDE_DISKS)
+    if (sides & (SIDE_DISKS | SIDE_MISHAPS | SIDE_BACKUP))
         plan_disks (&sim->plan, &sim->chance);
-    if (sides & ~SIDE_DISKS) // They judge nothing that may be lost
+    if (sides & SIDE_MISHAPS)
+        plan_mishaps (&sim->plan, &sim->chance);
+    if (sides & ~(SIDE_DISKS | SIDE_MISHAPS)) { // They judge nothing that may be lost
         sim->plan.later = sim->plan.never = 0;
+        sim->plan.reckless = false;
+    }
     sim->plan.locks = (sides & SIDE_LOCKS) && !sim->plan.memory_limit;
+}
+
+//  One cluster, from its founding to its end. backup: what it restores, if anything; else what it has saved.
+static verdict_t
+s_live (uint64_t seed, uint32_t copies, unsigned sides, unsigned trace, totals_t *totals, char *why,
+        backup_side_t **backup)
+{
+    static s_run_t run;
+    memset (&run, 0, sizeof run);
+    sim_t *sim = &run.sim;
+    sim->seed = seed;
+    sim->trace = trace;
+    sim->backup = *backup;
+    s_plan (sim, copies, sides);
     s_set_up (sim);
     event_t *event;
     while (!sim->failed && run.phase != PHASE_OVER && (event = kernel_take (sim)) != NULL) {
@@ -212,6 +233,9 @@ sim_run (uint64_t seed, uint32_t copies, unsigned sides, unsigned trace, totals_
         lock_side_check (sim);
     if (!sim->failed)
         commit_side_check (sim);
+    if (!sim->failed)
+        backup_side_check (sim);
+    *backup = sim->backup;
     verdict_t verdict = sim->failed ? VERDICT_WRONG : VERDICT_RIGHT;
     if (sim->failed && memcmp (sim->why, "I8", 2) == 0 && s_lost (sim)) {
         verdict = VERDICT_OUTSIDE;
@@ -221,5 +245,16 @@ sim_run (uint64_t seed, uint32_t copies, unsigned sides, unsigned trace, totals_
     sim->totals.seconds = sim->now / SIM_SECOND;
     s_tear_down (sim);
     totals_add (totals, &sim->totals);
+    return verdict;
+}
+
+verdict_t
+sim_run (uint64_t seed, uint32_t copies, unsigned sides, unsigned trace, totals_t *totals, char *why)
+{
+    backup_side_t *backup = NULL;
+    verdict_t verdict = s_live (seed, copies, sides, trace, totals, why, &backup);
+    if (backup && verdict == VERDICT_RIGHT)
+        verdict = s_live (seed, copies, sides & (SIDE_BACKUP | SIDE_MISHAPS), trace, totals, why, &backup);
+    backup_side_destroy (&backup);
     return verdict;
 }

@@ -35,7 +35,7 @@ quiet_run (sim_t *sim, uint64_t time_us)
 }
 
 void
-quiet_set_up (sim_t *sim, uint32_t members)
+quiet_plan (sim_t *sim, uint32_t members)
 {
     sim->chance.state = members;
     plan_make (&sim->plan, &sim->chance, 2);
@@ -50,15 +50,27 @@ quiet_set_up (sim_t *sim, uint32_t members)
     sim->plan.timing = (cluster_timing_t) {
         .lease = 1000, .detection = 1000, .forget = 60000, .era = 600000, .meet = 30000
     };
+}
+
+void
+quiet_start (sim_t *sim)
+{
     sim->network = calloc (1, sizeof *sim->network);
     assert (sim->network);
     sim->network->latency_max = 2000;
     sim->network->queue_max = UINT32_MAX;
     sim->network->in_order = true;
-    for (uint32_t slot = 0; slot < members; slot++) {
+    for (uint32_t slot = 0; slot < sim->plan.slots; slot++) {
         sim->plan.actors[slot] = 1;
         process_start (sim, slot);
     }
+}
+
+void
+quiet_set_up (sim_t *sim, uint32_t members)
+{
+    quiet_plan (sim, members);
+    quiet_start (sim);
 }
 
 void
@@ -69,6 +81,8 @@ quiet_tear_down (sim_t *sim)
         free (sim->processes[at]);
     }
     free (sim->processes);
+    for (uint32_t slot = 0; slot < SIM_SLOTS_MAX; slot++)
+        disk_destroy (&sim->disks[slot]);
     kernel_clear (sim);
     check_destroy (sim);
     free (sim->network);

@@ -1,0 +1,455 @@
+//  sim_backup: reads partitions as `zgrid backup` does, again and again among writes and faults.
+//  Each must be what its committed log gives up to one entry. Then another cluster gets the last of them as
+//  from `zgrid restore`, among faults again, and must have them entry by entry.
+//  SPDX-License-Identifier: MPL-2.0
+#include <assert.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "archive/archive_file.h"
+#include "journal/journal_block.h"
+#include "replication/archive.h"
+#include "replication/log_entry.h"
+#include "replication/snapshot_chunk.h"
+#include "sim.h"
+#include "wire/slot.h"
+#include "wire/status.h"
+
+#define S_PATIENCE 300000 // Microseconds until a request is sent again
+#define S_ORDER_PATIENCE (2 * SIM_SECOND)
+#define S_PREFIX "restored " // Of restored maps: the clients of the second cluster know nothing of them
+#define S_NAME 48
+
+typedef struct {
+    char map[S_NAME], key[S_NAME];
+    uint64_t version, left;
+    buf_t value;
+} s_item_t;
+
+//  A partition as it is read.
+typedef struct {
+    archive_part_t file;
+    s_item_t *items;
+    uint32_t count;
+} s_image_t;
+
+struct backup_side {
+    buf_t logs[SIM_PARTITIONS_MAX]; // What is committed
+    uint32_t committed[SIM_PARTITIONS_MAX];
+    s_image_t saved[SIM_PARTITIONS_MAX], reading;
+    uint32_t partitions; // Of the first cluster
+    uint32_t partition;  // That is read, or restored
+    uint64_t piece, reader;
+    uint64_t id; // Of the request whose reply is meant
+    uint64_t step_at, order_at;
+    bool restores, restored;
+};
+
+static event_fn s_on_step;
+
+//  ------------------------------------------------------------------------------------------------
+//  Images
+
+static void
+s_clear (s_image_t *self)
+{
+    for (uint32_t at = 0; at < self->count; at++)
+        buf_clear (&self->items[at].value);
+    free (self->items);
+    archive_part_end (&self->file);
+    memset (self, 0, sizeof *self);
+}
+
+static void
+s_add_items (s_image_t *self, bytes_t chunk)
+{
+    const uint8_t *at = chunk.data, *end = chunk.data + chunk.size;
+    snapshot_chunk_map_t map = { .entries = 0 };
+    snapshot_chunk_entry_t entry;
+    for (snapshot_chunk_item_t what; (what = snapshot_chunk_next (&at, end, &map, &entry));) {
+        assert (what != SNAPSHOT_CHUNK_BROKEN);
+        if (what == SNAPSHOT_CHUNK_IS_MAP)
+            continue;
+        self->items = realloc (self->items, (self->count + 1) * sizeof *self->items);
+        assert (self->items && map.name.size + sizeof S_PREFIX <= 2 * S_NAME && entry.key.size < S_NAME);
+        s_item_t *item = &self->items[self->count++];
+        *item = (s_item_t) { .version = entry.version, .left = entry.left };
+        snprintf (item->map, S_NAME, "%.*s", (int) map.name.size, (const char *) map.name.data);
+        memcpy (item->key, entry.key.data, entry.key.size);
+        buf_add (&item->value, entry.value.data, entry.value.size);
+    }
+}
+
+//  Takes a piece as the file of a backup does.
+static void
+s_add_piece (sim_t *sim, s_image_t *self, bytes_t records)
+{
+    uint8_t head[JOURNAL_BLOCK];
+    bytes_t chunk;
+    archive_part_add (&self->file, records, head);
+    for (archive_what_t what; (what = archive_part_read (&self->file, &records, &chunk));) {
+        if (what == ARCHIVE_DAMAGED) {
+            sim_fail (sim, "backup: a piece of p%" PRIu32 " is damaged", self->file.row.partition);
+            return;
+        }
+        if (what == ARCHIVE_ENTRIES)
+            s_add_items (self, chunk);
+    }
+}
+
+//  Reads it at once, from a storage that nobody else uses.
+static s_image_t
+s_image_of (sim_t *sim, storage_t *storage, uint32_t partition, uint32_t local, moment_t moment)
+{
+    s_image_t image = { .count = 0 };
+    bytes_t records;
+    uint64_t upto;
+    archive_part_begin (&image.file, 1, partition);
+    for (uint64_t piece = 0; !image.file.whole && !sim->failed; piece++) {
+        archive_answer_t answer = archive_read (storage, local, 1, piece, moment, &records, &upto);
+        assert (answer == ARCHIVE_READ);
+        s_add_piece (sim, &image, records);
+    }
+    return image;
+}
+
+//  What the committed log gives up to that entry. No time passes, so nothing has expired.
+static s_image_t
+s_replay (sim_t *sim, uint32_t partition, uint64_t upto)
+{
+    const storage_config_t config = { .actors = 1,
+                                      .partitions = sim->plan.partitions,
+                                      .maps_max = 64,
+                                      .key_max = 1000,
+                                      .value_max = 1000000,
+                                      .batch_max = 1000 };
+    const journal_record_t record = { .partition = (uint16_t) partition,
+                                      .what = JOURNAL_ENTRIES,
+                                      .number = upto - (uint32_t) upto
+                                                + 1, // It may have begun at an epoch << 40
+                                      .count = (uint32_t) upto,
+                                      .body = buf_bytes (&sim->backup->logs[partition]) };
+    storage_t *storage = storage_new (&config, NULL);
+    bool read = storage && storage_restore (storage, &record, &(restore_clock_t) { 1000, 1000 });
+    assert (read);
+    s_image_t image = s_image_of (sim, storage, partition, partition, (moment_t) { 1000, 1000 });
+    storage_destroy (&storage);
+    return image;
+}
+
+static bool
+s_has (const s_image_t *self, const s_item_t *wanted)
+{
+    for (const s_item_t *item = self->items; self->count && item < self->items + self->count; item++)
+        if (strcmp (item->map, wanted->map) == 0 && strcmp (item->key, wanted->key) == 0)
+            return item->version == wanted->version && !item->left == !wanted->left
+                   && bytes_equal (buf_bytes (&item->value), buf_bytes (&wanted->value));
+    return false;
+}
+
+//  What has a time to live may be missing.
+static void
+s_compare (sim_t *sim, const char *what, const s_image_t *found, const s_image_t *wanted)
+{
+    for (uint32_t at = 0; at < found->count; at++)
+        if (!s_has (wanted, &found->items[at]))
+            sim_fail (sim, "%s: %s of %s has version %" PRIu64 ", and should be another or none", what,
+                      found->items[at].key, found->items[at].map, found->items[at].version);
+    for (uint32_t at = 0; at < wanted->count; at++)
+        if (!wanted->items[at].left && !s_has (found, &wanted->items[at]))
+            sim_fail (sim, "%s: %s of %s, version %" PRIu64 ", is missing", what, wanted->items[at].key,
+                      wanted->items[at].map, wanted->items[at].version);
+}
+
+//  ------------------------------------------------------------------------------------------------
+//  Requests
+
+static void
+s_step_in (sim_t *sim, uint64_t delay)
+{
+    event_t *event = event_new (s_on_step, bytes_of (NULL, 0));
+    event->a = sim->backup->step_at = sim->now + delay;
+    sim_at (sim, event->a, event);
+}
+
+static uint32_t
+s_partition_of (const sim_t *sim, const char *key)
+{
+    return slot_partition (slot_of_key (bytes_str (key)), sim->plan.partitions);
+}
+
+//  To the primary of the present partition.
+static void
+s_send (sim_t *sim, op_t op, value_t value, const options_t *options)
+{
+    backup_side_t *self = sim->backup;
+    const process_t *owner = process_of (sim, check_newest (sim)->parts[self->partition].primary);
+    char name[12] = "0";
+    buf_t body = BUF_INIT;
+    if (!owner)
+        return;
+    for (unsigned number = 1; s_partition_of (sim, name) != self->partition; number++)
+        snprintf (name, sizeof name, "%u", number);
+    bytes_t key = bytes_str (name);
+    wire_begin (&body);
+    wire_request (&body, ++self->id, op, bytes_str ("backup"), &key, &value, options);
+    event_t *event = event_new (actor_on_item, buf_bytes (&body));
+    event->kind = ITEM_CLIENT;
+    event->once = true;
+    event->process = SIM_NOBODY;
+    event->actor = self->partition % owner->actors_count;
+    event->port = owner->port + 100 + event->actor;
+    event->route = (route_t) { .client = SIM_BACKUP_CLIENT, .via = SIM_NOBODY };
+    network_send (sim, SIM_NOBODY, owner->slot, event);
+    buf_clear (&body);
+}
+
+//  ------------------------------------------------------------------------------------------------
+//  Backup
+
+static void
+s_begin_reading (backup_side_t *self)
+{
+    s_clear (&self->reading);
+    archive_part_begin (&self->reading.file, 1, self->partition);
+    self->piece = 0;
+}
+
+static bool
+s_is_saved (const backup_side_t *self)
+{
+    return self->saved[self->partitions - 1].file.whole;
+}
+
+static void
+s_take_piece (sim_t *sim, const reply_t *reply)
+{
+    backup_side_t *self = sim->backup;
+    if (reply->status == ZGRID_MISMATCH)
+        s_begin_reading (self);
+    if (reply->status != ZGRID_OK)
+        return;
+    s_add_piece (sim, &self->reading, reply->value.bytes);
+    self->piece++;
+    if (!self->reading.file.whole)
+        return;
+    uint64_t upto = self->reading.file.number;
+    TRACE (sim, "backup: p%" PRIu32 " as of entry %" PRIu64, self->partition, upto);
+    if ((uint32_t) upto > self->committed[self->partition]) {
+        sim_fail (sim, "backup: p%" PRIu32 " has entry %" PRIu64 ", which is not committed", self->partition,
+                  upto);
+        return;
+    }
+    s_image_t wanted = s_replay (sim, self->partition, upto);
+    s_compare (sim, "backup", &self->reading, &wanted);
+    s_clear (&wanted);
+    s_clear (&self->saved[self->partition]);
+    self->saved[self->partition] = self->reading;
+    memset (&self->reading, 0, sizeof self->reading);
+    self->partition = (self->partition + 1) % self->partitions;
+    s_begin_reading (self);
+    sim->totals.saved_partitions++;
+}
+
+void
+backup_side_committed (sim_t *sim, uint32_t partition, bytes_t entry)
+{
+    if (!sim->backup || sim->backup->restores)
+        return;
+    buf_add (&sim->backup->logs[partition], entry.data, entry.size);
+    sim->backup->committed[partition]++;
+}
+
+//  ------------------------------------------------------------------------------------------------
+//  Restore
+
+//  What the backup has for a partition of this cluster.
+static s_image_t
+s_share (const sim_t *sim, uint32_t partition, buf_t *chunk)
+{
+    s_image_t share = { .count = 0 };
+    for (const s_image_t *image = sim->backup->saved; image < sim->backup->saved + SIM_PARTITIONS_MAX;
+         image++)
+        for (uint32_t at = 0; at < image->count; at++) {
+            const s_item_t *item = &image->items[at];
+            char map[2 * S_NAME];
+            if (s_partition_of (sim, item->key) != partition)
+                continue;
+            snprintf (map, sizeof map, S_PREFIX "%s", item->map);
+            snapshot_chunk_add_map (chunk, &(snapshot_chunk_map_t) { bytes_str (map), 0 });
+            snapshot_chunk_add_entry (chunk, &(snapshot_chunk_entry_t) { bytes_str (item->key),
+                                                                         buf_bytes (&item->value),
+                                                                         item->version, item->left, 0 });
+        }
+    if (chunk->size)
+        s_add_items (&share, buf_bytes (chunk));
+    return share;
+}
+
+static void
+s_order (sim_t *sim, const char *verb, uint64_t number)
+{
+    process_t *via = nemesis_coordinator (sim);
+    char text[24];
+    if (!via || !process_is_up (via) || sim->now < sim->backup->order_at)
+        return;
+    sim->backup->order_at = sim->now + S_ORDER_PATIENCE;
+    snprintf (text, sizeof text, "%" PRIu64, number);
+    const bytes_t words[] = { bytes_str ("restore"), bytes_str (verb), bytes_str (text) };
+    TRACE (sim, "restore %s", verb);
+    process_admin (via, words, number ? 3 : 2);
+}
+
+static void
+s_store (sim_t *sim)
+{
+    buf_t chunk = BUF_INIT;
+    s_image_t share = s_share (sim, sim->backup->partition, &chunk);
+    s_send (sim, OP_RESTORE, chunk.size ? value_bytes (buf_bytes (&chunk)) : value_nil (), NULL);
+    s_clear (&share);
+    buf_clear (&chunk);
+}
+
+static void
+s_restore (sim_t *sim)
+{
+    backup_side_t *self = sim->backup;
+    const view_t *view = check_newest (sim);
+    uint64_t epoch = 1;
+    for (uint32_t at = 0; at < self->partitions; at++)
+        epoch = self->saved[at].file.epoch > epoch ? self->saved[at].file.epoch : epoch;
+    if (self->piece != view->restoring) // The last order is done
+        self->order_at = 0;
+    self->piece = view->restoring;
+    if (self->partition == sim->plan.partitions && view->restoring)
+        s_order (sim, "end", 0);
+    else if (self->partition == sim->plan.partitions) {
+        self->restored = true;
+        clients_start (sim);
+    } else if (view->restoring & VIEW_EMPTIED)
+        s_store (sim);
+    else
+        s_order (sim, view->restoring ? "empty" : "begin", view->restoring ? epoch : 2);
+}
+
+static void
+s_check_restored (sim_t *sim, uint32_t partition)
+{
+    process_t *owner = process_of (sim, check_newest (sim)->parts[partition].primary);
+    actor_t *actor = &owner->actors[partition % owner->actors_count];
+    buf_t chunk = BUF_INIT;
+    s_image_t wanted = s_share (sim, partition, &chunk);
+    s_image_t all = s_image_of (sim, actor->storage, partition, partition / owner->actors_count,
+                                actor_moment (actor));
+    s_image_t found = all;
+    found.count = 0;
+    for (uint32_t at = 0; at < all.count; at++) { // Those of the clients go to the end
+        s_item_t item = all.items[at];
+        if (strncmp (item.map, S_PREFIX, strlen (S_PREFIX)) != 0)
+            continue;
+        all.items[at] = all.items[found.count];
+        all.items[found.count++] = item;
+    }
+    s_compare (sim, "restore", &found, &wanted);
+    for (uint32_t at = 0; at < wanted.count; at++)
+        if (wanted.items[at].version > sim->check.base[partition])
+            sim_fail (sim, "restore: versions of p%" PRIu32 " go on below %" PRIu64, partition,
+                      wanted.items[at].version);
+    sim->totals.restored_entries += found.count;
+    s_clear (&all);
+    s_clear (&wanted);
+    buf_clear (&chunk);
+}
+
+//  ------------------------------------------------------------------------------------------------
+
+static void
+s_on_step (sim_t *sim, event_t *event)
+{
+    backup_side_t *self = sim->backup;
+    bool meant = event->a == self->step_at;
+    event_free (event);
+    if (!meant || self->restored || (!self->restores && !sim->faults_on && s_is_saved (self)))
+        return;
+    s_step_in (sim, S_PATIENCE);
+    if (!check_newest (sim))
+        return;
+    if (self->restores)
+        s_restore (sim);
+    else
+        s_send (sim, OP_BACKUP, value_int ((int64_t) self->piece),
+                &(options_t) { .given = OPT_ifversion, .ifversion = self->reader });
+}
+
+void
+backup_side_on_reply (sim_t *sim, event_t *event)
+{
+    backup_side_t *self = sim->backup;
+    mp_reader_t reader;
+    reply_t reply;
+    network_arrived (sim, event);
+    if (!wire_open (event_body (event), &reader) || wire_next_reply (&reader, &reply) != WIRE_RECORD)
+        sim_fail (sim, "backup: a reply is none");
+    else if (reply.status == ZGRID_MALFORMED)
+        sim_fail (sim, "backup: a request is refused as malformed");
+    else if (reply.id == self->id) {
+        self->id++;
+        if (self->restores)
+            self->partition += reply.status == ZGRID_OK;
+        else
+            s_take_piece (sim, &reply);
+        s_step_in (sim, chance_between (&sim->chance, 1000, 100000));
+    }
+    event_free (event);
+}
+
+void
+backup_side_start (sim_t *sim)
+{
+    if (!sim->plan.backup)
+        return;
+    if (sim->backup) {
+        sim->backup->restores = true;
+        sim->backup->partition = 0;
+    } else {
+        sim->backup = calloc (1, sizeof *sim->backup);
+        assert (sim->backup);
+        sim->backup->partitions = sim->plan.partitions;
+        sim->backup->reader = 1;
+        s_begin_reading (sim->backup);
+    }
+    s_step_in (sim, chance_between (&sim->chance, 500000, 3000000));
+}
+
+bool
+backup_side_settled (sim_t *sim, char *why, size_t size)
+{
+    const backup_side_t *self = sim->backup;
+    if (!self || (self->restores ? self->restored : s_is_saved (self)))
+        return true;
+    snprintf (why, size, "p%" PRIu32 " is not %s", self->partition, self->restores ? "restored" : "saved");
+    return false;
+}
+
+void
+backup_side_check (sim_t *sim)
+{
+    for (uint32_t at = 0; sim->backup && sim->backup->restores && at < sim->plan.partitions; at++)
+        s_check_restored (sim, at);
+}
+
+void
+backup_side_destroy (backup_side_t **self_p)
+{
+    backup_side_t *self = *self_p;
+    if (!self)
+        return;
+    for (uint32_t at = 0; at < SIM_PARTITIONS_MAX; at++) {
+        buf_clear (&self->logs[at]);
+        s_clear (&self->saved[at]);
+    }
+    s_clear (&self->reading);
+    free (self);
+    *self_p = NULL;
+}
