@@ -39,7 +39,7 @@ bench_scan_CPPFLAGS = $(USER_CPPFLAGS)
 bench_scan_SOURCES = bench/scan.c
 bench_scan_LDADD = libzgrid.la
 EXTRA_DIST += bench/README.md bench/run bench/clients bench/clients.mjs bench/Clients.java bench/go/go.mod bench/go/go.sum \
-    bench/go/main.go bench/stalls bench/failover bench/moves bench/restart bench/scripts bench/tls bench/harness/__init__.py bench/harness/document.py \
+    bench/go/main.go bench/stalls bench/failover bench/moves bench/disks bench/restart bench/scripts bench/tls bench/harness/__init__.py bench/harness/document.py \
     bench/harness/bad_input.py bench/harness/expiry.py bench/harness/gateway.py bench/harness/machine.py bench/harness/processes.py \
     bench/harness/rows.py bench/harness/single.py bench/harness/storage.py
 

@@ -4,21 +4,16 @@ with other numbers of partitions: equal entry by entry. And each folder that is 
 
 SPDX-License-Identifier: MPL-2.0
 """
-import ctypes
-import ctypes.util
 import json
 import os
 import shutil
-import struct
 import subprocess
 import tempfile
 import time
 
 from cluster import BUILD, SANITIZED, SOURCE, Cluster, check, main, say, wait, zgp
-from storage import Disk
+from storage import Disk, from_the_future
 
-SUMS = ctypes.CDLL(ctypes.util.find_library("xxhash"))
-SUMS.XXH3_64bits_withSeed.restype = ctypes.c_uint64
 STILL = 4000  # Entries that nobody changes
 TTL_MS = 3000000
 CLOCKS_MS = 100  # By how much an expiry time may differ: two clocks are read, in milliseconds
@@ -211,16 +206,7 @@ def bad_folders(folder):
             os.rename(one + "x", other)
 
         def later(name):
-            """A version that is not known yet, with a sum that is right."""
-            def change(copy):
-                with open(os.path.join(copy, name), "r+b") as file:
-                    head = bytearray(file.read(64))
-                    struct.pack_into("<H", head, 10, 2)
-                    struct.pack_into("<Q", head, 56, SUMS.XXH3_64bits_withSeed(
-                        bytes(head[:56]), ctypes.c_size_t(56), ctypes.c_uint64(struct.unpack_from("<Q", head, 16)[0])))
-                    file.seek(0)
-                    file.write(head)
-            return change
+            return lambda copy: from_the_future(os.path.join(copy, name), 2)
 
         for name in ("manifest", "part-00003"):
             refuses(later(name), "%s was written by a later release (format 2; this one reads up to 1)" % name)

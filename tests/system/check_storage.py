@@ -9,10 +9,11 @@ import json
 import os
 import re
 import shutil
+import struct
 import subprocess
 
 from cluster import BUILD, SANITIZED, check, main, wait, zgp
-from storage import Disk
+from storage import Disk, from_the_future
 
 
 def peer(disk):
@@ -39,7 +40,7 @@ def row(disk):
     return json.loads(told(disk, "--json"))["rows"][0]
 
 
-def refused(disk, pattern, *flags, folder=None):
+def refused(disk, pattern, *flags, folder=None, where=()):
     """A start that must fail with these words, and leave the folder as it is."""
     folder = folder or disk.data
 
@@ -51,7 +52,7 @@ def refused(disk, pattern, *flags, folder=None):
         found.pop("lock", None)
         return found
     before = files()
-    command = [os.path.join(BUILD, "zgridd"), "--client", "tcp://127.0.0.1:*", "--path", folder, "--set",
+    command = [*where, os.path.join(BUILD, "zgridd"), "--client", "tcp://127.0.0.1:*", "--path", folder, "--set",
                "cluster.partitions=32", *flags]
     done = subprocess.run(command, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True, timeout=60, check=False)
     said = done.stderr.strip().split("\n")[-1]
@@ -136,6 +137,40 @@ def tells_its_disk(disk):
     check(head.split()[0] == "NODE" and line.split()[:3] == ["n1", "ok", "always"] and line.endswith(disk.data), line)
 
 
+def refuses_files(disk, copy, logs):
+    def changed(pattern, change, *names):
+        for name in names:
+            shutil.copy(name, copy + ".kept." + os.path.basename(name))
+        change(*names)
+        refused(disk, pattern, "--adopt", folder=copy)
+        for name in names:
+            shutil.move(copy + ".kept." + os.path.basename(name), name)
+
+    def swap(one, other):
+        os.rename(one, one + "x")
+        os.rename(other, one)
+        os.rename(one + "x", other)
+
+    parts = sorted(os.path.join(copy, name) for name in os.listdir(copy) if name.startswith("part-"))
+    later = r"was written by a later release \(format 3; this one reads up to 2\)"
+    for name in (os.path.join(copy, "folder"), logs[-1], parts[0]):
+        changed(later, lambda name: from_the_future(name, 3), name)
+    changed("log-\\w+ belongs to another folder, or had another name", swap, *logs[-2:])
+    changed(r"part-\S+ is damaged at 0: ", swap, *parts[:2])
+    changed(r"part-\S+ is missing: ", os.remove, parts[0])
+    for name in (logs[-1], logs[-2], parts[0]):
+        with open(name, "rb") as file:
+            first, = struct.unpack_from("<I", file.read(68), 64)
+        changed(os.path.basename(name) + r" is damaged at \d+: ", lambda name, size=first: os.truncate(name, 60 + size), name)
+    changed("register.0 and register.1 are damaged or missing", lambda *names: [os.truncate(name, 70) for name in names],
+            os.path.join(copy, "register.0"), os.path.join(copy, "register.1"))
+    #  Root has all rights, unless it gives them up
+    where = ["setpriv", "--bounding-set=-dac_override", "--inh-caps=-dac_override"] if os.getuid() == 0 else []
+    if not where or (shutil.which("setpriv") and subprocess.run([*where, "true"], check=False).returncode == 0):
+        os.mkdir(copy + ".closed", 0o500)
+        refused(disk, r"cannot write to \S+closed: Permission denied", folder=copy + ".closed", where=where)
+
+
 def refuses_folders(disk):
     path = re.escape(disk.data)
     refused(disk, "%s is in use by process %d$" % (path, disk.node.process.pid))
@@ -152,6 +187,7 @@ def refuses_folders(disk):
     refused(disk, "has lost its log: .*--accept-data-loss", "--adopt", folder=copy)
     for log in logs:
         os.rename(os.path.join(copy, "was-" + os.path.basename(log)), log)
+    refuses_files(disk, copy, sorted(logs))
     os.truncate(os.path.join(copy, "folder"), 0)
     refused(disk, "has lost its file `folder`", folder=copy)
     refused(disk, "cannot create /proc/nothing", folder="/proc/nothing")
@@ -176,6 +212,11 @@ def tells_damage(disk):
     check(found.count(zgp.OK) >= 48, "%d of 50 are left" % found.count(zgp.OK))
     check(disk.node.leave() == 0, "SIGTERM")
     disk.begin()  # The loss was accepted once and for all
+    check(disk.node.leave() == 0, "SIGTERM")
+    os.remove(os.path.join(disk.data, min(name for name in os.listdir(disk.data) if name.startswith("part-"))))
+    disk.begin("--accept-data-loss")
+    check(disk.node.leave() == 0, "SIGTERM")
+    disk.begin()  # So was that of a snapshot
 
 
 def survives_disks(disk):
@@ -202,6 +243,39 @@ def survives_disks(disk):
     check(ok(ask(disk, "GET", b"after")).value == b"1", "what was acknowledged is gone")
 
 
+def is_full(disk):
+    return row(disk)["state"] == "full"
+
+
+def makes_room():
+    """The space that was held back takes what was under way, and snapshots; then old files of the log can go."""
+    with Disk(power=True, sets={"storage.log_bytes": "64MiB"}) as disk:
+        disk.power.fault("room %d" % (56 << 20))  # For two files of the log, the reserve, and not for a third
+        disk.begin()
+        with peer(disk) as one:
+            statuses = {one.ask("PUT", "m", b"%d" % (number % 4), b"x" * 500000).status for number in range(80)}
+        check(statuses <= {zgp.OK, zgp.UNAVAILABLE}, "what was under way has no answer: %r" % statuses)
+        wait("it goes on by itself", lambda: row(disk)["halts"] and not is_full(disk), 20)
+        ok(ask(disk, "PUT", b"after", b"1"))
+        #  Others have filled a large disk: it starts, and serves reads
+        disk.node.kill()
+        used = sum(os.path.getsize(os.path.join(disk.data, name)) for name in os.listdir(disk.data))
+        disk.power.fault("room %d" % (2 << 30))
+        with open(os.path.join(disk.data, "other"), "wb") as other:  # With a hole: the real disk stays empty
+            other.truncate((2 << 30) - used)
+            disk.begin()
+            wait("writes are refused", lambda: is_full(disk), 20)
+            refusal = ask(disk, "PUT", b"after", b"2")
+            check(refusal.status == zgp.UNAVAILABLE and "the disk is full" in repr(refusal), "%r" % (refusal,))
+            check(ok(ask(disk, "GET", b"after")).value == b"1", "a full disk cannot be read")
+            other.truncate((2 << 30) * 96 // 100 - used // 2)
+            looked = row(disk)["free_bytes"]
+            wait("it has seen that", lambda: row(disk)["free_bytes"] > max(32 << 20, looked - 1), 20)
+            check(is_full(disk), "it goes on with less than 5 % free")
+            other.truncate((2 << 30) * 90 // 100)
+            wait("writes are accepted again", lambda: ask(disk, "PUT", b"after", b"2").status == zgp.OK, 20)
+
+
 def scenario():
     with Disk(power=True, sets={"storage.log_bytes": "1MiB"}) as disk:
         keeps_everything(disk)
@@ -211,6 +285,8 @@ def scenario():
         tells_damage(disk)
         if not SANITIZED:
             survives_disks(disk)
+    if not SANITIZED:
+        makes_room()
 
 
 main("storage.path", scenario)

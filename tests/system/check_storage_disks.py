@@ -4,34 +4,12 @@ member whose disk takes nothing, and it is whole again once its disk is.
 
 SPDX-License-Identifier: MPL-2.0
 """
-import os
-import shutil
-import tempfile
+import re
+import subprocess
 import time
 
-from cluster import Cluster, check, main, say, wait, zgp
-from storage import Power, need_power
-
-NAMES = ("n1", "n2", "n3")
-
-
-class Disks:
-    """One for each member."""
-
-    def __init__(self, cluster, folder):
-        self.cluster, self.folder = cluster, folder
-        self.powers = {name: Power(os.path.join(folder, name)) for name in NAMES}
-        for name in NAMES:
-            cluster.nodes[name].where = self.powers[name].words
-
-    def start(self, *names):
-        for name in names:
-            self.cluster.start(name, "--set", "cluster.expect=3", "--path", os.path.join(self.folder, name))
-        for name in names:
-            self.cluster.nodes[name].ready()
-
-    def fault(self, name, what):
-        self.powers[name].fault(what)
+from cluster import check, main, say, wait, zgp
+from storage import Site, need_power
 
 
 def ask(cluster, member, count, op, *words):
@@ -60,41 +38,59 @@ def fill(cluster, member):
             check(answer.status == zgp.OK, "PUT beside a full disk: %r" % (answer,))
 
 
-def play(cluster, disks):
-    disks.start(*NAMES)
-    cluster.wait_safe(3)
-    ask(cluster, "n1", 200, "PUT", b"value")
-    sound = ask(cluster, "n1", 200, "GET")
-    disks.fault("n2", "slow")
-    put = ask(cluster, "n1", 30, "PUT", b"value")
-    slow = ask(cluster, "n1", 200, "GET")
+def play(site):
+    site.begin_all()
+    site.wait_safe(3)
+    disk = site.powers["n2"]
+    ask(site, "n1", 200, "PUT", b"value")
+    sound = ask(site, "n1", 200, "GET")
+    disk.fault("slow")
+    put = ask(site, "n1", 30, "PUT", b"value")
+    slow = ask(site, "n1", 200, "GET")
     say("GET %.2f ms, with a slow disk %.2f ms; PUT then %.0f ms" % (sound, slow, put))
     check(slow < 2 * sound + 20, "reads wait for the disk")
-    disks.fault("n2", "full")
-    fill(cluster, "n1")
+    disk.fault("full")
+    fill(site, "n1")
     wait("others have all copies", lambda: not any(finding["name"] in ("short", "moving") for finding
-                                                   in cluster.state(cluster.nodes["n1"])["findings"]), 30)
-    disks.fault("n2", "")
-    cluster.wait_safe(3)
-    disks.fault("n2", "broken")
-    wait("n2 has ended", lambda: writes(cluster, "n1") and cluster.nodes["n2"].process.poll() is not None, 60)
-    disks.fault("n2", "")
-    disks.start("n2")
-    cluster.wait_safe(3)
-    with zgp.Peer(cluster.context, cluster.nodes["n2"].endpoint, 10) as peer:
+                                                   in site.state(site.nodes["n1"])["findings"]), 30)
+    disk.fault("")
+    site.wait_safe(3)
+    disk.fault("broken")
+    wait("n2 has ended", lambda: writes(site, "n1") and not site.nodes["n2"].alive, 60)
+    check(re.search("cannot write to storage.path.*Input/output error.*this member ends, and others take over",
+                    site.said("n2"), re.DOTALL), "n2 does not say why it ends")
+    disk.fault("")
+    site.begin_all()
+    site.wait_safe(3)
+    with zgp.Peer(site.context, site.nodes["n2"].endpoint, 10) as peer:
         check(peer.ask("SIZE", "m").value == 200, "entries are missing")
     return "GET %.2f ms, with a slow disk %.2f ms" % (sound, slow)
 
 
+def last_copy(site):
+    """A member whose disk fails stays as long as nobody else has its entries."""
+    site.begin_all()
+    site.wait_safe(1)
+    node = site.nodes["n1"]
+    with zgp.Peer(site.context, node.endpoint, 30) as peer:
+        check(peer.ask("PUT", "m", b"kept", b"1").status == zgp.OK, "PUT")
+        site.powers["n1"].fault("broken")
+        peer.ask("PUT", "m", b"lost", b"1", {"deadline": 200})
+        wait("it says so", lambda: "cannot write to storage.path" in site.said("n1"), 20)
+        try:
+            node.process.wait(2)  # It looks once a second whether it has to end
+        except subprocess.TimeoutExpired:
+            pass
+        check(node.alive and peer.ask("GET", "m", b"kept").value == b"1", "the last copy serves no reads")
+        check(peer.ask("PUT", "m", b"kept", b"2").status == zgp.UNAVAILABLE, "it takes writes")
+
+
 def scenario():
     need_power()
-    folder = tempfile.mkdtemp(prefix="zgrid-storage-")
-    try:
-        with Cluster(copies=2, sets={"storage.log_bytes": "1MiB"}) as cluster:
-            cluster.add(*NAMES)
-            return play(cluster, Disks(cluster, folder))
-    finally:
-        shutil.rmtree(folder, ignore_errors=True)
+    with Site(1, 1, power=True) as site:
+        last_copy(site)
+    with Site(power=True) as site:
+        return play(site)
 
 
 main("disks of members", scenario)

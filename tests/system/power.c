@@ -4,8 +4,9 @@
 //
 //  POWER_LOG names the record. Lines: "w OFFSET SIZE FILE" before something is written, "b NUMBER FILE" when
 //  a sync begins, "s NUMBER FILE" when it has ended. POWER_FAULT names a file: "full", "broken" or "slow" in
-//  it is what the disk is.
+//  it is what the disk is; "room BYTES" is its size, of which the files of a folder take their part.
 //  SPDX-License-Identifier: MPL-2.0
+#include <dirent.h>
 #include <dlfcn.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -15,6 +16,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
+#include <sys/statvfs.h>
 #include <sys/types.h>
 #include <sys/uio.h>
 #include <unistd.h>
@@ -52,17 +55,78 @@ s_note (char what, unsigned long first, unsigned long second, int file)
         abort ();
 }
 
+static const char *
+s_fault (char text[32])
+{
+    const char *name = getenv ("POWER_FAULT");
+    int file = name ? open (name, O_RDONLY | O_CLOEXEC) : -1;
+    ssize_t size = file < 0 ? 0 : read (file, text, 31);
+    if (file >= 0)
+        close (file);
+    text[size > 0 ? size : 0] = 0;
+    return text;
+}
+
 static int
 s_is (const char *fault)
 {
-    char text[16] = "";
-    const char *name = getenv ("POWER_FAULT");
-    int file = name ? open (name, O_RDONLY | O_CLOEXEC) : -1;
-    if (file < 0)
+    char text[32];
+    return strcmp (s_fault (text), fault) == 0;
+}
+
+//  The size of the disk; 0: that of the real one.
+static off_t
+s_room (void)
+{
+    char text[32];
+    return strncmp (s_fault (text), "room ", 5) == 0 ? atol (text + 5) : 0;
+}
+
+static off_t
+s_used (const char *folder)
+{
+    off_t used = 0;
+    struct stat info;
+    DIR *list = opendir (folder);
+    for (const struct dirent *entry; list && (entry = readdir (list));)
+        if (fstatat (dirfd (list), entry->d_name, &info, 0) == 0 && S_ISREG (info.st_mode))
+            used += info.st_size;
+    if (list)
+        closedir (list);
+    return used;
+}
+
+//  True, with errno, if the file cannot get that size.
+static int
+s_lacks_room (int file, off_t size)
+{
+    char name[4096];
+    struct stat info;
+    off_t room = fstat (file, &info) == 0 && size > info.st_size ? s_room () : 0;
+    char *slash = room ? strrchr (s_name (file, name), '/') : NULL;
+    if (!slash)
         return 0;
-    ssize_t size = read (file, text, sizeof text - 1);
-    close (file);
-    return size > 0 && strncmp (text, fault, strlen (fault)) == 0;
+    *slash = 0;
+    if (s_used (name) + size - info.st_size <= room)
+        return 0;
+    errno = ENOSPC;
+    return 1;
+}
+
+//  Of a folder.
+int
+fstatvfs (int file, struct statvfs *disk)
+{
+    int (*real) (int, struct statvfs *) = dlsym (RTLD_NEXT, "fstatvfs");
+    char name[4096];
+    int result = real (file, disk);
+    off_t room = s_room (), used = room ? s_used (s_name (file, name)) : 0;
+    if (result == 0 && room) {
+        disk->f_frsize = 4096;
+        disk->f_blocks = (fsblkcnt_t) room / 4096;
+        disk->f_bavail = disk->f_bfree = used < room ? (fsblkcnt_t) (room - used) / 4096 : 0;
+    }
+    return result;
 }
 
 ssize_t
@@ -72,6 +136,8 @@ pwritev (int file, const struct iovec *parts, int count, off_t offset)
     size_t size = 0;
     for (int at = 0; at < count; at++)
         size += parts[at].iov_len;
+    if (s_lacks_room (file, offset + (off_t) size))
+        return -1;
     s_note ('w', (unsigned long) offset, size, file);
     return real (file, parts, count, offset);
 }
@@ -87,7 +153,7 @@ int
 fallocate (int file, int mode, off_t offset, off_t size)
 {
     int (*real) (int, int, off_t, off_t) = dlsym (RTLD_NEXT, "fallocate");
-    if (s_is ("full")) {
+    if (s_is ("full") || s_lacks_room (file, offset + size)) {
         errno = ENOSPC;
         return -1;
     }

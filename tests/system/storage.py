@@ -1,11 +1,15 @@
-"""storage: what tests of storage.path share: a power failure of a node's disk, and one zgridd that is killed, deprived of
-what was not synced, and started again.
+"""storage: what tests of storage.path share: a power failure of a node's disk, and one zgridd or the members of a cluster
+that are killed, deprived of what was not synced, and started again.
 
 SPDX-License-Identifier: MPL-2.0
 """
+import ctypes
+import ctypes.util
 import os
 import random
 import shutil
+import signal
+import struct
 import sys
 import tempfile
 import time
@@ -25,6 +29,19 @@ def need_power():
         sys.exit(77)
 
 
+def from_the_future(path, version):
+    """Gives a file a version that is not known yet, with a sum that is right."""
+    sums = ctypes.CDLL(ctypes.util.find_library("xxhash"))
+    sums.XXH3_64bits_withSeed.restype = ctypes.c_uint64
+    with open(path, "r+b") as file:
+        head = bytearray(file.read(64))
+        struct.pack_into("<H", head, 10, version)
+        struct.pack_into("<Q", head, 56, sums.XXH3_64bits_withSeed(
+            bytes(head[:56]), ctypes.c_size_t(56), ctypes.c_uint64(struct.unpack_from("<Q", head, 16)[0])))
+        file.seek(0)
+        file.write(head)
+
+
 class Power:
     """The disk of a node that is started behind `words` (power.c). name: files of that name are used for it."""
 
@@ -33,7 +50,7 @@ class Power:
         self.words = ["env", "LD_PRELOAD=" + POWER, "POWER_LOG=" + self.record, "POWER_FAULT=" + self.faults]
 
     def fault(self, what):
-        """The disk is slow, full, broken, or sound ("")."""
+        """The disk is slow, full, broken, of a size ("room BYTES"), or sound ("")."""
         with open(self.faults + ".new", "w", encoding="ascii") as file:
             file.write(what)
         os.rename(self.faults + ".new", self.faults)
@@ -59,6 +76,8 @@ class Power:
     def cut(self):
         """Takes away any part of what was not synced. Returns its size."""
         lost = 0
+        if not os.path.exists(self.record):  # It has ended before it wrote anything
+            return lost
         for _, name, offset, size in self.unsynced():
             #  A disk writes the few bytes of `folder` as a whole, or not at all
             if os.path.basename(name) == "folder" or not os.path.exists(name):
@@ -116,3 +135,105 @@ def play(disk, count, after_kill=lambda: None):
     check(report["operations"] > 100, "the load has done next to nothing")
     check(not report["in_doubt"] and not report["locks"].get("MAYBE"), "a client does not know what was done")
     return report
+
+
+def shapes(*few):
+    """(members, copies) of the clusters to play: SHAPES, such as "3x2 5x3", or a few."""
+    return [tuple(map(int, word.split("x"))) for word in os.environ.get("SHAPES", "").split()] or few
+
+
+class Site(Cluster):
+    """Members with a folder each. power: record what syncs cover, and let the disks fail."""
+
+    def __init__(self, members=3, copies=2, *, power=False, sets=()):
+        #  A small log: partitions are written anew all the time
+        super().__init__(copies=copies, sets=dict({"storage.log_bytes": "1MiB"}, **dict(sets)))
+        self.names = ["n%d" % number for number in range(1, members + 1)]
+        self.disks, self.dice = tempfile.mkdtemp(prefix="zgrid-storage-"), random.Random()
+        self.powers = {name: Power(self.path(name)) for name in self.names if power}
+        self.add(*self.names)
+        for name, disk in self.powers.items():
+            self.nodes[name].where = disk.words
+
+    def __exit__(self, kind, fault, trace):
+        try:
+            super().__exit__(kind, fault, trace)
+        finally:
+            shutil.rmtree(self.disks, ignore_errors=True)
+
+    def path(self, name):
+        return os.path.join(self.disks, name)
+
+    def begin(self, name, *flags, path=None):
+        """With the same command each time."""
+        return self.start(name, "--set", "cluster.expect=%d" % len(self.names), "--path", path or self.path(name), *flags)
+
+    def begin_all(self, pause=0):
+        """Starts those that have ended, in any order, up to so many seconds apart; waits until all serve."""
+        for name in self.dice.sample(self.names, len(self.names)):
+            if not self.nodes[name].alive:
+                self.begin(name)
+                time.sleep(self.dice.choice((0, 0.2, 1)) * self.dice.random() * pause)
+        for node in self.nodes.values():
+            node.ready()
+
+    def end(self, *names, power=True):
+        """Kills them at once; with power their disks lose any part of what was not synced. Returns its size."""
+        for name in names:
+            self.nodes[name].send(signal.SIGKILL)
+        for name in names:
+            self.nodes[name].kill()
+        return sum(self.powers[name].cut() for name in names if power and self.powers)
+
+    def said(self, name):
+        """The log of its last start."""
+        with open(self.nodes[name].log, encoding="utf-8") as log:
+            return log.read().rpartition("---- start")[2]
+
+    def _some(self, alive):
+        names = [name for name in self.names if self.nodes[name].alive == alive]
+        return self.dice.sample(names, self.dice.randint(1, len(names)))
+
+    def _end_any(self):
+        """Some end, some of them return, and meanwhile others end, also those that have just begun."""
+        told = []
+        for step in range(3):
+            if step == 1:
+                names = self._some(False)
+                for name in names:
+                    self.begin(name)
+            else:
+                names = self._some(True)
+                self.end(*names, power=self.dice.random() < 0.7)  # Else the system still has what was not synced
+            told.append(("back: " if step == 1 else "ended: ") + " ".join(names))
+            time.sleep(self.dice.choice((0.05, 0.5, 2)) * self.dice.random())
+        return "; ".join(told)
+
+    def play(self, count):
+        """Under a recorded load, which goes on by itself: in each round all members end at once, then any in any order.
+        With power, every third round also takes a whole disk. Returns the load's report."""
+        self.begin_all()
+        self.wait_safe(len(self.names))
+        ids = self.ids()
+        load = self.load("--timeout", "60000")
+        for number in range(count):
+            emptied = self.dice.choice(self.names) if self.powers and number % 3 == 1 else None
+            if emptied:  # Each partition has another copy in sync
+                self.wait_safe(len(self.names))
+            time.sleep(self.dice.choice((0.1, 0.5, 2)) * self.dice.random())
+            lost = self.end(*self.names)
+            if emptied:
+                shutil.rmtree(self.path(emptied))
+                ids.pop(emptied, None)
+            self.begin_all(1)
+            if emptied:  # Before that its folder has nothing to return to
+                self.wait_safe(len(self.names))
+            time.sleep(self.dice.random())
+            say("round %d: all ended%s%s; %s" % (number + 1, ", %d bytes were not synced" % lost if self.powers else "",
+                                                 ", %s is empty" % emptied if emptied else "", self._end_any()))
+            self.begin_all(1)
+        self.wait_safe(len(self.names))
+        check(ids.items() <= self.ids().items(), "a member has another id")
+        report = load.finish(None)
+        check(report["operations"] > 100, "the load has done next to nothing")
+        return report
