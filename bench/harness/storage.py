@@ -45,10 +45,15 @@ def puts (bench, disk):
                 None, peer='without a file', **look) for way, append in zip (WAYS, ('everysec', 'always'))]
 
 
+def files (folder):
+    """Those that a start may read: the space that is held back has no content."""
+    return [name for name in os.listdir (folder) if name != 'reserve']
+
+
 def read_all (folder):
     """Bytes a second at which the disk delivers all files."""
     total, began = 0, time.monotonic ()
-    for name in os.listdir (folder):
+    for name in files (folder):
         with open (os.path.join (folder, name), 'rb', buffering=0) as file:
             while some := len (file.read (1 << 20)):
                 total += some
@@ -57,7 +62,7 @@ def read_all (folder):
 
 def forget (folder):
     """The next process has to read the files from the disk."""
-    for name in os.listdir (folder):
+    for name in files (folder):
         with open (os.path.join (folder, name), 'rb') as file:
             os.fsync (file.fileno ())
             os.posix_fadvise (file.fileno (), 0, 0, os.POSIX_FADV_DONTNEED)
@@ -73,7 +78,7 @@ def recovery (bench, disk):
         forget (folder)
         theirs.append (read_all (folder))
         forget (folder)
-        size = sum (os.path.getsize (os.path.join (folder, name)) for name in os.listdir (folder))
+        size = sum (os.path.getsize (os.path.join (folder, name)) for name in files (folder))
         began = time.monotonic ()
         process, endpoint = zgridd (bench, folder, 'second')
         ours.append (size / (time.monotonic () - began))
