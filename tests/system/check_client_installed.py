@@ -83,8 +83,19 @@ def write(folder, name, text):
         file.write(text.lstrip("\n"))
 
 
+def repository(folder, env, language):
+    """A git repository with one client, at its place in zgrid's: a tarball has none. Returns git for it, and its URL."""
+    root = os.path.join(folder, "repository")
+    shutil.copytree(os.path.join(CLIENTS, language), os.path.join(root, "clients", language), copy_function=shutil.copyfile,
+                    ignore=shutil.ignore_patterns("__pycache__", "*.egg-info"))
+    git = ["git", "-C", root, "-c", "user.name=test", "-c", "user.email=test@localhost", "-c", "commit.gpgsign=false"]
+    for words in ["init", "-q"], ["add", "."], ["commit", "-q", "-m", "clients"]:
+        run(*git, *words, env=env)
+    return git, "git+file://" + root
+
+
 def python(folder, env):
-    """A source distribution, and a wheel of it."""
+    """A source distribution, and a wheel of it; and from git."""
     if not os.path.isdir(WHEELS):
         return "clients/packages.sh has not fetched setuptools and msgpack"
     pip = [sys.executable, "-m", "pip", "--disable-pip-version-check", "--no-cache-dir"]
@@ -101,6 +112,12 @@ def python(folder, env):
     run(*pip, "install", *here, "--target", site, *glob.glob(os.path.join(folder, "zgrid-*.whl")))
     found = run(sys.executable, "-c", PYTHON, cwd=folder, env=dict(env, PYTHONPATH=site))
     check(found.startswith(site), "Python has another zgrid: " + found)
+    if shutil.which("git"):
+        site = os.path.join(folder, "from-git")
+        run(*pip, "install", *here, "--target", site, repository(folder, env, "python")[1] + "#subdirectory=clients/python",
+            env=env)
+        found = run(sys.executable, "-c", PYTHON, cwd=folder, env=dict(env, PYTHONPATH=site))
+        check(found.startswith(site), "Python has another zgrid than that from git: " + found)
     return None
 
 
@@ -115,6 +132,12 @@ def node(folder, env):
     run("npm", "install", *glob.glob(os.path.join(folder, "zgrid-*.tgz")), cwd=folder, env=env)
     check(os.path.isfile(os.path.join(folder, "node_modules", "zgrid", "index.d.ts")), "the package has no types")
     run("node", "program.js", cwd=folder, env=env)
+    if shutil.which("git"):
+        git, url = repository(folder, env, "node")
+        run(*git, "branch", "node", run(*git, "commit-tree", "-m", "node", "HEAD:clients/node", env=env).strip(), env=env)
+        run("npm", "uninstall", "zgrid", cwd=folder, env=env)
+        run("npm", "install", url + "#node", cwd=folder, env=env)
+        run("node", "program.js", cwd=folder, env=env)
     return None
 
 
@@ -153,7 +176,8 @@ def scenario():
     stored = []
     try:
         endpoint = dict(word.split("=") for word in server.stdout.readline().split()[1:])["client"]
-        env = {name: value for name, value in os.environ.items() if name not in ("PYTHONPATH", "NODE_PATH", "CLASSPATH")}
+        env = {name: value for name, value in os.environ.items()
+               if name not in ("PYTHONPATH", "NODE_PATH", "CLASSPATH") and not name.startswith("GIT_")}
         env["ZGRID_SERVER"] = endpoint
         for package in python, node, go, java:
             with tempfile.TemporaryDirectory() as folder:
