@@ -27,10 +27,11 @@ function flat(reply) {
   return (Array.isArray(reply) ? reply : Object.entries(reply)).map(flat).join(' ');
 }
 
-//  The result of a promise, which may never come when a member has died
+//  The result of a promise, which may never come: a scan of connect-redis that began before a member was replaced
+//  tries to connect to it for ever
 function soon(promise) {
   return Promise.race([promise, new Promise((_, reject) => {
-    setTimeout(reject, 20000, new Error('no message')).unref();
+    setTimeout(reject, 20000, new Error('no result')).unref();
   })]);
 }
 
@@ -121,10 +122,10 @@ async function commands(one, tag) {
 async function messages(one, channel) {
   let receive;
   const received = new Promise((resolve) => { receive = resolve; });
-  const end = await soon(one.subscribe(channel, receive));
+  const end = await one.subscribe(channel, receive);
   try {
     await one.publish(channel, 'hello');
-    equal(await soon(received), 'hello');
+    equal(await received, 'hello');
   } finally {
     end();
   }
@@ -179,7 +180,7 @@ async function main() {
     await sums(one);
   for (let number = 1; ; number++) {
     try {
-      await play(one, `node:${library}:${kind}:${number}:`);
+      await soon(play(one, `node:${library}:${kind}:${number}:`));
       console.log('good');
     } catch (fault) {
       console.log(String(fault).replace(/\n/g, ' ').slice(0, 300));
