@@ -125,6 +125,35 @@ START_TEST (what_nobody_takes_is_dropped_and_counted)
 }
 END_TEST
 
+START_TEST (a_node_that_is_back_need_not_wait_for_the_next_attempt)
+{
+    char endpoint[64];
+    uint16_t port;
+    int closed = s_closed (&port);
+    snprintf (endpoint, sizeof endpoint, "tcp://127.0.0.1:%u", port);
+    peer_links_config_t config = PEER_LINKS_CONFIG_INIT;
+    peer_links_t *links = peer_links_new (&config);
+    uint64_t now = 0;
+    for (int attempt = 0; attempt < 6; attempt++) { // The pause between them grows
+        now += 5000;
+        peer_links_turn (links, now);
+        peer_links_send (links, 1, endpoint, bytes_str ("lost"), now);
+        zmq_pollitem_t item = { NULL, peer_links_descriptor (links), ZMQ_POLLIN, 0 };
+        zmq_poll (&item, 1, 100);
+        peer_links_handle (links);
+    }
+    ck_assert_int_eq (listen (closed, 1), 0);
+    now += 100;
+    ck_assert (!peer_links_send (links, 1, endpoint, bytes_str ("dropped"), now));
+    peer_links_revive (links, 1, now);
+    ck_assert (peer_links_send (links, 1, endpoint, bytes_str ("kept"), now));
+    zmq_pollitem_t item = { NULL, closed, ZMQ_POLLIN, 0 };
+    ck_assert_int_eq (zmq_poll (&item, 1, 5000), 1);
+    peer_links_destroy (&links);
+    close (closed);
+}
+END_TEST
+
 START_TEST (a_full_queue_drops_and_does_not_block)
 {
     char *endpoint;
@@ -253,6 +282,7 @@ test_suite (void)
     tcase_set_timeout (tests, TEST_TIMEOUT);
     tcase_add_test (tests, the_first_messages_wait_for_the_connection_and_keep_their_order);
     tcase_add_test (tests, what_nobody_takes_is_dropped_and_counted);
+    tcase_add_test (tests, a_node_that_is_back_need_not_wait_for_the_next_attempt);
     tcase_add_test (tests, a_full_queue_drops_and_does_not_block);
     tcase_add_test (tests, idle_ones_are_closed_and_opened_anew);
     tcase_add_test (tests, there_are_no_more_than_allowed);

@@ -112,6 +112,64 @@ START_TEST (missing_copies_wait_for_their_member)
 }
 END_TEST
 
+static bool
+s_all_are_up (grid_t *self)
+{
+    return view_health (grid_view (self)).suspects == 0;
+}
+
+static unsigned s_deaf;
+
+static bool
+s_receives_nothing (const grid_t *grid, unsigned from, unsigned to)
+{
+    (void) grid;
+    (void) from;
+    return to == s_deaf;
+}
+
+//  Returns a member that has been away until the others did without its copies. It is just being listed, and
+//  their connections to it are not there yet.
+static unsigned
+s_return_late (void)
+{
+    s_grid.config.return_wait = 10000;
+    s_grid.config.partitions = 96; // More than come back at once
+    unsigned coordinator = grid_begin (&s_grid, 3), other = (coordinator + 1) % 3;
+    grid_until (&s_grid, 20000, grid_healthy);
+    grid_kill (&s_grid, other);
+    grid_run (&s_grid, 8000);
+    s_deaf = other;
+    s_grid.cut = s_receives_nothing;
+    grid_return (&s_grid, other);
+    for (unsigned ms = 0; ms < 5000 && member_starts (s_member (other)) == 1; ms++)
+        grid_run (&s_grid, 1);
+    ck_assert_uint_eq (member_starts (s_member (other)), 2);
+    return other;
+}
+
+//  It sends heartbeats only once it knows the view that lists it.
+START_TEST (the_silence_of_an_earlier_start_does_not_count)
+{
+    s_return_late ();
+    for (unsigned ms = 0; ms < 300; ms++) {
+        ck_assert (s_all_are_up (&s_grid));
+        grid_run (&s_grid, 1);
+    }
+}
+END_TEST
+
+START_TEST (copies_wait_again_for_a_member_that_ends_again)
+{
+    unsigned other = s_return_late ();
+    grid_kill (&s_grid, other);
+    uint32_t missing = view_health (grid_view (&s_grid)).copies_missing;
+    grid_run (&s_grid, 5000);
+    ck_assert_uint_gt (missing, 0);
+    ck_assert_uint_ge (view_health (grid_view (&s_grid)).copies_missing, missing);
+}
+END_TEST
+
 //  What it has promised and written since is missing there.
 START_TEST (an_older_copy_of_a_folder_is_refused)
 {
@@ -327,6 +385,8 @@ test_suite (void)
     tcase_add_test (tests, one_returns_before_it_is_missed);
     tcase_add_test (tests, who_was_forgotten_is_taken_in_again);
     tcase_add_test (tests, missing_copies_wait_for_their_member);
+    tcase_add_test (tests, the_silence_of_an_earlier_start_does_not_count);
+    tcase_add_test (tests, copies_wait_again_for_a_member_that_ends_again);
     tcase_add_test (tests, an_older_copy_of_a_folder_is_refused);
     tcase_add_test (tests, a_copy_does_not_take_the_place_of_a_member_that_lives);
     tcase_add_test (tests, a_folder_of_another_cluster_is_told);

@@ -81,6 +81,10 @@ s_receive_peer (beacon_t *self)
         if (self->view->members[heard - self->heard].status == MEMBER_UP)
             atomic_store (&self->status->heard, self->now);
     }
+    //  It may have started again, and waits for a view
+    const member_t *from = self->view ? view_member (self->view, head.from) : NULL;
+    if (from && from->status == MEMBER_SUSPECT)
+        peer_links_revive (self->links, from->id, self->now);
     uint64_t refused = cluster_stats (self->cluster)->refused;
     cluster_receive (self->cluster, in->frames[1], self->now);
     refused = cluster_stats (self->cluster)->refused - refused;

@@ -404,6 +404,22 @@ peer_links_keep (peer_links_t *self, const view_t *view)
 }
 
 void
+peer_links_revive (peer_links_t *self, node_id_t node, uint64_t now)
+{
+    size_t place = 0;
+    for (peer_link_t *link = s_each (self, &place, NULL); link; link = s_each (self, &place, link)) {
+        bool lost = link->plain && (!link->client || zmtp_client_state (link->client) == ZMTP_CLIENT_LOST);
+        if (link->node != node || !lost)
+            continue;
+        link->again = link->tried + S_RECONNECT_MS;
+        if (link->waiting.size == 0) {
+            link->connected = false;
+            link->opened = now;
+        }
+    }
+}
+
+void
 peer_links_set_view (peer_links_t *self, const view_t *view)
 {
     self->view = view;

@@ -61,6 +61,11 @@ uint64_t
 void
     peer_links_keep (peer_links_t *self, const view_t *view);
 
+//  A node that was thought dead has sent something. Plain links to it that wait for their next attempt make
+//  it with the next message, and keep messages meanwhile, as new ones do.
+void
+    peer_links_revive (peer_links_t *self, node_id_t node, uint64_t now);
+
 //  Tells which members have keys (node.keys_optional). The view must stay until the next call.
 void
     peer_links_set_view (peer_links_t *self, const view_t *view);

@@ -294,8 +294,10 @@ static bool
 s_is_coming (const cluster_t *self, const member_t *member)
 {
     const peer_t *peer = member->status == MEMBER_SUSPECT ? peer_find (self, member->id) : NULL;
-    return peer && !member->witness && member_starts (member) && peer->suspect_at
-           && self->now - peer->suspect_at < self->config.return_wait && !LEFT_OUT (return_wait);
+    //  The time is not set yet if it becomes SUSPECT with this draft
+    uint64_t waited = peer && peer->suspect_at ? self->now - peer->suspect_at : 0;
+    return peer && !member->witness && member_starts (member) && waited < self->config.return_wait
+           && !LEFT_OUT (return_wait);
 }
 
 //  The next step of one partition towards its target.

@@ -53,6 +53,12 @@ s_list (draft_t *draft, member_t *member, const member_t *now)
     peer_t *peer = peer_find (draft->cluster, member->id);
     if (peer)
         peer->listed_at = draft->cluster->now;
+    //  Its heartbeats begin when it has this view: the silence so far was that of its earlier start
+    if (peer && !coordinator_hears (draft->cluster, member->id)) {
+        peer->heard_at = draft->cluster->now;
+        peer->heard = false;
+        peer->gone_at = 0;
+    }
     *member = *now;
     member->status = MEMBER_UP;
     member->generation = member_starts (now) << MEMBER_STARTS_SHIFT | back;
