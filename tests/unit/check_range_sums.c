@@ -277,6 +277,19 @@ START_TEST (nothing_is_sent_if_nothing_was_written)
 }
 END_TEST
 
+START_TEST (nor_if_it_was_stopped_right_after_a_write)
+{
+    s_open (0, 200);
+    s_write (OP_PUT, 1, "changed");
+    s_pass (100);
+    storage_write_commits (s_copies.storage[0]);
+    s_restart (0);
+    s_learn (0);
+    ck_assert_uint_eq (s_copies.streamed, 0);
+    copies_close (&s_copies);
+}
+END_TEST
+
 //  Both have lost the end of their logs, and the same number stands for different writes.
 START_TEST (another_value_under_the_same_version_is_replaced)
 {
@@ -368,6 +381,7 @@ test_suite (void)
     tcase_add_loop_test (tests, writes_go_on_and_messages_are_lost_meanwhile, 0, 16);
     tcase_add_test (tests, a_process_that_ends_meanwhile_leaves_no_mixture);
     tcase_add_test (tests, nothing_is_sent_if_nothing_was_written);
+    tcase_add_test (tests, nor_if_it_was_stopped_right_after_a_write);
     tcase_add_test (tests, another_value_under_the_same_version_is_replaced);
     tcase_add_test (tests, a_newer_entry_does_not_hide_a_removal_in_another_map);
     tcase_add_test (tests, with_members_of_the_first_release_all_is_sent);

@@ -413,8 +413,10 @@ s_destroy (void **self_p)
     storage_actor_t *self = *self_p;
     if (!self)
         return;
-    if (self->journal) // What it flushes goes to others and to clients as well
+    if (self->journal) { // What it flushes goes to others and to clients as well
         storage_flush (self->storage, self->now);
+        storage_write_commits (self->storage);
+    }
     multipart_close (&self->peer_frames);
     if (self->peers_handle)
         zmq_unbind (self->peers, self->peer_inproc);

@@ -332,9 +332,9 @@ replica_joins (const partition_t *part)
 //  Gives the partitions' new log entries to the journal.
 void
 replica_write (storage_t *self, const uint32_t *locals, uint32_t count);
-//  Tells the disk of a commit that no later entry has told it of, once the partition is idle.
+//  Tells the disk of a commit that no later entry has told it of.
 void
-replica_write_commit (storage_t *self, partition_t *part, uint64_t now);
+replica_write_commit (storage_t *self, partition_t *part);
 //  In clusters: the copy begins anew, behind part->sequence. What the disk has of it is void.
 void
 replica_begin (storage_t *self, partition_t *part, journal_begins_t how);

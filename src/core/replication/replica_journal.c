@@ -141,10 +141,10 @@ replica_kept (const storage_t *self, const partition_t *part)
 
 //  Durability 21: else a returned copy would not count its last writes, although nothing has changed since.
 void
-replica_write_commit (storage_t *self, partition_t *part, uint64_t now)
+replica_write_commit (storage_t *self, partition_t *part)
 {
     replication_t *cluster = &self->cluster;
-    if (part->noted >= part->commit || part->written != part->commit || now - part->noted_at < REPLICA_IDLE
+    if (part->noted >= part->commit || part->written != part->commit
         || (part->role != ROLE_PRIMARY && part->role != ROLE_BACKUP) || !part->stored || part->begins
         || part->doubtful || cluster->halt)
         return;
@@ -157,6 +157,13 @@ replica_write_commit (storage_t *self, partition_t *part, uint64_t now)
     journal_record_end (out, journal_record_begin (&record, out));
     if (s_added (out, before))
         part->noted = part->commit;
+}
+
+void
+storage_write_commits (storage_t *self)
+{
+    for (uint32_t local = 0; self->config.member && local < self->local_partitions; local++)
+        replica_write_commit (self, &self->partitions[local]);
 }
 
 void

@@ -158,7 +158,14 @@ storage_restore_ahead (storage_t *self, const journal_record_t *record)
     bytes_t rest = record->body;
     log_entry_t entry;
     replica_prefetch_t ahead;
-    for (uint32_t at = 0; at < record->count && at < S_AHEAD_MAX && log_entry_open (rest, &entry); at++) {
+    //  A member applies what the record says is committed: mostly entries of the records before it
+    uint64_t upto = self->config.member ? record->commit : UINT64_MAX;
+    for (uint64_t seq = part->commit + 1;
+         seq <= upto && seq <= part->sequence && seq <= part->commit + S_AHEAD_MAX; seq++)
+        replica_prefetch (self, part, seq, &ahead);
+    for (uint32_t at = 0; at < record->count && at < S_AHEAD_MAX && record->number + at <= upto
+                          && log_entry_open (rest, &entry);
+         at++) {
         replica_prefetch_entry (self, part, &entry, &ahead);
         rest = bytes_of (rest.data + entry.entry.size, rest.size - entry.entry.size);
     }

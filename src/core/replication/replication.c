@@ -291,8 +291,8 @@ storage_replicate (storage_t *self, uint64_t now)
             replica_drop_data (self, part);
             replica_begin (self, part, JOURNAL_BEGINS_GONE);
         }
-        if (self->config.member)
-            replica_write_commit (self, part, now);
+        if (self->config.member && now - part->noted_at >= REPLICA_IDLE)
+            replica_write_commit (self, part);
         if (part->role == ROLE_PRIMARY)
             busy = replica_tick (self, part, now) || busy;
         else if (part->role != ROLE_NONE && part->primary_commit > part->commit)

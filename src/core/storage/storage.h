@@ -275,6 +275,10 @@ void
 buf_t *
     storage_settled (storage_t *self);
 
+//  Before a member stops: tells the journal what is committed, so that its copies return without a gap.
+void
+    storage_write_commits (storage_t *self);
+
 //  True if the journal has everything.
 bool
     storage_is_kept (storage_t *self);
