@@ -22,7 +22,8 @@ var (
 	ErrFull        = errors.New("the servers have no memory left for it") // The old value stays
 	ErrRefused     = errors.New("refused by the server")                  // The wrong type or size, or the map does not have that
 	ErrCodec       = errors.New("the codec cannot do it")                 // It cannot store a value, or read what is stored
-	ErrClosed      = errors.New("this handle of zgrid was closed")        // Of what was under way, nobody knows
+	ErrURL         = errors.New("a mistake in the URL")
+	ErrClosed      = errors.New("this handle of zgrid was closed") // Of what was under way, nobody knows
 )
 
 // Status is how the protocol says what has happened.

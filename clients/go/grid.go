@@ -9,6 +9,7 @@ package zgrid
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"strconv"
 	"strings"
@@ -31,12 +32,12 @@ type Grid struct {
 func Connect(ctx context.Context, url string) (*Grid, error) {
 	endpoints, options, err := parseURL(url)
 	if err != nil {
-		return nil, errors.Join(errors.New("zgrid: cannot connect"), err)
+		return nil, fmt.Errorf("zgrid: %w: %w", ErrURL, err)
 	}
 	g := &Grid{codec: auto, timeout: 5 * time.Second}
 	if name := options["codec"]; name != "" {
 		if g.codec, err = codecNamed(name); err != nil {
-			return nil, err
+			return nil, fmt.Errorf("zgrid: %w: %w", ErrURL, err)
 		}
 	}
 	if text := options["timeout"]; text != "" {

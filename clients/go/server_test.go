@@ -394,7 +394,10 @@ func TestBadServers(t *testing.T) {
 	for _, url := range []string{"127.0.0.1/?codec=yaml", "127.0.0.1/?timeout=0", "127.0.0.1:x"} {
 		_, err = Connect(context.Background(), url)
 		want(t, true, err != nil && strings.Contains(err.Error(), url[10:]) || strings.Contains(err.Error(), "yaml"), nil)
+		want(t, ErrURL, nil, err)
 	}
+	_, err = Connect(context.Background(), "redis://127.0.0.1/")
+	want(t, true, strings.Contains(err.Error(), "begins with zgrid://"), nil)
 }
 
 // One goroutine that calls alone reads the answers itself: it must notice that they will not come.

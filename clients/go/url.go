@@ -8,6 +8,7 @@ import (
 	"net/url"
 	"os"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -16,6 +17,8 @@ const defaultPort = "3320"
 
 // credentials are left out of messages, which end up in logs.
 var credentials = regexp.MustCompile(`^(\w+://)?.*@`)
+
+var schemePattern = regexp.MustCompile(`^\w+://`)
 
 var hostPattern = regexp.MustCompile(`^(?:tcp://)?(\[[0-9a-fA-F:.%\w]+\]|[\w.-]+)(?::(\d+))?$`)
 
@@ -31,6 +34,9 @@ func parseURL(given string) (endpoints []string, options map[string]string, err 
 	address, tls := strings.CutPrefix(given, "zgrids://")
 	hosts, query, _ := strings.Cut(strings.TrimPrefix(address, "zgrid://"), "?")
 	given = credentials.ReplaceAllString(given, "$1...@")
+	if scheme := schemePattern.FindString(given); !slices.Contains([]string{"", "zgrid://", "zgrids://", "tcp://"}, scheme) {
+		return nil, nil, fmt.Errorf("%q: a URL begins with zgrid:// or zgrids://", given)
+	}
 	if !strings.Contains(hosts, "tcp://") {
 		var path string
 		if hosts, path, _ = strings.Cut(hosts, "/"); path != "" {
@@ -88,7 +94,7 @@ func userIn(text string, options map[string]string) error {
 	for option, word := range map[string]string{"user": name, "password": password} {
 		found, err := url.PathUnescape(word)
 		if err != nil || len(found) > 255 {
-			return errors.Join(errors.New("zgrid: a user's name and password have at most 255 bytes"), err)
+			return errors.Join(errors.New("a user's name and password have at most 255 bytes"), err)
 		}
 		options[option] = found
 	}

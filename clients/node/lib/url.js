@@ -24,6 +24,8 @@ function userOf(text) {
 export function parse(given) {
   const whole = given || process.env.ZGRID_SERVER || '127.0.0.1';
   const url = whole.replace(/^(\w+:\/\/)?.*@/, '$1...@'); // Messages end up in logs
+  if (/^(?!zgrids?:\/\/|tcp:\/\/)\w+:\/\//.test(whole))
+    throw new TypeError(`"${url}": a URL begins with zgrid:// or zgrids://`);
   const tls = whole.startsWith('zgrids://');
   const [before, ...query] = whole.replace(/^zgrids?:\/\//, '').split('?');
   const slash = before.includes('tcp://') ? -1 : before.indexOf('/');

@@ -197,6 +197,7 @@ const checks = {
       (fault) => fault instanceof Unavailable && /ECONNREFUSED/.test(fault.message));
     silent.destroy();
     server.close();
+    assert.throws(() => new Grid('redis://127.0.0.1/'), /begins with zgrid:/);
     assert.throws(() => new Grid('127.0.0.1', { timeout: 0 }), RangeError);
     assert.throws(() => new Grid('127.0.0.1', { codec: 'yaml' }), /yaml/);
   },

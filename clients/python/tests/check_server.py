@@ -329,6 +329,7 @@ def check_bad_servers(_):
     with socket.socket() as silent:  # It has a port of its own, and does not listen
         silent.bind(("127.0.0.1", 0))
         raises(zgrid.Unavailable, lambda: zgrid.connect("127.0.0.1:%d" % silent.getsockname()[1], timeout=0.3), "refused")
+    raises(ValueError, lambda: zgrid.connect("redis://127.0.0.1/"), "begins with zgrid://")
     raises(ValueError, lambda: zgrid.connect("127.0.0.1", timeout=0), "timeout")
     raises(ValueError, lambda: zgrid.connect("127.0.0.1", codec="yaml"), "yaml")
 

@@ -24,6 +24,8 @@ def parse(url: Optional[str]) -> Tuple[List[str], Dict[str, Any]]:
     hosts, _, query = (url.partition("://")[2] if tls or url.startswith("zgrid://") else url).partition("?")
     hosts, slash, path = (hosts, "", "") if "tcp://" in hosts else hosts.partition("/")
     url = _without_password(url)
+    if re.match(r"(?!zgrids?://|tcp://)\w+://", url):
+        raise ValueError("%r: a URL begins with zgrid:// or zgrids://" % url)
     if path:
         raise ValueError("%r: nothing may follow the / but ?options; grid.map names a map" % url)
     options: Dict[str, Any] = {"tls": True} if tls else {}

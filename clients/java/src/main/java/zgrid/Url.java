@@ -23,6 +23,7 @@ record Url(List<String> endpoints, Map<String, Object> options) {
         String url = given;
         if (url == null || url.isEmpty()) url = System.getenv("ZGRID_SERVER");
         if (url == null || url.isEmpty()) url = "127.0.0.1";
+        if (url.matches("(?!zgrids?://|tcp://)\\w+://.*")) throw wrong(url, "a URL begins with zgrid:// or zgrids://");
         boolean tls = url.startsWith("zgrids://");
         String[] parts = url.replaceFirst("^zgrids?://", "").split("\\?", 2);
         int slash = parts[0].contains("tcp://") ? -1 : parts[0].indexOf('/');

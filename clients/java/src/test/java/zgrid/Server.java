@@ -395,5 +395,7 @@ final class Server {
             check(said.contains("refused"), said);
         }
         fails(IllegalArgumentException.class, () -> Grid.connect("127.0.0.1?timeout=0"));
+        String said = fails(IllegalArgumentException.class, () -> Grid.connect("redis://127.0.0.1/")).getMessage();
+        check(said.contains("begins with zgrid://"), said);
     }
 }
