@@ -32,7 +32,7 @@ for copies in 2 3; do
     "$sim" --first 1 --count $few --copies $copies --jobs "$jobs" --mishaps --locks --ap || exit 1
     "$sim" --first 1 --count $few --copies $copies --jobs "$jobs" --mishaps --backup || exit 1
 done
-"$sim" --first 150 --count $((count / 20 + 20)) --jobs "$jobs" --mishaps --exec --commits || exit 1
+"$sim" --first 1 --count $((count / 20 + 20)) --jobs "$jobs" --mishaps --exec --commits || exit 1
 "$sim" --first 1 --count $single --copies 1 --jobs "$jobs" || exit 1
 "$sim" --first 1 --count $single --copies 1 --jobs "$jobs" --locks || exit 1
 "$sim" --scenarios || exit 1

@@ -196,6 +196,8 @@ s_plan (sim_t *sim, uint32_t copies, unsigned sides)
         plan_disks (&sim->plan, &sim->chance);
     if (sides & SIDE_MISHAPS)
         plan_mishaps (&sim->plan, &sim->chance);
+    if (sim->plan.mishaps && sim->plan.commits) // Also between the steps of a transaction
+        sim->plan.full_disk = 0.03;
     if (sides & ~(SIDE_DISKS | SIDE_MISHAPS)) { // They judge nothing that may be lost
         sim->plan.later = sim->plan.never = 0;
         sim->plan.reckless = false;
