@@ -280,9 +280,8 @@ s_inline (resp_t *self, bytes_t input, size_t *used)
 //  ------------------------------------------------------------------------------------------------
 //  Arrays of bulks
 
-//  Parses a header line such as "*3" or "$5". RESP_COMMAND: parsed, and the position is after it.
 static resp_step_t
-s_head (resp_t *self, bytes_t input, const char *too_big, int64_t *number, bool *valid)
+s_any_head (resp_t *self, bytes_t input, const char *too_big, int64_t *number, bool *valid)
 {
     size_t found = s_find (self, input, '\r');
     if (found == SIZE_MAX)
@@ -292,6 +291,26 @@ s_head (resp_t *self, bytes_t input, const char *too_big, int64_t *number, bool 
         return RESP_MORE;
     *valid = found > self->at && s_number (input.data + self->at + 1, found - self->at - 1, number);
     return RESP_COMMAND;
+}
+
+//  Parses a header line such as "*3" or "$5". RESP_COMMAND: parsed, and `seen` is at its end. Most have one
+//  or two digits, and need no search.
+static inline resp_step_t
+s_head (resp_t *self, bytes_t input, const char *too_big, int64_t *number, bool *valid)
+{
+    const uint8_t *line = input.data + self->at;
+    if (input.size - self->at >= sizeof "$10\r\n" - 1 && line[0] != '\r' && line[1] > '0' && line[1] <= '9') {
+        size_t end = 2;
+        *number = line[1] - '0';
+        if (line[end] >= '0' && line[end] <= '9')
+            *number = *number * 10 + line[end++] - '0';
+        if (line[end] == '\r') {
+            self->seen = self->at + end;
+            *valid = true;
+            return RESP_COMMAND;
+        }
+    }
+    return s_any_head (self, input, too_big, number, valid);
 }
 
 static resp_step_t
