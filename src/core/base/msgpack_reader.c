@@ -178,6 +178,10 @@ mp_skip (mp_reader_t *self)
             }
         }
         left[depth]--;
+        if (walk.at < walk.end && (*walk.at < 0x80 || *walk.at == 0xc0)) { // A small number, or nil
+            walk.at++;
+            continue;
+        }
         mp_token_t token;
         if (!mp_next (&walk, &token))
             return false;

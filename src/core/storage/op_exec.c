@@ -194,6 +194,8 @@ s_check (s_exec_t *self)
 {
     call_t *call = self->call;
     uint32_t records = self->conditions + self->records + self->later;
+    if (call->batch->wide && !call->batch->tries) // The trial has checked it
+        return true;
     for (uint32_t at = 0; at < records + self->later_conditions; at++) {
         const request_t *request = &self->items[at].request;
         if ((at >= self->conditions && at < records && !s_check_record (call, request))
@@ -234,7 +236,8 @@ s_expire (s_exec_t *self)
 {
     call_t *call = self->call;
     removal_t reason;
-    for (uint32_t at = 0; at < self->conditions + self->records; at++) {
+    //  A trial executes no records
+    for (uint32_t at = 0; at < self->conditions + (call->batch->tries ? 0 : self->records); at++) {
         call_turn_to (call, &self->items[at].request);
         if (call->place.entry && call_is_over (call, &reason)
             && !replica_remove (call->storage, call->store, &call->place, reason, call->moment.now)) {
@@ -317,9 +320,9 @@ s_make_room (s_exec_t *self)
 
 //  True if the operation returns the present value.
 static bool
-s_shows (const call_t *call)
+s_shows (const request_t *request)
 {
-    switch (call->request->op) {
+    switch (request->op) {
         case OP_GET:
         case OP_GETPUT:
         case OP_GETDEL:
@@ -338,8 +341,12 @@ s_fits_reply (s_exec_t *self)
     call_t *call = self->call;
     uint64_t sum = 0;
     for (uint32_t at = 0; !call->decided && at < self->records + self->later; at++) {
-        call_turn_to (call, &self->items[self->conditions + at].request);
-        sum += call->place.entry && s_shows (call) ? entry_value (call->place.entry).size : 0;
+        const request_t *request = &self->items[self->conditions + at].request;
+        if (!s_shows (request))
+            continue;
+        removal_t reason;
+        call_turn_to (call, request);
+        sum += call->place.entry && !call_is_over (call, &reason) ? entry_value (call->place.entry).size : 0;
     }
     call->request = self->asked;
     return sum <= call->storage->config.value_max
@@ -355,7 +362,8 @@ s_holds (s_exec_t *self)
 {
     call_t *call = self->call;
     bool holds = true;
-    for (uint32_t at = 0; at < self->conditions + self->records; at++) {
+    //  Several partitions: the node is alone, and all is committed
+    for (uint32_t at = 0; at < self->conditions + (call->batch->wide ? 0 : self->records); at++) {
         const s_item_t *item = &self->items[at];
         call_turn_to (call, &item->request);
         uint64_t version = call->place.entry ? entry_version (call->place.entry) : 0;
