@@ -151,6 +151,18 @@ def go(folder, env):
     run("go", "mod", "edit", "-replace", "zgrid=" + os.path.join(CLIENTS, "go"), cwd=folder, env=env)
     run("go", "get", "zgrid", cwd=folder, env=env)
     run("go", "run", ".", cwd=folder, env=env)
+    if shutil.which("git"):  # Go wants a host's name: git puts the folder in its place, and may use nothing but files
+        url = repository(folder, env, "go")[1][len("git+"):]
+        settings = {"url.%s.insteadOf" % url: "https://git.invalid/zgrid", "protocol.allow": "never",
+                    "protocol.file.allow": "always"}
+        env = dict(env, GOPROXY="direct", GOPRIVATE="git.invalid", GOMODCACHE=os.path.join(folder, "modules"),
+                   GOFLAGS="-mod=mod -modcacherw", GIT_CONFIG_COUNT=str(len(settings)))
+        for number, (key, value) in enumerate(settings.items()):
+            env.update({"GIT_CONFIG_KEY_%d" % number: key, "GIT_CONFIG_VALUE_%d" % number: value})
+        run("go", "mod", "edit", "-replace", "zgrid=git.invalid/zgrid.git/clients/go@HEAD", cwd=folder, env=env)
+        run("go", "run", ".", cwd=folder, env=env)
+        found = run("go", "list", "-m", "-f", "{{.Dir}}", "zgrid", cwd=folder, env=env)
+        check(found.startswith(env["GOMODCACHE"]), "Go has another zgrid than that from git: " + found)
     return None
 
 
