@@ -39,7 +39,7 @@ typedef enum {
     JOURNAL_MOMENT = 16, // In backups: what follows is as of log entry `number` (archive/archive_file.h)
     JOURNAL_ITEMS = 5,   // Entries of the table (snapshot_chunk.h); count: flags (CHUNK_…)
     JOURNAL_STATE = 7,   // Sessions or locks; count: flags
-    JOURNAL_WHOLE = 8,   // The snapshot is complete
+    JOURNAL_WHOLE = 8,   // The snapshot is complete; in the log: the learner has joined
     JOURNAL_SNAPSHOT =
         11, // The snapshot `number` counts; body: position from which the log is needed, u64, or JOURNAL_NONE
     JOURNAL_AP = 12,       // Of a map in ap mode: its name, then what journal_ap_t says (eventual/ap_disk.c)

@@ -215,11 +215,12 @@ s_credit (const storage_t *self)
 }
 
 //  Durability 21: a copy that was read from the disk is as old as its last committed entry. If the
-//  primary's log still has what came since, nothing else is needed.
+//  primary's log still has what came since, nothing else is needed. Unless it never joined: its sessions and
+//  locks may show entries that were not committed.
 static bool
 s_goes_on (const partition_t *part, uint64_t first, uint64_t base)
 {
-    return part->ahead && first && part->commit + 1 >= first && part->commit <= base;
+    return part->ahead && !part->unjoined && first && part->commit + 1 >= first && part->commit <= base;
 }
 
 //  Its disk is full: the copy is to be made elsewhere, at once.

@@ -70,6 +70,7 @@ typedef struct {
     uint64_t learnt;   // It was read back as a learner has got it, and shows entries up to there that may
                        // never have been committed, unless a later one was; 0: none
     bool ahead;        // It has no role, or begins to learn, but has its data of an earlier time
+    bool unjoined;     // The disk has pieces of it as a learner got them, and no record that it has joined
     bool by_number;    // Learner: it remembers removed entries by the numbers of their maps
     bool cut;          // Its snapshot is being written to the disk
     bool hinders;      // It has no snapshot, and the disk needs room

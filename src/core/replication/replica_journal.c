@@ -72,8 +72,14 @@ s_add_entries (storage_t *self, partition_t *part, buf_t *out)
         record.count = 0; // It has to be on disk before the copy counts (durability 7)
         journal_record_end (out, journal_record_begin (&record, out));
     }
+    bool joined = part->unjoined && part->role != ROLE_LEARNER;
+    if (joined)
+        journal_record_end (
+            out, journal_record_begin (
+                     &(journal_record_t) { .partition = record.partition, .what = JOURNAL_WHOLE }, out));
     if (!s_added (out, before))
         return false;
+    part->unjoined = part->unjoined && !joined;
     part->noted = record.commit;
     part->noted_tenure = record.tenure;
     part->noted_at = self->cluster.now;
@@ -228,6 +234,7 @@ replica_write_piece (storage_t *self, partition_t *part, uint64_t flags, bytes_t
     if (!s_added (out, before))
         return 0;
     buf_add (&cluster->unsynced, &item, sizeof item);
+    part->unjoined = true;
     return item.batch;
 }
 

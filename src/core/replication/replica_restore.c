@@ -110,6 +110,8 @@ static bool
 s_restore (storage_t *self, partition_t *part, const journal_record_t *record, const restore_clock_t *clock)
 {
     part->restored = true;
+    if (record->what != JOURNAL_ENTRIES) // A snapshot ends with JOURNAL_WHOLE, too
+        part->unjoined = record->what == JOURNAL_ITEMS || record->what == JOURNAL_STATE;
     switch (record->what) {
         case JOURNAL_ENTRIES:
             return self->config.member ? s_restore_copy (self, part, record, clock)
