@@ -226,9 +226,11 @@ static void
 s_take_piece (sim_t *sim, const reply_t *reply)
 {
     backup_side_t *self = sim->backup;
-    if (reply->status == ZGRID_MISMATCH)
+    //  A first request that comes late begins another moment; the tool refuses such a piece
+    bool other = reply->status == ZGRID_OK && self->piece && reply->version != self->reading.file.number;
+    if (reply->status == ZGRID_MISMATCH || other)
         s_begin_reading (self);
-    if (reply->status != ZGRID_OK)
+    if (reply->status != ZGRID_OK || other)
         return;
     s_add_piece (sim, &self->reading, reply->value.bytes);
     self->piece++;
@@ -322,11 +324,13 @@ s_restore (sim_t *sim)
     if (self->piece != view->restoring) // The last order is done
         self->order_at = 0;
     self->piece = view->restoring;
+    //  Also once more, if a beginning that was ordered twice is carried out late
     if (self->partition == sim->plan.partitions && view->restoring)
         s_order (sim, "end", 0);
     else if (self->partition == sim->plan.partitions) {
+        if (!self->restored)
+            clients_start (sim);
         self->restored = true;
-        clients_start (sim);
     } else if (view->restoring & VIEW_EMPTIED)
         s_store (sim);
     else
@@ -370,7 +374,7 @@ s_on_step (sim_t *sim, event_t *event)
     backup_side_t *self = sim->backup;
     bool meant = event->a == self->step_at;
     event_free (event);
-    if (!meant || self->restored || (!self->restores && !sim->faults_on && s_is_saved (self)))
+    if (!meant || (!self->restores && !sim->faults_on && s_is_saved (self)))
         return;
     s_step_in (sim, S_PATIENCE);
     if (!check_newest (sim))

@@ -190,7 +190,11 @@ static bool
 s_may_lack (const sim_t *sim, node_id_t id, uint64_t committed)
 {
     const process_t *process = s_process_then (sim, id, committed);
-    if (process && process->disk && disk_state (process->disk).harmed_at)
+    const process_t *last = s_process_then (sim, id, sim->now);
+    if (last->disk && disk_state (last->disk).harmed_at)
+        return true;
+    if (process && process->started && process->started + SIM_SECOND > committed && sim->plan.mishaps
+        && s_may_lack (sim, id, process->started - 1)) // The process before it may have acknowledged it
         return true;
     if (!process || process->alive || !process->disk || !disk_is_later (sim, process->slot))
         return false;

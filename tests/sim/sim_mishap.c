@@ -81,6 +81,8 @@ static bool
 s_is_outdated (const sim_t *sim)
 {
     disk_state_t older = disk_state (sim->mishaps->older);
+    if (older.view->members_count == 1) // It would wait for nobody
+        return false;
     for (uint32_t slot = 0; slot < sim->plan.slots_max; slot++) {
         const view_t *view = sim->disks[slot] ? disk_state (sim->disks[slot]).view : NULL;
         const member_t *member = view ? view_member (view, older.member) : NULL;
@@ -126,6 +128,19 @@ mishap_on_end (process_t *process)
     s_put_away (sim, self->older);
     sim->disks[self->slot] = self->original;
     self->older = self->original = NULL;
+}
+
+//  Until then a voter has another id after a restart, and the cluster has lost it already.
+static bool
+s_voters_return (sim_t *sim)
+{
+    const view_t *view = check_newest (sim);
+    for (unsigned at = 0; at < view->voters_count; at++) {
+        disk_state_t state = disk_state (process_of (sim, view->voters[at])->disk);
+        if (!state.view || state.member != view->voters[at])
+            return false;
+    }
+    return true;
 }
 
 static void
@@ -213,7 +228,7 @@ s_on_step (sim_t *sim, event_t *event)
         s_kill (process_at (sim, self->slot), "its own disk is put back");
     if (sim->faults_on) {
         self->operator_at = sim->now + 2 * S_OPERATOR;
-        if (check_newest (sim) && chance_of (&sim->chance, 0.4))
+        if (check_newest (sim) && chance_of (&sim->chance, 0.4) && s_voters_return (sim))
             s_strike (sim);
         if (self->older && !self->original)
             s_use_copy (sim);

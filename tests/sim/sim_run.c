@@ -124,7 +124,7 @@ s_lost (sim_t *sim)
             const process_t *process = process_of (sim, part->reps[rep]);
             bool lives = process && process->alive;
             whole = whole || (lives && !cluster_doubts (process->cluster));
-            gone = gone || !lives;
+            gone = gone || !lives || (process->disk && disk_state (process->disk).harmed);
         }
         if (gone && !whole)
             return true;
