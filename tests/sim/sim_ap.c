@@ -346,7 +346,7 @@ s_kept (sim_t *sim, uint32_t index)
     const process_t *process = sim->processes[index], *present = process_at (sim, process->slot);
     return process->alive
            || (process->disk && !disk_is_later (sim, process->slot) && present && present->alive
-               && present->disk == process->disk);
+               && present->disk == process->disk && !disk_state (process->disk).harmed_at);
 }
 
 //  What is known of the writes of a key. Who ended without a disk may have taken its last writes along.

@@ -19,6 +19,7 @@ struct mishaps {
     uint32_t slot;
     disk_t *original; // Of that machine, while the copy is in it
     uint64_t back_at; // Then: when it is taken out
+    uint64_t version; // Of the view when it was put in
     uint64_t operator_at;
 };
 
@@ -110,10 +111,21 @@ s_use_copy (sim_t *sim)
         return;
     s_kill (victim, "an older copy of its disk is started");
     self->original = victim->disk;
+    self->version = sim->check.newest;
     self->back_at = sim->now + 2 * SIM_SECOND;
     sim->disks[self->slot] = self->older;
     process_start (sim, self->slot)->outdated = true;
     sim->totals.outdated_disks++;
+}
+
+//  Then it comes as a new member, of which nobody expects a vote or a copy.
+static bool
+s_was_forgotten (const sim_t *sim, node_id_t id)
+{
+    for (uint64_t version = sim->mishaps->version; version <= sim->check.newest; version++)
+        if (sim->check.views[version] && !view_member (sim->check.views[version], id))
+            return true;
+    return false;
 }
 
 void
@@ -123,7 +135,7 @@ mishap_on_end (process_t *process)
     struct mishaps *self = sim->mishaps;
     if (!self || !self->original || process->disk != self->older)
         return;
-    if (!disk_state (self->older).copied)
+    if (!disk_state (self->older).copied && !s_was_forgotten (sim, process->id))
         sim_fail (sim, "n%" PRIu32 " was taken in with an older copy of its disk", process->slot);
     s_put_away (sim, self->older);
     sim->disks[self->slot] = self->original;
