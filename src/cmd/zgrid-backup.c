@@ -165,6 +165,8 @@ s_try (backup_t *self, uint32_t partition, bool last)
         zgrid_future_t *next = NULL;
         if (entry->status != ZGRID_OK)
             result = s_judge (self, entry->status, entry->error, last);
+        else if (!archive_part_continues (&self->part, entry->version))
+            result = s_judge (self, ZGRID_MISMATCH, "the member has begun the partition anew", last);
         else if (!s_count (self, records))
             result = TRY_FAILED;
         else {

@@ -32,6 +32,8 @@ for copies in 2 3; do
     "$sim" --first 1 --count $few --copies $copies --jobs "$jobs" --mishaps --locks --ap || exit 1
     "$sim" --first 1 --count $few --copies $copies --jobs "$jobs" --mishaps --backup || exit 1
 done
+#  A late repetition of the first request of a backup
+"$sim" --first 10727 --count 1 --copies 2 --mishaps --backup || exit 1
 "$sim" --first 1 --count $((count / 20 + 20)) --jobs "$jobs" --mishaps --exec --commits || exit 1
 "$sim" --first 1 --count $single --copies 1 --jobs "$jobs" || exit 1
 "$sim" --first 1 --count $single --copies 1 --jobs "$jobs" --locks || exit 1

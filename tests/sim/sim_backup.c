@@ -226,11 +226,10 @@ static void
 s_take_piece (sim_t *sim, const reply_t *reply)
 {
     backup_side_t *self = sim->backup;
-    //  A first request that comes late begins another moment; the tool refuses such a piece
-    bool other = reply->status == ZGRID_OK && self->piece && reply->version != self->reading.file.number;
-    if (reply->status == ZGRID_MISMATCH || other)
+    bool anew = reply->status == ZGRID_OK && !archive_part_continues (&self->reading.file, reply->version);
+    if (reply->status == ZGRID_MISMATCH || anew)
         s_begin_reading (self);
-    if (reply->status != ZGRID_OK || other)
+    if (reply->status != ZGRID_OK || anew)
         return;
     s_add_piece (sim, &self->reading, reply->value.bytes);
     self->piece++;

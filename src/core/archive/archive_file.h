@@ -78,6 +78,14 @@ size_t
 bool
     archive_part_take (archive_part_t *self, bytes_t block, bytes_t *records);
 
+//  False: a reply to BACKUP with that version is of another moment than the pieces before it, and the
+//  partition has to be read again. A late repetition of the first request makes the member begin anew.
+static inline bool
+archive_part_continues (const archive_part_t *self, uint64_t version)
+{
+    return !self->begun || version == self->number;
+}
+
 //  What the records of a block contain. Also to be called for those that are written: it counts.
 typedef enum {
     ARCHIVE_END,     // No more in this block
