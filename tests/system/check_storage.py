@@ -152,9 +152,9 @@ def refuses_files(disk, copy, logs):
         os.rename(one + "x", other)
 
     parts = sorted(os.path.join(copy, name) for name in os.listdir(copy) if name.startswith("part-"))
-    later = r"was written by a later release \(format 3; this one reads up to 2\)"
+    later = r"was written by a later release \(format 4; this one reads up to 3\)"
     for name in (os.path.join(copy, "folder"), logs[-1], parts[0]):
-        changed(later, lambda name: from_the_future(name, 3), name)
+        changed(later, lambda name: from_the_future(name, 4), name)
     changed("log-\\w+ belongs to another folder, or had another name", swap, *logs[-2:])
     changed(r"part-\S+ is damaged at 0: ", swap, *parts[:2])
     changed(r"part-\S+ is missing: ", os.remove, parts[0])

@@ -1,7 +1,8 @@
 #!/usr/bin/python3 -B
 """check_storage_formats: folders that earlier releases have written open for ever. storage-format-N.tar.gz is a folder of
 format N: with snapshots, a log of several files, and an end that no process has closed. That of format 2 is the only
-member's of a cluster, and has a map in ap mode.
+member's of a cluster, and has a map in ap mode. So is that of format 3, whose member came back after the second
+values were written, and was sent only what differed.
 
 SPDX-License-Identifier: MPL-2.0
 """
@@ -39,7 +40,7 @@ def opens(number):
 
 
 def scenario():
-    for number in (1, 2):
+    for number in (1, 2, 3):
         opens(number)
 
 

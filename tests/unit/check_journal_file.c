@@ -16,7 +16,7 @@ START_TEST (a_head_says_what_a_file_is)
     uint8_t file[JOURNAL_HEAD];
     journal_head_t read;
     journal_head_encode (&s_head, file);
-    ck_assert_int_eq (memcmp (file, "ZGRIDSTO\1\0\2\0\0\0\0\0", 16), 0);
+    ck_assert_int_eq (memcmp (file, "ZGRIDSTO\1\0\3\0\0\0\0\0", 16), 0);
     ck_assert_int_eq (journal_head_decode (&read, JOURNAL_FOLDER, bytes_of (file, sizeof file)),
                       JOURNAL_SOUND);
     ck_assert_uint_eq (read.folder, s_head.folder);
@@ -107,7 +107,7 @@ START_TEST (a_register_holds_a_view)
     ck_assert_uint_eq (read.promised[1], 2);
     ck_assert_uint_eq (read.accepted[0], 3);
     ck_assert_uint_eq (read.accepted_version, _i ? 5 : 0); // Nodes alone have no vote
-    ck_assert (read.committed == (_i == 1) && !read.voted);
+    ck_assert (read.committed == (_i > 0) && !read.voted);
     buf_clear (&file);
 }
 END_TEST
