@@ -137,7 +137,7 @@ typedef struct {
 } end_t;
 
 static void
-s_line (void *arg, note_level_t level, const char *event, const char *const *pairs)
+s_line (void *arg, log_fn_level_t level, const char *event, const char *const *pairs)
 {
     (void) arg;
     (void) level;
@@ -157,7 +157,7 @@ s_open (end_t *self, node_id_t id)
                                      .beacon_inproc = "inproc://beacon",
                                      .batch_max = 1u << 30,
                                      .status = &self->status,
-                                     .note = { s_line, NULL } };
+                                     .logger = { s_line, NULL } };
     buf_t why = BUF_INIT;
     self->actor = actor_new (&rebalancer_actor_spec, &args, &why);
     self->stream = migration_channel_new (0, "inproc://moves");

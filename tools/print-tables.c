@@ -187,7 +187,7 @@ s_sheets (void)
 {
     static const char *const s_kinds[] = { "name",   "name, bin", "name, number", "text",     "bin",
                                            "number", "sum",       "largest",      "histogram" };
-    for (int which = 0; which < SHEETS; which++) {
+    for (int which = 0; which < STATS_TABLES; which++) {
         stats_table_info_t info = stats_table_info ((stats_table_id_t) which);
         printf ("%s**`%s`**: %s. At most %u rows, by `%s`%s.\n\n", which ? "\n" : "", info.word, info.purpose,
                 info.most, info.columns[info.order].name, info.down ? ", the largest first" : "");

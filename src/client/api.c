@@ -427,7 +427,7 @@ zgrid_client_publish (zgrid_client_t *self, zgrid_bytes_t channel, zgrid_bytes_t
 
 //  Sends a query for an array. Returns the status; the reader is at the first of the array's `count` values.
 static int
-s_ask_array (zgrid_client_t *self, op_t op, const value_t *value, mp_reader_t *reader, uint32_t *count)
+s_call_array (zgrid_client_t *self, op_t op, const value_t *value, mp_reader_t *reader, uint32_t *count)
 {
     zgrid_entry_t entry;
     int status = call_run (self, (record_t) { .op = op, .value = value }, NULL, &entry);
@@ -446,7 +446,7 @@ zgrid_client_channels (zgrid_client_t *self, const char *match, const zgrid_byte
     uint32_t found;
     *channels = NULL;
     *count = 0;
-    int status = s_ask_array (self, OP_CHANNELS, &glob, &reader, &found);
+    int status = s_call_array (self, OP_CHANNELS, &glob, &reader, &found);
     if (status != ZGRID_OK && status != ZGRID_PARTIAL)
         return status;
     buf_reset (&self->listed);
@@ -478,7 +478,7 @@ zgrid_client_numsub (zgrid_client_t *self, const zgrid_bytes_t *channels, size_t
     if (encoded->failed || count > UINT32_MAX / 2)
         return client_fail (self, ZGRID_NOMEM, "NUMSUB", bytes_of (NULL, 0), NULL);
     value_t names = { .kind = VALUE_TREE, .bytes = buf_bytes (encoded) };
-    int status = s_ask_array (self, OP_NUMSUB, &names, &reader, &found);
+    int status = s_call_array (self, OP_NUMSUB, &names, &reader, &found);
     for (size_t at = 0; status == ZGRID_OK && at < count; at++) {
         bytes_t name;
         if (found != 2 * count || !mp_bytes (&reader, &name)

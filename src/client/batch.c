@@ -82,7 +82,7 @@ batch_add (batch_t *self, zgrid_client_t *client, size_t index, const record_t *
         return batch_refuse (self, index, status);
     record_t tracked = *record;
     options_t options;
-    uint32_t stamp = client->cached ? near_cache_ask (client, &tracked, &options) : 0;
+    uint32_t stamp = client->cached ? near_cache_request (client, &tracked, &options) : 0;
     uint8_t *data = arena_room (&self->arena, room);
     if (!data)
         return NULL;
@@ -124,7 +124,7 @@ s_expire (batch_t *self, zgrid_client_t *client)
             entry->error = kept_copy (self->kept, cause);
         if (item->state == ITEM_SENT)
             connection_silent (client, item->connection);
-        future_forsake (client, item);
+        future_give_up (client, item);
         client->counters.expired++;
         self->left--;
         self->failed++;

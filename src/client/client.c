@@ -88,7 +88,7 @@ s_connect (zgrid_client_t **self_p, const zgrid_client_options_t *options, const
     char *endpoint = NULL;
     int status = ZGRID_OK;
     if (used.key)
-        status = client_take_key (self, used.key, used.endpoints);
+        status = client_use_key (self, used.key, used.endpoints);
     else if (!(self->endpoints = mem_text (used.endpoints)))
         status = ZGRID_NOMEM;
     if (status == ZGRID_OK)
@@ -120,7 +120,7 @@ zgrid_client_new (zgrid_client_t **self_p, const zgrid_client_options_t *options
 
 //  Maps public endpoints to inproc endpoints of this process.
 static int
-s_take_ends (zgrid_client_t *self, const client_local_t *local)
+s_read_ends (zgrid_client_t *self, const client_local_t *local)
 {
     if (!local->publics)
         return ZGRID_OK;
@@ -136,7 +136,7 @@ s_take_ends (zgrid_client_t *self, const client_local_t *local)
 
 //  The routes as the node knows them.
 static int
-s_take_local (zgrid_client_t *self, const client_local_t *local)
+s_use_local (zgrid_client_t *self, const client_local_t *local)
 {
     routes_t routes = { .partitions = local->partitions };
     int status = ZGRID_NOMEM;
@@ -176,9 +176,9 @@ client_new_inner (zgrid_client_t **self_p, const zgrid_client_options_t *options
     s_settle (self);
     int status = connection_to (self, local->router) ? ZGRID_OK : ZGRID_NOMEM;
     if (status == ZGRID_OK)
-        status = s_take_local (self, local);
+        status = s_use_local (self, local);
     if (status == ZGRID_OK)
-        status = s_take_ends (self, local);
+        status = s_read_ends (self, local);
     if (status == ZGRID_OK) {
         s_learn_first (self, self->timeout_ms < S_INNER_MS ? self->timeout_ms : S_INNER_MS);
         self->near = local->reader;

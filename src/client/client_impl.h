@@ -215,7 +215,7 @@ typedef struct lane {
     struct items items;
     item_t *last_sent; // The last item with an id; these come first. NULL: none
     uint64_t due;
-} lane_t;
+} retry_queue_t;
 
 //  A session, and its encoded WITH record except for the last eight bytes, the ack.
 typedef struct {
@@ -289,8 +289,8 @@ struct zgrid_client {
     size_t connection_count;
     routes_t routes;
     pending_t pending;
-    lane_t lanes[CLIENT_LANES + 1];  // Items to be retried; the last lane: items without slot
-    lane_t *waiting;                 // Lanes with items
+    retry_queue_t lanes[CLIENT_LANES + 1];  // Items to be retried; the last lane: items without slot
+    retry_queue_t *waiting;                 // Lanes with items
     uint64_t later_at;               // Earliest time at which one of them is due
     uint64_t look_at;                // Time of the next check for missing replies
     uint64_t glance_at;              // Time of the next check for pushes
@@ -315,7 +315,7 @@ struct zgrid_client {
     uint16_t guard_last; // The last number used
     bool awaits_session; // After a fork: writes wait in their lanes until HELLO is answered
     bool asked_apart; // A LOCK has waited for that session
-    size_t forsaken; // Abandoned locks that may still be granted
+    size_t abandoned; // Abandoned locks that may still be granted
     char **inner_ends; // Client of an embedded node: pairs of public and inproc endpoint, then NULL
     size_t finished; // Futures finished since the last look
     batch_t *batch; // The batch of the present blocking call
@@ -434,7 +434,7 @@ void
 
 //  Reads the keys of a client. endpoints NULL: those of the file. ZGRID_OK, or a status.
 int
-    client_take_key (zgrid_client_t *self, const char *file, const char *endpoints);
+    client_use_key (zgrid_client_t *self, const char *file, const char *endpoints);
 
 //  ------------------------------------------------------------------------------------------------
 //  routes.c
@@ -449,11 +449,11 @@ void
 
 //  Applies the value of a ROUTES reply. False: malformed, and nothing has changed.
 bool
-    routes_take (zgrid_client_t *client, bytes_t tree);
+    routes_read (zgrid_client_t *client, bytes_t tree);
 
 //  Stores the members' public endpoints from a pushed view, if it is newer than the table.
 void
-    routes_take_routers (zgrid_client_t *client, mp_reader_t *reader, uint64_t epoch);
+    routes_read_routers (zgrid_client_t *client, mp_reader_t *reader, uint64_t epoch);
 
 //  True if the client may connect to an endpoint named by a server.
 bool
@@ -668,7 +668,7 @@ zgrid_client_t *
 //  Ends an item without a reply. A lock that may still be granted is tracked for some time, and released if
 //  it was. The caller sweeps queues.
 void
-    future_forsake (zgrid_client_t *client, item_t *item);
+    future_give_up (zgrid_client_t *client, item_t *item);
 
 //  Ends futures at their deadline, and finds the next one.
 void

@@ -27,7 +27,7 @@ bool
 //  To be called before a record is encoded: adds the option `track`, in *options, if the reply is to be
 //  stored. Returns the item's stamp until it is started.
 uint32_t
-    near_cache_ask (const zgrid_client_t *client, record_t *record, options_t *options);
+    near_cache_request (const zgrid_client_t *client, record_t *record, options_t *options);
 
 //  Answers an item of a pipeline before it is started. False: not found.
 bool

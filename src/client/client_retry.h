@@ -88,7 +88,7 @@ void
 
 //  Stores a session, if it is valid, and newer than the present one or that has expired.
 void
-    session_take (zgrid_client_t *client, bytes_t session, uint64_t era);
+    session_accept (zgrid_client_t *client, bytes_t session, uint64_t era);
 
 //  Finds a session by number; NULL: none, or forgotten.
 static inline const client_session_t *
@@ -192,7 +192,7 @@ void
 void
     retry_sweep (zgrid_client_t *client);
 
-//  True if refuse_take must handle the status.
+//  True if refuse_receive must handle the status.
 static inline bool
 refuse_wants (unsigned status)
 {
@@ -203,7 +203,7 @@ refuse_wants (unsigned status)
 
 //  Handles such a reply to an item. Returns the item's final status, or -1: it is sent again.
 int
-    refuse_take (zgrid_client_t *client, item_t *item, const reply_t *reply);
+    refuse_receive (zgrid_client_t *client, item_t *item, const reply_t *reply);
 
 //  ------------------------------------------------------------------------------------------------
 //  Items enter the queues, and leave them

@@ -25,7 +25,7 @@ s_clamp (uint64_t number, uint64_t least, uint64_t most)
 }
 
 static bool
-s_take_window (zgrid_client_t *self, mp_reader_t *reader)
+s_read_window (zgrid_client_t *self, mp_reader_t *reader)
 {
     uint32_t count;
     uint64_t records, bytes;
@@ -39,7 +39,7 @@ s_take_window (zgrid_client_t *self, mp_reader_t *reader)
 }
 
 static bool
-s_take_frame (zgrid_client_t *self, mp_reader_t *reader)
+s_read_frame (zgrid_client_t *self, mp_reader_t *reader)
 {
     uint64_t frame;
     if (!mp_uint (reader, &frame))
@@ -49,7 +49,7 @@ s_take_frame (zgrid_client_t *self, mp_reader_t *reader)
 }
 
 static bool
-s_take_batch (zgrid_client_t *self, mp_reader_t *reader)
+s_accept_batch (zgrid_client_t *self, mp_reader_t *reader)
 {
     uint64_t records;
     if (!mp_uint (reader, &records))
@@ -61,7 +61,7 @@ s_take_batch (zgrid_client_t *self, mp_reader_t *reader)
 }
 
 static bool
-s_take_protocol (mp_reader_t *reader)
+s_read_protocol (mp_reader_t *reader)
 {
     uint64_t protocol;
     return mp_uint (reader, &protocol) && protocol == 1;
@@ -69,7 +69,7 @@ s_take_protocol (mp_reader_t *reader)
 
 //  Absent or nil: the server has none now.
 static bool
-s_take_session (mp_reader_t *reader, bytes_t *session)
+s_accept_session (mp_reader_t *reader, bytes_t *session)
 {
     mp_token_t token;
     if (!mp_next (reader, &token) || (token.kind != MP_NIL && token.kind != MP_BYTES))
@@ -91,7 +91,7 @@ hello_read (bytes_t tree, hello_t *hello)
         bytes_t name;
         if (!mp_bytes (&reader, &name))
             return false;
-        bool taken = bytes_equal (name, bytes_str ("session"))   ? s_take_session (&reader, &hello->session)
+        bool taken = bytes_equal (name, bytes_str ("session"))   ? s_accept_session (&reader, &hello->session)
                      : bytes_equal (name, bytes_str ("cluster")) ? mp_bytes (&reader, &hello->cluster)
                      : bytes_equal (name, bytes_str ("node"))    ? mp_bytes (&reader, &hello->node)
                      : bytes_equal (name, bytes_str ("pubsub"))  ? mp_bytes (&reader, &hello->pubsub)
@@ -123,18 +123,18 @@ hello_ours (zgrid_client_t *self, const hello_t *hello, connection_t *connection
 
 //  Handles the first reply: cluster, session and view.
 static bool
-s_take_first (zgrid_client_t *self, connection_t *connection, bytes_t tree)
+s_accept_first (zgrid_client_t *self, connection_t *connection, bytes_t tree)
 {
     hello_t hello;
     if (!hello_read (tree, &hello) || !hello_ours (self, &hello, connection))
         return false;
-    session_take (self, hello.session, hello.era);
+    session_accept (self, hello.session, hello.era);
     self->router_epoch = hello.epoch;
     return true;
 }
 
 static bool
-s_take_hello (zgrid_client_t *self, bytes_t tree)
+s_receive_hello (zgrid_client_t *self, bytes_t tree)
 {
     mp_reader_t reader = mp_of (tree);
     uint32_t count;
@@ -144,10 +144,10 @@ s_take_hello (zgrid_client_t *self, bytes_t tree)
         bytes_t name;
         if (!mp_bytes (&reader, &name))
             return false;
-        bool taken = bytes_equal (name, bytes_str ("protocol")) ? s_take_protocol (&reader)
-                     : bytes_equal (name, bytes_str ("window")) ? s_take_window (self, &reader)
-                     : bytes_equal (name, bytes_str ("frame"))  ? s_take_frame (self, &reader)
-                     : bytes_equal (name, bytes_str ("batch"))  ? s_take_batch (self, &reader)
+        bool taken = bytes_equal (name, bytes_str ("protocol")) ? s_read_protocol (&reader)
+                     : bytes_equal (name, bytes_str ("window")) ? s_read_window (self, &reader)
+                     : bytes_equal (name, bytes_str ("frame"))  ? s_read_frame (self, &reader)
+                     : bytes_equal (name, bytes_str ("batch"))  ? s_accept_batch (self, &reader)
                                                                 : mp_skip (&reader);
         if (!taken)
             return false;
@@ -156,7 +156,7 @@ s_take_hello (zgrid_client_t *self, bytes_t tree)
 }
 
 static void
-s_ask (connection_t *connection)
+s_send_request (connection_t *connection)
 {
     uint8_t room[64];
     buf_t out = { room, 0, sizeof room, false };
@@ -179,8 +179,8 @@ s_answered (zgrid_client_t *self, s_probe_t *probe)
         && wire_open (bytes_of (zmq_msg_data (&message), zmq_msg_size (&message)), &reader)
         && wire_next_reply (&reader, &reply) == WIRE_RECORD && reply.id == 1) {
         if (reply.status == ZGRID_OK && reply.value.kind == VALUE_TREE)
-            found = s_take_hello (self, reply.value.bytes)
-                    && s_take_first (self, probe->connection, reply.value.bytes);
+            found = s_receive_hello (self, reply.value.bytes)
+                    && s_accept_first (self, probe->connection, reply.value.bytes);
         probe->again = reply.status == ZGRID_TRYAGAIN;
         probe->full = reply.status == ZGRID_BUSY;
     }
@@ -219,7 +219,7 @@ s_wait (zgrid_client_t *self, s_probe_t *probes, size_t count)
             ask = now + (silence *= 2);
         for (size_t at = 0; at < count; at++) {
             if (probes[at].again || (all && !probes[at].full))
-                s_ask (probes[at].connection);
+                s_send_request (probes[at].connection);
             probes[at].again = false;
             items[at] = connection_poll (probes[at].connection);
         }
@@ -256,7 +256,7 @@ s_make (zgrid_client_t *self, const char *endpoints, s_probe_t *probes)
         probes[count].connection = connection_new (self, name, S_REPLY_MAX, S_REPLIES_MAX);
         if (!probes[count].connection)
             return errno == EINVAL ? -ZGRID_MALFORMED : -ZGRID_NOMEM;
-        s_ask (probes[count++].connection);
+        s_send_request (probes[count++].connection);
     }
     return count ? count : -ZGRID_MALFORMED;
 }
@@ -290,7 +290,7 @@ hello_find (zgrid_client_t *self, const char *endpoints, char **endpoint, const 
 #define S_LEARNING_MS 2000 // Timeout of such a request
 
 static void
-s_learn_ask (zgrid_client_t *client, op_t op, item_kind_t kind, size_t place)
+s_request_routes (zgrid_client_t *client, op_t op, item_kind_t kind, size_t place)
 {
     item_t *item = &client->learning[place];
     uint8_t *room = client->learning_data[place];
@@ -312,10 +312,10 @@ s_start (zgrid_client_t *client, uint64_t now)
     client->learned_at = now;
     client->learn_at = TIME_NEVER;
     client->learning_until = now + S_LEARNING_MS;
-    s_learn_ask (client, OP_HELLO, ITEM_OF_HELLO, 0);
+    s_request_routes (client, OP_HELLO, ITEM_OF_HELLO, 0);
     //  A node without an advertised endpoint is alone: its table is known
     if (!client->indirect && (!client->inner || client->inner_ends))
-        s_learn_ask (client, OP_ROUTES, ITEM_OF_ROUTES, 1);
+        s_request_routes (client, OP_ROUTES, ITEM_OF_ROUTES, 1);
 }
 
 void
@@ -342,7 +342,7 @@ s_confirm (zgrid_client_t *client, uint64_t now)
 {
     client->learned_at = now;
     client->learning_until = now + S_LEARNING_MS;
-    s_learn_ask (client, OP_HELLO, ITEM_OF_HELLO, 0);
+    s_request_routes (client, OP_HELLO, ITEM_OF_HELLO, 0);
 }
 
 //  The members may have a new key, which the embedding node has taken: the next connections need it.
@@ -380,7 +380,7 @@ learn_hello (zgrid_client_t *client, connection_t *connection, bytes_t tree)
         scout_begin (client, true);
         return;
     }
-    session_take (client, hello.session, hello.era);
+    session_accept (client, hello.session, hello.era);
     if (client->awaits_session)
         retry_now (client);
     client->awaits_session = false;
@@ -397,7 +397,7 @@ learn_routes (zgrid_client_t *client, connection_t *connection, bytes_t tree)
     if (client->cluster.size && item_is_open (&client->learning[0]))
         learn_soon (client);
     else if (connection->state != CONNECTION_FOREIGN)
-        routes_take (client, tree);
+        routes_read (client, tree);
     if (client->reroute)
         retry_reroute (client);
 }
@@ -463,7 +463,7 @@ s_count (const char *list)
 }
 
 static bool
-s_asked (const scouting_t *self, const connection_t *connection)
+s_is_requested (const scouting_t *self, const connection_t *connection)
 {
     for (size_t at = 0; at < CLIENT_SCOUTS; at++)
         if (item_is_open (&self->items[at]) && self->items[at].connection == connection)
@@ -481,14 +481,15 @@ s_candidate (zgrid_client_t *client, const char *list, size_t *turn)
         if (!s_name (list, (*turn)++ % count, name) || strcmp (name, client->connections[0]->endpoint) == 0)
             continue;
         connection_t *connection = connection_to (client, name);
-        if (connection && connection != client->connections[0] && !s_asked (&client->scouting, connection))
+        if (connection && connection != client->connections[0]
+            && !s_is_requested (&client->scouting, connection))
             return connection;
     }
     return NULL;
 }
 
 static void
-s_scout_ask (zgrid_client_t *client, item_t *item, connection_t *connection)
+s_probe_router (zgrid_client_t *client, item_t *item, connection_t *connection)
 {
     scouting_t *self = &client->scouting;
     buf_t out = { self->data, 0, sizeof self->data, false };
@@ -543,7 +544,7 @@ s_round (zgrid_client_t *client, uint64_t now)
             next = s_candidate (client, told, &self->told_turn);
         if (!next)
             break;
-        s_scout_ask (client, &self->items[asked], next);
+        s_probe_router (client, &self->items[asked], next);
     }
     self->asked += asked;
     self->until = now
@@ -562,7 +563,7 @@ s_round (zgrid_client_t *client, uint64_t now)
 
 //  True if the router has sent anything since the search began.
 static bool
-s_heard (const zgrid_client_t *client)
+s_has_answered (const zgrid_client_t *client)
 {
     const connection_t *router = client->connections[0];
     return router->state != CONNECTION_FOREIGN && (int32_t) (router->heard_at - client->scouting.begun) > 0;
@@ -579,7 +580,7 @@ s_begin (zgrid_client_t *client)
     if (client->inner || self->until)
         return;
     uint64_t now = wait_clock ();
-    if (s_heard (client))
+    if (s_has_answered (client))
         scout_ours (client);
     self->silent = silent;
     self->begun = (uint32_t) now;
@@ -674,7 +675,7 @@ scout_turn (zgrid_client_t *client, uint64_t now)
     s_end (client);
     self->until = 0;
     const connection_t *router = client->connections[0];
-    bool heard = s_heard (client);
+    bool heard = s_has_answered (client);
     bool silent = self->silent && !heard;
     if (heard)
         scout_ours (client);

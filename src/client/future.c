@@ -15,7 +15,7 @@ struct zgrid_future {
     zgrid_future_fn *fn;
     void *arg;
     bool orphan;    // Destroyed by the caller, but not finished
-    bool forsaken;  // Created by future_forsake, without a caller
+    bool abandoned; // Created by future_give_up, without a caller
     uint8_t *held;  // The reply's data if it did not fit
     size_t room;    // Size of data
     uint8_t data[]; // The encoded record, then the reply's data
@@ -43,7 +43,7 @@ s_done (zgrid_client_t *client, zgrid_future_t *self)
 {
     s_unlink (self);
     client->finished++;
-    client->forsaken -= self->forsaken;
+    client->abandoned -= self->abandoned;
     if (self->orphan)
         s_free (self);
     else if (self->fn)
@@ -112,7 +112,7 @@ s_overdue (zgrid_client_t *client, zgrid_future_t *self)
     if (self->orphan)
         connection_end (client, item);
     else {
-        future_forsake (client, item);
+        future_give_up (client, item);
         s_hold (self, reply_cause (client, item, self->entry.status)); // Overwrites the record
     }
     client->counters.expired++;
@@ -265,7 +265,8 @@ future_start (zgrid_client_t *client, record_t record, const options_t *options,
         status = record.op == OP_NONE ? ZGRID_BADOP : request_check (client, &record);
     buf_reset (&client->scratch);
     options_t tracked;
-    uint32_t stamp = client->cached && status == ZGRID_OK ? near_cache_ask (client, &record, &tracked) : 0;
+    uint32_t stamp = client->cached && status == ZGRID_OK ? near_cache_request (client, &record, &tracked)
+                                                          : 0;
     if (status == ZGRID_OK) {
         request_encode (&client->scratch, &record);
         if (client->scratch.failed)
@@ -289,16 +290,16 @@ future_start (zgrid_client_t *client, record_t record, const options_t *options,
 }
 
 void
-future_forsake (zgrid_client_t *client, item_t *item)
+future_give_up (zgrid_client_t *client, item_t *item)
 {
     item_t kept = *item;
     bool asked = (item->op == OP_LOCK || item->op == OP_TRYLOCK) && reply_overdue (item) == ZGRID_MAYBE
-                 && retry_safe (client, item) && !client->closing && client->forsaken < CLIENT_FORSAKEN_MAX;
+                 && retry_safe (client, item) && !client->closing && client->abandoned < CLIENT_FORSAKEN_MAX;
     connection_end (client, item);
     zgrid_future_t *self = asked ? s_new (client, bytes_of (kept.data, kept.size)) : NULL;
     if (!self)
         return;
-    self->orphan = self->forsaken = true;
+    self->orphan = self->abandoned = true;
     self->until = wait_clock () + CLIENT_FORSAKEN_MS;
     self->item = kept;
     self->item.kind = ITEM_OF_FUTURE;
@@ -306,7 +307,7 @@ future_forsake (zgrid_client_t *client, item_t *item)
     self->item.sends = self->item.tries = 0;
     self->item.doubt = true;
     LIST_INSERT_HEAD (&client->open, self, place);
-    client->forsaken++;
+    client->abandoned++;
     if (self->until < client->expire_at)
         client->expire_at = self->until;
     //  With the same id it gets the reply to the first sending

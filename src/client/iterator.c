@@ -122,7 +122,7 @@ s_assign (zgrid_iterator_t *self)
 }
 
 static void
-s_take (zgrid_iterator_t *self, s_lane_t *lane, const zgrid_entry_t *entry)
+s_read_entry (zgrid_iterator_t *self, s_lane_t *lane, const zgrid_entry_t *entry)
 {
     int status = entry->status;
     bool whole = status == ZGRID_OK;
@@ -172,7 +172,7 @@ s_round (zgrid_iterator_t *self)
     batch_run (&self->batch, client, timeout_ms);
     for (size_t at = 0; at < self->parallel; at++)
         if (self->lanes[at].busy)
-            s_take (self, &self->lanes[at], &self->batch.entries[at]);
+            s_read_entry (self, &self->lanes[at], &self->batch.entries[at]);
     return ZGRID_OK;
 }
 

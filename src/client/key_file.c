@@ -34,7 +34,7 @@ zgrid_client_check_key (const char *file, char *why, size_t room)
 }
 
 int
-client_take_key (zgrid_client_t *self, const char *file, const char *endpoints)
+client_use_key (zgrid_client_t *self, const char *file, const char *endpoints)
 {
     client_key_t key;
     public_key_t own;

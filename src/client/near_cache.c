@@ -47,7 +47,7 @@ near_cache_destroy (zgrid_client_t *client)
 }
 
 static int
-s_take_maps (near_cache_t *self, const char *const *maps)
+s_read_maps (near_cache_t *self, const char *const *maps)
 {
     for (; maps && *maps; maps++) {
         size_t size = strlen (*maps);
@@ -83,7 +83,7 @@ zgrid_client_near_cache (zgrid_client_t *self, const zgrid_near_cache_t *options
                                           hash_bytes (bytes_of (self, sizeof *self)) };
     memcpy (config.seed, seed, sizeof config.seed);
     self->cached = mem_alloc_zero (1, sizeof *self->cached);
-    int status = self->cached ? s_take_maps (self->cached, used.maps) : ZGRID_NOMEM;
+    int status = self->cached ? s_read_maps (self->cached, used.maps) : ZGRID_NOMEM;
     if (status == ZGRID_OK) {
         self->cached->cache = cache_new (&config);
         status = self->cached->cache ? ZGRID_OK : ZGRID_NOMEM;
@@ -202,7 +202,7 @@ s_read (const item_t *item, bytes_t *map, bytes_t *key)
 }
 
 uint32_t
-near_cache_ask (const zgrid_client_t *client, record_t *record, options_t *options)
+near_cache_request (const zgrid_client_t *client, record_t *record, options_t *options)
 {
     uint64_t given = record->options ? record->options->given : 0;
     if (record->op != OP_GET || !record->key || (given & ~(uint64_t) OPT_deadline)
@@ -295,7 +295,7 @@ s_drop_partition (zgrid_client_t *client, bytes_t map, uint64_t partition)
 
 //  Parses [map or nil, key or partition…]. False: malformed.
 static bool
-s_take_what (zgrid_client_t *client, mp_reader_t *reader, uint32_t count)
+s_read_what (zgrid_client_t *client, mp_reader_t *reader, uint32_t count)
 {
     bytes_t map = bytes_of (NULL, 0), key;
     uint64_t partition;
@@ -326,7 +326,7 @@ near_cache_pushed (zgrid_client_t *client, connection_t *connection, mp_reader_t
     uint64_t number = 0;
     bool sound = count >= 4 && mp_skip (&reader) && mp_uint (&reader, &number)
                  && number == connection->invalidated + 1 && mp_next (&what, &token) && token.kind == MP_ARRAY
-                 && s_take_what (client, &what, (uint32_t) token.integer);
+                 && s_read_what (client, &what, (uint32_t) token.integer);
     connection->invalidated = number;
     if (!sound) // Everything is invalid, or pushes were lost
         near_cache_left (client, connection);

@@ -37,7 +37,7 @@ s_fits (unsigned op, const reply_t *reply)
 }
 
 static void
-s_take_real (answer_t *answer, double real)
+s_read_real (answer_t *answer, double real)
 {
     uint64_t bits;
     memcpy (&bits, &real, sizeof bits);
@@ -95,7 +95,7 @@ s_fill (answer_t *answer, unsigned op, const reply_t *reply)
                 entry->ttl_ms = reply->value.integer;
             break;
         case VALUE_REAL:
-            s_take_real (answer, reply->value.real);
+            s_read_real (answer, reply->value.real);
             break;
         default:
             break;
@@ -195,7 +195,7 @@ reply_fail (zgrid_client_t *client, item_t *item, int status, const char *why)
 }
 
 static bool
-s_take (zgrid_client_t *client, connection_t *connection, const reply_t *reply)
+s_receive_reply (zgrid_client_t *client, connection_t *connection, const reply_t *reply)
 {
     item_t *item = pending_find (&client->pending, reply->id);
     //  A reply to an earlier sending may arrive before the item is sent again. A LOCK may have been sent to
@@ -208,7 +208,7 @@ s_take (zgrid_client_t *client, connection_t *connection, const reply_t *reply)
     }
     connection_land (item->connection, item);
     if (refuse_wants (reply->status) && item->kind != ITEM_OF_SCOUT) {
-        int status = refuse_take (client, item, reply);
+        int status = refuse_receive (client, item, reply);
         if (status < 0)
             return false;
         if (status != (int) reply->status)
@@ -221,7 +221,7 @@ s_take (zgrid_client_t *client, connection_t *connection, const reply_t *reply)
 
 //  [0, "EVENT", json, version, nil], from the value on.
 static void
-s_take_event (zgrid_client_t *client, mp_reader_t *walk, uint32_t count)
+s_receive_event (zgrid_client_t *client, mp_reader_t *walk, uint32_t count)
 {
     bytes_t json;
     uint64_t version = 0;
@@ -233,7 +233,7 @@ s_take_event (zgrid_client_t *client, mp_reader_t *walk, uint32_t count)
 //  Handles [0, "VIEW", routers, version, nil], from the value on. The endpoints help a client that was idle
 //  for long to find another router.
 static void
-s_take_view (zgrid_client_t *client, const connection_t *connection, mp_reader_t walk, uint32_t count)
+s_adopt_view (zgrid_client_t *client, const connection_t *connection, mp_reader_t walk, uint32_t count)
 {
     uint64_t version;
     mp_reader_t routers = walk;
@@ -241,14 +241,14 @@ s_take_view (zgrid_client_t *client, const connection_t *connection, mp_reader_t
     bool told = count >= 4 && mp_skip (&walk) && mp_uint (&walk, &version);
     if (told && !client->indirect && connection == client->connections[0]
         && connection->state != CONNECTION_FOREIGN)
-        routes_take_routers (client, &routers, version);
+        routes_read_routers (client, &routers, version);
     if (!told || version != client->routes.epoch)
         learn_soon (client);
 }
 
 //  Handles [0, "event", value, version, meta]: a new view has new routes. Ignores unknown events.
 static bool
-s_take_push (zgrid_client_t *client, connection_t *connection, mp_reader_t *reader)
+s_receive_push (zgrid_client_t *client, connection_t *connection, mp_reader_t *reader)
 {
     mp_reader_t walk = *reader;
     uint32_t count;
@@ -258,9 +258,9 @@ s_take_push (zgrid_client_t *client, connection_t *connection, mp_reader_t *read
         || !mp_skip (reader))
         return false;
     if (bytes_equal (event, bytes_str ("VIEW")))
-        s_take_view (client, connection, walk, count);
+        s_adopt_view (client, connection, walk, count);
     else if (bytes_equal (event, bytes_str ("EVENT")))
-        s_take_event (client, &walk, count);
+        s_receive_event (client, &walk, count);
     else if (client->cached && bytes_equal (event, bytes_str ("INVALIDATE")))
         near_cache_pushed (client, connection, walk, count);
     return true;
@@ -268,7 +268,7 @@ s_take_push (zgrid_client_t *client, connection_t *connection, mp_reader_t *read
 
 //  Delivers the replies of a body. True if a result points into it.
 static bool
-s_take_body (zgrid_client_t *client, connection_t *connection, bytes_t body)
+s_receive_body (zgrid_client_t *client, connection_t *connection, bytes_t body)
 {
     mp_reader_t reader;
     bool held = false;
@@ -281,13 +281,13 @@ s_take_body (zgrid_client_t *client, connection_t *connection, bytes_t body)
         mp_reader_t before = reader;
         wire_step_t step = wire_next_reply (&reader, &reply);
         if (step == WIRE_RECORD) {
-            held = s_take (client, connection, &reply) || held;
+            held = s_receive_reply (client, connection, &reply) || held;
             continue;
         }
         if (step == WIRE_END)
             return held;
         reader = before;
-        if (s_take_push (client, connection, &reader))
+        if (s_receive_push (client, connection, &reader))
             continue;
         client->counters.broken++;
         item_t *item = pending_find (&client->pending, reply.id);
@@ -329,7 +329,7 @@ reply_receive (zgrid_client_t *client, connection_t *connection, int wait_ms)
         s_drop_rest (connection);
     tsan_acquire (zmq_msg_data (message));
     bytes_t body = bytes_of (zmq_msg_data (message), zmq_msg_size (message));
-    bool held = s_take_body (client, connection, body);
+    bool held = s_receive_body (client, connection, body);
     if (held)
         kept_hold (kept);
     else {
@@ -452,7 +452,7 @@ s_wait (zgrid_client_t *client, item_t *item, unsigned status, const meta_t *met
 }
 
 int
-refuse_take (zgrid_client_t *client, item_t *item, const reply_t *reply)
+refuse_receive (zgrid_client_t *client, item_t *item, const reply_t *reply)
 {
     meta_t meta;
     bool node = op_info (item->op)->routing == ROUTING_NODE;

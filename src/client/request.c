@@ -47,7 +47,7 @@ s_conditions (const zgrid_options_t *given, options_t *options)
 
 //  Fields of later releases follow the known ones. False: some are set.
 static bool
-s_knows (const zgrid_options_t *given)
+s_has_known_fields (const zgrid_options_t *given)
 {
     if (given->size < sizeof given->size || given->size > S_OPTIONS_MAX)
         return false;
@@ -81,7 +81,7 @@ request_options (const zgrid_client_t *client, const zgrid_options_t *given, opt
     zgrid_options_t same = ZGRID_OPTIONS_INIT;
     if (given && given->size != sizeof same) {
         //  The caller was built for another release: missing fields are not set
-        if (!s_knows (given))
+        if (!s_has_known_fields (given))
             return ZGRID_MALFORMED;
         memcpy (&same, given, given->size < sizeof same ? given->size : sizeof same);
         given = &same;

@@ -6,7 +6,7 @@
 
 #define S_PROBES 64 // Most records resent at once to an endpoint that is silent
 
-static lane_t *
+static retry_queue_t *
 s_lane (zgrid_client_t *client, uint16_t slot)
 {
     return &client->lanes[slot == SLOT_NONE ? CLIENT_LANES : slot / (SLOT_COUNT / CLIENT_LANES)];
@@ -14,7 +14,7 @@ s_lane (zgrid_client_t *client, uint16_t slot)
 
 //  Inserts by id, or at the end without one.
 static void
-s_put (zgrid_client_t *client, lane_t *lane, item_t *item)
+s_put (zgrid_client_t *client, retry_queue_t *lane, item_t *item)
 {
     if (STAILQ_EMPTY (&lane->items)) {
         lane->next = client->waiting;
@@ -45,7 +45,7 @@ s_put (zgrid_client_t *client, lane_t *lane, item_t *item)
 void
 retry_later (zgrid_client_t *client, item_t *item, uint64_t pause_ms)
 {
-    lane_t *lane = s_lane (client, item->slot);
+    retry_queue_t *lane = s_lane (client, item->slot);
     uint64_t due = wait_clock () + pause_ms;
     if (STAILQ_EMPTY (&lane->items) || lane->due < due)
         lane->due = due;
@@ -63,7 +63,7 @@ retry_behind (zgrid_client_t *client, item_t *item)
 
 //  Moves the lane's items.
 static void
-s_take (zgrid_client_t *client, lane_t *lane, struct items *to)
+s_move_items (zgrid_client_t *client, retry_queue_t *lane, struct items *to)
 {
     const item_t *item;
     STAILQ_FOREACH (item, &lane->items, place)
@@ -87,10 +87,10 @@ s_target (zgrid_client_t *client, const item_t *item)
 void
 retry_due (zgrid_client_t *client, uint64_t now)
 {
-    lane_t **link = &client->waiting;
+    retry_queue_t **link = &client->waiting;
     client->later_at = TIME_NEVER;
     while (*link) {
-        lane_t *lane = *link;
+        retry_queue_t *lane = *link;
         //  HELLO is in the lane of those without a slot
         if (client->awaits_session && lane->due <= now && lane != s_lane (client, SLOT_NONE)) {
             lane->due = now + CLIENT_LEARN_MS;
@@ -103,7 +103,7 @@ retry_due (zgrid_client_t *client, uint64_t now)
         }
         *link = lane->next;
         struct items items;
-        s_take (client, lane, &items);
+        s_move_items (client, lane, &items);
         for (item_t *item; (item = STAILQ_FIRST (&items));) {
             STAILQ_REMOVE_HEAD (&items, place);
             connection_queue (s_target (client, item), item);
@@ -114,18 +114,18 @@ retry_due (zgrid_client_t *client, uint64_t now)
 void
 retry_now (zgrid_client_t *client)
 {
-    for (lane_t *lane = client->waiting; lane; lane = lane->next)
+    for (retry_queue_t *lane = client->waiting; lane; lane = lane->next)
         lane->due = client->later_at = 0;
 }
 
 void
 retry_sweep (zgrid_client_t *client)
 {
-    lane_t **link = &client->waiting;
+    retry_queue_t **link = &client->waiting;
     while (*link) {
-        lane_t *lane = *link;
+        retry_queue_t *lane = *link;
         struct items items;
-        s_take (client, lane, &items);
+        s_move_items (client, lane, &items);
         for (item_t *item; (item = STAILQ_FIRST (&items));) {
             STAILQ_REMOVE_HEAD (&items, place);
             if (item->state == ITEM_DONE)

@@ -89,7 +89,7 @@ routes_usable (bytes_t endpoint)
 }
 
 static bool
-s_take_ends (mp_reader_t *reader, routes_t *routes)
+s_read_ends (mp_reader_t *reader, routes_t *routes)
 {
     uint32_t count;
     if (!mp_array (reader, &count) || count > S_ENDS_MAX || routes->ends)
@@ -115,7 +115,7 @@ s_take_ends (mp_reader_t *reader, routes_t *routes)
 }
 
 static bool
-s_take_owners (mp_reader_t *reader, routes_t *routes)
+s_read_owners (mp_reader_t *reader, routes_t *routes)
 {
     bytes_t owners;
     if (!mp_bytes (reader, &owners) || owners.size % 2 || routes->owners)
@@ -133,7 +133,7 @@ s_take_owners (mp_reader_t *reader, routes_t *routes)
 
 //  Joins them into one text, without unusable ones.
 static bool
-s_take_routers (mp_reader_t *reader, routes_t *routes)
+s_read_routers (mp_reader_t *reader, routes_t *routes)
 {
     uint32_t count;
     size_t size = 0, kept = 0;
@@ -179,10 +179,10 @@ s_router_goes (const zgrid_client_t *client, const routes_t *after)
 }
 
 void
-routes_take_routers (zgrid_client_t *client, mp_reader_t *reader, uint64_t epoch)
+routes_read_routers (zgrid_client_t *client, mp_reader_t *reader, uint64_t epoch)
 {
     routes_t named = { .owners = NULL };
-    if (epoch > client->routes.epoch && s_take_routers (reader, &named) && *named.routers) {
+    if (epoch > client->routes.epoch && s_read_routers (reader, &named) && *named.routers) {
         char *before = client->routes.routers;
         bool goes = s_router_goes (client, &named);
         client->routes.routers = named.routers;
@@ -207,9 +207,9 @@ s_parse (bytes_t tree, routes_t *routes)
             return false;
         bool taken = bytes_equal (name, bytes_str ("partitions"))  ? mp_uint (&reader, &partitions)
                      : bytes_equal (name, bytes_str ("epoch"))     ? mp_uint (&reader, &routes->epoch)
-                     : bytes_equal (name, bytes_str ("routers"))   ? s_take_routers (&reader, routes)
-                     : bytes_equal (name, bytes_str ("endpoints")) ? s_take_ends (&reader, routes)
-                     : bytes_equal (name, bytes_str ("owners"))    ? s_take_owners (&reader, routes)
+                     : bytes_equal (name, bytes_str ("routers"))   ? s_read_routers (&reader, routes)
+                     : bytes_equal (name, bytes_str ("endpoints")) ? s_read_ends (&reader, routes)
+                     : bytes_equal (name, bytes_str ("owners"))    ? s_read_owners (&reader, routes)
                                                                    : mp_skip (&reader);
         if (!taken)
             return false;
@@ -238,7 +238,7 @@ s_same (const routes_t *one, const routes_t *other)
 }
 
 bool
-routes_take (zgrid_client_t *client, bytes_t tree)
+routes_read (zgrid_client_t *client, bytes_t tree)
 {
     routes_t routes = { .owners = NULL };
     bool taken = s_parse (tree, &routes);

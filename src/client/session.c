@@ -67,7 +67,7 @@ s_is (const client_session_t *present, bytes_t session)
 }
 
 void
-session_take (zgrid_client_t *client, bytes_t session, uint64_t era)
+session_accept (zgrid_client_t *client, bytes_t session, uint64_t era)
 {
     const client_session_t *present = session_find (client, client->guard);
     const client_session_t *other = session_find (client, client->guard_apart);

@@ -184,7 +184,7 @@ s_empty (buf_t *self)
 //  The server has ended the connection. One that cannot open the HELLO of CURVE does that without a reason
 //  (RFC 26), but so does one that is stopped at that moment: further attempts, at once, show which.
 static void
-s_take_end (stream_t *self)
+s_accept_end (stream_t *self)
 {
     bool unwelcome = self->state == S_GREETS && self->peer.state == ZMTP_READY && self->peer.sealed
                      && self->peer.curve->state == CURVE_GREETED;
@@ -229,7 +229,7 @@ s_read (stream_t *self, int wait_ms)
         return true;
     }
     if (size == 0 || (errno != EAGAIN && errno != EWOULDBLOCK && errno != EINTR))
-        s_take_end (self);
+        s_accept_end (self);
     return false;
 }
 
@@ -326,7 +326,7 @@ s_unseal (stream_t *self, zmtp_frame_t *frame)
 
 //  Handles a ZMTP command. False: incomplete, or the connection is lost.
 static bool
-s_take_command (stream_t *self, const zmtp_frame_t *frame, bytes_t rest)
+s_accept_command (stream_t *self, const zmtp_frame_t *frame, bytes_t rest)
 {
     if (frame->size > ZMTP_HANDSHAKE_MAX) {
         s_lose (self);
@@ -361,7 +361,7 @@ s_parse (stream_t *self)
         if (!zmtp_frame (rest, &frame) || (self->peer.sealed && !s_unseal (self, &frame)))
             return false;
         if (frame.command) {
-            if (!s_take_command (self, &frame, rest))
+            if (!s_accept_command (self, &frame, rest))
                 return false;
         } else if (s_begin_frame (self, &frame))
             self->taken += frame.header;

@@ -148,7 +148,7 @@ zgrid_topic_destroy (zgrid_topic_t **self_p)
 
 //  Receives a message of two frames, topic and body. False: there is none.
 static bool
-s_take (zgrid_topic_t *self)
+s_receive_message (zgrid_topic_t *self)
 {
     if (!self->sub || !sock_receive (self->sub, &self->topic))
         return false;
@@ -165,7 +165,7 @@ s_take (zgrid_topic_t *self)
     return true;
 }
 
-//  The reply that topic_ask waits for.
+//  The reply that topic_request waits for.
 static bool
 s_is_answer (zgrid_topic_t *self)
 {
@@ -246,7 +246,7 @@ s_receive (zgrid_topic_t *self, zgrid_message_t *message)
             continue;
         }
         self->of_link = self->link;
-        if (!s_take (self))
+        if (!s_receive_message (self))
             return false;
         if (!s_is_answer (self))
             s_open (self);
@@ -289,7 +289,7 @@ topic_gather (zgrid_topic_t *self, bool answer)
     zmq_msg_init (&body);
     zmq_msg_move (&topic, &self->topic);
     zmq_msg_move (&body, &self->body);
-    while (!(answer && self->answered) && s_take (self))
+    while (!(answer && self->answered) && s_receive_message (self))
         if (!s_is_answer (self))
             s_keep (self);
     zmq_msg_move (&self->topic, &topic);
@@ -304,7 +304,7 @@ s_confirm (zgrid_topic_t *self)
 {
     uint64_t until = wait_clock () + self->timeout_ms, again = wait_clock () + TOPIC_REPEAT_MS;
     self->poked = true;
-    topic_ask (self);
+    topic_request (self);
     for (;;) {
         topic_gather (self, true);
         if (self->answered)
@@ -313,7 +313,7 @@ s_confirm (zgrid_topic_t *self)
             return s_fail (self, ZGRID_TIMEOUT, "no server has confirmed the subscription");
         topic_chores (self);
         if (wait_clock () >= again) {
-            topic_ask (self);
+            topic_request (self);
             again = wait_clock () + TOPIC_REPEAT_MS;
         }
         topic_wait (self, again < until ? again : until);
@@ -503,7 +503,7 @@ topic_connect (zgrid_topic_t *self, const char *endpoint)
     if (self->monitor)
         s_watch (self, self->monitor);
     if (*self->token)
-        topic_ask (self);
+        topic_request (self);
     return true;
 }
 
@@ -525,7 +525,7 @@ topic_disconnect (zgrid_topic_t *self)
 }
 
 void
-topic_ask (zgrid_topic_t *self)
+topic_request (zgrid_topic_t *self)
 {
     char frame[sizeof self->token + 2];
     if (*self->token && self->sub) {
@@ -585,7 +585,7 @@ s_follow (zgrid_topic_t *self, bytes_t tree)
 }
 
 static void
-s_ask_router (zgrid_topic_t *self, uint64_t now)
+s_request_router (zgrid_topic_t *self, uint64_t now)
 {
     if (self->hello && zgrid_future_done (self->hello)) {
         const zgrid_entry_t *entry = zgrid_future_entry (self->hello);
@@ -611,7 +611,7 @@ topic_chores (zgrid_topic_t *self)
         self->ask_at = now;
     }
     zgrid_client_process (self->control);
-    s_ask_router (self, now);
+    s_request_router (self, now);
 }
 
 //  ------------------------------------------------------------------------------------------------

@@ -128,6 +128,6 @@ uint64_t
     topic_next (const zgrid_topic_t *self);
 //  Requests a reply for when all members know the subscriptions.
 void
-    topic_ask (zgrid_topic_t *self);
+    topic_request (zgrid_topic_t *self);
 
 #endif

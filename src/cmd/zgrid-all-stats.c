@@ -86,7 +86,7 @@ s_call (zgrid_client_t *client, const char *word, const zgrid_bytes_t *key, zgri
 }
 
 int
-all_stats_ask (zgrid_client_t *client, const char *word, zgrid_entry_t *entry)
+all_stats_request (zgrid_client_t *client, const char *word, zgrid_entry_t *entry)
 {
     return s_call (client, word, NULL, entry);
 }
@@ -98,12 +98,12 @@ s_next (const stats_table_t *page, uint32_t rows, char *text, size_t room, zgrid
     if (rows == 0 || !stats_table_has_more (page))
         return false;
     const cell_t *last = stats_table_row (page, rows - 1);
-    if (stats_table_which (page) == SHEET_maps && last[CELL_maps_map].bytes.size <= room) {
+    if (stats_table_which (page) == TABLE_maps && last[CELL_maps_map].bytes.size <= room) {
         memcpy (text, last[CELL_maps_map].bytes.data, last[CELL_maps_map].bytes.size);
         *key = (zgrid_bytes_t) { text, last[CELL_maps_map].bytes.size };
         return true;
     }
-    if (stats_table_which (page) != SHEET_partitions)
+    if (stats_table_which (page) != TABLE_partitions)
         return false;
     snprintf (text, room, "%llu", (unsigned long long) last[CELL_partitions_partition].number);
     *key = zgrid_str (text);
@@ -111,7 +111,7 @@ s_next (const stats_table_t *page, uint32_t rows, char *text, size_t room, zgrid
 }
 
 stats_table_t *
-all_stats_sheet (zgrid_client_t *client, stats_table_id_t which, int *status)
+all_stats_table (zgrid_client_t *client, stats_table_id_t which, int *status)
 {
     stats_table_t *all = stats_table_new (which, UINT32_MAX);
     char text[256];

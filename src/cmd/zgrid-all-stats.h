@@ -30,11 +30,11 @@ zgrid_client_t *
 
 //  All pages of a member's table. NULL, and *status: no answer. The caller owns it.
 stats_table_t *
-    all_stats_sheet (zgrid_client_t *client, stats_table_id_t which, int *status);
+    all_stats_table (zgrid_client_t *client, stats_table_id_t which, int *status);
 
 //  A member's reply to STATS; word: of the request, or NULL; entry points to the reply.
 int
-    all_stats_ask (zgrid_client_t *client, const char *word, zgrid_entry_t *entry);
+    all_stats_request (zgrid_client_t *client, const char *word, zgrid_entry_t *entry);
 
 //  zgrid-storage.c: prints rows of the table `storage`, each with the member's name.
 void

@@ -115,7 +115,7 @@ s_show (backup_t *self)
 //  Partitions
 
 static zgrid_future_t *
-s_ask (backup_t *self, uint64_t number)
+s_request (backup_t *self, uint64_t number)
 {
     char text[24];
     uint64_t id = self->manifest.head.folder;
@@ -152,7 +152,7 @@ s_try (backup_t *self, uint32_t partition, bool last)
     uint64_t number = 0;
     if (!s_begin_file (self, partition))
         return TRY_FAILED;
-    zgrid_future_t *future = s_ask (self, number);
+    zgrid_future_t *future = s_request (self, number);
     try_t result = TRY_DONE;
     while (result == TRY_DONE && !self->part.whole) {
         if (!future) {
@@ -170,7 +170,7 @@ s_try (backup_t *self, uint32_t partition, bool last)
         else if (!s_count (self, records))
             result = TRY_FAILED;
         else {
-            next = self->part.whole ? NULL : s_ask (self, ++number);
+            next = self->part.whole ? NULL : s_request (self, ++number);
             if (next)
                 zgrid_client_flush (self->tool->client); // The server reads on while this is written
             result = s_write (self, records) ? TRY_DONE : TRY_FAILED;

@@ -72,7 +72,7 @@ s_done (zgrid_future_t *future, void *arg)
 }
 
 static zgrid_future_t *
-s_ask (driver_t *self, zgrid_client_t *client)
+s_request (driver_t *self, zgrid_client_t *client)
 {
     const char *map = self->worker->plan->map;
     const bench_step_t *step = &self->step;
@@ -99,7 +99,7 @@ s_begin (driver_t *self, bench_connection_t *connection, uint64_t began_ns)
     slot->records = slot->left = self->step.count;
     slot->began_ns = began_ns;
     for (uint64_t at = slot->records; at > 0; at--) {
-        zgrid_future_t *future = s_ask (self, connection->client);
+        zgrid_future_t *future = s_request (self, connection->client);
         if (!future) {
             self->worker->error = "no memory";
             self->over = true;

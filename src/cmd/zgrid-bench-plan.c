@@ -283,7 +283,7 @@ s_choice (const char *name, const char *text, const char *const *words, size_t c
 
 //  Options that describe the data.
 static bool
-s_take_data (bench_plan_t *self, int option, const char *text, bool *known)
+s_parse_data (bench_plan_t *self, int option, const char *text, bool *known)
 {
     int choice = 0;
     *known = true;
@@ -320,7 +320,7 @@ s_take_data (bench_plan_t *self, int option, const char *text, bool *known)
 
 //  Options that describe the load.
 static bool
-s_take_load (bench_plan_t *self, int option, const char *text, bool *known)
+s_parse_load (bench_plan_t *self, int option, const char *text, bool *known)
 {
     int choice = 0;
     *known = true;
@@ -357,10 +357,10 @@ s_take_load (bench_plan_t *self, int option, const char *text, bool *known)
 
 //  Everything else.
 static bool
-s_take (bench_plan_t *self, int option, const char *text)
+s_parse_other (bench_plan_t *self, int option, const char *text)
 {
     bool known;
-    if (!s_take_data (self, option, text, &known) || (!known && !s_take_load (self, option, text, &known)))
+    if (!s_parse_data (self, option, text, &known) || (!known && !s_parse_load (self, option, text, &known)))
         return false;
     if (known)
         return true;
@@ -449,7 +449,7 @@ plan_parse (bench_plan_t *self, int argc, char **argv)
             plan_complain ("%s takes a value; see --help", argv[optind - 1]);
         if (option == '?')
             plan_complain ("%s: no such option; see --help", argv[optind - 1]);
-        if (option == '?' || option == ':' || !s_take (self, option, optarg))
+        if (option == '?' || option == ':' || !s_parse_other (self, option, optarg))
             return EXIT_USAGE;
     }
     if (optind < argc) {

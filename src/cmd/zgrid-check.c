@@ -61,7 +61,7 @@ s_find_unreached (json_t *findings, json_t *tree)
 //  The server's findings of that level; with `unsafe`, those that forbid stopping a member. NULL without
 //  memory.
 static json_t *
-s_said (json_t *tree, const char *level, bool unsafe)
+s_server_findings (json_t *tree, const char *level, bool unsafe)
 {
     json_t *said = json_array (), *finding;
     size_t index;
@@ -78,7 +78,7 @@ static json_t *
 s_findings (json_t *tree)
 {
     if (json_is_array (json_object_get (tree, "findings"))) {
-        json_t *said = s_said (tree, "fault", false);
+        json_t *said = s_server_findings (tree, "fault", false);
         s_find_unreached (said, tree);
         return said;
     }
@@ -133,7 +133,7 @@ command_check (tool_t *self)
     if (!tree)
         return code;
     double took_ms = (progress_now () - begin) * 1000;
-    json_t *findings = s_findings (tree), *hints = s_said (tree, "hint", false);
+    json_t *findings = s_findings (tree), *hints = s_server_findings (tree, "hint", false);
     if (self->nagios && findings) {
         code = plugin_judge (self, tree, took_ms, findings);
         json_decref (findings);
@@ -173,7 +173,7 @@ s_question (tool_t *self, const char *name, bool why)
     if (!tree)
         return code;
     bool yes = cluster_flag (tree, name);
-    json_t *reasons = why && !yes ? s_said (tree, "", true) : NULL;
+    json_t *reasons = why && !yes ? s_server_findings (tree, "", true) : NULL;
     json_decref (tree);
     if (self->json) {
         json_t *answer = json_pack ("{s:b}", name, yes);

@@ -6,7 +6,7 @@
 #include <string.h>
 
 json_t *
-cluster_ask_for (zgrid_client_t *client, const char *map, const char *part, int *status)
+cluster_fetch (zgrid_client_t *client, const char *map, const char *part, int *status)
 {
     zgrid_entry_t entry;
     zgrid_bytes_t value = zgrid_str (part ? part : "");
@@ -23,7 +23,7 @@ json_t *
 cluster_read (tool_t *self, int *code)
 {
     int status;
-    json_t *tree = cluster_ask_for (self->client, self->map, NULL, &status);
+    json_t *tree = cluster_fetch (self->client, self->map, NULL, &status);
     if (!tree)
         *code = tool_fail (self, status,
                            status == ZGRID_WRONGTYPE ? "the answer to CLUSTER is not a map"

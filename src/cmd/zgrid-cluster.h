@@ -13,7 +13,7 @@ json_t *
 //  The same with another client, for a part of it ("moves", "plan"; NULL: all). NULL, and the status, without
 //  a reply; prints nothing.
 json_t *
-    cluster_ask_for (zgrid_client_t *client, const char *map, const char *part, int *status);
+    cluster_fetch (zgrid_client_t *client, const char *map, const char *part, int *status);
 
 //  zgrid-map.c: all maps of a reply to CLUSTER, declared or not: their names, settings and sizes. The caller
 //  owns it.

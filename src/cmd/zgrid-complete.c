@@ -58,7 +58,7 @@ s_cluster (s_line_t *self)
     int status;
     if (zgrid_client_new (&self->tool.client, &options) != ZGRID_OK)
         return NULL;
-    return cluster_ask_for (self->tool.client, "default", NULL, &status);
+    return cluster_fetch (self->tool.client, "default", NULL, &status);
 }
 
 static void
@@ -212,7 +212,7 @@ s_offer_options (const s_line_t *self)
 
 //  Keeps what decides which server is asked.
 static void
-s_take_value (s_line_t *self, const tool_option_t *option, const char *value)
+s_accept_value (s_line_t *self, const tool_option_t *option, const char *value)
 {
     const char **places[] = { &self->tool.endpoint, &self->tool.key, &self->context };
     const char *found = strchr ("sKQ", option->letter);
@@ -229,14 +229,14 @@ s_read (s_line_t *self, const words_t *words, int last, bool *over)
     for (int at = 1; at < last; at++) {
         const char *word = words->words[at], *value = strchr (word, '=');
         if (option) {
-            s_take_value (self, option, word);
+            s_accept_value (self, option, word);
             option = NULL;
         } else if (strcmp (word, "--") == 0)
             *over = true;
         else if (strncmp (word, "--", 2) == 0) {
             option = options_find (word + 2, strcspn (word + 2, "="));
             if (option && option->value && value)
-                s_take_value (self, option, value + 1);
+                s_accept_value (self, option, value + 1);
             if (!option || !option->value || value)
                 option = NULL;
         } else if (!self->command && strcmp (word, "-s") == 0)

@@ -185,7 +185,7 @@ s_change (const tool_t *self, json_t *all, const char *word, const char *name)
     if (!known) {
         char text[300];
         snprintf (text, sizeof text, "there is no context %s", name);
-        return tool_tell (self, ZGRID_NOTFOUND, text);
+        return tool_report (self, ZGRID_NOTFOUND, text);
     }
     if (strcmp (word, "use") == 0)
         return json_object_set_new (all, "current", json_string (name)) ? EXIT_PARTLY : -1;

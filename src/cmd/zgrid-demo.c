@@ -252,7 +252,7 @@ s_run (s_demo_t *self)
 
 //  tcp://HOST:PORT as the address of a page.
 static void
-s_tell (const s_demo_t *self, const char *servers)
+s_print_addresses (const s_demo_t *self, const char *servers)
 {
     char http[TEXT_MAX];
     s_word (&self->members[0], "http=tcp://", http);
@@ -292,7 +292,7 @@ s_connect (s_demo_t *self)
     self->pipeline = zgrid_pipeline_new (self->client);
     if (!self->pipeline)
         return tool_fail (self->tool, ZGRID_NOMEM, NULL);
-    s_tell (self, servers);
+    s_print_addresses (self, servers);
     return EXIT_DONE;
 }
 
@@ -309,7 +309,7 @@ command_demo (tool_t *tool)
     while (started < MEMBERS && s_start (&self.members[started], started, &self.members[0]))
         started++;
     if (started < MEMBERS && !s_ended)
-        code = tool_tell (tool, ZGRID_UNAVAILABLE, "a member could not be started");
+        code = tool_report (tool, ZGRID_UNAVAILABLE, "a member could not be started");
     else if (!s_ended)
         code = s_connect (&self);
     if (code == EXIT_DONE && !s_ended)

@@ -84,7 +84,7 @@ static int
 s_look (tool_t *self, member_clients_t *clients)
 {
     int status;
-    json_t *tree = cluster_ask_for (self->client, self->map, "moves", &status);
+    json_t *tree = cluster_fetch (self->client, self->map, "moves", &status);
     if (!tree)
         return status;
     member_clients_follow (clients, tree);

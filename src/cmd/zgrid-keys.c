@@ -151,7 +151,7 @@ s_endpoints (buf_t *why, const char *members, char endpoints[KEYS_ENDPOINTS_MAX 
 
 //  Those that --members names; else the same as in one's own key file.
 static bool
-s_know_endpoints (buf_t *why, const tool_t *self, char endpoints[KEYS_ENDPOINTS_MAX + 1])
+s_find_endpoints (buf_t *why, const tool_t *self, char endpoints[KEYS_ENDPOINTS_MAX + 1])
 {
     char path[S_PATH_MAX];
     client_key_t own;
@@ -209,7 +209,7 @@ s_tls (tool_t *self, const char *folder)
 {
     buf_t why = BUF_INIT;
     char endpoints[KEYS_ENDPOINTS_MAX + 1];
-    if (!s_know_endpoints (&why, self, endpoints) || !s_write_certificate (&why, folder, endpoints))
+    if (!s_find_endpoints (&why, self, endpoints) || !s_write_certificate (&why, folder, endpoints))
         return s_fail (self, &why);
     if (self->json)
         return tool_print_json (json_pack ("{s:s}", "folder", folder));
@@ -306,7 +306,7 @@ s_write_settings (buf_t *why, const char *folder, const char *endpoints, char pa
 }
 
 static void
-s_say_made (const char *folder, const char *settings, const char *path)
+s_print_created (const char *folder, const char *settings, const char *path)
 {
     printf ("%s/cluster.key  the cluster's secrets: copy the folder to each member, and to nobody else\n",
             folder);
@@ -346,7 +346,7 @@ s_new (tool_t *self, const char *folder)
         return s_fail (self, &why);
     if (self->json)
         return s_print_made (folder, "admin", path);
-    s_say_made (folder, settings, path);
+    s_print_created (folder, settings, path);
     return EXIT_DONE;
 }
 
@@ -489,7 +489,7 @@ s_server (const tool_t *self, const char *folder)
 
 //  Reads a line from stdin; on a terminal without showing it. False: there is none.
 static bool
-s_ask_password (buf_t *why, char password[S_PASSWORD_ROOM])
+s_prompt_password (buf_t *why, char password[S_PASSWORD_ROOM])
 {
     struct termios before, silent;
     bool terminal = tcgetattr (STDIN_FILENO, &before) == 0;
@@ -538,7 +538,7 @@ static bool
 s_prove_password (buf_t *why, char *proof, size_t room)
 {
     char password[S_PASSWORD_ROOM], hash[PASSWORD_HASH_MAX];
-    bool good = s_ask_password (why, password);
+    bool good = s_prompt_password (why, password);
     if (good && !password_hash (bytes_str (password), hash)) {
         text_printf (why, "out of memory");
         good = false;
@@ -551,7 +551,7 @@ s_prove_password (buf_t *why, char *proof, size_t room)
 
 //  What the new user's key file says of the cluster: the same as one's own, unless told otherwise.
 static bool
-s_know_cluster (buf_t *why, const tool_t *self, const char *folder, client_key_t *key)
+s_find_cluster (buf_t *why, const tool_t *self, const char *folder, client_key_t *key)
 {
     char path[S_PATH_MAX];
     cluster_keys_t keys;
@@ -561,7 +561,7 @@ s_know_cluster (buf_t *why, const tool_t *self, const char *folder, client_key_t
     key->server_count = 1;
     keys_public (&keys.server[keys.server_count - 1], &key->server[0]);
     sodium_memzero (&keys, sizeof keys);
-    return s_know_endpoints (why, self, key->endpoints);
+    return s_find_endpoints (why, self, key->endpoints);
 }
 
 static int
@@ -590,7 +590,7 @@ s_user (tool_t *self, const char *folder)
     snprintf (proof, sizeof proof, "key=%s", hex);
     //  The key file first: without it the line would be of no use
     bool good = (self->key ? s_copy_path (&why, path, self->key) : s_path (&why, path, ".", name, ".key"))
-                && s_know_cluster (&why, self, folder, &key) && s_write_client (&why, path, &key);
+                && s_find_cluster (&why, self, folder, &key) && s_write_client (&why, path, &key);
     if (good && !s_add_line (&why, users, proof, self)) {
         unlink (path);
         good = false;

@@ -34,7 +34,7 @@ typedef struct {
 
 //  Reports an error in a line, unless there are too many.
 static void
-s_tell (load_t *self, uint64_t number, int status, const char *detail)
+s_report (load_t *self, uint64_t number, int status, const char *detail)
 {
     uint64_t told = self->wrong + self->refused;
     if (told > SHOWN_MAX)
@@ -65,8 +65,8 @@ s_execute (load_t *self)
         if (self->refused++ == 0)
             self->first_status = entry->status;
         silent += tool_exit_code (entry->status) == EXIT_UNREACHABLE;
-        s_tell (self, self->numbers[at], entry->status,
-                entry->error ? entry->error : zgrid_status_text (entry->status));
+        s_report (self, self->numbers[at], entry->status,
+                  entry->error ? entry->error : zgrid_status_text (entry->status));
     }
     self->stopped = silent == count;
     self->batch_bytes = 0;
@@ -164,7 +164,7 @@ s_line (load_t *self)
         return;
     if (why) {
         self->wrong++;
-        s_tell (self, self->lines.number, ZGRID_MALFORMED, why);
+        s_report (self, self->lines.number, ZGRID_MALFORMED, why);
         parsed_clear (&parsed);
         return;
     }
@@ -178,7 +178,7 @@ s_line (load_t *self)
     if (at < 0) {
         if (self->refused++ == 0)
             self->first_status = ZGRID_NOMEM;
-        s_tell (self, self->lines.number, ZGRID_NOMEM, zgrid_status_text (ZGRID_NOMEM));
+        s_report (self, self->lines.number, ZGRID_NOMEM, zgrid_status_text (ZGRID_NOMEM));
     } else
         self->numbers[at] = self->lines.number;
     self->batch_bytes += size;
@@ -218,7 +218,7 @@ s_load (load_t *self)
     if (broken)
         tool_complain (self->tool, "%s: %s", self->file, strerror (errno));
     if (self->lines.wrong) {
-        s_tell (self, self->lines.number + 1, ZGRID_MALFORMED, self->lines.wrong);
+        s_report (self, self->lines.number + 1, ZGRID_MALFORMED, self->lines.wrong);
         self->wrong++;
     }
     if (!self->stopped)

@@ -30,7 +30,7 @@ s_fail (const tool_t *self, int status)
 }
 
 static int
-s_say_done (const tool_t *self)
+s_print_done (const tool_t *self)
 {
     return self->json ? tool_print_json (json_pack ("{s:s}", "status", "OK")) : EXIT_DONE;
 }
@@ -68,7 +68,7 @@ command_unlock (tool_t *self)
     if (!s_token (self, self->operands[1], &token))
         return EXIT_USAGE;
     int status = zgrid_client_unlock (self->client, self->map, zgrid_str (self->operands[0]), token);
-    return status == ZGRID_OK ? s_say_done (self) : s_fail (self, status);
+    return status == ZGRID_OK ? s_print_done (self) : s_fail (self, status);
 }
 
 int
@@ -83,7 +83,7 @@ command_lease (tool_t *self)
                               self->operands[2]);
     int status = zgrid_client_lease (self->client, self->map, zgrid_str (self->operands[0]), token,
                                      (uint32_t) lease_ms);
-    return status == ZGRID_OK ? s_say_done (self) : s_fail (self, status);
+    return status == ZGRID_OK ? s_print_done (self) : s_fail (self, status);
 }
 
 //  ----------------------------------------------------------------------------------------------
@@ -122,9 +122,9 @@ static void
 s_lose (s_hold_t *self, int status)
 {
     self->lost = true;
-    tool_tell (self->tool, status,
-               status == ZGRID_NOSUCHLOCK ? "the lock is somebody else's by now: its command is ended"
-                                          : "the lease could not be renewed in time: its command is ended");
+    tool_report (self->tool, status,
+                 status == ZGRID_NOSUCHLOCK ? "the lock is somebody else's by now: its command is ended"
+                                            : "the lease could not be renewed in time: its command is ended");
     kill (self->child, SIGTERM);
 }
 

@@ -104,7 +104,7 @@ static bool
 s_add_sizes (stats_table_t *sum, zgrid_client_t *client)
 {
     int status;
-    stats_table_t *one = client ? all_stats_sheet (client, SHEET_maps, &status) : NULL;
+    stats_table_t *one = client ? all_stats_table (client, TABLE_maps, &status) : NULL;
     bool good = one && !stats_table_has_more (one);
     uint32_t rows = one ? stats_table_settle (one) : 0;
     for (uint32_t row = 0; row < rows; row++)
@@ -118,7 +118,7 @@ static void
 s_add_known (json_t *tree, json_t *list)
 {
     member_clients_t clients = { .count = 0 };
-    stats_table_t *sum = stats_table_new (SHEET_maps, UINT32_MAX);
+    stats_table_t *sum = stats_table_new (TABLE_maps, UINT32_MAX);
     member_clients_follow (&clients, tree);
     bool whole = sum && clients.count > 0;
     for (size_t at = 0; sum && at < clients.count; at++)

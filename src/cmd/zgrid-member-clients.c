@@ -113,14 +113,14 @@ s_parts (json_t *moves)
 }
 
 void
-member_clients_ask (member_clients_t *self, int64_t *streamed, double *parts)
+member_clients_request (member_clients_t *self, int64_t *streamed, double *parts)
 {
     *streamed = 0;
     *parts = 0;
     for (size_t at = 0; at < self->count; at++) {
         member_clients_ship_t *ship = &self->ships[at];
         int status = ZGRID_OK;
-        json_t *tree = ship->client ? cluster_ask_for (ship->client, "default", "moves", &status) : NULL;
+        json_t *tree = ship->client ? cluster_fetch (ship->client, "default", "moves", &status) : NULL;
         json_t *moves = json_object_get (tree, "moves");
         if (tree) {
             ship->streamed = cluster_number (moves, "streamed");

@@ -31,7 +31,7 @@ void
 //  Asks all members for their migrations: bytes sent since their start, and progress. Without an answer the
 //  old values stay.
 void
-    member_clients_ask (member_clients_t *self, int64_t *streamed, double *parts);
+    member_clients_request (member_clients_t *self, int64_t *streamed, double *parts);
 
 //  Removes a client; the last one takes its index.
 void

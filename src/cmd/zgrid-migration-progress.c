@@ -94,13 +94,13 @@ migration_progress_sample (migration_progress_t *self, json_t *tree)
                                            .paused = cluster_flag (moves, "paused") };
     s_look_for_obstacles (tree, sample.waits, sizeof sample.waits);
     member_clients_follow (&self->clients, tree);
-    member_clients_ask (&self->clients, &sample.streamed, &sample.parts);
+    member_clients_request (&self->clients, &sample.streamed, &sample.parts);
     return sample;
 }
 
 //  Difference of two samples. A restarted member counts from 0 again.
 static void
-s_take_rate (migration_progress_t *self, const migration_progress_sample_t *sample, double now)
+s_update_rate (migration_progress_t *self, const migration_progress_sample_t *sample, double now)
 {
     double passed = now - self->sampled_at;
     int64_t bytes = sample->streamed - self->streamed;
@@ -115,11 +115,11 @@ s_take_rate (migration_progress_t *self, const migration_progress_sample_t *samp
 
 //  Completed work stays completed: if there is more to do than expected, the total grows.
 static void
-s_take (migration_progress_t *self, const migration_progress_sample_t *sample, double now)
+s_update (migration_progress_t *self, const migration_progress_sample_t *sample, double now)
 {
     double share_before = self->share;
     bool streams = sample->streamed != self->streamed;
-    s_take_rate (self, sample, now);
+    s_update_rate (self, sample, now);
     bool busy = sample->left > 0;
     if (busy && !self->busy) {
         self->total = self->done = 0;
@@ -210,7 +210,7 @@ int
 migration_progress_show (migration_progress_t *self, const migration_progress_sample_t *sample, bool last)
 {
     double now = progress_now (), every = self->tool->json ? JSON_EVERY : self->terminal ? 0 : LINE_EVERY;
-    s_take (self, sample, now);
+    s_update (self, sample, now);
     if (self->shown_at == 0)
         self->shown_at = self->tool->json || self->terminal ? now - every : now;
     if (!last && now - self->shown_at < every)

@@ -23,7 +23,7 @@ typedef struct {
 } progress_wait_t;
 
 static int
-s_say (const tool_t *self, int code, const char *text)
+s_print_result (const tool_t *self, int code, const char *text)
 {
     if (!self->json)
         fprintf (code == EXIT_DONE ? stdout : stderr, code == EXIT_DONE ? "%s\n" : "zgrid: %s\n", text);
@@ -39,7 +39,7 @@ s_say (const tool_t *self, int code, const char *text)
 
 //  Time since the last answer. Returns whether to ask again.
 static bool
-s_ask_again (const progress_wait_t *self, migration_progress_t *watch, double since, double until)
+s_request_again (const progress_wait_t *self, migration_progress_t *watch, double since, double until)
 {
     double now = progress_now ();
     if ((self->tool->wait_ms && now >= until) || now - since > SILENCE_MAX)
@@ -62,7 +62,7 @@ s_wait (progress_wait_t *self, FILE *out)
     migration_progress_begin (&watch, tool, out);
     while (code < 0 && shown == EXIT_DONE) {
         int status;
-        json_t *tree = cluster_ask_for (tool->client, tool->map, "moves", &status);
+        json_t *tree = cluster_fetch (tool->client, tool->map, "moves", &status);
         if (tree) {
             heard = progress_now ();
             migration_progress_sample_t sample = migration_progress_sample (&watch, tree);
@@ -72,7 +72,8 @@ s_wait (progress_wait_t *self, FILE *out)
                 snprintf (why, sizeof why, "not done within %" PRIu64 " ms; it goes on", tool->wait_ms);
             }
             shown = migration_progress_show (&watch, &sample, code >= 0);
-        } else if (tool_exit_code (status) != EXIT_UNREACHABLE || !s_ask_again (self, &watch, heard, until)) {
+        } else if (tool_exit_code (status) != EXIT_UNREACHABLE
+                   || !s_request_again (self, &watch, heard, until)) {
             migration_progress_end (&watch);
             return tool_fail (tool, status, zgrid_client_error (tool->client));
         }
@@ -81,7 +82,7 @@ s_wait (progress_wait_t *self, FILE *out)
             migration_progress_pause (&watch);
     }
     migration_progress_end (&watch);
-    return shown == EXIT_DONE ? s_say (tool, code, why) : shown;
+    return shown == EXIT_DONE ? s_print_result (tool, code, why) : shown;
 }
 
 //  ----------------------------------------------------------------------------------------------
@@ -212,14 +213,14 @@ command_drain (tool_t *self)
     char why[512];
     if (s_has_twins (tree, drain.name, why, sizeof why)) {
         json_decref (tree);
-        return s_say (self, EXIT_NO, why);
+        return s_print_result (self, EXIT_NO, why);
     }
     bool stays = s_follow (&drain, tree) && !s_has_heir (tree, drain.id);
     json_decref (tree);
     if (self->cancel)
         return cluster_carry_out (self, (const char *[]) { "drain", drain.name, "cancel" }, 3);
     if (stays)
-        return s_say (self, EXIT_NO, "nobody else could take over what it holds");
+        return s_print_result (self, EXIT_NO, "nobody else could take over what it holds");
     const char *words[] = { "drain", drain.name };
     if (self->no_wait)
         return cluster_carry_out (self, words, 2);
@@ -253,7 +254,7 @@ static int
 s_dry_run (tool_t *self)
 {
     int status, code = EXIT_DONE;
-    json_t *tree = cluster_ask_for (self->client, self->map, "plan", &status), *row;
+    json_t *tree = cluster_fetch (self->client, self->map, "plan", &status), *row;
     if (!tree)
         return tool_fail (self, status, zgrid_client_error (self->client));
     json_t *plan = json_object_get (tree, "plan");
@@ -352,7 +353,7 @@ command_rebalance (tool_t *self)
     if (code != EXIT_DONE)
         return code;
     if (paused && !self->pause && !self->resume)
-        return s_say (self, EXIT_NO, "rebalancing is paused; say --resume");
+        return s_print_result (self, EXIT_NO, "rebalancing is paused; say --resume");
     number = 0;
     if (!self->pause)
         code = s_order (self, NULL, NULL, &number);

@@ -40,7 +40,7 @@ command_ping (tool_t *self)
 
 //  Requests a tree. NULL: reported, and *code is the exit code.
 static json_t *
-s_ask (tool_t *self, const char *operation, int *code)
+s_request (tool_t *self, const char *operation, int *code)
 {
     zgrid_entry_t entry;
     int status = zgrid_client_call (self->client, operation, self->map, NULL, NULL, NULL, &entry);
@@ -102,7 +102,7 @@ int
 command_routes (tool_t *self)
 {
     int code = EXIT_DONE;
-    json_t *tree = s_ask (self, "ROUTES", &code);
+    json_t *tree = s_request (self, "ROUTES", &code);
     if (!tree)
         return code;
     json_t *owners = s_owners (tree);

@@ -105,7 +105,7 @@ s_memory (json_t *tree)
     for (size_t at = 0; at < clients.count; at++) {
         zgrid_client_t *client = clients.ships[at].client;
         zgrid_entry_t entry;
-        json_t *process = client && all_stats_ask (client, "process", &entry) == ZGRID_OK
+        json_t *process = client && all_stats_request (client, "process", &entry) == ZGRID_OK
                               ? tree_to_json (entry.value)
                               : NULL;
         json_int_t one = cluster_number (process, "rss_bytes");

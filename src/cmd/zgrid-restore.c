@@ -243,7 +243,7 @@ s_send_locks (restore_t *self, bytes_t encoded)
 //  Files
 
 static bool
-s_take (void *arg, const archive_part_t *part, archive_what_t what, bytes_t bytes)
+s_restore_record (void *arg, const archive_part_t *part, archive_what_t what, bytes_t bytes)
 {
     restore_t *self = arg;
     self->moment = part->moment;
@@ -262,7 +262,7 @@ s_load (restore_t *self)
     bool good = true;
     for (uint32_t at = 0; good && at < archive_rows (&self->manifest); at++) {
         const archive_row_t row = archive_row (&self->manifest, at);
-        good = archive_read_file (self->tool, self->folder, &self->manifest, at, s_take, self)
+        good = archive_read_file (self->tool, self->folder, &self->manifest, at, s_restore_record, self)
                && s_send_batches (self);
         self->bytes += row.size;
     }

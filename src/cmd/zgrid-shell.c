@@ -112,7 +112,7 @@ typedef struct {
 
 //  What may stand in the place of the line's last word.
 static void
-s_ask (const s_shell_t *self, const char *line, s_offers_t *offers)
+s_candidates (const s_shell_t *self, const char *line, s_offers_t *offers)
 {
     *offers = (s_offers_t) { .count = 0 };
     int ends[2];
@@ -181,7 +181,7 @@ s_complete (EditLine *edit, int key)
     if (!line)
         return CC_ERROR;
     s_offers_t offers;
-    s_ask (self, line, &offers);
+    s_candidates (self, line, &offers);
     const char *blank = strrchr (line, ' '), *word = blank ? blank + 1 : line;
     const char quote[2] = { *word == '"' || *word == '\'' ? *word : 0 };
     size_t typed = strlen (word) - strlen (quote), same = offers.count ? strlen (offers.words[0]) : 0;

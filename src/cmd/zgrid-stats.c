@@ -12,8 +12,8 @@
 static bool
 s_is_own (stats_table_id_t which)
 {
-    return which == SHEET_partitions || which == SHEET_slow || which == SHEET_clients
-           || which == SHEET_storage;
+    return which == TABLE_partitions || which == TABLE_slow || which == TABLE_clients
+           || which == TABLE_storage;
 }
 
 //  ----------------------------------------------------------------------------------------------
@@ -54,12 +54,12 @@ s_json_row (const stats_table_info_t *info, const cell_t *cells, const char *nod
 }
 
 static void
-s_json_rows (json_t *rows, stats_table_t *sheet, const char *node)
+s_json_rows (json_t *rows, stats_table_t *merged, const char *node)
 {
-    stats_table_info_t info = stats_table_info (stats_table_which (sheet));
-    uint32_t count = stats_table_settle (sheet);
+    stats_table_info_t info = stats_table_info (stats_table_which (merged));
+    uint32_t count = stats_table_settle (merged);
     for (uint32_t row = 0; row < count; row++)
-        json_array_append_new (rows, s_json_row (&info, stats_table_row (sheet, row), node));
+        json_array_append_new (rows, s_json_row (&info, stats_table_row (merged, row), node));
 }
 
 //  ----------------------------------------------------------------------------------------------
@@ -76,12 +76,12 @@ s_cell (const column_t *column, const cell_t *cell, char text[CELL_SIZE])
 }
 
 static size_t
-s_width (const stats_table_t *sheet, uint32_t rows, const column_t *column, unsigned at)
+s_width (const stats_table_t *merged, uint32_t rows, const column_t *column, unsigned at)
 {
     size_t width = strlen (column->name);
     for (uint32_t row = 0; row < rows; row++) {
         char text[CELL_SIZE];
-        const cell_t *cell = &stats_table_row (sheet, row)[at];
+        const cell_t *cell = &stats_table_row (merged, row)[at];
         s_cell (column, cell, text);
         size_t size = *text ? strlen (text) : cell->bytes.size;
         width = size > width ? size : width;
@@ -106,15 +106,15 @@ s_print_cell (const column_t *column, const cell_t *cell, size_t width, bool las
 
 //  Numbers are right-aligned, text left-aligned.
 static void
-s_print_sheet (stats_table_t *sheet)
+s_print_table (stats_table_t *merged)
 {
-    stats_table_info_t info = stats_table_info (stats_table_which (sheet));
+    stats_table_info_t info = stats_table_info (stats_table_which (merged));
     size_t widths[STATS_TABLE_COLUMNS_MAX];
-    uint32_t rows = stats_table_settle (sheet);
+    uint32_t rows = stats_table_settle (merged);
     for (unsigned at = 0; at < info.columns_count; at++) {
         const column_t *column = &info.columns[at];
         bool number = column->kind >= CELL_NUMBER || column->kind == CELL_ID_NUMBER;
-        widths[at] = s_width (sheet, rows, column, at);
+        widths[at] = s_width (merged, rows, column, at);
         bool last = at + 1 == info.columns_count;
         if (number)
             printf ("%*s", (int) widths[at], column->name);
@@ -124,19 +124,19 @@ s_print_sheet (stats_table_t *sheet)
     }
     for (uint32_t row = 0; row < rows; row++)
         for (unsigned at = 0; at < info.columns_count; at++)
-            s_print_cell (&info.columns[at], &stats_table_row (sheet, row)[at], widths[at],
+            s_print_cell (&info.columns[at], &stats_table_row (merged, row)[at], widths[at],
                           at + 1 == info.columns_count);
-    if (stats_table_has_more (sheet))
+    if (stats_table_has_more (merged))
         puts ("and more");
 }
 
 static void
-s_print_latency (stats_table_t *sheet, const char *title, unsigned cell)
+s_print_latency (stats_table_t *merged, const char *title, unsigned cell)
 {
     printf ("%-11s %12s %10s %10s %10s %10s %10s %10s\n", title, "records", "mean us", "p50", "p90", "p99",
             "p99.9", "max");
-    for (uint32_t row = 0; row < stats_table_settle (sheet); row++) {
-        const cell_t *cells = stats_table_row (sheet, row);
+    for (uint32_t row = 0; row < stats_table_settle (merged); row++) {
+        const cell_t *cells = stats_table_row (merged, row);
         const histogram_t *times = cells[cell].histogram;
         printf ("%-11.*s %12llu %10.1f", (int) cells[CELL_latency_op].bytes.size,
                 (const char *) cells[CELL_latency_op].bytes.data, (unsigned long long) times->count,
@@ -149,13 +149,13 @@ s_print_latency (stats_table_t *sheet, const char *title, unsigned cell)
 }
 
 static void
-s_print (stats_table_t *sheet)
+s_print (stats_table_t *merged)
 {
-    if (stats_table_which (sheet) == SHEET_latency) {
-        s_print_latency (sheet, "execute", CELL_latency_execute);
-        s_print_latency (sheet, "answer", CELL_latency_answer);
+    if (stats_table_which (merged) == TABLE_latency) {
+        s_print_latency (merged, "execute", CELL_latency_execute);
+        s_print_latency (merged, "answer", CELL_latency_answer);
     } else
-        s_print_sheet (sheet);
+        s_print_table (merged);
 }
 
 //  ----------------------------------------------------------------------------------------------
@@ -170,31 +170,31 @@ typedef struct {
 } s_table_t;
 
 static int
-s_take (tool_t *tool, s_table_t *table, zgrid_client_t *client, const char *name, bool several)
+s_merge_member (tool_t *tool, s_table_t *table, zgrid_client_t *client, const char *name, bool several)
 {
     int status;
-    stats_table_t *sheet = all_stats_sheet (client, table->which, &status);
-    if (!sheet)
+    stats_table_t *merged = all_stats_table (client, table->which, &status);
+    if (!merged)
         return tool_fail (tool, status, zgrid_client_error (client));
     if (name)
         json_array_append_new (table->names, json_string (name));
-    uint32_t rows = stats_table_settle (sheet);
+    uint32_t rows = stats_table_settle (merged);
     int code = EXIT_DONE;
-    if (s_is_own (table->which) && (tool->json || table->which == SHEET_storage))
-        s_json_rows (table->rows, sheet, name);
+    if (s_is_own (table->which) && (tool->json || table->which == TABLE_storage))
+        s_json_rows (table->rows, merged, name);
     else if (s_is_own (table->which)) {
         if (several && name)
             printf ("%s:\n", name);
-        s_print (sheet);
+        s_print (merged);
     } else {
         bool added = true;
         for (uint32_t row = 0; row < rows && added; row++)
-            added = stats_table_add (table->sum, stats_table_row (sheet, row));
+            added = stats_table_add (table->sum, stats_table_row (merged, row));
         code = added ? EXIT_DONE : tool_fail (tool, ZGRID_NOMEM, NULL);
     }
-    if (stats_table_has_more (sheet))
+    if (stats_table_has_more (merged))
         stats_table_more (table->sum);
-    stats_table_destroy (&sheet);
+    stats_table_destroy (&merged);
     return code;
 }
 
@@ -210,7 +210,7 @@ s_show (tool_t *tool, s_table_t *table)
     }
     if (!s_is_own (table->which))
         s_print (table->sum);
-    else if (table->which == SHEET_storage)
+    else if (table->which == TABLE_storage)
         storage_print (table->rows);
     return EXIT_DONE;
 }
@@ -225,10 +225,10 @@ s_table (tool_t *tool, stats_table_id_t which, all_stats_t *all_stats)
     if (!table.sum || !table.rows || !table.names)
         code = tool_fail (tool, ZGRID_NOMEM, NULL);
     else if (!all_stats)
-        code = s_take (tool, &table, tool->client, NULL, false);
+        code = s_merge_member (tool, &table, tool->client, NULL, false);
     for (size_t at = 0; all_stats && table.sum && at < all_stats_count (all_stats); at++) {
-        int one = s_take (tool, &table, all_stats_client (all_stats, at), all_stats_name (all_stats, at),
-                          all_stats_count (all_stats) > 1);
+        int one = s_merge_member (tool, &table, all_stats_client (all_stats, at),
+                                  all_stats_name (all_stats, at), all_stats_count (all_stats) > 1);
         code = one != EXIT_DONE ? EXIT_PARTLY : code;
     }
     if (table.sum && (code == EXIT_DONE || code == EXIT_PARTLY)) {
@@ -265,7 +265,7 @@ s_trees (tool_t *tool, const char *word, all_stats_t *all_stats)
     for (size_t at = 0; trees && at < all_stats_count (all_stats); at++) {
         zgrid_entry_t entry;
         stats_t stats;
-        int status = all_stats_ask (all_stats_client (all_stats, at), word, &entry);
+        int status = all_stats_request (all_stats_client (all_stats, at), word, &entry);
         json_t *tree = status == ZGRID_OK ? tree_to_json (entry.value) : NULL;
         if (!json_is_object (tree)) {
             json_decref (tree);
@@ -298,7 +298,7 @@ static int
 s_tree (tool_t *tool, const char *word)
 {
     zgrid_entry_t entry;
-    int status = all_stats_ask (tool->client, word, &entry);
+    int status = all_stats_request (tool->client, word, &entry);
     if (status != ZGRID_OK)
         return tool_fail (tool, status, zgrid_client_error (tool->client));
     json_t *tree = tree_to_json (entry.value);
@@ -350,35 +350,35 @@ s_of_all (tool_t *self, stats_table_id_t which)
 int
 command_hot (tool_t *self)
 {
-    return s_of_all (self, SHEET_hot);
+    return s_of_all (self, TABLE_hot);
 }
 
 int
 command_big (tool_t *self)
 {
-    return s_of_all (self, SHEET_big);
+    return s_of_all (self, TABLE_big);
 }
 
 int
 command_slow (tool_t *self)
 {
-    return s_of_all (self, SHEET_slow);
+    return s_of_all (self, TABLE_slow);
 }
 
 int
 command_latency (tool_t *self)
 {
-    return s_of_all (self, SHEET_latency);
+    return s_of_all (self, TABLE_latency);
 }
 
 int
 command_clients (tool_t *self)
 {
-    return s_of_all (self, SHEET_clients);
+    return s_of_all (self, TABLE_clients);
 }
 
 int
 command_storage (tool_t *self)
 {
-    return s_of_all (self, SHEET_storage);
+    return s_of_all (self, TABLE_storage);
 }

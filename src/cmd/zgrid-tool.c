@@ -47,7 +47,7 @@ s_text (const char *text)
 }
 
 static void
-s_say (const tool_t *self, const char *status, const char *text, const char *detail)
+s_print_status (const tool_t *self, const char *status, const char *text, const char *detail)
 {
     const char *between = detail && *detail ? ": " : "", *more = detail ? detail : "";
     if (self->nagios) {
@@ -82,15 +82,15 @@ tool_fail (const tool_t *self, int status, const char *detail)
     bool repeats = all >= size && strcmp (detail + all - size, text) == 0;
     size_t kept = !repeats ? all : all > size + 2 ? all - size - 2 : 0; // Without ": "
     char *own = detail ? strndup (detail, kept) : NULL;
-    s_say (self, zgrid_status_name (status), text, own);
+    s_print_status (self, zgrid_status_name (status), text, own);
     free (own);
     return self->nagios ? PLUGIN_CRITICAL : tool_exit_code (status);
 }
 
 int
-tool_tell (const tool_t *self, int status, const char *sentence)
+tool_report (const tool_t *self, int status, const char *sentence)
 {
-    s_say (self, zgrid_status_name (status), sentence, NULL);
+    s_print_status (self, zgrid_status_name (status), sentence, NULL);
     return self->nagios ? PLUGIN_CRITICAL : tool_exit_code (status);
 }
 
@@ -102,7 +102,7 @@ tool_complain (const tool_t *self, const char *format, ...)
     va_start (arguments, format);
     vsnprintf (text, sizeof text, format, arguments);
     va_end (arguments);
-    s_say (self, "USAGE", text, NULL);
+    s_print_status (self, "USAGE", text, NULL);
     return self->nagios ? PLUGIN_UNKNOWN : EXIT_USAGE;
 }
 

@@ -84,7 +84,7 @@ int
 
 //  The same with another text instead of the status's.
 int
-    tool_tell (const tool_t *self, int status, const char *sentence);
+    tool_report (const tool_t *self, int status, const char *sentence);
 
 //  Prints an error that does not come from a server, without a full stop. Returns EXIT_USAGE.
 int

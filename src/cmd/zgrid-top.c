@@ -32,18 +32,18 @@ s_clear (s_moment_t *self)
 
 //  False: no answer.
 static bool
-s_ask (zgrid_client_t *client, s_moment_t *moment)
+s_request (zgrid_client_t *client, s_moment_t *moment)
 {
     zgrid_entry_t entry;
     int status;
     s_clear (moment);
-    moment->operations = all_stats_sheet (client, SHEET_operations, &status);
-    if (!moment->operations || all_stats_ask (client, NULL, &entry) != ZGRID_OK
+    moment->operations = all_stats_table (client, TABLE_operations, &status);
+    if (!moment->operations || all_stats_request (client, NULL, &entry) != ZGRID_OK
         || !stats_decode ((bytes_t) { entry.value.data, entry.value.size }, &moment->stats))
         return false;
     moment->at = progress_now ();
-    json_t *process = all_stats_ask (client, "process", &entry) == ZGRID_OK ? tree_to_json (entry.value)
-                                                                            : NULL;
+    json_t *process = all_stats_request (client, "process", &entry) == ZGRID_OK ? tree_to_json (entry.value)
+                                                                                : NULL;
     moment->cpu_ms = (uint64_t) (cluster_number (process, "cpu_user_ms")
                                  + cluster_number (process, "cpu_system_ms"));
     moment->rss_bytes = (uint64_t) cluster_number (process, "rss_bytes");
@@ -245,13 +245,13 @@ s_round (all_stats_t *all_stats, s_moment_t *before, screen_t *screen, bool show
 {
     s_node_t nodes[MEMBER_CLIENTS_MAX];
     s_picture_t picture = { .tool = all_stats->tool, .screen = screen, .nodes = nodes };
-    picture.rates = stats_table_new (SHEET_operations, 0);
+    picture.rates = stats_table_new (TABLE_operations, 0);
     if (!picture.rates)
         return tool_fail (all_stats->tool, ZGRID_NOMEM, NULL);
     int code = EXIT_DONE;
     for (size_t at = 0; at < all_stats_count (all_stats); at++) {
         s_moment_t now = { 0 };
-        bool answered = s_ask (all_stats_client (all_stats, at), &now);
+        bool answered = s_request (all_stats_client (all_stats, at), &now);
         if (answered && before[at].at > 0) {
             nodes[picture.count++] = s_node (all_stats_name (all_stats, at), &before[at], &now);
             s_add_rates (picture.rates, &before[at], &now);

@@ -180,7 +180,7 @@ tool_receive (const tool_t *self, const char *const *names, int count, tool_mess
     zgrid_topic_t *topic;
     int status = zgrid_topic_new (&topic, &options);
     if (server_no_client (status))
-        return tool_tell (self, status, server_no_client (status));
+        return tool_report (self, status, server_no_client (status));
     if (status != ZGRID_OK)
         return tool_fail (self, status, NULL);
     int code = s_subscribe (self, topic, names, count);

@@ -122,7 +122,7 @@ s_has_events (tool_t *self, int *code)
         snprintf (text, sizeof text,
                   "map %s publishes no events; to change this: zgrid map set %s events all", self->map,
                   self->map);
-        *code = tool_tell (self, ZGRID_MISMATCH, text);
+        *code = tool_report (self, ZGRID_MISMATCH, text);
     }
     return has;
 }

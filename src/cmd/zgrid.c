@@ -14,7 +14,7 @@
 #include "zgrid-tool.h"
 
 #define LONG_TIMEOUT_MS 30000               // For an answer to a long job
-#define S_FLAGS "jhVnxvyrFANDPUWaOpCSzGHBJ" // Options without a value, as handled by s_take
+#define S_FLAGS "jhVnxvyrFANDPUWaOpCSzGHBJ" // Options without a value, as handled by s_parse_value
 
 typedef struct {
     tool_t tool;
@@ -99,7 +99,7 @@ s_text (tool_t *tool, char letter)
 
 //  False: invalid value, reported.
 static bool
-s_take (tool_plan_t *plan, const tool_option_t *option, const char *value)
+s_parse_value (tool_plan_t *plan, const tool_option_t *option, const char *value)
 {
     tool_t *tool = &plan->tool;
     int64_t number = 0;
@@ -178,7 +178,7 @@ s_unknown_option (const tool_plan_t *plan, const char *word)
 
 //  Finds the command, or handles --help and similar words. False: unknown, and reported.
 static bool
-s_take_command (tool_plan_t *plan, const char *word)
+s_accept_command (tool_plan_t *plan, const char *word)
 {
     const char *meant = near_command (word);
     for (size_t index = 0; index < commands_count; index++) {
@@ -206,7 +206,7 @@ s_take_command (tool_plan_t *plan, const char *word)
 
 //  Parses an option and its value, which may be the next word; *at: its index. False: invalid, and reported.
 static bool
-s_take_option (tool_plan_t *plan, int argc, char **argv, int *at)
+s_parse_option (tool_plan_t *plan, int argc, char **argv, int *at)
 {
     const char *word = argv[*at], *name = word + 2, *value = strchr (name, '=');
     bool option_s = word[1] == 's';
@@ -223,7 +223,7 @@ s_take_option (tool_plan_t *plan, int argc, char **argv, int *at)
         tool_complain (&plan->tool, "--%s takes a value", option->name);
         return false;
     }
-    return s_take (plan, option, value ? value + 1 : *at < argc ? argv[*at] : NULL);
+    return s_parse_value (plan, option, value ? value + 1 : *at < argc ? argv[*at] : NULL);
 }
 
 //  Long options may be anywhere; -s only before the command, because after it "-5" is a number and "-" is
@@ -238,10 +238,10 @@ s_parse (tool_plan_t *plan, int argc, char **argv)
         if (!operands_only && strcmp (word, "--") == 0)
             operands_only = true;
         else if (!operands_only && (option_s || strncmp (word, "--", 2) == 0)) {
-            if (!s_take_option (plan, argc, argv, &at))
+            if (!s_parse_option (plan, argc, argv, &at))
                 return false;
         } else if (!plan->command) {
-            if (!s_take_command (plan, word))
+            if (!s_accept_command (plan, word))
                 return false;
         } else
             plan->tool.operands[plan->tool.operand_count++] = word;
@@ -341,18 +341,18 @@ s_run (tool_plan_t *plan)
     bool named = !key || strcmp (tool->endpoint, SERVER_STANDARD) != 0;
     probe_t probe = named ? probe_servers (tool->endpoint, SERVER_WANTED, why, sizeof why) : PROBE_GOOD;
     if (probe != PROBE_GOOD)
-        return tool_tell (tool, probe == PROBE_MALFORMED ? ZGRID_MALFORMED : ZGRID_TIMEOUT, why);
+        return tool_report (tool, probe == PROBE_MALFORMED ? ZGRID_MALFORMED : ZGRID_TIMEOUT, why);
     zgrid_client_options_t options = ZGRID_CLIENT_OPTIONS_INIT;
     options.endpoints = named ? tool->endpoint : NULL;
     options.key = key;
     options.timeout_ms = tool->timeout_ms || !s_long (plan->command) ? tool->timeout_ms : LONG_TIMEOUT_MS;
     int status = zgrid_client_new (&tool->client, &options);
     if (server_no_client (status))
-        return tool_tell (tool, status, server_no_client (status));
+        return tool_report (tool, status, server_no_client (status));
     if (status == ZGRID_DENIED)
-        return tool_tell (tool, status,
-                          key ? zgrid_client_error (NULL)
-                              : "the server admits only clients with a key: --key names its file");
+        return tool_report (tool, status,
+                            key ? zgrid_client_error (NULL)
+                                : "the server admits only clients with a key: --key names its file");
     if (status != ZGRID_OK) {
         bool silent = status == ZGRID_TIMEOUT;
         char detail[1024];

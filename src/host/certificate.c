@@ -122,7 +122,7 @@ s_seconds (const ASN1_TIME *time)
 
 //  Clients must show a certificate, if there is a file that says whose.
 static bool
-s_ask_clients (SSL_CTX *context, const char *folder, buf_t *why)
+s_require_certificates (SSL_CTX *context, const char *folder, buf_t *why)
 {
     char path[PATH_MAX];
     if (!s_path (folder, "tls-clients.crt", path, why))
@@ -202,7 +202,8 @@ s_read (certificate_t *self, const char *folder, const char *paths[2], buf_t *wh
         return s_refuse (why, folder, "no TLS");
     STACK_OF (X509) *chain = s_read_chain (paths[0], why);
     EVP_PKEY *key = chain ? s_read_key (paths[1], why) : NULL;
-    bool good = key && s_use (self, paths[1], chain, key, why) && s_ask_clients (self->context, folder, why);
+    bool good = key && s_use (self, paths[1], chain, key, why)
+                && s_require_certificates (self->context, folder, why);
     sk_X509_pop_free (chain, X509_free);
     EVP_PKEY_free (key);
     return good;

@@ -77,7 +77,7 @@ s_fill (X509 *certificate, EVP_PKEY *key, const char *names)
 
 //  Moves what was written to memory into a buffer, and wipes it there.
 static bool
-s_take (BIO *bio, bool written, buf_t *out)
+s_move_out (BIO *bio, bool written, buf_t *out)
 {
     char *text = NULL;
     long size = bio ? BIO_get_mem_data (bio, &text) : 0;
@@ -105,8 +105,8 @@ s_add (EVP_PKEY *pair, const char *names, buf_t *out, buf_t *why)
 {
     X509 *made = X509_new ();
     BIO *bio = BIO_new (BIO_s_mem ());
-    bool good = s_take (bio, made && bio && s_fill (made, pair, names) && PEM_write_bio_X509 (bio, made),
-                        out);
+    bool good = s_move_out (bio, made && bio && s_fill (made, pair, names) && PEM_write_bio_X509 (bio, made),
+                            out);
     X509_free (made);
     return good || s_fail (why);
 }
@@ -122,7 +122,7 @@ certificate_make (const char *endpoints, buf_t *certificate, buf_t *key, buf_t *
 {
     EVP_PKEY *pair = EVP_EC_gen ("P-256");
     BIO *bio = BIO_new (BIO_s_mem ());
-    bool good = s_take (
+    bool good = s_move_out (
         bio, pair && bio && PEM_write_bio_PKCS8PrivateKey (bio, pair, NULL, NULL, 0, NULL, NULL), key);
     good = good ? s_add (pair, "DNS:localhost,IP:127.0.0.1,IP:::1", certificate, why) : s_fail (why);
     for (const char *at = endpoints; good && *at;) {

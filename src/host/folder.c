@@ -20,7 +20,7 @@
 #define S_ADOPTIONS 1024 // Starts of an adopted copy that are told apart
 
 bool
-folder_say (buf_t *why, const char *format, ...)
+folder_explain (buf_t *why, const char *format, ...)
 {
     char text[1024];
     va_list arguments;
@@ -35,8 +35,8 @@ bool
 folder_fail (const folder_t *self, const char *what, const char *name, buf_t *why)
 {
     int error = errno;
-    return folder_say (why, "cannot %s %s%s%s: %s", what, self->path, name ? "/" : "", name ? name : "",
-                       strerror (error));
+    return folder_explain (why, "cannot %s %s%s%s: %s", what, self->path, name ? "/" : "", name ? name : "",
+                           strerror (error));
 }
 
 //  ------------------------------------------------------------------------------------------------
@@ -251,7 +251,7 @@ s_lock (folder_t *self, buf_t *why)
             return folder_fail (self, "lock", NULL, why);
         ssize_t size = pread (self->lock, text, sizeof text - 1, 0);
         text[size > 0 ? size : 0] = 0;
-        return folder_say (why, "%s is in use by process %ld", self->path, strtol (text, NULL, 10));
+        return folder_explain (why, "%s is in use by process %ld", self->path, strtol (text, NULL, 10));
     }
     int size = snprintf (text, sizeof text, "%ld\n", (long) getpid ());
     if (ftruncate (self->lock, 0) != 0 || pwrite (self->lock, text, (size_t) size, 0) != size)
@@ -282,20 +282,20 @@ s_identify (folder_t *self, bool adopt, buf_t *why)
     s_machine (machine);
     folder_list (self, "log-", s_see_log, &used);
     if (self->fresh)
-        return !used || folder_say (why, "%s has lost its file `" S_IDENTITY "`", self->path);
+        return !used || folder_explain (why, "%s has lost its file `" S_IDENTITY "`", self->path);
     if (state == JOURNAL_LATER)
-        return folder_say (why, "%s was written by a later release (format %u; this one reads up to %u)",
-                           self->path, self->self.head.version, JOURNAL_VERSION);
+        return folder_explain (why, "%s was written by a later release (format %u; this one reads up to %u)",
+                               self->path, self->self.head.version, JOURNAL_VERSION);
     if (state != JOURNAL_SOUND)
-        return folder_say (why, "%s/" S_IDENTITY " is %s", self->path,
-                           state == JOURNAL_FOREIGN ? "not a file of zgrid" : "damaged");
+        return folder_explain (why, "%s/" S_IDENTITY " is %s", self->path,
+                               state == JOURNAL_FOREIGN ? "not a file of zgrid" : "damaged");
     self->copied = self->self.inode != s_inode (self)
                    || memcmp (self->self.machine, machine, sizeof machine) != 0;
     return !self->copied || adopt
-           || folder_say (why,
-                          "%s was copied. Is the original gone for good? Start once with --adopt. "
-                          "Else start with an empty folder",
-                          self->path);
+           || folder_explain (why,
+                              "%s was copied. Is the original gone for good? Start once with --adopt. "
+                              "Else start with an empty folder",
+                              self->path);
 }
 
 bool
@@ -303,7 +303,7 @@ folder_open (folder_t *self, const char *path, bool adopt, buf_t *why)
 {
     *self = (folder_t) { .path = strdup (path), .folder = -1, .lock = -1 };
     if (!self->path)
-        return folder_say (why, "out of memory");
+        return folder_explain (why, "out of memory");
     if (mkdir (path, 0700) != 0 && errno != EEXIST)
         return folder_fail (self, "create", NULL, why);
     self->folder = open (path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
@@ -356,7 +356,7 @@ folder_begin (folder_t *self, const folder_use_t *use, buf_t *why)
         *own = (journal_folder_t) { .head = { .kind = JOURNAL_FOLDER } };
         while (own->head.folder == 0)
             if (getrandom (&own->head.folder, sizeof own->head.folder, 0) != sizeof own->head.folder)
-                return folder_say (why, "no random bytes from the system");
+                return folder_explain (why, "no random bytes from the system");
     }
     self->copied = self->copied && use->judged;
     own->head.version = use->version;

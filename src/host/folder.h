@@ -98,6 +98,6 @@ bool
 
 //  Appends to a sentence: a format as printf's. Returns false.
 bool
-    folder_say (buf_t *why, const char *format, ...) __attribute__ ((format (printf, 2, 3)));
+    folder_explain (buf_t *why, const char *format, ...) __attribute__ ((format (printf, 2, 3)));
 
 #endif

@@ -238,7 +238,7 @@ s_run (void *arg)
     buf_t why = BUF_INIT;
     self->good = keyring_reload (self, &why);
     if (self->good) {
-        const keyring_state_t *state = keyring_take (self, NULL);
+        const keyring_state_t *state = keyring_acquire (self, NULL);
         snprintf (self->text, sizeof self->text, "%s%s", state->digest, state->settled ? "" : "+");
         keyring_release (self, state);
     } else
@@ -277,7 +277,7 @@ keyring_version (keyring_t *self)
 }
 
 const keyring_state_t *
-keyring_take (keyring_t *self, uint64_t *version)
+keyring_acquire (keyring_t *self, uint64_t *version)
 {
     pthread_mutex_lock (&self->lock);
     s_shared_t *shared = self->present;

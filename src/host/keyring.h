@@ -63,7 +63,7 @@ uint64_t
 
 //  The present state, until it is released. version: its own; may be NULL.
 const keyring_state_t *
-    keyring_take (keyring_t *self, uint64_t *version);
+    keyring_acquire (keyring_t *self, uint64_t *version);
 void
     keyring_release (keyring_t *self, const keyring_state_t *state);
 

@@ -112,7 +112,7 @@ s_size_of (const request_t *request)
 //  Only GET returns attachments, and only in a message. True also if a value of another option contains this
 //  text, which does no harm.
 static bool
-s_asks_for_attachment (bytes_t options)
+s_wants_attachment (bytes_t options)
 {
     static const char s_name[] = "attach";
     return options.size > sizeof s_name && memmem (options.data, options.size, s_name, sizeof s_name - 1);
@@ -151,8 +151,7 @@ s_actor_of (const local_t *self, mp_reader_t reader, s_list_t *list)
         }
         count += s_size_of (&request);
         if (count > self->most || !s_is_small (&request)
-            || (request.op == OP_GET
-                && (s_asks_for_attachment (request.options) || s_asks_for_attachment (with))))
+            || (request.op == OP_GET && (s_wants_attachment (request.options) || s_wants_attachment (with))))
             return S_SENT;
         uint32_t its = slot_partition (slot_of_key (request.key), self->partitions) % self->node->actors;
         actor = actor == S_SENT || actor == (int) its ? (int) its : S_SEVERAL;

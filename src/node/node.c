@@ -151,7 +151,7 @@ s_start_storage (zgrid_node_t *self, uint32_t index, const char *endpoint, const
                                   .lease = &self->lease,
                                   .wall = &self->status.wall,
                                   .info = &self->info,
-                                  .note = node_note (self),
+                                  .logger = node_log_fn (self),
                                   .budgets = index == 0 ? self->budgets : NULL,
                                   .waiting_max = settings_uint (self->settings,
                                                                 SETTING_limits_waiting_bytes) };
@@ -211,7 +211,7 @@ s_start_router (zgrid_node_t *self)
                                  .links_affinity = node_peer_affinity (self),
                                  .reach = &self->reach,
                                  .info = &self->info,
-                                 .note = node_note (self) };
+                                 .logger = node_log_fn (self) };
     args.client_socket.subs = &self->subs;
     args.client_socket.redis = node_shares_redis (self) ? &self->redis_clients : NULL;
     args.client_socket.http = node_shares_http (self) ? &self->http_clients : NULL;
@@ -326,7 +326,7 @@ s_drop_name (const zgrid_node_t *self, char **name, const actor_t *owner)
 }
 
 static void
-s_say_gone (const zgrid_node_t *self, uint64_t entries)
+s_log_gone (const zgrid_node_t *self, uint64_t entries)
 {
     char text[24];
     if (!self->running || !entries || !node_has_peers (self) || node_has_disk (self)
@@ -361,7 +361,7 @@ s_stop_all (zgrid_node_t *self)
         s_free_text (&self->data_endpoints[index]);
     }
     conn_queue_close (&self->redis_clients);
-    s_say_gone (self, entries);
+    s_log_gone (self, entries);
     node_stop_journal (self, drain, kept);
     actor_destroy (&self->rebalancer, 0);
     actor_destroy (&self->pubsub, drain); // After the actors that publish

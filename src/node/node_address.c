@@ -109,7 +109,7 @@ node_mesh_endpoint (const zgrid_node_t *self)
 
 //  The host that others are told; "": the bound one.
 static const char *
-s_told (const zgrid_node_t *self)
+s_advertised (const zgrid_node_t *self)
 {
     const char *given = node_text (self, SETTING_node_advertise);
     return *given ? given : self->own_seed;
@@ -131,7 +131,7 @@ node_advertised (const zgrid_node_t *self, const char *endpoint)
 {
     char text[ENDPOINT_HOST_MAX + 16];
     endpoint_t bound, told;
-    const char *host = s_told (self);
+    const char *host = s_advertised (self);
     if (!*host || !s_read (endpoint, &bound) || bound.kind == ENDPOINT_INSIDE || s_is_private (self, &bound)
         || endpoint_read_host (bytes_str (host), &told))
         return strdup (endpoint);
@@ -143,7 +143,7 @@ void
 node_host (const zgrid_node_t *self, char *host, size_t room)
 {
     endpoint_t endpoint;
-    const char *advertised = s_told (self);
+    const char *advertised = s_advertised (self);
     const char *data = self->data_endpoints[0], *own = self->endpoints[0]; // A node without cluster: for
                                                                            // MOVED
     bool known = *advertised ? !endpoint_read_host (bytes_str (advertised), &endpoint)
@@ -155,7 +155,7 @@ void
 node_gateway_host (const zgrid_node_t *self, char *host, size_t room)
 {
     endpoint_t endpoint;
-    bool given = *s_told (self) != 0;
+    bool given = *s_advertised (self) != 0;
     if (s_read (node_text (self, SETTING_gateway_endpoint), &endpoint) && !endpoint_is_wildcard (&endpoint)
         && (!given || s_is_private (self, &endpoint)))
         snprintf (host, room, "%s", endpoint.host);
@@ -230,7 +230,7 @@ s_check_members (zgrid_node_t *self, size_t place, const endpoint_t *endpoint)
 {
     endpoint_t peer;
     const char *text = node_text (self, s_places[place].id);
-    if (s_places[place].users != S_MEMBERS || *s_told (self))
+    if (s_places[place].users != S_MEMBERS || *s_advertised (self))
         return ZGRID_OK;
     if (endpoint_is_wildcard (endpoint)) {
         node_fail (self, "%s: %s is no address that other members could connect to: node.advertise tells one",

@@ -150,7 +150,7 @@ node_start_beacon (zgrid_node_t *self)
                    .cluster = node_describe_cluster,
                    .keep = node_keep_view,
                    .vote = node_has_disk (self) && node_has_peers (self) ? node_keep_vote : NULL,
-                   .note = node_note (self) },
+                   .logger = node_log_fn (self) },
         .peer_endpoint = node_has_peers (self) ? node_text (self, SETTING_node_peer) : NULL,
         .inner_inproc = self->beacon_inproc,
         .actors = self->actors,
@@ -238,7 +238,7 @@ s_hint (const zgrid_node_t *self, int state, uint64_t waited, char *why, size_t 
 }
 
 static void
-s_say_waiting (const zgrid_node_t *self, int state, uint64_t since)
+s_log_waiting (const zgrid_node_t *self, int state, uint64_t since)
 {
     char seconds[24], expect[24], why[512];
     uint64_t waited = actor_moment ().now - since;
@@ -274,7 +274,7 @@ node_await_cluster (zgrid_node_t *self)
             return ZGRID_TRYAGAIN;
         uint64_t now = actor_moment ().now;
         if (now >= say) {
-            s_say_waiting (self, state, since);
+            s_log_waiting (self, state, since);
             say = now + S_SAY_MS;
         }
         s_pause (since);
@@ -289,7 +289,7 @@ typedef struct {
 } s_leave_t;
 
 static void
-s_say_leaving (const zgrid_node_t *self, s_leave_t *leave, uint64_t now)
+s_log_leaving (const zgrid_node_t *self, s_leave_t *leave, uint64_t now)
 {
     char left[24], percent[24], seconds[24];
     if (now < leave->say)
@@ -306,7 +306,7 @@ s_say_leaving (const zgrid_node_t *self, s_leave_t *leave, uint64_t now)
 
 //  Redirects clients that have not received the new view yet, instead of leaving them without a reply.
 static void
-s_say_farewell (void)
+s_farewell (void)
 {
     for (uint64_t until = actor_moment ().now + S_FAREWELL_MS; actor_moment ().now < until;)
         s_pause (until - S_FAREWELL_MS);
@@ -335,18 +335,18 @@ node_leave_cluster (zgrid_node_t *self)
         return;
     uint64_t now = actor_moment ().now;
     s_leave_t leave = { atomic_load (&self->status.held), now, now };
-    s_say_leaving (self, &leave, now);
+    s_log_leaving (self, &leave, now);
     free (actor_command (self->beacon, "LEAVE"));
     const char *why = NULL;
     int state;
     while ((state = atomic_load (&self->status.state)) != CLUSTER_LEFT && state != CLUSTER_REFUSED && !why) {
         s_pause (leave.began);
         now = actor_moment ().now;
-        s_say_leaving (self, &leave, now);
+        s_log_leaving (self, &leave, now);
         why = s_stranded (self, &leave, limit, now);
     }
     if (state == CLUSTER_LEFT) {
-        s_say_farewell ();
+        s_farewell ();
         log_line (self->log, LEVEL_INFO, "left the cluster", NULL);
         return;
     }

@@ -506,7 +506,7 @@ s_add_finding (void *arg, const finding_t *finding)
     s_text (out, "map", finding->map ? finding->map : "");
     s_number (out, "number", finding->number);
     s_number (out, "limit", finding->limit);
-    finding_say (finding, self->view, &text);
+    finding_describe (finding, self->view, &text);
     buf_add (&text, "", 1);
     s_text (out, "text", text.failed ? "?" : (const char *) text.data);
     buf_clear (&text);

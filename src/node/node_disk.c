@@ -43,7 +43,7 @@ node_sound_to (const zgrid_node_t *self)
 
 //  Writes the reason, and ends it. Returns `done`.
 static bool
-s_tell (zgrid_node_t *self, bool done, buf_t *why)
+s_report (zgrid_node_t *self, bool done, buf_t *why)
 {
     if (!done)
         node_fail (self, "%.*s", (int) why->size, (const char *) why->data);
@@ -82,7 +82,7 @@ node_open_disk (zgrid_node_t *self)
     if (!node_has_disk (self))
         return true;
     self->disk_config = s_config (self);
-    if (!s_tell (self, journal_load_open (&self->disk, &self->disk_config, &why), &why))
+    if (!s_report (self, journal_load_open (&self->disk, &self->disk_config, &why), &why))
         return false;
     if (self->disk.member)
         node_set_id (self, self->disk.state.node);
@@ -116,9 +116,9 @@ node_read_disk (zgrid_node_t *self)
     buf_t why = BUF_INIT;
     if (!node_has_disk (self))
         return true;
-    if (!s_tell (self,
-                 journal_load_read (&self->disk, &self->disk_config, self->storages, self->actors, &why),
-                 &why))
+    if (!s_report (self,
+                   journal_load_read (&self->disk, &self->disk_config, self->storages, self->actors, &why),
+                   &why))
         return false;
     uint64_t entries = 0;
     for (uint32_t index = 0; index < self->actors; index++)
@@ -152,13 +152,13 @@ node_start_journal (zgrid_node_t *self)
                                   .actors = self->actors,
                                   .inproc = self->journal_inproc,
                                   .status = &self->journal_status,
-                                  .note = node_note (self) };
+                                  .logger = node_log_fn (self) };
     self->journal_status.path = self->disk.folder.path;
     self->journal_status.sync = sync;
     self->journal_status.format = self->disk.state.version;
     if (journal_load_begin (&self->disk, &self->disk_config, &why))
         self->journal = actor_new (&journal_actor_spec, &args, &why);
-    return s_tell (self, self->journal != NULL, &why);
+    return s_report (self, self->journal != NULL, &why);
 }
 
 void

@@ -46,7 +46,7 @@ bool
 node_start_limiter (zgrid_node_t *self)
 {
     uint16_t ports[LIMITER_PORTS_MAX];
-    limiter_args_t args = { .ports = ports, .alone = !node_has_peers (self), .note = node_note (self) };
+    limiter_args_t args = { .ports = ports, .alone = !node_has_peers (self), .logger = node_log_fn (self) };
     if (!node_listens (self))
         return true;
     s_add (&args, ports, self->router);

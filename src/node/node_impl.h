@@ -118,7 +118,7 @@ void
 
 //  For the node's actors: writes to its log.
 log_fn_t
-    node_note (zgrid_node_t *self);
+    node_log_fn (zgrid_node_t *self);
 
 //  True if this process was forked from the one that runs the node: none of its threads exist here. Sets the
 //  error text.

@@ -38,7 +38,7 @@ struct node_keys {
     denial_log_t *denials;
     actor_t *zap, *passwords;
     char passwords_inproc[64];
-    log_fn_t note;
+    log_fn_t logger;
     pthread_mutex_t lock;  // Protects what follows: two threads refuse strangers
     uint64_t refused, say; // Strangers since the last line about them, and the time of the next one
     //  Since when strangers are told: before, this node tries its ports as one. 0: not yet
@@ -49,7 +49,7 @@ struct node_keys {
 static const user_t *
 s_find (const node_keys_t *self, const uint8_t *key)
 {
-    const keyring_state_t *state = keyring_take (self->keyring, NULL);
+    const keyring_state_t *state = keyring_acquire (self->keyring, NULL);
     const user_t *user = keyring_find (state, key);
     keyring_release (self->keyring, state);
     return user;
@@ -57,14 +57,14 @@ s_find (const node_keys_t *self, const uint8_t *key)
 
 //  A curve_config_t.knows of the ports for clients.
 static bool
-s_knows (void *arg, const uint8_t *key)
+s_is_client (void *arg, const uint8_t *key)
 {
     return s_find (arg, key) != NULL;
 }
 
 //  The same of the ports for members.
 static bool
-s_knows_member (void *arg, const uint8_t *key)
+s_is_member (void *arg, const uint8_t *key)
 {
     return s_find (arg, key) == &user_member;
 }
@@ -74,7 +74,7 @@ static bool
 s_admits (void *arg, bytes_t name, bytes_t secret, uint8_t key[CURVE_KEY])
 {
     const node_keys_t *self = arg;
-    const keyring_state_t *state = keyring_take (self->keyring, NULL);
+    const keyring_state_t *state = keyring_acquire (self->keyring, NULL);
     const user_t *user = users_find (state->users, name);
     bool admits = users_is_secret (user, secret);
     if (admits)
@@ -85,7 +85,7 @@ s_admits (void *arg, bytes_t name, bytes_t secret, uint8_t key[CURVE_KEY])
 
 //  Is a relay_watch_t.refused, too.
 static void
-s_say_refused (void *arg, const char *address, const char *domain)
+s_log_refused (void *arg, const char *address, const char *domain)
 {
     node_keys_t *self = arg;
     char text[24];
@@ -104,17 +104,18 @@ s_say_refused (void *arg, const char *address, const char *domain)
         return;
     snprintf (text, sizeof text, "%" PRIu64, count);
     const char *const pairs[] = { "address", address, "port", domain, "count", text, NULL };
-    self->note.line (self->note.arg, NOTE_WARNING, "refused a client without a key for this port", pairs);
+    self->logger.line (self->logger.arg, LOG_FN_WARNING, "refused a client without a key for this port",
+                       pairs);
 }
 
 static void
-s_say_request (node_keys_t *self, const zap_request_t *request)
+s_log_request (node_keys_t *self, const zap_request_t *request)
 {
     char address[64], domain[16];
     snprintf (address, sizeof address, "%.*s", (int) request->address.size,
               (const char *) request->address.data);
     snprintf (domain, sizeof domain, "%.*s", (int) request->domain.size, (const char *) request->domain.data);
-    s_say_refused (self, address, domain);
+    s_log_refused (self, address, domain);
 }
 
 //  The ports that belong to ZeroMQ. Who is refused as a member comes again, in case its key is known then:
@@ -128,7 +129,7 @@ s_judge (void *arg, const zap_request_t *request)
     if (user == &user_member || (user && !members))
         return ZAP_ADMITTED;
     if (!request->relayed) // Else the relay tells it
-        s_say_request (self, request);
+        s_log_request (self, request);
     //  ZeroMQ does not answer after 300, and the test of the ports would wait
     bool tries = bytes_equal (request->key, bytes_of (self->stranger.public_key, CURVE_KEY));
     return members && !tries ? ZAP_LATER : ZAP_REFUSED;
@@ -139,11 +140,12 @@ static void
 s_check_certificate (const node_keys_t *self)
 {
     buf_t why = BUF_INIT;
-    const keyring_state_t *state = keyring_take (self->keyring, NULL);
+    const keyring_state_t *state = keyring_acquire (self->keyring, NULL);
     if (!certificate_is_valid (&state->certificate, (int64_t) time (NULL), &why)) {
         buf_add (&why, "", 1);
         const char *const pairs[] = { "reason", why.failed ? "" : (const char *) why.data, NULL };
-        self->note.line (self->note.arg, NOTE_WARNING, "clients that check the certificate refuse it", pairs);
+        self->logger.line (self->logger.arg, LOG_FN_WARNING, "clients that check the certificate refuse it",
+                           pairs);
     }
     keyring_release (self->keyring, state);
     buf_clear (&why);
@@ -154,7 +156,7 @@ static void
 s_show (void *arg)
 {
     node_keys_t *self = arg;
-    const keyring_state_t *state = keyring_take (self->keyring, NULL);
+    const keyring_state_t *state = keyring_acquire (self->keyring, NULL);
     s_shown_t *before = self->shown;
     bool same = before && memcmp (before->config.public_key, &state->shown_half, CURVE_KEY) == 0
                 && memcmp (before->config.server_key, &state->servers[0], CURVE_KEY) == 0;
@@ -176,10 +178,10 @@ s_show (void *arg)
 static void
 s_set_keys (node_keys_t *self)
 {
-    const keyring_state_t *state = keyring_take (self->keyring, NULL);
+    const keyring_state_t *state = keyring_acquire (self->keyring, NULL);
     self->listens = (curve_config_t) { .random = randombytes_buf,
                                        .poly1305 = poly1305_compute,
-                                       .knows = s_knows,
+                                       .knows = s_is_client,
                                        .admits = s_admits,
                                        .arg = self,
                                        .optional = self->optional };
@@ -192,7 +194,7 @@ s_set_keys (node_keys_t *self)
     memcpy (self->stranger.server_key, &state->servers[0], CURVE_KEY);
     crypto_box_keypair (self->stranger.public_key, self->stranger.secret_key);
     self->members = self->listens;
-    self->members.knows = s_knows_member;
+    self->members.knows = s_is_member;
     self->members.admits = NULL;
     keyring_release (self->keyring, state);
 }
@@ -219,7 +221,7 @@ node_check_keys (zgrid_node_t *self)
 static bool
 s_open_relay (zgrid_node_t *self)
 {
-    self->keys->relay = relay_new ((relay_watch_t) { .refused = s_say_refused, .arg = self->keys });
+    self->keys->relay = relay_new ((relay_watch_t) { .refused = s_log_refused, .arg = self->keys });
     context_set_relay (self->context, self->keys->relay);
     if (self->keys->optional)
         log_line (self->log, LEVEL_WARNING, "who shows no key is served, too: node.keys_optional is set",
@@ -243,8 +245,8 @@ node_open_keys (zgrid_node_t *self)
     }
     if (keys && keys->keyring) {
         zap_actor_args_t args = { .judge = s_judge, .arg = keys };
-        keys->note = node_note (self);
-        keys->denials = denial_log_new (&keys->note);
+        keys->logger = node_log_fn (self);
+        keys->denials = denial_log_new (&keys->logger);
         s_check_certificate (keys);
         s_set_keys (keys);
         s_show (keys);
@@ -368,7 +370,7 @@ node_can_serve (zgrid_node_t *self, setting_t id)
     if (!self->keys || self->keys->optional || endpoint_read (bytes_str (text), &endpoint)
         || endpoint_is_loopback (&endpoint))
         return true;
-    const keyring_state_t *state = keyring_take (self->keys->keyring, NULL);
+    const keyring_state_t *state = keyring_acquire (self->keys->keyring, NULL);
     bool can = state->certificate.context != NULL;
     keyring_release (self->keys->keyring, state);
     if (!can)

@@ -31,7 +31,7 @@ node_start_rebalancer (zgrid_node_t *self)
                                      .batch_max = settings_uint (self->settings, SETTING_limits_frame_max),
                                      .compress = s_squeeze (self),
                                      .status = &self->moves,
-                                     .note = node_note (self) };
+                                     .logger = node_log_fn (self) };
     buf_t why = BUF_INIT;
     self->rebalancer = actor_new (&rebalancer_actor_spec, &args, &why);
     if (!self->rebalancer)

@@ -35,7 +35,7 @@ s_start (zgrid_node_t *self, const char *endpoint, const char *mesh_endpoint)
         .subscriptions_max = settings_uint (settings, SETTING_pubsub_subscriptions),
         .names_max = settings_uint (settings, SETTING_pubsub_names_bytes),
         .status = &self->pubsub_status,
-        .note = node_note (self),
+        .logger = node_log_fn (self),
     };
     if (getrandom (args.seed, sizeof args.seed, 0) != (ssize_t) sizeof args.seed) {
         node_fail (self, "no random bytes from the system");

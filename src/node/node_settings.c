@@ -16,7 +16,7 @@ s_may_change (zgrid_node_t *self)
 }
 
 static int
-s_told (zgrid_node_t *self, int status)
+s_finish (zgrid_node_t *self, int status)
 {
     buf_add (&self->why, "", 1);
     return status;
@@ -27,7 +27,7 @@ zgrid_node_set (zgrid_node_t *self, const char *name, const char *value)
 {
     if (!s_may_change (self))
         return ZGRID_DENIED;
-    return s_told (self, settings_set (self->settings, name, value, &self->why));
+    return s_finish (self, settings_set (self->settings, name, value, &self->why));
 }
 
 int
@@ -35,7 +35,7 @@ zgrid_node_load (zgrid_node_t *self, const char *file)
 {
     if (!s_may_change (self))
         return ZGRID_DENIED;
-    return s_told (self, settings_load (self->settings, file, &self->why));
+    return s_finish (self, settings_load (self->settings, file, &self->why));
 }
 
 int
@@ -43,7 +43,7 @@ zgrid_node_environment (zgrid_node_t *self)
 {
     if (!s_may_change (self))
         return ZGRID_DENIED;
-    return s_told (self, settings_environment (self->settings, &self->why));
+    return s_finish (self, settings_environment (self->settings, &self->why));
 }
 
 //  A cluster begins with a member that holds data. A witness at a known port may be found by one.
@@ -65,7 +65,7 @@ int
 zgrid_node_check (zgrid_node_t *self)
 {
     buf_reset (&self->why);
-    int status = s_told (self, settings_check (self->settings, &self->why));
+    int status = s_finish (self, settings_check (self->settings, &self->why));
     if (status == ZGRID_OK && !self->running)
         status = node_check_addresses (self);
     if (status == ZGRID_OK && !self->running)

@@ -27,7 +27,7 @@ node_text (const zgrid_node_t *self, setting_t id)
 }
 
 static void
-s_line (void *arg, note_level_t level, const char *event, const char *const *pairs)
+s_line (void *arg, log_fn_level_t level, const char *event, const char *const *pairs)
 {
     static const log_level_t levels[] = { LEVEL_ERROR, LEVEL_WARNING, LEVEL_INFO };
     const zgrid_node_t *self = arg;
@@ -35,7 +35,7 @@ s_line (void *arg, note_level_t level, const char *event, const char *const *pai
 }
 
 log_fn_t
-node_note (zgrid_node_t *self)
+node_log_fn (zgrid_node_t *self)
 {
     return (log_fn_t) { s_line, self };
 }

@@ -101,7 +101,7 @@ s_assign_variable (settings_t *self, setting_t id, bytes_t name, const char *giv
 }
 
 static int
-s_take_variable (settings_t *self, const char *variable, buf_t *why)
+s_read_variable (settings_t *self, const char *variable, buf_t *why)
 {
     const char *equals = strchr (variable, '=');
     if (!equals || !equals[1] || strncmp (variable, PREFIX, sizeof PREFIX - 1)
@@ -132,7 +132,7 @@ settings_environment (settings_t *self, buf_t *why)
     int result = ZGRID_OK;
     for (char **at = environ; at && *at && result != ZGRID_NOMEM; at++) {
         buf_t line = BUF_INIT;
-        int rc = s_take_variable (copy, *at, &line);
+        int rc = s_read_variable (copy, *at, &line);
         if (rc) {
             text_printf (why, "%s%.*s", result ? "\n" : "", (int) line.size, (const char *) line.data);
             result = rc;
@@ -148,7 +148,7 @@ settings_environment (settings_t *self, buf_t *why)
 
 //  Checks a setting's value, or a part of it. Returns the error, or NULL.
 static int
-s_say (setting_t id, bytes_t value, const char *fault, buf_t *why)
+s_report (setting_t id, bytes_t value, const char *fault, buf_t *why)
 {
     if (!fault)
         return ZGRID_OK;
@@ -170,7 +170,7 @@ s_check_endpoint (const settings_t *self, setting_t id, bool tcp, buf_t *why)
     const char *fault = (tcp ? endpoint_read_tcp : endpoint_read) (value, &endpoint);
     if (!fault && id == SETTING_pubsub_endpoint && strncmp ((const char *) value.data, "inproc:", 7) == 0)
         fault = "is inside the process, where zgrid_node_topic makes subscribers";
-    return s_say (id, value, fault, why);
+    return s_report (id, value, fault, why);
 }
 
 //  It becomes a part of every advertised endpoint.
@@ -182,7 +182,7 @@ s_check_advertise (const settings_t *self, buf_t *why)
     const char *fault = value.size ? endpoint_read_host (value, &host) : NULL;
     if (value.size && !fault && endpoint_is_wildcard (&host))
         fault = "stands for all addresses of a machine: name one that others can connect to";
-    return s_say (SETTING_node_advertise, value, fault, why);
+    return s_report (SETTING_node_advertise, value, fault, why);
 }
 
 static int
@@ -196,7 +196,7 @@ s_check_seeds (const settings_t *self, buf_t *why)
         const char *fault = size ? endpoint_read_remote (bytes_of (at, size), &seed) : "is no endpoint";
         if (!fault && count > SETTINGS_SEEDS_MAX)
             fault = "is one too many";
-        if (s_say (SETTING_cluster_seeds, bytes_of (at, size), fault, why))
+        if (s_report (SETTING_cluster_seeds, bytes_of (at, size), fault, why))
             result = ZGRID_MALFORMED;
         at += size + (at[size] == ',');
     }

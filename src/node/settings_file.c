@@ -50,7 +50,7 @@ s_mistake (scan_t *self)
 }
 
 static void
-s_say (scan_t *self, const char *sentence)
+s_report (scan_t *self, const char *sentence)
 {
     if (s_mistake (self))
         text_printf (self->why, "%s", sentence);
@@ -107,7 +107,7 @@ s_section (scan_t *self, bytes_t name, bytes_t rest)
         return;
     }
     if (rest.size && rest.data[0] != '#')
-        s_say (self, "a section's name stands alone on its line");
+        s_report (self, "a section's name stands alone on its line");
     unsigned first = 0; // The section's first setting in the list
     while (strcmp (settings_infos[first].section, self->section))
         first++;
@@ -150,30 +150,31 @@ s_value (scan_t *self, bytes_t rest, bytes_t *value)
     if (rest.size && (rest.data[0] == '"' || rest.data[0] == '\'')) {
         const uint8_t *end = memchr (rest.data + 1, rest.data[0], rest.size - 1);
         if (!end) {
-            s_say (self, "the closing quotation mark is missing");
+            s_report (self, "the closing quotation mark is missing");
             return false;
         }
         *value = bytes_of (rest.data + 1, (size_t) (end - rest.data - 1));
         bytes_t behind = s_trim (s_rest (rest, value->size + 2));
         if (behind.size && behind.data[0] != '#') {
-            s_say (self, "text behind the closing quotation mark");
+            s_report (self, "text behind the closing quotation mark");
             return false;
         }
         return true;
     }
     if (s_is_typographic_quote (rest)) {
-        s_say (self, "a typographic quotation mark; type a plain one, or none");
+        s_report (self, "a typographic quotation mark; type a plain one, or none");
         return false;
     }
     const uint8_t *hash = rest.size ? memchr (rest.data, '#', rest.size) : NULL;
     //  After a space it is a comment; elsewhere it was meant as a part of the value
     if (hash && (hash == rest.data || !text_is_space (hash[-1]))) {
-        s_say (self, "'#' inside a value begins a comment; put the value in quotation marks");
+        s_report (self, "'#' inside a value begins a comment; put the value in quotation marks");
         return false;
     }
     *value = s_trim (hash ? bytes_of (rest.data, (size_t) (hash - rest.data)) : rest);
     if (s_has_special_space (*value)) {
-        s_say (self, "a special space in the value; type a plain one, or put the value in quotation marks");
+        s_report (self,
+                  "a special space in the value; type a plain one, or put the value in quotation marks");
         return false;
     }
     return true;
@@ -223,7 +224,7 @@ s_setting (scan_t *self, bytes_t name, bytes_t rest)
 {
     if (!self->section) {
         if (!self->any_section)
-            s_say (self, "a setting before the first section");
+            s_report (self, "a setting before the first section");
         return; // The unknown section was reported already
     }
     int id = -1;
@@ -278,7 +279,7 @@ s_line (scan_t *self, bytes_t line)
         return;
     size_t indent = (size_t) (rest.data - line.data);
     if (memchr (line.data, '\t', indent)) {
-        s_say (self, "a tab in the indentation; settings are indented by 4 spaces");
+        s_report (self, "a tab in the indentation; settings are indented by 4 spaces");
         return;
     }
     if (indent != 0 && indent != INDENT) {
@@ -294,11 +295,11 @@ s_line (scan_t *self, bytes_t line)
     bytes_t name = bytes_of (rest.data, size);
     bytes_t behind = s_trim (s_rest (rest, size));
     if (size == 0)
-        s_say (self, rest.data[0] == '[' ? "a section's name stands alone, without [ ]"
-                     : rest.data[0] >= 0x80
-                         ? "a line begins with a name or with '#', not with a special space "
-                           "or letter"
-                         : "a line begins with a name or with '#'");
+        s_report (self, rest.data[0] == '[' ? "a section's name stands alone, without [ ]"
+                        : rest.data[0] >= 0x80
+                            ? "a line begins with a name or with '#', not with a special space "
+                              "or letter"
+                            : "a line begins with a name or with '#'");
     else if (indent == 0)
         s_section (self, name, behind);
     else

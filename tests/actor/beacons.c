@@ -49,9 +49,9 @@ s_cluster (void *arg, const beacon_question_t *question, buf_t *out)
 }
 
 static void
-s_line (void *arg, note_level_t level, const char *event, const char *const *pairs)
+s_line (void *arg, log_fn_level_t level, const char *event, const char *const *pairs)
 {
-    ck_assert (level <= NOTE_INFO && event && !arg);
+    ck_assert (level <= LOG_FN_INFO && event && !arg);
     for (; *pairs; pairs += 2)
         ck_assert_ptr_nonnull (pairs[1]);
 }

@@ -8,10 +8,10 @@
 carrier_t carrier;
 
 static void
-s_line (void *arg, note_level_t level, const char *event, const char *const *pairs)
+s_line (void *arg, log_fn_level_t level, const char *event, const char *const *pairs)
 {
     (void) arg;
-    ck_assert (level == NOTE_WARNING && *event && pairs[0]);
+    ck_assert (level == LOG_FN_WARNING && *event && pairs[0]);
     carrier.lines++;
 }
 
@@ -80,7 +80,7 @@ carrier_set_up (rebalancer_squeeze_t compress)
                                      .batch_max = BATCH_MAX,
                                      .compress = compress,
                                      .status = &carrier.status,
-                                     .note = { s_line, NULL } };
+                                     .logger = { s_line, NULL } };
     buf_t why = BUF_INIT;
     carrier.streams[0] = migration_channel_new (0, inproc); // Before it is there
     carrier.actor = actor_new (&rebalancer_actor_spec, &args, &why);

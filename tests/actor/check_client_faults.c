@@ -420,11 +420,11 @@ START_TEST (routes_of_a_stranger_are_checked)
     uint32_t partitions = routes->partitions;
 
     for (size_t at = 0; at < sizeof s_bad / sizeof s_bad[0]; at++)
-        ck_assert_msg (!routes_take (s_client, bytes_of (s_bad[at].data, s_bad[at].size)), "%zu", at);
+        ck_assert_msg (!routes_read (s_client, bytes_of (s_bad[at].data, s_bad[at].size)), "%zu", at);
     ck_assert_uint_eq (routes->partitions, partitions);
 
     //  Owners that do not exist, and endpoints that must not be connected to: the router
-    ck_assert (routes_take (s_client, bytes_of ("\x83\xaapartitions\x02\xa9"
+    ck_assert (routes_read (s_client, bytes_of ("\x83\xaapartitions\x02\xa9"
                                                 "endpoints\x92\xaainproc://x\xa6"
                                                 "tcp://\xa6owners\xc4\x04\0\0\0\7",
                                                 12 + 1 + 1 + 9 + 1 + 11 + 7 + 7 + 2 + 4)));
@@ -448,11 +448,11 @@ START_TEST (a_table_that_is_cut_is_refused)
     for (size_t cut = 0; cut < size; cut++) {
         uint8_t *exact = malloc (cut + 1); // So that a sanitizer sees the end
         memcpy (exact + 1, tree, cut);
-        ck_assert (!routes_take (s_client, bytes_of (exact + 1, cut)));
+        ck_assert (!routes_read (s_client, bytes_of (exact + 1, cut)));
         free (exact);
     }
 
-    ck_assert (routes_take (s_client, bytes_of (tree, size)));
+    ck_assert (routes_read (s_client, bytes_of (tree, size)));
     free (tree);
 }
 END_TEST

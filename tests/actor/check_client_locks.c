@@ -230,14 +230,14 @@ START_TEST (what_was_given_up_in_doubt_is_asked_about_and_given_back)
         if (client->pending.slots[at] && client->pending.slots[at]->waits)
             item = client->pending.slots[at];
     ck_assert_ptr_nonnull (item);
-    future_forsake (client, item);
-    ck_assert_uint_eq (client->forsaken, 1);
+    future_give_up (client, item);
+    ck_assert_uint_eq (client->abandoned, 1);
     ck_assert (zgrid_future_done (future));
     s_give (other, 1, token);
     while (zgrid_client_trylock (other, "m", s_key (1), 0, &later) != ZGRID_OK)
         zgrid_client_process (client);
     ck_assert_uint_gt (later, token + 1);
-    ck_assert_uint_eq (client->forsaken, 0);
+    ck_assert_uint_eq (client->abandoned, 0);
     zgrid_future_destroy (&future);
 }
 END_TEST

@@ -361,14 +361,14 @@ START_TEST (a_push_of_nonsense_names_nobody)
     for (size_t at = 0; at < sizeof s_values / sizeof s_values[0]; at++) {
         mp_reader_t reader = mp_of (bytes_of (s_values[at].data, s_values[at].size));
         char *before = one_client->routes.routers;
-        routes_take_routers (one_client, &reader, UINT64_MAX);
+        routes_read_routers (one_client, &reader, UINT64_MAX);
         ck_assert_ptr_eq (one_client->routes.routers, before);
     }
     mp_reader_t older = mp_of (bytes_of ("\221\252tcp://a:10", 12));
     mp_reader_t newer = older;
-    routes_take_routers (one_client, &older, one_client->routes.epoch);
+    routes_read_routers (one_client, &older, one_client->routes.epoch);
     ck_assert_str_ne (one_client->routes.routers, "tcp://a:10");
-    routes_take_routers (one_client, &newer, one_client->routes.epoch + 1);
+    routes_read_routers (one_client, &newer, one_client->routes.epoch + 1);
     ck_assert_str_eq (one_client->routes.routers, "tcp://a:10");
 }
 END_TEST

@@ -36,12 +36,12 @@ static rig_t s_rig;
 
 //  Called on the actor's thread.
 static void
-s_line (void *arg, note_level_t level, const char *event, const char *const *pairs)
+s_line (void *arg, log_fn_level_t level, const char *event, const char *const *pairs)
 {
     (void) arg;
     if (strcmp (event, "requests do not reach a member") == 0)
         return;
-    assert (level == NOTE_WARNING && strcmp (event, "peer messages refused") == 0 && pairs[7] && !pairs[8]);
+    assert (level == LOG_FN_WARNING && strcmp (event, "peer messages refused") == 0 && pairs[7] && !pairs[8]);
     assert (strcmp (pairs[1], "router") == 0 && strcmp (pairs[7], "127.0.0.1") == 0);
     atomic_fetch_add (&s_rig.lines, 1);
 }
@@ -70,7 +70,7 @@ s_start (uint32_t actors)
                                  .beacon_inproc = "inproc://test-beacon",
                                  .reach = &s_rig.reach,
                                  .info = &info,
-                                 .note = { s_line, NULL } };
+                                 .logger = { s_line, NULL } };
     buf_t why = BUF_INIT;
     s_rig.actor = actor_new (&router_actor_spec, &args, &why);
     ck_assert_msg (s_rig.actor != NULL, "%.*s", (int) why.size, (const char *) why.data);

@@ -120,10 +120,10 @@ END_TEST
 static char s_line[512];
 
 static void
-s_write (void *arg, note_level_t level, const char *event, const char *const *pairs)
+s_write (void *arg, log_fn_level_t level, const char *event, const char *const *pairs)
 {
     unsigned *lines = arg;
-    ck_assert (level == NOTE_WARNING && pairs[7] && !pairs[8]);
+    ck_assert (level == LOG_FN_WARNING && pairs[7] && !pairs[8]);
     snprintf (s_line, sizeof s_line, "%s: %s %s, %s, %s", event, pairs[1], pairs[3], pairs[5], pairs[7]);
     ++*lines;
 }
@@ -132,24 +132,24 @@ START_TEST (refusals_are_added_up)
 {
     unsigned lines = 0;
     reject_log_t reject_log = { .count = 0 };
-    log_fn_t note = { s_write, &lines };
-    ck_assert_uint_eq (reject_log_turn (&reject_log, &note, "me", 1000), UINT64_MAX);
+    log_fn_t logger = { s_write, &lines };
+    ck_assert_uint_eq (reject_log_turn (&reject_log, &logger, "me", 1000), UINT64_MAX);
     ck_assert_uint_eq (lines, 0);
     reject_log_add (&reject_log, 1, "first", NULL, 0);
-    ck_assert_uint_eq (reject_log_turn (&reject_log, &note, "me", 1000), UINT64_MAX);
+    ck_assert_uint_eq (reject_log_turn (&reject_log, &logger, "me", 1000), UINT64_MAX);
     ck_assert_uint_eq (lines, 1);
     ck_assert_str_eq (s_line, "peer messages refused: me 1, first, ");
     for (unsigned count = 0; count < 1000; count++) {
         reject_log_add (&reject_log, 2, "again", "192.0.2.1", count);
-        ck_assert_uint_eq (reject_log_turn (&reject_log, &note, "me", 1001 + count),
+        ck_assert_uint_eq (reject_log_turn (&reject_log, &logger, "me", 1001 + count),
                            REJECT_LOG_MS - 1 - count);
     }
     ck_assert_uint_eq (lines, 1);
-    ck_assert_uint_eq (reject_log_turn (&reject_log, &note, "me", 1000 + REJECT_LOG_MS), UINT64_MAX);
+    ck_assert_uint_eq (reject_log_turn (&reject_log, &logger, "me", 1000 + REJECT_LOG_MS), UINT64_MAX);
     ck_assert_uint_eq (lines, 2);
     ck_assert_str_eq (s_line,
                       "peer messages refused: me 2000, again, 192.0.2.1, says member 00000000000003e7");
-    ck_assert_uint_eq (reject_log_turn (&reject_log, &note, "me", 9 * REJECT_LOG_MS), UINT64_MAX);
+    ck_assert_uint_eq (reject_log_turn (&reject_log, &logger, "me", 9 * REJECT_LOG_MS), UINT64_MAX);
     ck_assert_uint_eq (lines, 2);
 }
 END_TEST

@@ -15,10 +15,10 @@ static multipart_t s_frames;
 static buf_t s_body;
 
 static void
-s_line (void *arg, note_level_t level, const char *event, const char *const *pairs)
+s_line (void *arg, log_fn_level_t level, const char *event, const char *const *pairs)
 {
     (void) arg;
-    ck_assert (level == NOTE_WARNING && *event && pairs[0]);
+    ck_assert (level == LOG_FN_WARNING && *event && pairs[0]);
 }
 
 void
@@ -34,7 +34,7 @@ pubsubs_set_up (void)
                                            .subscriptions_max = 10000,
                                            .names_max = 4 << 20,
                                            .seed = { 1 },
-                                           .note = { s_line, NULL } };
+                                           .logger = { s_line, NULL } };
 }
 
 static char *

@@ -20,11 +20,11 @@ s_ask_actor (const char *command)
 
 //  Called on the actor's thread.
 static void
-s_line (void *arg, note_level_t level, const char *event, const char *const *pairs)
+s_line (void *arg, log_fn_level_t level, const char *event, const char *const *pairs)
 {
     buf_t line = BUF_INIT;
     (void) arg;
-    assert (level <= NOTE_INFO);
+    assert (level <= LOG_FN_INFO);
     buf_add (&line, event, strlen (event));
     for (size_t at = 0; pairs[at]; at++) {
         buf_add (&line, at % 2 ? "=" : " ", 1);
@@ -91,7 +91,7 @@ stage_set_up (void)
                                   .lease = &stage.lease,
                                   .info = &info,
                                   .events_inproc = events,
-                                  .note = { s_line, NULL } };
+                                  .logger = { s_line, NULL } };
     buf_t why = BUF_INIT;
     stage.actor = actor_new (&storage_actor_spec, &args, &why);
     ck_assert_msg (stage.actor != NULL, "%.*s", (int) why.size, (const char *) why.data);

@@ -33,10 +33,10 @@ s_serve (bytes_t input, size_t piece, buf_t *said)
         http_connection_read (client, some);
         at += some;
         while ((asked = http_take (http))) {
-            assert (asked == client && http_asked (client)->path.data[0] == '/');
-            http_answer (
-                client,
-                &(http_answer_t) { .status = 200, .type = "text/plain", .body = http_asked (client)->path });
+            assert (asked == client && http_request_of (client)->path.data[0] == '/');
+            http_answer (client, &(http_answer_t) { .status = 200,
+                                                    .type = "text/plain",
+                                                    .body = http_request_of (client)->path });
             s_take (client, said);
         }
         s_take (client, said);

@@ -272,18 +272,19 @@ s_play_storage (grid_t *self, grid_node_t *node)
         if (part.learner) {
             const grid_node_t *learner = s_node (self, part.learner);
             if (s_reachable (self, learner))
-                cluster_ask (node->cluster, learner->full ? PEER_DROP_LEARNER : PEER_JOIN, partition,
-                             part.epoch, part.learner, self->now);
+                cluster_request (node->cluster, learner->full ? PEER_DROP_LEARNER : PEER_JOIN, partition,
+                                 part.epoch, part.learner, self->now);
             continue;
         }
         for (unsigned rep = 0; rep < part.reps_count; rep++) {
             grid_node_t *other = s_node (self, part.reps[rep]);
             if (!s_reachable (self, other) && other != node)
-                cluster_ask (node->cluster, PEER_RECONF, partition, part.epoch, part.reps[rep], self->now);
+                cluster_request (node->cluster, PEER_RECONF, partition, part.epoch, part.reps[rep],
+                                 self->now);
         }
         if (node->sealed[partition] == part.epoch)
-            cluster_ask (node->cluster, PEER_HANDOVER, partition, part.epoch, node->heirs[partition],
-                         self->now);
+            cluster_request (node->cluster, PEER_HANDOVER, partition, part.epoch, node->heirs[partition],
+                             self->now);
     }
 }
 

@@ -122,7 +122,7 @@ model_size (model_t *self, moment_t moment)
 //  Whole maps
 
 static bool
-s_concerns (model_t *self, const ask_t *ask, const item_t *item)
+s_concerns (model_t *self, const coordinator_request_t *ask, const item_t *item)
 {
     return bytes_equal (item->map, ask->map)
            && (!(ask->options.given & OPT_partition)
@@ -131,7 +131,7 @@ s_concerns (model_t *self, const ask_t *ask, const item_t *item)
 
 //  SIZE and DESTROY. The caller asks one actor that has everything, or names the partition.
 static const char *
-s_count (model_t *self, const ask_t *ask, const answer_t *answer)
+s_count (model_t *self, const coordinator_request_t *ask, const answer_t *answer)
 {
     if ((ask->options.given & OPT_partition) && ask->options.partition >= self->limits.partitions)
         return answer->status == ZGRID_MALFORMED ? NULL : "a partition that does not exist";
@@ -152,7 +152,7 @@ s_count (model_t *self, const ask_t *ask, const answer_t *answer)
 
 //  One page from the beginning: only keys that are there, none twice.
 static const char *
-s_page (model_t *self, const ask_t *ask, const answer_t *answer)
+s_page (model_t *self, const coordinator_request_t *ask, const answer_t *answer)
 {
     const options_t *options = &ask->options;
     bool wrong = ((options->given & OPT_partition) && options->partition >= self->limits.partitions)
@@ -199,7 +199,8 @@ s_is_name (bytes_t name)
 }
 
 static const char *
-s_compare (model_t *self, const ask_t *ask, const expected_t *expected, const answer_t *answer)
+s_compare (model_t *self, const coordinator_request_t *ask, const expected_t *expected,
+           const answer_t *answer)
 {
     if (answer->status != expected->status)
         return "the status";
@@ -222,7 +223,7 @@ s_compare (model_t *self, const ask_t *ask, const expected_t *expected, const an
 }
 
 const char *
-model_check (model_t *self, const ask_t *ask, moment_t moment, const answer_t *answer)
+model_check (model_t *self, const coordinator_request_t *ask, moment_t moment, const answer_t *answer)
 {
     static expected_t expected;
     s_expire (self, moment);
@@ -298,7 +299,7 @@ s_whole_scan (model_t *self, rig_t *rig, bytes_t map)
 {
     model_scan_begin (self, map, rig->moment);
     for (uint32_t actor = 0; actor < rig->actors; actor++) {
-        ask_t ask = { .op = OP_SCAN, .map = map, .options = { .given = OPT_withvalues } };
+        coordinator_request_t ask = { .op = OP_SCAN, .map = map, .options = { .given = OPT_withvalues } };
         do {
             answer_t page = rig_ask_at (rig, actor, &ask);
             const char *wrong = model_scan_page (self, &page, true, rig->moment);
@@ -317,11 +318,11 @@ model_compare (model_t *self, rig_t *rig, bool settled)
     uint64_t live = 0;
     s_expire (self, rig->moment);
     for (item_t *item = self->items; item; item = item->next, live++) {
-        ask_t ask = { .op = OP_GET,
-                      .map = item->map,
-                      .key = item->key,
-                      .has_key = true,
-                      .options = { .given = OPT_withttl } };
+        coordinator_request_t ask = { .op = OP_GET,
+                                      .map = item->map,
+                                      .key = item->key,
+                                      .has_key = true,
+                                      .options = { .given = OPT_withttl } };
         answer_t answer = rig_ask (rig, &ask);
         const char *wrong = model_check (self, &ask, rig->moment, &answer);
         if (wrong)

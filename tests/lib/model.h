@@ -21,7 +21,7 @@ void
 
 //  Executes the request and compares. NULL, or what is wrong with the answer.
 const char *
-    model_check (model_t *self, const ask_t *ask, moment_t moment, const answer_t *answer);
+    model_check (model_t *self, const coordinator_request_t *ask, moment_t moment, const answer_t *answer);
 
 //  Compares everything: each key by GET with its TTL, sizes, and a scan of every map. NULL, or what
 //  is wrong. settled: nothing that has expired may be left (rig_settle).

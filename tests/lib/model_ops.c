@@ -24,7 +24,8 @@ s_fail (expected_t *expected, unsigned status)
 
 //  Deadline that the options ask for. past: it is over.
 static unsigned
-s_deadline (const ask_t *ask, moment_t moment, uint64_t otherwise, uint64_t *deadline, bool *past)
+s_deadline (const coordinator_request_t *ask, moment_t moment, uint64_t otherwise, uint64_t *deadline,
+            bool *past)
 {
     uint32_t given = ask->options.given;
     long double time = (long double) ask->options.time;
@@ -83,8 +84,8 @@ s_real (value_t value, long double *number)
 
 //  Writes the value of the request's key, or removes it if its time is over.
 static void
-s_write (model_t *self, const ask_t *ask, item_t *item, bytes_t value, uint64_t deadline, bool past,
-         expected_t *expected)
+s_write (model_t *self, const coordinator_request_t *ask, item_t *item, bytes_t value, uint64_t deadline,
+         bool past, expected_t *expected)
 {
     uint64_t most = self->limits.value_max;
     if (value.size > most) {
@@ -118,7 +119,7 @@ s_write (model_t *self, const ask_t *ask, item_t *item, bytes_t value, uint64_t 
 
 //  ifversion and ifeq.
 static bool
-s_holds (const ask_t *ask, const item_t *item)
+s_holds (const coordinator_request_t *ask, const item_t *item)
 {
     const options_t *options = &ask->options;
     if ((options->given & OPT_ifversion) && options->ifversion != (item ? item->version : 0))
@@ -147,7 +148,7 @@ s_shown (model_t *self, const item_t *item)
 }
 
 static void
-s_put (model_t *self, const ask_t *ask, item_t *item, moment_t moment, expected_t *expected)
+s_put (model_t *self, const coordinator_request_t *ask, item_t *item, moment_t moment, expected_t *expected)
 {
     uint32_t given = ask->options.given;
     uint64_t deadline, present = item ? item->deadline : 0;
@@ -190,7 +191,8 @@ s_put (model_t *self, const ask_t *ask, item_t *item, moment_t moment, expected_
 }
 
 static void
-s_append (model_t *self, const ask_t *ask, item_t *item, moment_t moment, expected_t *expected)
+s_append (model_t *self, const coordinator_request_t *ask, item_t *item, moment_t moment,
+          expected_t *expected)
 {
     uint64_t deadline;
     bool past;
@@ -208,7 +210,7 @@ s_append (model_t *self, const ask_t *ask, item_t *item, moment_t moment, expect
 }
 
 static void
-s_store_number (model_t *self, const ask_t *ask, item_t *item, moment_t moment, value_t reply,
+s_store_number (model_t *self, const coordinator_request_t *ask, item_t *item, moment_t moment, value_t reply,
                 expected_t *expected)
 {
     uint64_t deadline;
@@ -223,7 +225,7 @@ s_store_number (model_t *self, const ask_t *ask, item_t *item, moment_t moment, 
 }
 
 static value_t
-s_start (const ask_t *ask, const item_t *item)
+s_start (const coordinator_request_t *ask, const item_t *item)
 {
     return item                                 ? value_bytes (item->value)
            : (ask->options.given & OPT_initial) ? ask->options.initial
@@ -231,7 +233,7 @@ s_start (const ask_t *ask, const item_t *item)
 }
 
 static void
-s_incr (model_t *self, const ask_t *ask, item_t *item, moment_t moment, expected_t *expected)
+s_incr (model_t *self, const coordinator_request_t *ask, item_t *item, moment_t moment, expected_t *expected)
 {
     int64_t delta = 1, number;
     if (ask->value.kind != VALUE_NIL && !s_whole (ask->value, &delta)) {
@@ -252,7 +254,8 @@ s_incr (model_t *self, const ask_t *ask, item_t *item, moment_t moment, expected
 }
 
 static void
-s_incr_float (model_t *self, const ask_t *ask, item_t *item, moment_t moment, expected_t *expected)
+s_incr_float (model_t *self, const coordinator_request_t *ask, item_t *item, moment_t moment,
+              expected_t *expected)
 {
     long double delta, number;
     if (!s_real (ask->value, &delta)) {
@@ -280,7 +283,8 @@ s_incr_float (model_t *self, const ask_t *ask, item_t *item, moment_t moment, ex
 }
 
 static void
-s_expire_at (model_t *self, const ask_t *ask, item_t *item, moment_t moment, expected_t *expected)
+s_expire_at (model_t *self, const coordinator_request_t *ask, item_t *item, moment_t moment,
+             expected_t *expected)
 {
     int64_t number;
     if (!s_whole (ask->value, &number)) {
@@ -319,7 +323,7 @@ s_expire_at (model_t *self, const ask_t *ask, item_t *item, moment_t moment, exp
 
 //  DEL, GETDEL
 static void
-s_delete (model_t *self, const ask_t *ask, item_t *item, expected_t *expected)
+s_delete (model_t *self, const coordinator_request_t *ask, item_t *item, expected_t *expected)
 {
     if (!item) {
         s_fail (expected, ZGRID_NOTFOUND);
@@ -338,7 +342,7 @@ s_delete (model_t *self, const ask_t *ask, item_t *item, expected_t *expected)
 
 //  GET, EXISTS, TTL, TOUCH, PERSIST
 static void
-s_look (model_t *self, const ask_t *ask, item_t *item, moment_t moment, expected_t *expected)
+s_look (model_t *self, const coordinator_request_t *ask, item_t *item, moment_t moment, expected_t *expected)
 {
     if (!item) {
         s_fail (expected, ZGRID_NOTFOUND);
@@ -361,7 +365,7 @@ s_look (model_t *self, const ask_t *ask, item_t *item, moment_t moment, expected
 }
 
 void
-model_run (model_t *self, const ask_t *ask, moment_t moment, expected_t *expected)
+model_run (model_t *self, const coordinator_request_t *ask, moment_t moment, expected_t *expected)
 {
     item_t *item = model_find (self, ask->map, ask->key);
     switch (ask->op) {

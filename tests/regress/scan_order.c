@@ -32,7 +32,7 @@ s_load (const hash_secret_t *secret, const s_key_t *keys)
     store_t *store = store_new (&pool);
     uint64_t probes = 0;
     for (int at = 0; at < S_COUNT; at++) {
-        place_t place = store_find (store, keys[at].hash, bytes_str (keys[at].key));
+        lookup_t place = store_find (store, keys[at].hash, bytes_str (keys[at].key));
         assert (!place.entry);
         assert (store_set (store, &place, bytes_str ("v"), bytes_of (NULL, 0), 1, 0, 0));
         probes += index_probes (&store->index, keys[at].hash);

@@ -399,7 +399,7 @@ process_kill (process_t *self, uint64_t again_after)
 void
 process_ask (process_t *self, peer_type_t what, uint32_t partition, uint64_t epoch, node_id_t node)
 {
-    cluster_ask (self->cluster, what, partition, epoch, node, process_local (self));
+    cluster_request (self->cluster, what, partition, epoch, node, process_local (self));
     s_after (self);
 }
 

@@ -61,18 +61,18 @@ START_TEST (an_alarm_is_told_now_and_then_and_when_it_is_over)
     const alarm_t *alarm = s_of (&alarms, FINDING_MEMORY);
     alarm_voice_t voice = { .unsaid = 0 };
     uint64_t next = UINT64_MAX;
-    ck_assert_int_eq (alarm_say (&voice, alarm, 1000, &next), ALARM_SILENT);
+    ck_assert_int_eq (alarm_report (&voice, alarm, 1000, &next), ALARM_SILENT);
     alarms_raise (&alarms, FINDING_MEMORY, 90, 100, bytes_of (NULL, 0), 1000);
     alarms_stand (&alarms, FINDING_MEMORY, true);
     voice.unsaid = 1;
-    ck_assert_int_eq (alarm_say (&voice, alarm, 1000, &next), ALARM_HAPPENED);
+    ck_assert_int_eq (alarm_report (&voice, alarm, 1000, &next), ALARM_HAPPENED);
     voice.unsaid = 5; // The caller has told, and it went on
-    ck_assert_int_eq (alarm_say (&voice, alarm, 2000, &next), ALARM_SILENT);
+    ck_assert_int_eq (alarm_report (&voice, alarm, 2000, &next), ALARM_SILENT);
     ck_assert_uint_eq (next, ALARM_SAY_MS - 1000);
     alarms_stand (&alarms, FINDING_MEMORY, false);
-    ck_assert_int_eq (alarm_say (&voice, alarm, 3000, &next), ALARM_SILENT);
-    ck_assert_int_eq (alarm_say (&voice, alarm, 1000 + ALARM_SAY_MS, &next), ALARM_OVER);
-    ck_assert_int_eq (alarm_say (&voice, alarm, 90000, &next), ALARM_SILENT);
+    ck_assert_int_eq (alarm_report (&voice, alarm, 3000, &next), ALARM_SILENT);
+    ck_assert_int_eq (alarm_report (&voice, alarm, 1000 + ALARM_SAY_MS, &next), ALARM_OVER);
+    ck_assert_int_eq (alarm_report (&voice, alarm, 90000, &next), ALARM_SILENT);
 }
 END_TEST
 
@@ -111,7 +111,7 @@ START_TEST (a_full_node_says_so_until_there_is_room)
     rig_pass (&rig, 5000);
     ck_assert (!s_is_on (&rig, FINDING_MEMORY));
 
-    ask_t ask = rig_words (OP_PUT, "key", "value", "");
+    coordinator_request_t ask = rig_words (OP_PUT, "key", "value", "");
     ask.map = bytes_str ("another");
     ck_assert_uint_eq (rig_ask (&rig, &ask).status, ZGRID_TOOBIG);
     ck_assert (s_is_on (&rig, FINDING_MAPS));

@@ -182,8 +182,9 @@ START_TEST (a_primary_that_is_heard_and_hears_nobody_is_replaced)
         for (uint32_t partition = 0; partition < view->partitions; partition++)
             for (unsigned rep = 0; rep < view->parts[partition].reps_count; rep++)
                 if (view->parts[partition].reps[rep] != grid_id (&s_grid, s_victim))
-                    cluster_ask (s_grid.nodes[s_victim].cluster, PEER_RECONF, partition,
-                                 view->parts[partition].epoch, view->parts[partition].reps[rep], s_grid.now);
+                    cluster_request (s_grid.nodes[s_victim].cluster, PEER_RECONF, partition,
+                                     view->parts[partition].epoch, view->parts[partition].reps[rep],
+                                     s_grid.now);
         grid_run (&s_grid, 50);
     }
     uint64_t took = grid_until (&s_grid, 6000, s_not_its_primary);
@@ -358,15 +359,15 @@ START_TEST (requests_of_an_older_epoch_change_nothing)
     unsigned primary = grid_number (&s_grid, part.primary);
     node_id_t backup = part.reps[0] == part.primary ? part.reps[1] : part.reps[0];
 
-    cluster_ask (s_grid.nodes[primary].cluster, PEER_HANDOVER, 0, part.epoch + 1, backup, s_grid.now);
-    cluster_ask (s_grid.nodes[primary].cluster, PEER_JOIN, 0, part.epoch, backup, s_grid.now);
-    cluster_ask (s_grid.nodes[grid_number (&s_grid, backup)].cluster, PEER_HANDOVER, 0, part.epoch, backup,
-                 s_grid.now);
+    cluster_request (s_grid.nodes[primary].cluster, PEER_HANDOVER, 0, part.epoch + 1, backup, s_grid.now);
+    cluster_request (s_grid.nodes[primary].cluster, PEER_JOIN, 0, part.epoch, backup, s_grid.now);
+    cluster_request (s_grid.nodes[grid_number (&s_grid, backup)].cluster, PEER_HANDOVER, 0, part.epoch,
+                     backup, s_grid.now);
     grid_run (&s_grid, 500);
     ck_assert_uint_eq (grid_view (&s_grid)->version, version);
 
-    cluster_ask (s_grid.nodes[primary].cluster, PEER_HANDOVER, 0, part.epoch, backup, s_grid.now);
-    cluster_ask (s_grid.nodes[primary].cluster, PEER_HANDOVER, 0, part.epoch, backup, s_grid.now);
+    cluster_request (s_grid.nodes[primary].cluster, PEER_HANDOVER, 0, part.epoch, backup, s_grid.now);
+    cluster_request (s_grid.nodes[primary].cluster, PEER_HANDOVER, 0, part.epoch, backup, s_grid.now);
     grid_run (&s_grid, 100);
     ck_assert_uint_eq (grid_view (&s_grid)->parts[0].epoch, part.epoch + 1);
     ck_assert_uint_eq (grid_view (&s_grid)->parts[0].primary, backup);
@@ -381,16 +382,16 @@ START_TEST (a_primary_that_cannot_go_on_is_relieved_by_another_copy)
     grid_run (&s_grid, 500);
     const part_t part = grid_view (&s_grid)->parts[0];
     node_id_t backup = part.reps[0] == part.primary ? part.reps[1] : part.reps[0];
-    cluster_ask (s_grid.nodes[grid_number (&s_grid, part.primary)].cluster, PEER_RECONF, 0, part.epoch,
-                 part.primary, s_grid.now);
+    cluster_request (s_grid.nodes[grid_number (&s_grid, part.primary)].cluster, PEER_RECONF, 0, part.epoch,
+                     part.primary, s_grid.now);
     grid_run (&s_grid, 100);
     const part_t *now = &grid_view (&s_grid)->parts[0];
     ck_assert_uint_eq (now->primary, backup);
     ck_assert (!part_has (now, part.primary));
     //  Without another copy it goes on itself, in a new epoch
     uint64_t epoch = now->epoch;
-    cluster_ask (s_grid.nodes[grid_number (&s_grid, backup)].cluster, PEER_RECONF, 0, epoch, backup,
-                 s_grid.now);
+    cluster_request (s_grid.nodes[grid_number (&s_grid, backup)].cluster, PEER_RECONF, 0, epoch, backup,
+                     s_grid.now);
     grid_run (&s_grid, 100);
     ck_assert_uint_eq (grid_view (&s_grid)->parts[0].primary, backup);
     ck_assert_uint_gt (grid_view (&s_grid)->parts[0].epoch, epoch);

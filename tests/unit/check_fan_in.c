@@ -42,13 +42,13 @@ s_number (uint64_t id, int64_t number)
 }
 
 static void
-s_stats (void *arg, const stats_t *sum, const stats_t *parts, stats_table_t *sheet, buf_t *out)
+s_stats (void *arg, const stats_t *sum, const stats_t *parts, stats_table_t *table, buf_t *out)
 {
     (void) arg;
     (void) parts;
-    if (sheet) {
+    if (table) {
         wire_add_map (out, STATS_TABLE_PAIRS);
-        stats_table_encode (sheet, out);
+        stats_table_encode (table, out);
         return;
     }
     wire_add_map (out, STATS_FIELDS);
@@ -73,9 +73,9 @@ START_TEST (sums_add_up_when_all_have_answered)
         ticket_expect (ticket, actor);
     uint64_t id = ticket_id (ticket);
 
-    ck_assert_ptr_null (fan_in_take (s_gather, id, 0, s_number (9, 10)));
-    ck_assert_ptr_null (fan_in_take (s_gather, id, 2, s_number (9, 5)));
-    ck_assert_ptr_eq (fan_in_take (s_gather, id, 1, s_number (9, 1)), ticket);
+    ck_assert_ptr_null (fan_in_receive (s_gather, id, 0, s_number (9, 10)));
+    ck_assert_ptr_null (fan_in_receive (s_gather, id, 2, s_number (9, 5)));
+    ck_assert_ptr_eq (fan_in_receive (s_gather, id, 1, s_number (9, 1)), ticket);
     ticket_finish (ticket, s_stats, NULL);
 
     reply_t reply = s_first (ticket);
@@ -93,8 +93,8 @@ START_TEST (a_missing_actor_makes_the_answer_partial_and_names_its_partitions)
     ck_assert (ticket_add_sum (ticket, 9, OP_DESTROY, 0));
     for (uint32_t actor = 0; actor < 3; actor++)
         ticket_expect (ticket, actor);
-    fan_in_take (s_gather, ticket_id (ticket), 0, s_number (9, 10));
-    fan_in_take (s_gather, ticket_id (ticket), 2, s_number (9, 3));
+    fan_in_receive (s_gather, ticket_id (ticket), 0, s_number (9, 10));
+    fan_in_receive (s_gather, ticket_id (ticket), 2, s_number (9, 3));
     ck_assert_ptr_null (fan_in_expired (s_gather, 4999));
     ck_assert_ptr_eq (fan_in_expired (s_gather, 5000), ticket);
     ticket_finish (ticket, s_stats, NULL);
@@ -119,7 +119,7 @@ START_TEST (a_scan_goes_on_with_the_next_actor)
         buf_reset (&s_body);
         wire_begin (&s_body);
         wire_reply_array (&s_body, 4, 0, bytes_of (NULL, 0), &end);
-        ck_assert_ptr_eq (fan_in_take (s_gather, ticket_id (ticket), actor, buf_bytes (&s_body)), ticket);
+        ck_assert_ptr_eq (fan_in_receive (s_gather, ticket_id (ticket), actor, buf_bytes (&s_body)), ticket);
         ticket_finish (ticket, s_stats, NULL);
         meta_t meta;
         ck_assert (meta_decode (s_first (ticket).meta, &meta));
@@ -135,8 +135,8 @@ START_TEST (other_records_pass_through_as_they_are)
     ticket_t *ticket = s_open ();
     ticket_expect (ticket, 0);
     ticket_expect (ticket, 1);
-    fan_in_take (s_gather, ticket_id (ticket), 0, s_number (1, 7));
-    ck_assert_ptr_eq (fan_in_take (s_gather, ticket_id (ticket), 1, s_number (2, 8)), ticket);
+    fan_in_receive (s_gather, ticket_id (ticket), 0, s_number (1, 7));
+    ck_assert_ptr_eq (fan_in_receive (s_gather, ticket_id (ticket), 1, s_number (2, 8)), ticket);
     ticket_finish (ticket, s_stats, NULL);
     mp_reader_t reader = mp_of (buf_bytes (ticket_replies (ticket)));
     reply_t reply;
@@ -162,7 +162,7 @@ START_TEST (statistics_add_up_field_by_field)
         wire_begin (&s_body);
         wire_reply (&s_body, 5, ZGRID_OK, (value_t) { .kind = VALUE_TREE, .bytes = buf_bytes (&tree) }, 0,
                     NULL);
-        fan_in_take (s_gather, ticket_id (ticket), actor, buf_bytes (&s_body));
+        fan_in_receive (s_gather, ticket_id (ticket), actor, buf_bytes (&s_body));
         buf_clear (&tree);
     }
     ticket_finish (ticket, s_stats, NULL);
@@ -179,30 +179,30 @@ START_TEST (tables_of_statistics_add_up_row_by_row)
 {
     for (int broken = 0; broken < 2; broken++) {
         ticket_t *ticket = s_open ();
-        ck_assert (ticket_add_stats (ticket, 5, SHEET_maps, 0));
+        ck_assert (ticket_add_stats (ticket, 5, TABLE_maps, 0));
         for (uint32_t actor = 0; actor < 3; actor++) {
             ticket_expect (ticket, actor);
-            stats_table_t *sheet = stats_table_new (SHEET_maps, 0);
+            stats_table_t *table = stats_table_new (TABLE_maps, 0);
             cell_t cells[STATS_TABLE_COLUMNS_MAX] = {
                 [CELL_maps_map] = { .bytes = bytes_str ("m") }, [CELL_maps_entries] = { .number = actor + 1 }
             };
             buf_t tree = BUF_INIT;
-            ck_assert (stats_table_add (sheet, cells));
+            ck_assert (stats_table_add (table, cells));
             wire_add_map (&tree, broken && actor == 2 ? 0 : STATS_TABLE_PAIRS);
             if (!broken || actor < 2)
-                stats_table_encode (sheet, &tree);
+                stats_table_encode (table, &tree);
             buf_reset (&s_body);
             wire_begin (&s_body);
             wire_reply (&s_body, 5, ZGRID_OK, (value_t) { .kind = VALUE_TREE, .bytes = buf_bytes (&tree) }, 0,
                         NULL);
-            fan_in_take (s_gather, ticket_id (ticket), actor, buf_bytes (&s_body));
+            fan_in_receive (s_gather, ticket_id (ticket), actor, buf_bytes (&s_body));
             buf_clear (&tree);
-            stats_table_destroy (&sheet);
+            stats_table_destroy (&table);
         }
         ticket_finish (ticket, s_stats, NULL);
         reply_t reply = s_first (ticket);
         ck_assert_uint_eq (reply.status, broken ? ZGRID_NOMEM : ZGRID_OK);
-        stats_table_t *whole = stats_table_new (SHEET_maps, 0);
+        stats_table_t *whole = stats_table_new (TABLE_maps, 0);
         if (!broken) {
             ck_assert (stats_table_merge (whole, reply.value.bytes));
             ck_assert_uint_eq (stats_table_settle (whole), 1);
@@ -231,7 +231,7 @@ END_TEST
 
 START_TEST (answers_to_unknown_tickets_are_passed_over)
 {
-    ck_assert_ptr_null (fan_in_take (s_gather, 77, 0, s_number (1, 1)));
+    ck_assert_ptr_null (fan_in_receive (s_gather, 77, 0, s_number (1, 1)));
 }
 END_TEST
 
@@ -303,12 +303,12 @@ START_TEST (a_refusal_keeps_its_sentence)
     for (uint32_t actor = 0; actor < 3; actor++)
         ticket_expect (ticket, actor);
     uint64_t id = ticket_id (ticket);
-    fan_in_take (s_gather, id, 0, s_number (9, 10));
+    fan_in_receive (s_gather, id, 0, s_number (9, 10));
     for (uint32_t actor = 1; actor < 3; actor++) {
         buf_reset (&s_body);
         wire_begin (&s_body);
         wire_reply_error (&s_body, 9, ZGRID_BUSY, actor == 1 ? "the first" : "the second");
-        fan_in_take (s_gather, id, actor, buf_bytes (&s_body));
+        fan_in_receive (s_gather, id, actor, buf_bytes (&s_body));
     }
     ticket_finish (ticket, s_stats, NULL);
     reply_t reply = s_first (ticket);

@@ -33,7 +33,7 @@ END_TEST
 static char s_said[512];
 
 static void
-s_line (void *arg, note_level_t level, const char *event, const char *const *pairs)
+s_line (void *arg, log_fn_level_t level, const char *event, const char *const *pairs)
 {
     (void) arg;
     (void) level;

@@ -198,7 +198,7 @@ START_TEST (maps_that_refuse_writes_are_named)
     s_look (true, false);
     finding_t finding = s_last[FINDING_MIN_SYNC];
     finding.map = s_view->maps[0].name; // That of the view which was looked at is gone
-    finding_say (&finding, s_view, &text);
+    finding_describe (&finding, s_view, &text);
     buf_add (&text, "", 1);
     ck_assert_str_eq (
         (char *) text.data,

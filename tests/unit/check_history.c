@@ -30,7 +30,7 @@ s_tear_down (void)
 static void
 s_add (uint64_t now)
 {
-    stats_table_t *table = stats_table_new (SHEET_latency, 0);
+    stats_table_t *table = stats_table_new (TABLE_latency, 0);
     buf_t tree = BUF_INIT;
     for (int op = 0; op < 3; op++) {
         cell_t cells[STATS_TABLE_COLUMNS_MAX] = { 0 };

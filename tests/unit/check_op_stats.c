@@ -63,7 +63,7 @@ s_report_page (const char *word, const options_t *options, const char *key)
     bool good;
     const char *why;
     stats_request_t report = s_ask (word, options, key, &good, &why);
-    ck_assert (good && report.kind == STATS_REQUEST_SHEET);
+    ck_assert (good && report.kind == STATS_REQUEST_TABLE);
     stats_table_destroy (&s_sheet);
     s_sheet = stats_table_new (report.which, report.most);
     for (uint32_t actor = 0; actor < s_rig.actors; actor++) {
@@ -99,7 +99,7 @@ s_row (const char *id)
 static void
 s_put (const char *map, const char *key, const char *value)
 {
-    ask_t ask = rig_words (OP_PUT, key, value, "");
+    coordinator_request_t ask = rig_words (OP_PUT, key, value, "");
     ask.map = bytes_str (map);
     ck_assert_uint_eq (rig_ask (&s_rig, &ask).status, ZGRID_OK);
 }
@@ -107,7 +107,7 @@ s_put (const char *map, const char *key, const char *value)
 static unsigned
 s_do (op_t op, const char *map, const char *key)
 {
-    ask_t ask = rig_words (op, key, NULL, "");
+    coordinator_request_t ask = rig_words (op, key, NULL, "");
     ask.map = bytes_str (map);
     return rig_ask (&s_rig, &ask).status;
 }
@@ -123,7 +123,7 @@ START_TEST (words_that_stats_takes)
     s_open (1, 7);
     for (size_t at = 0; at < sizeof words / sizeof words[0]; at++) {
         stats_request_t report = s_ask (words[at], NULL, NULL, &good, &why);
-        ck_assert (good && report.kind == STATS_REQUEST_SHEET
+        ck_assert (good && report.kind == STATS_REQUEST_TABLE
                    && report.which == stats_table_find (bytes_str (words[at])));
     }
     ck_assert (s_ask (NULL, NULL, NULL, &good, &why).kind == STATS_REQUEST_COUNTERS && good);
@@ -527,12 +527,12 @@ START_TEST (without_memory_statistics_are_refused_and_nothing_breaks)
     op_stats_answer (storage_census (s_rig.storage[0]));
     for (size_t at = 0; at < sizeof words / sizeof words[0]; at++) {
         stats_request_t report = s_ask (words[at], NULL, NULL, &good, &why);
-        stats_table_t *sheet = stats_table_new (report.which, 0);
+        stats_table_t *table = stats_table_new (report.which, 0);
         mem_fail_at (1);
-        bool told = storage_report (s_rig.storage[0], sheet, &report, s_rig.moment);
+        bool told = storage_report (s_rig.storage[0], table, &report, s_rig.moment);
         mem_fail_at (0);
         ck_assert_msg (!told, "%s", words[at]);
-        stats_table_destroy (&sheet);
+        stats_table_destroy (&table);
     }
     ck_assert_uint_eq (s_report ("maps"), 1);
 }

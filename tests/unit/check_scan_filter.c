@@ -47,7 +47,7 @@ static const regex_port_t s_port = { s_compile, s_match, s_destroy };
 static bool
 s_takes (scan_filter_t *filter, const char *key)
 {
-    return scan_filter_takes (filter, bytes_str (key));
+    return scan_filter_matches (filter, bytes_str (key));
 }
 
 START_TEST (keys_match_the_glob_and_the_expression)
@@ -112,7 +112,7 @@ END_TEST
 static unsigned
 s_scan (rig_t *rig, const char *options, unsigned *pages, unsigned *status)
 {
-    ask_t ask = rig_words (OP_SCAN, NULL, NULL, options);
+    coordinator_request_t ask = rig_words (OP_SCAN, NULL, NULL, options);
     unsigned keys = 0;
     *pages = 0;
     do {
@@ -170,14 +170,14 @@ START_TEST (no_glob_holds_the_actor)
     for (int at = 0; at < 100; at++) {
         s_key[0] = (char) ('A' + at % 50);
         s_key[1] = (char) ('A' + at / 50);
-        ask_t ask = rig_words (OP_PUT, NULL, "v", "");
+        coordinator_request_t ask = rig_words (OP_PUT, NULL, "v", "");
         ask.key = bytes_of (s_key, sizeof s_key);
         ask.has_key = true;
         ck_assert_uint_eq (rig_ask (&rig, &ask).status, ZGRID_OK);
     }
     memset (s_pattern, 'a', sizeof s_pattern);
     s_pattern[0] = '*';
-    ask_t ask = rig_words (OP_SCAN, NULL, NULL, "count=10000");
+    coordinator_request_t ask = rig_words (OP_SCAN, NULL, NULL, "count=10000");
     ask.options.given |= OPT_match;
     unsigned keys = 0, pages = 0;
     for (int way = 0; way < 2; way++) {

@@ -142,7 +142,7 @@ START_TEST (a_folder_with_a_mistake_leaves_the_old_state)
     ck_assert_ptr_nonnull (ring);
     uint64_t version;
     public_key_t key;
-    const keyring_state_t *before = keyring_take (ring, &version), *present;
+    const keyring_state_t *before = keyring_acquire (ring, &version), *present;
     ck_assert (keys_from_hex (bytes_str (two), key.bytes));
     ck_assert_str_eq (keyring_find (before, key.bytes)->name, "app");
     //  `one` is the public half of `two`, which admits members
@@ -152,7 +152,7 @@ START_TEST (a_folder_with_a_mistake_leaves_the_old_state)
     ck_assert_uint_eq (keyring_version (ring), version);
     s_put ("users", "app nopass\n");
     ck_assert (keyring_reload (ring, &s_why) && keyring_version (ring) > version);
-    present = keyring_take (ring, NULL);
+    present = keyring_acquire (ring, NULL);
     ck_assert_ptr_nonnull (users_find (before->users, bytes_str ("app"))); // Until it is released
     ck_assert_ptr_null (keyring_find (present, before->servers[0].bytes));
     ck_assert_str_ne (before->digest, present->digest);
@@ -171,7 +171,7 @@ s_expect_step (keyring_t *ring, const char *accepts, const char *shows, bool set
     public_key_t key;
     secret_key_t secret;
     ck_assert (keyring_reload (ring, &s_why));
-    const keyring_state_t *state = keyring_take (ring, NULL);
+    const keyring_state_t *state = keyring_acquire (ring, NULL);
     for (char which = '1'; which <= '2'; which++) {
         memset (secret.bytes, which, sizeof secret.bytes);
         keys_public (&secret, &key);

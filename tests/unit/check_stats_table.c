@@ -15,24 +15,24 @@ s_teardown (void)
 }
 
 static bool
-s_add_map (stats_table_t *sheet, const char *name, uint64_t entries)
+s_add_map (stats_table_t *table, const char *name, uint64_t entries)
 {
     cell_t cells[STATS_TABLE_COLUMNS_MAX] = { 0 };
     cells[CELL_maps_map].bytes = bytes_str (name);
     cells[CELL_maps_mode].bytes = bytes_str ("cp");
     cells[CELL_maps_entries].number = entries;
-    return stats_table_add (sheet, cells);
+    return stats_table_add (table, cells);
 }
 
 //  As an answer: a map with a pair that the table is not about.
 static buf_t
-s_encode (stats_table_t *sheet)
+s_encode (stats_table_t *table)
 {
     buf_t out = BUF_INIT;
     wire_add_map (&out, STATS_TABLE_PAIRS + 1);
     wire_add_text (&out, "name");
     wire_add_text (&out, "node 1");
-    stats_table_encode (sheet, &out);
+    stats_table_encode (table, &out);
     ck_assert (!out.failed);
     return out;
 }
@@ -47,8 +47,8 @@ s_assert_map (uint32_t row, const char *name, uint64_t entries)
 
 START_TEST (every_table_has_a_name_columns_and_an_id)
 {
-    ck_assert_int_gt (SHEETS, 0);
-    for (int which = 0; which < SHEETS; which++) {
+    ck_assert_int_gt (STATS_TABLES, 0);
+    for (int which = 0; which < STATS_TABLES; which++) {
         stats_table_info_t info = stats_table_info ((stats_table_id_t) which);
         ck_assert_int_eq (stats_table_find (bytes_str (info.word)), which);
         ck_assert_uint_ge (info.columns_count, 2);
@@ -65,7 +65,7 @@ END_TEST
 
 START_TEST (rows_with_the_same_name_are_added_up)
 {
-    s_sheet = stats_table_new (SHEET_maps, 0);
+    s_sheet = stats_table_new (TABLE_maps, 0);
     ck_assert (s_add_map (s_sheet, "users", 5) && s_add_map (s_sheet, "cars", 1)
                && s_add_map (s_sheet, "users", 7) && s_add_map (s_sheet, "user", 2));
 
@@ -80,8 +80,8 @@ END_TEST
 
 START_TEST (what_was_encoded_is_taken_again)
 {
-    s_sheet = stats_table_new (SHEET_maps, 0);
-    stats_table_t *other = stats_table_new (SHEET_maps, 0);
+    s_sheet = stats_table_new (TABLE_maps, 0);
+    stats_table_t *other = stats_table_new (TABLE_maps, 0);
     ck_assert (s_add_map (s_sheet, "users", 5) && s_add_map (other, "users", 300)
                && s_add_map (other, "caf\xc3\xa9", 70000));
     buf_t encoded = s_encode (other);
@@ -98,7 +98,7 @@ END_TEST
 
 START_TEST (the_largest_rows_stay_when_there_are_too_many)
 {
-    s_sheet = stats_table_new (SHEET_big, 3);
+    s_sheet = stats_table_new (TABLE_big, 3);
     for (uint64_t at = 1; at <= 10; at++) {
         cell_t cells[STATS_TABLE_COLUMNS_MAX] = { 0 };
         cells[CELL_big_tag].number = at;
@@ -117,8 +117,8 @@ END_TEST
 //  One part ends at "m": what the other has behind it is not whole.
 START_TEST (a_page_of_several_parts_ends_where_the_first_of_them_ends)
 {
-    s_sheet = stats_table_new (SHEET_maps, 0);
-    stats_table_t *one = stats_table_new (SHEET_maps, 0), *other = stats_table_new (SHEET_maps, 0);
+    s_sheet = stats_table_new (TABLE_maps, 0);
+    stats_table_t *one = stats_table_new (TABLE_maps, 0), *other = stats_table_new (TABLE_maps, 0);
     ck_assert (s_add_map (one, "a", 1) && s_add_map (one, "m", 1));
     ck_assert (s_add_map (other, "a", 1) && s_add_map (other, "z", 1));
     stats_table_more (one);
@@ -139,7 +139,7 @@ START_TEST (a_page_of_several_parts_ends_where_the_first_of_them_ends)
 END_TEST
 
 static void
-s_add_latency (stats_table_t *sheet, uint64_t from, uint64_t to)
+s_add_latency (stats_table_t *table, uint64_t from, uint64_t to)
 {
     static uint64_t buckets[STATS_TABLE_ROOM];
     histogram_t histogram;
@@ -149,13 +149,13 @@ s_add_latency (stats_table_t *sheet, uint64_t from, uint64_t to)
     cell_t cells[STATS_TABLE_COLUMNS_MAX] = { 0 };
     cells[CELL_latency_op].bytes = bytes_str ("GET");
     cells[CELL_latency_answer].histogram = &histogram;
-    ck_assert (stats_table_add (sheet, cells));
+    ck_assert (stats_table_add (table, cells));
 }
 
 START_TEST (histograms_of_parts_give_those_of_the_whole)
 {
-    stats_table_t *one = stats_table_new (SHEET_latency, 0), *other = stats_table_new (SHEET_latency, 0);
-    s_sheet = stats_table_new (SHEET_latency, 0);
+    stats_table_t *one = stats_table_new (TABLE_latency, 0), *other = stats_table_new (TABLE_latency, 0);
+    s_sheet = stats_table_new (TABLE_latency, 0);
     s_add_latency (one, 1, 5000);
     s_add_latency (other, 5000, 10001);
     buf_t first = s_encode (one), second = s_encode (other);
@@ -182,13 +182,13 @@ END_TEST
 //  Whatever is wrong with it: false, and nothing is read that is not there.
 START_TEST (a_table_that_is_cut_or_changed_does_no_harm)
 {
-    stats_table_t *whole = stats_table_new (SHEET_latency, 0);
+    stats_table_t *whole = stats_table_new (TABLE_latency, 0);
     s_add_latency (whole, 1, 50);
     buf_t encoded = s_encode (whole);
     for (size_t size = 0; size < encoded.size; size++) {
         uint8_t *cut = mem_alloc (size + 1);
         memcpy (cut, encoded.data, size);
-        s_sheet = stats_table_new (SHEET_latency, 0);
+        s_sheet = stats_table_new (TABLE_latency, 0);
         assert (!stats_table_merge (s_sheet, bytes_of (cut, size)));
         stats_table_destroy (&s_sheet);
         mem_free (cut);
@@ -197,7 +197,7 @@ START_TEST (a_table_that_is_cut_or_changed_does_no_harm)
     for (size_t at = 0; at < encoded.size; at++)
         for (int bit = 0; bit < 8; bit++) {
             encoded.data[at] ^= (uint8_t) (1 << bit);
-            s_sheet = stats_table_new (SHEET_latency, 0);
+            s_sheet = stats_table_new (TABLE_latency, 0);
             refused += !stats_table_merge (s_sheet, buf_bytes (&encoded));
             stats_table_settle (s_sheet);
             stats_table_destroy (&s_sheet);
@@ -211,13 +211,13 @@ END_TEST
 
 START_TEST (without_memory_a_table_says_so)
 {
-    stats_table_t *whole = stats_table_new (SHEET_latency, 0);
+    stats_table_t *whole = stats_table_new (TABLE_latency, 0);
     s_add_latency (whole, 1, 50);
     buf_t encoded = s_encode (whole);
     uint64_t failures = 0;
     for (uint64_t nth = 1;; nth++) {
         mem_fail_at (nth);
-        s_sheet = stats_table_new (SHEET_latency, 0);
+        s_sheet = stats_table_new (TABLE_latency, 0);
         bool taken = s_sheet && stats_table_merge (s_sheet, buf_bytes (&encoded));
         mem_fail_at (0);
         stats_table_destroy (&s_sheet);
@@ -234,8 +234,8 @@ END_TEST
 Suite *
 test_suite (void)
 {
-    Suite *suite = suite_create ("sheet");
-    TCase *tcase = tcase_create ("sheet");
+    Suite *suite = suite_create ("stats table");
+    TCase *tcase = tcase_create ("stats table");
     tcase_add_checked_fixture (tcase, NULL, s_teardown);
     tcase_set_timeout (tcase, TEST_TIMEOUT);
     tcase_add_test (tcase, every_table_has_a_name_columns_and_an_id);

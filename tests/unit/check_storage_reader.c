@@ -195,7 +195,9 @@ s_store (uint32_t number, uint32_t times)
 {
     char text[16];
     static uint8_t s_value[16 * 600];
-    ask_t ask = { .op = OP_PUT, .map = bytes_str ("m"), .has_key = true, .key = s_key (text, number) };
+    coordinator_request_t ask = {
+        .op = OP_PUT, .map = bytes_str ("m"), .has_key = true, .key = s_key (text, number)
+    };
     for (uint32_t at = 0; at < times; at++)
         memcpy (s_value + at * ask.key.size, ask.key.data, ask.key.size);
     ask.value = value_bytes (bytes_of (s_value, times * ask.key.size));
@@ -207,7 +209,9 @@ static void
 s_drop (uint32_t number)
 {
     char text[16];
-    ask_t ask = { .op = OP_DEL, .map = bytes_str ("m"), .has_key = true, .key = s_key (text, number) };
+    coordinator_request_t ask = {
+        .op = OP_DEL, .map = bytes_str ("m"), .has_key = true, .key = s_key (text, number)
+    };
     rig_ask (&s_rig, &ask);
 }
 

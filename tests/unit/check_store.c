@@ -36,7 +36,7 @@ s_tear_down (void)
     slab_destroy (&s_pool.tables);
 }
 
-static place_t
+static lookup_t
 s_find (bytes_t key)
 {
     return store_find (s_store, hash_key (&s_secret, key), key);
@@ -45,7 +45,7 @@ s_find (bytes_t key)
 static bool
 s_set (bytes_t key, bytes_t value, uint64_t version, uint64_t deadline)
 {
-    place_t place = s_find (key);
+    lookup_t place = s_find (key);
     return store_set (s_store, &place, value, bytes_of (NULL, 0), version, deadline, 1);
 }
 
@@ -84,7 +84,7 @@ START_TEST (a_value_of_two_parts_may_begin_with_the_one_that_is_there)
     size_t size = 0;
     s_set (key, bytes_of (NULL, 0), 1, 0);
     while (size + 7 <= sizeof expected) {
-        place_t place = s_find (key);
+        lookup_t place = s_find (key);
         memset (expected + size, (int) size, 7);
         ck_assert (
             store_set (s_store, &place, entry_value (place.entry), bytes_of (expected + size, 7), 2, 0, 1));
@@ -100,7 +100,7 @@ START_TEST (deadlines_are_counted_and_leave_the_access_alone)
     bytes_t key = bytes_str ("key");
     s_set (key, bytes_str ("v"), 1, 0);
     ck_assert_uint_eq (s_pool.expiring, 0);
-    place_t place = s_find (key);
+    lookup_t place = s_find (key);
     entry_touch (place.entry, 77);
     store_set_deadline (s_store, &place, 2, ENTRY_DEADLINE_MAX);
     ck_assert_uint_eq (s_pool.expiring, 1);
@@ -166,12 +166,12 @@ END_TEST
 
 START_TEST (tallies_count_the_store_while_it_is_theirs)
 {
-    tally_t all = { 0 }, one = { .all = &all }, other = { .all = &all };
+    usage_t all = { 0 }, one = { .all = &all }, other = { .all = &all };
     s_set (bytes_str ("a"), bytes_str ("v"), 1, 0);
     store_count (s_store, &one);
     ck_assert_uint_eq (one.entries, 1);
     s_set (bytes_str ("b"), bytes_str ("v"), 2, 0);
-    place_t place = s_find (bytes_str ("a"));
+    lookup_t place = s_find (bytes_str ("a"));
     store_remove (s_store, &place);
     s_set (bytes_str ("c"), bytes_of ("0123456789012345678901234567890123456789", 40), 3, 0);
     ck_assert_uint_eq (one.entries, 2);
@@ -210,7 +210,7 @@ START_TEST (entries_added_in_runs_are_like_those_set_one_by_one)
             added++;
         } else {
             store_end_run (&run);
-            place_t place = s_find (key);
+            lookup_t place = s_find (key);
             assert (!place.entry == !s_there[number]);
             if (place.entry && turn % 2) {
                 store_remove (s_store, &place);

@@ -75,7 +75,7 @@ s_receive_peer (beacon_t *self)
         beacon_log_foreign (&self->log, multipart_address (in));
         return true;
     }
-    beacon_heard_t *heard = head.cluster && head.to == self->id ? beacon_heard (self, head.from) : NULL;
+    beacon_seen_t *heard = head.cluster && head.to == self->id ? beacon_last_seen (self, head.from) : NULL;
     if (heard) {
         heard->heard = self->now;
         if (self->view->members[heard - self->heard].status == MEMBER_UP)
@@ -113,7 +113,7 @@ s_probe (beacon_t *self)
     self->probe_at = self->now + beat;
     for (uint32_t at = 0; at < view->members_count; at++) {
         const member_t *member = &view->members[at];
-        beacon_heard_t *heard = &self->heard[at];
+        beacon_seen_t *heard = &self->heard[at];
         bool suspect = member->status == MEMBER_SUSPECT;
         uint64_t again = suspect && beat < S_SUSPECT_PROBE_MS ? S_SUSPECT_PROBE_MS : beat;
         if (member->id == self->id || self->now < heard->heard + 3 * beat
@@ -253,7 +253,7 @@ s_create (const void *args, buf_t *why)
     self->rebalancer = given->rebalancer ? self->inners_count++ : UINT32_MAX;
     self->pubsub = given->pubsub ? self->inners_count++ : UINT32_MAX;
     self->gateway = given->gateway ? self->inners_count++ : UINT32_MAX;
-    self->log.note = given->words.note;
+    self->log.logger = given->words.logger;
     if (!s_make (self, given, why))
         s_destroy ((void **) &self);
     return self;
@@ -318,25 +318,25 @@ s_turn (void *arg, const moment_t *moment)
     self->wall = moment->wall;
     beacon_look_at_clock (self);
     beacon_look_at_reach (self);
-    beacon_take_view (self);
+    beacon_update_view (self);
     s_probe (self);
     uint64_t found = self->discover ? s_discover (self) : UINT64_MAX;
     uint64_t next = probes_turn (&self->probes, s_refused, self, now);
     uint64_t tick = cluster_tick (self->cluster, now);
     next = sooner (next, tick == UINT64_MAX ? UINT64_MAX : tick > now ? tick - now : 0);
-    beacon_take_view (self); // It depends on the view
+    beacon_update_view (self); // It depends on the view
     if (!beacon_publish (self))
         next = sooner (next, S_AGAIN_MS);
     beacon_end_admins (self);
     next = sooner (next, beacon_end_reload (self));
     next = sooner (next, beacon_alarms_turn (self));
-    beacon_end_asks (self);
+    beacon_end_surveys (self);
     if (self->admins_open)
         next = sooner (next, S_AGAIN_MS);
     next = sooner (sooner (next, found), peer_links_turn (self->links, now));
     next = sooner (next, beacon_log_turn (&self->log, self->view, now));
-    beacon_tell_status (self);
-    beacon_tell_news (self);
+    beacon_export_status (self);
+    beacon_send_events (self);
     return next;
 }
 

@@ -35,7 +35,7 @@ typedef struct {
     void (*routes) (void *arg, const view_t *view, buf_t *out);
     //  Adds the value of a CLUSTER reply.
     void (*cluster) (void *arg, const beacon_question_t *question, buf_t *out);
-    log_fn_t note; // Writes to the log
+    log_fn_t logger; // Writes to the log
     //  Writes a view to the disk before it counts. False: it must not count yet. NULL: there is no disk.
     bool (*keep) (void *arg, const view_t *view, bytes_t encoded);
     //  As cluster_port_t.keep

@@ -37,7 +37,7 @@ s_sum (beacon_t *self)
 }
 
 void
-beacon_take_alarms (beacon_t *self, uint32_t actor, bytes_t encoded)
+beacon_receive_alarms (beacon_t *self, uint32_t actor, bytes_t encoded)
 {
     beacon_alarms_t *alarms = &self->alarms;
     alarms_t fresh = { .changed = false };
@@ -115,7 +115,7 @@ beacon_look_at_reach (beacon_t *self)
 }
 
 static void
-s_say (beacon_t *self, unsigned at)
+s_report (beacon_t *self, unsigned at)
 {
     beacon_alarms_t *alarms = &self->alarms;
     const alarm_t *alarm = &alarms->sum.list[at];
@@ -135,11 +135,11 @@ s_say (beacon_t *self, unsigned at)
                                   "limit",  limit,
                                   how,      alarm->map,
                                   NULL };
-    const log_fn_t *note = &self->words.note;
-    note->line (note->arg, NOTE_WARNING,
-                finding.kind == FINDING_CLOCK ? "the clock is wrong" : "writes or copies refused", pairs);
+    const log_fn_t *logger = &self->words.logger;
+    logger->line (logger->arg, LOG_FN_WARNING,
+                  finding.kind == FINDING_CLOCK ? "the clock is wrong" : "writes or copies refused", pairs);
     buf_t text = BUF_INIT;
-    finding_say (&finding, self->view, &text);
+    finding_describe (&finding, self->view, &text);
     buf_add (&text, "", 1);
     beacon_happened (self, EVENT_ALARM, UINT32_MAX, self->id, text.failed ? "" : (const char *) text.data);
     buf_clear (&text);
@@ -148,15 +148,15 @@ s_say (beacon_t *self, unsigned at)
 
 //  The reported condition has ended.
 static void
-s_say_over (beacon_t *self, unsigned at)
+s_report_over (beacon_t *self, unsigned at)
 {
     const alarm_t *alarm = &self->alarms.sum.list[at];
     const finding_info_t *info = finding_info ((finding_kind_t) (ALARM_FIRST + at));
     bool clock = ALARM_FIRST + at == FINDING_CLOCK;
     const char *const pairs[] = { "reason", info->name, "map", clock ? "" : alarm->map, NULL };
-    const log_fn_t *note = &self->words.note;
-    note->line (note->arg, NOTE_INFO,
-                clock ? "the clock is right again" : "writes and copies are taken again", pairs);
+    const log_fn_t *logger = &self->words.logger;
+    logger->line (logger->arg, LOG_FN_INFO,
+                  clock ? "the clock is right again" : "writes and copies are taken again", pairs);
     beacon_happened (self, EVENT_ALARM_OVER, UINT32_MAX, self->id, info->name);
 }
 
@@ -168,11 +168,11 @@ beacon_alarms_turn (beacon_t *self)
     if (!alarms->any)
         return next;
     for (unsigned at = 0; at < ALARM_COUNT; at++) {
-        alarm_word_t word = alarm_say (&alarms->voices[at], &alarms->sum.list[at], self->now, &next);
+        alarm_word_t word = alarm_report (&alarms->voices[at], &alarms->sum.list[at], self->now, &next);
         if (word == ALARM_HAPPENED)
-            s_say (self, at);
+            s_report (self, at);
         else if (word == ALARM_OVER)
-            s_say_over (self, at);
+            s_report_over (self, at);
     }
     if (self->now >= alarms->report_at) {
         buf_t report = BUF_INIT;

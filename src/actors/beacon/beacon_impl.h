@@ -62,14 +62,14 @@ typedef struct {
 typedef struct {
     node_id_t node;
     uint64_t heard, probed;
-} beacon_heard_t;
+} beacon_seen_t;
 
 //  Events of this turn, for the router.
 typedef struct {
     uint64_t number;     // Of the last event
     buf_t events;        // In the format of NODE_MSG_EVENTS
     uint64_t refused_at; // Time of the last REFUSED event
-} beacon_news_t;
+} beacon_events_t;
 
 //  Migrations from this node.
 #define BEACON_MOVES_MAX 1024
@@ -112,12 +112,12 @@ typedef struct {
     view_t *view;                 // The newest view given to the node's actors; this node is in it
     buf_t encoded, hello, routes; // Made from it
     uint32_t hello_pairs;
-    beacon_heard_t *heard; // By member of the view
+    beacon_seen_t *heard; // By member of the view
     discover_t *discover;  // NULL: only seeds
     probes_t probes;
     uint64_t probe_at;
     beacon_log_t log;
-    beacon_news_t news;
+    beacon_events_t news;
     beacon_moves_t moves;
     leave_t leave; // While leaving
     uint64_t now;
@@ -141,13 +141,13 @@ uint64_t
 
 //  Replies to CLUSTER records once the members have been asked.
 void
-    beacon_end_asks (beacon_t *self);
+    beacon_end_surveys (beacon_t *self);
 
 //  beacon_alarms.c
 
 //  Receives a storage actor's alarms.
 void
-    beacon_take_alarms (beacon_t *self, uint32_t actor, bytes_t encoded);
+    beacon_receive_alarms (beacon_t *self, uint32_t actor, bytes_t encoded);
 //  Gives the cluster's time to this node, and checks its own clock. Called once a turn.
 void
     beacon_look_at_clock (beacon_t *self);
@@ -182,15 +182,15 @@ void
 
 //  Sends the events of this turn to router and pubsub actor. If their queues are full, events are lost.
 void
-    beacon_tell_news (beacon_t *self);
+    beacon_send_events (beacon_t *self);
 
 //  The last message of a member of the view; NULL: not a member.
-beacon_heard_t *
-    beacon_heard (beacon_t *self, node_id_t node);
+beacon_seen_t *
+    beacon_last_seen (beacon_t *self, node_id_t node);
 
 //  Checks for a newer view, and encodes it for the other actors.
 void
-    beacon_take_view (beacon_t *self);
+    beacon_update_view (beacon_t *self);
 
 //  Sends the view to the actors that do not have it. False: some queues were full.
 bool
@@ -198,6 +198,6 @@ bool
 
 //  Updates the state that the node reads.
 void
-    beacon_tell_status (beacon_t *self);
+    beacon_export_status (beacon_t *self);
 
 #endif

@@ -10,19 +10,19 @@
 //  Events of single partitions, and the name of their summary.
 static const struct {
     cluster_event_t event;
-    note_level_t level;
+    log_fn_level_t level;
     const char *text;
 } s_parts[] = {
-    { EVENT_FAILOVER, NOTE_WARNING, "partitions have a new primary" },
-    { EVENT_LEARNER, NOTE_INFO, "partitions begin a copy" },
-    { EVENT_JOINED, NOTE_INFO, "partitions have one more copy" },
-    { EVENT_REMOVED, NOTE_WARNING, "partitions have one copy less" },
-    { EVENT_HANDOVER, NOTE_INFO, "partitions were handed over" },
-    { EVENT_PARTITION_LOST, NOTE_ERROR, "partitions lost every copy" },
-    { EVENT_PARTITION_BACK, NOTE_INFO, "lost partitions are back" },
-    { EVENT_PARTITION_RECOVERED, NOTE_WARNING,
+    { EVENT_FAILOVER, LOG_FN_WARNING, "partitions have a new primary" },
+    { EVENT_LEARNER, LOG_FN_INFO, "partitions begin a copy" },
+    { EVENT_JOINED, LOG_FN_INFO, "partitions have one more copy" },
+    { EVENT_REMOVED, LOG_FN_WARNING, "partitions have one copy less" },
+    { EVENT_HANDOVER, LOG_FN_INFO, "partitions were handed over" },
+    { EVENT_PARTITION_LOST, LOG_FN_ERROR, "partitions lost every copy" },
+    { EVENT_PARTITION_BACK, LOG_FN_INFO, "lost partitions are back" },
+    { EVENT_PARTITION_RECOVERED, LOG_FN_WARNING,
       "partitions go on from a disk: the last writes before the stop may be missing" },
-    { EVENT_PARTITION_WIPED, NOTE_ERROR, "lost partitions begin anew, empty" },
+    { EVENT_PARTITION_WIPED, LOG_FN_ERROR, "lost partitions begin anew, empty" },
 };
 #define S_PARTS (sizeof s_parts / sizeof s_parts[0])
 
@@ -36,11 +36,11 @@ s_part (cluster_event_t event)
 }
 
 static void
-s_line (const beacon_log_t *self, note_level_t level, const char *event, const char *name, const char *value,
-        const char *name2, const char *value2)
+s_line (const beacon_log_t *self, log_fn_level_t level, const char *event, const char *name,
+        const char *value, const char *name2, const char *value2)
 {
     const char *const pairs[] = { name, value, name2, value2, NULL };
-    self->note.line (self->note.arg, level, event, pairs);
+    self->logger.line (self->logger.arg, level, event, pairs);
 }
 
 static void
@@ -49,7 +49,7 @@ s_member (const beacon_log_t *self, const view_t *view, cluster_event_t event, n
     char id[24];
     snprintf (id, sizeof id, "%016" PRIx64, node);
     const member_t *member = view ? view_member (view, node) : NULL;
-    s_line (self, event == EVENT_MEMBER_SUSPECT ? NOTE_WARNING : NOTE_INFO, event_name (event), "member",
+    s_line (self, event == EVENT_MEMBER_SUSPECT ? LOG_FN_WARNING : LOG_FN_INFO, event_name (event), "member",
             member ? member->name : "", "id", id);
 }
 
@@ -58,11 +58,11 @@ beacon_log_event (beacon_log_t *self, const view_t *view, cluster_event_t event,
                   node_id_t node, const char *text)
 {
     if (event == EVENT_FOREIGN)
-        s_line (self, NOTE_WARNING, "another cluster is there", "address", text ? text : "", NULL, NULL);
+        s_line (self, LOG_FN_WARNING, "another cluster is there", "address", text ? text : "", NULL, NULL);
     else if (event == EVENT_LEVEL)
-        s_line (self, NOTE_INFO, "format level changed", "level", text ? text : "", NULL, NULL);
+        s_line (self, LOG_FN_INFO, "format level changed", "level", text ? text : "", NULL, NULL);
     else if (event == EVENT_FOUNDED)
-        s_line (self, NOTE_INFO, "founded a new, empty cluster", "cluster", text ? text : "", NULL, NULL);
+        s_line (self, LOG_FN_INFO, "founded a new, empty cluster", "cluster", text ? text : "", NULL, NULL);
     if (event > EVENT_ADMIN)
         return;
     if (event == EVENT_REFUSED)
@@ -71,9 +71,9 @@ beacon_log_event (beacon_log_t *self, const view_t *view, cluster_event_t event,
         if (self->counts[event]++ == 0)
             self->first[event] = partition;
     } else if (event == EVENT_VOTERS)
-        s_line (self, NOTE_INFO, "voters changed", "how", text ? text : "", NULL, NULL);
+        s_line (self, LOG_FN_INFO, "voters changed", "how", text ? text : "", NULL, NULL);
     else if (event == EVENT_ADMIN)
-        s_line (self, NOTE_WARNING, "request carried out", "request", text ? text : "", NULL, NULL);
+        s_line (self, LOG_FN_WARNING, "request carried out", "request", text ? text : "", NULL, NULL);
     else if (view && view_member (view, node))
         s_member (self, view, event, node);
     else if (self->late_count < BEACON_LOG_LATE_MAX) {
@@ -125,6 +125,6 @@ beacon_log_turn (beacon_log_t *self, const view_t *view, uint64_t now)
         parts = false;
     }
     uint64_t parts_in = parts ? self->next_parts - now : UINT64_MAX;
-    uint64_t refused_in = reject_log_turn (&self->reject_log, &self->note, "beacon", now);
+    uint64_t refused_in = reject_log_turn (&self->reject_log, &self->logger, "beacon", now);
     return parts_in < refused_in ? parts_in : refused_in;
 }

@@ -10,7 +10,7 @@
 #define BEACON_LOG_LATE_MAX 32
 
 typedef struct {
-    log_fn_t note;
+    log_fn_t logger;
     reject_log_t reject_log;
     uint64_t counts[EVENT_ADMIN + 1]; // Since the last line
     uint32_t first[EVENT_ADMIN + 1];  // The first partition among them

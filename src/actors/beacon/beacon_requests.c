@@ -75,7 +75,7 @@ s_answer_cluster (beacon_t *self, const beacon_ask_t *ask)
 
 //  The reply must be up to date, so the members are asked first.
 static void
-s_begin_ask (beacon_t *self, uint64_t asked, const request_t *request)
+s_begin_survey (beacon_t *self, uint64_t asked, const request_t *request)
 {
     beacon_ask_t *place = NULL;
     for (size_t at = 0; at < BEACON_ASKS_MAX && !place; at++)
@@ -96,7 +96,7 @@ s_begin_ask (beacon_t *self, uint64_t asked, const request_t *request)
 }
 
 void
-beacon_end_asks (beacon_t *self)
+beacon_end_surveys (beacon_t *self)
 {
     for (size_t at = 0; self->asks_open && at < BEACON_ASKS_MAX; at++) {
         beacon_ask_t *ask = &self->asks[at];
@@ -144,8 +144,8 @@ beacon_end_reload (beacon_t *self)
     if (!keyring_end (self->ring, &good, text))
         return S_RELOAD_MS;
     const char *const pairs[] = { good ? "digest" : "why", text, NULL };
-    self->words.note.line (self->words.note.arg, good ? NOTE_INFO : NOTE_ERROR,
-                           good ? "keys and users read anew" : "keys and users stay as they were", pairs);
+    self->words.logger.line (self->words.logger.arg, good ? LOG_FN_INFO : LOG_FN_ERROR,
+                             good ? "keys and users read anew" : "keys and users stay as they were", pairs);
     buf_t reply = BUF_INIT;
     if (good)
         wire_reply (&reply, self->reload.id, ZGRID_OK, value_bytes (bytes_str (text)), 0, NULL);
@@ -210,7 +210,7 @@ s_record (beacon_t *self, const node_msg_t *message)
     if (wire_next_request (&reader, &request) != WIRE_RECORD)
         return;
     if (!request.faulty && request.op == OP_CLUSTER)
-        s_begin_ask (self, message->number, &request);
+        s_begin_survey (self, message->number, &request);
     else if (!request.faulty && request.op == OP_ADMIN)
         s_begin_admin (self, message->number, &request);
     else
@@ -246,14 +246,14 @@ beacon_receive_inner (beacon_t *self)
             s_here (self, self->frames.frames[0], message.index);
             break;
         case NODE_MSG_ASK:
-            cluster_ask (self->cluster, message.what, message.partition, message.epoch, message.node,
-                         self->now);
+            cluster_request (self->cluster, message.what, message.partition, message.epoch, message.node,
+                             self->now);
             break;
         case NODE_MSG_RECORD:
             s_record (self, &message);
             break;
         case NODE_MSG_ALARMS:
-            beacon_take_alarms (self, message.index, message.record);
+            beacon_receive_alarms (self, message.index, message.record);
             break;
         case NODE_MSG_MOVED:
             beacon_moved (self, &message);

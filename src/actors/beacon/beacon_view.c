@@ -23,7 +23,7 @@ beacon_send_inner (beacon_t *self, const beacon_inner_t *inner, const node_msg_t
 static void
 s_add (beacon_t *self, const event_record_t *event)
 {
-    beacon_news_t *news = &self->news;
+    beacon_events_t *news = &self->news;
     buf_t json = BUF_INIT;
     news->number++;
     if (news->events.size > S_EVENTS_MAX || self->inners[self->actors].route_size == 0)
@@ -127,7 +127,7 @@ beacon_end_moves (beacon_t *self)
 }
 
 void
-beacon_tell_news (beacon_t *self)
+beacon_send_events (beacon_t *self)
 {
     buf_t *events = &self->news.events;
     if (events->size == 0)
@@ -142,8 +142,8 @@ beacon_tell_news (beacon_t *self)
 //  ------------------------------------------------------------------------------------------------
 //  Views
 
-beacon_heard_t *
-beacon_heard (beacon_t *self, node_id_t node)
+beacon_seen_t *
+beacon_last_seen (beacon_t *self, node_id_t node)
 {
     const member_t *member = self->view ? view_member (self->view, node) : NULL;
     return member && self->heard ? &self->heard[member - self->view->members] : NULL;
@@ -196,10 +196,10 @@ static void
 s_adopt (beacon_t *self, view_t *view)
 {
     s_find_replaced (self, view);
-    beacon_heard_t *heard = mem_alloc_zero (view->members_count, sizeof (beacon_heard_t));
+    beacon_seen_t *heard = mem_alloc_zero (view->members_count, sizeof (beacon_seen_t));
     for (uint32_t at = 0; heard && at < view->members_count; at++) {
-        const beacon_heard_t *before = beacon_heard (self, view->members[at].id);
-        heard[at] = before ? *before : (beacon_heard_t) { view->members[at].id, self->now, 0 };
+        const beacon_seen_t *before = beacon_last_seen (self, view->members[at].id);
+        heard[at] = before ? *before : (beacon_seen_t) { view->members[at].id, self->now, 0 };
     }
     mem_free (self->heard);
     self->heard = heard; // Without memory no member is asked until the next view
@@ -215,7 +215,7 @@ s_adopt (beacon_t *self, view_t *view)
 
 //  Checks for a newer view, and encodes it for the other actors.
 void
-beacon_take_view (beacon_t *self)
+beacon_update_view (beacon_t *self)
 {
     const view_t *view = cluster_view (self->cluster);
     if (!view || (self->view && view->version <= self->view->version)
@@ -264,7 +264,7 @@ beacon_publish (beacon_t *self)
 //  Without a lease a member cannot serve requests; this is logged once it has lasted for the length of a
 //  lease.
 static void
-s_say_lease (beacon_t *self, const member_t *own)
+s_log_lease (beacon_t *self, const member_t *own)
 {
     bool leased = own && own->status == MEMBER_UP && lease_valid (self->lease, own->generation, self->now);
     if (leased == self->leased || !own || own->status == MEMBER_LEAVING) {
@@ -278,15 +278,15 @@ s_say_lease (beacon_t *self, const member_t *own)
     const char *const pairs[] = { "why",
                                   leased ? "a majority is heard again" : "no majority of the voters is heard",
                                   NULL };
-    self->words.note.line (self->words.note.arg, leased ? NOTE_INFO : NOTE_WARNING,
-                           leased ? "serving again" : "not serving", pairs);
+    self->words.logger.line (self->words.logger.arg, leased ? LOG_FN_INFO : LOG_FN_WARNING,
+                             leased ? "serving again" : "not serving", pairs);
     beacon_happened (self, EVENT_LEASE, UINT32_MAX, self->id, leased ? "back" : "lost");
     self->leased = leased;
     self->lease_at = 0;
 }
 
 void
-beacon_tell_status (beacon_t *self)
+beacon_export_status (beacon_t *self)
 {
     bool serving = false;
     const member_t *own = self->view ? view_member (self->view, self->id) : NULL;
@@ -296,7 +296,7 @@ beacon_tell_status (beacon_t *self)
             serving = serving && self->inners[at].version == self->view->version;
     }
     self->leased = self->leased || self->status->serving; // The node logs the first time itself
-    s_say_lease (self, own);
+    s_log_lease (self, own);
     atomic_store (&self->status->serving, serving);
     atomic_store (&self->status->others, s_others (self));
     atomic_store (&self->status->left_at, self->leave.at);

@@ -261,7 +261,7 @@ s_receive (void *arg, size_t which, const moment_t *moment)
 }
 
 static void
-s_tell_status (s_http_t *self)
+s_export_status (s_http_t *self)
 {
     const http_stats_t *stats = http_stats (self->http);
 #define STAT(name, kind, unit, purpose)                                                                      \
@@ -289,7 +289,7 @@ s_turn (void *arg, const moment_t *moment)
     next = sooner (next, http_turn (self->http, moment->now)); // For new connections
     next = sooner (next, tcp_server_resume (self->server, moment->now));
     next = sooner (next, self->users ? S_USERS_MS : UINT64_MAX);
-    s_tell_status (self);
+    s_export_status (self);
     return more || written ? 0 : next;
 }
 

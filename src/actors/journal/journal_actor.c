@@ -39,7 +39,7 @@ typedef struct {
     char *inproc;
     journal_sync_t sync;
     journal_status_t *status;
-    log_fn_t note;
+    log_fn_t logger;
     buf_t sound_to; // As in journal_actor_args_t, of copies that are still in doubt
     bool settled;   // That has changed, and the disk does not say so yet
     uint32_t actors;
@@ -72,7 +72,7 @@ s_drop_messages (s_journal_t *self)
 
 //  What is settled is on disk: the next start may know. False: not yet.
 static bool
-s_say_sound (s_journal_t *self)
+s_write_sound (s_journal_t *self)
 {
     if (self->settled)
         self->settled = !journal_sound_write (self->folder, self->sync != JOURNAL_ALWAYS,
@@ -87,7 +87,7 @@ s_destroy (void **self_p)
     if (!self)
         return;
     if (self->writer && self->halt == HALT_NONE && self->count == 0)
-        self->status->whole = journal_writer_finish (self->writer) == JOURNAL_WRITTEN && s_say_sound (self);
+        self->status->whole = journal_writer_finish (self->writer) == JOURNAL_WRITTEN && s_write_sound (self);
     else if (self->writer && self->halt != HALT_FAILED)
         journal_writer_sync (self->writer);
     s_drop_messages (self);
@@ -107,7 +107,7 @@ s_create (const void *args, buf_t *why)
     const journal_actor_args_t *given = args;
     s_journal_t *self = given->actors <= S_ACTORS_MAX ? mem_alloc_zero (1, sizeof (s_journal_t)) : NULL;
     if (!self) {
-        folder_say (why, "out of memory");
+        folder_explain (why, "out of memory");
         return NULL;
     }
     self->folder = given->start->folder;
@@ -115,7 +115,7 @@ s_create (const void *args, buf_t *why)
     self->sync = given->sync;
     self->actors = given->actors;
     self->status = given->status;
-    self->note = given->note;
+    self->logger = given->logger;
     self->partitions = given->start->table.partitions / JOURNAL_PLACES;
     self->socket = sock_new (ZMQ_ROUTER);
     self->inproc = strdup (given->inproc);
@@ -125,9 +125,9 @@ s_create (const void *args, buf_t *why)
         zsock_set_rcvhwm (self->socket, 0);
     }
     if (self->sound_to.failed)
-        folder_say (why, "out of memory");
+        folder_explain (why, "out of memory");
     else if (!self->socket || !self->inproc || sock_bind (self->socket, given->inproc) != 0)
-        folder_say (why, "cannot bind inside the process");
+        folder_explain (why, "cannot bind inside the process");
     else
         self->writer = journal_writer_new (given->start, given->log_bytes, given->sync == JOURNAL_ALWAYS,
                                            why);
@@ -148,7 +148,7 @@ s_sockets (void *arg, void **sockets)
 //  Messages to storage actors
 
 static void
-s_tell (s_journal_t *self, uint32_t actor, journal_msg_t message)
+s_notify (s_journal_t *self, uint32_t actor, journal_msg_t message)
 {
     const s_client_t *client = &self->clients[actor];
     bytes_t route = bytes_of (client->route, client->route_size);
@@ -165,7 +165,7 @@ s_set_halt (s_journal_t *self, halt_t halt)
     self->status->halt = halt;
     self->status->halts += halt != HALT_NONE;
     for (uint32_t actor = 0; actor < self->actors; actor++)
-        s_tell (self, actor, (journal_msg_t) { .kind = JOURNAL_MSG_HALT, .number = halt });
+        s_notify (self, actor, (journal_msg_t) { .kind = JOURNAL_MSG_HALT, .number = halt });
 }
 
 //  True if it was written.
@@ -178,10 +178,10 @@ s_check (s_journal_t *self, journal_outcome_t outcome, uint64_t now)
         return true;
     halt_t halt = outcome == JOURNAL_FULL ? HALT_FULL : HALT_FAILED;
     if (halt != self->halt)
-        self->note.line (self->note.arg, NOTE_ERROR,
-                         halt == HALT_FULL ? "storage.path is full: writes are refused"
-                                           : "cannot write to storage.path: from now on writes are refused",
-                         pairs);
+        self->logger.line (self->logger.arg, LOG_FN_ERROR,
+                           halt == HALT_FULL ? "storage.path is full: writes are refused"
+                                             : "cannot write to storage.path: from now on writes are refused",
+                           pairs);
     self->retry_at = self->room_at = now + S_RETRY_MS;
     if (self->stuck && !journal_writer_is_short (self->writer)) {
         journal_writer_release (self->writer);
@@ -205,21 +205,21 @@ s_look_for_room (s_journal_t *self, uint64_t now)
         s_check (self, JOURNAL_FULL, now);
         self->stuck = false;
     } else if (journal_writer_reserve (self->writer)) {
-        self->note.line (self->note.arg, NOTE_INFO, "storage.path has room again: writes are accepted",
-                         (const char *const[]) { NULL });
+        self->logger.line (self->logger.arg, LOG_FN_INFO, "storage.path has room again: writes are accepted",
+                           (const char *const[]) { NULL });
         s_set_halt (self, HALT_NONE);
     }
 }
 
 //  What the actors have sent so far is done.
 static void
-s_tell_done (s_journal_t *self)
+s_notify_done (s_journal_t *self)
 {
     for (uint32_t actor = 0; actor < self->actors; actor++) {
         s_client_t *client = &self->clients[actor];
         if (client->batch == client->done)
             continue;
-        s_tell (
+        s_notify (
             self, actor,
             (journal_msg_t) { .kind = JOURNAL_MSG_DONE, .number = client->batch, .bytes = client->bytes });
         client->done = client->batch;
@@ -277,8 +277,8 @@ s_commit (s_journal_t *self, uint64_t now)
         return UINT64_MAX;
     if (due)
         self->sync_at = now + S_SECOND_MS;
-    s_say_sound (self); // Before anything else is acknowledged
-    s_tell_done (self);
+    s_write_sound (self); // Before anything else is acknowledged
+    s_notify_done (self);
     if (!self->dirty && !self->marked && !idle)
         return S_MARK_MS;
     if (!self->dirty && !self->marked)
@@ -310,17 +310,17 @@ s_go_on (s_journal_t *self, uint64_t now)
         self->cut_actor = actor;
         self->cut_bytes = 0;
         self->cut_from = journal_writer_bytes (self->writer);
-        s_tell (self, self->cut_actor, (journal_msg_t) { .kind = JOURNAL_MSG_CUT, .number = partition });
+        s_notify (self, self->cut_actor, (journal_msg_t) { .kind = JOURNAL_MSG_CUT, .number = partition });
     }
     bool behind = self->cut_bytes <= journal_writer_bytes (self->writer) - self->cut_from + S_AHEAD;
     if (self->wants && (behind || self->halt == HALT_FULL)) {
         self->wants = false;
-        s_tell (self, self->cut_actor, (journal_msg_t) { .kind = JOURNAL_MSG_MORE });
+        s_notify (self, self->cut_actor, (journal_msg_t) { .kind = JOURNAL_MSG_MORE });
     }
 }
 
 static void
-s_take_piece (s_journal_t *self, bool last, bytes_t records, uint64_t now)
+s_receive_piece (s_journal_t *self, bool last, bytes_t records, uint64_t now)
 {
     if (!self->begun || self->halt == HALT_FAILED)
         return;
@@ -350,18 +350,18 @@ s_take_piece (s_journal_t *self, bool last, bytes_t records, uint64_t now)
 //  The actor
 
 static void
-s_take_here (s_journal_t *self, uint32_t actor, zmq_msg_t *route)
+s_receive_here (s_journal_t *self, uint32_t actor, zmq_msg_t *route)
 {
     s_client_t *client = &self->clients[actor];
     client->route_size = zmq_msg_size (route) <= S_ROUTE_MAX ? zmq_msg_size (route) : 0;
     memcpy (client->route, zmq_msg_data (route), client->route_size);
     if (self->halt)
-        s_tell (self, actor, (journal_msg_t) { .kind = JOURNAL_MSG_HALT, .number = self->halt });
+        s_notify (self, actor, (journal_msg_t) { .kind = JOURNAL_MSG_HALT, .number = self->halt });
 }
 
 //  Takes the message's content.
 static void
-s_take_batch (s_journal_t *self, const journal_msg_t *head, zmq_msg_t *body)
+s_accept_batch (s_journal_t *self, const journal_msg_t *head, zmq_msg_t *body)
 {
     s_client_t *client = &self->clients[head->actor];
     size_t size = zmq_msg_size (body);
@@ -375,7 +375,7 @@ s_take_batch (s_journal_t *self, const journal_msg_t *head, zmq_msg_t *body)
 }
 
 static void
-s_take_settled (s_journal_t *self, bytes_t partitions)
+s_receive_settled (s_journal_t *self, bytes_t partitions)
 {
     uint32_t partition;
     for (size_t at = 0; at + sizeof partition <= partitions.size; at += sizeof partition) {
@@ -409,15 +409,15 @@ s_receive (void *arg, size_t which, const moment_t *moment)
     if (head.actor >= self->actors)
         head.kind = 0;
     if (head.kind == JOURNAL_MSG_BATCH)
-        s_take_batch (self, &head, &body);
+        s_accept_batch (self, &head, &body);
     else if (head.kind == JOURNAL_MSG_HERE)
-        s_take_here (self, head.actor, &route);
+        s_receive_here (self, head.actor, &route);
     else if (head.kind == JOURNAL_MSG_SETTLED)
-        s_take_settled (self, bytes);
+        s_receive_settled (self, bytes);
     else if (head.kind == JOURNAL_MSG_PIECE && head.number == JOURNAL_PIECE_VOID)
         s_drop_cut (self);
     else if (head.kind == JOURNAL_MSG_PIECE)
-        s_take_piece (self, head.number == JOURNAL_PIECE_LAST, bytes, moment->now);
+        s_receive_piece (self, head.number == JOURNAL_PIECE_LAST, bytes, moment->now);
     else if (head.kind == JOURNAL_MSG_BEGUN && self->cutting) {
         //  What came before it belongs to the log in front of the snapshot
         self->begun = self->wants = head.number != UINT64_MAX && s_write (self, moment->now)

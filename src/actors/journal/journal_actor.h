@@ -36,7 +36,7 @@ typedef struct {
     uint32_t actors;    // Number of storage actors
     const char *inproc; // For them (journal_msg.h)
     journal_status_t *status;
-    log_fn_t note; // Writes to the log
+    log_fn_t logger; // Writes to the log
 } journal_actor_args_t;
 
 extern const actor_spec_t journal_actor_spec;

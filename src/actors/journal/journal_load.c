@@ -19,7 +19,7 @@
 //  The view
 
 static void
-s_take_vote (journal_load_t *self, const journal_register_t *kept)
+s_read_vote (journal_load_t *self, const journal_register_t *kept)
 {
     cluster_vote_t *vote = &self->vote;
     memcpy (vote->promised, kept->promised, sizeof vote->promised);
@@ -52,7 +52,7 @@ s_read_view (journal_load_t *self)
             if (view) {
                 view_destroy (&self->view);
                 self->view = view;
-                s_take_vote (self, &kept);
+                s_read_vote (self, &kept);
             }
         }
         buf_clear (&file);
@@ -164,8 +164,8 @@ s_read_blocks (s_round_t *self, int file, const journal_span_t *span)
 static bool
 s_later (const folder_t *folder, const journal_head_t *head, buf_t *why)
 {
-    return folder_say (why, "%s was written by a later release (format %u; this one reads up to %u)",
-                       folder->path, head->version, JOURNAL_VERSION);
+    return folder_explain (why, "%s was written by a later release (format %u; this one reads up to %u)",
+                           folder->path, head->version, JOURNAL_VERSION);
 }
 
 static bool
@@ -179,7 +179,8 @@ s_read_head (s_round_t *self, int file, const journal_span_t *span, const char *
     if (state == JOURNAL_LATER)
         return s_later (folder, &head, why);
     if (state == JOURNAL_SOUND && (head.folder != folder->self.head.folder || head.number != span->position))
-        return folder_say (why, "%s/%s belongs to another folder, or had another name", folder->path, name);
+        return folder_explain (why, "%s/%s belongs to another folder, or had another name", folder->path,
+                               name);
     return true;
 }
 
@@ -227,7 +228,7 @@ s_read_table (journal_load_t *self, journal_reader_t *reader, buf_t *why)
         round.reader = (journal_reader_t) { .each = s_note };
         s_begin_round (&round);
         journal_table_end (&state->table);
-        read = journal_table_begin (&state->table, partitions) || folder_say (why, "out of memory");
+        read = journal_table_begin (&state->table, partitions) || folder_explain (why, "out of memory");
         for (uint32_t at = 0; read && at < count; at++)
             read = s_read_file (&round, &state->files[at], why);
     }
@@ -275,12 +276,13 @@ s_judge_damage (journal_load_t *self, const journal_load_config_t *config, buf_t
 {
     const buf_t *found = &self->damage.found;
     if (found->failed)
-        return folder_say (why, "out of memory");
+        return folder_explain (why, "out of memory");
     if (found->size && !config->accept_loss && !(self->member && view_copies (self->view) > 1))
-        return folder_say (why,
-                           "%.*s: bring back the folder from a copy, or go on without what is missing: start "
-                           "once with --accept-data-loss",
-                           (int) found->size, (const char *) found->data);
+        return folder_explain (
+            why,
+            "%.*s: bring back the folder from a copy, or go on without what is missing: start "
+            "once with --accept-data-loss",
+            (int) found->size, (const char *) found->data);
     if (self->member)
         journal_damage_mark (&self->damage, config->accept_loss, &self->sound_to);
     return true;
@@ -300,22 +302,22 @@ journal_load_open (journal_load_t *self, const journal_load_config_t *config, bu
     state->boot = config->now.now;
     if (!journal_table_begin (&state->table, JOURNAL_PLACES * config->partitions)
         || !journal_damage_begin (&self->damage, state))
-        return folder_say (why, "out of memory");
+        return folder_explain (why, "out of memory");
     s_list_log (self);
     s_read_view (self);
     if (self->view && self->view->partitions != config->partitions)
-        return folder_say (why, "%s has %u partitions, and cluster.partitions is %u", self->folder.path,
-                           self->view->partitions, config->partitions);
+        return folder_explain (why, "%s has %u partitions, and cluster.partitions is %u", self->folder.path,
+                               self->view->partitions, config->partitions);
     if (self->member && !config->member)
-        return folder_say (why, "%s belongs to a member of a cluster: node.peer is missing",
-                           self->folder.path);
+        return folder_explain (why, "%s belongs to a member of a cluster: node.peer is missing",
+                               self->folder.path);
     journal_reader_t reader;
     if (!s_read_table (self, &reader, why))
         return false;
     s_check_log (self);
     //  The view is on disk before anything is stored
     if (!self->view && (state->table.numbers || journal_table_needed (&state->table) != JOURNAL_NONE))
-        return folder_say (why, "%s/register.0 and register.1 are damaged or missing", self->folder.path);
+        return folder_explain (why, "%s/register.0 and register.1 are damaged or missing", self->folder.path);
     self->finished = state->files_count && state->files[state->files_count - 1].size == self->last_size;
     self->left = reader.clock;
     state->end = reader.end;
@@ -444,7 +446,7 @@ journal_load_read (journal_load_t *self, const journal_load_config_t *config, st
                         .actors = actors,
                         .clock = self->state.clock };
     if (!round.crew)
-        return folder_say (why, "out of memory");
+        return folder_explain (why, "out of memory");
     for (uint32_t actor = 0; actor < actors; actor++)
         storage_return (storages[actor], (moment_t) { config->now.now, self->state.clock }, self->left);
     s_begin_round (&round);
@@ -459,8 +461,8 @@ journal_load_read (journal_load_t *self, const journal_load_config_t *config, st
     for (uint32_t actor = 0; actor < actors; actor++)
         restored = storage_restored (storages[actor]) && restored;
     if (!restored && (config->member || !config->accept_loss))
-        return folder_say (why, "%s cannot be read back: out of memory, or written by a later release",
-                           self->folder.path);
+        return folder_explain (why, "%s cannot be read back: out of memory, or written by a later release",
+                               self->folder.path);
     if (!journal_sound_doubts (buf_bytes (&self->sound_to)))
         buf_reset (&self->sound_to);
     return true;

@@ -552,7 +552,7 @@ journal_writer_new (journal_state_at_start_t *start, uint64_t log_bytes, bool of
 {
     journal_writer_t *self = mem_alloc_zero (1, sizeof (journal_writer_t));
     if (!self) {
-        folder_say (why, "out of memory");
+        folder_explain (why, "out of memory");
         return NULL;
     }
     *self = (journal_writer_t) { .folder = start->folder,

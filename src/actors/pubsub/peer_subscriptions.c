@@ -116,7 +116,7 @@ s_connect (peer_subscriptions_t *self, const member_t *member)
     peer->stays = true;
     if (peer->node == member->id)
         return true;
-    touch ();
+    poll_hint_set ();
     if (peer->node) // The node was replaced, even if the connection still exists
         zmq_disconnect (self->handle, endpoint);
     peer->node = member->id;
@@ -141,7 +141,7 @@ peer_subscriptions_set_view (peer_subscriptions_t *self, const view_t *view)
             continue;
         }
         *place = peer->next;
-        touch ();
+        poll_hint_set ();
         zmq_disconnect (self->handle, peer->endpoint);
         mem_free (peer);
     }
@@ -156,7 +156,7 @@ peer_subscriptions_turn (peer_subscriptions_t *self)
         return;
     self->keys = keys;
     for (s_peer_t *peer = self->peers; peer; peer = peer->next) {
-        touch ();
+        poll_hint_set ();
         zmq_disconnect (self->handle, peer->endpoint);
         connect_member (self->handle, peer->endpoint, peer->bare);
     }
@@ -165,6 +165,6 @@ peer_subscriptions_turn (peer_subscriptions_t *self)
 void
 peer_subscriptions_follow (peer_subscriptions_t *self, bytes_t topic, bool on)
 {
-    touch ();
+    poll_hint_set ();
     zmq_setsockopt (self->handle, on ? ZMQ_SUBSCRIBE : ZMQ_UNSUBSCRIBE, topic.data, topic.size);
 }

@@ -53,7 +53,7 @@ pubsub_actor_follow (void *arg, bytes_t topic, bool on)
 //  Messages of this node
 
 static void
-s_take_view (pubsub_actor_t *self, bytes_t encoded)
+s_adopt_view (pubsub_actor_t *self, bytes_t encoded)
 {
     const char *why;
     view_t *view = view_decode (encoded, &why);
@@ -73,7 +73,7 @@ s_take_view (pubsub_actor_t *self, bytes_t encoded)
 
 //  Each member sends events to its own subscribers, about what it has seen itself.
 static void
-s_take_events (pubsub_actor_t *self, bytes_t record)
+s_receive_events (pubsub_actor_t *self, bytes_t record)
 {
     mp_reader_t reader = mp_of (record);
     uint32_t fields;
@@ -92,9 +92,9 @@ s_receive_beacon (pubsub_actor_t *self)
     if (!node_msg_receive (self->beacon_handle, &self->frames, false, &message))
         return false;
     if (message.kind == NODE_MSG_VIEW)
-        s_take_view (self, message.view);
+        s_adopt_view (self, message.view);
     else if (message.kind == NODE_MSG_EVENTS)
-        s_take_events (self, message.record);
+        s_receive_events (self, message.record);
     return true;
 }
 
@@ -204,7 +204,7 @@ s_create (const void *args, buf_t *why)
     pubsub_actor_t *self = mem_alloc_zero (1, sizeof (pubsub_actor_t));
     if (self) {
         self->status = given->status;
-        self->note = given->note;
+        self->logger = given->logger;
         self->now = actor_boot ();
         if (!pubsub_actor_make (self, given, why))
             s_destroy ((void **) &self);
@@ -289,7 +289,7 @@ s_subscriptions (const xpub_socket_t *xpub)
 }
 
 static void
-s_tell_status (pubsub_actor_t *self)
+s_export_status (pubsub_actor_t *self)
 {
     pubsub_status_t *status = self->status;
     const pubsub_stats_t *stats = pubsub_stats (self->pubsub);
@@ -317,7 +317,7 @@ s_turn (void *arg, const moment_t *moment)
     pubsub_actor_t *self = arg;
     self->now = moment->now;
     uint64_t next = pubsub_turn (self->pubsub, self->now);
-    next = sooner (next, reject_log_turn (&self->reject_log, &self->note, "pubsub", self->now));
+    next = sooner (next, reject_log_turn (&self->reject_log, &self->logger, "pubsub", self->now));
     if (self->view_lost && self->now >= self->view_again) {
         node_msg_t here = { .kind = NODE_MSG_HERE, .index = NODE_MSG_PUBSUB };
         self->view_version = 0;
@@ -332,7 +332,7 @@ s_turn (void *arg, const moment_t *moment)
         next = sooner (next, xpub_socket_turn (self->members));
     next = sooner (next, sub_server_turn (self->clients, self->now));
     peer_subscriptions_turn (self->peer_subscriptions);
-    s_tell_status (self);
+    s_export_status (self);
     return next;
 }
 
@@ -384,8 +384,8 @@ s_hwm (const pubsub_actor_args_t *given)
 }
 
 static bool
-s_make_ear (pubsub_actor_t *self, const pubsub_actor_args_t *given, xpub_socket_t **xpub,
-            const char *endpoint, buf_t *why)
+s_make_xpub (pubsub_actor_t *self, const pubsub_actor_args_t *given, xpub_socket_t **xpub,
+             const char *endpoint, buf_t *why)
 {
     bool members = xpub == &self->members;
     subscribers_config_t config = { .members = members,
@@ -470,10 +470,11 @@ pubsub_actor_make (pubsub_actor_t *self, const pubsub_actor_args_t *given, buf_t
     pubsub_port_t port = { self, pubsub_actor_send, pubsub_actor_follow };
     self->pubsub = pubsub_new (&config, &port);
     return self->pubsub && s_make_clients (self, given) && s_make_inner (self, given)
-           && s_make_ear (self, given, &self->local, given->local_inproc, why)
-           && (!given->gateway_inproc || s_make_ear (self, given, &self->gateway, given->gateway_inproc, why))
-           && (!given->endpoint || s_make_ear (self, given, &self->here, given->endpoint, why))
-           && (!given->mesh_endpoint || s_make_ear (self, given, &self->members, given->mesh_endpoint, why));
+           && s_make_xpub (self, given, &self->local, given->local_inproc, why)
+           && (!given->gateway_inproc
+               || s_make_xpub (self, given, &self->gateway, given->gateway_inproc, why))
+           && (!given->endpoint || s_make_xpub (self, given, &self->here, given->endpoint, why))
+           && (!given->mesh_endpoint || s_make_xpub (self, given, &self->members, given->mesh_endpoint, why));
 }
 
 void

@@ -63,7 +63,7 @@ typedef struct {
     uint64_t names_max; // Bytes of all topic names; a connection that exceeds it is closed
     uint8_t seed[HASH_SEED_SIZE];
     pubsub_status_t *status; // Must outlive the actor
-    log_fn_t note;           // Writes to the log
+    log_fn_t logger;           // Writes to the log
 } pubsub_actor_args_t;
 
 //  Commands: "ENDPOINT" returns the subscribers' endpoint, "MESH" the members', with the real ports; "":

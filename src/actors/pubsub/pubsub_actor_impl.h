@@ -46,7 +46,7 @@ typedef struct {
     uint64_t refused, junk; // In addition to pubsub's counters
     pubsub_status_t *status;
     reject_log_t reject_log;
-    log_fn_t note;
+    log_fn_t logger;
     uint64_t now;
 } pubsub_actor_t;
 

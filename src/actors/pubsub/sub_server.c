@@ -48,7 +48,7 @@ sub_server_new (const sub_server_config_t *config)
     self->subscribers = subscribers;
     self->keyring = config->keyring;
     if (self->keyring)
-        self->users = keyring_take (self->keyring, &self->users_version);
+        self->users = keyring_acquire (self->keyring, &self->users_version);
     zmtp_server_config_t server = { .frame_max = SUBSCRIBERS_FRAME_MAX + 1,
                                     .message_max = 2 * SUBSCRIBERS_FRAME_MAX,
                                     .output_max = config->queue_max,
@@ -155,7 +155,7 @@ sub_server_turn (sub_server_t *self, uint64_t now)
     self->now = now;
     if (self->keyring && keyring_version (self->keyring) != self->users_version) {
         s_change_t change = { .before = self->users };
-        change.now = self->users = keyring_take (self->keyring, &self->users_version);
+        change.now = self->users = keyring_acquire (self->keyring, &self->users_version);
         zmtp_server_review (self->server, s_stays, &change);
         keyring_release (self->keyring, change.before);
     }

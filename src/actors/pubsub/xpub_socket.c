@@ -143,7 +143,7 @@ xpub_socket_new (const xpub_socket_config_t *config, buf_t *why)
     self->subscribers = subscribers;
     self->keyring = config->keyring;
     if (self->keyring)
-        self->users = keyring_take (self->keyring, &self->users_version);
+        self->users = keyring_acquire (self->keyring, &self->users_version);
     self->socket = sock_new (ZMQ_XPUB);
     if (self->socket)
         self->handle = self->socket;
@@ -269,7 +269,7 @@ xpub_socket_turn (xpub_socket_t *self)
         return UINT64_MAX;
     if (keyring_version (self->keyring) != self->users_version) {
         const keyring_state_t *before = self->users;
-        self->users = keyring_take (self->keyring, &self->users_version);
+        self->users = keyring_acquire (self->keyring, &self->users_version);
         for (size_t key = 0; key < self->pins_count; key++) {
             s_pin_t *pin = self->pins[key];
             if (pin && pin->mark
@@ -362,7 +362,7 @@ xpub_socket_send (xpub_socket_t *self, bytes_t topic, zmq_msg_t *body)
     memcpy (zmq_msg_data (&first), topic.data, topic.size);
     tsan_publish (zmq_msg_data (&first));
     tsan_publish (zmq_msg_data (body));
-    touch ();
+    poll_hint_set ();
     bool sent = zmq_msg_send (&first, self->handle, ZMQ_DONTWAIT | ZMQ_SNDMORE) >= 0;
     if (!sent)
         zmq_msg_close (&first);

@@ -58,7 +58,7 @@ s_adopt (rebalancer_t *self, view_t **view_p)
 }
 
 static bool
-s_say_here (rebalancer_t *self)
+s_register (rebalancer_t *self)
 {
     node_msg_t here = { .kind = NODE_MSG_HERE, .index = NODE_MSG_REBALANCER };
     return node_msg_send (self->beacon_handle, NULL, &here);
@@ -123,7 +123,7 @@ s_bind_inner (rebalancer_t *self, const rebalancer_actor_args_t *given)
     zsock_set_sndhwm (self->inner, 0); // Limited by bytes: granted ones, and `inbound`
     zsock_set_rcvhwm (self->inner, 0);
     return sock_bind (self->inner_handle, given->inproc) == 0
-           && sock_connect (self->beacon_handle, given->beacon_inproc) == 0 && s_say_here (self);
+           && sock_connect (self->beacon_handle, given->beacon_inproc) == 0 && s_register (self);
 }
 
 static bool
@@ -179,7 +179,7 @@ s_create (const void *args, buf_t *why)
     self->batch_max = given->batch_max;
     self->mode = given->compress;
     self->status = given->status;
-    self->note = given->note;
+    self->logger = given->logger;
     self->now = actor_boot ();
     token_bucket_init (&self->rate, 0, s_burst (0), self->now);
     if (!s_make (self, given, why))
@@ -223,9 +223,9 @@ s_turn (void *arg, const moment_t *moment)
     self->now = moment->now;
     uint64_t next = rebalancer_grant (self);
     next = sooner (next, peer_links_turn (self->links, self->now));
-    next = sooner (next, reject_log_turn (&self->reject_log, &self->note, "rebalancer", self->now));
+    next = sooner (next, reject_log_turn (&self->reject_log, &self->logger, "rebalancer", self->now));
     if (self->view_lost && self->now >= self->view_again) {
-        self->view_lost = !s_say_here (self);
+        self->view_lost = !s_register (self);
         self->view_again = self->now + S_AGAIN_MS;
     }
     if (self->view_lost)
@@ -298,7 +298,7 @@ s_deliver (rebalancer_t *self, const migration_frame_head_t *head, zmq_msg_t *bo
 
 //  The reason for refusing it; NULL: accepted.
 static const char *
-s_take (rebalancer_t *self, bytes_t encoded, zmq_msg_t *body, migration_frame_head_t *head)
+s_accept_batch (rebalancer_t *self, bytes_t encoded, zmq_msg_t *body, migration_frame_head_t *head)
 {
     if (!migration_frame_decode (encoded, head))
         return "it does not begin as a batch does";
@@ -319,7 +319,7 @@ s_take (rebalancer_t *self, bytes_t encoded, zmq_msg_t *body, migration_frame_he
     }
     if (head->flags & MIGRATION_FRAME_LZ4) {
         if (!compress_built_in ()) {
-            rebalancer_ask_plain (self, from);
+            rebalancer_request_plain (self, from);
             return "it is compressed, which was not built in here";
         }
         if (!compress_undo (body, head->size))
@@ -349,7 +349,7 @@ rebalancer_receive_batch (rebalancer_t *self)
     }
     migration_frame_head_t head = { .from = 0 };
     bytes_t encoded = bytes_of (zmq_msg_data (&first), zmq_msg_size (&first));
-    const char *why = longer ? S_FRAMES : s_take (self, encoded, &body, &head);
+    const char *why = longer ? S_FRAMES : s_accept_batch (self, encoded, &body, &head);
     if (why)
         s_refuse (self, &first, why, head.from);
     zmq_msg_close (&first);
@@ -439,7 +439,7 @@ s_forward (rebalancer_t *self, const migration_msg_t *msg, zmq_msg_t *body)
 }
 
 void
-rebalancer_ask_plain (rebalancer_t *self, rebalancer_member_t *member)
+rebalancer_request_plain (rebalancer_t *self, rebalancer_member_t *member)
 {
     char endpoint[VIEW_HOST_MAX + 32];
     const member_t *found = s_address (self, member->node, endpoint, sizeof endpoint);

@@ -38,7 +38,7 @@ typedef struct {
     uint64_t batch_max;        // Maximum size of a body
     rebalancer_squeeze_t compress;
     rebalancer_status_t *status; // Must outlive the actor
-    log_fn_t note;               // Writes to the log
+    log_fn_t logger;               // Writes to the log
 } rebalancer_actor_args_t;
 
 //  Commands: "ENDPOINT" returns the bound endpoint, with the real port.

@@ -36,7 +36,7 @@ typedef struct {
     uint64_t batch_max;
     rebalancer_squeeze_t mode;
     rebalancer_status_t *status;
-    log_fn_t note;
+    log_fn_t logger;
     void *beacon, *inner, *pull;
     void *beacon_handle, *inner_handle, *pull_handle;
     char *inproc, *endpoint;
@@ -73,7 +73,7 @@ uint64_t
 
 //  Tells a member that this node cannot decompress.
 void
-    rebalancer_ask_plain (rebalancer_t *self, rebalancer_member_t *member);
+    rebalancer_request_plain (rebalancer_t *self, rebalancer_member_t *member);
 
 //  rebalancer_actor.c
 

@@ -30,7 +30,7 @@ typedef struct {
     tcp_server_t *server;
     gateway_status_t *status;
     gateway_port_t port; // Functions of the node
-    log_fn_t note;
+    log_fn_t logger;
     void *router, *beacon;
     void *router_handle, *beacon_handle;
     redis_subscriber_t *xpub;    // NULL: there is no pubsub actor
@@ -95,7 +95,7 @@ s_log (void *arg, unsigned level, const char *text)
 {
     const s_gateway_t *self = arg;
     const char *const pairs[] = { "text", text, NULL };
-    self->note.line (self->note.arg, level > 2 ? NOTE_WARNING : NOTE_INFO, "script says", pairs);
+    self->logger.line (self->logger.arg, level > 2 ? LOG_FN_WARNING : LOG_FN_INFO, "script says", pairs);
 }
 
 static user_proof_t
@@ -191,7 +191,7 @@ s_send_bodies (s_gateway_t *self)
 //  Messages
 
 static void
-s_take_view (s_gateway_t *self, bytes_t encoded)
+s_adopt_view (s_gateway_t *self, bytes_t encoded)
 {
     const char *why;
     view_t *view = view_decode (encoded, &why);
@@ -206,7 +206,7 @@ s_take_view (s_gateway_t *self, bytes_t encoded)
 }
 
 static bool
-s_take_script (s_gateway_t *self)
+s_receive_script (s_gateway_t *self)
 {
     script_actor_msg_t message;
     multipart_close (&self->frames);
@@ -227,7 +227,7 @@ s_receive (void *arg, size_t which, const moment_t *moment)
     if (self->order[which] == S_USERS)
         return proofs_receive (self->users);
     if (self->order[which] == S_SCRIPTS)
-        return s_take_script (self);
+        return s_receive_script (self);
     if (self->order[which] == S_XPUB) {
         bytes_t topic, body;
         if (!redis_subscriber_receive (self->xpub, &topic, &body))
@@ -241,7 +241,7 @@ s_receive (void *arg, size_t which, const moment_t *moment)
         if (!node_msg_receive (self->beacon_handle, &self->frames, false, &message))
             return false;
         if (message.kind == NODE_MSG_VIEW)
-            s_take_view (self, message.view);
+            s_adopt_view (self, message.view);
         return true;
     }
     if (!multipart_receive (&self->frames, self->router_handle))
@@ -300,7 +300,7 @@ s_make (s_gateway_t *self, const gateway_actor_args_t *given, buf_t *why)
     self->beacon_handle = self->beacon;
     if (given->script_inproc && !(self->scripts = s_connect (given->script_inproc)))
         return false;
-    if (given->hear_inproc && !(self->xpub = redis_subscriber_new (given->hear_inproc)))
+    if (given->xpub_inproc && !(self->xpub = redis_subscriber_new (given->xpub_inproc)))
         return false;
     gateway_config_t config = given->config;
     if (given->server.endpoint)
@@ -313,7 +313,7 @@ s_make (s_gateway_t *self, const gateway_actor_args_t *given, buf_t *why)
                             .follow = self->xpub ? s_follow : NULL,
                             .random = s_random,
                             .setting = s_setting,
-                            .log = given->note.line ? s_log : NULL,
+                            .log = given->logger.line ? s_log : NULL,
                             .prove = given->ring ? s_prove : NULL,
                             .evaluate = self->scripts ? s_evaluate : NULL,
                             .hold = s_hold,
@@ -334,7 +334,7 @@ s_create (const void *args, buf_t *why)
     if (self) {
         self->status = given->status;
         self->port = given->port;
-        self->note = given->note;
+        self->logger = given->logger;
         self->run = given->run;
         self->near = given->near;
         self->denials = given->denials;
@@ -370,7 +370,7 @@ s_descriptor (void *arg)
 }
 
 static void
-s_tell_status (s_gateway_t *self)
+s_export_status (s_gateway_t *self)
 {
     const gateway_stats_t *stats = gateway_stats (self->gateway);
 #define STAT(name, kind, unit, purpose)                                                                      \
@@ -380,7 +380,7 @@ s_tell_status (s_gateway_t *self)
 }
 
 static uint64_t
-s_ask_view (s_gateway_t *self, uint64_t now)
+s_request_view (s_gateway_t *self, uint64_t now)
 {
     if (!self->view_lost)
         return UINT64_MAX;
@@ -410,9 +410,9 @@ s_turn (void *arg, const moment_t *moment)
         told = tcp_server_write (self->server) || told;
     }
     next = sooner (next, tcp_server_resume (self->server, moment->now));
-    next = sooner (next, s_ask_view (self, moment->now));
+    next = sooner (next, s_request_view (self, moment->now));
     next = sooner (next, self->users ? S_USERS_MS : UINT64_MAX);
-    s_tell_status (self);
+    s_export_status (self);
     return more || told ? 0 : next;
 }
 

@@ -25,11 +25,11 @@ typedef struct {
                              // and port if there is an endpoint
     tcp_server_config_t server;
     gateway_port_t port;     // read, exec and setting, with their arg; the others are set by the actor
-    log_fn_t note;           // Writes to the log
+    log_fn_t logger;           // Writes to the log
     run_fn *run;             // local_run: executes requests on this thread
     struct local *near;      // Its first argument
     const char *router_inproc; // Must be bound before the start
-    const char *hear_inproc;   // pubsub_actor_args_t.gateway_inproc; NULL: there is no such actor
+    const char *xpub_inproc;   // pubsub_actor_args_t.gateway_inproc; NULL: there is no such actor
     keyring_t *ring;           // Users; NULL: there are none
     denial_log_t *denials;     // The same
     const char *password_inproc; // password_actor.h, if there are users. Must be bound before the start

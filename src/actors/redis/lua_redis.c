@@ -300,7 +300,7 @@ machine_write_reply (lua_State *lua)
 
 //  Collects the arguments, which stay on the stack. False: one is neither text nor number.
 static bool
-s_take_args (lua_State *lua, machine_t *self, uint32_t count)
+s_read_args (lua_State *lua, machine_t *self, uint32_t count)
 {
     buf_reset (&self->numbers);
     if (!buf_reserve (&self->numbers, count * (size_t) 32))
@@ -334,7 +334,7 @@ s_command (lua_State *lua, bool raises)
     bytes_t reply;
     if (count == 0)
         return s_fail (lua, "Please specify at least one argument for this redis lib call", raises);
-    if (!s_take_args (lua, self, count))
+    if (!s_read_args (lua, self, count))
         return s_fail (lua, "Lua redis lib command arguments must be strings or integers", raises);
     machine_charge (lua, MACHINE_SLICE / 10);
     if (!self->run->call (self->run->arg, self->args, count, &reply))

@@ -241,7 +241,7 @@ s_unpack (lua_State *lua)
 }
 
 static int
-s_tell_size (lua_State *lua)
+s_push_size (lua_State *lua)
 {
     s_format_t format = { luaL_checkstring (lua, 1), false, 1 };
     s_field_t field;
@@ -260,7 +260,7 @@ void
 machine_open_struct (lua_State *lua)
 {
     static const luaL_Reg functions[] = {
-        { "pack", s_pack }, { "unpack", s_unpack }, { "size", s_tell_size }, { NULL, NULL }
+        { "pack", s_pack }, { "unpack", s_unpack }, { "size", s_push_size }, { NULL, NULL }
     };
     lua_newtable (lua);
     luaL_register (lua, NULL, functions);

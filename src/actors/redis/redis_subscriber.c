@@ -56,7 +56,7 @@ redis_subscriber_socket (redis_subscriber_t *self)
 void
 redis_subscriber_follow (redis_subscriber_t *self, bytes_t topic, bool on)
 {
-    touch ();
+    poll_hint_set ();
     zmq_setsockopt (self->handle, on ? ZMQ_SUBSCRIBE : ZMQ_UNSUBSCRIBE, topic.data, topic.size);
 }
 

@@ -31,7 +31,7 @@ typedef struct {
     int links_affinity;        // I/O threads for connections to other members' storage actors; 0: any
     reach_t *reach;            // Updated by the router; NULL: not needed
     const node_info_t *info;   // Name, version, started; copied
-    log_fn_t note;             // Writes to the log
+    log_fn_t logger;             // Writes to the log
 } router_actor_args_t;
 
 //  Until the first view with this node as a member, clients get TRYAGAIN. Command: "ENDPOINT" returns the

@@ -139,11 +139,11 @@ s_give_busy (router_t *self, const request_t *request, uint64_t number, const ch
 
 //  STATS concerns this node's storage actors.
 static void
-s_ask_stats (router_t *self, group_t *group, const client_msg_t *arrival, const request_t *request)
+s_request_stats (router_t *self, group_t *group, const client_msg_t *arrival, const request_t *request)
 {
     stats_request_t report;
     if (router_stats_here (self, request, &report, forward_replies (group))) {
-        forward_said (group, 1);
+        forward_answered (group, 1);
         return;
     }
     uint64_t number = forward_outside (self->forward, group, request->id, S_BEACON_MS, false, self->now);
@@ -166,7 +166,7 @@ s_ask_stats (router_t *self, group_t *group, const client_msg_t *arrival, const 
 
 //  CLUSTER and ADMIN go to the beacon.
 static void
-s_ask_beacon (router_t *self, group_t *group, const request_t *request)
+s_pass_to_beacon (router_t *self, group_t *group, const request_t *request)
 {
     self->here_ops[request->op]++;
     uint64_t number = forward_outside (self->forward, group, request->id, S_BEACON_MS, false, self->now);
@@ -185,14 +185,14 @@ s_too_early (group_t *group, uint64_t id)
     static const char s_text[] = "this node is not a member of its cluster yet";
     meta_t meta = { .given = META_error | META_retry, .error = bytes_str (s_text), .retry = 100 };
     wire_reply (forward_replies (group), id, ZGRID_TRYAGAIN, value_nil (), 0, &meta);
-    forward_said (group, 1);
+    forward_answered (group, 1);
 }
 
 static void
 s_refuse (router_t *self, group_t *group, uint64_t id, unsigned status, const char *text)
 {
     router_refuse (self, forward_replies (group), id, status, text);
-    forward_said (group, 1);
+    forward_answered (group, 1);
 }
 
 //  ADMIN with "disconnect" and a client's number concerns this member only. False: another request.
@@ -208,7 +208,7 @@ s_disconnect (router_t *self, group_t *group, const request_t *request)
         return false;
     if (conn_table_disconnect (self->connections, client)) {
         wire_reply (forward_replies (group), request->id, ZGRID_OK, value_nil (), 0, NULL);
-        forward_said (group, 1);
+        forward_answered (group, 1);
     } else
         s_refuse (self, group, request->id, ZGRID_NOTFOUND,
                   "this member has no open connection with that number");
@@ -216,7 +216,7 @@ s_disconnect (router_t *self, group_t *group, const request_t *request)
 }
 
 static void
-s_take (router_t *self, group_t *group, const client_msg_t *arrival, const request_t *request)
+s_dispatch (router_t *self, group_t *group, const client_msg_t *arrival, const request_t *request)
 {
     options_t options;
     const char *why;
@@ -230,10 +230,10 @@ s_take (router_t *self, group_t *group, const client_msg_t *arrival, const reque
         case OP_CLUSTER:
         case OP_ADMIN:
             if (request->op == OP_CLUSTER || !s_disconnect (self, group, request))
-                s_ask_beacon (self, group, request);
+                s_pass_to_beacon (self, group, request);
             break;
         case OP_STATS:
-            s_ask_stats (self, group, arrival, request);
+            s_request_stats (self, group, arrival, request);
             break;
         case OP_PUBLISH:
         case OP_CHANNELS:
@@ -255,7 +255,7 @@ s_take (router_t *self, group_t *group, const client_msg_t *arrival, const reque
                 break;
             }
             router_answer_node (self, arrival, request, forward_replies (group));
-            forward_said (group, 1);
+            forward_answered (group, 1);
             break;
         default:
             if (open)
@@ -285,13 +285,13 @@ router_forward (router_t *self, const client_msg_t *arrival)
         else if (count >= self->batch_max)
             s_refuse (self, group, request.id, ZGRID_BUSY, "more records than limits.batch_records");
         else
-            s_take (self, group, arrival, &request);
+            s_dispatch (self, group, arrival, &request);
         count++;
     }
     client_socket_records (self->clients, count);
     client_socket_flight (self->clients, arrival->route, (int64_t) count);
     if (router_broken (self, arrival, &reader, step, count, request.id, forward_replies (group)))
-        forward_said (group, 1);
+        forward_answered (group, 1);
     if (self->pubsub_body.size > ROUTER_PUBSUB_MAX)
         router_pubsub_send (self);
     forward_close (self->forward, group, self->now);
@@ -315,7 +315,7 @@ s_mode (const router_t *self, const view_t *view)
 }
 
 static void
-s_hear_view (router_t *self, const node_msg_t *message)
+s_receive_view (router_t *self, const node_msg_t *message)
 {
     const char *why;
     view_t *view = view_decode (message->view, &why);
@@ -336,7 +336,7 @@ s_hear_view (router_t *self, const node_msg_t *message)
 }
 
 static void
-s_hear_events (router_t *self, const node_msg_t *message)
+s_receive_events (router_t *self, const node_msg_t *message)
 {
     mp_reader_t reader = mp_of (message->record);
     uint32_t count;
@@ -356,11 +356,11 @@ router_receive_beacon (router_t *self)
     if (!node_msg_receive (self->beacon_handle, &self->beacon_frames, false, &message))
         return false;
     if (message.kind == NODE_MSG_VIEW)
-        s_hear_view (self, &message);
+        s_receive_view (self, &message);
     else if (message.kind == NODE_MSG_ANSWER)
         forward_give (self->forward, message.number, message.record, self->now);
     else if (message.kind == NODE_MSG_EVENTS)
-        s_hear_events (self, &message);
+        s_receive_events (self, &message);
     return true;
 }
 
@@ -399,7 +399,7 @@ s_switch (router_t *self)
 }
 
 static void
-s_say_here (router_t *self)
+s_register (router_t *self)
 {
     node_msg_t message = { .kind = NODE_MSG_HERE, .index = NODE_MSG_ROUTER };
     self->view_lost = !node_msg_send (self->beacon_handle, NULL, &message);
@@ -426,7 +426,7 @@ uint64_t
 router_turn_cluster (router_t *self)
 {
     if (self->view_lost && self->now >= self->ask_view_at)
-        s_say_here (self);
+        s_register (self);
     s_switch (self);
     router_pubsub_send (self);
     uint64_t next = s_forward_turn (self);
@@ -434,7 +434,7 @@ router_turn_cluster (router_t *self)
     owner_connections_turn (self->owners, self->now);
     uint64_t reach = router_reach (self);
     next = reach < next ? reach : next;
-    uint64_t told = reject_log_turn (&self->reject_log, &self->note, "router", self->now);
+    uint64_t told = reject_log_turn (&self->reject_log, &self->logger, "router", self->now);
     next = push < next ? push : next;
     push = push_turn (self->listeners, client_socket_push, self->clients, self->now);
     next = push < next ? push : next;
@@ -465,7 +465,7 @@ s_connect_beacon (router_t *self, const char *endpoint)
     self->beacon_handle = self->beacon;
     if (sock_connect (self->beacon_handle, endpoint) != 0)
         return false;
-    s_say_here (self);
+    s_register (self);
     return true;
 }
 
@@ -488,7 +488,7 @@ router_join (router_t *self, const router_actor_args_t *given, buf_t *why)
         owners.frame_max = INT32_MAX;
     self->node = given->node;
     self->reach = given->reach;
-    self->note = given->note;
+    self->logger = given->logger;
     self->info = (node_info_t) { .name = given->info->name,
                                  .version = given->info->version,
                                  .started = given->info->started };

@@ -97,7 +97,7 @@ typedef struct {
     reach_t *reach;
     uint64_t reach_at; // Time of the next check of a member
     uint32_t reach_next;
-    log_fn_t note;
+    log_fn_t logger;
     reject_log_t reject_log;
     char **storage_inprocs; // By storage actor of this node
     run_fn *run;
@@ -157,7 +157,7 @@ bool
 router_stats_here (router_t *self, const request_t *request, stats_request_t *report, buf_t *out);
 //  A fan_in_stats_fn; arg is the router.
 void
-router_stats_reply (void *arg, const stats_t *sum, const stats_t *parts, stats_table_t *sheet, buf_t *out);
+router_stats_reply (void *arg, const stats_t *sum, const stats_t *parts, stats_table_t *table, buf_t *out);
 
 //  router_local.c
 void

@@ -253,7 +253,7 @@ router_receive_storage (router_t *self, uint32_t actor)
     if (who.data[0] == PEER_TICKET) {
         uint64_t id;
         memcpy (&id, who.data + 1, sizeof id);
-        ticket_t *ticket = fan_in_take (self->fan_in, id, actor, in->frames[in->count - 1]);
+        ticket_t *ticket = fan_in_receive (self->fan_in, id, actor, in->frames[in->count - 1]);
         if (ticket)
             router_finish (self, &ticket);
     } else if (body >= 0) {

@@ -163,7 +163,7 @@ s_refuse_joined (router_t *self, uint32_t actor, const ticket_t *ticket)
     buf_t refusals = BUF_INIT;
     wire_begin (&refusals);
     router_refuse_part (self, &self->storages[actor], &refusals);
-    fan_in_take (self->fan_in, ticket_id (ticket), actor, buf_bytes (&refusals));
+    fan_in_receive (self->fan_in, ticket_id (ticket), actor, buf_bytes (&refusals));
     buf_clear (&refusals);
 }
 
@@ -274,7 +274,7 @@ router_stats_here (router_t *self, const request_t *request, stats_request_t *re
 
 //  Replies of the router itself.
 static bool
-s_operations (const router_t *self, stats_table_t *sheet)
+s_operations (const router_t *self, stats_table_t *table)
 {
     for (unsigned op = 1; op < OP_LIMIT; op++) {
         cell_t cells[STATS_TABLE_COLUMNS_MAX] = { 0 };
@@ -282,31 +282,31 @@ s_operations (const router_t *self, stats_table_t *sheet)
             continue;
         cells[CELL_operations_op].bytes = bytes_str (op_info (op)->name);
         cells[CELL_operations_records].number = self->here_ops[op];
-        if (!stats_table_add (sheet, cells))
+        if (!stats_table_add (table, cells))
             return false;
     }
     return true;
 }
 
 static void
-s_sheet (router_t *self, stats_table_t *sheet, buf_t *out)
+s_table (router_t *self, stats_table_t *table, buf_t *out)
 {
-    stats_table_id_t which = stats_table_which (sheet);
-    if ((which == SHEET_clients
-         && !(client_socket_report (self->clients, sheet, self->now)
-              && conn_table_report (self->connections, sheet, self->now)))
-        || (which == SHEET_operations && !s_operations (self, sheet)))
+    stats_table_id_t which = stats_table_which (table);
+    if ((which == TABLE_clients
+         && !(client_socket_report (self->clients, table, self->now)
+              && conn_table_report (self->connections, table, self->now)))
+        || (which == TABLE_operations && !s_operations (self, table)))
         out->failed = true;
     else
-        node_info_sheet (&self->info, sheet, self->now, out);
+        node_info_table (&self->info, table, self->now, out);
 }
 
 void
-router_stats_reply (void *arg, const stats_t *sum, const stats_t *parts, stats_table_t *sheet, buf_t *out)
+router_stats_reply (void *arg, const stats_t *sum, const stats_t *parts, stats_table_t *table, buf_t *out)
 {
     router_t *self = arg;
-    if (sheet) {
-        s_sheet (self, sheet, out);
+    if (table) {
+        s_table (self, table, out);
         return;
     }
     stats_t total = *sum;

@@ -26,7 +26,7 @@ static void
 s_refuse (router_t *self, group_t *group, uint64_t id, unsigned status, const char *text)
 {
     router_refuse (self, forward_replies (group), id, status, text);
-    forward_said (group, 1);
+    forward_answered (group, 1);
 }
 
 void

@@ -8,7 +8,7 @@
 
 //  The next member, each time with another of its storage actors.
 static void
-s_ask_next (router_t *self, const view_t *view)
+s_probe_next (router_t *self, const view_t *view)
 {
     for (uint32_t tries = 0; tries < view->members_count; tries++) {
         uint32_t at = self->reach_next++ % view->members_count;
@@ -17,23 +17,23 @@ s_ask_next (router_t *self, const view_t *view)
             continue;
         uint32_t actor = self->reach_next / view->members_count % member->actors;
         if (router_open_line (self, member->id, actor))
-            owner_connections_ask (self->owners, member->id, actor, self->now);
+            owner_connections_probe (self->owners, member->id, actor, self->now);
         return;
     }
 }
 
 static void
-s_tell (const router_t *self, const view_t *view, node_id_t node)
+s_log_unreachable (const router_t *self, const view_t *view, node_id_t node)
 {
     const member_t *member = view_member (view, node);
     const char *const pairs[] = { "member", member ? member->name : "?", "host", member ? member->host : "?",
                                   NULL };
-    if (self->note.line)
-        self->note.line (self->note.arg, NOTE_WARNING, "requests do not reach a member", pairs);
+    if (self->logger.line)
+        self->logger.line (self->logger.arg, LOG_FN_WARNING, "requests do not reach a member", pairs);
 }
 
 static bool
-s_was_told (const reach_t *reach, node_id_t node)
+s_was_logged (const reach_t *reach, node_id_t node)
 {
     for (uint32_t at = 0; at < reach->count; at++)
         if (reach->nodes[at] == node)
@@ -53,7 +53,7 @@ router_reach (router_t *self)
     if (self->now < self->reach_at)
         return self->reach_at - self->now;
     self->reach_at = self->now + S_ASK_MS;
-    s_ask_next (self, view);
+    s_probe_next (self, view);
     node_id_t nodes[REACH_MAX];
     size_t count = owner_connections_silent (self->owners, self->now, S_SILENT_MS, nodes, REACH_MAX);
     //  Members of 0.1 without a client endpoint have none for members either
@@ -62,8 +62,8 @@ router_reach (router_t *self)
             && !view->members[at].client_ports[0])
             nodes[count++] = view->members[at].id;
     for (size_t at = 0; at < count; at++)
-        if (!s_was_told (self->reach, nodes[at]))
-            s_tell (self, view, nodes[at]);
+        if (!s_was_logged (self->reach, nodes[at]))
+            s_log_unreachable (self, view, nodes[at]);
     for (size_t at = 0; at < count; at++)
         self->reach->nodes[at] = nodes[at];
     self->reach->count = (uint32_t) count;
@@ -75,7 +75,7 @@ router_open_line (router_t *self, node_id_t node, uint32_t actor)
 {
     char text[VIEW_HOST_MAX + 16];
     const char *endpoint = text;
-    if (owner_connections_knows (self->owners, node, actor))
+    if (owner_connections_has (self->owners, node, actor))
         return true;
     if (node == self->node && actor < self->actors)
         endpoint = self->storage_inprocs[actor];

@@ -172,7 +172,7 @@ s_may_receive (const s_run_t *self)
 
 //  Checks a socket's events, which clears its descriptor's signal.
 static void
-s_ask (s_run_t *self, size_t which)
+s_check_events (s_run_t *self, size_t which)
 {
     int events = 0;
     size_t size = sizeof events;
@@ -215,7 +215,7 @@ s_wait (s_run_t *self, uint64_t now, uint64_t timeout)
     //  A socket that must not be read now: clear its signal, or it would end each wait at once
     for (size_t which = 0; which < self->socket_count; which++)
         if (self->ready[which])
-            s_ask (self, which);
+            s_check_events (self, which);
     timeout = sooner (timeout, S_WAIT_MAX);
     for (size_t at = 0, which = self->socket_count; at < self->receiving; at++, which++) {
         bool ignored = !s_wants (self, which); // The same for a descriptor
@@ -248,9 +248,9 @@ s_loop (s_run_t *self)
         s_receive (self, &moment);
         uint64_t next = self->spec->turn (self->state, &moment);
         //  Sockets were used after they were empty: their descriptors may miss a signal (poll_hint.h)
-        if (touch_taken ())
+        if (poll_hint_take ())
             for (size_t which = 0; which < self->socket_count; which++)
-                s_ask (self, which);
+                s_check_events (self, which);
         if (s_may_receive (self))
             continue;
         if (self->stopping) {
@@ -283,7 +283,7 @@ s_look_up (s_run_t *self)
 }
 
 static void
-s_tell (actor_t *self, bool runs)
+s_report_start (actor_t *self, bool runs)
 {
     pthread_mutex_lock (&self->mutex);
     self->state = runs ? ACTOR_RUNS : ACTOR_FAILED;
@@ -304,7 +304,7 @@ s_thread (void *arg)
         self.spec->destroy (&self.state);
     if (!self.state && actor->why->size == 0)
         buf_add (actor->why, "out of memory or sockets", 24);
-    s_tell (actor, self.state != NULL);
+    s_report_start (actor, self.state != NULL);
     if (self.state) {
         s_take_turn (&self);
         actor->state_lent = self.state;
@@ -453,7 +453,7 @@ actor_borrow (actor_t *self)
         if (self->state_lent) {
             self->borrower.cancel = cancel;
             self->borrower.locale = uselocale (self->neutral);
-            self->borrower.touched = touch_taken ();
+            self->borrower.touched = poll_hint_take ();
             return self->state_lent;
         }
         pthread_mutex_unlock (&self->turn);
@@ -466,10 +466,10 @@ void
 actor_return (actor_t *self, uint64_t due)
 {
     int cancel = self->borrower.cancel;
-    if (touch_taken ())
+    if (poll_hint_take ())
         self->touched = true;
     if (self->borrower.touched)
-        touch ();
+        poll_hint_set ();
     uselocale (self->borrower.locale);
     bool wakes = self->touched || due < self->sleeps_until;
     if (wakes)

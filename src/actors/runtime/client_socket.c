@@ -61,7 +61,7 @@ s_look_up_users (client_socket_t *self)
     if (!self->keyring || keyring_version (self->keyring) == self->users_version)
         return;
     keyring_release (self->keyring, self->users);
-    self->users = keyring_take (self->keyring, &self->users_version);
+    self->users = keyring_acquire (self->keyring, &self->users_version);
     zmtp_server_set_certificate (self->server, &self->users->certificate);
     zmtp_server_check_users (self->server);
 }
@@ -209,7 +209,7 @@ s_meet (client_socket_t *self, bytes_t route, uint64_t bytes, uint64_t now)
 
 //  Splits the frames. False: malformed, and counted.
 static bool
-s_take (client_socket_t *self, client_msg_t *arrival, uint64_t now)
+s_parse (client_socket_t *self, client_msg_t *arrival, uint64_t now)
 {
     multipart_t *frames = &self->frames;
     int body = frames->count > 1 ? wire_find_body (frames->frames + 1, frames->count - 1) : -1;
@@ -293,7 +293,7 @@ client_socket_receive (client_socket_t *self, bool plain, client_msg_t *arrival,
                 : multipart_receive (&self->frames, self->handle)))
         return CLIENT_SOCKET_EMPTY;
     self->counters->messages++;
-    if (!s_take (self, arrival, now))
+    if (!s_parse (self, arrival, now))
         return CLIENT_SOCKET_JUNK;
     if (self->keyring)
         s_admit (self, arrival, now);
@@ -375,7 +375,7 @@ client_socket_flight (client_socket_t *self, bytes_t route, int64_t change)
 }
 
 bool
-client_socket_report (client_socket_t *self, stats_table_t *sheet, uint64_t now)
+client_socket_report (client_socket_t *self, stats_table_t *rows, uint64_t now)
 {
     const client_stat_t *client;
     char id[2 * sizeof client->route + 1];
@@ -400,7 +400,7 @@ client_socket_report (client_socket_t *self, stats_table_t *sheet, uint64_t now)
             [CELL_clients_age_ms] = { .number = now > client->first ? now - client->first : 0 },
             [CELL_clients_idle_ms] = { .number = now > client->last ? now - client->last : 0 }
         };
-        if (!stats_table_add (sheet, cells))
+        if (!stats_table_add (rows, cells))
             return false;
     }
     return true;
@@ -425,7 +425,7 @@ client_socket_has_unread (client_socket_t *self)
     size_t size = sizeof events;
     bool unread = zmq_getsockopt (self->handle, ZMQ_EVENTS, &events, &size) != 0 || events & ZMQ_POLLIN;
     if (unread) // This has taken the signal for the actor's thread
-        touch ();
+        poll_hint_set ();
     return unread;
 }
 

@@ -113,7 +113,7 @@ void
 
 //  Adds the rows of the table `clients`, with what it counts of each client. False without memory.
 bool
-    client_socket_report (client_socket_t *self, stats_table_t *sheet, uint64_t now);
+    client_socket_report (client_socket_t *self, stats_table_t *rows, uint64_t now);
 
 //  Retries sending queued replies. Returns as backpressure_next.
 uint64_t

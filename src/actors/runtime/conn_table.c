@@ -83,7 +83,7 @@ conn_table_remove (conn_table_t *self, conn_entry_t *entry)
 }
 
 static bool
-s_add_row (conn_entry_t *entry, stats_table_t *sheet, uint64_t now)
+s_add_row (conn_entry_t *entry, stats_table_t *table, uint64_t now)
 {
     char id[2 * CONN_ID_SIZE + 1];
     uint64_t last = entry->last, messages = entry->messages;
@@ -100,18 +100,18 @@ s_add_row (conn_entry_t *entry, stats_table_t *sheet, uint64_t now)
         [CELL_clients_age_ms] = { .number = now > entry->began ? now - entry->began : 0 },
         [CELL_clients_idle_ms] = { .number = now > last ? now - last : 0 }
     };
-    return stats_table_add (sheet, cells);
+    return stats_table_add (table, cells);
 }
 
 bool
-conn_table_report (conn_table_t *self, stats_table_t *sheet, uint64_t now)
+conn_table_report (conn_table_t *self, stats_table_t *table, uint64_t now)
 {
     bool added = true;
     if (!self)
         return true;
     pthread_mutex_lock (&self->lock);
     for (conn_entry_t *entry = LIST_FIRST (&self->entries); entry && added; entry = LIST_NEXT (entry, link))
-        added = s_add_row (entry, sheet, now);
+        added = s_add_row (entry, table, now);
     pthread_mutex_unlock (&self->lock);
     return added;
 }

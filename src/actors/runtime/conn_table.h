@@ -62,7 +62,7 @@ void
 
 //  Adds a row of the table `clients` for each connection. False without memory.
 bool
-    conn_table_report (conn_table_t *self, stats_table_t *sheet, uint64_t now);
+    conn_table_report (conn_table_t *self, stats_table_t *table, uint64_t now);
 
 //  Shuts down the socket of a connection, so that its owner closes it. id: in hex, as in the table `clients`.
 //  False: there is none.

@@ -20,18 +20,18 @@ typedef struct {
 } s_user_t;
 
 struct denial_log {
-    log_fn_t note;
+    log_fn_t logger;
     pthread_mutex_t lock;
     s_user_t users[S_USERS];
 };
 
 denial_log_t *
-denial_log_new (const log_fn_t *note)
+denial_log_new (const log_fn_t *logger)
 {
     denial_log_t *self = mem_alloc_zero (1, sizeof (denial_log_t));
     if (!self)
         return NULL;
-    self->note = *note;
+    self->logger = *logger;
     pthread_mutex_init (&self->lock, NULL);
     return self;
 }
@@ -89,5 +89,5 @@ denial_log_add (denial_log_t *self, const char *user, const char *what, const ch
     char number[24];
     snprintf (number, sizeof number, "%" PRIu64, count);
     const char *const pairs[] = { "reason", what, "address", address, "count", number, NULL };
-    self->note.line (self->note.arg, NOTE_WARNING, "refused what a user may not do", pairs);
+    self->logger.line (self->logger.arg, LOG_FN_WARNING, "refused what a user may not do", pairs);
 }

@@ -11,7 +11,7 @@ typedef struct denial_log denial_log_t;
 
 //  Thread-safe. NULL without memory.
 denial_log_t *
-    denial_log_new (const log_fn_t *note);
+    denial_log_new (const log_fn_t *logger);
 //  Accepts NULL.
 void
     denial_log_destroy (denial_log_t **self_p);

@@ -29,7 +29,7 @@ inflight_bytes_new (void)
 }
 
 static void
-s_let_go (inflight_bytes_t *self)
+s_release (inflight_bytes_t *self)
 {
     if (atomic_fetch_sub (&self->holders, 1) == 1)
         mem_free (self);
@@ -39,7 +39,7 @@ void
 inflight_bytes_release (inflight_bytes_t **self_p)
 {
     if (*self_p)
-        s_let_go (*self_p);
+        s_release (*self_p);
     *self_p = NULL;
 }
 
@@ -57,7 +57,7 @@ s_left (void *data, void *hint)
     (void) data;
     (void) atomic_load_explicit (&item->written, memory_order_acquire);
     atomic_fetch_sub (&item->inflight_bytes->bytes, zmq_msg_size (&item->message) + INFLIGHT_BYTES_EACH);
-    s_let_go (item->inflight_bytes);
+    s_release (item->inflight_bytes);
     zmq_msg_close (&item->message);
     mem_free (item);
 }

@@ -59,7 +59,7 @@ inflight_replies_new (uint64_t most)
 }
 
 static void
-s_let_go (replies_client_t *client)
+s_release (replies_client_t *client)
 {
     if (atomic_fetch_sub (&client->holders, 1) == 1)
         mem_free (client);
@@ -75,7 +75,7 @@ inflight_replies_destroy (inflight_replies_t **self_p)
         while (self->clients[list]) {
             replies_client_t *client = self->clients[list];
             self->clients[list] = client->next;
-            s_let_go (client);
+            s_release (client);
         }
     mem_free (self);
     *self_p = NULL;
@@ -92,7 +92,7 @@ s_find (inflight_replies_t *self, bytes_t route)
             found = client;
         else if (atomic_load (&client->bytes) == 0) {
             *link = client->next;
-            s_let_go (client);
+            s_release (client);
             continue;
         }
         link = &client->next;
@@ -145,7 +145,7 @@ s_left (void *data, void *hint)
     atomic_fetch_sub (&client->bytes, head->size);
     atomic_fetch_sub (&s_waiting.bytes, head->size);
     mem_free (head);
-    s_let_go (client);
+    s_release (client);
 }
 
 bool

@@ -22,7 +22,7 @@ typedef struct {
     uint16_t ports[LIMITER_PORTS_MAX];
     size_t ports_count;
     bool alone;
-    log_fn_t note;
+    log_fn_t logger;
     int idle, hand;    // Descriptors: one unused, and one for a connection while it is closed
     int held[S_HELD];  // In the reserve: connections accepted after they were freed get these numbers. -1:
                        // none
@@ -32,7 +32,7 @@ typedef struct {
 } s_limiter_t;
 
 static void
-s_let_go (s_limiter_t *self)
+s_release (s_limiter_t *self)
 {
     for (size_t at = 0; at < S_HELD; at++)
         if (self->held[at] >= 0) {
@@ -55,7 +55,7 @@ static void
 s_destroy (void **self_p)
 {
     s_limiter_t *self = *self_p;
-    s_let_go (self);
+    s_release (self);
     if (self->hand >= 0)
         close (self->hand);
     if (self->idle >= 0)
@@ -75,7 +75,7 @@ s_create (const void *args, buf_t *why)
     }
     self->ports_count = given->ports_count;
     memcpy (self->ports, given->ports, given->ports_count * sizeof *given->ports);
-    self->note = given->note;
+    self->logger = given->logger;
     self->alone = given->alone;
     for (size_t at = 0; at < S_HELD; at++)
         self->held[at] = -1;
@@ -117,7 +117,7 @@ s_refuse (s_limiter_t *self, int fd, bool any)
 }
 
 static void
-s_say (s_limiter_t *self, uint64_t now)
+s_log (s_limiter_t *self, uint64_t now)
 {
     char count[24], limit[24];
     uint64_t refused = files_refused ();
@@ -126,7 +126,7 @@ s_say (s_limiter_t *self, uint64_t now)
     snprintf (count, sizeof count, "%" PRIu64, refused - self->told);
     snprintf (limit, sizeof limit, "%d", files_limit ());
     const char *const pairs[] = { "count", count, "files_max", limit, NULL };
-    self->note.line (self->note.arg, NOTE_WARNING, "clients refused for want of descriptors", pairs);
+    self->logger.line (self->logger.arg, LOG_FN_WARNING, "clients refused for want of descriptors", pairs);
     self->told = refused;
     self->say = now + S_SAY_MS;
 }
@@ -143,14 +143,14 @@ s_turn (void *arg, const moment_t *moment)
         s_hold (self);
     } else {
         //  A pending connection keeps libzmq busy, even a member's: accept it and close it
-        s_let_go (self);
+        s_release (self);
         for (size_t at = 0; at < S_HELD; at++)
             refused += self->given[at] && s_refuse (self, self->given[at], true);
     }
     for (int fd = next >= 0 && next < begin ? end : begin; fd < end; fd++)
         refused += s_refuse (self, fd, false);
     files_count_refused (refused);
-    s_say (self, moment->now);
+    s_log (self, moment->now);
     if (refused || self->held[0] < 0)
         return S_AGAIN_MS;
     return self->alone && next < begin / 2 ? S_ALONE_MS : S_LOOK_MS;

@@ -14,7 +14,7 @@ typedef struct {
     const uint16_t *ports; // TCP ports for clients
     size_t ports_count;    // At most LIMITER_PORTS_MAX
     bool alone;            // No other member can connect
-    log_fn_t note;
+    log_fn_t logger;
 } limiter_args_t;
 
 extern const actor_spec_t limiter_spec;

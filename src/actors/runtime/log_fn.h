@@ -3,11 +3,11 @@
 #ifndef LOG_FN_H_INCLUDED
 #define LOG_FN_H_INCLUDED
 
-typedef enum { NOTE_ERROR, NOTE_WARNING, NOTE_INFO } note_level_t;
+typedef enum { LOG_FN_ERROR, LOG_FN_WARNING, LOG_FN_INFO } log_fn_level_t;
 
 //  Writes a line: an event, and pairs of names and values, ended by NULL. Called on the actor's thread.
 typedef struct {
-    void (*line) (void *arg, note_level_t level, const char *event, const char *const *pairs);
+    void (*line) (void *arg, log_fn_level_t level, const char *event, const char *const *pairs);
     void *arg;
 } log_fn_t;
 

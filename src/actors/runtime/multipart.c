@@ -85,7 +85,7 @@ s_send (void *socket, zmq_msg_t *message, bool more)
 {
     int sent;
     tsan_publish (zmq_msg_data (message));
-    touch ();
+    poll_hint_set ();
     do
         sent = zmq_msg_send (message, socket, ZMQ_DONTWAIT | (more ? ZMQ_SNDMORE : 0));
     while (sent < 0 && errno == EINTR);
@@ -108,7 +108,7 @@ s_large_bytes (const bytes_t *frames, size_t count)
 
 //  Called on the last reader's thread.
 static void
-s_let_go (void *data, void *hint)
+s_release (void *data, void *hint)
 {
     shared_buffer_t *owner = hint;
     (void) data;
@@ -121,7 +121,7 @@ s_lend (zmq_msg_t *message, bytes_t bytes, shared_buffer_t *owner)
 {
     shared_buffer_retain (owner);
     //  libzmq does not write there
-    if (zmq_msg_init_data (message, (void *) (uintptr_t) bytes.data, bytes.size, s_let_go, owner) == 0)
+    if (zmq_msg_init_data (message, (void *) (uintptr_t) bytes.data, bytes.size, s_release, owner) == 0)
         return true;
     shared_buffer_release (&owner);
     return false;

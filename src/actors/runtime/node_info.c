@@ -29,7 +29,7 @@ node_info_stats (const node_info_t *info, const stats_t *sum, const stats_t *par
 }
 
 void
-node_info_sheet (const node_info_t *info, stats_table_t *sheet, uint64_t now, buf_t *out)
+node_info_table (const node_info_t *info, stats_table_t *table, uint64_t now, buf_t *out)
 {
     wire_add_map (out, STATS_TABLE_PAIRS + 4);
     wire_add_text (out, "name");
@@ -39,8 +39,8 @@ node_info_sheet (const node_info_t *info, stats_table_t *sheet, uint64_t now, bu
     wire_add_text (out, "uptime_ms");
     wire_add_uint (out, now - info->started);
     wire_add_text (out, "table");
-    wire_add_text (out, stats_table_info (stats_table_which (sheet)).word);
-    stats_table_encode (sheet, out);
+    wire_add_text (out, stats_table_info (stats_table_which (table)).word);
+    stats_table_encode (table, out);
 }
 
 bool

@@ -31,7 +31,7 @@ void
 
 //  The same for a table.
 void
-    node_info_sheet (const node_info_t *info, stats_table_t *sheet, uint64_t now, buf_t *out);
+    node_info_table (const node_info_t *info, stats_table_t *table, uint64_t now, buf_t *out);
 
 //  The random part of a new session (session_id.h). False: the system has no random bytes.
 bool

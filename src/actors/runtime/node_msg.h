@@ -12,7 +12,7 @@ typedef enum {
     NODE_MSG_HERE = 1,  // To the beacon, once: identifies the sender. The reply is VIEW, as soon as there is
                         // one
     NODE_MSG_VIEW,      // From the beacon: a new view, with the new replies to HELLO and ROUTES
-    NODE_MSG_ASK,       // From a storage actor: cluster_ask
+    NODE_MSG_ASK,       // From a storage actor: cluster_request
     NODE_MSG_HAND_OVER, // To a storage actor: storage_hand_over
     NODE_MSG_RECORD,    // From the router: a CLUSTER or ADMIN record
     NODE_MSG_ANSWER,    // To the router: its reply record

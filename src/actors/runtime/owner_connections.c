@@ -127,7 +127,7 @@ s_close_retired (owner_connections_t *self, uint64_t now)
             at = &retired->next;
             continue;
         }
-        touch ();
+        poll_hint_set ();
         zmq_disconnect (self->handle, retired->endpoint);
         *at = retired->next;
         mem_free (retired);
@@ -137,7 +137,7 @@ s_close_retired (owner_connections_t *self, uint64_t now)
 static void
 s_close (owner_connections_t *self, owner_connection_t *line)
 {
-    touch ();
+    poll_hint_set ();
     zmq_disconnect (self->handle, line->endpoint);
     hash_table_remove (&self->lines, &line->in_table);
     mem_free (line);
@@ -169,7 +169,7 @@ owner_connections_socket (owner_connections_t *self)
 }
 
 bool
-owner_connections_knows (const owner_connections_t *self, node_id_t node, uint32_t actor)
+owner_connections_has (const owner_connections_t *self, node_id_t node, uint32_t actor)
 {
     return s_find (self, node, actor) != NULL;
 }
@@ -193,7 +193,7 @@ s_connect (owner_connections_t *self, owner_connection_t *line)
     self->last_route++;
     line->keys = context_connects_with ();
     memcpy (line->route.number, &self->last_route, sizeof self->last_route);
-    touch ();
+    poll_hint_set ();
     return zmq_setsockopt (self->handle, ZMQ_CONNECT_ROUTING_ID, &line->route, sizeof line->route) == 0
            && connect_member (self->handle, line->endpoint, line->bare) == 0;
 }
@@ -291,7 +291,7 @@ owner_connections_send (owner_connections_t *self, node_id_t node, uint32_t acto
 }
 
 static void
-s_ask (owner_connections_t *self, owner_connection_t *line, uint64_t now)
+s_probe (owner_connections_t *self, owner_connection_t *line, uint64_t now)
 {
     buf_t body = BUF_INIT;
     wire_begin (&body);
@@ -315,16 +315,16 @@ owner_connections_is_ready (owner_connections_t *self, node_id_t node, uint32_t 
     if (line->ready)
         return true;
     if (!line->asked || now - line->asked >= S_SILENT_MS)
-        s_ask (self, line, now);
+        s_probe (self, line, now);
     return false;
 }
 
 void
-owner_connections_ask (owner_connections_t *self, node_id_t node, uint32_t actor, uint64_t now)
+owner_connections_probe (owner_connections_t *self, node_id_t node, uint32_t actor, uint64_t now)
 {
     owner_connection_t *line = s_find (self, node, actor);
     if (line && !line->inside && (!line->asked || now - line->asked >= S_SILENT_MS))
-        s_ask (self, line, now);
+        s_probe (self, line, now);
 }
 
 static bool
@@ -349,7 +349,7 @@ owner_connections_silent (const owner_connections_t *self, uint64_t now, uint64_
 
 //  A received message shows that the connection works.
 static void
-s_hear (owner_connections_t *self, bytes_t from)
+s_confirm (owner_connections_t *self, bytes_t from)
 {
     owner_route_t route;
     node_id_t node;
@@ -383,7 +383,7 @@ owner_connections_receive (owner_connections_t *self, uint64_t *mark, bytes_t *b
             && frames[2].size == 0) {
             memcpy (mark, frames[1].data + 1, sizeof *mark);
             *body = frames[3];
-            s_hear (self, frames[0]);
+            s_confirm (self, frames[0]);
         }
     } while (*mark == S_PING_MARK);
     return true;

@@ -37,7 +37,7 @@ void *
 
 //  True if there is a connection to that storage actor.
 bool
-    owner_connections_knows (const owner_connections_t *self, node_id_t node, uint32_t actor);
+    owner_connections_has (const owner_connections_t *self, node_id_t node, uint32_t actor);
 
 //  Connects to it. bare: its member has no keys (connect_member). False: failed.
 bool
@@ -52,7 +52,7 @@ bool
 
 //  Sends a PING through an open connection.
 void
-    owner_connections_ask (owner_connections_t *self, node_id_t node, uint32_t actor, uint64_t now);
+    owner_connections_probe (owner_connections_t *self, node_id_t node, uint32_t actor, uint64_t now);
 
 //  The members that have not answered a PING for so many milliseconds, each once, `room` of them at most.
 //  Returns their number.

@@ -226,7 +226,7 @@ s_connect (const peer_links_t *self, peer_link_t *link)
         s_set (link->handle, ZMQ_TCP_MAXRT, (int) self->config.stuck);
     if (self->config.io_affinity)
         zsock_set_affinity (link->socket, self->config.io_affinity);
-    touch ();
+    poll_hint_set ();
     return connect_member (link->handle, link->endpoint, s_is_bare (self, link)) == 0;
 }
 
@@ -348,7 +348,7 @@ s_push (peer_link_t *link, zmq_msg_t *frames, size_t count)
     for (size_t at = 0; at < count; at++) {
         int sent, flags = ZMQ_DONTWAIT | (at + 1 < count ? ZMQ_SNDMORE : 0);
         tsan_publish (zmq_msg_data (&frames[at]));
-        touch ();
+        poll_hint_set ();
         do
             sent = zmq_msg_send (&frames[at], link->handle, flags);
         while (sent < 0 && errno == EINTR);

@@ -5,13 +5,13 @@
 static _Thread_local bool s_touched;
 
 void
-touch (void)
+poll_hint_set (void)
 {
     s_touched = true;
 }
 
 bool
-touch_taken (void)
+poll_hint_take (void)
 {
     bool touched = s_touched;
     s_touched = false;

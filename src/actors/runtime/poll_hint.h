@@ -10,10 +10,10 @@
 
 //  Reports such a call.
 void
-    touch (void);
+    poll_hint_set (void);
 
 //  True if there was one since the last call.
 bool
-    touch_taken (void);
+    poll_hint_take (void);
 
 #endif

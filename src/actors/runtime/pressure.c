@@ -24,19 +24,19 @@ s_resident (void)
 }
 
 static void
-s_tell (const pressure_watch_t *self, uint64_t resident)
+s_log (const pressure_watch_t *self, uint64_t resident)
 {
     char bytes[24];
     snprintf (bytes, sizeof bytes, "%" PRIu64, resident);
     const char *pairs[] = { "resident_bytes", bytes, NULL };
     if (self->state == PRESSURE_NONE)
-        self->note.line (self->note.arg, NOTE_INFO, "memory is below memory.process again", pairs);
+        self->logger.line (self->logger.arg, LOG_FN_INFO, "memory is below memory.process again", pairs);
     else
-        self->note.line (self->note.arg, NOTE_WARNING,
-                         self->state == PRESSURE_FULL
-                             ? "memory.process is reached: entries are removed, or writes refused"
-                             : "memory.process is passed: clients that let replies lie are refused",
-                         pairs);
+        self->logger.line (self->logger.arg, LOG_FN_WARNING,
+                           self->state == PRESSURE_FULL
+                               ? "memory.process is reached: entries are removed, or writes refused"
+                               : "memory.process is passed: clients that let replies lie are refused",
+                           pairs);
 }
 
 uint64_t
@@ -53,6 +53,6 @@ pressure_turn (pressure_watch_t *self, uint64_t now)
         return S_LOOK_MS;
     *self->full += before == PRESSURE_NONE;
     atomic_store (&inflight_replies_waiting ()->most, self->state == PRESSURE_OVER ? 0 : self->waiting);
-    s_tell (self, resident);
+    s_log (self, resident);
     return S_LOOK_MS;
 }

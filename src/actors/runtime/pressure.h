@@ -10,7 +10,7 @@
 typedef struct {
     budgets_t *budgets; // NULL: not this actor
     uint64_t waiting;   // limits.waiting_bytes
-    log_fn_t note;
+    log_fn_t logger;
     uint64_t *full; // Counter: how often the limit was reached
     pressure_t state;
     uint64_t next_at;

@@ -56,7 +56,7 @@ proofs_new (keyring_t *ring, const char *endpoint, const proofs_port_t *port)
         return NULL;
     self->ring = ring;
     self->port = *port;
-    self->state = keyring_take (ring, &self->version);
+    self->state = keyring_acquire (ring, &self->version);
     self->socket = sock_new (ZMQ_DEALER);
     self->unsent = PASSWORD_QUEUE_NONE;
     randombytes_buf (self->secret, sizeof self->secret);
@@ -187,7 +187,7 @@ proofs_turn (proofs_t *self)
     if (keyring_version (self->ring) == self->version)
         return;
     const keyring_state_t *before = self->state;
-    self->state = keyring_take (self->ring, &self->version);
+    self->state = keyring_acquire (self->ring, &self->version);
     self->port.use (self->port.arg, self->state);
     keyring_release (self->ring, before);
     sodium_memzero (self->known, sizeof self->known);

@@ -17,7 +17,7 @@ reject_log_add (reject_log_t *self, uint64_t count, const char *why, const char 
 }
 
 uint64_t
-reject_log_turn (reject_log_t *self, const log_fn_t *note, const char *by, uint64_t now)
+reject_log_turn (reject_log_t *self, const log_fn_t *logger, const char *by, uint64_t now)
 {
     if (self->count == 0)
         return UINT64_MAX;
@@ -26,7 +26,7 @@ reject_log_turn (reject_log_t *self, const log_fn_t *note, const char *by, uint6
     char count[24];
     snprintf (count, sizeof count, "%" PRIu64, self->count);
     const char *const pairs[] = { "by", by, "count", count, "last", self->why, "from", self->from, NULL };
-    note->line (note->arg, NOTE_WARNING, "peer messages refused", pairs);
+    logger->line (logger->arg, LOG_FN_WARNING, "peer messages refused", pairs);
     self->count = 0;
     self->next = now + REJECT_LOG_MS;
     return UINT64_MAX;

@@ -25,6 +25,6 @@ void
 //  Writes the summary if it is due. by: the actor that refused them. Returns the milliseconds until the next;
 //  UINT64_MAX: none.
 uint64_t
-    reject_log_turn (reject_log_t *self, const log_fn_t *note, const char *by, uint64_t now);
+    reject_log_turn (reject_log_t *self, const log_fn_t *logger, const char *by, uint64_t now);
 
 #endif

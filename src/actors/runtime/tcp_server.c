@@ -362,7 +362,7 @@ s_replay (const tcp_server_t *self, tcp_conn_t *conn, bytes_t received)
 
 //  Connections that came to the router's port and do not speak ZMTP.
 static void
-s_take_passed (tcp_server_t *self)
+s_accept_passed (tcp_server_t *self)
 {
     moved_conn_t moved;
     for (int count = 0; count < S_ACCEPTS && conn_queue_take (self->passed, &moved); count++) {
@@ -562,7 +562,7 @@ tcp_server_read (tcp_server_t *self, uint64_t now)
             continue;
         }
         if (events[at].data.ptr == &self->passed) {
-            s_take_passed (self);
+            s_accept_passed (self);
             continue;
         }
         if (!conn->connection) {

@@ -270,7 +270,7 @@ s_move (zmtp_server_t *self, conn_t *conn, const conn_queue_t *to)
 
 //  Takes over a connection; what has been received of it is looked at next.
 static void
-s_take_moved (zmtp_server_t *self)
+s_accept_moved (zmtp_server_t *self)
 {
     moved_conn_t moved;
     if (!conn_queue_take (self->config.from, &moved))
@@ -685,7 +685,7 @@ static void
 s_event (zmtp_server_t *self, const struct epoll_event *event)
 {
     if (event->data.u64 == S_QUEUE) {
-        s_take_moved (self);
+        s_accept_moved (self);
         return;
     }
     if (event->data.u64 >= S_LISTENER) {
@@ -804,7 +804,7 @@ zmtp_server_review (zmtp_server_t *self, bool (*stays) (void *arg, const uint8_t
 }
 
 static bool
-s_knows (void *arg, const uint8_t *user)
+s_has_valid_key (void *arg, const uint8_t *user)
 {
     const curve_config_t *curve = arg;
     return !user || curve->knows (curve->arg, user);
@@ -816,7 +816,7 @@ zmtp_server_check_users (zmtp_server_t *self)
     if (!self->config.curve)
         return;
     curve_config_t curve = *self->config.curve;
-    zmtp_server_review (self, s_knows, &curve);
+    zmtp_server_review (self, s_has_valid_key, &curve);
 }
 
 void
@@ -899,7 +899,7 @@ zmtp_server_turn (zmtp_server_t *self, uint64_t now)
 //  Closing with unread input resets the connection, and the client would lose the last replies. So the
 //  sending side is shut down first, and the connection is closed when the client has closed it, too.
 static void
-s_say_farewell (zmtp_server_t *self)
+s_farewell (zmtp_server_t *self)
 {
     uint32_t left = self->conns_end;
     for (int waited = 0; left && waited <= (self->blocked ? self->config.linger : S_FAREWELL_MS); waited++) {
@@ -931,7 +931,7 @@ zmtp_server_destroy (zmtp_server_t **self_p)
     if (!self)
         return;
     listeners_close (&self->listeners);
-    s_say_farewell (self);
+    s_farewell (self);
     for (uint32_t place = 0; place < self->conns_end; place++)
         if (self->conns[place])
             s_drop (self, self->conns[place], true);

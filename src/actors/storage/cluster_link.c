@@ -33,7 +33,7 @@ struct cluster_link {
     uint64_t tell_at; // Time of the next report about migrations
     uint64_t alarms_at;
     bool telling; // The last report had some
-    log_fn_t note;
+    log_fn_t logger;
     reject_log_t reject_log;
 };
 
@@ -92,7 +92,7 @@ cluster_link_new (const cluster_link_config_t *config, stats_t *counters, buf_t 
     self->index = config->index;
     snprintf (self->name, sizeof self->name, "storage %u", self->index);
     self->counters = counters;
-    self->note = config->note;
+    self->logger = config->logger;
     self->links = peer_links_new (&links);
     if (!self->links || !s_bind (self, config, why) || !s_connect (self, config->beacon_inproc)) {
         if (why->size == 0)
@@ -139,7 +139,7 @@ cluster_link_endpoint (const cluster_link_t *self)
 }
 
 bool
-cluster_link_hear (cluster_link_t *self, node_msg_t *message)
+cluster_link_receive_beacon (cluster_link_t *self, node_msg_t *message)
 {
     multipart_close (&self->frames);
     return node_msg_receive (self->beacon_handle, &self->frames, false, message);
@@ -202,7 +202,8 @@ cluster_link_send (cluster_link_t *self, node_id_t to, uint32_t actor, bytes_t b
 }
 
 bool
-cluster_link_ask (cluster_link_t *self, peer_type_t what, uint32_t partition, uint64_t epoch, node_id_t node)
+cluster_link_request (cluster_link_t *self, peer_type_t what, uint32_t partition, uint64_t epoch,
+                      node_id_t node)
 {
     node_msg_t ask = { .kind = NODE_MSG_ASK,
                        .index = self->index,
@@ -229,7 +230,7 @@ cluster_link_moved (cluster_link_t *self, const migration_info_t *move)
 }
 
 uint64_t
-cluster_link_tell_moves (cluster_link_t *self, storage_t *storage, uint64_t now)
+cluster_link_report_moves (cluster_link_t *self, storage_t *storage, uint64_t now)
 {
     migration_info_t moves[S_MOVES_MAX];
     if (now < self->tell_at)
@@ -243,7 +244,7 @@ cluster_link_tell_moves (cluster_link_t *self, storage_t *storage, uint64_t now)
 }
 
 uint64_t
-cluster_link_tell_alarms (cluster_link_t *self, alarms_t *alarms, uint64_t now)
+cluster_link_report_alarms (cluster_link_t *self, alarms_t *alarms, uint64_t now)
 {
     if (!alarms->changed)
         return UINT64_MAX;
@@ -262,7 +263,7 @@ cluster_link_tell_alarms (cluster_link_t *self, alarms_t *alarms, uint64_t now)
 uint64_t
 cluster_link_turn (cluster_link_t *self, uint64_t now)
 {
-    uint64_t told = reject_log_turn (&self->reject_log, &self->note, self->name, now);
+    uint64_t told = reject_log_turn (&self->reject_log, &self->logger, self->name, now);
     uint64_t next = peer_links_turn (self->links, now), data = zmtp_server_turn (self->data, now);
     next = data < next ? data : next;
     return told < next ? told : next;

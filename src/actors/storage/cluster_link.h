@@ -17,7 +17,7 @@ typedef struct {
     const char *beacon_inproc; // The beacon's ROUTER "inner"; may be bound later
     int64_t frame_max;         // Maximum size of a message from another member
     int io_affinity;           // 0: any I/O thread
-    log_fn_t note;             // Writes to the log
+    log_fn_t logger;             // Writes to the log
 } cluster_link_config_t;
 
 typedef struct cluster_link cluster_link_t;
@@ -44,12 +44,12 @@ const char *
 //  time; UINT64_MAX: there are none.
 struct alarms;
 uint64_t
-    cluster_link_tell_alarms (cluster_link_t *self, struct alarms *alarms, uint64_t now);
+    cluster_link_report_alarms (cluster_link_t *self, struct alarms *alarms, uint64_t now);
 
 //  Receives a message of the beacon without blocking. False: there is none. Its pointers are valid until the
 //  next call of this function or the next one.
 bool
-    cluster_link_hear (cluster_link_t *self, node_msg_t *message);
+    cluster_link_receive_beacon (cluster_link_t *self, node_msg_t *message);
 
 //  Receives a message of another member from a descriptor. False: there is none. The body is empty for an
 //  invalid message, which is counted and logged.
@@ -77,9 +77,9 @@ void
 bool
     cluster_link_here (cluster_link_t *self);
 
-//  Sends a request to the beacon (cluster_ask). False: it was lost.
+//  Sends a request to the beacon (cluster_request). False: it was lost.
 bool
-    cluster_link_ask (cluster_link_t *self, peer_type_t what, uint32_t partition, uint64_t epoch,
+    cluster_link_request (cluster_link_t *self, peer_type_t what, uint32_t partition, uint64_t epoch,
                       node_id_t node);
 
 //  Reports the state of a migration to the beacon. It may get lost.
@@ -89,7 +89,7 @@ void
 //  Called once a turn: reports the storage's migrations to the beacon twice a second. Returns as
 //  peer_links_turn.
 uint64_t
-    cluster_link_tell_moves (cluster_link_t *self, storage_t *storage, uint64_t now);
+    cluster_link_report_moves (cluster_link_t *self, storage_t *storage, uint64_t now);
 
 //  Called once a turn. Returns as peer_links_turn.
 uint64_t

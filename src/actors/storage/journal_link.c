@@ -196,12 +196,12 @@ journal_link_turn (journal_link_t *self, storage_t *storage, uint64_t now)
 //  Where replies do not wait, the journal tells of changes before they are on disk, and counts these itself.
 bool
 journal_link_report (const journal_link_t *self, const journal_status_t *status, const storage_t *storage,
-                     uint64_t now, stats_table_t *sheet)
+                     uint64_t now, stats_table_t *table)
 {
     cell_t cells[STATS_TABLE_COLUMNS_MAX] = { [CELL_storage_state] = { .bytes = bytes_str ("memory") } };
     uint32_t returning;
     if (!self)
-        return stats_table_add (sheet, cells);
+        return stats_table_add (table, cells);
     bool first = self->index == 0;
     uint64_t synced = status->synced_at;
     cells[CELL_storage_path].bytes = bytes_str (status->path);
@@ -221,5 +221,5 @@ journal_link_report (const journal_link_t *self, const journal_status_t *status,
     cells[CELL_storage_halts].number = status->halts;
     cells[CELL_storage_copies].number = storage_stored (storage, &returning);
     cells[CELL_storage_returning].number = returning;
-    return stats_table_add (sheet, cells);
+    return stats_table_add (table, cells);
 }

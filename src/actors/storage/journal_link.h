@@ -46,6 +46,6 @@ uint64_t
 //  of memory.
 bool
     journal_link_report (const journal_link_t *self, const journal_status_t *status, const storage_t *storage,
-                         uint64_t now, stats_table_t *sheet);
+                         uint64_t now, stats_table_t *table);
 
 #endif

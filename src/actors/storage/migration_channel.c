@@ -66,7 +66,7 @@ migration_channel_socket (migration_channel_t *self)
 
 //  Early enough that the grant arrives before the rest is used up.
 static void
-s_ask (migration_channel_t *self)
+s_request_credit (migration_channel_t *self)
 {
     if (self->asked || self->room > MIGRATION_MSG_MOST / 2)
         return;
@@ -88,7 +88,7 @@ migration_channel_heals (migration_channel_t *self, bool heals)
 size_t
 migration_channel_room (migration_channel_t *self)
 {
-    s_ask (self);
+    s_request_credit (self);
     return self->room >= MIGRATION_MSG_LEAST ? (size_t) self->room : 0;
 }
 

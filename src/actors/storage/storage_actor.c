@@ -31,21 +31,21 @@ static void
 s_report (storage_actor_t *self, const request_t *request, const stats_request_t *report, buf_t *out)
 {
     buf_t tree = BUF_INIT;
-    stats_table_t *sheet = stats_table_new (report->which, report->most);
-    bool told = sheet && storage_report (self->storage, sheet, report, self->moment)
-                && (report->which != SHEET_clients || client_socket_report (self->clients, sheet, self->now))
-                && (report->which != SHEET_storage
+    stats_table_t *table = stats_table_new (report->which, report->most);
+    bool told = table && storage_report (self->storage, table, report, self->moment)
+                && (report->which != TABLE_clients || client_socket_report (self->clients, table, self->now))
+                && (report->which != TABLE_storage
                     || journal_link_report (self->journal, self->journal_status, self->storage, self->now,
-                                            sheet));
+                                            table));
     if (told)
-        node_info_sheet (&self->info, sheet, self->now, &tree);
+        node_info_table (&self->info, table, self->now, &tree);
     if (told && !tree.failed)
         wire_reply (out, request->id, ZGRID_OK, (value_t) { .kind = VALUE_TREE, .bytes = buf_bytes (&tree) },
                     0, NULL);
     else
         wire_reply_error (out, request->id, ZGRID_NOMEM, "out of memory");
     buf_clear (&tree);
-    stats_table_destroy (&sheet);
+    stats_table_destroy (&table);
 }
 
 static void
@@ -80,7 +80,7 @@ s_node_operation (void *arg, const request_t *request, buf_t *out)
                                                                : why);
         return;
     }
-    if (report.kind == STATS_REQUEST_SHEET) {
+    if (report.kind == STATS_REQUEST_TABLE) {
         s_report (self, request, &report, out);
         return;
     }
@@ -376,10 +376,10 @@ s_port_moved (void *arg, const migration_info_t *move)
 }
 
 static void
-s_port_ask (void *arg, peer_type_t what, uint32_t partition, uint64_t epoch, node_id_t node)
+s_port_request (void *arg, peer_type_t what, uint32_t partition, uint64_t epoch, node_id_t node)
 {
     storage_actor_t *self = arg;
-    cluster_link_ask (self->cluster_link, what, partition, epoch, node);
+    cluster_link_request (self->cluster_link, what, partition, epoch, node);
 }
 
 static buf_t *
@@ -460,7 +460,7 @@ s_join (storage_actor_t *self, const storage_actor_args_t *given, buf_t *why)
                                      .beacon_inproc = given->beacon_inproc,
                                      .frame_max = STORAGE_DATA_FRAME_MAX,
                                      .io_affinity = given->data_affinity,
-                                     .note = given->note };
+                                     .logger = given->logger };
     self->info = (node_info_t) { .name = given->info->name,
                                  .version = given->info->version,
                                  .started = given->info->started };
@@ -485,7 +485,7 @@ s_join (storage_actor_t *self, const storage_actor_args_t *given, buf_t *why)
                             .stream = s_port_stream,
                             .stream_room = s_port_stream_room,
                             .moved = s_port_moved,
-                            .ask = s_port_ask,
+                            .ask = s_port_request,
                             .journal = s_port_journal,
                             .release = s_port_release };
     storage_join (self->storage, given->node, given->lease, &port);
@@ -513,7 +513,7 @@ s_create (const void *args, buf_t *why)
     self->clients = client_socket_new (&clients, endpoints, 3, self->counters, why);
     self->pressure = (pressure_watch_t) { .budgets = given->budgets,
                                           .waiting = given->waiting_max,
-                                          .note = given->note,
+                                          .logger = given->logger,
                                           .full = &self->counters->process_full };
     if (!self->clients || !s_bind_router (self, given) || !s_join (self, given, why)
         || !storage_actor_open_feed (self, given)) {
@@ -584,14 +584,14 @@ s_receive (void *arg, size_t which, const moment_t *moment)
     storage_clocks (self->storage, at);
     switch ((s_socket_t) which) {
         case S_BEACON:
-            any = storage_actor_hear_beacon (self);
+            any = storage_actor_receive_beacon (self);
             break;
         case S_DATA:
         case S_LINKS:
-            any = storage_actor_hear_data (self, which - S_DATA);
+            any = storage_actor_receive_data (self, which - S_DATA);
             break;
         case S_STREAM:
-            any = storage_actor_hear_stream (self);
+            any = storage_actor_receive_stream (self);
             break;
         case S_ROUTER:
             any = s_receive_router (self, &at);
@@ -607,7 +607,7 @@ s_receive (void *arg, size_t which, const moment_t *moment)
     }
     if (any)
         self->idle = false;
-    storage_actor_take_feed (self);
+    storage_actor_read_feed (self);
     return any;
 }
 
@@ -626,7 +626,7 @@ s_turn (void *arg, const moment_t *moment)
     }
     uint64_t next = self->idle ? UINT64_MAX : self->tick_at - now;
     next = sooner (next, storage_actor_turn_cluster (self, now));
-    next = sooner (next, storage_actor_tell (self));
+    next = sooner (next, storage_actor_notify (self));
     next = sooner (next, client_socket_turn (self->clients, now));
     next = sooner (next, pressure_turn (&self->pressure, now));
     next = sooner (next, storage_actor_end_round (self));
@@ -700,7 +700,7 @@ s_disk_receive (void *arg, size_t which, const moment_t *moment)
         return s_receive (self, which < S_JOURNAL ? which : which - 1, moment);
     s_set_time (self, moment->now);
     bool any = journal_link_receive (self->journal, self->storage, self->now);
-    storage_actor_take_feed (self);
+    storage_actor_read_feed (self);
     return any;
 }
 
@@ -783,7 +783,7 @@ s_run_borrowed (storage_actor_t *self, bytes_t client, const client_msg_t *messa
     }
     s_trim (self);
     uint64_t due = storage_has_unsent (self->storage) ? s_flush_lent (self) : self->tick_at;
-    storage_actor_take_feed (self);
+    storage_actor_read_feed (self);
     storage_turn (self->storage, self->now);
     self->counters->borrowed += *executed;
     self->idle = false;
@@ -879,7 +879,7 @@ storage_actors_exec (actor_t *const *actors, const bytes_t *bodies, uint32_t cou
 
 //  Applies the newest view. The client sockets open with the first one that contains this node.
 static void
-s_take_view (storage_actor_t *self)
+s_adopt_view (storage_actor_t *self)
 {
     const view_t *view = cluster_link_view (self->cluster_link);
     self->view_waits = !storage_set_view (self->storage, view, self->now);
@@ -891,33 +891,33 @@ s_take_view (storage_actor_t *self)
 }
 
 static void
-s_hear_view (storage_actor_t *self, const node_msg_t *message)
+s_receive_view (storage_actor_t *self, const node_msg_t *message)
 {
     const char *why;
     view_t *view = view_decode (message->view, &why);
     if (view && node_info_set_view (&self->info, &self->info_copies, message, view)) {
         cluster_link_set_view (self->cluster_link, &view);
-        s_take_view (self);
+        s_adopt_view (self);
     } else
         self->view_lost = true;
     view_destroy (&view);
 }
 
 bool
-storage_actor_hear_beacon (storage_actor_t *self)
+storage_actor_receive_beacon (storage_actor_t *self)
 {
     node_msg_t message;
-    if (!cluster_link_hear (self->cluster_link, &message))
+    if (!cluster_link_receive_beacon (self->cluster_link, &message))
         return false;
     if (message.kind == NODE_MSG_VIEW)
-        s_hear_view (self, &message);
+        s_receive_view (self, &message);
     else if (message.kind == NODE_MSG_HAND_OVER)
         storage_hand_over (self->storage, message.partition, message.epoch, message.node);
     return true;
 }
 
 bool
-storage_actor_hear_data (storage_actor_t *self, size_t which)
+storage_actor_receive_data (storage_actor_t *self, size_t which)
 {
     bytes_t body;
     if (!cluster_link_receive (self->cluster_link, which, &body, self->now))
@@ -929,7 +929,7 @@ storage_actor_hear_data (storage_actor_t *self, size_t which)
 }
 
 bool
-storage_actor_hear_stream (storage_actor_t *self)
+storage_actor_receive_stream (storage_actor_t *self)
 {
     bytes_t body;
     bool granted;
@@ -950,7 +950,7 @@ uint64_t
 storage_actor_turn_cluster (storage_actor_t *self, uint64_t now)
 {
     if (self->view_waits)
-        s_take_view (self);
+        s_adopt_view (self);
     bool again = self->view_waits || self->view_lost;
     if (self->view_lost && now >= self->ask_view_at) {
         self->view_lost = !cluster_link_here (self->cluster_link);
@@ -959,8 +959,9 @@ storage_actor_turn_cluster (storage_actor_t *self, uint64_t now)
     uint64_t next = storage_replicate (self->storage, now);
     storage_flush (self->storage, now);
     next = sooner (next, cluster_link_turn (self->cluster_link, now));
-    next = sooner (next, cluster_link_tell_moves (self->cluster_link, self->storage, now));
-    next = sooner (next, cluster_link_tell_alarms (self->cluster_link, storage_alarms (self->storage), now));
+    next = sooner (next, cluster_link_report_moves (self->cluster_link, self->storage, now));
+    next = sooner (next,
+                   cluster_link_report_alarms (self->cluster_link, storage_alarms (self->storage), now));
     next = sooner (next, push_turn (self->push, client_socket_push, self->clients, now));
     return again ? sooner (next, S_AGAIN_MS) : next;
 }

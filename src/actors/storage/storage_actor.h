@@ -55,7 +55,7 @@ typedef struct {
     const journal_status_t *journal; // For STATS; the first actor reports its counters
     const char *events_inproc; // For events of keys (pubsub_actor.h); NULL: none
     const _Atomic uint64_t *events_wanted; // 0: nobody would notice them. NULL: somebody always does
-    log_fn_t note; // Writes to the log
+    log_fn_t logger; // Writes to the log
     struct budgets *budgets; // This actor enforces memory.process; NULL: another one does
     uint64_t waiting_max; // limits.waiting_bytes
 } storage_actor_args_t;

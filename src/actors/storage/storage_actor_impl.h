@@ -78,11 +78,11 @@ uint64_t
 
 //  Each receives one message: of the beacon, of another member, of the rebalancer. False: there is none.
 bool
-    storage_actor_hear_beacon (storage_actor_t *self);
+    storage_actor_receive_beacon (storage_actor_t *self);
 bool
-    storage_actor_hear_data (storage_actor_t *self, size_t which);
+    storage_actor_receive_data (storage_actor_t *self, size_t which);
 bool
-    storage_actor_hear_stream (storage_actor_t *self);
+    storage_actor_receive_stream (storage_actor_t *self);
 
 //  Called once a turn. Returns the milliseconds until the next call; UINT64_MAX: none.
 uint64_t
@@ -105,9 +105,9 @@ void
     storage_actor_track (void *self, bytes_t map, bytes_t key, uint64_t hash, uint32_t partition);
 //  Reads newly committed changes; called after each message, so that the feed stays short.
 void
-    storage_actor_take_feed (storage_actor_t *self);
+    storage_actor_read_feed (storage_actor_t *self);
 //  Sends the notifications. Called once a turn; returns as storage_actor_turn_cluster.
 uint64_t
-    storage_actor_tell (storage_actor_t *self);
+    storage_actor_notify (storage_actor_t *self);
 
 #endif

@@ -53,7 +53,7 @@ s_send_events (storage_actor_t *self)
     if (self->publish_count == 0)
         return;
     void *handle = self->events;
-    touch ();
+    poll_hint_set ();
     bool sent = !self->publish.failed
                 && zmq_send (handle, self->publish.data, self->publish.size, ZMQ_DONTWAIT) != -1;
     *(sent ? &self->counters->events_told : &self->counters->events_lost) += self->publish_count;
@@ -65,7 +65,7 @@ s_send_events (storage_actor_t *self)
 
 //  Subscribers see losses by the numbers.
 static void
-s_tell_event (storage_actor_t *self, const change_feed_change_t *change)
+s_send_event (storage_actor_t *self, const change_feed_change_t *change)
 {
     char channel[KEY_EVENT_CHANNEL_MAX];
     size_t size;
@@ -108,14 +108,14 @@ storage_actor_track (void *arg, bytes_t map, bytes_t key, uint64_t hash, uint32_
 }
 
 void
-storage_actor_take_feed (storage_actor_t *self)
+storage_actor_read_feed (storage_actor_t *self)
 {
     change_feed_change_t change;
     while (change_feed_next (self->feed, &change)) {
         if (self->tracking)
             invalidation_change (self->track, &change, storage_hash (self->storage, change.key));
         if (change.number)
-            s_tell_event (self, &change);
+            s_send_event (self, &change);
     }
     uint64_t lost = change_feed_take_lost (self->feed);
     self->counters->feed_lost += lost;
@@ -131,9 +131,9 @@ s_push (void *arg, bytes_t route, const bytes_t *frames, size_t count)
 }
 
 uint64_t
-storage_actor_tell (storage_actor_t *self)
+storage_actor_notify (storage_actor_t *self)
 {
-    storage_actor_take_feed (self);
+    storage_actor_read_feed (self);
     s_send_events (self);
     if (!self->tracking)
         return UINT64_MAX;

@@ -70,7 +70,7 @@ cluster_about (const cluster_t *self, node_id_t node, about_t *about)
 }
 
 static void
-s_tell (cluster_t *self, node_id_t to, bool ask)
+s_send_about (cluster_t *self, node_id_t to, bool ask)
 {
     post_begin (self, PEER_ABOUT, 5);
     wire_add_uint (&self->message, ask);
@@ -89,13 +89,13 @@ about_tick (cluster_t *self)
         if (peer->about_pause > ASK_PAUSE_MAX)
             peer->about_pause = ASK_PAUSE_MAX;
         peer->about_at = self->now + peer->about_pause;
-        s_tell (self, peer->id, true);
+        s_send_about (self, peer->id, true);
     }
 }
 
 //  Resets the pause to its first value.
 static void
-s_ask_again (cluster_t *self)
+s_request_again (cluster_t *self)
 {
     for (uint32_t index = 0; index < self->peers_count; index++)
         self->peers[index].about_at = self->peers[index].about_pause = 0;
@@ -113,7 +113,7 @@ about_on_about (cluster_t *self, node_id_t from, mp_reader_t *reader)
         return true; // A view with it as a member is on its way: it will ask again
     peer->about = about;
     if (asks)
-        s_tell (self, from, false);
+        s_send_about (self, from, false);
     return true;
 }
 
@@ -145,6 +145,6 @@ about_level (cluster_t *self, const view_t *view, char text[CLUSTER_TEXT_MAX])
     if (more)
         snprintf (text + used, room - used, " and %u more", more);
     if (least <= view->level)
-        s_ask_again (self);
+        s_request_again (self);
     return least;
 }

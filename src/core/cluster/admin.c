@@ -109,7 +109,7 @@ s_request (cluster_t *self, node_id_t from, uint64_t number, bytes_t words)
 }
 
 static void
-s_tell (cluster_t *self, const order_t *request)
+s_report (cluster_t *self, const order_t *request)
 {
     bytes_t words[CLUSTER_WORDS_MAX];
     size_t count = s_words_of (buf_bytes (&request->words), words);
@@ -131,7 +131,7 @@ coordinator_requests_committed (cluster_t *self)
         order_t *request = &self->coord.requests[index];
         if (request->state != REQUEST_PROPOSED)
             continue;
-        s_tell (self, request);
+        s_report (self, request);
         s_finish (self, request);
     }
 }

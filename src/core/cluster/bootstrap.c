@@ -82,7 +82,7 @@ typedef struct {
 
 //  A node has contacted this one directly. NULL: too many contacts.
 static contact_t *
-s_heard (cluster_t *self, const meeting_t *meeting)
+s_contacted (cluster_t *self, const meeting_t *meeting)
 {
     const member_t *member = &meeting->member;
     char endpoint[CLUSTER_ENDPOINT_MAX];
@@ -556,7 +556,7 @@ bootstrap_call (cluster_t *self)
 //  No lease for a long time: the known voters may be outdated. Another member may have a newer view, and the
 //  coordinator may have removed this node.
 void
-bootstrap_ask_around (cluster_t *self)
+bootstrap_query_members (cluster_t *self)
 {
     if (!heartbeat_self (self) || self->now - self->known_at < self->config.timing.lease
         || self->leased_until + self->config.timing.lease > self->now || self->peers_count < 2)
@@ -591,7 +591,7 @@ bootstrap_return (cluster_t *self)
 
 //  Another cluster was found at a known address, or has called this one.
 static void
-s_hear_foreign (cluster_t *self, node_id_t from, const char *endpoint)
+s_receive_foreign (cluster_t *self, node_id_t from, const char *endpoint)
 {
     if (self->state != CLUSTER_MEMBER && !self->returns)
         return;
@@ -643,7 +643,7 @@ s_read (node_id_t from, mp_reader_t *reader, meeting_t *meeting)
 
 //  Addresses that another node knows. False: malformed.
 static bool
-s_take_others (cluster_t *self, meeting_t *meeting)
+s_accept_others (cluster_t *self, meeting_t *meeting)
 {
     for (uint32_t index = 0; index < meeting->others_count; index += 2) {
         uint64_t id;
@@ -794,7 +794,7 @@ bootstrap_on_meet (cluster_t *self, node_id_t from, mp_reader_t *reader)
         return false;
     if (self->meet_cluster != 0 && self->known && self->meet_cluster != self->cluster) {
         //  Two clusters never merge
-        s_hear_foreign (self, from, meeting.endpoint);
+        s_receive_foreign (self, from, meeting.endpoint);
         s_refuse (self, from, meeting.endpoint, "CLUSTER_MISMATCH: this is another cluster");
         return true;
     }
@@ -819,7 +819,7 @@ bootstrap_on_meet (cluster_t *self, node_id_t from, mp_reader_t *reader)
         cluster_refuse (self, from, "its cluster.name is another one");
         return true;
     }
-    if (s_heard (self, &meeting)) {
+    if (s_contacted (self, &meeting)) {
         s_begin (self, PEER_MEET_ANSWER);
         //  Beside a cluster that is about to return no other one is founded
         post_at (self, from, meeting.endpoint, self->returns ? self->cluster : 0);
@@ -845,7 +845,7 @@ bootstrap_on_meet_answer (cluster_t *self, node_id_t from, mp_reader_t *reader)
         if (contact && self->meet_cluster == self->cluster)
             contact->id = from;
         else if (self->meet_cluster && self->meet_cluster != self->cluster)
-            s_hear_foreign (self, from, meeting.endpoint);
+            s_receive_foreign (self, from, meeting.endpoint);
         return true;
     }
     if (meeting.partitions != self->config.partitions) {
@@ -862,7 +862,7 @@ bootstrap_on_meet_answer (cluster_t *self, node_id_t from, mp_reader_t *reader)
         cluster_refuse (self, from, "its cluster.name is another one");
         return true;
     }
-    s_heard (self, &meeting);
+    s_contacted (self, &meeting);
     //  A node without a cluster joins the first one it finds (replication 11)
     if (self->meet_cluster && self->state == CLUSTER_MEETING) {
         self->cluster = self->meet_cluster;
@@ -871,7 +871,7 @@ bootstrap_on_meet_answer (cluster_t *self, node_id_t from, mp_reader_t *reader)
     }
     if (self->meet_cluster)
         self->joining_at = self->now;
-    if (!s_take_others (self, &meeting))
+    if (!s_accept_others (self, &meeting))
         return false;
     s_try_to_found (self);
     return true;
@@ -889,7 +889,7 @@ bootstrap_on_refused (cluster_t *self, node_id_t from, mp_reader_t *reader)
     if (self->meet_cluster && self->meet_cluster != self->cluster) {
         char where[CLUSTER_ENDPOINT_MAX];
         snprintf (where, sizeof where, "%.*s", (int) endpoint.size, (const char *) endpoint.data);
-        s_hear_foreign (self, from, where);
+        s_receive_foreign (self, from, where);
     }
     //  A member, or a node that is joining, does not switch to another cluster
     bool returns = self->returns && !self->listed;

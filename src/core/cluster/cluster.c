@@ -213,7 +213,7 @@ s_dispatch (cluster_t *self, node_id_t from, peer_type_t type, mp_reader_t *read
         case PEER_JOIN:
         case PEER_HANDOVER:
         case PEER_DROP_LEARNER:
-            return coordinator_on_ask (self, from, type, reader);
+            return coordinator_on_request (self, from, type, reader);
         case PEER_HANDOVER_PLEASE:
             return s_on_hand_over (self, from, reader);
         case PEER_ADMIN:
@@ -293,15 +293,15 @@ cluster_unreachable (cluster_t *self, node_id_t node, uint64_t now)
 }
 
 void
-cluster_ask (cluster_t *self, peer_type_t what, uint32_t partition, uint64_t epoch, node_id_t node,
-             uint64_t now)
+cluster_request (cluster_t *self, peer_type_t what, uint32_t partition, uint64_t epoch, node_id_t node,
+                 uint64_t now)
 {
     s_set_now (self, now);
     if (self->state != CLUSTER_MEMBER || partition >= self->config.partitions)
         return;
     if (consensus_coordinates (self)) {
-        ask_t ask = { what, partition, epoch, self->id, node };
-        coordinator_take (self, &ask);
+        coordinator_request_t ask = { what, partition, epoch, self->id, node };
+        coordinator_accept (self, &ask);
         return;
     }
     post_begin (self, what, 3);
@@ -356,7 +356,7 @@ cluster_tick (cluster_t *self, uint64_t now)
             bootstrap_return (self);
         consensus_heartbeat (self);
         heartbeat_tick (self);
-        bootstrap_ask_around (self);
+        bootstrap_query_members (self);
         about_tick (self);
         admin_tick (self);
     }

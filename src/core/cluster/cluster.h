@@ -108,7 +108,7 @@ void
 //  From a storage actor of this node, the partition's primary: PEER_RECONF, PEER_JOIN, PEER_HANDOVER or
 //  PEER_DROP_LEARNER. The caller repeats it until the epoch changes.
 void
-    cluster_ask (cluster_t *self, peer_type_t what, uint32_t partition, uint64_t epoch, node_id_t node,
+    cluster_request (cluster_t *self, peer_type_t what, uint32_t partition, uint64_t epoch, node_id_t node,
                  uint64_t now);
 
 //  An operator's request, carried to the coordinator if that is another node:

@@ -160,7 +160,7 @@ typedef struct {
     uint32_t partition;
     uint64_t epoch;
     node_id_t from, node;
-} ask_t;
+} coordinator_request_t;
 
 typedef struct {
     member_t member;
@@ -219,7 +219,7 @@ typedef struct {
     node_id_t target[VIEW_VOTERS_MAX]; // The voters there should be, and since when
     uint8_t target_count;
     uint64_t target_at;
-    ask_t *asks; // Room for CLUSTER_ASKS_MAX, or NULL
+    coordinator_request_t *asks; // Room for CLUSTER_ASKS_MAX, or NULL
     uint32_t asks_count;
     uint16_t *asked; // By partition: index in asks + 1
     uint8_t *lost;   // By partition: 1: has no live copy, and that was reported
@@ -360,7 +360,7 @@ void
 //  Was heard within two heartbeats, and had received something from this node shortly before that. Excludes
 //  delayed messages, and members that can send but not receive.
 bool
-    coordinator_hears (const cluster_t *self, node_id_t id);
+    coordinator_is_responsive (const cluster_t *self, node_id_t id);
 bool
     member_is (const view_t *view, node_id_t id, member_status_t status);
 
@@ -580,7 +580,7 @@ void
     bootstrap_meet (cluster_t *self, node_id_t to, const char *endpoint);
 //  Without a lease for long, a member asks others for the state, or for their ids.
 void
-    bootstrap_ask_around (cluster_t *self);
+    bootstrap_query_members (cluster_t *self);
 //  A member that has started again asks the coordinator to list that start, with each heartbeat.
 void
     bootstrap_return (cluster_t *self);
@@ -601,9 +601,9 @@ void
 uint64_t
     coordinator_next (const cluster_t *self);
 bool
-    coordinator_on_ask (cluster_t *self, node_id_t from, peer_type_t what, mp_reader_t *reader);
+    coordinator_on_request (cluster_t *self, node_id_t from, peer_type_t what, mp_reader_t *reader);
 void
-    coordinator_take (cluster_t *self, const ask_t *ask);
+    coordinator_accept (cluster_t *self, const coordinator_request_t *ask);
 void
     coordinator_join (cluster_t *self, const member_t *member, uint8_t level);
 void

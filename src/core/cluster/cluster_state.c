@@ -94,7 +94,7 @@ cluster_end (cluster_t *self, cluster_state_t state, const char *why)
 }
 
 bool
-coordinator_hears (const cluster_t *self, node_id_t id)
+coordinator_is_responsive (const cluster_t *self, node_id_t id)
 {
     if (id == self->id)
         return true;

@@ -57,7 +57,7 @@ s_accepted_by (const void *arg, node_id_t id)
 
 //  No deltas after a failed attempt: the voter has asked for the whole state, or been silent for long.
 static bool
-s_takes_deltas (const cluster_t *self, const peer_t *peer, uint64_t version)
+s_accepts_deltas (const cluster_t *self, const peer_t *peer, uint64_t version)
 {
     if (peer->whole_version == version)
         return false;
@@ -69,7 +69,7 @@ s_offer (cluster_t *self, peer_t *peer)
 {
     const consensus_t *reg = &self->reg;
     uint64_t version = reg->accepted->view->version;
-    if (s_takes_deltas (self, peer, version)) {
+    if (s_accepts_deltas (self, peer, version)) {
         post_begin (self, PEER_ACCEPT_DELTA, 5);
         post_ballot (self, reg->mine);
         wire_add_uint (&self->message, version);
@@ -244,7 +244,7 @@ consensus_refound (cluster_t *self, const view_t *from)
 //  Elections
 
 static void
-s_ask_votes (cluster_t *self, peer_type_t type)
+s_request_votes (cluster_t *self, peer_type_t type)
 {
     const consensus_t *reg = &self->reg;
     post_begin (self, type, 5);
@@ -293,7 +293,7 @@ s_stand (cluster_t *self)
         consensus_step_down (self);
         return;
     }
-    s_ask_votes (self, PEER_REQ_VOTE);
+    s_request_votes (self, PEER_REQ_VOTE);
     if (s_count_vote (self, self->id))
         s_win (self);
 }
@@ -301,7 +301,7 @@ s_stand (cluster_t *self)
 //  Asks first whether it would be elected, so that a returning node does not interrupt a working coordinator
 //  (replication 3, PREVOTE; Ongaro, "Consensus: bridging theory and practice", 2014, section 9.6).
 static void
-s_ask (cluster_t *self)
+s_prevote (cluster_t *self)
 {
     consensus_t *reg = &self->reg;
     reg->role = CONSENSUS_ASKING;
@@ -319,7 +319,7 @@ s_ask (cluster_t *self)
                 heartbeat_publish (self, peer);
         }
     }
-    s_ask_votes (self, PEER_PREVOTE);
+    s_request_votes (self, PEER_PREVOTE);
     if (s_count_vote (self, self->id))
         s_stand (self);
 }
@@ -522,7 +522,7 @@ consensus_tick (cluster_t *self)
     const consensus_t *reg = &self->reg;
     if (s_may_stand (self) && self->now >= reg->election_at
         && self->now - reg->heard_at > consensus_patience (self))
-        s_ask (self);
+        s_prevote (self);
 }
 
 uint64_t

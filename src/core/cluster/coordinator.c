@@ -106,7 +106,7 @@ coordinator_new (cluster_t *self)
 //  Requests of primaries
 
 void
-coordinator_take (cluster_t *self, const ask_t *ask)
+coordinator_accept (cluster_t *self, const coordinator_request_t *ask)
 {
     coordinator_t *coord = &self->coord;
     if (!consensus_coordinates (self))
@@ -132,15 +132,15 @@ coordinator_take (cluster_t *self, const ask_t *ask)
 }
 
 bool
-coordinator_on_ask (cluster_t *self, node_id_t from, peer_type_t what, mp_reader_t *reader)
+coordinator_on_request (cluster_t *self, node_id_t from, peer_type_t what, mp_reader_t *reader)
 {
-    ask_t ask = { .what = what, .from = from };
+    coordinator_request_t ask = { .what = what, .from = from };
     uint64_t partition;
     if (!mp_uint (reader, &partition) || partition >= self->config.partitions || !mp_uint (reader, &ask.epoch)
         || !mp_uint (reader, &ask.node))
         return false;
     ask.partition = (uint32_t) partition;
-    coordinator_take (self, &ask);
+    coordinator_accept (self, &ask);
     return true;
 }
 
@@ -156,7 +156,7 @@ s_remove_rep (part_t *part, node_id_t id)
 
 //  Each is a compare-and-set on the epoch (replication 5, 9).
 static void
-s_carry_out (draft_t *draft, const ask_t *ask)
+s_carry_out (draft_t *draft, const coordinator_request_t *ask)
 {
     cluster_t *self = draft->cluster;
     part_t *part = &draft->view->parts[ask->partition];
@@ -176,7 +176,7 @@ s_carry_out (draft_t *draft, const ask_t *ask)
                 coordinator_relieve (draft, ask->partition);
             //  Only if the primary is certainly alive (replication 5, rule 7)
             else if (part_has (part, ask->node) && !member_is (draft->view, ask->from, MEMBER_SUSPECT)
-                     && coordinator_hears (self, ask->from) && part_raise (draft, ask->partition))
+                     && coordinator_is_responsive (self, ask->from) && part_raise (draft, ask->partition))
                 s_remove_rep (part, ask->node);
             break;
         case PEER_HANDOVER:
@@ -198,7 +198,7 @@ s_carry_out (draft_t *draft, const ask_t *ask)
 }
 
 static void
-s_asks (draft_t *draft)
+s_carry_out_requests (draft_t *draft)
 {
     coordinator_t *coord = &draft->cluster->coord;
     for (uint32_t index = 0; index < coord->asks_count; index++) {
@@ -227,7 +227,7 @@ s_decide (cluster_t *self)
     }
     coordinator_members (&draft);
     coordinator_requests (&draft);
-    s_asks (&draft);
+    s_carry_out_requests (&draft);
     coordinator_parts (&draft);
     coordinator_copies (&draft);
     coordinator_voters (&draft);

@@ -59,7 +59,7 @@ coordinator_unblock (cluster_t *self, node_id_t node)
 
 //  True if so many learners have failed there that others would, too.
 static bool
-s_takes_nothing (const cluster_t *self, node_id_t node)
+s_accepts_nothing (const cluster_t *self, node_id_t node)
 {
     unsigned count = 0;
     for (unsigned index = 0; index < CLUSTER_BLOCKED_MAX; index++)
@@ -139,7 +139,7 @@ s_barred (const void *arg, uint32_t partition, node_id_t node)
             && self->now < blocked->until)
             return true;
     }
-    return partition != UINT32_MAX && s_takes_nothing (self, node);
+    return partition != UINT32_MAX && s_accepts_nothing (self, node);
 }
 
 //  The target after the requested handovers: otherwise further ones would be requested for the same purpose.
@@ -200,7 +200,7 @@ s_learn (moving_t *moving, uint32_t partition)
     uint32_t *feeds = s_counter (moving, moving->feeds, part->primary),
              *learns = s_counter (moving, moving->learns, node);
     if (*feeds >= most || *learns >= most || s_barred (draft->cluster, partition, node)
-        || s_takes_nothing (draft->cluster, node) || !part_raise (draft, partition)) {
+        || s_accepts_nothing (draft->cluster, node) || !part_raise (draft, partition)) {
         moving->waits = true;
         return;
     }
@@ -273,7 +273,7 @@ s_drop_surplus (moving_t *moving, uint32_t partition)
     draft_t *draft = moving->draft;
     part_t *part = &draft->view->parts[partition];
     moving->waits = true;
-    if (!coordinator_hears (draft->cluster, part->primary) || s_suspected (draft->view, part))
+    if (!coordinator_is_responsive (draft->cluster, part->primary) || s_suspected (draft->view, part))
         return;
     node_id_t node = placement_surplus (moving->placement, partition);
     if (!node) {

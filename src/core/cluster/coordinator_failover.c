@@ -22,7 +22,7 @@ s_may_follow (const draft_t *draft, uint32_t partition, const member_t *member)
     const cluster_t *self = draft->cluster;
     const part_t *part = &draft->view->parts[partition];
     return member->id != part->primary && member->status != MEMBER_SUSPECT && !member->witness
-           && HOLDS (promote_heard, coordinator_hears (self, member->id))
+           && HOLDS (promote_heard, coordinator_is_responsive (self, member->id))
            && HOLDS (promote_in_sync, part_has (part, member->id))
            && doubts_has_not (draft, partition, member->id);
 }

@@ -54,7 +54,7 @@ s_list (draft_t *draft, member_t *member, const member_t *now)
     if (peer)
         peer->listed_at = draft->cluster->now;
     //  Its heartbeats begin when it has this view: the silence so far was that of its earlier start
-    if (peer && !coordinator_hears (draft->cluster, member->id)) {
+    if (peer && !coordinator_is_responsive (draft->cluster, member->id)) {
         peer->heard_at = draft->cluster->now;
         peer->heard = false;
         peer->gone_at = 0;
@@ -66,7 +66,7 @@ s_list (draft_t *draft, member_t *member, const member_t *now)
 }
 
 static void
-s_take_joiners (draft_t *draft)
+s_admit_joiners (draft_t *draft)
 {
     coordinator_t *coord = &draft->cluster->coord;
     for (uint32_t index = 0; index < coord->joiners_count; index++) {
@@ -122,7 +122,7 @@ s_is_back (const cluster_t *self, const peer_t *peer)
 {
     return peer->suspect_at && peer->heard_at > peer->suspect_at
            && peer->known_version >= peer->suspect_version && self->now >= peer->held_until
-           && coordinator_hears (self, peer->id);
+           && coordinator_is_responsive (self, peer->id);
 }
 
 //  Of one other member.
@@ -215,7 +215,7 @@ coordinator_members (draft_t *draft)
             draft->changed = true;
         }
     }
-    s_take_joiners (draft);
+    s_admit_joiners (draft);
     if (self->now >= coord->era_at) {
         coord->era_at = self->now + self->config.timing.era;
         draft->view->era++;

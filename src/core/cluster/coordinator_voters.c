@@ -47,7 +47,7 @@ s_judge (const draft_t *draft, node_id_t id)
                            && self->now - peer->suspect_at > 10 * self->config.timing.detection)
                    ? VOTER_DEAD
                    : VOTER_UNCLEAR;
-    return coordinator_hears (self, id) ? VOTER_STAYS : VOTER_UNCLEAR;
+    return coordinator_is_responsive (self, id) ? VOTER_STAYS : VOTER_UNCLEAR;
 }
 
 static bool
@@ -69,7 +69,8 @@ s_candidate (const draft_t *draft, const voters_t *set)
     for (uint32_t index = 0; index < draft->view->members_count; index++) {
         const member_t *member = &draft->view->members[index];
         if (member->status != MEMBER_UP || s_has (set, member->id) || view_is_voter (draft->view, member->id)
-            || !view_member (draft->base, member->id) || !coordinator_hears (draft->cluster, member->id))
+            || !view_member (draft->base, member->id)
+            || !coordinator_is_responsive (draft->cluster, member->id))
             continue;
         if (!s_zone_taken (draft->view, set, member->zone))
             return member;

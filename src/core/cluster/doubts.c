@@ -147,7 +147,7 @@ s_decode (const cluster_t *self, bytes_t groups, buf_t *out)
 //  They only become fewer while a process lives. A member that knows the same view knows best; what it sent
 //  before may be late.
 static void
-s_take (cluster_t *self, peer_t *peer, uint64_t starts, bool same, buf_t *told)
+s_accept (cluster_t *self, peer_t *peer, uint64_t starts, bool same, buf_t *told)
 {
     doubts_t *doubts = &peer->doubts;
     uint64_t *now = s_numbers (doubts);
@@ -175,7 +175,7 @@ doubts_read (cluster_t *self, peer_t *peer, uint64_t generation, uint64_t versio
     if (!self->known || starts < peer->doubts.starts || generation == 0)
         return true;
     if (s_decode (self, groups, &told)) // Else with the next one
-        s_take (self, peer, starts, version == self->known->view->version, &told);
+        s_accept (self, peer, starts, version == self->known->view->version, &told);
     buf_clear (&told);
     return true;
 }
@@ -199,7 +199,7 @@ s_look (const draft_t *draft, uint32_t partition)
     for (unsigned index = 0; index < part->reps_count; index++) {
         node_id_t id = part->reps[index];
         s_copy_t copy = s_copy (draft, partition, id);
-        bool heard = !member_is (draft->view, id, MEMBER_SUSPECT) && coordinator_hears (self, id);
+        bool heard = !member_is (draft->view, id, MEMBER_SUSPECT) && coordinator_is_responsive (self, id);
         copies.doubtful += copy == S_DOUBTFUL;
         if (!heard || copy == S_UNKNOWN)
             continue;
@@ -217,7 +217,7 @@ s_look (const draft_t *draft, uint32_t partition)
     for (uint32_t index = 0; LEFT_OUT (doubts_set) && copies.best && index < draft->view->members_count;
          index++) {
         const member_t *member = &draft->view->members[index];
-        if (!member->witness && !part_has (part, member->id) && coordinator_hears (self, member->id))
+        if (!member->witness && !part_has (part, member->id) && coordinator_is_responsive (self, member->id))
             copies.best = member->id;
     }
     return copies;

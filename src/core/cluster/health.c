@@ -38,7 +38,7 @@ s_word (const finding_t *self, const view_t *view, bytes_t word, char text[S_NUM
 }
 
 void
-finding_say (const finding_t *self, const view_t *view, buf_t *out)
+finding_describe (const finding_t *self, const view_t *view, buf_t *out)
 {
     char text[S_NUMBER_MAX];
     const char *at = s_infos[self->kind].sentence, *open, *close;
@@ -94,20 +94,20 @@ health_observe (const view_t *view, health_answers_fn *answers, const void *arg)
 }
 
 typedef struct {
-    health_fn *tell;
+    health_fn *report;
     void *arg;
-} s_ear_t;
+} s_reporter_t;
 
 static void
-s_tell (const s_ear_t *ear, finding_kind_t kind, uint64_t number, uint64_t limit)
+s_report (const s_reporter_t *reporter, finding_kind_t kind, uint64_t number, uint64_t limit)
 {
     finding_t finding = { .kind = kind, .number = number, .limit = limit };
     if (number)
-        ear->tell (ear->arg, &finding);
+        reporter->report (reporter->arg, &finding);
 }
 
 static void
-s_find_members (const view_t *view, const s_ear_t *ear)
+s_find_members (const view_t *view, const s_reporter_t *reporter)
 {
     for (uint32_t at = 0; at < view->members_count; at++) {
         const member_t *member = &view->members[at];
@@ -118,7 +118,7 @@ s_find_members (const view_t *view, const s_ear_t *ear)
             finding.kind = FINDING_LEAVING;
         else
             finding.kind = view_is_voter (view, member->id) ? FINDING_SILENT_VOTER : FINDING_SILENT;
-        ear->tell (ear->arg, &finding);
+        reporter->report (reporter->arg, &finding);
     }
 }
 
@@ -147,7 +147,7 @@ s_fewer (const view_t *view, uint32_t least)
 
 //  Members with folders may bring lost copies back (durability 20). One partition stands for all.
 static void
-s_find_awaited (const view_t *view, const s_ear_t *ear)
+s_find_awaited (const view_t *view, const s_reporter_t *reporter)
 {
     char names[VIEW_REPS_MAX * (VIEW_NAME_MAX + 4) + 1] = "";
     size_t size = 0;
@@ -160,7 +160,8 @@ s_find_awaited (const view_t *view, const s_ear_t *ear)
                                            member->name);
         }
         if (size)
-            ear->tell (ear->arg, &(finding_t) { .kind = FINDING_AWAITED, .number = partition, .map = names });
+            reporter->report (reporter->arg,
+                              &(finding_t) { .kind = FINDING_AWAITED, .number = partition, .map = names });
     }
 }
 
@@ -173,7 +174,7 @@ s_has_folder (const view_t *view, node_id_t node)
 
 //  Who has a folder relies on it when all members stop. Clusters without any are meant to be in memory.
 static void
-s_find_in_memory (const view_t *view, const s_ear_t *ear)
+s_find_in_memory (const view_t *view, const s_reporter_t *reporter)
 {
     uint32_t folders = 0, voters = 0, partitions = 0;
     for (uint32_t at = 0; at < view->members_count; at++)
@@ -188,14 +189,14 @@ s_find_in_memory (const view_t *view, const s_ear_t *ear)
         partitions += kept == 0;
     }
     if (folders && 2 * voters >= view->voters_count)
-        s_tell (ear, FINDING_VOTERS_IN_MEMORY, voters, view->voters_count);
+        s_report (reporter, FINDING_VOTERS_IN_MEMORY, voters, view->voters_count);
     if (folders)
-        s_tell (ear, FINDING_IN_MEMORY, partitions, 0);
+        s_report (reporter, FINDING_IN_MEMORY, partitions, 0);
 }
 
 //  Writes need all copies that are in sync by agreement, whether they answer or not.
 static void
-s_find_min_sync (const view_t *view, const s_ear_t *ear)
+s_find_min_sync (const view_t *view, const s_reporter_t *reporter)
 {
     for (uint32_t at = 0; at < view->maps_count; at++) {
         const map_settings_t *map = &view->maps[at];
@@ -205,43 +206,43 @@ s_find_min_sync (const view_t *view, const s_ear_t *ear)
         for (uint32_t partition = 0; partition < view->partitions; partition++)
             finding.number += view->parts[partition].reps_count < map->min_sync;
         if (finding.number)
-            ear->tell (ear->arg, &finding);
+            reporter->report (reporter->arg, &finding);
     }
 }
 
 void
-health_find (const health_t *self, health_fn *tell, void *arg)
+health_find (const health_t *self, health_fn *report, void *arg)
 {
     const view_t *view = self->view;
-    const s_ear_t ear = { tell, arg };
+    const s_reporter_t reporter = { report, arg };
     view_health_t health = view_health (view);
     uint32_t copies = view_copies (view), voters = s_voters_wanted (view);
-    s_tell (&ear, FINDING_GONE, self->gone, 0);
+    s_report (&reporter, FINDING_GONE, self->gone, 0);
     if (self->gone)
         return;
-    s_tell (&ear, FINDING_NO_COORDINATOR, self->coordinator == 0, 0);
-    s_find_members (view, &ear);
-    s_tell (&ear, FINDING_LOST, health.lost, 0);
-    s_find_awaited (view, &ear);
-    s_tell (&ear, FINDING_SHORT, health.under_replicated, copies);
-    s_tell (&ear, FINDING_MOVING, health.moving, 0);
+    s_report (&reporter, FINDING_NO_COORDINATOR, self->coordinator == 0, 0);
+    s_find_members (view, &reporter);
+    s_report (&reporter, FINDING_LOST, health.lost, 0);
+    s_find_awaited (view, &reporter);
+    s_report (&reporter, FINDING_SHORT, health.under_replicated, copies);
+    s_report (&reporter, FINDING_MOVING, health.moving, 0);
     if (copies < view->copies)
-        s_tell (&ear, self->solitary ? FINDING_ALONE : FINDING_FEW_MEMBERS, view->copies, copies);
-    s_find_min_sync (view, &ear);
+        s_report (&reporter, self->solitary ? FINDING_ALONE : FINDING_FEW_MEMBERS, view->copies, copies);
+    s_find_min_sync (view, &reporter);
     if (self->foreign && *self->foreign)
-        tell (arg, &(finding_t) { .kind = FINDING_FOREIGN, .map = self->foreign });
+        report (arg, &(finding_t) { .kind = FINDING_FOREIGN, .map = self->foreign });
     for (uint32_t at = 0; at < self->alarms_count; at++)
-        tell (arg, &self->alarms[at]);
-    s_tell (&ear, FINDING_PAUSED, view->moves_paused, 0);
-    s_tell (&ear, FINDING_RESTORING, view->restoring != 0, 0);
-    s_find_in_memory (view, &ear);
+        report (arg, &self->alarms[at]);
+    s_report (&reporter, FINDING_PAUSED, view->moves_paused, 0);
+    s_report (&reporter, FINDING_RESTORING, view->restoring != 0, 0);
+    s_find_in_memory (view, &reporter);
     if (self->level_known > view->level)
-        s_tell (&ear, FINDING_UPGRADE, self->level_known, view->level);
-    s_tell (&ear, FINDING_VOTERS_CHANGE, health.swapping, 0);
+        s_report (&reporter, FINDING_UPGRADE, self->level_known, view->level);
+    s_report (&reporter, FINDING_VOTERS_CHANGE, health.swapping, 0);
     if (view->voters_count < voters)
-        s_tell (&ear, FINDING_FEW_VOTERS, view->voters_count, voters);
-    s_tell (&ear, FINDING_ONE_COPY, s_fewer (view, 2), 0);
-    s_tell (&ear, FINDING_NO_LEASE, !self->leased, 0);
+        s_report (&reporter, FINDING_FEW_VOTERS, view->voters_count, voters);
+    s_report (&reporter, FINDING_ONE_COPY, s_fewer (view, 2), 0);
+    s_report (&reporter, FINDING_NO_LEASE, !self->leased, 0);
 }
 
 static void

@@ -33,7 +33,7 @@ const finding_info_t *
 
 //  Adds a sentence without a full stop.
 void
-    finding_say (const finding_t *self, const view_t *view, buf_t *out);
+    finding_describe (const finding_t *self, const view_t *view, buf_t *out);
 
 //  The view with this member's own observations: members that do not answer are SUSPECT even if not yet by
 //  agreement; and a process whose name another one has taken is called NAME#ID. NULL without memory. The
@@ -57,7 +57,7 @@ typedef struct {
 //  Reports all findings, the most urgent first.
 typedef void (health_fn) (void *arg, const finding_t *finding);
 void
-    health_find (const health_t *self, health_fn *tell, void *arg);
+    health_find (const health_t *self, health_fn *report, void *arg);
 
 //  True if any one member may stop now, in any way, without loss: no finding is unsafe.
 bool

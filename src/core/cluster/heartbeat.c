@@ -88,7 +88,7 @@ s_same_members (const view_t *one, const view_t *two)
 }
 
 static void
-s_tell_swim (cluster_t *self, const view_t *before, const view_t *view)
+s_update_swim (cluster_t *self, const view_t *before, const view_t *view)
 {
     if (s_same_members (before, view))
         return;
@@ -183,7 +183,7 @@ heartbeat_learn (cluster_t *self, edition_t *edition)
     s_follow_addresses (self, old, edition->view);
     if (!old || (!votes && !s_same_members (old, edition->view)))
         reg->unkept = true; // After a restart it has to know whom to ask
-    s_tell_swim (self, old, edition->view);
+    s_update_swim (self, old, edition->view);
     doubts_settle (self);
     s_see_self (self, old, was);
     if (!votes && reg->accepted) {
@@ -242,7 +242,7 @@ heartbeat_publish (cluster_t *self, peer_t *peer)
 
 //  Handles a committed state from another node; takes the edition.
 static void
-s_take_published (cluster_t *self, node_id_t from, uint64_t version, edition_t *edition)
+s_accept_published (cluster_t *self, node_id_t from, uint64_t version, edition_t *edition)
 {
     const view_t *view = edition->view;
     if (view->version != version || (self->cluster && view->cluster != self->cluster)
@@ -271,7 +271,7 @@ heartbeat_on_publish (cluster_t *self, node_id_t from, mp_reader_t *reader)
     const char *why = NULL;
     edition_t *edition = edition_of (self, bytes, &why);
     if (edition)
-        s_take_published (self, from, version, edition);
+        s_accept_published (self, from, version, edition);
     else
         cluster_refuse (self, from, why);
     return true;
@@ -299,7 +299,7 @@ heartbeat_on_publish_delta (cluster_t *self, node_id_t from, mp_reader_t *reader
         return true;
     edition_t *edition = deltas_edition (self, &deltas, version);
     if (edition) {
-        s_take_published (self, from, version, edition);
+        s_accept_published (self, from, version, edition);
         return true;
     }
     self->stats.deltas_refused++;
@@ -359,7 +359,7 @@ s_coordinator (const cluster_t *self)
 
 //  A message from a former member: the view tells it that it was removed.
 static void
-s_tell_gone (cluster_t *self, node_id_t from, uint64_t version)
+s_notify_removed (cluster_t *self, node_id_t from, uint64_t version)
 {
     gone_t *gone = gone_find (self, from);
     if (!gone || !self->known)
@@ -391,7 +391,7 @@ heartbeat_on_hb (cluster_t *self, node_id_t from, mp_reader_t *reader)
         return false;
     peer_t *peer = peer_find (self, from);
     if (!peer) {
-        s_tell_gone (self, from, version);
+        s_notify_removed (self, from, version);
         return true;
     }
     if (!doubts_read (self, peer, generation, version, reader))

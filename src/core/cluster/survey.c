@@ -11,7 +11,7 @@
 
 //  Members that are SUSPECT by agreement are not waited for.
 static bool
-s_is_asked (const cluster_t *self, const member_t *member)
+s_is_requested (const cluster_t *self, const member_t *member)
 {
     return member->id != self->id && member->status != MEMBER_SUSPECT;
 }
@@ -45,7 +45,7 @@ s_ping_all (cluster_t *self)
 {
     const view_t *view = self->known ? self->known->view : NULL;
     for (uint32_t at = 0; view && at < view->members_count; at++)
-        if (s_is_asked (self, &view->members[at]))
+        if (s_is_requested (self, &view->members[at]))
             s_ping (self, view->members[at].id);
 }
 
@@ -72,7 +72,7 @@ s_is_complete (const cluster_t *self)
     const view_t *view = self->known ? self->known->view : NULL;
     for (uint32_t at = 0; view && at < view->members_count; at++) {
         const peer_t *peer = peer_find (self, view->members[at].id);
-        if (s_is_asked (self, &view->members[at]) && peer && !peer->gone_at
+        if (s_is_requested (self, &view->members[at]) && peer && !peer->gone_at
             && (peer->surveyed < self->survey.number
                 || (peer->reported && peer->reported < self->survey.number)))
             return false;

@@ -166,7 +166,7 @@ s_begin_probe (swim_t *self, uint64_t now)
 }
 
 static void
-s_ask_others (swim_t *self)
+s_probe_indirectly (swim_t *self)
 {
     swim_probe_t *probe = &self->probe;
     probe->asked = true;
@@ -256,7 +256,7 @@ swim_tick (swim_t *self, uint64_t now)
     s_notice_stall (self, now);
     swim_probe_t *probe = &self->probe;
     if (probe->number && !probe->answered && !probe->asked && probe->indirect_at <= now)
-        s_ask_others (self);
+        s_probe_indirectly (self);
     if (probe->number && probe->ends <= now)
         s_end_probe (self, now);
     if (self->count && probe->number == 0 && self->probe_at <= now) {

@@ -94,7 +94,7 @@ s_rest (resolver_t *self, uint64_t now)
 }
 
 static void
-s_ask (resolver_t *self, s_step_t step, const commit_ask_t *ask, uint64_t now)
+s_request (resolver_t *self, s_step_t step, const commit_ask_t *ask, uint64_t now)
 {
     self->step = step;
     if (!self->ask (self->arg, ask, 0))
@@ -106,14 +106,14 @@ s_list (resolver_t *self, uint64_t now)
 {
     options_t options = { .given = OPT_cursor | OPT_count, .cursor = self->cursor, .count = S_PAGE };
     commit_ask_t ask = { .op = OP_SCAN, .options = &options };
-    s_ask (self, S_LISTS, &ask, now);
+    s_request (self, S_LISTS, &ask, now);
 }
 
 static void
 s_get (resolver_t *self, s_step_t step, bytes_t key, uint64_t now)
 {
     commit_ask_t ask = { .op = OP_GET, .key = key };
-    s_ask (self, step, &ask, now);
+    s_request (self, step, &ask, now);
 }
 
 //  An EXEC that replaces or removes the intent under this key, if it still has that version.
@@ -137,7 +137,7 @@ s_exec (resolver_t *self, s_step_t step, const intent_under_t *under, bool abort
     if (self->stored.failed || self->exec.failed)
         s_rest (self, now);
     else
-        s_ask (self, step, &ask, now);
+        s_request (self, step, &ask, now);
 }
 
 static bytes_t
@@ -290,7 +290,7 @@ s_read (resolver_t *self, const reply_t *reply, uint64_t now)
 
 //  What the home says of the transaction.
 static void
-s_told (resolver_t *self, const reply_t *reply, uint64_t now)
+s_receive_decision (resolver_t *self, const reply_t *reply, uint64_t now)
 {
     intent_t at_home;
     mp_reader_t parts = mp_of (self->intent.parts.bytes);
@@ -340,7 +340,7 @@ resolver_reply (resolver_t *self, const reply_t *reply, uint32_t mark, uint64_t 
             s_read (self, reply, now);
             break;
         case S_ASKS:
-            s_told (self, reply, now);
+            s_receive_decision (self, reply, now);
             break;
         case S_ABORTS: // If the home has changed, the next round knows more
             if (reply->status == ZGRID_OK)

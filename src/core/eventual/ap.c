@@ -855,7 +855,7 @@ s_write_tombstone (void *arg, slot_t *slot, entry_t *entry, uint64_t hash)
     ap_record_t present;
     if (!record_of (entry, &present) || !record_hidden (bury->share, &present))
         return;
-    place_t place = { entry_key (entry), hash, slot, entry };
+    lookup_t place = { entry_key (entry), hash, slot, entry };
     ap_record_t dead = record_bury (self, &present, bury->share->destroyed);
     if (bury->stuck || !record_put (self, bury->share, &place, &dead, bury->now)) {
         bury->stuck = true; // It stays hidden; a later tick retries

@@ -104,7 +104,7 @@ s_destroy_one (void *arg, slot_t *slot, entry_t *entry, uint64_t hash)
     if (!record_of (entry, &present) || (present.flags & (AP_DEAD | AP_OVER))
         || present.version >= destroy->destroyed)
         return;
-    place_t place = { entry_key (entry), hash, slot, entry };
+    lookup_t place = { entry_key (entry), hash, slot, entry };
     ap_record_t dead = record_bury (destroy->ap, &present, destroy->destroyed);
     destroy->done = record_put (destroy->ap, destroy->share, &place, &dead, destroy->now) && destroy->done;
 }

@@ -14,7 +14,7 @@ typedef struct {
     share_t *share; // NULL: no entries in this partition
     uint32_t local;
     uint64_t wall;
-    place_t place;
+    lookup_t place;
     bool has, alive; // There is a record; it is readable
     ap_record_t record;
 } s_run_t;
@@ -61,7 +61,7 @@ s_next_version (ap_t *self, uint64_t present, uint64_t wall)
 
 //  Stores a record with the next version.
 static bool
-s_put (ap_t *self, share_t *share, place_t *place, ap_record_t *record, uint64_t now)
+s_put (ap_t *self, share_t *share, lookup_t *place, ap_record_t *record, uint64_t now)
 {
     ap_record_t present;
     record->base = place->entry && record_of (place->entry, &present) ? present.version : 0;
@@ -74,7 +74,7 @@ s_put (ap_t *self, share_t *share, place_t *place, ap_record_t *record, uint64_t
 }
 
 bool
-ap_delete (ap_t *self, share_t *share, place_t *place, uint64_t now, uint64_t *version)
+ap_delete (ap_t *self, share_t *share, lookup_t *place, uint64_t now, uint64_t *version)
 {
     ap_record_t record = { .flags = AP_DEAD };
     if (!s_put (self, share, place, &record, now))
@@ -305,7 +305,7 @@ ap_execute (ap_t *self, const ap_call_t *call)
     s_run_t run = { .ap = self, .call = call, .local = local, .wall = call->moment.wall };
     run.map = ap_map (self, request->map, false);
     run.share = run.map ? ap_share (self, run.map, local, false) : NULL;
-    run.place = (place_t) { request->key, hash_key (&self->secret, request->key), NULL, NULL };
+    run.place = (lookup_t) { request->key, hash_key (&self->secret, request->key), NULL, NULL };
     if (run.share)
         run.place = store_find (run.share->store, run.place.hash, request->key);
     run.has = run.place.entry && record_of (run.place.entry, &run.record);

@@ -189,7 +189,7 @@ uint64_t
 //  Replaces the entry at that place, here and on the disk. False, and nothing changed: out of memory, or the
 //  disk takes no changes.
 bool
-    record_put (ap_t *self, share_t *share, place_t *place, const ap_record_t *record, uint64_t now);
+    record_put (ap_t *self, share_t *share, lookup_t *place, const ap_record_t *record, uint64_t now);
 //  Begins a record about the share for the disk, with the map's name; see journal_record_end.
 size_t
     record_disk_begin (const ap_t *self, const share_t *share, journal_ap_t kind, uint64_t version,
@@ -202,7 +202,7 @@ ap_record_t
     record_bury (const ap_t *self, const ap_record_t *present, uint64_t destroyed);
 //  True if the node's limits allow storing it there.
 bool
-    record_fits (const ap_t *self, const ap_record_t *record, const place_t *place, uint64_t now);
+    record_fits (const ap_t *self, const ap_record_t *record, const lookup_t *place, uint64_t now);
 typedef enum {
     MERGE_REFUSED, // To be sent again later
     MERGE_KNOWN,   // Accepted, or already superseded here
@@ -219,7 +219,7 @@ void
     record_yield (ap_t *self, share_t *share, bytes_t key, uint64_t hash, ap_record_t *record, uint64_t now);
 //  pool_t.expire
 bool
-    record_expire (void *arg, store_t *store, place_t *place, uint64_t now);
+    record_expire (void *arg, store_t *store, lookup_t *place, uint64_t now);
 
 //  Encoding of entries in messages.
 void
@@ -251,6 +251,6 @@ unsigned
 //  Deletes the entry at that place and appends the deletion to self->entries; *version is its version. False:
 //  out of memory.
 bool
-    ap_delete (ap_t *self, share_t *share, place_t *place, uint64_t now, uint64_t *version);
+    ap_delete (ap_t *self, share_t *share, lookup_t *place, uint64_t now, uint64_t *version);
 
 #endif

@@ -109,7 +109,7 @@ s_disk_room (ap_t *self, const share_t *share, size_t size, bool must)
 }
 
 static void
-s_tell_disk (const ap_t *self, const share_t *share, bytes_t key, const ap_record_t *record, buf_t *out)
+s_write_journal (const ap_t *self, const share_t *share, bytes_t key, const ap_record_t *record, buf_t *out)
 {
     size_t begin = record_disk_begin (self, share, JOURNAL_AP_RECORDS, 0, out);
     record_encode (out, key, record);
@@ -129,7 +129,7 @@ record_disk_note (ap_t *self, const share_t *share, journal_ap_t kind, uint64_t 
 
 //  The same without the disk.
 static bool
-s_put (ap_t *self, share_t *share, place_t *place, const ap_record_t *record, uint64_t now)
+s_put (ap_t *self, share_t *share, lookup_t *place, const ap_record_t *record, uint64_t now)
 {
     uint8_t head[AP_HEAD];
     ap_record_t before;
@@ -148,7 +148,7 @@ s_put (ap_t *self, share_t *share, place_t *place, const ap_record_t *record, ui
 }
 
 bool
-record_put (ap_t *self, share_t *share, place_t *place, const ap_record_t *record, uint64_t now)
+record_put (ap_t *self, share_t *share, lookup_t *place, const ap_record_t *record, uint64_t now)
 {
     buf_t *out = NULL;
     if (self->port.journal && !(out = s_disk_room (self, share, place->key.size + record->value.size, false)))
@@ -156,7 +156,7 @@ record_put (ap_t *self, share_t *share, place_t *place, const ap_record_t *recor
     if (!s_put (self, share, place, record, now))
         return false;
     if (out)
-        s_tell_disk (self, share, entry_key (place->entry), record, out); // place->key may be freed
+        s_write_journal (self, share, entry_key (place->entry), record, out); // place->key may be freed
     return true;
 }
 
@@ -169,7 +169,7 @@ record_bury (const ap_t *self, const ap_record_t *present, uint64_t destroyed)
 }
 
 static void
-s_remove (ap_t *self, share_t *share, place_t *place)
+s_remove (ap_t *self, share_t *share, lookup_t *place)
 {
     ap_record_t record;
     if (record_of (place->entry, &record))
@@ -186,7 +186,7 @@ s_end (ap_record_t *record)
 }
 
 bool
-record_expire (void *arg, store_t *store, place_t *place, uint64_t now)
+record_expire (void *arg, store_t *store, lookup_t *place, uint64_t now)
 {
     ap_t *self = arg;
     ap_map_t *map = store->map;
@@ -211,7 +211,7 @@ record_expire (void *arg, store_t *store, place_t *place, uint64_t now)
 }
 
 bool
-record_fits (const ap_t *self, const ap_record_t *record, const place_t *place, uint64_t now)
+record_fits (const ap_t *self, const ap_record_t *record, const lookup_t *place, uint64_t now)
 {
     if (!self->port.room)
         return true;
@@ -256,7 +256,7 @@ record_merge (ap_t *self, share_t *share, bytes_t key, uint64_t hash, ap_record_
     uint64_t wall = ap_wall (self, now);
     if (!s_receive (self, record, wall))
         return MERGE_REFUSED;
-    place_t place = store_find (share->store, hash, key);
+    lookup_t place = store_find (share->store, hash, key);
     ap_record_t present;
     bool has = place.entry && record_of (place.entry, &present);
     if (has && !s_greater (record, &present)) { // Known already, or older
@@ -271,7 +271,7 @@ record_merge (ap_t *self, share_t *share, bytes_t key, uint64_t hash, ap_record_
         if (has && self->port.journal && !(out = s_disk_room (self, share, key.size, false)))
             return MERGE_REFUSED;
         if (out)
-            s_tell_disk (self, share, key, record, out);
+            s_write_journal (self, share, key, record, out);
         if (has)
             s_remove (self, share, &place);
         return MERGE_KNOWN;
@@ -290,7 +290,7 @@ void
 record_yield (ap_t *self, share_t *share, bytes_t key, uint64_t hash, ap_record_t *record, uint64_t now)
 {
     uint64_t wall = ap_wall (self, now);
-    place_t place = store_find (share->store, hash, key);
+    lookup_t place = store_find (share->store, hash, key);
     ap_record_t present;
     if (!s_receive (self, record, wall) || !place.entry || !record_of (place.entry, &present)
         || !s_greater (record, &present))

@@ -46,7 +46,7 @@ history_destroy (history_t **self_p)
 static bool
 s_read (bytes_t latency, s_sum_t *sum)
 {
-    stats_table_t *table = latency.size ? stats_table_new (SHEET_latency, 0) : NULL;
+    stats_table_t *table = latency.size ? stats_table_new (TABLE_latency, 0) : NULL;
     bool whole = table && stats_table_merge (table, latency);
     uint32_t rows = whole ? stats_table_settle (table) : 0;
     for (uint32_t row = 0; row < rows; row++) {

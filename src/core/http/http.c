@@ -105,7 +105,7 @@ http_take (http_t *self)
 }
 
 const http_request_t *
-http_asked (const http_connection_t *self)
+http_request_of (const http_connection_t *self)
 {
     return &self->request;
 }

@@ -40,7 +40,7 @@ uint64_t
 http_connection_t *
     http_take (http_t *self);
 const http_request_t *
-    http_asked (const http_connection_t *self);
+    http_request_of (const http_connection_t *self);
 //  A number of the caller for a request that was taken; 0 at first.
 void
     http_mark (http_connection_t *self, unsigned mark);

@@ -264,7 +264,7 @@ s_column (const s_writer_t *self, const stats_table_t *table, uint32_t rows, uns
 //  Columns of `maps` that are gauges are gauges of the node too, but for copies; everything else in these
 //  tables only grows. trees: one or more.
 static void
-s_sheet (s_writer_t *self, stats_table_id_t which, bytes_t trees, const char *prefix)
+s_table (s_writer_t *self, stats_table_id_t which, bytes_t trees, const char *prefix)
 {
     stats_table_t *tables[S_TABLES_MAX];
     uint32_t rows[S_TABLES_MAX];
@@ -284,7 +284,7 @@ s_sheet (s_writer_t *self, stats_table_id_t which, bytes_t trees, const char *pr
         s_kind_t kind = about->kind == CELL_HISTOGRAM         ? S_HISTOGRAM
                         : strcmp (about->name, "copies") == 0 ? S_GAUGE
                                                               : S_COUNTER;
-        for (size_t at = 0; which == SHEET_maps && at < S_STATS; at++)
+        for (size_t at = 0; which == TABLE_maps && at < S_STATS; at++)
             kind = strcmp (s_stats[at].name, about->name) == 0 ? s_stats[at].kind : kind;
         if (about->kind != CELL_SUM && about->kind != CELL_HISTOGRAM)
             continue;
@@ -293,7 +293,7 @@ s_sheet (s_writer_t *self, stats_table_id_t which, bytes_t trees, const char *pr
         for (unsigned at = 0; at < count; at++)
             s_column (self, tables[at], rows[at], column);
     }
-    if (which == SHEET_maps && count)
+    if (which == TABLE_maps && count)
         s_one (self, "zgrid_maps_omitted", "1: there are more maps, without figures of their own",
                stats_table_has_more (tables[count - 1]));
     while (count)
@@ -460,9 +460,9 @@ metrics_write (const metrics_t *self, bool openmetrics, buf_t *out)
     s_counters (&writer, self->counters);
     s_facts (&writer, self->process, s_process, sizeof s_process / sizeof s_process[0]);
     s_storage (&writer, self->storage);
-    s_sheet (&writer, SHEET_operations, self->operations, "zgrid_operation_");
-    s_sheet (&writer, SHEET_latency, self->latency, "zgrid_latency_");
-    s_sheet (&writer, SHEET_maps, self->maps, "zgrid_map_");
+    s_table (&writer, TABLE_operations, self->operations, "zgrid_operation_");
+    s_table (&writer, TABLE_latency, self->latency, "zgrid_latency_");
+    s_table (&writer, TABLE_maps, self->maps, "zgrid_map_");
     if (openmetrics)
         buf_add (out, "# EOF\n", 6);
 }

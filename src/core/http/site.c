@@ -175,7 +175,7 @@ s_reasons (bytes_t state, bool unsafe, buf_t *out)
 }
 
 static void
-s_say (buf_t *out, const char *text)
+s_add_text (buf_t *out, const char *text)
 {
     buf_add (out, text, strlen (text));
 }
@@ -184,14 +184,14 @@ static unsigned
 s_state (bytes_t state, bool safe, buf_t *out)
 {
     if (tree_number (state, safe ? "safe" : "ready")) {
-        s_say (out, safe ? "safe: any one member may stop without loss of data\n" : "ready\n");
+        s_add_text (out, safe ? "safe: any one member may stop without loss of data\n" : "ready\n");
         return 200;
     }
-    s_say (out, safe ? "not safe\n" : "not ready\n");
+    s_add_text (out, safe ? "not safe\n" : "not ready\n");
     if (state.size == 0)
-        s_say (out, "the node has not said how the cluster is\n");
+        s_add_text (out, "the node has not said how the cluster is\n");
     else if (tree_get (state, "health").size == 0)
-        s_say (out, "this node has found no cluster yet\n");
+        s_add_text (out, "this node has found no cluster yet\n");
     else
         s_reasons (state, safe, out);
     return 503;
@@ -222,7 +222,7 @@ s_json (size_t page, const bytes_t *answers, buf_t *out)
     for (size_t at = 0; at < S_QUESTIONS; at++)
         if (s_pages[page].questions & 1u << at && answers[at].size) {
             bool whole = tree_json (answers[at], out);
-            s_say (out, "\n");
+            s_add_text (out, "\n");
             return whole ? 200 : 0;
         }
     return 0;
@@ -232,10 +232,10 @@ static void
 s_index (buf_t *out)
 {
     for (size_t page = 0; page < S_PAGES; page++) {
-        s_say (out, s_pages[page].path);
-        s_say (out, ": ");
-        s_say (out, s_pages[page].purpose);
-        s_say (out, "\n");
+        s_add_text (out, s_pages[page].path);
+        s_add_text (out, ": ");
+        s_add_text (out, s_pages[page].purpose);
+        s_add_text (out, "\n");
     }
 }
 
@@ -250,7 +250,7 @@ s_write (const site_t *self, size_t page, bool openmetrics, buf_t *out)
         case S_FORM_METRICS:
             return s_metrics (self, answers, openmetrics, out);
         case S_FORM_HEALTH:
-            s_say (out, answers[S_COUNTERS].size ? "the node answers\n" : "");
+            s_add_text (out, answers[S_COUNTERS].size ? "the node answers\n" : "");
             return answers[S_COUNTERS].size ? 200 : 0;
         case S_FORM_READY:
         case S_FORM_SAFE:
@@ -264,9 +264,9 @@ s_write (const site_t *self, size_t page, bool openmetrics, buf_t *out)
             s_index (out);
             return 200;
         case S_FORM_HISTORY:
-            s_say (out, "{");
+            s_add_text (out, "{");
             history_json (self->history, out);
-            s_say (out, "}\n");
+            s_add_text (out, "}\n");
             return 200;
         case S_FORM_EVENTS:
             return 0; // s_events
@@ -300,7 +300,7 @@ s_type (size_t page, bool openmetrics)
 
 //  Writes the page once for all who wait for it in the same form.
 static void
-s_tell (site_t *self, size_t page)
+s_answer_all (site_t *self, size_t page)
 {
     for (unsigned openmetrics = 0; openmetrics < 2; openmetrics++) {
         http_connection_t *client = http_marked (self->http, S_MARK (page, openmetrics));
@@ -309,7 +309,7 @@ s_tell (site_t *self, size_t page)
         if (status == 0 || body.failed) {
             buf_reset (&body);
             status = 503;
-            s_say (&body, "the node has not answered\n");
+            s_add_text (&body, "the node has not answered\n");
         }
         shared_buffer_t *shared = client ? shared_buffer_new (&body) : NULL;
         http_answer_t answer = { .status = status,
@@ -335,7 +335,7 @@ s_finish (site_t *self, size_t page)
     if (s_pages[page].form == S_FORM_HISTORY)
         history_add (self->history, self->now, buf_bytes (&job->answers[S_LATENCY]));
     else
-        s_tell (self, page);
+        s_answer_all (self, page);
     s_clear (job);
 }
 
@@ -358,7 +358,7 @@ s_question (const s_job_t *job, size_t page, size_t at, buf_t *out)
 }
 
 static void
-s_ask (site_t *self, size_t page, buf_t *out)
+s_request (site_t *self, size_t page, buf_t *out)
 {
     s_job_t *job = &self->jobs[page];
     if (job->missing)
@@ -375,7 +375,7 @@ static void
 s_refuse (http_connection_t *client)
 {
     buf_t text = BUF_INIT;
-    s_say (&text, "there is no such page. Pages:\n\n");
+    s_add_text (&text, "there is no such page. Pages:\n\n");
     s_index (&text);
     http_answer (client, &(http_answer_t) {
                              .status = 404, .type = "text/plain; charset=utf-8", .body = buf_bytes (&text) });
@@ -400,13 +400,14 @@ s_after (bytes_t query, uint64_t last)
 static void
 s_events (const site_t *self, http_connection_t *client)
 {
-    uint64_t newest = event_log_last (self->events), after = s_after (http_asked (client)->query, newest);
+    uint64_t newest = event_log_last (self->events),
+             after = s_after (http_request_of (client)->query, newest);
     char text[80];
     buf_t out = BUF_INIT;
-    s_say (&out, "{\"events\":");
+    s_add_text (&out, "{\"events\":");
     uint64_t last = event_log_json (self->events, after, &out);
     snprintf (text, sizeof text, ",\"last\":%" PRIu64 ",\"newest\":%" PRIu64 "}\n", last, newest);
-    s_say (&out, text);
+    s_add_text (&out, text);
     http_answer_t answer = { .status = 200, .type = "application/json", .body = buf_bytes (&out) };
     if (out.failed)
         answer = (http_answer_t) { .status = 503, .type = "text/plain", .body = bytes_str ("no memory\n") };
@@ -415,9 +416,9 @@ s_events (const site_t *self, http_connection_t *client)
 }
 
 static void
-s_take (site_t *self, http_connection_t *client, buf_t *questions)
+s_accept (site_t *self, http_connection_t *client, buf_t *questions)
 {
-    const http_request_t *request = http_asked (client);
+    const http_request_t *request = http_request_of (client);
     size_t page = 0;
     while (page < S_PAGES && !bytes_equal (request->path, bytes_str (s_pages[page].path)))
         page++;
@@ -431,9 +432,9 @@ s_take (site_t *self, http_connection_t *client, buf_t *questions)
     else {
         http_mark (client, S_MARK (page, form == S_FORM_METRICS && request->openmetrics));
         if (form >= S_FORM_OVERVIEW)
-            s_tell (self, page);
+            s_answer_all (self, page);
         else
-            s_ask (self, page, questions);
+            s_request (self, page, questions);
     }
 }
 
@@ -443,7 +444,7 @@ s_look (site_t *self, buf_t *questions)
 {
     for (size_t page = 0; page < S_PAGES; page++)
         if (s_pages[page].form == S_FORM_HISTORY)
-            s_ask (self, page, questions);
+            s_request (self, page, questions);
     self->look = self->now + HISTORY_STEP_MS;
 }
 
@@ -465,7 +466,7 @@ site_turn (site_t *self, uint64_t now, buf_t *questions)
     http_connection_t *client;
     self->now = now;
     while ((client = http_take (self->http)))
-        s_take (self, client, questions);
+        s_accept (self, client, questions);
     for (size_t page = 0; page < S_PAGES; page++)
         if (self->jobs[page].missing && now >= self->jobs[page].until)
             s_finish (self, page);
@@ -507,7 +508,7 @@ s_has_more (s_job_t *job, bytes_t maps)
 
 //  Takes [0, "EVENT", json, version, nil]. False: the next record is no event.
 static bool
-s_hear (site_t *self, mp_reader_t *reader)
+s_receive_event (site_t *self, mp_reader_t *reader)
 {
     mp_reader_t walk = *reader;
     uint32_t count;
@@ -528,7 +529,7 @@ site_receive (site_t *self, bytes_t body)
     reply_t reply;
     if (!wire_open (body, &reader))
         return;
-    while (s_hear (self, &reader))
+    while (s_receive_event (self, &reader))
         continue;
     while (wire_next_reply (&reader, &reply) == WIRE_RECORD) {
         if (reply.id == S_HELLO && reply.status == ZGRID_OK)

@@ -36,7 +36,7 @@ s_read (bytes_t credentials, char room[S_MAX], bytes_t *name, bytes_t *password)
 
 //  Has the password checked. False: the client was answered instead.
 static void
-s_ask (const visitors_t *self, http_connection_t *client, const user_t *user, bytes_t password)
+s_check_password (const visitors_t *self, http_connection_t *client, const user_t *user, bytes_t password)
 {
     const char *hash = user && user->password ? user->password : USERS_NO_HASH;
     switch (self->prove (self->arg, http_question (client), password, hash, http_address (client))) {
@@ -61,7 +61,7 @@ s_find (const visitors_t *self, http_connection_t *client, bytes_t name, bytes_t
     http_verdict_t verdict = http_verdict (client);
     *asked = verdict == HTTP_UNPROVEN && self->prove;
     if (*asked)
-        s_ask (self, client, user, password);
+        s_check_password (self, client, user, password);
     return verdict == HTTP_PROVEN && user && user->password ? user : NULL;
 }
 
@@ -73,7 +73,7 @@ visitor_admit (const visitors_t *self, http_connection_t *client)
     bool asked = false;
     if (!self->users)
         return true;
-    bool given = s_read (http_asked (client)->credentials, room, &name, &password);
+    bool given = s_read (http_request_of (client)->credentials, room, &name, &password);
     const user_t *user = given ? s_find (self, client, name, password, &asked) : users_default (self->users);
     sodium_memzero (room, sizeof room);
     if (asked)

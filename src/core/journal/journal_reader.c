@@ -54,7 +54,7 @@ s_was_synced (const journal_reader_t *self, const s_file_t *file, size_t at, uin
 }
 
 static void
-s_take (journal_reader_t *self, const journal_block_t *block, bytes_t records)
+s_read_records (journal_reader_t *self, const journal_block_t *block, bytes_t records)
 {
     self->each (self->arg, block, records);
     self->end = block->position + block->size;
@@ -76,7 +76,7 @@ journal_reader_run (journal_reader_t *self, uint64_t position, size_t offset, by
     bytes_t records;
     while (journal_block_decode (&block, self->folder, position + offset, bytes, &records)) {
         s_check_first (self, offset, &block);
-        s_take (self, &block, records);
+        s_read_records (self, &block, records);
         offset += block.size;
         bytes = bytes_of (bytes.data + block.size, bytes.size - block.size);
     }
@@ -99,7 +99,7 @@ journal_reader_rest (journal_reader_t *self, uint64_t position, size_t offset, b
                 break;
             s_damage (self, file.position + expected, block.position);
         }
-        s_take (self, &block, records);
+        s_read_records (self, &block, records);
         at += block.size;
         end = at;
     }

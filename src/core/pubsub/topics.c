@@ -108,7 +108,7 @@ s_add_pattern (topics_t *self, topic_t *topic)
 //  May events of keys reach the topic? Of a pattern, what stands before the first sign that matches others
 //  decides.
 static bool
-s_hears_keys (topic_kind_t kind, bytes_t name)
+s_matches_events (topic_kind_t kind, bytes_t name)
 {
     static const char channel[] = KEY_EVENT_CHANNEL;
     size_t at = 0;
@@ -136,7 +136,7 @@ topics_add (topics_t *self, topic_kind_t kind, bytes_t name)
         mem_free (topic);
         return NULL;
     }
-    if (s_hears_keys (kind, name) && self->stats.key_events++ == 0)
+    if (s_matches_events (kind, name) && self->stats.key_events++ == 0)
         self->sent++; // Some may have been left out
     topic->number = topic->own = self->sent;
     hash_table_add (&self->topics, &topic->link);
@@ -149,7 +149,7 @@ s_remove (topics_t *self, topic_t *topic)
 {
     hash_table_remove (&self->topics, &topic->link);
     self->idle_bytes -= topic->size;
-    self->stats.key_events -= s_hears_keys ((topic_kind_t) topic->kind, topic_name (topic));
+    self->stats.key_events -= s_matches_events ((topic_kind_t) topic->kind, topic_name (topic));
     if (topic->kind == TOPIC_PATTERN) {
         topic_t *last = self->patterns[--self->patterns_count];
         self->patterns[topic->place] = last;

@@ -146,7 +146,7 @@ cmd_acl_getuser (redis_request_t *request)
 
 //  The command among the arguments from the third on. NULL: an error was sent.
 static const command_t *
-s_asked (redis_request_t *request)
+s_named_command (redis_request_t *request)
 {
     uint32_t count = request_count (request) - 3;
     bytes_t name = request_arg (request, 3);
@@ -175,7 +175,7 @@ cmd_acl_dryrun (redis_request_t *request)
         request_fail_word (request, "ERR User '", request_arg (request, 2), "' not found");
         return;
     }
-    const command_t *command = s_asked (request);
+    const command_t *command = s_named_command (request);
     if (!command)
         return;
     uint32_t which = 0;

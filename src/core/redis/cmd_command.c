@@ -437,7 +437,7 @@ cmd_command_list (redis_request_t *request)
 
 //  NULL: an error was sent.
 static const command_t *
-s_asked (redis_request_t *request, command_keys_t *keys)
+s_named_command (redis_request_t *request, command_keys_t *keys)
 {
     uint32_t count = request_count (request) - 2;
     const command_t *command = s_find (request_arg (request, 2));
@@ -460,7 +460,7 @@ void
 cmd_command_getkeys (redis_request_t *request)
 {
     command_keys_t keys;
-    if (!s_asked (request, &keys))
+    if (!s_named_command (request, &keys))
         return;
     resp_writer_t writer = request_writer (request);
     resp_write_array (writer, keys.count);
@@ -473,7 +473,7 @@ void
 cmd_command_getkeysandflags (redis_request_t *request)
 {
     command_keys_t keys;
-    const command_t *command = s_asked (request, &keys);
+    const command_t *command = s_named_command (request, &keys);
     if (!command)
         return;
     bool reads = false;

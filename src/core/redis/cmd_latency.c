@@ -13,7 +13,7 @@
 
 //  Asks for a table. Missing ones count as empty: these commands must also work on an unhealthy node.
 static void
-s_ask (redis_request_t *request, const char *table, redis_reply_fn *then)
+s_request (redis_request_t *request, const char *table, redis_reply_fn *then)
 {
     static const options_t options = { .given = OPT_count, .count = S_ROWS };
     grid_request_t record = { .op = OP_STATS, .value = value_bytes (bytes_str (table)), .options = &options };
@@ -147,7 +147,7 @@ cmd_slowlog_get (redis_request_t *request)
     else if (request_count (request) == 3 && (!word_int (request_arg (request, 2), &count) || count < -1))
         request_fail (request, "ERR count should be greater than or equal to -1");
     else if (request_keep (request))
-        s_ask (request, "slow", s_got_slow);
+        s_request (request, "slow", s_got_slow);
 }
 
 static void
@@ -162,7 +162,7 @@ s_got_length (redis_request_t *request, const reply_t *reply, uint64_t mark)
 void
 cmd_slowlog_len (redis_request_t *request)
 {
-    s_ask (request, "slow", s_got_length);
+    s_request (request, "slow", s_got_length);
 }
 
 //  The node keeps its table: this gateway passes over what is older.
@@ -227,7 +227,7 @@ s_got_latest (redis_request_t *request, const reply_t *reply, uint64_t mark)
 void
 cmd_latency_latest (redis_request_t *request)
 {
-    s_ask (request, "slow", s_got_latest);
+    s_request (request, "slow", s_got_latest);
 }
 
 //  Redis begins with the oldest sample.
@@ -253,7 +253,7 @@ void
 cmd_latency_history (redis_request_t *request)
 {
     if (word_is (request_arg (request, 2), "COMMAND")) {
-        s_ask (request, "slow", s_got_history);
+        s_request (request, "slow", s_got_history);
         return;
     }
     resp_write_array (request_writer (request), 0);
@@ -279,7 +279,7 @@ cmd_latency_reset (redis_request_t *request)
     for (uint32_t at = 2; at < request_count (request); at++)
         named = named || word_is (request_arg (request, at), "COMMAND");
     if (named)
-        s_ask (request, "slow", s_got_reset);
+        s_request (request, "slow", s_got_reset);
     else
         request_int (request, 0);
 }
@@ -362,7 +362,7 @@ s_command (bytes_t op, char room[32])
 }
 
 static bool
-s_is_asked (const redis_request_t *request, bytes_t command)
+s_is_requested (const redis_request_t *request, bytes_t command)
 {
     bool asked = request_count (request) == 2;
     for (uint32_t at = 2; at < request_count (request) && !asked; at++) {
@@ -385,11 +385,11 @@ s_got_times (redis_request_t *request, const reply_t *reply, uint64_t mark)
     (void) mark;
     again = rows;
     for (uint32_t at = 0; at < left && s_read_times (&again, &times); at++)
-        found += s_is_asked (request, s_command (times.op, room));
+        found += s_is_requested (request, s_command (times.op, room));
     resp_write_map (writer, found);
     for (uint32_t at = 0; at < left && s_read_times (&rows, &times); at++) {
         bytes_t command = s_command (times.op, room);
-        if (!s_is_asked (request, command))
+        if (!s_is_requested (request, command))
             continue;
         resp_write_bulk (writer, command);
         resp_write_map (writer, 2);
@@ -408,7 +408,7 @@ cmd_latency_histogram (redis_request_t *request)
     if (request_count (request) > 2 + S_ROWS)
         request_fail (request, "ERR too many commands");
     else if (request_keep (request))
-        s_ask (request, "latency", s_got_times);
+        s_request (request, "latency", s_got_times);
 }
 
 void

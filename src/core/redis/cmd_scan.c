@@ -98,7 +98,7 @@ s_is_hopeless (bytes_t pattern)
 }
 
 static bool
-s_takes (bytes_t pattern, bytes_t key, uint64_t *steps)
+s_matches (bytes_t pattern, bytes_t key, uint64_t *steps)
 {
     return pattern.size <= GLOB_PATTERN_MAX
            || (*steps < S_STEPS_MAX && glob_match_within (pattern, key, S_STEPS_MAX - *steps, steps));
@@ -158,7 +158,7 @@ s_scanned (redis_request_t *request, const reply_t *reply, uint64_t mark)
     }
     again = reader;
     for (uint32_t at = 0; mark == S_LONG && at < count && s_key (&again, &key); at++)
-        found += s_takes (pattern, key, &steps);
+        found += s_matches (pattern, key, &steps);
     if (steps >= S_STEPS_MAX) {
         s_fail_pattern (request);
         return;
@@ -170,7 +170,7 @@ s_scanned (redis_request_t *request, const reply_t *reply, uint64_t mark)
     resp_write_array (writer, mark & S_NONE ? 0 : mark ? found : count);
     steps = 0;
     while (!(mark & S_NONE) && count-- && s_key (&reader, &key))
-        if (s_takes (pattern, key, &steps))
+        if (s_matches (pattern, key, &steps))
             resp_write_bulk (writer, key);
     request_done (request);
 }
@@ -265,7 +265,7 @@ s_keys_found (redis_request_t *request, const reply_t *reply, uint64_t mark)
     }
     bool good = s_page (reply, &reader, &count, &cursor);
     while (good && count-- && s_key (&reader, &key)) {
-        if (!s_takes (request_arg (request, 1), key, &steps))
+        if (!s_matches (request_arg (request, 1), key, &steps))
             continue;
         resp_write_bulk ((resp_writer_t) { out, 2 }, key);
         keys->count++;

@@ -31,7 +31,7 @@ s_confirm (redis_request_t *request, bool fresh)
 }
 
 static void
-s_asked (redis_request_t *request, const reply_t *reply, uint64_t mark)
+s_on_reply (redis_request_t *request, const reply_t *reply, uint64_t mark)
 {
     (void) mark;
     if (reply->status == ZGRID_OK)
@@ -61,7 +61,7 @@ s_watch (redis_request_t *request)
     grid_request_t record = { .op = OP_ADMIN,
                               .value = keyspace_event_order (request_map (request), MAP_EVENT_ALL,
                                                              request_scratch (request)) };
-    request_send (request, &record, s_asked, 0);
+    request_send (request, &record, s_on_reply, 0);
 }
 
 //  ------------------------------------------------------------------------------------------------

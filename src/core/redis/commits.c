@@ -66,7 +66,7 @@ static void
 s_replied (redis_request_t *request, const reply_t *reply, uint64_t mark);
 
 static bool
-s_ask (void *arg, const commit_ask_t *ask, uint32_t mark)
+s_request (void *arg, const commit_ask_t *ask, uint32_t mark)
 {
     run_t *run = arg;
     return s_send (run->commits, &run->inner, ask, s_replied, mark);
@@ -80,7 +80,7 @@ s_resolved (redis_request_t *request, const reply_t *reply, uint64_t mark)
 }
 
 static bool
-s_ask_for_resolver (void *arg, const commit_ask_t *ask, uint32_t mark)
+s_request_for_resolver (void *arg, const commit_ask_t *ask, uint32_t mark)
 {
     commits_t *self = arg;
     return s_send (self, &self->asker, ask, s_resolved, mark);
@@ -143,7 +143,7 @@ s_uses (const run_t *run, uint16_t key)
 
 //  It needs its keys no longer. True if others have waited for them.
 static bool
-s_let_go (run_t *run)
+s_release (run_t *run)
 {
     commits_t *self = run->commits;
     uint32_t shared = 0;
@@ -190,7 +190,7 @@ s_go_on (run_t *run)
         s_answer (run, &outcome);
         if (self->outcome.room > GATEWAY_OUTPUT_PAUSE)
             buf_clear (&self->outcome);
-        awaited = s_let_go (run);
+        awaited = s_release (run);
     }
     if (!commit || commit_is_over (commit)) {
         if (commit && commit_is_troubled (commit))
@@ -260,7 +260,7 @@ s_await (run_t *run, redis_request_t *request)
 
 //  True: there were replies.
 static bool
-s_tell (commits_t *self)
+s_deliver (commits_t *self)
 {
     bool any = !TAILQ_EMPTY (&self->told);
     while (!TAILQ_EMPTY (&self->told)) {
@@ -310,7 +310,7 @@ commits_send (commits_t *self, redis_request_t *request, const exec_value_t *val
     if (run->ahead == 0)
         s_begin (run);
     if (run->ahead == 0 && (!run->commit || commit_is_answered (run->commit))) { // Nothing could be sent
-        s_let_go (run);
+        s_release (run);
         TAILQ_REMOVE (&self->runs, run, list);
         s_free (run);
         return false;
@@ -340,9 +340,9 @@ commits_new (const gateway_config_t *config, const gateway_port_t *functions, up
     self->asker.system = true;
     self->asker.memory = self;
     self->port = (commit_port_t) {
-        .ask = s_ask, .partitions = config->partitions, .owner = config->node, .start = start >> 32
+        .ask = s_request, .partitions = config->partitions, .owner = config->node, .start = start >> 32
     };
-    self->resolver = resolver_new (s_ask_for_resolver, s_is_gone, self);
+    self->resolver = resolver_new (s_request_for_resolver, s_is_gone, self);
     if (!self->resolver)
         commits_destroy (&self);
     return self;
@@ -353,7 +353,7 @@ commits_end (commits_t *self)
 {
     if (!self)
         return;
-    s_tell (self);
+    s_deliver (self);
     self->upstream = NULL;
 }
 
@@ -395,5 +395,5 @@ commits_turn (commits_t *self, uint64_t now)
 {
     self->now = now;
     uint64_t next = resolver_turn (self->resolver, now);
-    return s_tell (self) ? 0 : next;
+    return s_deliver (self) ? 0 : next;
 }

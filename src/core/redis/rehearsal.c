@@ -228,7 +228,7 @@ rehearsal_log (rehearsal_t *self, unsigned level, bytes_t text)
 }
 
 void
-rehearsal_tell_missing (const rehearsal_t *self, buf_t *names)
+rehearsal_list_missing (const rehearsal_t *self, buf_t *names)
 {
     buf_add (names, self->missing.data, self->missing.size);
 }

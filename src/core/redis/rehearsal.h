@@ -72,6 +72,6 @@ const bool *
     rehearsal_lacks (const rehearsal_t *self);
 //  Adds those keys, encoded as bytes, the first one first.
 void
-    rehearsal_tell_missing (const rehearsal_t *self, buf_t *names);
+    rehearsal_list_missing (const rehearsal_t *self, buf_t *names);
 
 #endif

@@ -127,7 +127,7 @@ script_runner_run (script_runner_t *self, script_job_t *job)
     if (*run.lacks)
         job->end = SCRIPT_LEFT;
     if (job->end == SCRIPT_LEFT)
-        rehearsal_tell_missing (self->rehearsal, &job->missing);
+        rehearsal_list_missing (self->rehearsal, &job->missing);
     else if (rehearsal_fault (self->rehearsal)) {
         exec_value_clear (&job->value);
         buf_reset (&job->messages);

@@ -117,7 +117,7 @@ s_connection (const gateway_t *gateway, uint64_t id)
 
 //  keys: an encoded array, or nothing: all keys.
 static void
-s_tell (tracker_t *self, bytes_t keys)
+s_invalidate (tracker_t *self, bytes_t keys)
 {
     tracking_t *tracking = self->tracking;
     redis_connection_t *to = self->connection;
@@ -153,13 +153,13 @@ s_tell (tracker_t *self, bytes_t keys)
 }
 
 static void
-s_tell_key (tracker_t *self, bytes_t key)
+s_invalidate_key (tracker_t *self, bytes_t key)
 {
     buf_t keys = BUF_INIT;
     resp_write_array ((resp_writer_t) { &keys, 2 }, 1);
     resp_write_bulk ((resp_writer_t) { &keys, 2 }, key);
     if (!keys.failed)
-        s_tell (self, buf_bytes (&keys));
+        s_invalidate (self, buf_bytes (&keys));
     buf_clear (&keys);
 }
 
@@ -202,7 +202,7 @@ s_push (void *arg, bytes_t route, const bytes_t *frames, size_t count)
                 resp_write_bulk ((resp_writer_t) { &keys, 2 }, name);
         } else
             (void) mp_next (&reader, &token); // nil: all keys
-        s_tell (tracker, keys.failed ? bytes_of (NULL, 0) : buf_bytes (&keys));
+        s_invalidate (tracker, keys.failed ? bytes_of (NULL, 0) : buf_bytes (&keys));
         buf_clear (&keys);
         if (!mp_skip (&reader) || !mp_skip (&reader))
             break;
@@ -403,7 +403,7 @@ s_register (tracker_t *self, bytes_t key, uint64_t began)
                 || connection->gateway->moment.now < tracking->fresh_until
                 || !tracking_watches (connection->gateway, connection->database);
     if (late || !s_add_reader (self, buf_bytes (&connection->map), key, hash))
-        s_tell_key (self, key);
+        s_invalidate_key (self, key);
 }
 
 static void
@@ -538,12 +538,12 @@ tracking_event (tracking_t *self, uint32_t database, bytes_t json)
     (void) invalidation_turn (self->keys, s_push, self);
     //  The event comes after the reply, and the writer may have read the key since
     if (self->writer && !s_add_reader (self->writer, gone.map, change.key, self->present.hash))
-        s_tell_key (self->writer, change.key);
+        s_invalidate_key (self->writer, change.key);
     self->writer = NULL;
     tracker_t *tracker;
     LIST_FOREACH (tracker, &self->bcast, bcast)
         if (s_has_prefix (tracker, change.key) && !s_is_own (tracker, &self->present))
-            s_tell_key (tracker, change.key);
+            s_invalidate_key (tracker, change.key);
     self->present.version = 0;
     buf_clear (&map);
 }
@@ -557,7 +557,7 @@ tracking_lost (tracking_t *self)
 
 //  A redis_reply_fn: a map publishes all events again, or it does not.
 static void
-s_asked_again (redis_request_t *asker, const reply_t *reply, uint64_t database)
+s_requested_again (redis_request_t *asker, const reply_t *reply, uint64_t database)
 {
     tracking_t *self = asker->memory;
     self->asked &= ~(UINT64_C (1) << database);
@@ -581,7 +581,7 @@ tracking_set_view (tracking_t *self)
         grid_request_t record = { .op = OP_ADMIN,
                                   .value = keyspace_event_order (buf_bytes (&map), MAP_EVENT_ALL, &tree) };
         self->lost = true;
-        if (upstream_add (gateway->upstream, &self->asker, &record, NULL, s_asked_again, database,
+        if (upstream_add (gateway->upstream, &self->asker, &record, NULL, s_requested_again, database,
                           gateway->moment.now))
             self->asked |= bit;
         else
@@ -619,7 +619,7 @@ tracking_turn (tracking_t *self, uint64_t now)
         (void) invalidation_turn (self->keys, s_push, self);
         tracker_t *tracker;
         LIST_FOREACH (tracker, &self->bcast, bcast)
-            s_tell (tracker, bytes_of (NULL, 0));
+            s_invalidate (tracker, bytes_of (NULL, 0));
     }
     return invalidation_turn (self->keys, s_push, self) == UINT64_MAX || now == 0 ? rest
                                                                                   : INVALIDATION_RETRY_MS;

@@ -186,7 +186,7 @@ s_go_on (redis_request_t *exec)
 }
 
 static unsigned
-s_take (trial_t *self, rehearsal_key_t *key, const reply_t *reply, uint64_t bytes_max)
+s_accept (trial_t *self, rehearsal_key_t *key, const reply_t *reply, uint64_t bytes_max)
 {
     bool found = reply->status == ZGRID_OK;
     char room[24];
@@ -209,7 +209,7 @@ static void
 s_key_read (redis_request_t *exec, const reply_t *reply, uint64_t mark)
 {
     trial_t *self = s_trial (exec);
-    unsigned status = s_take (self, &self->keys[mark], reply, exec->gateway->config.value_max);
+    unsigned status = s_accept (self, &self->keys[mark], reply, exec->gateway->config.value_max);
     self->status = self->status == ZGRID_OK ? status : self->status;
     if (--self->left == 0)
         s_go_on (exec);

@@ -63,7 +63,7 @@ s_put (storage_t *self, partition_t *part, map_t *map, const change_t *change, u
     store_t *store = map_make_store (self, map, s_local (self, part));
     if (!store)
         return false;
-    place_t place = store_find (store, hash_key (&self->secret, change->key), change->key);
+    lookup_t place = store_find (store, hash_key (&self->secret, change->key), change->key);
     if (place.entry && entry_version (place.entry) > seq) // A learner may have a newer one from a chunk
         return true;
     uint64_t deadline = replica_deadline (now, change->left);
@@ -79,7 +79,7 @@ s_remove (storage_t *self, partition_t *part, map_t *map, const change_t *change
     if (part->receiver && !replica_learn_removed (self, part, map, hash, change->key, seq))
         return false;
     store_t *store = map_store (map, s_local (self, part));
-    place_t place = { .entry = NULL };
+    lookup_t place = { .entry = NULL };
     if (store)
         place = store_find (store, hash, change->key);
     if (place.entry && s_is_before (place.entry, seq)) {
@@ -96,7 +96,7 @@ s_set_deadline (storage_t *self, partition_t *part, map_t *map, const change_t *
     store_t *store = map_store (map, s_local (self, part));
     if (!store)
         return;
-    place_t place = store_find (store, hash_key (&self->secret, change->key), change->key);
+    lookup_t place = store_find (store, hash_key (&self->secret, change->key), change->key);
     if (place.entry && s_is_before (place.entry, seq))
         store_set_deadline (store, &place, seq, replica_deadline (now, change->left));
 }
@@ -115,7 +115,7 @@ s_remove_old (void *arg, slot_t *slot, entry_t *entry, uint64_t hash)
     (void) hash;
     if (entry_version (entry) > old->seq)
         return;
-    place_t place = { .slot = slot, .entry = entry };
+    lookup_t place = { .slot = slot, .entry = entry };
     store_remove (old->store, &place);
 }
 
@@ -142,7 +142,7 @@ static bool
 s_store_entry (storage_t *self, store_t *store, const snapshot_chunk_entry_t *item, uint64_t passed,
                uint64_t now)
 {
-    place_t place = store_find (store, hash_key (&self->secret, item->key), item->key);
+    lookup_t place = store_find (store, hash_key (&self->secret, item->key), item->key);
     if (place.entry && entry_version (place.entry) >= item->version)
         return true;
     //  Also what has expired meanwhile: only the primary removes it, and a later entry may have prolonged it

@@ -182,7 +182,7 @@ s_has (partition_t *part, uint64_t seq, bytes_t entry)
 
 //  Takes the entry behind part->sure. False: out of memory.
 static bool
-s_take (storage_t *self, partition_t *part, bytes_t entry)
+s_append (storage_t *self, partition_t *part, bytes_t entry)
 {
     uint64_t seq = part->sure + 1;
     if (!s_has (part, seq, entry)) {
@@ -214,7 +214,7 @@ replica_entries (storage_t *self, partition_t *part, uint64_t first, uint64_t co
             if (oplog_size (&part->log) > 2 * self->config.log_bytes && part->log.count > 1
                 && part->sure == part->sequence)
                 break;
-            if (!s_take (self, part, decoded.entry))
+            if (!s_append (self, part, decoded.entry))
                 break;
         }
         entries = bytes_of (entries.data + decoded.entry.size, entries.size - decoded.entry.size);
@@ -248,7 +248,7 @@ replica_part (storage_t *self, partition_t *part, uint64_t seq, uint64_t offset,
     if (!log_entry_open (buf_bytes (&part->part), &decoded) || decoded.entry.size != total)
         self->stats.peer_refused++;
     else
-        s_take (self, part, decoded.entry); // Without memory it comes again
+        s_append (self, part, decoded.entry); // Without memory it comes again
     buf_clear (&part->part);
     part->part_seq = 0;
     s_learn_commit (part, commit);

@@ -173,7 +173,7 @@ replica_learn_removed (storage_t *self, partition_t *part, map_t *map, uint64_t 
         tombs->removed = store_new (pool);
     if (!tombs->removed)
         return false;
-    place_t place = store_find (tombs->removed, hash, key);
+    lookup_t place = store_find (tombs->removed, hash, key);
     bytes_t none = bytes_of (NULL, 0);
     return store_set (tombs->removed, &place, none, none, seq, 0, 0);
 }
@@ -386,7 +386,7 @@ s_was_removed (const s_tombs_t *tombs, uint64_t hash, bytes_t key, uint64_t vers
         return true;
     if (!tombs->removed)
         return false;
-    place_t place = store_find (tombs->removed, hash, key);
+    lookup_t place = store_find (tombs->removed, hash, key);
     return place.entry && entry_version (place.entry) > version;
 }
 
@@ -405,7 +405,7 @@ s_apply_entry (s_apply_t *apply, unsigned at)
     bytes_t data = bytes_of (entry->key.data, entry->key.size + entry->value.size);
     bool added = store_add (&apply->run, hash, &apply->hints[at], data, entry->key.size, entry->version,
                             deadline, access);
-    place_t place = { .entry = NULL };
+    lookup_t place = { .entry = NULL };
     if (!added) {
         store_end_run (&apply->run);
         place = store_find (apply->run.store, hash, entry->key);

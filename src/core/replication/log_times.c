@@ -34,7 +34,7 @@ s_deadline (storage_t *self, const partition_t *part, const change_t *change, ui
     const store_t *store = map ? map_store (map, (uint32_t) (part - self->partitions)) : NULL;
     if (!store)
         return 0;
-    place_t place = store_find (store, hash_key (&self->secret, change->key), change->key);
+    lookup_t place = store_find (store, hash_key (&self->secret, change->key), change->key);
     return place.entry && entry_version (place.entry) == seq ? entry_deadline (place.entry) : 0;
 }
 

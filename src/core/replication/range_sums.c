@@ -313,7 +313,7 @@ static void
 s_remove_old (void *arg, slot_t *slot, entry_t *entry, uint64_t hash)
 {
     s_span_t *span = arg;
-    place_t place = { .slot = slot, .entry = entry };
+    lookup_t place = { .slot = slot, .entry = entry };
     if (s_range (span, hash) < span->count && entry_version (entry) <= span->since)
         store_remove (span->store, &place);
 }

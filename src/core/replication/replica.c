@@ -246,7 +246,7 @@ replica_sealed (const partition_t *part)
 }
 
 bool
-replica_remove (storage_t *self, store_t *store, place_t *place, removal_t reason, uint64_t now)
+replica_remove (storage_t *self, store_t *store, lookup_t *place, removal_t reason, uint64_t now)
 {
     partition_t *part = &self->partitions[store->partition];
     map_counts_t *counts = ((map_t *) store->map)->counts;

@@ -209,7 +209,7 @@ void
 replica_request (storage_t *self, partition_t *part, peer_type_t what, node_id_t node, uint64_t now);
 //  Removes an entry without a request, and counts the reason. False: it must stay for now.
 bool
-replica_remove (storage_t *self, store_t *store, place_t *place, removal_t reason, uint64_t now);
+replica_remove (storage_t *self, store_t *store, lookup_t *place, removal_t reason, uint64_t now);
 
 //  replication.c --------------------------------------------------
 //  Frees everything of a partition except its entries.

@@ -23,7 +23,7 @@ typedef struct {
     char why[WIRE_ERROR_MAX]; // Its text
     uint32_t scanner;         // SCAN: the actor that was asked
     stats_t *parts;           // STATS: by actor
-    stats_table_t *sheet;     // STATS with a word: the table; `parts` is then unused
+    stats_table_t *table;     // STATS with a word: the table; `parts` is then unused
     buf_t ignored;            // meta.ignored
 } s_sum_t;
 
@@ -71,7 +71,7 @@ fan_in_close (fan_in_t *self, ticket_t **ticket_p)
     self->count--;
     for (uint32_t at = 0; at < ticket->sum_count; at++) {
         mem_free (ticket->sums[at].parts);
-        stats_table_destroy (&ticket->sums[at].sheet);
+        stats_table_destroy (&ticket->sums[at].table);
         buf_clear (&ticket->sums[at].ignored);
     }
     mem_free (ticket->sums);
@@ -191,8 +191,8 @@ ticket_add_stats (ticket_t *self, uint64_t id, stats_table_id_t which, uint32_t 
     if (which == STATS_TABLE_NONE)
         sum->parts = mem_alloc_zero (self->gather->actors + 1, sizeof (stats_t));
     else
-        sum->sheet = stats_table_new (which, most);
-    if (sum->parts || sum->sheet)
+        sum->table = stats_table_new (which, most);
+    if (sum->parts || sum->table)
         return true;
     self->sum_count--;
     return false;
@@ -216,7 +216,7 @@ s_find_sum (ticket_t *self, uint64_t id, uint32_t actor)
 
 //  Handles a page of one actor. At the end of its partitions the scan continues with the next actor's.
 static void
-s_take_page (ticket_t *self, const s_sum_t *sum, const reply_t *reply)
+s_add_page (ticket_t *self, const s_sum_t *sum, const reply_t *reply)
 {
     meta_t meta;
     if (!meta_decode (reply->meta, &meta))
@@ -230,11 +230,11 @@ s_take_page (ticket_t *self, const s_sum_t *sum, const reply_t *reply)
 }
 
 static void
-s_take_sum (ticket_t *self, s_sum_t *sum, uint32_t actor, const reply_t *reply)
+s_add_sum (ticket_t *self, s_sum_t *sum, uint32_t actor, const reply_t *reply)
 {
     sum->answered |= UINT64_C (1) << actor;
     if (sum->op == OP_SCAN) {
-        s_take_page (self, sum, reply);
+        s_add_page (self, sum, reply);
         return;
     }
     if (reply->status != ZGRID_OK) {
@@ -244,8 +244,8 @@ s_take_sum (ticket_t *self, s_sum_t *sum, uint32_t actor, const reply_t *reply)
         return;
     }
     meta_keep_ignored (reply->meta, &sum->ignored);
-    if (sum->sheet) {
-        if (!stats_table_merge (sum->sheet, reply->value.bytes))
+    if (sum->table) {
+        if (!stats_table_merge (sum->table, reply->value.bytes))
             sum->status = ZGRID_NOMEM;
     } else if (sum->op == OP_STATS)
         stats_decode (reply->value.bytes, &sum->parts[actor]);
@@ -254,7 +254,7 @@ s_take_sum (ticket_t *self, s_sum_t *sum, uint32_t actor, const reply_t *reply)
 }
 
 ticket_t *
-fan_in_take (fan_in_t *self, uint64_t id, uint32_t actor, bytes_t body)
+fan_in_receive (fan_in_t *self, uint64_t id, uint32_t actor, bytes_t body)
 {
     ticket_t *ticket;
     TAILQ_FOREACH (ticket, &self->tickets, place)
@@ -272,7 +272,7 @@ fan_in_take (fan_in_t *self, uint64_t id, uint32_t actor, bytes_t body)
                 break;
             s_sum_t *sum = ticket->sum_count ? s_find_sum (ticket, reply.id, actor) : NULL;
             if (sum)
-                s_take_sum (ticket, sum, actor, &reply);
+                s_add_sum (ticket, sum, actor, &reply);
             else
                 buf_add (&ticket->replies, start, (size_t) (reader.at - start));
         }
@@ -334,7 +334,7 @@ s_finish_sum (ticket_t *self, s_sum_t *sum, fan_in_stats_fn *stats_reply, void *
         stats_t total = { 0 };
         for (uint32_t at = 0; sum->parts && at < self->gather->actors; at++)
             stats_add (&total, &sum->parts[at]);
-        stats_reply (arg, &total, sum->parts, sum->sheet, &tree);
+        stats_reply (arg, &total, sum->parts, sum->table, &tree);
         value = (value_t) { .kind = VALUE_TREE, .bytes = buf_bytes (&tree) };
     }
     if (extra.failed || tree.failed)

@@ -49,7 +49,7 @@ bool
 //  Adds the reply body of a storage actor. Returns the ticket if it is complete now, else NULL. Unknown
 //  tickets are ignored.
 ticket_t *
-    fan_in_take (fan_in_t *self, uint64_t id, uint32_t actor, bytes_t body);
+    fan_in_receive (fan_in_t *self, uint64_t id, uint32_t actor, bytes_t body);
 
 //  A ticket past its deadline, or NULL. To be finished like a complete one.
 ticket_t *
@@ -62,7 +62,7 @@ bool
 //  Completes the ticket's replies: sums, and PARTIAL with the missing partitions if an actor has not replied.
 //  stats_reply encodes the value of a STATS reply: of the table, if that is not NULL, or of the sum of all
 //  counters.
-typedef void (fan_in_stats_fn) (void *arg, const stats_t *sum, const stats_t *parts, stats_table_t *sheet,
+typedef void (fan_in_stats_fn) (void *arg, const stats_t *sum, const stats_t *parts, stats_table_t *table,
                                 buf_t *out);
 void
     ticket_finish (ticket_t *self, fan_in_stats_fn *stats_reply, void *arg);

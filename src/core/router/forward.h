@@ -99,11 +99,11 @@ uint64_t
     forward_outside (forward_t *self, group_t *group, uint64_t id, uint64_t within, bool writes,
                      uint64_t now);
 
-//  The buffer for immediate replies; forward_said must follow, with their count.
+//  The buffer for immediate replies; forward_answered must follow, with their count.
 buf_t *
     forward_replies (group_t *group);
 void
-    forward_said (group_t *group, uint64_t records);
+    forward_answered (group_t *group, uint64_t records);
 
 //  Ends the message. The group must not be used after this.
 void

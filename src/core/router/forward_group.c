@@ -195,7 +195,7 @@ forward_replies (group_t *group)
 }
 
 void
-forward_said (group_t *group, uint64_t records)
+forward_answered (group_t *group, uint64_t records)
 {
     group->said += records;
 }

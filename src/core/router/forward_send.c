@@ -70,7 +70,7 @@ s_target (const forward_t *self, const forward_record_t *record, uint64_t now)
 //  Gives a write without session one of the partition's, so that unanswered writes to other partitions do not
 //  hold back its ack. False: not possible.
 static bool
-s_take_session (forward_t *self, forward_record_t *record)
+s_accept_session (forward_t *self, forward_record_t *record)
 {
     router_session_t *own = &self->owned[record->partition].own[record->waits];
     if (!own->has_session || own->era != self->view->era) {
@@ -110,7 +110,7 @@ s_name (forward_t *self, forward_record_t *record)
         if (s_is_known (self, record->mark, record->wire_id))
             record->mark = ++self->last_number;
     } else {
-        if (record->write && !s_take_session (self, record))
+        if (record->write && !s_accept_session (self, record))
             return false;
         record->wire_id = ++self->last_number;
     }

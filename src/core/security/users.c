@@ -77,7 +77,7 @@ s_lose (user_reader_t *self)
 
 //  Takes the prefix from a word. False: it begins otherwise.
 static bool
-s_take (bytes_t *word, const char *prefix)
+s_strip_prefix (bytes_t *word, const char *prefix)
 {
     size_t size = strlen (prefix);
     if (word->size < size || memcmp (word->data, prefix, size))
@@ -88,7 +88,7 @@ s_take (bytes_t *word, const char *prefix)
 
 //  Takes a decimal number of at most 9 digits; 0: there is none.
 static unsigned long
-s_take_number (bytes_t *word)
+s_read_number (bytes_t *word)
 {
     unsigned long number = 0;
     size_t size = 0;
@@ -103,8 +103,8 @@ static bool
 s_read_password (user_reader_t *self, user_t *user, bytes_t word)
 {
     bytes_t rest = word;
-    unsigned long memory = s_take (&rest, S_ARGON) ? s_take_number (&rest) : 0;
-    unsigned long passes = s_take (&rest, ",t=") ? s_take_number (&rest) : 0;
+    unsigned long memory = s_strip_prefix (&rest, S_ARGON) ? s_read_number (&rest) : 0;
+    unsigned long passes = s_strip_prefix (&rest, ",t=") ? s_read_number (&rest) : 0;
     if (!memory || !passes || word.size > USERS_PASSWORD_MAX)
         return s_refuse (self, "password= takes a hash of Argon2id, as `zgrid keys user` writes it");
     if (memory > USERS_MEMORY_MAX || passes > USERS_PASSES_MAX)
@@ -123,14 +123,14 @@ static bool
 s_read_proof (user_reader_t *self, user_t *user, bytes_t word, bool *taken)
 {
     *taken = true;
-    if (s_take (&word, "key=")) {
+    if (s_strip_prefix (&word, "key=")) {
         if (user->has_key)
             return s_refuse (self, "a second key");
         user->has_key = true;
         return keys_from_hex (word, user->key.bytes)
                || s_refuse (self, "key= takes 64 hexadecimal digits: the public half of the user's secret");
     }
-    if (s_take (&word, "password="))
+    if (s_strip_prefix (&word, "password="))
         return user->password ? s_refuse (self, "a second password") : s_read_password (self, user, word);
     if (bytes_equal (word, bytes_str ("nopass"))) {
         user->nopass = true;

@@ -44,7 +44,7 @@ stats_request_decode (const request_t *request, stats_request_t *decoded, const 
         *why = "there are no statistics of that name";
         return false;
     }
-    decoded->kind = STATS_REQUEST_SHEET;
+    decoded->kind = STATS_REQUEST_TABLE;
     if (options.given & OPT_count) {
         if (options.count == 0 || options.count > 10000) {
             *why = "count is not 1 to 10,000";
@@ -53,7 +53,7 @@ stats_request_decode (const request_t *request, stats_request_t *decoded, const 
         decoded->most = (uint32_t) options.count;
     }
     decoded->after = request->has_key ? request->key : bytes_of (NULL, 0);
-    if (decoded->which == SHEET_partitions && !s_first (decoded)) {
+    if (decoded->which == TABLE_partitions && !s_first (decoded)) {
         *why = "the key is not the number of a partition";
         return false;
     }

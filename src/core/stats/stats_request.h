@@ -9,12 +9,12 @@
 typedef enum {
     STATS_REQUEST_COUNTERS, // No argument: the counters of stat.def
     STATS_REQUEST_PROCESS,  // "process"
-    STATS_REQUEST_SHEET     // The name of a table in stats_table.def
+    STATS_REQUEST_TABLE     // The name of a table in stats_table.def
 } stats_request_kind_t;
 
 typedef struct {
     stats_request_kind_t kind;
-    stats_table_id_t which; // For STATS_REQUEST_SHEET
+    stats_table_id_t which; // For STATS_REQUEST_TABLE
     uint32_t most;          // Maximum number of rows, see stats_table_new
     bytes_t after;          // Maps: continue after this name
     uint64_t first;         // Partitions: first one to list, one after the requested key

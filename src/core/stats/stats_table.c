@@ -11,10 +11,10 @@
 #define S_ROWS_MAX 65536 // Limit for one table
 
 static const column_t s_columns[] = {
-#define SHEET(word, most, direction, order, purpose)
+#define TABLE(word, most, direction, order, purpose)
 #define COLUMN(word, name, kind, unit, purpose) { #name, CELL_##kind, unit, purpose },
 #include "stats_table.def"
-#undef SHEET
+#undef TABLE
 #undef COLUMN
 };
 
@@ -26,12 +26,12 @@ static const struct {
     unsigned begin, order;
     int direction;
     const char *purpose;
-} s_sheets[] = {
-#define SHEET(word, most, direction, order, purpose)                                                         \
+} s_tables[] = {
+#define TABLE(word, most, direction, order, purpose)                                                         \
     { #word, most, CELL_##word##_begin, CELL_##word##_##order, direction, purpose },
 #define COLUMN(word, name, kind, unit, purpose)
 #include "stats_table.def"
-#undef SHEET
+#undef TABLE
 #undef COLUMN
     { NULL, 0, CELLS_ALL, 0, UP, NULL }
 };
@@ -56,21 +56,21 @@ struct stats_table {
 stats_table_info_t
 stats_table_info (stats_table_id_t which)
 {
-    assert (which >= 0 && which < SHEETS);
-    return (stats_table_info_t) { .word = s_sheets[which].word,
-                                  .most = s_sheets[which].most,
-                                  .order = s_sheets[which].order,
-                                  .down = s_sheets[which].direction == DOWN,
-                                  .purpose = s_sheets[which].purpose,
-                                  .columns = s_columns + s_sheets[which].begin,
-                                  .columns_count = s_sheets[which + 1].begin - s_sheets[which].begin };
+    assert (which >= 0 && which < STATS_TABLES);
+    return (stats_table_info_t) { .word = s_tables[which].word,
+                                  .most = s_tables[which].most,
+                                  .order = s_tables[which].order,
+                                  .down = s_tables[which].direction == DOWN,
+                                  .purpose = s_tables[which].purpose,
+                                  .columns = s_columns + s_tables[which].begin,
+                                  .columns_count = s_tables[which + 1].begin - s_tables[which].begin };
 }
 
 stats_table_id_t
 stats_table_find (bytes_t word)
 {
-    for (int which = 0; which < SHEETS; which++)
-        if (bytes_equal (word, bytes_str (s_sheets[which].word)))
+    for (int which = 0; which < STATS_TABLES; which++)
+        if (bytes_equal (word, bytes_str (s_tables[which].word)))
             return (stats_table_id_t) which;
     return STATS_TABLE_NONE;
 }

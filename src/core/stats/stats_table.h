@@ -9,31 +9,31 @@
 #include "base/histogram.h"
 
 typedef enum {
-#define SHEET(word, most, direction, order, purpose) SHEET_##word,
+#define TABLE(word, most, direction, order, purpose) TABLE_##word,
 #define COLUMN(word, name, kind, unit, purpose)
 #include "stats_table.def"
-#undef SHEET
+#undef TABLE
 #undef COLUMN
-    SHEETS,
+    STATS_TABLES,
     STATS_TABLE_NONE = -1
 } stats_table_id_t;
 
 //  Index of a column within its table: CELL_maps_entries…
 enum {
-#define SHEET(word, most, direction, order, purpose)                                                         \
+#define TABLE(word, most, direction, order, purpose)                                                         \
     CELL_##word##_begin, CELL_##word##_before = CELL_##word##_begin - 1,
 #define COLUMN(word, name, kind, unit, purpose) CELL_ALL_##word##_##name,
 #include "stats_table.def"
-#undef SHEET
+#undef TABLE
 #undef COLUMN
     CELLS_ALL
 };
 enum {
-#define SHEET(word, most, direction, order, purpose)
+#define TABLE(word, most, direction, order, purpose)
 #define COLUMN(word, name, kind, unit, purpose)                                                              \
     CELL_##word##_##name = CELL_ALL_##word##_##name - CELL_##word##_begin,
 #include "stats_table.def"
-#undef SHEET
+#undef TABLE
 #undef COLUMN
 };
 #define STATS_TABLE_COLUMNS_MAX 16

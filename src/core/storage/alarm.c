@@ -105,7 +105,7 @@ alarm_add (alarm_t *sum, const alarm_t *more)
 }
 
 alarm_word_t
-alarm_say (alarm_voice_t *self, const alarm_t *alarm, uint64_t now, uint64_t *next)
+alarm_report (alarm_voice_t *self, const alarm_t *alarm, uint64_t now, uint64_t *next)
 {
     bool on = alarm_is_on (alarm, now);
     if (!on && self->told)

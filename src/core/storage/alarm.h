@@ -35,7 +35,7 @@ typedef enum { ALARM_SILENT, ALARM_HAPPENED, ALARM_OVER } alarm_word_t;
 
 //  What the caller has to log now. next: milliseconds until there may be more, if that is sooner.
 alarm_word_t
-    alarm_say (alarm_voice_t *self, const alarm_t *alarm, uint64_t now, uint64_t *next);
+    alarm_report (alarm_voice_t *self, const alarm_t *alarm, uint64_t now, uint64_t *next);
 
 //  Counts an occurrence. map: its map, or empty.
 void

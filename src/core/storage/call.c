@@ -172,7 +172,7 @@ call_turn_to (call_t *call, const request_t *request)
     call->request = request;
     call->map = map_find (self, request->map);
     call->store = call->map ? map_store (call->map, local) : NULL;
-    call->place = (place_t) { request->key, hash, NULL, NULL };
+    call->place = (lookup_t) { request->key, hash, NULL, NULL };
     if (call->store)
         call->place = store_find (call->store, hash, request->key);
 }

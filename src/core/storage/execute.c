@@ -124,13 +124,13 @@ s_check (call_t *call)
 static bool
 s_find (call_t *call, uint64_t hash, const index_hint_t *hint)
 {
-    call->place = (place_t) { call->request->key, hash, NULL, NULL };
+    call->place = (lookup_t) { call->request->key, hash, NULL, NULL };
     if (call->store)
         call->place = store_find_hinted (call->store, hash, call->request->key, hint);
     removal_t reason;
     if (call->place.entry && call_is_over (call, &reason)) {
         if (call->stale) // A backup treats it as absent
-            call->place = (place_t) { call->request->key, hash, NULL, NULL };
+            call->place = (lookup_t) { call->request->key, hash, NULL, NULL };
         else if (!replica_remove (call->storage, call->store, &call->place, reason, call->moment.now)) {
             call->storage->stats.busy++;
             call_refuse (call, ZGRID_BUSY, "the partition's other copies are behind");
@@ -252,7 +252,7 @@ s_execute (storage_t *self, request_batch_t *batch, s_item_t *item, buf_t *out)
     call.map = item->map;
     call.partition = NULL;
     call.store = item->store;
-    call.place = (place_t) { .entry = NULL };
+    call.place = (lookup_t) { .entry = NULL };
     call.out = out;
     call.options.given = call.options.unknown = 0;
     call.status = ZGRID_OK;

@@ -83,7 +83,7 @@ s_may_serve (call_t *call)
 
 //  Reads the session of the record, or of WITH before it. False, and replied, if it is malformed.
 static bool
-s_take_session (call_t *call)
+s_accept_session (call_t *call)
 {
     const options_t *options = &call->options;
     bytes_t session = call->batch->session;
@@ -278,7 +278,7 @@ call_admit (call_t *call)
         return true;
     if (!s_has_min_sync (call))
         return false;
-    if (!s_take_session (call))
+    if (!s_accept_session (call))
         return false;
     if (!call->has_session || (s_is_ours (call) && s_is_new (call)))
         return true;

@@ -56,7 +56,7 @@ scan_filter_begin (scan_filter_t *self, const options_t *options, scan_regex_t *
 }
 
 bool
-scan_filter_takes (scan_filter_t *self, bytes_t key)
+scan_filter_matches (scan_filter_t *self, bytes_t key)
 {
     const options_t *options = self->options;
     if (self->gave_up || ((options->given & OPT_match) && !glob_match (options->match, key, &self->steps)))

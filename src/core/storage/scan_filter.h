@@ -47,7 +47,7 @@ unsigned
 
 //  True if the key matches. After gave_up: always false.
 bool
-    scan_filter_takes (scan_filter_t *self, bytes_t key);
+    scan_filter_matches (scan_filter_t *self, bytes_t key);
 
 //  The error text of a page that ended with gave_up.
 #define SCAN_GAVE_UP "the regular expression takes too long to match some key"

@@ -60,11 +60,11 @@ s_order_one (void *arg, slot_t *slot, entry_t *entry, uint64_t hash)
 }
 
 static void
-s_take (scan_page_t *self, const entry_t *entry)
+s_add_entry (scan_page_t *self, const entry_t *entry)
 {
     bytes_t key, value;
     self->looked++;
-    if (!self->read (self->arg, entry, &key, &value) || !scan_filter_takes (&self->filter, key))
+    if (!self->read (self->arg, entry, &key, &value) || !scan_filter_matches (&self->filter, key))
         return;
     wire_add_bytes (self->out, key);
     self->items++;
@@ -89,7 +89,7 @@ scan_page_read (scan_page_t *self, index_t *index, uint64_t position)
             bool begins = at && place != bucket.items[at - 1].position;
             if (begins && (place >= bucket.end || scan_page_is_full (self)))
                 return place;
-            s_take (self, bucket.items[at].entry);
+            s_add_entry (self, bucket.items[at].entry);
         }
         position = next < bucket.end ? next : bucket.end;
     }

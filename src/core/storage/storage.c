@@ -12,7 +12,7 @@
 
 //  The sweep has found an expired entry.
 static bool
-s_expire (void *arg, store_t *store, place_t *place, uint64_t now)
+s_expire (void *arg, store_t *store, lookup_t *place, uint64_t now)
 {
     return replica_remove (arg, store, place, REMOVAL_EXPIRED, now);
 }
@@ -283,7 +283,7 @@ storage_turn (storage_t *self, uint64_t now)
 }
 
 store_t *
-storage_next_store (storage_t *self, walk_t *walk, uint32_t *steps)
+storage_next_store (storage_t *self, store_cursor_t *walk, uint32_t *steps)
 {
     directory_t *directory = map_directory (self);
     walk->wrapped = false;
@@ -459,7 +459,7 @@ s_op (unsigned op)
 //  Operations
 
 static bool
-s_operations (storage_t *self, stats_table_t *sheet)
+s_operations (storage_t *self, stats_table_t *table)
 {
     for (unsigned op = 0; op < OP_LIMIT; op++) {
         const op_stats_op_t *counts = &self->op_stats->ops[op];
@@ -471,20 +471,20 @@ s_operations (storage_t *self, stats_table_t *sheet)
                                                   [CELL_operations_bytes_in] = s_number (counts->bytes_in),
                                                   [CELL_operations_bytes_out] = s_number (counts->bytes_out),
                                                   [CELL_operations_time_ns] = s_number (counts->time) };
-        if (!stats_table_add (sheet, cells))
+        if (!stats_table_add (table, cells))
             return false;
     }
     return true;
 }
 
 static bool
-s_latency (storage_t *self, stats_table_t *sheet)
+s_latency (storage_t *self, stats_table_t *table)
 {
     for (unsigned op = 0; op < OP_LIMIT; op++) {
         cell_t cells[STATS_TABLE_COLUMNS_MAX] = { [CELL_latency_op] = s_op (op) };
         cells[CELL_latency_execute].histogram = self->op_stats->execute[op];
         cells[CELL_latency_answer].histogram = self->op_stats->answer[op];
-        if (self->op_stats->execute[op] && !stats_table_add (sheet, cells))
+        if (self->op_stats->execute[op] && !stats_table_add (table, cells))
             return false;
     }
     return true;
@@ -543,7 +543,7 @@ s_counts (cell_t *cells, const map_counts_t *counts)
 }
 
 static bool
-s_add_map (storage_t *self, stats_table_t *sheet, const s_map_t *one)
+s_add_map (storage_t *self, stats_table_t *table, const s_map_t *one)
 {
     cell_t cells[STATS_TABLE_COLUMNS_MAX] = {
         [CELL_maps_map] = { .bytes = one->name }, [CELL_maps_mode] = s_text (one->map ? "cp" : "ap")
@@ -555,7 +555,7 @@ s_add_map (storage_t *self, stats_table_t *sheet, const s_map_t *one)
         cells[CELL_maps_copies].number = info.copies;
         cells[CELL_maps_data_bytes].number = info.data_bytes;
         cells[CELL_maps_used_bytes].number = info.used_bytes;
-        return stats_table_add (sheet, cells);
+        return stats_table_add (table, cells);
     }
     s_counts (cells, one->map->counts);
     for (uint32_t local = 0; local < self->local_partitions; local++) {
@@ -568,15 +568,15 @@ s_add_map (storage_t *self, stats_table_t *sheet, const s_map_t *one)
         cells[CELL_maps_data_bytes].number += primary ? store->data_bytes : 0;
         cells[CELL_maps_expiring].number += primary ? store->expiring : 0;
     }
-    return stats_table_add (sheet, cells);
+    return stats_table_add (table, cells);
 }
 
 static bool
-s_maps (storage_t *self, stats_table_t *sheet, const stats_request_t *report)
+s_maps (storage_t *self, stats_table_t *table, const stats_request_t *report)
 {
-    uint32_t most = report->most && report->most < stats_table_info (SHEET_maps).most
+    uint32_t most = report->most && report->most < stats_table_info (TABLE_maps).most
                         ? report->most
-                        : stats_table_info (SHEET_maps).most;
+                        : stats_table_info (TABLE_maps).most;
     uint32_t affordable = S_STORES_MAX / (self->local_partitions + 1) + 1, count = 0;
     most = most < affordable ? most : affordable;
     s_map_t *maps = mem_alloc ((most + 1) * sizeof (s_map_t));
@@ -593,10 +593,10 @@ s_maps (storage_t *self, stats_table_t *sheet, const stats_request_t *report)
         if (s_compare (name, report->after) > 0)
             more |= s_rank (maps, &count, most, (s_map_t) { name, NULL, number });
     for (uint32_t at = 0; at < count && added; at++)
-        added = s_add_map (self, sheet, &maps[at]);
+        added = s_add_map (self, table, &maps[at]);
     mem_free (maps);
     if (more)
-        stats_table_more (sheet);
+        stats_table_more (table);
     return added;
 }
 
@@ -604,12 +604,12 @@ s_maps (storage_t *self, stats_table_t *sheet, const stats_request_t *report)
 //  Partitions
 
 static bool
-s_partitions (storage_t *self, stats_table_t *sheet, const stats_request_t *report)
+s_partitions (storage_t *self, stats_table_t *table, const stats_request_t *report)
 {
     static const char *const roles[] = { "none", "primary", "backup", "learner" };
-    uint32_t most = report->most && report->most < stats_table_info (SHEET_partitions).most
+    uint32_t most = report->most && report->most < stats_table_info (TABLE_partitions).most
                         ? report->most
-                        : stats_table_info (SHEET_partitions).most;
+                        : stats_table_info (TABLE_partitions).most;
     for (uint32_t local = 0; local < self->local_partitions; local++) {
         const partition_t *part = &self->partitions[local];
         const store_tally_t *tally = &self->tallies[local];
@@ -617,7 +617,7 @@ s_partitions (storage_t *self, stats_table_t *sheet, const stats_request_t *repo
         if (part->id < report->first || !told)
             continue;
         if (most-- == 0) {
-            stats_table_more (sheet);
+            stats_table_more (table);
             return true;
         }
         cell_t cells[STATS_TABLE_COLUMNS_MAX] = {
@@ -633,7 +633,7 @@ s_partitions (storage_t *self, stats_table_t *sheet, const stats_request_t *repo
             [CELL_partitions_waiting] = s_number (part->waits.count),
             [CELL_partitions_sessions] = s_number (part->sessions.sessions.count)
         };
-        if (!stats_table_add (sheet, cells))
+        if (!stats_table_add (table, cells))
             return false;
     }
     return true;
@@ -650,7 +650,7 @@ s_tag (uint64_t hash)
 }
 
 static bool
-s_hot (storage_t *self, stats_table_t *sheet, uint64_t now)
+s_hot (storage_t *self, stats_table_t *table, uint64_t now)
 {
     uint32_t most = HOT_ROOM;
     double scale = self->op_stats->config.sampling;
@@ -670,7 +670,7 @@ s_hot (storage_t *self, stats_table_t *sheet, uint64_t now)
             [CELL_hot_error] = s_number ((uint64_t) (key->error * scale)),
             [CELL_hot_writes] = s_number ((uint64_t) (key->writes * scale))
         };
-        added = stats_table_add (sheet, cells);
+        added = stats_table_add (table, cells);
     }
     mem_free (keys);
     return added;
@@ -704,7 +704,7 @@ s_find_big (storage_t *self, const big_entries_key_t *key, map_t **map)
 
 //  Only for primaries, so that each entry is in one member's list.
 static bool
-s_big (storage_t *self, stats_table_t *sheet, uint64_t now)
+s_big (storage_t *self, stats_table_t *table, uint64_t now)
 {
     big_entries_t *big = &self->op_stats->big;
     for (uint32_t at = 0; at < big->count;) {
@@ -729,7 +729,7 @@ s_big (storage_t *self, stats_table_t *sheet, uint64_t now)
             [CELL_big_bytes] = s_number (key->bytes),
             [CELL_big_ttl_ms] = s_number (deadline ? deadline - now : 0)
         };
-        if (!stats_table_add (sheet, cells))
+        if (!stats_table_add (table, cells))
             return false;
     }
     big_entries_settle (big);
@@ -740,7 +740,7 @@ s_big (storage_t *self, stats_table_t *sheet, uint64_t now)
 //  Slow records
 
 static bool
-s_slow (storage_t *self, stats_table_t *sheet)
+s_slow (storage_t *self, stats_table_t *table)
 {
     for (uint32_t at = 0; at < slow_log_count (self->op_stats->slow); at++) {
         slow_log_record_t record = slow_log_at (self->op_stats->slow, at);
@@ -760,30 +760,30 @@ s_slow (storage_t *self, stats_table_t *sheet)
             [CELL_slow_bytes_out] = s_number (record.bytes_out),
             [CELL_slow_client] = s_text (stats_request_hex (record.client, client, sizeof client))
         };
-        if (!stats_table_add (sheet, cells))
+        if (!stats_table_add (table, cells))
             return false;
     }
     return true;
 }
 
 bool
-storage_report (storage_t *self, stats_table_t *sheet, const stats_request_t *report, moment_t moment)
+storage_report (storage_t *self, stats_table_t *table, const stats_request_t *report, moment_t moment)
 {
     switch (report->which) {
-        case SHEET_maps:
-            return s_maps (self, sheet, report);
-        case SHEET_partitions:
-            return s_partitions (self, sheet, report);
-        case SHEET_operations:
-            return !self->op_stats || s_operations (self, sheet);
-        case SHEET_latency:
-            return !self->op_stats || s_latency (self, sheet);
-        case SHEET_hot:
-            return !self->op_stats || s_hot (self, sheet, moment.now);
-        case SHEET_big:
-            return !self->op_stats || s_big (self, sheet, moment.now);
-        case SHEET_slow:
-            return !self->op_stats || s_slow (self, sheet);
+        case TABLE_maps:
+            return s_maps (self, table, report);
+        case TABLE_partitions:
+            return s_partitions (self, table, report);
+        case TABLE_operations:
+            return !self->op_stats || s_operations (self, table);
+        case TABLE_latency:
+            return !self->op_stats || s_latency (self, table);
+        case TABLE_hot:
+            return !self->op_stats || s_hot (self, table, moment.now);
+        case TABLE_big:
+            return !self->op_stats || s_big (self, table, moment.now);
+        case TABLE_slow:
+            return !self->op_stats || s_slow (self, table);
         default: // clients: in the actor
             return true;
     }

@@ -199,8 +199,8 @@ typedef struct {
     //  A migration from this member has changed its state (migration.h). The pointer is valid during the
     //  call.
     void (*moved) (void *arg, const struct migration_info *move);
-    //  Asks the beacon for PEER_RECONF, PEER_JOIN, PEER_HANDOVER or PEER_DROP_LEARNER (cluster_ask). Repeated
-    //  until the epoch changes.
+    //  Asks the beacon for PEER_RECONF, PEER_JOIN, PEER_HANDOVER or PEER_DROP_LEARNER (cluster_request).
+    //  Repeated until the epoch changes.
     void (*ask) (void *arg, peer_type_t what, uint32_t partition, uint64_t epoch, node_id_t node);
     //  The buffer for records to the journal (journal/journal_block.h), to which those of this batch are
     //  added. When they are on disk, storage_synced is called. Only with config.durable.
@@ -401,7 +401,7 @@ op_stats_t *
 //  Adds this storage's rows to a table; the rows about clients come from the actor. Bounded work. False
 //  without memory.
 bool
-    storage_report (storage_t *self, stats_table_t *sheet, const stats_request_t *report, moment_t moment);
+    storage_report (storage_t *self, stats_table_t *table, const stats_request_t *report, moment_t moment);
 
 //  Announces that local readers may come, or that all have gone.
 void

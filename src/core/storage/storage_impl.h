@@ -21,7 +21,7 @@ struct map {
     _Atomic uint32_t idle;        // Limit in ticks of the access clock for entries without access; 0: none
     uint64_t told;                // Number of events sent
     map_counts_t *counts;         // Separate, because local readers use the cache lines here
-    tally_t tally;                // Of the partitions whose primary is here
+    usage_t tally;                // Of the partitions whose primary is here
     eviction_t *eviction;         // NULL: the node's policy applies
     weights_t weights;            // Of its partitions, for eviction
     uint8_t notes;                // STORE_NOTES_… of its stores
@@ -40,7 +40,7 @@ typedef struct {
 typedef struct {
     uint32_t map, partition; // The next one
     bool wrapped;            // The last step ended a round
-} walk_t;
+} store_cursor_t;
 
 struct storage {
     storage_config_t config;
@@ -84,9 +84,9 @@ struct storage {
     op_stats_t *op_stats;   // NULL: no statistics beside stats
     store_tally_t *tallies; // By local partition
     //  Housekeeping
-    walk_t look;            // Searches for large entries
+    store_cursor_t look;            // Searches for large entries
     uint64_t look_position; // In the present store
-    walk_t sweep, compact;
+    store_cursor_t sweep, compact;
     struct {
         uint64_t shortest;       // Shortest idle time of all maps in milliseconds; 0: none has one
         uint32_t map, partition; // Position of the sweep for idle entries
@@ -115,7 +115,7 @@ typedef struct call {
     map_t *map; // NULL: there is no such map
     partition_t *partition;
     store_t *store; // NULL: the map has nothing in this partition
-    place_t place;  // The key's place, also if absent; never an expired entry
+    lookup_t place;  // The key's place, also if absent; never an expired entry
     buf_t *out;
     //  Copies and sessions
     unsigned status;  // Of the last reply
@@ -218,7 +218,7 @@ map_name (const map_t *map)
 
 //  storage.c: the cursor's store; NULL after the last one of a round. Limited by *steps.
 store_t *
-    storage_next_store (storage_t *self, walk_t *walk, uint32_t *steps);
+    storage_next_store (storage_t *self, store_cursor_t *walk, uint32_t *steps);
 
 //  storage.c: examines some entries to find large ones. Called once a tick.
 void

@@ -195,10 +195,10 @@ void
 limits_verify (storage_t *self)
 {
     directory_t *directory = map_directory (self);
-    tally_t rest = { self->eviction.all.entries, self->eviction.all.used_bytes, NULL };
+    usage_t rest = { self->eviction.all.entries, self->eviction.all.used_bytes, NULL };
     for (uint32_t number = 0; directory && number < directory->count; number++) {
         const map_t *map = directory->slots[directory->room + number];
-        tally_t tally = { 0 };
+        usage_t tally = { 0 };
         for (uint32_t local = 0; local < self->local_partitions; local++) {
             const store_t *store = map_store (map, local);
             assert (!store || (store->tally != NULL) == self->partitions[local].counted);

@@ -322,7 +322,7 @@ s_sweep_one (void *arg, slot_t *slot, entry_t *entry)
     s_sweep_t *sweep = arg;
     store_t *store = sweep->store;
     const partition_t *part = &sweep->storage->partitions[store->partition];
-    place_t place = { .slot = slot, .entry = entry };
+    lookup_t place = { .slot = slot, .entry = entry };
     if (entry_is_idle (sweep->storage, store->map, part, entry, sweep->now)
         && replica_remove (sweep->storage, store, &place, REMOVAL_IDLE, sweep->now))
         sweep->removed++;

@@ -147,7 +147,7 @@ s_sample (storage_t *storage, eviction_t *self, const entry_t *keep, uint64_t no
 
 //  Removes the oldest candidate that is still valid from the pool. False: none.
 static bool
-s_pop_oldest (storage_t *storage, eviction_t *self, const entry_t *keep, store_t **store, place_t *place)
+s_pop_oldest (storage_t *storage, eviction_t *self, const entry_t *keep, store_t **store, lookup_t *place)
 {
     while (self->pool_count) {
         unsigned oldest = 0;
@@ -162,7 +162,7 @@ s_pop_oldest (storage_t *storage, eviction_t *self, const entry_t *keep, store_t
             || !index_holds (&(*store)->index, candidate.slot, candidate.entry)
             || entry_access (candidate.entry) != candidate.access)
             continue;
-        *place = (place_t) { .slot = candidate.slot, .entry = candidate.entry };
+        *place = (lookup_t) { .slot = candidate.slot, .entry = candidate.entry };
         return true;
     }
     return false;
@@ -171,7 +171,7 @@ s_pop_oldest (storage_t *storage, eviction_t *self, const entry_t *keep, store_t
 //  The clock advances with the evictions of the whole actor, or of a map with a large share of it: a small
 //  busy map must not speed up the clock for all others.
 static bool
-s_remove (storage_t *storage, eviction_t *self, store_t *store, place_t *place, uint64_t now)
+s_remove (storage_t *storage, eviction_t *self, store_t *store, lookup_t *place, uint64_t now)
 {
     removal_t reason = entry_expired (place->entry, now) ? REMOVAL_EXPIRED : REMOVAL_EVICTED;
     if (!replica_remove (storage, store, place, reason, now))
@@ -188,7 +188,7 @@ static bool
 s_evict_lru (storage_t *storage, eviction_t *self, const entry_t *keep, uint64_t now)
 {
     store_t *store;
-    place_t place;
+    lookup_t place;
     for (int round = 0; round < S_ROUNDS; round++) {
         do
             s_sample (storage, self, keep, now);
@@ -216,7 +216,7 @@ s_ghost_hash (const map_t *map, uint64_t hash)
 
 //  Takes the next entry from the queue that still exists, and clears its flag; NULL: none.
 static entry_t *
-s_next_fresh (storage_t *storage, eviction_t *self, store_t **store, place_t *place)
+s_next_fresh (storage_t *storage, eviction_t *self, store_t **store, lookup_t *place)
 {
     fifo_item_t item;
     for (unsigned stale = 0; stale < S_STALE && fifo_pop (&self->fresh, &item); stale++) {
@@ -227,7 +227,7 @@ s_next_fresh (storage_t *storage, eviction_t *self, store_t **store, place_t *pl
         if (!slot)
             continue;
         entry_t *entry = index_entry (atomic_load_explicit (slot, memory_order_relaxed));
-        *place = (place_t) { .hash = item.hash, .slot = slot, .entry = entry };
+        *place = (lookup_t) { .hash = item.hash, .slot = slot, .entry = entry };
         entry_set_marks (entry, entry_marks (entry) & ~ENTRY_FRESH);
         return entry;
     }
@@ -249,7 +249,7 @@ static bool
 s_evict_fresh (storage_t *storage, eviction_t *self, const entry_t *keep, uint64_t now, bool *left)
 {
     store_t *store;
-    place_t place;
+    lookup_t place;
     entry_t *entry = s_next_fresh (storage, self, &store, &place);
     *left = entry != NULL;
     if (!entry)
@@ -270,7 +270,7 @@ static bool
 s_evict_main (storage_t *storage, eviction_t *self, const entry_t *keep, uint64_t now, bool spare, bool *left)
 {
     store_t *store;
-    place_t place;
+    lookup_t place;
     for (int round = 0; round < S_ROUNDS && (round == 0 || self->pool_count < EVICTION_POOL / 2); round++)
         s_sample (storage, self, keep, now);
     *left = s_pop_oldest (storage, self, keep, &store, &place);
@@ -316,7 +316,7 @@ eviction_added (storage_t *storage, eviction_t *self, const store_t *store, entr
     entry_set_marks (entry, ENTRY_FRESH);
     //  If there is room for all, old items leave the queue for the main entries
     store_t *from;
-    place_t place;
+    lookup_t place;
     for (int count = 0; count < 2 && self->fresh.count > self->all.entries / 8 + 64; count++)
         s_next_fresh (storage, self, &from, &place);
 }

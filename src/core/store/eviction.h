@@ -44,7 +44,7 @@ typedef struct {
 typedef struct eviction {
     struct map *map;          // The map; NULL: all maps without an eviction of their own
     uint8_t policy;           // map_policy_t, never MAP_POLICY_NODE
-    tally_t all;              // Size of the entries it can choose from
+    usage_t all;              // Size of the entries it can choose from
     portion_t entries, bytes; // Share of the map's limits
     budget_pair_t *budgets;   // Where the limits are shared with other actors; NULL: they are not
     weights_t weights;        // Of the maps, by number

@@ -82,7 +82,7 @@ s_tally_entries (const store_t *self, uint64_t more)
     self->pool->entries += more;
     if (self->pool->tallies)
         self->pool->tallies[self->partition].entries += more;
-    for (tally_t *at = self->tally; at; at = at->all)
+    for (usage_t *at = self->tally; at; at = at->all)
         at->entries += more;
 }
 
@@ -107,34 +107,34 @@ store_destroy (store_t **self_p)
     reclaim_later (pool->reclaim, s_store_free, pool, self, 0);
 }
 
-static place_t
+static lookup_t
 s_place_of (slot_t *slot, uint64_t hash, bytes_t key)
 {
     entry_t *entry = slot ? index_entry (atomic_load_explicit (slot, memory_order_relaxed)) : NULL;
-    return (place_t) { key, hash, slot, entry };
+    return (lookup_t) { key, hash, slot, entry };
 }
 
-place_t
+lookup_t
 store_find (const store_t *self, uint64_t hash, bytes_t key)
 {
     return s_place_of (index_find (&self->index, hash, key), hash, key);
 }
 
-place_t
+lookup_t
 store_find_hinted (const store_t *self, uint64_t hash, bytes_t key, const index_hint_t *hint)
 {
     return s_place_of (index_find_hinted (&self->index, hash, key, hint), hash, key);
 }
 
 void
-store_count (store_t *self, tally_t *tally)
+store_count (store_t *self, usage_t *tally)
 {
-    for (tally_t *at = self->tally; at; at = at->all) {
+    for (usage_t *at = self->tally; at; at = at->all) {
         at->entries -= self->index.live;
         at->used_bytes -= self->used_bytes;
     }
     self->tally = tally;
-    for (tally_t *at = tally; at; at = at->all) {
+    for (usage_t *at = tally; at; at = at->all) {
         at->entries += self->index.live;
         at->used_bytes += self->used_bytes;
     }
@@ -154,7 +154,7 @@ s_add_up (store_t *self, size_t data, size_t used, uint64_t expiring)
         tally->data_bytes += data;
         tally->used_bytes += used;
     }
-    for (tally_t *at = self->tally; at; at = at->all)
+    for (usage_t *at = self->tally; at; at = at->all)
         at->used_bytes += used;
 }
 
@@ -172,7 +172,8 @@ s_account (store_t *self, const entry_t *entry, bool add)
 
 //  Replaces the value in place if it fits into the entry's block and no reader can be using it.
 static bool
-s_set_in_place (store_t *self, place_t *place, bytes_t first, bytes_t second, uint64_t life, uint64_t version)
+s_set_in_place (store_t *self, lookup_t *place, bytes_t first, bytes_t second, uint64_t life,
+                uint64_t version)
 {
     entry_t *entry = place->entry;
     size_t value_size = first.size + second.size;
@@ -224,7 +225,7 @@ s_retire (store_t *self, entry_t *entry)
 
 //  The `life` field of the new entry. Replacing an entry keeps its access data for eviction.
 static uint64_t
-s_life_after (const store_t *self, const place_t *place, uint64_t deadline, uint32_t clock)
+s_life_after (const store_t *self, const lookup_t *place, uint64_t deadline, uint32_t clock)
 {
     if (!place->entry)
         return entry_life (deadline, clock);
@@ -233,7 +234,7 @@ s_life_after (const store_t *self, const place_t *place, uint64_t deadline, uint
 }
 
 bool
-store_set (store_t *self, place_t *place, bytes_t first, bytes_t second, uint64_t version, uint64_t deadline,
+store_set (store_t *self, lookup_t *place, bytes_t first, bytes_t second, uint64_t version, uint64_t deadline,
            uint32_t clock)
 {
     uint64_t life = s_life_after (self, place, deadline, clock);
@@ -293,7 +294,7 @@ store_end_run (store_run_t *run)
 }
 
 void
-store_set_deadline (store_t *self, place_t *place, uint64_t version, uint64_t deadline)
+store_set_deadline (store_t *self, lookup_t *place, uint64_t version, uint64_t deadline)
 {
     entry_t *entry = place->entry;
     s_account (self, entry, false);
@@ -305,7 +306,7 @@ store_set_deadline (store_t *self, place_t *place, uint64_t version, uint64_t de
 }
 
 void
-store_remove (store_t *self, place_t *place)
+store_remove (store_t *self, lookup_t *place)
 {
     s_account (self, place->entry, false);
     s_tally_entries (self, -UINT64_C (1));
@@ -330,7 +331,7 @@ s_sweep_one (void *arg, slot_t *slot, entry_t *entry)
     s_sweep_t *sweep = arg;
     if (!entry_expired (entry, sweep->now))
         return;
-    place_t place = { .slot = slot, .entry = entry };
+    lookup_t place = { .slot = slot, .entry = entry };
     pool_t *pool = sweep->store->pool;
     size_t size = entry_size (entry);
     if (pool->expire && !pool->expire (pool->expire_arg, sweep->store, &place, sweep->now)) {

@@ -44,7 +44,7 @@ typedef struct tally {
     uint64_t entries;
     size_t used_bytes;
     struct tally *all; // A total that includes this one; may be NULL
-} tally_t;
+} usage_t;
 
 //  What an access records, for eviction and max idle
 #define STORE_NOTES_TIME 1u // Its time
@@ -56,7 +56,7 @@ typedef struct store {
     void *map;             // The map it belongs to; set by the owner
     uint32_t partition;    // Local index; set by the owner
     _Atomic uint8_t notes; // STORE_NOTES_…
-    tally_t *tally;        // See store_count; NULL: none
+    usage_t *tally;        // See store_count; NULL: none
     index_t index;
     uint64_t expiring;
     size_t data_bytes;
@@ -82,21 +82,21 @@ typedef struct place {
     uint64_t hash;
     slot_t *slot;   // NULL if not found
     entry_t *entry; // NULL if not found
-} place_t;
+} lookup_t;
 
 //  Finds expired entries too: see entry_expired. A place is valid until the store changes.
-place_t
+lookup_t
     store_find (const store_t *self, uint64_t hash, bytes_t key);
 
 //  The same with a hint from index_prefetch_entry.
-place_t
+lookup_t
     store_find_hinted (const store_t *self, uint64_t hash, bytes_t key, const index_hint_t *hint);
 
 //  Stores a value at a place. The value is the concatenation of first and second (for APPEND). Replacing an
 //  entry counts as an access. deadline: as in entry.h. False: out of memory, nothing changed. Afterwards the
 //  place refers to the new entry.
 bool
-    store_set (store_t *self, place_t *place, bytes_t first, bytes_t second, uint64_t version,
+    store_set (store_t *self, lookup_t *place, bytes_t first, bytes_t second, uint64_t version,
                uint64_t deadline, uint32_t clock);
 
 //  Adds many entries, with one accounting for all: begin with { .store = … }, and call store_end_run before
@@ -117,15 +117,15 @@ void
 
 //  Sets version and deadline of an existing entry.
 void
-    store_set_deadline (store_t *self, place_t *place, uint64_t version, uint64_t deadline);
+    store_set_deadline (store_t *self, lookup_t *place, uint64_t version, uint64_t deadline);
 
 //  Removes an existing entry.
 void
-    store_remove (store_t *self, place_t *place);
+    store_remove (store_t *self, lookup_t *place);
 
 //  Adds the store to another total, or to none.
 void
-    store_count (store_t *self, tally_t *tally);
+    store_count (store_t *self, usage_t *tally);
 
 //  Records an access to an entry. Any thread may call it.
 static inline void

@@ -35,7 +35,7 @@ s_put_number (uint8_t *at, uint64_t number)
 }
 
 static bool
-s_take_number (curve_t *self, const uint8_t *at)
+s_read_number (curve_t *self, const uint8_t *at)
 {
     uint64_t number = 0;
     for (int byte = 0; byte < 8; byte++)
@@ -125,7 +125,7 @@ curve_welcome (curve_t *self, bytes_t hello, uint8_t out[CURVE_WELCOME])
     uint8_t shared[CURVE_KEY], pair[2 * CURVE_KEY], plain[CURVE_KEY + S_COOKIE];
     s_nonce_t nonce;
     const uint8_t *client = hello.data + 80;
-    if (self->state != CURVE_NEW || !s_is_hello (hello) || !s_take_number (self, hello.data + 112))
+    if (self->state != CURVE_NEW || !s_is_hello (hello) || !s_read_number (self, hello.data + 112))
         return false;
     self->second = !s_open_hello (hello, self->config->secret_key, shared);
     if (self->second
@@ -197,7 +197,7 @@ curve_meet (curve_t *self, bytes_t initiate, uint8_t room[CURVE_METADATA_MAX], b
     s_nonce_t nonce;
     if (self->state != CURVE_GREETED || initiate.size > CURVE_INITIATE
         || !s_is (initiate, "\10INITIATE", 9, CURVE_INITIATE - CURVE_METADATA_MAX)
-        || !s_take_number (self, initiate.data + 105))
+        || !s_read_number (self, initiate.data + 105))
         return false;
     s_nonce (nonce, "COOKIE--", initiate.data + 9);
     if (crypto_secretbox_open_easy (pair, initiate.data + 25, S_COOKIE - 16, nonce, self->key) != 0
@@ -245,7 +245,7 @@ curve_finish (curve_t *self, bytes_t ready, uint8_t room[CURVE_METADATA_MAX], by
     s_nonce_t nonce;
     if (self->state != CURVE_KNOWN || ready.size > CURVE_READY
         || !s_is (ready, "\5READY", 6, CURVE_READY - CURVE_METADATA_MAX)
-        || !s_take_number (self, ready.data + 6))
+        || !s_read_number (self, ready.data + 6))
         return false;
     s_nonce (nonce, "CurveZMQREADY---", ready.data + 6);
     if (crypto_box_open_easy_afternm (room, ready.data + 14, ready.size - 14, nonce, self->key) != 0)
@@ -327,7 +327,7 @@ curve_open (curve_t *self, uint8_t *frame, size_t size, uint8_t *flags)
 {
     s_nonce_t nonce;
     if (self->state != CURVE_OPEN || !s_is (bytes_of (frame, size), "\7MESSAGE", 8, CURVE_SEAL)
-        || !s_take_number (self, frame + 8))
+        || !s_read_number (self, frame + 8))
         return false;
     s_nonce (nonce, self->server ? "CurveZMQMESSAGEC" : "CurveZMQMESSAGES", frame + 8);
     uint8_t *sealed = frame + 16 + S_MAC;

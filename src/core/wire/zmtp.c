@@ -91,7 +91,7 @@ zmtp_connect (zmtp_t *self, curve_t *curve, buf_t *out)
 
 //  The signature: a length that no version 1 message has, and a byte whose lowest bit is set.
 static size_t
-s_take_signature (zmtp_t *self, bytes_t input, buf_t *out, const char **fault)
+s_read_signature (zmtp_t *self, bytes_t input, buf_t *out, const char **fault)
 {
     if (input.data[0] != ZMTP_FIRST_BYTE || (input.size >= 10 && !(input.data[9] & 1))) {
         *fault = "not ZMTP";
@@ -117,7 +117,7 @@ s_take_signature (zmtp_t *self, bytes_t input, buf_t *out, const char **fault)
 }
 
 static size_t
-s_take_mechanism (zmtp_t *self, bytes_t input, buf_t *out, const char **fault)
+s_read_mechanism (zmtp_t *self, bytes_t input, buf_t *out, const char **fault)
 {
     if (input.size < S_REST)
         return 0;
@@ -215,7 +215,7 @@ s_write_refusal (buf_t *out)
 
 //  A text with its length in front. False: it is not whole.
 static bool
-s_take_text (bytes_t *rest, bytes_t *text)
+s_read_text (bytes_t *rest, bytes_t *text)
 {
     if (rest->size == 0 || rest->size - 1 < rest->data[0])
         return false;
@@ -231,7 +231,7 @@ s_serve_plain (zmtp_t *self, bytes_t command, buf_t *out)
     curve_t *curve = self->curve;
     if (curve->state == CURVE_NEW) {
         bytes_t rest = bytes_of (command.data + 6, command.size < 6 ? 0 : command.size - 6), name, secret;
-        if (!s_begins (command, "\5HELLO", 6) || !s_take_text (&rest, &name) || !s_take_text (&rest, &secret)
+        if (!s_begins (command, "\5HELLO", 6) || !s_read_text (&rest, &name) || !s_read_text (&rest, &secret)
             || rest.size)
             return "not the handshake of PLAIN";
         if (!curve->config->admits (curve->config->arg, name, secret, curve->peer)) {
@@ -281,7 +281,7 @@ s_serve_curve (zmtp_t *self, bytes_t command, buf_t *out)
 
 //  The client's half: WELCOME, then READY.
 static const char *
-s_ask_curve (zmtp_t *self, bytes_t command, buf_t *out)
+s_begin_curve (zmtp_t *self, bytes_t command, buf_t *out)
 {
     uint8_t answer[CURVE_INITIATE], properties[CURVE_METADATA_MAX];
     curve_t *curve = self->curve;
@@ -300,7 +300,7 @@ s_ask_curve (zmtp_t *self, bytes_t command, buf_t *out)
 }
 
 static size_t
-s_take_ready (zmtp_t *self, bytes_t input, buf_t *out, const char **fault)
+s_read_ready (zmtp_t *self, bytes_t input, buf_t *out, const char **fault)
 {
     bytes_t command;
     size_t size = s_small_frame (input, &command, true, fault);
@@ -309,7 +309,7 @@ s_take_ready (zmtp_t *self, bytes_t input, buf_t *out, const char **fault)
     if (self->plain)
         *fault = s_serve_plain (self, command, out);
     else if (self->sealed)
-        *fault = self->server ? s_serve_curve (self, command, out) : s_ask_curve (self, command, out);
+        *fault = self->server ? s_serve_curve (self, command, out) : s_begin_curve (self, command, out);
     else if (!s_begins (command, "\5READY", S_READY))
         *fault = "refused by the other end";
     else if (!s_suits (self, bytes_of (command.data + S_READY, command.size - S_READY)))
@@ -332,11 +332,11 @@ zmtp_handshake (zmtp_t *self, bytes_t input, buf_t *out, const char **fault)
     size_t size;
     switch (self->state) {
         case ZMTP_SIGNATURE:
-            return s_take_signature (self, input, out, fault);
+            return s_read_signature (self, input, out, fault);
         case ZMTP_MECHANISM:
-            return s_take_mechanism (self, input, out, fault);
+            return s_read_mechanism (self, input, out, fault);
         case ZMTP_READY:
-            return s_take_ready (self, input, out, fault);
+            return s_read_ready (self, input, out, fault);
         case ZMTP_OLD_TYPE:
             if (input.data[0] != S_OLD_REQ && input.data[0] != S_OLD_DEALER && input.data[0] != S_OLD_ROUTER)
                 *fault = "a socket that is no REQ, DEALER or ROUTER";
