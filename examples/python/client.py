@@ -4,7 +4,6 @@ Usage: client.py ENDPOINT. Servers with keys: ZGRID_CURVE=$(zgrid keys show --z8
 SPDX-License-Identifier: MPL-2.0
 """
 import binascii
-import io
 import os
 import sys
 import time
@@ -13,7 +12,6 @@ import msgpack
 import zmq
 
 NOTFOUND, SESSION_EXPIRED, AGAIN = 1, 15, (10, 11, 12, 13)  # MOVED, TRYAGAIN, BUSY, UNAVAILABLE: nothing has happened
-
 for option, key in map(str.split, os.environ.get("ZGRID_CURVE", "").splitlines()):
     zmq.Context.instance().setsockopt(getattr(zmq, option[len("ZMQ_"):]), key.encode())  # Of all its sockets
 
@@ -31,9 +29,8 @@ class Client:
         self.session, self.routes, self.learned = replies[1][1]["session"], replies[2][1], time.monotonic()
 
     def owner(self, key):
-        start = key.find(b"{")
-        end = key.find(b"}", start + 1) if start >= 0 else -1
-        slot = binascii.crc_hqx(key[start + 1:end] if end > start + 1 else key, 0) % 16384
+        tag, closed, _ = key.partition(b"{")[2].partition(b"}")
+        slot = binascii.crc_hqx(tag if tag and closed else key, 0) % 16384
         at = 2 * (slot * self.routes["partitions"] // 16384)
         index = int.from_bytes(self.routes["owners"][at:at + 2], "big")
         return self.public if index == 0xFFFF else self.routes["endpoints"][index]
@@ -42,16 +39,15 @@ class Client:
         """Sends records in one body; {id: [status, value, version, meta]} of the replies that come in time."""
         if endpoint not in self.sockets:
             self.sockets[endpoint] = zmq.Context.instance().socket(zmq.DEALER)
-            self.sockets[endpoint].linger = 0
             self.sockets[endpoint].connect(endpoint)
         self.sockets[endpoint].send(b"ZG\x01" + b"".join(msgpack.packb(one, use_bin_type=True) for one in records))
         replies, end, wanted = {}, time.monotonic() + timeout, {one[0] for one in records if one[1] != "WITH"}
         while len(replies) < len(wanted):
             if not self.sockets[endpoint].poll(max(0, int((end - time.monotonic()) * 1000))):
-                self.sockets.pop(endpoint).close()  # Nothing queued is sent late
+                self.sockets.pop(endpoint).close(linger=0)  # Nothing queued is sent late
                 break
-            body = io.BytesIO(self.sockets[endpoint].recv_multipart()[-1][3:])
-            replies.update((reply[0], reply[1:]) for reply in msgpack.Unpacker(body, raw=False) if reply[0] in wanted)
+            (body := msgpack.Unpacker(raw=False)).feed(self.sockets[endpoint].recv_multipart()[-1][3:])
+            replies.update((reply[0], reply[1:]) for reply in body if reply[0] in wanted)
         return replies
 
     def batch(self, op, name, keys, values=None, options=None):
