@@ -8,7 +8,7 @@
 #include "cluster/cluster.h"
 
 #define GRID_MAX 72
-#define GRID_PARTITIONS_MAX 64
+#define GRID_PARTITIONS_MAX 96
 #define GRID_DELAY_MAX 4
 
 typedef struct grid grid_t;
