@@ -28,7 +28,12 @@ def fill(site, value):
 
 
 def has(site, value):
-    found = [reply for reply in ask_all(site, "GET") if reply.status != zgp.OK or reply.value != value]
+    def served():
+        """Partitions refuse until a member that has not come back is suspected."""
+        replies = ask_all(site, "GET")
+        return all(reply.status not in (zgp.UNAVAILABLE, zgp.TIMEOUT) for reply in replies) and replies
+    replies = wait("all partitions serve", served, 30)
+    found = [reply for reply in replies if reply.status != zgp.OK or reply.value != value]
     check(not found, "%d entries are missing or wrong: %.200r" % (len(found), found[:1]))
 
 

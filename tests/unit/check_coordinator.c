@@ -330,7 +330,7 @@ END_TEST
 //  Each try is a new version that all members hear of.
 START_TEST (a_full_member_is_asked_less_and_less)
 {
-    s_grid.config.partitions = GRID_PARTITIONS_MAX;
+    s_grid.config.partitions = 64;
     unsigned coordinator = grid_begin (&s_grid, 2);
     unsigned other = 1 - coordinator;
     grid_kill (&s_grid, other);
