@@ -326,10 +326,15 @@ def check_removed(cluster, keys, admin, user):
         file.write(re.sub(r"(?m)^(%s key=)\w+" % fields["user"], r"\g<1>" + os.urandom(32).hex(), users))
     check(writer.ask("INCR", "default", "count").status == zgp.OK, "INCR")
     check(not any(one.monitor.poll(0) for one in connections), "disconnected before the reload")
+
+    def write():
+        """A socket whose key was refused takes nothing any more, and would wait for ever."""
+        with contextlib.suppress(zmq.Again):
+            writer.socket.send(zgp.body(writer.request("INCR", "default", "count")), zmq.DONTWAIT)
     with subprocess.Popen([BUILD + "/zgrid", "-s", cluster.endpoints, "--key", admin, "reload"],
                           stdout=subprocess.DEVNULL) as reload:
         while reload.poll() is None:
-            writer.send(zgp.body(writer.request("INCR", "default", "count")))
+            write()
             writer.receive(0.01)
     check(reload.returncode == 0, "reload")
     end = time.monotonic() + PATIENCE
@@ -341,8 +346,7 @@ def check_removed(cluster, keys, admin, user):
             check(link.recv(1) == b"", "a Redis client stays connected")
     count = ("-s", cluster.endpoints, "--key", admin, "get", "count")
     before = tool(*count)
-    with contextlib.suppress(zmq.Again):
-        writer.socket.send(zgp.body(writer.request("INCR", "default", "count")), zmq.DONTWAIT)
+    write()
     check(not is_served(context, cluster.living[1].endpoint, 0.3) and tool(*count) == before, "he writes on")
     for one in connections:
         one.close()
