@@ -18,10 +18,10 @@ Suite *
 static inline void
 test_mark (const char *file, unsigned line)
 {
-    static bool s_seen[8192];
-    if (!s_seen[line % 8192])
+    static bool s_seen[8192]; // Threads of actors assert, too
+    if (!__atomic_load_n (&s_seen[line % 8192], __ATOMIC_RELAXED)
+        && !__atomic_exchange_n (&s_seen[line % 8192], true, __ATOMIC_RELAXED))
         _mark_point (file, (int) line);
-    s_seen[line % 8192] = true;
 }
 #define _mark_point(file, line) test_mark (file, line)
 
