@@ -118,11 +118,11 @@ def last_copies(site):
     fill(site, b"first of all")
     fill(site, b"last")
     table = site.newest()["table"]
-    key = next(b"%d" % key for key in range(KEYS) if table[zgp.partition_of(b"%d" % key, site.partitions)][3] == ["n2"])
+    keys = [b"%d" % key for key in range(KEYS) if table[zgp.partition_of(b"%d" % key, site.partitions)][3] == ["n2"]]
 
     def get():
         with zgp.Peer(site.context, site.nodes["n3"].endpoint, 20) as peer:
-            return peer.ask("GET", "m", key, None, {"deadline": 500})
+            return peer.batch([("GET", "m", key, None, {"deadline": 500}) for key in keys])
     site.end("n2")
     site.begin("n1").ready()
     wait("`zgrid check` names n2", lambda: re.search(
@@ -131,11 +131,14 @@ def last_copies(site):
     for _ in range(2):  # The second start does not find the damage, and remembers it
         site.begin("n2").ready()
         wait("`zgrid check` names the damage", lambda: "member n2 has a damaged copy of partition" in checked(site), 20)
-        check(get().status in (zgp.UNAVAILABLE, zgp.TIMEOUT), "a damaged copy serves")
+        #  A partition with a snapshot from after the damage is sound, and serves
+        served = [reply for reply in get() if reply.status not in (zgp.UNAVAILABLE, zgp.TIMEOUT)]
+        check(len(served) < len(keys), "all damaged copies serve")
+        check(all(reply.value == b"last" for reply in served), "a damaged copy serves: %.300r" % served)
         site.end("n2")
     site.begin("n2", "--accept-data-loss").ready()
     site.wait_safe(3)
-    check(get().value == b"last", "what was sound is gone")
+    has(site, b"last")
 
 
 def another_cluster(site):
