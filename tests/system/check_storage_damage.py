@@ -10,7 +10,7 @@ import os
 import re
 import subprocess
 
-from cluster import BUILD, Cluster, check, main, wait, zgp
+from cluster import BUILD, SANITIZED, Cluster, check, main, wait, zgp
 from storage import Site
 
 KEYS = 300
@@ -115,6 +115,8 @@ def checked(site):
 
 def last_copies(site):
     """n1 is away, and n2 has the only copy of some partitions."""
+    site.end("n1")
+    wait("the others go on", lambda: all(reply.status == zgp.OK for reply in ask_all(site, "PUT", b"1")), 30)
     fill(site, b"first of all")
     fill(site, b"last")
     table = site.newest()["table"]
@@ -131,10 +133,7 @@ def last_copies(site):
     for _ in range(2):  # The second start does not find the damage, and remembers it
         site.begin("n2").ready()
         wait("`zgrid check` names the damage", lambda: "member n2 has a damaged copy of partition" in checked(site), 20)
-        #  A partition with a snapshot from after the damage is sound, and serves
-        served = [reply for reply in get() if reply.status not in (zgp.UNAVAILABLE, zgp.TIMEOUT)]
-        check(len(served) < len(keys), "all damaged copies serve")
-        check(all(reply.value == b"last" for reply in served), "a damaged copy serves: %.300r" % served)
+        check(all(reply.status in (zgp.UNAVAILABLE, zgp.TIMEOUT) for reply in get()), "a damaged copy serves")
         site.end("n2")
     site.begin("n2", "--accept-data-loss").ready()
     site.wait_safe(3)
@@ -171,8 +170,15 @@ def scenario():
         fetches(site, cut, "log-", r" is damaged at \d+")
         fetches(site, flip, "part-", r" is damaged at \d+")
         is_whole_again(site, fetches(site, remove, "part-", " is missing"))
+    if SANITIZED:
+        return "damaged last copies are tried without sanitizers"
+    #  Without snapshots: a partition that has one from after the damage is sound
+    with Site(sets={"storage.log_bytes": "64MiB"}) as site:
+        site.begin_all()
+        site.wait_safe(3)
         last_copies(site)
         another_cluster(site)
+    return None
 
 
 main("damage in the folders of members", scenario)
