@@ -22,7 +22,8 @@ typedef struct {
     uint64_t answers;
     buf_t answer;   // The last one that its router got
     buf_t events;   // All that its router was told, one behind the other
-    uint32_t moves; // Under way, as the beacon knew when it was asked last
+    //  Under way, as the beacon knew when it was asked last. Written by its thread
+    _Atomic uint32_t moves;
 } beacons_node_t;
 
 //  Those that were not started are empty.
