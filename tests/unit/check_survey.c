@@ -103,6 +103,37 @@ START_TEST (reports_come_with_the_signs_of_life)
 }
 END_TEST
 
+static unsigned s_deaf;
+
+static bool
+s_does_not_hear (const grid_t *grid, unsigned from, unsigned to)
+{
+    (void) grid;
+    return from == s_asker && to == s_deaf;
+}
+
+START_TEST (who_has_missed_some_surveys_is_still_asked_for_its_report)
+{
+    unsigned coordinator = grid_begin (&s_grid, 3);
+    unsigned asker = (coordinator + 1) % 3, missing = (coordinator + 2) % 3;
+    cluster_set_report (s_grid.nodes[missing].cluster, bytes_str ("full"));
+    s_ask (asker);
+    grid_run (&s_grid, 2 * GRID_DELAY_MAX);
+    s_asker = asker;
+    s_deaf = missing;
+    s_grid.cut = s_does_not_hear;
+    for (unsigned round = 0; round < 3; round++)
+        s_ask (asker);
+    ck_assert (!s_answers (missing));
+    s_grid.cut = NULL;
+    grid_until (&s_grid, 12000, grid_healthy);
+    s_ask (asker);
+    ck_assert (
+        bytes_equal (cluster_report (s_grid.nodes[asker].cluster, s_survey, grid_id (&s_grid, missing)),
+                     bytes_str ("full")));
+}
+END_TEST
+
 START_TEST (a_node_that_is_alone_knows_at_once_and_that_it_was_meant_to_be)
 {
     grid_begin (&s_grid, 1);
@@ -125,6 +156,7 @@ test_suite (void)
     tcase_add_test (tcase, who_has_just_died_does_not_answer_though_the_view_says_up);
     tcase_add_test (tcase, one_that_is_asked_during_a_survey_waits_for_the_next);
     tcase_add_test (tcase, reports_come_with_the_signs_of_life);
+    tcase_add_test (tcase, who_has_missed_some_surveys_is_still_asked_for_its_report);
     tcase_add_test (tcase, a_node_that_is_alone_knows_at_once_and_that_it_was_meant_to_be);
     suite_add_tcase (suite, tcase);
     return suite;

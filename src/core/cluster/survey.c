@@ -7,7 +7,7 @@
 #define S_PATIENCE_MIN 200
 #define S_PATIENCE_MAX 800 // Clients try another member after 2 s, and may have waited for a previous survey
 #define S_REPORT_MAX 8192  // Bytes
-#define S_UNREPORTED_MAX 2 // Then it is of release 0.1, and is not asked again
+#define S_UNREPORTED_MAX 2 // Requests to a member that may be of release 0.1, which logs each one
 
 //  Members that are SUSPECT by agreement are not waited for.
 static bool
@@ -28,10 +28,10 @@ s_ping (cluster_t *self, node_id_t node)
         wire_add_uint (&self->message, self->known->view->version);
         post_to (self, node);
     }
-    if (peer->unreported < S_UNREPORTED_MAX) {
+    if (peer->about.level || peer->unreported < S_UNREPORTED_MAX) {
         post_begin (self, PEER_REPORT_PLEASE, 0);
         post_to (self, node);
-        peer->unreported++;
+        peer->unreported += !peer->about.level;
     }
     post_begin (self, PEER_SWIM_PING, 2);
     wire_add_uint (&self->message, self->survey.mark + self->survey.number);
