@@ -46,7 +46,9 @@ s_path (const char *folder, const char *name, char path[PATH_MAX], buf_t *why)
 #    include <openssl/err.h>
 #    include <openssl/pem.h>
 #    include <openssl/ssl.h>
+#    include <openssl/x509v3.h>
 
+#    include "base/endpoint.h"
 #    include "secret_file.h"
 
 #    define S_FILE_MAX 262144 // Bytes
@@ -177,6 +179,21 @@ s_take_hosts (certificate_t *self, STACK_OF (X509) * chain, EVP_PKEY *key)
     return true;
 }
 
+//  host: a name or an address, as in an endpoint. NULL: none is for it.
+static X509 *
+s_for_host (const certificate_t *self, const char *host)
+{
+    char bare[ENDPOINT_HOST_MAX + 1];
+    int brackets = *host == '[';
+    snprintf (bare, sizeof bare, "%.*s", (int) strlen (host) - 2 * brackets, host + brackets);
+    for (int at = 0; *bare && at < sk_X509_num (self->hosts); at++) {
+        X509 *one = sk_X509_value (self->hosts, at);
+        if (X509_check_ip_asc (one, bare, 0) == 1 || X509_check_host (one, bare, 0, 0, NULL) == 1)
+            return one;
+    }
+    return NULL;
+}
+
 //  chain: all certificates of the file.
 static bool
 s_use (certificate_t *self, const char *path, STACK_OF (X509) * chain, EVP_PKEY *key, buf_t *why)
@@ -195,7 +212,7 @@ s_use (certificate_t *self, const char *path, STACK_OF (X509) * chain, EVP_PKEY 
 }
 
 static bool
-s_read (certificate_t *self, const char *folder, const char *paths[2], buf_t *why)
+s_read (certificate_t *self, const char *folder, const char *host, const char *paths[2], buf_t *why)
 {
     self->context = s_make_context ();
     if (!self->context)
@@ -204,6 +221,7 @@ s_read (certificate_t *self, const char *folder, const char *paths[2], buf_t *wh
     EVP_PKEY *key = chain ? s_read_key (paths[1], why) : NULL;
     bool good = key && s_use (self, paths[1], chain, key, why)
                 && s_require_certificates (self->context, folder, why);
+    self->own = s_for_host (self, host);
     sk_X509_pop_free (chain, X509_free);
     EVP_PKEY_free (key);
     return good;
@@ -220,10 +238,11 @@ certificate_clear (certificate_t *self)
 #else
 
 static bool
-s_read (certificate_t *self, const char *folder, const char *paths[2], buf_t *why)
+s_read (certificate_t *self, const char *folder, const char *host, const char *paths[2], buf_t *why)
 {
     (void) self;
     (void) folder;
+    (void) host;
     text_printf (why, "%s: this zgrid was built without TLS", paths[0]);
     return false;
 }
@@ -237,7 +256,7 @@ certificate_clear (certificate_t *self)
 #endif
 
 bool
-certificate_read (certificate_t *self, const char *folder, buf_t *why)
+certificate_read (certificate_t *self, const char *folder, const char *host, buf_t *why)
 {
     char certificate[PATH_MAX], key[PATH_MAX];
     const char *paths[] = { certificate, key };
@@ -246,7 +265,7 @@ certificate_read (certificate_t *self, const char *folder, buf_t *why)
         return false;
     if (access (certificate, F_OK) != 0 && access (key, F_OK) != 0)
         return true;
-    bool good = s_read (self, folder, paths, why);
+    bool good = s_read (self, folder, host, paths, why);
     if (!good)
         certificate_clear (self);
     return good;

@@ -12,12 +12,14 @@
 typedef struct {
     struct ssl_ctx_st *context; // OpenSSL's SSL_CTX; NULL: there is no certificate. Connections keep it alive
     struct stack_st_X509 *hosts; // The others for the same key; NULL: none
+    struct x509_st *own;         // The one of them for this member's advertised host; NULL: none
     int64_t begins, ends;       // When it is valid, in seconds since 1970
 } certificate_t;
 
-//  Reads the files. True without a context: there are none. False: `why` has a sentence with file and cause.
+//  Reads the files. host: advertised by this member; "": none. True without a context: there are no files.
+//  False: `why` has a sentence with file and cause.
 bool
-    certificate_read (certificate_t *self, const char *folder, buf_t *why);
+    certificate_read (certificate_t *self, const char *folder, const char *host, buf_t *why);
 void
     certificate_clear (certificate_t *self);
 

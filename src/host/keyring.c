@@ -22,7 +22,7 @@ typedef struct {
 } s_shared_t;
 
 struct keyring {
-    char *folder;
+    char *folder, *host;
     bool optional;
     public_key_t served[KEYS_TWO]; // Ports keep the server keys of the start
     unsigned served_count;
@@ -71,7 +71,7 @@ s_parse (const keyring_t *self, keyring_state_t *state, buf_t *why)
                 && keys_read_cluster (&state->keys, path, buf_bytes (&keys), why)
                 && s_read (self, "users", USERS_FILE_MAX, path, &users, why)
                 && (state->users = users_read (path, buf_bytes (&users), why)) != NULL
-                && certificate_read (&state->certificate, self->folder, why);
+                && certificate_read (&state->certificate, self->folder, self->host, why);
     if (good) {
         uint8_t digest[crypto_generichash_BYTES_MIN];
         crypto_generichash_state hash;
@@ -137,7 +137,7 @@ s_step (keyring_state_t *next, const keyring_state_t *before)
 }
 
 keyring_t *
-keyring_new (const char *folder, bool optional, buf_t *why)
+keyring_new (const char *folder, const char *host, bool optional, buf_t *why)
 {
     keyring_t *self = mem_alloc_zero (1, sizeof (keyring_t));
     if (!self)
@@ -145,11 +145,12 @@ keyring_new (const char *folder, bool optional, buf_t *why)
     pthread_mutex_init (&self->lock, NULL);
     pthread_mutex_init (&self->reloads, NULL);
     self->folder = mem_text (folder);
+    self->host = mem_text (host);
     self->optional = optional;
     self->version = 1;
     if (!key_pair_start ())
         text_printf (why, "the system has no random numbers");
-    else if (self->folder)
+    else if (self->folder && self->host)
         self->present = s_load (self, why);
     if (self->present) {
         memcpy (self->served, self->present->state.servers, sizeof self->served);
@@ -171,6 +172,7 @@ keyring_destroy (keyring_t **self_p)
     pthread_mutex_destroy (&self->lock);
     pthread_mutex_destroy (&self->reloads);
     mem_free (self->folder);
+    mem_free (self->host);
     mem_free (self);
     *self_p = NULL;
 }

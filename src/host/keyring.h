@@ -31,9 +31,9 @@ typedef struct {
 
 //  Reads `cluster.key`, `users` and the certificate, which may have expired. NULL: `why` has a sentence with
 //  file and cause. Starts libsodium.
-//  optional: who shows no key may do everything.
+//  host: as for certificate_read. optional: who shows no key may do everything.
 keyring_t *
-    keyring_new (const char *folder, bool optional, buf_t *why);
+    keyring_new (const char *folder, const char *host, bool optional, buf_t *why);
 //  All states must have been released. Accepts NULL.
 void
     keyring_destroy (keyring_t **self_p);

@@ -28,6 +28,7 @@ struct tls {
     SSL *ssl;
     int fd;
     STACK_OF (X509) * hosts; // Until the handshake has succeeded: certificates to choose from
+    X509 *own;               // One of them, as in certificate_t
     bytes_t in;              // Arrived and not decrypted
     buf_t held;              // Keeps it between two calls
     buf_t out;               // Encrypted
@@ -123,7 +124,8 @@ s_for_name (const tls_t *self)
     return NULL;
 }
 
-//  A client that connects to a number sends no name.
+//  A client that connects to a number sends no name. Neither does one of Node.js by default, nor one of Java
+//  if the name has no dot: where no certificate has the address, they have used this member's own host.
 static X509 *
 s_for_address (const tls_t *self)
 {
@@ -143,7 +145,8 @@ s_for_address (const tls_t *self)
     for (int at = 0; at < sk_X509_num (self->hosts); at++)
         if (X509_check_ip (sk_X509_value (self->hosts, at), address.data, address.size, 0) == 1)
             return sk_X509_value (self->hosts, at);
-    return NULL;
+    return X509_check_ip (SSL_get_certificate (self->ssl), address.data, address.size, 0) == 1 ? NULL
+                                                                                               : self->own;
 }
 
 //  Called by OpenSSL when it has read the client's first message. Without a choice it is the file's first.
@@ -175,6 +178,7 @@ tls_new (const certificate_t *certificate)
     self->ssl = SSL_new (certificate->context);
     //  The folder may be read anew during the handshake
     self->hosts = certificate->hosts ? X509_chain_up_ref (certificate->hosts) : NULL;
+    self->own = certificate->own;
     BIO *bio = self->ssl && (self->hosts || !certificate->hosts) ? BIO_new (method) : NULL;
     if (!bio) {
         tls_destroy (&self);
@@ -270,6 +274,7 @@ s_decrypt (tls_t *self, uint8_t *data, size_t room, bool peek)
         guests_hold (&self->guest, 0);
         sk_X509_pop_free (self->hosts, X509_free);
         self->hosts = NULL;
+        self->own = NULL;
         s_accepted++;
     }
     self->more = self->in.size || SSL_pending (self->ssl) || self->ended || self->failed;

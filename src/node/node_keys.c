@@ -208,7 +208,7 @@ node_check_keys (zgrid_node_t *self)
         node_fail (self, "node.keys_optional: node.keys names no folder");
         return ZGRID_MALFORMED;
     }
-    keyring_t *ring = *folder ? keyring_new (folder, false, &why) : NULL;
+    keyring_t *ring = *folder ? keyring_new (folder, "", false, &why) : NULL;
     bool good = ring || !*folder;
     if (!good)
         node_fail (self, "node.keys: %.*s", why.size ? (int) why.size : 13,
@@ -241,7 +241,9 @@ node_open_keys (zgrid_node_t *self)
         pthread_mutex_init (&keys->lock, NULL);
         keys->context = self->context;
         keys->optional = settings_bool (self->settings, SETTING_node_keys_optional);
-        keys->keyring = keyring_new (folder, keys->optional, &why);
+        char host[ENDPOINT_HOST_MAX + 1];
+        node_host (self, host, sizeof host);
+        keys->keyring = keyring_new (folder, host, keys->optional, &why);
     }
     if (keys && keys->keyring) {
         zap_actor_args_t args = { .judge = s_judge, .arg = keys };

@@ -348,6 +348,24 @@ def check_hosts(node):
         check([value for _, value in link.getpeercert()["subjectAltName"]] == LOCAL, "a stranger is shown a member's host")
 
 
+def check_own_host(node):
+    """Node.js sends no name unless it is told to, and Java none without a dot. Such a client has reached this member by its
+    advertised host, unless the address says otherwise."""
+    for advertised, reached, hosts in ("b.example", "127.0.0.2", ["b.example"]), ("192.0.2.7", "127.0.0.2", ["192.0.2.7"]), \
+                                      ("b.example", HOST, LOCAL):
+        words = ["--client", "tcp://%s:0" % reached, "--set", "node.keys=" + node.keys, "--set", "node.advertise=" + advertised]
+        with subprocess.Popen([BUILD + "/zgridd", *words], stdout=subprocess.PIPE, text=True) as other:
+            try:
+                port = int(dict(word.split("=", 1) for word in other.stdout.readline().split()[1:])["client"].rsplit(":")[-1])
+                context = node.context()
+                context.check_hostname = False
+                with context.wrap_socket(socket.create_connection((reached, port), 20)) as link:
+                    shown = [value for _, value in link.getpeercert()["subjectAltName"]]
+                check(shown == hosts, (advertised, reached, shown))
+            finally:
+                other.terminate()
+
+
 def main():
     warnings.simplefilter("ignore", DeprecationWarning)  # TLS 1.1 is tried
     with tempfile.TemporaryDirectory() as folder:
@@ -363,6 +381,7 @@ def main():
             check_plain(node)
             check_renewal(node)
             check_hosts(node)
+            check_own_host(node)
         finally:
             node.process.terminate()
             check(node.process.wait(60) == 0, "the end")

@@ -135,10 +135,10 @@ START_TEST (a_folder_with_a_mistake_leaves_the_old_state)
     snprintf (keys, sizeof keys, "server %s\nmember %s\n", one, two);
     snprintf (line, sizeof line, "app key=%s read:*\n", two);
     s_put ("cluster.key", keys);
-    ck_assert_ptr_null (keyring_new (s_folder, false, &s_why));
+    ck_assert_ptr_null (keyring_new (s_folder, "", false, &s_why));
     ck_assert (s_says ("/users: No such file"));
     s_put ("users", line);
-    keyring_t *ring = keyring_new (s_folder, false, &s_why);
+    keyring_t *ring = keyring_new (s_folder, "", false, &s_why);
     ck_assert_ptr_nonnull (ring);
     uint64_t version;
     public_key_t key;
@@ -210,7 +210,7 @@ START_TEST (a_new_key_of_members_is_accepted_then_shown_then_alone)
     snprintf (text, sizeof text, "server %s\nmember %s\n", two, one);
     s_put ("users", "app nopass\n");
     s_put ("cluster.key", text);
-    keyring_t *ring = keyring_new (s_folder, false, &s_why);
+    keyring_t *ring = keyring_new (s_folder, "", false, &s_why);
     ck_assert_ptr_nonnull (ring);
     s_expect_step (ring, "1", "1", true);
     snprintf (text, sizeof text, "server %s\nmember %s\n", two, two);
