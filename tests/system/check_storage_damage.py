@@ -10,7 +10,7 @@ import os
 import re
 import subprocess
 
-from cluster import BUILD, SANITIZED, Cluster, check, main, wait, zgp
+from cluster import BUILD, Cluster, check, main, wait, zgp
 from storage import Site
 
 KEYS = 300
@@ -170,15 +170,12 @@ def scenario():
         fetches(site, cut, "log-", r" is damaged at \d+")
         fetches(site, flip, "part-", r" is damaged at \d+")
         is_whole_again(site, fetches(site, remove, "part-", " is missing"))
-    if SANITIZED:
-        return "damaged last copies are tried without sanitizers"
     #  Without snapshots: a partition that has one from after the damage is sound
     with Site(sets={"storage.log_bytes": "64MiB"}) as site:
         site.begin_all()
         site.wait_safe(3)
         last_copies(site)
         another_cluster(site)
-    return None
 
 
 main("damage in the folders of members", scenario)
