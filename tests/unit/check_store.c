@@ -190,6 +190,31 @@ START_TEST (tallies_count_the_store_while_it_is_theirs)
 }
 END_TEST
 
+//  0: the number of entries is guessed right. 1: far too many are expected.
+START_TEST (a_table_that_is_loaded_grows_seldom_and_ends_at_least_half_full)
+{
+    enum { KEYS = 50000 };
+    index_t *index = &s_store->index;
+    for (uint64_t number = 1; number <= KEYS; number++) {
+        bytes_t key = bytes_of (&number, sizeof number);
+        lookup_t place = store_find (s_store, hash_key (&s_secret, key), key);
+        ck_assert (store_set (s_store, &place, key, bytes_of (NULL, 0), number, 0, 1));
+        double rest = (double) KEYS / (double) number;
+        index_grow_ahead (index, _i || rest > 6 ? 6 : rest);
+        ck_assert (!index_moving (index));
+    }
+    ck_assert_uint_le (index->rehashes, 8);
+    index_fit (index);
+    ck_assert (!index_moving (index));
+    ck_assert_uint_le (index_buckets (index) * INDEX_BUCKET, 2 * KEYS);
+    store_verify (s_store);
+    for (uint64_t number = 1; number <= KEYS; number++) {
+        bytes_t key = bytes_of (&number, sizeof number);
+        ck_assert_ptr_nonnull (store_find (s_store, hash_key (&s_secret, key), key).entry);
+    }
+}
+END_TEST
+
 //  Keys that are there already, holes and crowded buckets among them.
 START_TEST (entries_added_in_runs_are_like_those_set_one_by_one)
 {
@@ -266,6 +291,7 @@ test_suite (void)
     tcase_add_test (tcase, without_memory_the_old_entry_stays);
     tcase_add_test (tcase, accesses_leave_what_is_asked_for_and_a_new_value_takes_it_along);
     tcase_add_test (tcase, tallies_count_the_store_while_it_is_theirs);
+    tcase_add_loop_test (tcase, a_table_that_is_loaded_grows_seldom_and_ends_at_least_half_full, 0, 2);
     tcase_add_test (tcase, entries_added_in_runs_are_like_those_set_one_by_one);
     tcase_add_test (tcase, hashes_depend_on_the_secret);
     suite_add_tcase (suite, tcase);

@@ -31,7 +31,9 @@ struct journal_crew {
     pthread_mutex_t gate;
     pthread_cond_t given_more, done_more;
     buf_t buffers[S_LOADS];
-    uint64_t given; // Loads; the next one is being filled
+    uint64_t read[S_LOADS]; // Bytes of the folder up to the end of each load,
+    uint64_t total;         // and of all of it
+    uint64_t given;         // Loads; the next one is being filled
     bool ends;
     uint32_t count;
     s_hand_t hands[];
@@ -43,6 +45,7 @@ s_work (s_hand_t *hand, unsigned load)
 {
     const s_item_t *items = (const s_item_t *) (const void *) hand->items[load].data;
     size_t count = hand->items[load].size / sizeof *items;
+    storage_restore_progress (hand->storage, hand->crew->read[load], hand->crew->total);
     for (size_t at = 0; at < count; at++) {
         if (at + S_AHEAD < count)
             storage_restore_ahead (hand->storage, &items[at + S_AHEAD].record);
@@ -75,7 +78,7 @@ s_run (void *arg)
 }
 
 journal_crew_t *
-journal_crew_new (storage_t *const *storages, uint32_t actors)
+journal_crew_new (storage_t *const *storages, uint32_t actors, uint64_t total)
 {
     journal_crew_t *self = mem_alloc_zero (1, sizeof *self + actors * sizeof self->hands[0]);
     if (!self)
@@ -84,6 +87,7 @@ journal_crew_new (storage_t *const *storages, uint32_t actors)
     pthread_cond_init (&self->given_more, NULL);
     pthread_cond_init (&self->done_more, NULL);
     self->count = actors;
+    self->total = total;
     for (uint32_t at = 0; at < actors; at++) {
         s_hand_t *hand = &self->hands[at];
         *hand = (s_hand_t) { .crew = self, .storage = storages[at] };
@@ -144,8 +148,9 @@ journal_crew_add (journal_crew_t *self, uint32_t actor, const journal_record_t *
 }
 
 void
-journal_crew_go (journal_crew_t *self)
+journal_crew_go (journal_crew_t *self, uint64_t read)
 {
+    self->read[self->given % S_LOADS] = read;
     for (uint32_t at = 0; at < self->count; at++)
         if (!self->hands[at].started)
             s_work (&self->hands[at], self->given % S_LOADS);

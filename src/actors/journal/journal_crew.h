@@ -9,9 +9,9 @@
 
 typedef struct journal_crew journal_crew_t;
 
-//  Threads that cannot be started are done without. NULL without memory.
+//  total: bytes that will be read. Threads that cannot be started are done without. NULL without memory.
 journal_crew_t *
-    journal_crew_new (storage_t *const *storages, uint32_t actors);
+    journal_crew_new (storage_t *const *storages, uint32_t actors, uint64_t total);
 
 //  Waits until all is done. Accepts NULL.
 void
@@ -26,9 +26,10 @@ void
     journal_crew_add (journal_crew_t *self, uint32_t actor, const journal_record_t *record,
                       const restore_clock_t *clock);
 
-//  Gives what was added to the threads, with the buffer. Each storage gets its records in order.
+//  Gives what was added to the threads, with the buffer. Each storage gets its records in order. read: bytes
+//  so far.
 void
-    journal_crew_go (journal_crew_t *self);
+    journal_crew_go (journal_crew_t *self, uint64_t read);
 
 //  Waits until all is done, and frees the buffers.
 void

@@ -112,6 +112,7 @@ typedef struct {
     journal_crew_t *crew;
     uint32_t actors;
     uint64_t clock; // The folder's clock now
+    uint64_t read;  // Bytes of the log
 } s_round_t;
 
 static void
@@ -129,10 +130,11 @@ s_buffer (s_round_t *self)
 }
 
 static void
-s_buffer_read (s_round_t *self)
+s_buffer_read (s_round_t *self, size_t bytes)
 {
+    self->read += bytes;
     if (self->crew)
-        journal_crew_go (self->crew);
+        journal_crew_go (self->crew, self->load->state.snapshots + self->read);
 }
 
 //  Reads its blocks, a few MiB at a time: that stays in the processor's cache. False: see errno.
@@ -147,7 +149,7 @@ s_read_blocks (s_round_t *self, int file, const journal_span_t *span)
         size_t next = journal_reader_run (&self->reader, span->position, at, bytes);
         size_t size = next > at ? 0 : journal_block_size (span->position + at, bytes);
         if (next > at)
-            s_buffer_read (self);
+            s_buffer_read (self, next - at);
         //  Else it is a large block, the log's end, or damage
         most = next > at ? S_PIECE : size > most && size <= span->size - at ? size : 0;
         at = next;
@@ -157,7 +159,7 @@ s_read_blocks (s_round_t *self, int file, const journal_span_t *span)
         return false;
     self->load->last_size = journal_reader_rest (&self->reader, span->position, at,
                                                  buf_bytes (s_buffer (self)));
-    s_buffer_read (self);
+    s_buffer_read (self, left);
     return true;
 }
 
@@ -386,7 +388,7 @@ s_read_part (s_round_t *self, uint32_t partition, uint64_t number, buf_t *why)
     journal_part_name (name, partition, number);
     uint64_t size = folder_size (&load->folder, name);
     if (files->size && files->room - files->size <= size) {
-        journal_crew_go (self->crew);
+        s_buffer_read (self, 0);
         files = journal_crew_buffer (self->crew);
     }
     if (size > S_LARGE)
@@ -416,23 +418,45 @@ s_read_parts (s_round_t *self, buf_t *why)
     for (uint32_t at = 0; read && at < table->partitions; at++)
         if (table->places[at].snapshot)
             read = s_read_part (self, at, table->places[at].snapshot, why);
-    journal_crew_go (self->crew);
+    s_buffer_read (self, 0);
     return read;
 }
 
 //  What no partition needs may not have been deleted yet.
+static uint32_t
+s_first_needed (const journal_state_at_start_t *state)
+{
+    uint64_t needed = journal_table_needed (&state->table);
+    uint32_t at = 0;
+    while (at + 1 < state->files_count && state->files[at].position + state->files[at].size <= needed)
+        at++;
+    return at;
+}
+
 static bool
 s_read_log (s_round_t *self, buf_t *why)
 {
     journal_state_at_start_t *state = &self->load->state;
-    uint64_t needed = journal_table_needed (&state->table);
     bool read = true;
-    for (uint32_t at = 0; read && at < state->files_count; at++) {
-        const journal_span_t *span = &state->files[at];
-        if (at + 1 == state->files_count || span->position + span->size > needed)
-            read = s_read_file (self, span, why);
-    }
+    for (uint32_t at = s_first_needed (state); read && at < state->files_count; at++)
+        read = s_read_file (self, &state->files[at], why);
     return read;
+}
+
+//  Bytes of snapshots and log that will be read.
+static uint64_t
+s_total (const journal_load_t *self)
+{
+    const journal_state_at_start_t *state = &self->state;
+    uint64_t total = 0;
+    char name[JOURNAL_NAME];
+    for (uint32_t at = 0; at < state->table.partitions; at++) {
+        journal_part_name (name, at, state->table.places[at].snapshot);
+        total += state->table.places[at].snapshot ? folder_size (&self->folder, name) : 0;
+    }
+    for (uint32_t at = s_first_needed (state); at < state->files_count; at++)
+        total += at + 1 < state->files_count ? state->files[at].size : self->last_size;
+    return total;
 }
 
 bool
@@ -442,7 +466,7 @@ journal_load_read (journal_load_t *self, const journal_load_config_t *config, st
     s_round_t round = { .load = self,
                         .reader = { .each = s_apply },
                         .config = config,
-                        .crew = journal_crew_new (storages, actors),
+                        .crew = journal_crew_new (storages, actors, s_total (self)),
                         .actors = actors,
                         .clock = self->state.clock };
     if (!round.crew)

@@ -153,6 +153,7 @@ typedef struct {
     ap_t *ap;                             // NULL until a map in ap mode is declared, or read back
     moment_t returned;                    // storage_return
     uint64_t left;
+    double growth; // Of tables that are read back: see storage_restore_progress
     //  For the journal
     uint8_t halt;                // halt_t: why no log entries can be written
     uint64_t halted_at;          // When that began

@@ -126,14 +126,34 @@ s_restore (storage_t *self, partition_t *part, const journal_record_t *record, c
     }
 }
 
-//  A table that has grown gets its entries at once: nobody waits, and they follow one another in memory.
+//  Growing in the usual small steps moves each entry three times, a quarter of the work of reading back. So a
+//  table grows for as many entries as it will have if the rest of the folder is like what has been read.
+#define S_GROWTH_MAX 6.0
+
+void
+storage_restore_progress (storage_t *self, uint64_t done, uint64_t total)
+{
+    double growth = done && done < total ? (double) total / (double) done : 1;
+    self->cluster.growth = growth < S_GROWTH_MAX ? growth : S_GROWTH_MAX;
+}
+
 static void
-s_end_resize (storage_t *self, const partition_t *part)
+s_grow (storage_t *self, const partition_t *part)
 {
     map_t *map = self->last_map;
     store_t *store = map ? map_store (map, (uint32_t) (part - self->partitions)) : NULL;
-    while (store && index_moving (&store->index) && index_step (&store->index, UINT32_MAX))
-        ;
+    if (store)
+        index_grow_ahead (&store->index, self->cluster.growth > 1 ? self->cluster.growth : 1);
+}
+
+//  Where the rest of the folder had fewer new keys than its beginning.
+static void
+s_fit (storage_t *self, uint32_t local)
+{
+    map_t *map;
+    for (uint32_t number = 0; (map = map_numbered (self, number)); number++)
+        if (map_store (map, local))
+            index_fit (&map_store (map, local)->index);
 }
 
 bool
@@ -143,7 +163,7 @@ storage_restore (storage_t *self, const journal_record_t *record, const restore_
         return replica_ap_restore (self, record, clock->now);
     partition_t *part = &self->partitions[record->partition / self->config.actors];
     bool read = s_restore (self, part, record, clock);
-    s_end_resize (self, part);
+    s_grow (self, part);
     //  It may be void, as may what is missing before it: then the copy begins anew behind it
     part->unread = record->what != JOURNAL_BEGINS && (part->unread || !read);
     return read || self->config.member;
@@ -186,6 +206,7 @@ storage_restored (storage_t *self)
         replica_learn_end (self, part);
         if (!whole) // The process ended while it learned
             replica_drop_data (self, part);
+        s_fit (self, local);
         uint64_t sound_to = self->config.sound_to ? self->config.sound_to[part->id] : SOUND_WHOLE;
         bool holes = sound_to == SOUND_DAMAGED || sound_to == SOUND_ACCEPTED;
         part->doubtful = sound_to && !LEFT_OUT (doubts); // All of it may be missing

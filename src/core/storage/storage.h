@@ -319,6 +319,9 @@ bool
 //  Prefetches what that will read. Called some records in advance, on the same thread.
 void
     storage_restore_ahead (storage_t *self, const struct journal_record *record);
+//  Optional: so many bytes of the folder have been read, by which the final size of tables is estimated.
+void
+    storage_restore_progress (storage_t *self, uint64_t done, uint64_t total);
 //  After the last one. False: a copy is not what it was.
 bool
     storage_restored (storage_t *self);

@@ -15,6 +15,7 @@
 
 #define S_TOMB 1u
 #define S_MOVE_PER_ADD 2
+#define S_FIT_MIN 8 // Buckets; sizes of smaller tables are too coarse
 
 //  ------------------------------------------------------------------------------------------------
 //  Tables
@@ -250,14 +251,14 @@ s_count_rehash (index_t *self)
         ++*self->all_rehashes;
 }
 
-//  Starts a resize to a table that is 4/7 full with the live entries. The new table must hold them and
+//  Starts a resize to a table that is 4/7 full with `live` entries. The new table must hold them and
 //  everything that can be added before the move ends, so a large and nearly empty table shrinks in several
 //  steps.
 static bool
-s_resize (index_t *self)
+s_resize (index_t *self, uint64_t live)
 {
     index_table_t *before = index_in_table (self);
-    uint64_t live = s_wanted (self), adds = (before ? before->buckets : 0) / S_MOVE_PER_ADD + 1;
+    uint64_t adds = (before ? before->buckets : 0) / S_MOVE_PER_ADD + 1;
     uint64_t wanted = (live + 1) * 7 / (4 * INDEX_BUCKET) + 1;
     uint64_t needed = (live + adds) * 8 / (7 * INDEX_BUCKET) + 1;
     uint64_t buckets = wanted > needed ? wanted : needed;
@@ -285,7 +286,8 @@ index_add (index_t *self, uint64_t hash, entry_t *entry, unsigned code)
         uint64_t slots = table ? (uint64_t) table->buckets * INDEX_BUCKET : 0;
         //  If out of memory for a larger table, fill the present one further, but keep some slots empty: they
         //  end searches
-        if (self->filled * 16 >= slots * 13 && !s_resize (self) && self->filled * 16 >= slots * 15)
+        if (self->filled * 16 >= slots * 13 && !s_resize (self, s_wanted (self))
+            && self->filled * 16 >= slots * 15)
             return false;
     }
     index_table_t *table = index_in_table_for (self, index_position (hash));
@@ -341,7 +343,36 @@ index_expect (index_t *self, uint64_t entries)
     const index_table_t *table = index_in_table (self);
     uint64_t slots = table ? (uint64_t) table->buckets * INDEX_BUCKET : 0;
     if (!index_in_old (self) && self->expected * 16 >= slots * 13 && self->expected)
-        s_resize (self);
+        s_resize (self, s_wanted (self));
+}
+
+static void
+s_finish_resize (index_t *self)
+{
+    while (index_in_old (self) && index_step (self, UINT32_MAX))
+        ;
+}
+
+void
+index_grow_ahead (index_t *self, double growth)
+{
+    s_finish_resize (self);
+    const index_table_t *table = index_in_table (self);
+    if (!table || self->filled * 4 < (uint64_t) table->buckets * INDEX_BUCKET * 3)
+        return;
+    uint64_t entries = (uint64_t) ((double) self->live * growth);
+    if (entries * 16 >= (uint64_t) table->buckets * INDEX_BUCKET * 13 && s_resize (self, entries))
+        s_finish_resize (self);
+}
+
+void
+index_fit (index_t *self)
+{
+    s_finish_resize (self);
+    const index_table_t *table = index_in_table (self);
+    if (table && table->buckets > S_FIT_MIN && s_wanted (self) * 2 < (uint64_t) table->buckets * INDEX_BUCKET
+        && s_resize (self, s_wanted (self)))
+        s_finish_resize (self);
 }
 
 void
@@ -469,7 +500,7 @@ index_step (index_t *self, uint32_t buckets)
         index_table_t *table = index_in_table (self);
         bool sparse = table && table->buckets > 1
                       && s_wanted (self) * 4 < (uint64_t) table->buckets * INDEX_BUCKET;
-        return sparse && s_resize (self) && index_in_old (self) != NULL;
+        return sparse && s_resize (self, s_wanted (self)) && index_in_old (self) != NULL;
     }
     uint32_t sequence = atomic_load_explicit (&self->sequence, memory_order_relaxed);
     atomic_store_explicit (&self->sequence, sequence + 1, memory_order_relaxed);
