@@ -8,6 +8,7 @@ libzgrid_inner_la_SOURCES += src/actors/beacon/beacon_actor.c src/actors/beacon/
 libzgrid_inner_la_SOURCES += src/actors/http/http_actor.c src/actors/http/http_actor.h
 libzgrid_inner_la_SOURCES += src/actors/journal/journal_actor.c src/actors/journal/journal_actor.h \
     src/actors/journal/journal_crew.c src/actors/journal/journal_crew.h \
+    src/actors/journal/journal_files.c src/actors/journal/journal_files.h \
     src/actors/journal/journal_damage.c src/actors/journal/journal_damage.h \
     src/actors/journal/journal_load.c src/actors/journal/journal_load.h src/actors/journal/journal_msg.c \
     src/actors/journal/journal_msg.h src/actors/journal/journal_sound.c src/actors/journal/journal_sound.h \

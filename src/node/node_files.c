@@ -11,12 +11,13 @@
 #define S_FILES 70
 #define S_FILES_ACTOR 13 // For each storage actor
 #define S_THREADS 9      // Without storage actors: three of ZeroMQ, and the other actors
+#define S_THREADS_DISK 2 // The journal, and its thread for files
 
 bool
 node_has_means (zgrid_node_t *self)
 {
     size_t needed = S_FILES + S_FILES_ACTOR * (size_t) self->actors;
-    uint32_t threads = S_THREADS + self->actors + node_has_disk (self);
+    uint32_t threads = S_THREADS + self->actors + (node_has_disk (self) ? S_THREADS_DISK : 0);
     bool files = files_allow (needed);
     if (files && threads_allow (threads))
         return true;

@@ -4,6 +4,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <semaphore.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -22,8 +23,10 @@ static char s_path[64];
 static journal_load_t s_load;
 static journal_writer_t *s_writer;
 static buf_t s_why;
-static unsigned s_deleted; // Snapshots
-static int s_room;         // Blocks until the disk is full; negative: never
+static _Atomic unsigned s_deleted; // Snapshots
+static _Atomic bool s_syncs_wait;  // Those of snapshots, for s_go_on
+static sem_t s_go_on;
+static int s_room; // Blocks until the disk is full; negative: never
 
 //  The newest file of the log has its table, so that nothing refers to what is deleted now.
 static void
@@ -57,6 +60,15 @@ unlinkat (int folder, const char *name, int flags)
         s_deleted++;
     }
     return (int) syscall (SYS_unlinkat, folder, name, flags);
+}
+
+//  The log has fdatasync.
+int
+fsync (int file)
+{
+    if (s_syncs_wait)
+        sem_wait (&s_go_on);
+    return (int) syscall (SYS_fsync, file);
 }
 
 ssize_t
@@ -129,8 +141,8 @@ s_write (journal_what_t what, uint32_t count, size_t size)
     buf_clear (&records);
 }
 
-static journal_outcome_t
-s_cut (void)
+static void
+s_write_snapshot (void)
 {
     journal_record_t record = { .what = JOURNAL_WHOLE };
     buf_t records = BUF_INIT;
@@ -138,8 +150,60 @@ s_cut (void)
     ck_assert_int_eq (journal_writer_cut (s_writer, 0), JOURNAL_WRITTEN);
     ck_assert_int_eq (journal_writer_piece (s_writer, buf_bytes (&records)), JOURNAL_WRITTEN);
     buf_clear (&records);
+    journal_writer_cut_sync (s_writer);
+}
+
+static journal_outcome_t
+s_cut (void)
+{
+    s_write_snapshot ();
     return journal_writer_cut_done (s_writer);
 }
+
+static bool
+s_is_there (const char *name)
+{
+    return faccessat (s_load.folder.folder, name, F_OK, 0) == 0;
+}
+
+START_TEST (what_a_snapshot_replaces_stays_until_the_log_is_synced)
+{
+    s_write (JOURNAL_ENTRIES, 0, 1024);
+    ck_assert_int_eq (s_cut (), JOURNAL_WRITTEN);
+    ck_assert_int_eq (s_cut (), JOURNAL_WRITTEN);
+    ck_assert_int_eq (s_cut (), JOURNAL_WRITTEN); // It has waited for what there was to delete
+    ck_assert_uint_eq (s_deleted, 0);
+    ck_assert_int_eq (journal_writer_sync (s_writer), JOURNAL_WRITTEN);
+    journal_writer_destroy (&s_writer);
+    ck_assert_uint_eq (s_deleted, 2);
+    ck_assert (s_is_there ("part-0-3"));
+}
+END_TEST
+
+START_TEST (the_log_goes_on_while_a_snapshot_is_synced)
+{
+    sem_init (&s_go_on, 0, 0);
+    s_syncs_wait = true;
+    s_write_snapshot ();
+    s_write (JOURNAL_ENTRIES, 0, 1024);
+    ck_assert_int_eq (journal_writer_sync (s_writer), JOURNAL_WRITTEN);
+    s_syncs_wait = false;
+    sem_post (&s_go_on);
+    ck_assert_int_eq (journal_writer_cut_done (s_writer), JOURNAL_WRITTEN);
+    journal_writer_destroy (&s_writer);
+    ck_assert (s_is_there ("part-0-1"));
+}
+END_TEST
+
+START_TEST (a_snapshot_does_not_count_if_its_copy_has_gone_while_it_was_synced)
+{
+    s_write (JOURNAL_ENTRIES, 0, 1024);
+    s_write_snapshot ();
+    s_write (JOURNAL_BEGINS, JOURNAL_BEGINS_GONE, JOURNAL_BLOCK + JOURNAL_RECORD);
+    ck_assert_int_eq (journal_writer_cut_done (s_writer), JOURNAL_WRITTEN);
+    ck_assert (!s_is_there ("part-0-1"));
+}
+END_TEST
 
 START_TEST (a_copy_that_is_gone_leaves_its_snapshot_once_no_table_names_it)
 {
@@ -153,26 +217,22 @@ START_TEST (a_copy_that_is_gone_leaves_its_snapshot_once_no_table_names_it)
 }
 END_TEST
 
-//  The record that a snapshot counts may be the first that needs a new file, whose table says so already.
-START_TEST (a_snapshot_that_a_table_names_stays_on_a_full_disk)
+//  The record that a snapshot counts may be the first that needs a new file.
+START_TEST (a_snapshot_that_a_full_disk_cannot_record_leaves_the_one_before)
 {
     s_write (JOURNAL_ENTRIES, 0, 1024);
     ck_assert_int_eq (s_cut (), JOURNAL_WRITTEN);
     uint64_t rest = FILE_SIZE - JOURNAL_HEAD - journal_writer_bytes (s_writer);
     s_write (JOURNAL_ENTRIES, 0, rest - JOURNAL_BLOCK);
     s_room = 2; // The snapshot's, and the table
-    ck_assert_int_eq (s_cut (), JOURNAL_WRITTEN);
-    ck_assert_uint_eq (s_deleted, 1);
+    ck_assert_int_eq (s_cut (), JOURNAL_FULL);
     journal_writer_cut_drop (s_writer);
-    ck_assert_int_eq (faccessat (s_load.folder.folder, "part-0-2", F_OK, 0), 0);
+    s_room = -1;
+    ck_assert_int_eq (journal_writer_finish (s_writer), JOURNAL_WRITTEN);
+    journal_writer_destroy (&s_writer);
+    ck_assert (s_is_there ("part-0-1") && !s_is_there ("part-0-2"));
 }
 END_TEST
-
-static bool
-s_is_there (const char *name)
-{
-    return faccessat (s_load.folder.folder, name, F_OK, 0) == 0;
-}
 
 static void
 s_count_block (void *arg, const journal_block_t *block, bytes_t records)
@@ -190,6 +250,7 @@ START_TEST (a_file_that_nobody_needs_is_written_again)
     for (int at = 0; at < 10; at++)
         s_write (JOURNAL_ENTRIES, 0, FILE_SIZE / 8);
     ck_assert_int_eq (s_cut (), JOURNAL_WRITTEN);
+    ck_assert_int_eq (journal_writer_sync (s_writer), JOURNAL_WRITTEN);
     ck_assert (s_is_there ("spare"));
     journal_log_name (name, 0);
     ck_assert (!s_is_there (name));
@@ -269,7 +330,10 @@ test_suite (void)
     TCase *tests = tcase_create ("journal writer");
     tcase_add_checked_fixture (tests, s_setup, s_teardown);
     tcase_add_test (tests, a_copy_that_is_gone_leaves_its_snapshot_once_no_table_names_it);
-    tcase_add_test (tests, a_snapshot_that_a_table_names_stays_on_a_full_disk);
+    tcase_add_test (tests, what_a_snapshot_replaces_stays_until_the_log_is_synced);
+    tcase_add_test (tests, the_log_goes_on_while_a_snapshot_is_synced);
+    tcase_add_test (tests, a_snapshot_does_not_count_if_its_copy_has_gone_while_it_was_synced);
+    tcase_add_test (tests, a_snapshot_that_a_full_disk_cannot_record_leaves_the_one_before);
     tcase_add_test (tests, a_file_that_nobody_needs_is_written_again);
     tcase_add_test (tests, an_empty_file_at_the_end_is_made_again);
     tcase_add_test (tests, a_copy_that_is_in_doubt_for_several_starts_keeps_its_time);

@@ -22,7 +22,8 @@
 #define S_AHEAD (1u << 20) // Bytes by which a snapshot may be ahead of the log
 #define S_LOOK_MS 1000     // Free space of the disk is looked up as often, or if nothing is written:
 #define S_IDLE_MS 10000
-#define S_MARK_MS 10 // Without new entries, until the log says that all of it is on disk
+#define S_SYNCED_MS 1 // While a snapshot is being synced, it is looked after as often
+#define S_MARK_MS 10  // Without new entries, until the log says that all of it is on disk
 
 //  A storage actor.
 typedef struct {
@@ -56,6 +57,7 @@ typedef struct {
     //  The snapshot being written
     uint32_t partitions, cut_actor;
     bool cutting, begun; // It was requested; the storage actor has begun
+    bool complete;       // It is being synced
     bool wants;          // The next piece will be requested, once the log has grown as much
     uint64_t cut_bytes, cut_from;
     uint64_t cut_at;  // Not before: there was no room for one
@@ -293,7 +295,7 @@ static void
 s_drop_cut (s_journal_t *self)
 {
     journal_writer_cut_drop (self->writer);
-    self->cutting = self->begun = self->wants = false;
+    self->cutting = self->begun = self->complete = self->wants = false;
 }
 
 //  One byte for each byte of the log, so that snapshots never take more of the disk's time than writes do.
@@ -320,30 +322,51 @@ s_go_on (s_journal_t *self, uint64_t now)
 }
 
 static void
+s_fail_cut (s_journal_t *self, journal_outcome_t outcome, uint64_t now)
+{
+    int error = errno;
+    s_drop_cut (self);
+    self->cut_at = now + S_CUT_RETRY_MS;
+    errno = error;
+    if (outcome == JOURNAL_FAILED)
+        s_check (self, outcome, now);
+}
+
+static void
 s_receive_piece (s_journal_t *self, bool last, bytes_t records, uint64_t now)
 {
     if (!self->begun || self->halt == HALT_FAILED)
         return;
     self->cut_bytes += records.size;
     journal_outcome_t outcome = records.size ? journal_writer_piece (self->writer, records) : JOURNAL_WRITTEN;
-    if (outcome == JOURNAL_WRITTEN && last) {
-        if (!s_write (self, now)) { // The log behind the snapshot comes first
-            s_drop_cut (self);
-            return;
-        }
-        outcome = journal_writer_cut_done (self->writer);
-        if (outcome == JOURNAL_WRITTEN) {
-            self->cutting = self->begun = self->dirty = false;
-            self->status->snapshots++;
-        }
-    }
-    self->wants = outcome == JOURNAL_WRITTEN && !last;
-    if (outcome == JOURNAL_WRITTEN)
+    if (outcome != JOURNAL_WRITTEN) {
+        s_fail_cut (self, outcome, now);
         return;
-    s_drop_cut (self);
-    self->cut_at = now + S_CUT_RETRY_MS;
-    if (outcome == JOURNAL_FAILED)
-        s_check (self, outcome, now);
+    }
+    self->wants = !last;
+    self->complete = last;
+    if (last)
+        journal_writer_cut_sync (self->writer);
+}
+
+//  Lets a complete snapshot count, once it is on disk.
+static void
+s_finish_cut (s_journal_t *self, uint64_t now)
+{
+    if (!self->complete || !journal_writer_cut_is_due (self->writer))
+        return;
+    if (self->halt == HALT_FAILED || !s_write (self, now)) { // The log behind the snapshot comes first
+        s_drop_cut (self);
+        return;
+    }
+    journal_outcome_t outcome = journal_writer_cut_done (self->writer);
+    if (outcome != JOURNAL_WRITTEN) {
+        s_fail_cut (self, outcome, now);
+        return;
+    }
+    self->cutting = self->begun = self->complete = self->marked = false;
+    self->dirty = true;
+    self->status->snapshots++;
 }
 
 //  ------------------------------------------------------------------------------------------------
@@ -454,10 +477,13 @@ s_turn (void *arg, const moment_t *moment)
     s_journal_t *self = arg;
     uint64_t next = UINT64_MAX;
     if (!self->stuck || moment->now >= self->retry_at) {
+        s_finish_cut (self, moment->now);
         next = s_commit (self, moment->now);
         s_look_for_room (self, moment->now);
         s_go_on (self, moment->now);
     }
+    if (self->complete)
+        next = next < S_SYNCED_MS ? next : S_SYNCED_MS;
     if (self->stuck)
         next = self->retry_at > moment->now ? self->retry_at - moment->now : 1;
     uint64_t report = s_report (self, moment->now);

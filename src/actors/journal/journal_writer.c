@@ -17,6 +17,7 @@
 #define S_FILE_MAX (64u << 20) // Size of a file, unless a block is larger
 #define S_FILE_MIN (256u << 10)
 #define S_AHEAD (256u << 10)
+#define S_REPLACED_MAX 64 // Snapshots that wait for a sync to be deleted
 #define S_MINUTE_MS 60000
 #define S_SPARE "spare" // A file of the log that is no longer needed
 #define S_RESERVE "reserve"
@@ -24,8 +25,14 @@
 #define S_FREE_PART 20         // Of a full disk this part has to become free
 #define S_LAST_ROOM (1u << 20) // No snapshot begins with less: the log and the vote need it
 
+typedef struct {
+    uint64_t number;
+    uint32_t partition;
+} s_snapshot_t;
+
 struct journal_writer {
     const folder_t *folder;
+    journal_files_t *background;
     uint16_t version;
     uint64_t node, cluster;
     journal_table_t table;
@@ -46,6 +53,7 @@ struct journal_writer {
     bool spare;      // There is one, with the size of the next file
     bool short_of_room;
     buf_t table_records;
+    buf_t replaced; // s_snapshot_t: needed until the log on disk names their successors
     //  The snapshot being written
     int part; // -1: none
     uint64_t part_number, part_size;
@@ -81,6 +89,57 @@ static journal_outcome_t
 s_failed (void)
 {
     return errno == ENOSPC || errno == EDQUOT ? JOURNAL_FULL : JOURNAL_FAILED;
+}
+
+//  ------------------------------------------------------------------------------------------------
+//  Files that are no longer needed
+
+//  Keeps one to be written again.
+static void
+s_delete (journal_writer_t *self, const journal_span_t *span)
+{
+    char name[JOURNAL_NAME];
+    journal_log_name (name, span->position);
+    uint64_t size = folder_size (self->folder, name);
+    self->logs -= size;
+    if (!self->spare && size == self->file_bytes && !self->short_of_room)
+        self->spare = folder_rename (self->folder, name, S_SPARE);
+    else
+        journal_files_remove (self->background, name);
+}
+
+//  Deletes the files of the log in front of what is needed.
+static void
+s_delete_old (journal_writer_t *self)
+{
+    uint64_t needed = journal_table_needed (&self->table);
+    uint32_t gone = 0;
+    while (gone + 1 < self->files_count && self->files[gone].position + self->files[gone].size <= needed)
+        s_delete (self, &self->files[gone++]);
+    self->files_count -= gone;
+    memmove (self->files, self->files + gone, self->files_count * sizeof *self->files);
+}
+
+//  After a sync: what new snapshots have replaced.
+static void
+s_delete_replaced (journal_writer_t *self)
+{
+    s_snapshot_t snapshot;
+    char name[JOURNAL_NAME];
+    if (self->replaced.size == 0)
+        return;
+    for (size_t at = 0; at < self->replaced.size; at += sizeof snapshot) {
+        memcpy (&snapshot, self->replaced.data + at, sizeof snapshot);
+        if (snapshot.number == 0) // The partition had none
+            continue;
+        journal_part_name (name, snapshot.partition, snapshot.number);
+        self->snapshots -= folder_size (self->folder, name);
+        journal_files_remove (self->background, name);
+    }
+    buf_reset (&self->replaced);
+    s_delete_old (self);
+    if (self->short_of_room)
+        journal_files_wait (self->background);
 }
 
 //  ------------------------------------------------------------------------------------------------
@@ -151,6 +210,7 @@ journal_writer_sync (journal_writer_t *self)
     self->synced = self->end;
     self->dirty = 0;
     self->table.joins = false;
+    s_delete_replaced (self);
     return JOURNAL_WRITTEN;
 }
 
@@ -205,8 +265,10 @@ s_see_part (void *arg, const char *name)
 static void
 s_remove_void (journal_writer_t *self)
 {
-    if (self->table.voided)
-        folder_list (self->folder, "part-", s_see_part, self);
+    if (!self->table.voided)
+        return;
+    journal_files_wait (self->background); // What it deletes is not counted any more
+    folder_list (self->folder, "part-", s_see_part, self);
     self->table.voided = false;
 }
 
@@ -278,18 +340,20 @@ s_fits (const journal_writer_t *self, uint64_t size)
     return self->end + size <= span->position + span->size;
 }
 
+static journal_outcome_t
+s_make_room (journal_writer_t *self, uint64_t size)
+{
+    return s_fits (self, size) ? JOURNAL_WRITTEN : s_next_file (self, size);
+}
+
 journal_outcome_t
 journal_writer_write (journal_writer_t *self, const bytes_t *parts, size_t count)
 {
     uint64_t size = JOURNAL_BLOCK;
     for (size_t at = 0; at < count; at++)
         size += parts[at].size;
-    if (!s_fits (self, size)) {
-        journal_outcome_t outcome = s_next_file (self, size);
-        if (outcome != JOURNAL_WRITTEN)
-            return outcome;
-    }
-    return s_append (self, parts, count);
+    journal_outcome_t outcome = s_make_room (self, size);
+    return outcome == JOURNAL_WRITTEN ? s_append (self, parts, count) : outcome;
 }
 
 //  Not worth a new file.
@@ -347,6 +411,7 @@ journal_writer_free (const journal_writer_t *self)
 void
 journal_writer_release (journal_writer_t *self)
 {
+    journal_files_wait (self->background);
     folder_remove (self->folder, S_RESERVE);
     folder_remove (self->folder, S_SPARE);
     self->spare = false;
@@ -390,10 +455,17 @@ journal_writer_reserve (journal_writer_t *self)
 //  ------------------------------------------------------------------------------------------------
 //  Snapshots
 
+//  Durability 12
+static uint64_t
+s_log_most (const journal_writer_t *self)
+{
+    return self->snapshots > self->log_bytes ? self->snapshots : self->log_bytes;
+}
+
 uint32_t
 journal_writer_due (const journal_writer_t *self)
 {
-    uint64_t most = self->snapshots > self->log_bytes ? self->snapshots : self->log_bytes;
+    uint64_t most = s_log_most (self);
     if (self->part >= 0 || (self->short_of_room && journal_writer_free (self) < S_LAST_ROOM))
         return UINT32_MAX;
     if (self->short_of_room)
@@ -428,75 +500,61 @@ journal_writer_cut_drop (journal_writer_t *self)
     self->table.cut = UINT32_MAX;
     if (self->part < 0)
         return;
+    journal_files_wait (self->background); // It may have the descriptor
     close (self->part);
     self->part = -1;
     folder_remove (self->folder, self->part_name);
     self->part_name[0] = 0;
 }
 
-//  Keeps one to be written again.
-static void
-s_delete (journal_writer_t *self, const journal_span_t *span)
+void
+journal_writer_cut_sync (journal_writer_t *self)
 {
-    char name[JOURNAL_NAME];
-    journal_log_name (name, span->position);
-    uint64_t size = folder_size (self->folder, name);
-    self->logs -= size;
-    if (!self->spare && size == self->file_bytes && !self->short_of_room)
-        self->spare = folder_rename (self->folder, name, S_SPARE);
-    else
-        folder_remove (self->folder, name);
+    journal_files_sync (self->background, self->part);
 }
 
-//  Deletes the files of the log in front of what is needed.
-static void
-s_delete_old (journal_writer_t *self)
+//  A log that outruns its snapshots would fill the disk.
+bool
+journal_writer_cut_is_due (const journal_writer_t *self)
 {
-    uint64_t needed = journal_table_needed (&self->table);
-    uint32_t gone = 0;
-    while (gone + 1 < self->files_count && self->files[gone].position + self->files[gone].size <= needed)
-        s_delete (self, &self->files[gone++]);
-    self->files_count -= gone;
-    memmove (self->files, self->files + gone, self->files_count * sizeof *self->files);
+    return journal_files_is_idle (self->background) || self->short_of_room
+           || journal_table_due (&self->table, self->end, s_log_most (self) / 4 * 5) != UINT32_MAX;
 }
 
-//  Durability 10: the snapshot omits what changed meanwhile, which must be in the log, on disk, before it
-//  counts.
+//  Durability 10: the snapshot omits what changed meanwhile. That is in the log, in front of the record by
+//  which the snapshot counts, and a log is not read beyond a gap. So the record needs no sync of its own: until
+//  the next one, the snapshot before it and its log stay.
 journal_outcome_t
 journal_writer_cut_done (journal_writer_t *self)
 {
-    char name[JOURNAL_NAME];
-    uint32_t partition = self->table.cut;
-    if (fsync (self->part) != 0 || !folder_sync (self->folder))
+    if (!journal_files_wait (self->background))
         return JOURNAL_FAILED;
-    journal_outcome_t outcome = journal_writer_sync (self);
+    if (self->table.cut == UINT32_MAX) {
+        journal_writer_cut_drop (self);
+        return JOURNAL_WRITTEN;
+    }
+    s_snapshot_t before = { .partition = self->table.cut };
+    journal_place_t place = self->table.places[before.partition];
+    journal_outcome_t outcome = s_make_room (self, JOURNAL_BLOCK + JOURNAL_RECORD + sizeof place.first);
     if (outcome != JOURNAL_WRITTEN)
         return outcome;
     buf_t record = BUF_INIT;
-    journal_place_t place = self->table.places[partition];
-    uint64_t before = journal_table_cut_done (&self->table, &record);
+    before.number = journal_table_cut_done (&self->table, &record);
     bytes_t bytes = buf_bytes (&record);
-    outcome = record.failed                               ? JOURNAL_FAILED
-              : s_fits (self, JOURNAL_BLOCK + bytes.size) ? s_append (self, &bytes, 1)
-                                                          : s_next_file (self, 0); // Its table says it
+    outcome = record.failed || !buf_reserve (&self->replaced, sizeof before) ? JOURNAL_FAILED
+                                                                             : s_append (self, &bytes, 1);
     buf_clear (&record);
-    if (outcome == JOURNAL_FULL) // It does not count, and may be dropped
-        self->table.places[partition] = place;
-    if (outcome == JOURNAL_WRITTEN)
-        outcome = journal_writer_sync (self);
-    if (outcome != JOURNAL_WRITTEN)
+    if (outcome != JOURNAL_WRITTEN) { // It does not count, and may be dropped
+        self->table.places[before.partition] = place;
         return outcome;
+    }
     close (self->part);
     self->part = -1;
     self->part_name[0] = 0;
     self->snapshots += self->part_size;
-    if (before) {
-        journal_part_name (name, partition, before);
-        self->snapshots -= folder_size (self->folder, name);
-        folder_remove (self->folder, name);
-    }
-    s_delete_old (self);
-    return JOURNAL_WRITTEN;
+    buf_add (&self->replaced, &before, sizeof before);
+    bool urgent = self->short_of_room || self->replaced.size >= S_REPLACED_MAX * sizeof before;
+    return urgent ? journal_writer_sync (self) : JOURNAL_WRITTEN;
 }
 
 bool
@@ -581,7 +639,10 @@ journal_writer_new (journal_state_at_start_t *start, uint64_t log_bytes, bool of
         journal_log_name (name, self->files[at].position);
         self->logs += folder_size (self->folder, name);
     }
-    if (!s_begin_log (self)) {
+    self->background = journal_files_new (self->folder);
+    if (!self->background)
+        errno = ENOMEM;
+    if (!self->background || !s_begin_log (self)) {
         folder_fail (self->folder, "write to", NULL, why);
         journal_writer_destroy (&self);
     }
@@ -595,11 +656,13 @@ journal_writer_destroy (journal_writer_t **self_p)
     if (!self)
         return;
     journal_writer_cut_drop (self);
+    journal_files_destroy (&self->background);
     if (self->file >= 0)
         close (self->file);
     journal_table_end (&self->table);
     mem_free (self->files);
     buf_clear (&self->table_records);
+    buf_clear (&self->replaced);
     mem_free (self->zeros);
     mem_free (self);
     *self_p = NULL;

@@ -4,11 +4,10 @@
 #ifndef JOURNAL_WRITER_H_INCLUDED
 #define JOURNAL_WRITER_H_INCLUDED
 
-#include "host/folder.h"
 #include "journal/journal_table.h"
+#include "journal_files.h"
 
 #define JOURNAL_PARTS 64 // Most parts of a block
-#define JOURNAL_NAME 40  // Room for the name of a file
 #define JOURNAL_SHIFT 40 // A block of a snapshot has the position number << 40 | offset
 #define JOURNAL_FILES_MAX 65536
 #define JOURNAL_PAGE 4096 // What is reserved for a file is a multiple of this
@@ -118,7 +117,14 @@ journal_outcome_t
     journal_writer_cut (journal_writer_t *self, uint32_t partition);
 journal_outcome_t
     journal_writer_piece (journal_writer_t *self, bytes_t records);
-//  It is complete: it counts from now on, and what is no longer needed is deleted.
+//  It is complete, and is synced while the log goes on.
+void
+    journal_writer_cut_sync (journal_writer_t *self);
+//  True if journal_writer_cut_done is to be called now: it will not wait, or the log has to wait with it.
+bool
+    journal_writer_cut_is_due (const journal_writer_t *self);
+//  Waits until it is on disk. Then it counts, unless the log has made it void meanwhile. What it replaces is
+//  deleted after the next sync.
 journal_outcome_t
     journal_writer_cut_done (journal_writer_t *self);
 void

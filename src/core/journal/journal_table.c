@@ -33,6 +33,8 @@ s_note (journal_table_t *self, uint64_t position, const journal_record_t *record
     } else if (record->what == JOURNAL_BEGINS) {
         bool gone = record->count == JOURNAL_BEGINS_GONE;
         self->voided = self->voided || place->snapshot;
+        if (self->cut == record->partition)
+            self->cut = UINT32_MAX;
         *place = (journal_place_t) { 0, gone ? JOURNAL_NONE : position, position };
     } else {
         self->joins = self->joins

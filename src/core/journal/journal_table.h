@@ -25,7 +25,7 @@ typedef struct {
     bool voided;       // A snapshot that counted does so no more: its file can be deleted
     bool joins; // Durability 7: a learner's copy is complete, and counts once that is on disk
     //  The snapshot being written
-    uint32_t cut;       // Its partition; UINT32_MAX: none is
+    uint32_t cut;       // Its partition; UINT32_MAX: none is, or its copy has begun anew
     uint64_t cut_first; // As `first`, once it counts
     uint64_t numbers;   // The largest number of a snapshot so far
 } journal_table_t;
