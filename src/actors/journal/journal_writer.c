@@ -522,8 +522,8 @@ journal_writer_cut_is_due (const journal_writer_t *self)
 }
 
 //  Durability 10: the snapshot omits what changed meanwhile. That is in the log, in front of the record by
-//  which the snapshot counts, and a log is not read beyond a gap. So the record needs no sync of its own: until
-//  the next one, the snapshot before it and its log stay.
+//  which the snapshot counts, and a log is not read beyond a gap. So the record needs no sync of its own:
+//  until the next one, the snapshot before it and its log stay.
 journal_outcome_t
 journal_writer_cut_done (journal_writer_t *self)
 {

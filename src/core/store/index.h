@@ -94,8 +94,8 @@ bool
 void
     index_expect (index_t *self, uint64_t entries);
 
-//  For loading in bulk, while nobody waits. Completes a resize; and if the table is nearly full, makes room at
-//  once for `growth` (at least 1) times its entries.
+//  For loading in bulk, while nobody waits. Completes a resize; and if the table is nearly full, makes room
+//  at once for `growth` (at least 1) times its entries.
 void
     index_grow_ahead (index_t *self, double growth);
 //  After that: shrinks a table that is less than half full.
