@@ -288,7 +288,10 @@ copies_ask (copies_t *self, int index, const copies_ask_t *ask)
         bool held = storage_hold (self->storage[index], &batch, 7, &route, 1, &out, self->now);
         assert (held);
     }
-    storage_flush (self->storage[index], self->now);
+    if (self->gathers)
+        storage_flush_soon (self->storage[index], self->now);
+    else
+        storage_flush (self->storage[index], self->now);
     buf_clear (&body);
     buf_clear (&out);
     buf_clear (&attached);

@@ -57,6 +57,7 @@ typedef struct copies {
     migration_info_t move;             // The last that it told
     buf_t journal[COPIES_MAX];         // What storages with config.durable have given to the disk
     uint64_t batch[COPIES_MAX];        // Its last batch
+    bool gathers;                      // Requests end with storage_flush_soon
     uint64_t settle_delay;             // Milliseconds that pass between lookup and settling
 } copies_t;
 

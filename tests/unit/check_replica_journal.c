@@ -198,6 +198,78 @@ s_start_again (copies_t *again, const s_cut_t *cut, bytes_t log)
     s_start_with (again, cut, log, &config);
 }
 
+//  The entries in each record that the journal has got, as the digits of a number.
+static uint64_t
+s_counts (void)
+{
+    bytes_t records = buf_bytes (&s_live.journal[0]);
+    journal_record_t record;
+    uint64_t counts = 0;
+    while (journal_record_next (&record, &records))
+        counts = counts * 10 + record.count;
+    return counts;
+}
+
+static void
+s_begin_gathering (durable_t durable)
+{
+    s_open (&s_live, durable);
+    s_live.gathers = true;
+    buf_reset (&s_live.journal[0]);
+    s_put (&s_live, 1, "a", "1");
+    s_put (&s_live, 2, "b", "2");
+}
+
+START_TEST (entries_that_nobody_waits_for_are_gathered_for_a_moment)
+{
+    static char large[40000];
+    memset (large, 'x', sizeof large - 1);
+    s_begin_gathering (DURABLE_ALWAYS);
+    ck_assert_uint_eq (s_counts (), 11);
+    copies_close (&s_live);
+
+    s_begin_gathering (DURABLE_LATER);
+    ck_assert_uint_eq (storage_flush_soon (s_live.storage[0], s_live.now + 1), s_live.now + 2);
+    ck_assert_uint_eq (s_counts (), 0);
+    ck_assert_uint_eq (storage_flush_soon (s_live.storage[0], s_live.now + 2), UINT64_MAX);
+    ck_assert_uint_eq (s_counts (), 2);
+    s_put (&s_live, 3, "c", large);
+    ck_assert_uint_eq (s_counts (), 21);
+    copies_close (&s_live);
+}
+END_TEST
+
+START_TEST (gathered_entries_are_written_before_a_snapshot_that_omits_them_ends)
+{
+    buf_t records = BUF_INIT;
+    s_begin_gathering (DURABLE_LATER);
+    storage_flush (s_live.storage[0], s_live.now);
+    ck_assert (storage_cut (s_live.storage[0], 0));
+    s_put (&s_live, 3, "a", "3");
+    while (storage_cut_next (s_live.storage[0], &records, s_live.now))
+        ;
+    ck_assert_uint_eq (s_counts (), 21);
+    buf_clear (&records);
+    copies_close (&s_live);
+}
+END_TEST
+
+START_TEST (gathered_entries_are_no_events_for_who_subscribes_later)
+{
+    change_feed_t *feed = change_feed_new (1u << 16);
+    change_feed_change_t change;
+    s_begin_gathering (DURABLE_LATER);
+    storage_feed (s_live.storage[0], feed);
+    storage_feed_all (s_live.storage[0], true);
+    storage_flush (s_live.storage[0], s_live.now);
+    ck_assert (!change_feed_next (feed, &change));
+    s_put (&s_live, 3, "c", "3");
+    ck_assert (change_feed_next (feed, &change));
+    copies_close (&s_live);
+    change_feed_destroy (&feed);
+}
+END_TEST
+
 START_TEST (what_is_read_back_is_what_was_there)
 {
     dice_t dice = { .seed = dice_seed (5) };
@@ -473,6 +545,9 @@ test_suite (void)
     tcase_add_test (tests, a_reply_waits_until_its_write_is_on_disk);
     tcase_add_test (tests, nobody_waits_for_a_disk_that_follows_later);
     tcase_add_test (tests, a_disk_that_cannot_write_refuses_changes_and_serves_reads);
+    tcase_add_test (tests, entries_that_nobody_waits_for_are_gathered_for_a_moment);
+    tcase_add_test (tests, gathered_entries_are_written_before_a_snapshot_that_omits_them_ends);
+    tcase_add_test (tests, gathered_entries_are_no_events_for_who_subscribes_later);
     tcase_add_test (tests, what_is_read_back_is_what_was_there);
     tcase_add_test (tests, a_retry_after_a_restart_is_not_done_twice);
     tcase_add_test (tests, times_to_live_go_on);

@@ -735,10 +735,10 @@ const actor_spec_t storage_actor_disk_spec = {
 static uint64_t
 s_flush_lent (storage_actor_t *self)
 {
-    storage_flush (self->storage, self->now);
+    uint64_t flush_at = storage_flush_soon (self->storage, self->now);
     if (cluster_link_is_opening (self->cluster_link))
         return self->now;
-    uint64_t due = self->journal ? journal_link_due (self->journal) : UINT64_MAX;
+    uint64_t due = self->journal ? sooner (flush_at, journal_link_due (self->journal)) : UINT64_MAX;
     return sooner (sooner (due, self->tick_at), storage_replicates_at (self->storage));
 }
 
@@ -957,7 +957,8 @@ storage_actor_turn_cluster (storage_actor_t *self, uint64_t now)
         self->ask_view_at = now + S_AGAIN_MS;
     }
     uint64_t next = storage_replicate (self->storage, now);
-    storage_flush (self->storage, now);
+    uint64_t flush_at = storage_flush_soon (self->storage, now);
+    next = sooner (next, flush_at == UINT64_MAX ? flush_at : flush_at - now);
     next = sooner (next, cluster_link_turn (self->cluster_link, now));
     next = sooner (next, cluster_link_report_moves (self->cluster_link, self->storage, now));
     next = sooner (next,

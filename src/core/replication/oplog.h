@@ -6,6 +6,8 @@
 
 #include "base/buf.h"
 
+#define OPLOG_AHEAD 256 // Bytes: an entry with a small value
+
 typedef struct {
     buf_t bytes; // Consecutive entries from `head` on
     size_t head;
@@ -33,6 +35,17 @@ static inline size_t
 oplog_size (const oplog_t *self)
 {
     return self->bytes.size - self->head;
+}
+
+//  Prefetches the memory of the next entry: with many logs it is not in the cache.
+static inline void
+oplog_prefetch (const oplog_t *self)
+{
+    if (!self->ends || !self->bytes.data)
+        return;
+    __builtin_prefetch (&self->ends[(self->first + self->count) & (self->room - 1)], 1);
+    for (size_t at = self->bytes.size; at < self->bytes.size + OPLOG_AHEAD && at < self->bytes.room; at += 64)
+        __builtin_prefetch (self->bytes.data + at, 1);
 }
 
 //  Starts an entry of at most `room` bytes. False: out of memory. Appending to oplog_bytes within `room` then

@@ -30,6 +30,8 @@
 #define REPLICA_AHEAD 60000    // Milliseconds for which a returned member keeps copies that others do without
 #define REPLICA_IDLE 1000      // Milliseconds between messages to an idle copy
 #define REPLICA_LATE 20        // Milliseconds until a reply is sent without its uncommitted records
+#define REPLICA_GATHER_MS 2 // Entries wait so long for the journal, if no reply waits for them,
+#define REPLICA_GATHER_BYTES 32768 // or until a partition has so many
 #define REPLICA_FULL_DISK 2000 // Milliseconds until a primary whose disk is full gives its role away
 #define REPLICA_SLOW_DISK 10000 // Milliseconds that a copy which answers may need for its disk
 #define REPLICA_PAUSED 30000 // Milliseconds without a chunk until a learner gives up if its disk needs room
@@ -156,6 +158,8 @@ typedef struct {
     double growth; // Of tables that are read back: see storage_restore_progress
     //  For the journal
     uint8_t halt;                // halt_t: why no log entries can be written
+    uint64_t gather_until;       // See storage_flush_soon; 0: nothing is being gathered
+    bool gathered_much;          // A partition's log has REPLICA_GATHER_BYTES
     uint64_t halted_at;          // When that began
     uint64_t batch, synced;      // The last one given to it, and the last one on disk
     buf_t unsynced;              // Entries in earlier ones that are not known to be on disk

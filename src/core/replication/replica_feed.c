@@ -62,6 +62,12 @@ replica_feed_view (storage_t *self)
     bool wanted = self->feed_all;
     for (uint32_t at = 0; view && at < view->maps_count; at++)
         wanted = wanted || view->maps[at].events;
+    //  Changes that are being gathered for the journal came before that
+    for (uint32_t at = 0; !self->feeding && self->cluster.gather_until && at < self->cluster.dirty_count;
+         at++) {
+        partition_t *part = &self->partitions[self->cluster.dirty[at]];
+        part->reported = part->sequence;
+    }
     self->feeding = self->feed && wanted;
 }
 

@@ -402,6 +402,8 @@ storage_cut_next (storage_t *self, buf_t *out, uint64_t now)
     if (reader->stage == SNAPSHOT_READER_AT_END) {
         if (!s_counts (self, part))
             return true;
+        if (cluster->gather_until) // The log has first what the snapshot omits
+            replica_write (self, cluster->dirty, cluster->dirty_count);
         journal_record_t whole = { .partition = (uint16_t) part->id,
                                    .what = JOURNAL_WHOLE,
                                    .number = reader->base,

@@ -222,6 +222,8 @@ storage_flush (storage_t *self, uint64_t now)
         return;
     uint32_t count = cluster->dirty_count;
     cluster->dirty_count = 0;
+    cluster->gather_until = 0;
+    cluster->gathered_much = false;
     if (count && cluster->replicate_at > now + self->config.resend)
         cluster->replicate_at = now + self->config.resend; // What is sent now may have to be resent
     for (uint32_t at = 0; at < count; at++)
@@ -249,6 +251,21 @@ storage_flush (storage_t *self, uint64_t now)
             cluster->port.send (cluster->port.arg, outbox->node, outbox->actor, buf_bytes (&outbox->body));
         buf_reset (&outbox->body);
     }
+}
+
+uint64_t
+storage_flush_soon (storage_t *self, uint64_t now)
+{
+    replication_t *cluster = &self->cluster;
+    if (cluster->dirty_count && cluster->flushes && !cluster->waits && !self->feeding
+        && !cluster->gathered_much) {
+        if (cluster->gather_until == 0)
+            cluster->gather_until = now + REPLICA_GATHER_MS;
+        if (now < cluster->gather_until)
+            return cluster->gather_until;
+    }
+    storage_flush (self, now);
+    return UINT64_MAX;
 }
 
 uint64_t

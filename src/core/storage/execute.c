@@ -72,6 +72,18 @@ s_prepare (storage_t *self, s_item_t *item)
         index_prefetch_bucket (&item->store->index, item->hash, &item->hint);
 }
 
+//  The second step, when the buckets have arrived: entries, and the logs of writes.
+static inline void
+s_prefetch (const storage_t *self, s_item_t *items, unsigned count)
+{
+    for (unsigned at = 0; at < count; at++)
+        if (items[at].store)
+            index_prefetch_entry (&items[at].store->index, items[at].hash, &items[at].hint);
+    for (unsigned at = 0; count > 1 && self->cluster.flushes && at < count; at++)
+        if (items[at].store && op_info (items[at].request.op)->writes)
+            oplog_prefetch (&self->partitions[items[at].store->partition].log);
+}
+
 static bool
 s_is_read (bytes_t word)
 {
@@ -429,9 +441,7 @@ storage_batch (storage_t *self, request_batch_t *batch, buf_t *out, size_t reply
                 break;
             s_prepare (self, &items[count++]);
         }
-        for (unsigned at = 0; at < count; at++)
-            if (items[at].store)
-                index_prefetch_entry (&items[at].store->index, items[at].hash, &items[at].hint);
+        s_prefetch (self, items, count);
         unsigned executed = s_execute_group (self, batch, items, count, out, reply_max);
         if (executed < count) { // Large values: the rest of the group follows in the next call
             batch->reader.at = starts[executed];

@@ -417,6 +417,7 @@ s_close (call_t *call)
     partition_t *part = call->partition;
     log_entry_end (oplog_bytes (&part->log), call->entry_at);
     oplog_close (&part->log);
+    call->storage->cluster.gathered_much |= oplog_size (&part->log) >= REPLICA_GATHER_BYTES;
     replica_touch (call->storage, part);
     call->open = false;
 }

@@ -254,6 +254,11 @@ size_t
 void
     storage_flush (storage_t *self, uint64_t now);
 
+//  The same, but entries that nobody waits for are gathered for a moment: the journal then gets one record
+//  for several of a partition. Returns the time of the next call; UINT64_MAX: nothing is left.
+uint64_t
+    storage_flush_soon (storage_t *self, uint64_t now);
+
 //  Resends, sends requests to the coordinator, and drops what has waited too long. Returns the milliseconds
 //  until the next call; UINT64_MAX: after the next event.
 uint64_t
