@@ -38,6 +38,7 @@ typedef struct {
     uint64_t moment;          // Of the file that is read
     bool ap;                  // It has maps in ap mode
     bytes_t map;              // Of the entries that are read
+    buf_t locks;              // Of the files so far, each behind its size
     zgrid_future_t *flights[WINDOW];
     size_t sizes[WINDOW], flying; // Their bytes
     unsigned next;                // The oldest
@@ -225,16 +226,30 @@ s_send_lock (void *arg, lock_t *lock)
 }
 
 static bool
-s_send_locks (restore_t *self, bytes_t encoded)
+s_keep_locks (restore_t *self, bytes_t encoded)
+{
+    uint64_t size = encoded.size;
+    buf_add (&self->locks, &size, sizeof size);
+    buf_add (&self->locks, encoded.data, encoded.size);
+    return !self->locks.failed || s_fail (self, ZGRID_NOMEM, NULL);
+}
+
+//  After all entries: a lease runs from then on, and its holder cannot extend it while clients are kept out.
+static bool
+s_send_locks (restore_t *self)
 {
     static const uint8_t seed[HASH_SEED_SIZE];
     hash_secret_t secret;
     hash_secret (&secret, seed);
     locks_t locks = { .secret = &secret };
-    if (locks_decode (&locks, encoded, CLOCK) == LOCKS_DECODED)
-        locks_visit (&locks, s_send_lock, self);
-    else
-        s_fail (self, ZGRID_WRONGTYPE, "the backup's locks cannot be read");
+    for (size_t at = 0; at < self->locks.size && !self->failed;) {
+        bytes_t encoded = bytes_of (self->locks.data + at + sizeof (uint64_t), bytes_load8 (self->locks.data + at));
+        at += sizeof (uint64_t) + encoded.size;
+        if (locks_decode (&locks, encoded, CLOCK) == LOCKS_DECODED)
+            locks_visit (&locks, s_send_lock, self);
+        else
+            s_fail (self, ZGRID_WRONGTYPE, "the backup's locks cannot be read");
+    }
     locks_clear (&locks);
     return !self->failed;
 }
@@ -249,7 +264,7 @@ s_restore_record (void *arg, const archive_part_t *part, archive_what_t what, by
     self->moment = part->moment;
     self->ap = part->row.partition == ARCHIVE_AP;
     progress_show (&self->progress, self->entries, self->bytes + part->row.size);
-    return what == ARCHIVE_LOCKS ? s_send_locks (self, bytes) : s_add_entries (self, bytes);
+    return what == ARCHIVE_LOCKS ? s_keep_locks (self, bytes) : s_add_entries (self, bytes);
 }
 
 static bool
@@ -266,6 +281,7 @@ s_load (restore_t *self)
                && s_send_batches (self);
         self->bytes += row.size;
     }
+    good = good && s_land_most (self, 0) && s_send_locks (self);
     good = s_land_most (self, 0) && good;
     progress_end (&self->progress);
     return good;
@@ -390,6 +406,7 @@ s_clear (restore_t *self)
         buf_clear (&self->batches[partition].chunk);
     free (self->batches);
     free (self->keys);
+    buf_clear (&self->locks);
     archive_manifest_clear (&self->manifest);
 }
 

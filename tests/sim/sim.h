@@ -449,6 +449,26 @@ bool
 void
     ap_side_check (sim_t *sim);
 
+#define SIM_AP_MAP "anywhere"
+#define SIM_AP_KEYS 6
+
+//  An entry of that map in a backup.
+typedef struct {
+    char key[16], value[24];
+    uint64_t version; // 0: there is none
+    uint32_t process; // That has acknowledged its restoring; SIM_NOBODY: not known
+} saved_ap_t;
+
+//  Reads the entries, as `zgrid backup` does.
+void
+    ap_side_save (sim_t *sim, saved_ap_t saved[SIM_AP_KEYS]);
+//  Orders the map's mode. True: the newest view has it.
+bool
+    ap_side_declare (sim_t *sim);
+//  Every copy has these entries with greater versions, and no others.
+void
+    ap_side_check_restored (sim_t *sim, const saved_ap_t saved[SIM_AP_KEYS]);
+
 //  ------------------------------------------------------------------------------------------------
 //  Locks (sim_lock.c, sim_lock_check.c), if the plan has them
 
@@ -468,6 +488,24 @@ bool
 //  Then: what was told can be explained.
 void
     lock_side_check (sim_t *sim);
+
+#define SIM_LOCK_MAP "locks"
+
+//  A lock in a backup.
+typedef struct {
+    char key[16];
+    uint64_t token, left; // 0: it is not held
+    uint64_t fence;       // The smallest token that a write may carry
+} saved_lock_t;
+
+//  Its restoring is requested, perhaps not for the first time; and it is acknowledged.
+void
+    lock_side_restoring (sim_t *sim, const saved_lock_t *saved);
+void
+    lock_side_restored (sim_t *sim, const saved_lock_t *saved);
+//  Lockers begin. Those who hold a restored lock go on with it.
+void
+    lock_side_begin (sim_t *sim);
 
 //  ------------------------------------------------------------------------------------------------
 //  Transactions over several partitions (sim_commit.c), if the plan has them
@@ -493,16 +531,18 @@ typedef struct backup_side backup_side_t;
 //  Makes backups; or restores the one that sim->backup has already, and starts the clients then.
 void
     backup_side_start (sim_t *sim);
+bool
+    backup_side_restores (const sim_t *sim);
 void
     backup_side_destroy (backup_side_t **self_p);
 event_fn backup_side_on_reply;
 //  An entry of the log is committed, for the first time.
 void
-    backup_side_committed (sim_t *sim, uint32_t partition, bytes_t entry);
+    backup_side_committed (sim_t *sim, uint32_t partition, uint64_t seq, bytes_t entry);
 //  Each partition is saved, or restored. why: what is missing.
 bool
     backup_side_settled (sim_t *sim, char *why, size_t size);
-//  Then: a restored cluster has what the backup has.
+//  Then: saves the map in ap mode; or checks that a restored cluster has what the backup has.
 void
     backup_side_check (sim_t *sim);
 
@@ -607,7 +647,7 @@ const view_t *
     TOTAL (syncs) TOTAL (snapshots) TOTAL (torn) TOTAL (restarts) TOTAL (blackouts) TOTAL (full_disks) \
     TOTAL (recovered) TOTAL (cut_off) TOTAL (ranges_equal) TOTAL (ranges_replaced) \
     TOTAL (lost_disks) TOTAL (damages) TOTAL (moved_disks) TOTAL (outdated_disks) TOTAL (accepted_losses) \
-    TOTAL (saved_partitions) TOTAL (restored_entries) \
+    TOTAL (saved_partitions) TOTAL (restored_entries) TOTAL (restored_locks) TOTAL (restored_ap) \
     TOTAL (deltas_sent) TOTAL (deltas_applied) TOTAL (asked_for_whole) TOTAL (delta_bytes_saved)
 
 typedef struct {
@@ -669,6 +709,7 @@ struct sim {
     plan_t plan;
     chance_t chance;
     uint64_t now;
+    uint64_t wall; // Milliseconds that wall clocks are ahead: an earlier cluster has lived that long
     uint64_t serial;
     uint64_t sessions; // Given so far
     struct heap_item {

@@ -164,7 +164,7 @@ moment_t
 actor_moment (const actor_t *self)
 {
     return (moment_t) { .now = process_local (self->process),
-                        .wall = S_WALL + self->process->sim->now / 1000 };
+                        .wall = S_WALL + self->process->sim->wall + self->process->sim->now / 1000 };
 }
 
 static void

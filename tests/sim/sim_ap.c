@@ -11,8 +11,6 @@
 #include "wire/slot.h"
 #include "wire/status.h"
 
-#define S_MAP "anywhere"
-#define S_KEYS 6
 #define S_HOPS_MAX 3
 #define S_REPLY_MAX 65536
 
@@ -57,7 +55,7 @@ s_request (const s_op_t *op, uint64_t id, buf_t *body)
     bytes_t name = s_key (op->key, key);
     value_t value = value_bytes (bytes_str (text));
     wire_begin (body);
-    wire_request (body, id, op->op, bytes_str (S_MAP), &name, op->op == OP_PUT ? &value : NULL, &options);
+    wire_request (body, id, op->op, bytes_str (SIM_AP_MAP), &name, op->op == OP_PUT ? &value : NULL, &options);
 }
 
 //  The id that a value names. 0: none.
@@ -111,7 +109,7 @@ s_issue (sim_t *sim)
     static const op_t s_ops[] = { OP_PUT, OP_PUT, OP_PUT, OP_GET, OP_GET, OP_DEL };
     ap_side_t *self = sim->ap;
     s_op_t op = { .op = s_ops[chance_below (&self->chance, 6)],
-                  .key = chance_below (&self->chance, S_KEYS),
+                  .key = chance_below (&self->chance, SIM_AP_KEYS),
                   .process = SIM_NOBODY };
     uint32_t partition = s_partition (sim, op.key);
     const process_t *process = s_choose (sim, partition);
@@ -131,7 +129,7 @@ s_issue (sim_t *sim)
 static bool
 s_is_declared (const view_t *view)
 {
-    return view && view_map (view, bytes_str (S_MAP))->mode == MAP_AP;
+    return view && view_map (view, bytes_str (SIM_AP_MAP))->mode == MAP_AP;
 }
 
 //  Where the mode is not known the map would be one in cp mode. Who starts later learns it at once.
@@ -151,7 +149,7 @@ static void
 s_declare (sim_t *sim)
 {
     process_t *via = process_at (sim, chance_below (&sim->ap->chance, sim->plan.slots));
-    bytes_t words[] = { bytes_str ("map"), bytes_str (S_MAP), bytes_str ("mode"), bytes_str ("ap") };
+    bytes_t words[] = { bytes_str ("map"), bytes_str (SIM_AP_MAP), bytes_str ("mode"), bytes_str ("ap") };
     if (via && process_is_up (via) && !s_is_declared (check_newest (sim)))
         process_admin (via, words, 4);
 }
@@ -180,7 +178,8 @@ ap_side_start (sim_t *sim)
     sim->ap = calloc (1, sizeof *sim->ap);
     assert (sim->ap);
     sim->ap->chance.state = sim->seed * 0xd1342543de82ef95 + sim->plan.copies;
-    sim_at (sim, 300000, event_new (s_on_step, bytes_of (NULL, 0)));
+    if (!backup_side_restores (sim)) // Else the entries stay as they are, to be compared
+        sim_at (sim, 300000, event_new (s_on_step, bytes_of (NULL, 0)));
 }
 
 void
@@ -402,7 +401,7 @@ void
 ap_side_check (sim_t *sim)
 {
     buf_t out = BUF_INIT;
-    for (uint32_t key = 0; sim->ap && sim->ap->served && key < S_KEYS; key++) {
+    for (uint32_t key = 0; sim->ap && sim->ap->served && key < SIM_AP_KEYS; key++) {
         const part_t *part = &check_newest (sim)->parts[s_partition (sim, key)];
         for (unsigned rep = 0; rep < part->reps_count; rep++) {
             const process_t *process = process_of (sim, part->reps[rep]);
@@ -412,6 +411,62 @@ ap_side_check (sim_t *sim)
             else
                 sim_fail (sim, "ap: a copy of ap%" PRIu32 " does not answer", key);
         }
+    }
+    buf_clear (&out);
+}
+
+//  ------------------------------------------------------------------------------------------------
+//  Backups
+
+void
+ap_side_save (sim_t *sim, saved_ap_t saved[SIM_AP_KEYS])
+{
+    buf_t out = BUF_INIT;
+    for (uint32_t key = 0; sim->ap && sim->ap->served && key < SIM_AP_KEYS; key++) {
+        const process_t *process = process_of (sim, check_newest (sim)->parts[s_partition (sim, key)].primary);
+        reply_t reply;
+        if (!s_read (process, key, &out, &reply) || reply.status != ZGRID_OK)
+            continue;
+        saved[key] = (saved_ap_t) { .version = reply.version, .process = SIM_NOBODY };
+        s_key (key, saved[key].key);
+        snprintf (saved[key].value, sizeof saved[key].value, "%" PRIu64, s_id (reply.value));
+    }
+    buf_clear (&out);
+}
+
+bool
+ap_side_declare (sim_t *sim)
+{
+    s_declare (sim);
+    return s_is_declared (check_newest (sim));
+}
+
+static void
+s_judge_restored (sim_t *sim, uint32_t key, const saved_ap_t *saved, const reply_t *reply)
+{
+    if (reply->status != ZGRID_OK) {
+        if (saved->version && saved->process != SIM_NOBODY && s_kept (sim, saved->process))
+            sim_fail (sim, "restore: ap%" PRIu32 " is missing", key);
+    } else if (!saved->version || !bytes_equal (reply->value.bytes, bytes_str (saved->value)))
+        sim_fail (sim, "restore: ap%" PRIu32 " is not as in the backup", key);
+    else if (reply->version <= saved->version)
+        sim_fail (sim, "restore: the version of ap%" PRIu32 " has not grown", key);
+    else
+        sim->totals.restored_ap++;
+}
+
+void
+ap_side_check_restored (sim_t *sim, const saved_ap_t saved[SIM_AP_KEYS])
+{
+    buf_t out = BUF_INIT;
+    for (uint32_t key = 0; sim->ap && key < SIM_AP_KEYS; key++) {
+        const part_t *part = &check_newest (sim)->parts[s_partition (sim, key)];
+        reply_t reply;
+        for (unsigned rep = 0; rep < part->reps_count; rep++)
+            if (s_read (process_of (sim, part->reps[rep]), key, &out, &reply))
+                s_judge_restored (sim, key, &saved[key], &reply);
+            else
+                sim_fail (sim, "restore: a copy of ap%" PRIu32 " does not answer", key);
     }
     buf_clear (&out);
 }

@@ -1,6 +1,7 @@
 //  sim_backup: reads partitions as `zgrid backup` does, again and again among writes and faults.
 //  Each must be what its committed log gives up to one entry. Then another cluster gets the last of them as
-//  from `zgrid restore`, among faults again, and must have them entry by entry.
+//  from `zgrid restore`, among faults again, and must have them entry by entry. The locks and the map in
+//  ap mode are judged by their own sides.
 //  SPDX-License-Identifier: MPL-2.0
 #include <assert.h>
 #include <inttypes.h>
@@ -9,6 +10,7 @@
 
 #include "archive/archive_file.h"
 #include "journal/journal_block.h"
+#include "lock/lock.h"
 #include "replication/archive.h"
 #include "replication/log_entry.h"
 #include "replication/snapshot_chunk.h"
@@ -20,6 +22,7 @@
 #define S_ORDER_PATIENCE (2 * SIM_SECOND)
 #define S_PREFIX "restored " // Of restored maps: the clients of the second cluster know nothing of them
 #define S_NAME 48
+#define S_LOCKS_MAX 8
 
 typedef struct {
     char map[S_NAME], key[S_NAME];
@@ -32,11 +35,18 @@ typedef struct {
     archive_part_t file;
     s_item_t *items;
     uint32_t count;
+    saved_lock_t locks[S_LOCKS_MAX];
+    uint32_t locks_count;
 } s_image_t;
 
 struct backup_side {
-    buf_t logs[SIM_PARTITIONS_MAX]; // What is committed
-    uint32_t committed[SIM_PARTITIONS_MAX];
+    buf_t logs[SIM_PARTITIONS_MAX]; // What is committed: entries, each behind its number
+    uint64_t committed[SIM_PARTITIONS_MAX];
+    saved_ap_t ap[SIM_AP_KEYS];
+    saved_lock_t locks[S_LOCKS_MAX]; // Of all partitions, while they are restored
+    uint32_t locks_count;
+    uint32_t step;    // Of restoring: the partitions, then the keys in ap mode, then the locks
+    uint64_t sent_at; // The last request
     s_image_t saved[SIM_PARTITIONS_MAX], reading;
     uint32_t partitions; // Of the first cluster
     uint32_t partition;  // That is read, or restored
@@ -81,6 +91,42 @@ s_add_items (s_image_t *self, bytes_t chunk)
     }
 }
 
+static void
+s_add_lock (void *arg, lock_t *lock)
+{
+    s_image_t *self = arg;
+    if (!lock->token && !lock->fence) // Queues are not restored
+        return;
+    saved_lock_t *saved = &self->locks[self->locks_count++];
+    assert (self->locks_count <= S_LOCKS_MAX && lock->key_size < sizeof saved->key);
+    *saved = (saved_lock_t) { .token = lock->token, .fence = lock->fence };
+    saved->left = lock->token && lock->lease.at ? lock->lease.at : 1;
+    memcpy (saved->key, lock_key (lock).data, lock->key_size);
+}
+
+static void
+s_add_locks (s_image_t *self, bytes_t encoded)
+{
+    static const uint8_t seed[HASH_SEED_SIZE];
+    hash_secret_t secret;
+    hash_secret (&secret, seed);
+    locks_t locks = { .secret = &secret };
+    locks_decode_result_t result = locks_decode (&locks, encoded, 0);
+    assert (result == LOCKS_DECODED);
+    locks_visit (&locks, s_add_lock, self);
+    locks_clear (&locks);
+}
+
+//  One without token and floor, if there is none.
+static saved_lock_t
+s_lock_of (const s_image_t *self, const char *key)
+{
+    for (uint32_t at = 0; at < self->locks_count; at++)
+        if (strcmp (self->locks[at].key, key) == 0)
+            return self->locks[at];
+    return (saved_lock_t) { .token = 0 };
+}
+
 //  Takes a piece as the file of a backup does.
 static void
 s_add_piece (sim_t *sim, s_image_t *self, bytes_t records)
@@ -95,6 +141,8 @@ s_add_piece (sim_t *sim, s_image_t *self, bytes_t records)
         }
         if (what == ARCHIVE_ENTRIES)
             s_add_items (self, chunk);
+        else
+            s_add_locks (self, chunk);
     }
 }
 
@@ -124,15 +172,20 @@ s_replay (sim_t *sim, uint32_t partition, uint64_t upto)
                                       .key_max = 1000,
                                       .value_max = 1000000,
                                       .batch_max = 1000 };
-    const journal_record_t record = { .partition = (uint16_t) partition,
-                                      .what = JOURNAL_ENTRIES,
-                                      .number = upto - (uint32_t) upto
-                                                + 1, // It may have begun at an epoch << 40
-                                      .count = (uint32_t) upto,
-                                      .body = buf_bytes (&sim->backup->logs[partition]) };
+    const buf_t *log = &sim->backup->logs[partition];
     storage_t *storage = storage_new (&config, NULL);
-    bool read = storage && storage_restore (storage, &record, &(restore_clock_t) { 1000, 1000 });
-    assert (read);
+    log_entry_t entry;
+    for (size_t at = 0; at < log->size && bytes_load8 (log->data + at) <= upto; at += 8 + entry.entry.size) {
+        bool opened = log_entry_open (bytes_of (log->data + at + 8, log->size - at - 8), &entry);
+        assert (storage && opened);
+        const journal_record_t record = { .partition = (uint16_t) partition,
+                                          .what = JOURNAL_ENTRIES,
+                                          .number = bytes_load8 (log->data + at),
+                                          .count = 1,
+                                          .body = entry.entry };
+        bool read = storage_restore (storage, &record, &(restore_clock_t) { 1000, 1000 });
+        assert (read);
+    }
     s_image_t image = s_image_of (sim, storage, partition, partition, (moment_t) { 1000, 1000 });
     storage_destroy (&storage);
     return image;
@@ -162,6 +215,18 @@ s_compare (sim_t *sim, const char *what, const s_image_t *found, const s_image_t
                       wanted->items[at].map, wanted->items[at].version);
 }
 
+static void
+s_compare_locks (sim_t *sim, const s_image_t *found, const s_image_t *wanted)
+{
+    if (found->locks_count != wanted->locks_count)
+        sim_fail (sim, "backup: it has %" PRIu32 " locks of %" PRIu32, found->locks_count, wanted->locks_count);
+    for (const saved_lock_t *lock = wanted->locks; lock < wanted->locks + wanted->locks_count; lock++) {
+        saved_lock_t other = s_lock_of (found, lock->key);
+        if (other.token != lock->token || other.fence != lock->fence)
+            sim_fail (sim, "backup: %s has another token or floor", lock->key);
+    }
+}
+
 //  ------------------------------------------------------------------------------------------------
 //  Requests
 
@@ -179,21 +244,30 @@ s_partition_of (const sim_t *sim, const char *key)
     return slot_partition (slot_of_key (bytes_str (key)), sim->plan.partitions);
 }
 
-//  To the primary of the present partition.
+//  To the primary of the present partition. lock: its name; NULL: the request is about the partition.
 static void
-s_send (sim_t *sim, op_t op, value_t value, const options_t *options)
+s_send (sim_t *sim, op_t op, const char *lock, value_t value, options_t options)
 {
     backup_side_t *self = sim->backup;
-    const process_t *owner = process_of (sim, check_newest (sim)->parts[self->partition].primary);
+    const view_t *view = check_newest (sim);
+    const process_t *owner = process_of (sim, view->parts[self->partition].primary);
+    uint8_t random[SESSION_RANDOM], session[SESSION_SIZE];
     char name[12] = "0";
     buf_t body = BUF_INIT;
     if (!owner)
         return;
     for (unsigned number = 1; s_partition_of (sim, name) != self->partition; number++)
         snprintf (name, sizeof name, "%u", number);
-    bytes_t key = bytes_str (name);
+    if (op == OP_RESTORE) { // Writes of the tool have a session
+        sim_session_random (sim, random);
+        session_make (view->cluster, view->era, random, session);
+        options.given |= OPT_session;
+        options.session = value_bytes (bytes_of (session, sizeof session));
+    }
+    bytes_t key = bytes_str (lock ? lock : name);
+    self->sent_at = sim->now;
     wire_begin (&body);
-    wire_request (&body, ++self->id, op, bytes_str ("backup"), &key, &value, options);
+    wire_request (&body, ++self->id, op, bytes_str (lock ? SIM_LOCK_MAP : "backup"), &key, &value, &options);
     event_t *event = event_new (actor_on_item, buf_bytes (&body));
     event->kind = ITEM_CLIENT;
     event->once = true;
@@ -237,13 +311,14 @@ s_take_piece (sim_t *sim, const reply_t *reply)
         return;
     uint64_t upto = self->reading.file.number;
     TRACE (sim, "backup: p%" PRIu32 " as of entry %" PRIu64, self->partition, upto);
-    if ((uint32_t) upto > self->committed[self->partition]) {
+    if ((uint32_t) upto && upto > self->committed[self->partition]) {
         sim_fail (sim, "backup: p%" PRIu32 " has entry %" PRIu64 ", which is not committed", self->partition,
                   upto);
         return;
     }
     s_image_t wanted = s_replay (sim, self->partition, upto);
     s_compare (sim, "backup", &self->reading, &wanted);
+    s_compare_locks (sim, &self->reading, &wanted);
     s_clear (&wanted);
     s_clear (&self->saved[self->partition]);
     self->saved[self->partition] = self->reading;
@@ -254,12 +329,13 @@ s_take_piece (sim_t *sim, const reply_t *reply)
 }
 
 void
-backup_side_committed (sim_t *sim, uint32_t partition, bytes_t entry)
+backup_side_committed (sim_t *sim, uint32_t partition, uint64_t seq, bytes_t entry)
 {
     if (!sim->backup || sim->backup->restores)
         return;
+    buf_add (&sim->backup->logs[partition], &seq, sizeof seq);
     buf_add (&sim->backup->logs[partition], entry.data, entry.size);
-    sim->backup->committed[partition]++;
+    sim->backup->committed[partition] = seq;
 }
 
 //  ------------------------------------------------------------------------------------------------
@@ -302,14 +378,66 @@ s_order (sim_t *sim, const char *verb, uint64_t number)
     process_admin (via, words, number ? 3 : 2);
 }
 
+//  What the present step stores; NULL: something else.
+static saved_ap_t *
+s_step_ap (const sim_t *sim)
+{
+    uint32_t at = sim->backup->step - sim->plan.partitions;
+    return at < SIM_AP_KEYS ? &sim->backup->ap[at] : NULL;
+}
+
+static const saved_lock_t *
+s_step_lock (const sim_t *sim)
+{
+    uint32_t at = sim->backup->step - sim->plan.partitions - SIM_AP_KEYS;
+    return at < sim->backup->locks_count ? &sim->backup->locks[at] : NULL;
+}
+
+static void
+s_store_lock (sim_t *sim, const saved_lock_t *lock)
+{
+    sim->backup->partition = s_partition_of (sim, lock->key);
+    lock_side_restoring (sim, lock);
+    s_send (sim, OP_RESTORE, lock->key, value_nil (),
+            lock->token ? (options_t) { .given = OPT_fence | OPT_px, .fence = lock->token, .time = lock->left }
+                        : (options_t) { .given = OPT_fence, .fence = lock->fence });
+}
+
 static void
 s_store (sim_t *sim)
 {
+    backup_side_t *self = sim->backup;
+    const saved_ap_t *ap = s_step_ap (sim);
     buf_t chunk = BUF_INIT;
-    s_image_t share = s_share (sim, sim->backup->partition, &chunk);
-    s_send (sim, OP_RESTORE, chunk.size ? value_bytes (buf_bytes (&chunk)) : value_nil (), NULL);
-    s_clear (&share);
+    if (s_step_lock (sim)) {
+        s_store_lock (sim, s_step_lock (sim));
+        return;
+    }
+    self->partition = ap ? s_partition_of (sim, ap->key) : self->step;
+    if (ap) {
+        snapshot_chunk_add_map (&chunk, &(snapshot_chunk_map_t) { bytes_str (SIM_AP_MAP), 0 });
+        snapshot_chunk_add_entry (&chunk, &(snapshot_chunk_entry_t) { bytes_str (ap->key), bytes_str (ap->value), ap->version, 0, 0 });
+    } else {
+        s_image_t share = s_share (sim, self->partition, &chunk);
+        s_clear (&share);
+    }
+    s_send (sim, OP_RESTORE, NULL, chunk.size ? value_bytes (buf_bytes (&chunk)) : value_nil (), (options_t) { .given = 0 });
     buf_clear (&chunk);
+}
+
+//  The present step is acknowledged, by the process on that machine.
+static void
+s_stored (sim_t *sim, uint32_t slot)
+{
+    backup_side_t *self = sim->backup;
+    const process_t *process = process_at (sim, slot);
+    if (s_step_lock (sim))
+        lock_side_restored (sim, s_step_lock (sim));
+    if (s_step_ap (sim) && process && process->started < self->sent_at)
+        s_step_ap (sim)->process = process->index;
+    do
+        self->step++;
+    while (s_step_ap (sim) && !s_step_ap (sim)->version);
 }
 
 static void
@@ -323,12 +451,17 @@ s_restore (sim_t *sim)
     if (self->piece != view->restoring) // The last order is done
         self->order_at = 0;
     self->piece = view->restoring;
+    bool stored = self->step == sim->plan.partitions + SIM_AP_KEYS + self->locks_count;
+    if (sim->ap && !ap_side_declare (sim))
+        return;
     //  Also once more, if a beginning that was ordered twice is carried out late
-    if (self->partition == sim->plan.partitions && view->restoring)
+    if (stored && view->restoring)
         s_order (sim, "end", 0);
-    else if (self->partition == sim->plan.partitions) {
-        if (!self->restored)
+    else if (stored) {
+        if (!self->restored) {
             clients_start (sim);
+            lock_side_begin (sim);
+        }
         self->restored = true;
     } else if (view->restoring & VIEW_EMPTIED)
         s_store (sim);
@@ -359,6 +492,9 @@ s_check_restored (sim_t *sim, uint32_t partition)
         if (wanted.items[at].version > sim->check.base[partition])
             sim_fail (sim, "restore: versions of p%" PRIu32 " go on below %" PRIu64, partition,
                       wanted.items[at].version);
+    for (const saved_lock_t *lock = sim->backup->locks; lock < sim->backup->locks + sim->backup->locks_count; lock++)
+        if (s_partition_of (sim, lock->key) == partition && s_lock_of (&all, lock->key).fence < lock->fence)
+            sim_fail (sim, "restore: %s takes writes with smaller tokens than before", lock->key);
     sim->totals.restored_entries += found.count;
     s_clear (&all);
     s_clear (&wanted);
@@ -381,8 +517,8 @@ s_on_step (sim_t *sim, event_t *event)
     if (self->restores)
         s_restore (sim);
     else
-        s_send (sim, OP_BACKUP, value_int ((int64_t) self->piece),
-                &(options_t) { .given = OPT_ifversion, .ifversion = self->reader });
+        s_send (sim, OP_BACKUP, NULL, value_int ((int64_t) self->piece),
+                (options_t) { .given = OPT_ifversion, .ifversion = self->reader });
 }
 
 void
@@ -398,13 +534,28 @@ backup_side_on_reply (sim_t *sim, event_t *event)
         sim_fail (sim, "backup: a request is refused as malformed");
     else if (reply.id == self->id) {
         self->id++;
-        if (self->restores)
-            self->partition += reply.status == ZGRID_OK;
-        else
+        if (!self->restores)
             s_take_piece (sim, &reply);
+        else if (reply.status == ZGRID_OK)
+            s_stored (sim, event->from);
         s_step_in (sim, chance_between (&sim->chance, 1000, 100000));
     }
     event_free (event);
+}
+
+static void
+s_begin_restoring (backup_side_t *self)
+{
+    self->restores = true;
+    for (const s_image_t *image = self->saved; image < self->saved + self->partitions; image++)
+        for (uint32_t at = 0; at < image->locks_count; at++)
+            self->locks[self->locks_count++] = image->locks[at];
+}
+
+bool
+backup_side_restores (const sim_t *sim)
+{
+    return sim->backup && sim->backup->restores;
 }
 
 void
@@ -412,10 +563,9 @@ backup_side_start (sim_t *sim)
 {
     if (!sim->plan.backup)
         return;
-    if (sim->backup) {
-        sim->backup->restores = true;
-        sim->backup->partition = 0;
-    } else {
+    if (sim->backup)
+        s_begin_restoring (sim->backup);
+    else {
         sim->backup = calloc (1, sizeof *sim->backup);
         assert (sim->backup);
         sim->backup->partitions = sim->plan.partitions;
@@ -438,8 +588,13 @@ backup_side_settled (sim_t *sim, char *why, size_t size)
 void
 backup_side_check (sim_t *sim)
 {
-    for (uint32_t at = 0; sim->backup && sim->backup->restores && at < sim->plan.partitions; at++)
+    if (sim->backup && !sim->backup->restores)
+        ap_side_save (sim, sim->backup->ap);
+    if (!backup_side_restores (sim))
+        return;
+    for (uint32_t at = 0; at < sim->plan.partitions; at++)
         s_check_restored (sim, at);
+    ap_side_check_restored (sim, sim->backup->ap);
 }
 
 void

@@ -305,7 +305,7 @@ check_committed (void *arg, uint32_t partition, uint64_t epoch, uint64_t seq, by
     if (!place->content) {
         *place = (committed_t) { content, epoch, sim->now };
         lock_side_committed (sim, partition, seq | base, entry);
-        backup_side_committed (sim, partition, entry);
+        backup_side_committed (sim, partition, seq | base, entry);
     }
     if (seq > check->last[partition])
         check->last[partition] = seq;

@@ -12,6 +12,7 @@
 #include "wire/status.h"
 
 #define S_ROUNDS 25
+#define S_RESTORED_LEASE 500 // Milliseconds that the holder of a restored lock believes to have
 #define S_PATIENCE (25 * SIM_SECOND)
 
 static event_fn s_on_step, s_on_timer;
@@ -70,7 +71,7 @@ s_request (const locker_t *self, buf_t *body)
     }
     wire_begin (body);
     wire_request (body, self->request.id, self->state == LOCKER_LOCKS ? self->op : s_ops[self->state],
-                  bytes_str (LOCK_MAP), &name, &value, &options);
+                  bytes_str (SIM_LOCK_MAP), &name, &value, &options);
 }
 
 //  To the owner, as some member knows it, or to any router.
@@ -317,9 +318,23 @@ lock_side_start (sim_t *sim)
     lock_side_t *self = sim->locks = calloc (1, sizeof *self);
     assert (self);
     self->chance.state = sim->seed * 0x9fb21c651e98df25 + sim->plan.copies;
-    for (uint32_t index = 0; index < LOCKERS; index++) {
-        self->lockers[index].index = index;
-        s_step_in (sim, &self->lockers[index], chance_between (&self->chance, 200000, 900000));
+}
+
+void
+lock_side_begin (sim_t *sim)
+{
+    lock_side_t *self = sim->locks;
+    for (uint32_t index = 0; self && index < LOCKERS; index++) {
+        locker_t *locker = &self->lockers[index];
+        locker->index = index;
+        if (index < LOCK_NAMES && self->locks[index].grants_count) {
+            locker->state = LOCKER_HOLDS;
+            locker->lock = index;
+            locker->token = self->locks[index].grants[0].token;
+            locker->lease = S_RESTORED_LEASE;
+            s_renew (sim, locker);
+        }
+        s_step_in (sim, locker, locker->token ? 1000 : chance_between (&self->chance, 200000, 900000));
     }
 }
 

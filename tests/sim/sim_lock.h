@@ -10,7 +10,6 @@
 #define LOCKERS 6
 #define LOCK_NAMES 3
 #define LOCK_QUEUE 64 // More never wait
-#define LOCK_MAP "locks"
 
 //  A token as far as anybody knows of it.
 typedef struct {
@@ -20,6 +19,7 @@ typedef struct {
     uint64_t until;  // And ends then at the earliest
     uint64_t called; // When it was asked for; 0: it was not told yet
     bool ended;      // Given back, or its lease has ended
+    bool restored;   // From a backup
 } grant_t;
 
 //  A lock as the committed entries of the log make it.

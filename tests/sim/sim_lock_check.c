@@ -66,6 +66,17 @@ s_since (const lock_side_t *side, const lock_model_t *model, const lock_request_
 }
 
 static void
+s_add_grant (lock_model_t *model, grant_t grant)
+{
+    if (model->grants_count == model->grants_room) {
+        model->grants_room = model->grants_room ? model->grants_room * 2 : 64;
+        model->grants = realloc (model->grants, model->grants_room * sizeof *model->grants);
+        assert (model->grants);
+    }
+    model->grants[model->grants_count++] = grant;
+}
+
+static void
 s_granted (sim_t *sim, lock_model_t *model, uint32_t partition, const lock_change_t *change)
 {
     lock_side_t *side = sim->locks;
@@ -84,16 +95,11 @@ s_granted (sim_t *sim, lock_model_t *model, uint32_t partition, const lock_chang
     if (model->count)
         s_leave_queue (model, 0);
     model->token = side->tokens[partition] = change->token;
-    if (model->grants_count == model->grants_room) {
-        model->grants_room = model->grants_room ? model->grants_room * 2 : 64;
-        model->grants = realloc (model->grants, model->grants_room * sizeof *model->grants);
-        assert (model->grants);
-    }
     uint64_t since = s_since (side, model, &change->request);
-    model->grants[model->grants_count++] = (grant_t) { .token = change->token,
-                                                       .request = change->request,
-                                                       .since = since,
-                                                       .until = lock_side_after (since, change->left) };
+    s_add_grant (model, (grant_t) { .token = change->token,
+                                    .request = change->request,
+                                    .since = since,
+                                    .until = lock_side_after (since, change->left) });
     sim->totals.locks_granted++;
     sim->totals.locks_passed += change->number != 0;
 }
@@ -149,6 +155,9 @@ s_changed (sim_t *sim, uint32_t partition, const lock_change_t *change, uint64_t
     lock_model_t *model = &side->locks[change->key.data[4] - '0'];
     if (change->kind == LOCK_WAITS)
         s_waits (sim, model, change, seq);
+    else if (change->kind == LOCK_GRANTED && model->grants_count == 1 && model->grants[0].restored
+             && model->grants[0].token == change->token)
+        model->token = change->token;
     else if (change->kind == LOCK_GRANTED)
         s_granted (sim, model, partition, change);
     else if (change->kind == LOCK_FREED)
@@ -172,7 +181,7 @@ lock_side_committed (sim_t *sim, uint32_t partition, uint64_t seq, bytes_t entry
     if (!sim->locks || !log_entry_open (entry, &effect))
         return;
     while (log_entry_next (&effect, &change))
-        if (log_entry_lock_change (&change, &lock) && bytes_equal (lock.map, bytes_str (LOCK_MAP)))
+        if (log_entry_lock_change (&change, &lock) && bytes_equal (lock.map, bytes_str (SIM_LOCK_MAP)))
             s_changed (sim, partition, &lock, seq);
 }
 
@@ -252,6 +261,47 @@ lock_side_wrote (sim_t *sim, locker_t *locker, unsigned status)
                   locker->written);
     if (locker->token > *written)
         *written = locker->token;
+}
+
+//  ------------------------------------------------------------------------------------------------
+//  Locks of a backup. "lock2" is held, and "guarded2" has the floor
+
+static uint32_t
+s_index_of (const saved_lock_t *saved)
+{
+    return (uint32_t) (saved->key[strlen (saved->key) - 1] - '0');
+}
+
+void
+lock_side_restoring (sim_t *sim, const saved_lock_t *saved)
+{
+    lock_side_t *side = sim->locks;
+    uint32_t lock = s_index_of (saved);
+    uint64_t token = saved->token ? saved->token : saved->fence;
+    for (uint32_t partition = 0; partition < SIM_PARTITIONS_MAX; partition++)
+        side->tokens[partition] = token > side->tokens[partition] ? token : side->tokens[partition];
+    if (!saved->token)
+        side->written[lock] = side->attempted[lock] = saved->fence;
+    else if (side->locks[lock].grants_count == 0)
+        s_add_grant (&side->locks[lock], (grant_t) { .token = saved->token,
+                                                     .since = sim->now,
+                                                     .until = lock_side_after (sim->now, saved->left),
+                                                     .called = sim->now,
+                                                     .restored = true });
+}
+
+void
+lock_side_restored (sim_t *sim, const saved_lock_t *saved)
+{
+    uint32_t lock = s_index_of (saved);
+    const lock_model_t *model = &sim->locks->locks[lock];
+    if (!saved->token)
+        return;
+    if (model->token != saved->token && !model->grants[0].ended)
+        sim_fail (sim, "restore: %s is acknowledged, and not held", saved->key);
+    const locker_t holder = { .index = lock, .lock = lock, .token = saved->token, .called = model->grants[0].called };
+    s_note (sim, &holder, LINEAR_LOCK, LINEAR_OK, true);
+    sim->totals.restored_locks++;
 }
 
 //  ------------------------------------------------------------------------------------------------

@@ -318,6 +318,12 @@ s_missing (const s_options_t *options, const totals_t *sum)
     if (options->sides & SIDE_BACKUP) {
         S_NEED (saved_partitions) S_NEED (restored_entries)
     }
+    if ((options->sides & SIDE_BACKUP) && (options->sides & SIDE_LOCKS)) {
+        S_NEED (restored_locks)
+    }
+    if ((options->sides & SIDE_BACKUP) && (options->sides & SIDE_AP)) {
+        S_NEED (restored_ap)
+    }
     if (options->sides & SIDE_LOCKS) {
         S_NEED (locks_granted)
         S_NEED (locks_passed)

@@ -8,6 +8,7 @@
 #include "sim.h"
 
 #define S_PATIENCE (60 * SIM_SECOND) // After the faults, until everything must be well
+#define S_BACKUP_AGE 3600000         // Milliseconds between the foundings of the two clusters
 #define S_EVENTS_MAX 3000000
 
 //  All of it is counters.
@@ -147,12 +148,15 @@ s_set_up (sim_t *sim)
     }
     for (uint32_t slot = 0; slot < sim->plan.slots; slot++)
         process_start (sim, slot);
-    if (!sim->backup) // Else when it is restored
+    bool restores = sim->backup != NULL; // Then clients and lockers begin when that is done
+    if (!restores)
         clients_start (sim);
     backup_side_start (sim);
     mishap_start (sim);
     ap_side_start (sim);
     lock_side_start (sim);
+    if (!restores)
+        lock_side_begin (sim);
     commit_side_start (sim);
     sim->faults_on = true;
     sim_at (sim, 1500000, event_new (nemesis_on_step, bytes_of (NULL, 0)));
@@ -216,6 +220,7 @@ s_live (uint64_t seed, uint32_t copies, unsigned sides, unsigned trace, totals_t
     sim->seed = seed;
     sim->trace = trace;
     sim->backup = *backup;
+    sim->wall = *backup ? S_BACKUP_AGE : 0;
     s_plan (sim, copies, sides);
     s_set_up (sim);
     event_t *event;
@@ -256,7 +261,7 @@ sim_run (uint64_t seed, uint32_t copies, unsigned sides, unsigned trace, totals_
     backup_side_t *backup = NULL;
     verdict_t verdict = s_live (seed, copies, sides, trace, totals, why, &backup);
     if (backup && verdict == VERDICT_RIGHT)
-        verdict = s_live (seed, copies, sides & (SIDE_BACKUP | SIDE_MISHAPS), trace, totals, why, &backup);
+        verdict = s_live (seed, copies, sides & (SIDE_BACKUP | SIDE_MISHAPS | SIDE_LOCKS | SIDE_AP), trace, totals, why, &backup);
     backup_side_destroy (&backup);
     return verdict;
 }
