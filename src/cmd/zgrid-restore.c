@@ -243,7 +243,8 @@ s_send_locks (restore_t *self)
     hash_secret (&secret, seed);
     locks_t locks = { .secret = &secret };
     for (size_t at = 0; at < self->locks.size && !self->failed;) {
-        bytes_t encoded = bytes_of (self->locks.data + at + sizeof (uint64_t), bytes_load8 (self->locks.data + at));
+        bytes_t encoded = bytes_of (self->locks.data + at + sizeof (uint64_t),
+                                    bytes_load8 (self->locks.data + at));
         at += sizeof (uint64_t) + encoded.size;
         if (locks_decode (&locks, encoded, CLOCK) == LOCKS_DECODED)
             locks_visit (&locks, s_send_lock, self);

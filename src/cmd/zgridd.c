@@ -46,7 +46,7 @@ static const char s_help[] =
     "              [--peer ENDPOINT [--seeds ENDPOINT,...] [--bootstrap | --expect N] [--witness]\n"
     "              [--zone ZONE] [--weight WEIGHT] [--profile lan|fast|wan]\n"
     "              [--discover INTERFACE]]\n"
-    "              [--path FOLDER [--adopt] [--accept-data-loss]]\n"
+    "              [--path FOLDER [--adopt | --new-folder] [--accept-data-loss]]\n"
     "              [--insecure] [--check-config | --print-config]\n"
     "Serves a zgrid map to ZeroMQ clients, alone or as a member of a cluster.\n"
     "  -c, --config FILE    settings from this file; see zgrid.conf(5)\n"
@@ -64,6 +64,7 @@ static const char s_help[] =
     "  --discover INTERFACE look for seeds by UDP broadcast on a network interface\n"
     "  --path FOLDER        keep the data there\n"
     "  --adopt              start with a copied folder, whose original is gone for good\n"
+    "  --new-folder         start with a copy of a member's folder, as a new member\n"
     "  --accept-data-loss   start without what is damaged in the folder\n"
     "                       (all of these are short for --set node.…, cluster.… and storage.…)\n"
     "  --set SECTION.NAME=VALUE\n"
@@ -120,6 +121,7 @@ static const struct {
     { "witness", "node.witness", "true" },
     { "path", "storage.path", NULL },
     { "adopt", "storage.adopt", "true" },
+    { "new-folder", "storage.new_folder", "true" },
     { "accept-data-loss", "storage.accept_loss", "true" },
 };
 #define SHORTS (sizeof s_shorts / sizeof s_shorts[0])

@@ -22,7 +22,8 @@ libzgrid_core_la_SOURCES += src/core/cluster/about.c src/core/cluster/admin.c sr
     src/core/cluster/cluster_send.c src/core/cluster/cluster_state.c src/core/cluster/consensus.c src/core/cluster/coordinator.c \
     src/core/cluster/coordinator_copies.c src/core/cluster/coordinator_events.c \
     src/core/cluster/coordinator_failover.c src/core/cluster/coordinator_members.c \
-    src/core/cluster/coordinator_voters.c src/core/cluster/doubts.c src/core/cluster/event.c src/core/cluster/event.def \
+    src/core/cluster/coordinator_voters.c src/core/cluster/recovery.c \
+    src/core/cluster/doubts.c src/core/cluster/event.c src/core/cluster/event.def \
     src/core/cluster/sound_to.h \
     src/core/cluster/event.h src/core/cluster/finding.def src/core/cluster/health.c \
     src/core/cluster/health.h src/core/cluster/heartbeat.c src/core/cluster/lease.h \

@@ -292,10 +292,11 @@ s_identify (folder_t *self, bool adopt, buf_t *why)
     self->copied = self->self.inode != s_inode (self)
                    || memcmp (self->self.machine, machine, sizeof machine) != 0;
     return !self->copied || adopt
-           || folder_explain (why,
-                              "%s was copied. Is the original gone for good? Start once with --adopt. "
-                              "Else start with an empty folder",
-                              self->path);
+           || folder_explain (
+               why,
+               "%s was copied. Is the original gone for good? Start once with --adopt. "
+               "Else with --new-folder: it gives up the vote and keeps the data as a head start",
+               self->path);
 }
 
 bool

@@ -5,6 +5,7 @@
 #include <inttypes.h>
 
 #include "actors/journal/journal_sound.h"
+#include "cluster/view_codec.h"
 #include "node_impl.h"
 
 bool
@@ -27,7 +28,8 @@ s_config (const zgrid_node_t *self)
     return (
         journal_load_config_t) { .path = node_text (self, SETTING_storage_path),
                                  .partitions = self->partitions,
-                                 .adopt = settings_bool (self->settings, SETTING_storage_adopt),
+                                 .adopt = settings_bool (self->settings, SETTING_storage_adopt)
+                                          || settings_bool (self->settings, SETTING_storage_new_folder),
                                  .accept_loss = settings_bool (self->settings, SETTING_storage_accept_loss),
                                  .node = self->id,
                                  .member = node_has_peers (self),
@@ -75,6 +77,46 @@ s_may_found (zgrid_node_t *self)
     return false;
 }
 
+//  With --new-folder a copy belongs to a new member. The cluster expects no vote and no copy of its id, so
+//  all that the folder has is a head start, as for a member that was removed (ADR 43).
+static bool
+s_is_renewed (const zgrid_node_t *self)
+{
+    return self->disk.folder.copied && settings_bool (self->settings, SETTING_storage_new_folder);
+}
+
+static bool
+s_renew (zgrid_node_t *self)
+{
+    self->disk.state.node = self->id;
+    self->disk.vote.adopted = false;
+    if (!self->disk.member)
+        node_fail (
+            self,
+            "%s was not kept by a member of a cluster: start it with --adopt, or start with an empty folder",
+            self->disk.folder.path);
+    return self->disk.member;
+}
+
+//  The folder stays a copy until both registers have the new id, so the original's id is never used.
+static bool
+s_keep_new_id (zgrid_node_t *self, buf_t *why)
+{
+    cluster_vote_t vote = self->disk.vote;
+    buf_t encoded = BUF_INIT;
+    view_encode (vote.view, &encoded);
+    vote.encoded = buf_bytes (&encoded);
+    vote.listed = self->disk.folder.self.starts;
+    bool kept = encoded.failed ? folder_explain (why, "out of memory")
+                               : journal_load_vote (&self->disk, &vote)
+                                     || folder_fail (&self->disk.folder, "write to", NULL, why);
+    buf_clear (&encoded);
+    if (kept)
+        log_line (self->log, LEVEL_INFO, "the copied folder belongs to a new member now", "path",
+                  self->disk.folder.path, NULL);
+    return kept;
+}
+
 bool
 node_open_disk (zgrid_node_t *self)
 {
@@ -84,6 +126,8 @@ node_open_disk (zgrid_node_t *self)
     self->disk_config = s_config (self);
     if (!s_report (self, journal_load_open (&self->disk, &self->disk_config, &why), &why))
         return false;
+    if (s_is_renewed (self))
+        return s_renew (self);
     if (self->disk.member)
         node_set_id (self, self->disk.state.node);
     return s_may_found (self);
@@ -156,7 +200,8 @@ node_start_journal (zgrid_node_t *self)
     self->journal_status.path = self->disk.folder.path;
     self->journal_status.sync = sync;
     self->journal_status.format = self->disk.state.version;
-    if (journal_load_begin (&self->disk, &self->disk_config, &why))
+    if (journal_load_begin (&self->disk, &self->disk_config, &why)
+        && (!s_is_renewed (self) || s_keep_new_id (self, &why)))
         self->journal = actor_new (&journal_actor_spec, &args, &why);
     return s_report (self, self->journal != NULL, &why);
 }

@@ -142,6 +142,15 @@ s_hand_over (void *arg, uint32_t partition, uint64_t epoch, node_id_t id)
     node->heirs[partition] = id;
 }
 
+static void
+s_offer (void *arg, uint32_t partition, uint64_t epoch)
+{
+    grid_node_t *node = arg;
+    (void) partition;
+    (void) epoch;
+    node->offer_requests++;
+}
+
 static bool
 s_keep (void *arg, const cluster_vote_t *vote)
 {
@@ -170,7 +179,7 @@ s_open (grid_t *self, grid_node_t *node, bool join)
     config.vote = node->kept && node->vote.committed ? &node->vote : NULL;
     for (unsigned at = 0; at < sizeof config.random; at++)
         config.random[at] = (uint8_t) s_dice (self);
-    cluster_port_t port = { node, s_send, s_event, s_hand_over, self->disks ? s_keep : NULL };
+    cluster_port_t port = { node, s_send, s_event, s_hand_over, self->disks ? s_keep : NULL, s_offer };
     node->cluster = cluster_new (&config, &port, &node->lease, self->now);
     assert (node->cluster);
     node->next = self->now;

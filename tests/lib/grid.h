@@ -28,6 +28,7 @@ typedef struct {
     uint64_t event_at[EVENT_LIMIT];       // The last one
     uint64_t sealed[GRID_PARTITIONS_MAX]; // Was asked to hand over in that epoch…
     node_id_t heirs[GRID_PARTITIONS_MAX]; // …to that node
+    unsigned offer_requests;              // PEER_OFFER_PLEASE, which the test answers
     //  With grid_t.disks
     cluster_vote_t vote;
     view_t *kept; // Of the vote; NULL: none yet

@@ -13,7 +13,7 @@ for rule in $($sim --list); do
         exec*) side=--exec ;;
         call*) side=--calls ;;
         intent*) side=--commits ;;
-        vote_synced | ack_synced | start_* | learner_synced | cut_committed | doubts) side=--disks ;;
+        vote_synced | ack_synced | start_* | learner_synced | cut_co* | doubts | ahead_*) side=--disks ;;
         cut_* | read_synced | copy_kept | doubts_* | numbers_jump | damage_* | adopted_*) side=--mishaps ;;
         archive_kept | restore_anew) side=--backup ;;
         *) side= ;;

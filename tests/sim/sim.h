@@ -26,6 +26,7 @@
 #define SIM_ROUTER_PORT 6000
 #define SIM_AP_CLIENT 100   // Who asks for the map in ap mode; clients are numbered below it
 #define SIM_BACKUP_CLIENT 101 // Who makes backups, and restores one
+#define SIM_QUIET_CLIENT 102 // Who writes in scenarios, and gets no replies
 #define SIM_LOCK_CLIENT 200 // Who asks for locks, from there on
 #define SIM_COMMIT_CLIENT 300 // Who changes keys of several partitions together, from there on
 
@@ -149,7 +150,7 @@ bool
 
 //  What a storage actor receives.
 typedef enum { ITEM_PEER, ITEM_CLIENT, ITEM_VIEW, ITEM_HAND_OVER, ITEM_SESSION, ITEM_WAKE,
-               ITEM_STREAM, ITEM_SYNCED, ITEM_CUT, ITEM_HALT } item_t;
+               ITEM_STREAM, ITEM_SYNCED, ITEM_CUT, ITEM_HALT, ITEM_OFFER } item_t;
 
 //  A client's body between its execution and its settling.
 typedef struct {
@@ -297,6 +298,9 @@ void
 //  Returns a copy, whose next start is one with --adopt. The caller owns it.
 disk_t *
     disk_copy (const disk_t *self);
+//  That copy's next start is one with --new-folder, which gives it this id.
+void
+    disk_renew (disk_t *self, uint64_t member);
 typedef struct {
     uint64_t member, starts;
     const view_t *view; // Of its vote; NULL: none
@@ -647,6 +651,7 @@ const view_t *
     TOTAL (syncs) TOTAL (snapshots) TOTAL (torn) TOTAL (restarts) TOTAL (blackouts) TOTAL (full_disks) \
     TOTAL (recovered) TOTAL (cut_off) TOTAL (ranges_equal) TOTAL (ranges_replaced) \
     TOTAL (lost_disks) TOTAL (damages) TOTAL (moved_disks) TOTAL (outdated_disks) TOTAL (accepted_losses) \
+    TOTAL (renewed_disks) \
     TOTAL (saved_partitions) TOTAL (restored_entries) TOTAL (restored_locks) TOTAL (restored_ap) \
     TOTAL (deltas_sent) TOTAL (deltas_applied) TOTAL (asked_for_whole) TOTAL (delta_bytes_saved)
 
@@ -812,6 +817,11 @@ bool
     disk_scenario_run (const char *rule, char *why, size_t size);
 bool
     disk_scenarios_run (void);
+
+//  sim_scenario_recover.c: those of them in which the last copies in sync are lost, or a folder is copied.
+typedef void (scenario_fn) (sim_t *sim, char *why, size_t size);
+scenario_fn scenario_offer_best, scenario_offer_living, scenario_only_jumps, scenario_log_ended,
+    scenario_recover_restored, scenario_new_folder;
 
 //  sim_moves.c: in each state of a move, its source, its target and the coordinator die, stop, are cut off,
 //  one after the other.

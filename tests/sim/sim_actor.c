@@ -239,6 +239,9 @@ s_take (actor_t *self, const event_t *item)
         case ITEM_HAND_OVER:
             storage_hand_over (self->storage, item->number, item->a, item->b);
             break;
+        case ITEM_OFFER:
+            storage_offer (self->storage, item->number, item->a);
+            break;
         case ITEM_SESSION:
             s_give_session (self, item);
             break;

@@ -55,7 +55,8 @@ s_request (const s_op_t *op, uint64_t id, buf_t *body)
     bytes_t name = s_key (op->key, key);
     value_t value = value_bytes (bytes_str (text));
     wire_begin (body);
-    wire_request (body, id, op->op, bytes_str (SIM_AP_MAP), &name, op->op == OP_PUT ? &value : NULL, &options);
+    wire_request (body, id, op->op, bytes_str (SIM_AP_MAP), &name, op->op == OP_PUT ? &value : NULL,
+                  &options);
 }
 
 //  The id that a value names. 0: none.
@@ -423,7 +424,8 @@ ap_side_save (sim_t *sim, saved_ap_t saved[SIM_AP_KEYS])
 {
     buf_t out = BUF_INIT;
     for (uint32_t key = 0; sim->ap && sim->ap->served && key < SIM_AP_KEYS; key++) {
-        const process_t *process = process_of (sim, check_newest (sim)->parts[s_partition (sim, key)].primary);
+        const process_t *process = process_of (sim,
+                                               check_newest (sim)->parts[s_partition (sim, key)].primary);
         reply_t reply;
         if (!s_read (process, key, &out, &reply) || reply.status != ZGRID_OK)
             continue;

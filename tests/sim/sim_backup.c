@@ -219,7 +219,8 @@ static void
 s_compare_locks (sim_t *sim, const s_image_t *found, const s_image_t *wanted)
 {
     if (found->locks_count != wanted->locks_count)
-        sim_fail (sim, "backup: it has %" PRIu32 " locks of %" PRIu32, found->locks_count, wanted->locks_count);
+        sim_fail (sim, "backup: it has %" PRIu32 " locks of %" PRIu32, found->locks_count,
+                  wanted->locks_count);
     for (const saved_lock_t *lock = wanted->locks; lock < wanted->locks + wanted->locks_count; lock++) {
         saved_lock_t other = s_lock_of (found, lock->key);
         if (other.token != lock->token || other.fence != lock->fence)
@@ -399,8 +400,9 @@ s_store_lock (sim_t *sim, const saved_lock_t *lock)
     sim->backup->partition = s_partition_of (sim, lock->key);
     lock_side_restoring (sim, lock);
     s_send (sim, OP_RESTORE, lock->key, value_nil (),
-            lock->token ? (options_t) { .given = OPT_fence | OPT_px, .fence = lock->token, .time = lock->left }
-                        : (options_t) { .given = OPT_fence, .fence = lock->fence });
+            lock->token
+                ? (options_t) { .given = OPT_fence | OPT_px, .fence = lock->token, .time = lock->left }
+                : (options_t) { .given = OPT_fence, .fence = lock->fence });
 }
 
 static void
@@ -416,12 +418,15 @@ s_store (sim_t *sim)
     self->partition = ap ? s_partition_of (sim, ap->key) : self->step;
     if (ap) {
         snapshot_chunk_add_map (&chunk, &(snapshot_chunk_map_t) { bytes_str (SIM_AP_MAP), 0 });
-        snapshot_chunk_add_entry (&chunk, &(snapshot_chunk_entry_t) { bytes_str (ap->key), bytes_str (ap->value), ap->version, 0, 0 });
+        snapshot_chunk_add_entry (
+            &chunk,
+            &(snapshot_chunk_entry_t) { bytes_str (ap->key), bytes_str (ap->value), ap->version, 0, 0 });
     } else {
         s_image_t share = s_share (sim, self->partition, &chunk);
         s_clear (&share);
     }
-    s_send (sim, OP_RESTORE, NULL, chunk.size ? value_bytes (buf_bytes (&chunk)) : value_nil (), (options_t) { .given = 0 });
+    s_send (sim, OP_RESTORE, NULL, chunk.size ? value_bytes (buf_bytes (&chunk)) : value_nil (),
+            (options_t) { .given = 0 });
     buf_clear (&chunk);
 }
 
@@ -492,7 +497,8 @@ s_check_restored (sim_t *sim, uint32_t partition)
         if (wanted.items[at].version > sim->check.base[partition])
             sim_fail (sim, "restore: versions of p%" PRIu32 " go on below %" PRIu64, partition,
                       wanted.items[at].version);
-    for (const saved_lock_t *lock = sim->backup->locks; lock < sim->backup->locks + sim->backup->locks_count; lock++)
+    for (const saved_lock_t *lock = sim->backup->locks; lock < sim->backup->locks + sim->backup->locks_count;
+         lock++)
         if (s_partition_of (sim, lock->key) == partition && s_lock_of (&all, lock->key).fence < lock->fence)
             sim_fail (sim, "restore: %s takes writes with smaller tokens than before", lock->key);
     sim->totals.restored_entries += found.count;

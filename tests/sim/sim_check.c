@@ -260,17 +260,28 @@ static void
 s_check_base (const actor_t *actor, uint32_t partition, uint64_t epoch, uint64_t base)
 {
     sim_t *sim = actor->process->sim;
-    if (base <= sim->check.base[partition])
-        return;
-    if (base == (uint64_t) check_newest (sim)->restored << 40) { // Clients were kept out so far
-        sim->check.kept[partition] = base;
-        s_begin_anew (&sim->check, partition, base);
-    } else if ((sim->plan.later || sim->plan.mishaps) && actor->process->disk)
+    uint64_t restored = (uint64_t) check_newest (sim)->restored << 40;
+    if (base >= restored && restored > sim->check.base[partition]) { // Clients were kept out so far
+        sim->check.kept[partition] = restored;
+        s_begin_anew (&sim->check, partition, restored);
+    }
+    if (base > sim->check.base[partition] && actor->process->disk)
         s_check_recovery (actor, partition, epoch, base);
 }
 
 //  ------------------------------------------------------------------------------------------------
 //  Logs: I3
+
+//  An entry from the disk of a member that was not in sync when a loss was accepted: others may have
+//  committed another one in its place.
+static bool
+s_is_left_over (const actor_t *actor, uint32_t partition, uint64_t seq)
+{
+    const check_t *check = &actor->process->sim->check;
+    uint64_t version = check->accepted[partition];
+    return version && seq <= actor->stored[partition] && seq >> 40 <= check->base[partition] >> 40
+           && !part_has (&check->views[version]->parts[partition], actor->process->id);
+}
 
 void
 check_committed (void *arg, uint32_t partition, uint64_t epoch, uint64_t seq, bytes_t entry)
@@ -279,6 +290,8 @@ check_committed (void *arg, uint32_t partition, uint64_t epoch, uint64_t seq, by
     sim_t *sim = actor->process->sim;
     check_t *check = &sim->check;
     uint64_t base = seq & ~S_SEQ_MASK; // A partition that begins anew begins there
+    if (s_is_left_over (actor, partition, seq))
+        return;
     s_check_base (actor, partition, epoch, base);
     if (base < check->base[partition] && seq <= check->kept[partition])
         return; // A former primary, late

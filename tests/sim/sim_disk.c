@@ -699,6 +699,13 @@ disk_copy (const disk_t *self)
     return copy;
 }
 
+void
+disk_renew (disk_t *self, uint64_t member)
+{
+    self->member = member;
+    self->copied = false;
+}
+
 disk_state_t
 disk_state (const disk_t *self)
 {

@@ -299,7 +299,9 @@ lock_side_restored (sim_t *sim, const saved_lock_t *saved)
         return;
     if (model->token != saved->token && !model->grants[0].ended)
         sim_fail (sim, "restore: %s is acknowledged, and not held", saved->key);
-    const locker_t holder = { .index = lock, .lock = lock, .token = saved->token, .called = model->grants[0].called };
+    const locker_t holder = {
+        .index = lock, .lock = lock, .token = saved->token, .called = model->grants[0].called
+    };
     s_note (sim, &holder, LINEAR_LOCK, LINEAR_OK, true);
     sim->totals.restored_locks++;
 }

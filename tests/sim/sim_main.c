@@ -313,6 +313,7 @@ s_missing (const s_options_t *options, const totals_t *sum)
     }
     if (options->sides == SIDE_MISHAPS) {
         S_NEED (lost_disks)
+        S_NEED (renewed_disks)
         S_NEED (damages) S_NEED (moved_disks) S_NEED (outdated_disks) S_NEED (accepted_losses)
     }
     if (options->sides & SIDE_BACKUP) {

@@ -1,4 +1,5 @@
 //  sim_mishap: disks are lost, damaged, moved to other machines, or replaced for a while by an older copy.
+//  A lost one may be replaced by the copy of any, as a new member.
 //  Where that takes the last copy of a partition, an operator accepts the loss in the end.
 //  SPDX-License-Identifier: MPL-2.0
 #include <assert.h>
@@ -52,6 +53,13 @@ s_lose (sim_t *sim, process_t *victim)
     s_put_away (sim, victim->disk);
     sim->disks[victim->slot] = NULL;
     sim->totals.lost_disks++;
+    if (!sim->mishaps->older || victim->self.witness) // A witness has no storages here
+        return;
+    TRACE (sim, "n%" PRIu32 " gets a copy of the disk of n%" PRIu32, victim->slot, sim->mishaps->slot);
+    sim->disks[victim->slot] = sim->mishaps->older;
+    sim->mishaps->older = NULL;
+    disk_renew (sim->disks[victim->slot], chance_next (&sim->chance) | 1);
+    sim->totals.renewed_disks++;
 }
 
 static void

@@ -185,13 +185,12 @@ s_send (void *arg, node_id_t to, const char *endpoint, bytes_t body)
 }
 
 static void
-s_hand_over (void *arg, uint32_t partition, uint64_t epoch, node_id_t node)
+s_pass_to_actor (process_t *self, item_t kind, uint32_t partition, uint64_t epoch, node_id_t node)
 {
-    process_t *self = arg;
     if (!self->actors_count)
         return;
     event_t *item = event_new (actor_on_item, bytes_of (NULL, 0));
-    item->kind = ITEM_HAND_OVER;
+    item->kind = kind;
     item->process = self->index;
     item->actor = partition % self->actors_count;
     item->number = partition;
@@ -199,6 +198,18 @@ s_hand_over (void *arg, uint32_t partition, uint64_t epoch, node_id_t node)
     item->b = node;
     sim_at (self->sim, self->sim->now + chance_between (&self->sim->chance, 20, self->sim->plan.inner_delay),
             item);
+}
+
+static void
+s_hand_over (void *arg, uint32_t partition, uint64_t epoch, node_id_t node)
+{
+    s_pass_to_actor (arg, ITEM_HAND_OVER, partition, epoch, node);
+}
+
+static void
+s_offer (void *arg, uint32_t partition, uint64_t epoch)
+{
+    s_pass_to_actor (arg, ITEM_OFFER, partition, epoch, 0);
 }
 
 static void
@@ -280,6 +291,7 @@ s_start_beacon (process_t *self, bool first, const cluster_vote_t *vote, const u
                             .send = s_send,
                             .event = s_event,
                             .hand_over = s_hand_over,
+                            .offer = s_offer,
                             .keep = self->disk ? disk_keep : NULL };
     self->cluster = cluster_new (&config, &port, &self->lease, process_local (self));
     assert (self->cluster);

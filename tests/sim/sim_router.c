@@ -263,6 +263,8 @@ route_reply (process_t *from, const route_t *route, bytes_t body)
 {
     sim_t *sim = from->sim;
     bool routed = route->via != SIM_NOBODY;
+    if (route->client == SIM_QUIET_CLIENT)
+        return;
     event_t *event = event_new (routed                               ? router_on_reply
                                 : route->client >= SIM_LOCK_CLIENT   ? lock_side_on_reply
                                 : route->client == SIM_BACKUP_CLIENT ? backup_side_on_reply

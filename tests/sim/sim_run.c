@@ -261,7 +261,8 @@ sim_run (uint64_t seed, uint32_t copies, unsigned sides, unsigned trace, totals_
     backup_side_t *backup = NULL;
     verdict_t verdict = s_live (seed, copies, sides, trace, totals, why, &backup);
     if (backup && verdict == VERDICT_RIGHT)
-        verdict = s_live (seed, copies, sides & (SIDE_BACKUP | SIDE_MISHAPS | SIDE_LOCKS | SIDE_AP), trace, totals, why, &backup);
+        verdict = s_live (seed, copies, sides & (SIDE_BACKUP | SIDE_MISHAPS | SIDE_LOCKS | SIDE_AP), trace,
+                          totals, why, &backup);
     backup_side_destroy (&backup);
     return verdict;
 }

@@ -125,16 +125,20 @@ s_doubts_best (sim_t *sim, char *why, size_t size)
         snprintf (why, size, "no two copies were in doubt");
 }
 
-typedef void (s_scenario_fn) (sim_t *sim, char *why, size_t size);
-
 static const struct {
     const char *rule;
-    s_scenario_fn *run;
+    scenario_fn *run;
     bool later; // Members acknowledge what is not on disk
 } s_scenarios[] = { { "return_wait", s_return_wait, false },
                     { "promote_heard", s_promote_heard, false },
                     { "doubts_start", s_doubts_start, true },
-                    { "doubts_best", s_doubts_best, true } };
+                    { "doubts_best", s_doubts_best, true },
+                    { "offer_best", scenario_offer_best, false },
+                    { "offer_living", scenario_offer_living, false },
+                    { "only_jumps", scenario_only_jumps, false },
+                    { "log_ended", scenario_log_ended, false },
+                    { "recover_restored", scenario_recover_restored, false },
+                    { "new_folder", scenario_new_folder, false } };
 #define S_SCENARIOS (sizeof s_scenarios / sizeof s_scenarios[0])
 
 bool

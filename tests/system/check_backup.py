@@ -4,15 +4,19 @@ with other numbers of partitions: equal entry by entry. And each folder that is 
 
 SPDX-License-Identifier: MPL-2.0
 """
+import contextlib
 import json
 import os
+import pty
+import re
+import shlex
 import shutil
 import subprocess
 import tempfile
 import time
 
 from cluster import BUILD, SANITIZED, SOURCE, Cluster, check, main, say, wait, zgp
-from storage import Disk, from_the_future
+from storage import POWER, Disk, from_the_future
 
 STILL = 4000  # Entries that nobody changes
 TTL_MS = 3000000
@@ -221,6 +225,60 @@ def bad_folders(folder):
         with zgp.Peer(cluster.context, cluster.living[0].endpoint, 20) as peer:
             check(peer.ask("SIZE", "still").value == 0, "something was restored")
             check(peer.ask("PUT", "still", b"1", b"1").status == zgp.OK, "clients are kept out")
+        nightly(cluster, folder + ".nightly")
+
+
+def on_a_terminal(disk, *words, where=()):
+    """What zgrid shows there."""
+    master, slave = pty.openpty()
+    with subprocess.Popen([*where, os.path.join(BUILD, "zgrid"), "-s", disk.node.endpoint, *words], stderr=slave) as process:
+        os.close(slave)
+        seen = b""
+        with contextlib.suppress(OSError):  # The terminal is closed
+            while some := os.read(master, 65536):
+                seen += some
+    os.close(master)
+    check(process.returncode == 0, "zgrid %s: %r" % (words[0], seen))
+    return seen
+
+
+def shows_progress(folder):
+    """Syncs take as long as the pause between two pictures of the bar."""
+    with Disk(power=True, sets={"cluster.partitions": 128}) as disk:  # More batches than are sent at a time
+        disk.begin()
+        disk.power.fault("slow")
+        seen = on_a_terminal(disk, "restore", folder)
+        check(re.search(rb"\[[#.]+\] +\d+%  restored \d+ entries", seen), "restore shows %r" % seen)
+    with Disk(power=True, sets={"cluster.partitions": 4}) as disk:
+        disk.begin()
+        tool(disk, "restore", folder)
+        disk.power.fault("slow")
+        seen = on_a_terminal(disk, "backup", folder + ".slow", "--fast", where=disk.power.words)
+        check(re.search(rb"\[[#.]+\] +\d+%  backed up \d+ entries", seen), "backup shows %r" % seen)
+
+
+def nightly(cluster, place):
+    """The commands of the timer's unit, with another folder: they make a backup, and delete only old ones."""
+    with open(os.path.join(BUILD, "packaging", "zgrid-backup.service"), encoding="utf-8") as unit:
+        text = unit.read().replace("/var/backups/zgrid", place).replace("$$", "$").replace("%%", "%")
+    text = re.sub(r"\S+/zgrid backup", os.path.join(BUILD, "zgrid") + " backup", text)
+    variables = dict(word.split("=", 1) for word in re.search("^Environment=(.*)", text, re.M)[1].split())
+    for name, days in (("2001-old", 16), ("2002-young", 13), ("other", 100)):
+        os.makedirs(os.path.join(place, name))
+        os.utime(os.path.join(place, name), (time.time() - days * 86400,) * 2)
+    for line in re.findall("^ExecStart\\w*=(.*)", text.replace("${KEEP_DAYS}", variables["KEEP_DAYS"]), re.M):
+        subprocess.run(shlex.split(line), env=dict(os.environ, ZGRID_SERVER=cluster.living[0].endpoint), timeout=120, check=True)
+    young, new, other = sorted(os.listdir(place))
+    check((young, other) == ("2002-young", "other") and os.path.exists(os.path.join(place, new, "manifest")), new)
+
+
+def locks_come_last(folder):
+    """No lease runs while entries are stored: here the last of them find no room."""
+    with Cluster(copies=1, partitions=8, sets={"memory.entries": STILL}) as cluster:
+        cluster.up(1)
+        check("clients stay out" in tool(cluster, "restore", folder, wanted=5), "there is room for all")
+        stats = wait("statistics", lambda: cluster.living[0].ask(10, "STATS"), 20).value
+        check(stats["entries"] > STILL / 2 and stats["locks"] == 0, "%(locks)d locks beside %(entries)d entries" % stats)
 
 
 def interrupted(folder):
@@ -270,6 +328,9 @@ def scenario():
         same(one, many, "what the load has written")
         on_disk(folder, wanted)
         on_disks(folder, wanted)
+        if not SANITIZED and os.path.exists(POWER):
+            shows_progress(folder)
+        locks_come_last(folder)
         interrupted(folder)
         bad_folders(folder)
         earlier_formats()

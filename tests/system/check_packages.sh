@@ -53,6 +53,9 @@ if command -v systemd-analyze > /dev/null; then
     is "the unit names its program" 2 "$(grep -c "=$(command -v true) -c" "$folder/zgridd.service")"
     run systemd-analyze verify --man=no "$folder/zgridd.service"
     is "systemd understands the unit" "" "$(grep zgridd "$folder/err")"
+    cp "$ZGRID_BUILD/packaging/zgrid-backup.service" "$ZGRID_SOURCE/packaging/zgrid-backup.timer" "$folder"
+    run systemd-analyze verify --man=no "$folder/zgrid-backup.timer" "$folder/zgrid-backup.service"
+    is "and those for backups" "" "$(grep zgrid-backup "$folder/err")"
     #  Of 100 points; what is left are its sockets, most of all
     run systemd-analyze security --no-pager --offline=yes --threshold=20 "$folder/zgridd.service"
     is "the unit's sandbox" 0 "$code"

@@ -181,6 +181,7 @@ def refuses_folders(disk):
     copy = disk.data + ".copy"
     shutil.copytree(disk.data, copy)
     refused(disk, r"%s\.copy was copied\. Is the original gone for good\? Start once with --adopt" % path, folder=copy)
+    refused(disk, "was not kept by a member of a cluster: start it with --adopt", "--new-folder", folder=copy)
     logs = [os.path.join(copy, name) for name in os.listdir(copy) if name.startswith("log-")]
     for log in logs:
         os.rename(log, os.path.join(copy, "was-" + os.path.basename(log)))

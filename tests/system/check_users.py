@@ -219,11 +219,22 @@ def add_user(keys, name, *rights):
         return dict(line.split() for line in file)["secret"]
 
 
+def check_backups(endpoint, folder):
+    """All other rights together are not enough."""
+    backup, almost = os.path.join(folder, "backup"), ("-s", endpoint, "--key", os.path.join(folder, "almost.key"))
+    said = tool(*almost, "backup", backup, code=5)
+    check("may not administer" in said and not os.path.exists(backup), said)
+    tool("-s", endpoint, "--key", os.path.join(folder, "admin.key"), "backup", backup, "--fast")
+    said = tool(*almost, "restore", backup, code=5)
+    check("may not administer" in said, said)
+
+
 def main():
     with tempfile.TemporaryDirectory() as folder:
         keys, admin, key = (os.path.join(folder, name) for name in ("keys", "admin.key", "app.key"))
         tool("keys", "new", keys, "--members", "127.0.0.1", "--key", admin)
         secret = add_user(keys, "app", "read,write:default")
+        add_user(keys, "almost", "read,write:*", "monitor")
         secrets = {name: add_user(keys, name, right, "read,write:other")
                    for name, right in (("reader", "read:default"), ("writer", "write:default"))}
         tool("keys", "user", "report", "read:*", "--password", "--folder", keys, said="sesame\n")
@@ -239,6 +250,7 @@ def main():
             check(tool(*server, "whoami") == "admin, at n1, may: admin\n", tool(*server, "whoami"))
             said = tool("-s", words["client"], "--key", key, "whoami")
             check(said == "app, at n1, may: read,write:default\n", said)
+            check_backups(words["client"], folder)
             check_pool(port)
             app = check_redis(port, secret)
             check_commands(port, secrets)

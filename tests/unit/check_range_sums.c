@@ -298,6 +298,7 @@ START_TEST (another_value_under_the_same_version_is_replaced)
     s_write (OP_PUT, 5, "one value");
     s_pass (2000);
     copies_return (&s_copies, 0, primary);
+    s_set_row (1, 2, 0); // Alone in the set it would go on with other numbers
     s_restart (1);
     s_write (OP_PUT, 5, "another");
     for (unsigned number = 0; number < 20; number++)

@@ -45,6 +45,11 @@ TESTS += tests/unit/check_returning
 tests_unit_check_returning_CPPFLAGS = $(UNIT_CPPFLAGS)
 tests_unit_check_returning_LDADD = $(UNIT_LIBS)
 
+check_PROGRAMS += tests/unit/check_recovery
+TESTS += tests/unit/check_recovery
+tests_unit_check_recovery_CPPFLAGS = $(UNIT_CPPFLAGS)
+tests_unit_check_recovery_LDADD = $(UNIT_LIBS)
+
 check_PROGRAMS += tests/unit/check_about
 TESTS += tests/unit/check_about
 tests_unit_check_about_CPPFLAGS = $(UNIT_CPPFLAGS)

@@ -51,6 +51,15 @@ s_hand_over (void *arg, uint32_t partition, uint64_t epoch, node_id_t node)
     beacon_send_inner (self, &self->inners[partition % self->actors], &message);
 }
 
+static void
+s_offer (void *arg, uint32_t partition, uint64_t epoch)
+{
+    beacon_t *self = arg;
+    node_msg_t message = { .kind = NODE_MSG_OFFER, .partition = partition, .epoch = epoch };
+    if (self->actors)
+        beacon_send_inner (self, &self->inners[partition % self->actors], &message);
+}
+
 static bool
 s_keep (void *arg, const cluster_vote_t *vote)
 {
@@ -221,6 +230,7 @@ s_make (beacon_t *self, const beacon_actor_args_t *given, buf_t *why)
                             .send = s_send_peer,
                             .event = s_event,
                             .hand_over = s_hand_over,
+                            .offer = s_offer,
                             .keep = self->words.vote ? s_keep : NULL };
     if (self->links)
         self->cluster = cluster_new (&config, &port, self->lease, actor_moment ().now);

@@ -260,6 +260,7 @@ beacon_receive_inner (beacon_t *self)
             break;
         case NODE_MSG_VIEW:
         case NODE_MSG_HAND_OVER:
+        case NODE_MSG_OFFER:
         case NODE_MSG_ANSWER:
         case NODE_MSG_EVENTS:
         case NODE_MSG_LIMIT:

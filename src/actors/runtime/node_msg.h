@@ -19,6 +19,7 @@ typedef enum {
     NODE_MSG_MOVED,     // From a storage actor: the state of a migration (migration.h)
     NODE_MSG_EVENTS,    // To the router and the pubsub actor: events
     NODE_MSG_ALARMS,    // From a storage actor: its alarms (alarms_encode), in `record`
+    NODE_MSG_OFFER,     // To a storage actor: storage_offer
     NODE_MSG_LIMIT
 } node_msg_kind_t;
 
@@ -32,8 +33,8 @@ typedef struct {
     node_msg_kind_t kind;
     uint32_t index;       // HERE: of the storage actor, or NODE_MSG_ROUTER…
     peer_type_t what;     // ASK
-    uint32_t partition;   // ASK, HAND_OVER, MOVED
-    uint64_t epoch;       // ASK, HAND_OVER, MOVED
+    uint32_t partition;   // ASK, HAND_OVER, OFFER, MOVED
+    uint64_t epoch;       // ASK, HAND_OVER, OFFER, MOVED
     node_id_t node;       // ASK, HAND_OVER, MOVED: its target
     uint64_t number;      // RECORD, ANSWER: chosen by the router, returned with the reply
     bytes_t view;         // VIEW: view_encode

@@ -913,6 +913,8 @@ storage_actor_receive_beacon (storage_actor_t *self)
         s_receive_view (self, &message);
     else if (message.kind == NODE_MSG_HAND_OVER)
         storage_hand_over (self->storage, message.partition, message.epoch, message.node);
+    else if (message.kind == NODE_MSG_OFFER)
+        storage_offer (self->storage, message.partition, message.epoch);
     return true;
 }
 

@@ -102,7 +102,7 @@ s_request (cluster_t *self, node_id_t from, uint64_t number, bytes_t words)
     place->from = from;
     place->number = number;
     place->at = self->now;
-    place->asked_at = 0;
+    place->asked_at = place->recovery.epoch = 0;
     place->status = ZGRID_OK;
     place->text[0] = 0;
     coordinator_wake (self);
@@ -436,8 +436,8 @@ s_recover (draft_t *draft, order_t *request, const bytes_t *words)
         request->waits = true; // Until the lease of its primary has certainly expired
     else if (!draft->cluster->coord.lost[partition])
         s_refuse (request, ZGRID_MISMATCH, "that partition is not lost");
-    else if (!coordinator_wipe (draft, partition))
-        s_refuse (request, ZGRID_UNAVAILABLE, "no member can take it");
+    else
+        recovery_decide (draft, request, partition);
 }
 
 //  Bytes a second. False: not a number.

@@ -213,7 +213,10 @@ s_dispatch (cluster_t *self, node_id_t from, peer_type_t type, mp_reader_t *read
         case PEER_JOIN:
         case PEER_HANDOVER:
         case PEER_DROP_LEARNER:
+        case PEER_OFFER:
             return coordinator_on_request (self, from, type, reader);
+        case PEER_OFFER_PLEASE:
+            return recovery_on_request (self, from, reader);
         case PEER_HANDOVER_PLEASE:
             return s_on_hand_over (self, from, reader);
         case PEER_ADMIN:

@@ -82,6 +82,8 @@ typedef struct {
     void (*hand_over) (void *arg, uint32_t partition, uint64_t epoch, node_id_t node);
     //  Puts that on disk, before others learn of it. False: it is not there. NULL: this node has no folder.
     bool (*keep) (void *arg, const cluster_vote_t *vote);
+    //  PEER_OFFER_PLEASE, as hand_over: storage_offer shall be called. Needed only with `keep`.
+    void (*offer) (void *arg, uint32_t partition, uint64_t epoch);
 } cluster_port_t;
 
 //  config is copied, seeds included. The lease is written to `lease`, which must live as long. NULL without
@@ -106,7 +108,8 @@ void
     cluster_unreachable (cluster_t *self, node_id_t node, uint64_t now);
 
 //  From a storage actor of this node, the partition's primary: PEER_RECONF, PEER_JOIN, PEER_HANDOVER or
-//  PEER_DROP_LEARNER. The caller repeats it until the epoch changes.
+//  PEER_DROP_LEARNER. The caller repeats it until the epoch changes. Or PEER_OFFER, once, with the offer as
+//  `node`.
 void
     cluster_request (cluster_t *self, peer_type_t what, uint32_t partition, uint64_t epoch, node_id_t node,
                  uint64_t now);

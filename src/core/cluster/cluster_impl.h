@@ -106,6 +106,7 @@ typedef struct {
     uint64_t asked, surveyed; // The last survey in which it was asked, and in which it answered
     uint64_t reported; // The last survey in which it sent a report; 0: none
     doubts_t doubts;
+    uint32_t offered; // Coordinator: a bit for each operator's request for which it has sent OFFER
     unsigned unreported; // Consecutive requests for a report without one
     char endpoint[CLUSTER_ENDPOINT_MAX];
 } peer_t;
@@ -175,7 +176,13 @@ typedef struct {
     uint64_t number, at;
     buf_t words;       // Encoded array
     bool waits;        // Cannot be decided yet: checked again later
-    uint64_t asked_at; // When a primary was asked to do it; 0: never
+    uint64_t asked_at; // When a primary was asked to do it, or members for offers; 0: never
+    struct {
+        uint32_t partition;
+        uint64_t epoch; // In which offers are collected; 0: none are
+        node_id_t best;
+        uint64_t offer; // Of that member
+    } recovery;
     unsigned status;
     char text[CLUSTER_TEXT_MAX];
 } order_t;
@@ -467,6 +474,18 @@ void
     returning_look (cluster_t *self);
 
 //  ------------------------------------------------------------------------------------------------
+//  recovery.c: a lost partition goes on from the best folder there is
+
+//  Carries out an operator's request, refuses it, or lets it wait for offers.
+void
+    recovery_decide (draft_t *draft, order_t *request, uint32_t partition);
+void
+    recovery_accept (cluster_t *self, const coordinator_request_t *offer);
+//  PEER_OFFER_PLEASE; false: malformed.
+bool
+    recovery_on_request (cluster_t *self, node_id_t from, mp_reader_t *reader);
+
+//  ------------------------------------------------------------------------------------------------
 //  doubts.c: copies that may lack their end
 
 //  A new view is known: it settles some of them.
@@ -485,6 +504,9 @@ void
     doubts_write (cluster_t *self);
 bool
     doubts_read (cluster_t *self, peer_t *peer, uint64_t generation, uint64_t version, mp_reader_t *reader);
+//  Only that member's copy is left. False: the partition cannot be changed now.
+bool
+    doubts_choose (draft_t *draft, uint32_t partition, node_id_t id);
 //  Coordinator: which copy counts, if some are in doubt and that can be decided now.
 void
     doubts_decide (draft_t *draft, uint32_t partition);

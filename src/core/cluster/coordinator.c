@@ -111,6 +111,10 @@ coordinator_accept (cluster_t *self, const coordinator_request_t *ask)
     coordinator_t *coord = &self->coord;
     if (!consensus_coordinates (self))
         return;
+    if (ask->what == PEER_OFFER) {
+        recovery_accept (self, ask);
+        return;
+    }
     const part_t *part = &self->known->view->parts[ask->partition];
     if (part->epoch != ask->epoch || part->primary != ask->from)
         return; // The primary will learn its next epoch

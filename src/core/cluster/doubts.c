@@ -223,9 +223,8 @@ s_look (const draft_t *draft, uint32_t partition)
     return copies;
 }
 
-//  Only that copy is left. Its member says so.
-static bool
-s_choose (draft_t *draft, uint32_t partition, node_id_t id)
+bool
+doubts_choose (draft_t *draft, uint32_t partition, node_id_t id)
 {
     part_t *part = &draft->view->parts[partition];
     if (!part_raise (draft, partition))
@@ -241,7 +240,7 @@ bool
 doubts_accept (draft_t *draft, uint32_t partition)
 {
     node_id_t best = s_look (draft, partition).best;
-    return best && s_choose (draft, partition, best);
+    return best && doubts_choose (draft, partition, best);
 }
 
 //  Removes the copies in doubt, as another one lives.
@@ -274,5 +273,5 @@ doubts_decide (draft_t *draft, uint32_t partition)
         s_drop (draft, partition, copies.whole);
     else if (copies.best
              && HOLDS (doubts_all, copies.heard == part->reps_count)) // Else another one may have gone on
-        s_choose (draft, partition, copies.best);
+        doubts_choose (draft, partition, copies.best);
 }

@@ -299,6 +299,7 @@ s_begin (storage_t *self, partition_t *part, const uint64_t *fields, uint64_t no
         replica_begin (self, part, JOURNAL_BEGINS_LEARNER);
     }
     part->ahead = false;
+    part->leftover = 0;
     part->primary_commit = base;
     part->synced_tenure = fields[2];
     receiver->counted = !receiver->complete;
@@ -743,5 +744,5 @@ replica_drop_data (storage_t *self, partition_t *part)
     part->tenure = part->tenure_start = 0;
     part->synced_epoch = part->synced_tenure = 0;
     part->broken = part->restored = part->ahead = false;
-    part->old = 0;
+    part->old = part->leftover = 0;
 }

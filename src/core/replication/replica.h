@@ -72,6 +72,7 @@ typedef struct {
     uint64_t learnt;   // It was read back as a learner has got it, and shows entries up to there that may
                        // never have been committed, unless a later one was; 0: none
     bool ahead;        // It has no role, or begins to learn, but has its data of an earlier time
+    bool applied;      // A leftover of a primary: its table has the whole log, committed or not
     bool unjoined;     // The disk has pieces of it as a learner got them, and no record that it has joined
     bool by_number;    // Learner: it remembers removed entries by the numbers of their maps
     bool cut;          // Its snapshot is being written to the disk
@@ -89,7 +90,9 @@ typedef struct {
     uint64_t written, synced; // Last log entry given to the journal, and the last one on disk
     uint64_t noted, noted_at; // The commit that the journal was last given, and when
     uint64_t noted_tenure;    // The tenure beside it
-    uint64_t ahead_until;     // Then that data is dropped, if others have all copies
+    uint64_t leftover;        // It has left the set, and kept its data: 1 + its commit then; 0: it has not
+    uint64_t leftover_until;  // Then that data is dropped, if others have all copies
+    uint64_t offered;         // The epoch in which it last offered its data to the coordinator
     uint64_t old, old_at;     // Entries up to `old` were read from the disk: their TTLs count from old_at
     uint64_t removed;         // Last log entry that removed something
     uint64_t reads, writes;   // Records with a key of this partition
@@ -183,6 +186,9 @@ replica_lease (const storage_t *self, uint64_t now);
 //  True if it is the primary, not sealed, and has a lease. Only then may it change data.
 bool
 replica_serves (const storage_t *self, const partition_t *part);
+//  Durability 16: drops a copy that has left the set, once it is not needed.
+void
+    replica_tick_leftover (storage_t *self, partition_t *part, uint64_t now);
 //  Commits entries that all in-sync copies have, and releases the replies that waited for them.
 void
 replica_advance (storage_t *self, partition_t *part, uint64_t now);

@@ -80,9 +80,14 @@ s_has_data (const partition_t *part)
 //  Durability 19: the log's end may be lost, and its numbers may be known to clients, so they are not used
 //  again.
 static void
-s_go_on (partition_t *part, const part_t *row)
+s_go_on (storage_t *self, partition_t *part, const part_t *row)
 {
     uint64_t next = row->epoch << REPLICA_FRESH_SHIFT;
+    bool watched = self->cluster.watch && part->restored && !part->doubtful;
+    for (uint64_t seq = part->commit + 1; watched && seq <= part->sequence; seq++)
+        if (seq > part->log.base)
+            self->cluster.watch (self->cluster.watch_arg, part->id, part->epoch, seq,
+                                 oplog_entry (&part->log, seq));
     part->sequence = part->commit = next > part->sequence ? next : part->sequence;
     part->written = part->synced = part->sequence;
     oplog_reset (&part->log, part->sequence);
@@ -101,25 +106,59 @@ s_append_empty (storage_t *self, partition_t *part)
     replica_touch (self, part);
 }
 
+//  The disk may have entries behind the end of this log, which were given up. It would take them for
+//  committed when the numbers jump, unless another entry has replaced them.
 static void
-s_become_primary (storage_t *self, partition_t *part, const part_t *row, uint64_t now)
+s_end_log (storage_t *self, partition_t *part)
+{
+    uint32_t local = (uint32_t) (part - self->partitions);
+    s_append_empty (self, part);
+    replica_write (self, &local, 1);
+}
+
+//  How a copy becomes the primary.
+typedef enum {
+    S_CONTINUES, // With the next number
+    S_JUMPS,     // Numbers behind its end may have been given
+    S_RECOVERS   // Likewise, and it was not in the set (durability 20)
+} s_start_t;
+
+//  The only copy that is read back may be one that was recovered just before its process ended: its disk does
+//  not tell.
+static s_start_t
+s_start_of (const storage_t *self, const partition_t *part, const part_t *row)
+{
+    bool only = row->reps_count == 1 && row->primary == self->cluster.self;
+    if (only && part->offered && part->offered == part->epoch && (part->leftover || s_has_data (part)))
+        return S_RECOVERS;
+    return part->doubtful || (part->restored && (!self->config.returns || (only && !LEFT_OUT (only_jumps))))
+               ? S_JUMPS
+               : S_CONTINUES;
+}
+
+static void
+s_become_primary (storage_t *self, partition_t *part, const part_t *row, s_start_t start, uint64_t now)
 {
     if (part->role != ROLE_PRIMARY) {
-        if (s_has_data (part)) {
+        if (s_has_data (part) || start == S_RECOVERS) {
             //  All prepared entries may have been committed: apply them, still uncommitted. They stay in the
             //  log for the other copies.
             uint64_t commit = part->commit;
             replica_age (part, now);
             part->role = ROLE_PRIMARY;
-            if (!replica_apply (self, part, part->sequence, now)) { // Retried when there is memory
+            if (!(part->leftover && part->applied)
+                && !replica_apply (self, part, part->sequence, now)) { // Retried when there is memory
                 part->role = ROLE_BACKUP;
                 part->epoch--;
                 return;
             }
             part->commit = commit;
-            if ((part->doubtful && !LEFT_OUT (numbers_jump)) || (part->restored && !self->config.returns))
-                s_go_on (part, row);
-            part->restored = false;
+            if (start == S_RECOVERS && !LEFT_OUT (log_ended))
+                s_end_log (self, part);
+            if (start != S_CONTINUES && !(part->doubtful && LEFT_OUT (numbers_jump)))
+                s_go_on (self, part, row);
+            part->restored = part->ahead = false;
+            part->leftover = 0;
             part->removed = part->sequence;
             part->reported = commit > part->primary_commit ? commit : part->primary_commit;
             part->maybe_reported = part->sequence;
@@ -166,6 +205,8 @@ s_renew (storage_t *self, partition_t *part, const part_t *row)
     uint64_t start = (uint64_t) self->cluster.view->restored << REPLICA_FRESH_SHIFT;
     if (part->sequence >= start || !part_has (row, self->cluster.self))
         return;
+    if (row->reps_count == 1 && !s_has_data (part)) // It is lost, and its numbers have gone on since
+        return;
     if (part->role == ROLE_PRIMARY) {
         replica_lock_abandon (self, part);
         replica_abandon (self, part);
@@ -181,18 +222,73 @@ s_renew (storage_t *self, partition_t *part, const part_t *row)
     part->restored = false;
 }
 
-//  Durability 21: others have done without the copy that this member has brought along. It may soon learn
-//  one.
-static void
-s_set_aside (storage_t *self, partition_t *part, uint64_t now)
+//  ------------------------------------------------------------------------------------------------
+//  Leftovers: copies that have left the set. They keep their log until they learn, or are recovered
+
+//  Members that are not suspected have all copies.
+static bool
+s_is_covered (const view_t *view, const part_t *row)
 {
-    part->restored = false;
-    part->ahead = self->config.returns && (part->commit > part->learnt || part->learnt == 0);
-    part->ahead_until = now + REPLICA_AHEAD;
-    part->sequence = part->sure = part->commit;
-    oplog_reset (&part->log, part->commit);
-    replica_void (self, part, part->commit);
+    unsigned living = 0;
+    for (unsigned at = 0; at < row->reps_count; at++) {
+        const member_t *member = view_member (view, row->reps[at]);
+        living += member && member->status != MEMBER_SUSPECT;
+    }
+    return living >= view_copies (view);
 }
+
+//  Others do without this copy. One that this member has brought along is a head start, for it may soon learn
+//  (durability 21). Any other one is kept only while it may be the last (durability 16).
+static void
+s_set_aside (storage_t *self, partition_t *part, const part_t *row, uint64_t now)
+{
+    bool brought = part->restored || part->doubtful;
+    bool kept = brought
+                    ? self->config.returns && (part->commit > part->learnt || part->learnt == 0)
+                    : self->config.member && !self->cluster.halt && !s_is_covered (self->cluster.view, row);
+    if (LEFT_OUT (ahead_committed) && brought) {
+        part->sure = part->sequence;
+        replica_apply (self, part, part->sequence, now);
+    }
+    part->restored = false;
+    part->ahead = kept && brought;
+    part->applied = part->role == ROLE_PRIMARY;
+    part->leftover = kept ? part->commit + 1 : 0;
+    part->leftover_until = brought ? now + REPLICA_AHEAD : now;
+    part->sure = part->primary_commit = part->commit;
+    replica_learn_end (self, part);
+}
+
+void
+replica_tick_leftover (storage_t *self, partition_t *part, uint64_t now)
+{
+    const view_t *view = self->cluster.view;
+    bool needed = now < part->leftover_until || !s_is_covered (view, &view->parts[part->id]);
+    if (part->role != ROLE_NONE || (needed && (part->ahead || self->cluster.halt < HALT_FULL)))
+        return;
+    replica_drop_data (self, part);
+    replica_begin (self, part, JOURNAL_BEGINS_GONE);
+}
+
+void
+storage_offer (storage_t *self, uint32_t partition, uint64_t epoch)
+{
+    const view_t *view = self->cluster.view;
+    if (!view || partition >= self->config.partitions
+        || partition % self->config.actors != self->config.index)
+        return;
+    partition_t *part = &self->partitions[partition / self->config.actors];
+    if (part->epoch != epoch) // The coordinator asks again
+        return;
+    uint64_t offer = part->role == ROLE_LEARNER && replica_learn_complete (part) ? part->commit + 1
+                                                                                 : part->leftover;
+    if (part->sequence >> REPLICA_FRESH_SHIFT < view->restored || self->cluster.halt == HALT_FAILED)
+        offer = 0;
+    part->offered = offer ? epoch : 0;
+    self->cluster.port.ask (self->cluster.port.arg, PEER_OFFER, partition, epoch, offer);
+}
+
+//  ------------------------------------------------------------------------------------------------
 
 //  It is known which copy counts. Without memory the journal does not learn that, and a copy that comes back
 //  once more seems to be older than it is.
@@ -210,13 +306,13 @@ s_settle (storage_t *self, partition_t *part)
 void
 replica_apply_row (storage_t *self, partition_t *part, const part_t *row, uint64_t now)
 {
+    s_start_t start = s_start_of (self, part, row);
     if (!LEFT_OUT (restore_anew))
         s_renew (self, part, row);
     if (LEFT_OUT (copy_kept) && part->restored)
         replica_drop_data (self, part);
     role_t role = part_role (row, self->cluster.self);
     role_t old = part->role;
-    bool skips = part->doubtful || (part->restored && self->config.member && !self->config.returns);
     if (role == ROLE_PRIMARY && part->doubtful && (row->reps_count > 1 || part->damaged))
         role = ROLE_BACKUP; // Until it is known what the others have (durability 17)
     bool joined = replica_joins (part) && part->learner.keeps && part_has (row, part->learner.id)
@@ -235,16 +331,16 @@ replica_apply_row (storage_t *self, partition_t *part, const part_t *row, uint64
     if (role != ROLE_PRIMARY && old == ROLE_PRIMARY)
         replica_lock_abandon (self, part);
     if (role == ROLE_PRIMARY) {
-        s_become_primary (self, part, row, now);
+        s_become_primary (self, part, row, start, now);
         if (part->epoch != row->epoch)
             return;
     } else if (role == ROLE_BACKUP)
         s_become_backup (self, part, row);
     else {
-        if (part->restored || (part->doubtful && old == ROLE_BACKUP && !part->broken))
-            s_set_aside (self, part, now);
+        if (s_has_data (part))
+            s_set_aside (self, part, row, now);
         s_settle (self, part);
-        if (!part->ahead) {
+        if (!part->leftover) {
             replica_learn_end (self, part);
             replica_drop_data (self, part);
             replica_begin (self, part, JOURNAL_BEGINS_GONE);
@@ -266,7 +362,7 @@ replica_apply_row (storage_t *self, partition_t *part, const part_t *row, uint64
     part->streaming = part->others_count || self->cluster.watch || self->config.durable;
     if (!part->streaming)
         oplog_reset (&part->log, part->sequence);
-    if (skips || joined)
+    if ((start != S_CONTINUES && self->config.member) || joined)
         s_append_empty (self, part);
     s_settle (self, part);
     if (row->learner && part->move.state == MIGRATION_NONE)

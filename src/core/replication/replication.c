@@ -302,12 +302,8 @@ storage_replicate (storage_t *self, uint64_t now)
             part->others[at].progress_at = part->others[at].last_heard_at = now;
         if (paused)
             replica_snapshot_woke (part, now);
-        //  Durability 16: it is not needed when others have all copies
-        if (part->ahead && part->role == ROLE_NONE && now >= part->ahead_until && row
-            && row->reps_count >= view_copies (cluster->view)) {
-            replica_drop_data (self, part);
-            replica_begin (self, part, JOURNAL_BEGINS_GONE);
-        }
+        if (part->leftover)
+            replica_tick_leftover (self, part, now);
         if (self->config.member && now - part->noted_at >= REPLICA_IDLE)
             replica_write_commit (self, part);
         if (part->role == ROLE_PRIMARY)

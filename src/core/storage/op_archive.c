@@ -136,6 +136,8 @@ s_write_ap (call_t *call, bytes_t chunk, uint64_t passed)
     buf_clear (&answer);
     if (status == ZGRID_OK)
         call_answer (call, ZGRID_OK, value_nil (), 0);
+    else if (status == ZGRID_NOMEM && call->storage->cluster.halt) // It is the disk that took nothing
+        call_refuse_halt (call);
     else
         call_refuse (call, status, NULL);
 }

@@ -203,7 +203,7 @@ storage_stats (storage_t *self)
     for (uint32_t local = 0; local < self->local_partitions; local++) {
         const partition_t *part = &self->partitions[local];
         stats->log_bytes += oplog_size (&part->log);
-        if (part->ahead) // Of an earlier time
+        if (part->leftover) // Of an earlier time
             continue;
         stats->sessions += part->sessions.sessions.count;
         stats->locks += part->locks.held;

@@ -235,6 +235,10 @@ bool
 void
     storage_hand_over (storage_t *self, uint32_t partition, uint64_t epoch, node_id_t node);
 
+//  PEER_OFFER_PLEASE from the coordinator: answers with PEER_OFFER what it has of a lost partition.
+void
+    storage_offer (storage_t *self, uint32_t partition, uint64_t epoch);
+
 //  A body from another member's storage actor. Malformed ones are counted and change nothing. Returns the
 //  error, or NULL.
 const char *

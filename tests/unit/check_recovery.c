@@ -1,0 +1,128 @@
+//  check_recovery: when an operator accepts the loss of a partition, the coordinator asks members with a
+//  folder for copies that had left the set, and takes the newest.
+//  SPDX-License-Identifier: MPL-2.0
+#include "lib/grid.h"
+#include "lib/test.h"
+#include "wire/status.h"
+
+static grid_t s_grid;
+static unsigned s_living[3];
+
+static const part_t *
+s_part (void)
+{
+    return &grid_view (&s_grid)->parts[0];
+}
+
+//  Of five members, those with the copies of partition 0 end.
+static void
+s_lose (bool disks)
+{
+    grid_init (&s_grid, 23);
+    s_grid.disks = disks;
+    s_grid.config.voters_max = 5;
+    grid_begin (&s_grid, 5);
+    const part_t part = *s_part ();
+    for (unsigned node = 0, count = 0; node < 5; node++)
+        if (part_has (&part, grid_id (&s_grid, node)))
+            grid_kill (&s_grid, node);
+        else
+            s_living[count++] = node;
+    grid_run (&s_grid, 5000);
+}
+
+static void
+s_teardown (void)
+{
+    grid_clear (&s_grid);
+}
+
+static uint64_t
+s_recover (void)
+{
+    const bytes_t words[] = { bytes_str ("recover"), bytes_str ("0"), bytes_str ("accept-data-loss") };
+    uint64_t number = cluster_admin (s_grid.nodes[s_living[0]].cluster, words, 3, s_grid.now);
+    grid_run (&s_grid, 500);
+    return number;
+}
+
+static void
+s_offer (unsigned living, uint64_t epoch, uint64_t offer)
+{
+    grid_node_t *node = &s_grid.nodes[s_living[living]];
+    ck_assert_uint_gt (node->offer_requests, 0);
+    cluster_request (node->cluster, PEER_OFFER, 0, epoch, offer, s_grid.now);
+    grid_run (&s_grid, 300);
+}
+
+static const char *
+s_answer (uint64_t number, unsigned wanted)
+{
+    unsigned status;
+    const char *text;
+    ck_assert (cluster_answer (s_grid.nodes[s_living[0]].cluster, number, &status, &text, s_grid.now));
+    ck_assert_uint_eq (status, wanted);
+    return text;
+}
+
+START_TEST (the_newest_copy_is_taken_whoever_has_it)
+{
+    s_lose (true);
+    uint64_t number = s_recover (), epoch = s_part ()->epoch;
+    for (unsigned at = 0; at < 3; at++) {
+        ck_assert_uint_eq (s_part ()->epoch, epoch);
+        s_offer (at, epoch, at == (unsigned) _i ? 9 : at);
+    }
+    ck_assert_ptr_nonnull (
+        strstr (s_answer (number, ZGRID_OK), "partition 0 goes on from an older copy of n"));
+    ck_assert_uint_eq (s_part ()->primary, grid_id (&s_grid, s_living[_i]));
+}
+END_TEST
+
+START_TEST (without_a_copy_it_begins_empty)
+{
+    s_lose (true);
+    uint64_t number = s_recover (), epoch = s_part ()->epoch;
+    for (unsigned at = 0; at < 3; at++)
+        s_offer (at, epoch, 0);
+    ck_assert_str_eq (s_answer (number, ZGRID_OK), "");
+    ck_assert_uint_gt (s_part ()->epoch, epoch);
+}
+END_TEST
+
+START_TEST (an_offer_of_another_epoch_is_no_answer)
+{
+    s_lose (true);
+    uint64_t number = s_recover (), epoch = s_part ()->epoch;
+    for (unsigned at = 0; at < 3; at++)
+        s_offer (at, epoch - (at == 2), 5);
+    grid_run (&s_grid, 3300);
+    ck_assert_ptr_nonnull (strstr (s_answer (number, ZGRID_TRYAGAIN), "has not answered"));
+    ck_assert_uint_eq (s_part ()->epoch, epoch);
+}
+END_TEST
+
+//  Those of release 0.1 would refuse the message.
+START_TEST (members_without_a_folder_are_not_asked)
+{
+    s_lose (false);
+    s_answer (s_recover (), ZGRID_OK);
+    for (unsigned at = 0; at < 3; at++)
+        ck_assert_uint_eq (s_grid.nodes[s_living[at]].offer_requests, 0);
+}
+END_TEST
+
+Suite *
+test_suite (void)
+{
+    Suite *suite = suite_create ("recovery");
+    TCase *tests = tcase_create ("recovery");
+    tcase_set_timeout (tests, TEST_TIMEOUT);
+    tcase_add_checked_fixture (tests, NULL, s_teardown);
+    tcase_add_loop_test (tests, the_newest_copy_is_taken_whoever_has_it, 0, 3);
+    tcase_add_test (tests, without_a_copy_it_begins_empty);
+    tcase_add_test (tests, an_offer_of_another_epoch_is_no_answer);
+    tcase_add_test (tests, members_without_a_folder_are_not_asked);
+    suite_add_tcase (suite, tests);
+    return suite;
+}
