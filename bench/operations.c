@@ -35,7 +35,7 @@ typedef struct {
     bench_t *bench;
     unsigned number;
     pthread_t thread;
-} forward_client_t;
+} bench_client_t;
 
 static void
 s_fail (const char *what, const char *why)
@@ -71,7 +71,7 @@ s_connect (const bench_t *self)
 static void *
 s_take_turns (void *arg)
 {
-    forward_client_t *self = arg;
+    bench_client_t *self = arg;
     zgrid_client_t *client = s_connect (self->bench);
     char key[32];
     snprintf (key, sizeof key, "lock-%u", self->bench->shared ? 0 : self->number);
@@ -88,11 +88,11 @@ s_take_turns (void *arg)
 static void
 s_locks (bench_t *self, const char *what, unsigned clients, int64_t number)
 {
-    static forward_client_t threads[CLIENTS_MAX];
+    static bench_client_t threads[CLIENTS_MAX];
     atomic_store (&self->left, number);
     double begin = s_now ();
     for (unsigned at = 0; at < clients; at++) {
-        threads[at] = (forward_client_t) { .bench = self, .number = at };
+        threads[at] = (bench_client_t) { .bench = self, .number = at };
         if (pthread_create (&threads[at].thread, NULL, s_take_turns, &threads[at]) != 0)
             s_fail ("a thread", "cannot be made");
     }

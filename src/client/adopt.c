@@ -26,14 +26,14 @@ s_forget_ends (zgrid_client_t *client)
 
 //  True if the old cluster may have executed it.
 static bool
-s_doubtful (const item_t *item)
+s_doubtful (const client_request_t *item)
 {
     return item->writes && (item->doubt || item->state == ITEM_SENT);
 }
 
 //  Repeats reads; a refused write becomes a request of a new session.
 static void
-s_renew (zgrid_client_t *client, item_t *item)
+s_renew (zgrid_client_t *client, client_request_t *item)
 {
     item->guard = 0;
     item->apart = false;
@@ -46,7 +46,7 @@ static void
 s_adopt_settle (zgrid_client_t *client)
 {
     for (size_t at = 0; at < client->pending.size; at++) {
-        item_t *item = client->pending.slots[at];
+        client_request_t *item = client->pending.slots[at];
         if (!item || (item->kind != ITEM_OF_BATCH && item->kind != ITEM_OF_FUTURE))
             continue;
         if (!s_doubtful (item)) {

@@ -13,7 +13,7 @@ batch_reserve (batch_t *self, size_t count)
     size_t room = self->room * 2 > count ? self->room * 2 : count;
     if (room > INT_MAX) // Indexes are returned as int
         return false;
-    item_t *items = mem_resize (self->items, room * sizeof *items);
+    client_request_t *items = mem_resize (self->items, room * sizeof *items);
     if (!items)
         return false;
     self->items = items;
@@ -58,19 +58,19 @@ s_room (const record_t *record)
     return room;
 }
 
-item_t *
+client_request_t *
 batch_refuse (batch_t *self, size_t index, int status)
 {
     assert (self->count < self->room);
-    item_t *item = &self->items[self->count++];
-    *item = (item_t) { .index = (uint32_t) index, .kind = ITEM_OF_BATCH };
+    client_request_t *item = &self->items[self->count++];
+    *item = (client_request_t) { .index = (uint32_t) index, .kind = ITEM_OF_BATCH };
     item_set_state (item, ITEM_DONE);
     self->entries[index] = entry_of (status);
     self->failed++;
     return item;
 }
 
-item_t *
+client_request_t *
 batch_add (batch_t *self, zgrid_client_t *client, size_t index, const record_t *record)
 {
     assert (self->count < self->room);
@@ -90,8 +90,8 @@ batch_add (batch_t *self, zgrid_client_t *client, size_t index, const record_t *
     request_encode (&out, &tracked);
     assert (out.data == data && !out.failed); // s_room is an upper bound
     arena_use (&self->arena, out.size);
-    item_t *item = &self->items[self->count++];
-    *item = (item_t) { .index = (uint32_t) index, .kind = ITEM_OF_BATCH };
+    client_request_t *item = &self->items[self->count++];
+    *item = (client_request_t) { .index = (uint32_t) index, .kind = ITEM_OF_BATCH };
     request_item (client, &tracked, buf_bytes (&out), item);
     item->stamp = stamp;
     self->entries[index] = entry_of (ZGRID_TRYAGAIN);
@@ -114,7 +114,7 @@ static void
 s_expire (batch_t *self, zgrid_client_t *client)
 {
     for (size_t at = 0; self->left && at < self->count; at++) {
-        item_t *item = &self->items[at];
+        client_request_t *item = &self->items[at];
         if (item->state == ITEM_DONE)
             continue;
         zgrid_entry_t *entry = &self->entries[item->index];

@@ -14,24 +14,24 @@ bool
 
 //  Assigns an id; space must be reserved.
 void
-    pending_add (pending_t *self, item_t *item);
+    pending_add (pending_t *self, client_request_t *item);
 void
-    pending_remove (pending_t *self, item_t *item);
+    pending_remove (pending_t *self, client_request_t *item);
 void
     pending_clear (pending_t *self);
 
 //  Transfers an id from another item.
 void
-    pending_restore (pending_t *self, item_t *item, uint64_t id);
+    pending_restore (pending_t *self, client_request_t *item, uint64_t id);
 
 //  All smaller ids whose `apart` is the same are answered, or will never be sent.
 uint64_t
     pending_low (pending_t *self, bool apart);
 
-static inline item_t *
+static inline client_request_t *
 pending_find (const pending_t *self, uint64_t id)
 {
-    item_t *item = self->size ? self->slots[id & (self->size - 1)] : NULL;
+    client_request_t *item = self->size ? self->slots[id & (self->size - 1)] : NULL;
     return item && item->id == id ? item : NULL;
 }
 
@@ -48,11 +48,11 @@ void
 
 //  Adds a record whose result goes to entries[index]; a record that cannot be sent is finished at once. NULL
 //  without memory; space must be reserved.
-item_t *
+client_request_t *
     batch_add (batch_t *self, zgrid_client_t *client, size_t index, const record_t *record);
 
 //  Adds a finished record.
-item_t *
+client_request_t *
     batch_refuse (batch_t *self, size_t index, int status);
 
 //  Queues the records from index `from` on.

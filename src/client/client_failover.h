@@ -12,7 +12,7 @@ typedef struct {
 
 //  The search for another router. It proceeds in rounds of a few candidates; a cycle has asked all of them.
 typedef struct {
-    item_t items[CLIENT_SCOUTS]; // HELLO to the candidates of this round
+    client_request_t items[CLIENT_SCOUTS]; // HELLO to the candidates of this round
     uint8_t data[48];
     uint64_t until;     // End of the round; 0: none is running
     uint32_t begun;     // Modulo 2^32
@@ -54,7 +54,7 @@ void
 
 //  A candidate has answered or refused.
 void
-    scout_answered (zgrid_client_t *client, const item_t *item, int status, bytes_t tree);
+    scout_answered (zgrid_client_t *client, const client_request_t *item, int status, bytes_t tree);
 
 //  Switches to the router that was found, or asks further candidates when it is time.
 void

@@ -69,16 +69,16 @@
 #define TIME_NEVER UINT64_MAX
 
 typedef struct connection connection_t;
-typedef struct item item_t;
+typedef struct client_request client_request_t;
 typedef struct batch batch_t;
 
 typedef enum { ITEM_NEW, ITEM_QUEUED, ITEM_SENT, ITEM_LATER, ITEM_DONE } item_state_t;
 typedef enum { ITEM_OF_BATCH, ITEM_OF_FUTURE, ITEM_OF_ROUTES, ITEM_OF_HELLO, ITEM_OF_SCOUT } item_kind_t;
 
-STAILQ_HEAD (items, item);
+STAILQ_HEAD (items, client_request);
 
-struct item {
-    STAILQ_ENTRY (item) place; // In the queue of its connection, or in a lane
+struct client_request {
+    STAILQ_ENTRY (client_request) place; // In the queue of its connection, or in a lane
     connection_t *connection; // Its destination, while QUEUED and SENT
     uint8_t *data;            // The encoded record
     uint64_t id;              // Identifies the request at servers, from the first sending until DONE; else 0
@@ -165,7 +165,7 @@ struct connection {
 
 //  The only places where these states change.
 static inline void
-item_set_state (item_t *self, item_state_t state)
+item_set_state (client_request_t *self, item_state_t state)
 {
     self->state = (uint8_t) state;
 }
@@ -213,7 +213,7 @@ typedef struct {
 typedef struct lane {
     struct lane *next; // List of the lanes with items
     struct items items;
-    item_t *last_sent; // The last item with an id; these come first. NULL: none
+    client_request_t *last_sent; // The last item with an id; these come first. NULL: none
     uint64_t due;
 } retry_queue_t;
 
@@ -227,7 +227,7 @@ typedef struct {
 } client_session_t;
 
 typedef struct {
-    item_t **slots; // By id modulo size
+    client_request_t **slots; // By id modulo size
     size_t size;    // Power of two
     size_t used;
     uint64_t last;      // Id given last
@@ -260,7 +260,7 @@ typedef struct {
 
 //  The records of a call.
 struct batch {
-    item_t *items;
+    client_request_t *items;
     zgrid_entry_t *entries; // Results, by index
     size_t count;
     size_t room;
@@ -298,7 +298,7 @@ struct zgrid_client {
     bool divert;                     // After a refusal: later items of the same slots must wait too
     LIST_HEAD (futures, zgrid_future) open, ready; // Unfinished; finished, but not called back yet
     uint64_t expire_at;              // Earliest deadline of futures and ROUTES
-    item_t learning[2];              // HELLO and ROUTES
+    client_request_t learning[2];    // HELLO and ROUTES
     uint8_t learning_data[2][48];
     uint64_t learning_until;
     bool reroute;          // Routes have changed: items may be queued for another endpoint now
@@ -384,7 +384,7 @@ connection_denial (const connection_t *self)
 }
 
 void
-    connection_queue (connection_t *self, item_t *item);
+    connection_queue (connection_t *self, client_request_t *item);
 
 //  Receives a frame; the first one only if the whole message is there. wait_ms: how long to wait for it.
 //  False: there is none.
@@ -407,11 +407,11 @@ bool
 
 //  Removes a SENT item from the window.
 void
-    connection_land (connection_t *self, const item_t *item);
+    connection_land (connection_t *self, const client_request_t *item);
 
 //  Ends an item: removes it from window and pending table. The caller sweeps queues and lanes.
 void
-    connection_end (zgrid_client_t *client, item_t *item);
+    connection_end (zgrid_client_t *client, client_request_t *item);
 
 //  Removes finished items from the queue.
 void
@@ -494,7 +494,7 @@ void
 
 //  Copies an encoded record and inserts its id. Returns the end of the copy.
 static inline uint8_t *
-request_copy (uint8_t *to, const item_t *item, bool small)
+request_copy (uint8_t *to, const client_request_t *item, bool small)
 {
     uint64_t id = item->id;
     size_t head = small ? 6 : 10;
@@ -508,7 +508,8 @@ request_copy (uint8_t *to, const item_t *item, bool small)
 
 //  Initialises an item, except for its owner.
 void
-    request_item (const zgrid_client_t *client, const record_t *record, bytes_t encoded, item_t *item);
+    request_item (const zgrid_client_t *client, const record_t *record, bytes_t encoded,
+                  client_request_t *item);
 
 static inline bytes_t
 request_bytes (zgrid_bytes_t bytes)
@@ -518,11 +519,11 @@ request_bytes (zgrid_bytes_t bytes)
 
 //  The status of an item that ends without a reply.
 int
-    reply_overdue (const item_t *item);
+    reply_overdue (const client_request_t *item);
 
 //  The text of the last refusal of such a request. Empty: unknown.
 bytes_t
-    reply_cause (const zgrid_client_t *client, const item_t *item, int status);
+    reply_cause (const zgrid_client_t *client, const client_request_t *item, int status);
 
 #define CLIENT_INHERITED "made before a fork; this process needs a handle of its own"
 
@@ -548,7 +549,7 @@ bool
 
 //  Ends an item that is not SENT. The caller sweeps queues and lanes.
 void
-    reply_fail (zgrid_client_t *client, item_t *item, int status, const char *why);
+    reply_fail (zgrid_client_t *client, client_request_t *item, int status, const char *why);
 
 static inline zgrid_entry_t
 entry_of (int status)
@@ -646,7 +647,7 @@ int
 
 //  Finishes an item of kind ITEM_OF_FUTURE. The entry points into the reply and is copied.
 void
-    future_finish (zgrid_client_t *client, item_t *item, const zgrid_entry_t *entry, bytes_t error);
+    future_finish (zgrid_client_t *client, client_request_t *item, const zgrid_entry_t *entry, bytes_t error);
 
 //  Starts a future with options of the protocol. status: an error in them, or ZGRID_OK. NULL without memory.
 zgrid_future_t *
@@ -668,7 +669,7 @@ zgrid_client_t *
 //  Ends an item without a reply. A lock that may still be granted is tracked for some time, and released if
 //  it was. The caller sweeps queues.
 void
-    future_give_up (zgrid_client_t *client, item_t *item);
+    future_give_up (zgrid_client_t *client, client_request_t *item);
 
 //  Ends futures at their deadline, and finds the next one.
 void

@@ -31,15 +31,15 @@ uint32_t
 
 //  Answers an item of a pipeline before it is started. False: not found.
 bool
-    near_cache_serve (zgrid_client_t *client, batch_t *batch, item_t *item);
+    near_cache_serve (zgrid_client_t *client, batch_t *batch, client_request_t *item);
 
 //  To be called when an item is started, answered, or ends without a reply.
 void
-    near_cache_started (zgrid_client_t *client, item_t *item);
+    near_cache_started (zgrid_client_t *client, client_request_t *item);
 void
-    near_cache_answered (zgrid_client_t *client, item_t *item, const zgrid_entry_t *entry);
+    near_cache_answered (zgrid_client_t *client, client_request_t *item, const zgrid_entry_t *entry);
 static inline void
-near_cache_ended (zgrid_client_t *client, item_t *item)
+near_cache_ended (zgrid_client_t *client, client_request_t *item)
 {
     if (item->writes)
         near_cache_started (client, item);

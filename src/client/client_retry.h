@@ -15,7 +15,7 @@ learn_soon (zgrid_client_t *client)
 }
 
 static inline bool
-item_is_open (const item_t *item)
+item_is_open (const client_request_t *item)
 {
     return item->state != ITEM_NEW && item->state != ITEM_DONE;
 }
@@ -108,7 +108,7 @@ void
 
 //  The session for an item.
 static inline uint16_t
-session_of (const zgrid_client_t *client, const item_t *item)
+session_of (const zgrid_client_t *client, const client_request_t *item)
 {
     if (!item->guarded || item->guard)
         return item->guard;
@@ -117,7 +117,7 @@ session_of (const zgrid_client_t *client, const item_t *item)
 
 //  The destination of an item.
 static inline connection_t *
-routes_of (zgrid_client_t *client, const item_t *item)
+routes_of (zgrid_client_t *client, const client_request_t *item)
 {
     return routes_connection (client, item->routed ? SLOT_NONE : item->slot);
 }
@@ -127,7 +127,7 @@ routes_of (zgrid_client_t *client, const item_t *item)
 
 //  Lets an item wait for a retry, together with its lane.
 void
-    retry_later (zgrid_client_t *client, item_t *item, uint64_t pause_ms);
+    retry_later (zgrid_client_t *client, client_request_t *item, uint64_t pause_ms);
 
 //  True if an item of this slot waits, so that later ones must wait too.
 static inline bool
@@ -139,7 +139,7 @@ retry_waits (const zgrid_client_t *client, uint16_t slot)
 
 //  Schedules the check for a missing reply to an item that was sent.
 static inline void
-retry_expect (zgrid_client_t *client, const item_t *item, uint64_t now)
+retry_expect (zgrid_client_t *client, const client_request_t *item, uint64_t now)
 {
     uint64_t wait = item->kind == ITEM_OF_ROUTES || item->kind == ITEM_OF_HELLO ? CLIENT_SILENCE_LEARN_MS
                                                                                  : CLIENT_SILENCE_MS;
@@ -161,15 +161,15 @@ void
 
 //  True if it may be sent again although it may have been executed.
 bool
-    retry_safe (const zgrid_client_t *client, const item_t *item);
+    retry_safe (const zgrid_client_t *client, const client_request_t *item);
 
 //  Sends a SENT item to another destination; the first reply may still come.
 void
-    retry_resend (zgrid_client_t *client, item_t *item);
+    retry_resend (zgrid_client_t *client, client_request_t *item);
 
 //  Lets an item wait behind others of its lane.
 void
-    retry_behind (zgrid_client_t *client, item_t *item);
+    retry_behind (zgrid_client_t *client, client_request_t *item);
 
 //  Moves queued items of waiting lanes to these lanes.
 void
@@ -203,14 +203,14 @@ refuse_wants (unsigned status)
 
 //  Handles such a reply to an item. Returns the item's final status, or -1: it is sent again.
 int
-    refuse_receive (zgrid_client_t *client, item_t *item, const reply_t *reply);
+    refuse_receive (zgrid_client_t *client, client_request_t *item, const reply_t *reply);
 
 //  ------------------------------------------------------------------------------------------------
 //  Items enter the queues, and leave them
 
 //  Queues an item for its owner, or behind waiting ones.
 static inline void
-wait_start (zgrid_client_t *self, item_t *item)
+wait_start (zgrid_client_t *self, client_request_t *item)
 {
     if (self->cached)
         near_cache_started (self, item);

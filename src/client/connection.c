@@ -122,7 +122,7 @@ connection_to (zgrid_client_t *client, const char *endpoint)
 }
 
 void
-connection_queue (connection_t *self, item_t *item)
+connection_queue (connection_t *self, client_request_t *item)
 {
     item_set_state (item, ITEM_QUEUED);
     item->connection = self;
@@ -135,7 +135,7 @@ void
 connection_sweep (connection_t *self)
 {
     struct items kept = STAILQ_HEAD_INITIALIZER (kept);
-    for (item_t *item; (item = STAILQ_FIRST (&self->queue));) {
+    for (client_request_t *item; (item = STAILQ_FIRST (&self->queue));) {
         STAILQ_REMOVE_HEAD (&self->queue, place);
         if (item->state == ITEM_DONE) {
             self->queued--;
@@ -148,7 +148,7 @@ connection_sweep (connection_t *self)
 
 //  What an item costs in the window.
 static inline size_t
-s_charge (const item_t *item)
+s_charge (const client_request_t *item)
 {
     return item->waits ? 0 : item->size + CLIENT_CHARGE + (item->guarded ? CLIENT_CHARGE_GUARD : 0);
 }
@@ -165,7 +165,7 @@ s_plan (const connection_t *self, const zgrid_client_t *client)
     s_plan_t plan = { .count = 0 };
     size_t charged = self->flying_bytes, flying = self->flying - self->waiting;
     bool narrow = false;
-    const item_t *item;
+    const client_request_t *item;
     STAILQ_FOREACH (item, &self->queue, place)
     {
         if (plan.count == client->batch_records)
@@ -247,7 +247,7 @@ s_pack (connection_t *self, zgrid_client_t *client, const s_plan_t *plan, const 
     self->queued -= plan->count;
     self->flying += plan->count;
     for (size_t left = plan->count; left; left--) {
-        item_t *item = STAILQ_FIRST (&self->queue);
+        client_request_t *item = STAILQ_FIRST (&self->queue);
         if (!item->id)
             pending_add (&client->pending, item);
         if (item->guarded) {
@@ -363,7 +363,7 @@ connection_flush (connection_t *self, zgrid_client_t *client, bool all)
 }
 
 void
-connection_land (connection_t *self, const item_t *item)
+connection_land (connection_t *self, const client_request_t *item)
 {
     assert (item->state == ITEM_SENT && item->connection == self && self->flying);
     self->flying--;
@@ -372,7 +372,7 @@ connection_land (connection_t *self, const item_t *item)
 }
 
 void
-connection_end (zgrid_client_t *client, item_t *item)
+connection_end (zgrid_client_t *client, client_request_t *item)
 {
     if (client->cached)
         near_cache_ended (client, item);

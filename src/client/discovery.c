@@ -292,7 +292,7 @@ hello_find (zgrid_client_t *self, const char *endpoints, char **endpoint, const 
 static void
 s_request_routes (zgrid_client_t *client, op_t op, item_kind_t kind, size_t place)
 {
-    item_t *item = &client->learning[place];
+    client_request_t *item = &client->learning[place];
     uint8_t *room = client->learning_data[place];
     buf_t out = { room, 0, sizeof client->learning_data[place], false };
     options_t options = { .given = 0 };
@@ -301,7 +301,7 @@ s_request_routes (zgrid_client_t *client, op_t op, item_kind_t kind, size_t plac
     record_t record = { .op = op, .options = &options };
     request_encode (&out, &record);
     assert (out.data == room && !out.failed);
-    *item = (item_t) { .kind = (uint8_t) kind };
+    *item = (client_request_t) { .kind = (uint8_t) kind };
     request_item (client, &record, buf_bytes (&out), item);
     wait_start (client, item);
 }
@@ -489,14 +489,14 @@ s_candidate (zgrid_client_t *client, const char *list, size_t *turn)
 }
 
 static void
-s_probe_router (zgrid_client_t *client, item_t *item, connection_t *connection)
+s_probe_router (zgrid_client_t *client, client_request_t *item, connection_t *connection)
 {
     scouting_t *self = &client->scouting;
     buf_t out = { self->data, 0, sizeof self->data, false };
     record_t record = { .op = OP_HELLO };
     request_encode (&out, &record);
     assert (out.data == self->data && !out.failed);
-    *item = (item_t) { .kind = ITEM_OF_SCOUT };
+    *item = (client_request_t) { .kind = ITEM_OF_SCOUT };
     request_item (client, &record, buf_bytes (&out), item);
     connection_trust (connection); // Until it names another cluster again
     connection_queue (connection, item);
@@ -614,7 +614,7 @@ s_known (const zgrid_client_t *client)
 }
 
 void
-scout_answered (zgrid_client_t *client, const item_t *item, int status, bytes_t tree)
+scout_answered (zgrid_client_t *client, const client_request_t *item, int status, bytes_t tree)
 {
     scouting_t *self = &client->scouting;
     hello_t hello;

@@ -6,7 +6,7 @@
 #define S_WHY "started before a fork: the result goes to the parent process"
 
 static void
-s_end_own (zgrid_client_t *self, item_t *items, size_t count)
+s_end_own (zgrid_client_t *self, client_request_t *items, size_t count)
 {
     for (size_t at = 0; at < count; at++)
         if (item_is_open (&items[at]))

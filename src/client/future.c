@@ -7,7 +7,7 @@
 #include "base/mem.h"
 
 struct zgrid_future {
-    item_t item;                     // Must be first: an item of kind ITEM_OF_FUTURE is a future
+    client_request_t item;           // Must be first: an item of kind ITEM_OF_FUTURE is a future
     zgrid_client_t *client;          // Valid until it is finished
     LIST_ENTRY (zgrid_future) place; // In the client's list of open or ready futures
     uint64_t until;
@@ -77,7 +77,7 @@ s_hold (zgrid_future_t *self, bytes_t error)
 
 //  Releases the lock that a late reply has granted.
 static void
-s_give_back (zgrid_client_t *client, const item_t *item, int64_t token)
+s_give_back (zgrid_client_t *client, const client_request_t *item, int64_t token)
 {
     mp_reader_t reader = mp_of (bytes_of (item->data, item->size));
     request_t request;
@@ -90,7 +90,7 @@ s_give_back (zgrid_client_t *client, const item_t *item, int64_t token)
 }
 
 void
-future_finish (zgrid_client_t *client, item_t *item, const zgrid_entry_t *entry, bytes_t error)
+future_finish (zgrid_client_t *client, client_request_t *item, const zgrid_entry_t *entry, bytes_t error)
 {
     zgrid_future_t *self = (zgrid_future_t *) item;
     self->entry = *entry;
@@ -105,7 +105,7 @@ future_finish (zgrid_client_t *client, item_t *item, const zgrid_entry_t *entry,
 static void
 s_overdue (zgrid_client_t *client, zgrid_future_t *self)
 {
-    item_t *item = &self->item;
+    client_request_t *item = &self->item;
     self->entry = entry_of (reply_overdue (item));
     if (item->state == ITEM_SENT)
         connection_silent (client, item->connection);
@@ -196,7 +196,7 @@ future_disown (zgrid_client_t *client, const char *why)
 
 //  The reason why a future cannot be queued; NULL: it can.
 static const char *
-s_refuse (const zgrid_client_t *client, const item_t *item, size_t queued, size_t queued_bytes)
+s_refuse (const zgrid_client_t *client, const client_request_t *item, size_t queued, size_t queued_bytes)
 {
     if (item->waits && client->pending.waiting >= (size_t) client->window_records * CLIENT_QUEUE_WINDOWS)
         return "too many futures of this client wait for locks";
@@ -290,9 +290,9 @@ future_start (zgrid_client_t *client, record_t record, const options_t *options,
 }
 
 void
-future_give_up (zgrid_client_t *client, item_t *item)
+future_give_up (zgrid_client_t *client, client_request_t *item)
 {
-    item_t kept = *item;
+    client_request_t kept = *item;
     bool asked = (item->op == OP_LOCK || item->op == OP_TRYLOCK) && reply_overdue (item) == ZGRID_MAYBE
                  && retry_safe (client, item) && !client->closing && client->abandoned < CLIENT_FORSAKEN_MAX;
     connection_end (client, item);

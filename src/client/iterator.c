@@ -163,9 +163,9 @@ s_round (zgrid_iterator_t *self)
         s_lane_t *lane = &self->lanes[at];
         options.cursor = lane->cursor;
         options.partition = lane->partition;
-        item_t *item = lane->busy ? batch_add (&self->batch, client, at,
-                                               &(record_t) { OP_SCAN, map, NULL, NULL, &options })
-                                  : batch_refuse (&self->batch, at, ZGRID_NOTFOUND);
+        client_request_t *item = lane->busy ? batch_add (&self->batch, client, at,
+                                                         &(record_t) { OP_SCAN, map, NULL, NULL, &options })
+                                            : batch_refuse (&self->batch, at, ZGRID_NOTFOUND);
         if (!item)
             return ZGRID_NOMEM;
     }

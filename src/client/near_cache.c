@@ -189,7 +189,7 @@ near_cache_mget (zgrid_client_t *client, bytes_t map, const zgrid_bytes_t *keys,
 
 //  Reads map and key from an encoded record. False: it has no key.
 static bool
-s_read (const item_t *item, bytes_t *map, bytes_t *key)
+s_read (const client_request_t *item, bytes_t *map, bytes_t *key)
 {
     request_t request;
     mp_reader_t reader = mp_of (bytes_of (item->data, item->size));
@@ -216,7 +216,7 @@ near_cache_request (const zgrid_client_t *client, record_t *record, options_t *o
 }
 
 bool
-near_cache_serve (zgrid_client_t *client, batch_t *batch, item_t *item)
+near_cache_serve (zgrid_client_t *client, batch_t *batch, client_request_t *item)
 {
     bytes_t map, key;
     zgrid_entry_t entry;
@@ -238,7 +238,7 @@ near_cache_serve (zgrid_client_t *client, batch_t *batch, item_t *item)
 //  Requests and replies
 
 void
-near_cache_started (zgrid_client_t *client, item_t *item)
+near_cache_started (zgrid_client_t *client, client_request_t *item)
 {
     bytes_t map, key;
     cache_t *cache = client->cached->cache;
@@ -260,7 +260,7 @@ near_cache_started (zgrid_client_t *client, item_t *item)
 }
 
 void
-near_cache_answered (zgrid_client_t *client, item_t *item, const zgrid_entry_t *entry)
+near_cache_answered (zgrid_client_t *client, client_request_t *item, const zgrid_entry_t *entry)
 {
     bytes_t map, key;
     if (item->writes)

@@ -13,7 +13,7 @@ s_grow (pending_t *self)
     size_t size = self->size ? self->size * 2 : S_SIZE_FIRST;
     if (size > UINT32_MAX / 2)
         return false;
-    item_t **slots = mem_alloc_zero (size, sizeof *slots);
+    client_request_t **slots = mem_alloc_zero (size, sizeof *slots);
     if (!slots)
         return false;
     for (size_t at = 0; at < self->size; at++)
@@ -35,7 +35,7 @@ pending_reserve (pending_t *self, size_t count)
 }
 
 void
-pending_add (pending_t *self, item_t *item)
+pending_add (pending_t *self, client_request_t *item)
 {
     assert (self->used < self->size);
     size_t mask = self->size - 1;
@@ -51,7 +51,7 @@ pending_add (pending_t *self, item_t *item)
 }
 
 void
-pending_restore (pending_t *self, item_t *item, uint64_t id)
+pending_restore (pending_t *self, client_request_t *item, uint64_t id)
 {
     assert (self->used < self->size && !self->slots[id & (self->size - 1)]);
     item->id = id;
@@ -61,7 +61,7 @@ pending_restore (pending_t *self, item_t *item, uint64_t id)
 }
 
 void
-pending_remove (pending_t *self, item_t *item)
+pending_remove (pending_t *self, client_request_t *item)
 {
     assert (pending_find (self, item->id) == item);
     self->slots[item->id & (self->size - 1)] = NULL;
@@ -78,7 +78,7 @@ pending_low (pending_t *self, bool apart)
         *low = PENDING_FIRST;
     //  Examines each id once
     for (; *low <= self->last; ++*low) {
-        const item_t *item = pending_find (self, *low);
+        const client_request_t *item = pending_find (self, *low);
         if (item && item->apart == apart)
             break;
     }

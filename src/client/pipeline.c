@@ -56,8 +56,8 @@ s_add (zgrid_pipeline_t *self, record_t record, const zgrid_options_t *given)
     }
     if (record.op == OP_NONE)
         status = ZGRID_BADOP;
-    item_t *item = status == ZGRID_OK ? batch_add (batch, self->client, index, &record)
-                                      : batch_refuse (batch, index, status);
+    client_request_t *item = status == ZGRID_OK ? batch_add (batch, self->client, index, &record)
+                                                : batch_refuse (batch, index, status);
     return item ? (int) index : -1;
 }
 

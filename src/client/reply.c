@@ -106,7 +106,7 @@ s_fill (answer_t *answer, unsigned op, const reply_t *reply)
 
 //  Returns true if the entry points into the reply.
 static bool
-s_finish_batch (zgrid_client_t *client, const item_t *item, answer_t *answer)
+s_finish_batch (zgrid_client_t *client, const client_request_t *item, answer_t *answer)
 {
     batch_t *batch = client->batch;
     zgrid_entry_t *entry = &batch->entries[item->index];
@@ -155,7 +155,7 @@ reply_read (zgrid_client_t *client, op_t op, bytes_t body, zgrid_entry_t *entry)
 
 //  Finishes an item that is no longer SENT. Returns true if the result points into the reply.
 static bool
-s_finish (zgrid_client_t *client, item_t *item, answer_t *answer)
+s_finish (zgrid_client_t *client, client_request_t *item, answer_t *answer)
 {
     if (client->cached)
         near_cache_answered (client, item, &answer->entry);
@@ -180,14 +180,14 @@ s_finish (zgrid_client_t *client, item_t *item, answer_t *answer)
 }
 
 static bool
-s_fail (zgrid_client_t *client, item_t *item, int status)
+s_fail (zgrid_client_t *client, client_request_t *item, int status)
 {
     answer_t answer = { .entry = entry_of (status) };
     return s_finish (client, item, &answer);
 }
 
 void
-reply_fail (zgrid_client_t *client, item_t *item, int status, const char *why)
+reply_fail (zgrid_client_t *client, client_request_t *item, int status, const char *why)
 {
     answer_t answer = { .entry = entry_of (status),
                         .meta = { .given = META_error, .error = bytes_str (why) } };
@@ -197,7 +197,7 @@ reply_fail (zgrid_client_t *client, item_t *item, int status, const char *why)
 static bool
 s_receive_reply (zgrid_client_t *client, connection_t *connection, const reply_t *reply)
 {
-    item_t *item = pending_find (&client->pending, reply->id);
+    client_request_t *item = pending_find (&client->pending, reply->id);
     //  A reply to an earlier sending may arrive before the item is sent again. A LOCK may have been sent to
     //  several members, and the last one replies
     bool elsewhere = item && item->waits && connection->state != CONNECTION_FOREIGN
@@ -290,7 +290,7 @@ s_receive_body (zgrid_client_t *client, connection_t *connection, bytes_t body)
         if (s_receive_push (client, connection, &reader))
             continue;
         client->counters.broken++;
-        item_t *item = pending_find (&client->pending, reply.id);
+        client_request_t *item = pending_find (&client->pending, reply.id);
         if (item && item->connection == connection && item->state == ITEM_SENT) {
             connection_land (connection, item);
             s_fail (client, item, ZGRID_WRONGTYPE);
@@ -347,7 +347,7 @@ reply_receive (zgrid_client_t *client, connection_t *connection, int wait_ms)
 
 //  A pause that doubles with each try.
 static uint64_t
-s_pause (item_t *item, uint64_t first, uint64_t most)
+s_pause (client_request_t *item, uint64_t first, uint64_t most)
 {
     uint64_t pause = first << (item->tries < 8 ? item->tries : 8);
     item->tries += item->tries < UINT8_MAX;
@@ -370,7 +370,7 @@ s_owner (zgrid_client_t *client, const meta_t *meta)
 
 //  Sends the record to that owner; after several MOVED, or without a usable owner, through the router.
 static int
-s_move (zgrid_client_t *client, item_t *item, const meta_t *meta)
+s_move (zgrid_client_t *client, client_request_t *item, const meta_t *meta)
 {
     item->moves += item->moves < UINT8_MAX;
     client->counters.moved++;
@@ -388,7 +388,7 @@ s_move (zgrid_client_t *client, item_t *item, const meta_t *meta)
 
 //  It was not executed, so if no earlier sending was, it can get a new id.
 static int
-s_rename (zgrid_client_t *client, item_t *item)
+s_rename (zgrid_client_t *client, client_request_t *item)
 {
     if (item->doubt)
         return ZGRID_MAYBE;
@@ -401,7 +401,7 @@ s_rename (zgrid_client_t *client, item_t *item)
 }
 
 static int
-s_expired (zgrid_client_t *client, item_t *item)
+s_expired (zgrid_client_t *client, client_request_t *item)
 {
     session_expired (client, item->guard);
     //  The member may no longer be the one in the table
@@ -424,7 +424,7 @@ s_note (zgrid_client_t *client, unsigned status, const meta_t *meta)
 
 //  Milliseconds during which a LOCK is retried while the queue is full: as long as it may wait.
 static uint64_t
-s_patience (const item_t *item)
+s_patience (const client_request_t *item)
 {
     int32_t left = (int32_t) (item->wait_until - (uint32_t) wait_clock ());
     return left > 0 ? (uint64_t) left : 0;
@@ -432,7 +432,7 @@ s_patience (const item_t *item)
 
 //  Handles BUSY, TRYAGAIN, UNAVAILABLE, MAYBE.
 static int
-s_wait (zgrid_client_t *client, item_t *item, unsigned status, const meta_t *meta)
+s_wait (zgrid_client_t *client, client_request_t *item, unsigned status, const meta_t *meta)
 {
     uint64_t pause = status == ZGRID_UNAVAILABLE ? s_pause (item, 8, CLIENT_ABSENCE_MS)
                                                  : s_pause (item, 1, CLIENT_BACKOFF_MS);
@@ -452,7 +452,7 @@ s_wait (zgrid_client_t *client, item_t *item, unsigned status, const meta_t *met
 }
 
 int
-refuse_receive (zgrid_client_t *client, item_t *item, const reply_t *reply)
+refuse_receive (zgrid_client_t *client, client_request_t *item, const reply_t *reply)
 {
     meta_t meta;
     bool node = op_info (item->op)->routing == ROUTING_NODE;

@@ -169,7 +169,7 @@ s_slot (const zgrid_client_t *client, const record_t *record)
 }
 
 void
-request_item (const zgrid_client_t *client, const record_t *record, bytes_t encoded, item_t *item)
+request_item (const zgrid_client_t *client, const record_t *record, bytes_t encoded, client_request_t *item)
 {
     item->data = (uint8_t *) (uintptr_t) encoded.data;
     item->size = (uint32_t) encoded.size;
@@ -212,7 +212,7 @@ client_result (zgrid_client_t *self, const char *what, bytes_t map, const zgrid_
 }
 
 bytes_t
-reply_cause (const zgrid_client_t *client, const item_t *item, int status)
+reply_cause (const zgrid_client_t *client, const client_request_t *item, int status)
 {
     bool said = item->refused && item->refused == client->cause_status && status != ZGRID_MAYBE;
     if (said)
@@ -222,7 +222,7 @@ reply_cause (const zgrid_client_t *client, const item_t *item, int status)
 }
 
 int
-reply_overdue (const item_t *item)
+reply_overdue (const client_request_t *item)
 {
     if (item->writes && (item->doubt || item->state == ITEM_SENT))
         return ZGRID_MAYBE;

@@ -14,7 +14,7 @@ s_lane (zgrid_client_t *client, uint16_t slot)
 
 //  Inserts by id, or at the end without one.
 static void
-s_put (zgrid_client_t *client, retry_queue_t *lane, item_t *item)
+s_put (zgrid_client_t *client, retry_queue_t *lane, client_request_t *item)
 {
     if (STAILQ_EMPTY (&lane->items)) {
         lane->next = client->waiting;
@@ -23,9 +23,9 @@ s_put (zgrid_client_t *client, retry_queue_t *lane, item_t *item)
     if (!item->id)
         STAILQ_INSERT_TAIL (&lane->items, item, place);
     else {
-        item_t *before = lane->last_sent && lane->last_sent->id < item->id ? lane->last_sent : NULL;
+        client_request_t *before = lane->last_sent && lane->last_sent->id < item->id ? lane->last_sent : NULL;
         if (!before) {
-            item_t *at = STAILQ_FIRST (&lane->items);
+            client_request_t *at = STAILQ_FIRST (&lane->items);
             for (; at && at->id && at->id < item->id; at = STAILQ_NEXT (at, place))
                 before = at;
         }
@@ -43,7 +43,7 @@ s_put (zgrid_client_t *client, retry_queue_t *lane, item_t *item)
 }
 
 void
-retry_later (zgrid_client_t *client, item_t *item, uint64_t pause_ms)
+retry_later (zgrid_client_t *client, client_request_t *item, uint64_t pause_ms)
 {
     retry_queue_t *lane = s_lane (client, item->slot);
     uint64_t due = wait_clock () + pause_ms;
@@ -56,7 +56,7 @@ retry_later (zgrid_client_t *client, item_t *item, uint64_t pause_ms)
 }
 
 void
-retry_behind (zgrid_client_t *client, item_t *item)
+retry_behind (zgrid_client_t *client, client_request_t *item)
 {
     s_put (client, s_lane (client, item->slot), item);
 }
@@ -65,7 +65,7 @@ retry_behind (zgrid_client_t *client, item_t *item)
 static void
 s_move_items (zgrid_client_t *client, retry_queue_t *lane, struct items *to)
 {
-    const item_t *item;
+    const client_request_t *item;
     STAILQ_FOREACH (item, &lane->items, place)
     {
         client->later_count--;
@@ -77,7 +77,7 @@ s_move_items (zgrid_client_t *client, retry_queue_t *lane, struct items *to)
 }
 
 static connection_t *
-s_target (zgrid_client_t *client, const item_t *item)
+s_target (zgrid_client_t *client, const client_request_t *item)
 {
     if (item->kind == ITEM_OF_SCOUT)
         return item->connection;
@@ -104,7 +104,7 @@ retry_due (zgrid_client_t *client, uint64_t now)
         *link = lane->next;
         struct items items;
         s_move_items (client, lane, &items);
-        for (item_t *item; (item = STAILQ_FIRST (&items));) {
+        for (client_request_t *item; (item = STAILQ_FIRST (&items));) {
             STAILQ_REMOVE_HEAD (&items, place);
             connection_queue (s_target (client, item), item);
         }
@@ -126,7 +126,7 @@ retry_sweep (zgrid_client_t *client)
         retry_queue_t *lane = *link;
         struct items items;
         s_move_items (client, lane, &items);
-        for (item_t *item; (item = STAILQ_FIRST (&items));) {
+        for (client_request_t *item; (item = STAILQ_FIRST (&items));) {
             STAILQ_REMOVE_HEAD (&items, place);
             if (item->state == ITEM_DONE)
                 continue;
@@ -149,7 +149,7 @@ s_unqueue (zgrid_client_t *client, connection_t *connection, bool divert)
     struct items items = STAILQ_HEAD_INITIALIZER (items);
     STAILQ_CONCAT (&items, &connection->queue);
     connection->queued = connection->queued_bytes = 0;
-    for (item_t *item; (item = STAILQ_FIRST (&items));) {
+    for (client_request_t *item; (item = STAILQ_FIRST (&items));) {
         STAILQ_REMOVE_HEAD (&items, place);
         if (item->state == ITEM_DONE)
             continue;
@@ -170,13 +170,13 @@ retry_divert (zgrid_client_t *client)
 }
 
 bool
-retry_safe (const zgrid_client_t *client, const item_t *item)
+retry_safe (const zgrid_client_t *client, const client_request_t *item)
 {
     return !item->writes || session_find (client, item->guard);
 }
 
 void
-retry_resend (zgrid_client_t *client, item_t *item)
+retry_resend (zgrid_client_t *client, client_request_t *item)
 {
     connection_land (item->connection, item);
     item->doubt = item->writes;
@@ -185,7 +185,7 @@ retry_resend (zgrid_client_t *client, item_t *item)
 }
 
 //  The item at this index, in the order of ids.
-static item_t *
+static client_request_t *
 s_pending (const zgrid_client_t *client, size_t at)
 {
     const pending_t *pending = &client->pending;
@@ -202,7 +202,7 @@ retry_reroute (zgrid_client_t *client)
         if (client->connections[at]->queued)
             s_unqueue (client, client->connections[at], false);
     for (size_t at = 0; at < client->pending.size; at++) {
-        item_t *item = s_pending (client, at);
+        client_request_t *item = s_pending (client, at);
         if (item && item->state == ITEM_SENT && item->slot != SLOT_NONE && retry_safe (client, item)
             && item->connection != client->connections[0] && s_target (client, item) != item->connection)
             retry_resend (client, item);
@@ -212,7 +212,7 @@ retry_reroute (zgrid_client_t *client)
 
 //  Milliseconds until a reply is overdue.
 static uint32_t
-s_patience (const zgrid_client_t *client, const item_t *item)
+s_patience (const zgrid_client_t *client, const client_request_t *item)
 {
     if (item->kind == ITEM_OF_ROUTES || item->kind == ITEM_OF_HELLO)
         return CLIENT_SILENCE_LEARN_MS << (client->scouting.cycles < 3 ? client->scouting.cycles : 3);
@@ -225,7 +225,7 @@ s_patience (const zgrid_client_t *client, const item_t *item)
 }
 
 static bool
-s_overdue (const zgrid_client_t *client, const item_t *item, uint64_t now)
+s_overdue (const zgrid_client_t *client, const client_request_t *item, uint64_t now)
 {
     const connection_t *connection = item->connection;
     bool gone = connection->state == CONNECTION_FOREIGN ? connection != client->connections[0]
@@ -234,7 +234,7 @@ s_overdue (const zgrid_client_t *client, const item_t *item, uint64_t now)
 }
 
 static bool
-s_unheard (const item_t *item)
+s_unheard (const client_request_t *item)
 {
     return (int32_t) (item->connection->heard_at - item->sent_at) <= 0;
 }
@@ -242,7 +242,7 @@ s_unheard (const item_t *item)
 //  A LOCK that waits does not show that its server is silent, unless the server accepts no connection: it may
 //  have been started again, at other ports.
 static bool
-s_may_wait (const item_t *item)
+s_may_wait (const client_request_t *item)
 {
     const stream_t *stream = item->connection->stream;
     return item->waits && !(stream && stream_due (stream) != TIME_NEVER);
@@ -254,7 +254,7 @@ s_find_silent (zgrid_client_t *client, uint64_t now)
 {
     bool router = false;
     for (size_t at = 0; at < client->pending.size; at++) {
-        const item_t *item = s_pending (client, at);
+        const client_request_t *item = s_pending (client, at);
         if (!item || item->state != ITEM_SENT || item->kind == ITEM_OF_SCOUT || s_may_wait (item)
             || !s_overdue (client, item, now) || !s_unheard (item))
             continue;
@@ -272,7 +272,7 @@ s_resend (zgrid_client_t *client, uint64_t now)
 {
     size_t probes = 0;
     for (size_t at = 0; at < client->pending.size; at++) {
-        item_t *item = s_pending (client, at);
+        client_request_t *item = s_pending (client, at);
         if (!item || item->state != ITEM_SENT || item->kind == ITEM_OF_SCOUT || !retry_safe (client, item))
             continue;
         if (s_overdue (client, item, now)) {

@@ -18,7 +18,7 @@ static bool
 s_used (const zgrid_client_t *client, uint16_t number)
 {
     for (size_t at = 0; at < client->pending.size; at++) {
-        const item_t *item = client->pending.slots[at];
+        const client_request_t *item = client->pending.slots[at];
         if (item && item->guard && item->guard % CLIENT_GUARDS == number % CLIENT_GUARDS)
             return true;
     }

@@ -57,7 +57,7 @@ s_sockets (void *arg, void **sockets)
 
 //  Sends back what comes from the second socket, after a letter.
 static bool
-s_receive (void *arg, size_t which, const moment_t *moment)
+s_receive (void *arg, size_t which, const timestamps_t *moment)
 {
     s_two_t *self = arg;
     void *second = self->sockets[1];
@@ -74,7 +74,7 @@ s_receive (void *arg, size_t which, const moment_t *moment)
 }
 
 static uint64_t
-s_turn (void *arg, const moment_t *moment)
+s_turn (void *arg, const timestamps_t *moment)
 {
     (void) arg;
     (void) moment;
@@ -91,7 +91,7 @@ s_wants (void *arg, size_t which)
 }
 
 static bool
-s_drained (void *arg, const moment_t *moment)
+s_drained (void *arg, const timestamps_t *moment)
 {
     (void) arg;
     (void) moment;
@@ -144,9 +144,9 @@ END_TEST
 //  A time that a user gives is converted with it, and compared later.
 START_TEST (both_clocks_keep_their_difference)
 {
-    moment_t first = actor_moment ();
+    timestamps_t first = actor_moment ();
     for (int count = 0; count < 100000; count++) {
-        moment_t moment = actor_moment ();
+        timestamps_t moment = actor_moment ();
         ck_assert_uint_eq (moment.wall - moment.now, first.wall - first.now);
     }
 }

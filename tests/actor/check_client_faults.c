@@ -459,7 +459,7 @@ END_TEST
 
 START_TEST (ids_pass_over_what_is_still_in_flight)
 {
-    static item_t s_items[3000];
+    static client_request_t s_items[3000];
     pending_t pending = { .last = UINT32_MAX - 500 };
     for (size_t at = 0; at < 400; at++) {
         ck_assert (pending_reserve (&pending, 1));
@@ -469,7 +469,7 @@ START_TEST (ids_pass_over_what_is_still_in_flight)
 
     //  The ring goes round many times, and past 32 bits, while they stay
     for (size_t at = 0; at < 100000; at++) {
-        item_t *item = &s_items[400 + at % 100];
+        client_request_t *item = &s_items[400 + at % 100];
         ck_assert (pending_reserve (&pending, 1));
         pending_add (&pending, item);
         assert (item->id && pending_find (&pending, item->id) == item);

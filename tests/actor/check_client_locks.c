@@ -225,7 +225,7 @@ START_TEST (what_was_given_up_in_doubt_is_asked_about_and_given_back)
     uint64_t token = s_take (other, 1, 0, 0), later;
     zgrid_future_t *future = zgrid_client_lock_future (client, "m", s_key (1), S_HOUR, S_LONG);
     s_let_stand (client, 1);
-    item_t *item = NULL;
+    client_request_t *item = NULL;
     for (size_t at = 0; at < client->pending.size; at++)
         if (client->pending.slots[at] && client->pending.slots[at]->waits)
             item = client->pending.slots[at];

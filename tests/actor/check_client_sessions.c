@@ -256,7 +256,7 @@ START_TEST (a_body_has_one_session)
     while (s_count (FAKE_SILENT))
         ;
     session_accept (s_client, bytes_str ("0000000400000777"), 4);
-    item_t *item = s_client->pending.slots[s_client->pending.last & (s_client->pending.size - 1)];
+    client_request_t *item = s_client->pending.slots[s_client->pending.last & (s_client->pending.size - 1)];
     retry_resend (s_client, item);
     zgrid_future_t *after = zgrid_client_incr_future (s_client, "map", zgrid_str ("n"), 1, NULL);
 

@@ -190,7 +190,7 @@ s_run_line (subject_t *self, const s_line_t *line)
     self->map = map;
     self->line = line->name;
     self->key_seed = s_maps;
-    lookup_t place = self->place;
+    place_t place = self->place;
     if (setjmp (self->failed) == 0) {
         line->fn (self);
         subject_destroy (self, NULL);
@@ -341,7 +341,7 @@ s_run_cluster (unsigned copies)
 {
     static const struct {
         way_t way;
-        lookup_t place;
+        place_t place;
     } s_runs[] = { { WAY_EMBEDDED, PLACE_HERE },
                    { WAY_EMBEDDED, PLACE_AWAY },
                    { WAY_DIRECT, PLACE_ANY },

@@ -22,7 +22,7 @@ typedef enum {
     PLACE_HERE, // Of the member that the client talks to
     PLACE_AWAY, // Of other members
     PLACE_ANY
-} lookup_t;
+} place_t;
 
 #define SUBJECT_CLIENTS 4
 
@@ -30,7 +30,7 @@ typedef struct {
     zgrid_client_t *client; // Acts
     zgrid_client_t *other;  // The same way, at another member
     way_t way;
-    lookup_t place;
+    place_t place;
     unsigned copies;       // 0: not known
     unsigned members;      // 0: they come and go
     const char *endpoint;  // Of the member that `client` talks to

@@ -47,7 +47,7 @@ s_read_records (bytes_t records)
     bool begun = journal_table_begin (&table, 1);
     assert (storage && begun);
     journal_table_note (&table, 64, records);
-    storage_return (storage, (moment_t) { 1000, UINT64_C (1700000000000) }, UINT64_C (1699999999000));
+    storage_return (storage, (timestamps_t) { 1000, UINT64_C (1700000000000) }, UINT64_C (1699999999000));
     for (int count = 0; count < 64 && journal_record_next (&record, &records); count++) {
         record.partition &= 1; // 1: its entries of maps in ap mode
         storage_restore (storage, &record, &clock);

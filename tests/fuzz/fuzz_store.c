@@ -24,7 +24,7 @@ s_step (rig_t *rig, model_t *model, dice_t *dice)
 {
     uint32_t kind = dice_roll (dice, 256);
     if (kind < 200) {
-        coordinator_request_t ask = dice_ask (dice, rig->partitions);
+        rig_request_t ask = dice_ask (dice, rig->partitions);
         bool whole = op_info (ask.op)->routing == ROUTING_PART && ask.op != OP_SCAN
                      && !(ask.options.given & OPT_partition);
         if (whole && rig->actors > 1) // One actor's share is not what the model counts

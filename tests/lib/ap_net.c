@@ -17,11 +17,11 @@ ap_net_roll (uint32_t sides)
     return (uint32_t) (ap_net.random >> 33) % sides;
 }
 
-static moment_t
+static timestamps_t
 s_moment (uint32_t node)
 {
-    return (moment_t) { ap_net.now,
-                        (uint64_t) ((int64_t) (ap_net.now + 1700000000000) + ap_net.nodes[node].skew) };
+    return (timestamps_t) { ap_net.now,
+                            (uint64_t) ((int64_t) (ap_net.now + 1700000000000) + ap_net.nodes[node].skew) };
 }
 
 static void

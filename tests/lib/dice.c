@@ -101,7 +101,7 @@ s_times (dice_t *self, options_t *options)
 }
 
 static void
-s_options (dice_t *self, coordinator_request_t *ask)
+s_options (dice_t *self, rig_request_t *ask)
 {
     static const uint32_t s_flags[] = { OPT_nx, OPT_xx, OPT_keepttl, OPT_get, OPT_withttl, OPT_gt, OPT_lt };
     static bytes_t s_some = { (const uint8_t *) "text", 4 };
@@ -126,15 +126,15 @@ s_options (dice_t *self, coordinator_request_t *ask)
     }
 }
 
-coordinator_request_t
+rig_request_t
 dice_ask (dice_t *self, uint32_t partitions)
 {
     static const op_t s_often[] = { OP_PUT, OP_PUT, OP_PUT,  OP_PUT,    OP_GET,
                                     OP_GET, OP_DEL, OP_INCR, OP_APPEND, OP_GETPUT };
     static const char *const s_maps[] = { "m", "m", "m", "m", "m", "other", "third", "" };
     uint32_t op = dice_roll (self, 40);
-    coordinator_request_t ask = { .op = op == OP_NONE || op > OP_DESTROY ? s_often[op % 10] : (op_t) op,
-                                  .map = bytes_str (s_maps[dice_roll (self, 8)]) };
+    rig_request_t ask = { .op = op == OP_NONE || op > OP_DESTROY ? s_often[op % 10] : (op_t) op,
+                          .map = bytes_str (s_maps[dice_roll (self, 8)]) };
     if (op_info (ask.op)->routing == ROUTING_PART) {
         if (ask.op != OP_DESTROY || dice_roll (self, 8)) {
             ask.options.given = OPT_partition | (dice_roll (self, 2) ? OPT_withvalues : 0);

@@ -23,7 +23,7 @@ dice_over (const dice_t *self)
 
 //  A request of any operation on few keys and maps, now and then a faulty one. What it points to
 //  lives until the next one.
-coordinator_request_t
+rig_request_t
     dice_ask (dice_t *self, uint32_t partitions);
 
 //  Milliseconds to pass: mostly few, now and then minutes.

@@ -216,9 +216,7 @@ hits_storage (const trace_t *trace, uint32_t capacity, map_policy_t policy, uint
     for (uint32_t at = 0; at < trace->count; at++) {
         char key[16];
         snprintf (key, sizeof key, "key%08x", trace->keys[at]);
-        coordinator_request_t ask = {
-            .op = OP_GET, .map = bytes_str ("m"), .has_key = true, .key = bytes_str (key)
-        };
+        rig_request_t ask = { .op = OP_GET, .map = bytes_str ("m"), .has_key = true, .key = bytes_str (key) };
         if (rig_ask (&rig, &ask).status == ZGRID_OK)
             hits += at >= trace->count / 2;
         else {

@@ -53,7 +53,7 @@ model_remove (model_t *self, item_t *item)
 }
 
 static void
-s_expire (model_t *self, moment_t moment)
+s_expire (model_t *self, timestamps_t moment)
 {
     for (item_t *item = self->items, *next; item; item = next) {
         next = item->next;
@@ -109,7 +109,7 @@ model_destroy (model_t **self_p)
 }
 
 size_t
-model_size (model_t *self, moment_t moment)
+model_size (model_t *self, timestamps_t moment)
 {
     size_t size = 0;
     s_expire (self, moment);
@@ -122,7 +122,7 @@ model_size (model_t *self, moment_t moment)
 //  Whole maps
 
 static bool
-s_concerns (model_t *self, const coordinator_request_t *ask, const item_t *item)
+s_concerns (model_t *self, const rig_request_t *ask, const item_t *item)
 {
     return bytes_equal (item->map, ask->map)
            && (!(ask->options.given & OPT_partition)
@@ -131,7 +131,7 @@ s_concerns (model_t *self, const coordinator_request_t *ask, const item_t *item)
 
 //  SIZE and DESTROY. The caller asks one actor that has everything, or names the partition.
 static const char *
-s_count (model_t *self, const coordinator_request_t *ask, const answer_t *answer)
+s_count (model_t *self, const rig_request_t *ask, const answer_t *answer)
 {
     if ((ask->options.given & OPT_partition) && ask->options.partition >= self->limits.partitions)
         return answer->status == ZGRID_MALFORMED ? NULL : "a partition that does not exist";
@@ -152,7 +152,7 @@ s_count (model_t *self, const coordinator_request_t *ask, const answer_t *answer
 
 //  One page from the beginning: only keys that are there, none twice.
 static const char *
-s_page (model_t *self, const coordinator_request_t *ask, const answer_t *answer)
+s_page (model_t *self, const rig_request_t *ask, const answer_t *answer)
 {
     const options_t *options = &ask->options;
     bool wrong = ((options->given & OPT_partition) && options->partition >= self->limits.partitions)
@@ -199,8 +199,7 @@ s_is_name (bytes_t name)
 }
 
 static const char *
-s_compare (model_t *self, const coordinator_request_t *ask, const expected_t *expected,
-           const answer_t *answer)
+s_compare (model_t *self, const rig_request_t *ask, const expected_t *expected, const answer_t *answer)
 {
     if (answer->status != expected->status)
         return "the status";
@@ -223,7 +222,7 @@ s_compare (model_t *self, const coordinator_request_t *ask, const expected_t *ex
 }
 
 const char *
-model_check (model_t *self, const coordinator_request_t *ask, moment_t moment, const answer_t *answer)
+model_check (model_t *self, const rig_request_t *ask, timestamps_t moment, const answer_t *answer)
 {
     static expected_t expected;
     s_expire (self, moment);
@@ -249,7 +248,7 @@ model_check (model_t *self, const coordinator_request_t *ask, moment_t moment, c
 //  Scans
 
 void
-model_scan_begin (model_t *self, bytes_t map, moment_t moment)
+model_scan_begin (model_t *self, bytes_t map, timestamps_t moment)
 {
     s_expire (self, moment);
     model_free (self->scanned);
@@ -261,7 +260,7 @@ model_scan_begin (model_t *self, bytes_t map, moment_t moment)
 }
 
 const char *
-model_scan_page (model_t *self, const answer_t *page, bool with_values, moment_t moment)
+model_scan_page (model_t *self, const answer_t *page, bool with_values, timestamps_t moment)
 {
     mp_reader_t reader = mp_of (page->value.bytes);
     uint32_t count;
@@ -284,7 +283,7 @@ model_scan_page (model_t *self, const answer_t *page, bool with_values, moment_t
 }
 
 const char *
-model_scan_end (model_t *self, moment_t moment)
+model_scan_end (model_t *self, timestamps_t moment)
 {
     s_expire (self, moment);
     for (item_t *item = self->items; item; item = item->next)
@@ -299,7 +298,7 @@ s_whole_scan (model_t *self, rig_t *rig, bytes_t map)
 {
     model_scan_begin (self, map, rig->moment);
     for (uint32_t actor = 0; actor < rig->actors; actor++) {
-        coordinator_request_t ask = { .op = OP_SCAN, .map = map, .options = { .given = OPT_withvalues } };
+        rig_request_t ask = { .op = OP_SCAN, .map = map, .options = { .given = OPT_withvalues } };
         do {
             answer_t page = rig_ask_at (rig, actor, &ask);
             const char *wrong = model_scan_page (self, &page, true, rig->moment);
@@ -318,11 +317,11 @@ model_compare (model_t *self, rig_t *rig, bool settled)
     uint64_t live = 0;
     s_expire (self, rig->moment);
     for (item_t *item = self->items; item; item = item->next, live++) {
-        coordinator_request_t ask = { .op = OP_GET,
-                                      .map = item->map,
-                                      .key = item->key,
-                                      .has_key = true,
-                                      .options = { .given = OPT_withttl } };
+        rig_request_t ask = { .op = OP_GET,
+                              .map = item->map,
+                              .key = item->key,
+                              .has_key = true,
+                              .options = { .given = OPT_withttl } };
         answer_t answer = rig_ask (rig, &ask);
         const char *wrong = model_check (self, &ask, rig->moment, &answer);
         if (wrong)

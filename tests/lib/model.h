@@ -21,7 +21,7 @@ void
 
 //  Executes the request and compares. NULL, or what is wrong with the answer.
 const char *
-    model_check (model_t *self, const coordinator_request_t *ask, moment_t moment, const answer_t *answer);
+    model_check (model_t *self, const rig_request_t *ask, timestamps_t moment, const answer_t *answer);
 
 //  Compares everything: each key by GET with its TTL, sizes, and a scan of every map. NULL, or what
 //  is wrong. settled: nothing that has expired may be left (rig_settle).
@@ -30,15 +30,15 @@ const char *
 
 //  Live entries, of all maps.
 size_t
-    model_size (model_t *self, moment_t moment);
+    model_size (model_t *self, timestamps_t moment);
 
 //  A scan under way: begins, takes the keys of a page, ends. Each key at most once, each key that is
 //  there from begin to end exactly once. NULL, or what is wrong.
 void
-    model_scan_begin (model_t *self, bytes_t map, moment_t moment);
+    model_scan_begin (model_t *self, bytes_t map, timestamps_t moment);
 const char *
-    model_scan_page (model_t *self, const answer_t *page, bool with_values, moment_t moment);
+    model_scan_page (model_t *self, const answer_t *page, bool with_values, timestamps_t moment);
 const char *
-    model_scan_end (model_t *self, moment_t moment);
+    model_scan_end (model_t *self, timestamps_t moment);
 
 #endif

@@ -54,6 +54,6 @@ bool
 
 //  Executes an operation on one entry.
 void
-    model_run (model_t *self, const coordinator_request_t *ask, moment_t moment, expected_t *expected);
+    model_run (model_t *self, const rig_request_t *ask, timestamps_t moment, expected_t *expected);
 
 #endif

@@ -24,8 +24,7 @@ s_fail (expected_t *expected, unsigned status)
 
 //  Deadline that the options ask for. past: it is over.
 static unsigned
-s_deadline (const coordinator_request_t *ask, moment_t moment, uint64_t otherwise, uint64_t *deadline,
-            bool *past)
+s_deadline (const rig_request_t *ask, timestamps_t moment, uint64_t otherwise, uint64_t *deadline, bool *past)
 {
     uint32_t given = ask->options.given;
     long double time = (long double) ask->options.time;
@@ -84,8 +83,8 @@ s_real (value_t value, long double *number)
 
 //  Writes the value of the request's key, or removes it if its time is over.
 static void
-s_write (model_t *self, const coordinator_request_t *ask, item_t *item, bytes_t value, uint64_t deadline,
-         bool past, expected_t *expected)
+s_write (model_t *self, const rig_request_t *ask, item_t *item, bytes_t value, uint64_t deadline, bool past,
+         expected_t *expected)
 {
     uint64_t most = self->limits.value_max;
     if (value.size > most) {
@@ -119,7 +118,7 @@ s_write (model_t *self, const coordinator_request_t *ask, item_t *item, bytes_t 
 
 //  ifversion and ifeq.
 static bool
-s_holds (const coordinator_request_t *ask, const item_t *item)
+s_holds (const rig_request_t *ask, const item_t *item)
 {
     const options_t *options = &ask->options;
     if ((options->given & OPT_ifversion) && options->ifversion != (item ? item->version : 0))
@@ -148,7 +147,7 @@ s_shown (model_t *self, const item_t *item)
 }
 
 static void
-s_put (model_t *self, const coordinator_request_t *ask, item_t *item, moment_t moment, expected_t *expected)
+s_put (model_t *self, const rig_request_t *ask, item_t *item, timestamps_t moment, expected_t *expected)
 {
     uint32_t given = ask->options.given;
     uint64_t deadline, present = item ? item->deadline : 0;
@@ -191,8 +190,7 @@ s_put (model_t *self, const coordinator_request_t *ask, item_t *item, moment_t m
 }
 
 static void
-s_append (model_t *self, const coordinator_request_t *ask, item_t *item, moment_t moment,
-          expected_t *expected)
+s_append (model_t *self, const rig_request_t *ask, item_t *item, timestamps_t moment, expected_t *expected)
 {
     uint64_t deadline;
     bool past;
@@ -210,7 +208,7 @@ s_append (model_t *self, const coordinator_request_t *ask, item_t *item, moment_
 }
 
 static void
-s_store_number (model_t *self, const coordinator_request_t *ask, item_t *item, moment_t moment, value_t reply,
+s_store_number (model_t *self, const rig_request_t *ask, item_t *item, timestamps_t moment, value_t reply,
                 expected_t *expected)
 {
     uint64_t deadline;
@@ -225,7 +223,7 @@ s_store_number (model_t *self, const coordinator_request_t *ask, item_t *item, m
 }
 
 static value_t
-s_start (const coordinator_request_t *ask, const item_t *item)
+s_start (const rig_request_t *ask, const item_t *item)
 {
     return item                                 ? value_bytes (item->value)
            : (ask->options.given & OPT_initial) ? ask->options.initial
@@ -233,7 +231,7 @@ s_start (const coordinator_request_t *ask, const item_t *item)
 }
 
 static void
-s_incr (model_t *self, const coordinator_request_t *ask, item_t *item, moment_t moment, expected_t *expected)
+s_incr (model_t *self, const rig_request_t *ask, item_t *item, timestamps_t moment, expected_t *expected)
 {
     int64_t delta = 1, number;
     if (ask->value.kind != VALUE_NIL && !s_whole (ask->value, &delta)) {
@@ -254,7 +252,7 @@ s_incr (model_t *self, const coordinator_request_t *ask, item_t *item, moment_t 
 }
 
 static void
-s_incr_float (model_t *self, const coordinator_request_t *ask, item_t *item, moment_t moment,
+s_incr_float (model_t *self, const rig_request_t *ask, item_t *item, timestamps_t moment,
               expected_t *expected)
 {
     long double delta, number;
@@ -283,8 +281,7 @@ s_incr_float (model_t *self, const coordinator_request_t *ask, item_t *item, mom
 }
 
 static void
-s_expire_at (model_t *self, const coordinator_request_t *ask, item_t *item, moment_t moment,
-             expected_t *expected)
+s_expire_at (model_t *self, const rig_request_t *ask, item_t *item, timestamps_t moment, expected_t *expected)
 {
     int64_t number;
     if (!s_whole (ask->value, &number)) {
@@ -323,7 +320,7 @@ s_expire_at (model_t *self, const coordinator_request_t *ask, item_t *item, mome
 
 //  DEL, GETDEL
 static void
-s_delete (model_t *self, const coordinator_request_t *ask, item_t *item, expected_t *expected)
+s_delete (model_t *self, const rig_request_t *ask, item_t *item, expected_t *expected)
 {
     if (!item) {
         s_fail (expected, ZGRID_NOTFOUND);
@@ -342,7 +339,7 @@ s_delete (model_t *self, const coordinator_request_t *ask, item_t *item, expecte
 
 //  GET, EXISTS, TTL, TOUCH, PERSIST
 static void
-s_look (model_t *self, const coordinator_request_t *ask, item_t *item, moment_t moment, expected_t *expected)
+s_look (model_t *self, const rig_request_t *ask, item_t *item, timestamps_t moment, expected_t *expected)
 {
     if (!item) {
         s_fail (expected, ZGRID_NOTFOUND);
@@ -365,7 +362,7 @@ s_look (model_t *self, const coordinator_request_t *ask, item_t *item, moment_t 
 }
 
 void
-model_run (model_t *self, const coordinator_request_t *ask, moment_t moment, expected_t *expected)
+model_run (model_t *self, const rig_request_t *ask, timestamps_t moment, expected_t *expected)
 {
     item_t *item = model_find (self, ask->map, ask->key);
     switch (ask->op) {

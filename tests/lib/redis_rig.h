@@ -13,7 +13,7 @@ typedef struct {
     storage_t *storage;
     redis_connection_t *talks[REDIS_RIG_TALKS];
     buf_t said[REDIS_RIG_TALKS]; // What each was told since it was last asked
-    moment_t moment;
+    timestamps_t moment;
     bool local;              // Reads find what they look for without asking the grid
     unsigned refuse;         // So many records are refused with BUSY before one is executed
     unsigned hold;           // Records with this operation are refused with BUSY

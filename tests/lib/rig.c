@@ -25,7 +25,7 @@ rig_open_with (rig_t *self, const storage_config_t *config, epochs_t *epochs)
 {
     assert (config->actors >= 1 && config->actors <= RIG_ACTORS);
     *self = (rig_t) { .actors = config->actors, .partitions = config->partitions };
-    self->moment = (moment_t) { 1000000, UINT64_C (1700000000000) };
+    self->moment = (timestamps_t) { 1000000, UINT64_C (1700000000000) };
     for (uint32_t at = 0; at < self->actors; at++) {
         storage_config_t own = *config;
         own.index = at;
@@ -97,7 +97,7 @@ rig_run (rig_t *self, uint32_t actor)
 }
 
 uint32_t
-rig_owner (const rig_t *self, const coordinator_request_t *ask)
+rig_owner (const rig_t *self, const rig_request_t *ask)
 {
     uint32_t partition = 0;
     if (op_info (ask->op)->routing == ROUTING_KEY && ask->has_key)
@@ -108,7 +108,7 @@ rig_owner (const rig_t *self, const coordinator_request_t *ask)
 }
 
 answer_t
-rig_ask_at (rig_t *self, uint32_t actor, const coordinator_request_t *ask)
+rig_ask_at (rig_t *self, uint32_t actor, const rig_request_t *ask)
 {
     answer_t answer = { .status = ZGRID_NOMEM };
     buf_reset (&self->body);
@@ -134,7 +134,7 @@ rig_ask_at (rig_t *self, uint32_t actor, const coordinator_request_t *ask)
 }
 
 answer_t
-rig_ask (rig_t *self, const coordinator_request_t *ask)
+rig_ask (rig_t *self, const rig_request_t *ask)
 {
     return rig_ask_at (self, rig_owner (self, ask), ask);
 }
@@ -223,10 +223,10 @@ s_option (options_t *options, const char *name, size_t size, const char *value)
     assert (!"no such option");
 }
 
-coordinator_request_t
+rig_request_t
 rig_words (op_t op, const char *key, const char *value, const char *options)
 {
-    coordinator_request_t ask = { .op = op, .map = bytes_str ("m"), .value = value_nil () };
+    rig_request_t ask = { .op = op, .map = bytes_str ("m"), .value = value_nil () };
     if (key) {
         ask.key = bytes_str (key);
         ask.has_key = true;
@@ -246,7 +246,7 @@ rig_words (op_t op, const char *key, const char *value, const char *options)
 answer_t
 rig_do (rig_t *self, op_t op, const char *key, const char *value, const char *options)
 {
-    coordinator_request_t ask = rig_words (op, key, value, options);
+    rig_request_t ask = rig_words (op, key, value, options);
     return rig_ask (self, &ask);
 }
 

@@ -18,7 +18,7 @@ typedef struct {
     bool has_key;
     value_t value;
     options_t options;
-} coordinator_request_t;
+} rig_request_t;
 
 //  Its reply. What it points to lives until the next request.
 typedef struct {
@@ -32,7 +32,7 @@ typedef struct {
     storage_t *storage[RIG_ACTORS];
     uint32_t actors;
     uint32_t partitions;
-    moment_t moment;
+    timestamps_t moment;
     buf_t body, out, attached;
     size_t attached_sizes[RIG_ATTACHED];
     size_t attached_count;
@@ -54,11 +54,11 @@ void
 
 //  Which actor a request belongs to: by its key or its option partition, else actor 0.
 uint32_t
-    rig_owner (const rig_t *self, const coordinator_request_t *ask);
+    rig_owner (const rig_t *self, const rig_request_t *ask);
 answer_t
-    rig_ask (rig_t *self, const coordinator_request_t *ask);
+    rig_ask (rig_t *self, const rig_request_t *ask);
 answer_t
-    rig_ask_at (rig_t *self, uint32_t actor, const coordinator_request_t *ask);
+    rig_ask_at (rig_t *self, uint32_t actor, const rig_request_t *ask);
 
 //  A body of records that the test wrote to self->body (behind wire_begin); the replies are in
 //  self->out. Returns how many there are.
@@ -69,7 +69,7 @@ size_t
 //  A flag stands alone; ifeq=nil is nil; initial=… is text.
 answer_t
     rig_do (rig_t *self, op_t op, const char *key, const char *value, const char *options);
-coordinator_request_t
+rig_request_t
     rig_words (op_t op, const char *key, const char *value, const char *options);
 
 //  Lets time pass, with ticks as the actors want them.

@@ -336,7 +336,7 @@ void
 event_fn actor_on_item;
 
 //  Both clocks, now.
-moment_t
+timestamps_t
     actor_moment (const actor_t *self);
 
 //  sim_router.c: a record of a client goes to its owner, the reply back the same way.
@@ -388,7 +388,7 @@ typedef struct {
     uint32_t step;
     int64_t pair_value; // Of the two keys that EXEC changes; 0: absent
     bool pair_unknown, pair_doubtful;
-} router_session_t;
+} own_keys_t;
 
 typedef struct {
     uint32_t index;
@@ -408,8 +408,8 @@ typedef struct {
     bool plain; // Has no session, and asks a router once
     bool patient; // Waits long before it asks again
     bool judge; // Reads everything in the end
-    router_session_t own;
-} forward_client_t;
+    own_keys_t own;
+} sim_client_t;
 
 void
     clients_start (sim_t *sim);
@@ -422,19 +422,19 @@ event_fn client_on_reply, client_on_session;
 
 //  sim_script.c: what a client does next, and whether an answer can be right.
 void
-    script_next (sim_t *sim, forward_client_t *client, pending_t *pending);
+    script_next (sim_t *sim, sim_client_t *client, pending_t *pending);
 void
-    script_trace (const sim_t *sim, const forward_client_t *client, const pending_t *pending);
+    script_trace (const sim_t *sim, const sim_client_t *client, const pending_t *pending);
 void
-    script_request (sim_t *sim, const forward_client_t *client, const pending_t *pending, buf_t *out);
+    script_request (sim_t *sim, const sim_client_t *client, const pending_t *pending, buf_t *out);
 //  The answer of an operation that is over.
 void
-    script_answer (sim_t *sim, forward_client_t *client, pending_t *pending, const reply_t *reply);
+    script_answer (sim_t *sim, sim_client_t *client, pending_t *pending, const reply_t *reply);
 //  An operation of which nobody knows whether it happened.
 void
-    script_doubt (sim_t *sim, forward_client_t *client, pending_t *pending);
+    script_doubt (sim_t *sim, sim_client_t *client, pending_t *pending);
 void
-    script_begin (sim_t *sim, forward_client_t *client);
+    script_begin (sim_t *sim, sim_client_t *client);
 
 //  ------------------------------------------------------------------------------------------------
 //  A map in ap mode (sim_ap.c), if the plan has one
@@ -727,7 +727,7 @@ struct sim {
     uint32_t processes_count, processes_room;
     process_t *at[SIM_SLOTS_MAX]; // The last process of each machine
     disk_t *disks[SIM_SLOTS_MAX];
-    forward_client_t clients[SIM_CLIENTS_MAX + 1];
+    sim_client_t clients[SIM_CLIENTS_MAX + 1];
     uint32_t clients_count;
     char keys[SIM_KEYS_MAX][24];
     int64_t recent[SIM_KEYS_MAX]; // A value that a key had lately

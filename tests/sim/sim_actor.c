@@ -160,11 +160,11 @@ s_node (void *arg, const request_t *request, buf_t *out)
 //  ------------------------------------------------------------------------------------------------
 //  A turn: what has arrived, one after the other
 
-moment_t
+timestamps_t
 actor_moment (const actor_t *self)
 {
-    return (moment_t) { .now = process_local (self->process),
-                        .wall = S_WALL + self->process->sim->wall + self->process->sim->now / 1000 };
+    return (timestamps_t) { .now = process_local (self->process),
+                            .wall = S_WALL + self->process->sim->wall + self->process->sim->now / 1000 };
 }
 
 static void
@@ -172,7 +172,7 @@ s_execute (actor_t *self, event_t *event)
 {
     served_t *served = &self->served;
     served->event = event;
-    moment_t moment = actor_moment (self);
+    timestamps_t moment = actor_moment (self);
     self->turn_now = moment.now; // The turn may have stood still since it began
     buf_reset (&served->out);
     served->before = bytes_of (&event->route, sizeof event->route);
@@ -222,7 +222,7 @@ s_give_session (actor_t *self, const event_t *event)
 static void
 s_take (actor_t *self, const event_t *item)
 {
-    moment_t moment = actor_moment (self);
+    timestamps_t moment = actor_moment (self);
     uint64_t local = self->turn_now = moment.now;
     storage_clocks (self->storage, moment);
     switch ((item_t) item->kind) {
@@ -407,7 +407,7 @@ actor_call (actor_t *self, bytes_t body, uint64_t since, const route_t *late, bu
     if (!process->alive || self->turning || self->first || self->asked
         || self->stalled_until > process->sim->now)
         return false;
-    moment_t moment = actor_moment (self);
+    timestamps_t moment = actor_moment (self);
     moment.now = LEFT_OUT (call_clock) ? since : moment.now;
     self->turn_now = moment.now;
     storage_clocks (self->storage, moment);

@@ -148,7 +148,7 @@ s_add_piece (sim_t *sim, s_image_t *self, bytes_t records)
 
 //  Reads it at once, from a storage that nobody else uses.
 static s_image_t
-s_image_of (sim_t *sim, storage_t *storage, uint32_t partition, uint32_t local, moment_t moment)
+s_image_of (sim_t *sim, storage_t *storage, uint32_t partition, uint32_t local, timestamps_t moment)
 {
     s_image_t image = { .count = 0 };
     bytes_t records;
@@ -186,7 +186,7 @@ s_replay (sim_t *sim, uint32_t partition, uint64_t upto)
         bool read = storage_restore (storage, &record, &(restore_clock_t) { 1000, 1000 });
         assert (read);
     }
-    s_image_t image = s_image_of (sim, storage, partition, partition, (moment_t) { 1000, 1000 });
+    s_image_t image = s_image_of (sim, storage, partition, partition, (timestamps_t) { 1000, 1000 });
     storage_destroy (&storage);
     return image;
 }

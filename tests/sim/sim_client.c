@@ -13,7 +13,7 @@
 static event_fn s_on_step, s_on_timer;
 
 static void
-s_step_in (sim_t *sim, forward_client_t *self, uint64_t delay)
+s_step_in (sim_t *sim, sim_client_t *self, uint64_t delay)
 {
     event_t *event = event_new (s_on_step, bytes_of (NULL, 0));
     event->number = self->index;
@@ -27,7 +27,7 @@ s_step_in (sim_t *sim, forward_client_t *self, uint64_t delay)
 
 //  Every id of the session below this one has been answered.
 static uint64_t
-s_acknowledged (const forward_client_t *self, uint32_t session)
+s_acknowledged (const sim_client_t *self, uint32_t session)
 {
     uint64_t least = session == self->session_number ? self->next_id : UINT64_MAX;
     for (uint32_t at = 0; at < SIM_WINDOW_MAX; at++)
@@ -37,7 +37,7 @@ s_acknowledged (const forward_client_t *self, uint32_t session)
 }
 
 static void
-s_add_request (sim_t *sim, forward_client_t *self, uint32_t at, uint32_t *session, buf_t *body)
+s_add_request (sim_t *sim, sim_client_t *self, uint32_t at, uint32_t *session, buf_t *body)
 {
     pending_t *pending = &self->pending[at];
     if (*session != pending->session && !self->plain) {
@@ -51,7 +51,7 @@ s_add_request (sim_t *sim, forward_client_t *self, uint32_t at, uint32_t *sessio
 }
 
 static void
-s_send_body (sim_t *sim, forward_client_t *self, uint32_t slot, uint32_t port, bytes_t body)
+s_send_body (sim_t *sim, sim_client_t *self, uint32_t slot, uint32_t port, bytes_t body)
 {
     bool direct = port != SIM_ROUTER_PORT;
     event_t *event = event_new (direct ? actor_on_item : router_on_request, body);
@@ -66,7 +66,7 @@ s_send_body (sim_t *sim, forward_client_t *self, uint32_t slot, uint32_t port, b
 
 //  The owner of a partition as some member knows it: what ROUTES answers.
 static void
-s_learn_route (sim_t *sim, forward_client_t *self, uint32_t partition)
+s_learn_route (sim_t *sim, sim_client_t *self, uint32_t partition)
 {
     const process_t *asked = process_at (sim, chance_below (&sim->chance, sim->plan.slots));
     if (!asked || !asked->view)
@@ -80,7 +80,7 @@ s_learn_route (sim_t *sim, forward_client_t *self, uint32_t partition)
 
 //  A storage endpoint, if one is known or asked for; else any router.
 static void
-s_choose (sim_t *sim, forward_client_t *self, uint32_t partition, uint32_t *slot, uint32_t *port)
+s_choose (sim_t *sim, sim_client_t *self, uint32_t partition, uint32_t *slot, uint32_t *port)
 {
     if (self->hint_slot[partition] == SIM_NOBODY && !self->plain && chance_of (&sim->chance, 0.5))
         s_learn_route (sim, self, partition);
@@ -94,7 +94,7 @@ s_choose (sim_t *sim, forward_client_t *self, uint32_t partition, uint32_t *slot
 
 //  Sends the requests whose bits are set; those with one destination in one body.
 static void
-s_send (sim_t *sim, forward_client_t *self, uint32_t which)
+s_send (sim_t *sim, sim_client_t *self, uint32_t which)
 {
     uint32_t slots[SIM_WINDOW_MAX], ports[SIM_WINDOW_MAX];
     for (uint32_t at = 0; at < SIM_WINDOW_MAX; at++)
@@ -127,7 +127,7 @@ s_send (sim_t *sim, forward_client_t *self, uint32_t which)
 }
 
 static void
-s_close (sim_t *sim, forward_client_t *self, pending_t *pending)
+s_close (sim_t *sim, sim_client_t *self, pending_t *pending)
 {
     pending->open = false;
     self->open--;
@@ -137,7 +137,7 @@ s_close (sim_t *sim, forward_client_t *self, pending_t *pending)
 static void
 s_on_timer (sim_t *sim, event_t *event)
 {
-    forward_client_t *self = &sim->clients[event->number];
+    sim_client_t *self = &sim->clients[event->number];
     pending_t *pending = &self->pending[event->actor];
     if (pending->open && pending->timer == event->a && self->plain) { // No answer will come
         script_doubt (sim, self, pending);
@@ -152,7 +152,7 @@ s_on_timer (sim_t *sim, event_t *event)
 
 //  Sends it again, but not at once.
 static void
-s_again_in (sim_t *sim, forward_client_t *self, pending_t *pending, uint64_t delay)
+s_again_in (sim_t *sim, sim_client_t *self, pending_t *pending, uint64_t delay)
 {
     event_t *timer = event_new (s_on_timer, bytes_of (NULL, 0));
     timer->number = self->index;
@@ -184,7 +184,7 @@ s_on_session_request (sim_t *sim, event_t *event)
 }
 
 static void
-s_ask_session (sim_t *sim, forward_client_t *self)
+s_ask_session (sim_t *sim, sim_client_t *self)
 {
     self->asking = true;
     event_t *event = event_new (s_on_session_request, bytes_of (NULL, 0));
@@ -197,7 +197,7 @@ s_ask_session (sim_t *sim, forward_client_t *self)
 void
 client_on_session (sim_t *sim, event_t *event)
 {
-    forward_client_t *self = &sim->clients[event->number];
+    sim_client_t *self = &sim->clients[event->number];
     network_arrived (sim, event);
     if (self->asking && event->a == self->asked) { // Not one that came twice
         memcpy (self->session, event->data, SESSION_SIZE);
@@ -227,7 +227,7 @@ s_is_crowded (const sim_t *sim, const pending_t *wanted)
 
 //  The bit of the request, or 0: not now.
 static uint32_t
-s_issue (sim_t *sim, forward_client_t *self)
+s_issue (sim_t *sim, sim_client_t *self)
 {
     uint32_t at = 0;
     while (self->pending[at].open)
@@ -254,7 +254,7 @@ s_issue (sim_t *sim, forward_client_t *self)
 static void
 s_on_step (sim_t *sim, event_t *event)
 {
-    forward_client_t *self = &sim->clients[event->number];
+    sim_client_t *self = &sim->clients[event->number];
     bool meant = event->a == self->step_at;
     event_free (event);
     if (!meant || self->issued == self->wanted)
@@ -274,7 +274,7 @@ s_on_step (sim_t *sim, event_t *event)
 }
 
 static void
-s_moved (sim_t *sim, forward_client_t *self, pending_t *pending, const meta_t *meta)
+s_moved (sim_t *sim, sim_client_t *self, pending_t *pending, const meta_t *meta)
 {
     uint32_t slot, port, partition = pending->partition;
     sim->totals.moved++;
@@ -291,7 +291,7 @@ s_moved (sim_t *sim, forward_client_t *self, pending_t *pending, const meta_t *m
 
 //  Without a session there is one answer.
 static void
-s_answered_plain (sim_t *sim, forward_client_t *self, pending_t *pending, const reply_t *reply)
+s_answered_plain (sim_t *sim, sim_client_t *self, pending_t *pending, const reply_t *reply)
 {
     bool refused = reply->status == ZGRID_TIMEOUT || reply->status == ZGRID_BUSY
                    || reply->status == ZGRID_UNAVAILABLE || reply->status == ZGRID_TRYAGAIN
@@ -305,7 +305,7 @@ s_answered_plain (sim_t *sim, forward_client_t *self, pending_t *pending, const 
 }
 
 static void
-s_answered (sim_t *sim, forward_client_t *self, pending_t *pending, const reply_t *reply)
+s_answered (sim_t *sim, sim_client_t *self, pending_t *pending, const reply_t *reply)
 {
     meta_t meta;
     if (!meta_decode (reply->meta, &meta))
@@ -342,7 +342,7 @@ s_answered (sim_t *sim, forward_client_t *self, pending_t *pending, const reply_
 void
 client_on_reply (sim_t *sim, event_t *event)
 {
-    forward_client_t *self = &sim->clients[event->number];
+    sim_client_t *self = &sim->clients[event->number];
     network_arrived (sim, event);
     mp_reader_t reader;
     reply_t reply;
@@ -368,7 +368,7 @@ client_on_reply (sim_t *sim, event_t *event)
 static void
 s_begin (sim_t *sim, uint32_t index, uint64_t delay)
 {
-    forward_client_t *self = &sim->clients[index];
+    sim_client_t *self = &sim->clients[index];
     self->index = index;
     self->next_id = 1;
     self->window = sim->plan.window;
@@ -394,7 +394,7 @@ clients_judge (sim_t *sim)
 {
     uint32_t index = sim->clients_count++;
     s_begin (sim, index, 0);
-    forward_client_t *self = &sim->clients[index];
+    sim_client_t *self = &sim->clients[index];
     self->judge = true;
     self->plain = false;
     self->wanted = sim->plan.keys;

@@ -482,7 +482,7 @@ disk_read (process_t *process)
         sim_fail (process->sim, "n%" PRIu32 ": the log has lost what was synced at %" PRIu64, process->slot,
                   reader.damaged);
     for (uint32_t at = 0; at < process->actors_count; at++) {
-        moment_t moment = actor_moment (&process->actors[at]);
+        timestamps_t moment = actor_moment (&process->actors[at]);
         storage_return (process->actors[at].storage, moment, moment.wall - (round.clock - reader.clock));
     }
     for (uint32_t at = 0; at < self->parts_count; at++)

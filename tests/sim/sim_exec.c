@@ -26,7 +26,7 @@ s_stores (s_kind_t kind)
 }
 
 void
-exec_next (sim_t *sim, forward_client_t *client, pending_t *pending)
+exec_next (sim_t *sim, sim_client_t *client, pending_t *pending)
 {
     pending->exec = true;
     pending->wire = OP_EXEC;
@@ -75,7 +75,7 @@ s_add_kind (s_records_t *self, s_kind_t kind)
 }
 
 void
-exec_request (const forward_client_t *client, const pending_t *pending, buf_t *out)
+exec_request (const sim_client_t *client, const pending_t *pending, buf_t *out)
 {
     char map[24], text[24];
     buf_t records = BUF_INIT, tree = BUF_INIT;
@@ -100,7 +100,7 @@ exec_request (const forward_client_t *client, const pending_t *pending, buf_t *o
 //  Judging
 
 static void
-s_wrong (sim_t *sim, const forward_client_t *client, const pending_t *pending, const char *what)
+s_wrong (sim_t *sim, const sim_client_t *client, const pending_t *pending, const char *what)
 {
     sim_fail (sim, "client %" PRIu32 " id %" PRIu64 " p%" PRIu32 " EXEC: %s", client->index, pending->id,
               pending->partition, what);
@@ -132,9 +132,9 @@ s_read_pair (const reply_t *reply, int64_t *value)
 }
 
 void
-exec_answer (sim_t *sim, forward_client_t *client, const pending_t *pending, const reply_t *reply)
+exec_answer (sim_t *sim, sim_client_t *client, const pending_t *pending, const reply_t *reply)
 {
-    router_session_t *own = &client->own;
+    own_keys_t *own = &client->own;
     s_kind_t kind = (s_kind_t) pending->expected;
     int64_t value = s_stores (kind) ? pending->value : 0;
     if (reply->status != ZGRID_OK) {
@@ -153,7 +153,7 @@ exec_answer (sim_t *sim, forward_client_t *client, const pending_t *pending, con
 }
 
 void
-exec_doubt (forward_client_t *client)
+exec_doubt (sim_client_t *client)
 {
     //  Without a session it may be on its way to a member that stands still
     client->own.pair_unknown = true;

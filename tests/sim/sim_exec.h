@@ -7,12 +7,12 @@
 #include "sim.h"
 
 void
-    exec_next (sim_t *sim, forward_client_t *client, pending_t *pending);
+    exec_next (sim_t *sim, sim_client_t *client, pending_t *pending);
 void
-    exec_request (const forward_client_t *client, const pending_t *pending, buf_t *out);
+    exec_request (const sim_client_t *client, const pending_t *pending, buf_t *out);
 void
-    exec_answer (sim_t *sim, forward_client_t *client, const pending_t *pending, const reply_t *reply);
+    exec_answer (sim_t *sim, sim_client_t *client, const pending_t *pending, const reply_t *reply);
 void
-    exec_doubt (forward_client_t *client);
+    exec_doubt (sim_client_t *client);
 
 #endif

@@ -157,7 +157,7 @@ s_get (actor_t *actor, uint32_t partition, uint64_t late)
 {
     process_t *process = actor->process;
     buf_t request = BUF_INIT, out = BUF_INIT;
-    forward_client_t client = { .index = 0 };
+    sim_client_t client = { .index = 0 };
     script_begin (process->sim, &client);
     while (client.own.partition != partition)
         script_begin (process->sim, &client);

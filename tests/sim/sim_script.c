@@ -21,9 +21,9 @@ s_partition (const sim_t *sim, const char *key)
 }
 
 void
-script_begin (sim_t *sim, forward_client_t *client)
+script_begin (sim_t *sim, sim_client_t *client)
 {
-    router_session_t *own = &client->own;
+    own_keys_t *own = &client->own;
     own->partition = chance_below (&sim->chance, sim->plan.partitions);
     uint32_t at = 0;
     for (uint32_t number = 0; at < S_OWN_KEYS; number++) {
@@ -38,7 +38,7 @@ script_begin (sim_t *sim, forward_client_t *client)
 //  Choosing
 
 static void
-s_next_shared (sim_t *sim, forward_client_t *client, pending_t *pending)
+s_next_shared (sim_t *sim, sim_client_t *client, pending_t *pending)
 {
     static const linear_op_t s_ops[] = { LINEAR_GET, LINEAR_GET, LINEAR_GET,    LINEAR_GET,
                                          LINEAR_PUT, LINEAR_PUT, LINEAR_INCR,   LINEAR_INCR,
@@ -67,7 +67,7 @@ s_next_shared (sim_t *sim, forward_client_t *client, pending_t *pending)
 
 //  A key with a TTL: `key` is then S_OWN_KEYS.
 static void
-s_next_ttl (sim_t *sim, forward_client_t *client, pending_t *pending)
+s_next_ttl (sim_t *sim, sim_client_t *client, pending_t *pending)
 {
     static const op_t s_ops[] = { OP_PUT, OP_GET, OP_GET, OP_GET, OP_PEXPIRE };
     char key[24];
@@ -86,7 +86,7 @@ s_next_ttl (sim_t *sim, forward_client_t *client, pending_t *pending)
 }
 
 static void
-s_next_own (sim_t *sim, forward_client_t *client, pending_t *pending)
+s_next_own (sim_t *sim, sim_client_t *client, pending_t *pending)
 {
     static const op_t s_ops[] = { OP_PUT, OP_PUT,  OP_PUT,  OP_PUT,  OP_DEL,
                                   OP_GET, OP_SCAN, OP_SIZE, OP_SIZE, OP_DESTROY };
@@ -112,7 +112,7 @@ s_next_own (sim_t *sim, forward_client_t *client, pending_t *pending)
 }
 
 void
-script_next (sim_t *sim, forward_client_t *client, pending_t *pending)
+script_next (sim_t *sim, sim_client_t *client, pending_t *pending)
 {
     bool own = !client->judge && chance_of (&sim->chance, 0.25);
     for (uint32_t at = 0; at < SIM_WINDOW_MAX; at++)
@@ -124,7 +124,7 @@ script_next (sim_t *sim, forward_client_t *client, pending_t *pending)
 }
 
 void
-script_trace (const sim_t *sim, const forward_client_t *client, const pending_t *pending)
+script_trace (const sim_t *sim, const sim_client_t *client, const pending_t *pending)
 {
     if (!sim->trace)
         return;
@@ -146,7 +146,7 @@ script_trace (const sim_t *sim, const forward_client_t *client, const pending_t 
 //  Asking
 
 void
-script_request (sim_t *sim, const forward_client_t *client, const pending_t *pending, buf_t *out)
+script_request (sim_t *sim, const sim_client_t *client, const pending_t *pending, buf_t *out)
 {
     char map[24] = "shared", key[24], expected[24];
     options_t options = { .given = 0 };
@@ -215,7 +215,7 @@ s_number (value_t value)
 }
 
 static void
-s_record (sim_t *sim, const forward_client_t *client, const pending_t *pending, linear_status_t status,
+s_record (sim_t *sim, const sim_client_t *client, const pending_t *pending, linear_status_t status,
           int64_t result, uint64_t returned)
 {
     if (sim->history_count == sim->history_room) {
@@ -235,7 +235,7 @@ s_record (sim_t *sim, const forward_client_t *client, const pending_t *pending, 
 }
 
 static void
-s_unexpected (sim_t *sim, const forward_client_t *client, const pending_t *pending, const reply_t *reply)
+s_unexpected (sim_t *sim, const sim_client_t *client, const pending_t *pending, const reply_t *reply)
 {
     meta_t meta;
     bool told = meta_decode (reply->meta, &meta) && (meta.given & META_error);
@@ -245,7 +245,7 @@ s_unexpected (sim_t *sim, const forward_client_t *client, const pending_t *pendi
 }
 
 static void
-s_answer_shared (sim_t *sim, forward_client_t *client, pending_t *pending, const reply_t *reply)
+s_answer_shared (sim_t *sim, sim_client_t *client, pending_t *pending, const reply_t *reply)
 {
     linear_status_t status;
     switch (reply->status) {
@@ -274,7 +274,7 @@ s_answer_shared (sim_t *sim, forward_client_t *client, pending_t *pending, const
 }
 
 static void
-s_wrong (sim_t *sim, const forward_client_t *client, const pending_t *pending, const char *what, int64_t got)
+s_wrong (sim_t *sim, const sim_client_t *client, const pending_t *pending, const char *what, int64_t got)
 {
     if (sim->check.cut[pending->partition])
         return;
@@ -283,9 +283,9 @@ s_wrong (sim_t *sim, const forward_client_t *client, const pending_t *pending, c
 }
 
 static void
-s_answer_ttl (sim_t *sim, forward_client_t *client, pending_t *pending, const reply_t *reply)
+s_answer_ttl (sim_t *sim, sim_client_t *client, pending_t *pending, const reply_t *reply)
 {
-    router_session_t *own = &client->own;
+    own_keys_t *own = &client->own;
     if (reply->status == ZGRID_OK && pending->wire != OP_GET) {
         if (pending->wire == OP_PEXPIRE && own->ttl_state == OWN_ABSENT)
             s_wrong (sim, client, pending, "an entry that was gone got a new TTL", 0);
@@ -317,7 +317,7 @@ s_answer_ttl (sim_t *sim, forward_client_t *client, pending_t *pending, const re
 
 //  Which of its own keys a page of SCAN names; a bit for anything else as well.
 static uint64_t
-s_scanned (const forward_client_t *client, const reply_t *reply)
+s_scanned (const sim_client_t *client, const reply_t *reply)
 {
     mp_reader_t reader = mp_of (reply->value.bytes);
     uint64_t seen = 0;
@@ -337,9 +337,9 @@ s_scanned (const forward_client_t *client, const reply_t *reply)
 }
 
 static void
-s_answer_part (sim_t *sim, forward_client_t *client, pending_t *pending, const reply_t *reply)
+s_answer_part (sim_t *sim, sim_client_t *client, pending_t *pending, const reply_t *reply)
 {
-    router_session_t *own = &client->own;
+    own_keys_t *own = &client->own;
     int64_t count = __builtin_popcountll (own->present);
     if (reply->status != ZGRID_OK) {
         s_unexpected (sim, client, pending, reply);
@@ -361,9 +361,9 @@ s_answer_part (sim_t *sim, forward_client_t *client, pending_t *pending, const r
 }
 
 static void
-s_answer_own (sim_t *sim, forward_client_t *client, pending_t *pending, const reply_t *reply)
+s_answer_own (sim_t *sim, sim_client_t *client, pending_t *pending, const reply_t *reply)
 {
-    router_session_t *own = &client->own;
+    own_keys_t *own = &client->own;
     uint64_t bit = UINT64_C (1) << pending->key;
     bool present = own->present & bit, unknown = own->unknown & bit;
     if (reply->status != ZGRID_OK && (reply->status != ZGRID_NOTFOUND || pending->wire == OP_PUT)) {
@@ -379,7 +379,7 @@ s_answer_own (sim_t *sim, forward_client_t *client, pending_t *pending, const re
 }
 
 void
-script_answer (sim_t *sim, forward_client_t *client, pending_t *pending, const reply_t *reply)
+script_answer (sim_t *sim, sim_client_t *client, pending_t *pending, const reply_t *reply)
 {
     if (pending->confirm)
         sim->totals.confirmed++;
@@ -398,12 +398,12 @@ script_answer (sim_t *sim, forward_client_t *client, pending_t *pending, const r
 }
 
 void
-script_doubt (sim_t *sim, forward_client_t *client, pending_t *pending)
+script_doubt (sim_t *sim, sim_client_t *client, pending_t *pending)
 {
     if (!op_info (pending->wire)->writes)
         return;
     sim->totals.in_doubt++;
-    router_session_t *own = &client->own;
+    own_keys_t *own = &client->own;
     if (pending->exec)
         exec_doubt (client);
     else if (!pending->own)

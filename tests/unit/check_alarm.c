@@ -111,7 +111,7 @@ START_TEST (a_full_node_says_so_until_there_is_room)
     rig_pass (&rig, 5000);
     ck_assert (!s_is_on (&rig, FINDING_MEMORY));
 
-    coordinator_request_t ask = rig_words (OP_PUT, "key", "value", "");
+    rig_request_t ask = rig_words (OP_PUT, "key", "value", "");
     ask.map = bytes_str ("another");
     ck_assert_uint_eq (rig_ask (&rig, &ask).status, ZGRID_TOOBIG);
     ck_assert (s_is_on (&rig, FINDING_MAPS));

@@ -56,7 +56,7 @@ s_do (op_t op, unsigned number, size_t size)
     static uint8_t s_value[32 << 20];
     char key[16];
     snprintf (key, sizeof key, "key%u", number);
-    coordinator_request_t ask = { .op = op, .map = bytes_str ("m"), .has_key = true, .key = bytes_str (key) };
+    rig_request_t ask = { .op = op, .map = bytes_str ("m"), .has_key = true, .key = bytes_str (key) };
     if (op == OP_PUT)
         ask.value = value_bytes (bytes_of (s_value, size));
     unsigned status = rig_ask (&s_rig, &ask).status;
@@ -207,9 +207,7 @@ s_put (const char *map, unsigned number)
     static uint8_t s_value[1000];
     char key[16];
     snprintf (key, sizeof key, "key%u", number);
-    coordinator_request_t ask = {
-        .op = OP_PUT, .map = bytes_str (map), .has_key = true, .key = bytes_str (key)
-    };
+    rig_request_t ask = { .op = OP_PUT, .map = bytes_str (map), .has_key = true, .key = bytes_str (key) };
     ask.value = value_bytes (bytes_of (s_value, sizeof s_value));
     return rig_ask (&s_rig, &ask).status;
 }

@@ -146,7 +146,7 @@ s_follow (void)
             for (size_t key = 0; key < S_KEYS; key++) {
                 char text[16];
                 snprintf (text, sizeof text, "k%zu", key);
-                coordinator_request_t ask = rig_words (OP_GET, text, NULL, "");
+                rig_request_t ask = rig_words (OP_GET, text, NULL, "");
                 if (slot_partition (slot_of_key (ask.key), s_rig.partitions) == change.partition)
                     s_versions[key] = 0;
             }

@@ -98,7 +98,7 @@ s_pump (void)
 {
     for (int round = 0; round < 8; round++) {
         gateway_body_t body;
-        gateway_clock (s_gateway, (moment_t) { .now = s_now, .wall = s_now });
+        gateway_clock (s_gateway, (timestamps_t) { .now = s_now, .wall = s_now });
         gateway_settle (s_gateway);
         gateway_turn (s_gateway);
         while (gateway_body (s_gateway, &body))
@@ -192,7 +192,7 @@ s_set_up (void)
     s_audience = subscribers_new (&wishes, pubsub_topics (s_pubsub), &changes);
     s_gateway = gateway_new (&config, &port);
     ck_assert_ptr_nonnull (s_gateway);
-    gateway_clock (s_gateway, (moment_t) { .now = s_now, .wall = s_now });
+    gateway_clock (s_gateway, (timestamps_t) { .now = s_now, .wall = s_now });
     for (int at = 0; at < TALKS; at++) {
         s_talks[at] = redis_connection_new (s_gateway, "127.0.0.1:1", "127.0.0.1:2", NULL);
         ck_assert_ptr_nonnull (s_talks[at]);

@@ -86,13 +86,13 @@ static void
 s_execute (uint32_t at, resolver_t *resolver)
 {
     s_ask_t asked = s_queue[at];
-    coordinator_request_t ask = { .op = asked.op,
-                                  .map = intent_map (),
-                                  .key = buf_bytes (&asked.key),
-                                  .has_key = asked.key.size != 0,
-                                  .value = { .kind = asked.tree ? VALUE_TREE : VALUE_NIL,
-                                             .bytes = buf_bytes (&asked.value) },
-                                  .options = asked.options };
+    rig_request_t ask = { .op = asked.op,
+                          .map = intent_map (),
+                          .key = buf_bytes (&asked.key),
+                          .has_key = asked.key.size != 0,
+                          .value = { .kind = asked.tree ? VALUE_TREE : VALUE_NIL,
+                                     .bytes = buf_bytes (&asked.value) },
+                          .options = asked.options };
     memmove (s_queue + at, s_queue + at + 1, (s_count - at - 1) * sizeof *s_queue);
     s_count--;
     if (rig_ask (&s_rig, &ask).status == ZGRID_TRYAGAIN) {
@@ -134,7 +134,7 @@ s_if (s_work_t *self, const char *key, uint64_t version)
 static void
 s_add (s_work_t *self, op_t op, const char *key, const char *value)
 {
-    coordinator_request_t ask = rig_words (op, key, value, "");
+    rig_request_t ask = rig_words (op, key, value, "");
     wire_request (&self->records, ++self->r.count, op, ask.map, &ask.key, &ask.value, &ask.options);
 }
 
@@ -200,7 +200,7 @@ s_have (const char *value)
 static int64_t
 s_intents (void)
 {
-    coordinator_request_t ask = { .op = OP_SIZE, .map = intent_map (), .value = value_nil () };
+    rig_request_t ask = { .op = OP_SIZE, .map = intent_map (), .value = value_nil () };
     return rig_ask (&s_rig, &ask).value.integer;
 }
 
@@ -285,11 +285,11 @@ START_TEST (others_wait_for_the_keys)
     ck_assert_uint_eq (rig_do (&s_rig, OP_PUT, "b", "2", "").status, ZGRID_TRYAGAIN);
     ck_assert_uint_eq (rig_do (&s_rig, OP_GET, "b", NULL, "").status, ZGRID_NOTFOUND);
     buf_t tree = BUF_INIT, first = BUF_INIT;
-    coordinator_request_t put = rig_words (OP_PUT, "a", "3", "");
+    rig_request_t put = rig_words (OP_PUT, "a", "3", "");
     intent_under_t none = { .version = 0 };
     wire_request (&first, 1, OP_PUT, put.map, &put.key, &put.value, NULL);
     intent_exec (&tree, &none, NULL, &first, NULL);
-    coordinator_request_t exec = rig_words (OP_EXEC, "a", NULL, "");
+    rig_request_t exec = rig_words (OP_EXEC, "a", NULL, "");
     exec.value = (value_t) { .kind = VALUE_TREE, .bytes = buf_bytes (&tree) };
     ck_assert_uint_eq (rig_ask (&s_rig, &exec).status, ZGRID_TRYAGAIN);
     s_run ();
@@ -365,11 +365,11 @@ s_die_after (unsigned requests, bool late, bool alive)
     unsigned have = s_have ("new");
     ck_assert_msg (have == 0 || have == S_KEYS, "%u requests: %u keys", requests, have);
     for (uint32_t at = 0; at < lost_count; at++) {
-        coordinator_request_t ask = { .op = lost[at].op,
-                                      .map = intent_map (),
-                                      .key = buf_bytes (&lost[at].key),
-                                      .has_key = true,
-                                      .value = { .kind = VALUE_TREE, .bytes = buf_bytes (&lost[at].value) } };
+        rig_request_t ask = { .op = lost[at].op,
+                              .map = intent_map (),
+                              .key = buf_bytes (&lost[at].key),
+                              .has_key = true,
+                              .value = { .kind = VALUE_TREE, .bytes = buf_bytes (&lost[at].value) } };
         if (late)
             rig_ask (&s_rig, &ask);
         buf_clear (&lost[at].key);
@@ -406,11 +406,11 @@ START_TEST (many_that_were_given_up_keep_nobody_waiting)
     for (unsigned at = 0; at < 3 * RESOLVER_LIST_MAX; at++) {
         char key[INTENT_KEY_MAX];
         intent_key (key, s_tags[at % S_PARTITIONS], S_OWNER, 1, 1000000 + at);
-        coordinator_request_t ask = { .op = OP_PUT,
-                                      .map = intent_map (),
-                                      .key = bytes_str (key),
-                                      .has_key = true,
-                                      .value = value_bytes (buf_bytes (&value)) };
+        rig_request_t ask = { .op = OP_PUT,
+                              .map = intent_map (),
+                              .key = bytes_str (key),
+                              .has_key = true,
+                              .value = value_bytes (buf_bytes (&value)) };
         ck_assert_uint_eq (rig_ask (&s_rig, &ask).status, ZGRID_OK);
     }
     buf_clear (&value);
@@ -466,7 +466,7 @@ START_TEST (names_lead_to_their_partitions)
         for (uint32_t partition = 0; partition < partitions; partition++) {
             char key[INTENT_KEY_MAX];
             intent_key (key, tags[partition], UINT64_MAX - 5, 77, 1);
-            coordinator_request_t ask = { .op = OP_GET, .key = bytes_str (key), .has_key = true };
+            rig_request_t ask = { .op = OP_GET, .key = bytes_str (key), .has_key = true };
             rig_t rig = { .actors = partitions, .partitions = partitions };
             ck_assert_uint_eq (rig_owner (&rig, &ask), partition);
             ck_assert_uint_eq (intent_owner (bytes_str (key)), UINT64_MAX - 5);

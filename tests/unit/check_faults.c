@@ -196,7 +196,7 @@ START_TEST (fault_g_no_size_is_special)
     static uint8_t s_value[4194304 + 64];
     for (size_t which = 0; which < sizeof s_borders / sizeof s_borders[0]; which++)
         for (size_t size = s_borders[which] - 64; size <= s_borders[which] + 32; size++) {
-            coordinator_request_t ask = rig_words (OP_PUT, "key", NULL, "");
+            rig_request_t ask = rig_words (OP_PUT, "key", NULL, "");
             ask.value = value_bytes (bytes_of (s_value, size));
             ck_assert_uint_eq (rig_ask (&s_rig, &ask).status, ZGRID_OK);
             stats_t stats = rig_stats (&s_rig);
@@ -251,14 +251,14 @@ START_TEST (fault_j_long_keys_work_and_longer_ones_are_refused)
     static char s_key[65538];
     memset (s_key, 'k', sizeof s_key);
     for (size_t at = 0; at < sizeof s_sizes / sizeof s_sizes[0]; at++) {
-        coordinator_request_t ask = rig_words (OP_PUT, "", "value", "");
+        rig_request_t ask = rig_words (OP_PUT, "", "value", "");
         ask.key = bytes_of (s_key, s_sizes[at]);
         ck_assert_uint_eq (rig_ask (&s_rig, &ask).status, ZGRID_OK);
         ask.op = OP_GET;
         answer_t answer = rig_ask (&s_rig, &ask);
         ck_assert (answer_is (&answer, "value"));
     }
-    coordinator_request_t ask = rig_words (OP_PUT, "", "value", "");
+    rig_request_t ask = rig_words (OP_PUT, "", "value", "");
     ask.key = bytes_of (s_key, 65537);
     answer_t answer = rig_ask (&s_rig, &ask);
     ck_assert_uint_eq (answer.status, ZGRID_TOOBIG);

@@ -29,9 +29,7 @@ static void
 s_put (uint32_t number, size_t size, uint64_t ttl)
 {
     static uint8_t s_value[300000];
-    coordinator_request_t ask = {
-        .op = OP_PUT, .map = bytes_str ("m"), .has_key = true, .key = s_key (number)
-    };
+    rig_request_t ask = { .op = OP_PUT, .map = bytes_str ("m"), .has_key = true, .key = s_key (number) };
     ask.value = value_bytes (bytes_of (s_value, size));
     ask.options.given = ttl ? OPT_px : 0;
     ask.options.time = ttl;
@@ -42,7 +40,7 @@ s_put (uint32_t number, size_t size, uint64_t ttl)
 static unsigned
 s_simple (op_t op, uint32_t number)
 {
-    coordinator_request_t ask = { .op = op, .map = bytes_str ("m"), .has_key = true, .key = s_key (number) };
+    rig_request_t ask = { .op = op, .map = bytes_str ("m"), .has_key = true, .key = s_key (number) };
     return rig_ask (&s_rig, &ask).status;
 }
 
@@ -235,7 +233,7 @@ START_TEST (what_is_destroyed_is_freed_in_pieces)
         s_put (number, 16, 0);
     stats_t before = rig_stats (&s_rig);
     size_t block = before.used_bytes / ENTRIES;
-    coordinator_request_t destroy = { .op = OP_DESTROY, .map = bytes_str ("m") };
+    rig_request_t destroy = { .op = OP_DESTROY, .map = bytes_str ("m") };
     ck_assert_int_eq (rig_ask_at (&s_rig, 0, &destroy).value.integer, ENTRIES);
     stats_t stats = rig_stats (&s_rig);
     ck_assert (stats.entries == 0 && stats.used_bytes == 0);

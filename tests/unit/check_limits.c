@@ -35,7 +35,7 @@ s_ask (op_t op, const char *map, uint32_t number, size_t size)
     static uint8_t s_value[1 << 20];
     char key[16];
     snprintf (key, sizeof key, "key%08x", number);
-    coordinator_request_t ask = { .op = op, .map = bytes_str (map), .has_key = true, .key = bytes_str (key) };
+    rig_request_t ask = { .op = op, .map = bytes_str (map), .has_key = true, .key = bytes_str (key) };
     if (op == OP_PUT || op == OP_APPEND)
         ask.value = value_bytes (bytes_of (s_value, size));
     return rig_ask (&s_rig, &ask).status;
@@ -308,11 +308,11 @@ START_TEST (any_sizes_of_keys_and_values_hold_within_the_limit)
             size_t key_size = 1 + (dice_roll (&dice, 3) ? dice_roll (&dice, 30) : dice_roll (&dice, 65536));
             size_t size = dice_roll (&dice, 10) ? dice_roll (&dice, 300) : dice_roll (&dice, sizeof s_bytes);
             memset (s_bytes, (int) dice_roll (&dice, 256), 32);
-            coordinator_request_t ask = { .op = OP_PUT,
-                                          .map = bytes_str ("m"),
-                                          .has_key = true,
-                                          .key = bytes_of (s_bytes, key_size),
-                                          .value = value_bytes (bytes_of (s_bytes, size)) };
+            rig_request_t ask = { .op = OP_PUT,
+                                  .map = bytes_str ("m"),
+                                  .has_key = true,
+                                  .key = bytes_of (s_bytes, key_size),
+                                  .value = value_bytes (bytes_of (s_bytes, size)) };
             ck_assert_uint_eq (rig_ask (&s_rig, &ask).status, ZGRID_OK);
             stats_t stats = rig_stats (&s_rig);
             ck_assert_uint_le (stats.used_bytes + stats.index_bytes, LIMIT + stats.index_bytes);

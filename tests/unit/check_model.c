@@ -12,11 +12,11 @@ typedef struct {
     dice_t dice;
     epochs_t *epochs;
     bool scanning;
-    coordinator_request_t page;
+    rig_request_t page;
 } run_t;
 
 static void
-s_right (const char *wrong, uint64_t seed, unsigned step, const coordinator_request_t *ask)
+s_right (const char *wrong, uint64_t seed, unsigned step, const rig_request_t *ask)
 {
     if (wrong)
         ck_abort_msg ("ZGRID_SEED=%llu, step %u, %s: %s is wrong", (unsigned long long) seed, step,
@@ -29,9 +29,9 @@ s_scan (run_t *run)
 {
     if (!run->scanning) {
         model_scan_begin (run->model, bytes_str ("m"), run->rig.moment);
-        run->page = (coordinator_request_t) { .op = OP_SCAN,
-                                              .map = bytes_str ("m"),
-                                              .options = { .given = OPT_count | OPT_cursor } };
+        run->page = (rig_request_t) { .op = OP_SCAN,
+                                      .map = bytes_str ("m"),
+                                      .options = { .given = OPT_count | OPT_cursor } };
         run->scanning = true;
     }
     run->page.options.count = 1 + dice_roll (&run->dice, 20);
@@ -47,7 +47,7 @@ s_scan (run_t *run)
 static void
 s_step (run_t *run, uint64_t seed, unsigned step, bool verify)
 {
-    coordinator_request_t ask = dice_ask (&run->dice, run->rig.partitions);
+    rig_request_t ask = dice_ask (&run->dice, run->rig.partitions);
     //  Without a partition one actor is asked: that is the whole only if there is one
     if (ask.op == OP_DESTROY && !(ask.options.given & OPT_partition) && run->rig.actors > 1)
         ask.op = OP_SIZE;

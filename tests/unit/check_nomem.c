@@ -37,7 +37,7 @@ s_same (const char *wrong)
 
 //  Returns how often it was refused.
 static unsigned
-s_until_it_succeeds (const coordinator_request_t *ask)
+s_until_it_succeeds (const rig_request_t *ask)
 {
     unsigned refused = 0;
     for (uint64_t at = 1;; at++) {
@@ -61,7 +61,7 @@ s_until_it_succeeds (const coordinator_request_t *ask)
 static unsigned
 s_do (op_t op, const char *key, bytes_t value, const char *options)
 {
-    coordinator_request_t ask = rig_words (op, key, NULL, options);
+    rig_request_t ask = rig_words (op, key, NULL, options);
     if (value.data)
         ask.value = value_bytes (value);
     return s_until_it_succeeds (&ask);
@@ -139,7 +139,7 @@ START_TEST (new_maps_need_memory_and_are_made_or_not)
     char name[16];
     for (int number = 0; number < 20; number++) {
         snprintf (name, sizeof name, "map%d", number);
-        coordinator_request_t ask = rig_words (OP_PUT, "k", "v", "");
+        rig_request_t ask = rig_words (OP_PUT, "k", "v", "");
         ask.map = bytes_str (name);
         ck_assert_uint_ge (s_until_it_succeeds (&ask), 4);
     }
@@ -171,7 +171,7 @@ START_TEST (a_reply_that_cannot_be_written_leaves_the_accounts_exact)
     for (uint64_t at = 1; at < 20; at++) {
         rig_t *rig = &s_rig;
         buf_clear (&rig->out);
-        coordinator_request_t ask = rig_words (OP_GET, "a", NULL, "");
+        rig_request_t ask = rig_words (OP_GET, "a", NULL, "");
         mem_fail_at (at);
         answer_t answer = rig_ask (rig, &ask);
         mem_fail_at (0);
@@ -207,7 +207,7 @@ START_TEST (housekeeping_without_memory_moves_nothing_and_loses_nothing)
     for (int number = 0; number < 300; number++) {
         char key[16];
         snprintf (key, sizeof key, "%d", number);
-        coordinator_request_t ask = rig_words (OP_PUT, key, "value", number % 2 ? "px=1000" : "");
+        rig_request_t ask = rig_words (OP_PUT, key, "value", number % 2 ? "px=1000" : "");
         answer_t answer = rig_ask (&s_rig, &ask);
         s_same (model_check (s_model, &ask, s_rig.moment, &answer));
     }

@@ -38,10 +38,10 @@ s_map (unsigned map)
     return bytes_str (map ? "other" : "m");
 }
 
-static coordinator_request_t
+static rig_request_t
 s_ask (op_t op, unsigned map, const char *key)
 {
-    return (coordinator_request_t) { .op = op, .map = s_map (map), .key = bytes_str (key), .has_key = true };
+    return (rig_request_t) { .op = op, .map = s_map (map), .key = bytes_str (key), .has_key = true };
 }
 
 //  What the entries are now.
@@ -51,7 +51,7 @@ s_look (void)
     for (unsigned at = 0; at < 2 * KEYS; at++) {
         char key[16];
         snprintf (key, sizeof key, "k%u", at % KEYS);
-        coordinator_request_t ask = s_ask (OP_GET, at / KEYS, key);
+        rig_request_t ask = s_ask (OP_GET, at / KEYS, key);
         ask.options.given = OPT_withttl;
         answer_t answer = rig_ask (&s_rig, &ask);
         seen_t *seen = &s_model[at / KEYS][at % KEYS];
@@ -70,7 +70,7 @@ s_change (dice_t *dice, uint64_t number)
     static const op_t ops[] = { OP_PUT, OP_PUT, OP_PUT, OP_DEL, OP_PEXPIRE, OP_PERSIST, OP_APPEND };
     char key[16], value[300];
     snprintf (key, sizeof key, "k%u", dice_roll (dice, KEYS));
-    coordinator_request_t ask = s_ask (ops[dice_roll (dice, 7)], dice_roll (dice, 2), key);
+    rig_request_t ask = s_ask (ops[dice_roll (dice, 7)], dice_roll (dice, 2), key);
     snprintf (value, sizeof value, "%llu", (unsigned long long) number);
     if (ask.op == OP_PEXPIRE)
         ask.value = value_int (1000000 + dice_roll (dice, 60000));
@@ -82,7 +82,7 @@ s_change (dice_t *dice, uint64_t number)
 static answer_t
 s_read (uint64_t id, int64_t piece)
 {
-    coordinator_request_t ask = s_ask (OP_BACKUP, 0, "any");
+    rig_request_t ask = s_ask (OP_BACKUP, 0, "any");
     ask.value = value_int (piece);
     ask.options.given = OPT_ifversion;
     ask.options.ifversion = id;

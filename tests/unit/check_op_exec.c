@@ -44,7 +44,7 @@ s_if (s_exec_t *self, const char *key, uint64_t version)
 static void
 s_add (s_exec_t *self, op_t op, const char *key, const char *value, const char *options)
 {
-    coordinator_request_t ask = rig_words (op, key, value, options);
+    rig_request_t ask = rig_words (op, key, value, options);
     wire_request (&self->records, ++self->records_count, op, ask.map, &ask.key, &ask.value, &ask.options);
 }
 
@@ -58,7 +58,7 @@ s_execute_failing (s_exec_t *self, unsigned fail)
     buf_add (&tree, self->conditions.data, self->conditions.size);
     wire_add_array (&tree, self->records_count);
     buf_add (&tree, self->records.data, self->records.size);
-    coordinator_request_t ask = rig_words (OP_EXEC, "{t}", NULL, "");
+    rig_request_t ask = rig_words (OP_EXEC, "{t}", NULL, "");
     ask.value = (value_t) { .kind = VALUE_TREE, .bytes = buf_bytes (&tree) };
     mem_fail_at (fail);
     answer_t answer = rig_ask (&s_rig, &ask);
@@ -240,14 +240,14 @@ START_TEST (broken_bytes_are_refused)
         wire_add_bytes (&tree, bytes_str ("{t}a"));
         wire_add_uint (&tree, 0);
         wire_add_array (&tree, 2);
-        coordinator_request_t put = rig_words (OP_PUT, "{t}b", "value", "px=1000");
+        rig_request_t put = rig_words (OP_PUT, "{t}b", "value", "px=1000");
         wire_request (&tree, 1, OP_PUT, put.map, &put.key, &put.value, &put.options);
         wire_request (&tree, 2, OP_GET, put.map, &put.key, NULL, NULL);
         uint32_t changes = 1 + dice_roll (&dice, 3);
         for (uint32_t at = 0; at < changes; at++)
             tree.data[dice_roll (&dice, (uint32_t) tree.size)] = (uint8_t) dice_roll (&dice, 256);
         mp_reader_t reader = mp_of (buf_bytes (&tree));
-        coordinator_request_t ask = rig_words (OP_EXEC, "{t}", NULL, "");
+        rig_request_t ask = rig_words (OP_EXEC, "{t}", NULL, "");
         ask.value = (value_t) { .kind = VALUE_TREE, .bytes = buf_bytes (&tree) };
         if (mp_skip (&reader) && mp_at_end (&reader)) // Otherwise the whole body is broken
             (void) rig_ask (&s_rig, &ask);
@@ -275,7 +275,7 @@ START_TEST (an_entry_gets_another_key)
     ck_assert_uint_eq (rig_do (&s_rig, OP_COPY, "{t}b", "{t}b", "into=other").status, ZGRID_OK);
     ck_assert_uint_eq (rig_do (&s_rig, OP_COPY, "{t}b", "{t}c", "nx").status, ZGRID_OK);
     ck_assert_uint_eq (rig_do (&s_rig, OP_COPY, "{t}b", "{t}c", "into=").status, ZGRID_MALFORMED);
-    coordinator_request_t other = rig_words (OP_GET, "{t}b", NULL, "");
+    rig_request_t other = rig_words (OP_GET, "{t}b", NULL, "");
     other.map = bytes_str ("other");
     answer = rig_ask (&s_rig, &other);
     ck_assert (answer_is (&answer, "1"));

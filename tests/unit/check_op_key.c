@@ -424,7 +424,7 @@ START_TEST (decimal_numbers)
     };
     S_LINES (s_script);
     //  As a double comes in MessagePack
-    coordinator_request_t ask = rig_words (OP_INCRBYFLOAT, "d", NULL, "");
+    rig_request_t ask = rig_words (OP_INCRBYFLOAT, "d", NULL, "");
     ask.value = (value_t) { .kind = VALUE_REAL, .real = 0.25 };
     answer_t answer = rig_ask (&s_rig, &ask);
     ck_assert (answer_is (&answer, "0.25"));

@@ -128,7 +128,7 @@ START_TEST (locks_and_entries_do_not_know_each_other)
     ck_assert_uint_eq (s_do (OP_PUT, "a", "other", "").status, ZGRID_OK);
     ck_assert_uint_eq (s_do (OP_DEL, "a", NULL, "").status, ZGRID_OK);
     ck_assert_uint_eq (s_do (OP_GET, "a", NULL, "").status, ZGRID_NOTFOUND);
-    coordinator_request_t destroy = rig_words (OP_DESTROY, NULL, NULL, NULL);
+    rig_request_t destroy = rig_words (OP_DESTROY, NULL, NULL, NULL);
     ck_assert_uint_eq (rig_ask_at (&rig, 0, &destroy).status, ZGRID_OK);
     ck_assert_uint_eq (rig_ask_at (&rig, 1, &destroy).status, ZGRID_OK);
     ck_assert_uint_eq (s_do (OP_TRYLOCK, "a", NULL, "").status, ZGRID_LOCKED);
@@ -141,7 +141,7 @@ START_TEST (destroy_frees_the_locks_of_its_map_if_asked)
 {
     uint64_t token = s_lock ("a", "");
     s_lock ("b", "");
-    coordinator_request_t destroy = rig_words (OP_DESTROY, NULL, NULL, "locks"), other = destroy;
+    rig_request_t destroy = rig_words (OP_DESTROY, NULL, NULL, "locks"), other = destroy;
     other.map = bytes_str ("other");
     for (uint32_t actor = 0; actor < 2; actor++)
         ck_assert_uint_eq (rig_ask_at (&rig, actor, &other).status, ZGRID_OK);
@@ -255,7 +255,7 @@ START_TEST (a_token_is_told_again_even_if_nothing_could_be_kept_of_it)
     for (uint64_t at = 0; at < 30; at++) {
         char key[16];
         snprintf (key, sizeof key, "key%d", (int) at);
-        coordinator_request_t ask = rig_words (OP_TRYLOCK, key, NULL, "");
+        rig_request_t ask = rig_words (OP_TRYLOCK, key, NULL, "");
         session[15] = (uint8_t) at; // The id is the rig's
         ask.options.given |= OPT_session;
         ask.options.session = value_bytes (bytes_of (session, sizeof session));

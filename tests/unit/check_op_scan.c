@@ -31,7 +31,7 @@ s_tear_down (void)
 static unsigned
 s_scan (uint32_t actor, const char *options, const char *head, unsigned *keys)
 {
-    coordinator_request_t ask = rig_words (OP_SCAN, NULL, NULL, options);
+    rig_request_t ask = rig_words (OP_SCAN, NULL, NULL, options);
     unsigned pages = 0;
     do {
         answer_t answer = rig_ask_at (&s_rig, actor, &ask);
@@ -90,7 +90,7 @@ START_TEST (match_passes_over_other_keys)
     ck_assert_uint_eq (keys, 250);
     s_scan (0, "match=none", "", &keys);
     ck_assert_uint_eq (keys, 250);
-    coordinator_request_t ask = rig_words (OP_SCAN, NULL, NULL, "match=x");
+    rig_request_t ask = rig_words (OP_SCAN, NULL, NULL, "match=x");
     static char s_long[513];
     memset (s_long, '*', sizeof s_long);
     ask.options.match = bytes_of (s_long, 513);
@@ -136,7 +136,7 @@ START_TEST (foreign_cursors_are_refused)
         { UINT64_MAX, ZGRID_MALFORMED },
     };
     for (size_t at = 0; at < sizeof s_cursors / sizeof s_cursors[0]; at++) {
-        coordinator_request_t ask = rig_words (OP_SCAN, NULL, NULL, "cursor=1");
+        rig_request_t ask = rig_words (OP_SCAN, NULL, NULL, "cursor=1");
         ask.options.cursor = s_cursors[at].cursor;
         ck_assert_uint_eq (rig_ask_at (&s_rig, 0, &ask).status, s_cursors[at].status);
     }
@@ -147,7 +147,7 @@ END_TEST
 
 START_TEST (expired_keys_are_not_scanned)
 {
-    coordinator_request_t ask = rig_words (OP_PUT, "late:1", "v1", "px=5");
+    rig_request_t ask = rig_words (OP_PUT, "late:1", "v1", "px=5");
     ck_assert_uint_eq (rig_ask (&s_rig, &ask).status, ZGRID_OK);
     unsigned keys = 0, later = 0;
     for (uint32_t actor = 0; actor < 2; actor++)
@@ -162,13 +162,13 @@ END_TEST
 
 START_TEST (destroy_removes_all_of_a_map_and_nothing_else)
 {
-    coordinator_request_t other = rig_words (OP_PUT, "k", "v", "");
+    rig_request_t other = rig_words (OP_PUT, "k", "v", "");
     other.map = bytes_str ("other");
     rig_ask (&s_rig, &other);
     int64_t first = rig_do (&s_rig, OP_DESTROY, NULL, NULL, "partition=3").value.integer;
     ck_assert_int_gt (first, 0);
     ck_assert_int_eq (rig_do (&s_rig, OP_DESTROY, NULL, NULL, "partition=3").value.integer, 0);
-    coordinator_request_t all = rig_words (OP_DESTROY, NULL, NULL, "");
+    rig_request_t all = rig_words (OP_DESTROY, NULL, NULL, "");
     int64_t sum = first + rig_ask_at (&s_rig, 0, &all).value.integer
                   + rig_ask_at (&s_rig, 1, &all).value.integer;
     ck_assert_int_eq (sum, 500);
@@ -185,7 +185,7 @@ START_TEST (a_map_that_does_not_exist_is_empty)
 {
     static const op_t s_ops[] = { OP_SCAN, OP_SIZE, OP_DESTROY };
     for (int at = 0; at < 3; at++) {
-        coordinator_request_t ask = rig_words (s_ops[at], NULL, NULL, "");
+        rig_request_t ask = rig_words (s_ops[at], NULL, NULL, "");
         ask.map = bytes_str ("nothing");
         answer_t answer = rig_ask (&s_rig, &ask);
         ck_assert_uint_eq (answer.status, ZGRID_OK);

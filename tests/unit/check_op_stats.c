@@ -99,7 +99,7 @@ s_row (const char *id)
 static void
 s_put (const char *map, const char *key, const char *value)
 {
-    coordinator_request_t ask = rig_words (OP_PUT, key, value, "");
+    rig_request_t ask = rig_words (OP_PUT, key, value, "");
     ask.map = bytes_str (map);
     ck_assert_uint_eq (rig_ask (&s_rig, &ask).status, ZGRID_OK);
 }
@@ -107,7 +107,7 @@ s_put (const char *map, const char *key, const char *value)
 static unsigned
 s_do (op_t op, const char *map, const char *key)
 {
-    coordinator_request_t ask = rig_words (op, key, NULL, "");
+    rig_request_t ask = rig_words (op, key, NULL, "");
     ask.map = bytes_str (map);
     return rig_ask (&s_rig, &ask).status;
 }

@@ -107,7 +107,7 @@ START_TEST (a_start_has_what_a_snapshot_has)
     while (storage_cut_next (s_copies.storage[0], &snapshot, s_copies.now))
         ;
     storage_t *storage = storage_new (&config, NULL);
-    storage_return (storage, (moment_t) { s_copies.now, S_WALL }, S_WALL);
+    storage_return (storage, (timestamps_t) { s_copies.now, S_WALL }, S_WALL);
     s_restore (storage, &snapshot);
     ck_assert (storage_restored (storage));
     copies_close (&s_copies);

@@ -50,7 +50,7 @@ s_do (op_t op, unsigned number, size_t size)
     static uint8_t s_value[1 << 20];
     char key[16];
     snprintf (key, sizeof key, "key%u", number);
-    coordinator_request_t ask = { .op = op, .map = bytes_str ("m"), .has_key = true, .key = bytes_str (key) };
+    rig_request_t ask = { .op = op, .map = bytes_str ("m"), .has_key = true, .key = bytes_str (key) };
     if (op == OP_PUT)
         ask.value = value_bytes (bytes_of (s_value, size));
     unsigned status = rig_ask (&s_rig, &ask).status;
@@ -121,7 +121,7 @@ START_TEST (memory_follows_what_is_reserved_after_any_history)
     snprintf (step, sizeof step, "  then others of %zu to %zu", s_sizes[other].least, s_sizes[other].most);
     s_check (step);
     for (uint32_t at = 0; at < s_rig.actors; at++) {
-        coordinator_request_t ask = { .op = OP_DESTROY, .map = bytes_str ("m") };
+        rig_request_t ask = { .op = OP_DESTROY, .map = bytes_str ("m") };
         ck_assert_uint_eq (rig_ask_at (&s_rig, at, &ask).status, ZGRID_OK);
     }
     s_check ("  and DESTROY");

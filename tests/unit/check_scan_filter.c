@@ -112,7 +112,7 @@ END_TEST
 static unsigned
 s_scan (rig_t *rig, const char *options, unsigned *pages, unsigned *status)
 {
-    coordinator_request_t ask = rig_words (OP_SCAN, NULL, NULL, options);
+    rig_request_t ask = rig_words (OP_SCAN, NULL, NULL, options);
     unsigned keys = 0;
     *pages = 0;
     do {
@@ -170,14 +170,14 @@ START_TEST (no_glob_holds_the_actor)
     for (int at = 0; at < 100; at++) {
         s_key[0] = (char) ('A' + at % 50);
         s_key[1] = (char) ('A' + at / 50);
-        coordinator_request_t ask = rig_words (OP_PUT, NULL, "v", "");
+        rig_request_t ask = rig_words (OP_PUT, NULL, "v", "");
         ask.key = bytes_of (s_key, sizeof s_key);
         ask.has_key = true;
         ck_assert_uint_eq (rig_ask (&rig, &ask).status, ZGRID_OK);
     }
     memset (s_pattern, 'a', sizeof s_pattern);
     s_pattern[0] = '*';
-    coordinator_request_t ask = rig_words (OP_SCAN, NULL, NULL, "count=10000");
+    rig_request_t ask = rig_words (OP_SCAN, NULL, NULL, "count=10000");
     ask.options.given |= OPT_match;
     unsigned keys = 0, pages = 0;
     for (int way = 0; way < 2; way++) {

@@ -41,7 +41,7 @@ static s_scan_t
 s_scan (rig_t *rig, const char *options)
 {
     s_scan_t scan = { 0 };
-    coordinator_request_t ask = rig_words (OP_SCAN, NULL, NULL, options);
+    rig_request_t ask = rig_words (OP_SCAN, NULL, NULL, options);
     do {
         answer_t answer = rig_ask_at (rig, 0, &ask);
         mp_reader_t reader = mp_of (answer.value.bytes);
@@ -74,7 +74,7 @@ s_fill (rig_t *rig, int keys, size_t size)
     memset (value, 'v', size);
     for (int at = 0; at < keys; at++) {
         snprintf (key, sizeof key, "%d", at);
-        coordinator_request_t ask = rig_words (OP_PUT, key, "", "");
+        rig_request_t ask = rig_words (OP_PUT, key, "", "");
         ask.value = value_bytes (bytes_of (value, size));
         ck_assert_uint_eq (rig_ask (rig, &ask).status, ZGRID_OK);
     }

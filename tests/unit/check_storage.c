@@ -181,7 +181,7 @@ START_TEST (keys_of_others_are_moved_to_their_owner)
     for (int number = 0; number < 100; number++) {
         char key[16];
         snprintf (key, sizeof key, "%d", number);
-        coordinator_request_t ask = rig_words (OP_PUT, key, "v", "");
+        rig_request_t ask = rig_words (OP_PUT, key, "v", "");
         uint32_t owner = slot_partition (slot_of_key (ask.key), 271) % 3;
         ck_assert_uint_eq (rig_owner (&s_rig, &ask), owner);
         for (uint32_t actor = 0; actor < 3; actor++) {
@@ -190,7 +190,7 @@ START_TEST (keys_of_others_are_moved_to_their_owner)
             ck_assert (actor == owner || (answer.meta.given & META_epoch));
         }
     }
-    coordinator_request_t size = rig_words (OP_SIZE, NULL, NULL, "partition=4");
+    rig_request_t size = rig_words (OP_SIZE, NULL, NULL, "partition=4");
     ck_assert_uint_eq (rig_ask_at (&s_rig, 0, &size).status, ZGRID_MOVED);
     ck_assert_uint_eq (rig_ask_at (&s_rig, 1, &size).status, ZGRID_OK);
 }
@@ -202,7 +202,7 @@ START_TEST (values_come_and_go_as_attachments)
     bytes_t frames[] = { bytes_str ("first"), bytes_str ("second") };
     s_rig.attachments = frames;
     s_rig.attachment_count = 2;
-    coordinator_request_t ask = rig_words (OP_PUT, "a", NULL, "");
+    rig_request_t ask = rig_words (OP_PUT, "a", NULL, "");
     ask.value = (value_t) { .kind = VALUE_ATTACHED, .integer = 1 };
     ck_assert_uint_eq (rig_ask (&s_rig, &ask).status, ZGRID_OK);
     ask.value.integer = 2;
@@ -227,7 +227,7 @@ START_TEST (more_maps_than_the_limit_are_too_big)
     for (int number = 0; number < 5; number++) {
         char name[16];
         snprintf (name, sizeof name, "m%d", number);
-        coordinator_request_t ask = rig_words (OP_GET, "k", NULL, "");
+        rig_request_t ask = rig_words (OP_GET, "k", NULL, "");
         ask.map = bytes_str (name);
         ck_assert_uint_eq (rig_ask (&s_rig, &ask).status, ZGRID_NOTFOUND); // Reading makes none
         ask.op = OP_PUT;
@@ -242,7 +242,7 @@ END_TEST
 static unsigned
 s_map_do (op_t op, const char *map, const char *value)
 {
-    coordinator_request_t ask = rig_words (op, "k", value, "");
+    rig_request_t ask = rig_words (op, "k", value, "");
     ask.map = bytes_str (map);
     return rig_ask (&s_rig, &ask).status;
 }
@@ -342,13 +342,13 @@ START_TEST (names_of_maps_are_utf8)
     };
     rig_open (&s_rig, 1, 7);
     for (size_t at = 0; at < sizeof s_names / sizeof s_names[0]; at++) {
-        coordinator_request_t ask = rig_words (OP_PUT, "k", "v", "");
+        rig_request_t ask = rig_words (OP_PUT, "k", "v", "");
         ask.map = bytes_str (s_names[at].name);
         ck_assert_uint_eq (rig_ask (&s_rig, &ask).status, s_names[at].good ? ZGRID_OK : ZGRID_MALFORMED);
     }
     static char s_long[256];
     memset (s_long, 'n', sizeof s_long);
-    coordinator_request_t ask = rig_words (OP_PUT, "k", "v", "");
+    rig_request_t ask = rig_words (OP_PUT, "k", "v", "");
     ask.map = bytes_of (s_long, 255);
     ck_assert_uint_eq (rig_ask (&s_rig, &ask).status, ZGRID_OK);
     ask.map = bytes_of (s_long, 256);

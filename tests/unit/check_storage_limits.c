@@ -29,7 +29,7 @@ s_ask (op_t op, const char *map, uint32_t number, size_t size)
     static uint8_t s_value[1 << 20];
     char key[16];
     snprintf (key, sizeof key, "key%08x", number);
-    coordinator_request_t ask = { .op = op, .map = bytes_str (map), .has_key = true, .key = bytes_str (key) };
+    rig_request_t ask = { .op = op, .map = bytes_str (map), .has_key = true, .key = bytes_str (key) };
     if (op != OP_GET && op != OP_DEL)
         ask.value = value_bytes (bytes_of (s_value, size));
     return rig_ask (&s_rig, &ask);
@@ -191,7 +191,7 @@ START_TEST (after_destroy_there_is_room_at_once)
         while (s_held () + 1000 < s_limit && s_ask (OP_PUT, "m", number, 100).status == ZGRID_OK)
             number++;
         ck_assert_uint_gt (number, 10000);
-        coordinator_request_t destroy = { .op = OP_DESTROY, .map = bytes_str ("m") };
+        rig_request_t destroy = { .op = OP_DESTROY, .map = bytes_str ("m") };
         ck_assert_int_eq (rig_ask_at (&s_rig, 0, &destroy).value.integer, number);
         ck_assert_uint_eq (s_ask (OP_PUT, "m", 0, 1000000).status, ZGRID_OK);
         for (uint32_t at = 1; at < number / 2; at++) {

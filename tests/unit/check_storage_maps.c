@@ -119,7 +119,7 @@ START_TEST (what_keeps_its_ttl_keeps_none_as_well)
     rig_do (&rig, OP_PUT, "new", "1", "");
     ck_assert_int_eq (s_ttl (&rig, "new"), -1);
     //  Other maps have their own
-    coordinator_request_t ask = rig_words (OP_PUT, "k", "v", "");
+    rig_request_t ask = rig_words (OP_PUT, "k", "v", "");
     ask.map = bytes_str ("other");
     s_settings (&rig, MINUTE, 0);
     ck_assert_uint_eq (rig_ask (&rig, &ask).status, ZGRID_OK);
@@ -282,7 +282,7 @@ START_TEST (a_hundred_thousand_names_of_maps_meet_a_limit)
     s_open (&rig, 0, 0);
     for (int at = 0; at < 100000; at++) {
         int size = snprintf (name, sizeof name, "map%d", at);
-        coordinator_request_t ask = rig_words (at % 2 ? OP_PUT : OP_INCR, "k", at % 2 ? "v" : NULL, "");
+        rig_request_t ask = rig_words (at % 2 ? OP_PUT : OP_INCR, "k", at % 2 ? "v" : NULL, "");
         ask.map = bytes_of (name, (size_t) size);
         unsigned status = rig_ask (&rig, &ask).status;
         made += status == ZGRID_OK;
@@ -295,7 +295,7 @@ START_TEST (a_hundred_thousand_names_of_maps_meet_a_limit)
     ck_assert (made == 1024 && refused == 100000 - 1024);
     ck_assert (rig_stats (&rig).maps == 1024 && rig_stats (&rig).entries == 1024);
     //  Those that are there go on
-    coordinator_request_t ask = rig_words (OP_PUT, "more", "v", "");
+    rig_request_t ask = rig_words (OP_PUT, "more", "v", "");
     ask.map = bytes_str ("map7");
     ck_assert_uint_eq (rig_ask (&rig, &ask).status, ZGRID_OK);
     s_close (&rig);

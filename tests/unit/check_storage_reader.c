@@ -195,7 +195,7 @@ s_store (uint32_t number, uint32_t times)
 {
     char text[16];
     static uint8_t s_value[16 * 600];
-    coordinator_request_t ask = {
+    rig_request_t ask = {
         .op = OP_PUT, .map = bytes_str ("m"), .has_key = true, .key = s_key (text, number)
     };
     for (uint32_t at = 0; at < times; at++)
@@ -209,7 +209,7 @@ static void
 s_drop (uint32_t number)
 {
     char text[16];
-    coordinator_request_t ask = {
+    rig_request_t ask = {
         .op = OP_DEL, .map = bytes_str ("m"), .has_key = true, .key = s_key (text, number)
     };
     rig_ask (&s_rig, &ask);

@@ -307,7 +307,7 @@ s_discover (beacon_t *self)
 }
 
 static bool
-s_receive (void *arg, size_t which, const moment_t *moment)
+s_receive (void *arg, size_t which, const timestamps_t *moment)
 {
     beacon_t *self = arg;
     self->now = moment->now;
@@ -321,7 +321,7 @@ s_receive (void *arg, size_t which, const moment_t *moment)
 }
 
 static uint64_t
-s_turn (void *arg, const moment_t *moment)
+s_turn (void *arg, const timestamps_t *moment)
 {
     beacon_t *self = arg;
     uint64_t now = self->now = moment->now;

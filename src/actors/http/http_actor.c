@@ -246,7 +246,7 @@ s_descriptor (void *arg)
 }
 
 static bool
-s_receive (void *arg, size_t which, const moment_t *moment)
+s_receive (void *arg, size_t which, const timestamps_t *moment)
 {
     s_http_t *self = arg;
     (void) moment;
@@ -271,7 +271,7 @@ s_export_status (s_http_t *self)
 }
 
 static uint64_t
-s_turn (void *arg, const moment_t *moment)
+s_turn (void *arg, const timestamps_t *moment)
 {
     s_http_t *self = arg;
     if (self->users)
@@ -301,7 +301,7 @@ s_command (void *arg, const char *name)
 }
 
 static bool
-s_drained (void *arg, const moment_t *moment)
+s_drained (void *arg, const timestamps_t *moment)
 {
     s_http_t *self = arg;
     (void) moment;

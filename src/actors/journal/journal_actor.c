@@ -418,7 +418,7 @@ s_wants (void *arg, size_t which)
 }
 
 static bool
-s_receive (void *arg, size_t which, const moment_t *moment)
+s_receive (void *arg, size_t which, const timestamps_t *moment)
 {
     s_journal_t *self = arg;
     journal_msg_t head;
@@ -472,7 +472,7 @@ s_report (s_journal_t *self, uint64_t now)
 }
 
 static uint64_t
-s_turn (void *arg, const moment_t *moment)
+s_turn (void *arg, const timestamps_t *moment)
 {
     s_journal_t *self = arg;
     uint64_t next = UINT64_MAX;
@@ -491,7 +491,7 @@ s_turn (void *arg, const moment_t *moment)
 }
 
 static bool
-s_drained (void *arg, const moment_t *moment)
+s_drained (void *arg, const timestamps_t *moment)
 {
     const s_journal_t *self = arg;
     (void) moment;

@@ -338,7 +338,7 @@ journal_load_open (journal_load_t *self, const journal_load_config_t *config, bu
 static void
 s_restore (s_round_t *self, const journal_record_t *record, uint64_t clock)
 {
-    const moment_t *now = &self->config->now;
+    const timestamps_t *now = &self->config->now;
     restore_clock_t clocks = { now->now, now->now - (self->clock - clock) };
     uint32_t partition = record->partition % self->config->partitions;
     journal_crew_add (self->crew, partition % self->actors, record, &clocks);
@@ -472,7 +472,7 @@ journal_load_read (journal_load_t *self, const journal_load_config_t *config, st
     if (!round.crew)
         return folder_explain (why, "out of memory");
     for (uint32_t actor = 0; actor < actors; actor++)
-        storage_return (storages[actor], (moment_t) { config->now.now, self->state.clock }, self->left);
+        storage_return (storages[actor], (timestamps_t) { config->now.now, self->state.clock }, self->left);
     s_begin_round (&round);
     bool read = s_read_parts (&round, why) && s_read_log (&round, why);
     bool restored = journal_crew_done (round.crew);

@@ -32,7 +32,7 @@ typedef struct {
     uint64_t node; // A new id; a member keeps its own
     bool member;   // The node is a member of a cluster
     bool later;    // Which acknowledges what is not on disk yet
-    moment_t now;
+    timestamps_t now;
 } journal_load_config_t;
 
 //  Opens the folder, and reads what is needed of it. False: see why.

@@ -249,7 +249,7 @@ s_descriptor (void *arg)
 }
 
 static bool
-s_receive (void *arg, size_t which, const moment_t *moment)
+s_receive (void *arg, size_t which, const timestamps_t *moment)
 {
     pubsub_actor_t *self = arg;
     self->now = moment->now;
@@ -312,7 +312,7 @@ s_export_status (pubsub_actor_t *self)
 }
 
 static uint64_t
-s_turn (void *arg, const moment_t *moment)
+s_turn (void *arg, const timestamps_t *moment)
 {
     pubsub_actor_t *self = arg;
     self->now = moment->now;

@@ -207,7 +207,7 @@ s_wants (void *arg, size_t which)
 }
 
 static bool
-s_receive (void *arg, size_t which, const moment_t *moment)
+s_receive (void *arg, size_t which, const timestamps_t *moment)
 {
     rebalancer_t *self = arg;
     self->now = moment->now;
@@ -217,7 +217,7 @@ s_receive (void *arg, size_t which, const moment_t *moment)
 }
 
 static uint64_t
-s_turn (void *arg, const moment_t *moment)
+s_turn (void *arg, const timestamps_t *moment)
 {
     rebalancer_t *self = arg;
     self->now = moment->now;

@@ -220,7 +220,7 @@ s_receive_script (s_gateway_t *self)
 }
 
 static bool
-s_receive (void *arg, size_t which, const moment_t *moment)
+s_receive (void *arg, size_t which, const timestamps_t *moment)
 {
     s_gateway_t *self = arg;
     gateway_clock (self->gateway, *moment);
@@ -393,7 +393,7 @@ s_request_view (s_gateway_t *self, uint64_t now)
 }
 
 static uint64_t
-s_turn (void *arg, const moment_t *moment)
+s_turn (void *arg, const timestamps_t *moment)
 {
     s_gateway_t *self = arg;
     gateway_clock (self->gateway, *moment);
@@ -427,7 +427,7 @@ s_command (void *arg, const char *name)
 
 //  All commands that were read are answered.
 static bool
-s_drained (void *arg, const moment_t *moment)
+s_drained (void *arg, const timestamps_t *moment)
 {
     s_gateway_t *self = arg;
     (void) moment;

@@ -54,7 +54,7 @@ s_run (s_scripts_t *self, script_job_t *job)
 }
 
 static bool
-s_receive (void *arg, size_t which, const moment_t *moment)
+s_receive (void *arg, size_t which, const timestamps_t *moment)
 {
     s_scripts_t *self = arg;
     script_actor_msg_t message;

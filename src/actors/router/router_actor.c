@@ -152,7 +152,7 @@ s_receive_client (router_t *self, bool plain)
 }
 
 static bool
-s_receive (void *arg, size_t which, const moment_t *moment)
+s_receive (void *arg, size_t which, const timestamps_t *moment)
 {
     router_t *self = arg;
     self->now = moment->now;
@@ -182,7 +182,7 @@ s_turn_all (router_t *self)
 }
 
 static uint64_t
-s_turn (void *arg, const moment_t *moment)
+s_turn (void *arg, const timestamps_t *moment)
 {
     router_t *self = arg;
     self->now = moment->now;
@@ -203,7 +203,7 @@ s_command (void *arg, const char *name)
 }
 
 static bool
-s_drained (void *arg, const moment_t *moment)
+s_drained (void *arg, const timestamps_t *moment)
 {
     router_t *self = arg;
     forward_dismiss (self->forward, moment->now);

@@ -82,7 +82,7 @@ s_clock (clockid_t which)
 
 //  The clocks are read one after the other, and rounded, so their difference varies by a millisecond. Times
 //  that users give are stored on one clock and compared on the other: they must not vary with it.
-moment_t
+timestamps_t
 actor_moment (void)
 {
     static _Atomic int64_t s_difference;
@@ -94,7 +94,7 @@ actor_moment (void)
         atomic_store_explicit (&s_difference, difference = seen, memory_order_relaxed);
     else if (difference == 0)
         difference = seen;
-    return (moment_t) { now, now + (uint64_t) difference };
+    return (timestamps_t) { now, now + (uint64_t) difference };
 }
 
 uint64_t
@@ -152,7 +152,7 @@ s_sources (const s_run_t *self)
 //  Reads once from each socket that may have messages. An empty socket is not read again before its
 //  descriptor signals, which saves a system call.
 static void
-s_receive (s_run_t *self, const moment_t *moment)
+s_receive (s_run_t *self, const timestamps_t *moment)
 {
     for (size_t which = 0; which < s_sources (self); which++)
         for (int count = 0; self->ready[which] && count < S_MESSAGES_PER_TURN && s_wants (self, which);
@@ -244,7 +244,7 @@ s_loop (s_run_t *self)
 {
     memset (self->ready, true, sizeof self->ready);
     for (;;) {
-        moment_t moment = actor_moment ();
+        timestamps_t moment = actor_moment ();
         s_receive (self, &moment);
         uint64_t next = self->spec->turn (self->state, &moment);
         //  Sockets were used after they were empty: their descriptors may miss a signal (poll_hint.h)

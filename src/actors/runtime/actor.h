@@ -32,14 +32,14 @@ typedef struct {
     //  False: this socket must not be read now. NULL: all can be read.
     bool (*wants) (void *self, size_t which);
     //  Receives one message from socket `which`; false: there was none. Must not block.
-    bool (*receive) (void *self, size_t which, const moment_t *moment);
+    bool (*receive) (void *self, size_t which, const timestamps_t *moment);
     //  Called after the messages of a turn. Returns the milliseconds until the next turn without a message;
     //  UINT64_MAX: none.
-    uint64_t (*turn) (void *self, const moment_t *moment);
+    uint64_t (*turn) (void *self, const timestamps_t *moment);
     //  A command of the creator (actor_command). Returns the reply, valid until the next one, or NULL.
     const char *(*command) (void *self, const char *name);
     //  While stopping: true when all work is done. Messages are still received meanwhile. NULL: always done.
-    bool (*drained) (void *self, const moment_t *moment);
+    bool (*drained) (void *self, const timestamps_t *moment);
     bool lends; // Other threads may use its state while it waits (actor_borrow)
 } actor_spec_t;
 
@@ -71,7 +71,7 @@ void
     actor_return (actor_t *self, uint64_t due);
 
 //  Now, on both clocks.
-moment_t
+timestamps_t
     actor_moment (void);
 
 //  Nanoseconds of a monotonic clock, for measuring.

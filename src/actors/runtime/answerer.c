@@ -32,7 +32,7 @@ answerer_sockets (void *arg, void **sockets)
 
 //  There is nothing to do without a question.
 uint64_t
-answerer_turn (void *arg, const moment_t *moment)
+answerer_turn (void *arg, const timestamps_t *moment)
 {
     (void) arg;
     (void) moment;

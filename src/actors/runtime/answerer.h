@@ -24,6 +24,6 @@ void
 size_t
     answerer_sockets (void *arg, void **sockets);
 uint64_t
-    answerer_turn (void *arg, const moment_t *moment);
+    answerer_turn (void *arg, const timestamps_t *moment);
 
 #endif

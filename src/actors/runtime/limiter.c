@@ -132,7 +132,7 @@ s_log (s_limiter_t *self, uint64_t now)
 }
 
 static uint64_t
-s_turn (void *arg, const moment_t *moment)
+s_turn (void *arg, const timestamps_t *moment)
 {
     s_limiter_t *self = arg;
     uint64_t refused = 0;
@@ -165,7 +165,7 @@ s_sockets (void *arg, void **sockets)
 }
 
 static bool
-s_receive (void *arg, size_t which, const moment_t *moment)
+s_receive (void *arg, size_t which, const timestamps_t *moment)
 {
     (void) arg;
     (void) which;

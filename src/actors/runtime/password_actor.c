@@ -29,7 +29,7 @@ s_create (const void *args, buf_t *why)
 }
 
 static bool
-s_receive (void *arg, size_t which, const moment_t *moment)
+s_receive (void *arg, size_t which, const timestamps_t *moment)
 {
     answerer_t *self = arg;
     const bytes_t *frames = self->frames.frames;

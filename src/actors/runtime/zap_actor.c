@@ -40,7 +40,7 @@ s_create (const void *args, buf_t *why)
 
 //  A request: routing id, an empty frame, then what zap_read takes. The reply has the same envelope.
 static bool
-s_receive (void *arg, size_t which, const moment_t *moment)
+s_receive (void *arg, size_t which, const timestamps_t *moment)
 {
     s_zap_t *self = arg;
     zap_request_t request;

@@ -143,7 +143,7 @@ s_read_clock (storage_actor_t *self)
 //  The wall clock: the cluster's, which a single wrong clock does not affect; this node's until that is
 //  known.
 static uint64_t
-s_wall (const storage_actor_t *self, const moment_t *moment)
+s_wall (const storage_actor_t *self, const timestamps_t *moment)
 {
     int64_t wall = self->cluster_wall ? atomic_load ((_Atomic int64_t *) (uintptr_t) self->cluster_wall) : 0;
     return self->now + (wall ? (uint64_t) wall : moment->wall - moment->now);
@@ -181,7 +181,7 @@ s_hold (storage_actor_t *self, request_batch_t *batch, const s_back_t *back)
 
 //  Executes a message. S_ANSWERED: `frames` has the reply's body and attachments, *count of them.
 static s_outcome_t
-s_execute_message (storage_actor_t *self, const client_msg_t *arrival, const moment_t *moment,
+s_execute_message (storage_actor_t *self, const client_msg_t *arrival, const timestamps_t *moment,
                    const s_back_t *back, bytes_t *frames, size_t *count, uint64_t *records)
 {
     uint64_t now = storage_actor_now (self);
@@ -253,7 +253,7 @@ s_trim (storage_actor_t *self)
 }
 
 static bool
-s_receive_client (storage_actor_t *self, bool plain, const moment_t *moment)
+s_receive_client (storage_actor_t *self, bool plain, const timestamps_t *moment)
 {
     client_msg_t arrival;
     client_socket_step_t step = client_socket_receive (self->clients, plain, &arrival, moment->now);
@@ -301,7 +301,7 @@ s_answer_router (storage_actor_t *self, const bytes_t *before, size_t before_cou
 //  limits its messages to the size of its receive queue, so sending cannot fail. Replies that the router
 //  joins have no attachments, because their numbers would collide.
 static bool
-s_receive_router (storage_actor_t *self, const moment_t *moment)
+s_receive_router (storage_actor_t *self, const timestamps_t *moment)
 {
     multipart_t *in = &self->peer_frames;
     multipart_close (in);
@@ -572,7 +572,7 @@ s_wants (void *arg, size_t which)
 }
 
 static bool
-s_receive (void *arg, size_t which, const moment_t *moment)
+s_receive (void *arg, size_t which, const timestamps_t *moment)
 {
     storage_actor_t *self = arg;
     bool any = false;
@@ -580,7 +580,7 @@ s_receive (void *arg, size_t which, const moment_t *moment)
     if (!self->round_at)
         self->round_at = actor_nanoseconds ();
     self->wall = s_wall (self, moment);
-    moment_t at = { self->now, self->wall };
+    timestamps_t at = { self->now, self->wall };
     storage_clocks (self->storage, at);
     switch ((s_socket_t) which) {
         case S_BEACON:
@@ -612,7 +612,7 @@ s_receive (void *arg, size_t which, const moment_t *moment)
 }
 
 static uint64_t
-s_turn (void *arg, const moment_t *moment)
+s_turn (void *arg, const timestamps_t *moment)
 {
     storage_actor_t *self = arg;
     s_set_time (self, moment->now);
@@ -649,7 +649,7 @@ s_command (void *arg, const char *name)
 }
 
 static bool
-s_drained (void *arg, const moment_t *moment)
+s_drained (void *arg, const timestamps_t *moment)
 {
     storage_actor_t *self = arg;
     (void) moment;
@@ -693,7 +693,7 @@ s_disk_wants (void *arg, size_t which)
 }
 
 static bool
-s_disk_receive (void *arg, size_t which, const moment_t *moment)
+s_disk_receive (void *arg, size_t which, const timestamps_t *moment)
 {
     storage_actor_t *self = arg;
     if (which != S_JOURNAL)
@@ -705,7 +705,7 @@ s_disk_receive (void *arg, size_t which, const moment_t *moment)
 }
 
 static uint64_t
-s_disk_turn (void *arg, const moment_t *moment)
+s_disk_turn (void *arg, const timestamps_t *moment)
 {
     storage_actor_t *self = arg;
     uint64_t next = s_turn (self, moment);
@@ -747,10 +747,10 @@ static uint64_t
 s_run_borrowed (storage_actor_t *self, bytes_t client, const client_msg_t *message, bytes_t late,
                 buf_t *reply, uint64_t *executed)
 {
-    moment_t moment = actor_moment (); // After locking, so that time never goes back
+    timestamps_t moment = actor_moment (); // After locking, so that time never goes back
     s_set_time (self, moment.now);
     self->wall = s_wall (self, &moment);
-    moment_t at = { self->now, self->wall };
+    timestamps_t at = { self->now, self->wall };
     storage_clocks (self->storage, at);
     bool alone = storage_is_alone (self->storage);
     if (message->request ? storage_is_slow_for (self->storage, message->request)

@@ -19,7 +19,7 @@ typedef struct {
     stats_t *counters;
     op_stats_t *op_stats; // The storage's; NULL: none
     char name[24];        // For statistics
-    moment_t moment;      // Time of the message being executed
+    timestamps_t moment;  // Time of the message being executed
     client_socket_t *clients;
     void *peers;
     void *peers_handle;

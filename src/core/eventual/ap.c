@@ -61,7 +61,7 @@ ap_destroy (ap_t **self_p)
 }
 
 void
-ap_clock (ap_t *self, moment_t moment)
+ap_clock (ap_t *self, timestamps_t moment)
 {
     self->wall_offset = moment.wall - moment.now;
     self->clock_known = true;

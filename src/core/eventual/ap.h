@@ -48,7 +48,7 @@ void
 //  Sets both clocks. Functions that get only `now` compute the wall clock from it. Before the first call
 //  nothing is accepted from others or compared.
 void
-    ap_clock (ap_t *self, moment_t moment);
+    ap_clock (ap_t *self, timestamps_t moment);
 
 //  Sets the view, which must stay valid until the next call.
 void
@@ -60,7 +60,7 @@ void
 //  What the disk has is read back: before the first view, and with a port that has neither `room` nor
 //  `journal`. left: when the disk was last written, in milliseconds of the wall clock.
 void
-    ap_return (ap_t *self, moment_t moment, uint64_t left);
+    ap_return (ap_t *self, timestamps_t moment, uint64_t left);
 struct journal_record;
 //  False: malformed, or out of memory.
 bool
@@ -84,7 +84,7 @@ typedef struct {
     const options_t *options;
     bytes_t value;      // For PUT
     uint32_t partition; // Of the key, or of the option `partition`; belongs to this actor
-    moment_t moment;
+    timestamps_t moment;
     buf_t *out;
     bool whole; // All partitions of this actor, not only that one: for a member that is alone
 } ap_call_t;
@@ -148,8 +148,8 @@ void
 
 //  Called by storage: executes a record if it names a map in ap mode of the view, and updates the storage's
 //  statistics. True: a reply was written.
-struct call;
+struct op_context;
 bool
-    ap_try_execute (ap_t *self, const view_t *view, struct call *call);
+    ap_try_execute (ap_t *self, const view_t *view, struct op_context *call);
 
 #endif

@@ -81,7 +81,7 @@ ap_cut_next (ap_t *self, buf_t *out, size_t most)
 //  Reading back
 
 void
-ap_return (ap_t *self, moment_t moment, uint64_t left)
+ap_return (ap_t *self, timestamps_t moment, uint64_t left)
 {
     ap_clock (self, moment);
     self->has_old = moment.wall > left && moment.wall - left + ap_patience (self) > self->config.grace;

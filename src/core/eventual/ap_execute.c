@@ -441,7 +441,7 @@ s_count (stats_t *stats, map_counts_t *counts, unsigned op, unsigned status)
 }
 
 bool
-ap_try_execute (ap_t *self, const view_t *view, struct call *call)
+ap_try_execute (ap_t *self, const view_t *view, struct op_context *call)
 {
     storage_t *storage = call->storage;
     const request_t *request = call->request;

@@ -129,7 +129,7 @@ gateway_destroy (gateway_t **self_p)
 }
 
 void
-gateway_clock (gateway_t *self, moment_t moment)
+gateway_clock (gateway_t *self, timestamps_t moment)
 {
     self->moment = moment;
 }

@@ -53,7 +53,7 @@ typedef struct {
     const char *endpoint_host; // Address for clients; "": none
     uint32_t port;
     uint32_t cluster_port;        // With REDIRECT_AUTO: all who come to it are cluster clients; 0: none
-    uint64_t started;             // moment_t.wall
+    uint64_t started;             // timestamps_t.wall
     uint8_t seed[HASH_SEED_SIZE]; // Random
     void (*execute) (struct request *request);  // commands_execute
     const struct interpreter_port *interpreter; // NULL: only the scripts of usual locks are known
@@ -112,7 +112,7 @@ void
 
 //  Sets the time for everything until the next call.
 void
-    gateway_clock (gateway_t *self, moment_t moment);
+    gateway_clock (gateway_t *self, timestamps_t moment);
 
 //  Sets the cluster view and takes ownership of it. NULL view: this node is alone.
 void

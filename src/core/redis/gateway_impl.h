@@ -72,7 +72,7 @@ typedef struct {
 
 //  CLIENT PAUSE delays the commands of all connections, or only those that write.
 typedef struct {
-    uint64_t until; // Milliseconds of moment_t.now; 0: no pause
+    uint64_t until; // Milliseconds of timestamps_t.now; 0: no pause
     bool all;
 } pause_t;
 
@@ -99,7 +99,7 @@ struct gateway {
     gateway_config_t config;
     gateway_port_t port;
     gateway_stats_t stats;
-    moment_t moment;
+    timestamps_t moment;
     view_t *view;
     upstream_t *upstream;
     commits_t *commits;

@@ -216,7 +216,7 @@ request_map (const redis_request_t *request)
     return buf_bytes (&request->connection->map);
 }
 
-moment_t
+timestamps_t
 request_moment (const redis_request_t *request)
 {
     return request->gateway->moment;

@@ -28,7 +28,7 @@ gateway_t *
 //  The map of the connection's selected database.
 bytes_t
     request_map (const redis_request_t *request);
-moment_t
+timestamps_t
     request_moment (const redis_request_t *request);
 
 //  Writer for the reply.

@@ -41,7 +41,7 @@ typedef struct {
     rehearsal_key_t *keys; // `used` is set
     uint32_t count;
     bool reads; // Commands that write are refused
-    moment_t moment;
+    timestamps_t moment;
     exec_value_t *changes; // Gets the changes, in order. More than EXEC_RECORDS_MAX are refused
     buf_t *messages;       // Gets requests of PUBLISH, which have reached nobody yet
     rehearsal_log_t *log;  // Gets lines of rehearsal_log. NULL: there are none

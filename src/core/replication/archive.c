@@ -17,7 +17,7 @@ struct archive {
     partition_t *part;
     uint64_t tenure; // Of the partition, when it began
     snapshot_reader_t reader;
-    moment_t since; // The moment of the archive
+    timestamps_t since; // The moment of the archive
     uint64_t asked_at;
     uint64_t pieces;  // Number of those given
     uint64_t entries; // In them
@@ -117,7 +117,7 @@ archive_tick (storage_t *self, uint64_t now)
 }
 
 static bool
-s_begin (storage_t *self, partition_t *part, uint64_t id, moment_t moment)
+s_begin (storage_t *self, partition_t *part, uint64_t id, timestamps_t moment)
 {
     archive_end (self);
     archive_t *archive = mem_alloc_zero (1, sizeof *archive);
@@ -245,7 +245,7 @@ s_add_piece (storage_t *self, archive_t *archive, buf_t *out)
 }
 
 archive_answer_t
-archive_read (storage_t *self, uint32_t local, uint64_t id, uint64_t number, moment_t moment,
+archive_read (storage_t *self, uint32_t local, uint64_t id, uint64_t number, timestamps_t moment,
               bytes_t *records, uint64_t *upto)
 {
     partition_t *part = &self->partitions[local];

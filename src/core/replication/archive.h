@@ -27,7 +27,7 @@ typedef enum {
 //  (journal/journal_block.h), valid until the next call. *upto: log entry whose commit makes them valid. The
 //  last record is JOURNAL_WHOLE.
 archive_answer_t
-    archive_read (storage_t *self, uint32_t local, uint64_t id, uint64_t number, moment_t moment,
+    archive_read (storage_t *self, uint32_t local, uint64_t id, uint64_t number, timestamps_t moment,
                   bytes_t *records, uint64_t *upto);
 
 //  To be called before an entry of a store is replaced or removed, or gets another deadline.

@@ -156,7 +156,7 @@ typedef struct {
     uint32_t learning;                    // Learners that wait for chunks
     uint32_t stream_first;                // Partition that may send first when the channel accepts more
     ap_t *ap;                             // NULL until a map in ap mode is declared, or read back
-    moment_t returned;                    // storage_return
+    timestamps_t returned;                // storage_return
     uint64_t left;
     double growth; // Of tables that are read back: see storage_restore_progress
     //  For the journal
@@ -491,37 +491,37 @@ uint64_t
 replica_lock_tick (storage_t *self, uint64_t now);
 
 //  op_context.c: operations --------------------------------------------------
-struct call;
+struct op_context;
 //  Checks whether a record may be executed here and now. False: a refusal, or the recorded result, was sent.
 bool
-call_admit (struct call *call);
+call_admit (struct op_context *call);
 //  Starts the log entry of a change, before the data is changed. False: out of memory, an error was sent.
 bool
-call_open (struct call *call, change_kind_t kind, bytes_t first, bytes_t second, uint64_t deadline);
+call_open (struct op_context *call, change_kind_t kind, bytes_t first, bytes_t second, uint64_t deadline);
 //  Changes a lock within the record's log entry. False: out of memory, and an error was sent.
 bool
-call_change_lock (struct call *call, const lock_change_t *change);
+call_change_lock (struct op_context *call, const lock_change_t *change);
 //  Reserves `bytes` for more changes, with their headers, in the log entry of a call with grouped changes;
 //  starts the entry if needed. Changes within that space cannot fail for lack of log memory. False: out of
 //  memory, and an error was sent.
 bool
-call_open_group (struct call *call, size_t bytes);
+call_open_group (struct op_context *call, size_t bytes);
 //  Closes the current group as an entry of its own. This is a fault that tests inject (rule exec_whole).
 void
-call_split_group (struct call *call);
+call_split_group (struct op_context *call);
 //  Completes the log entry, if one is open, before the call goes on with another partition.
 void
-call_close (struct call *call);
+call_close (struct op_context *call);
 //  Discards the log entry: nothing was changed.
 void
-call_cancel (struct call *call);
+call_cancel (struct op_context *call);
 //  Call after the operation: records the request in its session, closes its log entry, and marks what its
 //  reply must wait for.
 void
-call_finish (struct call *call);
+call_finish (struct op_context *call);
 //  The same for an operation on all partitions of a node alone.
 void
-call_finish_all (struct call *call);
+call_finish_all (struct op_context *call);
 
 //  replica_feed.c: reports committed changes (change_feed.h) ----------------------------------------
 //  Call these only if storage_t.feeding. Reports a change; sets its partition and number.

@@ -81,7 +81,7 @@ replica_ap_prepare (storage_t *self, const view_t *view)
 //  The disk
 
 void
-storage_return (storage_t *self, moment_t moment, uint64_t left)
+storage_return (storage_t *self, timestamps_t moment, uint64_t left)
 {
     self->cluster.returned = moment;
     self->cluster.left = left;

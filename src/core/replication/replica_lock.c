@@ -380,7 +380,7 @@ replica_lock_tick (storage_t *self, uint64_t now)
 }
 
 void
-lock_replay (call_t *call, uint64_t seq)
+lock_replay (op_context_t *call, uint64_t seq)
 {
     const lock_t *lock = locks_find (&call->partition->locks, call->request->map, call->request->key);
     if (lock && lock->token && lock->seq == seq) {

@@ -8,7 +8,7 @@
 #include "wire/status.h"
 
 void
-call_answer (call_t *call, unsigned status, value_t value, uint64_t version)
+call_answer (op_context_t *call, unsigned status, value_t value, uint64_t version)
 {
     call->status = status;
     meta_t meta = { .given = 0 };
@@ -18,7 +18,7 @@ call_answer (call_t *call, unsigned status, value_t value, uint64_t version)
 }
 
 void
-call_refuse (call_t *call, unsigned status, const char *text)
+call_refuse (op_context_t *call, unsigned status, const char *text)
 {
     call->status = status;
     if (status == ZGRID_NOMEM && text && strcmp (text, "out of memory") == 0)
@@ -27,7 +27,7 @@ call_refuse (call_t *call, unsigned status, const char *text)
 }
 
 bool
-call_refuse_min_sync (call_t *call, bytes_t map)
+call_refuse_min_sync (op_context_t *call, bytes_t map)
 {
     storage_t *self = call->storage;
     alarms_raise (&self->alarms, FINDING_MIN_SYNC, 1, view_map (self->cluster.view, map)->min_sync, map,
@@ -37,7 +37,7 @@ call_refuse_min_sync (call_t *call, bytes_t map)
 }
 
 void
-call_too_big (call_t *call, const char *what, uint64_t size, const char *limit, uint64_t most)
+call_too_big (op_context_t *call, const char *what, uint64_t size, const char *limit, uint64_t most)
 {
     char text[128];
     snprintf (text, sizeof text, "%s of %llu bytes; %s is %llu", what, (unsigned long long) size, limit,
@@ -47,7 +47,7 @@ call_too_big (call_t *call, const char *what, uint64_t size, const char *limit, 
 }
 
 bool
-call_value (call_t *call, bytes_t *value)
+call_value (op_context_t *call, bytes_t *value)
 {
     const value_t *given = &call->request->value;
     if (given->kind == VALUE_BYTES)
@@ -94,7 +94,7 @@ call_number (value_t value, int64_t *number)
 }
 
 bool
-call_deadline (call_t *call, uint64_t otherwise, uint64_t *deadline, bool *past)
+call_deadline (op_context_t *call, uint64_t otherwise, uint64_t *deadline, bool *past)
 {
     const options_t *options = &call->options;
     uint64_t time = options->time;
@@ -142,14 +142,14 @@ reply_moved (storage_t *self, uint64_t id, uint32_t partition, buf_t *out)
 }
 
 void
-call_moved (call_t *call, uint32_t partition)
+call_moved (op_context_t *call, uint32_t partition)
 {
     call->status = ZGRID_MOVED;
     reply_moved (call->storage, call->request->id, partition, call->out);
 }
 
 bool
-call_is_over (const call_t *call, removal_t *reason)
+call_is_over (const op_context_t *call, removal_t *reason)
 {
     const entry_t *entry = call->place.entry;
     *reason = REMOVAL_EXPIRED;
@@ -160,7 +160,7 @@ call_is_over (const call_t *call, removal_t *reason)
 }
 
 void
-call_turn_to (call_t *call, const request_t *request)
+call_turn_to (op_context_t *call, const request_t *request)
 {
     storage_t *self = call->storage;
     if (call->batch->wide)
@@ -178,7 +178,7 @@ call_turn_to (call_t *call, const request_t *request)
 }
 
 void
-call_add_age (const call_t *call, meta_t *meta)
+call_add_age (const op_context_t *call, meta_t *meta)
 {
     const partition_t *part = call->partition;
     uint64_t now = call->moment.now;

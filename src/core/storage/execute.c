@@ -24,7 +24,7 @@ static op_fn *const s_handlers[OP_LIMIT] = {
 
 //  The router answers it, or EXEC as a whole (op_exec.c).
 void
-op_elsewhere (call_t *call)
+op_elsewhere (op_context_t *call)
 {
     call_refuse (call, ZGRID_BADOP, "storage actors do not execute this operation");
 }
@@ -93,7 +93,7 @@ s_is_read (bytes_t word)
 
 //  Common checks for operations on entries. False: failed, and replied.
 static bool
-s_check (call_t *call)
+s_check (op_context_t *call)
 {
     storage_t *self = call->storage;
     const request_t *request = call->request;
@@ -134,7 +134,7 @@ s_check (call_t *call)
 //  Looks up the key. An expired entry is removed first, with a log entry of its own; its absence is reported
 //  only when that is committed (replication 6). False, and replied, if it cannot be removed.
 static bool
-s_find (call_t *call, uint64_t hash, const index_hint_t *hint)
+s_find (op_context_t *call, uint64_t hash, const index_hint_t *hint)
 {
     call->place = (lookup_t) { call->request->key, hash, NULL, NULL };
     if (call->store)
@@ -158,7 +158,7 @@ s_find (call_t *call, uint64_t hash, const index_hint_t *hint)
 
 //  Executes a record whose key belongs to this actor.
 static void
-s_execute_key (call_t *call, s_item_t *item)
+s_execute_key (op_context_t *call, s_item_t *item)
 {
     storage_t *self = call->storage;
     uint32_t local = item->partition / self->config.actors;
@@ -195,7 +195,7 @@ s_execute_key (call_t *call, s_item_t *item)
 
 //  WITH: options for the following records.
 static void
-s_with (call_t *call)
+s_with (op_context_t *call)
 {
     request_batch_t *batch = call->batch;
     const options_t *options = &call->options;
@@ -208,7 +208,7 @@ s_with (call_t *call)
 }
 
 static void
-s_perform (call_t *call, s_item_t *item)
+s_perform (op_context_t *call, s_item_t *item)
 {
     storage_t *self = call->storage;
     request_batch_t *batch = call->batch;
@@ -243,7 +243,7 @@ s_perform (call_t *call, s_item_t *item)
 
 //  Notes the reply's offsets if it has to wait for a commit.
 static void
-s_name_ignored (call_t *call)
+s_name_ignored (op_context_t *call)
 {
     replication_t *cluster = &call->storage->cluster;
     reply_dep_t *mark = cluster->mark_count ? &cluster->marks[cluster->mark_count - 1] : NULL;
@@ -256,7 +256,7 @@ s_name_ignored (call_t *call)
 static void
 s_execute (storage_t *self, request_batch_t *batch, s_item_t *item, buf_t *out)
 {
-    call_t call; // Not cleared as a whole: it is large, and there are many records
+    op_context_t call; // Not cleared as a whole: it is large, and there are many records
     call.storage = self;
     call.batch = batch;
     call.request = &item->request;

@@ -9,7 +9,7 @@
 
 //  What somebody wants to use.
 typedef struct {
-    const call_t *call;
+    const op_context_t *call;
     const bytes_t *keys;
     uint32_t count;
     bool writes; // A single write: only conditions matter
@@ -61,7 +61,7 @@ s_look_at (void *arg, slot_t *slot, entry_t *entry, uint64_t hash)
 
 //  The partition's intents; NULL: none.
 static store_t *
-s_store (const call_t *call)
+s_store (const op_context_t *call)
 {
     const map_t *map = call->storage->intents;
     store_t *store = map ? map_store (map, (uint32_t) (call->partition - call->storage->partitions)) : NULL;
@@ -77,13 +77,13 @@ s_is_taken (s_wish_t *wish, store_t *store)
 }
 
 bool
-intents_any (const call_t *call)
+intents_any (const op_context_t *call)
 {
     return s_store (call) != NULL;
 }
 
 bool
-intents_allow (const call_t *call, const bytes_t *keys, uint32_t count)
+intents_allow (const op_context_t *call, const bytes_t *keys, uint32_t count)
 {
     store_t *store = s_store (call);
     s_wish_t wish = { .call = call, .keys = keys, .count = count };
@@ -95,7 +95,7 @@ intents_allow (const call_t *call, const bytes_t *keys, uint32_t count)
 }
 
 bool
-intents_admit (call_t *call, bytes_t key)
+intents_admit (op_context_t *call, bytes_t key)
 {
     store_t *store = s_store (call);
     s_wish_t wish = { .call = call, .keys = &key, .count = 1, .writes = true };
@@ -103,7 +103,7 @@ intents_admit (call_t *call, bytes_t key)
 }
 
 bool
-intents_refuse (call_t *call, bool patient)
+intents_refuse (op_context_t *call, bool patient)
 {
     if (patient)
         return call_again (call, S_RETRY_MS);

@@ -8,14 +8,14 @@
 #include "wire/status.h"
 
 static void
-s_malformed (call_t *call, const char *why)
+s_malformed (op_context_t *call, const char *why)
 {
     call->storage->stats.malformed++;
     call_refuse (call, ZGRID_MALFORMED, why);
 }
 
 bool
-call_may_restore (call_t *call)
+call_may_restore (op_context_t *call)
 {
     unsigned op = call->request->op;
     if (op == OP_SIZE || op == (call->storage->cluster.restoring == VIEW_EMPTIED ? OP_DESTROY : OP_RESTORE))
@@ -25,7 +25,7 @@ call_may_restore (call_t *call)
 }
 
 void
-op_backup (call_t *call)
+op_backup (op_context_t *call)
 {
     storage_t *self = call->storage;
     uint32_t local = (uint32_t) (call->partition - self->partitions);
@@ -59,7 +59,7 @@ op_backup (call_t *call)
 
 //  Checks the entries, and counts what they need. False: replied.
 static bool
-s_check_entries (call_t *call, bytes_t chunk, room_t *room)
+s_check_entries (op_context_t *call, bytes_t chunk, room_t *room)
 {
     const storage_config_t *config = &call->storage->config;
     const uint8_t *at = chunk.data, *end = chunk.data + chunk.size;
@@ -97,7 +97,7 @@ s_check_entries (call_t *call, bytes_t chunk, room_t *room)
 
 //  True if the first map, and so all of them, are in ap mode.
 static bool
-s_is_ap (const call_t *call, bytes_t chunk)
+s_is_ap (const op_context_t *call, bytes_t chunk)
 {
     const view_t *view = call->storage->cluster.view;
     const uint8_t *at = chunk.data;
@@ -110,7 +110,7 @@ s_is_ap (const call_t *call, bytes_t chunk)
 
 //  Maps in ap mode take the entries as new writes.
 static void
-s_write_ap (call_t *call, bytes_t chunk, uint64_t passed)
+s_write_ap (op_context_t *call, bytes_t chunk, uint64_t passed)
 {
     const uint8_t *at = chunk.data, *end = chunk.data + chunk.size;
     snapshot_chunk_map_t map = { .entries = 0 };
@@ -144,7 +144,7 @@ s_write_ap (call_t *call, bytes_t chunk, uint64_t passed)
 
 //  Holds the entries' maps, or ends that. False: replied.
 static bool
-s_hold_maps (call_t *call, bytes_t chunk, bool hold)
+s_hold_maps (op_context_t *call, bytes_t chunk, bool hold)
 {
     const uint8_t *at = chunk.data, *end = chunk.data + chunk.size;
     snapshot_chunk_map_t name;
@@ -161,7 +161,7 @@ s_hold_maps (call_t *call, bytes_t chunk, bool hold)
 }
 
 static void
-s_restore_entries (call_t *call, bytes_t chunk)
+s_restore_entries (op_context_t *call, bytes_t chunk)
 {
     storage_t *self = call->storage;
     partition_t *part = call->partition;
@@ -199,7 +199,7 @@ s_restore_entries (call_t *call, bytes_t chunk)
 
 //  With px the lock is held, else the token is the smallest that a write may carry.
 static void
-s_restore_lock (call_t *call)
+s_restore_lock (op_context_t *call)
 {
     const options_t *options = &call->options;
     const lock_change_t change = { .kind = options->given & OPT_px ? LOCK_GRANTED : LOCK_FENCE,
@@ -214,7 +214,7 @@ s_restore_lock (call_t *call)
 }
 
 void
-op_restore (call_t *call)
+op_restore (op_context_t *call)
 {
     const storage_t *self = call->storage;
     bool counts = call->request->value.kind == VALUE_NIL && !(call->options.given & OPT_fence);

@@ -15,7 +15,7 @@
 //  Admission
 
 bool
-call_again (call_t *call, uint64_t retry)
+call_again (op_context_t *call, uint64_t retry)
 {
     meta_t meta = { .given = META_retry, .retry = retry };
     call->storage->stats.tryagain++;
@@ -26,7 +26,7 @@ call_again (call_t *call, uint64_t retry)
 
 //  The partition belongs to another member.
 static bool
-s_elsewhere (call_t *call)
+s_elsewhere (op_context_t *call)
 {
     const view_t *view = call->storage->cluster.view;
     const part_t *row = &view->parts[call->partition->id];
@@ -47,13 +47,13 @@ s_elsewhere (call_t *call)
 }
 
 static bool
-s_option_is (const call_t *call, const char *word)
+s_option_is (const op_context_t *call, const char *word)
 {
     return (call->options.given & OPT_read) && bytes_equal (call->options.read, bytes_str (word));
 }
 
 static bool
-s_may_serve (call_t *call)
+s_may_serve (op_context_t *call)
 {
     storage_t *self = call->storage;
     const partition_t *part = call->partition;
@@ -83,7 +83,7 @@ s_may_serve (call_t *call)
 
 //  Reads the session of the record, or of WITH before it. False, and replied, if it is malformed.
 static bool
-s_accept_session (call_t *call)
+s_accept_session (op_context_t *call)
 {
     const options_t *options = &call->options;
     bytes_t session = call->batch->session;
@@ -111,7 +111,7 @@ s_accept_session (call_t *call)
 
 //  Repeats the recorded result; like the first reply, it is sent after the commit.
 static void
-s_replay (call_t *call, const request_done_t *done)
+s_replay (op_context_t *call, const request_done_t *done)
 {
     call->storage->stats.deduplicated++;
     call->saw = done->seq;
@@ -130,7 +130,7 @@ s_replay (call_t *call, const request_done_t *done)
 
 //  Checks that the session belongs to this cluster. False: replied.
 static bool
-s_is_ours (call_t *call)
+s_is_ours (op_context_t *call)
 {
     const view_t *view = call->storage->cluster.view;
     if (!view || session_is_of (call->request_key.session, view->cluster))
@@ -143,7 +143,7 @@ _Static_assert(SESSION_WINDOW == 65536 && DEDUP_MAX == 65536, "what s_is_new say
 
 //  Retrying is useless until sessions expire, so a router need not repeat the request.
 static bool
-s_full (call_t *call, const char *why)
+s_full (op_context_t *call, const char *why)
 {
     meta_t meta = { .given = META_error | META_retry, .error = bytes_str (why), .retry = S_FULL_RETRY_MS };
     call->storage->stats.busy++;
@@ -154,7 +154,7 @@ s_full (call_t *call, const char *why)
 
 //  Checks whether a request under a session is new. False: replied.
 static bool
-s_is_new (call_t *call)
+s_is_new (op_context_t *call)
 {
     partition_t *part = call->partition;
     if (LEFT_OUT (dedupe))
@@ -211,7 +211,7 @@ s_has_room (replication_t *cluster)
 }
 
 static void
-s_mark (call_t *call)
+s_mark (op_context_t *call)
 {
     replication_t *cluster = &call->storage->cluster;
     partition_t *part = call->partition;
@@ -241,7 +241,7 @@ s_mark (call_t *call)
 }
 
 void
-call_await_disk (call_t *call)
+call_await_disk (op_context_t *call)
 {
     storage_t *self = call->storage;
     if (self->config.durable == DURABLE_ALWAYS && s_has_room (&self->cluster))
@@ -257,7 +257,7 @@ call_await_disk (call_t *call)
 
 //  Applies to a single node as well, which has one copy. False: too few, and replied.
 static bool
-s_has_min_sync (call_t *call)
+s_has_min_sync (op_context_t *call)
 {
     const view_t *view = call->storage->cluster.view;
     if (!view || !view->maps_count
@@ -268,7 +268,7 @@ s_has_min_sync (call_t *call)
 }
 
 bool
-call_admit (call_t *call)
+call_admit (op_context_t *call)
 {
     call->out_at = call->out->size;
     call->before = call->partition->sequence;
@@ -292,7 +292,7 @@ call_admit (call_t *call)
 
 //  Space reserved for the recorded result. If it is too small, the result is just not kept.
 static size_t
-s_result_room (const call_t *call)
+s_result_room (const op_context_t *call)
 {
     if (!call->has_session || call->grouped) // Grouped: s_record reserves it
         return 0;
@@ -302,7 +302,7 @@ s_result_room (const call_t *call)
 }
 
 static bool
-s_open (call_t *call, size_t changes)
+s_open (op_context_t *call, size_t changes)
 {
     partition_t *part = call->partition;
     if (call->storage->cluster.halt)
@@ -318,7 +318,7 @@ s_open (call_t *call, size_t changes)
 }
 
 bool
-call_refuse_halt (call_t *call)
+call_refuse_halt (op_context_t *call)
 {
     static const struct {
         unsigned status;
@@ -335,7 +335,7 @@ call_refuse_halt (call_t *call)
 }
 
 bool
-call_open_group (call_t *call, size_t bytes)
+call_open_group (op_context_t *call, size_t bytes)
 {
     partition_t *part = call->partition;
     if (!part->streaming)
@@ -349,14 +349,14 @@ call_open_group (call_t *call, size_t bytes)
 
 //  For events of keys.
 static uint8_t
-s_cause (const call_t *call)
+s_cause (const op_context_t *call)
 {
     bool timed = call->options.given & (OPT_ex | OPT_px | OPT_exat | OPT_pxat);
     return (uint8_t) (call->request->op | (timed ? LOG_CAUSE_TTL : 0));
 }
 
 bool
-call_open (call_t *call, change_kind_t kind, bytes_t first, bytes_t second, uint64_t deadline)
+call_open (op_context_t *call, change_kind_t kind, bytes_t first, bytes_t second, uint64_t deadline)
 {
     partition_t *part = call->partition;
     if (!part->streaming)
@@ -383,7 +383,7 @@ call_open (call_t *call, change_kind_t kind, bytes_t first, bytes_t second, uint
 }
 
 bool
-call_change_lock (call_t *call, const lock_change_t *change)
+call_change_lock (op_context_t *call, const lock_change_t *change)
 {
     partition_t *part = call->partition;
     size_t room = LOG_ENTRY_CHANGE_HEAD + change->map.size + change->key.size + LOCK_VALUE_MAX;
@@ -400,7 +400,7 @@ call_change_lock (call_t *call, const lock_change_t *change)
 }
 
 void
-call_cancel (call_t *call)
+call_cancel (op_context_t *call)
 {
     if (call->open && call->grouped) { // Earlier changes of the group stay
         oplog_bytes (&call->partition->log)->size = call->change_at;
@@ -412,7 +412,7 @@ call_cancel (call_t *call)
 }
 
 static void
-s_close (call_t *call)
+s_close (op_context_t *call)
 {
     partition_t *part = call->partition;
     log_entry_end (oplog_bytes (&part->log), call->entry_at);
@@ -423,14 +423,14 @@ s_close (call_t *call)
 }
 
 void
-call_close (call_t *call)
+call_close (op_context_t *call)
 {
     if (call->open)
         s_close (call);
 }
 
 void
-call_split_group (call_t *call)
+call_split_group (op_context_t *call)
 {
     if (!call->open || !call->group_version)
         return;
@@ -440,7 +440,7 @@ call_split_group (call_t *call)
 
 //  Opened for changes, but none was made.
 static void
-s_close_unused (call_t *call)
+s_close_unused (op_context_t *call)
 {
     if (!call->open || !call->grouped || call->group_version)
         return;
@@ -459,7 +459,7 @@ s_is_decided (unsigned status)
 
 //  Replication 5, rule 3: failed conditions are recorded as well, or a late duplicate might succeed.
 static void
-s_record (call_t *call)
+s_record (op_context_t *call)
 {
     partition_t *part = call->partition;
     bool changed = part->sequence != call->before;
@@ -489,7 +489,7 @@ s_record (call_t *call)
 //  Replication 6, confirm: such a read writes a log entry and is answered when every copy has accepted it,
 //  which confirms the primary after the lookup.
 static void
-s_confirm (call_t *call)
+s_confirm (op_context_t *call)
 {
     partition_t *part = call->partition;
     if (!part->streaming || call->storage->cluster.halt || !s_option_is (call, "confirm")
@@ -506,7 +506,7 @@ s_confirm (call_t *call)
 }
 
 void
-call_finish (call_t *call)
+call_finish (op_context_t *call)
 {
     s_close_unused (call);
     if (!call->parked && call->has_session && s_is_decided (call->status) && !call->out->failed
@@ -521,7 +521,7 @@ call_finish (call_t *call)
 }
 
 void
-call_finish_all (call_t *call)
+call_finish_all (op_context_t *call)
 {
     partition_t *part = call->storage->cluster.waits ? replica_unsynced (call->storage) : NULL;
     if (!part)
@@ -537,7 +537,7 @@ call_finish_all (call_t *call)
 
 //  With copies, events are sent after the commit (replica_advance).
 static void
-s_feed (const call_t *call, change_feed_kind_t kind)
+s_feed (const op_context_t *call, change_feed_kind_t kind)
 {
     if (!call->partition->streaming)
         replica_feed (call->storage, call->partition,
@@ -550,7 +550,7 @@ s_feed (const call_t *call, change_feed_kind_t kind)
 }
 
 bool
-call_make_room (call_t *call, size_t value_size)
+call_make_room (op_context_t *call, size_t value_size)
 {
     storage_t *self = call->storage;
     if (!self->config.memory_limit && !self->config.entries_limit && !call->map->eviction)
@@ -570,21 +570,22 @@ call_make_room (call_t *call, size_t value_size)
 
 //  Of the next change.
 static uint64_t
-s_next_version (const call_t *call)
+s_next_version (const op_context_t *call)
 {
     bool shared = call->grouped && call->group_version && !call->batch->wide;
     return shared ? call->group_version : call->partition->sequence + 1;
 }
 
 static void
-s_set_version (call_t *call, uint64_t version)
+s_set_version (op_context_t *call, uint64_t version)
 {
     call->partition->sequence = version;
     call->group_version = version;
 }
 
 bool
-call_store (call_t *call, bytes_t first, bytes_t second, uint64_t deadline, bool past, uint64_t *version_p)
+call_store (op_context_t *call, bytes_t first, bytes_t second, uint64_t deadline, bool past,
+            uint64_t *version_p)
 {
     storage_t *self = call->storage;
     size_t size = first.size + second.size;
@@ -633,7 +634,7 @@ call_store (call_t *call, bytes_t first, bytes_t second, uint64_t deadline, bool
 }
 
 bool
-call_remove (call_t *call, uint64_t *version_p)
+call_remove (op_context_t *call, uint64_t *version_p)
 {
     partition_t *part = call->partition;
     bytes_t none = bytes_of (NULL, 0);
@@ -654,7 +655,7 @@ call_remove (call_t *call, uint64_t *version_p)
 }
 
 bool
-call_set_deadline (call_t *call, uint64_t deadline)
+call_set_deadline (op_context_t *call, uint64_t deadline)
 {
     bytes_t none = bytes_of (NULL, 0);
     if (!call_open (call, CHANGE_DEADLINE, none, none, deadline))

@@ -5,7 +5,7 @@
 
 //  Checks the record of the new key. False: replied.
 static bool
-s_new_name (call_t *call, request_t *renamed)
+s_new_name (op_context_t *call, request_t *renamed)
 {
     *renamed = *call->request;
     if (!call_value (call, &renamed->key))
@@ -17,7 +17,7 @@ s_new_name (call_t *call, request_t *renamed)
 
 //  An expired entry may be at the new key: it is replaced.
 static bool
-s_is_taken (call_t *call)
+s_is_taken (op_context_t *call)
 {
     removal_t reason;
     bool taken = call->place.entry && !call_is_over (call, &reason);
@@ -28,7 +28,7 @@ s_is_taken (call_t *call)
 
 //  Stores the value of `source` under the new key, at the call's place. *version_p: of both changes.
 static bool
-s_copy (call_t *call, const request_t *source, const request_t *renamed, bool move, uint64_t *version_p)
+s_copy (op_context_t *call, const request_t *source, const request_t *renamed, bool move, uint64_t *version_p)
 {
     buf_t *scratch = &call->storage->scratch;
     size_t heads = 2 * (LOG_ENTRY_CHANGE_HEAD + LOG_ENTRY_SESSION_HEAD);
@@ -59,7 +59,7 @@ s_copy (call_t *call, const request_t *source, const request_t *renamed, bool mo
 }
 
 void
-op_copy (call_t *call)
+op_copy (op_context_t *call)
 {
     const request_t source = *call->request;
     const request_t *asked = call->request;

@@ -17,7 +17,7 @@ typedef struct {
 } s_item_t;
 
 typedef struct {
-    call_t *call;
+    op_context_t *call;
     op_fn *const *handlers; // By operation
     const request_t *asked;
     s_item_t *items; // Conditions, records; then records and conditions of the intent that it prepares
@@ -27,7 +27,7 @@ typedef struct {
 } s_exec_t;
 
 static bool
-s_refuse (call_t *call, unsigned status, const char *why)
+s_refuse (op_context_t *call, unsigned status, const char *why)
 {
     stats_t *stats = &call->storage->stats;
     stats->malformed += status == ZGRID_MALFORMED;
@@ -55,7 +55,7 @@ s_read_condition (mp_reader_t *reader, s_item_t *item)
 static bool
 s_read_intent (s_exec_t *self, const intent_t *intent)
 {
-    call_t *call = self->call;
+    op_context_t *call = self->call;
     uint32_t count = self->conditions + self->records;
     mp_reader_t records = mp_of (intent->records.bytes), conditions = mp_of (intent->conditions.bytes);
     if (self->later || self->later_conditions || intent->conditions.count > S_ITEMS_MAX
@@ -104,7 +104,7 @@ s_find_intents (s_exec_t *self)
 static bool
 s_read (s_exec_t *self)
 {
-    call_t *call = self->call;
+    op_context_t *call = self->call;
     mp_reader_t reader = mp_of (self->asked->value.bytes), records;
     uint32_t parts;
     const char *why = "the value is not an array of conditions and records";
@@ -141,7 +141,7 @@ s_may_be_part (unsigned op)
 }
 
 bool
-exec_check_place (call_t *call, const request_t *request)
+exec_check_place (op_context_t *call, const request_t *request)
 {
     storage_t *self = call->storage;
     const view_t *view = self->cluster.view;
@@ -170,7 +170,7 @@ exec_check_place (call_t *call, const request_t *request)
 
 //  Checks a record of EXEC and leaves its options in the call. False: replied.
 static bool
-s_check_record (call_t *call, const request_t *request)
+s_check_record (op_context_t *call, const request_t *request)
 {
     const char *why = NULL;
     if (request->faulty)
@@ -192,7 +192,7 @@ s_check_record (call_t *call, const request_t *request)
 static bool
 s_check (s_exec_t *self)
 {
-    call_t *call = self->call;
+    op_context_t *call = self->call;
     uint32_t records = self->conditions + self->records + self->later;
     if (call->batch->wide && !call->batch->tries) // The trial has checked it
         return true;
@@ -209,7 +209,7 @@ s_check (s_exec_t *self)
 static bool
 s_is_free (s_exec_t *self)
 {
-    call_t *call = self->call;
+    op_context_t *call = self->call;
     uint32_t items = self->conditions + self->records + self->later + self->later_conditions, count = 0;
     //  Those of other partitions are not looked for: it has to go the longer way
     if (call->batch->wide)
@@ -234,7 +234,7 @@ s_is_free (s_exec_t *self)
 static bool
 s_expire (s_exec_t *self)
 {
-    call_t *call = self->call;
+    op_context_t *call = self->call;
     removal_t reason;
     //  A trial executes no records
     for (uint32_t at = 0; at < self->conditions + (call->batch->tries ? 0 : self->records); at++) {
@@ -250,7 +250,7 @@ s_expire (s_exec_t *self)
 
 //  Estimated growth of the map by a record.
 static room_t
-s_room_of (call_t *call, const request_t *request)
+s_room_of (op_context_t *call, const request_t *request)
 {
     room_t room = { 0, 0 };
     call_turn_to (call, request);
@@ -288,7 +288,7 @@ s_room_of (call_t *call, const request_t *request)
 static bool
 s_make_room (s_exec_t *self)
 {
-    call_t *call = self->call;
+    op_context_t *call = self->call;
     storage_t *storage = call->storage;
     if (call->decided
         || (!storage->config.memory_limit && !storage->config.entries_limit && storage->evictors_count == 0))
@@ -338,7 +338,7 @@ s_shows (const request_t *request)
 static bool
 s_fits_reply (s_exec_t *self)
 {
-    call_t *call = self->call;
+    op_context_t *call = self->call;
     uint64_t sum = 0;
     for (uint32_t at = 0; !call->decided && at < self->records + self->later; at++) {
         const request_t *request = &self->items[self->conditions + at].request;
@@ -360,7 +360,7 @@ s_fits_reply (s_exec_t *self)
 static bool
 s_holds (s_exec_t *self)
 {
-    call_t *call = self->call;
+    op_context_t *call = self->call;
     bool holds = true;
     //  Several partitions: the node is alone, and all is committed
     for (uint32_t at = 0; at < self->conditions + (call->batch->wide ? 0 : self->records); at++) {
@@ -378,7 +378,7 @@ s_holds (s_exec_t *self)
 static void
 s_run (s_exec_t *self, buf_t *replies)
 {
-    call_t *call = self->call;
+    op_context_t *call = self->call;
     buf_t *out = call->out;
     call->grouped = true;
     call->group_version = call->group_bytes = 0;
@@ -404,7 +404,7 @@ s_run (s_exec_t *self, buf_t *replies)
 }
 
 static void
-s_reply (call_t *call, uint32_t count, const buf_t *replies)
+s_reply (op_context_t *call, uint32_t count, const buf_t *replies)
 {
     size_t room = 64 + replies->size;
     bool lost = replies->failed || !buf_reserve (call->out, room);
@@ -423,7 +423,7 @@ s_reply (call_t *call, uint32_t count, const buf_t *replies)
 static void
 s_exec (s_exec_t *self)
 {
-    call_t *call = self->call;
+    op_context_t *call = self->call;
     buf_t replies = BUF_INIT;
     const options_t options = call->options;
     if (!s_read (self) || !s_check (self) || !s_is_free (self) || !s_expire (self) || !s_fits_reply (self)
@@ -447,7 +447,7 @@ s_exec (s_exec_t *self)
 }
 
 void
-exec_operation (call_t *call, op_fn *const handlers[OP_LIMIT])
+exec_operation (op_context_t *call, op_fn *const handlers[OP_LIMIT])
 {
     s_exec_t exec = { .call = call, .handlers = handlers, .asked = call->request };
     s_exec (&exec);

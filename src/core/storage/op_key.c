@@ -6,27 +6,27 @@
 
 //  Remaining milliseconds, -1 without a TTL.
 static int64_t
-s_ttl (const call_t *call)
+s_ttl (const op_context_t *call)
 {
     uint64_t deadline = entry_deadline (call->place.entry);
     return deadline ? (int64_t) (deadline - call->moment.now) : -1;
 }
 
 static uint64_t
-s_version (const call_t *call)
+s_version (const op_context_t *call)
 {
     return call->place.entry ? entry_version (call->place.entry) : 0;
 }
 
 static uint64_t
-s_deadline (const call_t *call)
+s_deadline (const op_context_t *call)
 {
     return call->place.entry ? entry_deadline (call->place.entry) : 0;
 }
 
 //  The present value for a reply: nil if absent; an attachment if requested and there is room.
 static value_t
-s_present (call_t *call)
+s_present (op_context_t *call)
 {
     if (!call->place.entry)
         return value_nil ();
@@ -45,7 +45,7 @@ s_present (call_t *call)
 }
 
 void
-op_get (call_t *call)
+op_get (op_context_t *call)
 {
     if ((call->options.given & OPT_track) && call->batch->track && !call->stale)
         call->batch->track (call->batch->node_arg, call->request->map, call->request->key, call->place.hash,
@@ -70,7 +70,7 @@ op_get (call_t *call)
 
 //  The result of the conditions ifversion and ifeq: OK or MISMATCH.
 static unsigned
-s_conditions (const call_t *call)
+s_conditions (const op_context_t *call)
 {
     const options_t *options = &call->options;
     if ((options->given & OPT_ifversion) && options->ifversion != s_version (call))
@@ -88,7 +88,7 @@ s_conditions (const call_t *call)
 
 //  Copies the old value before it is overwritten, because the reply has it together with the new version.
 static void
-s_store_and_reply (call_t *call, bytes_t value, uint64_t deadline, bool past, bool show_old)
+s_store_and_reply (op_context_t *call, bytes_t value, uint64_t deadline, bool past, bool show_old)
 {
     value_t old = value_nil ();
     buf_t *scratch = &call->storage->scratch;
@@ -111,7 +111,7 @@ s_store_and_reply (call_t *call, bytes_t value, uint64_t deadline, bool past, bo
 }
 
 void
-op_put (call_t *call)
+op_put (op_context_t *call)
 {
     uint64_t given = call->options.given;
     bool exists = call->place.entry != NULL;
@@ -139,7 +139,7 @@ op_put (call_t *call)
 }
 
 void
-op_getput (call_t *call)
+op_getput (op_context_t *call)
 {
     bytes_t value;
     uint64_t deadline;
@@ -149,7 +149,7 @@ op_getput (call_t *call)
 }
 
 void
-op_cas (call_t *call)
+op_cas (op_context_t *call)
 {
     bytes_t value;
     uint64_t deadline;
@@ -168,7 +168,7 @@ op_cas (call_t *call)
 }
 
 void
-op_append (call_t *call)
+op_append (op_context_t *call)
 {
     bytes_t value;
     uint64_t deadline, version;
@@ -182,7 +182,7 @@ op_append (call_t *call)
 }
 
 void
-op_set_range (call_t *call)
+op_set_range (op_context_t *call)
 {
     bytes_t value;
     uint64_t version, offset = call->options.given & OPT_offset ? call->options.offset : 0;
@@ -220,7 +220,7 @@ op_set_range (call_t *call)
 }
 
 void
-op_del (call_t *call)
+op_del (op_context_t *call)
 {
     if (!call->place.entry) {
         CALL_COUNT (call, del_misses);
@@ -239,7 +239,7 @@ op_del (call_t *call)
 }
 
 void
-op_getdel (call_t *call)
+op_getdel (op_context_t *call)
 {
     if (!call->place.entry) {
         CALL_COUNT (call, del_misses);
@@ -266,13 +266,13 @@ op_getdel (call_t *call)
 }
 
 void
-op_exists (call_t *call)
+op_exists (op_context_t *call)
 {
     call_answer (call, call->place.entry ? ZGRID_OK : ZGRID_NOTFOUND, value_nil (), s_version (call));
 }
 
 void
-op_touch (call_t *call)
+op_touch (op_context_t *call)
 {
     if (call->place.entry)
         store_touch (call->store, call->place.entry, storage_access_clock (call->storage));
@@ -280,7 +280,7 @@ op_touch (call_t *call)
 }
 
 void
-op_ttl (call_t *call)
+op_ttl (op_context_t *call)
 {
     if (!call->place.entry) {
         call_answer (call, ZGRID_NOTFOUND, value_nil (), 0);
@@ -297,7 +297,7 @@ op_ttl (call_t *call)
 }
 
 void
-op_idle (call_t *call)
+op_idle (op_context_t *call)
 {
     if (!call->place.entry) {
         call_answer (call, ZGRID_NOTFOUND, value_nil (), 0);
@@ -308,7 +308,7 @@ op_idle (call_t *call)
 }
 
 void
-op_persist (call_t *call)
+op_persist (op_context_t *call)
 {
     if (!call->place.entry) {
         call_answer (call, ZGRID_NOTFOUND, value_nil (), 0);
@@ -321,7 +321,7 @@ op_persist (call_t *call)
 
 //  Converts the request's number into option ex, px, exat or pxat. False: invalid, and replied.
 static bool
-s_expire_time (call_t *call, bool *past)
+s_expire_time (op_context_t *call, bool *past)
 {
     int64_t number;
     if (!call_number (call->request->value, &number)) {
@@ -350,7 +350,7 @@ s_expire_time (call_t *call, bool *past)
 }
 
 void
-op_expire (call_t *call)
+op_expire (op_context_t *call)
 {
     bool past, over = false;
     uint64_t deadline = 0;

@@ -4,21 +4,21 @@
 #include "storage_impl.h"
 
 static void
-s_malformed (call_t *call, const char *why)
+s_malformed (op_context_t *call, const char *why)
 {
     call->storage->stats.malformed++;
     call_refuse (call, ZGRID_MALFORMED, why);
 }
 
 static void
-s_too_big (call_t *call, const char *why)
+s_too_big (op_context_t *call, const char *why)
 {
     call->storage->stats.toobig++;
     call_refuse (call, ZGRID_TOOBIG, why);
 }
 
 static bool
-s_busy (call_t *call, const char *why)
+s_busy (op_context_t *call, const char *why)
 {
     call->storage->stats.busy++;
     call_refuse (call, ZGRID_BUSY, why);
@@ -29,7 +29,7 @@ s_busy (call_t *call, const char *why)
 //  Arguments
 
 static bool
-s_lease (call_t *call, uint64_t *lease)
+s_lease (op_context_t *call, uint64_t *lease)
 {
     const options_t *options = &call->options;
     *lease = LOCK_LEASE;
@@ -53,7 +53,7 @@ s_lease (call_t *call, uint64_t *lease)
 }
 
 static bool
-s_wait (call_t *call, uint64_t *wait)
+s_wait (op_context_t *call, uint64_t *wait)
 {
     const options_t *options = &call->options;
     *wait = 0;
@@ -74,7 +74,7 @@ s_wait (call_t *call, uint64_t *wait)
 }
 
 static bool
-s_token (call_t *call, uint64_t *token)
+s_token (op_context_t *call, uint64_t *token)
 {
     int64_t number;
     if (!call_number (call->request->value, &number) || number <= 0) {
@@ -90,7 +90,7 @@ s_token (call_t *call, uint64_t *token)
 
 //  Makes the reply wait for the commit of the lock's state.
 static void
-s_saw (call_t *call, const lock_t *lock)
+s_saw (op_context_t *call, const lock_t *lock)
 {
     uint64_t released = call->partition->locks.released;
     call->saw = lock && lock->seq > released ? lock->seq : released;
@@ -99,7 +99,7 @@ s_saw (call_t *call, const lock_t *lock)
 //  Brings the lock up to date: expired leases and their consequences come first, in log entries of their own.
 //  False: they could not be written, and replied.
 static bool
-s_find (call_t *call, lock_t **lock)
+s_find (op_context_t *call, lock_t **lock)
 {
     storage_t *self = call->storage;
     partition_t *part = call->partition;
@@ -122,7 +122,7 @@ s_find (call_t *call, lock_t **lock)
 
 //  A change made by the record.
 static bool
-s_change (call_t *call, lock_change_t *change)
+s_change (op_context_t *call, lock_change_t *change)
 {
     change->map = call->request->map;
     change->key = call->request->key;
@@ -138,7 +138,7 @@ s_change (call_t *call, lock_change_t *change)
 //  Operations
 
 static void
-s_grant (call_t *call, uint64_t lease)
+s_grant (op_context_t *call, uint64_t lease)
 {
     storage_t *self = call->storage;
     uint64_t token = locks_token (&call->partition->locks, call->partition->epoch);
@@ -156,7 +156,7 @@ s_grant (call_t *call, uint64_t lease)
 
 //  Replies when the lock is granted; a repeated request replaces the earlier one as the receiver.
 static void
-s_attach (call_t *call, waiter_t *waiter, lock_waiter_t *parked)
+s_attach (op_context_t *call, waiter_t *waiter, lock_waiter_t *parked)
 {
     lock_waiter_t *before = waiter_attach (&call->partition->locks, waiter, parked);
     lock_waiters_destroy (&call->storage->cluster.parked, &before);
@@ -166,7 +166,7 @@ s_attach (call_t *call, waiter_t *waiter, lock_waiter_t *parked)
 }
 
 static lock_waiter_t *
-s_park (call_t *call)
+s_park (op_context_t *call)
 {
     storage_t *self = call->storage;
     const request_batch_t *batch = call->batch;
@@ -184,7 +184,7 @@ s_park (call_t *call)
 }
 
 static void
-s_queue (call_t *call, lock_t *lock, uint64_t lease, uint64_t wait)
+s_queue (op_context_t *call, lock_t *lock, uint64_t lease, uint64_t wait)
 {
     locks_t *locks = &call->partition->locks;
     if (lock->waiters >= LOCK_WAITERS_MAX || locks->waiters >= LOCKS_WAITERS_MAX
@@ -204,7 +204,7 @@ s_queue (call_t *call, lock_t *lock, uint64_t lease, uint64_t wait)
 
 //  True if the request is already in the queue; it keeps its place.
 static bool
-s_again (call_t *call)
+s_again (op_context_t *call)
 {
     const lock_t *lock = locks_find (&call->partition->locks, call->request->map, call->request->key);
     if (!lock || !call->has_session || LEFT_OUT (lock_again))
@@ -222,7 +222,7 @@ s_again (call_t *call)
 }
 
 void
-op_lock (call_t *call)
+op_lock (op_context_t *call)
 {
     locks_t *locks = &call->partition->locks;
     lock_t *lock;
@@ -242,7 +242,7 @@ op_lock (call_t *call)
 
 //  Finds the lock, if it is held under the value's token. NULL: replied.
 static lock_t *
-s_held (call_t *call)
+s_held (op_context_t *call)
 {
     uint64_t token;
     lock_t *lock;
@@ -255,7 +255,7 @@ s_held (call_t *call)
 }
 
 void
-op_unlock (call_t *call)
+op_unlock (op_context_t *call)
 {
     lock_t *lock = s_held (call);
     if (!lock)
@@ -268,7 +268,7 @@ op_unlock (call_t *call)
 }
 
 void
-op_lease (call_t *call)
+op_lease (op_context_t *call)
 {
     uint64_t lease;
     if (!s_lease (call, &lease))
@@ -285,7 +285,7 @@ op_lease (call_t *call)
 }
 
 void
-lock_operation (call_t *call, op_fn *handler)
+lock_operation (op_context_t *call, op_fn *handler)
 {
     call->lock_moves = call->parked = false;
     handler (call);
@@ -309,13 +309,13 @@ s_is_fenced (unsigned op)
 }
 
 bool
-call_fence (call_t *call)
+call_fence (op_context_t *call)
 {
     return !s_is_fenced (call->request->op) || call_fence_key (call, call->request->map, call->request->key);
 }
 
 bool
-call_fence_key (call_t *call, bytes_t map, bytes_t key)
+call_fence_key (op_context_t *call, bytes_t map, bytes_t key)
 {
     partition_t *part = call->partition;
     locks_t *locks = &part->locks;

@@ -11,7 +11,7 @@
 
 //  The initial value: the entry's, or `initial`, or 0.
 static value_t
-s_start (const call_t *call)
+s_start (const op_context_t *call)
 {
     if (call->place.entry)
         return value_bytes (entry_value (call->place.entry));
@@ -21,13 +21,13 @@ s_start (const call_t *call)
 }
 
 static void
-s_wrong_type (call_t *call, const char *what)
+s_wrong_type (op_context_t *call, const char *what)
 {
     call_refuse (call, ZGRID_WRONGTYPE, what);
 }
 
 static void
-s_put_text (call_t *call, const char *text, size_t size, value_t reply)
+s_put_text (op_context_t *call, const char *text, size_t size, value_t reply)
 {
     uint64_t deadline, version;
     bool past;
@@ -37,7 +37,7 @@ s_put_text (call_t *call, const char *text, size_t size, value_t reply)
 }
 
 void
-op_incr (call_t *call)
+op_incr (op_context_t *call)
 {
     int64_t delta = 1, number;
     if (call->request->value.kind != VALUE_NIL && !call_number (call->request->value, &delta)) {
@@ -100,7 +100,7 @@ s_print (long double real, char *text)
 }
 
 void
-op_incr_float (call_t *call)
+op_incr_float (op_context_t *call)
 {
     long double delta, number;
     if (!s_real (call->request->value, &delta)) {

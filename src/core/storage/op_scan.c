@@ -6,12 +6,12 @@
 
 //  The source of a page's entries.
 typedef struct {
-    const call_t *call;
+    const op_context_t *call;
     const partition_t *partition;
 } s_share_t;
 
 static void
-s_malformed (call_t *call, const char *why)
+s_malformed (op_context_t *call, const char *why)
 {
     call->storage->stats.malformed++;
     call_refuse (call, ZGRID_MALFORMED, why);
@@ -21,7 +21,7 @@ static bool
 s_read (void *arg, const entry_t *entry, bytes_t *key, bytes_t *value)
 {
     const s_share_t *share = arg;
-    const call_t *call = share->call;
+    const op_context_t *call = share->call;
     entry_parts (entry, key, value);
     return !entry_expired (entry, call->moment.now)
            && (call->stale
@@ -30,7 +30,7 @@ s_read (void *arg, const entry_t *entry, bytes_t *key, bytes_t *value)
 
 //  Reads the options of a page. False: invalid, and replied.
 static bool
-s_begin_page (call_t *call, scan_page_t *page)
+s_begin_page (op_context_t *call, scan_page_t *page)
 {
     char text[SCAN_WHY_MAX];
     const char *why = NULL;
@@ -46,7 +46,7 @@ s_begin_page (call_t *call, scan_page_t *page)
 }
 
 static void
-s_reply_page (call_t *call, const scan_page_t *page, uint64_t cursor)
+s_reply_page (op_context_t *call, const scan_page_t *page, uint64_t cursor)
 {
     if (page->filter.gave_up) {
         call->storage->stats.toobig++;
@@ -75,7 +75,7 @@ s_find (void *arg, uint32_t partition)
 }
 
 static void
-s_scan (call_t *call)
+s_scan (op_context_t *call)
 {
     const storage_config_t *config = &call->storage->config;
     scan_span_t span = { config->index, config->actors, config->partitions, s_find };
@@ -95,7 +95,7 @@ s_scan (call_t *call)
 
 //  Before the entries: who has waited for a lock gets it afterwards. False: replied.
 static bool
-s_free_locks (call_t *call, partition_t *part)
+s_free_locks (op_context_t *call, partition_t *part)
 {
     if (replica_lock_free_map (call->storage, part, call->request->map, call->moment.now)) {
         call->before = part->sequence;
@@ -109,7 +109,7 @@ s_free_locks (call_t *call, partition_t *part)
 //  DESTROY detaches the store as a whole, atomically for the partition. False: no memory for the log entry,
 //  and replied.
 static bool
-s_destroy_partition (call_t *call, uint32_t local, uint64_t *removed)
+s_destroy_partition (op_context_t *call, uint32_t local, uint64_t *removed)
 {
     store_t *store = call->map ? map_store (call->map, local) : NULL;
     partition_t *part = &call->storage->partitions[local];
@@ -136,7 +136,7 @@ s_destroy_partition (call_t *call, uint32_t local, uint64_t *removed)
 
 //  Executes one partition's part. The replies of SCAN and SIZE wait until everything they saw is committed.
 static bool
-s_one_partition (call_t *call, uint32_t local, uint64_t *sum)
+s_one_partition (op_context_t *call, uint32_t local, uint64_t *sum)
 {
     call->partition = &call->storage->partitions[local];
     if (call->request->op == OP_DESTROY)
@@ -147,7 +147,7 @@ s_one_partition (call_t *call, uint32_t local, uint64_t *sum)
 }
 
 static void
-s_operate (call_t *call)
+s_operate (op_context_t *call)
 {
     storage_t *self = call->storage;
     const options_t *options = &call->options;
@@ -169,7 +169,7 @@ s_operate (call_t *call)
 }
 
 void
-op_partition (call_t *call)
+op_partition (op_context_t *call)
 {
     storage_t *self = call->storage;
     const options_t *options = &call->options;

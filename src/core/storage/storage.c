@@ -139,7 +139,7 @@ storage_destroy (storage_t **self_p)
 }
 
 void
-storage_clocks (storage_t *self, moment_t moment)
+storage_clocks (storage_t *self, timestamps_t moment)
 {
     if (self->cluster.ap)
         ap_clock (self->cluster.ap, moment);
@@ -767,7 +767,7 @@ s_slow (storage_t *self, stats_table_t *table)
 }
 
 bool
-storage_report (storage_t *self, stats_table_t *table, const stats_request_t *report, moment_t moment)
+storage_report (storage_t *self, stats_table_t *table, const stats_request_t *report, timestamps_t moment)
 {
     switch (report->which) {
         case TABLE_maps:

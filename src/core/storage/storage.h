@@ -92,11 +92,11 @@ void
 typedef struct {
     uint64_t now;  // Milliseconds of the boot clock
     uint64_t wall; // Milliseconds since 1970
-} moment_t;
+} timestamps_t;
 
 //  Updates both clocks: maps in ap mode need the wall clock for messages of other members as well.
 void
-    storage_clocks (storage_t *self, moment_t moment);
+    storage_clocks (storage_t *self, timestamps_t moment);
 
 //  ------------------------------------------------------------------------------------------------
 //  Records (execute.c), and what their replies wait for (replication/primary.c)
@@ -118,7 +118,7 @@ typedef struct {
     buf_t *attached;        // Values that replies carry as attachments, one after the other
     size_t *attached_sizes; // Their sizes; room for attached_room
     size_t attached_room, attached_count;
-    moment_t moment;
+    timestamps_t moment;
     size_t body_size; // For byte offsets in error messages
     uint64_t records; // Executed so far
     storage_node_fn *node;
@@ -315,7 +315,7 @@ void
 //  Called before the first record is read back, for maps in ap mode: the present time, and when the folder
 //  was last written, in milliseconds of the wall clock.
 void
-    storage_return (storage_t *self, moment_t moment, uint64_t left);
+    storage_return (storage_t *self, timestamps_t moment, uint64_t left);
 //  Reads back a record, before storage_join: first a partition's snapshot, then the log behind it. False:
 //  malformed, or out of memory.
 struct journal_record;
@@ -413,7 +413,8 @@ op_stats_t *
 //  Adds this storage's rows to a table; the rows about clients come from the actor. Bounded work. False
 //  without memory.
 bool
-    storage_report (storage_t *self, stats_table_t *table, const stats_request_t *report, moment_t moment);
+    storage_report (storage_t *self, stats_table_t *table, const stats_request_t *report,
+                    timestamps_t moment);
 
 //  Announces that local readers may come, or that all have gone.
 void

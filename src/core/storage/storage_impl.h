@@ -106,12 +106,12 @@ struct storage {
 };
 
 //  A record being executed.
-typedef struct call {
+typedef struct op_context {
     storage_t *storage;
     request_batch_t *batch;
     const request_t *request;
     options_t options;
-    moment_t moment;
+    timestamps_t moment;
     map_t *map; // NULL: there is no such map
     partition_t *partition;
     store_t *store; // NULL: the map has nothing in this partition
@@ -137,9 +137,9 @@ typedef struct call {
     size_t entry_at;        // Offset of the entry in the log
     size_t result_room;     // Space reserved for the result in the entry
     request_key_t request_key;
-} call_t;
+} op_context_t;
 
-typedef void (op_fn) (call_t *call);
+typedef void (op_fn) (op_context_t *call);
 
 //  Updates the counters of the storage actor, and of the map if there is one.
 #define CALL_COUNT(call, field)                                                                              \
@@ -200,10 +200,10 @@ map_store (const map_t *map, uint32_t local)
 }
 //  Finds or creates the store of the call's map and partition. False: replied.
 bool
-    call_make_store (call_t *call);
+    call_make_store (op_context_t *call);
 //  The same for another map. It is `held` until the caller ends that.
 bool
-    call_hold_map (call_t *call, bytes_t name);
+    call_hold_map (op_context_t *call, bytes_t name);
 //  Finds or creates a map's store in a partition. NULL without memory.
 store_t *
     map_make_store (storage_t *self, map_t *map, uint32_t local);
@@ -268,9 +268,9 @@ uint64_t
 
 //  The deadline of an entry stored without a TTL: a new one, or one that keeps its TTL.
 uint64_t
-    call_usual_deadline (const call_t *call);
+    call_usual_deadline (const op_context_t *call);
 uint64_t
-    call_kept_deadline (const call_t *call);
+    call_kept_deadline (const op_context_t *call);
 
 //  Removes idle entries, at most `most`: a part of a round, which takes a quarter of the shortest idle time,
 //  limited to 2 to 30 seconds. Called every 20 ms. Returns the number removed.
@@ -330,34 +330,34 @@ void
 
 //  call.c: replies, arguments, and the key of a call
 void
-    call_answer (call_t *call, unsigned status, value_t value, uint64_t version);
+    call_answer (op_context_t *call, unsigned status, value_t value, uint64_t version);
 void
-    call_refuse (call_t *call, unsigned status, const char *text);
+    call_refuse (op_context_t *call, unsigned status, const char *text);
 //  Refuses a write to a map that has too few copies. Returns false.
 bool
-    call_refuse_min_sync (call_t *call, bytes_t map);
+    call_refuse_min_sync (op_context_t *call, bytes_t map);
 //  Refuses a change because it cannot be logged: for lack of memory, or as storage_halt says. Returns false.
 bool
-    call_refuse_halt (call_t *call);
+    call_refuse_halt (op_context_t *call);
 //  With config.durable ALWAYS the reply to this change of a map in ap mode waits until the disk has it.
 void
-    call_await_disk (call_t *call);
+    call_await_disk (op_context_t *call);
 //  Replies MOVED with the endpoint of the partition's owner.
 void
     reply_moved (storage_t *self, uint64_t id, uint32_t partition, buf_t *out);
 //  Replies with it.
 void
-    call_moved (call_t *call, uint32_t partition);
+    call_moved (op_context_t *call, uint32_t partition);
 //  Replies TOOBIG with a text that has `size` and the limit.
 void
-    call_too_big (call_t *call, const char *what, uint64_t size, const char *limit, uint64_t most);
+    call_too_big (op_context_t *call, const char *what, uint64_t size, const char *limit, uint64_t most);
 //  Adds to a backup's reply how stale it may be.
 void
-    call_add_age (const call_t *call, meta_t *meta);
+    call_add_age (const op_context_t *call, meta_t *meta);
 
 //  The request's value, also if it is an attachment. False, and replied, if it is not bytes.
 bool
-    call_value (call_t *call, bytes_t *value);
+    call_value (op_context_t *call, bytes_t *value);
 //  Parses a whole number from the request's value: integer or decimal text. False: neither.
 bool
     call_number (value_t value, int64_t *number);
@@ -365,49 +365,49 @@ bool
 //  The deadline from the options, or `otherwise`. False, and replied, if it is 0 or beyond the limit. *past:
 //  it is already over.
 bool
-    call_deadline (call_t *call, uint64_t otherwise, uint64_t *deadline, bool *past);
+    call_deadline (op_context_t *call, uint64_t otherwise, uint64_t *deadline, bool *past);
 //  Continues the call with another record: its map, store and place; the entry may have expired.
 void
-    call_turn_to (call_t *call, const request_t *request);
+    call_turn_to (op_context_t *call, const request_t *request);
 //  True if the entry at the place has expired or is idle; only the primary can tell the latter.
 bool
-    call_is_over (const call_t *call, removal_t *reason);
+    call_is_over (const op_context_t *call, removal_t *reason);
 
 //  op_context.c: changes of the entry
 //  Stores the value at the call's place with the next version, *version_p. If the deadline is `past`, removes
 //  the entry instead. False, and replied, if the value is too large or memory is short.
 bool
-    call_store (call_t *call, bytes_t first, bytes_t second, uint64_t deadline, bool past,
+    call_store (op_context_t *call, bytes_t first, bytes_t second, uint64_t deadline, bool past,
                 uint64_t *version_p);
 //  Evicts entries so that a value of that size can be stored at the call's place. False, and replied, if
 //  there is no room. Grouped calls do it before their first change, because an eviction has its own log
 //  entry.
 bool
-    call_make_room (call_t *call, size_t value_size);
+    call_make_room (op_context_t *call, size_t value_size);
 //  Removes the entry if there is one; *version_p (may be NULL): the version of the removal. False, and
 //  replied, without memory for the log entry.
 bool
-    call_remove (call_t *call, uint64_t *version_p);
+    call_remove (op_context_t *call, uint64_t *version_p);
 //  Sets the entry's deadline; 0: none. False as call_remove.
 bool
-    call_set_deadline (call_t *call, uint64_t deadline);
+    call_set_deadline (op_context_t *call, uint64_t deadline);
 //  Replies TRYAGAIN: nothing was done, and it is worth repeating after so many milliseconds. Returns false.
 bool
-    call_again (call_t *call, uint64_t retry);
+    call_again (op_context_t *call, uint64_t retry);
 
 //  intents.c: transactions over several partitions that have prepared a part in the call's partition.
 //  True if there are any.
 bool
-    intents_any (const call_t *call);
+    intents_any (const op_context_t *call);
 //  True if an EXEC may use these keys. One that names an intent belongs to its transaction.
 bool
-    intents_allow (const call_t *call, const bytes_t *keys, uint32_t count);
+    intents_allow (const op_context_t *call, const bytes_t *keys, uint32_t count);
 //  Answers an EXEC that may not: TRYAGAIN, or LOCKED for one that must not wait. Returns false.
 bool
-    intents_refuse (call_t *call, bool patient);
+    intents_refuse (op_context_t *call, bool patient);
 //  True if a single record may change this key. False: replied.
 bool
-    intents_admit (call_t *call, bytes_t key);
+    intents_admit (op_context_t *call, bytes_t key);
 
 //  op_*.c: the handlers of op.def.
 #define OP(name, number, routing, writes, repeatable, handler, answer, right, arguments, reply, statuses,    \
@@ -418,26 +418,26 @@ bool
 
 //  op_exec.c: checks that another map and key belong to the call's partition. False: replied.
 bool
-    exec_check_place (call_t *call, const request_t *request);
+    exec_check_place (op_context_t *call, const request_t *request);
 //  Executes EXEC, after call_admit.
 void
-    exec_operation (call_t *call, op_fn *const handlers[OP_LIMIT]);
+    exec_operation (op_context_t *call, op_fn *const handlers[OP_LIMIT]);
 
 //  replica_lock.c: repeats the reply of log entry `seq` if it was not recorded for lack of memory.
 void
-    lock_replay (call_t *call, uint64_t seq);
+    lock_replay (op_context_t *call, uint64_t seq);
 //  op_lock.c: executes LOCK and the related operations, after call_admit.
 void
-    lock_operation (call_t *call, op_fn *handler);
+    lock_operation (op_context_t *call, op_fn *handler);
 //  Checks the option fence before the operation. False: replied, and it must not be executed.
 bool
-    call_fence (call_t *call);
+    call_fence (op_context_t *call);
 //  The same for the entry of another key of the partition.
 bool
-    call_fence_key (call_t *call, bytes_t map, bytes_t key);
+    call_fence_key (op_context_t *call, bytes_t map, bytes_t key);
 //  op_archive.c: whether the operation is possible while a backup is restored. False: replied.
 bool
-    call_may_restore (call_t *call);
+    call_may_restore (op_context_t *call);
 static inline bool
 op_is_lock (unsigned op)
 {

@@ -206,7 +206,7 @@ map_drop_store (map_t *map, uint32_t local)
 
 //  Replies that there is no room for a map. Returns false.
 static bool
-s_refuse_map (call_t *call, bytes_t name, unsigned status)
+s_refuse_map (op_context_t *call, bytes_t name, unsigned status)
 {
     storage_t *self = call->storage;
     if (status == ZGRID_NOMEM)
@@ -220,7 +220,7 @@ s_refuse_map (call_t *call, bytes_t name, unsigned status)
 }
 
 bool
-call_make_store (call_t *call)
+call_make_store (op_context_t *call)
 {
     if (call->store)
         return true;
@@ -234,7 +234,7 @@ call_make_store (call_t *call)
 }
 
 bool
-call_hold_map (call_t *call, bytes_t name)
+call_hold_map (op_context_t *call, bytes_t name)
 {
     storage_t *self = call->storage;
     unsigned status = ZGRID_NOMEM;
@@ -293,7 +293,7 @@ entry_idle (const storage_t *self, const partition_t *part, const entry_t *entry
 }
 
 uint64_t
-call_usual_deadline (const call_t *call)
+call_usual_deadline (const op_context_t *call)
 {
     const map_settings_t *settings = call->map ? NULL : s_settings (call->storage, call->request->map);
     uint64_t ttl = call->map ? call->map->ttl : settings ? settings->ttl : 0;
@@ -301,7 +301,7 @@ call_usual_deadline (const call_t *call)
 }
 
 uint64_t
-call_kept_deadline (const call_t *call)
+call_kept_deadline (const op_context_t *call)
 {
     return call->place.entry ? entry_deadline (call->place.entry) : call_usual_deadline (call);
 }
