@@ -22,6 +22,7 @@ KEYS = 1000000
 BATCH = 64            # Records per message where the peer is the echo
 BATCHES_IN_FLIGHT = 64
 VALUE_SIZE = 100
+SETTLE_SECONDS = 2  # Until tables that were outgrown are given back to the system
 
 
 class Bench:
@@ -245,6 +246,7 @@ def memory (bench):
         if stats ['entries'] != keys or stats ['expiring'] != keys or stats ['data_bytes'] != keys * data:
             raise processes.Failed (f'zgridd holds other entries than were stored: {stats}')
         figures ['accounted'].append ((stats ['reserved_bytes'] - stats ['data_bytes']) / keys)
+        time.sleep (SETTLE_SECONDS)
         figures ['resident'].append ((processes.resident_bytes (server) - before) / keys - data)
         processes.stop (server)
 
@@ -254,6 +256,7 @@ def memory (bench):
         redis.store (keys, VALUE_SIZE, 3600)
         used = int (redis.info ('memory') ['used_memory']) - used
         figures ['redis_accounted'].append (used / keys - data)
+        time.sleep (SETTLE_SECONDS)
         figures ['redis_resident'].append ((processes.resident_bytes (redis.process) - before) / keys - data)
         redis.stop ()
     what = 'memory beyond key and value, 1 M entries with TTL, eviction on'
