@@ -8,6 +8,7 @@
 #include <netinet/tcp.h>
 #include <poll.h>
 #include <string.h>
+#include <sys/param.h>
 #include <sys/socket.h>
 #include <sys/uio.h>
 #include <sys/un.h>
@@ -19,7 +20,7 @@
 #include "host/keepalive.h"
 #include "host/local_socket.h"
 #include "host/resolver.h"
-#include "wire/zmtp.h"
+#include "wire/zmtp_conn.h"
 
 #define S_AGAIN_MS 100    // Delay after a failed attempt to connect
 #define S_RESOLVE_MS 1    // Delay while the name server is about to answer
@@ -33,7 +34,7 @@
 
 struct stream {
     endpoint_t endpoint;
-    size_t frame_max;
+    zmtp_limits_t limits;
     const curve_config_t *keys; // NULL: no encryption
     bool bare;                  // The next connection does without it (keys->optional)
     const char *fault;          // Why the last handshake failed
@@ -48,12 +49,9 @@ struct stream {
     resolver_address_t address;   // Of the present attempt
     struct sockaddr_un file_name; // The address of an ipc endpoint
     socklen_t file_name_size;     // 0 for TCP
-    zmtp_t peer;
-    int receive_ms; // The present SO_RCVTIMEO
-    buf_t out;      // From `written`: not sent yet
-    size_t written;
-    buf_t in; // From `taken`: not parsed yet
-    size_t taken;
+    int receive_ms;               // The present SO_RCVTIMEO
+    zmtp_conn_t conn;
+    buf_t queued; // Plain frames that wait for the handshake, which may provide a key for them
     //  The frames of the message being received or returned
     zmq_msg_t *frames;
     size_t frames_room, frames_count, next;
@@ -83,19 +81,13 @@ s_lose (stream_t *self)
     if (self->state == S_GREETS && self->keys && self->keys->optional)
         self->bare = !self->bare;
     descriptor_close (&self->socket);
-    curve_destroy (&self->peer.curve);
+    zmtp_conn_clear (&self->conn);
     self->state = S_WAITS;
     self->again = wait_clock () + (open ? 0 : S_AGAIN_MS);
     self->attempt++;
     self->failures = open ? 0 : self->failures + 1;
     if (!self->complete || self->partial)
         s_drop_frames (self);
-    buf_reset (&self->in);
-    self->taken = 0;
-    if (open) {
-        buf_reset (&self->out);
-        self->written = 0;
-    }
     return false;
 }
 
@@ -140,52 +132,43 @@ s_connect (stream_t *self)
         s_lose (self);
 }
 
-//  Connected: sends the greeting, which fits into any socket's buffer.
+//  Sends a step of the handshake, which fits into any socket's buffer. False: the connection is lost.
+static bool
+s_send_handshake (stream_t *self)
+{
+    bytes_t out = buf_bytes (&self->conn.out);
+    if (out.size
+        && send (self->socket.number, out.data, out.size, MSG_NOSIGNAL | MSG_DONTWAIT) != (ssize_t) out.size)
+        return s_lose (self);
+    zmtp_conn_wrote (&self->conn, out.size, S_KEEP);
+    return true;
+}
+
+//  TCP has connected, or failed to, in which case the greeting cannot be sent.
 static void
 s_greet (stream_t *self)
 {
-    int error = 0, flags = fcntl (self->socket.number, F_GETFL);
-    socklen_t size = sizeof error;
-    buf_t greeting = BUF_INIT;
-    getsockopt (self->socket.number, SOL_SOCKET, SO_ERROR, &error, &size);
+    //  A blocking socket lets one system call wait for a reply and read it.
+    fcntl (self->socket.number, F_SETFL, fcntl (self->socket.number, F_GETFL) & ~O_NONBLOCK);
     bool seals = self->keys && !self->bare;
-    curve_t *curve = !error && seals ? curve_new (self->keys, false) : NULL;
-    if (seals && !curve)
-        error = error ? error : ENOMEM;
-    if (!error) {
-        fcntl (self->socket.number, F_SETFL,
-               flags & ~O_NONBLOCK); // So that one system call waits for a reply and reads
-                                     // it
-        zmtp_connect (&self->peer, curve, &greeting);
-        if (send (self->socket.number, greeting.data, greeting.size, MSG_NOSIGNAL | MSG_DONTWAIT)
-            != (ssize_t) greeting.size)
-            error = EPIPE;
-        buf_clear (&greeting);
-    }
+    zmtp_connect (&self->conn.peer, seals ? curve_new (self->keys, false) : NULL, &self->conn.out);
     self->receive_ms = 0;
-    self->state = S_GREETS;
-    if (error)
+    if (self->conn.out.failed || (seals && !self->conn.peer.curve))
         s_lose (self);
+    else if (s_send_handshake (self))
+        self->state = S_GREETS;
 }
 
 //  ------------------------------------------------------------------------------------------------
 //  Receiving
-
-static void
-s_empty (buf_t *self)
-{
-    buf_reset (self);
-    if (self->room > S_KEEP) // Of large sealed frames
-        buf_clear (self);
-}
 
 //  The server has ended the connection. One that cannot open the HELLO of CURVE does that without a reason
 //  (RFC 26), but so does one that is stopped at that moment: further attempts, at once, show which.
 static void
 s_accept_end (stream_t *self)
 {
-    bool unwelcome = self->state == S_GREETS && self->peer.state == ZMTP_READY && self->peer.sealed
-                     && self->peer.curve->state == CURVE_GREETED;
+    bool unwelcome = self->state == S_GREETS && self->conn.peer.state == ZMTP_READY && self->conn.peer.sealed
+                     && self->conn.peer.curve->state == CURVE_GREETED;
     s_lose (self);
     self->unwelcome = unwelcome ? self->unwelcome + 1 : 0;
     if (self->unwelcome >= S_UNWELCOME)
@@ -203,29 +186,23 @@ s_read (stream_t *self, int wait_ms)
         setsockopt (self->socket.number, SOL_SOCKET, SO_RCVTIMEO, &time, sizeof time);
         self->receive_ms = wait_ms;
     }
-    uint8_t *to = NULL;
-    size_t room = 0;
-    if (self->partial) {
-        zmq_msg_t *frame = &self->frames[self->frames_count - 1];
-        to = (uint8_t *) zmq_msg_data (frame) + self->filled;
-        room = zmq_msg_size (frame) - self->filled;
-    }
-    bool direct = room >= S_DIRECT;
-    if (!direct) {
-        if (self->taken == self->in.size) {
-            s_empty (&self->in);
-            self->taken = 0;
-        }
-        if (!buf_reserve (&self->in, S_READ))
-            return false;
-        to = self->in.data + self->in.size;
-        room = self->in.room - self->in.size;
-    }
+    buf_t *in = &self->conn.in;
+    zmq_msg_t *frame = self->partial ? &self->frames[self->frames_count - 1] : NULL;
+    zmtp_conn_compact (&self->conn);
+    if (in->size == 0)
+        buf_trim (in, S_KEEP);
+    if (!frame && !buf_reserve (in, MAX (self->conn.missing, S_READ)))
+        return s_lose (self);
+    uint8_t *to = frame ? (uint8_t *) zmq_msg_data (frame) + self->filled : in->data + in->size;
+    size_t room = frame ? zmq_msg_size (frame) - self->filled : in->room - in->size;
     ssize_t size = recv (self->socket.number, to, room, wait_ms ? 0 : MSG_DONTWAIT);
-    if (size > 0) {
-        *(direct ? &self->filled : &self->in.size) += (size_t) size;
+    if (size > 0 && frame) {
+        self->filled += (size_t) size;
+        self->partial = (size_t) size < room;
+    } else if (size > 0)
+        zmtp_conn_received (&self->conn, (size_t) size);
+    if (size > 0)
         return true;
-    }
     if (size == 0 || (errno != EAGAIN && errno != EWOULDBLOCK && errno != EINTR))
         s_accept_end (self);
     return false;
@@ -235,9 +212,8 @@ s_read (stream_t *self, int wait_ms)
 static void
 s_fail (stream_t *self)
 {
-    buf_reset (&self->out);
-    self->written = 0;
-    if (self->taken == self->in.size && self->frames_count == 0 && !s_read (self, 0)
+    zmtp_conn_wrote (&self->conn, zmtp_conn_unsent (&self->conn), S_KEEP);
+    if (self->conn.scanned == self->conn.in.size && self->frames_count == 0 && !s_read (self, 0)
         && self->socket.number >= 0)
         s_lose (self);
 }
@@ -245,27 +221,23 @@ s_fail (stream_t *self)
 static void
 s_flush (stream_t *self)
 {
-    while (self->state == S_OPEN && self->written < self->out.size) {
-        ssize_t size = send (self->socket.number, self->out.data + self->written,
-                             self->out.size - self->written, MSG_NOSIGNAL | MSG_DONTWAIT);
+    while (self->state == S_OPEN && zmtp_conn_unsent (&self->conn)) {
+        ssize_t size = send (self->socket.number, self->conn.out.data + self->conn.written,
+                             zmtp_conn_unsent (&self->conn), MSG_NOSIGNAL | MSG_DONTWAIT);
         if (size >= 0)
-            self->written += (size_t) size;
+            zmtp_conn_wrote (&self->conn, (size_t) size, S_KEEP);
         else if (errno == EAGAIN || errno == EWOULDBLOCK)
             return;
         else if (errno != EINTR)
             s_fail (self);
     }
-    if (self->written == self->out.size) {
-        self->written = 0;
-        s_empty (&self->out);
-    }
 }
 
-//  Starts a frame. False: no memory, or not allowed.
+//  Stores a frame, or the part of it that has arrived. False: no memory, or too many frames.
 static bool
 s_begin_frame (stream_t *self, const zmtp_frame_t *frame)
 {
-    if ((self->frame_max && frame->size > self->frame_max) || self->frames_count == S_FRAMES_MAX)
+    if (self->frames_count == S_FRAMES_MAX)
         return false;
     if (self->frames_count == self->frames_room) {
         size_t room = self->frames_room ? 2 * self->frames_room : 2;
@@ -277,106 +249,48 @@ s_begin_frame (stream_t *self, const zmtp_frame_t *frame)
     }
     if (zmq_msg_init_size (&self->frames[self->frames_count], (size_t) frame->size) != 0)
         return false;
-    self->frames_count++;
-    self->filled = 0;
-    self->partial = true;
+    self->filled = self->conn.last.size;
+    memcpy (zmq_msg_data (&self->frames[self->frames_count++]), self->conn.last.data, self->filled);
+    self->partial = self->filled < frame->size;
     self->complete = !frame->more; // Once it is filled
     return true;
-}
-
-//  Moves the last frame's bytes from `in` to it.
-static void
-s_fill_frame (stream_t *self)
-{
-    zmq_msg_t *frame = &self->frames[self->frames_count - 1];
-    size_t missing = zmq_msg_size (frame) - self->filled, there = self->in.size - self->taken;
-    size_t size = missing < there ? missing : there;
-    if (size)
-        memcpy ((uint8_t *) zmq_msg_data (frame) + self->filled, self->in.data + self->taken, size);
-    self->taken += size;
-    self->filled += size;
-    self->partial = size < missing;
-}
-
-//  Opens a sealed frame as soon as all of it is there. False: incomplete, or the connection is lost.
-static bool
-s_unseal (stream_t *self, zmtp_frame_t *frame)
-{
-    size_t there = self->in.size - self->taken - frame->header;
-    if (self->frame_max && frame->size > self->frame_max + CURVE_SEAL)
-        return s_lose (self);
-    if (there < frame->size) {
-        if (self->taken)
-            memmove (self->in.data, self->in.data + self->taken, self->in.size - self->taken);
-        self->in.size -= self->taken;
-        self->taken = 0;
-        if (!buf_reserve (&self->in, (size_t) frame->size - there))
-            s_lose (self);
-        return false;
-    }
-    if (zmtp_unseal (&self->peer, self->in.data + self->taken, frame))
-        return true;
-    return s_lose (self);
-}
-
-//  Handles a ZMTP command. False: incomplete, or the connection is lost.
-static bool
-s_accept_command (stream_t *self, const zmtp_frame_t *frame, bytes_t rest)
-{
-    if (frame->size > ZMTP_HANDSHAKE_MAX)
-        return s_lose (self);
-    if (rest.size - frame->header < frame->size)
-        return false;
-    self->taken += frame->header + (size_t) frame->size;
-    bool unread = self->out.size - self->written > S_QUEUE_MAX;
-    bytes_t command = bytes_of (rest.data + frame->header, (size_t) frame->size);
-    if (!zmtp_command (&self->peer, command, unread ? NULL : &self->out))
-        return s_lose (self);
-    s_flush (self);
-    return self->state == S_OPEN;
 }
 
 //  True if a complete message was received.
 static bool
 s_parse (stream_t *self)
 {
-    while (self->state == S_OPEN) {
-        if (self->partial)
-            s_fill_frame (self);
-        if (self->partial)
-            return false;
-        if (self->complete)
-            return true;
+    zmtp_conn_t *conn = &self->conn;
+    while (self->state == S_OPEN && !self->partial && !self->complete) {
         zmtp_frame_t frame;
-        bytes_t rest = bytes_of (self->in.data + self->taken, self->in.size - self->taken);
-        if (!zmtp_frame (rest, &frame) || (self->peer.sealed && !s_unseal (self, &frame)))
-            return false;
-        if (frame.command) {
-            if (!s_accept_command (self, &frame, rest))
-                return false;
-        } else if (s_begin_frame (self, &frame))
-            self->taken += frame.header;
-        else
-            s_lose (self);
+        zmtp_conn_step_t step = zmtp_conn_take_frame (conn, &self->limits, &frame);
+        bool direct = step == ZMTP_CONN_INCOMPLETE && conn->missing >= S_DIRECT && !conn->peer.sealed;
+        if (step == ZMTP_CONN_INCOMPLETE && !direct)
+            break;
+        if ((step != ZMTP_CONN_COMPLETE && !direct) || !s_begin_frame (self, &frame))
+            return s_lose (self);
+        if (direct)
+            zmtp_conn_skip (conn);
     }
-    return false;
+    s_flush (self); // Answers to commands
+    return self->complete && !self->partial;
 }
 
-//  Messages were queued before there was a key for them.
+//  Sends the messages that have waited for the handshake.
 static void
-s_seal_queue (stream_t *self)
+s_send_queued (stream_t *self)
 {
     zmtp_frame_t frame;
-    buf_t plain = self->out;
-    self->out = (buf_t) BUF_INIT;
-    for (size_t at = 0; at < plain.size; at += frame.header + (size_t) frame.size) {
-        zmtp_frame (bytes_of (plain.data + at, plain.size - at), &frame);
-        bytes_t message = bytes_of (plain.data + at + frame.header, (size_t) frame.size);
-        zmtp_write_sealed (&self->peer, &self->out, &message, 1);
+    buf_t *queued = &self->queued;
+    for (size_t at = 0; at < queued->size && self->state == S_OPEN;
+         at += frame.header + (size_t) frame.size) {
+        zmtp_frame (bytes_of (queued->data + at, queued->size - at), &frame);
+        bytes_t message = bytes_of (queued->data + at + frame.header, (size_t) frame.size);
+        if (!zmtp_conn_send (&self->conn, &message, 1))
+            s_lose (self);
     }
-    buf_clear (&plain);
-    if (self->out.failed)
-        s_lose (self);
+    buf_clear (queued);
+    s_flush (self);
 }
 
 //  What a fault of the handshake says about keys; NULL: nothing.
@@ -385,40 +299,23 @@ s_denial_of (const stream_t *self, const char *fault)
 {
     if (strcmp (fault, ZMTP_WANTS_KEY) == 0 || strcmp (fault, ZMTP_REFUSED_KEY) == 0)
         return fault;
-    return self->peer.sealed && self->peer.state == ZMTP_MECHANISM ? STREAM_NO_SERVER_KEY : NULL;
+    return self->conn.peer.sealed && self->conn.peer.state == ZMTP_MECHANISM ? STREAM_NO_SERVER_KEY : NULL;
 }
 
-//  Continues the handshake. What is to be sent fits into any socket's buffer.
 static void
 s_shake_hands (stream_t *self)
 {
-    buf_t out = BUF_INIT;
-    size_t size;
-    self->fault = NULL;
-    do {
-        bytes_t rest = bytes_of (self->in.data + self->taken, self->in.size - self->taken);
-        size = zmtp_handshake (&self->peer, rest, &out, &self->fault);
-        self->taken += size;
-    } while (size && self->peer.state != ZMTP_OPEN);
-    bool sent = out.size == 0
-                || send (self->socket.number, out.data, out.size, MSG_NOSIGNAL | MSG_DONTWAIT)
-                       == (ssize_t) out.size;
-    buf_clear (&out);
-    if (self->fault || self->peer.state == ZMTP_OPEN) {
+    self->fault = zmtp_conn_handshake (&self->conn);
+    if (self->fault || self->conn.peer.state == ZMTP_OPEN) {
         self->denial = self->fault ? s_denial_of (self, self->fault) : NULL;
         self->unwelcome = 0;
     }
-    if (!sent || self->fault
-        || (self->peer.state != ZMTP_OPEN && self->in.size - self->taken > ZMTP_HANDSHAKE_MAX)) {
+    if (self->fault)
         s_lose (self);
-        return;
-    }
-    if (self->peer.state == ZMTP_OPEN) {
+    else if (s_send_handshake (self) && self->conn.peer.state == ZMTP_OPEN) {
         self->state = S_OPEN;
         resolver_prefer (&self->endpoint, &self->address);
-        if (self->peer.sealed)
-            s_seal_queue (self);
-        s_flush (self);
+        s_send_queued (self);
     }
 }
 
@@ -473,7 +370,7 @@ stream_new (const char *endpoint, size_t frame_max, const curve_config_t *keys)
         self->file_name_size = size;
     }
     self->endpoint = read;
-    self->frame_max = frame_max;
+    self->limits = (zmtp_limits_t) { frame_max ? frame_max : SIZE_MAX / 2, SIZE_MAX / 2, S_QUEUE_MAX };
     self->keys = keys;
     self->socket = DESCRIPTOR_CLOSED;
     s_connect (self);
@@ -488,9 +385,8 @@ stream_destroy (stream_t **self_p)
         return;
     s_drop_frames (self);
     descriptor_close (&self->socket);
-    buf_clear (&self->in);
-    buf_clear (&self->out);
-    curve_destroy (&self->peer.curve);
+    zmtp_conn_clear (&self->conn);
+    buf_clear (&self->queued);
     mem_free (self->frames);
     mem_free (self);
     *self_p = NULL;
@@ -501,8 +397,7 @@ stream_restart (stream_t *self)
 {
     s_lose (self);
     s_drop_frames (self);
-    buf_reset (&self->out);
-    self->written = 0;
+    buf_clear (&self->queued);
     self->again = 0;
     self->attempt--;
     self->failures = 0;
@@ -517,7 +412,7 @@ stream_fd (const stream_t *self)
 short
 stream_events (const stream_t *self)
 {
-    bool writes = self->state == S_CONNECTS || (self->state == S_OPEN && self->written < self->out.size);
+    bool writes = self->state == S_CONNECTS || (self->state == S_OPEN && zmtp_conn_unsent (&self->conn));
     return (short) (writes ? POLLIN | POLLOUT : POLLIN);
 }
 
@@ -557,33 +452,16 @@ stream_due (const stream_t *self)
     return self->state == S_WAITS ? self->again : UINT64_MAX;
 }
 
-//  Queues the rest of a message, or all of it.
+//  Queues a message until the connection is open.
 static bool
-s_keep (stream_t *self, bytes_t message, size_t sent)
+s_queue (stream_t *self, bytes_t message)
 {
-    size_t before = self->out.size;
-    zmtp_write_header (&self->out, message.size, false);
-    buf_add (&self->out, message.data, message.size);
-    if (self->out.failed) {
-        self->out.failed = false;
-        self->out.size = before;
-        if (sent)
-            s_lose (self); // Part of the message was sent
-        return sent > 0;
-    }
-    self->written += sent;
-    return true;
-}
-
-static bool
-s_send_sealed (stream_t *self, bytes_t message)
-{
-    zmtp_write_sealed (&self->peer, &self->out, &message, 1);
-    if (self->out.failed) {
-        self->out.failed = false;
+    if (self->queued.size + message.size > S_QUEUE_MAX
+        || !buf_reserve (&self->queued, message.size + ZMTP_SEALED_MORE)) {
+        self->queued.failed = false; // The earlier messages are still valid
         return false;
     }
-    s_flush (self);
+    zmtp_write (&self->queued, &message, 1);
     return true;
 }
 
@@ -591,12 +469,15 @@ bool
 stream_send (stream_t *self, bytes_t message)
 {
     if (self->state != S_OPEN && !s_advance (self, 0))
-        return self->out.size + message.size <= S_QUEUE_MAX && s_keep (self, message, 0);
+        return s_queue (self, message);
     s_flush (self);
-    if (self->written < self->out.size || self->state != S_OPEN)
+    if (zmtp_conn_unsent (&self->conn) || self->state != S_OPEN)
         return false;
-    if (self->peer.sealed)
-        return s_send_sealed (self, message);
+    if (self->conn.peer.sealed) {
+        bool queued = zmtp_conn_send (&self->conn, &message, 1);
+        s_flush (self);
+        return queued;
+    }
     uint8_t room[16];
     buf_t header = { room, 0, sizeof room, false };
     zmtp_write_header (&header, message.size, false);
@@ -606,8 +487,13 @@ stream_send (stream_t *self, bytes_t message)
     ssize_t size = sendmsg (self->socket.number, &both, MSG_NOSIGNAL | MSG_DONTWAIT);
     if (size == (ssize_t) (header.size + message.size))
         return true;
-    if (size >= 0)
-        return s_keep (self, message, (size_t) size);
+    if (size >= 0) {
+        if (zmtp_conn_send (&self->conn, &message, 1))
+            zmtp_conn_wrote (&self->conn, (size_t) size, S_KEEP);
+        else
+            s_lose (self); // Part of the message was sent
+        return true;
+    }
     if (errno != EAGAIN && errno != EWOULDBLOCK && errno != EINTR)
         s_fail (self);
     return false;
@@ -617,7 +503,7 @@ void
 stream_settle (stream_t *self, int wait_ms)
 {
     uint64_t until = wait_clock () + (uint64_t) wait_ms;
-    while (self->written < self->out.size) {
+    while (self->queued.size || zmtp_conn_unsent (&self->conn)) {
         uint64_t now = wait_clock ();
         if (now >= until)
             return;
@@ -639,8 +525,6 @@ stream_receive (stream_t *self, zmq_msg_t *frame, bool *more, int wait_ms)
     if (!self->complete || self->partial) {
         if (self->state != S_OPEN && !s_advance (self, wait_ms))
             return false;
-        if (self->written < self->out.size)
-            s_flush (self);
         while (!s_parse (self))
             if (self->state != S_OPEN || !s_read (self, wait_ms))
                 return false;

@@ -188,6 +188,7 @@ CORE_TESTS += tests/unit/wire/check_wire_reply
 CORE_TESTS += tests/unit/wire/check_wire_request
 CORE_TESTS += tests/unit/wire/check_zap
 CORE_TESTS += tests/unit/wire/check_zmtp
+CORE_TESTS += tests/unit/wire/check_zmtp_conn
 
 #  Code outside src/core
 LIBRARY_TESTS += tests/unit/actors/check_journal_faults

@@ -16,6 +16,7 @@
 #include "inflight_bytes.h"
 #include "host/connect.h"
 #include "host/keepalive.h"
+#include "host/resolver.h"
 #include "multipart.h"
 #include "base/tsan_annotate.h"
 #include "host/context.h"
@@ -29,7 +30,8 @@
 #define S_RECONNECT_MS 50
 #define S_RECONNECT_MAX_MS 500
 #define S_HANDSHAKE_MS 3000
-#define S_EVENTS 16 // Handled at once
+#define S_INCOMING_MAX 256 // Links are one-way, but a handshake with keys has frames of 170 bytes
+#define S_EVENTS 16        // Handled at once
 
 typedef struct peer_link {
     hash_link_t in_table;
@@ -37,12 +39,7 @@ typedef struct peer_link {
     char *endpoint;
     const curve_config_t *keys; // That it was made with
     uint32_t attempts;
-    bool plain;            // It uses `client`
-    endpoint_t address;    // The same: read from `endpoint`
-    zmtp_client_t *client; // NULL: the next one begins to connect at `again`
-    uint64_t tried, again, pause;
-    resolver_address_t target;           // Where `client` connects
-    uint32_t failures;                   // Attempts since it was last open; selects the next address
+    zmtp_client_t *client;               // NULL: the link uses `socket`
     char resolved[CONNECT_ENDPOINT_MAX]; // Where `socket` connects
     void *socket;                        // NULL while the host name has no address
     uint64_t opened, used;
@@ -155,55 +152,42 @@ s_is_bare (const peer_links_t *self, const peer_link_t *link)
                                   : view_member (self->view, link->node)->keys == MEMBER_KEYS_NONE;
 }
 
-//  Replaces a connection that was lost, or does not come about. Later with each attempt.
+//  Reconnects a plain link after a loss, or after a change of keys.
 static void
 s_renew (peer_links_t *self, peer_link_t *link, uint64_t now)
 {
     const curve_config_t *keys = context_keys (self->context);
-    zmtp_client_state_t state = link->client ? zmtp_client_state (link->client) : ZMTP_CLIENT_LOST;
-    if (state == ZMTP_CLIENT_OPEN && link->keys != keys && zmtp_client_is_idle (link->client)) {
-        link->connected = false; // Messages wait for the next one
+    if (zmtp_client_state (link->client) == ZMTP_CLIENT_OPEN) {
+        if (link->keys == keys || !zmtp_client_is_idle (link->client))
+            return;
+        link->connected = false; // Messages wait for the next connection
         link->opened = now;
-        link->again = 0;
-        state = ZMTP_CLIENT_LOST;
+        zmtp_client_restart (link->client);
     }
-    if (state == ZMTP_CLIENT_OPEN) {
-        if (link->failures)
-            resolver_prefer (&link->address, &link->target);
-        link->pause = link->failures = 0;
-        return;
-    }
-    if (state == ZMTP_CLIENT_OPENING && now < link->tried + S_HANDSHAKE_MS)
-        return;
-    self->stats.refused += link->client && zmtp_client_is_refused (link->client);
-    zmtp_client_destroy (&link->client);
-    resolver_answer_t answer;
-    if (now < link->again || !resolver_lookup (&link->address, RESOLVER_RETRY_MS, &answer))
-        return;
-    //  While attempts alternate between keys and no keys, each address must be tried both ways
-    link->target = answer.addresses[link->failures++ / (s_guesses (self, link) ? 2 : 1) % answer.count];
-    link->pause = link->pause == 0                   ? S_RECONNECT_MS
-                  : link->pause < S_RECONNECT_MAX_MS ? 2 * link->pause
-                                                     : link->pause;
-    link->tried = now;
-    link->again = now + link->pause;
-    link->keys = keys;
-    const zmtp_client_config_t config = { .epoll = self->epoll,
-                                          .keys = s_is_bare (self, link) ? NULL : keys,
-                                          .queue_max = self->config.queue_max,
-                                          .stuck = (unsigned) self->config.stuck };
-    link->attempts++;
-    link->client = zmtp_client_new (&link->target, &config);
+    if (zmtp_client_state (link->client) == ZMTP_CLIENT_CLOSED)
+        link->keys = keys;
+    bool guesses = s_guesses (self, link);
+    zmtp_client_connect (link->client, !guesses && s_is_bare (self, link) ? NULL : link->keys, guesses, now);
 }
 
 //  False: without sockets or memory.
 static bool
-s_connect (const peer_links_t *self, peer_link_t *link)
+s_connect (peer_links_t *self, peer_link_t *link)
 {
     bool pushes = self->config.pushes;
     link->keys = context_keys (self->context);
-    link->plain = !pushes && !endpoint_read_remote (bytes_str (link->endpoint), &link->address);
-    if (link->plain || !connect_resolve (link->endpoint, 0, RESOLVER_REFRESH_MS, link->resolved))
+    endpoint_t address;
+    if (!pushes && !endpoint_read_remote (bytes_str (link->endpoint), &address)) {
+        const zmtp_client_config_t config = { .epoll = self->epoll,
+                                              .owner = link,
+                                              .limits = { S_INCOMING_MAX, S_INCOMING_MAX,
+                                                          self->config.queue_max },
+                                              .stuck = self->config.stuck,
+                                              .refused = &self->stats.refused };
+        link->client = zmtp_client_new (&address, &config);
+        return link->client != NULL;
+    }
+    if (!connect_resolve (link->endpoint, 0, RESOLVER_REFRESH_MS, link->resolved))
         return true;
     link->socket = sock_new (pushes ? ZMQ_PUSH : ZMQ_DEALER);
     link->inflight_bytes = pushes ? inflight_bytes_new () : NULL;
@@ -215,8 +199,7 @@ s_connect (const peer_links_t *self, peer_link_t *link)
     sock_set (link->socket, ZMQ_RECONNECT_IVL, S_RECONNECT_MS);
     sock_set (link->socket, ZMQ_RECONNECT_IVL_MAX, S_RECONNECT_MAX_MS);
     sock_set (link->socket, ZMQ_HANDSHAKE_IVL, S_HANDSHAKE_MS);
-    //  The links are one-way: received data is discarded. A handshake with keys has frames of 170 bytes
-    int64_t incoming_max = 256;
+    int64_t incoming_max = S_INCOMING_MAX;
     zmq_setsockopt (link->socket, ZMQ_MAXMSGSIZE, &incoming_max, sizeof incoming_max);
     sock_set (link->socket, ZMQ_RCVHWM, 1);
     keepalive_set_zmq (link->socket, keepalive_member (self->config.stuck));
@@ -228,7 +211,7 @@ s_connect (const peer_links_t *self, peer_link_t *link)
 
 //  The same for a socket of ZeroMQ, which does not tell what became of its connection. False: it has none.
 static bool
-s_renew_socket (const peer_links_t *self, peer_link_t *link, uint64_t now)
+s_renew_socket (peer_links_t *self, peer_link_t *link, uint64_t now)
 {
     char resolved[CONNECT_ENDPOINT_MAX];
     bool lost = !link->socket
@@ -243,7 +226,6 @@ s_renew_socket (const peer_links_t *self, peer_link_t *link, uint64_t now)
     sock_close (&link->socket);
     inflight_bytes_release (&link->inflight_bytes);
     link->attempts++;
-    link->tried = now;
     if (changed) {
         link->connected = false;
         link->opened = now;
@@ -261,7 +243,7 @@ s_open (peer_links_t *self, node_id_t node, const char *endpoint, uint64_t now)
         return NULL;
     size_t size = strlen (endpoint) + 1;
     link->node = node;
-    link->opened = link->tried = now;
+    link->opened = now;
     link->endpoint = mem_alloc (size);
     if (link->endpoint)
         memcpy (link->endpoint, endpoint, size);
@@ -287,14 +269,16 @@ s_find (peer_links_t *self, node_id_t node, const char *endpoint)
 static bool
 s_send (peer_links_t *self, peer_link_t *link, bytes_t body, uint64_t now)
 {
-    if (link->plain)
+    if (link->client)
         s_renew (self, link, now);
     else if (!s_renew_socket (self, link, now))
         return false;
-    if (link->plain
-            ? !link->client || !zmtp_client_send (link->client, body)
+    if (link->client
+            ? !zmtp_client_send (link->client, &body, 1)
             : multipart_send (link->socket, bytes_of (NULL, 0), bytes_of (NULL, 0), &body, 1, NULL) != 0)
         return false;
+    if (link->client)
+        zmtp_client_flush (link->client);
     link->connected = true;
     self->stats.sent++;
     self->stats.bytes += body.size;
@@ -405,10 +389,9 @@ peer_links_revive (peer_links_t *self, node_id_t node, uint64_t now)
 {
     size_t place = 0;
     for (peer_link_t *link = s_each (self, &place, NULL); link; link = s_each (self, &place, link)) {
-        bool lost = link->plain && (!link->client || zmtp_client_state (link->client) == ZMTP_CLIENT_LOST);
-        if (link->node != node || !lost)
+        if (link->node != node || !link->client || zmtp_client_state (link->client) != ZMTP_CLIENT_CLOSED)
             continue;
-        link->again = link->tried + S_RECONNECT_MS;
+        zmtp_client_restart (link->client);
         if (link->waiting.size == 0) {
             link->connected = false;
             link->opened = now;
@@ -457,8 +440,12 @@ peer_links_handle (peer_links_t *self)
 {
     struct epoll_event events[S_EVENTS];
     int count = epoll_wait (self->epoll, events, S_EVENTS, 0);
-    for (int at = 0; at < count; at++)
-        zmtp_client_handle (events[at].data.ptr, events[at].events);
+    for (int at = 0; at < count; at++) {
+        const peer_link_t *link = events[at].data.ptr;
+        zmtp_client_handle (link->client, events[at].events);
+        while (zmtp_client_receive (link->client, NULL, 0))
+            continue;
+    }
 }
 
 uint64_t
@@ -474,7 +461,7 @@ peer_links_turn (peer_links_t *self, uint64_t now)
             s_flush (self, link, now);
         if (look && now > link->used + self->config.idle)
             s_close (self, link);
-        else if (look && !link->plain) // A full queue for an old address would stop all further messages
+        else if (look && !link->client) // A full queue for an old address would stop all further messages
             s_renew_socket (self, link, now);
     }
     if (look)

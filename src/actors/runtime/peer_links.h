@@ -26,7 +26,7 @@ typedef struct {
     uint64_t sent, bytes;
     uint64_t dropped; // Messages dropped: no connection, a full queue, no memory or sockets
     uint64_t opened;
-    uint64_t refused; // Connections that the other end did not let in (zmtp_client_is_refused)
+    uint64_t refused; // Connections that the other end did not let in
 } peer_links_stats_t;
 
 typedef struct peer_links peer_links_t;

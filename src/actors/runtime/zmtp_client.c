@@ -3,74 +3,50 @@
 #include "zmtp_client.h"
 
 #include <errno.h>
-#include <netinet/in.h>
 #include <netinet/tcp.h>
-#include <string.h>
 #include <sys/epoll.h>
-#include <sys/socket.h>
+#include <sys/param.h>
 #include <unistd.h>
 
 #include "base/mem.h"
 #include "host/keepalive.h"
-#include "wire/zmtp.h"
+#include "host/resolver.h"
 
-#define S_READ 4096  // Bytes read at once
+#define S_READ 65536 // Bytes read at once
 #define S_KEEP 65536 // Buffer size that is kept for the next message
+#define S_HANDSHAKE_MS 3000
+#define S_RESOLVE_MS 20 // Interval of checks while a host name has no address
+#define S_BACKOFF_MS 50
+#define S_BACKOFF_MAX_MS 500
 
 struct zmtp_client {
     zmtp_client_config_t config;
+    endpoint_t endpoint;
+    resolver_address_t address; // Of the latest attempt
+    uint64_t tried, backoff;    // The time of that attempt, and the delay from then until the next one
+    uint32_t failures;          // Attempts since the connection was last open
     int fd;
-    bool connected; // The handshake has begun
-    zmtp_client_state_t state;
-    uint32_t events; // Those that it waits for
-    zmtp_t peer;
-    buf_t in;  // Of the handshake: not parsed yet
-    buf_t out; // From `written`: not sent yet
-    size_t written;
+    uint32_t events; // Those registered with epoll
+    zmtp_conn_t conn;
 };
 
-static int
-s_connect (const resolver_address_t *address, unsigned stuck)
-{
-    int on = 1, fd = socket (address->any.sa_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
-    if (fd < 0)
-        return -1;
-    setsockopt (fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
-    keepalive_set (fd, keepalive_member (stuck));
-    if (connect (fd, &address->any, resolver_address_size (address)) == 0 || errno == EINPROGRESS)
-        return fd;
-    int code = errno;
-    close (fd);
-    errno = code;
-    return -1;
-}
-
 zmtp_client_t *
-zmtp_client_new (const resolver_address_t *address, const zmtp_client_config_t *config)
+zmtp_client_new (const endpoint_t *endpoint, const zmtp_client_config_t *config)
 {
-    zmtp_client_t *self = mem_alloc_zero (1, sizeof (zmtp_client_t));
-    if (!self) {
-        errno = ENOMEM;
-        return NULL;
-    }
-    self->config = *config;
-    self->fd = s_connect (address, config->stuck);
-    self->events = EPOLLOUT;
-    struct epoll_event event = { .events = EPOLLOUT, .data.ptr = self };
-    if (self->fd < 0 || epoll_ctl (config->epoll, EPOLL_CTL_ADD, self->fd, &event) != 0) {
-        int code = errno;
-        zmtp_client_destroy (&self);
-        errno = code;
-    }
+    zmtp_client_t *self = mem_alloc (sizeof (zmtp_client_t));
+    if (self)
+        *self = (zmtp_client_t) { .config = *config, .endpoint = *endpoint, .fd = -1 };
     return self;
 }
 
+//  The buffers stay until the next attempt, because the owner may still be using a received message.
 static void
-s_lose (zmtp_client_t *self)
+s_close (zmtp_client_t *self)
 {
-    self->state = ZMTP_CLIENT_LOST;
-    if (self->fd >= 0)
-        close (self->fd);
+    if (self->fd < 0)
+        return;
+    epoll_ctl (self->config.epoll, EPOLL_CTL_DEL, self->fd, NULL);
+    close (self->fd);
     self->fd = -1;
 }
 
@@ -80,147 +56,174 @@ zmtp_client_destroy (zmtp_client_t **self_p)
     zmtp_client_t *self = *self_p;
     if (!self)
         return;
-    s_lose (self);
-    curve_destroy (&self->peer.curve);
-    buf_clear (&self->in);
-    buf_clear (&self->out);
+    s_close (self);
+    zmtp_conn_clear (&self->conn);
     mem_free (self);
     *self_p = NULL;
 }
 
+//  A server that speaks ZMTP but ends the handshake does not accept our key, or only one side has keys.
 static void
-s_watch (zmtp_client_t *self, uint32_t events)
+s_fail (zmtp_client_t *self)
 {
-    struct epoll_event event = { .events = events, .data.ptr = self };
-    if (events != self->events && self->fd >= 0)
-        epoll_ctl (self->config.epoll, EPOLL_CTL_MOD, self->fd, &event);
-    self->events = events;
+    const zmtp_conn_t *conn = &self->conn;
+    //  libzmq may end the connection after the first ten bytes of its greeting.
+    bool greeted = conn->peer.state != ZMTP_SIGNATURE
+                   || (conn->in.size && conn->in.data[0] == ZMTP_FIRST_BYTE);
+    if (self->config.refused && zmtp_client_state (self) == ZMTP_CLIENT_OPENING && greeted)
+        ++*self->config.refused;
+    s_close (self);
 }
 
+//  The greeting waits in the output until TCP has connected.
 static void
-s_write (zmtp_client_t *self)
+s_dial (zmtp_client_t *self, const curve_config_t *keys)
 {
-    while (self->fd >= 0 && self->written < self->out.size) {
-        ssize_t size = send (self->fd, self->out.data + self->written, self->out.size - self->written,
-                             MSG_NOSIGNAL | MSG_DONTWAIT);
-        if (size >= 0)
-            self->written += (size_t) size;
-        else if (errno == EAGAIN || errno == EWOULDBLOCK)
-            break;
-        else if (errno != EINTR)
-            s_lose (self);
-    }
-    size_t left = self->out.size - self->written;
-    if (left == 0) {
-        buf_reset (&self->out);
-        buf_trim (&self->out, S_KEEP);
-        self->written = 0;
-    } else if (self->written > left) {
-        memmove (self->out.data, self->out.data + self->written, left);
-        self->out.size = left;
-        self->written = 0;
-    }
-    s_watch (self, EPOLLIN | (left ? EPOLLOUT : 0));
-}
-
-//  TCP has connected, or failed.
-static void
-s_greet (zmtp_client_t *self)
-{
-    int error = 0;
-    socklen_t size = sizeof error;
-    getsockopt (self->fd, SOL_SOCKET, SO_ERROR, &error, &size);
-    curve_t *curve = !error && self->config.keys ? curve_new (self->config.keys, false) : NULL;
-    if (error || (self->config.keys && !curve)) {
-        s_lose (self);
+    const resolver_address_t *address = &self->address;
+    zmtp_conn_clear (&self->conn);
+    self->fd = socket (address->any.sa_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+    if (self->fd < 0)
         return;
-    }
-    self->connected = true;
-    zmtp_connect (&self->peer, curve, &self->out);
+    int on = 1;
+    setsockopt (self->fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
+    keepalive_set (self->fd, keepalive_member (self->config.stuck));
+    zmtp_connect (&self->conn.peer, keys ? curve_new (keys, false) : NULL, &self->conn.out);
+    self->events = EPOLLIN | EPOLLOUT;
+    struct epoll_event event = { .events = self->events, .data.ptr = self->config.owner };
+    if (self->conn.out.failed || (keys && !self->conn.peer.curve)
+        || (connect (self->fd, &address->any, resolver_address_size (address)) != 0 && errno != EINPROGRESS)
+        || epoll_ctl (self->config.epoll, EPOLL_CTL_ADD, self->fd, &event) != 0)
+        s_close (self);
 }
 
-static void
-s_shake_hands (zmtp_client_t *self)
+uint64_t
+zmtp_client_connect (zmtp_client_t *self, const curve_config_t *keys, bool alternates, uint64_t now)
 {
-    const char *fault = NULL;
-    size_t taken = 0, size;
-    do {
-        bytes_t rest = bytes_of (self->in.data + taken, self->in.size - taken);
-        size = zmtp_handshake (&self->peer, rest, &self->out, &fault);
-        taken += size;
-    } while (size && self->peer.state != ZMTP_OPEN);
-    if (self->peer.state == ZMTP_OPEN) {
-        self->state = ZMTP_CLIENT_OPEN;
-        buf_clear (&self->in);
-        return;
+    if (zmtp_client_state (self) == ZMTP_CLIENT_OPEN)
+        return UINT64_MAX;
+    if (self->fd >= 0 && now >= self->tried + S_HANDSHAKE_MS)
+        s_fail (self);
+    if (self->fd < 0 && now >= self->tried + self->backoff) {
+        resolver_answer_t answer;
+        if (!resolver_lookup (&self->endpoint, RESOLVER_RETRY_MS, &answer))
+            return now + S_RESOLVE_MS;
+        //  While attempts alternate, each address must be tried both ways.
+        uint32_t attempt = self->failures++;
+        self->address = answer.addresses[attempt / (alternates ? 2 : 1) % answer.count];
+        self->backoff = attempt ? MIN (2 * self->backoff, S_BACKOFF_MAX_MS) : S_BACKOFF_MS;
+        self->tried = now;
+        s_dial (self, alternates && attempt % 2 ? NULL : keys);
     }
-    memmove (self->in.data, self->in.data + taken, self->in.size - taken);
-    self->in.size -= taken;
-    if (fault || self->in.size > ZMTP_HANDSHAKE_MAX)
-        s_lose (self);
-}
-
-static void
-s_read (zmtp_client_t *self)
-{
-    uint8_t data[S_READ];
-    ssize_t size = recv (self->fd, data, sizeof data, MSG_DONTWAIT);
-    if (size == 0 || (size < 0 && errno != EAGAIN && errno != EWOULDBLOCK && errno != EINTR))
-        s_lose (self);
-    if (size <= 0 || self->state != ZMTP_CLIENT_OPENING)
-        return;
-    buf_add (&self->in, data, (size_t) size);
-    if (self->in.failed)
-        s_lose (self);
-    else
-        s_shake_hands (self);
+    return self->tried + (self->fd < 0 ? self->backoff : S_HANDSHAKE_MS);
 }
 
 void
-zmtp_client_handle (zmtp_client_t *self, uint32_t events)
+zmtp_client_restart (zmtp_client_t *self)
 {
-    if (self->fd >= 0 && !self->connected)
-        s_greet (self);
-    else if (self->fd >= 0 && events & ~(uint32_t) EPOLLOUT)
-        s_read (self);
-    s_write (self);
-}
-
-bool
-zmtp_client_send (zmtp_client_t *self, bytes_t body)
-{
-    size_t waits = self->out.size - self->written;
-    if (self->state != ZMTP_CLIENT_OPEN || (waits && waits + body.size > self->config.queue_max)
-        || !buf_reserve (&self->out, body.size + ZMTP_SEALED_MORE)) {
-        self->out.failed = false; // Its contents are still valid
-        return false;
-    }
-    if (self->peer.sealed)
-        zmtp_write_sealed (&self->peer, &self->out, &body, 1);
-    else
-        zmtp_write (&self->out, &body, 1);
-    if (waits == 0)
-        s_write (self);
-    return true;
-}
-
-bool
-zmtp_client_is_idle (const zmtp_client_t *self)
-{
-    return self->written == self->out.size;
-}
-
-bool
-zmtp_client_is_refused (const zmtp_client_t *self)
-{
-    //  A server of ZeroMQ may end the connection after the first ten bytes of its greeting
-    bool greets = self->peer.state == ZMTP_SIGNATURE && self->in.size && self->in.data[0] == ZMTP_FIRST_BYTE;
-    return self->connected
-           && (greets || self->peer.state == ZMTP_MECHANISM || self->peer.state == ZMTP_READY);
+    self->backoff = zmtp_client_state (self) == ZMTP_CLIENT_OPEN ? 0 : MIN (self->backoff, S_BACKOFF_MS);
+    s_close (self);
 }
 
 zmtp_client_state_t
 zmtp_client_state (const zmtp_client_t *self)
 {
-    return self->state;
+    if (self->fd < 0)
+        return ZMTP_CLIENT_CLOSED;
+    return self->conn.peer.state == ZMTP_OPEN ? ZMTP_CLIENT_OPEN : ZMTP_CLIENT_OPENING;
+}
+
+static void
+s_write (zmtp_client_t *self)
+{
+    zmtp_conn_t *conn = &self->conn;
+    if (self->fd < 0 || zmtp_conn_unsent (conn) == 0)
+        return;
+    ssize_t size = send (self->fd, conn->out.data + conn->written, zmtp_conn_unsent (conn), MSG_NOSIGNAL);
+    if (size < 0 && errno != EAGAIN && errno != EINTR) {
+        s_fail (self);
+        return;
+    }
+    zmtp_conn_wrote (conn, (size_t) MAX (size, 0), S_KEEP);
+    struct epoll_event event = { .events = EPOLLIN | (zmtp_conn_unsent (conn) ? EPOLLOUT : 0u),
+                                 .data.ptr = self->config.owner };
+    if (event.events != self->events)
+        epoll_ctl (self->config.epoll, EPOLL_CTL_MOD, self->fd, &event);
+    self->events = event.events;
+}
+
+static void
+s_read (zmtp_client_t *self)
+{
+    zmtp_conn_t *conn = &self->conn;
+    size_t wanted = MIN (S_READ, ZMTP_HANDSHAKE_MAX + self->config.limits.frame_max);
+    if (!buf_reserve (&conn->in, MAX (conn->missing, conn->in.size ? wanted / 4 : wanted))) {
+        s_close (self);
+        return;
+    }
+    ssize_t size = recv (self->fd, conn->in.data + conn->in.size, conn->in.room - conn->in.size, 0);
+    if (size == 0 || (size < 0 && errno != EAGAIN && errno != EINTR))
+        s_fail (self);
+    if (size <= 0)
+        return;
+    zmtp_conn_received (conn, (size_t) size);
+    if (conn->peer.state == ZMTP_OPEN)
+        return;
+    if (zmtp_conn_handshake (conn))
+        s_fail (self);
+    else if (conn->peer.state == ZMTP_OPEN) {
+        resolver_prefer (&self->endpoint, &self->address);
+        self->failures = 0;
+        self->backoff = S_BACKOFF_MS;
+    }
+}
+
+void
+zmtp_client_handle (zmtp_client_t *self, uint32_t events)
+{
+    if (self->fd >= 0 && events & ~(uint32_t) EPOLLOUT)
+        s_read (self);
+    if (events & EPOLLOUT || self->conn.peer.state != ZMTP_OPEN)
+        s_write (self);
+}
+
+size_t
+zmtp_client_receive (zmtp_client_t *self, bytes_t *frames, size_t capacity)
+{
+    zmtp_conn_t *conn = &self->conn;
+    if (self->fd < 0 || conn->peer.state != ZMTP_OPEN)
+        return 0;
+    size_t unsent = zmtp_conn_unsent (conn);
+    zmtp_conn_step_t step = zmtp_conn_scan (conn, &self->config.limits);
+    if (zmtp_conn_unsent (conn) > unsent) // The answer to a command
+        zmtp_client_flush (self);
+    if (step == ZMTP_CONN_COMPLETE)
+        return zmtp_conn_take (conn, frames, capacity);
+    if (step != ZMTP_CONN_INCOMPLETE)
+        s_close (self);
+    zmtp_conn_compact (conn);
+    if (conn->in.size == 0)
+        buf_trim (&conn->in, 2 * S_KEEP);
+    return 0;
+}
+
+bool
+zmtp_client_send (zmtp_client_t *self, const bytes_t *frames, size_t count)
+{
+    size_t unsent = zmtp_conn_unsent (&self->conn);
+    return zmtp_client_state (self) == ZMTP_CLIENT_OPEN
+           && (unsent == 0 || unsent + frames[count - 1].size <= self->config.limits.output_max)
+           && zmtp_conn_send (&self->conn, frames, count);
+}
+
+void
+zmtp_client_flush (zmtp_client_t *self)
+{
+    if (!(self->events & EPOLLOUT))
+        s_write (self);
+}
+
+bool
+zmtp_client_is_idle (const zmtp_client_t *self)
+{
+    return zmtp_conn_unsent (&self->conn) == 0;
 }

@@ -1,50 +1,65 @@
-//  zmtp_client: a connection to a port of another member on a plain socket, written by its actor's thread: a
-//  libzmq socket would pass each message to another thread. It only sends, as a DEALER; what is received is
-//  discarded.
+//  zmtp_client: a DEALER's connection to a port of another member, on a plain socket that its actor's thread
+//  reads and writes. A libzmq socket would pass each message to another thread. The client resolves the host
+//  name without blocking, and reconnects with exponential backoff. Queued messages are lost with a
+//  connection.
 //  SPDX-License-Identifier: MPL-2.0
 #ifndef ZMTP_CLIENT_H_INCLUDED
 #define ZMTP_CLIENT_H_INCLUDED
 
-#include "host/resolver.h"
-#include "wire/curve.h"
+#include "base/endpoint.h"
+#include "wire/zmtp_conn.h"
 
 typedef struct zmtp_client zmtp_client_t;
 
 typedef struct {
-    int epoll;                  // Reports events with the zmtp_client_t as data; not owned
-    const curve_config_t *keys; // NULL: no encryption. Not owned
-    uint64_t queue_max;         // Bytes that may wait for the socket; a single message is always accepted
-    unsigned stuck;             // Timeout for unacknowledged data in milliseconds; see keepalive_member
+    int epoll; // Reports events with `owner` as data; not owned
+    void *owner;
+    zmtp_limits_t limits; // output_max also bounds the queue, but a single message is always accepted
+    uint64_t stuck;       // Timeout for unacknowledged data in milliseconds; see keepalive_member
+    uint64_t *refused;    // Counts handshakes that failed because of keys; may be NULL
 } zmtp_client_config_t;
 
-//  Begins to connect. NULL: see errno.
+typedef enum { ZMTP_CLIENT_CLOSED, ZMTP_CLIENT_OPENING, ZMTP_CLIENT_OPEN } zmtp_client_state_t;
+
+//  The client starts out closed. NULL: out of memory.
 zmtp_client_t *
-    zmtp_client_new (const resolver_address_t *address, const zmtp_client_config_t *config);
+zmtp_client_new (const endpoint_t *endpoint, const zmtp_client_config_t *config);
 
-//  Queued messages are lost. Accepts NULL.
+//  Accepts NULL.
 void
-    zmtp_client_destroy (zmtp_client_t **self_p);
+zmtp_client_destroy (zmtp_client_t **self_p);
 
-//  Sends a message of one frame without blocking. False: not connected, or the queue is full.
-bool
-    zmtp_client_send (zmtp_client_t *self, bytes_t body);
+//  Closes a connection whose handshake has timed out, and starts the next attempt if the backoff has passed.
+//  keys: not owned; NULL: no encryption. alternates: every other attempt is made without the keys. Returns
+//  the time at which to call again; UINT64_MAX: the connection is open.
+uint64_t
+zmtp_client_connect (zmtp_client_t *self, const curve_config_t *keys, bool alternates, uint64_t now);
 
-//  True if nothing waits for the socket.
-bool
-    zmtp_client_is_idle (const zmtp_client_t *self);
-
-//  True if the other end speaks ZMTP, and has not let this one in: its key is not known there, or one of both
-//  has none.
-bool
-    zmtp_client_is_refused (const zmtp_client_t *self);
-
-//  Handles events of epoll.
+//  Closes the connection, if there is one, and shortens the backoff before the next attempt.
 void
-    zmtp_client_handle (zmtp_client_t *self, uint32_t events);
+zmtp_client_restart (zmtp_client_t *self);
 
-//  Opening: the handshake is not complete.
-typedef enum { ZMTP_CLIENT_OPENING, ZMTP_CLIENT_OPEN, ZMTP_CLIENT_LOST } zmtp_client_state_t;
 zmtp_client_state_t
-    zmtp_client_state (const zmtp_client_t *self);
+zmtp_client_state (const zmtp_client_t *self);
+
+//  Handles events of epoll. Afterwards zmtp_client_receive must be called until it returns 0.
+void
+zmtp_client_handle (zmtp_client_t *self, uint32_t events);
+
+//  As zmtp_conn_take; the frames stay valid until the next call. 0: there is no complete message.
+size_t
+zmtp_client_receive (zmtp_client_t *self, bytes_t *frames, size_t capacity);
+
+//  Queues a message until zmtp_client_flush. False: the connection is not open, or the queue is full.
+bool
+zmtp_client_send (zmtp_client_t *self, const bytes_t *frames, size_t count);
+
+//  Writes what the socket accepts. The rest is written by zmtp_client_handle.
+void
+zmtp_client_flush (zmtp_client_t *self);
+
+//  True if nothing is queued.
+bool
+zmtp_client_is_idle (const zmtp_client_t *self);
 
 #endif

@@ -19,7 +19,7 @@
 #include "listeners.h"
 #include "tcp_listen.h"
 #include "wire/first_line.h"
-#include "wire/zmtp.h"
+#include "wire/zmtp_conn.h"
 
 #define S_EVENTS 256        // Per turn
 #define S_HANDSHAKE_MS 3000 // Timeout of the handshake
@@ -40,12 +40,7 @@ typedef struct conn {
     int fd;
     tls_t *tls; // NULL: not encrypted by TLS
     uint32_t place, generation;
-    zmtp_t peer;
-    buf_t in, out;
-    size_t begin, scanned,
-        missing;       // In `in`: the next message; bytes already parsed; bytes known to follow
-    size_t frames;     // Of the next message, so far
-    size_t written;    // Bytes of `out`
+    zmtp_conn_t zmtp;
     uint64_t counted;  // Its bytes in the common counter
     uint64_t deadline; // Of its handshake
     uint64_t guest;    // Bytes held for it during that
@@ -53,7 +48,6 @@ typedef struct conn {
     bool changed;      // In the list of those to be written
     bool broken;       // To be closed
     bool half;         // One of `halves`
-    bool complete;     // The next message has been scanned to its end
     bool leaves;       // To be passed on
     bool foreign;      // It does not speak ZMTP: `in` has the beginning of its first line
     bool draining;     // Open only for outstanding replies; its input is discarded
@@ -64,6 +58,7 @@ typedef struct conn {
 
 struct zmtp_server {
     zmtp_server_config_t config;
+    zmtp_limits_t limits;
     stats_t *counters;
     const certificate_t *certificate; // For TLS, or NULL
     int epoll;
@@ -109,11 +104,11 @@ s_find (const zmtp_server_t *self, bytes_t route)
 static void
 s_count (zmtp_server_t *self, conn_t *conn)
 {
-    uint64_t bytes = conn->blocked ? conn->out.size - conn->written : 0;
+    uint64_t bytes = conn->blocked ? zmtp_conn_unsent (&conn->zmtp) : 0;
     if (self->config.counts)
         conn_entry_set (&conn->entry.waiting_bytes, bytes);
-    if (conn->in.room > 2 * S_KEEP)
-        bytes += conn->in.room;
+    if (conn->zmtp.in.room > 2 * S_KEEP)
+        bytes += conn->zmtp.in.room;
     if (bytes == conn->counted)
         return;
     atomic_fetch_add (&self->config.waiting->bytes, bytes - conn->counted);
@@ -185,9 +180,7 @@ s_drop (zmtp_server_t *self, conn_t *conn, bool closes)
         close (conn->fd);
     else
         epoll_ctl (self->epoll, EPOLL_CTL_DEL, conn->fd, NULL);
-    buf_clear (&conn->in);
-    buf_clear (&conn->out);
-    curve_destroy (&conn->peer.curve);
+    zmtp_conn_clear (&conn->zmtp);
     mem_free (conn);
 }
 
@@ -215,7 +208,7 @@ static bool
 s_is_welcome (const zmtp_server_t *self, conn_t *conn)
 {
     return !self->config.curve || !conn->deadline
-           || guests_hold (&conn->guest, sizeof *conn + sizeof (curve_t) + conn->in.room);
+           || guests_hold (&conn->guest, sizeof *conn + sizeof (curve_t) + conn->zmtp.in.room);
 }
 
 //  NULL without memory.
@@ -229,7 +222,7 @@ s_register (zmtp_server_t *self, int fd, const zmtp_t *peer)
     setsockopt (fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
     keepalive_set (fd, self->config.members ? KEEPALIVE_MEMBER : KEEPALIVE_SERVER);
     conn->fd = fd;
-    conn->peer = *peer;
+    conn->zmtp.peer = *peer;
     conn->place = self->free_from;
     conn->generation = conn_entry_init (&conn->entry, fd, self->config.door, conn->place, self->now);
     uint64_t mark = (uint64_t) conn->generation << 32 | conn->place;
@@ -273,10 +266,10 @@ s_add (void *arg, int fd)
 static void
 s_move (zmtp_server_t *self, conn_t *conn, const conn_queue_t *to)
 {
-    moved_conn_t moved = { .fd = conn->fd, .tls = conn->tls, .peer = conn->peer, .in = conn->in };
+    moved_conn_t moved = { .fd = conn->fd, .tls = conn->tls, .peer = conn->zmtp.peer, .in = conn->zmtp.in };
     conn->tls = NULL;
-    conn->peer.curve = NULL;
-    conn->in = (buf_t) BUF_INIT;
+    conn->zmtp.peer.curve = NULL;
+    conn->zmtp.in = (buf_t) BUF_INIT;
     s_drop (self, conn, false);
     if (!conn_queue_put (to, &moved))
         moved_conn_close (&moved);
@@ -295,7 +288,7 @@ s_accept_moved (zmtp_server_t *self)
         return;
     }
     conn->tls = moved.tls;
-    conn->in = moved.in;
+    conn->zmtp.in = moved.in;
     self->current = conn;
 }
 
@@ -309,6 +302,7 @@ zmtp_server_new (const zmtp_server_config_t *config, stats_t *counters)
     if (!self)
         return NULL;
     self->config = *config;
+    self->limits = (zmtp_limits_t) { config->frame_max, config->message_max, config->output_max };
     self->counters = counters;
     self->epoll = epoll_create1 (EPOLL_CLOEXEC);
     self->listeners = (listeners_t) {
@@ -365,7 +359,7 @@ s_peek (zmtp_server_t *self, conn_t *conn, uint8_t *first)
         conn->tls = tls_new (self->certificate);
         if (!conn->tls)
             s_log_handshake (self, conn, "TLS", tls_unavailable (self->certificate));
-        conn->peer.covered = true;
+        conn->zmtp.peer.covered = true;
     }
     errno = EPROTO;
     return conn->tls ? tls_recv (conn->tls, conn->fd, first, 1, true) : -1;
@@ -377,17 +371,17 @@ static first_line_t
 s_read_first_line (zmtp_server_t *self, conn_t *conn)
 {
     uint8_t part[FIRST_LINE_MAX];
-    size_t room = sizeof part - conn->in.size;
+    size_t room = sizeof part - conn->zmtp.in.size;
     ssize_t size = conn->tls ? tls_recv (conn->tls, conn->fd, part, room, false)
                              : recv (conn->fd, part, room, MSG_DONTWAIT);
     if (size > 0)
-        buf_add (&conn->in, part, (size_t) size);
-    if (size == 0 || (size < 0 && errno != EAGAIN && errno != EINTR) || conn->in.failed
+        buf_add (&conn->zmtp.in, part, (size_t) size);
+    if (size == 0 || (size < 0 && errno != EAGAIN && errno != EINTR) || conn->zmtp.in.failed
         || !s_is_welcome (self, conn)) {
         s_break (self, conn);
         return FIRST_LINE_INCOMPLETE;
     }
-    return first_line_protocol (buf_bytes (&conn->in));
+    return first_line_protocol (buf_bytes (&conn->zmtp.in));
 }
 
 //  Passes on a connection that does not speak ZMTP as soon as its protocol is known, or closes it.
@@ -399,8 +393,8 @@ s_pass_foreign (zmtp_server_t *self, conn_t *conn)
         return;
     const conn_queue_t *to = protocol == FIRST_LINE_HTTP ? self->config.http : self->config.redis;
     if (to) {
-        curve_destroy (&conn->peer.curve);
-        conn->peer = (zmtp_t) { 0 };
+        curve_destroy (&conn->zmtp.peer.curve);
+        conn->zmtp.peer = (zmtp_t) { 0 };
         s_move (self, conn, to);
         return;
     }
@@ -416,7 +410,7 @@ s_pass (zmtp_server_t *self, conn_t *conn)
 {
     if (!conn->foreign) {
         uint8_t first;
-        if (conn->peer.greeted || conn->in.size)
+        if (conn->zmtp.peer.greeted || conn->zmtp.in.size)
             return false;
         ssize_t size = s_peek (self, conn, &first);
         if (size == 0 || (size < 0 && errno != EAGAIN && errno != EINTR))
@@ -441,32 +435,33 @@ s_has_room (const zmtp_server_t *self, uint64_t bytes)
 static bool
 s_read (zmtp_server_t *self, conn_t *conn)
 {
-    if (!conn->in.data) {
-        conn->in = self->spare_in;
+    if (!conn->zmtp.in.data) {
+        conn->zmtp.in = self->spare_in;
         self->spare_in = (buf_t) BUF_INIT;
     }
-    size_t wanted = conn->missing > S_READ ? conn->missing : conn->in.size ? S_READ / 4 : S_READ;
+    size_t wanted = conn->zmtp.missing > S_READ ? conn->zmtp.missing
+                    : conn->zmtp.in.size        ? S_READ / 4
+                                                : S_READ;
     bool large = wanted > S_READ;
     if (conn->tls) // No event reports what TLS has buffered
         wanted = large ? wanted + TLS_ROOM : TLS_ROOM;
-    if ((large && !s_has_room (self, wanted)) || !buf_reserve (&conn->in, wanted)) {
+    if ((large && !s_has_room (self, wanted)) || !buf_reserve (&conn->zmtp.in, wanted)) {
         self->counters->busy++;
         return s_break (self, conn);
     }
     s_count (self, conn);
     if (!s_is_welcome (self, conn))
         return s_break (self, conn);
-    uint8_t *end = conn->in.data + conn->in.size;
-    size_t room = conn->in.room - conn->in.size;
+    uint8_t *end = conn->zmtp.in.data + conn->zmtp.in.size;
+    size_t room = conn->zmtp.in.room - conn->zmtp.in.size;
     ssize_t size = conn->tls ? tls_recv (conn->tls, conn->fd, end, room, false)
                              : recv (conn->fd, end, room, MSG_DONTWAIT);
     if (size > 0) {
         conn_entry_set (&conn->entry.last, self->now);
         if (self->config.counts)
             conn_entry_add (&conn->entry.bytes_in, (uint64_t) size);
-        conn->in.size += (size_t) size;
-        conn->missing -= (size_t) size < conn->missing ? (size_t) size : conn->missing;
-        return conn->missing == 0;
+        zmtp_conn_received (&conn->zmtp, (size_t) size);
+        return conn->zmtp.missing == 0;
     }
     if (size == 0 || (errno != EAGAIN && errno != EWOULDBLOCK && errno != EINTR))
         s_break (self, conn);
@@ -477,23 +472,21 @@ s_read (zmtp_server_t *self, conn_t *conn)
 static void
 s_put_aside (zmtp_server_t *self, conn_t *conn)
 {
-    size_t left = conn->in.size - conn->begin;
-    if (conn->begin && left)
-        memmove (conn->in.data, conn->in.data + conn->begin, left);
-    conn->in.size = left;
-    conn->scanned -= conn->begin;
-    conn->begin = 0;
+    if (zmtp_conn_unsent (&conn->zmtp) && !conn->blocked) // The handshake, or the answer to a command
+        s_mark (self, conn);
+    zmtp_conn_compact (&conn->zmtp);
+    size_t left = conn->zmtp.in.size;
     buf_t small = BUF_INIT;
-    if (left && !conn->half && self->halves >= S_HALVES && conn->in.room <= 2 * S_KEEP)
-        buf_add (&small, conn->in.data, left);
+    if (left && !conn->half && self->halves >= S_HALVES && conn->zmtp.in.room <= 2 * S_KEEP)
+        buf_add (&small, conn->zmtp.in.data, left);
     bool half = left && !small.size;
-    if (!half && !self->spare_in.data && conn->in.room <= 2 * S_KEEP) {
-        self->spare_in = conn->in;
+    if (!half && !self->spare_in.data && conn->zmtp.in.room <= 2 * S_KEEP) {
+        self->spare_in = conn->zmtp.in;
         buf_reset (&self->spare_in);
-        conn->in = small;
+        conn->zmtp.in = small;
     } else if (!half) {
-        buf_clear (&conn->in);
-        conn->in = small;
+        buf_clear (&conn->zmtp.in);
+        conn->zmtp.in = small;
     }
     self->halves += half;
     self->halves -= conn->half;
@@ -517,32 +510,22 @@ s_block (zmtp_server_t *self, conn_t *conn, bool on)
 static void
 s_write (zmtp_server_t *self, conn_t *conn)
 {
-    while (conn->written < conn->out.size && !conn->broken) {
-        const uint8_t *data = conn->out.data + conn->written;
-        size_t rest = conn->out.size - conn->written;
+    while (zmtp_conn_unsent (&conn->zmtp) && !conn->broken) {
+        const uint8_t *data = conn->zmtp.out.data + conn->zmtp.written;
+        size_t rest = zmtp_conn_unsent (&conn->zmtp);
         ssize_t size = conn->tls ? tls_send (conn->tls, conn->fd, data, rest)
                                  : send (conn->fd, data, rest, MSG_NOSIGNAL | MSG_DONTWAIT);
         if (size >= 0 && self->config.counts)
             conn_entry_add (&conn->entry.bytes_out, (uint64_t) size);
         if (size >= 0)
-            conn->written += (size_t) size;
+            zmtp_conn_wrote (&conn->zmtp, (size_t) size, S_KEEP);
         else if (errno == EAGAIN || errno == EWOULDBLOCK)
             break;
         else if (errno != EINTR)
             s_break (self, conn);
     }
-    size_t left = conn->out.size - conn->written;
-    s_block (self, conn, left && !conn->broken);
+    s_block (self, conn, zmtp_conn_unsent (&conn->zmtp) && !conn->broken);
     s_count (self, conn);
-    if (left == 0) {
-        conn->written = 0;
-        buf_reset (&conn->out);
-        buf_trim (&conn->out, S_KEEP);
-    } else if (conn->written > S_WRITE && conn->written > left) {
-        memmove (conn->out.data, conn->out.data + conn->written, left);
-        conn->out.size = left;
-        conn->written = 0;
-    }
 }
 
 //  Closes it after sending the replies and the greeting, which shows the client the protocol.
@@ -559,8 +542,7 @@ s_reject_oversized (zmtp_server_t *self, conn_t *conn)
     const zmtp_server_config_t *config = &self->config;
     bytes_t route = bytes_of (conn->entry.id, ZMTP_SERVER_ROUTE);
     self->counters->toobig++;
-    conn->begin = conn->scanned = conn->in.size;
-    conn->missing = 0;
+    zmtp_conn_skip (&conn->zmtp);
     conn->draining = config->defers_close && config->defers_close (config->defers_close_arg, route);
     if (!conn->draining)
         s_refuse (self, conn);
@@ -570,41 +552,22 @@ s_reject_oversized (zmtp_server_t *self, conn_t *conn)
 static bool
 s_shake_hands (zmtp_server_t *self, conn_t *conn)
 {
-    const char *fault = NULL;
-    size_t size;
-    do {
-        bytes_t rest = bytes_of (conn->in.data + conn->begin, conn->in.size - conn->begin);
-        size = zmtp_handshake (&conn->peer, rest, &conn->out, &fault);
-        conn->begin += size;
-    } while (size && conn->peer.state != ZMTP_OPEN);
-    conn->scanned = conn->begin;
-    bool open = conn->peer.state == ZMTP_OPEN;
-    if (fault || (!open && conn->in.size - conn->begin > ZMTP_HANDSHAKE_MAX)) {
+    const char *fault = zmtp_conn_handshake (&conn->zmtp);
+    bool open = conn->zmtp.peer.state == ZMTP_OPEN;
+    if (fault) {
         ++*(self->config.curve ? &self->counters->handshakes_refused : &self->counters->foreign);
-        s_log_handshake (self, conn, "ZeroMQ", fault ? fault : "the handshake is too large");
+        s_log_handshake (self, conn, "ZeroMQ", fault);
         s_refuse (self, conn);
         return false;
     }
-    if (conn->out.size > conn->written)
-        s_mark (self, conn);
     if (open) {
-        self->counters->handshakes += zmtp_user (&conn->peer) != NULL;
+        self->counters->handshakes += zmtp_user (&conn->zmtp.peer) != NULL;
         s_grow_up (self, conn);
     }
-    conn->leaves = open && conn->peer.is_sub && !self->config.only_subs;
+    conn->leaves = open && conn->zmtp.peer.is_sub && !self->config.only_subs;
     if (conn->leaves)
         s_mark (self, conn);
     return open && !conn->leaves;
-}
-
-//  True if a frame may be that long. before: bytes of its message so far.
-static bool
-s_may_have (const zmtp_server_t *self, const conn_t *conn, const zmtp_frame_t *frame, uint64_t before)
-{
-    uint64_t more = conn->peer.sealed ? CURVE_SEAL : 0;
-    return frame->size <= self->config.frame_max + more
-           && frame->size + before <= self->config.message_max + more
-           && (!frame->command || frame->size <= ZMTP_HANDSHAKE_MAX);
 }
 
 //  Finds the end of the next message. False: incomplete, or the connection ends. ahead: earlier messages
@@ -612,41 +575,15 @@ s_may_have (const zmtp_server_t *self, const conn_t *conn, const zmtp_frame_t *f
 static bool
 s_scan (zmtp_server_t *self, conn_t *conn, bool ahead)
 {
-    while (!conn->complete) {
-        zmtp_frame_t frame;
-        bytes_t rest = bytes_of (conn->in.data + conn->scanned, conn->in.size - conn->scanned);
-        if (!zmtp_frame (rest, &frame))
-            return false;
-        uint64_t before = conn->scanned - conn->begin + frame.header;
-        if (!s_may_have (self, conn, &frame, before)) {
-            if (ahead)
-                return false;
-            s_reject_oversized (self, conn);
-            return false;
-        }
-        if (rest.size - frame.header < frame.size) {
-            conn->missing = (size_t) frame.size - (rest.size - frame.header);
-            return false;
-        }
-        if (conn->peer.sealed && !zmtp_unseal (&conn->peer, conn->in.data + conn->scanned, &frame)) {
-            self->counters->foreign++;
-            return s_break (self, conn);
-        }
-        conn->scanned += frame.header + (size_t) frame.size;
-        if (frame.command) {
-            bytes_t command = bytes_of (rest.data + frame.header, (size_t) frame.size);
-            bool unread = conn->out.size - conn->written > self->config.output_max;
-            if (!zmtp_command (&conn->peer, command, unread ? NULL : &conn->out))
-                return s_break (self, conn);
-            s_mark (self, conn);
-            if (conn->frames == 0)
-                conn->begin = conn->scanned;
-            continue;
-        }
-        conn->frames++;
-        conn->complete = !frame.more;
-    }
-    return true;
+    zmtp_conn_step_t step = zmtp_conn_scan (&conn->zmtp, &self->limits);
+    if (step <= ZMTP_CONN_INCOMPLETE)
+        return step == ZMTP_CONN_COMPLETE;
+    self->counters->foreign += step == ZMTP_CONN_FORGED;
+    if (step != ZMTP_CONN_TOO_LARGE)
+        s_break (self, conn);
+    else if (!ahead)
+        s_reject_oversized (self, conn);
+    return false;
 }
 
 //  A large message keeps its buffer; the bytes after it are moved.
@@ -654,18 +591,18 @@ static void
 s_share (conn_t *conn, multipart_t *message)
 {
     buf_t rest = BUF_INIT;
-    size_t left = conn->in.size - conn->scanned;
+    size_t left = conn->zmtp.in.size - conn->zmtp.scanned;
     if (left)
-        buf_add (&rest, conn->in.data + conn->scanned, left);
-    shared_buffer_t *shared = rest.failed ? NULL : shared_buffer_new (&conn->in);
+        buf_add (&rest, conn->zmtp.in.data + conn->zmtp.scanned, left);
+    shared_buffer_t *shared = rest.failed ? NULL : shared_buffer_new (&conn->zmtp.in);
     if (!shared) {
         buf_clear (&rest);
         return;
     }
-    shared_buffer_take (shared, &conn->in);
+    shared_buffer_take (shared, &conn->zmtp.in);
     message->shared = shared;
-    conn->in = rest;
-    conn->scanned = 0;
+    conn->zmtp.in = rest;
+    conn->zmtp.begin = conn->zmtp.scanned = 0;
 }
 
 static void
@@ -673,32 +610,20 @@ s_deliver (conn_t *conn, multipart_t *message)
 {
     memcpy (message->route, conn->entry.id, ZMTP_SERVER_ROUTE);
     message->frames[0] = bytes_of (message->route, ZMTP_SERVER_ROUTE);
-    message->count = 1;
     message->address = conn->entry.address;
-    for (size_t at = conn->begin; at < conn->scanned;) {
-        zmtp_frame_t frame;
-        zmtp_frame (bytes_of (conn->in.data + at, conn->scanned - at), &frame);
-        bytes_t body = bytes_of (conn->in.data + at + frame.header, (size_t) frame.size);
-        at += frame.header + (size_t) frame.size;
-        if (frame.command)
-            continue;
-        if (message->count < MULTIPART_MAX)
-            message->frames[message->count++] = body;
-        else
-            message->overflow = true;
-    }
-    if (conn->scanned - conn->begin >= S_SHARED_MIN)
+    bool large = conn->zmtp.scanned - conn->zmtp.begin >= S_SHARED_MIN;
+    size_t count = 1 + zmtp_conn_take (&conn->zmtp, message->frames + 1, MULTIPART_MAX - 1);
+    message->overflow = count > MULTIPART_MAX;
+    message->count = message->overflow ? MULTIPART_MAX : count;
+    if (large)
         s_share (conn, message);
-    conn->begin = conn->scanned;
-    conn->frames = 0;
-    conn->complete = false;
 }
 
 //  Handshakes with keys take long: others are served between them. Its descriptor stays readable.
 static bool
 s_waits (zmtp_server_t *self, const conn_t *conn)
 {
-    return conn->peer.curve && self->steps++ >= S_STEPS;
+    return conn->zmtp.peer.curve && self->steps++ >= S_STEPS;
 }
 
 //  True if self->current may have a message.
@@ -720,12 +645,12 @@ s_event (zmtp_server_t *self, const struct epoll_event *event)
         s_mark (self, conn);
     if (!(event->events & ~(uint32_t) EPOLLOUT))
         return;
-    if (conn->peer.state != ZMTP_OPEN && (s_waits (self, conn) || s_pass (self, conn)))
+    if (conn->zmtp.peer.state != ZMTP_OPEN && (s_waits (self, conn) || s_pass (self, conn)))
         return;
     if (s_read (self, conn))
         self->current = conn;
     if (conn->draining)
-        conn->begin = conn->scanned = conn->in.size;
+        zmtp_conn_skip (&conn->zmtp);
 }
 
 bool
@@ -741,7 +666,7 @@ zmtp_server_receive (zmtp_server_t *self, multipart_t *message, uint64_t now)
     self->now = now;
     for (;;) {
         conn_t *conn = self->current;
-        if (conn && !conn->broken && (conn->peer.state == ZMTP_OPEN || s_shake_hands (self, conn))
+        if (conn && !conn->broken && (conn->zmtp.peer.state == ZMTP_OPEN || s_shake_hands (self, conn))
             && s_scan (self, conn, false)) {
             if (self->config.counts)
                 conn_entry_add (&conn->entry.messages, 1);
@@ -769,27 +694,26 @@ zmtp_server_receive (zmtp_server_t *self, multipart_t *message, uint64_t now)
 //  ------------------------------------------------------------------------------------------------
 //  Writing
 
+static bool
+s_may_queue (const zmtp_server_t *self, const conn_t *conn, const bytes_t *frames, size_t count)
+{
+    uint64_t size = 0;
+    for (size_t at = 0; at < count; at++)
+        size += frames[at].size + ZMTP_SEALED_MORE;
+    return zmtp_conn_unsent (&conn->zmtp) + size <= self->config.output_max && s_has_room (self, size);
+}
+
 static backpressure_sent_t
 s_send (zmtp_server_t *self, conn_t *conn, const bytes_t *frames, size_t count)
 {
-    if (!conn || conn->peer.state != ZMTP_OPEN)
+    if (!conn || conn->zmtp.peer.state != ZMTP_OPEN)
         return BACKPRESSURE_GONE;
-    uint64_t size = 0, waits = conn->out.size - conn->written;
-    for (size_t at = 0; at < count; at++)
-        size += frames[at].size + ZMTP_SEALED_MORE;
-    if (conn->blocked && (waits + size > self->config.output_max || !s_has_room (self, size)))
+    if ((conn->blocked && !s_may_queue (self, conn, frames, count))
+        || !zmtp_conn_send (&conn->zmtp, frames, count))
         return BACKPRESSURE_FULL;
-    if (!buf_reserve (&conn->out, (size_t) size)) {
-        conn->out.failed = false; // Its contents are still valid
-        return BACKPRESSURE_FULL;
-    }
-    if (conn->peer.sealed)
-        zmtp_write_sealed (&conn->peer, &conn->out, frames, count);
-    else
-        zmtp_write (&conn->out, frames, count);
     if (conn->blocked)
         s_count (self, conn);
-    else if (conn->out.size - conn->written >= S_WRITE)
+    else if (zmtp_conn_unsent (&conn->zmtp) >= S_WRITE)
         s_write (self, conn);
     else
         s_mark (self, conn);
@@ -819,7 +743,7 @@ const uint8_t *
 zmtp_server_user (const zmtp_server_t *self, bytes_t route)
 {
     const conn_t *conn = s_find (self, route);
-    return conn ? zmtp_user (&conn->peer) : NULL;
+    return conn ? zmtp_user (&conn->zmtp.peer) : NULL;
 }
 
 void
@@ -827,7 +751,7 @@ zmtp_server_review (zmtp_server_t *self, bool (*stays) (void *arg, const uint8_t
 {
     for (uint32_t place = 0; place < self->conns_end; place++) {
         conn_t *conn = self->conns[place];
-        if (conn && !stays (arg, zmtp_user (&conn->peer)))
+        if (conn && !stays (arg, zmtp_user (&conn->zmtp.peer)))
             s_break (self, conn);
     }
 }
@@ -855,7 +779,7 @@ zmtp_server_refuse (zmtp_server_t *self, bytes_t route, const char *reason)
     if (!conn)
         return;
     if (reason)
-        zmtp_write_error (&conn->peer, reason, &conn->out);
+        zmtp_write_error (&conn->zmtp.peer, reason, &conn->zmtp.out);
     s_refuse (self, conn);
 }
 
@@ -863,7 +787,7 @@ uint64_t
 zmtp_server_unread (const zmtp_server_t *self, bytes_t route)
 {
     const conn_t *conn = s_find (self, route);
-    return conn ? conn->out.size - conn->written : 0;
+    return conn ? zmtp_conn_unsent (&conn->zmtp) : 0;
 }
 
 bool
@@ -902,7 +826,7 @@ s_go_first (zmtp_server_t *self)
         uint64_t due = self->waited->deadline - S_HANDSHAKE_MS + S_READY_MS;
         if (due > self->now)
             return due - self->now;
-        if (zmtp_go_first (&self->waited->peer, &self->waited->out))
+        if (zmtp_go_first (&self->waited->zmtp.peer, &self->waited->zmtp.out))
             s_mark (self, self->waited);
     }
     return UINT64_MAX;
