@@ -127,7 +127,7 @@ s_destroy (storage_t *self, partition_t *part, map_t *map, uint64_t seq)
     store_t *store = map_store (map, local);
     if (part->follower.receiver && !replica_learn_destroyed (self, part, map, seq))
         return false;
-    if (replica_learn_newer (part, seq)) {
+    if (replica_learn_newer (&part->follower, seq)) {
         s_old_t old = { store, seq };
         for (uint64_t at = 0; store && at < INDEX_END;)
             at = index_visit (&store->index, at, s_remove_old, &old);

@@ -41,7 +41,7 @@ replica_send_ack (storage_t *self, partition_t *part)
     uint64_t kept = replica_kept (self, part);
     uint64_t bytes = part->follower.partial_seq == kept + 1 ? part->follower.partial.size : 0;
     if (!replica_reply (self, part,
-                        PEER_MESSAGE (REPL_ACK, .snapshot = replica_learn_id (part), .last = kept,
+                        PEER_MESSAGE (REPL_ACK, .snapshot = replica_learn_id (&part->follower), .last = kept,
                                       .bytes = bytes, .commit = part->commit)))
         return;
     part->follower.ack_due = false;

@@ -47,21 +47,21 @@ struct receiver {
 };
 
 uint64_t
-replica_learn_id (const partition_t *part)
+replica_learn_id (const replica_follower_t *follower)
 {
-    return part->follower.receiver ? part->follower.receiver->id : 0;
+    return follower->receiver ? follower->receiver->id : 0;
 }
 
 bool
-replica_learn_newer (const partition_t *part, uint64_t seq)
+replica_learn_newer (const replica_follower_t *follower, uint64_t seq)
 {
-    return part->follower.receiver && part->follower.receiver->newest > seq;
+    return follower->receiver && follower->receiver->newest > seq;
 }
 
 bool
-replica_learn_complete (const partition_t *part)
+replica_learn_complete (const replica_follower_t *follower)
 {
-    return part->follower.receiver && part->follower.receiver->complete;
+    return follower->receiver && follower->receiver->complete;
 }
 
 //  lazy_free.h
@@ -288,12 +288,8 @@ s_begin (storage_t *self, partition_t *part, const snap_begin_msg_t *begin, uint
         receiver->from = base + 1;
         oplog_reset (&part->log, base);
         replica_void (self, part, base);
-    } else if (!begin->compares || !s_may_compare (self, part, base) || !s_begin_ahead (self, part, base)) {
-        replica_drop_data (self, part);
-        part->sequence = part->commit = part->follower.matched = base;
-        oplog_reset (&part->log, base);
-        replica_begin (self, part, JOURNAL_BEGINS_LEARNER);
-    }
+    } else if (!begin->compares || !s_may_compare (self, part, base) || !s_begin_ahead (self, part, base))
+        replica_begin (self, part, base, JOURNAL_BEGINS_LEARNER);
     replica_state_set (&part->state, REPLICA_NORMAL);
     part->follower.commit = base;
     part->follower.tenure = begin->tenure;
@@ -304,13 +300,13 @@ s_begin (storage_t *self, partition_t *part, const snap_begin_msg_t *begin, uint
 void
 replica_learn_begin (storage_t *self, partition_t *part, const snap_begin_msg_t *begin, uint64_t now)
 {
-    if (replica_learn_id (part) > begin->snapshot)
+    if (replica_learn_id (&part->follower) > begin->snapshot)
         return;
     if (self->cluster.halt >= HALT_FULL) {
         s_decline (self, part, begin->snapshot);
         return;
     }
-    if (replica_learn_id (part) != begin->snapshot)
+    if (replica_learn_id (&part->follower) != begin->snapshot)
         s_begin (self, part, begin, now);
     const receiver_t *receiver = part->follower.receiver;
     if (receiver)
@@ -589,11 +585,11 @@ s_complete (storage_t *self, partition_t *part)
 }
 
 bool
-replica_learn_expect (partition_t *part)
+replica_learn_expect (replica_follower_t *follower)
 {
-    if (!part->follower.receiver)
-        part->follower.receiver = mem_alloc_zero (1, sizeof (receiver_t));
-    return part->follower.receiver != NULL;
+    if (!follower->receiver)
+        follower->receiver = mem_alloc_zero (1, sizeof (receiver_t));
+    return follower->receiver != NULL;
 }
 
 //  What has been read back so far is the head start that it was then. It is whole again with the last piece.
@@ -607,7 +603,7 @@ s_restore_ahead (storage_t *self, partition_t *part, bytes_t numbers)
     s_keep_entries (part, bytes_load8 (numbers.data + 8));
     part->recovery.learned = part->commit;
     part->follower.tenure = 0;
-    return replica_learn_expect (part) && same;
+    return replica_learn_expect (&part->follower) && same;
 }
 
 bool
@@ -617,7 +613,7 @@ replica_learn_stored (storage_t *self, partition_t *part, uint64_t flags, bytes_
         return s_restore_ahead (self, part, entries);
     if (flags == CHUNK_REMOVAL)
         return range_sums_remove (self, part, entries);
-    if (!replica_learn_expect (part) || !s_is_sound (part->follower.receiver, flags, entries))
+    if (!replica_learn_expect (&part->follower) || !s_is_sound (part->follower.receiver, flags, entries))
         return false;
     if (s_apply_sound (self, part, flags, entries, now) != S_TAKEN)
         return false;
@@ -699,25 +695,4 @@ replica_learn_chunk (storage_t *self, partition_t *part, const snap_chunk_msg_t 
     } else
         self->stats.peer_stale++;
     s_send_ack (self, part, ZGRID_OK);
-}
-
-void
-replica_drop_data (storage_t *self, partition_t *part)
-{
-    uint32_t local = (uint32_t) (part - self->partitions);
-    read_guard_stop (part->shared);
-    map_t *map;
-    for (uint32_t number = 0; (map = map_numbered (self, number)); number++)
-        if (map_store (map, local))
-            map_drop_store (map, local);
-    dedup_clear (&part->sessions);
-    locks_clear (&part->locks);
-    oplog_clear (&part->log);
-    buf_clear (&part->follower.partial);
-    part->follower.partial_seq = 0;
-    part->sequence = part->commit = part->follower.matched = part->removed = part->follower.commit = 0;
-    part->tenure = part->tenure_start = 0;
-    part->follower.epoch = part->follower.tenure = 0;
-    part->recovery.loaded = 0;
-    replica_state_set (&part->state, REPLICA_NORMAL);
 }

@@ -45,17 +45,9 @@ migration_set (migration_info_t *self, migration_state_t next)
 bool
 migration_heals (const view_t *view, node_id_t source)
 {
-    uint32_t wanted = view_copies (view);
     for (uint32_t partition = 0; partition < view->partitions; partition++) {
-        const part_t *part = &view->parts[partition];
-        uint32_t heard = 0;
-        if (part->primary != source || !part->learner)
-            continue;
-        for (unsigned rep = 0; rep < part->reps_count; rep++) {
-            const member_t *member = view_member (view, part->reps[rep]);
-            heard += member && member->status != MEMBER_SUSPECT;
-        }
-        if (heard < wanted)
+        const part_t *row = &view->parts[partition];
+        if (row->primary == source && row->learner && view_live (view, row) < view_copies (view))
             return true;
     }
     return false;

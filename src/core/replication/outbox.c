@@ -4,13 +4,6 @@
 
 #define S_BODY_MAX (512u << 10) // A larger message is sent before the turn ends
 
-uint32_t
-replica_actor (const storage_t *self, const partition_t *part, node_id_t node)
-{
-    const member_t *member = view_member (self->cluster.view, node);
-    return member && member->actors ? part->id % member->actors : 0;
-}
-
 buf_t *
 replica_out_plain (storage_t *self, node_id_t node, uint32_t actor)
 {
@@ -46,5 +39,7 @@ replica_post (storage_t *self, const partition_t *part, node_id_t node, uint32_t
 bool
 replica_reply (storage_t *self, const partition_t *part, peer_message_t *message)
 {
-    return replica_post (self, part, part->primary_id, replica_actor (self, part, part->primary_id), message);
+    const member_t *primary = view_member (self->cluster.view, part->primary_id);
+    uint32_t actor = primary && primary->actors ? part->id % primary->actors : 0;
+    return replica_post (self, part, part->primary_id, actor, message);
 }

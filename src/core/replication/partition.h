@@ -3,6 +3,9 @@
 #ifndef PARTITION_H_INCLUDED
 #define PARTITION_H_INCLUDED
 
+#include <assert.h>
+
+#include "base/fault_rules.h"
 #include "cluster/view.h"
 #include "lock/lock.h"
 #include "dedup.h"
@@ -32,11 +35,17 @@ typedef struct {
 typedef struct sender sender_t;
 typedef struct receiver receiver_t;
 
+typedef enum {
+    PRIMARY_INACTIVE,  // No view has made this replica the primary, or its promotion is not complete
+    PRIMARY_UNLOGGED,  // No disk and no other replica needs its writes, so they bypass the log
+    PRIMARY_STREAMING, // Writes go to the log
+    PRIMARY_YIELDING   // Its disk accepts no writes, so it is sealed until another replica takes over
+} primary_state_t;
+
 //  What a primary needs to replicate its log and to migrate the partition.
 typedef struct {
-    bool streaming; // Writes go to the log
-    bool counted;   // Its entries count against the limits (storage_limits.c)
-    bool yields;    // Permanently sealed: its disk accepts no writes, so another replica must take over
+    uint8_t state; // primary_state_t; see primary_set_state
+    bool counted;  // Its entries count against the limits (storage_limits.c)
     uint8_t others_count;
     copy_t others[VIEW_REPS_MAX]; // The backups
     copy_t learner;
@@ -63,6 +72,12 @@ typedef struct {
     uint64_t partial_seq, partial_size;
 } replica_follower_t;
 
+typedef enum {
+    DISK_APPENDING,    // New log entries go to the journal
+    DISK_RESET_DUE,    // The journal must first be told to discard what it has of the replica
+    DISK_CHECKPOINTING // A snapshot of the replica is being written as well
+} replica_disk_state_t;
+
 //  What the journal has of the replica, in any role.
 typedef struct {
     uint64_t written, synced;           // The last log entry given to the journal, and the last one on disk
@@ -70,10 +85,9 @@ typedef struct {
     uint64_t sync_first, sync_last;     // The sync points that may not be on disk (replica_intents.c)
     bool stored;                        // The disk has something of this replica
     bool unjoined;    // The disk has a learner's chunks, but no record that the learner joined
-    bool checkpoint;  // A snapshot of the replica is being written to disk
     bool blocks_trim; // The disk needs space, but no snapshot of the replica can be written
-    bool reset_due;   // The journal must be told to discard what it has of the replica
-    uint8_t reset;    // journal_begins_t: how the replica then starts again
+    uint8_t state;    // replica_disk_state_t; changed only by s_set_state in replica_journal.c
+    uint8_t reset;    // journal_begins_t: how the replica starts again after DISK_RESET_DUE
 } replica_journal_t;
 
 //  What a replica needs to return after a restart, or after it has left the in-sync set.
@@ -90,7 +104,7 @@ typedef struct {
 typedef struct partition {
     read_guard_t *shared; // Guard for local readers, in storage_t.words
     uint32_t id;
-    uint8_t role; // role_t
+    uint8_t role; // role_t; only s_set_role in replica_view.c changes it
     bool dirty;   // Listed in replication_t.dirty
     bool standby; // Primary: its standby is electable. Otherwise: this is that standby
     replica_condition_t state;
@@ -121,6 +135,45 @@ static inline bool
 replica_is_in_sync (const partition_t *part)
 {
     return part->role == ROLE_PRIMARY || (part->role == ROLE_BACKUP && !replica_is (part, REPLICA_MISSING));
+}
+
+//  The only function that changes a primary's state. A primary with backups must log its writes.
+static inline void
+primary_set_state (replica_primary_t *self, primary_state_t next)
+{
+    assert (next != PRIMARY_YIELDING || self->state == PRIMARY_STREAMING);
+    assert (next >= PRIMARY_STREAMING || self->others_count == 0);
+    self->state = (uint8_t) next;
+}
+
+static inline bool
+primary_logs_writes (const replica_primary_t *self)
+{
+    return self->state >= PRIMARY_STREAMING;
+}
+
+//  The role is being handed over: no request is executed.
+static inline bool
+primary_is_sealed (const replica_primary_t *self)
+{
+    return (self->move.state == MOVE_SEALED || self->move.state == MOVE_HANDOVER) && !LEFT_OUT (seal);
+}
+
+//  The snapshot has begun, and the learner receives the log.
+static inline bool
+primary_feeds_learner (const replica_primary_t *self)
+{
+    return self->move.state >= MOVE_SNAPSHOT && self->move.state <= MOVE_JOINT;
+}
+
+//  The backup or the learner on that member; NULL if there is none.
+static inline copy_t *
+primary_find_copy (replica_primary_t *self, node_id_t id)
+{
+    for (unsigned at = 0; at < self->others_count; at++)
+        if (self->others[at].id == id)
+            return &self->others[at];
+    return id && self->learner.id == id ? &self->learner : NULL;
 }
 
 #endif

@@ -4,15 +4,6 @@
 #include "replica.h"
 #include "wire/slot.h"
 
-static copy_t *
-s_copy (partition_t *part, node_id_t id)
-{
-    for (unsigned at = 0; at < part->primary.others_count; at++)
-        if (part->primary.others[at].id == id)
-            return &part->primary.others[at];
-    return part->primary.learner.id == id ? &part->primary.learner : NULL;
-}
-
 static bool
 s_is_learner (const partition_t *part, const copy_t *copy)
 {
@@ -25,7 +16,7 @@ s_is_learner (const partition_t *part, const copy_t *copy)
 static void
 s_send_entries (storage_t *self, partition_t *part, copy_t *copy, uint32_t count, bytes_t slice)
 {
-    uint64_t snapshot = s_is_learner (part, copy) ? replica_snapshot_id (part) : 0;
+    uint64_t snapshot = s_is_learner (part, copy) ? replica_snapshot_id (&part->primary) : 0;
     replica_post (self, part, copy->id, copy->actor,
                   PEER_MESSAGE (REPL, .snapshot = snapshot, .first = copy->sent + 1, .count = count,
                                 .commit = part->commit, .entries = slice));
@@ -41,7 +32,7 @@ s_send_parts (storage_t *self, partition_t *part, copy_t *copy, bytes_t entry)
            && copy->part_sent - copy->part < REPLICA_PARTS * REPLICA_MESSAGE_MAX) {
         size_t left = entry.size - copy->part_sent;
         size_t size = left < REPLICA_MESSAGE_MAX ? left : REPLICA_MESSAGE_MAX;
-        uint64_t snapshot = s_is_learner (part, copy) ? replica_snapshot_id (part) : 0;
+        uint64_t snapshot = s_is_learner (part, copy) ? replica_snapshot_id (&part->primary) : 0;
         if (!replica_post (self, part, copy->id, copy->actor,
                            PEER_MESSAGE (REPL_PART, .snapshot = snapshot, .seq = copy->sent + 1,
                                          .offset = copy->part_sent, .total = entry.size,
@@ -103,7 +94,7 @@ replica_send (storage_t *self, partition_t *part, uint64_t now)
         } else if (copy->sent_at == 0)
             s_send_new_epoch (self, part, copy, now);
     }
-    if (replica_learns (part))
+    if (primary_feeds_learner (&part->primary))
         s_send_to (self, part, &part->primary.learner, false, now);
 }
 
@@ -111,10 +102,9 @@ replica_send (storage_t *self, partition_t *part, uint64_t now)
 //  Acknowledgements
 
 void
-replica_new_epoch_ack (storage_t *self, partition_t *part, node_id_t from, uint64_t last, uint64_t now)
+replica_new_epoch_ack (storage_t *self, partition_t *part, copy_t *copy, uint64_t last, uint64_t now)
 {
-    copy_t *copy = s_copy (part, from);
-    if (!copy || s_is_learner (part, copy) || last > part->sequence)
+    if (s_is_learner (part, copy) || last > part->sequence)
         return;
     copy->last_heard_at = now;
     copy->declined = copy->declined || (!copy->synced && last < part->log.base);
@@ -130,16 +120,14 @@ replica_new_epoch_ack (storage_t *self, partition_t *part, node_id_t from, uint6
 }
 
 void
-replica_ack (storage_t *self, partition_t *part, node_id_t from, const repl_ack_msg_t *ack, uint64_t now)
+replica_ack (storage_t *self, partition_t *part, copy_t *copy, const repl_ack_msg_t *ack, uint64_t now)
 {
     //  Replication 5, rule 5: only of this epoch, and from copies that completed NEW_EPOCH for it
-    if (!HOLDS (ack_epoch, ack->epoch == part->epoch))
+    if (!HOLDS (ack_epoch, ack->epoch == part->epoch) || ack->last > part->sequence)
         return;
-    copy_t *copy = s_copy (part, from);
-    if (!copy || ack->last > part->sequence)
-        return;
-    if (s_is_learner (part, copy) ? !replica_learns (part) || ack->snapshot != replica_snapshot_id (part)
-                                  : !copy->synced && !LEFT_OUT (ack_epoch))
+    if (s_is_learner (part, copy)
+            ? !primary_feeds_learner (&part->primary) || ack->snapshot != replica_snapshot_id (&part->primary)
+            : !copy->synced && !LEFT_OUT (ack_epoch))
         return;
     copy->last_heard_at = now;
     copy->declined = copy->declined && ack->last < part->sequence;
@@ -159,14 +147,6 @@ replica_ack (storage_t *self, partition_t *part, node_id_t from, const repl_ack_
     if (copy->sent < part->sequence)
         replica_touch (self, part);
     replica_advance (self, part, now);
-}
-
-void
-replica_declined (partition_t *part, node_id_t from)
-{
-    copy_t *copy = s_copy (part, from);
-    if (copy)
-        copy->declined = true;
 }
 
 //  ------------------------------------------------------------------------------------------------
@@ -241,7 +221,7 @@ s_raise_floor (storage_t *self, partition_t *part, uint64_t now)
     if (self->cluster.floor_at == now || era < 2 || part->sessions.floor >= era - 1
         || !replica_serves (self, part) || replica_full (self, part))
         return;
-    if (part->primary.streaming) {
+    if (primary_logs_writes (&part->primary)) {
         if (!oplog_open (&part->log, LOG_ENTRY_HEAD + LOG_ENTRY_CHANGE_HEAD))
             return;
         buf_t *out = oplog_bytes (&part->log);
@@ -267,7 +247,7 @@ replica_tick (storage_t *self, partition_t *part, uint64_t now)
         busy = s_tick_copy (self, part, copy, now) || busy;
         s_check_copy (self, part, copy, now);
     }
-    if (replica_learns (part))
+    if (primary_feeds_learner (&part->primary))
         s_tick_copy (self, part, &part->primary.learner, now);
     if (part->primary.learner.id)
         replica_snapshot_tick (self, part, now);

@@ -23,7 +23,8 @@ replica_serves (const storage_t *self, const partition_t *part)
 {
     if (self->cluster.alone)
         return true;
-    return part->role == ROLE_PRIMARY && !replica_sealed (part) && replica_lease (self, self->cluster.now);
+    return part->role == ROLE_PRIMARY && !primary_is_sealed (&part->primary)
+           && replica_lease (self, self->cluster.now);
 }
 
 bool
@@ -52,7 +53,7 @@ replica_share (storage_t *self, partition_t *part)
         read_guard_stop (part->shared);
     else if (!self->cluster.waits)
         read_guard_serve (part->shared, self->cluster.generation, SHARED_COMMIT_ALL, 0);
-    else if (part->role == ROLE_PRIMARY && !replica_sealed (part))
+    else if (part->role == ROLE_PRIMARY && !primary_is_sealed (&part->primary))
         read_guard_serve (part->shared, self->cluster.generation, part->commit, part->removed);
     else
         read_guard_stop (part->shared);
@@ -65,7 +66,7 @@ replica_share (storage_t *self, partition_t *part)
 static void
 s_replace (void *arg, const reply_dep_t *mark, buf_t *out)
 {
-    storage_t *self = arg;
+    (void) arg;
     //  The next owner may still commit it, so it must not look refused. Within a session a retry with the
     //  same id returns the outcome
     if (mark->kind != REPLY_DEP_READ) {
@@ -73,7 +74,6 @@ s_replace (void *arg, const reply_dep_t *mark, buf_t *out)
         return;
     }
     meta_t meta = { .given = META_retry, .retry = 10 };
-    (void) self;
     wire_reply (out, mark->id, ZGRID_TRYAGAIN, value_nil (), 0, &meta);
 }
 
@@ -163,7 +163,7 @@ s_commit (const storage_t *self, const partition_t *part, uint64_t now)
     uint64_t commit = part->sequence;
     if (self->config.durable == DURABLE_ALWAYS && part->journal.synced < commit && !LEFT_OUT (ack_synced))
         commit = part->journal.synced;
-    uint64_t limit = replica_sync_limit (&self->config, part);
+    uint64_t limit = replica_sync_limit (&self->config, &part->journal);
     commit = limit < commit ? limit : commit;
     if (LEFT_OUT (commit_all))
         return commit;
@@ -174,7 +174,7 @@ s_commit (const storage_t *self, const partition_t *part, uint64_t now)
         uint64_t ack = copy->synced || LEFT_OUT (ack_epoch) ? copy->ack : 0;
         commit = ack < commit ? ack : commit;
     }
-    if (replica_joins (part) && !LEFT_OUT (join_counts))
+    if (part->primary.move.state == MOVE_JOINT && !LEFT_OUT (join_counts))
         commit = part->primary.learner.ack < commit ? part->primary.learner.ack : commit;
     //  A single copy commits immediately, but only with a lease, and not while its standby may be elected
     if (part->primary.others_count == 0
@@ -245,13 +245,6 @@ replica_advance (storage_t *self, partition_t *part, uint64_t now)
 }
 
 bool
-replica_sealed (const partition_t *part)
-{
-    return (part->primary.move.state == MOVE_SEALED || part->primary.move.state == MOVE_HANDOVER)
-           && !LEFT_OUT (seal);
-}
-
-bool
 replica_remove (storage_t *self, store_t *store, lookup_t *place, removal_t reason, uint64_t now)
 {
     partition_t *part = &self->partitions[store->partition];
@@ -272,7 +265,7 @@ replica_remove (storage_t *self, store_t *store, lookup_t *place, removal_t reas
         return false;
     if (self->intents && !LEFT_OUT (intent_expiry) && intents_lock (self, part, entry_key (place->entry)))
         return false;
-    if (part->primary.streaming) {
+    if (primary_logs_writes (&part->primary)) {
         bytes_t map = map_name (store->map), key = entry_key (place->entry);
         if (replica_full (self, part) || !oplog_open (&part->log, log_entry_size (map, key.size, 0)))
             return false;
@@ -285,7 +278,7 @@ replica_remove (storage_t *self, store_t *store, lookup_t *place, removal_t reas
     }
     part->removed = ++part->sequence;
     read_guard_remove (part->shared, part->removed);
-    if (self->feeding && !part->primary.streaming)
+    if (self->feeding && !primary_logs_writes (&part->primary))
         replica_feed (self, part,
                       (change_feed_change_t) { .kind = CHANGE_FEED_REMOVE,
                                                .reason = (uint8_t) reason,

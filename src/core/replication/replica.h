@@ -71,9 +71,6 @@ replica_touch (storage_t *self, partition_t *part);
 //  The only function that changes the state of a migration.
 void
 replica_move (storage_t *self, partition_t *part, migration_state_t state, uint64_t now);
-//  The primary's role is being handed over: no request is executed.
-bool
-replica_sealed (const partition_t *part);
 //  Sends a request to the coordinator, with a limited rate.
 void
 replica_request (storage_t *self, partition_t *part, peer_type_t what, node_id_t node, uint64_t now);
@@ -102,9 +99,6 @@ replica_reply (storage_t *self, const partition_t *part, peer_message_t *message
 //  The outbox for a storage actor, to which messages can be appended. NULL: out of memory.
 buf_t *
 replica_out_plain (storage_t *self, node_id_t node, uint32_t actor);
-//  The storage actor of a member that has the partition.
-uint32_t
-replica_actor (const storage_t *self, const partition_t *part, node_id_t node);
 
 //  link_monitor.c: probes links that are in doubt, and relays around those that fail ---------------
 //  The outbox for a storage actor; it is made if needed, which may move the others. NULL if out of memory.
@@ -131,12 +125,9 @@ replica_send (storage_t *self, partition_t *part, uint64_t now);
 bool
 replica_tick (storage_t *self, partition_t *part, uint64_t now);
 void
-replica_new_epoch_ack (storage_t *self, partition_t *part, node_id_t from, uint64_t last, uint64_t now);
+replica_new_epoch_ack (storage_t *self, partition_t *part, copy_t *copy, uint64_t last, uint64_t now);
 void
-replica_ack (storage_t *self, partition_t *part, node_id_t from, const repl_ack_msg_t *ack, uint64_t now);
-
-void
-replica_declined (partition_t *part, node_id_t from);
+replica_ack (storage_t *self, partition_t *part, copy_t *copy, const repl_ack_msg_t *ack, uint64_t now);
 
 //  backup.c --------------------------------------------------
 //  Tells the primary that this backup cannot store entries, which is evidence enough for its removal.
@@ -207,17 +198,6 @@ replica_move_begin (storage_t *self, partition_t *part, migration_state_t state,
 //  True if something is in progress.
 bool
 replica_handover_tick (storage_t *self, partition_t *part, uint64_t now);
-//  The snapshot has begun, and the learner receives the log.
-static inline bool
-replica_learns (const partition_t *part)
-{
-    return part->primary.move.state >= MOVE_SNAPSHOT && part->primary.move.state <= MOVE_JOINT;
-}
-static inline bool
-replica_joins (const partition_t *part)
-{
-    return part->primary.move.state == MOVE_JOINT;
-}
 
 //  replica_journal.c --------------------------------------------------
 //  Gives the partitions' new log entries to the journal.
@@ -226,9 +206,12 @@ replica_write (storage_t *self, const uint32_t *locals, uint32_t count);
 //  Tells the disk of a commit that no later entry has told it of.
 void
 replica_write_commit (storage_t *self, partition_t *part);
-//  In clusters: the copy begins anew, behind part->sequence. What the disk has of it is void.
+//  Empties the replica in memory. Its log continues after entry `start`.
 void
-replica_begin (storage_t *self, partition_t *part, journal_begins_t how);
+replica_drop_data (storage_t *self, partition_t *part, uint64_t start);
+//  Calls replica_drop_data. In a cluster, the journal then discards what it has of the replica, too.
+void
+replica_begin (storage_t *self, partition_t *part, uint64_t start, journal_begins_t how);
 //  In clusters: entries behind `last` are void.
 void
 replica_void (storage_t *self, partition_t *part, uint64_t last);
@@ -249,9 +232,8 @@ void
 replica_note_sync_point (partition_t *part);
 //  The last entry that a member may acknowledge or commit before its next sync; UINT64_MAX: any.
 static inline uint64_t
-replica_sync_limit (const storage_config_t *config, const partition_t *part)
+replica_sync_limit (const storage_config_t *config, const replica_journal_t *journal)
 {
-    const replica_journal_t *journal = &part->journal;
     if (!config->member || journal->sync_last <= journal->synced)
         return UINT64_MAX;
     return journal->synced >= journal->sync_first ? journal->synced : journal->sync_first - 1;
@@ -282,13 +264,13 @@ void
 replica_snapshot_send (storage_t *self, partition_t *part, uint64_t now);
 //  This process was suspended: the learner's silence in that time means nothing.
 void
-replica_snapshot_woke (partition_t *part, uint64_t now);
+replica_snapshot_woke (replica_primary_t *primary, uint64_t now);
 void
-replica_snapshot_end (partition_t *part);
+replica_snapshot_end (replica_primary_t *primary);
 uint64_t
-replica_snapshot_id (const partition_t *part); // 0: none
+replica_snapshot_id (const replica_primary_t *primary); // 0: none
 uint64_t
-replica_snapshot_chunks (const partition_t *part); // How many have been sent
+replica_snapshot_chunks (const replica_primary_t *primary); // How many have been sent
 bool
 replica_snapshot_running (const partition_t *part); // Chunks are still being read or in flight
 
@@ -299,16 +281,14 @@ void
 replica_learn_chunk (storage_t *self, partition_t *part, const snap_chunk_msg_t *chunk, uint64_t now);
 void
 replica_learn_end (storage_t *self, partition_t *part);
-void
-replica_drop_data (storage_t *self, partition_t *part);
 //  Applies a piece of a snapshot that was read from the disk. False: malformed, or out of memory.
 bool
 replica_learn_stored (storage_t *self, partition_t *part, uint64_t flags, bytes_t entries, uint64_t now);
 bool
-replica_learn_complete (const partition_t *part);
+replica_learn_complete (const replica_follower_t *follower);
 //  Pieces from the disk follow. False: out of memory.
 bool
-replica_learn_expect (partition_t *part);
+replica_learn_expect (replica_follower_t *follower);
 //  The disk has to keep the log from the snapshot's beginning on. If no chunk has come for long, because
 //  migrations are paused, tells the primary to give the copy up.
 void
@@ -317,10 +297,10 @@ replica_learn_stop (storage_t *self, partition_t *part, uint64_t now);
 void
 replica_learn_synced (storage_t *self, partition_t *part, uint64_t batch);
 uint64_t
-replica_learn_id (const partition_t *part); // 0: none
+replica_learn_id (const replica_follower_t *follower); // 0: none
 //  True if a chunk contained an entry newer than this log entry.
 bool
-replica_learn_newer (const partition_t *part, uint64_t seq);
+replica_learn_newer (const replica_follower_t *follower, uint64_t seq);
 //  Records a removal, so that an older entry in a later chunk does not undo it. False: out of memory.
 bool
 replica_learn_removed (storage_t *self, partition_t *part, struct map *map, uint64_t hash, bytes_t key,

@@ -7,7 +7,16 @@
 #include "snapshot_chunk.h"
 #include "snapshot_reader.h"
 #include "eventual/ap.h"
+#include "storage/map.h"
 #include "replica.h"
+
+//  A reset and a snapshot never overlap: the snapshot would bring back the data that the reset discards.
+static void
+s_set_state (replica_journal_t *self, replica_disk_state_t next)
+{
+    assert (self->state == DISK_APPENDING || next == DISK_APPENDING || next == self->state);
+    self->state = (uint8_t) next;
+}
 
 //  ------------------------------------------------------------------------------------------------
 //  New entries
@@ -38,12 +47,12 @@ s_add_begin (partition_t *part, buf_t *out)
                                 .what = JOURNAL_BEGINS,
                                 .number = part->journal.written,
                                 .count = part->journal.reset };
-    if (!part->journal.reset_due)
+    if (part->journal.state != DISK_RESET_DUE)
         return true;
     journal_record_end (out, journal_record_begin (&record, out));
     if (!s_added (out, before))
         return false;
-    part->journal.reset_due = false;
+    s_set_state (&part->journal, DISK_APPENDING);
     part->journal.stored = part->journal.reset != JOURNAL_BEGINS_GONE;
     return true;
 }
@@ -112,7 +121,7 @@ s_written (storage_t *self, partition_t *part, buf_t *pending)
 static bool
 s_is_due (const storage_t *self, const partition_t *part)
 {
-    return part->journal.reset_due
+    return part->journal.state == DISK_RESET_DUE
            || (part->journal.written < oplog_last (&part->log)
                && (part->role == ROLE_PRIMARY || (self->config.member && part->role != ROLE_NONE)));
 }
@@ -148,7 +157,7 @@ replica_kept (const storage_t *self, const partition_t *part)
     bool waits = self->config.member
                  && (self->config.durable == DURABLE_ALWAYS || part->role == ROLE_LEARNER);
     uint64_t limit = waits && !LEFT_OUT (ack_synced) ? part->journal.synced
-                                                     : replica_sync_limit (&self->config, part);
+                                                     : replica_sync_limit (&self->config, &part->journal);
     return limit < part->follower.matched ? limit : part->follower.matched;
 }
 
@@ -159,7 +168,7 @@ replica_write_commit (storage_t *self, partition_t *part)
     replication_t *cluster = &self->cluster;
     if (part->journal.commit >= part->commit || part->journal.written != part->commit
         || (part->role != ROLE_PRIMARY && part->role != ROLE_BACKUP) || !part->journal.stored
-        || part->journal.reset_due || !replica_is (part, REPLICA_VERIFIED) || cluster->halt)
+        || part->journal.state == DISK_RESET_DUE || !replica_is (part, REPLICA_VERIFIED) || cluster->halt)
         return;
     journal_record_t record = { .partition = (uint16_t) part->id,
                                 .what = JOURNAL_ENTRIES,
@@ -201,16 +210,39 @@ replica_void (storage_t *self, partition_t *part, uint64_t last)
 }
 
 void
-replica_begin (storage_t *self, partition_t *part, journal_begins_t how)
+replica_drop_data (storage_t *self, partition_t *part, uint64_t start)
 {
+    uint32_t local = (uint32_t) (part - self->partitions);
+    read_guard_stop (part->shared);
+    map_t *map;
+    for (uint32_t number = 0; (map = map_numbered (self, number)); number++)
+        if (map_store (map, local))
+            map_drop_store (map, local);
+    dedup_clear (&part->sessions);
+    locks_clear (&part->locks);
+    oplog_clear (&part->log);
+    oplog_reset (&part->log, start);
+    buf_clear (&part->follower.partial);
+    part->follower.partial_seq = 0;
+    part->sequence = part->commit = part->follower.matched = start;
+    part->removed = part->tenure = part->tenure_start = 0;
+    part->follower.commit = part->follower.epoch = part->follower.tenure = 0;
+    part->recovery.loaded = 0;
+    replica_state_set (&part->state, REPLICA_NORMAL);
+}
+
+void
+replica_begin (storage_t *self, partition_t *part, uint64_t start, journal_begins_t how)
+{
+    replica_drop_data (self, part, start);
     replica_void (self, part, 0);
     part->journal.written = part->journal.synced = part->journal.commit = part->sequence;
     if (!self->config.member
-        || (how == JOURNAL_BEGINS_GONE && !part->journal.stored && !part->journal.reset_due))
+        || (how == JOURNAL_BEGINS_GONE && !part->journal.stored && part->journal.state != DISK_RESET_DUE))
         return;
-    if (part->journal.checkpoint)
+    if (part->journal.state == DISK_CHECKPOINTING)
         storage_cut_end (self);
-    part->journal.reset_due = true;
+    s_set_state (&part->journal, DISK_RESET_DUE);
     part->journal.reset = (uint8_t) how;
     replica_touch (self, part);
 }
@@ -371,7 +403,7 @@ storage_cut (storage_t *self, uint32_t partition)
     if (partition >= self->config.partitions)
         return replica_ap_cut (self, partition);
     partition_t *part = &self->partitions[partition / self->config.actors];
-    bool possible = replica_is_in_sync (part) && !part->journal.reset_due;
+    bool possible = replica_is_in_sync (part) && part->journal.state != DISK_RESET_DUE;
     snapshot_reader_t *reader = possible ? mem_alloc (sizeof *reader) : NULL;
     if (!reader) {
         part->journal.blocks_trim = true;
@@ -392,7 +424,7 @@ storage_cut (storage_t *self, uint32_t partition)
         reader->newest = UINT64_MAX;
     cluster->cut = reader;
     cluster->cut_part = part;
-    part->journal.checkpoint = true;
+    s_set_state (&part->journal, DISK_CHECKPOINTING);
     return true;
 }
 
@@ -406,7 +438,7 @@ storage_cut_end (storage_t *self)
     snapshot_reader_end (cluster->cut);
     mem_free (cluster->cut);
     cluster->cut = NULL;
-    cluster->cut_part->journal.checkpoint = false;
+    s_set_state (&cluster->cut_part->journal, DISK_APPENDING);
 }
 
 //  Durability 10: everything that it saw is committed, and the journal has it.

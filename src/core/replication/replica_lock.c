@@ -213,7 +213,7 @@ replica_lock_log (storage_t *self, partition_t *part, const lock_change_t *chang
     memcpy (request.session, change->request.session, SESSION_SIZE);
     if (change->has_request && change->number && !dedup_reserve (&part->sessions, &request))
         return false;
-    if (part->primary.streaming) {
+    if (primary_logs_writes (&part->primary)) {
         size_t room = log_entry_size (change->map, change->key.size, LOCK_VALUE_MAX);
         if (replica_full (self, part) || self->cluster.halt || !oplog_open (&part->log, room))
             return false;
@@ -223,12 +223,12 @@ replica_lock_log (storage_t *self, partition_t *part, const lock_change_t *chang
         log_entry_end (out, begin);
     }
     if (!replica_lock_change (self, part, change, part->sequence + 1, now)) {
-        if (part->primary.streaming)
+        if (primary_logs_writes (&part->primary))
             oplog_cancel (&part->log);
         return false;
     }
     part->sequence++;
-    if (part->primary.streaming) {
+    if (primary_logs_writes (&part->primary)) {
         oplog_close (&part->log);
         replica_touch (self, part);
     }

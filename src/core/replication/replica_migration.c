@@ -19,8 +19,7 @@ void
 replica_move_over (storage_t *self, partition_t *part, const part_t *row, uint64_t now)
 {
     const migration_info_t *move = &part->primary.move;
-    replica_snapshot_end (part);
-    part->primary.yields = false;
+    replica_snapshot_end (&part->primary);
     if (move->state == MIGRATION_NONE)
         return;
     bool done = (move->state == MOVE_JOINT && part_has (row, move->target))
@@ -31,15 +30,6 @@ replica_move_over (storage_t *self, partition_t *part, const part_t *row, uint64
 
 //  ------------------------------------------------------------------------------------------------
 //  Handover
-
-static copy_t *
-s_copy (partition_t *part, node_id_t id)
-{
-    for (unsigned at = 0; at < part->primary.others_count; at++)
-        if (part->primary.others[at].id == id)
-            return &part->primary.others[at];
-    return NULL;
-}
 
 static void
 s_seal (storage_t *self, partition_t *part, node_id_t target, uint64_t now)
@@ -56,7 +46,7 @@ storage_hand_over (storage_t *self, uint32_t partition, uint64_t epoch, node_id_
 {
     partition_t *part = replica_find (self, partition);
     if (!part || self->cluster.alone || part->role != ROLE_PRIMARY || part->epoch != epoch
-        || part->primary.move.state != MIGRATION_NONE || !s_copy (part, node))
+        || part->primary.move.state != MIGRATION_NONE || !primary_find_copy (&part->primary, node))
         return;
     s_seal (self, part, node, self->cluster.now);
     self->cluster.replicate_at = 0;
@@ -89,16 +79,16 @@ replica_handover_tick (storage_t *self, partition_t *part, uint64_t now)
 {
     if (s_yields (self, part, now)) {
         s_seal (self, part, part->primary.others[0].id, now);
-        part->primary.yields = true;
+        primary_set_state (&part->primary, PRIMARY_YIELDING);
         replica_move (self, part, MOVE_HANDOVER, now);
     }
     if (part->primary.move.state != MOVE_SEALED && part->primary.move.state != MOVE_HANDOVER)
         return false;
-    if (part->primary.yields) {
+    if (part->primary.state == PRIMARY_YIELDING) {
         replica_request (self, part, PEER_RECONF, self->cluster.self, now);
         return true;
     }
-    const copy_t *copy = s_copy (part, part->primary.move.target);
+    const copy_t *copy = primary_find_copy (&part->primary, part->primary.move.target);
     bool ready = HOLDS (seal, part->commit == part->sequence && copy->synced && copy->ack == part->sequence);
     if (part->primary.move.state == MOVE_SEALED && ready)
         replica_move (self, part, MOVE_HANDOVER, now);

@@ -65,13 +65,11 @@ static bool
 s_restore_begin (storage_t *self, partition_t *part, const journal_record_t *record)
 {
     replica_learn_end (self, part);
-    replica_drop_data (self, part);
-    part->sequence = part->commit = record->number;
-    oplog_reset (&part->log, part->sequence);
+    replica_drop_data (self, part, record->number);
     if (record->count != JOURNAL_BEGINS_GONE)
         replica_state_set (&part->state, REPLICA_LOADED);
     part->recovery.learned = record->count == JOURNAL_BEGINS_LEARNER ? record->number : 0;
-    return record->count != JOURNAL_BEGINS_LEARNER || replica_learn_expect (part);
+    return record->count != JOURNAL_BEGINS_LEARNER || replica_learn_expect (&part->follower);
 }
 
 //  number: of a snapshot; 0: a learner's piece in the log.
@@ -220,13 +218,14 @@ storage_restored (storage_t *self)
     bool read = true;
     for (uint32_t local = 0; local < self->local_partitions; local++) {
         partition_t *part = &self->partitions[local];
-        bool whole = !part->follower.receiver || replica_learn_complete (part) || !self->config.member;
+        bool whole = !part->follower.receiver || replica_learn_complete (&part->follower)
+                     || !self->config.member;
         part->journal.stored = replica_is (part, REPLICA_LOADED);
-        if (replica_learn_newer (part, part->commit))
+        if (replica_learn_newer (&part->follower, part->commit))
             part->recovery.learned = UINT64_MAX;
         replica_learn_end (self, part);
         if (!whole) // The process ended while it learned
-            replica_drop_data (self, part);
+            replica_drop_data (self, part, 0);
         s_fit (self, local);
         uint64_t sound_to = self->config.sound_to ? self->config.sound_to[part->id] : SOUND_WHOLE;
         bool holes = sound_to == SOUND_DAMAGED || sound_to == SOUND_ACCEPTED;

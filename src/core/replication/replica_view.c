@@ -7,6 +7,55 @@
 #include "replica.h"
 #include "session_id.h"
 
+//  ------------------------------------------------------------------------------------------------
+//  Roles
+
+//  Sets up the primary's struct. All prepared entries may have been committed, so it applies them, still
+//  uncommitted, and keeps them in the log for the other replicas. False: out of memory.
+static bool
+s_take_over (storage_t *self, partition_t *part, uint64_t now)
+{
+    uint64_t commit = part->commit;
+    replica_age (part, now);
+    if (!replica_is (part, REPLICA_DEMOTED) && !replica_apply (self, part, part->sequence, now))
+        return false;
+    part->commit = commit;
+    part->primary.reported = commit > part->follower.commit ? commit : part->follower.commit;
+    part->primary.since = now;
+    locks_take_over (&part->locks, now + LOCK_REATTACH);
+    self->locks_at = 0;
+    buf_clear (&part->follower.partial);
+    part->follower.partial_seq = 0;
+    return true;
+}
+
+//  The only function that changes a role. A member can miss views, so any role can follow any other; what is
+//  asserted is that the data fits the new role. False: a promotion ran out of memory, and it is a backup.
+static bool
+s_set_role (storage_t *self, partition_t *part, role_t role, uint64_t now)
+{
+    assert (role == ROLE_BACKUP || !replica_is (part, REPLICA_MISSING));
+    assert (role != ROLE_PRIMARY || !replica_is (part, REPLICA_DAMAGED));
+    assert (role != ROLE_LEARNER || replica_is (part, REPLICA_VERIFIED));
+    assert (part->role == ROLE_PRIMARY || part->primary.state == PRIMARY_INACTIVE);
+    bool promoted = role == ROLE_PRIMARY && part->role != ROLE_PRIMARY;
+    part->role = (uint8_t) role;
+    if (promoted && !s_take_over (self, part, now)) {
+        part->role = ROLE_BACKUP;
+        return false;
+    }
+    replica_learn_end (self, part);
+    if (role != ROLE_PRIMARY && part->primary.state != PRIMARY_INACTIVE) {
+        part->primary.others_count = 0;
+        part->primary.learner.id = 0;
+        primary_set_state (&part->primary, PRIMARY_INACTIVE);
+        replica_abandon (self, part);
+        if (self->feeding)
+            replica_feed_gone (self, part);
+    }
+    return true;
+}
+
 void
 storage_join (storage_t *self, node_id_t self_id, const lease_t *lease, const storage_port_t *port)
 {
@@ -18,13 +67,10 @@ storage_join (storage_t *self, node_id_t self_id, const lease_t *lease, const st
     self->cluster.waits = self->cluster.flushes = true;
     replica_ap_join (self);
     for (uint32_t local = 0; local < self->local_partitions; local++) {
-        self->partitions[local].role = ROLE_NONE;
+        s_set_role (self, &self->partitions[local], ROLE_NONE, self->cluster.now);
         replica_share (self, &self->partitions[local]);
     }
 }
-
-//  ------------------------------------------------------------------------------------------------
-//  Roles
 
 //  Initialises the state of the other copies.
 static void
@@ -60,16 +106,14 @@ static void
 s_begin_empty (storage_t *self, partition_t *part, const part_t *row)
 {
     bool fresh = row->epoch > 1 && !(self->config.returns && row->reps_count > 1);
-    replica_drop_data (self, part);
-    part->sequence = part->commit = part->follower.matched = fresh ? row->epoch << REPLICA_FRESH_SHIFT : 0;
-    oplog_reset (&part->log, part->sequence);
-    replica_begin (self, part, JOURNAL_BEGINS_EMPTY);
+    replica_begin (self, part, fresh ? row->epoch << REPLICA_FRESH_SHIFT : 0, JOURNAL_BEGINS_EMPTY);
 }
 
 static bool
 s_has_data (const partition_t *part)
 {
-    return replica_is_in_sync (part) || (part->role == ROLE_LEARNER && replica_learn_complete (part))
+    return replica_is_in_sync (part)
+           || (part->role == ROLE_LEARNER && replica_learn_complete (&part->follower))
            || replica_is (part, REPLICA_LOADED);
 }
 
@@ -135,53 +179,34 @@ s_start_of (const storage_t *self, const partition_t *part, const part_t *row)
     return jumps || !replica_is (part, REPLICA_VERIFIED) ? S_JUMPS : S_CONTINUES;
 }
 
-static void
+//  False: out of memory.
+static bool
 s_become_primary (storage_t *self, partition_t *part, const part_t *row, s_start_t start, uint64_t now)
 {
     if (part->role != ROLE_PRIMARY) {
-        if (s_has_data (part) || start == S_RECOVERS || start == S_RESUMES) {
-            //  All prepared entries may have been committed: apply them, still uncommitted. They stay in the
-            //  log for the other copies.
-            uint64_t commit = part->commit;
-            replica_age (part, now);
-            part->role = ROLE_PRIMARY;
-            if (!replica_is (part, REPLICA_DEMOTED)
-                && !replica_apply (self, part, part->sequence, now)) { // Retried when there is memory
-                part->role = ROLE_BACKUP;
-                part->epoch--;
-                return;
-            }
-            part->commit = commit;
+        bool has_data = s_has_data (part) || start == S_RECOVERS || start == S_RESUMES;
+        if (!has_data)
+            s_begin_empty (self, part, row);
+        if (!s_set_role (self, part, ROLE_PRIMARY, now))
+            return false;
+        if (has_data) {
             if (start == S_RECOVERS && !LEFT_OUT (log_ended))
                 s_end_log (self, part);
             if (start >= S_JUMPS && (replica_is (part, REPLICA_VERIFIED) || !LEFT_OUT (numbers_jump)))
                 s_go_on (self, part, row);
             replica_state_set (&part->state, REPLICA_NORMAL);
             part->removed = part->sequence;
-            part->primary.reported = commit > part->follower.commit ? commit : part->follower.commit;
-            part->primary.maybe_reported = part->sequence;
-        } else {
-            s_begin_empty (self, part, row);
-            part->primary.reported = part->primary.maybe_reported = part->sequence;
         }
-        replica_learn_end (self, part);
-        part->primary.since = now;
-        locks_take_over (&part->locks, now + LOCK_REATTACH);
-        self->locks_at = 0;
-        part->tenure = row->epoch;
-        part->tenure_start = part->sequence;
-        buf_clear (&part->follower.partial);
-        part->follower.partial_seq = 0;
-    } else if (LEFT_OUT (tenure_start)) {
-        part->tenure = row->epoch;
-        part->tenure_start = part->sequence;
-    }
-    part->role = ROLE_PRIMARY;
-    part->primary_id = self->cluster.self;
+        part->primary.maybe_reported = part->sequence;
+    } else if (!LEFT_OUT (tenure_start))
+        return true;
+    part->tenure = row->epoch;
+    part->tenure_start = part->sequence;
+    return true;
 }
 
 static void
-s_become_backup (storage_t *self, partition_t *part, const part_t *row)
+s_become_backup (storage_t *self, partition_t *part, const part_t *row, uint64_t now)
 {
     if (part->role == ROLE_PRIMARY) { // Handed over: everything is committed
         oplog_reset (&part->log, part->sequence);
@@ -191,8 +216,7 @@ s_become_backup (storage_t *self, partition_t *part, const part_t *row)
         if (row->epoch != 1) // Only a new partition has backups without data
             replica_state_set (&part->state, REPLICA_MISSING);
     }
-    replica_learn_end (self, part);
-    part->role = ROLE_BACKUP;
+    s_set_role (self, part, ROLE_BACKUP, now);
     if (replica_is (part, REPLICA_LOADED))
         replica_state_set (&part->state, REPLICA_NORMAL);
 }
@@ -200,25 +224,17 @@ s_become_backup (storage_t *self, partition_t *part, const part_t *row)
 //  A backup is going to be restored: the copy begins anew, and empty, above all versions and tokens of the
 //  backup.
 static void
-s_renew (storage_t *self, partition_t *part, const part_t *row)
+s_renew (storage_t *self, partition_t *part, const part_t *row, uint64_t now)
 {
     uint64_t start = (uint64_t) self->cluster.view->restored << REPLICA_FRESH_SHIFT;
     if (part->sequence >= start || !part_has (row, self->cluster.self))
         return;
     if (row->reps_count == 1 && !s_has_data (part)) // It is lost, and its numbers have gone on since
         return;
-    if (part->role == ROLE_PRIMARY) {
+    if (part->role == ROLE_PRIMARY)
         replica_lock_abandon (self, part);
-        replica_abandon (self, part);
-        if (self->feeding) // Nobody can read it until it has all entries of the backup
-            replica_feed_gone (self, part);
-    }
-    replica_learn_end (self, part);
-    replica_drop_data (self, part);
-    part->sequence = part->commit = part->follower.matched = start;
-    oplog_reset (&part->log, start);
-    replica_begin (self, part, JOURNAL_BEGINS_EMPTY);
-    part->role = ROLE_BACKUP; // With all data that there is
+    s_set_role (self, part, ROLE_BACKUP, now); // With all data that there is
+    replica_begin (self, part, start, JOURNAL_BEGINS_EMPTY);
 }
 
 //  ------------------------------------------------------------------------------------------------
@@ -228,12 +244,7 @@ s_renew (storage_t *self, partition_t *part, const part_t *row)
 static bool
 s_is_covered (const view_t *view, const part_t *row)
 {
-    unsigned living = 0;
-    for (unsigned at = 0; at < row->reps_count; at++) {
-        const member_t *member = view_member (view, row->reps[at]);
-        living += member && member->status != MEMBER_SUSPECT;
-    }
-    return living >= view_copies (view);
+    return view_live (view, row) >= view_copies (view);
 }
 
 //  Others do without this copy. One that this member has brought along is a head start, for it may soon learn
@@ -255,7 +266,6 @@ s_set_aside (storage_t *self, partition_t *part, const part_t *row, bool brought
     part->recovery.commit = part->commit;
     part->recovery.keep_until = brought ? now + REPLICA_AHEAD : now;
     part->follower.matched = part->follower.commit = part->commit;
-    replica_learn_end (self, part);
 }
 
 void
@@ -264,10 +274,8 @@ replica_tick_leftover (storage_t *self, partition_t *part, uint64_t now)
     const view_t *view = self->cluster.view;
     bool needed = now < part->recovery.keep_until || !s_is_covered (view, &view->parts[part->id]);
     bool promised = replica_is (part, REPLICA_HEAD_START) || part->recovery.offered == part->epoch;
-    if (part->role != ROLE_NONE || (needed && (promised || self->cluster.halt < HALT_FULL)))
-        return;
-    replica_drop_data (self, part);
-    replica_begin (self, part, JOURNAL_BEGINS_GONE);
+    if (part->role == ROLE_NONE && !(needed && (promised || self->cluster.halt < HALT_FULL)))
+        replica_begin (self, part, 0, JOURNAL_BEGINS_GONE);
 }
 
 void
@@ -278,7 +286,7 @@ storage_offer (storage_t *self, uint32_t partition, uint64_t epoch)
     if (!view || !part || part->epoch != epoch) // The coordinator asks again
         return;
     uint64_t offer = replica_state_is_leftover (part->state) ? part->recovery.commit + 1 : 0;
-    if (part->role == ROLE_LEARNER && replica_learn_complete (part))
+    if (part->role == ROLE_LEARNER && replica_learn_complete (&part->follower))
         offer = part->commit + 1;
     if (part->sequence >> REPLICA_FRESH_SHIFT < view->restored || self->cluster.halt == HALT_FAILED)
         offer = 0;
@@ -316,24 +324,24 @@ void
 replica_apply_row (storage_t *self, partition_t *part, const part_t *row, uint64_t now)
 {
     s_start_t start = s_start_of (self, part, row);
+    bool joined = part->primary.move.state == MOVE_JOINT && part->primary.learner.keeps
+                  && part_has (row, part->primary.learner.id) && replica_snapshot_chunks (&part->primary) > 0;
     if (!LEFT_OUT (restore_anew))
-        s_renew (self, part, row);
+        s_renew (self, part, row, now);
     if (LEFT_OUT (copy_kept) && replica_is (part, REPLICA_LOADED))
-        replica_drop_data (self, part);
+        replica_drop_data (self, part, 0);
     role_t role = part_role (row, self->cluster.self);
     role_t old = part->role;
     bool verified = replica_is (part, REPLICA_VERIFIED);
     if (role == ROLE_PRIMARY && !verified && (row->reps_count > 1 || replica_is (part, REPLICA_DAMAGED)))
         role = ROLE_BACKUP; // Until it is known what the others have (durability 17)
-    bool joined = replica_joins (part) && part->primary.learner.keeps
-                  && part_has (row, part->primary.learner.id) && replica_snapshot_chunks (part) > 0;
     read_guard_stop (part->shared);
     //  A new epoch ends what was in progress in the old one
-    bool goes_on = LEFT_OUT (move_epoch) && role == ROLE_PRIMARY && replica_learns (part)
+    bool goes_on = LEFT_OUT (move_epoch) && role == ROLE_PRIMARY && primary_feeds_learner (&part->primary)
                    && row->learner == part->primary.move.target;
     if (!goes_on)
         replica_move_over (self, part, row, now);
-    if (part->journal.checkpoint && role != old)
+    if (part->journal.state == DISK_CHECKPOINTING && role != old)
         storage_cut_end (self);
     part->primary.requested_at = 0;
     part->journal.commit_at = now;
@@ -341,39 +349,29 @@ replica_apply_row (storage_t *self, partition_t *part, const part_t *row, uint64
     if (role != ROLE_PRIMARY && old == ROLE_PRIMARY)
         replica_lock_abandon (self, part);
     if (role == ROLE_PRIMARY) {
-        s_become_primary (self, part, row, start, now);
-        if (part->epoch != row->epoch)
+        if (!s_become_primary (self, part, row, start, now)) {
+            part->epoch--; // So that storage_replicate applies the row again
             return;
+        }
     } else if (role == ROLE_BACKUP)
-        s_become_backup (self, part, row);
+        s_become_backup (self, part, row, now);
     else {
         s_settle (self, part);
         if (s_has_data (part))
             s_set_aside (self, part, row, !verified || replica_is (part, REPLICA_LOADED), now);
-        if (!replica_state_is_leftover (part->state)) {
-            replica_learn_end (self, part);
-            replica_drop_data (self, part);
-            replica_begin (self, part, JOURNAL_BEGINS_GONE);
-        }
-        part->role = role;
+        if (!replica_state_is_leftover (part->state))
+            replica_begin (self, part, 0, JOURNAL_BEGINS_GONE);
+        s_set_role (self, part, role, now);
     }
     part->standby = row->electable && (role == ROLE_PRIMARY || row->standby == self->cluster.self);
-    if (role != ROLE_PRIMARY) {
-        part->primary_id = row->primary;
-        part->primary.others_count = 0;
-        part->primary.learner.id = 0;
-        part->primary.streaming = false;
-        if (old == ROLE_PRIMARY)
-            replica_abandon (self, part);
-        if (old == ROLE_PRIMARY && self->feeding)
-            replica_feed_gone (self, part);
+    part->primary_id = row->primary;
+    if (role != ROLE_PRIMARY)
         return;
-    }
     s_set_copies (self, part, row, now);
     s_check_min_sync (self, part);
-    part->primary.streaming = part->primary.others_count || part->standby || self->cluster.watch
-                              || self->config.durable;
-    if (!part->primary.streaming)
+    bool logs = part->primary.others_count || part->standby || self->cluster.watch || self->config.durable;
+    primary_set_state (&part->primary, logs ? PRIMARY_STREAMING : PRIMARY_UNLOGGED);
+    if (!logs)
         oplog_reset (&part->log, part->sequence);
     if ((start >= S_JUMPS && self->config.member) || joined)
         s_append_empty (self, part);

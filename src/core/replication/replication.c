@@ -14,7 +14,7 @@ static bool
 s_accepts_entries (const partition_t *part, uint64_t epoch, uint64_t snapshot)
 {
     if (part->role == ROLE_LEARNER)
-        return epoch == part->epoch && snapshot == replica_learn_id (part);
+        return epoch == part->epoch && snapshot == replica_learn_id (&part->follower);
     return HOLDS (repl_epoch, epoch == part->epoch && part->follower.epoch == epoch);
 }
 
@@ -56,16 +56,17 @@ s_from_primary (storage_t *self, partition_t *part, const peer_message_t *messag
 static void
 s_from_copy (storage_t *self, partition_t *part, node_id_t from, const peer_message_t *message, uint64_t now)
 {
-    if (message->type == PEER_REPL_ACK) {
-        replica_ack (self, part, from, &message->repl_ack, now);
+    copy_t *copy = primary_find_copy (&part->primary, from);
+    if (!copy)
         return;
-    }
-    if (message->row.epoch != part->epoch)
+    if (message->type == PEER_REPL_ACK)
+        replica_ack (self, part, copy, &message->repl_ack, now);
+    else if (message->row.epoch != part->epoch)
         return;
-    if (message->type == PEER_NEW_EPOCH_ACK)
-        replica_new_epoch_ack (self, part, from, message->new_epoch_ack.last, now);
+    else if (message->type == PEER_NEW_EPOCH_ACK)
+        replica_new_epoch_ack (self, part, copy, message->new_epoch_ack.last, now);
     else if (message->type == PEER_DECLINE)
-        replica_declined (part, from);
+        copy->declined = true;
     else if (message->type == PEER_SNAP_BEGIN_ACK)
         replica_snapshot_begun (self, part, from, &message->snap_begin_ack, now);
     else
@@ -159,7 +160,7 @@ storage_peer (storage_t *self, bytes_t body, uint64_t now)
 void
 replica_clear (storage_t *self, partition_t *part)
 {
-    replica_snapshot_end (part);
+    replica_snapshot_end (&part->primary);
     replica_learn_end (self, part);
     oplog_clear (&part->log);
     dedup_clear (&part->sessions);
@@ -267,7 +268,7 @@ storage_replicate (storage_t *self, uint64_t now)
         for (unsigned at = 0; paused && at < part->primary.others_count; at++)
             part->primary.others[at].progress_at = part->primary.others[at].last_heard_at = now;
         if (paused)
-            replica_snapshot_woke (part, now);
+            replica_snapshot_woke (&part->primary, now);
         if (replica_state_is_leftover (part->state))
             replica_tick_leftover (self, part, now);
         if (self->config.member && now - part->journal.commit_at >= REPLICA_IDLE)

@@ -25,39 +25,40 @@ struct sender {
 };
 
 uint64_t
-replica_snapshot_id (const partition_t *part)
+replica_snapshot_id (const replica_primary_t *primary)
 {
-    return part->primary.sender ? part->primary.sender->id : 0;
+    return primary->sender ? primary->sender->id : 0;
 }
 
 uint64_t
-replica_snapshot_chunks (const partition_t *part)
+replica_snapshot_chunks (const replica_primary_t *primary)
 {
-    return part->primary.sender ? part->primary.sender->chunks_read : 0;
+    return primary->sender ? primary->sender->chunks_read : 0;
 }
 
 bool
 replica_snapshot_running (const partition_t *part)
 {
-    return part->journal.checkpoint || (part->primary.sender && part->primary.move.state <= MOVE_SNAPSHOT);
+    return part->journal.state == DISK_CHECKPOINTING
+           || (part->primary.sender && part->primary.move.state <= MOVE_SNAPSHOT);
 }
 
 void
-replica_snapshot_end (partition_t *part)
+replica_snapshot_end (replica_primary_t *primary)
 {
-    if (part->primary.sender)
-        snapshot_reader_end (&part->primary.sender->reader);
-    mem_free (part->primary.sender);
-    part->primary.sender = NULL;
+    if (primary->sender)
+        snapshot_reader_end (&primary->sender->reader);
+    mem_free (primary->sender);
+    primary->sender = NULL;
 }
 
 void
-replica_snapshot_woke (partition_t *part, uint64_t now)
+replica_snapshot_woke (replica_primary_t *primary, uint64_t now)
 {
-    if (!part->primary.sender)
+    if (!primary->sender)
         return;
-    part->primary.sender->progress_at = part->primary.sender->sent_at = now;
-    part->primary.learner.progress_at = part->primary.learner.last_heard_at = now;
+    primary->sender->progress_at = primary->sender->sent_at = now;
+    primary->learner.progress_at = primary->learner.last_heard_at = now;
 }
 
 //  ------------------------------------------------------------------------------------------------
@@ -211,9 +212,9 @@ s_begin (storage_t *self, partition_t *part, uint64_t now)
     sender_t *sender = mem_alloc_zero (1, sizeof (sender_t));
     if (!sender)
         return false;
-    if (!part->primary.streaming)
+    if (!primary_logs_writes (&part->primary))
         oplog_reset (&part->log, part->sequence);
-    part->primary.streaming = true;
+    primary_set_state (&part->primary, PRIMARY_STREAMING);
     sender->id = ++self->cluster.snapshots;
     sender->progress_at = now;
     snapshot_reader_begin (&sender->reader, part->sequence, self->config.move_bytes);

@@ -59,7 +59,7 @@ s_may_serve (op_context_t *call)
     }
     if (part->role != ROLE_PRIMARY)
         return s_elsewhere (call);
-    if (replica_sealed (part))
+    if (primary_is_sealed (&part->primary))
         return call_again (call, 5);
     if (!replica_lease (self, self->cluster.now))
         return call_again (call, 50);
@@ -342,7 +342,7 @@ bool
 call_open_group (op_context_t *call, size_t bytes)
 {
     partition_t *part = call->partition;
-    if (!part->primary.streaming)
+    if (!primary_logs_writes (&part->primary))
         return true;
     //  The session's part is at the end
     bool opened = call->open ? oplog_extend (&part->log, bytes + LOG_ENTRY_SESSION_HEAD)
@@ -363,7 +363,7 @@ bool
 call_open (op_context_t *call, change_kind_t kind, bytes_t first, bytes_t second, uint64_t deadline)
 {
     partition_t *part = call->partition;
-    if (!part->primary.streaming)
+    if (!primary_logs_writes (&part->primary))
         return true;
     bytes_t map = call->request->map, key = call->request->key;
     uint64_t now = call->moment.now;
@@ -405,8 +405,8 @@ call_change_lock (op_context_t *call, const lock_change_t *change)
 {
     partition_t *part = call->partition;
     size_t room = LOG_ENTRY_CHANGE_HEAD + change->map.size + change->key.size + LOCK_VALUE_MAX;
-    bool opened = !part->primary.streaming || s_open (call, room);
-    if (opened && part->primary.streaming)
+    bool opened = !primary_logs_writes (&part->primary) || s_open (call, room);
+    if (opened && primary_logs_writes (&part->primary))
         log_entry_lock (oplog_bytes (&part->log), change);
     if (opened && replica_lock_change (call->storage, part, change, part->sequence + 1, call->moment.now)) {
         part->sequence++;
@@ -473,7 +473,7 @@ s_record (op_context_t *call)
     bool changed = part->sequence != call->before;
     if (!changed && LEFT_OUT (record_failures))
         return;
-    if (!changed && part->primary.streaming && !s_open (call, 0)) {
+    if (!changed && primary_logs_writes (&part->primary) && !s_open (call, 0)) {
         call->out->size = call->out_at;
         call_refuse_halt (call);
         return;
@@ -500,7 +500,7 @@ static void
 s_confirm (op_context_t *call)
 {
     partition_t *part = call->partition;
-    if (!part->primary.streaming || call->storage->cluster.halt || !s_option_is (call, "confirm")
+    if (!primary_logs_writes (&part->primary) || call->storage->cluster.halt || !s_option_is (call, "confirm")
         || op_info (call->request->op)->writes)
         return;
     if (!s_open (call, 0)) {
@@ -550,7 +550,7 @@ call_finish_all (op_context_t *call)
 static void
 s_feed (const op_context_t *call, change_feed_kind_t kind)
 {
-    if (!call->partition->primary.streaming)
+    if (!primary_logs_writes (&call->partition->primary))
         replica_feed (call->storage, call->partition,
                       (change_feed_change_t) { .kind = (uint8_t) kind,
                                                .reason = REMOVAL_DELETED,

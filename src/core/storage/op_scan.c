@@ -118,7 +118,7 @@ s_destroy_partition (op_context_t *call, uint32_t local, uint64_t *removed)
         archive_give_up (call->storage, local);
     part->removed = ++part->sequence;
     read_guard_remove (part->shared, part->removed);
-    if (call->storage->feeding && !part->primary.streaming)
+    if (call->storage->feeding && !primary_logs_writes (&part->primary))
         replica_feed (call->storage, part,
                       (change_feed_change_t) { .kind = CHANGE_FEED_DESTROY,
                                                .version = part->sequence,

@@ -3,7 +3,7 @@
 #include <signal.h>
 
 #include "lib/test.h"
-#include "replication/replica_state.h"
+#include "replication/partition.h"
 
 TEST_CASE ("all");
 
@@ -37,4 +37,33 @@ TEST_LOOP_SIGNAL (an_invalid_transition_aborts, SIGABRT, 0, 4)
 {
     replica_condition_t condition = s_invalid[_i].from;
     replica_state_set (&condition, s_invalid[_i].next);
+}
+
+TEST (a_primary_logs_its_writes_while_it_streams_or_yields)
+{
+    replica_primary_t primary = { .state = PRIMARY_INACTIVE };
+    primary_set_state (&primary, PRIMARY_UNLOGGED);
+    ck_assert (!primary_logs_writes (&primary));
+    primary_set_state (&primary, PRIMARY_STREAMING);
+    ck_assert (primary_logs_writes (&primary));
+    primary_set_state (&primary, PRIMARY_YIELDING);
+    ck_assert (primary_logs_writes (&primary));
+    primary_set_state (&primary, PRIMARY_INACTIVE);
+    ck_assert (!primary_logs_writes (&primary));
+}
+
+static const struct {
+    primary_state_t from, next;
+    uint8_t backups;
+} s_invalid_primary[] = {
+    { PRIMARY_UNLOGGED, PRIMARY_YIELDING, 0 },  // No other replica has its writes
+    { PRIMARY_STREAMING, PRIMARY_UNLOGGED, 1 }, // Its backup would miss writes
+    { PRIMARY_STREAMING, PRIMARY_INACTIVE, 1 }, // It must forget its backups first
+};
+
+TEST_LOOP_SIGNAL (an_invalid_transition_of_a_primary_aborts, SIGABRT, 0, 3)
+{
+    replica_primary_t primary = { .state = (uint8_t) s_invalid_primary[_i].from,
+                                  .others_count = s_invalid_primary[_i].backups };
+    primary_set_state (&primary, s_invalid_primary[_i].next);
 }
