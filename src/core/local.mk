@@ -98,6 +98,7 @@ libzgrid_core_la_SOURCES += src/core/redis/acl.c src/core/redis/acl.h src/core/r
     src/core/redis/script.c src/core/redis/script.def src/core/redis/script.h src/core/redis/slots.c src/core/redis/small_hash.h \
     src/core/redis/slots.h src/core/redis/subscriptions.c src/core/redis/subscriptions.h \
     src/core/redis/subscriptions_impl.h src/core/redis/transaction.c src/core/redis/transaction.h \
+    src/core/redis/gateway_group.c src/core/redis/gateway_group.h \
     src/core/redis/tracking.c src/core/redis/tracking.h src/core/redis/trial.c src/core/redis/trial.h \
     src/core/redis/upstream.c src/core/redis/upstream.h
 libzgrid_core_la_SOURCES += src/core/table/csv.c src/core/table/csv.h src/core/table/table_columns.c \

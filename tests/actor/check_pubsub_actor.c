@@ -228,6 +228,8 @@ s_start_gateway (int node)
     subscriptions_config_t config = { .subscriptions_max = 1000, .names_max = 100000, .seed = { 3 } };
     subscriptions_port_t port = { NULL, s_follow, s_message, s_is_settled, NULL };
     s_ear = redis_subscriber_new (pubsubs[node].gateway);
+    static subscriptions_totals_t totals;
+    config.totals = &totals;
     s_hearers = subscriptions_new (&config, &port);
     ck_assert (s_ear && s_hearers);
     s_told = s_settled = 0;

@@ -177,8 +177,24 @@ s_log (void *arg, unsigned level, const char *text)
     buf_add (&self->logged, "\n", 1);
 }
 
-void
-redis_rig_open (redis_rig_t *self, const gateway_config_t *config)
+static void
+s_visit (void *arg, gateway_visit_fn *fn, void *fn_arg)
+{
+    redis_rig_t *self = arg;
+    self->visits++;
+    for (uint32_t at = 0; at < self->count; at++)
+        fn (fn_arg, (self - self->index)[at].gateway);
+}
+
+static void
+s_wake (void *arg, uint32_t index)
+{
+    redis_rig_t *self = arg;
+    (self - self->index)[index].wakes++;
+}
+
+static void
+s_open (redis_rig_t *self, const gateway_config_t *config, gateway_group_t *group, uint32_t index)
 {
     bool threads = self->threads;
     gateway_config_t usual = redis_rig_config ();
@@ -193,13 +209,36 @@ redis_rig_open (redis_rig_t *self, const gateway_config_t *config)
     };
     port.evaluate = threads ? s_evaluate : NULL;
     *self = (redis_rig_t) { .moment = { 1000000, UINT64_C (1700000000000) } };
-    self->storage = storage_new (&storage, NULL);
+    port.group = group;
+    port.index = self->index = index;
+    port.visit = group ? s_visit : NULL;
+    port.wake = group ? s_wake : NULL;
+    self->storage = index ? (self - index)->storage : storage_new (&storage, NULL);
     self->gateway = gateway_new (config ? config : &usual, &port);
     ck_assert (self->storage && self->gateway);
     gateway_clock (self->gateway, self->moment);
     for (unsigned at = 0; at < REDIS_RIG_TALKS; at++) {
         self->talks[at] = redis_connection_new (self->gateway, "127.0.0.1:50000", "127.0.0.1:6380", self);
         ck_assert_ptr_nonnull (self->talks[at]);
+    }
+}
+
+void
+redis_rig_open (redis_rig_t *self, const gateway_config_t *config)
+{
+    s_open (self, config, NULL, 0);
+}
+
+void
+redis_rig_open_group (redis_rig_t *rigs, uint32_t count, gateway_group_t *group,
+                      const gateway_config_t *config)
+{
+    gateway_config_t own = *config;
+    *group = (gateway_group_t) { .last_id = 0 };
+    for (uint32_t at = 0; at < count; at++) {
+        own.seed[7]++;
+        s_open (&rigs[at], &own, group, at);
+        rigs[at].count = count;
     }
 }
 
@@ -211,7 +250,8 @@ redis_rig_close (redis_rig_t *self)
         buf_clear (&self->said[at]);
     }
     gateway_destroy (&self->gateway);
-    storage_destroy (&self->storage);
+    if (self->index == 0)
+        storage_destroy (&self->storage);
     buf_clear (&self->logged);
 }
 

@@ -27,6 +27,8 @@ typedef struct {
     buf_t logged; // Lines of scripts, with their level
     uint64_t dice; // The state of the gateway's random numbers; 0: they are all the same
     bool obeys;   // ADMIN succeeds, and does nothing
+    uint32_t index, count;  // Its position in a group, and the size of that
+    unsigned visits, wakes; // Visits that it has made; times that it was woken
     bytes_t rows; // Of every table of STATS, encoded
 } redis_rig_t;
 
@@ -36,6 +38,10 @@ gateway_config_t
 //  config NULL: that.
 void
     redis_rig_open (redis_rig_t *self, const gateway_config_t *config);
+//  Opens gateways that form one node, with one storage. They must be closed in reverse order.
+void
+    redis_rig_open_group (redis_rig_t *rigs, uint32_t count, gateway_group_t *group,
+                          const gateway_config_t *config);
 void
     redis_rig_close (redis_rig_t *self);
 

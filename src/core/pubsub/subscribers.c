@@ -291,8 +291,9 @@ s_want (subscribers_t *self, sub_connection_t *connection, topic_kind_t kind, by
     return SUB_EVENT_OK;
 }
 
+//  Cancels a subscription or a count, or applies the change that a gateway has sent.
 static void
-s_forget (subscribers_t *self, sub_connection_t *connection, topic_kind_t kind, bytes_t name, uint32_t count,
+s_change (subscribers_t *self, sub_connection_t *connection, topic_kind_t kind, bytes_t name, uint32_t count,
           uint64_t now)
 {
     topic_t *topic = topics_find (self->topics, kind, name);
@@ -302,7 +303,10 @@ s_forget (subscribers_t *self, sub_connection_t *connection, topic_kind_t kind, 
     uint32_t before = s_weight (subscription);
     if (count == UINT32_MAX)
         subscription->wanted = false;
-    else if (subscription->count == count)
+    else if (self->config.counts) { // An earlier increase may have been lost for lack of memory
+        count = subscription->count + count % (2 * SUBSCRIBERS_BIAS);
+        subscription->count = count > SUBSCRIBERS_BIAS ? count - SUBSCRIBERS_BIAS : 0;
+    } else if (subscription->count == count)
         subscription->count = 0;
     uint32_t after = s_weight (subscription);
     if (!subscription->wanted && subscription->count == 0)
@@ -351,9 +355,10 @@ s_count (subscribers_t *self, sub_connection_t *connection, bytes_t content, boo
     if ((kind != TOPIC_CHANNEL && kind != TOPIC_PATTERN) || digits > S_COUNT_DIGITS
         || !s_number (end + 1, digits, 10, &count) || count == 0 || count >= UINT32_MAX)
         return SUB_EVENT_JUNK;
-    if (on)
+    if (on && !self->config.counts)
         return s_want (self, connection, kind, name, (uint32_t) count, now);
-    s_forget (self, connection, kind, name, (uint32_t) count, now);
+    if (on || !self->config.counts)
+        s_change (self, connection, kind, name, (uint32_t) count, now);
     return SUB_EVENT_OK;
 }
 
@@ -371,7 +376,7 @@ s_process (subscribers_t *self, sub_connection_t *connection, bytes_t content, b
     if (kind == TOPIC_NONE)
         return SUB_EVENT_JUNK;
     if (!on) {
-        s_forget (self, connection, kind, name, UINT32_MAX, now);
+        s_change (self, connection, kind, name, UINT32_MAX, now);
         return SUB_EVENT_OK;
     }
     subscriber_event_t heard = s_want (self, connection, kind, name, UINT32_MAX, now);

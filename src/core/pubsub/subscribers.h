@@ -2,11 +2,14 @@
 //  reports subscriptions with their connection and when a connection ends, but not which subscriptions it
 //  still had. They are recorded here, so that duplicates count once and closed connections do not count.
 //
-//  Other members also subscribe to control messages; local gateways only to "n":
+//  Other members also subscribe to control messages:
 //    "m" ID 0              identifies the member (16 hexadecimal digits)
 //    "n" TOPIC COUNT       its number of subscribers to a topic (decimal); 1 if there is only the
 //    subscription
 //    "s" ID ROUND 0        barrier: answered when everything before it is processed
+//
+//  The gateways of this node share one keyless socket, which hides duplicates. So each of them sends:
+//    "n" TOPIC CHANGE      (2 * its index + 1) * SUBSCRIBERS_BIAS + the change in its number of subscribers
 //  SPDX-License-Identifier: MPL-2.0
 #ifndef SUBSCRIBERS_H_INCLUDED
 #define SUBSCRIBERS_H_INCLUDED
@@ -17,12 +20,13 @@
 #define SUBSCRIBERS_KEYS_MAX (1u << 20)             // Keys are smaller
 #define SUBSCRIBERS_COSTS_MAX (8u << 20)            // Steps to match the patterns of all subscribers
 #define SUBSCRIBERS_FRAME_MAX (TOPIC_SIZE_MAX + 13) // Maximum size of a subscription, reached by "n"
+#define SUBSCRIBERS_BIAS (1u << 21)
 #define SUBSCRIBERS_CHURN_MS 10000
 
 typedef struct {
     bool members; // The connections are other members, not subscribers
     bool keyless; // Connections cannot be distinguished: all count as one with key 0 that never ends
-    bool counts; // Local subscribers may send "n" too
+    bool counts;  // The subscribers are gateways, which send "n"
     bool listed; // subscribers_each is used; at most one of those who share the topics
     uint64_t subscriptions_max; // Of one connection
     uint64_t names_max; // Bytes of all subscribed names; 0: no limit

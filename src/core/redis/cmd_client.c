@@ -1,5 +1,7 @@
 //  cmd_client: CLIENT: names, lists, closes and pauses connections.
 //  SPDX-License-Identifier: MPL-2.0
+#include <stdlib.h>
+
 #include "client_info.h"
 #include "commands.h"
 #include "gateway_impl.h"
@@ -89,7 +91,6 @@ s_line (const redis_request_t *request, const redis_connection_t *connection, bu
 {
     const subscriber_t *subscriber = connection->subscriber;
     const command_t *command = connection->last_command;
-    const tracker_options_t *tracking = connection->tracker ? tracker_options (connection->tracker) : NULL;
     bool in_multi = connection->multi.open || connection->multi.transaction;
     uint64_t now = (uint64_t) request_moment (request).wall;
     char name[64];
@@ -105,7 +106,7 @@ s_line (const redis_request_t *request, const redis_connection_t *connection, bu
                            .idle = now > connection->last_command_at
                                        ? (now - connection->last_command_at) / 1000
                                        : 0,
-                           .redirect = tracking ? (int64_t) tracking->redirect : -1,
+                           .redirect = tracker_redirect_id (connection->tracker),
                            .database = connection->database,
                            .queued = in_multi ? (int64_t) connection->multi.count : -1,
                            .input = connection->input.size - connection->read,
@@ -158,48 +159,88 @@ s_is_kind (const redis_connection_t *connection, s_kind_t kind)
            || kind == (redis_connection_is_subscribed (connection) ? KIND_PUBSUB : KIND_NORMAL);
 }
 
+typedef struct {
+    uint64_t order; // The client's id, or its position among the requested ids
+    size_t offset, size;
+} s_row_t;
+
+//  Collects the lines of CLIENT LIST from all gateways.
+typedef struct {
+    const redis_request_t *request;
+    s_kind_t kind;
+    bool by_id;
+    buf_t text, rows;
+} s_list_t;
+
 static void
-s_list_ids (redis_request_t *request)
+s_add_row (s_list_t *list, const redis_connection_t *connection, uint64_t order)
 {
-    int64_t id;
+    size_t offset = list->text.size;
+    s_line (list->request, connection, &list->text);
+    buf_add (&list->rows, &(s_row_t) { order, offset, list->text.size - offset }, sizeof (s_row_t));
+}
+
+static void
+s_list_clients (void *arg, gateway_t *gateway)
+{
+    s_list_t *list = arg;
     const redis_connection_t *connection;
-    if (request_count (request) > 3 + S_IDS_MAX) {
-        request_fail (request, "ERR too many client IDs");
+    int64_t id;
+    if (list->by_id) {
+        for (uint32_t at = 3; at < request_count (list->request); at++)
+            if (word_int (request_arg (list->request, at), &id)
+                && (connection = gateway_connection (gateway, (uint64_t) id)))
+                s_add_row (list, connection, at);
         return;
     }
-    for (uint32_t at = 3; at < request_count (request); at++)
-        if (!word_int (request_arg (request, at), &id)) {
-            request_fail (request, "ERR Invalid client ID");
-            return;
-        }
-    for (uint32_t at = 3; at < request_count (request); at++) {
+    TAILQ_FOREACH (connection, &gateway->connections, list)
+        if (s_is_kind (connection, list->kind))
+            s_add_row (list, connection, connection->id);
+}
+
+static int
+s_compare_rows (const void *one, const void *other)
+{
+    const s_row_t *left = one, *right = other;
+    return (left->order > right->order) - (left->order < right->order);
+}
+
+//  Returns false if an error was sent.
+static bool
+s_read_filter (redis_request_t *request, s_list_t *list)
+{
+    uint32_t count = request_count (request);
+    int64_t id;
+    list->by_id = count > 3 && word_is (request_arg (request, 2), "ID");
+    if (count == 4 && word_is (request_arg (request, 2), "TYPE"))
+        return s_kind (request, request_arg (request, 3), &list->kind);
+    if (count != 2 && !list->by_id)
+        return request_fail_syntax (request);
+    if (count > 3 + S_IDS_MAX)
+        return request_fail (request, "ERR too many client IDs");
+    for (uint32_t at = 3; at < count; at++)
         if (!word_int (request_arg (request, at), &id))
-            continue;
-        if ((connection = gateway_connection (request_gateway (request), (uint64_t) id)))
-            s_line (request, connection, request_scratch (request));
-    }
-    request_text (request);
+            return request_fail (request, "ERR Invalid client ID");
+    return true;
 }
 
 void
 cmd_client_list (redis_request_t *request)
 {
-    uint32_t count = request_count (request);
-    s_kind_t kind = KIND_ANY;
-    const redis_connection_t *connection;
-    if (count > 3 && word_is (request_arg (request, 2), "ID")) {
-        s_list_ids (request);
+    s_list_t list = { .request = request };
+    if (!s_read_filter (request, &list))
         return;
-    }
-    if (count != 2 && (count != 4 || !word_is (request_arg (request, 2), "TYPE"))) {
-        request_fail_syntax (request);
-        return;
-    }
-    if (count == 4 && !s_kind (request, request_arg (request, 3), &kind))
-        return;
-    TAILQ_FOREACH (connection, &request_gateway (request)->connections, list)
-        if (s_is_kind (connection, kind))
-            s_line (request, connection, request_scratch (request));
+    gateway_visit (request_gateway (request), s_list_clients, &list);
+    buf_t *out = request_scratch (request);
+    s_row_t *rows = (s_row_t *) (void *) list.rows.data;
+    size_t count = list.rows.size / sizeof *rows;
+    out->failed = list.text.failed || list.rows.failed;
+    if (count)
+        qsort (rows, count, sizeof *rows, s_compare_rows);
+    for (size_t at = 0; at < count && !out->failed; at++)
+        buf_add (out, list.text.data + rows[at].offset, rows[at].size);
+    buf_clear (&list.text);
+    buf_clear (&list.rows);
     request_text (request);
 }
 
@@ -208,6 +249,8 @@ typedef struct {
     int64_t id; // 0: any
     s_kind_t kind;
     bool skip_me;
+    const redis_connection_t *caller;
+    int64_t killed;
 } s_kill_t;
 
 //  One option and its value. False: an error was sent.
@@ -241,35 +284,34 @@ s_kill_option (redis_request_t *request, bytes_t name, bytes_t value, s_kill_t *
 }
 
 //  If the caller closes its own connection, it still gets the reply.
-static int64_t
-s_kill (const redis_request_t *request, const s_kill_t *kill)
+static void
+s_kill (void *arg, gateway_t *gateway)
 {
-    int64_t killed = 0;
+    s_kill_t *kill = arg;
     redis_connection_t *connection;
-    TAILQ_FOREACH (connection, &request_gateway (request)->connections, list) {
+    TAILQ_FOREACH (connection, &gateway->connections, list) {
         if (connection->state >= CONNECTION_CLOSING || (kill->id && (int64_t) connection->id != kill->id)
             || (kill->address.data && !bytes_equal (kill->address, bytes_str (connection->address)))
             || (kill->local.data && !bytes_equal (kill->local, bytes_str (connection->local)))
             || (kill->user.data && !bytes_equal (kill->user, bytes_str (s_user (connection))))
-            || !s_is_kind (connection, kill->kind)
-            || (kill->skip_me && connection == request_connection (request)))
+            || !s_is_kind (connection, kill->kind) || (kill->skip_me && connection == kill->caller))
             continue;
-        redis_connection_close (connection, connection == request_connection (request) ? CONNECTION_CLOSING
-                                                                                       : CONNECTION_DEAD);
-        killed++;
+        redis_connection_close (connection,
+                                connection == kill->caller ? CONNECTION_CLOSING : CONNECTION_DEAD);
+        kill->killed++;
     }
-    return killed;
 }
 
 void
 cmd_client_kill (redis_request_t *request)
 {
     uint32_t count = request_count (request);
-    s_kill_t kill = { .skip_me = true };
+    s_kill_t kill = { .skip_me = true, .caller = request_connection (request) };
     if (count == 3) { // The old form: an address; it may match the caller itself
         kill.address = request_arg (request, 2);
         kill.skip_me = false;
-        if (s_kill (request, &kill))
+        gateway_visit (request_gateway (request), s_kill, &kill);
+        if (kill.killed)
             request_ok (request);
         else
             request_fail (request, "ERR No such client");
@@ -283,7 +325,8 @@ cmd_client_kill (redis_request_t *request)
         if (!s_kill_option (request, request_arg (request, at), request_arg (request, at + 1), &kill))
             return;
     }
-    request_int (request, s_kill (request, &kill));
+    gateway_visit (request_gateway (request), s_kill, &kill);
+    request_int (request, kill.killed);
 }
 
 //  ------------------------------------------------------------------------------------------------
@@ -310,6 +353,19 @@ cmd_client_reply (redis_request_t *request)
 //  ------------------------------------------------------------------------------------------------
 //  PAUSE
 
+//  The later end and the stricter mode win, as in Redis. No argument ends the pause.
+static void
+s_pause (void *arg, gateway_t *gateway)
+{
+    const pause_t *wanted = arg;
+    pause_t *pause = &gateway->pause;
+    if (wanted)
+        *pause = (pause_t) { wanted->until > pause->until ? wanted->until : pause->until,
+                             wanted->all || pause->all };
+    else
+        gateway_unpause (gateway);
+}
+
 void
 cmd_client_pause (redis_request_t *request)
 {
@@ -326,11 +382,8 @@ cmd_client_pause (redis_request_t *request)
         request_fail (request, "ERR timeout is negative");
     else {
         uint64_t most = UINT64_MAX - now;
-        //  The later end and the stricter mode win, as in Redis
-        pause_t *pause = &request_gateway (request)->pause;
-        uint64_t until = now + ((uint64_t) wait < most ? (uint64_t) wait : most);
-        pause->all = pause->all || word_is (kind, "ALL");
-        pause->until = until > pause->until ? until : pause->until;
+        pause_t pause = { now + ((uint64_t) wait < most ? (uint64_t) wait : most), word_is (kind, "ALL") };
+        gateway_visit (request_gateway (request), s_pause, &pause);
         request_ok (request);
     }
 }
@@ -338,7 +391,7 @@ cmd_client_pause (redis_request_t *request)
 void
 cmd_client_unpause (redis_request_t *request)
 {
-    gateway_unpause (request_gateway (request));
+    gateway_visit (request_gateway (request), s_pause, NULL);
     request_ok (request);
 }
 

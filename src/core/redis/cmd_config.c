@@ -91,7 +91,7 @@ s_events (const gateway_t *gateway)
 static unsigned
 s_needed (const gateway_t *gateway, uint32_t database, uint32_t classes)
 {
-    return tracking_watches (gateway, database) ? MAP_EVENT_ALL : keyspace_classes_events (classes);
+    return gateway->group->watchers[database] ? MAP_EVENT_ALL : keyspace_classes_events (classes);
 }
 
 void
@@ -286,20 +286,33 @@ s_check_pair (redis_request_t *request, uint32_t word)
     return !why;
 }
 
-static bool
-s_tune (gateway_t *gateway, size_t place, bytes_t value)
+typedef struct {
+    size_t place;
+    bytes_t value;
+    bool failed;
+} s_tuning_t;
+
+static void
+s_tune (void *arg, gateway_t *gateway)
 {
-    if (!gateway->tuned && !(gateway->tuned = mem_alloc_zero (S_COUNT, sizeof (char *))))
-        return false;
-    gateway->tuned_count = S_COUNT;
-    char *text = mem_alloc (value.size + 1);
+    s_tuning_t *tuning = arg;
+    if (!gateway->tuned && (gateway->tuned = mem_alloc_zero (S_COUNT, sizeof (char *))))
+        gateway->tuned_count = S_COUNT;
+    char *text = gateway->tuned ? mem_alloc_zero (1, tuning->value.size + 1) : NULL;
+    tuning->failed = tuning->failed || !text;
     if (!text)
-        return false;
-    memcpy (text, value.data, value.size);
-    text[value.size] = 0;
-    mem_free (gateway->tuned[place]);
-    gateway->tuned[place] = text;
-    return true;
+        return;
+    memcpy (text, tuning->value.data, tuning->value.size);
+    mem_free (gateway->tuned[tuning->place]);
+    gateway->tuned[tuning->place] = text;
+}
+
+static void
+s_set_classes (void *arg, gateway_t *gateway)
+{
+    gateway->notify = (notify_t) { .set = true, .classes = *(const uint32_t *) arg };
+    subscriptions_set_classes (gateway->subscriptions, gateway->notify.classes);
+    gateway_check_notify (gateway);
 }
 
 //  The answer of the cluster, for one database.
@@ -323,7 +336,7 @@ s_notify (redis_request_t *request, size_t place, uint32_t classes)
     bool good = true;
     for (uint32_t at = 0; good && at < 64 && at < gateway->config.databases; at++) {
         unsigned events = s_needed (gateway, at, classes);
-        if (!(gateway->used >> at & 1) || !gateway_map (gateway, at, &name)
+        if (!(gateway->group->used >> at & 1) || !gateway_map (gateway, at, &name)
             || (gateway->view && view_map (gateway->view, buf_bytes (&name))->events == events))
             continue;
         grid_request_t record = { .op = OP_ADMIN,
@@ -332,9 +345,7 @@ s_notify (redis_request_t *request, size_t place, uint32_t classes)
         good = request_send (request, &record, s_notified, place);
     }
     buf_clear (&name);
-    gateway->notify = (notify_t) { .set = true, .classes = classes };
-    subscriptions_set_classes (gateway->subscriptions, classes);
-    gateway_check_notify (gateway);
+    gateway_visit (gateway, s_set_classes, &classes);
     return good;
 }
 
@@ -352,7 +363,10 @@ cmd_config_set (redis_request_t *request)
     for (uint32_t word = 2; word < count; word += 2) {
         size_t place = s_find (request_arg (request, word));
         bytes_t value = request_arg (request, word + 1);
-        if (s_settings[place].tunes && !s_tune (request_gateway (request), place, value)) {
+        s_tuning_t tuning = { place, value, false };
+        if (s_settings[place].tunes)
+            gateway_visit (request_gateway (request), s_tune, &tuning);
+        if (tuning.failed) {
             request_fail (request, "ERR out of memory");
             return;
         }
@@ -364,14 +378,20 @@ cmd_config_set (redis_request_t *request)
         request_ok (request);
 }
 
-void
-cmd_config_resetstat (redis_request_t *request)
+static void
+s_reset_stats (void *arg, gateway_t *gateway)
 {
-    gateway_t *gateway = request_gateway (request);
+    (void) arg;
     gateway_stats_t *stats = &gateway->stats;
     gateway->error_codes = (info_errors_t) { 0 };
     gateway->samples[0].commands = gateway->samples[1].commands = 0;
     stats->commands = stats->errors = stats->accepted = stats->rejected = stats->hits = stats->misses = 0;
+}
+
+void
+cmd_config_resetstat (redis_request_t *request)
+{
+    gateway_visit (request_gateway (request), s_reset_stats, NULL);
     request_ok (request);
 }
 

@@ -5,15 +5,18 @@
 #include "cluster_redirect.h"
 #include "commands.h"
 #include "gateway_impl.h"
-#include "evaluation.h"
 #include "http/tree.h"
 #include "info.h"
 #include "args.h"
+#include "read_set.h"
+#include "subscriptions_impl.h"
 
 #define S_STATS 1001 // Marks; smaller ones are databases
 #define S_PROCESS 1000
 #define S_DISK 1002
 #define S_PROBE_MS 1000
+#define S_COMPARED_MAX 1024 // Subscribed names of one gateway that are compared with those of the others
+#define S_RATE_MS 1000000   // The gateways' rates are scaled to this period, so that they can be added
 #define S_EXPIRES_LEVEL 3 // From this format level on, SIZE can count the entries that have a TTL
 
 typedef struct {
@@ -49,24 +52,63 @@ s_blocked (const gateway_t *gateway)
     return blocked;
 }
 
-static void
-s_fill_features (gateway_t *gateway, info_gateway_t *about)
+//  Adds up the gateways of the node.
+typedef struct {
+    info_gateway_t *about;
+    uint64_t now;
+    read_set_t seen; // Subscribed names by their kind, and scripts, which several gateways may have in common
+} s_totals_t;
+
+static bool
+s_is_new (s_totals_t *totals, uint32_t kind, bytes_t name)
 {
-    const subscriptions_stats_t *subscriptions = subscriptions_stats (gateway->subscriptions);
-    about->channels = subscriptions->kinds[SUBSCRIPTION_CHANNEL].names;
-    about->patterns = subscriptions->kinds[SUBSCRIPTION_PATTERN].names;
-    about->shard_channels = subscriptions->kinds[SUBSCRIPTION_SHARD].names;
+    uint32_t before = totals->seen.count;
+    return !read_set_add (&totals->seen, kind, name) || totals->seen.count > before;
+}
+
+static void
+s_add_names (s_totals_t *totals, const gateway_t *gateway)
+{
+    const hash_table_t *names = &gateway->subscriptions->names;
+    size_t place = 0;
+    for (uint32_t kind = 0; kind < SUBSCRIPTION_KINDS; kind++)
+        totals->about->names[kind] += subscriptions_stats (gateway->subscriptions)->kinds[kind].names;
+    for (const hash_link_t *link = NULL;
+         names->count <= S_COMPARED_MAX && (link = hash_table_each (names, &place, link));) {
+        const subscribed_name_t *entry = (const subscribed_name_t *) link;
+        if (entry->count && !s_is_new (totals, entry->kind, subscriptions_name (entry)))
+            totals->about->names[entry->kind]--;
+    }
+    for (size_t at = 0; gateway->texts.bytes && at < SCRIPT_GROUPS * SCRIPT_PLACES; at++) {
+        const script_text_t *text = &gateway->texts.texts[at / SCRIPT_PLACES][at % SCRIPT_PLACES];
+        if (text->data && s_is_new (totals, SUBSCRIPTION_KINDS, bytes_of (text->digest, SHA1_SIZE)))
+            totals->about->scripts++;
+    }
+}
+
+static void
+s_add_gateway (void *arg, gateway_t *gateway)
+{
+    s_totals_t *totals = arg;
+    info_gateway_t *about = totals->about;
+    gateway_add_stats (gateway, &about->stats);
+    about->blocked += s_blocked (gateway);
+    about->script_bytes += gateway->texts.bytes;
+    s_add_names (totals, gateway);
     tracking_stats_t tracking = tracking_stats (gateway->tracking);
-    about->tracking_clients = tracking.clients;
-    about->tracking_keys = tracking.keys;
-    about->tracking_items = tracking.items;
-    about->tracking_prefixes = tracking.prefixes;
-    const script_texts_t *texts = gateway->scripting ? scripting_texts (gateway->scripting) : NULL;
-    about->scripts = gateway->scripts.count + (texts ? script_texts_count (texts) : 0);
-    about->script_bytes = texts ? texts->bytes : 0;
-    char room[CONFIG_ROOM];
-    about->persists = strcmp (gateway_setting (gateway, "appendonly", room), "yes") == 0;
-    about->policy = gateway_setting (gateway, "maxmemory-policy", room); // A constant, not in `room`
+    about->tracking_clients += tracking.clients;
+    about->tracking_keys += tracking.keys;
+    about->tracking_items += tracking.items;
+    about->tracking_prefixes += tracking.prefixes;
+    for (size_t at = 0; at < INFO_ERROR_CODES_MAX && gateway->error_codes.codes[at].count; at++)
+        info_count_errors (&about->error_codes, gateway->error_codes.codes[at].name,
+                           gateway->error_codes.codes[at].count);
+    gateway_sample (gateway, totals->now); // An idle gateway takes no samples by itself
+    const info_sample_t *before = &gateway->samples[1];
+    double scale = totals->now > before->at ? (double) S_RATE_MS / (double) (totals->now - before->at) : 0;
+    about->recent.commands += (uint64_t) (scale * (double) (gateway->stats.commands - before->commands));
+    about->recent.bytes_in += (uint64_t) (scale * (double) (gateway->stats.bytes_in - before->bytes_in));
+    about->recent.bytes_out += (uint64_t) (scale * (double) (gateway->stats.bytes_out - before->bytes_out));
 }
 
 static void
@@ -74,7 +116,7 @@ s_fill (const redis_request_t *request, info_gateway_t *about)
 {
     gateway_t *gateway = request_gateway (request);
     const gateway_config_t *config = &gateway->config;
-    const gateway_stats_t *stats = gateway_stats (gateway);
+    char room[CONFIG_ROOM];
     *about = (info_gateway_t) { .version = ZGRID_VERSION, .run_id = config->run_id, .port = config->port };
     about->clustered = cluster_shown (gateway);
     about->slots = config->redirect != REDIRECT_NEVER; // redis-py expects it even with a single node
@@ -82,24 +124,13 @@ s_fill (const redis_request_t *request, info_gateway_t *about)
     about->wall = (int64_t) request_moment (request).wall;
     about->started = config->started;
     about->memory_limit = s_memory_limit (gateway);
-    about->connections = stats->connections;
-    about->blocked = s_blocked (gateway);
     about->connections_max = config->connections_max;
-    about->accepted = stats->accepted;
-    about->rejected = stats->rejected;
-    about->commands = stats->commands;
-    about->errors = stats->errors;
-    about->bytes_in = stats->bytes_in;
-    about->bytes_out = stats->bytes_out;
-    about->hits = stats->hits;
-    about->misses = stats->misses;
-    about->buffered = stats->buffered;
-    about->error_codes = gateway->error_codes;
-    const info_sample_t *before = &gateway->samples[1];
-    about->recent = (info_sample_t) { gateway->moment.now - before->at, stats->commands - before->commands,
-                                      stats->bytes_in - before->bytes_in,
-                                      stats->bytes_out - before->bytes_out };
-    s_fill_features (gateway, about);
+    about->persists = strcmp (gateway_setting (gateway, "appendonly", room), "yes") == 0;
+    about->policy = gateway_setting (gateway, "maxmemory-policy", room); // A constant, not in `room`
+    about->recent.at = S_RATE_MS;
+    s_totals_t totals = { about, gateway->moment.now, { .index.secret = &gateway->secret } };
+    gateway_visit (gateway, s_add_gateway, &totals);
+    read_set_clear (&totals.seen);
 }
 
 static void
@@ -134,7 +165,7 @@ s_request_expires (redis_request_t *request, s_info_t *info)
     info->counting_expires = true;
     for (uint32_t at = 0; at < INFO_DATABASES_MAX; at++)
         nonempty |= (uint64_t) (info->facts.databases[at] > 0) << at;
-    gateway->nonempty |= nonempty;
+    gateway->group->nonempty |= nonempty;
     return (view && view->level < S_EXPIRES_LEVEL) || s_request_sizes (request, nonempty, OPT_withttl);
 }
 
@@ -187,7 +218,7 @@ static uint64_t
 s_databases (gateway_t *gateway, bool thorough)
 {
     if (!thorough && gateway->moment.now < gateway->probe_at)
-        return gateway->used | gateway->nonempty;
+        return gateway->group->used | gateway->group->nonempty;
     gateway->probe_at = gateway->moment.now + S_PROBE_MS;
     return UINT64_MAX;
 }

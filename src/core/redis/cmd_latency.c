@@ -87,7 +87,7 @@ s_next_slow (const redis_request_t *request, mp_reader_t *rows, uint32_t *left, 
     while (*left && s_read_slow (rows, slow)) {
         --*left;
         if (least >= 0 && slow->took_ns / 1000 >= (uint64_t) least
-            && slow->at > request_gateway (request)->slow_since)
+            && slow->at > request_gateway (request)->group->slow_since)
             return true;
     }
     return false;
@@ -165,11 +165,11 @@ cmd_slowlog_len (redis_request_t *request)
     s_request (request, "slow", s_got_length);
 }
 
-//  The node keeps its table: this gateway passes over what is older.
+//  The node keeps its table: the gateways skip older entries.
 void
 cmd_slowlog_reset (redis_request_t *request)
 {
-    request_gateway (request)->slow_since = (uint64_t) request_moment (request).wall;
+    request_gateway (request)->group->slow_since = (uint64_t) request_moment (request).wall;
     request_ok (request);
 }
 
@@ -195,7 +195,7 @@ s_next_sample (const redis_request_t *request, mp_reader_t *rows, uint32_t *left
     while (least > 0 && *left && s_read_slow (rows, slow)) {
         --*left;
         if (slow->took_ns / 1000000 >= (uint64_t) least
-            && slow->at > request_gateway (request)->samples_since)
+            && slow->at > request_gateway (request)->group->samples_since)
             return true;
     }
     return false;
@@ -268,7 +268,7 @@ s_got_reset (redis_request_t *request, const reply_t *reply, uint64_t mark)
     uint32_t left = s_rows (reply, &rows);
     bool found = s_next_sample (request, &rows, &left, &slow);
     (void) mark;
-    request_gateway (request)->samples_since = (uint64_t) request_moment (request).wall;
+    request_gateway (request)->group->samples_since = (uint64_t) request_moment (request).wall;
     request_int (request, found);
 }
 

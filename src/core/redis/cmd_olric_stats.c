@@ -149,11 +149,30 @@ s_write_partitions (const redis_request_t *request, const s_stats_t *self, s_rol
     buf_add_text (out, "}");
 }
 
+typedef struct {
+    gateway_stats_t stats;
+    subscriptions_stats_t subscriptions;
+} s_totals_t;
+
+static void
+s_add_gateway (void *arg, gateway_t *gateway)
+{
+    s_totals_t *totals = arg;
+    const subscriptions_stats_t *own = subscriptions_stats (gateway->subscriptions);
+    gateway_add_stats (gateway, &totals->stats);
+    for (int kind = 0; kind < SUBSCRIPTION_KINDS; kind++) {
+        totals->subscriptions.kinds[kind].current += own->kinds[kind].current;
+        totals->subscriptions.kinds[kind].total += own->kinds[kind].total;
+    }
+}
+
 static void
 s_write_totals (gateway_t *gateway, bytes_t counters, buf_t *out)
 {
-    const gateway_stats_t *stats = gateway_stats (gateway);
-    const subscriptions_stats_t *subscriptions = subscriptions_stats (gateway->subscriptions);
+    s_totals_t totals = { .stats.accepted = 0 };
+    const gateway_stats_t *stats = &totals.stats;
+    const subscriptions_stats_t *subscriptions = &totals.subscriptions;
+    gateway_visit (gateway, s_add_gateway, &totals);
     text_printf (out, ",\"network\":{\"connections_total\":%" PRIu64, stats->accepted);
     json_number (out, "current_connections", stats->connections);
     json_number (out, "written_bytes_total", stats->bytes_out);

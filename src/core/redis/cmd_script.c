@@ -257,12 +257,53 @@ s_run (redis_request_t *request, const script_t *script, uint32_t keys, bool rea
 //  ------------------------------------------------------------------------------------------------
 //  EVAL and EVALSHA
 
-static void
-s_fail_unknown (redis_request_t *request)
+//  Checks a script and stores it in this gateway's cache. Returns false if an error was sent.
+static bool
+s_load (redis_request_t *request, bytes_t text, char id[SCRIPT_ID_SIZE + 1])
 {
-    request_gateway (request)->stats.scripts_refused++;
-    request_fail (request, "ERR this server was built without Lua and supports only common lock scripts; see "
-                           "doc/reference/redis.md");
+    gateway_t *gateway = request_gateway (request);
+    script_id (text, id);
+    if (scripting_of (gateway)) {
+        if (!scripting_compile (request, text, id))
+            return false;
+    } else if (!script_find (text)) {
+        gateway->stats.scripts_refused++;
+        return request_fail (request, "ERR this server was built without Lua and supports only common lock "
+                                      "scripts; see doc/reference/redis.md");
+    }
+    script_texts_add (&gateway->texts, text, id);
+    return true;
+}
+
+typedef struct {
+    bytes_t id;
+    buf_t text;
+    bool found;
+} s_search_t;
+
+static void
+s_search (void *arg, gateway_t *gateway)
+{
+    s_search_t *search = arg;
+    char id[SCRIPT_ID_SIZE + 1];
+    bytes_t text;
+    if (!search->found && (search->found = script_texts_find (&gateway->texts, search->id, &text, id)))
+        buf_add (&search->text, text.data, text.size);
+}
+
+//  As script_texts_find. A script that another gateway has loaded is copied on its first use, so that EVAL
+//  never has to stop the other gateways.
+static bool
+s_find_text (gateway_t *gateway, bytes_t given, bytes_t *text, char id[SCRIPT_ID_SIZE + 1])
+{
+    s_search_t search = { .id = given };
+    if (script_texts_find (&gateway->texts, given, text, id))
+        return true;
+    gateway_visit (gateway, s_search, &search);
+    if (search.found && !search.text.failed)
+        script_texts_add (&gateway->texts, buf_bytes (&search.text), id);
+    buf_clear (&search.text);
+    return script_texts_find (&gateway->texts, given, text, id);
 }
 
 //  Parses the number of keys. False: an error was sent.
@@ -284,74 +325,52 @@ s_keys (redis_request_t *request, uint32_t *keys)
 }
 
 static void
-s_eval (redis_request_t *request, bool reads)
-{
-    char id[SCRIPT_ID_SIZE + 1];
-    uint32_t keys;
-    if (!s_keys (request, &keys))
-        return;
-    if (scripting_of (request_gateway (request))) {
-        if (scripting_load (request, request_arg (request, 1), id))
-            evaluation_run (request, &(evaluation_script_t) { request_arg (request, 1), id, keys, reads });
-        return;
-    }
-    const script_t *script = scripts_add (&request_gateway (request)->scripts, request_arg (request, 1), id);
-    if (script)
-        s_run (request, script, keys, reads);
-    else
-        s_fail_unknown (request);
-}
-
-static void
-s_eval_id (redis_request_t *request, bool reads)
+s_eval (redis_request_t *request, bool by_id, bool reads)
 {
     static const char none[] = "NOSCRIPT No matching script. Please use EVAL.";
-    bytes_t id = request_arg (request, 1);
+    gateway_t *gateway = request_gateway (request);
+    bytes_t given = request_arg (request, 1), text = given;
+    char id[SCRIPT_ID_SIZE + 1];
+    const script_t *script;
     uint32_t keys;
-    if (id.size != SCRIPT_ID_SIZE) {
+    if (by_id && given.size != SCRIPT_ID_SIZE) {
         request_fail (request, none);
         return;
     }
-    if (!s_keys (request, &keys))
+    if (!s_keys (request, &keys) || (!by_id && !s_load (request, text, id)))
         return;
-    const script_t *script = scripts_find (&request_gateway (request)->scripts, id);
-    scripting_t *scripting = scripting_of (request_gateway (request));
-    char small[SCRIPT_ID_SIZE + 1];
-    bytes_t text;
-    if (scripting && script_texts_find (scripting_texts (scripting), id, &text, small)) {
-        evaluation_run (request, &(evaluation_script_t) { text, small, keys, reads });
-        return;
-    }
-    if (!script)
-        script = script_find_unsent (id);
-    if (script)
+    if (by_id && !s_find_text (gateway, given, &text, id))
+        request_fail (request, none);
+    else if (scripting_of (gateway))
+        evaluation_run (request, &(evaluation_script_t) { text, id, keys, reads });
+    else if ((script = script_find (text)))
         s_run (request, script, keys, reads);
-    else
-        request_fail (request, none);
+    else // There is an interpreter, but no memory for it
+        request_fail (request, REDIS_OOM);
 }
 
 void
 cmd_eval (redis_request_t *request)
 {
-    s_eval (request, false);
+    s_eval (request, false, false);
 }
 
 void
 cmd_eval_ro (redis_request_t *request)
 {
-    s_eval (request, true);
+    s_eval (request, false, true);
 }
 
 void
 cmd_evalsha (redis_request_t *request)
 {
-    s_eval_id (request, false);
+    s_eval (request, true, false);
 }
 
 void
 cmd_evalsha_ro (redis_request_t *request)
 {
-    s_eval_id (request, true);
+    s_eval (request, true, true);
 }
 
 //  ------------------------------------------------------------------------------------------------
@@ -361,32 +380,41 @@ void
 cmd_script_load (redis_request_t *request)
 {
     char id[SCRIPT_ID_SIZE + 1];
-    if (scripting_of (request_gateway (request))) {
-        if (!scripting_load (request, request_arg (request, 2), id))
-            return;
-        resp_write_text (request_writer (request), id);
-        request_done (request);
-    } else if (scripts_add (&request_gateway (request)->scripts, request_arg (request, 2), id)) {
-        resp_write_text (request_writer (request), id);
-        request_done (request);
-    } else
-        s_fail_unknown (request);
+    if (!s_load (request, request_arg (request, 2), id))
+        return;
+    resp_write_text (request_writer (request), id);
+    request_done (request);
+}
+
+static void
+s_mark_known (void *arg, gateway_t *gateway)
+{
+    redis_request_t *request = arg;
+    char id[SCRIPT_ID_SIZE + 1];
+    bytes_t text;
+    bool *known = request->memory;
+    for (uint32_t at = 2; at < request_count (request); at++)
+        known[at] = known[at] || script_texts_find (&gateway->texts, request_arg (request, at), &text, id);
 }
 
 void
 cmd_script_exists (redis_request_t *request)
 {
-    scripting_t *scripting = scripting_of (request_gateway (request));
-    char small[SCRIPT_ID_SIZE + 1];
-    bytes_t text;
+    const bool *known = request_state (request, request_count (request) * sizeof *known);
+    if (!known)
+        return;
+    gateway_visit (request_gateway (request), s_mark_known, request);
     resp_write_array (request_writer (request), request_count (request) - 2);
-    for (uint32_t at = 2; at < request_count (request); at++) {
-        bytes_t id = request_arg (request, at);
-        bool known = scripting ? script_texts_find (scripting_texts (scripting), id, &text, small)
-                               : scripts_find (&request_gateway (request)->scripts, id) != NULL;
-        resp_write_int (request_writer (request), known);
-    }
+    for (uint32_t at = 2; at < request_count (request); at++)
+        resp_write_int (request_writer (request), known[at]);
     request_done (request);
+}
+
+static void
+s_flush (void *arg, gateway_t *gateway)
+{
+    (void) arg;
+    script_texts_clear (&gateway->texts);
 }
 
 void
@@ -399,10 +427,7 @@ cmd_script_flush (redis_request_t *request)
         request_fail (request, "ERR SCRIPT FLUSH only support SYNC|ASYNC option");
         return;
     }
-    request_gateway (request)->scripts = (scripts_t) { .count = 0 };
-    scripting_t *scripting = scripting_of (request_gateway (request));
-    if (scripting)
-        script_texts_clear (scripting_texts (scripting));
+    gateway_visit (request_gateway (request), s_flush, NULL);
     request_ok (request);
 }
 

@@ -94,10 +94,9 @@ s_read_redirect (redis_request_t *request, uint32_t at, s_words_t *words)
         return request_fail (request, "ERR A client can only redirect to a single other client");
     if (!word_int (request_arg (request, at), &id))
         return request_fail_integer (request);
-    if (!gateway_connection (request_gateway (request), (uint64_t) id))
-        return request_fail (request, "ERR The client ID you want redirect to does not exist");
-    words->options.redirect = (uint64_t) id;
-    return true;
+    words->options.redirect = redirect_find (request_gateway (request), (uint64_t) id);
+    return words->options.redirect
+           || request_fail (request, "ERR The client ID you want redirect to does not exist");
 }
 
 static bool
@@ -202,11 +201,11 @@ s_check_permissions (redis_request_t *request, const s_words_t *words)
 {
     const gateway_t *gateway = request_gateway (request);
     const redis_connection_t *connection = request_connection (request);
-    const redis_connection_t *receiver = gateway_connection (gateway, words->options.redirect);
+    const redirect_t *receiver = words->options.redirect;
     bool allowed = !words->bcast && !receiver;
     for (uint32_t database = 0; !allowed && database < gateway->config.databases; database++)
         allowed = acl_may_read (gateway, connection->user, database)
-                  && (!receiver || acl_may_read (gateway, receiver->user, database));
+                  && (!receiver || database >= 64 || receiver->readable >> database & 1);
     if (!allowed)
         request_refuse (request, ACL_KEY);
     return allowed;
@@ -230,26 +229,32 @@ s_turn_on (redis_request_t *request, const s_words_t *words)
         s_watch (request);
 }
 
-void
-cmd_client_tracking (redis_request_t *request)
+static void
+s_switch (redis_request_t *request, const s_words_t *words)
 {
     redis_connection_t *connection = request_connection (request);
-    s_words_t words;
     bytes_t word = request_arg (request, 2);
-    if (!s_read_words (request, &words))
-        return;
     if (word_is (word, "OFF")) {
         tracker_destroy (&connection->tracker);
         request_ok (request);
         return;
     }
-    const char *why = s_fault (&words, connection->tracker);
+    const char *why = s_fault (words, connection->tracker);
     if (!word_is (word, "ON"))
         request_fail_syntax (request);
     else if (why)
         request_fail (request, why);
-    else if (s_check_prefixes (request, &words) && s_check_permissions (request, &words))
-        s_turn_on (request, &words);
+    else if (s_check_prefixes (request, words) && s_check_permissions (request, words))
+        s_turn_on (request, words);
+}
+
+void
+cmd_client_tracking (redis_request_t *request)
+{
+    s_words_t words;
+    if (s_read_words (request, &words))
+        s_switch (request, &words);
+    redirect_release (&words.options.redirect);
 }
 
 void
@@ -281,8 +286,7 @@ cmd_client_caching (redis_request_t *request)
 void
 cmd_client_getredir (redis_request_t *request)
 {
-    const tracker_t *tracker = request_connection (request)->tracker;
-    request_int (request, tracker ? (int64_t) tracker_options (tracker)->redirect : -1);
+    request_int (request, tracker_redirect_id (request_connection (request)->tracker));
 }
 
 void
@@ -314,7 +318,7 @@ cmd_client_trackinginfo (redis_request_t *request)
     for (uint32_t at = 0; at < count; at++)
         resp_write_text (writer, flags[at]);
     resp_write_text (writer, "redirect");
-    resp_write_int (writer, tracker ? (int64_t) options->redirect : -1);
+    resp_write_int (writer, tracker_redirect_id (tracker));
     resp_write_text (writer, "prefixes");
     resp_write_array (writer, prefixes);
     for (uint32_t at = 0; at < prefixes && tracker_prefix (tracker, at, &prefix); at++)

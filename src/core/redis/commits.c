@@ -2,6 +2,7 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "commits.h"
 
+#include <stdatomic.h>
 #include <stdlib.h>
 #include <zgrid_error.h>
 
@@ -43,7 +44,7 @@ struct commits {
     commit_port_t port;
     uint32_t *tags; // NULL before the first transaction
     uint16_t *used; // The same: by hash, transactions with such a key
-    uint64_t serial;
+    uint64_t serial;         // Modulo GATEWAY_GROUP_MAX it is the index of the gateway
     TAILQ_HEAD (, run) runs; // In the order in which they came
     TAILQ_HEAD (, run) told; // Executed directly, not answered yet
     LIST_HEAD (, commits_claim) claims;
@@ -106,6 +107,9 @@ s_is_gone (void *arg, const intent_name_t *name)
     //  A member with a data directory keeps its id when it restarts
     if (name->start != self->port.start)
         return true;
+    //  Another gateway of this node wakes its own resolver if it abandons an intent
+    if (name->serial / COMMIT_ATTEMPTS % GATEWAY_GROUP_MAX != self->functions->index)
+        return false;
     TAILQ_FOREACH (run, &self->runs, list)
         if (run->commit && run->serial == name->serial / COMMIT_ATTEMPTS)
             return false;
@@ -144,7 +148,7 @@ s_begin (run_t *run)
     intent_list_t conditions = { run->conditions_count, buf_bytes (&run->conditions) },
                   records = { run->records_count, buf_bytes (&run->records) };
     port.arg = run;
-    run->serial = ++self->serial;
+    run->serial = self->serial += GATEWAY_GROUP_MAX;
     run->commit = commit_new (&port, run->serial, &conditions, &records, self->now,
                               run->began + self->config->deadline);
     buf_clear (&run->conditions);
@@ -379,7 +383,7 @@ commits_claim (commits_t *self, commits_claim_t *claim)
         return false;
     claim->name = (intent_name_t) { .owner = self->port.owner,
                                     .start = self->port.start,
-                                    .serial = ++self->serial * COMMIT_ATTEMPTS,
+                                    .serial = (self->serial += GATEWAY_GROUP_MAX) * COMMIT_ATTEMPTS,
                                     .reserves = true };
     claim->tags = self->tags;
     LIST_INSERT_HEAD (&self->claims, claim, list);
@@ -440,8 +444,11 @@ commits_new (const gateway_config_t *config, const gateway_port_t *functions, up
     commits_t *self = mem_alloc_zero (1, sizeof (commits_t));
     if (!self)
         return NULL;
-    uint64_t start;
+    uint64_t start, unset = 0;
     memcpy (&start, config->seed, sizeof start);
+    if (!atomic_compare_exchange_strong (&functions->group->start, &unset, start))
+        start = unset; // The first gateway of the node has chosen it
+    self->serial = functions->index;
     TAILQ_INIT (&self->runs);
     TAILQ_INIT (&self->told);
     self->config = config;
@@ -499,7 +506,8 @@ commits_set_view (commits_t *self, const view_t *view, uint64_t now)
     }
     self->view = view;
     self->now = now;
-    if (members != self->members)
+    //  In a cluster one resolver of each member is enough. On a standalone node see commits_lock_keys.
+    if (members != self->members && (self->functions->index == 0 || !view || view->members_count < 2))
         resolver_wake (self->resolver, now);
     self->members = members;
 }

@@ -408,7 +408,7 @@ redis_connection_new (gateway_t *gateway, const char *address, const char *local
         return NULL;
     self->gateway = gateway;
     self->owner = owner;
-    self->id = self->link.hash = ++gateway->last_id;
+    self->id = self->link.hash = ++gateway->group->last_id;
     hash_table_add (&gateway->by_id, &self->link);
     self->began = self->last_command_at = gateway->moment.wall;
     self->protocol = 2;
@@ -465,6 +465,7 @@ redis_connection_destroy (redis_connection_t **self_p)
     buf_clear (&self->map);
     subscriber_destroy (&self->subscriber);
     tracker_destroy (&self->tracker);
+    redirect_close (&self->redirect);
     client_info_clear (&self->info);
     mem_free (self->address);
     mem_free (self->local);

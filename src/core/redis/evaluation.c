@@ -47,37 +47,24 @@ typedef struct {
 
 struct scripting {
     script_runner_t *runner;
-    script_texts_t texts;
     uint32_t seed; // Of the last script
     TAILQ_HEAD (, evaluation) away;
-    uint32_t away_count;
     s_runaway_t runaways[S_RUNAWAYS];
-    uint64_t second; // In which so many lines were written
-    uint32_t lines;
 };
 
 //  ------------------------------------------------------------------------------------------------
 //  The gateway's part
 
-script_texts_t *
-scripting_texts (scripting_t *self)
-{
-    return &self->texts;
-}
-
 bool
-scripting_load (redis_request_t *request, bytes_t text, char id[SCRIPT_ID_SIZE + 1])
+scripting_compile (redis_request_t *request, bytes_t text, const char *id)
 {
     scripting_t *self = request->gateway->scripting;
     buf_t *why = request_scratch (request);
     bytes_t body;
     bool reads;
-    script_id (text, id);
     buf_reset (why);
-    if (script_body (text, &body, &reads, why) && script_runner_compile (self->runner, body, id, why)) {
-        script_texts_add (&self->texts, text, id);
+    if (script_body (text, &body, &reads, why) && script_runner_compile (self->runner, body, id, why))
         return true;
-    }
     buf_add (why, "", 1);
     return request_fail (request, why->failed ? REDIS_OOM : (const char *) why->data);
 }
@@ -115,15 +102,16 @@ static void
 s_write_log (const evaluation_t *self)
 {
     gateway_t *gateway = self->attempt.request->gateway;
-    scripting_t *scripting = gateway->scripting;
+    gateway_group_t *group = gateway->group;
     const rehearsal_log_t *log = &self->job.log;
     mp_reader_t reader = mp_of (buf_bytes (&log->lines));
     uint64_t level, second = gateway->moment.now / 1000;
     uint32_t parts;
     bytes_t text;
-    if (second != scripting->second)
-        scripting->lines = 0;
-    scripting->second = second;
+    if (second > group->log_second) {
+        group->log_second = second;
+        group->log_lines = 0;
+    }
     if (log->count > REHEARSAL_LINES_MAX)
         gateway->stats.scripts_unlogged += log->count - REHEARSAL_LINES_MAX;
     while (!log->lines.failed && !mp_at_end (&reader) && mp_array (&reader, &parts)
@@ -131,7 +119,7 @@ s_write_log (const evaluation_t *self)
         char line[REHEARSAL_LINE_MAX + 1];
         if (level < S_NOTICE || !gateway->port.log)
             continue;
-        if (scripting->lines++ >= S_LINES_MAX) {
+        if (group->log_lines++ >= S_LINES_MAX) {
             gateway->stats.scripts_unlogged++;
             continue;
         }
@@ -354,12 +342,14 @@ s_send_away (evaluation_t *self)
     //  The result if the other thread has no memory
     self->job.end = SCRIPT_ENDED;
     self->job.status = ZGRID_NOMEM;
-    if (!gateway->port.evaluate || scripting->away_count >= S_AWAY_MAX || !script_job_keep_user (&self->job)
-        || !gateway->port.evaluate (gateway->port.arg, &self->job, self))
+    if (gateway->group->long_scripts++ >= S_AWAY_MAX || !gateway->port.evaluate
+        || !script_job_keep_user (&self->job)
+        || !gateway->port.evaluate (gateway->port.arg, &self->job, self)) {
+        gateway->group->long_scripts--;
         return false;
+    }
     self->attempt.request->pending++;
     TAILQ_INSERT_HEAD (&scripting->away, self, list);
-    scripting->away_count++;
     gateway->stats.scripts_long++;
     return true;
 }
@@ -407,9 +397,9 @@ s_came_back (redis_request_t *request, const reply_t *reply, uint64_t mark)
 static void
 s_take_back (evaluation_t *self)
 {
-    scripting_t *scripting = self->attempt.request->gateway->scripting;
-    TAILQ_REMOVE (&scripting->away, self, list);
-    scripting->away_count--;
+    gateway_t *gateway = self->attempt.request->gateway;
+    TAILQ_REMOVE (&gateway->scripting->away, self, list);
+    gateway->group->long_scripts--;
     request_reply (self->attempt.request, s_came_back, &(reply_t) { .status = ZGRID_OK }, 0);
 }
 
@@ -462,7 +452,6 @@ s_end (gateway_t *gateway)
     while (!TAILQ_EMPTY (&self->away))
         s_take_back (TAILQ_FIRST (&self->away));
     script_runner_destroy (&self->runner);
-    script_texts_clear (&self->texts);
     mem_free (self);
     gateway->scripting = NULL;
     gateway->player = NULL;

@@ -15,12 +15,9 @@ typedef struct scripting scripting_t;
 //  has no interpreter, or no memory.
 scripting_t *
     scripting_of (gateway_t *gateway);
-//  The texts that were sent.
-script_texts_t *
-    scripting_texts (scripting_t *self);
-//  Keeps a text if it is a program. False: an error was sent.
+//  Checks that a text is a program. False: an error was sent.
 bool
-    scripting_load (redis_request_t *request, bytes_t text, char id[SCRIPT_ID_SIZE + 1]);
+    scripting_compile (redis_request_t *request, bytes_t text, const char *id);
 
 //  Executes EVAL or a variant, whose text has been loaded. Within a transaction it only adds the script to
 //  the transaction's evaluation.

@@ -6,6 +6,8 @@
 #include "gateway_impl.h"
 
 #define S_SAMPLE_MS 1000    // For the instantaneous rates in INFO
+#define S_MEMORY_STEPS 1024 // A gateway reports its memory when that changes by this fraction of the limit
+#define S_ROOM_MS 10        // Interval for checking whether other gateways have freed memory
 #define S_KEPT (256u << 10) // Larger buffers are freed after use
 
 //  ------------------------------------------------------------------------------------------------
@@ -89,13 +91,16 @@ gateway_new (const gateway_config_t *config, const gateway_port_t *port)
     hash_secret (&self->secret, config->seed);
     self->config = *config;
     self->port = *port;
+    self->group = self->port.group = port->group ? port->group : &self->own_group;
     self->upstream = upstream_new (&self->config, &self->stats);
     self->commits = self->upstream ? commits_new (&self->config, &self->port, self->upstream, request_reply)
                                    : NULL;
     subscriptions_config_t wanted = { .subscriptions_max = config->subscriptions_max,
                                       .names_max = config->names_max,
                                       .map = config->map,
-                                      .databases = config->databases };
+                                      .databases = config->databases,
+                                      .totals = &self->group->subscriptions,
+                                      .index = port->index };
     subscriptions_port_t functions = { self, port->follow ? s_follow : NULL, s_message, s_settled, s_event };
     memcpy (wanted.seed, config->seed, sizeof wanted.seed);
     self->subscriptions = subscriptions_new (&wanted, &functions);
@@ -141,22 +146,29 @@ gateway_destroy (gateway_t **self_p)
     view_destroy (&self->view);
     request_free_spares (self);
     gateway_free_tuned (self);
+    script_texts_clear (&self->texts);
     buf_clear (&self->copy);
     mem_free (self);
     *self_p = NULL;
 }
 
 void
-gateway_clock (gateway_t *self, timestamps_t moment)
+gateway_sample (gateway_t *self, uint64_t now)
 {
-    self->moment = moment;
-    if (moment.now - self->samples[0].at < S_SAMPLE_MS)
+    if (now < self->samples[0].at + S_SAMPLE_MS)
         return;
     self->samples[1] = self->samples[0];
-    self->samples[0] = (info_sample_t) { moment.now, self->stats.commands, self->stats.bytes_in,
+    self->samples[0] = (info_sample_t) { now, self->stats.commands, self->stats.bytes_in,
                                          self->stats.bytes_out };
     if (!self->samples[1].at)
         self->samples[1] = self->samples[0];
+}
+
+void
+gateway_clock (gateway_t *self, timestamps_t moment)
+{
+    self->moment = moment;
+    gateway_sample (self, moment.now);
 }
 
 static bool
@@ -236,7 +248,7 @@ gateway_set_users (gateway_t *self, const users_t *users)
         if (!acl_may_keep_subscriptions (connection)) // As in Redis, so that the client notices
             redis_connection_close (connection, CONNECTION_DEAD);
     }
-    tracking_check_permissions (self->tracking);
+    tracking_users_changed (self);
 }
 
 void
@@ -256,6 +268,7 @@ gateway_settle (gateway_t *self)
 {
     if (self->pause.until && self->moment.now >= self->pause.until)
         gateway_unpause (self);
+    tracking_receive (self);
     if (self->stalled
         && upstream_count (self->upstream) <= GATEWAY_WINDOWS * self->config.window_records / 2) {
         redis_connection_t *connection;
@@ -315,6 +328,25 @@ gateway_ready (gateway_t *self)
     return connection;
 }
 
+static uint64_t
+s_memory (const gateway_t *self)
+{
+    return self->stats.buffered + upstream_bytes (self->upstream);
+}
+
+//  Small changes are not reported, so that ordinary requests write nothing that other threads read. Returns
+//  the milliseconds until the next call.
+static uint64_t
+s_report_memory (gateway_t *self)
+{
+    uint64_t memory = s_memory (self), step = self->config.memory_max / S_MEMORY_STEPS;
+    if (memory > self->memory + step || memory + step < self->memory) {
+        self->group->memory += memory - self->memory;
+        self->memory = memory;
+    }
+    return self->port.visit && !gateway_has_room (self) ? S_ROOM_MS : UINT64_MAX;
+}
+
 uint64_t
 gateway_turn (gateway_t *self)
 {
@@ -325,6 +357,8 @@ gateway_turn (gateway_t *self)
     next = commits < next ? commits : next;
     uint64_t tracking = tracking_turn (self->tracking, self->moment.now);
     next = tracking < next ? tracking : next;
+    uint64_t room = s_report_memory (self);
+    next = room < next ? room : next;
     uint64_t pause = !until ? UINT64_MAX : until > self->moment.now ? until - self->moment.now : 0;
     return pause < next ? pause : next;
 }
@@ -332,7 +366,7 @@ gateway_turn (gateway_t *self)
 bool
 gateway_has_room (const gateway_t *self)
 {
-    return self->stats.buffered + upstream_bytes (self->upstream) < self->config.memory_max;
+    return self->group->memory - self->memory + s_memory (self) < self->config.memory_max;
 }
 
 gateway_stats_t *
@@ -343,4 +377,13 @@ gateway_stats (gateway_t *self)
     self->stats.heard = subscriptions->delivered;
     self->stats.rounds_late = subscriptions->late;
     return &self->stats;
+}
+
+void
+gateway_add_stats (gateway_t *self, gateway_stats_t *sum)
+{
+    const gateway_stats_t *stats = gateway_stats (self);
+#define STAT(name, kind, unit, purpose) sum->name += stats->name;
+#include "gateway_stat.def"
+#undef STAT
 }

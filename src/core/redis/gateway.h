@@ -1,4 +1,4 @@
-//  gateway: state shared by all connections of Redis clients: their requests to the grid and the
+//  gateway: state shared by the Redis connections of one router: their requests to the grid and the
 //  configuration. No I/O and no clock: its results depend only on its state, the input and the time passed
 //  in. See redis_connection.h for connections; command handlers (cmd_*.c) work through redis_request.h.
 //
@@ -13,6 +13,7 @@
 #include "base/shared_buffer.h"
 #include "security/users.h"
 #include "storage/storage.h"
+#include "gateway_group.h"
 #include "resp_parser.h"
 
 typedef struct gateway gateway_t;
@@ -42,7 +43,7 @@ typedef struct {
     uint64_t input_max; // Read-ahead of one connection, in bytes beyond the current command
     uint64_t output_hard, output_soft, output_soft_ms; // client-output-buffer-limit normal; 0: no limit
     uint64_t pubsub_hard, pubsub_soft, pubsub_soft_ms; // The same for pubsub
-    uint64_t memory_max; // Bytes of all buffers together; above it reading stops
+    uint64_t memory_max;     // Bytes of all buffers in the group; above it reading stops
     uint32_t window_records; // In flight to the grid; further ones are queued here
     uint64_t window_bytes;
     uint64_t deadline;          // Timeout of a record in milliseconds: 5,000
@@ -70,9 +71,20 @@ typedef struct {
 } gateway_found_t;
 #define GATEWAY_READS_MAX 64
 
+typedef void (gateway_visit_fn) (void *arg, gateway_t *gateway);
+
 //  Callbacks. They must not call functions of the gateway.
 typedef struct {
     void *arg;
+    //  The node's gateways, and this one's position among them. NULL: there is only this one, and then
+    //  `visit` and `wake` are NULL too.
+    gateway_group_t *group;
+    uint32_t index;
+    //  Calls a function once for each gateway of the group, including this one, with exclusive access to it.
+    //  The others then take a turn. It blocks briefly, so it is for rare commands only. Must not be nested.
+    void (*visit) (void *arg, gateway_visit_fn *fn, void *fn_arg);
+    //  Makes another gateway take a turn, without waiting for it.
+    void (*wake) (void *arg, uint32_t index);
     //  Reads entries directly from this node's memory, where possible. NULL: not available.
     void (*read) (void *arg, bytes_t map, const bytes_t *keys, size_t count, buf_t *copy,
                   gateway_found_t *found);
@@ -181,7 +193,7 @@ uint64_t
 bool
     gateway_is_idle (const gateway_t *self);
 
-//  False: all buffers together exceed memory_max; stop reading.
+//  False: the buffers of the whole group exceed memory_max; stop reading.
 bool
     gateway_has_room (const gateway_t *self);
 

@@ -13,6 +13,7 @@
 #include "info.h"
 #include "multi.h"
 #include "script.h"
+#include "script_text.h"
 #include "acl.h"
 #include "tracking.h"
 
@@ -103,6 +104,9 @@ typedef struct {
 struct gateway {
     gateway_config_t config;
     gateway_port_t port;
+    gateway_group_t *group; // That of the port, or else own_group
+    gateway_group_t own_group;
+    uint64_t memory; // Its share of the group's
     gateway_stats_t stats;
     timestamps_t moment;
     view_t *view;
@@ -118,13 +122,11 @@ struct gateway {
     bool stalled;                           // Some connection stopped because the gateway was full
     redis_request_t *spare;
     uint32_t spares;
-    uint64_t last_id;
-    uint64_t used; // Databases that were selected, as a bit mask of the first 64
     read_t reads[GATEWAY_READS_MAX];
     uint32_t reads_count;
     bool reading; // Results of reads are being delivered
     buf_t copy;   // Values found by reads
-    scripts_t scripts;      // Known by their text, without an interpreter
+    script_texts_t texts;   // Scripts that were sent here, or copied from another gateway
     tracking_t *tracking;   // NULL: no client uses it
     struct scripting *scripting; // For scripts and sandboxes; NULL: not needed so far
     const script_player_t *player; // Set with it
@@ -139,9 +141,7 @@ struct gateway {
     uint64_t users_changes;
     info_errors_t error_codes;
     info_sample_t samples[2]; // The last one and the one before it, at least a second apart
-    uint64_t nonempty;        // Databases in which INFO has found keys, as a bit mask
     uint64_t probe_at;        // When a plain INFO looks at all databases again
-    uint64_t slow_since, samples_since; // SLOWLOG RESET and LATENCY RESET, Unix time in milliseconds
 };
 
 //  Changed by redis_connection_set_state only. From CLOSING on no further command is executed.
@@ -192,7 +192,7 @@ struct connection {
     subscriber_t *subscriber; // Subscriptions; NULL: none so far
     tracker_t *tracker;       // CLIENT TRACKING; NULL: off
     const listener_t *listener; // Set with it
-    bool redirected_to;         // Another connection has named it in CLIENT TRACKING REDIRECT
+    redirect_t *redirect;       // NULL: no connection has named it in CLIENT TRACKING REDIRECT
     client_info_t info;
     bool clustered; // Cluster-aware client, see cluster_redirect.h
     bool readonly;
@@ -284,6 +284,16 @@ gateway_connection (const gateway_t *self, uint64_t id)
     return (redis_connection_t *) hash_table_find (&self->by_id, id);
 }
 
+//  See gateway_port_t.visit. While it runs, other gateways may visit this one.
+static inline void
+gateway_visit (gateway_t *self, gateway_visit_fn *fn, void *arg)
+{
+    if (self->port.visit)
+        self->port.visit (self->port.arg, fn, arg);
+    else
+        fn (arg, self);
+}
+
 //  True on a standalone node, or if the cluster has reached that format level.
 static inline bool
 gateway_is_at_level (const gateway_t *self, unsigned level)
@@ -298,7 +308,13 @@ gateway_keys_max (const gateway_t *self)
     return gateway_is_at_level (self, EXEC_LARGE_LEVEL) ? EXEC_RECORDS_LARGE : EXEC_RECORDS_SMALL;
 }
 
-//  gateway.c: ends CLIENT PAUSE: waiting commands continue before the turn ends.
+//  gateway.c: takes a sample for the rates in INFO, if the last one is a second old.
+void
+    gateway_sample (gateway_t *self, uint64_t now);
+//  Adds the counters of this gateway to `sum`.
+void
+    gateway_add_stats (gateway_t *self, gateway_stats_t *sum);
+//  Ends CLIENT PAUSE: waiting commands continue before the turn ends.
 void
     gateway_unpause (gateway_t *self);
 //  redis_connection.c: writes the name of a database's map into `name`. False: out of memory.

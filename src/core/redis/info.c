@@ -88,7 +88,7 @@ s_word_size (const char *text)
 }
 
 void
-info_count_error (info_errors_t *self, const char *text)
+info_count_errors (info_errors_t *self, const char *text, uint64_t count)
 {
     size_t size = s_word_size (text);
     if (size == 0 || size >= sizeof self->codes[0].name
@@ -98,7 +98,7 @@ info_count_error (info_errors_t *self, const char *text)
         if (self->codes[at].count == 0)
             s_text (bytes_of (text, size), self->codes[at].name, sizeof self->codes[at].name);
         if (bytes_equal (bytes_of (text, size), bytes_str (self->codes[at].name))) {
-            self->codes[at].count++;
+            self->codes[at].count += count;
             return;
         }
     }
@@ -186,7 +186,7 @@ s_server (const info_facts_t *facts, const info_gateway_t *gateway, buf_t *out)
 static void
 s_clients (const info_gateway_t *gateway, buf_t *out)
 {
-    NUMBER ("connected_clients", gateway->connections);
+    NUMBER ("connected_clients", gateway->stats.connections);
     LINE ("cluster_connections:0");
     NUMBER ("maxclients", gateway->connections_max);
     LINE ("client_recent_max_input_buffer:0");
@@ -222,7 +222,7 @@ s_memories (const info_facts_t *facts, const info_gateway_t *gateway, buf_t *out
     LINE ("allocator_frag_bytes:%lld", (long long) (facts->reserved_bytes - used));
     LINE ("mem_fragmentation_ratio:%.2f", s_ratio (facts->rss_bytes, used));
     LINE ("mem_fragmentation_bytes:%lld", (long long) (facts->rss_bytes - used));
-    NUMBER ("mem_clients_normal", gateway->buffered);
+    NUMBER ("mem_clients_normal", gateway->stats.buffered);
     s_zeros (out, "mem_not_counted_for_evict mem_replication_backlog mem_total_replication_buffers "
                   "mem_clients_slaves mem_cluster_links mem_aof_buffer");
     LINE ("mem_allocator:zgrid");
@@ -263,24 +263,24 @@ static void
 s_stats (const info_facts_t *facts, const info_gateway_t *gateway, buf_t *out)
 {
     const info_sample_t *recent = &gateway->recent;
-    NUMBER ("total_connections_received", gateway->accepted);
-    NUMBER ("total_commands_processed", gateway->commands);
+    NUMBER ("total_connections_received", gateway->stats.accepted);
+    NUMBER ("total_commands_processed", gateway->stats.commands);
     NUMBER ("instantaneous_ops_per_sec", 1000 * s_ratio (recent->commands, recent->at));
-    NUMBER ("total_net_input_bytes", gateway->bytes_in);
-    NUMBER ("total_net_output_bytes", gateway->bytes_out);
+    NUMBER ("total_net_input_bytes", gateway->stats.bytes_in);
+    NUMBER ("total_net_output_bytes", gateway->stats.bytes_out);
     LINE ("instantaneous_input_kbps:%.2f", s_ratio (recent->bytes_in, recent->at) * 1000 / 1024);
     LINE ("instantaneous_output_kbps:%.2f", s_ratio (recent->bytes_out, recent->at) * 1000 / 1024);
-    NUMBER ("rejected_connections", gateway->rejected);
+    NUMBER ("rejected_connections", gateway->stats.rejected);
     LINE ("sync_full:0");
     LINE ("sync_partial_ok:0");
     LINE ("sync_partial_err:0");
     NUMBER ("expired_keys", facts->expired + facts->idled);
     NUMBER ("evicted_keys", facts->evicted);
-    NUMBER ("keyspace_hits", gateway->hits);
-    NUMBER ("keyspace_misses", gateway->misses);
-    NUMBER ("pubsub_channels", gateway->channels);
-    NUMBER ("pubsub_patterns", gateway->patterns);
-    NUMBER ("pubsubshard_channels", gateway->shard_channels);
+    NUMBER ("keyspace_hits", gateway->stats.hits);
+    NUMBER ("keyspace_misses", gateway->stats.misses);
+    NUMBER ("pubsub_channels", gateway->names[SUBSCRIPTION_CHANNEL]);
+    NUMBER ("pubsub_patterns", gateway->names[SUBSCRIPTION_PATTERN]);
+    NUMBER ("pubsubshard_channels", gateway->names[SUBSCRIPTION_SHARD]);
     NUMBER ("tracking_total_keys", gateway->tracking_keys);
     NUMBER ("tracking_total_items", gateway->tracking_items);
     NUMBER ("tracking_total_prefixes", gateway->tracking_prefixes);
@@ -294,7 +294,7 @@ s_stats (const info_facts_t *facts, const info_gateway_t *gateway, buf_t *out)
     LINE ("total_forks:0");
     LINE ("migrate_cached_sockets:0");
     LINE ("unexpected_error_replies:0");
-    NUMBER ("total_error_replies", gateway->errors);
+    NUMBER ("total_error_replies", gateway->stats.errors);
     NUMBER ("zgrid_records", facts->records);
 }
 
@@ -326,7 +326,7 @@ s_cpu (const info_facts_t *facts, buf_t *out)
 static void
 s_errors (const info_gateway_t *gateway, buf_t *out)
 {
-    uint64_t others = gateway->errors;
+    uint64_t others = gateway->stats.errors;
     for (size_t at = 0; at < INFO_ERROR_CODES_MAX && gateway->error_codes.codes[at].count; at++) {
         LINE ("errorstat_%s:count=%llu", gateway->error_codes.codes[at].name,
               (unsigned long long) gateway->error_codes.codes[at].count);

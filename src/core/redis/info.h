@@ -4,7 +4,7 @@
 #ifndef INFO_H_INCLUDED
 #define INFO_H_INCLUDED
 
-#include "storage/storage.h"
+#include "gateway.h"
 
 #define INFO_VERSION "7.0.15" // The Redis version whose behaviour is implemented
 #define INFO_DATABASES_MAX 64 // Databases listed in the reply
@@ -46,7 +46,7 @@ typedef struct {
 } info_errors_t;
 
 void
-    info_count_error (info_errors_t *self, const char *text);
+    info_count_errors (info_errors_t *self, const char *text, uint64_t count);
 
 //  Totals at one moment, from which the instantaneous rates are computed.
 typedef struct {
@@ -54,7 +54,7 @@ typedef struct {
     uint64_t commands, bytes_in, bytes_out;
 } info_sample_t;
 
-//  Values from the gateway itself.
+//  Values from the gateways themselves.
 typedef struct {
     const char *version; // Of zgrid; "": not shown
     const char *run_id;
@@ -64,12 +64,11 @@ typedef struct {
     uint32_t port;
     int64_t wall;     // Milliseconds since 1970
     uint64_t started; // The same
-    uint64_t memory_limit, connections, connections_max, accepted, rejected, blocked;
-    uint64_t commands, errors, bytes_in, bytes_out;
-    uint64_t hits, misses, channels, patterns, shard_channels;
+    gateway_stats_t stats;
+    uint64_t memory_limit, connections_max, blocked;
+    uint64_t names[SUBSCRIPTION_KINDS]; // Subscribed channels and patterns
     uint64_t tracking_clients, tracking_keys, tracking_items, tracking_prefixes;
     uint64_t scripts, script_bytes;
-    uint64_t buffered;
     const char *policy; // Redis's name of the eviction policy
     bool persists;
     info_errors_t error_codes;

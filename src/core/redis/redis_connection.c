@@ -106,7 +106,8 @@ redis_connection_select (redis_connection_t *self, uint32_t database)
     if (database >= self->gateway->config.databases || !gateway_map (self->gateway, database, &self->map))
         return false;
     self->database = database;
-    self->gateway->used |= database < 64 ? UINT64_C (1) << database : 0;
+    if (database < 64 && !(self->gateway->group->used >> database & 1))
+        self->gateway->group->used |= UINT64_C (1) << database;
     return true;
 }
 

@@ -376,7 +376,7 @@ s_fail (redis_request_t *request)
 bool
 request_fail (redis_request_t *request, const char *text)
 {
-    info_count_error (&request->gateway->error_codes, text);
+    info_count_errors (&request->gateway->error_codes, text, 1);
     resp_write_error (request_writer (request), text);
     s_fail (request);
     return false;
@@ -461,7 +461,7 @@ request_fail_status (redis_request_t *request, const reply_t *reply)
     wire_reply_text (reply, text);
     const char *code = reply->status == ZGRID_UNAVAILABLE ? s_unavailable_code (text) : NULL;
     if (code) {
-        info_count_error (&request->gateway->error_codes, code);
+        info_count_errors (&request->gateway->error_codes, code, 1);
         resp_write_errorf (request_writer (request), "%s Writes are rejected: %s", code, text);
         s_fail (request);
         return;

@@ -2,10 +2,6 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "script.h"
 
-#include <sodium.h>
-
-#include "base/text.h"
-
 #define S_TEXT_MAX 8192  // Longer scripts are not examined; the known ones are shorter
 #define S_PLAIN_MAX 1024 // After normalisation
 
@@ -14,16 +10,6 @@ static const script_t s_scripts[] = {
     { name, SCRIPT_##check, SCRIPT_##change, SCRIPT_##answer, text },
 #include "script.def"
 #undef SCRIPT
-};
-
-//  Scripts that some clients call by SHA-1 without loading them: RedisCluster of redis-py 4 loads them only
-//  on nodes that it considers primaries, and assumes one role for each node.
-static const struct {
-    const char *id, *name;
-} s_unsent[] = {
-    { "c3f8721cbb97f72bc19e972846bd7aaf91901658", "redis-py release" },
-    { "a4e8783852e6b949f9ef3a97212805108459a890", "redis-py extend" },
-    { "1cac51482acf5858da00f6d685d68f886cd6b6b2", "redis-py reacquire" },
 };
 
 static bool
@@ -95,60 +81,4 @@ script_find (bytes_t text)
             && bytes_equal (bytes_of (plain, size), bytes_of (own, own_size)))
             return &s_scripts[at];
     return NULL;
-}
-
-//  ------------------------------------------------------------------------------------------------
-
-static const script_t *
-s_find_digest (const scripts_t *self, const uint8_t digest[SHA1_SIZE])
-{
-    for (uint32_t at = 0; at < self->count; at++)
-        if (memcmp (self->known[at].digest, digest, SHA1_SIZE) == 0)
-            return self->known[at].script;
-    return NULL;
-}
-
-const script_t *
-scripts_add (scripts_t *self, bytes_t text, char id[SCRIPT_ID_SIZE + 1])
-{
-    uint8_t digest[SHA1_SIZE];
-    sha1 (text, digest);
-    sodium_bin2hex (id, SCRIPT_ID_SIZE + 1, digest, sizeof digest);
-    const script_t *script = s_find_digest (self, digest);
-    if (script || !(script = script_find (text)))
-        return script;
-    memcpy (self->known[self->next].digest, digest, SHA1_SIZE);
-    self->known[self->next].script = script;
-    self->next = (self->next + 1) % SCRIPTS_MAX;
-    self->count += self->count < SCRIPTS_MAX;
-    return script;
-}
-
-const script_t *
-script_find_unsent (bytes_t id)
-{
-    for (size_t at = 0; at < sizeof s_unsent / sizeof s_unsent[0]; at++) {
-        if (!bytes_equal (id, bytes_str (s_unsent[at].id)))
-            continue;
-        const script_t *script = s_scripts;
-        while (strcmp (script->name, s_unsent[at].name) != 0)
-            script++;
-        return script;
-    }
-    return NULL;
-}
-
-const script_t *
-scripts_find (const scripts_t *self, bytes_t id)
-{
-    uint8_t digest[SHA1_SIZE];
-    if (id.size != SCRIPT_ID_SIZE)
-        return NULL;
-    for (unsigned byte = 0; byte < SHA1_SIZE; byte++) {
-        int high = text_hex_digit (id.data[2 * byte]), low = text_hex_digit (id.data[2 * byte + 1]);
-        if (high < 0 || low < 0)
-            return NULL;
-        digest[byte] = (uint8_t) (high << 4 | low);
-    }
-    return s_find_digest (self, digest);
 }

@@ -1,11 +1,10 @@
-//  script: recognises the usual lock scripts (script.def) by their text, or by the SHA-1 of those that
-//  clients have loaded. Operations of the cluster do what the script would, also where Lua is not built in.
+//  script: recognises the usual lock scripts (script.def) by their text. Operations of the cluster do what
+//  the script would, also where Lua is not built in.
 //  SPDX-License-Identifier: MPL-2.0
 #ifndef SCRIPT_H_INCLUDED
 #define SCRIPT_H_INCLUDED
 
 #include "base/bytes.h"
-#include "script_text.h"
 
 //  Condition for all keys.
 typedef enum {
@@ -42,28 +41,5 @@ typedef struct {
 //  NULL: unknown script. Whitespace, comments, kinds of quotes, semicolons and case are ignored.
 const script_t *
     script_find (bytes_t text);
-
-//  Finds scripts whose SHA-1 is known in advance, so that they need no SCRIPT LOAD. NULL: not one of them.
-const script_t *
-    script_find_unsent (bytes_t id);
-
-#define SCRIPTS_MAX 128   // Remembered scripts; the oldest is replaced
-
-//  All zero: none.
-typedef struct {
-    struct {
-        uint8_t digest[SHA1_SIZE];
-        const script_t *script;
-    } known[SCRIPTS_MAX];
-    uint32_t count, next;
-} scripts_t;
-
-//  Remembers a script and returns its SHA-1 as a string. NULL: unknown script.
-const script_t *
-    scripts_add (scripts_t *self, bytes_t text, char id[SCRIPT_ID_SIZE + 1]);
-
-//  NULL: not loaded.
-const script_t *
-    scripts_find (const scripts_t *self, bytes_t id);
 
 #endif

@@ -155,13 +155,3 @@ script_texts_find (const script_texts_t *self, bytes_t id, bytes_t *text, char s
         }
     return false;
 }
-
-uint32_t
-script_texts_count (const script_texts_t *self)
-{
-    uint32_t count = 0;
-    for (size_t group = 0; group < SCRIPT_GROUPS; group++)
-        for (size_t place = 0; place < SCRIPT_PLACES; place++)
-            count += self->texts[group][place].data != NULL;
-    return count;
-}

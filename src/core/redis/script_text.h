@@ -25,9 +25,6 @@ typedef struct {
     uint64_t bytes;
 } script_texts_t;
 
-uint32_t
-    script_texts_count (const script_texts_t *self);
-
 //  The SHA-1 as text.
 void
     script_id (bytes_t text, char id[SCRIPT_ID_SIZE + 1]);

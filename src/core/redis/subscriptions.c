@@ -9,6 +9,7 @@
 #include "base/glob.h"
 #include "pubsub/key_event.h"
 #include "pubsub/pubsub.h"
+#include "pubsub/subscribers.h"
 #include "keyspace_event.h"
 
 subscriptions_t *
@@ -22,7 +23,7 @@ subscriptions_new (const subscriptions_config_t *config, const subscriptions_por
     self->port = *port;
     hash_secret (&self->secret, config->seed);
     self->event_classes = UINT32_MAX;
-    self->serial = hash_key (&self->secret, bytes_str ("rounds"));
+    self->serial = hash_key (&self->secret, bytes_str ("rounds")) + config->index;
     self->event_subscribers = mem_alloc_zero ((size_t) config->databases + 1, sizeof (uint32_t));
     if (!self->event_subscribers)
         subscriptions_destroy (&self);
@@ -137,9 +138,9 @@ static void
 s_charge (subscriptions_t *self, subscribed_name_t *entry, bool on)
 {
     uint64_t cost = entry->kind == SUBSCRIPTION_PATTERN ? topic_cost (subscriptions_name (entry)) : 0;
-    self->stats.names += on ? entry->size : -(uint64_t) entry->size;
+    self->config.totals->names += on ? entry->size : -(uint64_t) entry->size;
     self->stats.kinds[entry->kind].names += on ? 1 : UINT64_MAX;
-    self->stats.costs += on ? cost : -cost;
+    self->config.totals->costs += on ? cost : -cost;
     subscriptions_update_events (self, entry, on);
 }
 
@@ -186,6 +187,7 @@ s_link (subscriptions_t *self, subscription_t *subscription)
     of->counts[entry->kind]++;
     LIST_INSERT_HEAD (&entry->subscriptions, subscription, siblings);
     self->stats.subscriptions++;
+    self->config.totals->subscriptions++;
     self->stats.kinds[entry->kind].current++;
     self->stats.kinds[entry->kind].total++;
     if (entry->count++ == 0)
@@ -203,6 +205,7 @@ s_unlink (subscriptions_t *self, subscription_t *subscription)
     of->counts[entry->kind]--;
     LIST_REMOVE (subscription, siblings);
     self->stats.subscriptions--;
+    self->config.totals->subscriptions--;
     self->stats.kinds[entry->kind].current--;
     if (--entry->count == 0)
         s_charge (self, entry, false);
@@ -266,7 +269,7 @@ subscriber_result_t
 subscriber_add (subscriber_t *self, subscription_kind_t kind, bytes_t name)
 {
     subscriptions_t *subscriptions = self->subscriptions;
-    const subscriptions_stats_t *stats = &subscriptions->stats;
+    const subscriptions_totals_t *totals = subscriptions->config.totals;
     if (!subscriptions_name_valid (kind, name))
         return SUBSCRIBER_INVALID;
     subscribed_name_t *entry = subscriptions_find (subscriptions, kind, name);
@@ -276,10 +279,10 @@ subscriber_add (subscriber_t *self, subscription_kind_t kind, bytes_t name)
     for (int at = 0; at < SUBSCRIPTION_KINDS; at++)
         mine += self->counts[at];
     bool fresh = !entry || entry->count == 0;
-    if (mine >= subscriptions->config.subscriptions_max || stats->subscriptions >= SUBSCRIPTIONS_MAX
-        || (fresh && stats->names + name.size > subscriptions->config.names_max)
+    if (mine >= subscriptions->config.subscriptions_max || totals->subscriptions >= SUBSCRIPTIONS_MAX
+        || (fresh && totals->names + name.size > subscriptions->config.names_max)
         || (fresh && kind == SUBSCRIPTION_PATTERN
-            && stats->costs + topic_cost (name) > SUBSCRIPTIONS_COSTS_MAX))
+            && totals->costs + topic_cost (name) > SUBSCRIPTIONS_COSTS_MAX))
         return SUBSCRIBER_EXCESS;
     subscription_t *subscription = hash_table_reserve (&subscriptions->pairs)
                                        ? mem_alloc_zero (1, sizeof (subscription_t))
@@ -420,32 +423,20 @@ s_topic (const subscribed_name_t *entry, uint8_t *frame)
     return topic_write (TOPIC_CHANNEL, bytes_of (name, entry->size + 1u), frame);
 }
 
-static void
-s_send_count (const subscriptions_t *self, const subscribed_name_t *entry, uint32_t count, bool on)
-{
-    uint8_t frame[1 + TOPIC_SIZE_MAX + 12];
-    frame[0] = 'n';
-    size_t size = 1 + s_topic (entry, frame + 1);
-    char digits[12];
-    snprintf (digits, sizeof digits, "%u", count);
-    memcpy (frame + size, digits, strlen (digits));
-    self->port.follow (self->port.arg, bytes_of (frame, size + strlen (digits)), on);
-}
-
-//  A count of one is implied by the subscription. The new count is sent before the old one is removed.
+//  The change in the number of subscribers travels as a subscription that is cancelled at once.
 static void
 s_send (const subscriptions_t *self, subscribed_name_t *entry)
 {
-    uint8_t frame[TOPIC_SIZE_MAX];
-    size_t size = s_topic (entry, frame);
-    if (entry->count && !entry->reported)
+    uint8_t frame[SUBSCRIBERS_FRAME_MAX] = { 'n' };
+    size_t size = 1 + s_topic (entry, frame + 1);
+    if (!entry->count != !entry->reported)
+        self->port.follow (self->port.arg, bytes_of (frame + 1, size - 1), entry->count > 0);
+    uint32_t change = (2 * self->config.index + 1) * SUBSCRIBERS_BIAS + entry->count - entry->reported;
+    size += (size_t) snprintf ((char *) frame + size, sizeof frame - size, "%" PRIu32, change);
+    if (entry->count != entry->reported) {
         self->port.follow (self->port.arg, bytes_of (frame, size), true);
-    if (entry->count > 1 && entry->count != entry->reported)
-        s_send_count (self, entry, entry->count, true);
-    if (entry->reported > 1 && entry->count != entry->reported)
-        s_send_count (self, entry, entry->reported, false);
-    if (!entry->count && entry->reported)
         self->port.follow (self->port.arg, bytes_of (frame, size), false);
+    }
     entry->reported = entry->count;
 }
 

@@ -1,7 +1,7 @@
 //  subscriptions: the subscriptions of one gateway's connections. To the node's pubsub actor the gateway is a
 //  single client: it subscribes to a topic when its first connection does and unsubscribes after the last;
-//  the number of connections is sent separately (pubsub/subscribers.h, "n"). A barrier ("s" TOKEN,
-//  pubsub/topic.h) is answered when all members know the subscriptions sent before it.
+//  changes in the number of connections are sent separately (pubsub/subscribers.h, "n"). A barrier
+//  ("s" TOKEN, pubsub/topic.h) is answered when all members know the subscriptions sent before it.
 //
 //  SSUBSCRIBE channels are stored with the prefix byte SUBSCRIPTIONS_SHARD. Patterns do not match them, and
 //  clients cannot use such names otherwise.
@@ -52,7 +52,14 @@ typedef struct {
     void (*event) (void *arg, uint32_t database, bytes_t json);
 } subscriptions_port_t;
 
+//  What the limits apply to, summed over the gateways of a node.
 typedef struct {
+    _Atomic uint64_t subscriptions, names, costs;
+} subscriptions_totals_t;
+
+typedef struct {
+    subscriptions_totals_t *totals; // Must live as long
+    uint32_t index;                 // Of the gateway
     uint64_t subscriptions_max; // Of one connection
     uint64_t names_max;         // Bytes of all distinct names
     const char *map;            // Map of database 0; database n uses "map:n". Must live as long
@@ -143,11 +150,9 @@ uint64_t
 
 typedef struct {
     uint64_t subscriptions; // Of all connections
-    uint64_t names;         // Bytes of all names
     struct {
         uint64_t names, current, total; // Distinct names; subscriptions now, and since the start
     } kinds[SUBSCRIPTION_KINDS];
-    uint64_t costs;
     uint64_t received;  // Messages from the pubsub actor
     uint64_t delivered; // Messages delivered to connections
     uint64_t late;      // Barriers that timed out

@@ -10,6 +10,9 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "tracking.h"
 
+#include <inttypes.h>
+#include <stdatomic.h>
+#include <stdio.h>
 #include <zgrid_error.h>
 
 #include "base/mem.h"
@@ -82,7 +85,7 @@ struct tracking {
     uint64_t restored, restoring; // As in the last view
     uint64_t recent[S_RECENT];    // By hash: the number of the last event
     s_source_t sources[S_SOURCES];
-    buf_t key, text;
+    buf_t key;
 };
 
 static uint64_t
@@ -133,24 +136,10 @@ s_client (const tracker_t *self)
 
 //  keys: an encoded array, or nothing: all keys.
 static void
-s_invalidate (tracker_t *self, bytes_t keys)
+s_send (redis_connection_t *to, bool redirected, bytes_t keys)
 {
-    tracking_t *tracking = self->tracking;
-    redis_connection_t *to = self->connection;
-    buf_t *text = &tracking->text;
-    bool redirected = self->options.redirect != 0;
-    buf_reset (text);
-    if (redirected && !(to = gateway_connection (tracking->gateway, self->options.redirect))) {
-        if (!self->broken && self->connection->protocol == 3) {
-            resp_write_push ((resp_writer_t) { text, 3 }, 2);
-            resp_write_text ((resp_writer_t) { text, 3 }, "tracking-redir-broken");
-            resp_write_int ((resp_writer_t) { text, 3 }, (int64_t) self->options.redirect);
-            redis_connection_push (self->connection, buf_bytes (text));
-        }
-        self->broken = true;
-        return;
-    }
-    resp_writer_t writer = { text, to->protocol };
+    buf_t text = BUF_INIT;
+    resp_writer_t writer = { &text, to->protocol };
     if (to->protocol == 3) {
         resp_write_push (writer, 2);
         resp_write_text (writer, "invalidate");
@@ -162,11 +151,53 @@ s_invalidate (tracker_t *self, bytes_t keys)
     } else
         return; // RESP2 has no pushes
     if (keys.size)
-        buf_add (text, keys.data, keys.size);
+        buf_add (&text, keys.data, keys.size);
     else
         resp_write_nil (writer);
-    if (!text->failed)
-        redis_connection_push (to, buf_bytes (text));
+    if (text.failed) // Its cache would be stale without the client knowing it
+        redis_connection_close (to, CONNECTION_DEAD);
+    else
+        redis_connection_push (to, buf_bytes (&text));
+    buf_clear (&text);
+}
+
+static void
+s_invalidate (tracker_t *self, bytes_t keys)
+{
+    const gateway_t *gateway = self->tracking->gateway;
+    const redirect_t *redirect = self->options.redirect;
+    char text[80];
+    if (!redirect)
+        s_send (self->connection, false, keys);
+    else if (redirect->closed) {
+        snprintf (text, sizeof text, ">2\r\n$21\r\ntracking-redir-broken\r\n:%" PRIu64 "\r\n", redirect->id);
+        if (!self->broken && self->connection->protocol == 3)
+            redis_connection_push (self->connection, bytes_str (text));
+        self->broken = true;
+    } else if (redirect->gateway == gateway->port.index)
+        s_send (gateway_connection (gateway, redirect->id), true, keys);
+    else if (gateway_inbox_post (&gateway->group->inboxes[redirect->gateway], redirect->id, self->readable,
+                                 keys))
+        gateway->port.wake (gateway->port.arg, redirect->gateway);
+}
+
+void
+tracking_receive (gateway_t *gateway)
+{
+    gateway_inbox_t *inbox = &gateway->group->inboxes[gateway->port.index];
+    redis_connection_t *to;
+    for (gateway_notice_t *notice = gateway_inbox_take (inbox), *next; notice; notice = next) {
+        next = notice->next;
+        //  The receiver may have lost a permission since the notice was posted
+        if ((to = gateway_connection (gateway, notice->connection)))
+            s_send (to, true,
+                    bytes_of (notice->keys, notice->databases & ~to->redirect->readable ? 0 : notice->size));
+        mem_free (notice);
+    }
+    if (inbox->overflowed && atomic_exchange (&inbox->overflowed, false))
+        TAILQ_FOREACH (to, &gateway->connections, list)
+            if (to->redirect)
+                s_send (to, true, bytes_of (NULL, 0));
 }
 
 static void
@@ -237,44 +268,112 @@ s_may_read (const tracker_t *self, uint32_t database)
     return database < 64 ? self->readable >> database & 1 : !self->tracking->gateway->users;
 }
 
+static uint64_t
+s_readable (const redis_connection_t *connection)
+{
+    uint64_t readable = 0;
+    for (uint32_t database = 0; database < 64 && database < connection->gateway->config.databases; database++)
+        readable |= (uint64_t) acl_may_read (connection->gateway, connection->user, database) << database;
+    return readable;
+}
+
 //  A client that loses access to a database will miss its changes, so it must empty its cache. Its tracked
 //  keys are dropped as well, which is why invalidations of tracked keys need no further check.
 static void
 s_check_permissions (tracker_t *self)
 {
-    const gateway_t *gateway = self->tracking->gateway;
-    const redis_connection_t *receiver = gateway_connection (gateway, self->options.redirect);
+    const redirect_t *redirect = self->options.redirect;
     uint64_t before = self->readable;
-    self->readable = 0;
-    for (uint32_t database = 0; database < 64 && database < gateway->config.databases; database++)
-        if (acl_may_read (gateway, self->connection->user, database)
-            && (!receiver || acl_may_read (gateway, receiver->user, database)))
-            self->readable |= UINT64_C (1) << database;
+    self->readable = s_readable (self->connection) & (redirect ? redirect->readable : UINT64_MAX);
     if (before & ~self->readable) {
         invalidation_forget (self->tracking->keys, s_client (self).route);
         s_invalidate (self, bytes_of (NULL, 0));
     }
 }
 
-void
-tracking_check_permissions (tracking_t *self)
+static void
+s_check_trackers (void *arg, gateway_t *gateway)
 {
     tracker_t *tracker;
-    if (self)
-        LIST_FOREACH (tracker, &self->trackers, list)
+    (void) arg;
+    if (gateway->tracking)
+        LIST_FOREACH (tracker, &gateway->tracking->trackers, list)
             s_check_permissions (tracker);
+}
+
+//  Returns true if the connection receives redirected invalidations, and its permissions have changed.
+static bool
+s_update_redirect (const redis_connection_t *connection)
+{
+    if (!connection->redirect)
+        return false;
+    uint64_t readable = s_readable (connection);
+    return atomic_exchange (&connection->redirect->readable, readable) != readable;
+}
+
+void
+tracking_users_changed (gateway_t *gateway)
+{
+    const redis_connection_t *connection;
+    bool changed = false;
+    TAILQ_FOREACH (connection, &gateway->connections, list)
+        changed = s_update_redirect (connection) || changed;
+    if (changed)
+        gateway_visit (gateway, s_check_trackers, NULL);
+    else
+        s_check_trackers (NULL, gateway);
 }
 
 void
 tracking_user_changed (redis_connection_t *connection)
 {
-    tracker_t *tracker;
-    if (connection->tracker)
+    if (s_update_redirect (connection))
+        gateway_visit (connection->gateway, s_check_trackers, NULL);
+    else if (connection->tracker)
         s_check_permissions (connection->tracker);
-    if (connection->redirected_to)
-        LIST_FOREACH (tracker, &connection->gateway->tracking->trackers, list)
-            if (tracker->options.redirect == connection->id)
-                s_check_permissions (tracker);
+}
+
+//  ------------------------------------------------------------------------------------------------
+//  Redirection
+
+typedef struct {
+    uint64_t id;
+    redirect_t *found;
+} s_search_t;
+
+static void
+s_search (void *arg, gateway_t *gateway)
+{
+    s_search_t *search = arg;
+    redis_connection_t *to = gateway_connection (gateway, search->id);
+    if (to && !to->redirect && (to->redirect = mem_alloc (sizeof (redirect_t))))
+        *to->redirect = (redirect_t) { to->id, gateway->port.index, s_readable (to), 1, false };
+    if (to && (search->found = to->redirect))
+        search->found->references++;
+}
+
+redirect_t *
+redirect_find (gateway_t *gateway, uint64_t id)
+{
+    s_search_t search = { id, NULL };
+    gateway_visit (gateway, s_search, &search);
+    return search.found;
+}
+
+void
+redirect_release (redirect_t **self_p)
+{
+    if (*self_p && --(*self_p)->references == 0)
+        mem_free (*self_p);
+    *self_p = NULL;
+}
+
+void
+redirect_close (redirect_t **self_p)
+{
+    if (*self_p)
+        (*self_p)->closed = true;
+    redirect_release (self_p);
 }
 
 //  ------------------------------------------------------------------------------------------------
@@ -311,7 +410,6 @@ tracking_destroy (tracking_t **self_p)
     prefix_table_clear (&self->prefixes);
     event_heartbeat_monitor_clear (&self->heartbeats);
     buf_clear (&self->key);
-    buf_clear (&self->text);
     mem_free (self);
     *self_p = NULL;
 }
@@ -326,6 +424,7 @@ tracker_destroy (tracker_t **self_p)
     self->tracking->trackers_count--;
     invalidation_forget (self->tracking->keys, s_client (self).route);
     self->tracking->left_at = self->tracking->gateway->moment.now;
+    redirect_release (&self->options.redirect);
     buf_clear (&self->queued);
     for (uint32_t at = 0; at < self->prefixes_count; at++)
         prefix_table_remove (&self->tracking->prefixes, self->prefixes[at]);
@@ -375,6 +474,12 @@ tracking_stats (const tracking_t *self)
                                 .prefixes = self->prefixes.prefixes.count };
 }
 
+int64_t
+tracker_redirect_id (const tracker_t *self)
+{
+    return !self ? -1 : self->options.redirect ? (int64_t) self->options.redirect->id : 0;
+}
+
 const tracker_options_t *
 tracker_options (const tracker_t *self)
 {
@@ -415,6 +520,7 @@ s_follow (tracking_t *self, uint32_t database, bool on)
     buf_t map = BUF_INIT, channel = BUF_INIT;
     uint8_t topic[TOPIC_SIZE_MAX];
     subscriptions_watch (subscriptions, database, on);
+    gateway->group->watchers[database] += on ? 1 : UINT32_MAX;
     bool named = gateway_map (gateway, database, &map);
     buf_add_text (&channel, EVENT_HEARTBEAT_CHANNEL);
     buf_add (&channel, map.data, map.size);
@@ -587,11 +693,11 @@ tracker_set (redis_connection_t *connection, const tracker_options_t *options)
         LIST_INSERT_HEAD (&tracking->trackers, self, list);
         tracking->trackers_count++;
     }
+    if (options->redirect)
+        options->redirect->references++;
+    redirect_release (&self->options.redirect);
     self->options = *options;
     self->broken = false;
-    redis_connection_t *receiver = gateway_connection (connection->gateway, options->redirect);
-    if (receiver)
-        receiver->redirected_to = true;
     s_check_permissions (self);
     return true;
 }

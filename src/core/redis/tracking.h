@@ -15,12 +15,32 @@
 typedef struct tracking tracking_t; // Of a gateway
 typedef struct tracker tracker_t;   // Of a connection
 
+//  A connection that receives the invalidations of others, which may belong to other gateways. It lives until
+//  that connection and all of those trackers have released it.
+typedef struct {
+    uint64_t id;
+    uint32_t gateway;          // Its index
+    _Atomic uint64_t readable; // Bit mask of the databases that the connection's user may read
+    _Atomic uint32_t references;
+    _Atomic bool closed;
+} redirect_t;
+
+//  Finds a connection in any gateway. The caller must release the result. NULL: there is no such connection,
+//  or no memory.
+redirect_t *
+    redirect_find (gateway_t *gateway, uint64_t id);
+//  Both accept NULL. The second is for the connection itself.
+void
+    redirect_release (redirect_t **self_p);
+void
+    redirect_close (redirect_t **self_p);
+
 typedef enum { TRACKER_ALL, TRACKER_OPTIN, TRACKER_OPTOUT, TRACKER_BCAST } tracker_mode_t;
 
 typedef struct {
     tracker_mode_t mode;
     bool noloop;       // Own changes are not told
-    uint64_t redirect; // Id of the connection that is told; 0: the same
+    redirect_t *redirect; // The connection that is told; NULL: the same
 } tracker_options_t;
 
 //  Accepts NULL.
@@ -37,9 +57,9 @@ tracking_stats_t
     tracking_stats (const tracking_t *self);
 
 //  Invalidations name only keys that both the tracking and the receiving connection may read. Call these
-//  after the users have been reloaded (accepts NULL), and after one connection has changed its user.
+//  after the users have been reloaded, and after one connection has changed its user.
 void
-    tracking_check_permissions (tracking_t *self);
+    tracking_users_changed (gateway_t *gateway);
 void
     tracking_user_changed (redis_connection_t *connection);
 
@@ -57,6 +77,9 @@ void
     tracker_destroy (tracker_t **self_p);
 const tracker_options_t *
     tracker_options (const tracker_t *self);
+//  As CLIENT GETREDIR replies: 0 without redirection, and -1 if self is NULL.
+int64_t
+    tracker_redirect_id (const tracker_t *self);
 //  CLIENT CACHING: the next command is an exception from the mode.
 void
     tracker_except (tracker_t *self);
@@ -88,6 +111,9 @@ void
 //  A body from the pubsub actor. Checks message numbers and heartbeats for lost events.
 void
     tracking_message (tracking_t *self, bytes_t topic, bytes_t body);
+//  Delivers the invalidations that other gateways have redirected to connections of this one.
+void
+    tracking_receive (gateway_t *gateway);
 //  Some events may be missing.
 void
     tracking_lost (tracking_t *self);

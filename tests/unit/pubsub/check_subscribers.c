@@ -211,14 +211,13 @@ TEST (a_gateway_of_this_node_says_how_many_it_speaks_for)
     subscribers_config_t config = { .keyless = true, .counts = true, .subscriptions_max = 100 };
     subscribers_port_t port = { NULL, s_changed };
     subscribers_t *gateway = subscribers_new (&config, s_topics, &port);
-    static const char count[] = { 1, 'n', 'c', 'n', 'e', 'w', 's', 0, '3' };
-    char back[sizeof count];
+    //  Gateway 0 has three more, gateway 1 has two more, and gateway 0 has three fewer
+    static const char count[] = "\1ncnews\0002097155", other[] = "\1ncnews\0006291458",
+                      back[] = "\1ncnews\0002097149";
     bytes_t token;
-    memcpy (back, count, sizeof count);
-    back[0] = 0;
     subscribers_open (s_audience, 1);
     HEAR (1, true, "cnews");
-    ck_assert_int_eq (s_hear (1, true, count + 1, sizeof count - 1), SUB_EVENT_JUNK); // Only a gateway does
+    ck_assert_int_eq (s_hear (1, true, count + 1, sizeof count - 2), SUB_EVENT_JUNK); // Only a gateway does
     subscribers_receive (gateway, 0, bytes_of ("\1cnews", 7), 0, &token);
     mem_fail_at (1); // What cannot be heard takes nothing else away
     ck_assert_int_eq (subscribers_receive (gateway, 0, bytes_of ("\1cother", 8), 0, &token),
@@ -227,11 +226,13 @@ TEST (a_gateway_of_this_node_says_how_many_it_speaks_for)
     ck_assert_int_eq (subscribers_receive (gateway, 0, bytes_of ("\1cmore", 7), 0, &token), SUB_EVENT_OK);
     const topic_t *topic = s_topic (TOPIC_CHANNEL, "news");
     ck_assert_uint_eq (topic->here, 2);
-    ck_assert_int_eq (subscribers_receive (gateway, 0, bytes_of (count, sizeof count), 0, &token),
+    ck_assert_int_eq (subscribers_receive (gateway, 0, bytes_of (count, sizeof count - 1), 0, &token),
                       SUB_EVENT_OK);
     ck_assert_uint_eq (topic->here, 4);
-    subscribers_receive (gateway, 0, bytes_of (back, sizeof back), 0, &token);
-    ck_assert_uint_eq (topic->here, 2);
+    subscribers_receive (gateway, 0, bytes_of (other, sizeof other - 1), 0, &token);
+    ck_assert_uint_eq (topic->here, 6);
+    subscribers_receive (gateway, 0, bytes_of (back, sizeof back - 1), 0, &token);
+    ck_assert_uint_eq (topic->here, 3);
     subscribers_receive (gateway, 0, bytes_of ("\0cnews", 7), 0, &token);
     ck_assert_uint_eq (topic->here, 1);
     ck_assert_uint_eq (topic->there, 0);

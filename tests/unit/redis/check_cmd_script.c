@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "redis/script.h"
+#include "redis/script_text.h"
 #include "lib/redis_rig.h"
 #include "lib/test.h"
 #include "base/mem.h"
@@ -88,18 +89,21 @@ TEST (some_are_known_before_they_are_sent)
         { "        redis.call('pexpire', KEYS[1], ARGV[2])\n        return 1\n    ", "redis-py reacquire" },
     };
     for (size_t at = 0; at < sizeof sent / sizeof sent[0]; at++) {
-        char text[1024], id[SCRIPT_ID_SIZE + 1];
-        scripts_t scripts = { .count = 0 };
+        char text[1024], id[SCRIPT_ID_SIZE + 1], same[SCRIPT_ID_SIZE + 1];
+        static const script_texts_t none;
+        bytes_t known;
         snprintf (text, sizeof text, "%s%s", head, sent[at].rest);
-        const script_t *script = scripts_add (&scripts, bytes_str (text), id);
+        const script_t *script = script_find (bytes_str (text));
         ck_assert_ptr_nonnull (script);
         ck_assert_str_eq (script->name, sent[at].name);
-        ck_assert_ptr_eq (script_find_unsent (bytes_str (id)), script);
+        script_id (bytes_str (text), id);
+        ck_assert (script_texts_find (&none, bytes_str (id), &known, same));
+        ck_assert_ptr_eq (script_find (known), script);
     }
     redis_rig_words (&s_rig, "SET lock token", "+OK");
     redis_rig_words (&s_rig, "EVALSHA c3f8721cbb97f72bc19e972846bd7aaf91901658 1 lock other", ":0");
     redis_rig_words (&s_rig, "EVALSHA c3f8721cbb97f72bc19e972846bd7aaf91901658 1 lock token", ":1");
-    redis_rig_words (&s_rig, "SCRIPT EXISTS c3f8721cbb97f72bc19e972846bd7aaf91901658", "*1\r\n:0");
+    redis_rig_words (&s_rig, "SCRIPT EXISTS c3f8721cbb97f72bc19e972846bd7aaf91901658", "*1\r\n:1");
 }
 
 TEST (scripts_are_named_by_their_digest)
@@ -215,23 +219,6 @@ TEST (a_lock_is_taken)
     s_eval (set, "1 lock mine 0", "-ERR invalid expire time in 'set' command\r\n");
     s_eval (set, "1 lock", "-ERR Lua redis lib command arguments must be strings or integers\r\n");
     redis_rig_words (&s_rig, "PTTL lock", ":1000");
-}
-
-//  The first that came makes room for the one that is too many.
-TEST (as_many_are_remembered_as_there_is_room_for)
-{
-    static scripts_t scripts;
-    char text[256], id[SCRIPT_ID_SIZE + 1], first[SCRIPT_ID_SIZE + 1];
-    ck_assert_ptr_null (scripts_add (&scripts, bytes_str ("return 1"), id));
-    ck_assert_uint_eq (scripts.count, 0);
-    for (int at = 0; at <= SCRIPTS_MAX; at++) {
-        snprintf (text, sizeof text, "%*s" RELEASE, at, "");
-        ck_assert_ptr_nonnull (scripts_add (&scripts, bytes_str (text), at ? id : first));
-        ck_assert_ptr_nonnull (scripts_find (&scripts, bytes_str (at ? id : first)));
-    }
-    ck_assert_uint_eq (scripts.count, SCRIPTS_MAX);
-    ck_assert_ptr_null (scripts_find (&scripts, bytes_str (first)));
-    ck_assert_ptr_null (scripts_find (&scripts, bytes_str ("b70c2384248f88e6b75b9f89241a180f856ad85g")));
 }
 
 TEST (long_texts_are_unknown)

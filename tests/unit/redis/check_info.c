@@ -12,8 +12,7 @@ static const info_gateway_t s_gateway = { .version = "9.9",
                                           .port = 6380,
                                           .wall = 90061000,
                                           .started = 1000,
-                                          .connections = 3,
-                                          .errors = 2 };
+                                          .stats = { .connections = 3, .errors = 2 } };
 
 static const char *
 s_text (const info_facts_t *facts, const info_gateway_t *gateway, uint32_t sections)

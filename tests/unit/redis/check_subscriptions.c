@@ -18,6 +18,7 @@
 
 static const uint8_t s_seed[HASH_SEED_SIZE] = { 7 };
 static subscriptions_t *s_hearers;
+static subscriptions_totals_t s_totals;
 static subscriber_t *s_all[OWNERS];
 static int s_owners[OWNERS];
 static topics_t *s_topics;
@@ -97,6 +98,7 @@ s_make (uint64_t subscriptions, uint64_t names, bool alone)
     memcpy (config.seed, s_seed, sizeof s_seed);
     s_topics = topics_new (s_seed, 1000);
     s_audience = subscribers_new (&wishes, s_topics, &changes);
+    config.totals = &s_totals;
     s_hearers = subscriptions_new (&config, &port);
     ck_assert_ptr_nonnull (s_hearers);
     for (int at = 0; at < OWNERS; at++) {
@@ -202,8 +204,8 @@ TEST (the_pubsub_actor_counts_what_connections_want)
     }
     subscriptions_turn (s_hearers, NOW);
     ck_assert_uint_eq (subscriptions_stats (s_hearers)->subscriptions, 0);
-    ck_assert_uint_eq (subscriptions_stats (s_hearers)->names, 0);
-    ck_assert_uint_eq (subscriptions_stats (s_hearers)->costs, 0);
+    ck_assert_uint_eq (s_totals.names, 0);
+    ck_assert_uint_eq (s_totals.costs, 0);
     ck_assert_uint_le (subscribers_stats (s_audience)->subscriptions, 1); // A token
 }
 
@@ -320,7 +322,7 @@ TEST (subscriptions_and_names_and_patterns_have_limits)
                       SUBSCRIBER_OK); // No new name
     subscriber_trim (s_all[1], SUBSCRIPTION_CHANNEL, 1);
     ck_assert_uint_eq (subscriber_first (s_all[1], SUBSCRIPTION_CHANNEL).size, 255);
-    ck_assert_uint_eq (subscriptions_stats (s_hearers)->names, 10 + 255 + 253);
+    ck_assert_uint_eq (s_totals.names, 10 + 255 + 253);
     s_tear_down ();
     s_make (100000, 1 << 30, false);
     subscriber_result_t result = SUBSCRIBER_OK;
@@ -333,7 +335,7 @@ TEST (subscriptions_and_names_and_patterns_have_limits)
     }
     ck_assert_int_eq (result, SUBSCRIBER_EXCESS);
     ck_assert_int_lt (count, 200);
-    ck_assert_uint_le (subscriptions_stats (s_hearers)->costs, SUBSCRIPTIONS_COSTS_MAX);
+    ck_assert_uint_le (s_totals.costs, SUBSCRIPTIONS_COSTS_MAX);
 }
 
 static void
@@ -451,6 +453,7 @@ TEST (without_memory_nothing_changes)
         subscriptions_config_t config = { .subscriptions_max = 1, .names_max = 1 };
         subscriptions_port_t port = { NULL, s_follow, s_message, s_told, NULL };
         mem_fail_at (at);
+        config.totals = &s_totals;
         subscriptions_t *subscriptions = subscriptions_new (&config, &port);
         mem_fail_at (0);
         ck_assert_ptr_null (subscriptions);
