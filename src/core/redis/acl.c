@@ -133,13 +133,10 @@ acl_check_record (const user_t *user, const grid_request_t *record)
 void
 acl_explain (acl_verdict_t verdict, const command_t *command, char text[ACL_TEXT_MAX])
 {
-    char name[64];
-    size_t at = 0;
-    for (const char *letter = command->name; *letter && at + 1 < sizeof name; letter++)
-        name[at++] = *letter >= 'A' && *letter <= 'Z' ? (char) (*letter + 32) : *letter;
-    name[at] = 0;
+    char name[COMMAND_NAME_SIZE];
     if (verdict == ACL_COMMAND)
-        snprintf (text, ACL_TEXT_MAX, "NOPERM this user has no permissions to run the '%s' command", name);
+        snprintf (text, ACL_TEXT_MAX, "NOPERM this user has no permissions to run the '%s' command",
+                  command_lower_name (command, name));
     else
         snprintf (text, ACL_TEXT_MAX,
                   "NOPERM this user has no permissions to access one of the %s used as arguments",

@@ -8,7 +8,6 @@
 #include "wire/slot.h"
 #include "gateway_impl.h"
 #include "slots.h"
-#include "args.h"
 
 #define S_NO_SLOT UINT32_MAX
 #define S_LEVEL 2 // Of the cluster, from which on all members know transactions over several slots
@@ -106,48 +105,20 @@ cluster_mark_client (const redis_request_t *request)
     request_connection (request)->clustered = true;
 }
 
-//  The range of arguments that are keys: first, last and step. False: none.
-static bool
-s_keys (const redis_request_t *request, uint32_t *first, uint32_t *last, uint32_t *step)
-{
-    const command_t *command = request_command (request);
-    uint32_t count = request_count (request);
-    int64_t number;
-    *step = command->step > 0 ? (uint32_t) command->step : 1;
-    if (command->first > 0) {
-        *first = (uint32_t) command->first;
-        int64_t end = command->last < 0 ? (int64_t) count + command->last : command->last;
-        *last = end > 0 ? (uint32_t) end : 0;
-    } else if (command->flags & COMMAND_MOVABLEKEYS && count > 3
-               && word_int (request_arg (request, 2), &number) && number > 0 && number <= count - 3) {
-        *first = 3; // EVAL script count key…
-        *last = (uint32_t) number + 2;
-    } else
-        return false;
-    return *first < count && *last < count && *first <= *last;
-}
-
 //  The slot of all keys; S_NO_SLOT: no keys, or (*cross) keys in several slots.
 static uint32_t
 s_slot (const redis_request_t *request, bool *cross)
 {
-    uint32_t first, last, step, slot = S_NO_SLOT;
+    uint32_t count = request_count (request), slot = S_NO_SLOT;
+    command_keys_t keys;
     *cross = false;
-    if (!s_keys (request, &first, &last, &step))
-        return S_NO_SLOT;
-    for (uint32_t at = first; at <= last; at += step) {
-        uint32_t own = slot_of_key (request_arg (request, at));
+    command_keys (request_command (request), count, request_arg (request, count > 2 ? 2 : 0), &keys);
+    for (uint32_t at = 0; at < keys.count; at++) {
+        uint32_t own = slot_of_key (request_arg (request, keys.first + at * keys.step));
         *cross = *cross || (slot != S_NO_SLOT && own != slot);
         slot = own;
     }
     return slot;
-}
-
-static bool
-s_refuse (redis_request_t *request, const char *text)
-{
-    request_fail (request, text);
-    return false;
 }
 
 //  True if the connection's client is aware of the cluster.
@@ -209,14 +180,14 @@ cluster_check (redis_request_t *request)
     bool cross;
     uint32_t slot = s_slot (request, &cross);
     if (cross)
-        return s_refuse (request, "CROSSSLOT Keys in request don't hash to the same slot");
+        return request_fail (request, "CROSSSLOT Keys in request don't hash to the same slot");
     if (slot == S_NO_SLOT || !gateway->view)
         return true;
     const view_t *view = gateway->view;
     uint32_t partition = slot_partition (slot, view->partitions);
     node_id_t master = slots_master (view, gateway->config.node, partition);
     if (!master)
-        return s_refuse (request, "CLUSTERDOWN Hash slot not served");
+        return request_fail (request, "CLUSTERDOWN Hash slot not served");
     //  After READONLY a backup accepts reads; it forwards them to the owner
     if (master == gateway->config.node
         || (connection->readonly && request_command (request)->flags & COMMAND_READONLY
@@ -226,5 +197,5 @@ cluster_check (redis_request_t *request)
     cluster_place (request, view_member (view, master), &place);
     char text[VIEW_HOST_MAX + 40];
     snprintf (text, sizeof text, "MOVED %u %s:%u", slot, place.host, place.port);
-    return s_refuse (request, text);
+    return request_fail (request, text);
 }

@@ -158,8 +158,7 @@ s_named_command (redis_request_t *request)
         request_fail_word (request, "ERR Command '", name, "' not found");
         return NULL;
     }
-    if (!command_has_handler (command)
-        || (command->arity < 0 ? count < (uint32_t) -command->arity : count != (uint32_t) command->arity)) {
+    if (!command_has_handler (command) || !command_has_arity (command, count)) {
         request_fail_word (request, "ERR wrong number of arguments for '", name, "' command");
         return NULL;
     }
@@ -185,14 +184,12 @@ cmd_acl_dryrun (redis_request_t *request)
         request_ok (request);
         return;
     }
+    char name[COMMAND_NAME_SIZE];
     buf_t *text = request_scratch (request);
     buf_reset (text);
     text_printf (text, "This user has no permissions to %s the '", verdict == ACL_COMMAND ? "run" : "access");
     if (verdict == ACL_COMMAND)
-        for (const char *letter = command->name; *letter; letter++) {
-            char lower = (char) text_lower (*letter);
-            buf_add (text, &lower, 1);
-        }
+        buf_add_text (text, command_lower_name (command, name));
     else
         buf_add (text, request_arg (request, 3 + which).data, request_arg (request, 3 + which).size);
     text_printf (text, "' %s", verdict == ACL_COMMAND ? "command" : verdict == ACL_KEY ? "key" : "channel");

@@ -93,12 +93,7 @@ s_line (const redis_request_t *request, const redis_connection_t *connection, bu
     const command_t *command = connection->last_command;
     bool in_multi = connection->multi.open || connection->multi.transaction;
     uint64_t now = (uint64_t) request_moment (request).wall;
-    char name[64];
-    size_t size = 0;
-    for (; command && command->name[size] && size + 1 < sizeof name; size++)
-        name[size] = (char) (command->name[size]
-                             | (command->name[size] >= 'A' && command->name[size] <= 'Z' ? 32 : 0));
-    name[size] = 0;
+    char name[COMMAND_NAME_SIZE];
     client_line_t line = { .id = connection->id,
                            .address = connection->address,
                            .local = connection->local,
@@ -113,7 +108,7 @@ s_line (const redis_request_t *request, const redis_connection_t *connection, bu
                            .input_free = connection->input.room - connection->input.size,
                            .output = connection->output.size - connection->written,
                            .memory = connection->counted,
-                           .command = name,
+                           .command = command ? command_lower_name (command, name) : "",
                            .user = s_user (connection),
                            .protocol = connection->protocol };
     s_flags (connection, line.flags);

@@ -5,7 +5,6 @@
 #include "commands.h"
 #include "args.h"
 
-#define S_NAME_MAX 64
 #define S_TEXTS_MAX 16
 
 typedef struct {
@@ -66,20 +65,11 @@ s_is_listed (const command_t *command)
     return command_has_handler (command) || s_first_sub (command);
 }
 
-static bytes_t
-s_lower (const command_t *command, char name[S_NAME_MAX])
-{
-    size_t size = 0;
-    for (const char *from = command->name; *from && size < S_NAME_MAX; from++)
-        name[size++] = *from >= 'A' && *from <= 'Z' ? (char) (*from + 32) : *from;
-    return bytes_of (name, size);
-}
-
 static void
 s_write_name (resp_writer_t writer, const command_t *command)
 {
-    char name[S_NAME_MAX];
-    resp_write_bulk (writer, s_lower (command, name));
+    char name[COMMAND_NAME_SIZE];
+    resp_write_bulk (writer, bytes_str (command_lower_name (command, name)));
 }
 
 //  Finds "config|get" or "get"; NULL: unknown or absent.
@@ -150,7 +140,7 @@ s_write_key_flags (resp_writer_t writer, const char *flags)
     resp_write_set (writer, count);
     for (const char *at = flags; count; count--) {
         const char *end = strchr (at, ' ');
-        char word[S_NAME_MAX];
+        char word[COMMAND_NAME_SIZE];
         size_t size = end ? (size_t) (end - at) : strlen (at);
         memcpy (word, at, size);
         word[size] = 0;
@@ -354,9 +344,9 @@ s_passes (const command_t *command, filter_t filter, bytes_t word)
     if (!s_is_listed (command) || filter == FILTER_MODULE) // There are no modules
         return false;
     if (filter == FILTER_PATTERN) {
-        char name[S_NAME_MAX];
+        char name[COMMAND_NAME_SIZE];
         uint64_t steps = 0;
-        return glob_match (word, s_lower (command, name), &steps);
+        return glob_match (word, bytes_str (command_lower_name (command, name)), &steps);
     }
     if (filter == FILTER_CATEGORY) {
         texts_t categories = s_categories (command);
@@ -447,7 +437,7 @@ s_named_command (redis_request_t *request, command_keys_t *keys)
         request_fail (request, "ERR Invalid command specified");
     else if (!command->first && !(command->flags & COMMAND_MOVABLEKEYS))
         request_fail (request, "ERR The command has no key arguments");
-    else if (command->arity < 0 ? count < (uint32_t) -command->arity : count != (uint32_t) command->arity)
+    else if (!command_has_arity (command, count))
         request_fail (request, "ERR Invalid number of arguments specified for command");
     else {
         command_keys (command, count, request_arg (request, count > 2 ? 4 : 2), keys);

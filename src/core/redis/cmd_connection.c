@@ -154,10 +154,8 @@ s_read_hello (redis_request_t *request, s_hello_t *hello)
             hello->has_name = true;
             if (why)
                 return request_fail (request, why);
-        } else {
-            request_fail_word (request, "ERR Syntax error in HELLO option '", word, "'");
-            return false;
-        }
+        } else
+            return request_fail_word (request, "ERR Syntax error in HELLO option '", word, "'");
     }
     return true;
 }

@@ -35,10 +35,8 @@ s_options (redis_request_t *request, options_t *options)
         bytes_t word = request_arg (request, at);
         for (size_t each = 0; each < sizeof known / sizeof known[0]; each++)
             bit |= word_is (word, known[each].word) ? known[each].bit : 0;
-        if (!bit) {
-            request_fail_word (request, "ERR Unsupported option ", word, "");
-            return false;
-        }
+        if (!bit)
+            return request_fail_word (request, "ERR Unsupported option ", word, "");
         options->given |= bit;
     }
     if (options->given & OPT_nx && options->given & (OPT_xx | OPT_gt | OPT_lt))
@@ -71,12 +69,9 @@ s_expire (redis_request_t *request, op_t op, bool seconds, bool relative)
     if (!word_int (request_arg (request, 2), &time))
         request_fail_integer (request);
     else if (!s_fits (time, seconds, relative, (int64_t) request_moment (request).wall)) {
-        char name[32];
-        size_t at = 0;
-        for (const char *letter = request_command (request)->name; *letter && at + 1 < sizeof name; letter++)
-            name[at++] = (char) (*letter + 32);
-        name[at] = 0;
-        request_fail_word (request, "ERR invalid expire time in '", bytes_str (name), "' command");
+        char name[COMMAND_NAME_SIZE];
+        request_fail_word (request, "ERR invalid expire time in '",
+                           bytes_str (command_lower_name (request_command (request), name)), "' command");
     } else
         request_send_key (request, op, value_int (time), &options, s_set);
 }

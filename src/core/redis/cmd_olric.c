@@ -134,15 +134,11 @@ s_options (redis_request_t *request, uint32_t first, options_t *options)
             options->given |= OPT_xx;
         else if (unit && !(options->given & (OPT_px | OPT_pxat)) && at + 1 < request_count (request)) {
             bytes_t time = request_arg (request, ++at);
-            if (!(ex || exat ? s_seconds (time, &options->time) : s_milliseconds (time, &options->time))) {
-                request_fail_integer (request);
-                return false;
-            }
+            if (!(ex || exat ? s_seconds (time, &options->time) : s_milliseconds (time, &options->time)))
+                return request_fail_integer (request);
             options->given |= unit;
-        } else {
-            request_fail_syntax (request);
-            return false;
-        }
+        } else
+            return request_fail_syntax (request);
     }
     return true;
 }
@@ -325,10 +321,8 @@ s_lease (redis_request_t *request, uint32_t index, bool seconds, uint64_t *milli
     bytes_t word = request_arg (request, index);
     if (seconds ? s_seconds (word, milliseconds) : s_milliseconds (word, milliseconds))
         return true;
-    if (!s_decimal (word, &number) || number < S_HOUR_MS) {
-        request_fail_integer (request);
-        return false;
-    }
+    if (!s_decimal (word, &number) || number < S_HOUR_MS)
+        return request_fail_integer (request);
     *milliseconds = INT64_MAX;
     return true;
 }

@@ -2,8 +2,6 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "gateway_impl.h"
 
-#include <stdio.h>
-
 #include "commands.h"
 #include "base/glob.h"
 
@@ -237,12 +235,6 @@ s_name (bytes_t channel)
     return s_is_shard (channel) ? bytes_of (channel.data + 1, channel.size - 1) : channel;
 }
 
-static void
-s_fail_memory (redis_request_t *request)
-{
-    request_fail (request, REDIS_OOM);
-}
-
 static bool
 s_is_listed (const redis_request_t *request, bytes_t channel, bool shard)
 {
@@ -276,13 +268,7 @@ s_request_channels (redis_request_t *request, bool shard)
 {
     bytes_t glob = request_count (request) > 2 ? request_arg (request, 2) : bytes_str ("*");
     if (request_count (request) > 3) {
-        bytes_t word = request_arg (request, 1);
-        int size = word.size < 128 ? (int) word.size : 128;
-        char text[256];
-        snprintf (text, sizeof text,
-                  "ERR unknown subcommand or wrong number of arguments for '%.*s'. Try PUBSUB HELP.", size,
-                  (const char *) word.data);
-        request_fail (request, text);
+        request_fail_sub (request, "PUBSUB");
         return;
     }
     buf_t *pattern = request_scratch (request);
@@ -292,7 +278,7 @@ s_request_channels (redis_request_t *request, bool shard)
     buf_add (pattern, glob.data, glob.size);
     grid_request_t record = { .op = OP_CHANNELS, .value = value_bytes (buf_bytes (pattern)) };
     if (pattern->failed)
-        s_fail_memory (request);
+        request_fail (request, REDIS_OOM);
     else if (pattern->size > GLOB_PATTERN_MAX)
         request_fail (request, "ERR a pattern cannot be longer than 511 bytes");
     else if (request_keep (request))
@@ -360,7 +346,7 @@ s_request_numbers (redis_request_t *request, subscription_kind_t kind)
     buf_clear (&name);
     grid_request_t record = { .op = OP_NUMSUB, .value = { .kind = VALUE_TREE, .bytes = buf_bytes (tree) } };
     if (tree->failed)
-        s_fail_memory (request);
+        request_fail (request, REDIS_OOM);
     else
         request_send (request, &record, s_numbers, kind == SUBSCRIPTION_SHARD);
 }
@@ -388,7 +374,6 @@ void
 cmd_pubsub_help (redis_request_t *request)
 {
     static const char *const lines[] = {
-        "PUBSUB <subcommand> [<arg> [value] [opt] ...]. Subcommands are:",
         "CHANNELS [<pattern>]",
         "    List the channels with subscribers anywhere in the cluster, optionally matching a pattern.",
         "NUMPAT",
@@ -399,12 +384,6 @@ cmd_pubsub_help (redis_request_t *request)
         "    Like CHANNELS, for shard channels.",
         "SHARDNUMSUB [<shardchannel> ...]",
         "    Like NUMSUB, for shard channels.",
-        "HELP",
-        "    Print this help.",
     };
-    size_t count = sizeof lines / sizeof lines[0];
-    resp_write_array (request_writer (request), count);
-    for (size_t at = 0; at < count; at++)
-        resp_write_status (request_writer (request), lines[at]);
-    request_done (request);
+    request_help (request, "PUBSUB", lines, sizeof lines / sizeof lines[0]);
 }

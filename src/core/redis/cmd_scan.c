@@ -193,10 +193,8 @@ s_scan_options (redis_request_t *request, options_t *options, uint64_t *mark)
         bool last = at + 1 >= request_count (request);
         bytes_t value = last ? word : request_arg (request, at + 1);
         if (!last && word_is (word, "COUNT")) {
-            if (!word_int (value, &count)) {
-                request_fail_integer (request);
-                return false;
-            }
+            if (!word_int (value, &count))
+                return request_fail_integer (request);
             if (count < 1)
                 return request_fail_syntax (request);
             options->given |= OPT_count;
@@ -206,10 +204,8 @@ s_scan_options (redis_request_t *request, options_t *options, uint64_t *mark)
             *mark = (*mark & S_NONE) | (value.size > GLOB_PATTERN_MAX ? S_LONG : 0) | (possible ? 0 : S_NONE);
         } else if (!last && word_is (word, "TYPE"))
             *mark |= word_is (value, "STRING") ? 0 : S_NONE; // All values are strings
-        else {
-            request_fail_syntax (request);
-            return false;
-        }
+        else
+            return request_fail_syntax (request);
     }
     return true;
 }

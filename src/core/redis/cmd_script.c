@@ -69,10 +69,8 @@ s_change (redis_request_t *request, int64_t left, grid_request_t *record, option
         return true;
     if (way->words < 2)
         return request_fail (request, s_not_words);
-    if (!word_int (request_arg (request, way->argv + 1), &time)) {
-        request_fail_integer (request);
-        return false;
-    }
+    if (!word_int (request_arg (request, way->argv + 1), &time))
+        return request_fail_integer (request);
     if (change == SCRIPT_SET) {
         if (time <= 0)
             return request_fail (request, "ERR invalid expire time in 'set' command");

@@ -167,12 +167,9 @@ s_stored_get (redis_request_t *request, const reply_t *reply, uint64_t mark)
 static bool
 s_fail_expire (redis_request_t *request)
 {
-    char text[96], name[32];
-    size_t at = 0;
-    for (const char *letter = request_command (request)->name; *letter && at + 1 < sizeof name; letter++)
-        name[at++] = *letter >= 'A' && *letter <= 'Z' ? (char) (*letter + 32) : *letter;
-    name[at] = 0;
-    snprintf (text, sizeof text, "ERR invalid expire time in '%s' command", name);
+    char text[96], name[COMMAND_NAME_SIZE];
+    snprintf (text, sizeof text, "ERR invalid expire time in '%s' command",
+              command_lower_name (request_command (request), name));
     return request_fail (request, text);
 }
 
@@ -182,10 +179,8 @@ s_time (redis_request_t *request, bytes_t word, uint64_t unit, options_t *option
 {
     int64_t time, milliseconds, wall = (int64_t) request_moment (request).wall;
     bool seconds = unit & (OPT_ex | OPT_exat), relative = unit & (OPT_ex | OPT_px);
-    if (!word_int (word, &time)) {
-        request_fail_integer (request);
-        return false;
-    }
+    if (!word_int (word, &time))
+        return request_fail_integer (request);
     milliseconds = time;
     if (time <= 0 || (seconds && __builtin_mul_overflow (time, INT64_C (1000), &milliseconds))
         || (relative && milliseconds > INT64_MAX - wall))
@@ -229,10 +224,8 @@ s_set_options (redis_request_t *request, options_t *options)
             options->given |= OPT_get;
         else if (word_is (word, "KEEPTTL") && !unit)
             options->given |= OPT_keepttl;
-        else {
-            request_fail_syntax (request);
-            return false;
-        }
+        else
+            return request_fail_syntax (request);
     }
     return !unit || s_time (request, request_arg (request, time), unit, options);
 }

@@ -122,10 +122,8 @@ s_read_words (redis_request_t *request, s_words_t *words)
             if (words->prefixes_count < TRACKING_PREFIXES_MAX)
                 words->prefixes[words->prefixes_count] = request_arg (request, at);
             words->prefixes_count++;
-        } else {
-            request_fail_syntax (request);
-            return false;
-        }
+        } else
+            return request_fail_syntax (request);
     }
     words->options.mode = words->bcast    ? TRACKER_BCAST
                           : words->optin  ? TRACKER_OPTIN

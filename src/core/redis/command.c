@@ -100,6 +100,16 @@ command_find_sub (const command_t *container, bytes_t sub)
     return NULL;
 }
 
+const char *
+command_lower_name (const command_t *command, char name[COMMAND_NAME_SIZE])
+{
+    size_t at = 0;
+    for (; command->name[at] && at + 1 < COMMAND_NAME_SIZE; at++)
+        name[at] = (char) text_lower ((uint8_t) command->name[at]);
+    name[at] = 0;
+    return name;
+}
+
 //  ------------------------------------------------------------------------------------------------
 //  Keys
 

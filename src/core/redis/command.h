@@ -81,6 +81,18 @@ typedef struct {
     uint32_t first, step, count; // Indices of arguments, the name is 0. The last step may lack its value.
 } command_keys_t;
 
+//  Writes the name in lower case, as Redis reports it, and returns `name`.
+#define COMMAND_NAME_SIZE 64
+const char *
+    command_lower_name (const command_t *command, char name[COMMAND_NAME_SIZE]);
+
+//  True if the command accepts this number of arguments, including its name.
+static inline bool
+command_has_arity (const command_t *command, uint32_t count)
+{
+    return command->arity < 0 ? count >= (uint32_t) -command->arity : count == (uint32_t) command->arity;
+}
+
 //  For `count` arguments, already checked against the arity. third: args[2] if there is one: it is the number
 //  of keys of commands with a variable position of keys. No keys, or an invalid number: count 0.
 void

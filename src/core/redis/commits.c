@@ -42,8 +42,8 @@ struct commits {
     const view_t *view;
     uint64_t members; // Sum of hashes of the members that are up, and of their numbers of starts
     commit_port_t port;
-    uint32_t *tags; // NULL before the first transaction
-    uint16_t *used; // The same: by hash, transactions with such a key
+    uint32_t *tags;          // NULL before the first transaction
+    uint16_t *used;          // The same: by hash, transactions with such a key
     uint64_t serial;         // Modulo GATEWAY_GROUP_MAX it is the index of the gateway
     TAILQ_HEAD (, run) runs; // In the order in which they came
     TAILQ_HEAD (, run) told; // Executed directly, not answered yet

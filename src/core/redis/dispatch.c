@@ -55,24 +55,15 @@ s_unknown_sub (redis_request_t *request, const command_t *command)
     request_fail (request, text);
 }
 
-static bool
-s_has_arity (const command_t *command, uint32_t count)
-{
-    return command->arity < 0 ? count >= (uint32_t) -command->arity : count == (uint32_t) command->arity;
-}
-
 //  While subscribed, only subscription commands: in RESP2 other replies could not be told from messages.
 static void
 s_fail_subscribed (redis_request_t *request)
 {
     static const char allowed[] =
         "only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context";
-    char text[256], name[64];
-    size_t at = 0;
-    for (const char *letter = request_command (request)->name; *letter && at + 1 < sizeof name; letter++)
-        name[at++] = *letter >= 'A' && *letter <= 'Z' ? (char) (*letter + 32) : *letter;
-    name[at] = 0;
-    snprintf (text, sizeof text, "ERR Can't execute '%s': %s", name, allowed);
+    char text[256], name[COMMAND_NAME_SIZE];
+    snprintf (text, sizeof text, "ERR Can't execute '%s': %s",
+              command_lower_name (request_command (request), name), allowed);
     request_fail (request, text);
 }
 
@@ -85,7 +76,7 @@ s_must_wait (redis_connection_t *self, const command_t *command, const bytes_t *
     if (!self->first)
         return false;
     //  A request for a locked key is refused and sent again. A later one for that key must not overtake it.
-    bool locked = command && s_has_arity (command, count)
+    bool locked = command && command_has_arity (command, count)
                   && commits_lock_keys (self->gateway->commits, command, args, count);
     if (!locked && !(command && command->flags & COMMAND_ALONE)
         && !(self->last->command->flags & COMMAND_ALONE))
@@ -124,7 +115,7 @@ s_is_paused (const pause_t *self, const command_t *command, const multi_t *multi
 static bool
 s_must_pause (const redis_connection_t *self, const command_t *command, uint32_t count)
 {
-    return command && command_has_handler (command) && s_has_arity (command, count)
+    return command && command_has_handler (command) && command_has_arity (command, count)
            && (self->authenticated || command->flags & COMMAND_NO_AUTH)
            && s_is_paused (&self->gateway->pause, command, &self->multi);
 }
@@ -222,9 +213,9 @@ s_may (redis_request_t *request, const command_t *command, const command_t *inne
         request_fail_arity (request);
     else if (!inner || !command_has_handler (inner))
         s_unknown_sub (request, command);
-    else if (!s_has_arity (inner, count) && s_is_exec (inner))
+    else if (!command_has_arity (inner, count) && s_is_exec (inner))
         s_fail_exec (request);
-    else if (!s_has_arity (inner, count))
+    else if (!command_has_arity (inner, count))
         request_fail_arity (request);
     else if (!connection->authenticated && !(inner->flags & COMMAND_NO_AUTH))
         request_fail (request, "NOAUTH Authentication required.");

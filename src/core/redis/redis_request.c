@@ -406,12 +406,9 @@ request_fail_long (redis_request_t *request)
 void
 request_fail_arity (redis_request_t *request)
 {
-    char name[64];
-    size_t at = 0;
-    for (const char *letter = request->command->name; *letter && at + 1 < sizeof name; letter++)
-        name[at++] = *letter >= 'A' && *letter <= 'Z' ? (char) (*letter + 32) : *letter;
-    name[at] = 0;
-    resp_write_errorf (request_writer (request), "ERR wrong number of arguments for '%s' command", name);
+    char name[COMMAND_NAME_SIZE];
+    resp_write_errorf (request_writer (request), "ERR wrong number of arguments for '%s' command",
+                       command_lower_name (request->command, name));
     s_fail (request);
 }
 

@@ -332,7 +332,7 @@ s_find (const rehearsal_t *self, const bytes_t *args, uint32_t count, const char
     if (!command || command->state == COMMAND_ABSENT)
         return NULL;
     *why = "ERR Wrong number of args calling Redis command from script";
-    if (command->arity < 0 ? count < (uint32_t) -command->arity : count != (uint32_t) command->arity)
+    if (!command_has_arity (command, count))
         return NULL;
     *why = "ERR This Redis command is not allowed from script";
     if (self->caller.is_script && !s_is_possible (command, count))
@@ -561,7 +561,7 @@ rehearsal_permits (const rehearsal_t *self, const bytes_t *args, uint32_t count,
         command = command_find_sub (command, args[1]);
     if (!command || command->state == COMMAND_ABSENT)
         return "Invalid command passed to redis.acl_check_cmd()";
-    if (command->arity < 0 ? count < (uint32_t) -command->arity : count != (uint32_t) command->arity)
+    if (!command_has_arity (command, count))
         return "Wrong number of args for redis.acl_check_cmd()";
     *allowed = acl_check (self->gateway, self->script->user, command, args, count,
                           buf_bytes (&self->connection->map), &which)
