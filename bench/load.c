@@ -1,14 +1,18 @@
 //  load: one load generator for every peer, so that the client costs the same: connections on plain sockets,
 //  one thread, and on each connection a number of requests that are sent together and awaited together.
 //
-//      bench-load PROTOCOL PORT CONNECTIONS DEPTH get|put SECONDS [KEYS]
+//      bench-load [OPTION...] PROTOCOL PORT CONNECTIONS DEPTH get|put|fill SECONDS [KEYS]
 //
 //  PROTOCOL: zgrid (a message for each request), batch (one message for all), redis, memcached, echo (as many
-//  bytes as redis, which come back). Prints one JSON object; times are those of the whole DEPTH.
+//  bytes as redis, which come back). `fill` writes every key in order, and stops after the last one. SIGTERM
+//  ends a run early. Prints one JSON object; times are those of the whole DEPTH.
 //  SPDX-License-Identifier: MPL-2.0
 #include <arpa/inet.h>
 #include <errno.h>
+#include <inttypes.h>
 #include <netinet/tcp.h>
+#include <signal.h>
+#include <sodium.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/epoll.h>
@@ -24,14 +28,18 @@
 #define S_VALUE 100
 #define S_TIMES_MAX (1u << 22)
 #define S_EVENTS 256
+#define S_TIMEOUT_SECONDS 10
+#define S_WAIT "*3\r\n$4\r\nWAIT\r\n$1\r\n1\r\n$1\r\n0\r\n"
+#define S_WAITAOF "*4\r\n$7\r\nWAITAOF\r\n$1\r\n1\r\n$1\r\n1\r\n$1\r\n0\r\n"
 
 typedef enum { S_ZGRID, S_BATCH, S_REDIS, S_MEMCACHED, S_ECHO, S_PROTOCOLS } s_protocol_t;
 
 typedef struct {
     int fd;
+    zmtp_t peer;
     buf_t in;
     size_t taken; // Of `in`
-    size_t left;  // Requests without a reply
+    size_t left;  // Replies that are still expected
     size_t bytes; // Of the requests, for the echo
     uint64_t began;
 } s_conn_t;
@@ -40,12 +48,25 @@ typedef struct {
     s_protocol_t protocol;
     uint16_t port;
     size_t depth, keys;
-    bool put;
+    uint32_t *numbers; // The keys to use, or NULL for all from 0 to keys - 1
+    bool put, fill;
+    const char *wait; // Redis commands that follow each DEPTH of SETs, or NULL
+    size_t wait_replies;
+    const char *user, *secret;
+    const curve_config_t *curve;
     uint64_t random;
     buf_t out, body;
     char value[S_VALUE];
-    uint64_t misses, errors;
+    uint64_t sent, misses, errors;
 } s_load_t;
+
+static volatile sig_atomic_t s_stopped;
+
+static void
+s_stop (int signal)
+{
+    s_stopped = signal;
+}
 
 static void
 s_fail (const char *what)
@@ -89,6 +110,44 @@ s_read (s_conn_t *conn)
 }
 
 static void
+s_log_in (const s_load_t *self, s_conn_t *conn)
+{
+    char text[512];
+    snprintf (text, sizeof text, "AUTH %.200s %.200s\r\n", self->user, self->secret);
+    s_send (conn, bytes_str (text));
+    do
+        s_read (conn);
+    while (conn->in.data[conn->in.size - 1] != '\n');
+    if (conn->in.data[0] != '+')
+        s_fail ("AUTH");
+    conn->taken = conn->in.size;
+}
+
+static void
+s_shake_hands (const s_load_t *self, s_conn_t *conn)
+{
+    buf_t out = BUF_INIT;
+    const char *fault = NULL;
+    curve_t *curve = self->curve ? curve_new (self->curve, false) : NULL;
+    if (self->curve && !curve)
+        s_fail ("memory");
+    zmtp_connect (&conn->peer, curve, &out);
+    s_send (conn, buf_bytes (&out));
+    while (conn->peer.state != ZMTP_OPEN) {
+        buf_reset (&out);
+        bytes_t rest = bytes_of (conn->in.data + conn->taken, conn->in.size - conn->taken);
+        size_t size = zmtp_handshake (&conn->peer, rest, &out, &fault);
+        if (fault)
+            s_fail (fault);
+        conn->taken += size;
+        s_send (conn, buf_bytes (&out));
+        if (size == 0)
+            s_read (conn);
+    }
+    buf_clear (&out);
+}
+
+static void
 s_connect (const s_load_t *self, s_conn_t *conn)
 {
     struct sockaddr_in to = { .sin_family = AF_INET, .sin_addr.s_addr = htonl (INADDR_LOOPBACK) };
@@ -98,34 +157,42 @@ s_connect (const s_load_t *self, s_conn_t *conn)
     if (connect (conn->fd, (struct sockaddr *) &to, sizeof to) != 0)
         s_fail ("connect");
     setsockopt (conn->fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
-    if (self->protocol > S_BATCH)
-        return;
-    zmtp_t peer;
-    buf_t out = BUF_INIT;
-    const char *fault = NULL;
-    zmtp_connect (&peer, NULL, &out);
-    s_send (conn, buf_bytes (&out));
-    while (peer.state != ZMTP_OPEN && !fault) {
-        bytes_t rest = bytes_of (conn->in.data + conn->taken, conn->in.size - conn->taken);
-        size_t size = zmtp_handshake (&peer, rest, &out, &fault);
-        conn->taken += size;
-        if (size == 0 && !fault)
-            s_read (conn);
-    }
-    buf_clear (&out);
-    if (fault)
-        s_fail (fault);
+    struct timeval timeout = { .tv_sec = S_TIMEOUT_SECONDS };
+    setsockopt (conn->fd, SOL_SOCKET, SO_RCVTIMEO, &timeout, sizeof timeout);
+    if (self->protocol <= S_BATCH)
+        s_shake_hands (self, conn);
+    else if (self->protocol == S_REDIS && self->secret)
+        s_log_in (self, conn);
 }
 
-//  Adds one request to `out`.
+//  Adds `body` to `out` as one ZMTP message.
 static void
-s_request (s_load_t *self, uint64_t id)
+s_add_message (s_load_t *self, s_conn_t *conn)
 {
-    char key[32], text[256];
+    bytes_t body = buf_bytes (&self->body);
+    if (self->curve)
+        zmtp_write_sealed (&conn->peer, &self->out, &body, 1);
+    else
+        zmtp_write (&self->out, &body, 1);
+}
+
+static size_t
+s_next_key (s_load_t *self)
+{
     self->random ^= self->random << 13;
     self->random ^= self->random >> 7;
     self->random ^= self->random << 17;
-    snprintf (key, sizeof key, "k%015llu", (unsigned long long) (self->random % self->keys));
+    size_t index = (self->fill ? self->sent : self->random) % self->keys;
+    self->sent++;
+    return self->numbers ? self->numbers[index] : index;
+}
+
+//  Adds one request to `out`. Native requests use the map that holds Redis database 0.
+static void
+s_request (s_load_t *self, s_conn_t *conn, uint64_t id)
+{
+    char key[32], text[256];
+    snprintf (key, sizeof key, "k%015zu", s_next_key (self));
     if (self->protocol <= S_BATCH) {
         bytes_t name = bytes_of (key, 16);
         value_t value = value_bytes (bytes_of (self->value, S_VALUE));
@@ -133,11 +200,10 @@ s_request (s_load_t *self, uint64_t id)
             buf_reset (&self->body);
             wire_begin (&self->body);
         }
-        wire_request (&self->body, id, self->put ? OP_PUT : OP_GET, bytes_str ("bench"), &name,
+        wire_request (&self->body, id, self->put ? OP_PUT : OP_GET, bytes_str ("default"), &name,
                       self->put ? &value : NULL, NULL);
-        bytes_t body = buf_bytes (&self->body);
         if (self->protocol == S_ZGRID)
-            zmtp_write (&self->out, &body, 1);
+            s_add_message (self, conn);
         return;
     }
     int size = self->protocol == S_MEMCACHED ? snprintf (
@@ -159,11 +225,14 @@ s_ask (s_load_t *self, s_conn_t *conn)
     buf_reset (&self->body);
     wire_begin (&self->body);
     for (size_t at = 0; at < self->depth; at++)
-        s_request (self, at + 1);
-    bytes_t body = buf_bytes (&self->body);
+        s_request (self, conn, at + 1);
     if (self->protocol == S_BATCH)
-        zmtp_write (&self->out, &body, 1);
+        s_add_message (self, conn);
     conn->left = self->depth;
+    if (self->put && self->wait) {
+        buf_add (&self->out, self->wait, strlen (self->wait));
+        conn->left += self->wait_replies;
+    }
     conn->bytes = self->out.size;
     conn->began = s_now ();
     s_send (conn, buf_bytes (&self->out));
@@ -175,13 +244,16 @@ s_take_message (s_load_t *self, s_conn_t *conn, bytes_t rest)
     zmtp_frame_t frame;
     if (!zmtp_frame (rest, &frame) || rest.size - frame.header < frame.size)
         return 0;
+    if (self->curve && !zmtp_unseal (&conn->peer, conn->in.data + conn->taken, &frame))
+        s_fail ("decrypt");
     mp_reader_t reader;
     reply_t reply;
     if (!wire_open (bytes_of (rest.data + frame.header, frame.size), &reader))
         s_fail ("reply");
     while (wire_next_reply (&reader, &reply) == WIRE_RECORD) {
         self->misses += reply.status == ZGRID_NOTFOUND;
-        self->errors += reply.status != ZGRID_OK && reply.status != ZGRID_NOTFOUND;
+        if (reply.status != ZGRID_OK && reply.status != ZGRID_NOTFOUND && self->errors++ == 0)
+            fprintf (stderr, "bench-load: first error: %s\n", status_name ((int) reply.status));
         conn->left--;
     }
     return frame.header + frame.size;
@@ -202,7 +274,10 @@ s_take_text (s_load_t *self, s_conn_t *conn, bytes_t rest)
     if (size > rest.size)
         return 0;
     self->misses += empty || (rest.data[0] == '$' && !value);
-    self->errors += rest.data[0] == '-' || (rest.data[0] == 'E' && !empty);
+    //  The errors of memcached begin with ERROR, CLIENT_ERROR and SERVER_ERROR
+    bool error = rest.data[0] == '-' || rest.data[0] == 'C' || rest.data[1] == 'R' || rest.data[1] == 'E';
+    if (error && self->errors++ == 0)
+        fprintf (stderr, "bench-load: first error: %.*s", (int) size, (const char *) rest.data);
     conn->left--;
     return size;
 }
@@ -248,9 +323,14 @@ s_run (s_load_t *self, size_t connections, double seconds)
     uint64_t began = s_now (), end = began + (uint64_t) (seconds * 1e9), now = began, rounds = 0;
     for (size_t at = 0; at < connections; at++)
         s_ask (self, &conns[at]);
-    while (now < end) {
+    //  The last requests are awaited and counted, so that they do not burden the next measurement
+    for (size_t active = connections; active;) {
         struct epoll_event events[S_EVENTS];
-        int count = epoll_wait (epoll, events, S_EVENTS, 1000);
+        int count = epoll_wait (epoll, events, S_EVENTS, S_TIMEOUT_SECONDS * 1000);
+        if (count == 0) {
+            errno = ETIMEDOUT;
+            s_fail ("receive");
+        }
         for (int at = 0; at < count; at++) {
             s_conn_t *conn = events[at].data.ptr;
             s_read (conn);
@@ -259,17 +339,19 @@ s_run (s_load_t *self, size_t connections, double seconds)
                 continue;
             now = s_now ();
             times[rounds++ % S_TIMES_MAX] = (uint32_t) ((now - conn->began) / 10);
-            s_ask (self, conn);
+            if (s_stopped || (self->fill ? self->sent >= self->keys : now >= end))
+                active--;
+            else
+                s_ask (self, conn);
         }
-        now = s_now ();
     }
     size_t known = rounds < S_TIMES_MAX ? rounds : S_TIMES_MAX;
     qsort (times, known, sizeof *times, s_compare);
     double rate = (double) rounds * (double) self->depth / ((double) (now - began) / 1e9);
     printf ("{\"per_second\": %.0f, \"p50_us\": %.2f, \"p99_us\": %.2f, ", rate,
             known ? times[known / 2] / 100.0 : 0, known ? times[known * 99 / 100] / 100.0 : 0);
-    printf ("\"misses\": %llu, \"errors\": %llu}\n", (unsigned long long) self->misses,
-            (unsigned long long) self->errors);
+    printf ("\"requests\": %llu, \"misses\": %llu, \"errors\": %llu}\n", (unsigned long long) self->sent,
+            (unsigned long long) self->misses, (unsigned long long) self->errors);
 }
 
 //  The peer of `echo`: sends back what it receives.
@@ -304,28 +386,110 @@ s_serve_echo (uint16_t port)
     }
 }
 
+static void
+s_usage (void)
+{
+    fputs ("usage: bench-load [OPTION...] PROTOCOL PORT CONNECTIONS DEPTH get|put|fill SECONDS [KEYS]\n"
+           "       bench-load serve PORT     the peer of echo\n"
+           "PROTOCOL: zgrid, batch, redis, memcached or echo\n"
+           "  -k FILE    use only the keys whose numbers FILE lists\n"
+           "  -w         redis: send WAIT 1 0 with each DEPTH of SETs\n"
+           "  -W         redis: send WAIT 1 0 and WAITAOF 1 1 0 with them\n"
+           "  -u USER    redis: the user for AUTH\n"
+           "  -a SECRET  redis: the password; zgrid and batch: the user's secret key, in hex\n"
+           "  -s KEY     zgrid and batch: use CURVE with this public key of the server, in hex\n",
+           stderr);
+    exit (2);
+}
+
+static void
+s_read_numbers (s_load_t *self, const char *path)
+{
+    FILE *file = fopen (path, "r");
+    if (!file)
+        s_fail (path);
+    buf_t numbers = BUF_INIT;
+    for (uint32_t number; fscanf (file, "%" SCNu32, &number) == 1;)
+        buf_add (&numbers, &number, sizeof number);
+    fclose (file);
+    if (numbers.failed)
+        s_fail ("memory");
+    self->numbers = (void *) numbers.data;
+    self->keys = numbers.size / sizeof *self->numbers;
+}
+
+static bool
+s_parse_key (const char *hex, uint8_t key[CURVE_KEY])
+{
+    size_t size;
+    return hex && sodium_hex2bin (key, CURVE_KEY, hex, strlen (hex), NULL, &size, NULL) == 0
+           && size == CURVE_KEY;
+}
+
+static const curve_config_t *
+s_curve_config (const char *secret, const char *server)
+{
+    static curve_config_t s_config = { .random = randombytes_buf };
+    if (sodium_init () < 0)
+        s_fail ("libsodium");
+    if (!s_parse_key (secret, s_config.secret_key) || !s_parse_key (server, s_config.server_key))
+        s_usage ();
+    crypto_scalarmult_base (s_config.public_key, s_config.secret_key);
+    return &s_config;
+}
+
+static void
+s_parse_options (s_load_t *self, int argc, char **argv)
+{
+    const char *server = NULL;
+    for (int option; (option = getopt (argc, argv, "k:wWu:a:s:")) != -1;) {
+        if (option == 'k')
+            s_read_numbers (self, optarg);
+        else if (option == 'w') {
+            self->wait = S_WAIT;
+            self->wait_replies = 1;
+        } else if (option == 'W') {
+            //  Each of these commands asks the replica for one acknowledgement, and the replica sends that
+            //  before it syncs. WAITAOF alone would therefore often wait for the periodic one, up to a second.
+            self->wait = S_WAIT S_WAITAOF;
+            self->wait_replies = 4; // Lines: an integer, and an array of two
+        } else if (option == 'u')
+            self->user = optarg;
+        else if (option == 'a')
+            self->secret = optarg;
+        else if (option == 's')
+            server = optarg;
+        else
+            s_usage ();
+    }
+    if (server)
+        self->curve = s_curve_config (self->secret, server);
+}
+
 int
 main (int argc, char **argv)
 {
     static const char *const s_names[] = { "zgrid", "batch", "redis", "memcached", "echo" };
     if (argc == 3 && strcmp (argv[1], "serve") == 0)
         s_serve_echo ((uint16_t) atoi (argv[2]));
-    s_load_t load = { .protocol = S_ZGRID, .random = 88172645463325252, .keys = 100000 };
-    while (argc > 1 && load.protocol < S_PROTOCOLS && strcmp (s_names[load.protocol], argv[1]) != 0)
+    s_load_t load = { .protocol = S_ZGRID, .random = 88172645463325252, .keys = 100000, .user = "default" };
+    s_parse_options (&load, argc, argv);
+    argc -= optind;
+    argv += optind;
+    if (argc < 6)
+        s_usage ();
+    while (load.protocol < S_PROTOCOLS && strcmp (s_names[load.protocol], argv[0]) != 0)
         load.protocol++;
-    if (argc < 7 || load.protocol == S_PROTOCOLS) {
-        fputs ("usage: bench-load PROTOCOL PORT CONNECTIONS DEPTH get|put SECONDS [KEYS]\n"
-               "       bench-load serve PORT     the peer of echo\n"
-               "PROTOCOL: zgrid, batch, redis, memcached or echo\n",
-               stderr);
-        return 2;
-    }
     memset (load.value, 'v', S_VALUE);
-    load.port = (uint16_t) atoi (argv[2]);
-    load.depth = strtoul (argv[4], NULL, 10);
-    load.put = strcmp (argv[5], "put") == 0;
-    if (argc > 7)
-        load.keys = strtoul (argv[7], NULL, 10);
-    s_run (&load, strtoul (argv[3], NULL, 10), atof (argv[6]));
+    load.port = (uint16_t) atoi (argv[1]);
+    load.depth = strtoul (argv[3], NULL, 10);
+    load.fill = strcmp (argv[4], "fill") == 0;
+    load.put = load.fill || strcmp (argv[4], "put") == 0;
+    if (argc > 6 && !load.numbers)
+        load.keys = strtoul (argv[6], NULL, 10);
+    if (load.protocol == S_PROTOCOLS || !load.depth || !load.keys || (load.wait && load.protocol != S_REDIS))
+        s_usage ();
+    signal (SIGTERM, s_stop);
+    s_run (&load, strtoul (argv[2], NULL, 10), atof (argv[5]));
     return 0;
 }

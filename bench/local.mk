@@ -15,7 +15,7 @@ bench_hits_LDADD = libzgrid-core.la -lm
 #  Speaks zgrid's protocol with the core's own codec
 bench_load_CPPFLAGS = $(UNIT_CPPFLAGS)
 bench_load_SOURCES = bench/load.c
-bench_load_LDADD = libzgrid-core.la
+bench_load_LDADD = libzgrid-core.la $(SODIUM_LIBS)
 bench_local_CPPFLAGS = $(USER_CPPFLAGS)
 bench_local_SOURCES = bench/local_read.c bench/uthash.c bench/baseline.h
 bench_local_LDADD = libzgrid.la
@@ -39,9 +39,13 @@ bench_scan_CPPFLAGS = $(USER_CPPFLAGS)
 bench_scan_SOURCES = bench/scan.c
 bench_scan_LDADD = libzgrid.la
 EXTRA_DIST += bench/README.md bench/run bench/clients bench/clients.mjs bench/Clients.java bench/go/go.mod bench/go/go.sum \
-    bench/go/main.go bench/stalls bench/failover bench/moves bench/disks bench/restart bench/scripts bench/tls bench/harness/__init__.py bench/harness/document.py \
-    bench/harness/bad_input.py bench/harness/expiry.py bench/harness/gateway.py bench/harness/machine.py bench/harness/processes.py \
-    bench/harness/rows.py bench/harness/single.py bench/harness/storage.py
+    bench/go/main.go bench/stalls bench/failover bench/moves bench/disks bench/restart bench/scripts bench/tls \
+    bench/harness/__init__.py bench/harness/bad_input.py bench/harness/bench.py bench/harness/c_client.py \
+    bench/harness/copies.py bench/harness/cpu.py bench/harness/deployments.py bench/harness/document.py \
+    bench/harness/embedded.py bench/harness/expiry.py bench/harness/fanout.py bench/harness/gateway.py \
+    bench/harness/lines.py bench/harness/load.py bench/harness/machine.py bench/harness/memory.py \
+    bench/harness/monitoring.py bench/harness/processes.py bench/harness/rounds.py bench/harness/rows.py \
+    bench/harness/servers.py bench/harness/single.py bench/harness/storage.py
 
 bench-programs: $(EXTRA_PROGRAMS)
 bench: all

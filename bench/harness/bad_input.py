@@ -1,12 +1,13 @@
 #  bad_input: what clients that misbehave at the port of node.client cost one that does not.
 #  SPDX-License-Identifier: MPL-2.0
 import contextlib
+import functools
 import resource
 import socket
 import threading
 
-from . import processes
-from .document import Result
+from . import load, processes
+from .lines import MICROSECONDS, Line
 
 SILENT = 1000
 PAUSE = 0.005  # Seconds between two rounds of all kinds
@@ -59,16 +60,15 @@ def bad_clients (port):
 
 def bad_input (bench):
     """The bad clients use a core as well: so the peer is the same node while they are at another one."""
-    resource.setrlimit (resource.RLIMIT_NOFILE, (resource.getrlimit (resource.RLIMIT_NOFILE) [1],) * 2)
-    servers = [bench.zgridd () for _ in range (2)]
-    own, other = (int (endpoint.rsplit (':', 1) [1]) for _, endpoint in servers)
-    figures = {own: [], other: []}
-    for turn in range (bench.rounds):
-        for port in sorted (figures, reverse=turn % 2 == 0):
-            with bad_clients (port):
-                figure = processes.output_json ([bench.program ('bench-load'), 'zgrid', str (own), '1', '1', 'put', '2'])
-            figures [port].append (figure ['p99_us'])
-    for process, _ in servers:
-        processes.stop (process)
-    return [Result ('Single PUT while the port receives bad input, p99', figures [own], figures [other], 2,
-                    most=True, unit='µs', digits=1, peer='bad input sent to another node')]
+    @functools.cache
+    def port (node):
+        resource.setrlimit (resource.RLIMIT_NOFILE, (resource.getrlimit (resource.RLIMIT_NOFILE) [1],) * 2)
+        return processes.port_of (bench.zgridd () [1])
+
+    def p99 (disturbed):
+        target = load.Target ('zgrid', port ('measured'))
+        with bad_clients (port (disturbed)):
+            return load.run (bench, target, load.Shape ('put'), seconds=2 * bench.options.seconds) ['p99_us']
+
+    return [Line ('Single PUT while the port receives bad input, p99', MICROSECONDS, lambda: p99 ('measured'),
+                  {'bad input sent to another node': lambda: p99 ('other')}, 2)]

@@ -4,9 +4,10 @@
 import json
 import subprocess
 import time
+from functools import partial
 
 from . import processes
-from .document import Result
+from .lines import SECONDS, WHOLE_MICROSECONDS, Line, field
 
 LIFE = 15.0    # Seconds: to load them, and to see what is normal before they end
 TRAFFIC = 20000  # Requests a second
@@ -74,13 +75,11 @@ def one_round (bench, copies):
 
 
 def expiry (bench):
-    results = []
+    lines = []
     for copies, name in ((1, 'one copy'), (2, 'two copies on two members')):
-        rounds = [one_round (bench, copies) for _ in range (bench.rounds)]
+        figures = bench.once_per_round (partial (one_round, bench, copies))
         what = f'1 M entries that end in the same second, {name}'
-        results += [Result (f'{what}: until all are gone and their memory is back', [one [0] for one in rounds], [],
-                            5.0, most=True, unit='s', digits=1),
-                    Result (f'{what}: p99 of 20,000 requests a second meanwhile', [one [1] for one in rounds],
-                            [one [2] for one in rounds], 3.0, most=True, unit='µs', digits=0,
-                            peer='the same before')]
-    return results
+        lines += [Line (f'{what}: until all are gone and their memory is back', SECONDS, field (figures, 0), target=5.0),
+                  Line (f'{what}: p99 of 20,000 requests a second meanwhile', WHOLE_MICROSECONDS, field (figures, 1),
+                        {'the same before': field (figures, 2)}, 3.0)]
+    return lines

@@ -4,9 +4,10 @@ import csv
 import io
 import socket
 import time
+from functools import cache, partial
 
 from . import processes
-from .document import Result
+from .lines import THOUSANDS, Line, field
 
 #  What 50 connections do is in the row `single`
 FORMS = (('one request in flight each, 3,000 connections', ('-P', '1', '-c', '3000'), 200000, 100, None),
@@ -49,24 +50,26 @@ def transactions (port, count, flying):
 
 def gateway (bench):
     """redis-benchmark at the gateway of a node, and at redis-server."""
-    results = []
-    port = processes.free_port ()
-    bench.zgridd ('--set', f'gateway.endpoint=tcp://127.0.0.1:{port}')
-    peer = processes.Redis ('--maxclients', '10000')
-    for what, flags, count, size, target in FORMS:
-        ours, theirs = {'SET': [], 'GET': []}, {'SET': [], 'GET': []}
-        for _ in range (bench.rounds):
-            for figures, where in ((theirs, peer.port), (ours, port)):
-                for test, rate in measure (bench, where, flags, count, size).items ():
-                    figures [test].append (rate)
-        results += [Result (f'Redis clients, {what}: {test}', ours [test], theirs [test], target,
-                            unit='k/s', scale=1e3, digits=1, peer='redis-server')
-                    for test in ('SET', 'GET')]
-    for flying in 1, 16:
-        ours, theirs = [], []
-        for _ in range (bench.rounds):
-            theirs.append (transactions (peer.port, bench.size (40000), flying))
-            ours.append (transactions (port, bench.size (40000), flying))
-        results.append (Result (f'Redis clients, MULTI of ten SETs on one connection, {flying} in flight', ours, theirs, 0.5,
-                                unit='k/s', scale=1e3, digits=1, peer='redis-server'))
-    return results
+    @cache
+    def ours ():
+        port = processes.free_port ()
+        bench.zgridd ('--set', f'gateway.endpoint=tcp://127.0.0.1:{port}')
+        return port
+
+    @cache
+    def theirs ():
+        return processes.Redis ('--maxclients', '10000').port
+
+    @bench.once_per_round
+    def rates (port, flags, count, size):
+        return measure (bench, port (), flags, count, size)
+
+    def transaction_rate (port, flying):
+        return transactions (port (), bench.size (40000), flying)
+
+    lines = [Line (f'Redis clients, {what}: {test}', THOUSANDS, field (partial (rates, ours, *form), test),
+                   {'redis-server': field (partial (rates, theirs, *form), test)}, target)
+             for what, *form, target in FORMS for test in ('SET', 'GET')]
+    return lines + [Line (f'Redis clients, MULTI of ten SETs on one connection, {flying} in flight', THOUSANDS,
+                          partial (transaction_rate, ours, flying),
+                          {'redis-server': partial (transaction_rate, theirs, flying)}, 0.5) for flying in (1, 16)]

@@ -53,12 +53,17 @@ def _msgpack ():
     return _ask ('pkg-config', '--modversion', 'msgpack-c') or _ask ('pkg-config', '--modversion', 'msgpack')
 
 
-def _redis ():
-    found = re.search (r'v=(\S+)', _ask ('redis-server', '--version'))
-    return found.group (1) if found else 'none'
+def redis_release (program: str) -> tuple [str, str] | None:
+    """The product and version of a redis-server or valkey-server, or None if it is not installed."""
+    found = re.match (r'(\w+) .*?v=(\S+)', _ask (program, '--version'))
+    return (found.group (1), found.group (2)) if found else None
 
 
-def facts (source, build):
+def _redis (program):
+    return ' '.join (redis_release (program) or ['none'])
+
+
+def facts (source, build, valkey):
     """Pairs of a name and what stands for it."""
     zgridd = _ask (os.path.join (build, 'zgridd'), '--version')
     return [
@@ -69,13 +74,14 @@ def facts (source, build):
         ('libzmq', _ask ('pkg-config', '--modversion', 'libzmq')),
         ('czmq', _ask ('pkg-config', '--modversion', 'libczmq')),
         ('msgpack-c', _msgpack ()),
-        ('redis', _redis ()),
+        ('redis-server', _redis ('redis-server')),
+        ('valkey-server', _redis (valkey)),
         ('uthash', _uthash ()),
         ('Load average before the run', f'{os.getloadavg () [0]:.2f}'),
     ]
 
 
-def touch_memory (size):
+def touch_memory (size: int) -> None:
     """Uses large pages once: a virtual machine gets new ones from its host slowly, which would be measured."""
     block = b'x' * (2 << 20)
     with mmap.mmap (-1, size, flags=mmap.MAP_PRIVATE) as memory:  # Shared memory gets no large pages

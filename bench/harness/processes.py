@@ -1,23 +1,30 @@
 #  processes: starts programs, reads what they say, and stops every one of them by its process id.
 #  SPDX-License-Identifier: MPL-2.0
+import itertools
 import json
 import os
+import random
 import select
 import socket
 import subprocess
 import time
+from typing import Any, Callable
+
+Process = subprocess.Popen [bytes]
 
 READY_SECONDS = 30
 STOP_SECONDS = 10
+PORTS = range (10000, 32768)  # Below the ports that Linux assigns, which any connection could take before our server does
 
-_running = []
+_running: list [Process] = []
+_ports = itertools.cycle (random.sample (PORTS, 1000))
 
 
 class Failed (Exception):
     """A program did not do what it was started for."""
 
 
-def start (command, **options):
+def start (command: list [str], **options: Any) -> Process:
     try:
         process = subprocess.Popen (command, **options)
     except OSError as error:
@@ -26,7 +33,7 @@ def start (command, **options):
     return process
 
 
-def stop (process):
+def stop (process: Process) -> None:
     if process.poll () is None:
         process.terminate ()
         try:
@@ -40,7 +47,7 @@ def stop (process):
         _running.remove (process)
 
 
-def printed (process):
+def printed (process: Process) -> str:
     """What it prints until it ends."""
     text = process.communicate () [0].decode ()
     _running.remove (process)
@@ -52,7 +59,14 @@ def stop_all ():
         stop (process)
 
 
-def output (command, codes=(0,)):
+def kill_all () -> None:
+    """Stops everything at once. A member that is asked to stop would first move its data to the others."""
+    for process in _running:
+        process.kill ()
+    stop_all ()
+
+
+def output (command: list [str], codes: tuple [int, ...] = (0,)) -> str:
     """What a program prints, once it has ended."""
     process = start (command, stdout=subprocess.PIPE, stdin=subprocess.DEVNULL)
     text = process.communicate () [0].decode ()
@@ -62,7 +76,7 @@ def output (command, codes=(0,)):
     return text
 
 
-def output_json (command):
+def output_json (command: list [str]) -> Any:
     """The last JSON object that a program prints."""
     return output_json_lines (command) [-1]
 
@@ -74,9 +88,18 @@ def output_json_lines (command):
     return lines
 
 
-def start_server (command):
-    """Starts a server that says `ready client=ENDPOINT …`. Returns process and endpoint."""
-    process = start (command, stdout=subprocess.PIPE, stdin=subprocess.DEVNULL)
+def start_servers (commands: list [list [str]]) -> list [tuple [Process, str]]:
+    """Starts servers that say `ready client=ENDPOINT …`, and may wait for each other first. Returns the process and
+    endpoint of each."""
+    started = [start (command, stdout=subprocess.PIPE, stdin=subprocess.DEVNULL) for command in commands]
+    return [_await_ready (process, command) for process, command in zip (started, commands)]
+
+
+def start_server (command: list [str]) -> tuple [Process, str]:
+    return start_servers ([command]) [0]
+
+
+def _await_ready (process, command):
     said, limit = b'', time.monotonic () + READY_SECONDS
     while b'\n' not in said:
         if not select.select ([process.stdout], [], [], max (0, limit - time.monotonic ())) [0]:
@@ -91,14 +114,28 @@ def start_server (command):
     raise Failed (f'{command [0]}: did not say where it listens: {said!r}')
 
 
-def free_port ():
-    """A port that nobody listens at."""
-    with socket.socket () as chooser:
-        chooser.bind (('127.0.0.1', 0))
-        return chooser.getsockname () [1]
+def free_port () -> int:
+    """A port that is not in use."""
+    for port in itertools.islice (_ports, 100):
+        with socket.socket () as probe:
+            try:
+                probe.bind (('127.0.0.1', port))
+                return port
+            except OSError:
+                pass
+    raise Failed (f'found no free port from {PORTS [0]} to {PORTS [-1]}')
 
 
-def until (what, condition, pause=0.1):
+def port_of (endpoint: str) -> int:
+    return int (endpoint.rsplit (':', 1) [1])
+
+
+def is_listening (port: int) -> bool:
+    with socket.socket () as probe:
+        return probe.connect_ex (('127.0.0.1', port)) == 0
+
+
+def until (what: str, condition: Callable [[], bool], pause: float = 0.1) -> None:
     """Waits until it is so."""
     limit = time.monotonic () + READY_SECONDS
     while not condition ():
@@ -107,7 +144,7 @@ def until (what, condition, pause=0.1):
         time.sleep (pause)
 
 
-def resident_bytes (process):
+def resident_bytes (process: Process) -> int:
     """VmRSS of a process."""
     with open (f'/proc/{process.pid}/status') as status:
         for line in status:
@@ -117,15 +154,16 @@ def resident_bytes (process):
 
 
 class Redis:
-    """A redis-server without persistence, and a connection to it."""
+    """A redis-server or valkey-server, by default without persistence, and a connection to it."""
 
-    def __init__ (self, *settings):
+    def __init__ (self, *settings: str, program: str = 'redis-server') -> None:
+        self.program = program
         if not any (self._started (settings) for _ in range (5)):  # Another program may have taken its port
-            raise Failed ('redis-server: does not accept connections')
+            raise Failed (f'{program}: does not accept connections')
 
     def _started (self, settings):
-        self.port = free_port ()
-        self.process = start (['redis-server', '--port', str (self.port), '--bind', '127.0.0.1', '--save', '',
+        self.port: int = free_port ()
+        self.process = start ([self.program, '--port', str (self.port), '--bind', '127.0.0.1', '--save', '',
                                '--appendonly', 'no', *settings], stdout=subprocess.DEVNULL)
         limit = time.monotonic () + READY_SECONDS
         while self.process.poll () is None and time.monotonic () < limit:
@@ -147,14 +185,18 @@ class Redis:
         while b'\r\n' not in self.unread:
             some = self.link.recv (1 << 16)
             if not some:
-                raise Failed ('redis-server: closed the connection')
+                raise Failed (f'{self.program}: closed the connection')
             self.unread += some
         line, self.unread = self.unread.split (b'\r\n', 1)
         if line.startswith (b'-'):
-            raise Failed (f'redis-server: {line.decode ()}')
+            raise Failed (f'{self.program}: {line.decode ()}')
         return line
 
-    def info (self, section):
+    def configure (self, name: str, value: str) -> None:
+        self.link.sendall (f'CONFIG SET {name} {value}\r\n'.encode ())
+        self.line ()
+
+    def info (self, section: str) -> dict [str, str]:
         """The fields of INFO."""
         self.link.sendall (f'INFO {section}\r\n'.encode ())
         size = int (self.line () [1:])
@@ -163,7 +205,7 @@ class Redis:
         text, self.unread = self.unread [:size].decode (), self.unread [size + 2:]
         return dict (line.split (':', 1) for line in text.split ('\r\n') if ':' in line)
 
-    def store (self, count, value_size, seconds):
+    def store (self, count: int, value_size: int, seconds: int) -> None:
         """SET with EX of as many keys of 16 bytes."""
         value = 'v' * value_size
         for first in range (0, count, 1000):
@@ -174,6 +216,6 @@ class Redis:
             for _ in range (first, last):
                 self.line ()
 
-    def stop (self):
+    def stop (self) -> None:
         self.link.close ()
         stop (self.process)

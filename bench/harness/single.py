@@ -1,52 +1,38 @@
 #  single: the same plain connections at zgridd, redis-server, memcached and an echo, in turns.
 #  SPDX-License-Identifier: MPL-2.0
-from . import processes
-from .document import Result
+from functools import cache, partial
 
-#  What, connections, requests in flight on each, whether they share a message, is it about time, targets of GET and PUT
-FORMS = (('single request, p50', 1, 1, False, True, (1.1, 1.1)),
-         ('50 connections, unpipelined', 50, 1, False, False, (1.0, 1.0)),
-         ('50 connections, pipeline of 64', 50, 64, False, False, (1.0, 0.85)),
-         ('50 connections, batch of 64', 50, 64, True, False, (2.0, 1.7)))
-SECONDS = '1'
+from . import load, servers
+from .bench import Bench
+from .lines import MICROSECONDS, THOUSANDS, Line, field
+from .load import Shape
 
-
-def start_memcached ():
-    port = processes.free_port ()
-    processes.start (['memcached', '-l', '127.0.0.1', '-p', str (port), '-U', '0', '-t', '1', '-u', 'nobody'])
-    return port
+#  What, connections, requests in flight on each, the native protocol, and the targets of PUT and GET
+FORMS = (('single request, p50', 1, 1, 'zgrid', (1.1, 1.1)),
+         ('50 connections, unpipelined', 50, 1, 'zgrid', (1.0, 1.0)),
+         ('50 connections, pipeline of 64', 50, 64, 'zgrid', (0.85, 1.0)),
+         ('50 connections, batch of 64', 50, 64, 'batch', (1.7, 2.0)))
 
 
-def single (bench):
+def single (bench: Bench) -> list [Line]:
     """Requests of plain connections, without any client library."""
-    def load (protocol, port, connections, depth, mix):
-        return processes.output_json ([bench.program ('bench-load'), protocol, str (port), str (connections),
-                                       str (depth), mix, SECONDS])
+    zgrid = cache (partial (servers.Zgrid, bench))
+    peers = {'redis-server': cache (partial (servers.redis, bench, 'redis-server')),
+             'memcached': cache (partial (servers.memcached, bench)), 'TCP echo': cache (partial (servers.echo, bench))}
 
-    echo, memcached = processes.free_port (), start_memcached ()
-    processes.start_server ([bench.program ('bench-load'), 'serve', str (echo)])
-    own = int (bench.zgridd () [1].rsplit (':', 1) [1])
-    peers = (('redis', processes.Redis ().port), ('memcached', memcached), ('echo', echo))
-    results = []
-    for what, connections, depth, joined, timed, targets in FORMS:
-        for mix in ('put', 'get'):
-            figures = {name: [] for name in ('zgrid', 'gateway', 'redis', 'memcached', 'echo')}
-            for _ in range (bench.rounds):
-                for name, protocol, port in (('zgrid', 'batch' if joined else 'zgrid', own),
-                                             ('gateway', 'redis', own),
-                                             *((peer, peer, where) for peer, where in peers)):
-                    figure = load (protocol, port, connections, depth, mix)
-                    if figure ['errors']:
-                        raise processes.Failed (f'{name}: {figure}')
-                    figures [name].append (figure ['p50_us' if timed else 'per_second'])
-            look = {'unit': 'µs', 'digits': 1} if timed else {'unit': 'k/s', 'scale': 1e3, 'digits': 1}
-            for name in ('zgrid', 'gateway'):
-                label = 'native' if name == 'zgrid' else 'Redis'
-                results.append (Result (f'{mix.upper ()}, {what}: zgrid, {label} protocol', figures [name],
-                                        figures ['redis'], targets [mix == 'put'] if name == 'zgrid' else None,
-                                        most=timed,
-                                        peer='redis-server', **look))
-            for name, label in (('memcached', 'memcached'), ('echo', 'TCP echo')):
-                results.append (Result (f'{mix.upper ()}, {what}: {label}', figures [name],
-                                        figures ['redis'], None, most=timed, peer='redis-server', **look))
-    return results
+    @bench.once_per_round
+    def figures (peer_or_protocol: str, shape: Shape) -> load.Figures:
+        peer = peers.get (peer_or_protocol)
+        return load.run (bench, peer () if peer else zgrid ().target (peer_or_protocol), shape)
+
+    lines = []
+    for what, connections, depth, native, targets in FORMS:
+        unit, figure = (MICROSECONDS, 'p50_us') if connections == 1 else (THOUSANDS, 'per_second')
+        for mix, target in zip (('put', 'get'), targets):
+            shape = Shape (mix, connections, depth)
+            baseline = {'redis-server': field (partial (figures, 'redis-server', shape), figure)}
+            for label, server in (('zgrid, native protocol', native), ('zgrid, Redis protocol', 'redis'),
+                                  ('memcached', 'memcached'), ('TCP echo', 'TCP echo')):
+                lines.append (Line (f'{mix.upper ()}, {what}: {label}', unit, field (partial (figures, server, shape), figure),
+                                    baseline, target if server == native else None, of_zgrid=server not in peers))
+    return lines

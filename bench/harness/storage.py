@@ -1,15 +1,14 @@
 #  storage: what it costs to keep data on disk, and how fast it is read back.
 #  SPDX-License-Identifier: MPL-2.0
 import os
-import shutil
-import tempfile
 import time
+from functools import cache, partial
 
 from . import machine, processes
-from .document import Result
+from .lines import MEGABYTES, MILLIONS, Line
 
 FLAGS = ('--mix', 'put', '--window', '4096', '--batch', '256', '--requests')
-WAYS = ('second', 'always')  # storage.sync; what appendfsync calls everysec and always
+WAYS = (('second', 'everysec', 0.85), ('always', 'always', 0.7))  # storage.sync, appendfsync, target
 
 
 def zgridd (bench, folder, sync):
@@ -19,30 +18,30 @@ def zgridd (bench, folder, sync):
 def puts (bench, disk):
     """Pipelined PUTs with each storage.sync, against memory only; and what the same costs redis-server."""
     count = str (bench.size (1000000))
-    servers = {'memory': bench.zgridd ()}
-    redis = {'memory': processes.Redis ()}
-    for way, append in zip (WAYS, ('everysec', 'always')):
-        servers [way] = zgridd (bench, os.path.join (disk, way), way)
-        folder = os.path.join (disk, 'redis-' + way)
-        os.mkdir (folder)
-        redis [way] = processes.Redis ('--appendonly', 'yes', '--appendfsync', append, '--dir', folder)
-    for _, endpoint in servers.values ():
+
+    @cache
+    def endpoint (sync):
+        _, endpoint = zgridd (bench, disk (), sync) if sync else bench.zgridd ()
         bench.load (endpoint)
-    ours, theirs = ({way: [] for way in servers} for _ in range (2))
-    for turn in range (bench.rounds):
-        for way in sorted (servers, reverse=turn % 2 == 0):
-            figure = bench.zgrid_bench ('-s', servers [way] [1], *FLAGS, count)
-            ours [way].append (figure ['records_per_second'])
-            figure = bench.redis_benchmark ('-P', '64', '-c', '50', '-n', count, port=redis [way].port, tests='set')
-            theirs [way].append (figure ['SET'])
-    for way in servers:
-        processes.stop (servers [way] [0])
-        redis [way].stop ()
-    look = {'unit': 'M/s', 'scale': 1e6}
-    return [Result (f'Pipelined PUT, `storage.sync={way}`', ours [way], ours ['memory'], target, peer='zgrid without persistence',
-                    **look) for way, target in zip (WAYS, (0.85, 0.7))] + [
-        Result (f'Pipelined SET, `appendfsync {append}`: redis-server', theirs [way], theirs ['memory'],
-                None, peer='redis-server without persistence', **look) for way, append in zip (WAYS, ('everysec', 'always'))]
+        return endpoint
+
+    @cache
+    def port (sync):
+        settings = ('--appendonly', 'yes', '--appendfsync', sync, '--dir', disk ()) if sync else ()
+        return processes.Redis (*settings).port
+
+    @bench.once_per_round
+    def ours (sync):
+        return bench.zgrid_bench ('-s', endpoint (sync), *FLAGS, count) ['records_per_second']
+
+    @bench.once_per_round
+    def theirs (sync):
+        return bench.redis_benchmark (port (sync), '-P', '64', '-c', '50', '-n', count, tests='set') ['SET']
+
+    return [Line (f'Pipelined PUT, `storage.sync={sync}`', MILLIONS, partial (ours, sync),
+                  {'zgrid without persistence': partial (ours, None)}, target) for sync, _, target in WAYS] + [
+        Line (f'Pipelined SET, `appendfsync {sync}`: redis-server', MILLIONS, partial (theirs, sync),
+              {'redis-server without persistence': partial (theirs, None)}, of_zgrid=False) for _, sync, _ in WAYS]
 
 
 def files (folder):
@@ -70,28 +69,35 @@ def forget (folder):
 
 def recovery (bench, disk):
     """The time until a node serves again, against that of reading its files: both from the disk, not from memory."""
-    folder, ours, theirs = os.path.join (disk, 'recovery'), [], []
-    process, endpoint = zgridd (bench, folder, 'second')
-    bench.load (endpoint, keys=bench.size (3000000))
-    for _ in range (bench.rounds):
-        processes.stop (process)
-        forget (folder)
-        theirs.append (read_all (folder))
-        forget (folder)
-        size = sum (os.path.getsize (os.path.join (folder, name)) for name in files (folder))
-        began = time.monotonic ()
+    @cache
+    def stored ():
+        folder = disk ()
         process, endpoint = zgridd (bench, folder, 'second')
-        ours.append (size / (time.monotonic () - began))
-    processes.stop (process)
-    return [Result ('Replay at startup, 3 M entries', ours, theirs, 0.7, unit='MB/s', scale=1e6, digits=0,
-                    peer='reading the same files')]
+        bench.load (endpoint, keys=bench.size (3000000))
+        processes.stop (process)
+        return folder
+
+    def replay ():
+        forget (stored ())
+        size = sum (os.path.getsize (os.path.join (stored (), name)) for name in files (stored ()))
+        began = time.monotonic ()
+        process, _ = zgridd (bench, stored (), 'second')
+        seconds = time.monotonic () - began
+        processes.stop (process)
+        return size / seconds
+
+    def read ():
+        forget (stored ())
+        return read_all (stored ())
+
+    return [Line ('Replay at startup, 3 M entries', MEGABYTES, replay, {'reading the same files': read}, 0.7)]
 
 
 def storage (bench):
-    disk = tempfile.mkdtemp (prefix='zgrid-bench-', dir=bench.build)  # /tmp may be in memory
-    machine.touch_memory (bench.size (8 << 30))  # What is written goes through the system's memory
-    try:
-        return puts (bench, disk) + recovery (bench, disk)
-    finally:
-        processes.stop_all ()
-        shutil.rmtree (disk, ignore_errors=True)
+    touch_memory = cache (machine.touch_memory)
+
+    def disk ():
+        touch_memory (bench.size (8 << 30))  # What is written goes through the system's memory
+        return bench.directory ()
+
+    return puts (bench, disk) + recovery (bench, disk)

@@ -1,0 +1,121 @@
+#  cpu: where the servers spend their CPU time: in system calls, in one busy thread, waiting for locks, and when idle.
+#  SPDX-License-Identifier: MPL-2.0
+import collections
+import contextlib
+import glob
+import math
+import os
+import subprocess
+import sys
+import time
+from functools import cache, partial
+
+from . import load, processes, servers
+from .bench import Bench
+from .lines import PERCENT, Line, Unit, field
+from .load import PROTOCOLS, Shape, Target
+
+CALLS = Unit ('calls', lower_is_better=True)
+SPEEDUP = Unit ('×')
+PERCENT_OF_CORE = Unit ('% of a core', 0.01, digits=2, lower_is_better=True)
+PERF = ['perf', 'stat', '-x', ',', '-e', 'raw_syscalls:sys_enter']
+CONNECTIONS = 48
+IDLE_SECONDS = 1  # At least this long, to include the timers that fire once a second
+
+
+def _thread_times (zgrid: servers.Zgrid) -> collections.Counter [str]:
+    """The CPU time of every thread so far, in nanoseconds. `schedstat` is finer than the clock ticks in `stat`."""
+    times: collections.Counter [str] = collections.Counter ()
+    for process in zgrid.processes:
+        for path in glob.glob (f'/proc/{process.pid}/task/*/schedstat'):
+            with contextlib.suppress (FileNotFoundError, ProcessLookupError), open (path) as file:
+                times [path] = int (file.read ().split () [0])
+    if not times:
+        raise processes.Failed ('cannot read /proc/PID/task/*/schedstat; use a kernel with CONFIG_SCHED_INFO')
+    return times
+
+
+@cache
+def _perf_works () -> bool:
+    try:
+        if subprocess.run ([*PERF, 'true'], capture_output=True).returncode == 0:
+            return True
+    except OSError:
+        pass
+    print ('bench/run: cannot count system calls; install perf and run as root', file=sys.stderr)
+    return False
+
+
+def syscalls (bench: Bench) -> list [Line]:
+    """System calls of all members for one write at a time. Only keys of other members are written."""
+    cluster = cache (partial (servers.Zgrid, bench, members=3))
+
+    @cache
+    def target (protocol: str) -> Target:
+        return cluster ().forwarded (protocol)
+
+    def count (protocol: str) -> float:
+        if not _perf_works ():
+            return math.nan
+        report, shape = os.path.join (bench.directory (), 'perf.csv'), Shape ('put')
+        #  Given process IDs and a command, perf counts only those processes, for as long as the command runs
+        members = ','.join (str (process.pid) for process in cluster ().processes)
+        figures = processes.output_json ([*PERF, '-o', report, '-p', members, '--',
+                                          *load.command (bench, target (protocol), shape)])
+        with open (report) as file:
+            calls = sum (int (line.split (',') [0]) for line in file if 'raw_syscalls' in line)
+        return calls / load.check (figures, target (protocol), shape) ['requests']
+
+    return [Line (f'3 members in memory: system calls per forwarded PUT, {label} protocol', CALLS,
+                  partial (count, protocol), target=22) for label, protocol in PROTOCOLS.items ()]
+
+
+def threads (bench: Bench) -> list [Line]:
+    """The serial fraction of a standalone node's work, which limits how far it can scale with more cores."""
+    @cache
+    def node (actors: int) -> servers.Zgrid:
+        return servers.Zgrid (bench, '--set', f'storage.actors={actors}')
+
+    def lock_wait (zgrid: servers.Zgrid) -> float:
+        return float (bench.stats (zgrid.endpoint).get ('borrow_wait_ns', math.nan))
+
+    @bench.once_per_round
+    def shares (actors: int, protocol: str, shape: Shape) -> dict [str, float]:
+        zgrid = node (actors)
+        waited, before = lock_wait (zgrid), _thread_times (zgrid)
+        load.run (bench, zgrid.target (protocol), shape)
+        used = _thread_times (zgrid) - before
+        busiest, waiting = max (used.values ()) / used.total (), (lock_wait (zgrid) - waited) / used.total ()
+        #  Amdahl's law. All waiting counts as serial work, although several threads may wait at once.
+        serial = min (1, busiest + (0 if math.isnan (waiting) else waiting))
+        return {'busiest': busiest, 'waiting': waiting, 'speedup': 1 / serial}
+
+    lines = []
+    for actors, mix in ((2, 'put'), (4, 'put'), (4, 'get'), (8, 'put')):
+        for label, protocol in PROTOCOLS.items ():
+            shape = Shape (mix, CONNECTIONS)
+            figures, what = partial (shares, actors, protocol, shape), f'{actors} actors: {shape}, {label} protocol'
+            lines.append (Line (f"{what}: busiest thread's share of CPU time", PERCENT, field (figures, 'busiest'),
+                                target=0.35 if actors == 4 else None))
+            if mix == 'put':
+                lines += [Line (f'{what}: lock waits relative to CPU time', PERCENT, field (figures, 'waiting')),
+                          Line (f'{what}: speedup with a core per thread (a projection, not measured)', SPEEDUP,
+                                field (figures, 'speedup'))]
+    return lines
+
+
+def idle (bench: Bench) -> list [Line]:
+    """The CPU time of three members together while no client is connected."""
+    @cache
+    def cluster (secure: bool) -> servers.Zgrid:
+        zgrid = servers.Zgrid (bench, members=3, synced=secure, authenticated=secure)
+        time.sleep (IDLE_SECONDS)  # Lets the work that follows the preload finish
+        return zgrid
+
+    def usage (secure: bool) -> float:
+        before, began = _thread_times (cluster (secure)), time.monotonic_ns ()
+        time.sleep (max (IDLE_SECONDS, bench.options.seconds))
+        return (_thread_times (cluster (secure)) - before).total () / (time.monotonic_ns () - began)
+
+    return [Line (f'3 members {setup}: idle CPU time', PERCENT_OF_CORE, partial (usage, secure))
+            for setup, secure in (('in memory', False), ('synced and authenticated', True))]

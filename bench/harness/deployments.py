@@ -1,0 +1,118 @@
+#  deployments: zgrid with a disk, with replicas and with authentication, against Valkey with the same guarantees.
+#  SPDX-License-Identifier: MPL-2.0
+import shutil
+from functools import cache, partial
+from typing import Callable, NamedTuple
+
+from . import load, servers
+from .bench import Bench
+from .lines import MICROSECONDS, THOUSANDS, Line, Probe, Unit
+from .load import PROTOCOLS, Shape, Target
+
+RATE = Unit (THOUSANDS.name, THOUSANDS.scale, digits=2)  # One connection reaches only a few thousand synced writes
+WRITERS = 10
+
+
+class Case (NamedTuple):
+    shape: Shape
+    target: float | None = None
+    at_primary: bool = False
+
+
+def _lines (bench: Bench, setup: str, start: Callable [[], servers.Zgrid], peers: dict [str, Callable [[], Target]],
+            cases: list [Case]) -> list [Line]:
+    """A line for each case and protocol."""
+    zgrid = cache (start)
+    started = {name: cache (peer) for name, peer in peers.items ()}
+
+    @cache
+    def target (protocol: str, at_primary: bool) -> Target:
+        return zgrid ().at_primary (protocol) if at_primary else zgrid ().target (protocol)
+
+    def ours (protocol: str, case: Case) -> float:
+        return load.run (bench, target (protocol, case.at_primary), case.shape) ['per_second']
+
+    @bench.once_per_round
+    def theirs (name: str, shape: Shape) -> float:
+        return load.run (bench, started [name] (), shape) ['per_second']
+
+    def baselines (shape: Shape) -> dict [str, Probe]:
+        return {name: partial (theirs, name, shape) for name in peers}
+
+    return [Line (f'{setup}: {case.shape}{" at the primary" if case.at_primary else ""}, {label} protocol', RATE,
+                  partial (ours, protocol, case), baselines (case.shape), case.target if peers else None)
+            for case in cases for label, protocol in PROTOCOLS.items ()]
+
+
+def _valkey (bench: Bench, setup: str, **options: bool) -> dict [str, Callable [[], Target]]:
+    program = bench.options.valkey
+    return {f'{servers.release_name (program)}, {setup}': partial (servers.redis, bench, program, **options)}
+
+
+def _synced_cluster (bench: Bench, setup: str, authenticated: bool, cases: list [Case]) -> list [Line]:
+    peers = _valkey (bench, '`WAITAOF 1 1 0`' + (', password' if authenticated else ''), replica=True, synced=True,
+                     authenticated=authenticated)
+    if not servers.has_waitaof (bench.options.valkey):
+        setup, peers = f'{setup} (no baseline: WAITAOF needs Valkey, or Redis 7.2)', {}
+    return _lines (bench, setup, partial (servers.Zgrid, bench, members=3, synced=True, authenticated=authenticated),
+                   peers, cases)
+
+
+def in_memory (bench: Bench) -> list [Line]:
+    """A standalone node against the fastest of the peers that are installed."""
+    peers: dict [str, Callable [[], Target]] = {
+        f'best peer, {servers.release_name (program)}': partial (servers.redis, bench, program)
+        for program in ('redis-server', bench.options.valkey) if shutil.which (program)}
+    if shutil.which ('memcached'):
+        peers ['best peer, memcached'] = partial (servers.memcached, bench)
+    return _lines (bench, 'Standalone in memory', partial (servers.Zgrid, bench), peers,
+                   [Case (Shape ('put', 50), 1.0), Case (Shape ('get', 50), 1.0)])
+
+
+def synced (bench: Bench) -> list [Line]:
+    """A standalone node that syncs every write."""
+    return _lines (bench, 'Standalone synced', partial (servers.Zgrid, bench, synced=True),
+                   _valkey (bench, '`appendfsync always`', synced=True),
+                   [Case (Shape ('put'), 0.95), Case (Shape ('put', 50), 1.1), Case (Shape ('put', 50, 64), 1.5)])
+
+
+def replicated (bench: Bench) -> list [Line]:
+    """Three members without disks, with all clients at one of them."""
+    return _lines (bench, '3 members in memory', partial (servers.Zgrid, bench, members=3),
+                   _valkey (bench, 'a replica, `WAIT 1 0`', replica=True),
+                   [Case (Shape ('put'), 0.65), Case (Shape ('put'), 0.9, at_primary=True),
+                    Case (Shape ('put', 50), 1.0), Case (Shape ('put', 50, 64), 1.2),
+                    Case (Shape ('get'), 0.5), Case (Shape ('get'), 0.95, at_primary=True),
+                    Case (Shape ('get', 50), 0.9), Case (Shape ('get', 50, 64), 1.0)])
+
+
+def replicated_synced (bench: Bench) -> list [Line]:
+    """Three members that sync every write."""
+    return _synced_cluster (bench, '3 members synced', False,
+                            [Case (Shape ('put', 50), 1.2), Case (Shape ('put', 50, 64), 1.3)])
+
+
+def authenticated (bench: Bench) -> list [Line]:
+    """Three members that sync every write and have keys. Members and native clients encrypt; Redis clients do not."""
+    return _synced_cluster (bench, '3 members synced and authenticated', True,
+                            [Case (Shape (mix, 50, depth)) for mix in ('put', 'get') for depth in (1, 64)])
+
+
+def beside_writers (bench: Bench) -> list [Line]:
+    """Whether a read waits for the syncs of other clients."""
+    @cache
+    def node (on_disk: bool) -> servers.Zgrid:
+        return servers.Zgrid (bench, synced=on_disk)
+
+    @cache
+    def target (on_disk: bool, protocol: str, first_key: int) -> Target:
+        return load.with_keys (bench, node (on_disk).target (protocol), range (first_key, load.KEYS, 2))
+
+    def p50 (on_disk: bool, protocol: str) -> float:
+        reader, writers = target (on_disk, protocol, 0), target (on_disk, protocol, 1)
+        with load.in_background (bench, writers, Shape ('put', WRITERS)):
+            return load.run (bench, reader, Shape ('get')) ['p50_us']
+
+    return [Line (f'Standalone synced: GET beside {WRITERS} writers of other keys, p50, {label} protocol', MICROSECONDS,
+                  partial (p50, True, protocol), {'the same without a disk': partial (p50, False, protocol)}, 2)
+            for label, protocol in PROTOCOLS.items ()]

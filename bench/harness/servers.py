@@ -1,0 +1,129 @@
+#  servers: starts zgrid and its peers in the setups that bench-load measures.
+#  SPDX-License-Identifier: MPL-2.0
+import binascii
+import os
+import secrets
+
+from . import load, machine, processes
+from .bench import Bench
+from .load import Target
+
+SLOTS = 16384
+
+
+class Zgrid:
+    """A standalone node, or a cluster with two copies. Clients connect to the first member."""
+
+    def __init__ (self, bench: Bench, *flags: str, members: int = 1, synced: bool = False,
+                  authenticated: bool = False) -> None:
+        self.bench = bench
+        self._admin: tuple [str, ...] = ()
+        self._login: dict [str, tuple [str, ...]] = {}
+        if authenticated:
+            flags += ('--set', f'node.keys={self._create_keys ()}')
+        peers = [f'tcp://127.0.0.1:{processes.free_port ()}' for _ in range (members)]
+        commands = []
+        for index, peer in enumerate (peers):
+            cluster = ['--peer', peer, '--seeds', ','.join (peers), '--expect', str (members)] if members > 1 else []
+            disk = ['--path', bench.directory (), '--set', 'storage.sync=always'] if synced else []
+            commands.append (bench.zgridd_command ('--name', f'member{index}', *cluster, *disk, *flags))
+        nodes = processes.start_servers (commands)
+        self.processes = [process for process, _ in nodes]
+        self.endpoint = nodes [0] [1]
+        if members > 1:
+            processes.until ('a balanced cluster', self._is_balanced)
+        load.fill (bench, self.target ('batch'))
+
+    def _create_keys (self) -> str:
+        home = self.bench.directory ()
+        keys, admin, app = (os.path.join (home, name) for name in ('keys', 'admin.key', 'app.key'))
+        #  The tool must not save anything in the user's own configuration
+        tool = ['env', f'XDG_CONFIG_HOME={home}', self.bench.program ('zgrid'), 'keys']
+        processes.output ([*tool, 'new', keys, '--members', '127.0.0.1', '--key', admin])
+        processes.output ([*tool, 'user', 'app', 'read,write:*', '--folder', keys, '--members', '127.0.0.1', '--key', app])
+        with open (app) as file:
+            fields = dict (line.split () for line in file)
+        curve = ('-a', fields ['secret'], '-s', fields ['server'])
+        self._login = {'zgrid': curve, 'batch': curve, 'redis': ('-u', 'app', '-a', fields ['secret'])}
+        self._admin = ('--key', admin)
+        return keys
+
+    def _is_balanced (self) -> bool:
+        if not self.bench.is_safe (self.endpoint, len (self.processes), *self._admin):
+            return False
+        state = self.bench.ask (self.endpoint, *self._admin, 'status')
+        primaries = [member ['primaries'] for member in state ['members']]
+        return not state ['moves'] ['left'] and bool (max (primaries) - min (primaries) <= 2)
+
+    def target (self, protocol: str, endpoint: str | None = None) -> Target:
+        return Target (protocol, processes.port_of (endpoint or self.endpoint), self._login.get (protocol, ()))
+
+    def _local_partitions (self) -> list [bool]:
+        """For each partition, whether the first member is its primary."""
+        return [one ['primary'] == 'member0' for one in self.bench.ask (self.endpoint, *self._admin, 'partitions')]
+
+    def _restrict (self, target: Target, wanted: list [bool]) -> Target:
+        return load.with_keys (self.bench, target, (
+            number for number in range (load.KEYS)
+            if wanted [binascii.crc_hqx (load.key (number), 0) % SLOTS * len (wanted) // SLOTS]))
+
+    def forwarded (self, protocol: str) -> Target:
+        """Only keys of the other members."""
+        return self._restrict (self.target (protocol), [not local for local in self._local_partitions ()])
+
+    def at_primary (self, protocol: str) -> Target:
+        """Only keys of the first member. Native requests go to a storage endpoint, as those of a routing client do."""
+        local = self._local_partitions ()
+        if protocol == 'redis':
+            return self._restrict (self.target (protocol), local)
+        routes = self.bench.ask (self.endpoint, *self._admin, 'routes')
+        owner = routes ['owners'] [local.index (True)]
+        return self._restrict (self.target (protocol, routes ['endpoints'] [owner]),
+                               [one == owner for one in routes ['owners']])
+
+
+def release_name (program: str) -> str:
+    return ' '.join (machine.redis_release (program) or [program])
+
+
+def has_waitaof (program: str) -> bool:
+    release = machine.redis_release (program)
+    return release is not None and [int (part) for part in release [1].split ('.') [:2]] >= [7, 2]
+
+
+def redis (bench: Bench, program: str, *, replica: bool = False, synced: bool = False,
+           authenticated: bool = False) -> Target:
+    """Redis or Valkey. With a replica, writes wait until it has them, and if synced, until both have them on disk."""
+    def start (*settings: str) -> processes.Redis:
+        disk = ('--appendonly', 'yes', '--appendfsync', 'always') if synced else ()
+        return processes.Redis ('--dir', bench.directory (), *disk, *settings, program=program)
+
+    def is_in_sync (server: processes.Redis) -> bool:
+        link, disk = server.info ('replication'), server.info ('persistence')
+        return link ['master_link_status'] == 'up' and disk ['aof_rewrite_in_progress'] == disk ['aof_rewrite_scheduled'] == '0'
+
+    primary = start ('--repl-diskless-sync-delay', '0')
+    flags: list [str] = []
+    login: list [str] = []
+    if authenticated:
+        password = secrets.token_hex (16)
+        primary.configure ('requirepass', password)
+        flags, login = ['-a', password], ['--masterauth', password]
+    if replica:
+        follower = start ('--replicaof', '127.0.0.1', str (primary.port), *login)
+        processes.until ('a replica in sync', lambda: is_in_sync (follower))
+        flags.append ('-W' if synced else '-w')
+    return load.fill (bench, Target ('redis', primary.port, tuple (flags)))
+
+
+def memcached (bench: Bench) -> Target:
+    port = processes.free_port ()
+    processes.start (['memcached', '-l', '127.0.0.1', '-p', str (port), '-U', '0', '-t', '1', '-u', 'nobody'])
+    processes.until ('memcached', lambda: processes.is_listening (port), pause=0.02)
+    return load.fill (bench, Target ('memcached', port))
+
+
+def echo (bench: Bench) -> Target:
+    port = processes.free_port ()
+    processes.start_server ([bench.program ('bench-load'), 'serve', str (port)])
+    return Target ('echo', port)
