@@ -450,7 +450,7 @@ s_parse_options (s_load_t *self, int argc, char **argv)
             self->wait_replies = 1;
         } else if (option == 'W') {
             //  Each of these commands asks the replica for one acknowledgement, and the replica sends that
-            //  before it syncs. WAITAOF alone would therefore often wait for the periodic one, up to a second.
+            //  before it syncs. WAITAOF alone would often wait for the periodic one, up to a second.
             self->wait = S_WAIT S_WAITAOF;
             self->wait_replies = 4; // Lines: an integer, and an array of two
         } else if (option == 'u')

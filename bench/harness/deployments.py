@@ -53,7 +53,7 @@ def _synced_cluster (bench: Bench, setup: str, authenticated: bool, cases: list 
     peers = _valkey (bench, '`WAITAOF 1 1 0`' + (', password' if authenticated else ''), replica=True, synced=True,
                      authenticated=authenticated)
     if not servers.has_waitaof (bench.options.valkey):
-        setup, peers = f'{setup} (no baseline: WAITAOF needs Valkey, or Redis 7.2)', {}
+        peers = {}
     return _lines (bench, setup, partial (servers.Zgrid, bench, members=3, synced=True, authenticated=authenticated),
                    peers, cases)
 
