@@ -1,5 +1,6 @@
 //  sim_scale: larger clusters at rest: the view settles, and what each member sends and receives does
-//  not grow with their number where it need not (voters: at most in proportion).
+//  not grow with their number where it need not (voters: at most in proportion). One still larger cluster
+//  bootstraps and loses a zone.
 //  SPDX-License-Identifier: MPL-2.0
 #include <assert.h>
 #include <inttypes.h>
@@ -7,6 +8,7 @@
 #include <stdlib.h>
 
 #include "sim.h"
+#include "sim_large.h"
 
 #define S_VOTERS 5
 #define S_SECONDS 20 // Looked at
@@ -127,6 +129,39 @@ s_measure (uint32_t members)
     return figures;
 }
 
+//  Returns what went wrong, or NULL. There are more members than one message can introduce to each other.
+static const char *
+s_lose_zone (large_t *large, uint32_t members)
+{
+    for (uint32_t member = 0; member < members; member++)
+        large_start (large, members / 2 + 1);
+    if (!large_run (large, LARGE_SETTLED, 5000) || large_view (large)->version != 1)
+        return "the members did not bootstrap the cluster together";
+    large_run (large, LARGE_NEVER, 250);
+    uint32_t failed = 0;
+    for (uint32_t member = (large_coordinator (large) + 1) % LARGE_ZONES; member < members;
+         member += LARGE_ZONES, failed++)
+        large_kill (large, member);
+    large_run (large, LARGE_NEVER, 1100);
+    if (view_health (large_view (large)).suspects != failed)
+        return "the failed members were not all suspected in time";
+    uint64_t lost = large_lost_views (large);
+    if (!large_run (large, LARGE_REPLICATED, 5000))
+        return "the replicas were not restored";
+    return large_lost_views (large) > lost ? "failed members were sent further views" : NULL;
+}
+
+static bool
+s_check_large (void)
+{
+    const uint32_t members = 261;
+    large_t *large = large_new (64, 1);
+    const char *wrong = s_lose_zone (large, members);
+    printf ("%" PRIu32 " members: %s\n", members, wrong ? wrong : "bootstrapped, and survived a zone");
+    large_destroy (&large);
+    return !wrong;
+}
+
 bool
 scale_run (void)
 {
@@ -145,5 +180,5 @@ scale_run (void)
         good = good && now.good && now.other <= first.other * 1.3 + 5
                && now.voter <= first.voter * times * 1.1;
     }
-    return good;
+    return s_check_large () && good;
 }

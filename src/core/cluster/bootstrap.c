@@ -108,6 +108,25 @@ s_fresh (const cluster_t *self, const contact_t *contact)
     return contact->id && contact->heard_at && self->now - contact->heard_at <= 4 * s_period (self);
 }
 
+//  The fresh contact with the smallest ID, or NULL.
+static const contact_t *
+s_smallest (const cluster_t *self)
+{
+    const contact_t *smallest = NULL;
+    for (uint32_t index = 0; index < self->contacts_count; index++)
+        if (s_fresh (self, &self->contacts[index]) && (!smallest || self->contacts[index].id < smallest->id))
+            smallest = &self->contacts[index];
+    return smallest;
+}
+
+//  Too many nodes to introduce each to all others. They pass on only the smallest ID, so that the node with
+//  that ID meets all of them, and they follow its promise.
+static bool
+s_expects_many (const cluster_t *self)
+{
+    return self->config.expect > CLUSTER_OTHERS_MAX;
+}
+
 //  Replaces addresses that do not answer.
 static void
 s_forget_silent (cluster_t *self)
@@ -146,16 +165,16 @@ s_add_others (cluster_t *self)
         }
         return;
     }
-    uint32_t count = 0;
-    for (uint32_t index = 0; index < self->contacts_count && count < CLUSTER_OTHERS_MAX; index++)
-        count += s_fresh (self, &self->contacts[index]);
+    const contact_t *others[CLUSTER_OTHERS_MAX] = { s_smallest (self) };
+    uint32_t count = s_expects_many (self) && others[0], most = count ? 1 : CLUSTER_OTHERS_MAX;
+    for (uint32_t index = 0; index < self->contacts_count && count < most; index++)
+        if (s_fresh (self, &self->contacts[index]))
+            others[count++] = &self->contacts[index];
     wire_add_array (&self->list, 2 * count);
-    for (uint32_t index = 0; count; index++)
-        if (s_fresh (self, &self->contacts[index])) {
-            wire_add_uint (&self->list, self->contacts[index].id);
-            wire_add_text (&self->list, self->contacts[index].endpoint);
-            count--;
-        }
+    for (uint32_t index = 0; index < count; index++) {
+        wire_add_uint (&self->list, others[index]->id);
+        wire_add_text (&self->list, others[index]->endpoint);
+    }
 }
 
 //  Sends MEET or MEET_ANSWER.
@@ -332,7 +351,8 @@ s_found (cluster_t *self)
     view->on_lost = config->on_lost;
     view->move_rate = config->move_rate;
     bool whole = s_add_member (view, &config->self);
-    for (uint32_t index = 0; index < self->contacts_count; index++) {
+    for (uint32_t index = 0; index < self->contacts_count && view->members_count < VIEW_MEMBERS_MAX;
+         index++) {
         const contact_t *contact = &self->contacts[index];
         if (s_fresh (self, contact) && contact->promise == self->id)
             whole &= s_add_member (view, &contact->member);
@@ -356,14 +376,13 @@ static void
 s_promise (cluster_t *self)
 {
     uint32_t met = 1;
-    node_id_t smallest = self->id;
     for (uint32_t index = 0; index < self->contacts_count; index++)
-        if (s_fresh (self, &self->contacts[index])) {
-            met++;
-            if (self->contacts[index].id < smallest)
-                smallest = self->contacts[index].id;
-        }
-    if (met < self->config.expect) {
+        met += s_fresh (self, &self->contacts[index]);
+    const contact_t *founder = s_smallest (self);
+    if (founder && founder->id > self->id)
+        founder = NULL;
+    bool follows = s_expects_many (self) && founder && founder->promise == founder->id;
+    if (met < self->config.expect && !follows) {
         self->met_at = CLUSTER_NEVER;
         return;
     }
@@ -372,15 +391,14 @@ s_promise (cluster_t *self)
         self->met_at = self->now;
     if (self->config.expect > 1 && self->now - self->met_at < s_period (self))
         return;
-    self->promise = smallest;
+    self->promise = founder ? founder->id : self->id;
     self->promised_at = self->now;
-    const contact_t *founder = s_contact_id (self, smallest);
     if (founder)
-        bootstrap_meet (self, smallest, founder->endpoint);
+        bootstrap_meet (self, founder->id, founder->endpoint);
 }
 
 //  True if more than half of the expected nodes have promised to found with this one, and the others have,
-//  too, or had some time to.
+//  too, or had some time to. A large cluster always waits, since adding many members later takes long.
 static bool
 s_promised (cluster_t *self)
 {
@@ -393,7 +411,8 @@ s_promised (cluster_t *self)
     }
     if (self->majority_at == CLUSTER_NEVER)
         self->majority_at = self->now;
-    return count >= self->config.expect || self->now - self->majority_at >= 2 * s_period (self);
+    return (count >= self->config.expect && !s_expects_many (self))
+           || self->now - self->majority_at >= 2 * s_period (self);
 }
 
 static bool

@@ -15,7 +15,7 @@
 
 #define CLUSTER_NEVER UINT64_MAX
 #define CLUSTER_ENDPOINT_MAX (VIEW_HOST_MAX + 16)
-#define CLUSTER_CONTACTS_MAX 256 // Nodes and addresses known before there is a cluster
+#define CLUSTER_CONTACTS_MAX (VIEW_MEMBERS_MAX + CLUSTER_SEEDS_MAX) // Nodes and addresses, before joining
 #define CLUSTER_OTHERS_MAX 64    // Of them in one MEET_ANSWER
 #define CLUSTER_SEEDS_MAX 64
 #define CLUSTER_CALLS_MAX 8    // Absent addresses that a member calls in one period
@@ -29,7 +29,6 @@
 #define CLUSTER_TEXT_MAX 200   // Of an answer
 #define CLUSTER_ADMIN_MS 5000
 #define CLUSTER_PLEAS_MAX 64   // Handovers requested at the same time
-#define CLUSTER_MISSING_MAX 64 // Members named in one MISSING
 #define CLUSTER_LINKS_MAX 256  // Failed links that the coordinator remembers
 #define CLUSTER_BLOCKED_MAX 64 // Failed learners that wait for their next attempt
 //  Ballots above are forged: there are never so many elections
@@ -232,6 +231,8 @@ typedef struct {
     bool restless; // A decision depends on time: decide again at…
     uint64_t restless_at;
     uint64_t even_version; // Primaries and copies are balanced in this version
+    uint64_t moves_left_version; // The last proposal, whose plan had moves_left moves
+    uint32_t moves_left;
     uint32_t cursor;       // The partition to start with next time
     plea_t pleas[CLUSTER_PLEAS_MAX];
     node_id_t target[VIEW_VOTERS_MAX]; // The voters there should be, and since when

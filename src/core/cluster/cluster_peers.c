@@ -82,14 +82,9 @@ member_endpoint (const member_t *member, char *endpoint)
 peer_t *
 peer_find (const cluster_t *self, node_id_t id)
 {
-    uint32_t low = 0, high = self->peers_count;
-    while (low < high) {
-        uint32_t middle = low + (high - low) / 2;
-        if (self->peers[middle].id < id)
-            low = middle + 1;
-        else
-            high = middle;
-    }
+    uint32_t low = 0;
+    for (uint32_t count = self->peers_count; count > 0; count /= 2)
+        low += (self->peers[low + count / 2].id < id) * (count - count / 2);
     return low < self->peers_count && self->peers[low].id == id ? &self->peers[low] : NULL;
 }
 

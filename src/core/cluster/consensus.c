@@ -22,10 +22,7 @@ static bool
 s_voted (const void *arg, node_id_t id)
 {
     const consensus_t *reg = arg;
-    for (unsigned index = 0; index < reg->votes_count; index++)
-        if (reg->votes[index] == id)
-            return true;
-    return false;
+    return node_is_among (reg->votes, reg->votes_count, id);
 }
 
 //  True if those nodes are a quorum.

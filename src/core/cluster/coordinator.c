@@ -2,7 +2,10 @@
 //  (replication 3). Each coordinator_*.c makes one kind of change.
 //  SPDX-License-Identifier: MPL-2.0
 #include "base/mem.h"
+#include "base/timer_heap.h"
 #include "cluster_impl.h"
+
+#define S_SMALL_CLUSTER 32 // Members
 
 void
 coordinator_free (cluster_t *self)
@@ -35,7 +38,7 @@ s_on_elected (cluster_t *self)
 {
     coordinator_t *coord = &self->coord;
     s_on_deposed (self);
-    coord->even_version = 0;
+    coord->even_version = coord->moves_left_version = 0;
     memset (coord->pleas, 0, sizeof coord->pleas);
     memset (coord->lost, 0, self->config.partitions);
     memset (coord->former, 0, self->config.partitions * sizeof *coord->former);
@@ -46,16 +49,26 @@ s_on_elected (cluster_t *self)
 //  ------------------------------------------------------------------------------------------------
 //  Committed
 
+//  A failed member soon needs the whole view instead of deltas, which in a large cluster would multiply the
+//  traffic of every commit. If such a member is alive after all, it gets the view in reply to a heartbeat.
+static bool
+s_skips (const cluster_t *self, const view_t *before, node_id_t id)
+{
+    return before && before->members_count > S_SMALL_CLUSTER && member_is (before, id, MEMBER_SUSPECT)
+           && !coordinator_is_responsive (self, id);
+}
+
 static void
 s_publish (cluster_t *self, const view_t *before)
 {
     const view_t *view = self->known->view;
     for (uint32_t index = 0; index < self->peers_count; index++)
-        if (self->peers[index].id != self->id)
+        if (self->peers[index].id != self->id && !s_skips (self, before, self->peers[index].id))
             heartbeat_publish_now (self, &self->peers[index]);
     for (uint32_t index = 0; before && index < before->members_count; index++) {
-        const gone_t *gone = gone_find (self, before->members[index].id);
-        if (gone && !view_member (view, gone->id))
+        node_id_t id = before->members[index].id;
+        const gone_t *gone = view_member (view, id) ? NULL : gone_find (self, id);
+        if (gone && !s_skips (self, before, id))
             heartbeat_publish_at (self, gone->id, gone->endpoint);
     }
 }
@@ -157,16 +170,6 @@ coordinator_on_request (cluster_t *self, node_id_t from, const peer_message_t *m
     return true;
 }
 
-static void
-s_remove_rep (part_t *part, node_id_t id)
-{
-    unsigned kept = 0;
-    for (unsigned index = 0; index < part->reps_count; index++)
-        if (part->reps[index] != id)
-            part->reps[kept++] = part->reps[index];
-    part->reps_count = (uint8_t) kept;
-}
-
 //  A primary that does not hear a backup may itself be at fault, so its word alone is not enough: the backup
 //  must be SUSPECT, which takes two members' evidence. Two members have no third to ask.
 static bool
@@ -185,7 +188,7 @@ s_remove_backup (draft_t *draft, const coordinator_request_t *ask)
         || !coordinator_is_responsive (draft->cluster, ask->from) || !s_is_proven (draft->view, ask)
         || !part_raise (draft, ask->partition))
         return;
-    s_remove_rep (part, ask->node);
+    part_remove (part, ask->node);
     if (ask->what == PEER_RECONF)
         standby_appoint (draft, ask->partition, ask->node);
 }
@@ -308,10 +311,6 @@ coordinator_next (const cluster_t *self)
     const coordinator_t *coord = &self->coord;
     if (!consensus_coordinates (self) || self->reg.pending)
         return CLUSTER_NEVER;
-    uint64_t next = coord->decide_at < coord->check_at ? coord->decide_at : coord->check_at;
-    if (coord->era_at < next)
-        next = coord->era_at;
-    if (coord->restless && coord->restless_at < next)
-        next = coord->restless_at;
-    return next;
+    uint64_t next = sooner (sooner (coord->decide_at, coord->check_at), coord->era_at);
+    return coord->restless ? sooner (next, coord->restless_at) : next;
 }

@@ -303,17 +303,10 @@ s_drop_surplus (moving_t *moving, uint32_t partition)
     if (!coordinator_is_responsive (draft->cluster, part->primary) || s_suspected (draft->view, part))
         return;
     node_id_t node = placement_surplus (moving->placement, partition);
-    if (!node) {
+    if (!node)
         s_hand_over (moving, partition);
-        return;
-    }
-    if (!part_raise (draft, partition))
-        return;
-    unsigned kept = 0;
-    for (unsigned index = 0; index < part->reps_count; index++)
-        if (part->reps[index] != node)
-            part->reps[kept++] = part->reps[index];
-    part->reps_count = (uint8_t) kept;
+    else if (part_raise (draft, partition))
+        part_remove (part, node);
 }
 
 //  Durability 23: a member brings its copies back sooner than others can make them anew.
@@ -465,13 +458,17 @@ void
 coordinator_total (draft_t *draft)
 {
     view_t *view = draft->view;
-    uint32_t total = draft->base->moves_total, left = s_left (view);
+    coordinator_t *coord = &draft->cluster->coord;
+    uint32_t total = draft->base->moves_total, left = s_left (view), before = coord->moves_left;
+    if (total && coord->moves_left_version != draft->base->version)
+        before = s_left (draft->base);
+    coord->moves_left = left;
+    coord->moves_left_version = draft->base->version + 1;
     if (left == UINT32_MAX)
         return;
     if (total == 0)
         total = left ? left + s_learners (view) : 0;
     else {
-        uint32_t before = s_left (draft->base);
         if (before != UINT32_MAX && left > before)
             total += left - before;
         if (left == 0 && view_health (view).moving == 0)

@@ -21,9 +21,9 @@ s_may_follow (const draft_t *draft, uint32_t partition, const member_t *member)
 {
     const cluster_t *self = draft->cluster;
     const part_t *part = &draft->view->parts[partition];
-    return member->id != part->primary && member->status != MEMBER_SUSPECT && !member->witness
+    return HOLDS (promote_in_sync, part_has (part, member->id)) && member->id != part->primary
+           && member->status != MEMBER_SUSPECT && !member->witness
            && HOLDS (promote_heard, coordinator_is_responsive (self, member->id))
-           && HOLDS (promote_in_sync, part_has (part, member->id))
            && doubts_has_not (draft, partition, member->id);
 }
 
@@ -50,11 +50,7 @@ s_successor (const draft_t *draft, uint32_t partition, const uint32_t *primaries
 static void
 s_set_reps (part_t *part, node_id_t without, node_id_t primary)
 {
-    unsigned kept = 0;
-    for (unsigned index = 0; index < part->reps_count; index++)
-        if (part->reps[index] != without)
-            part->reps[kept++] = part->reps[index];
-    part->reps_count = (uint8_t) kept;
+    part_remove (part, without);
     if (!part_has (part, primary))
         part->reps[part->reps_count++] = primary;
     part->primary = primary;

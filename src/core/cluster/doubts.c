@@ -24,10 +24,10 @@ static void
 s_settle (cluster_t *self, peer_t *peer)
 {
     const view_t *view = self->known->view;
-    const member_t *member = view_member (view, peer->id);
     uint64_t *sound_to = s_numbers (&peer->doubts);
+    const member_t *member = sound_to ? view_member (view, peer->id) : NULL;
     bool any = false;
-    if (!sound_to || !member || member_starts (member) != peer->doubts.starts)
+    if (!member || member_starts (member) != peer->doubts.starts)
         return;
     for (uint32_t partition = 0; partition < view->partitions; partition++) {
         const part_t *part = &view->parts[partition];

@@ -91,7 +91,7 @@ s_is_certain (const cluster_t *self, const peer_t *peer)
            || self->now - peer->missed_since > detection / 2;
 }
 
-//  Members that are SUSPECT already are left out, so that a long list gets through in several rounds.
+//  Members that are SUSPECT already are left out.
 static size_t
 s_list_missing (cluster_t *self, node_id_t *ids)
 {
@@ -105,7 +105,7 @@ s_list_missing (cluster_t *self, node_id_t *ids)
         }
         if (!peer->missed_since)
             peer->missed_since = self->now;
-        if (count < CLUSTER_MISSING_MAX && s_is_certain (self, peer))
+        if (s_is_certain (self, peer))
             ids[count++] = peer->id;
     }
     return count;
@@ -116,7 +116,7 @@ second_opinion_tick (cluster_t *self)
 {
     if (!s_applies (self))
         return;
-    node_id_t missing[CLUSTER_MISSING_MAX], voters[2 * VIEW_VOTERS_MAX];
+    node_id_t missing[VIEW_MEMBERS_MAX], voters[2 * VIEW_VOTERS_MAX];
     size_t count = s_list_missing (self, missing);
     bytes_t nodes = bytes_of (missing, count * sizeof *missing);
     for (size_t index = count ? view_voters (self->known->view, voters) : 0; index-- > 0;)

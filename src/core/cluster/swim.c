@@ -103,14 +103,9 @@ swim_destroy (swim_t **self_p)
 static uint32_t
 s_place (const peer_state_t *peers, uint32_t count, node_id_t id)
 {
-    uint32_t low = 0, high = count;
-    while (low < high) {
-        uint32_t middle = low + (high - low) / 2;
-        if (peers[middle].id < id)
-            low = middle + 1;
-        else
-            high = middle;
-    }
+    uint32_t low = 0;
+    for (; count > 0; count /= 2)
+        low += (peers[low + count / 2].id < id) * (count - count / 2);
     return low;
 }
 

@@ -62,18 +62,14 @@ view_destroy (view_t **self_p)
 //  ------------------------------------------------------------------------------------------------
 //  Members
 
-//  The index of an id, or where to insert it.
+//  The index of an id, or where to insert it. Every pass over the partitions calls this for each replica, so
+//  the search avoids branches that the processor cannot predict.
 static uint32_t
 s_place (const view_t *self, node_id_t id)
 {
-    uint32_t low = 0, high = self->members_count;
-    while (low < high) {
-        uint32_t middle = low + (high - low) / 2;
-        if (self->members[middle].id < id)
-            low = middle + 1;
-        else
-            high = middle;
-    }
+    uint32_t low = 0;
+    for (uint32_t count = self->members_count; count > 0; count /= 2)
+        low += (self->members[low + count / 2].id < id) * (count - count / 2);
     return low;
 }
 
@@ -158,6 +154,16 @@ bool
 part_has (const part_t *self, node_id_t id)
 {
     return node_is_among (self->reps, self->reps_count, id);
+}
+
+void
+part_remove (part_t *self, node_id_t id)
+{
+    unsigned kept = 0;
+    for (unsigned index = 0; index < self->reps_count; index++)
+        if (self->reps[index] != id)
+            self->reps[kept++] = self->reps[index];
+    self->reps_count = (uint8_t) kept;
 }
 
 role_t

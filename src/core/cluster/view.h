@@ -217,6 +217,8 @@ role_t
     part_role (const part_t *self, node_id_t id);
 bool
     part_has (const part_t *self, node_id_t id); // In reps
+void
+    part_remove (part_t *self, node_id_t id); // From reps
 
 //  Settings of a map, declared or not. Never NULL.
 const map_settings_t *

@@ -19,15 +19,6 @@ voters_of (const view_t *view)
     return set;
 }
 
-static bool
-s_has (const voters_t *self, node_id_t id)
-{
-    for (unsigned index = 0; index < self->count; index++)
-        if (self->ids[index] == id)
-            return true;
-    return false;
-}
-
 unsigned
 voters_in_zone (const voters_t *self, const view_t *view, const member_t *member)
 {
@@ -46,7 +37,7 @@ voters_candidate (const voters_t *self, const view_t *view, view_has_fn *eligibl
     unsigned fewest = VIEW_VOTERS_MAX + 1;
     for (uint32_t index = 0; index < view->members_count && fewest > 0; index++) {
         const member_t *member = &view->members[index];
-        if (member->status != MEMBER_UP || s_has (self, member->id)
+        if (member->status != MEMBER_UP || node_is_among (self->ids, self->count, member->id)
             || (eligible && !eligible (arg, member->id)))
             continue;
         unsigned votes = voters_in_zone (self, view, member);

@@ -148,7 +148,7 @@ TEST (every_voter_may_die_one_after_another)
         unsigned seed = 0;
         while (!s_grid.nodes[seed].cluster)
             seed++;
-        char endpoint[64];
+        char endpoint[VIEW_HOST_MAX + 16];
         snprintf (endpoint, sizeof endpoint, "tcp://%s:7000", s_grid.nodes[seed].member.host);
         cluster_add_seed (s_grid.nodes[grid_start (&s_grid, true)].cluster, endpoint);
         uint64_t took = grid_until (&s_grid, 20000, grid_healthy);
