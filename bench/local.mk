@@ -1,7 +1,7 @@
 #  SPDX-License-Identifier: MPL-2.0
 #  Not built by make all: `make bench-programs`, and `make bench` measures.
 EXTRA_PROGRAMS = bench-echo bench-fanout bench-hiredis bench-hits bench-load bench-local bench-misses \
-    bench-near bench-operations bench-scan bench-stream
+    bench-near bench-operations bench-scale bench-scan bench-stream
 CLEANFILES += $(EXTRA_PROGRAMS)
 bench_echo_CPPFLAGS = $(ZMQ_CFLAGS)
 bench_echo_SOURCES = bench/echo.c
@@ -35,6 +35,11 @@ bench_fanout_LDFLAGS = -pthread
 bench_stream_CPPFLAGS = $(NODE_CPPFLAGS)
 bench_stream_SOURCES = bench/stream.c
 bench_stream_LDADD = libzgrid-inner.la $(CZMQ_LIBS) $(ZMQ_LIBS)
+#  The cluster simulator; scale.c explains the wrapped functions
+bench_scale_CPPFLAGS = $(SIM_CPPFLAGS)
+bench_scale_SOURCES = bench/scale.c tests/sim/sim_large.c tests/sim/sim_kernel.c
+bench_scale_LDADD = libzgrid-core.la -lm
+bench_scale_LDFLAGS = -Wl,--wrap=edition_of -Wl,--wrap=deltas_edition
 bench_scan_CPPFLAGS = $(USER_CPPFLAGS)
 bench_scan_SOURCES = bench/scan.c
 bench_scan_LDADD = libzgrid.la
@@ -45,7 +50,7 @@ EXTRA_DIST += bench/README.md bench/run bench/clients bench/clients.mjs bench/Cl
     bench/harness/embedded.py bench/harness/expiry.py bench/harness/fanout.py bench/harness/gateway.py \
     bench/harness/lines.py bench/harness/load.py bench/harness/machine.py bench/harness/memory.py \
     bench/harness/monitoring.py bench/harness/processes.py bench/harness/rounds.py bench/harness/rows.py \
-    bench/harness/servers.py bench/harness/single.py bench/harness/storage.py
+    bench/harness/scale.py bench/harness/servers.py bench/harness/single.py bench/harness/storage.py
 
 bench-programs: $(EXTRA_PROGRAMS)
 bench: all
