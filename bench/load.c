@@ -50,7 +50,7 @@ typedef struct {
     size_t depth, keys;
     uint32_t *numbers; // The keys to use, or NULL for all from 0 to keys - 1
     bool put, fill;
-    const char *wait; // Redis commands that follow each DEPTH of SETs, or NULL
+    const char *wait; // A Redis command that follows each DEPTH of SETs, or NULL
     size_t wait_replies;
     const char *user, *secret;
     const curve_config_t *curve;
@@ -307,6 +307,25 @@ s_compare (const void *one, const void *other)
     return (a > b) - (a < b);
 }
 
+//  Waits for replies. WAIT and WAITAOF ask the replica for just one acknowledgement, which it sends before it
+//  syncs. If all clients are blocked, nothing asks again until the periodic one, up to a second later. To
+//  keep that from flattering zgrid, each silent millisecond sends a WAIT that cannot succeed on `spare`.
+static int
+s_poll (const s_load_t *self, int epoll, struct epoll_event *events, const s_conn_t *spare)
+{
+    int step = self->put && self->wait ? 1 : S_TIMEOUT_SECONDS * 1000;
+    for (int waited = 0; waited < S_TIMEOUT_SECONDS * 1000; waited += step) {
+        if (waited)
+            s_send (spare, bytes_str ("WAIT 2 1\r\n"));
+        int count = epoll_wait (epoll, events, S_EVENTS, step);
+        if (count != 0)
+            return count;
+    }
+    errno = ETIMEDOUT;
+    s_fail ("receive");
+    return 0;
+}
+
 static void
 s_run (s_load_t *self, size_t connections, double seconds)
 {
@@ -320,17 +339,16 @@ s_run (s_load_t *self, size_t connections, double seconds)
         struct epoll_event event = { .events = EPOLLIN, .data.ptr = &conns[at] };
         epoll_ctl (epoll, EPOLL_CTL_ADD, conns[at].fd, &event);
     }
+    s_conn_t spare = { .fd = -1 };
+    if (self->wait)
+        s_connect (self, &spare);
     uint64_t began = s_now (), end = began + (uint64_t) (seconds * 1e9), now = began, rounds = 0;
     for (size_t at = 0; at < connections; at++)
         s_ask (self, &conns[at]);
     //  The last requests are awaited and counted, so that they do not burden the next measurement
     for (size_t active = connections; active;) {
         struct epoll_event events[S_EVENTS];
-        int count = epoll_wait (epoll, events, S_EVENTS, S_TIMEOUT_SECONDS * 1000);
-        if (count == 0) {
-            errno = ETIMEDOUT;
-            s_fail ("receive");
-        }
+        int count = s_poll (self, epoll, events, &spare);
         for (int at = 0; at < count; at++) {
             s_conn_t *conn = events[at].data.ptr;
             s_read (conn);
@@ -394,7 +412,7 @@ s_usage (void)
            "PROTOCOL: zgrid, batch, redis, memcached or echo\n"
            "  -k FILE    use only the keys whose numbers FILE lists\n"
            "  -w         redis: send WAIT 1 0 with each DEPTH of SETs\n"
-           "  -W         redis: send WAIT 1 0 and WAITAOF 1 1 0 with them\n"
+           "  -W         redis: send WAITAOF 1 1 0 instead\n"
            "  -u USER    redis: the user for AUTH\n"
            "  -a SECRET  redis: the password; zgrid and batch: the user's secret key, in hex\n"
            "  -s KEY     zgrid and batch: use CURVE with this public key of the server, in hex\n",
@@ -449,10 +467,8 @@ s_parse_options (s_load_t *self, int argc, char **argv)
             self->wait = S_WAIT;
             self->wait_replies = 1;
         } else if (option == 'W') {
-            //  Each of these commands asks the replica for one acknowledgement, and the replica sends that
-            //  before it syncs. WAITAOF alone would often wait for the periodic one, up to a second.
-            self->wait = S_WAIT S_WAITAOF;
-            self->wait_replies = 4; // Lines: an integer, and an array of two
+            self->wait = S_WAITAOF;
+            self->wait_replies = 3; // The lines of an array of two integers
         } else if (option == 'u')
             self->user = optarg;
         else if (option == 'a')

@@ -21,6 +21,7 @@ PERCENT_OF_CORE = Unit ('% of a core', 0.01, digits=2, lower_is_better=True)
 PERF = ['perf', 'stat', '-x', ',', '-e', 'raw_syscalls:sys_enter']
 CONNECTIONS = 48
 IDLE_SECONDS = 1  # At least this long, to include the timers that fire once a second
+SETTLE_SECONDS = 3  # A new cluster has a burst of background work about two seconds after it was loaded
 
 
 def _thread_times (zgrid: servers.Zgrid) -> collections.Counter [str]:
@@ -33,6 +34,12 @@ def _thread_times (zgrid: servers.Zgrid) -> collections.Counter [str]:
     if not times:
         raise processes.Failed ('cannot read /proc/PID/task/*/schedstat; use a kernel with CONFIG_SCHED_INFO')
     return times
+
+
+def _quiet_cluster (bench: Bench, secure: bool = False) -> servers.Zgrid:
+    cluster = servers.Zgrid (bench, members=3, synced=secure, authenticated=secure)
+    time.sleep (SETTLE_SECONDS)
+    return cluster
 
 
 @cache
@@ -48,7 +55,7 @@ def _perf_works () -> bool:
 
 def syscalls (bench: Bench) -> list [Line]:
     """System calls of all members for one write at a time. Only keys of other members are written."""
-    cluster = cache (partial (servers.Zgrid, bench, members=3))
+    cluster = cache (partial (_quiet_cluster, bench))
 
     @cache
     def target (protocol: str) -> Target:
@@ -106,11 +113,7 @@ def threads (bench: Bench) -> list [Line]:
 
 def idle (bench: Bench) -> list [Line]:
     """The CPU time of three members together while no client is connected."""
-    @cache
-    def cluster (secure: bool) -> servers.Zgrid:
-        zgrid = servers.Zgrid (bench, members=3, synced=secure, authenticated=secure)
-        time.sleep (IDLE_SECONDS)  # Lets the work that follows the preload finish
-        return zgrid
+    cluster = cache (partial (_quiet_cluster, bench))
 
     def usage (secure: bool) -> float:
         before, began = _thread_times (cluster (secure)), time.monotonic_ns ()
