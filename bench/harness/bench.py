@@ -109,7 +109,7 @@ class Bench:
         return stats
 
     def is_safe (self, endpoint: str, members: int, *flags: str) -> bool:
-        """True if so many members are up, and every partition has two copies."""
+        """True if this many members are up, and every partition has two copies."""
         state = self.ask (endpoint, *flags, 'status')
         if not state:
             return False

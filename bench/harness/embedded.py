@@ -32,7 +32,7 @@ def grow (bench: Bench) -> list [Line]:
         return float (figures ['latency_us'] ['put'] ['p99.99'])
 
     keys = bench.size (5000000)
-    #  With one request in flight, 5 M would take minutes. Each is a message of its own, and waits behind the others.
+    #  With one request in flight, 5 M would take minutes. Each is a separate message, and waits behind the others.
     eight = ('--form', 'future', '--window', '8')
     return [Line ('Embedded PUT, 8 in flight, table growing to 5 M entries, p99.99', WHOLE_MICROSECONDS,
                   partial (slowest, keys, keys, *eight), target=1000),

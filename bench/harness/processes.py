@@ -81,7 +81,7 @@ def output_json (command: list [str]) -> Any:
     return output_json_lines (command) [-1]
 
 
-def output_json_lines (command):
+def output_json_lines (command: list [str]) -> list [Any]:
     lines = [json.loads (line) for line in output (command).splitlines () if line.startswith ('{')]
     if not lines:
         raise Failed (f'{" ".join (command)}: printed no JSON')
