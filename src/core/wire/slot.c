@@ -4,59 +4,48 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "slot.h"
 
-static uint16_t s_table[8][256];
+//  s_table[n][byte] is the CRC of the byte followed by n zeros. For '{' it also has bit 16 + n set, so the
+//  same lookups detect a hash tag. Each row has its own bit, because equal bits would cancel out.
+static uint32_t s_table[8][256];
 
 __attribute__ ((constructor)) static void
 s_make_table (void)
 {
-    for (unsigned at = 0; at < 256; at++) {
-        unsigned crc = at << 8;
-        for (int bit = 0; bit < 8; bit++)
-            crc = crc & 0x8000 ? (crc << 1) ^ 0x1021 : crc << 1;
-        s_table[0][at] = (uint16_t) crc;
-    }
-    for (int row = 1; row < 8; row++)
-        for (unsigned at = 0; at < 256; at++) {
-            uint16_t crc = s_table[row - 1][at];
-            s_table[row][at] = (uint16_t) (crc << 8) ^ s_table[0][crc >> 8];
+    for (unsigned byte = 0; byte < 256; byte++) {
+        unsigned crc = byte << 8;
+        for (int row = 0; row < 8; row++) {
+            for (int bit = 0; bit < 8; bit++)
+                crc = crc & 0x8000 ? (crc << 1) ^ 0x1021 : crc << 1;
+            s_table[row][byte] = (crc & 0xffff) | (byte == '{' ? 0x10000u << row : 0);
         }
-}
-
-//  Adds eight bytes.
-static inline unsigned
-s_crc_word (unsigned crc, const uint8_t *data)
-{
-    return s_table[7][data[0] ^ (crc >> 8)] ^ s_table[6][data[1] ^ (crc & 0xff)] ^ s_table[5][data[2]]
-           ^ s_table[4][data[3]] ^ s_table[3][data[4]] ^ s_table[2][data[5]] ^ s_table[1][data[6]]
-           ^ s_table[0][data[7]];
+    }
 }
 
 //  The CRC, and in the same pass whether there is a '{'. Bytes that fill no word come first: the CRC is still
 //  0 there, so their lookups do not wait for each other.
-static inline unsigned
+static inline uint16_t
 s_crc (const uint8_t *data, size_t size, bool *opens)
 {
-    unsigned crc = 0;
-    uint64_t found = 0;
-    for (; size % 8; data++) {
-        crc ^= s_table[--size % 8][*data];
-        found |= *data == '{' ? 0x80 : 0;
+    uint32_t crc = 0;
+    for (size_t row = size % 8; row--;)
+        crc ^= s_table[row][*data++];
+    uint32_t seen = crc;
+    for (size_t words = size / 8; words--; data += 8) {
+        uint32_t word = s_table[7][data[0]] ^ s_table[6][data[1]] ^ s_table[5][data[2]] ^ s_table[4][data[3]]
+                        ^ s_table[3][data[4]] ^ s_table[2][data[5]] ^ s_table[1][data[6]]
+                        ^ s_table[0][data[7]];
+        seen |= word;
+        crc = word ^ s_table[7][(uint8_t) (crc >> 8)] ^ s_table[6][(uint8_t) crc];
     }
-    for (; size; size -= 8, data += 8) {
-        //  A byte of the word is zero where the key has a '{' (Mycroft's test for a zero byte)
-        uint64_t word = bytes_load8 (data) ^ UINT64_C (0x7b7b7b7b7b7b7b7b);
-        found |= (word - UINT64_C (0x0101010101010101)) & ~word;
-        crc = s_crc_word (crc, data);
-    }
-    *opens = found & UINT64_C (0x8080808080808080);
-    return crc;
+    *opens = seen > UINT16_MAX;
+    return (uint16_t) crc;
 }
 
 uint16_t
 slot_crc16 (const uint8_t *data, size_t size)
 {
     bool opens;
-    return (uint16_t) s_crc (data, size, &opens);
+    return s_crc (data, size, &opens);
 }
 
 //  For a key with a '{'. whole: the CRC of all of it.

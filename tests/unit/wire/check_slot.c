@@ -79,6 +79,26 @@ TEST (a_tag_is_found_at_every_place)
         }
 }
 
+TEST (a_second_brace_does_not_hide_the_first)
+{
+    for (size_t size = 4; size < 40; size++)
+        for (size_t at = 3; at < size; at++) {
+            uint8_t key[40] = "{t}";
+            key[at] = '{';
+            ck_assert_uint_eq (slot_of_key (bytes_of (key, size)), s_crc ("t") % SLOT_COUNT);
+        }
+}
+
+//  The running CRC is looked up in the same tables as the key, and takes every value here.
+TEST (a_brace_in_the_running_crc_is_not_a_tag)
+{
+    for (unsigned prefix = 0; prefix <= UINT16_MAX; prefix++) {
+        uint8_t key[10] = { (uint8_t) (prefix >> 8), (uint8_t) prefix };
+        if (slot_of_key (bytes_of (key, sizeof key)) != s_crc_slow (key, sizeof key) % SLOT_COUNT)
+            ck_abort_msg ("wrong slot for the prefix %04x", prefix);
+    }
+}
+
 TEST (a_tag_is_looked_for_inside_the_key_only)
 {
     bytes_t key = block_of ("k{ta", 4);
