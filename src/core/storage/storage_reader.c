@@ -1,7 +1,7 @@
 //  storage_reader: see storage_reader.h. Reads only what the owner publishes with release semantics.
 //
-//  A lookup waits for memory twice: for the bucket, and for the entry. Several keys take each step together,
-//  so that they wait at the same time.
+//  A lookup waits for memory twice: for the bucket, and for the entry. A read of several keys prefetches
+//  both, so that the waits overlap.
 //  SPDX-License-Identifier: MPL-2.0
 #include "storage_reader.h"
 
@@ -11,6 +11,7 @@
 #include "store/reclaim_impl.h"
 #include "wire/slot.h"
 
+#define S_LAG 5 // Keys between a prefetch and its use
 #define S_STEP static inline __attribute__ ((always_inline))
 
 //  Cached data about a partition.
@@ -80,31 +81,24 @@ typedef struct {
     const read_guard_t *guard;
     uint64_t hash;
     store_t *store;       // NULL: the map has nothing in this partition
-    const slot_t *bucket; // NULL: it takes a search
+    const slot_t *bucket; // Where to look for the entry next; NULL: nowhere
     entry_t *entry;       // Probably the key's; NULL: it takes a search
 } s_spot_t;
 
-//  False: the actor returns the error.
-static bool
-s_change_map (storage_reader_t *self, bytes_t name)
-{
-    if (name.size == 0 || name.size > WIRE_MAP_NAME_MAX)
-        return false;
-    for (uint32_t partition = 0; partition < self->partitions; partition++)
-        self->parts[partition].place = NULL;
-    memcpy (self->map_name, name.data, name.size);
-    self->map_size = (uint32_t) name.size;
-    return true;
-}
-
-//  False: all keys are left to the actor, which alone knows maps in ap mode.
+//  False: all keys are left to the actor, which alone knows maps in ap mode and reports invalid names.
 S_STEP bool
 s_use_map (storage_reader_t *self, bytes_t name)
 {
-    if (atomic_load_explicit (&self->storage->ap_declared, memory_order_acquire))
+    if (atomic_load_explicit (&self->storage->ap_declared, memory_order_acquire) || name.size == 0
+        || name.size > WIRE_MAP_NAME_MAX)
         return false;
-    return (name.size && bytes_equal (name, bytes_of (self->map_name, self->map_size)))
-           || s_change_map (self, name);
+    if (__builtin_expect (!bytes_equal (name, bytes_of (self->map_name, self->map_size)), 0)) {
+        for (uint32_t partition = 0; partition < self->partitions; partition++)
+            self->parts[partition].place = NULL;
+        memcpy (self->map_name, name.data, name.size);
+        self->map_size = (uint32_t) name.size;
+    }
+    return true;
 }
 
 //  Looks up a partition's place for the present map.
@@ -116,48 +110,42 @@ s_look_up (storage_reader_t *self, s_part_t *part)
     part->place = map ? &map->stores[part->index] : NULL;
 }
 
-//  From the key to its store.
-S_STEP void
-s_locate (storage_reader_t *self, bytes_t key, s_spot_t *spot)
+//  From the key to its home bucket.
+S_STEP s_spot_t
+s_locate (storage_reader_t *self, bytes_t key)
 {
     s_part_t *part = &self->parts[slot_partition (slot_of_key (key), self->partitions)];
-    *spot = (s_spot_t) { .word = read_guard_begin (part->guard), .guard = part->guard };
-    if (!spot->word)
-        return;
+    s_spot_t spot = { .word = read_guard_begin (part->guard), .guard = part->guard };
+    if (!spot.word)
+        return spot;
     //  The secret came with the first view, before any read guard was valid
-    spot->hash = hash_key (&part->storage->secret, key);
-    if (read_guard_is_locked (part->guard, read_guard_bit (spot->hash))) {
-        spot->word = 0;
-        return;
-    }
+    spot.hash = hash_key (&part->storage->secret, key);
+    if (read_guard_is_locked (spot.guard, read_guard_bit (spot.hash)))
+        return (s_spot_t) { .word = 0 };
     if (!part->place || part->gone != atomic_load_explicit (&part->storage->maps_gone, memory_order_acquire))
         s_look_up (self, part);
-    spot->store = part->place ? atomic_load_explicit (part->place, memory_order_acquire) : NULL;
+    spot.store = part->place ? atomic_load_explicit (part->place, memory_order_acquire) : NULL;
+    spot.bucket = spot.store ? index_in_bucket_for (&spot.store->index, spot.hash, false) : NULL;
+    return spot;
 }
 
+//  Prefetches the bucket's likely entry, with its value if that is small. If there is none and the bucket is
+//  full, the key may have overflowed, so the bucket after the home bucket is prefetched instead.
 S_STEP void
-s_find_bucket (s_spot_t *spot)
+s_probe (s_spot_t *spot)
 {
-    if (spot->store)
-        spot->bucket = index_in_shared_bucket (&spot->store->index, spot->hash);
-}
-
-S_STEP void
-s_guess_entry (s_spot_t *spot)
-{
-    if (spot->bucket)
-        spot->entry = index_in_guess (spot->bucket, spot->hash);
-}
-
-//  The value will be needed too: all of a small entry. Without one, the search may go on in the next bucket.
-S_STEP void
-s_prefetch_entry (const s_spot_t *spot)
-{
+    const slot_t *bucket = spot->bucket;
+    if (!bucket)
+        return;
+    spot->bucket = NULL;
+    spot->entry = index_in_guess (bucket, spot->hash);
     if (spot->entry)
         for (uintptr_t line = 0; line < 3; line++)
             __builtin_prefetch ((const void *) ((uintptr_t) spot->entry + line * INDEX_LINE));
-    else if (spot->bucket && index_in_load (&spot->bucket[INDEX_BUCKET - 1]))
-        __builtin_prefetch ((const void *) (uintptr_t) (spot->bucket + INDEX_BUCKET));
+    else if (index_in_load (&bucket[INDEX_BUCKET - 1])) {
+        spot->bucket = index_in_bucket_for (&spot->store->index, spot->hash, true);
+        __builtin_prefetch (spot->bucket);
+    }
 }
 
 //  True if the owner must decide whether the entry is still there: it knows all accesses.
@@ -195,16 +183,14 @@ s_read (const storage_reader_t *self, const s_spot_t *spot, bytes_t key, buf_t *
         return LOCAL_ASK;
     store_touch (spot->store, entry, clock);
     bytes_t value = entry_value (entry);
-    if (!buf_reserve (copy, value.size)) {
+    buf_add (copy, value.data, value.size);
+    if (copy->failed) {
         copy->failed = false;
         return LOCAL_ASK;
     }
     result->version = version;
-    result->offset = copy->size;
+    result->offset = copy->size - value.size;
     result->size = value.size;
-    copy->size += value.size;
-    if (value.size)
-        memcpy (copy->data + result->offset, value.data, value.size);
     return ZGRID_OK;
 }
 
@@ -225,12 +211,9 @@ storage_reader_get (storage_reader_t *self, bytes_t map, const bytes_t *key, buf
         *entry = (local_entry_t) { .status = LOCAL_ASK };
         return;
     }
-    s_spot_t spot;
     epochs_in_enter (self->epochs, self->place);
-    s_locate (self, *key, &spot);
-    s_find_bucket (&spot);
-    s_guess_entry (&spot);
-    s_prefetch_entry (&spot);
+    s_spot_t spot = s_locate (self, *key);
+    s_probe (&spot);
     int status = s_read (self, &spot, *key, copy, entry);
     entry->status = s_lease_valid (self, read_guard_generation (spot.word)) ? status : LOCAL_ASK;
     epochs_in_count (self->place, 1);
@@ -267,18 +250,21 @@ storage_reader_get_many (storage_reader_t *self, bytes_t map, const bytes_t *key
     }
     epochs_in_enter (self->epochs, self->place);
     for (size_t at = 0; at < count; at++)
-        s_locate (self, keys[at], &spots[at]);
-    for (size_t at = 0; at < count; at++)
-        s_find_bucket (&spots[at]);
+        spots[at] = s_locate (self, keys[at]);
     //  A prefetch stalls until its address is translated. In a loop of their own, these waits overlap too
     for (size_t at = 0; at < count; at++)
-        __builtin_prefetch ((const void *) (uintptr_t) spots[at].bucket);
-    for (size_t at = 0; at < count; at++)
-        s_guess_entry (&spots[at]);
-    for (size_t at = 0; at < count; at++)
-        s_prefetch_entry (&spots[at]);
-    for (size_t at = 0; at < count; at++)
-        entries[at].status = s_read (self, &spots[at], keys[at], copy, &entries[at]);
+        __builtin_prefetch (spots[at].bucket);
+    //  The CPU cannot keep the prefetches of all entries in flight, so they alternate with the copies. The
+    //  second probe is for the few keys that overflowed. An index below 0 wraps around and is skipped.
+    for (size_t at = 0; at < count + 2 * S_LAG; at++) {
+        size_t again = at - S_LAG, ready = again - S_LAG;
+        if (at < count)
+            s_probe (&spots[at]);
+        if (again < count)
+            s_probe (&spots[again]);
+        if (ready < count)
+            entries[ready].status = s_read (self, &spots[ready], keys[ready], copy, &entries[ready]);
+    }
     s_compare_lease (self, spots, count, entries);
     epochs_in_count (self->place, count);
     epochs_in_exit (self->place);

@@ -39,7 +39,7 @@ s_table_new (index_t *self, uint64_t wanted)
     table->group = group;
     table->size = size;
     table->heap = self->heap;
-    table->slots = (slot_t *) (((uintptr_t) (table + 1) + INDEX_LINE - 1) & ~(uintptr_t) (INDEX_LINE - 1));
+    table->slots = index_in_slots (table);
     *self->bytes += slab_block_size (size);
     return table;
 }
@@ -65,8 +65,8 @@ index_close (index_t *self)
     for (int at = 0; at < 2; at++)
         if (tables[at])
             s_table_free (self->bytes, tables[at], tables[at]->size);
-    atomic_store (&self->table, NULL);
-    atomic_store (&self->old, NULL);
+    atomic_store (&self->table, 0);
+    atomic_store (&self->old, 0);
 }
 
 uint64_t
@@ -121,9 +121,8 @@ index_find (const index_t *self, uint64_t hash, bytes_t key)
 entry_t *
 index_find_shared (const index_t *self, uint64_t hash, bytes_t key, bool *torn)
 {
-    index_t *index = (index_t *) (uintptr_t) self;
     for (int tries = 0; tries < 4; tries++) {
-        uint32_t before = atomic_load_explicit (&index->sequence, memory_order_acquire);
+        uint32_t before = index_in_sequence (self);
         if (before & 1)
             continue;
         index_table_t *table = index_in_table_for (self, index_position (hash));
@@ -131,7 +130,7 @@ index_find_shared (const index_t *self, uint64_t hash, bytes_t key, bool *torn)
         uint64_t content;
         if (table && s_search (table, hash, key, &content))
             return index_entry (content);
-        if (atomic_load_explicit (&index->sequence, memory_order_relaxed) == before)
+        if (index_in_sequence (self) == before)
             return NULL;
     }
     *torn = true;
@@ -142,9 +141,7 @@ void
 index_prefetch_bucket (const index_t *self, uint64_t hash, index_hint_t *hint)
 {
     hint->sequence = index_in_sequence (self);
-    index_table_t *table = index_in_table_for (self, index_position (hash));
-    hint->slot = table ? table->slots + (size_t) index_in_home (index_position (hash), table) * INDEX_BUCKET
-                       : NULL;
+    hint->slot = index_in_bucket_for (self, hash, false);
     __builtin_prefetch (hint->slot);
 }
 
@@ -255,8 +252,9 @@ s_resize (index_t *self, uint64_t live)
     uint32_t sequence = atomic_load_explicit (&self->sequence, memory_order_relaxed);
     atomic_store_explicit (&self->sequence, sequence + 1, memory_order_relaxed);
     atomic_store_explicit (&self->moved, 0, memory_order_release);
-    atomic_store_explicit (&self->old, index_in_table (self), memory_order_release);
-    atomic_store_explicit (&self->table, table, memory_order_release);
+    atomic_store_explicit (&self->old, index_in_load (&self->table), memory_order_release);
+    uint64_t ref = (uintptr_t) table | (uint64_t) table->groups << 48 | (uint64_t) table->group << 56;
+    atomic_store_explicit (&self->table, ref, memory_order_release);
     atomic_store_explicit (&self->sequence, sequence + 2, memory_order_release);
     return true;
 }
@@ -463,8 +461,8 @@ s_drop_tables (index_t *self)
     index_table_t *tables[] = { index_in_table (self), index_in_old (self) };
     uint32_t sequence = atomic_load_explicit (&self->sequence, memory_order_relaxed);
     atomic_store_explicit (&self->sequence, sequence + 1, memory_order_relaxed);
-    atomic_store_explicit (&self->old, NULL, memory_order_release);
-    atomic_store_explicit (&self->table, NULL, memory_order_release);
+    atomic_store_explicit (&self->old, 0, memory_order_release);
+    atomic_store_explicit (&self->table, 0, memory_order_release);
     atomic_store_explicit (&self->sequence, sequence + 2, memory_order_release);
     self->filled = 0;
     s_count_rehash (self);
@@ -498,7 +496,7 @@ index_step (index_t *self, uint32_t buckets)
     atomic_store_explicit (&self->moved, moved, memory_order_release);
     bool done = moved == old->buckets;
     if (done)
-        atomic_store_explicit (&self->old, NULL, memory_order_release);
+        atomic_store_explicit (&self->old, 0, memory_order_release);
     atomic_store_explicit (&self->sequence, sequence + 2, memory_order_release);
     if (done)
         reclaim_later (self->reclaim, s_table_free, self->bytes, old, old->size);

@@ -31,9 +31,13 @@ typedef struct index_table {
     slot_t *slots;
 } index_table_t;
 
+//  A table's address (48 bits), with copies of its `groups` and `group` in the two bytes above. A lookup can
+//  then find its bucket without reading the table's header, which is rarely in the cache.
+typedef _Atomic uint64_t index_ref_t;
+
 typedef struct {
-    _Atomic (index_table_t *) table; // NULL until the first entry
-    _Atomic (index_table_t *) old;   // During a resize the previous table, otherwise NULL
+    index_ref_t table;               // 0 until the first entry
+    index_ref_t old;                 // During a resize the previous table, otherwise 0
     _Atomic uint32_t moved;          // Number of buckets of `old` already moved
     _Atomic uint32_t sequence;       // Odd while entries move: local readers may see an inconsistent state
     uint64_t live;                   // Number of entries

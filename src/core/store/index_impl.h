@@ -75,16 +75,29 @@ index_in_bucket (uint32_t rank, const index_table_t *table)
     return index_in_home ((uint32_t) ((uint64_t) group << (32 - table->groups)), table) + rank % table->group;
 }
 
+//  The slots of a table begin at the first cache line after its header.
+static inline slot_t *
+index_in_slots (const index_table_t *table)
+{
+    return (slot_t *) (((uintptr_t) (table + 1) + INDEX_LINE - 1) & ~(uintptr_t) (INDEX_LINE - 1));
+}
+
+static inline index_table_t *
+index_in_deref (uint64_t ref)
+{
+    return (index_table_t *) (uintptr_t) (ref & 0xffffffffffff);
+}
+
 static inline index_table_t *
 index_in_table (const index_t *self)
 {
-    return atomic_load_explicit (&((index_t *) (uintptr_t) self)->table, memory_order_acquire);
+    return index_in_deref (index_in_load (&self->table));
 }
 
 static inline index_table_t *
 index_in_old (const index_t *self)
 {
-    return atomic_load_explicit (&((index_t *) (uintptr_t) self)->old, memory_order_acquire);
+    return index_in_deref (index_in_load (&self->old));
 }
 
 static inline uint32_t
@@ -99,28 +112,38 @@ index_in_moved (const index_t *self)
     return atomic_load_explicit (&((index_t *) (uintptr_t) self)->moved, memory_order_acquire);
 }
 
-//  The table that a position currently belongs to; NULL if there is none.
+//  The reference (index_ref_t) to the table that a position currently belongs to; 0 if there is none.
+static inline uint64_t
+index_in_ref_for (const index_t *self, uint32_t position)
+{
+    uint64_t old = index_in_load (&self->old);
+    if (__builtin_expect (old != 0, 0)
+        && index_in_rank (position, index_in_deref (old)) >= index_in_moved (self))
+        return old;
+    return index_in_load (&self->table);
+}
+
 static inline index_table_t *
 index_in_table_for (const index_t *self, uint32_t position)
 {
-    index_table_t *old = index_in_old (self);
-    if (__builtin_expect (old != NULL, 0) && index_in_rank (position, old) >= index_in_moved (self))
-        return old;
-    return index_in_table (self);
+    return index_in_deref (index_in_ref_for (self, position));
 }
 
-//  For local readers, a shortcut to most entries that exist: the home bucket of a hash. NULL: there is no
-//  table, or entries are moving.
-static inline const slot_t *
-index_in_shared_bucket (const index_t *self, uint64_t hash)
+//  The home bucket of a hash, or with `next` the bucket after it. NULL: there is no table.
+static inline slot_t *
+index_in_bucket_for (const index_t *self, uint64_t hash, bool next)
 {
-    if (index_in_sequence (self) & 1)
+    uint64_t ref = index_in_ref_for (self, index_position (hash));
+    if (!ref)
         return NULL;
-    const index_table_t *table = index_in_table_for (self, index_position (hash));
-    return table ? table->slots + (size_t) index_in_home (index_position (hash), table) * INDEX_BUCKET : NULL;
+    index_table_t shape = { .groups = (uint8_t) (ref >> 48), .group = (uint8_t) (ref >> 56) };
+    uint32_t bucket = index_in_home (index_position (hash), &shape);
+    if (next && ++bucket == shape.group << shape.groups)
+        bucket = 0;
+    return index_in_slots (index_in_deref (ref)) + (size_t) bucket * INDEX_BUCKET;
 }
 
-//  The first entry of that bucket with the hash's tag, or NULL. If it has the key, it is a hit as valid as
+//  The first entry of a bucket with the hash's tag, or NULL. If it has the key, it is a hit as valid as
 //  one of index_find_shared, which is needed otherwise. A branch for each slot would be mispredicted.
 static inline entry_t *
 index_in_guess (const slot_t *bucket, uint64_t hash)

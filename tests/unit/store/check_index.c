@@ -1,6 +1,6 @@
 //  check_index: keys are found, whatever the table goes through; cursors and sweeps miss nothing.
 //  SPDX-License-Identifier: MPL-2.0
-#include "store/index.h"
+#include "store/index_impl.h"
 #include "lib/dice.h"
 #include "lib/test.h"
 #include "base/mem.h"
@@ -108,6 +108,23 @@ s_sweep (void *arg, slot_t *slot, entry_t *entry)
 }
 
 TEST_CASE ("index", .setup = s_set_up, .teardown = s_tear_down, .timeout = TEST_TIMEOUT);
+
+TEST (a_table_reference_finds_the_same_buckets_as_the_header)
+{
+    ck_assert_ptr_null (index_in_bucket_for (&s_index, 0, false));
+    unsigned wrapped = 0, moving = 0;
+    for (uint32_t number = 0; number < 3000; number++) {
+        ck_assert (s_add (number, 0));
+        uint64_t hash = s_hash (number);
+        const index_table_t *table = index_in_table_for (&s_index, index_position (hash));
+        size_t home = index_in_home (index_position (hash), table), next = (home + 1) % table->buckets;
+        ck_assert (index_in_bucket_for (&s_index, hash, false) == table->slots + home * INDEX_BUCKET);
+        ck_assert (index_in_bucket_for (&s_index, hash, true) == table->slots + next * INDEX_BUCKET);
+        wrapped += home > 0 && next == 0;
+        moving += table == index_in_old (&s_index);
+    }
+    ck_assert (wrapped > 0 && moving > 0);
+}
 
 TEST (every_key_is_found_while_the_table_grows_and_shrinks)
 {
