@@ -21,7 +21,7 @@ libzgrid_inner_la_SOURCES += src/actors/pubsub/peer_subscriptions.c src/actors/p
     src/actors/pubsub/xpub_socket.h
 libzgrid_inner_la_SOURCES += src/actors/rebalancer/compress.c src/actors/rebalancer/compress.h \
     src/actors/rebalancer/rebalancer_actor.c src/actors/rebalancer/rebalancer_actor.h
-libzgrid_inner_la_SOURCES += src/actors/redis/gateway_actor.c src/actors/redis/gateway_actor.h \
+libzgrid_inner_la_SOURCES += src/actors/redis/gateway_host.c src/actors/redis/gateway_host.h \
     src/actors/redis/lua_bit.c src/actors/redis/lua_impl.h src/actors/redis/lua_json.c src/actors/redis/lua_limits.c src/actors/redis/lua_machine.c \
     src/actors/redis/lua_machine.h src/actors/redis/lua_msgpack.c src/actors/redis/lua_redis.c \
     src/actors/redis/lua_coroutine.c src/actors/redis/lua_struct.c src/actors/redis/lua_table.c src/actors/redis/lua_text.c \
@@ -29,9 +29,12 @@ libzgrid_inner_la_SOURCES += src/actors/redis/gateway_actor.c src/actors/redis/g
     src/actors/redis/redis_subscriber.c src/actors/redis/redis_subscriber.h src/actors/redis/redis_tcp.c \
     src/actors/redis/redis_tcp.h
 libzgrid_inner_la_SOURCES += src/actors/router/router_actor.c src/actors/router/router_actor.h \
-    src/actors/router/router_forward.c src/actors/router/router_impl.h src/actors/router/router_local.c src/actors/router/router_parts.c src/actors/router/router_series.c \
+    src/actors/router/router_forward.c src/actors/router/router_impl.h src/actors/router/router_execute.c \
+    src/actors/router/router_dispatch.c src/actors/router/router_stats.c src/actors/router/router_storage.c \
+    src/actors/router/router_visit.c \
     src/actors/router/router_pubsub.c src/actors/router/router_reach.c
 libzgrid_inner_la_SOURCES += src/actors/runtime/actor.c src/actors/runtime/actor.h \
+    src/actors/runtime/actor_directory.h src/actors/runtime/storage_msg.h \
     src/actors/runtime/actor_pipe.c src/actors/runtime/actor_pipe.h \
     src/actors/runtime/answerer.c src/actors/runtime/answerer.h src/actors/runtime/inner_msg.c \
     src/actors/runtime/inner_msg.h \

@@ -277,9 +277,7 @@ s_run (connection_t *self, zgrid_client_t *client, size_t count)
         return false;
     buf_reset (&client->replied);
     bytes_t body = bytes_of (zmq_msg_data (&self->unsent), zmq_msg_size (&self->unsent));
-    const bytes_t none = { NULL, 0 };
-    uint64_t records = local_run (client->near, none, body, none, &client->replied, NULL);
-    if (records == 0 || records == RUN_BUSY)
+    if (!local_run (client->near, body, &client->replied))
         return false;
     zmq_msg_close (&self->unsent);
     //  Without memory it was sent and has no answer

@@ -4,7 +4,6 @@
 #ifndef LOCAL_H_INCLUDED
 #define LOCAL_H_INCLUDED
 
-#include "wire/run_fn.h"
 #include "base/buf.h"
 #include "host/context.h"
 #include "storage/storage_reader.h"
@@ -17,13 +16,10 @@ void
     local_read (local_t *self, bytes_t map, const bytes_t *keys, size_t count, buf_t *copy,
                 local_entry_t *entries);
 
-//  Executes a body (wire.h) of few, small records on single keys on the calling thread. Adds a body with
-//  their replies to `reply`. Records whose storage actor is at work have to be sent: they are added to `rest`
-//  as a body. rest NULL: all or nothing. client: the sender, for the slow log. late: only for the router
-//  (storage_actor_run). Returns the number of records executed; 0: the whole body has to be sent. Without
-//  rest RUN_BUSY says that it could have been executed, but for its storage actor, which is at work.
-uint64_t
-    local_run (local_t *self, bytes_t client, bytes_t body, bytes_t late, buf_t *reply, buf_t *rest);
+//  Executes a body (wire.h) of few, small records on single keys of one storage actor on the calling thread,
+//  and adds a body with their replies to `reply`. False: nothing was executed, and the body has to be sent.
+bool
+    local_run (local_t *self, bytes_t body, buf_t *reply);
 
 //  Executes one small record on a single key on the calling thread, without a body, if the node has no
 //  members and no disk and the key's actor sleeps. False: nothing was done. reply: a body with its reply.

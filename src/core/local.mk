@@ -161,7 +161,7 @@ libzgrid_core_la_SOURCES += src/core/store/access_clock.c src/core/store/access_
     src/core/store/slab.c \
     src/core/store/slab.h src/core/store/store.c src/core/store/store.h
 libzgrid_core_la_SOURCES += src/core/wire/curve.c src/core/wire/curve.h \
-    src/core/wire/op.def src/core/wire/option.def src/core/wire/run_fn.h src/core/wire/slot.c \
+    src/core/wire/op.def src/core/wire/option.def src/core/wire/slot.c \
     src/core/wire/slot.h src/core/wire/status.h src/core/wire/wire.h src/core/wire/wire_impl.h \
     src/core/wire/wire_reply.c src/core/wire/wire_request.c src/core/wire/zap.c \
     src/core/wire/zap.h src/core/wire/first_line.c src/core/wire/first_line.h src/core/wire/zmtp.c src/core/wire/zmtp.h \

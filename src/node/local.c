@@ -133,106 +133,45 @@ s_wants_attachment (bytes_t options)
     return options.size > sizeof s_name && memmem (options.data, options.size, s_name, sizeof s_name - 1);
 }
 
-//  The records of a body, and the record WITH before them.
-typedef struct {
-    bytes_t with; // Empty: none
-    size_t count;
-    struct {
-        bytes_t raw;
-        uint32_t actor;
-    } records[S_RUN_RECORDS];
-} s_list_t;
-
-//  The storage actor of all records
-enum { S_SEVERAL = -1, S_SENT = -2 }; // S_SENT: they must be sent
-
-static int
-s_actor_of (const local_t *self, mp_reader_t reader, s_list_t *list)
+static uint32_t
+s_owner (const local_t *self, bytes_t key)
 {
+    return slot_partition (slot_of_key (key), self->partitions) % self->node->actors;
+}
+
+static actor_t *
+s_actor_of (const local_t *self, bytes_t key)
+{
+    return self->node->storage_actors[s_owner (self, key)];
+}
+
+bool
+local_run (local_t *self, bytes_t body, buf_t *reply)
+{
+    mp_reader_t records;
+    if (!self->most || body.size > S_RUN_BYTES || !wire_open (body, &records))
+        return false;
+    mp_reader_t reader = records;
     request_t request;
     wire_step_t step;
     bytes_t with = { NULL, 0 }; // Options for all requests that follow
-    int actor = S_SENT;
+    actor_t *actor = NULL;
     uint64_t count = 0;
-    bool varies = false; // Options differ between the records
-    list->with = with;
-    list->count = 0;
     while ((step = wire_next_request (&reader, &request)) == WIRE_RECORD) {
         if (request.op == OP_WITH) {
-            varies = varies || list->with.size || list->count;
             with = request.options;
-            list->with = request.raw;
             continue;
         }
         count += s_size_of (&request);
         if (count > self->most || !s_is_small (&request)
             || (request.op == OP_GET && (s_wants_attachment (request.options) || s_wants_attachment (with))))
-            return S_SENT;
-        uint32_t its = slot_partition (slot_of_key (request.key), self->partitions) % self->node->actors;
-        actor = actor == S_SENT || actor == (int) its ? (int) its : S_SEVERAL;
-        list->records[list->count].raw = request.raw;
-        list->records[list->count++].actor = its;
+            return false;
+        actor_t *owner = s_actor_of (self, request.key);
+        if (actor && owner != actor)
+            return false;
+        actor = owner;
     }
-    return step == WIRE_END && !(varies && actor == S_SEVERAL) ? actor : S_SENT;
-}
-
-//  Splits the records by storage actor, each part after WITH. False without memory.
-static bool
-s_cut (local_t *self, const s_list_t *list)
-{
-    bool made = true;
-    for (uint32_t actor = 0; actor < self->node->actors; actor++)
-        buf_reset (&self->bodies[actor]);
-    for (size_t at = 0; at < list->count; at++) {
-        buf_t *part = &self->bodies[list->records[at].actor];
-        if (part->size == 0) {
-            wire_begin (part);
-            buf_add (part, list->with.data, list->with.size);
-        }
-        buf_add (part, list->records[at].raw.data, list->records[at].raw.size);
-        made = made && !part->failed;
-    }
-    return made;
-}
-
-//  Appends a body to another one.
-static void
-s_join (buf_t *to, bytes_t body)
-{
-    size_t skip = to->size ? WIRE_SIGNATURE_SIZE : 0;
-    buf_add (to, body.data + skip, body.size - skip);
-}
-
-uint64_t
-local_run (local_t *self, bytes_t client, bytes_t body, bytes_t late, buf_t *reply, buf_t *rest)
-{
-    mp_reader_t records;
-    s_list_t list;
-    if (!self->most || body.size > S_RUN_BYTES || !wire_open (body, &records))
-        return 0;
-    int only = s_actor_of (self, records, &list);
-    if (only >= 0) {
-        uint64_t count = storage_actor_run (self->node->storage_actors[only], client, body, &records, late,
-                                            reply);
-        return count || rest ? count : RUN_BUSY;
-    }
-    //  If the reply cannot be stored, nothing may be executed
-    if (only == S_SENT || !rest || !s_cut (self, &list)
-        || !buf_reserve (rest, body.size + S_RUN_RECORDS * 64))
-        return 0;
-    uint64_t sum = 0;
-    for (uint32_t actor = 0; actor < self->node->actors; actor++) {
-        bytes_t part = buf_bytes (&self->bodies[actor]);
-        if (part.size == 0)
-            continue;
-        wire_open (part, &records);
-        uint64_t count = storage_actor_run (self->node->storage_actors[actor], client, part, &records,
-                                            bytes_of (NULL, 0), reply);
-        if (count == 0)
-            s_join (rest, part);
-        sum += count;
-    }
-    return sum;
+    return step == WIRE_END && storage_actor_run (actor, body, &records, reply);
 }
 
 bool
@@ -241,18 +180,11 @@ local_call (local_t *self, const request_t *request, const options_t *options, b
     if (!self->most || request->key.size + request->value.bytes.size > S_RUN_BYTES || !s_is_small (request)
         || request->op == OP_EXEC)
         return false;
-    uint32_t actor = slot_partition (slot_of_key (request->key), self->partitions) % self->node->actors;
-    return storage_actor_call (self->node->storage_actors[actor], request, options, reply);
+    return storage_actor_call (s_actor_of (self, request->key), request, options, reply);
 }
 
 //  ------------------------------------------------------------------------------------------------
 //  EXEC on keys of several partitions
-
-static uint32_t
-s_owner (const local_t *self, bytes_t key)
-{
-    return slot_partition (slot_of_key (key), self->partitions) % self->node->actors;
-}
 
 //  Splits conditions and records by storage actor. owners: of each record. Returns the number of records; 0:
 //  too many, or it cannot be read.

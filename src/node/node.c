@@ -17,13 +17,13 @@
 #include "base/mem.h"
 #include "node_impl.h"
 
-#define S_PEER_HWM 1000           // Most messages in flight from the router to one storage actor
-#define S_PEER_BYTES (256u << 20) // Their bytes
-#define S_ROUTES_MAX 4096         // Slow clients for which a client socket queues replies
-#define S_CLIENT_STATS_MAX 1024   // Clients with their own statistics, per client socket
+#define S_QUEUE_MAX 4096        // Most messages in flight from a router to one other actor
+#define S_ROUTES_MAX 4096       // Slow clients for which a client socket queues replies
+#define S_CLIENT_STATS_MAX 1024 // Clients with their own statistics, per client socket
 #define S_CLIENT_HWM_MAX 1000
 #define S_REBIND_MS 2000
 #define S_IO_THREADS 2
+#define S_GATEWAY "gateway." // How the errors of a router's gateway begin
 
 //  ------------------------------------------------------------------------------------------------
 //  Starting
@@ -96,13 +96,15 @@ static bool
 s_start_storage (zgrid_node_t *self, uint32_t index, const char *endpoint, const char *forward,
                  const char *data)
 {
+    bool borrow = settings_bool (self->settings, SETTING_storage_borrow);
     storage_actor_args_t args = { .storage = self->storages[index],
                                   .client_socket = s_client_socket_config (self),
                                   .client_endpoint = endpoint,
                                   .client_inproc = self->client_inprocs[index],
                                   .forward_endpoint = forward,
-                                  .peer_inproc = self->peer_inprocs[index],
-                                  .peer_hwm = S_PEER_HWM,
+                                  .routers_inproc = self->routers_inprocs[index],
+                                  .directory = &self->directory,
+                                  .deliver = borrow ? router_actor_deliver : NULL,
                                   .beacon_inproc = self->beacon_inproc,
                                   .data_endpoint = data,
                                   .data_affinity = node_peer_affinity (self),
@@ -136,6 +138,7 @@ s_start_storage (zgrid_node_t *self, uint32_t index, const char *endpoint, const
         return false;
     }
     buf_clear (&why);
+    self->directory.storages[index] = borrow ? self->storage_actors[index] : NULL;
     self->endpoints[index] = node_bound (self, self->storage_actors[index], "ENDPOINT");
     self->forward_endpoints[index] = node_bound (self, self->storage_actors[index], "FORWARD");
     self->data_endpoints[index] = node_bound (self, self->storage_actors[index], "DATA");
@@ -146,35 +149,37 @@ s_start_storage (zgrid_node_t *self, uint32_t index, const char *endpoint, const
 static bool
 s_open_queues (zgrid_node_t *self)
 {
-    bool open = conn_queue_open (&self->subs)
-                && (!node_shares_redis (self) || conn_queue_open (&self->redis_clients))
-                && (!node_shares_http (self) || conn_queue_open (&self->http_clients));
+    bool open = conn_queue_open (&self->subs, 1)
+                && (self->router_count == 1 || !node_listens (self)
+                    || conn_queue_open (&self->accepted, self->router_count))
+                && (!node_shares_redis (self) || conn_queue_open (&self->redis_clients, 1))
+                && (!node_shares_http (self) || conn_queue_open (&self->http_clients, 1));
     if (!open)
         node_fail (self, "out of file descriptors");
     return open;
 }
 
 static bool
-s_start_router (zgrid_node_t *self)
+s_start_router (zgrid_node_t *self, uint32_t index)
 {
-    self->router_runs = local_new (self);
-    if (!self->router_runs)
-        return node_fail (self, "out of memory");
-    router_actor_args_t args = { .client_socket = s_client_socket_config (self),
-                                 .client_endpoint = node_listens (self)
+    gateway_host_args_t gateway;
+    bool first = index == 0, has_gateway = first && node_has_gateway (self);
+    if (has_gateway && !node_prepare_gateway (self, &gateway))
+        return false;
+    router_actor_args_t args = { .index = index,
+                                 .directory = &self->directory,
+                                 .client_socket = s_client_socket_config (self),
+                                 .client_endpoint = first && node_listens (self)
                                                         ? node_text (self, SETTING_node_client)
                                                         : NULL,
-                                 .client_inproc = self->router_inproc,
-                                 .peer_inprocs = (const char *const *) self->peer_inprocs,
-                                 .storage_inprocs = (const char *const *) self->client_inprocs,
+                                 .client_inproc = first ? self->router_inproc : NULL,
+                                 .gateway = has_gateway ? &gateway : NULL,
+                                 .storage_inprocs = (const char *const *) self->routers_inprocs,
                                  .actors = self->actors,
                                  .partitions = self->partitions,
                                  .batch_max = settings_uint (self->settings, SETTING_limits_batch_records),
-                                 .peer_hwm = S_PEER_HWM,
-                                 .peer_bytes = S_PEER_BYTES,
+                                 .queue_max = S_QUEUE_MAX,
                                  .node = self->id,
-                                 .run = local_run,
-                                 .near = self->router_runs,
                                  .pubsub_inproc = self->pubsub_inproc,
                                  .beacon_inproc = self->beacon_inproc,
                                  .links_affinity = node_peer_affinity (self),
@@ -187,15 +192,31 @@ s_start_router (zgrid_node_t *self)
     args.client_socket.subs = &self->subs;
     args.client_socket.redis = node_shares_redis (self) ? &self->redis_clients : NULL;
     args.client_socket.http = node_shares_http (self) ? &self->http_clients : NULL;
+    args.client_socket.shared = self->accepted.lanes ? &self->accepted : NULL;
+    args.client_socket.lane = index;
     buf_t why = BUF_INIT;
-    self->router = actor_new (&router_actor_spec, &args, &why);
-    if (!self->router)
-        node_fail (self, "router: %.*s", (int) why.size, (const char *) why.data);
+    self->directory.routers[index].actor = self->routers[index] = actor_new (&router_actor_spec, &args, &why);
+    bool has_subject = why.size > strlen (S_GATEWAY) && memcmp (why.data, S_GATEWAY, strlen (S_GATEWAY)) == 0;
+    if (!self->routers[index])
+        node_fail (self, "%s%.*s", has_subject ? "" : "router: ", (int) why.size, (const char *) why.data);
     buf_clear (&why);
-    if (!self->router)
-        return false;
-    self->endpoint = node_bound (self, self->router, "ENDPOINT");
-    return self->endpoint != NULL;
+    return self->routers[index] != NULL;
+}
+
+static bool
+s_start_routers (zgrid_node_t *self)
+{
+    self->directory = (actor_directory_t) ACTOR_DIRECTORY_INIT;
+    for (uint32_t index = 0; index < self->router_count; index++)
+        if (!s_start_router (self, index))
+            return false;
+    self->endpoint = node_bound (self, self->routers[0], "ENDPOINT");
+    if (!self->endpoint || !node_has_gateway (self))
+        return self->endpoint != NULL;
+    self->gateway_endpoint = *node_text (self, SETTING_gateway_endpoint)
+                                 ? node_bound (self, self->routers[0], GATEWAY_ENDPOINT)
+                                 : strdup (self->endpoint);
+    return self->gateway_endpoint != NULL;
 }
 
 static bool
@@ -207,7 +228,7 @@ s_make_storages (zgrid_node_t *self)
     if (self->disk.view) // Entries are read back before the first view
         memcpy (seed, self->disk.view->seed, sizeof seed);
     self->epochs = epochs_new ((uint32_t) settings_uint (self->settings, SETTING_limits_local_clients)
-                               + node_has_gateway (self) + 1); // The router
+                               + node_has_gateway (self));
     if (self->epochs && threads_have_barrier ())
         epochs_set_barrier (self->epochs, threads_barrier);
     self->budgets = budgets_new ();
@@ -252,8 +273,8 @@ s_name_inprocs (zgrid_node_t *self)
     bool named = self->beacon_inproc && self->moves_inproc && self->router_inproc;
     for (uint32_t index = 0; index < self->actors; index++) {
         self->client_inprocs[index] = zsys_sprintf ("inproc://zgrid-%p-storage-%u", (void *) self, index);
-        self->peer_inprocs[index] = zsys_sprintf ("inproc://zgrid-%p-peer-%u", (void *) self, index);
-        named = named && self->client_inprocs[index] && self->peer_inprocs[index];
+        self->routers_inprocs[index] = zsys_sprintf ("inproc://zgrid-%p-peer-%u", (void *) self, index);
+        named = named && self->client_inprocs[index] && self->routers_inprocs[index];
     }
     node_name_pubsub (self);
     if (!named)
@@ -271,8 +292,8 @@ s_start_listeners (zgrid_node_t *self)
     else
         node_begin_waiting (self);
     return s_name_inprocs (self) && node_open_audit (self) && node_open_keys (self) && s_open_queues (self)
-           && s_start_router (self) && node_start_pubsub (self) && node_start_gateway (self)
-           && node_start_http (self) && node_start_limiter (self);
+           && s_start_routers (self) && node_start_pubsub (self) && node_start_http (self)
+           && node_start_limiter (self);
 }
 
 static bool
@@ -289,7 +310,7 @@ s_start_storages (zgrid_node_t *self)
     }
     if (!started)
         return false;
-    if (!local_attach (self->router_runs) || !node_attach_gateway (self))
+    if (!node_attach_gateway (self))
         return node_fail (self, "out of memory");
     node_begin_waiting (self);
     node_allow_reloads (self, true);
@@ -353,24 +374,29 @@ s_stop_all (zgrid_node_t *self)
     node_allow_reloads (self, false);
     actor_destroy (&self->limiter, 0);
     node_stop_http (self, drain);
-    node_stop_gateway (self, drain);
-    actor_destroy (&self->router, drain);
+    node_stop_scripts (self);
+    //  Routers, storage actors and the journal borrow each other, so they are freed after all have stopped
+    actor_stop (self->routers, NODE_ROUTERS_MAX, drain);
+    node_close_gateway (self);
+    conn_queue_close (&self->accepted);
     conn_queue_close (&self->http_clients);
-    local_close (&self->router_runs);
+    actor_stop (self->storage_actors, NODE_ACTORS_MAX, drain);
     for (uint32_t index = NODE_ACTORS_MAX; index-- > 0;) {
-        const actor_t *owner = self->storage_actors[index];
-        actor_destroy (&self->storage_actors[index], drain);
         entries += self->storages[index] ? storage_stats (self->storages[index])->entries : 0;
         kept = kept && (!self->storages[index] || storage_is_kept (self->storages[index]));
         storage_destroy (&self->storages[index]);
         s_free_text (&self->client_inprocs[index]);
-        s_drop_name (self, &self->peer_inprocs[index], owner);
+        s_drop_name (self, &self->routers_inprocs[index], self->storage_actors[index]);
         s_free_text (&self->forward_endpoints[index]);
         s_free_text (&self->data_endpoints[index]);
     }
     conn_queue_close (&self->redis_clients);
     s_log_gone (self, entries);
     node_stop_journal (self, drain, kept);
+    for (uint32_t index = 0; index < NODE_ACTORS_MAX; index++)
+        actor_destroy (&self->storage_actors[index], 0);
+    for (uint32_t index = 0; index < NODE_ROUTERS_MAX; index++)
+        actor_destroy (&self->routers[index], 0);
     actor_destroy (&self->rebalancer, 0);
     actor_destroy (&self->pubsub, drain); // After the actors that publish
     conn_queue_close (&self->subs);
@@ -559,7 +585,6 @@ zgrid_node_new (void)
     if (!self)
         return NULL;
     wait_reason_init (&self->waiting);
-    self->redis_clients = self->http_clients = self->subs = (conn_queue_t) CONN_QUEUE_NONE;
     self->settings = settings_new ();
     self->reload = node_reload_new ();
     //  An embedded node logs nothing and has no endpoints unless configured

@@ -181,7 +181,7 @@ node_start_beacon (zgrid_node_t *self)
         .actors = self->actors,
         .rebalancer = self->rebalancer != NULL,
         .pubsub = true,
-        .gateway = self->gateway != NULL,
+        .routers = self->router_count,
         .io_affinity = node_peer_affinity (self),
         .ring = node_keyring (self),
         .discover = *discover ? discover : NULL,

@@ -5,6 +5,7 @@
 #include <inttypes.h>
 
 #include "actors/journal/journal_sound.h"
+#include "actors/storage/storage_actor.h"
 #include "node_impl.h"
 
 bool
@@ -199,7 +200,9 @@ node_start_journal (zgrid_node_t *self)
                                   .log_bytes = settings_uint (self->settings, SETTING_storage_log_bytes),
                                   .actors = self->actors,
                                   .inproc = self->journal_inproc,
-                                  .status = &self->journal_status };
+                                  .status = &self->journal_status,
+                                  .directory = &self->directory,
+                                  .confirm = storage_actor_confirm };
     self->disk.folder.work = self->journal_status.work;
     self->journal_status.logger = node_log_fn (self);
     self->journal_status.path = self->disk.folder.path;

@@ -8,16 +8,19 @@
 #include "base/endpoint.h"
 
 //  Descriptors of a node without clients and other members: the measured number and a reserve
-#define S_FILES 94
+#define S_FILES 76
 #define S_FILES_ACTOR 15 // For each storage actor
-#define S_THREADS 11     // Without storage actors: three of ZeroMQ, two of CZMQ, and the other actors
+#define S_FILES_ROUTER 18
+#define S_THREADS 9 // Without routers and storage actors: three of ZeroMQ, two of CZMQ, and the other actors
 #define S_THREADS_DISK 3 // The journal, and its threads for files and for votes
 
 bool
 node_has_means (zgrid_node_t *self)
 {
-    size_t needed = S_FILES + S_FILES_ACTOR * (size_t) self->actors;
-    uint32_t threads = S_THREADS + self->actors + (node_has_disk (self) ? S_THREADS_DISK : 0);
+    size_t needed = S_FILES + S_FILES_ACTOR * (size_t) self->actors
+                    + S_FILES_ROUTER * (size_t) self->router_count;
+    uint32_t threads = S_THREADS + self->actors + self->router_count
+                       + (node_has_disk (self) ? S_THREADS_DISK : 0);
     bool files = files_allow (needed);
     if (files && threads_allow (threads))
         return true;
@@ -47,7 +50,7 @@ node_start_limiter (zgrid_node_t *self)
     limiter_args_t args = { .ports = ports, .alone = !node_has_peers (self), .logger = node_log_fn (self) };
     if (!node_listens (self))
         return true;
-    s_add (self, &args, ports, self->router);
+    s_add (self, &args, ports, self->routers[0]);
     s_add (self, &args, ports, self->pubsub);
     for (uint32_t index = 0; index < self->actors && self->storage_actors[index]; index++)
         s_add (self, &args, ports, self->storage_actors[index]);

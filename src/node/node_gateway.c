@@ -189,16 +189,14 @@ s_start_scripts (zgrid_node_t *self, const gateway_config_t *config, buf_t *why)
 }
 
 bool
-node_start_gateway (zgrid_node_t *self)
+node_prepare_gateway (zgrid_node_t *self, gateway_host_args_t *args)
 {
-    if (!node_has_gateway (self))
-        return true;
     if (!node_can_serve (self, SETTING_gateway_endpoint))
         return false;
     if (!s_make_own (self))
         return false;
     const char *endpoint = node_text (self, SETTING_gateway_endpoint);
-    gateway_actor_args_t args = {
+    *args = (gateway_host_args_t) {
         .config = s_config (self),
         .server = { .endpoint = *endpoint ? endpoint : NULL,
                     .backlog = (int) s_number (self, SETTING_gateway_backlog),
@@ -208,11 +206,7 @@ node_start_gateway (zgrid_node_t *self)
                     .denials = node_denials (self) },
         .port = { .arg = self->gateway_own, .read = s_read, .exec = s_exec, .setting = s_setting },
         .logger = node_log_fn (self),
-        .run = local_run,
-        .near = self->gateway_own->reader,
-        .router_inproc = self->router_inproc,
         .xpub_inproc = self->gateway_inproc,
-        .beacon_inproc = self->beacon_inproc,
         .audit = self->audit,
         .ring = node_keyring (self),
         .denials = node_denials (self),
@@ -221,42 +215,40 @@ node_start_gateway (zgrid_node_t *self)
         .waiting = &self->waiting
     };
     buf_t why = BUF_INIT;
-    bool started = s_start_scripts (self, &args.config, &why);
-    args.script_inproc = self->gateway_own->scripts ? self->gateway_own->scripts_inproc : NULL;
-    if (started)
-        self->gateway = actor_new (&gateway_actor_spec, &args, &why);
-    if (!self->gateway)
+    bool started = s_start_scripts (self, &args->config, &why);
+    args->script_inproc = self->gateway_own->scripts ? self->gateway_own->scripts_inproc : NULL;
+    if (!started)
         node_fail (self, "gateway.endpoint: %.*s", (int) why.size, (const char *) why.data);
     buf_clear (&why);
-    if (!self->gateway)
-        return false;
-    self->gateway_endpoint = *endpoint ? node_bound (self, self->gateway, "ENDPOINT")
-                                       : strdup (self->endpoint);
-    return self->gateway_endpoint != NULL;
+    return started;
 }
 
 bool
 node_attach_gateway (zgrid_node_t *self)
 {
     char host[VIEW_HOST_MAX + 1], command[sizeof host + 32];
-    if (!self->gateway)
+    if (!self->gateway_own)
         return true;
     node_gateway_host (self, host, sizeof host);
     uint16_t port = *node_text (self, SETTING_gateway_endpoint) ? endpoint_port (self->gateway_endpoint)
                                                                 : node_port (self->endpoint, host);
     snprintf (command, sizeof command, GATEWAY_ADDRESS "%u %u %s", s_storage_port (self, host), port, host);
-    free (actor_command (self->gateway, command));
+    free (actor_command (self->routers[0], command));
     node_expect_readers (self);
     return local_attach (self->gateway_own->reader);
 }
 
 void
-node_stop_gateway (zgrid_node_t *self, uint64_t drain)
+node_stop_scripts (zgrid_node_t *self)
+{
+    if (self->gateway_own) // It uses memory of the gateway, and finishes what it was given
+        actor_destroy (&self->gateway_own->scripts, 0);
+}
+
+void
+node_close_gateway (zgrid_node_t *self)
 {
     node_gateway_t *own = self->gateway_own;
-    if (own)
-        actor_destroy (&own->scripts, 0); // It uses memory of the gateway, and finishes what it was given
-    actor_destroy (&self->gateway, drain);
     if (own) {
         local_close (&own->reader);
         settings_destroy (&own->settings);

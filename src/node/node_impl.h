@@ -13,7 +13,7 @@
 #include "actors/runtime/actor.h"
 #include "actors/beacon/beacon_actor.h"
 #include "actors/runtime/client_socket.h"
-#include "actors/redis/gateway_actor.h"
+#include "actors/redis/gateway_host.h"
 #include "actors/http/http_actor.h"
 #include "actors/runtime/node_info.h"
 #include "actors/pubsub/pubsub_actor.h"
@@ -48,12 +48,12 @@ struct zgrid_node {
     budgets_t *budgets; // Limits shared by the storage actors
     storage_t *storages[NODE_ACTORS_MAX];
     actor_t *storage_actors[NODE_ACTORS_MAX];
-    actor_t *router;
-    local_t *router_runs; // What the router executes itself
+    uint32_t router_count;
+    actor_t *routers[NODE_ROUTERS_MAX]; // The first one listens
+    actor_directory_t directory;
     actor_t *rebalancer;  // NULL: a node without cluster, or a witness
     actor_t *pubsub;
     actor_t *beacon;
-    actor_t *gateway; // NULL: there is none
     actor_t *http;    // NULL: there is none
     bridge_t *bridge;
     actor_t *limiter; // NULL: there are no public endpoints
@@ -66,11 +66,11 @@ struct zgrid_node {
     bool view_unkept; // Used by the beacon: the last view could not be written
     node_gateway_t *gateway_own;
     conn_table_t *connections;
-    conn_queue_t redis_clients, http_clients, subs; // Connections that the router passes on
+    conn_queue_t accepted, redis_clients, http_clients, subs; // Connections that the routers pass on
     char *gateway_endpoint;
     char *http_endpoint;                   // NULL: none
     char *client_inprocs[NODE_ACTORS_MAX]; // Of the storage actors, for local clients
-    char *peer_inprocs[NODE_ACTORS_MAX];
+    char *routers_inprocs[NODE_ACTORS_MAX]; // The same for routers
     char *router_inproc;
     char *beacon_inproc;
     char *moves_inproc;
@@ -347,15 +347,17 @@ node_sends_redis_to_storage (const zgrid_node_t *self);
 //  The port that Redis Cluster clients are told with this host; 0: none.
 uint16_t
 node_gateway_port (const zgrid_node_t *self, const char *host);
-//  Starts the gateway, if configured, after the router and the pubsub actor.
+//  Prepares the arguments of the gateway, and starts the script actor. False: node_fail was called.
 bool
-node_start_gateway (zgrid_node_t *self);
+node_prepare_gateway (zgrid_node_t *self, gateway_host_args_t *args);
 //  Gives the gateway access to the storage actors, once they run. False: out of memory.
 bool
 node_attach_gateway (zgrid_node_t *self);
-//  Does nothing if there is none.
+//  Before the routers stop, and after they have stopped. Both do nothing if there is no gateway.
 void
-node_stop_gateway (zgrid_node_t *self, uint64_t drain);
+node_stop_scripts (zgrid_node_t *self);
+void
+node_close_gateway (zgrid_node_t *self);
 
 //  ------------------------------------------------------------------------------------------------
 //  node_http.c

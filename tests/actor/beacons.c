@@ -88,7 +88,8 @@ beacons_start (beacons_node_t *node, const beacons_plan_t *plan)
                                  .words = beacons_words (node),
                                  .peer_endpoint = plan->alone ? NULL : "tcp://127.0.0.1:*",
                                  .inner_inproc = node->inproc,
-                                 .actors = 1 };
+                                 .actors = 1,
+                                 .routers = 1 };
     cluster_config_t *config = &args.cluster;
     config->self = (member_t) { .id = node->id, .host = "127.0.0.1", .weight = 100, .actors = 1 };
     snprintf (config->self.name, sizeof config->self.name, "n%d", (int) s_next_id);

@@ -134,7 +134,9 @@ s_request (op_t op, const value_t *value)
     buf_t body = BUF_INIT;
     wire_request (&body, 5, op, bytes_of (NULL, 0), NULL, value, NULL);
     beacons[0].answers = 0;
-    node_msg_t record = { .kind = NODE_MSG_RECORD, .number = 77, .record = buf_bytes (&body) };
+    node_msg_t record = {
+        .kind = NODE_MSG_RECORD, .index = NODE_MSG_ROUTER, .number = 77, .record = buf_bytes (&body)
+    };
     assert (node_msg_send (zsock_resolve (beacons[0].router), NULL, &record));
     buf_clear (&body);
     ck_assert (beacons_until (s_answered));
@@ -274,7 +276,8 @@ TEST (an_address_in_use_is_told)
                                  .words = beacons_words (other),
                                  .peer_endpoint = beacons[0].endpoint,
                                  .inner_inproc = "inproc://beacon-in-use",
-                                 .actors = 1 };
+                                 .actors = 1,
+                                 .routers = 1 };
     buf_t why = BUF_INIT;
     ck_assert_ptr_null (actor_new (&beacon_actor_spec, &args, &why));
     buf_add (&why, "", 1);

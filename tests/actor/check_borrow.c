@@ -148,35 +148,32 @@ TEST (what_a_borrower_stored_expires)
     zgrid_node_destroy (&s_node);
 }
 
-//  What copies a large value is left to the actor.
-TEST (nobody_borrows_for_large_entries)
+//  An embedded client leaves large values to the actor.
+TEST (the_host_does_not_borrow_for_large_entries)
 {
     enum { SIZE = 100000 };
     static char s_large[SIZE];
     static const char *const s_ops[] = { "GET", "APPEND", "EXISTS" };
     s_start ("yes");
-    zgrid_client_t *clients[] = { s_remote (), s_embedded () };
+    zgrid_client_t *client = s_embedded ();
     zgrid_bytes_t key = zgrid_str ("large"), value = zgrid_str ("x");
     zgrid_entry_t entry;
-    for (size_t at = 0; at < 2; at++) {
-        uint64_t before = s_stat ("borrowed");
+    uint64_t before = s_stat ("borrowed");
+    ck_assert_int_eq (zgrid_client_put (client, "m", key, (zgrid_bytes_t) { s_large, SIZE }, NULL, NULL),
+                      ZGRID_OK);
+    for (size_t op = 0; op < 3; op++)
         ck_assert_int_eq (
-            zgrid_client_put (clients[at], "m", key, (zgrid_bytes_t) { s_large, SIZE }, NULL, NULL),
+            zgrid_client_call (client, s_ops[op], "m", &key, op == 1 ? &value : NULL, NULL, &entry),
             ZGRID_OK);
-        for (size_t op = 0; op < 3; op++)
-            ck_assert_int_eq (
-                zgrid_client_call (clients[at], s_ops[op], "m", &key, op == 1 ? &value : NULL, NULL, &entry),
-                ZGRID_OK);
-        ck_assert_int_eq (zgrid_client_call (clients[at], "GETDEL", "m", &key, NULL, NULL, &entry), ZGRID_OK);
-        ck_assert_uint_eq (entry.value.size, SIZE + 1);
-        ck_assert_uint_eq (s_stat ("borrowed"), before);
-        //  Small ones are executed at once again
-        for (int tries = 0; s_stat ("borrowed") == before; tries++) {
-            ck_assert_int_lt (tries, 10000);
-            ck_assert_int_eq (zgrid_client_put (clients[at], "m", key, value, NULL, NULL), ZGRID_OK);
-        }
-        zgrid_client_destroy (&clients[at]);
+    ck_assert_int_eq (zgrid_client_call (client, "GETDEL", "m", &key, NULL, NULL, &entry), ZGRID_OK);
+    ck_assert_uint_eq (entry.value.size, SIZE + 1);
+    ck_assert_uint_eq (s_stat ("borrowed"), before);
+    //  Small ones are executed at once again
+    for (int tries = 0; s_stat ("borrowed") == before; tries++) {
+        ck_assert_int_lt (tries, 10000);
+        ck_assert_int_eq (zgrid_client_put (client, "m", key, value, NULL, NULL), ZGRID_OK);
     }
+    zgrid_client_destroy (&client);
     zgrid_node_destroy (&s_node);
 }
 

@@ -103,7 +103,7 @@ TEST (an_actor_that_ends_sends_what_is_left)
     node_info_t info = { .name = "test", .version = "0" };
     storage_actor_args_t args = { .storage = storage_new (&config, NULL),
                                   .client_socket = { .flow = { NULL, 1000, 1u << 20, 10000, 60000, 16 } },
-                                  .peer_inproc = "inproc://check-journal-link-router",
+                                  .routers_inproc = "inproc://check-journal-link-router",
                                   .moves_inproc = "inproc://check-journal-link-moves",
                                   .beacon_inproc = "inproc://check-journal-link-beacon",
                                   .journal_inproc = INPROC "-2",

@@ -4,7 +4,7 @@
 #include <stdatomic.h>
 
 #include "actors/router/router_actor.h"
-#include "actors/storage/storage_actor.h"
+#include "actors/runtime/storage_msg.h"
 #include "lib/test.h"
 #include "wire/slot.h"
 #include "wire/status.h"
@@ -17,8 +17,7 @@
 typedef struct {
     actor_t *actor;
     zsock_t *beacon; // ROUTER, as the beacon's
-    zsock_t *peer;   // ROUTER: where the own storage actor takes what is passed on
-    zsock_t *own;    // ROUTER: where it takes what clients send
+    zsock_t *own;    // ROUTER: this node's storage actor
     zsock_t *other;  // ROUTER: the other member's storage actor
     zsock_t *client; // DEALER
     uint16_t other_port;
@@ -30,6 +29,7 @@ typedef struct {
     multipart_t frames;     // The last that the beacon did
     _Atomic unsigned lines; // Of the log
     reach_t reach;
+    actor_directory_t directory;
 } rig_t;
 
 static rig_t s_rig;
@@ -51,7 +51,7 @@ s_line (void *arg, log_fn_level_t level, const char *event, const char *const *p
 static void
 s_start (uint32_t actors)
 {
-    static const char *const s_peers[] = { "inproc://test-peer" }, *const s_owns[] = { "inproc://test-own" };
+    static const char *const s_owns[] = { "inproc://test-own" };
     node_info_t info = { .name = "test", .version = "0", .started = 0 };
     router_actor_args_t args = { .client_socket = { .flow = { NULL, 1000, 1u << 20, 10000, 60000, 16 },
                                                     .sndhwm = 1000,
@@ -60,13 +60,12 @@ s_start (uint32_t actors)
                                                     .frame_max = 1 << 22 },
                                  .client_endpoint = "tcp://127.0.0.1:*",
                                  .client_inproc = "inproc://test-router",
-                                 .peer_inprocs = s_peers,
+                                 .directory = &s_rig.directory,
                                  .storage_inprocs = s_owns,
                                  .actors = actors,
                                  .partitions = S_PARTITIONS,
                                  .batch_max = 1000,
-                                 .peer_hwm = 100,
-                                 .peer_bytes = 1u << 20,
+                                 .queue_max = 100,
                                  .node = S_SELF,
                                  .beacon_inproc = "inproc://test-beacon",
                                  .reach = &s_rig.reach,
@@ -85,7 +84,6 @@ s_set_up (void)
     zsys_handler_set (NULL);
     memset (&s_rig, 0, sizeof s_rig);
     s_rig.beacon = talk_socket (ZMQ_ROUTER, "inproc://test-beacon", true);
-    s_rig.peer = talk_socket (ZMQ_ROUTER, "inproc://test-peer", true);
     s_rig.own = talk_socket (ZMQ_ROUTER, "inproc://test-own", true);
     s_rig.other = talk_socket (ZMQ_ROUTER, "tcp://127.0.0.1:*", true);
     char *bound = zsock_last_endpoint (s_rig.other);
@@ -104,10 +102,8 @@ s_tear_down (void)
     zsock_destroy (&s_rig.client);
     //  A name inside the process is free again only after this
     zsock_unbind (s_rig.beacon, "inproc://test-beacon");
-    zsock_unbind (s_rig.peer, "inproc://test-peer");
     zsock_unbind (s_rig.own, "inproc://test-own");
     zsock_destroy (&s_rig.beacon);
-    zsock_destroy (&s_rig.peer);
     zsock_destroy (&s_rig.own);
     zsock_destroy (&s_rig.other);
     zstr_free (&s_rig.endpoint);
@@ -235,8 +231,15 @@ s_answer (zsock_t *socket, uint64_t id, unsigned status, int64_t value, const ch
     wire_begin (&body);
     wire_reply (&body, id, status, value_int (value), 0, &meta);
     zmsg_t *message = zmsg_dup (s_rig.taken);
-    zmsg_addmem (message, body.data, body.size);
+    buf_t replies = BUF_INIT;
+    if (socket == s_rig.own) {
+        bytes_t requester = bytes_of (zframe_data (zmsg_last (message)), zframe_size (zmsg_last (message)));
+        storage_reply_encode (&(storage_reply_t) { &requester, 1, buf_bytes (&body), 1, false }, &replies);
+    } else
+        buf_add (&replies, body.data, body.size);
+    zmsg_addmem (message, replies.data, replies.size);
     ck_assert_int_eq (zmsg_send (&message, socket), 0);
+    buf_clear (&replies);
     buf_clear (&body);
 }
 
@@ -255,6 +258,8 @@ s_take (zsock_t *socket)
     s_rig.body = last;
     ck_assert (wire_open (bytes_of (zframe_data (last), zframe_size (last)), &reader));
     ck_assert (wire_next_request (&reader, &request) == WIRE_RECORD);
+    if (request.op == OP_WITH)
+        ck_assert (wire_next_request (&reader, &request) == WIRE_RECORD);
     if (request.op != OP_PING)
         return request;
     s_answer (socket, request.id, ZGRID_OK, 0, NULL);
@@ -287,16 +292,18 @@ TEST (before_this_node_is_a_member_it_is_too_early)
     ck_assert_uint_eq (s_reply ().status, ZGRID_OK);
 }
 
-TEST (alone_it_passes_records_on_as_they_are)
+TEST (alone_records_need_no_session_and_refusals_go_to_the_client)
 {
     s_begin (s_mine, 1, false);
     s_await_view ();
     s_send (7, OP_INCR, 1, NULL);
-    request_t request = s_take (s_rig.peer);
-    ck_assert_uint_eq (request.id, 7);
+    request_t request = s_take (s_rig.own);
     ck_assert_uint_eq (request.options.size, 0);
-    s_answer (s_rig.peer, 7, ZGRID_OK, 1, NULL);
+    s_answer (s_rig.own, request.id, ZGRID_OK, 1, NULL);
     s_is_reply (7, ZGRID_OK, 1);
+    s_send (8, OP_INCR, 1, NULL);
+    s_answer (s_rig.own, s_take (s_rig.own).id, ZGRID_BUSY, 0, NULL);
+    s_is_reply (8, ZGRID_BUSY, 0);
 }
 
 TEST (a_record_goes_to_the_member_that_owns_it)
@@ -509,29 +516,19 @@ TEST (forwarded_records_are_counted)
         ;
 }
 
-TEST (what_was_passed_on_comes_back_before_anything_is_forwarded)
+//  It has no session, so a second sending could execute it twice.
+TEST (a_record_that_passed_through_is_not_sent_again_when_a_member_joins)
 {
     s_begin (s_mine, 1, false);
     s_await_view ();
     s_send (7, OP_INCR, 1, NULL);
-    s_take (s_rig.peer);
-    s_tell_view (s_mine, 1, true);
-    s_send (8, OP_INCR, 1, NULL);
-    s_answer (s_rig.peer, 7, ZGRID_OK, 1, NULL);
-    s_is_reply (7, ZGRID_OK, 1);
-    //  Where the second goes depends on whether it or the view came first; it comes back either way
-    zpoller_t *poller = zpoller_new (s_rig.peer, s_rig.own, NULL);
-    zsock_t *where = zpoller_wait (poller, TALK_PATIENCE);
-    ck_assert_ptr_nonnull (where);
-    uint64_t id = s_take (where).id;
-    s_answer (where, id, ZGRID_OK, 2, NULL);
-    s_is_reply (8, ZGRID_OK, 2);
+    uint64_t id = s_take (s_rig.own).id;
+    s_tell_view (s_ours, 1, true);
     s_await_view ();
-    s_send (9, OP_INCR, 1, NULL);
-    id = s_take (s_rig.own).id;
-    s_answer (s_rig.own, id, ZGRID_OK, 3, NULL);
-    s_is_reply (9, ZGRID_OK, 3);
-    zpoller_destroy (&poller);
+    s_answer (s_rig.own, id, ZGRID_OK, 1, NULL);
+    s_is_reply (7, ZGRID_OK, 1);
+    s_send (8, OP_GET, 1, NULL);
+    ck_assert_uint_eq (s_take (s_rig.other).op, OP_GET);
 }
 
 //  A message of a REQ client: a PUT for partition 1, and perhaps a CLUSTER.
@@ -549,27 +546,17 @@ s_send_put (uint64_t id, int64_t number, bool cluster)
     buf_clear (&body);
 }
 
-//  A message with a record for the beacon is forwarded as a whole, and so is what follows it.
-TEST (alone_nothing_overtakes_what_is_forwarded)
+TEST (alone_writes_of_one_key_keep_their_order_without_waiting_for_each_other)
 {
     s_begin (s_mine, 1, false);
     s_await_view ();
     s_send_put (1, 1, true);
+    ck_assert_int_eq (s_take (s_rig.own).value.integer, 1);
     s_send_put (3, 2, false);
     request_t request = s_take (s_rig.own);
-    ck_assert_int_eq (request.value.integer, 1);
-    s_await_view (); // The router has read the second one as well
-    zpoller_t *poller = zpoller_new (s_rig.peer, s_rig.own, NULL);
-    ck_assert_ptr_null (zpoller_wait (poller, 0));
-    s_answer (s_rig.own, request.id, ZGRID_OK, 0, NULL);
-    request = s_take (s_rig.own);
     ck_assert_int_eq (request.value.integer, 2);
     s_answer (s_rig.own, request.id, ZGRID_OK, 0, NULL);
     s_is_reply (3, ZGRID_OK, 0);
-    //  Then the short way is open again
-    s_send_put (4, 3, false);
-    ck_assert_int_eq (s_take (s_rig.peer).value.integer, 3);
-    zpoller_destroy (&poller);
 }
 
 //  Only a client that wants all replies in one message has to wait for the beacon.
@@ -583,35 +570,36 @@ TEST (alone_records_for_the_beacon_are_taken_out)
     wire_request (&body, 1, OP_CLUSTER, bytes_str (""), NULL, NULL, NULL);
     wire_request (&body, 2, OP_INCR, bytes_str ("map"), &key, NULL, NULL);
     ck_assert_int_eq (zsock_send (s_rig.client, "b", body.data, body.size), 0);
-    request_t request = s_take (s_rig.peer);
-    ck_assert_uint_eq (request.id, 2);
-    s_answer (s_rig.peer, 2, ZGRID_OK, 5, NULL);
+    request_t request = s_take (s_rig.own);
+    ck_assert_uint_eq (request.op, OP_INCR);
+    s_answer (s_rig.own, request.id, ZGRID_OK, 5, NULL);
     s_is_reply (2, ZGRID_OK, 5);
     ck_assert_uint_eq (s_heard ().kind, NODE_MSG_RECORD);
     buf_clear (&body);
 }
 
-//  The storage actor takes nothing.
-TEST (a_request_that_concerns_all_is_refused_once)
+TEST (alone_a_full_queue_of_a_storage_actor_is_reported_at_once)
 {
-    mp_reader_t reader;
-    reply_t reply;
-    options_t soon = { .given = OPT_deadline, .deadline = 20 };
     s_begin (s_mine, 1, false);
     s_await_view ();
-    zsock_unbind (s_rig.peer, "inproc://test-peer");
-    zsock_destroy (&s_rig.peer);
-    //  The socket is closed in ZeroMQ's own time, and takes messages until then
-    do {
-        s_send (7, OP_SIZE, 0, &soon);
-        reply = s_reply ();
-    } while (reply.status == ZGRID_PARTIAL);
-    ck_assert_uint_eq (reply.status, ZGRID_BUSY);
-    zframe_t *frame = zmsg_last (s_rig.reply);
-    ck_assert (wire_open (bytes_of (zframe_data (frame), zframe_size (frame)), &reader));
-    ck_assert (wire_next_reply (&reader, &reply) == WIRE_RECORD && reply.id == 7);
-    ck_assert (wire_next_reply (&reader, &reply) == WIRE_END);
-    s_rig.peer = talk_socket (ZMQ_ROUTER, "inproc://test-peer", true);
+    s_rig.directory.routers[0].queued[0] = 100;
+    s_send (7, OP_INCR, 1, NULL);
+    s_is_reply (7, ZGRID_BUSY, 0);
+    s_send (8, OP_SIZE, 0, NULL);
+    s_is_reply (8, ZGRID_PARTIAL, 0);
+}
+
+TEST (alone_each_storage_actor_is_asked_once_for_a_whole_map)
+{
+    options_t options;
+    const char *why;
+    s_begin (s_mine, 1, false);
+    s_await_view ();
+    s_send (7, OP_SIZE, 0, NULL);
+    request_t request = s_take (s_rig.own);
+    ck_assert (options_decode (request.options, &options, &why) && !(options.given & OPT_partition));
+    s_answer (s_rig.own, request.id, ZGRID_OK, 42, NULL);
+    s_is_reply (7, ZGRID_OK, 42);
 }
 
 TEST (what_owners_should_not_send_harms_nobody)

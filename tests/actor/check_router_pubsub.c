@@ -27,6 +27,7 @@ static void
 s_start (const char *pubsub)
 {
     static const char *const s_storages[] = { "inproc://test-storage" };
+    static actor_directory_t s_directory = ACTOR_DIRECTORY_INIT;
     node_info_t info = { .name = "test", .version = "0" };
     router_actor_args_t args = { .client_socket = { .flow = { NULL, 2 * S_MANY, 1u << 22, 10000, 60000, 16 },
                                                     .sndhwm = 2 * S_MANY,
@@ -35,13 +36,12 @@ s_start (const char *pubsub)
                                                     .frame_max = 1 << 22 },
                                  .client_endpoint = "tcp://127.0.0.1:*",
                                  .client_inproc = "inproc://test-router",
-                                 .peer_inprocs = s_storages,
+                                 .directory = &s_directory,
                                  .storage_inprocs = s_storages,
                                  .actors = 1,
                                  .partitions = S_PARTITIONS,
                                  .batch_max = 1000,
-                                 .peer_hwm = 100,
-                                 .peer_bytes = 1u << 20,
+                                 .queue_max = 100,
                                  .node = S_SELF,
                                  .pubsub_inproc = pubsub,
                                  .beacon_inproc = "inproc://test-beacon",

@@ -2,6 +2,7 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "actors/runtime/reject_log.h"
 #include "lib/test.h"
+#include "actors/runtime/storage_msg.h"
 #include "stage.h"
 #include "wire/status.h"
 
@@ -199,31 +200,44 @@ TEST (a_write_is_told_when_the_other_copy_has_it)
     zsock_destroy (&reader);
 }
 
-TEST (the_router_gets_back_what_it_gave_with_the_reply)
+//  Checks the next message to the router, which must hold one reply record.
+static void
+s_assert_router_gets (uint64_t id, unsigned status, bool partial)
+{
+    bytes_t frames[1 + WIRE_ENVELOPE_MAX];
+    storage_reply_t held;
+    reply_t reply;
+    zmsg_t *message = zmsg_recv (stage.router);
+    ck_assert_ptr_nonnull (message);
+    mp_reader_t reader = mp_of (
+        bytes_of (zframe_data (zmsg_last (message)), zframe_size (zmsg_last (message))));
+    ck_assert (storage_reply_decode (&reader, &held, frames) && mp_at_end (&reader));
+    ck_assert (held.before_count == 1 && bytes_equal (held.before[0], bytes_of ("\0mark", 5)));
+    ck_assert (held.partial == partial);
+    ck_assert (wire_open (held.body, &reader) && wire_next_reply (&reader, &reply) == WIRE_RECORD);
+    ck_assert_uint_eq (reply.id, id);
+    ck_assert_uint_eq (reply.status, status);
+    ck_assert (mp_at_end (&reader));
+    zmsg_destroy (&message);
+}
+
+TEST (a_routers_read_does_not_wait_for_the_write_that_it_came_with)
 {
     stage_publish (stage_view (true, 2));
     buf_t body = BUF_INIT;
-    bytes_t key = bytes_str ("key");
+    bytes_t key = bytes_str ("key"), other = bytes_str ("other");
     value_t value = value_bytes (bytes_str ("value"));
     wire_begin (&body);
+    wire_request (&body, 1, OP_WITH, bytes_str (""), NULL, NULL, &(options_t) { .given = OPT_split });
     wire_request (&body, 9, OP_PUT, bytes_str ("m"), &key, &value, NULL);
-    zmsg_t *message = zmsg_new ();
-    zmsg_addstr (message, "cROUTE");
-    zmsg_addstr (message, "envelope");
-    zmsg_addmem (message, "", 0);
-    zmsg_addmem (message, body.data, body.size);
-    ck_assert_int_eq (zmsg_send (&message, stage.router), 0);
+    wire_request (&body, 10, OP_GET, bytes_str ("m"), &other, NULL, NULL);
+    ck_assert_int_eq (zsock_send (stage.router, "bb", "\0mark", (size_t) 5, body.data, body.size), 0);
     buf_clear (&body);
+    s_assert_router_gets (10, ZGRID_NOTFOUND, true);
     stage_data_t repl = stage_await_write ();
     stage_assert_silent (stage.router);
     stage_acknowledge (&repl);
-    reply_t reply = stage_reply (stage.router);
-    ck_assert_uint_eq (reply.id, 9);
-    ck_assert_uint_eq (reply.status, ZGRID_OK);
-    ck_assert_uint_eq (zmsg_size (stage.reply), 4);
-    ck_assert (zframe_streq (zmsg_first (stage.reply), "cROUTE"));
-    ck_assert (zframe_streq (zmsg_next (stage.reply), "envelope"));
-    ck_assert_uint_eq (zframe_size (zmsg_next (stage.reply)), 0);
+    s_assert_router_gets (9, ZGRID_OK, false);
 }
 
 TEST (the_beacon_is_told_of_a_copy_that_is_silent)

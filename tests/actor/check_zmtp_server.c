@@ -47,7 +47,7 @@ s_setup (void)
     atomic_store (&s_waiting.bytes, 0);
     atomic_store (&s_waiting.most, UINT64_MAX);
     s_now = 1000;
-    ck_assert (conn_queue_open (&s_passed));
+    ck_assert (conn_queue_open (&s_passed, 1));
     s_context = zmq_ctx_new ();
     s_server = zmtp_server_new (&config, &s_counters);
     ck_assert_ptr_nonnull (s_server);
@@ -353,7 +353,7 @@ TEST (another_protocol_is_passed_on)
     ck_assert_int_eq (send (fd, "PING\r\n", 6, 0), 6);
 
     moved_conn_t moved;
-    for (int wait = 0; !conn_queue_take (&s_passed, &moved); wait++) {
+    for (int wait = 0; !conn_queue_take (&s_passed, 0, &moved); wait++) {
         ck_assert_int_lt (wait, S_WAIT_MS / 10);
         ck_assert (!s_turn (10));
     }

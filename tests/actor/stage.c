@@ -2,6 +2,7 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "stage.h"
 
+#include "actors/runtime/storage_msg.h"
 #include "actors/storage/cluster_link.h"
 #include "lib/test.h"
 
@@ -68,6 +69,7 @@ stage_set_up (void)
     lease_set (&stage.lease, LEASE_FOREVER, 0);
     //  A socket that is being closed keeps its name for a while: each test has its own
     static unsigned number;
+    static actor_directory_t s_directory;
     char beacon[32], router[32], moves[32], events[32];
     snprintf (beacon, sizeof beacon, "inproc://test-beacon-%u", ++number);
     snprintf (router, sizeof router, "inproc://test-router-%u", number);
@@ -82,9 +84,9 @@ stage_set_up (void)
                                                      .large_max = 1u << 24,
                                                      .frame_max = 1 << 22 },
                                   .client_endpoint = "tcp://127.0.0.1:*",
-                                  .peer_inproc = router,
+                                  .routers_inproc = router,
                                   .moves_inproc = moves,
-                                  .peer_hwm = 100,
+                                  .directory = &s_directory,
                                   .beacon_inproc = beacon,
                                   .data_endpoint = "tcp://127.0.0.1:*",
                                   .node = STAGE_SELF,
@@ -98,7 +100,11 @@ stage_set_up (void)
     stage.client_endpoint = s_ask_actor ("ENDPOINT");
     char *data = s_ask_actor ("DATA");
     stage.beacon = talk_socket (ZMQ_ROUTER, beacon, true);
-    stage.router = talk_socket (ZMQ_DEALER, router, false);
+    bytes_t id = STORAGE_MSG_ID (0);
+    stage.router = zsock_new (ZMQ_DEALER);
+    zmq_setsockopt (zsock_resolve (stage.router), ZMQ_ROUTING_ID, id.data, id.size);
+    zsock_set_rcvtimeo (stage.router, TALK_PATIENCE);
+    ck_assert_int_eq (zsock_connect (stage.router, "%s", router), 0);
     stage.other = talk_socket (ZMQ_ROUTER, "tcp://127.0.0.1:*", true);
     stage.data = talk_socket (ZMQ_DEALER, data, false);
     zstr_free (&data);

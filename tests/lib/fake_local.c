@@ -68,16 +68,13 @@ local_read (local_t *self, bytes_t map, const bytes_t *keys, size_t count, buf_t
         s_read (self, keys[at], copy, &entries[at]);
 }
 
-uint64_t
-local_run (local_t *self, bytes_t client, bytes_t body, bytes_t late, buf_t *reply, buf_t *rest)
+bool
+local_run (local_t *self, bytes_t body, buf_t *reply)
 {
     (void) self;
-    (void) client;
     (void) body;
-    (void) late;
     (void) reply;
-    (void) rest;
-    return 0;
+    return false;
 }
 
 bool

@@ -113,7 +113,7 @@ owners_new (const forward_config_t *config)
     assert (self);
     forward_config_t mine = *config;
     mine.self = owners_id (0);
-    forward_port_t port = { self, s_send, s_reply, s_session, s_ready, s_detour };
+    forward_port_t port = { self, s_send, s_reply, s_session, s_ready, s_detour, NULL };
     self->now = 1000;
     self->era = 1;
     self->end = &self->first;
@@ -409,7 +409,8 @@ s_deliver (owners_t *self, const parcel_t *parcel)
     assert (wire_open (bytes_of (parcel->body, parcel->size), &reader));
     wire_begin (&out);
     while (wire_next_request (&reader, &request) == WIRE_RECORD)
-        s_serve (self, parcel, &request, &out);
+        if (request.op != OP_WITH)
+            s_serve (self, parcel, &request, &out);
     assert (mp_at_end (&reader));
     if (self->lose_replies)
         self->lose_replies--;

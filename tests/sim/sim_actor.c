@@ -425,7 +425,7 @@ actor_call (actor_t *self, bytes_t body, uint64_t since, const route_t *late, bu
                               .before_count = late != NULL };
     bool good = wire_open (body, &batch.reader);
     assert (good);
-    if (!storage_answers (self->storage, batch.reader, late != NULL, moment.now))
+    if (!late && !storage_answers (self->storage, batch.reader, moment.now))
         return false;
     wire_begin (out);
     bool more = storage_batch (self->storage, &batch, out, S_REPLY_MAX);

@@ -274,10 +274,10 @@ s_create (const void *args, buf_t *why)
     self->words = given->words;
     self->ring = given->ring;
     self->actors = given->actors;
-    self->inners_count = given->actors + 1;
+    self->routers = given->routers;
+    self->inners_count = given->actors + given->routers;
     self->rebalancer = given->rebalancer ? self->inners_count++ : UINT32_MAX;
     self->pubsub = given->pubsub ? self->inners_count++ : UINT32_MAX;
-    self->gateway = given->gateway ? self->inners_count++ : UINT32_MAX;
     self->log.logger = given->words.logger;
     if (!s_make (self, given, why))
         s_destroy ((void **) &self);

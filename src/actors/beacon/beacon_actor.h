@@ -70,7 +70,8 @@ typedef struct {
     const char *advertise_ports; // A port map (base/port_map.h); NULL: none
     const char *inner_inproc;
     uint32_t actors;                  // Number of storage actors
-    bool rebalancer, pubsub, gateway; // Whether these actors exist
+    uint32_t routers; // Number of routers
+    bool rebalancer, pubsub; // Whether these actors exist
     int io_affinity;                  // 0: any I/O thread
     const char *discover;             // Network interface, NULL: no discovery
     uint16_t discover_port;

@@ -25,14 +25,14 @@ typedef struct {
 //  A pending request of an operator.
 typedef struct {
     uint64_t number; // From cluster_admin; 0: unused
-    uint64_t asked;  // The router's number
+    uint64_t asked;  // The router's number times NODE_ROUTERS_MAX, plus the router's index
     uint64_t id;     // Of the record
 } beacon_admin_t;
 
 //  A CLUSTER record that waits for members' replies.
 typedef struct {
     uint64_t survey; // From cluster_survey; 0: unused
-    uint64_t asked;  // The router's number
+    uint64_t asked;  // The router's number times NODE_ROUTERS_MAX, plus the router's index
     uint64_t id;     // Of the record
     bool brief, plan;
 } beacon_ask_t;
@@ -95,10 +95,10 @@ typedef struct {
     void *inner;
     peer_links_t *links;
     multipart_t frames;
-    uint32_t actors;
+    uint32_t actors, routers;
     uint32_t inners_count;
-    uint32_t rebalancer, pubsub, gateway;          // Their indices; UINT32_MAX: there is no such actor
-    beacon_inner_t inners[BEACON_STORAGE_MAX + 4]; // The storage actors, the router, and those
+    uint32_t rebalancer, pubsub;          // Their indices; UINT32_MAX: there is no such actor
+    beacon_inner_t inners[BEACON_STORAGE_MAX + NODE_ROUTERS_MAX + 2]; // Storage actors, routers, and those
     beacon_admin_t admins[BEACON_ADMIN_MAX];
     uint32_t admins_open;
     keyring_t *ring;       // NULL: the node has no keys

@@ -12,8 +12,10 @@ static void
 s_answer (beacon_t *self, uint64_t asked, buf_t *reply)
 {
     if (!reply->failed) {
-        node_msg_t message = { .kind = NODE_MSG_ANSWER, .number = asked, .record = buf_bytes (reply) };
-        beacon_send_inner (self, &self->inners[self->actors], &message);
+        node_msg_t message = { .kind = NODE_MSG_ANSWER,
+                               .number = asked / NODE_ROUTERS_MAX,
+                               .record = buf_bytes (reply) };
+        beacon_send_inner (self, &self->inners[self->actors + asked % NODE_ROUTERS_MAX], &message);
     }
     buf_clear (reply);
 }
@@ -258,12 +260,11 @@ s_record (beacon_t *self, const node_msg_t *message)
 static void
 s_here (beacon_t *self, bytes_t route, uint32_t index)
 {
-    uint32_t at = index == NODE_MSG_ROUTER       ? self->actors
-                  : index == NODE_MSG_REBALANCER ? self->rebalancer
-                  : index == NODE_MSG_PUBSUB     ? self->pubsub
-                  : index == NODE_MSG_GATEWAY    ? self->gateway
-                  : index < self->actors         ? index
-                                                 : UINT32_MAX;
+    uint32_t at = index - NODE_MSG_ROUTER < self->routers ? self->actors + index - NODE_MSG_ROUTER
+                  : index == NODE_MSG_REBALANCER          ? self->rebalancer
+                  : index == NODE_MSG_PUBSUB              ? self->pubsub
+                  : index < self->actors                  ? index
+                                                          : UINT32_MAX;
     if (at >= self->inners_count || route.size > BEACON_ROUTE_MAX)
         return;
     beacon_inner_t *inner = &self->inners[at];
@@ -287,6 +288,7 @@ beacon_receive_inner (beacon_t *self)
                              self->now);
             break;
         case NODE_MSG_RECORD:
+            message.number = message.number * NODE_ROUTERS_MAX + (message.index - NODE_MSG_ROUTER);
             s_record (self, &message);
             break;
         case NODE_MSG_ALARMS:

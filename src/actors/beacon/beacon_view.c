@@ -134,7 +134,8 @@ beacon_send_events (beacon_t *self)
     if (events->size == 0)
         return;
     node_msg_t message = { .kind = NODE_MSG_EVENTS, .record = buf_bytes (events) };
-    beacon_send_inner (self, &self->inners[self->actors], &message);
+    for (uint32_t router = 0; router < self->routers; router++)
+        beacon_send_inner (self, &self->inners[self->actors + router], &message);
     if (self->pubsub < self->inners_count)
         beacon_send_inner (self, &self->inners[self->pubsub], &message);
     buf_reset (events);

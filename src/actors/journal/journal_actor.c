@@ -11,7 +11,6 @@
 #include "base/mem.h"
 #include "host/context.h"
 #include "journal/journal_shrink.h"
-#include "journal_msg.h"
 #include "journal_sound.h"
 
 #define S_ROUTE_MAX 32
@@ -39,6 +38,8 @@ typedef struct {
     void *socket;
     journal_sync_t sync;
     journal_status_t *status;
+    actor_directory_t *directory;
+    bool (*confirm) (actor_t *storage, const journal_msg_t *done);
     log_fn_t logger;
     buf_t sound_to; // As in journal_actor_args_t, of copies that are still in doubt
     bool settled;   // That has changed, and the disk does not say so yet
@@ -119,6 +120,8 @@ s_create (const void *args, buf_t *why)
     self->sync = given->sync;
     self->actors = given->actors;
     self->status = given->status;
+    self->directory = given->directory;
+    self->confirm = given->confirm;
     self->logger = given->status->logger;
     self->partitions = given->start->table.partitions / JOURNAL_PLACES;
     self->socket = sock_new_bound (ZMQ_ROUTER, given->inproc, 0, 0); // Limited by storage.queue_bytes
@@ -252,9 +255,9 @@ s_notify_done (s_journal_t *self)
         s_client_t *client = &self->clients[actor];
         if (client->batch == client->done)
             continue;
-        s_notify (
-            self, actor,
-            (journal_msg_t) { .kind = JOURNAL_MSG_DONE, .number = client->batch, .bytes = client->bytes });
+        journal_msg_t done = { .kind = JOURNAL_MSG_DONE, .number = client->batch, .bytes = client->bytes };
+        if (!self->confirm (self->directory->storages[actor], &done))
+            s_notify (self, actor, done);
         client->done = client->batch;
         client->bytes = 0;
     }

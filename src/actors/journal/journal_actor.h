@@ -3,8 +3,9 @@
 #ifndef JOURNAL_ACTOR_H_INCLUDED
 #define JOURNAL_ACTOR_H_INCLUDED
 
-#include "actors/runtime/actor.h"
+#include "actors/runtime/actor_directory.h"
 #include "actors/runtime/log_fn.h"
+#include "journal_msg.h"
 #include "journal_writer.h"
 
 #define JOURNAL_ACTORS_MAX 64
@@ -44,6 +45,9 @@ typedef struct {
     uint32_t actors;    // Number of storage actors
     const char *inproc; // For them (journal_msg.h)
     journal_status_t *status;
+    actor_directory_t *directory;
+    //  Tells a storage actor of finished batches without a message. Returns false if the actor is busy
+    bool (*confirm) (actor_t *storage, const journal_msg_t *done);
 } journal_actor_args_t;
 
 extern const actor_spec_t journal_actor_spec;

@@ -98,7 +98,7 @@ s_disconnect (peer_subscriptions_t *self, s_peer_t *peer)
 {
     if (!*peer->resolved)
         return;
-    poll_hint_set ();
+    poll_hint_set (self->socket);
     zmq_disconnect (self->socket, peer->resolved);
     for (s_peer_t *other = self->peers; other; other = other->next)
         if (other != peer && strcmp (other->resolved, peer->resolved) == 0)
@@ -117,7 +117,7 @@ s_follow_address (peer_subscriptions_t *self, s_peer_t *peer)
         return;
     s_disconnect (self, peer);
     memcpy (peer->resolved, resolved, strlen (resolved) + 1);
-    poll_hint_set ();
+    poll_hint_set (self->socket);
     connect_member (self->socket, resolved, peer->bare); // An invalid address: no messages will come
 }
 
@@ -189,6 +189,6 @@ peer_subscriptions_turn (peer_subscriptions_t *self, uint64_t now)
 void
 peer_subscriptions_follow (peer_subscriptions_t *self, bytes_t topic, bool on)
 {
-    poll_hint_set ();
+    poll_hint_set (self->socket);
     zmq_setsockopt (self->socket, on ? ZMQ_SUBSCRIBE : ZMQ_UNSUBSCRIBE, topic.data, topic.size);
 }

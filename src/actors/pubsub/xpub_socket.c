@@ -344,7 +344,7 @@ xpub_socket_send (xpub_socket_t *self, bytes_t topic, zmq_msg_t *body)
     memcpy (zmq_msg_data (&first), topic.data, topic.size);
     tsan_publish (zmq_msg_data (&first));
     tsan_publish (zmq_msg_data (body));
-    poll_hint_set ();
+    poll_hint_set (self->socket);
     bool sent = zmq_msg_send (&first, self->socket, ZMQ_DONTWAIT | ZMQ_SNDMORE) >= 0;
     if (!sent)
         zmq_msg_close (&first);

@@ -51,7 +51,7 @@ redis_subscriber_socket (redis_subscriber_t *self)
 void
 redis_subscriber_follow (redis_subscriber_t *self, bytes_t topic, bool on)
 {
-    poll_hint_set ();
+    poll_hint_set (self->socket);
     zmq_setsockopt (self->socket, on ? ZMQ_SUBSCRIBE : ZMQ_UNSUBSCRIBE, topic.data, topic.size);
 }
 

@@ -2,15 +2,55 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "router_impl.h"
 
-#include <sys/param.h>
-
-#include "actors/storage/storage_actor.h"
 #include "host/context.h"
 #include "base/mem.h"
 
-#define S_TICKETS_MS 100 // Interval at which late replies are looked for
-#define S_TURN_ALL_MS                                                                                        \
-    1000 // Longest time without a look at connections to other members, while there are requests
+#define S_TICKETS_MAX 4096
+#define S_KEEP (1u << 20) // Size of the reply buffers that is kept between turns
+
+//  The sources of messages by priority. The gateway's sockets follow these, and then the descriptors.
+enum { S_BEACON, S_STORAGES, S_OWNERS, S_CLIENTS, S_PUBSUB };
+
+//  ------------------------------------------------------------------------------------------------
+//  Functions for the gateway (gateway_host_port_t)
+
+static void
+s_submit (void *arg, const gateway_body_t *body)
+{
+    client_msg_t message = { .body = body->body,
+                             .attachments = &body->value,
+                             .attachment_count = body->owner != NULL };
+    if (wire_open (body->body, &message.records))
+        router_handle (arg, &message);
+}
+
+static void
+s_flush (void *arg)
+{
+    router_flush (arg);
+}
+
+typedef struct {
+    gateway_visitor_fn *fn;
+    void *arg;
+} s_visitor_t;
+
+static void
+s_visit_gateway (void *arg, router_t *router)
+{
+    const s_visitor_t *visitor = arg;
+    if (router->gateway)
+        visitor->fn (visitor->arg, gateway_host_gateway (router->gateway));
+}
+
+static void
+s_visit (void *arg, gateway_visitor_fn *fn, void *fn_arg)
+{
+    router_visit (arg, s_visit_gateway, &(s_visitor_t) { fn, fn_arg }, true);
+}
+
+//  ------------------------------------------------------------------------------------------------
+//  The actor
 
 static void
 s_destroy (void **self_p)
@@ -18,39 +58,37 @@ s_destroy (void **self_p)
     router_t *self = *self_p;
     if (!self)
         return;
-    multipart_close (&self->answer);
-    for (uint32_t actor = 0; self->storages && actor < self->actors; actor++) {
-        sock_close (&self->storages[actor].socket);
-        buf_clear (&self->storages[actor].part);
-        mem_free (self->storages[actor].sizes);
-    }
-    mem_free (self->storages);
+    self->directory->routers[self->index].running = false;
+    multipart_close (&self->frames);
+    sock_close (&self->storages);
     router_pubsub_leave (self);
     router_leave (self);
+    gateway_host_destroy (&self->gateway);
     client_socket_destroy (&self->clients);
     fan_in_destroy (&self->fan_in);
-    buf_clear (&self->here);
-    buf_clear (&self->left);
-    buf_clear (&self->with);
-    buf_clear (&self->apart);
-    buf_clear (&self->series);
-    buf_clear (&self->series_left);
-    buf_clear (&self->single);
+    for (uint32_t actor = 0; actor < self->actors; actor++)
+        buf_clear (&self->batches[actor].requests);
+    buf_t *buffers[] = { &self->with,       &self->series, &self->joined,
+                         &self->unexecuted, &self->single, &self->executed };
+    for (size_t index = 0; index < sizeof buffers / sizeof buffers[0]; index++)
+        buf_clear (buffers[index]);
+    storage_output_trim (&self->output, 0);
     mem_free (self);
     *self_p = NULL;
 }
 
 static bool
-s_connect (router_t *self, router_storage_t *storage, const char *endpoint)
+s_listen (router_t *self, const router_actor_args_t *given, buf_t *why)
 {
-    storage->socket = sock_new (ZMQ_DEALER);
-    storage->sizes = mem_alloc (self->peer_hwm * sizeof (uint64_t));
-    if (!storage->socket || !storage->sizes)
-        return false;
-    zsock_set_identity (storage->socket, PEER_ROUTER);
-    zsock_set_sndhwm (storage->socket, (int) self->peer_hwm);
-    zsock_set_rcvhwm (storage->socket, (int) self->peer_hwm);
-    return sock_connect (storage->socket, endpoint) == 0;
+    const char *endpoints[] = { given->client_endpoint, given->client_inproc };
+    const gateway_host_port_t port = { self, s_submit, s_flush, s_visit };
+    client_socket_config_t clients = given->client_socket;
+    clients.door = "router";
+    self->connections = clients.table;
+    self->clients = client_socket_new (&clients, endpoints, 2, &self->counters, why);
+    if (self->clients && given->gateway)
+        self->gateway = gateway_host_new (given->gateway, &port, why);
+    return self->clients && (!given->gateway || self->gateway);
 }
 
 static void *
@@ -58,54 +96,51 @@ s_create (const void *args, buf_t *why)
 {
     const router_actor_args_t *given = args;
     router_t *self = mem_alloc_zero (1, sizeof (router_t));
-    if (!self) {
-        buf_add_text (why, "out of memory");
+    if (!self)
         return NULL;
-    }
+    self->index = given->index;
+    self->directory = given->directory;
     self->actors = given->actors;
     self->partitions = given->partitions;
-    self->peer_hwm = given->peer_hwm;
-    self->peer_bytes = given->peer_bytes;
+    self->queue_max = given->queue_max;
     self->batch_max = given->batch_max;
-    self->run = given->run;
-    self->near = given->near;
-    uint64_t series = MIN (given->client_socket.flow.window_bytes / ROUTER_SERIES_REPLY, given->peer_hwm);
-    self->series_max = given->run ? (uint32_t) MIN (series, ROUTER_SERIES_MAX) : 0;
-    self->fan_in = fan_in_new (ROUTER_TICKETS_MAX, given->actors, given->partitions);
-    self->storages = mem_alloc_zero (given->actors + 1, sizeof (router_storage_t));
-    bool connected = self->fan_in && self->storages;
-    for (uint32_t actor = 0; connected && actor < given->actors; actor++)
-        connected = s_connect (self, &self->storages[actor], given->peer_inprocs[actor]);
-    if (!connected)
-        buf_add_text (why, "cannot reach the storage actors");
-    else if (!router_pubsub_join (self, given->pubsub_inproc))
-        buf_add_text (why, "cannot reach the pubsub actor");
-    else if (router_join (self, given, why)) {
-        const char *endpoints[] = { given->client_endpoint, given->client_inproc };
-        client_socket_config_t clients = given->client_socket;
-        clients.door = "router";
-        self->connections = clients.table;
-        self->clients = client_socket_new (&clients, endpoints, 2, &self->counters, why);
-    }
-    if (!self->clients)
+    self->fan_in = fan_in_new (S_TICKETS_MAX, given->actors, given->partitions);
+    if (self->fan_in && router_connect_storages (self, given)
+        && router_pubsub_join (self, given->pubsub_inproc) && router_join (self, given, why)
+        && s_listen (self, given, why))
+        self->directory->routers[self->index].running = true;
+    else
         s_destroy ((void **) &self);
     return self;
 }
 
-//  Sockets in order of priority: the beacon, then sources of replies, then clients.
+static size_t
+s_own_sockets (const router_t *self)
+{
+    return S_PUBSUB + (self->pubsub != NULL);
+}
+
 static size_t
 s_sockets (void *arg, void **sockets)
 {
     router_t *self = arg;
-    size_t count = 0;
-    sockets[count++] = self->beacon.socket;
-    for (uint32_t actor = 0; actor < self->actors; actor++)
-        sockets[count++] = self->storages[actor].socket;
-    sockets[count++] = owner_connections_socket (self->owners);
-    if (self->pubsub)
-        sockets[count++] = self->pubsub;
-    sockets[count++] = client_socket_socket (self->clients);
-    return count;
+    sockets[S_BEACON] = self->beacon.socket;
+    sockets[S_STORAGES] = self->storages;
+    sockets[S_OWNERS] = owner_connections_socket (self->owners);
+    sockets[S_CLIENTS] = client_socket_socket (self->clients);
+    sockets[S_PUBSUB] = self->pubsub;
+    if (self->gateway)
+        self->gateway_sockets = gateway_host_sockets (self->gateway, sockets + s_own_sockets (self));
+    return s_own_sockets (self) + self->gateway_sockets;
+}
+
+static size_t
+s_gateway_descriptor (void *arg, int *fds)
+{
+    const router_t *self = arg;
+    if (self->gateway)
+        fds[0] = gateway_host_descriptor (self->gateway);
+    return self->gateway != NULL;
 }
 
 static int
@@ -115,86 +150,94 @@ s_descriptor (void *arg)
     return client_socket_descriptor (self->clients);
 }
 
-//  The last of those above.
+//  The last source: ZeroMQ clients over TCP and ipc.
 static size_t
-s_clients_place (const router_t *self)
+s_plain_clients (const router_t *self)
 {
-    return self->actors + 2 + (self->pubsub != NULL);
+    return s_own_sockets (self) + self->gateway_sockets + (self->gateway != NULL);
 }
 
 static bool
 s_wants (void *arg, size_t which)
 {
-    router_t *self = arg;
-    if (which < s_clients_place (self) || self->mode != ROUTER_ALONE)
-        return true;
-    if (self->wanted != ROUTER_ALONE || router_awaits (self))
-        return false;
-    for (uint32_t actor = 0; actor < self->actors; actor++)
-        if (self->storages[actor].sent >= self->peer_hwm || self->storages[actor].bytes >= self->peer_bytes)
-            return false;
-    return true;
+    const router_t *self = arg;
+    return (which != S_CLIENTS && which != s_plain_clients (self)) || !forward_is_full (self->forward);
 }
 
 static bool
 s_receive_client (router_t *self, bool plain)
 {
-    client_msg_t arrival;
-    client_socket_step_t step = client_socket_receive (self->clients, plain, &arrival, self->now);
-    if (step == CLIENT_SOCKET_TAKEN && self->mode == ROUTER_ALONE && plain)
-        router_series (self, &arrival);
-    else if (step == CLIENT_SOCKET_TAKEN && self->mode == ROUTER_ALONE)
-        router_divide (self, &arrival);
+    client_msg_t message;
+    client_socket_step_t step = client_socket_receive (self->clients, plain, &message, self->now);
+    if (step == CLIENT_SOCKET_TAKEN && plain)
+        router_handle_series (self, &message);
     else if (step == CLIENT_SOCKET_TAKEN)
-        router_forward (self, &arrival);
+        router_handle (self, &message);
     return step != CLIENT_SOCKET_EMPTY;
+}
+
+static void
+s_set_time (router_t *self, const timestamps_t *moment)
+{
+    if (self->gateway && moment->now != self->now)
+        gateway_clock (gateway_host_gateway (self->gateway), *moment);
+    self->now = moment->now;
 }
 
 static bool
 s_receive (void *arg, size_t which, const timestamps_t *moment)
 {
     router_t *self = arg;
-    self->now = moment->now;
-    self->stirred = self->stirred || which < s_clients_place (self);
-    if (which == 0)
-        return router_receive_beacon (self);
-    if (which <= self->actors)
-        return router_receive_storage (self, (uint32_t) which - 1);
-    if (which >= s_clients_place (self))
-        return s_receive_client (self, which > s_clients_place (self));
-    return which == self->actors + 1 ? router_receive_line (self) : router_receive_pubsub (self);
-}
-
-//  What requests that this thread answers itself do not need.
-static void
-s_turn_all (router_t *self)
-{
-    self->stirred = false;
-    ticket_t *late;
-    while ((late = fan_in_expired (self->fan_in, self->now)))
-        router_finish (self, &late);
-    uint64_t next = router_turn_cluster (self);
-    if (fan_in_count (self->fan_in) && next > S_TICKETS_MS)
-        next = S_TICKETS_MS;
-    self->turned_at = self->now;
-    self->next_at = next == UINT64_MAX ? next : self->now + next;
+    s_set_time (self, moment);
+    if (which == S_CLIENTS || which == s_plain_clients (self))
+        return s_receive_client (self, which != S_CLIENTS);
+    if (which >= s_own_sockets (self))
+        return gateway_host_receive (self->gateway, which - s_own_sockets (self), self->now);
+    return which == S_BEACON     ? router_receive_beacon (self)
+           : which == S_STORAGES ? router_receive_storage (self)
+           : which == S_OWNERS   ? router_receive_line (self)
+                                 : router_receive_pubsub (self);
 }
 
 static uint64_t
 s_turn (void *arg, const timestamps_t *moment)
 {
     router_t *self = arg;
-    self->now = moment->now;
-    if (self->stirred || self->now >= self->next_at || self->now - self->turned_at >= S_TURN_ALL_MS)
-        s_turn_all (self);
-    uint64_t next = self->next_at > self->now ? self->next_at - self->now : 0;
-    uint64_t client_socket = client_socket_turn (self->clients, moment->now);
+    s_set_time (self, moment);
+    uint64_t now = self->now, next = UINT64_MAX;
+    if (self->maintenance_due || now >= self->maintain_at) {
+        self->maintenance_due = false;
+        uint64_t delay = router_maintain (self);
+        self->maintain_at = delay == UINT64_MAX ? delay : now + delay;
+    }
+    if (self->gateway) // It calls router_flush after each step
+        next = gateway_host_turn (self->gateway, now);
+    else
+        router_flush (self);
+    next = sooner (next, client_socket_turn (self->clients, now));
+    storage_output_trim (&self->output, S_KEEP);
     if (client_socket_has_lost_client (self->clients) && forward_waiting (self->forward)) {
-        forward_abandon_waits (self->forward, client_socket_is_connected, self->clients, self->now);
-        self->stirred = true;
+        forward_abandon_waits (self->forward, client_socket_is_connected, self->clients, now);
         return 0;
     }
-    return self->next_at == UINT64_MAX || client_socket < next ? client_socket : next;
+    uint64_t due = self->maintenance_due ? now : sooner (self->maintain_at, self->flush_at);
+    return due == UINT64_MAX ? next : sooner (next, due - now);
+}
+
+bool
+router_actor_deliver (actor_t *actor, bytes_t replies)
+{
+    router_t *self = actor_borrow (actor, 0);
+    if (!self)
+        return false;
+    timestamps_t moment = actor_moment ();
+    self->borrowed = true;
+    s_set_time (self, &moment);
+    router_handle_replies (self, replies);
+    uint64_t next = s_turn (self, &moment);
+    self->borrowed = false;
+    actor_return (actor, next == UINT64_MAX ? next : moment.now + next);
+    return true;
 }
 
 static const char *
@@ -203,7 +246,7 @@ s_command (void *arg, const char *name)
     router_t *self = arg;
     if (strcmp (name, "ENDPOINT") == 0)
         return client_socket_endpoint (self->clients, 0);
-    return NULL;
+    return self->gateway ? gateway_host_command (self->gateway, name) : NULL;
 }
 
 static bool
@@ -211,9 +254,8 @@ s_drained (void *arg, const timestamps_t *moment)
 {
     router_t *self = arg;
     forward_dismiss (self->forward, moment->now);
-    self->stirred = true;
-    return router_outstanding (self) == 0 && forward_count (self->forward) == 0
-           && client_socket_is_idle (self->clients);
+    return (!self->gateway || gateway_host_drain (self->gateway)) && self->held == 0
+           && forward_count (self->forward) == 0 && client_socket_is_idle (self->clients);
 }
 
 const actor_spec_t router_actor_spec = {
@@ -221,6 +263,7 @@ const actor_spec_t router_actor_spec = {
     .create = s_create,
     .destroy = s_destroy,
     .sockets = s_sockets,
+    .members = s_gateway_descriptor,
     .descriptor = s_descriptor,
     .descriptor_receives = true,
     .wants = s_wants,
@@ -228,4 +271,5 @@ const actor_spec_t router_actor_spec = {
     .turn = s_turn,
     .command = s_command,
     .drained = s_drained,
+    .lends = true,
 };

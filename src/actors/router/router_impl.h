@@ -10,86 +10,70 @@
 #include "actors/runtime/reject_log.h"
 #include "replication/session_id.h"
 #include "router_actor.h"
-#include "router/split.h"
+#include "actors/runtime/storage_msg.h"
+#include "actors/storage/storage_actor.h"
 #include "wire/status.h"
 #include "clients/push.h"
 
-#define ROUTER_TICKETS_MAX 4096
-#define ROUTER_TICKET_MS 5000
-#define ROUTER_SERIES_MAX 32      // Messages that are executed as one body
-#define ROUTER_SERIES_REPLY 36864 // Bytes of the window for each: larger entries are not read by this thread
 #define ROUTER_PUBSUB_MAX 65536 // Bytes for the pubsub actor that wait for the end of the turn
+#define ROUTER_BEACON_MS 6000   // Longer than the beacon's timeout of 5,000 for operators' requests
 
-//  The replies to a forwarded body.
+//  The second byte of a requester (storage_msg.h) says where the reply goes, and what follows that byte.
+enum {
+    REQUESTER_CLIENT,  // To the client with this route
+    REQUESTER_SERIES,  // The same, as one message for each record
+    REQUESTER_FORWARD, // To forward_receive, with this mark
+    REQUESTER_STATS    // To fan_in_receive, for this ticket
+};
+
+//  The decoded records of the present message that belong to one storage actor.
 typedef struct {
-    uint64_t mark;
-    buf_t body;
-} router_result_t;
+    buf_t requests;   // An array of request_t
+    size_t with_size; // Bytes of router_t.with that it already has
+} router_batch_t;
 
-#define ROUTER_RESULTS_MAX 16
-
-//  A storage actor of this node.
-typedef struct {
-    void *socket;
-    buf_t part;       // Its part of the present message
-    uint32_t records; // In the part
-    bool attachments; // A record of it has an attachment
-    size_t with;      // Bytes of the message's WITH records that the part already has
-    uint32_t sent;    // Messages without a reply
-    uint64_t bytes;   // Their total size
-    uint64_t *sizes;  // Their sizes, oldest first: nearly all replies arrive in order
-    uint32_t first;
-} router_storage_t;
-
-//  The router's modes.
-typedef enum {
-    ROUTER_CLOSED,  // This node is not a member yet
-    ROUTER_ALONE,   // This node has all partitions: messages are passed on (router_local.c)
-    ROUTER_FORWARDS // Records are kept until their owners have replied (router_forward.c)
-} router_mode_t;
-
-typedef struct {
+typedef struct router {
+    uint32_t index;
+    actor_directory_t *directory;
+    node_id_t node;
+    uint32_t actors, partitions, queue_max;
+    uint64_t batch_max;
+    uint64_t now;
+    bool serving;  // This node has been a member in some view
+    bool borrowed; // Another actor's thread is running this router, and may hold a storage actor
+    bool maintenance_due;
+    uint64_t maintain_at, flush_at; // When router_maintain and router_flush must run again; UINT64_MAX: never
+    stats_t counters;
+    uint64_t here_ops[OP_LIMIT]; // Records answered by the router or the beacon
+    multipart_t frames;          // The last message from another actor
+    //  Clients
     client_socket_t *clients;
     conn_table_t *connections; // Of all clients of the node; not owned
-    stats_t counters;
+    gateway_host_t *gateway;   // NULL: there is none
+    size_t gateway_sockets;
+    push_t *push;      // Clients that get views
+    push_t *listeners; // Clients that get events
+    event_log_t *events;
+    //  This node's storage actors
+    void *storages;
+    router_batch_t batches[VIEW_ACTORS_MAX];
+    uint64_t batched, unflushed; // One bit for each that has a batch, and that needs storage_actor_flush
+    buf_t with;                  // The WITH records of the present message, as request_t
+    buf_t series;                // The bodies of the present series
+    buf_t joined, unexecuted, single; // Bodies that router_execute.c builds
+    storage_output_t output;
+    uint64_t held;  // Executed messages of clients whose replies wait for a commit
+    buf_t executed; // Replies to forwarded bodies that this thread has executed (storage_msg.h)
     fan_in_t *fan_in;
-    router_storage_t *storages;
-    uint32_t actors;
-    uint32_t partitions;
-    uint32_t peer_hwm;
-    uint64_t peer_bytes;
-    uint64_t batch_max;
-    multipart_t answer; // From a storage actor
-    buf_t here;         // Replies of the router itself
-    buf_t left;         // Records whose storage actor was at work
-    uint64_t here_records;
-    uint64_t here_ops[OP_LIMIT]; // Records answered by the router or the beacon
-    buf_t with;                  // All WITH records of the present message
-    buf_t apart;                 // The same, and those records that are forwarded
-    uint64_t apart_records;
-    uint32_t attached; // Storage actors that still need its attachments
-    bool deferred;     // The present message must be forwarded after all
-    uint32_t series_max;
-    buf_t series, series_left, single; // A body of those messages; what is left of it; one of its records
-    uint64_t now;
-    bool stirred;                 // Something other than a request that was answered at once has happened
-    uint64_t turned_at, next_at; // The last turn with more than that, and the next one; UINT64_MAX: none
-    //  Cluster
-    node_id_t node;
-    router_mode_t mode, wanted;
-    uint64_t wanted_since;
+    //  Other actors and members
+    void *pubsub;      // NULL: there is no such actor
+    buf_t pubsub_body; // Its part of this turn's messages
+    beacon_link_t beacon;
     wait_reason_t *waiting; // These three as in router_actor_args_t
     void (*describe_replay) (void *arg, buf_t *out);
     void *describe_arg;
-    void *pubsub; // NULL: there is no such actor
-    buf_t pubsub_body; // Its part of this turn's messages
-    beacon_link_t beacon;
-    multipart_t beacon_frames;
     node_info_t info;
     buf_t info_copies;
-    event_log_t *events;
-    push_t *listeners; // Clients that get events
-    push_t *push;
     forward_t *forward;
     owner_connections_t *owners;
     reach_t *reach;
@@ -97,76 +81,71 @@ typedef struct {
     uint32_t reach_next;
     log_fn_t logger;
     reject_log_t reject_log;
-    char **storage_inprocs; // By storage actor of this node
-    run_fn *run;
-    struct local *near;
-    router_result_t results[ROUTER_RESULTS_MAX]; // Of bodies that this thread executed itself
-    uint32_t results_count;
-    uint64_t await_until, await_after; // router_await
 } router_t;
 
-//  router_parts.c: the parts of a message, by storage actor; refusals; STATS
-//  Prepares a part for one more record, including the WITH records before it.
-buf_t *
-router_part (router_t *self, uint32_t actor);
+//  router_execute.c
 
-//  Replies to a part that cannot be sent.
+//  Executes a client's message if possible, and dispatches it otherwise. The gateway's have an empty route.
 void
-router_refuse_part (router_t *self, router_storage_t *storage, buf_t *out);
+router_handle (router_t *self, const client_msg_t *message);
+//  The same for a message over TCP or ipc, together with those that were read with it.
 void
-router_clear_parts (router_t *self);
+router_handle_series (router_t *self, client_msg_t *message);
+//  Sends a reply to a client or to the gateway.
 void
-router_add_part (router_t *self, uint32_t actor, const request_t *request);
-//  Sends all parts.
+router_reply (router_t *self, bytes_t route, const bytes_t *envelope, size_t envelope_count, const bytes_t *frames, size_t count, uint64_t records);
+//  Sends each record of a body as a message of its own.
 void
-router_send_parts (router_t *self, const client_msg_t *arrival, ticket_t *ticket);
-//  Sends the joined replies of a ticket and closes it.
+router_reply_singly (router_t *self, bytes_t route, bytes_t body);
+
+//  router_dispatch.c
+
+//  Answers the records of a message, passes them to other actors, or forwards them.
 void
-router_finish (router_t *self, ticket_t **ticket);
-//  To be called when a message goes to a storage actor though this thread could execute it, because the
-//  actor is at work, or others are on their way, which it must not overtake. What follows would take the long
-//  way as well, at half the speed: now and then nothing else is read from clients for a moment, until all are
-//  answered.
-void
-router_await (router_t *self);
-bool
-router_awaits (const router_t *self);
-//  To be called after each reply of a storage actor.
-void
-router_end_await (router_t *self);
-//  Messages in flight to this node's storage actors.
-uint64_t
-router_outstanding (const router_t *self);
-//  Counts one more, of so many bytes.
-void
-router_add_outstanding (router_t *self, router_storage_t *storage, uint64_t size);
-//  Counts an invalid record, body or options, and appends the error reply to out.
+router_dispatch (router_t *self, const client_msg_t *arrival);
+//  Counts a refusal, and appends the error reply to out.
 void
 router_refuse (router_t *self, buf_t *out, uint64_t id, unsigned status, const char *text);
-//  Checks a record and its options. 0: valid.
-unsigned
-router_fault (router_t *self, const request_t *request, options_t *options, const char **why);
-//  Handles the end of a malformed or empty body; false: it was valid.
-bool
-router_broken (router_t *self, const client_msg_t *arrival, const mp_reader_t *reader, wire_step_t step,
-               uint64_t count, uint64_t id, buf_t *out);
-//  STATS. True: answered without storage actors, into out. Otherwise returns what it requests.
-bool
-router_stats_here (router_t *self, const request_t *request, stats_request_t *report, buf_t *out);
-
-//  router_local.c
+//  Replies BUSY for a record of forward_outside that another actor cannot accept.
 void
-router_divide (router_t *self, const client_msg_t *arrival);
-bool
-router_receive_storage (router_t *self, uint32_t actor);
-
-//  router_series.c: as router_divide for a message over TCP or ipc, and for those that were read with it.
+router_give_busy (router_t *self, uint64_t number, const char *text);
+//  Replies TRYAGAIN, with the reason why this node does not serve yet.
 void
-    router_series (router_t *self, client_msg_t *arrival);
+router_too_early (const router_t *self, group_t *group, uint64_t id);
+
+//  router_storage.c
+
+bool
+router_connect_storages (router_t *self, const router_actor_args_t *given);
+//  Executes a message on this thread, with the result in self->output.
+execute_outcome_t
+router_execute_at (router_t *self, uint32_t actor, bytes_t client, const client_msg_t *message, const reply_route_t *back);
+//  A forward_port_t.execute.
+bool
+router_execute_forwarded (void *arg, uint32_t actor, uint64_t mark, bytes_t body);
+//  Sends a body. kind: REQUESTER_FORWARD or REQUESTER_STATS. False: the queue is full.
+bool
+router_send_to_storage (router_t *self, uint32_t actor, uint8_t kind, uint64_t number, bytes_t body);
+bool
+router_receive_storage (router_t *self);
+void
+router_handle_replies (router_t *self, bytes_t replies);
+
+//  router_stats.c
+
+void
+router_request_stats (router_t *self, group_t *group, const request_t *request);
+//  Answers the STATS requests that are complete or late.
+void
+router_finish_stats (router_t *self);
+
+//  router_visit.c: calls `fn` on this thread for every running router of the node, this one included, with
+//  exclusive access. It stops each router briefly, so it is only for rare requests, and must not be nested.
+//  `wake`: the other routers take a turn afterward.
+void
+router_visit (router_t *self, void (*fn) (void *arg, router_t *router), void *arg, bool wake);
 
 //  router_pubsub.c
-bool
-router_is_pubsub (const request_t *request);
 //  Adds a record to the next message. Its options have been decoded.
 void
 router_pubsub_add (router_t *self, group_t *group, const client_msg_t *arrival, const request_t *request,
@@ -186,17 +165,22 @@ bool
 router_join (router_t *self, const router_actor_args_t *given, buf_t *why);
 void
 router_leave (router_t *self);
-void
-router_forward (router_t *self, const client_msg_t *arrival);
-//  HELLO, ROUTES and PING.
-void
-router_answer_node (router_t *self, const client_msg_t *arrival, const request_t *request, buf_t *out);
+//  A forward_port_t.session.
+bool
+router_make_session (void *arg, uint8_t session[SESSION_SIZE]);
 bool
 router_receive_beacon (router_t *self);
 bool
 router_receive_line (router_t *self);
+//  Sends or executes the forwarded records that are due.
+void
+router_send_forwarded (router_t *self);
+//  Ends a round of messages: sends everything that it has produced for other actors and members.
+void
+router_flush (router_t *self);
+//  Timers and pushes. Returns the milliseconds until the next call; UINT64_MAX: none.
 uint64_t
-router_turn_cluster (router_t *self);
+router_maintain (router_t *self);
 
 //  router_reach.c. Called once a turn. Returns the milliseconds until the next call; UINT64_MAX: none.
 uint64_t

@@ -5,22 +5,8 @@
 #include "host/context.h"
 
 #define S_DEADLINE_MS 5000
+#define S_FULL "the publish queue is full"
 #define S_MARK "r" // All replies go to the router
-
-bool
-router_is_pubsub (const request_t *request)
-{
-    return !request->faulty && request->op >= OP_PUBLISH && request->op <= OP_NUMPAT;
-}
-
-static void
-s_give_busy (router_t *self, uint64_t number)
-{
-    buf_t reply = BUF_INIT;
-    router_refuse (self, &reply, number, ZGRID_BUSY, "the publish queue is full");
-    forward_give (self->forward, number, buf_bytes (&reply), self->now);
-    buf_clear (&reply);
-}
 
 void
 router_pubsub_add (router_t *self, group_t *group, const client_msg_t *arrival, const request_t *request,
@@ -55,7 +41,7 @@ router_pubsub_add (router_t *self, group_t *group, const client_msg_t *arrival, 
     if (body->failed) {
         body->size = before;
         body->failed = false;
-        s_give_busy (self, number);
+        router_give_busy (self, number, S_FULL);
     }
 }
 
@@ -72,14 +58,14 @@ router_pubsub_send (router_t *self)
         self->counters.forwarded++;
     else if (wire_open (frame, &reader))
         while (wire_next_request (&reader, &request) == WIRE_RECORD)
-            s_give_busy (self, request.id);
+            router_give_busy (self, request.id, S_FULL);
     buf_reset (body);
 }
 
 bool
 router_receive_pubsub (router_t *self)
 {
-    multipart_t *in = &self->answer;
+    multipart_t *in = &self->frames;
     mp_reader_t reader;
     reply_t reply;
     multipart_close (in);
@@ -101,7 +87,7 @@ router_pubsub_join (router_t *self, const char *inproc)
     if (!inproc)
         return true;
     //  A full send queue makes the reply BUSY. The number of records in flight limits the replies
-    self->pubsub = sock_new_connected (ZMQ_DEALER, inproc, (int) self->peer_hwm, 0);
+    self->pubsub = sock_new_connected (ZMQ_DEALER, inproc, (int) self->queue_max, 0);
     return self->pubsub != NULL;
 }
 

@@ -56,7 +56,7 @@ router_reach (router_t *self)
 {
     const view_t *view = forward_view (self->forward);
     if (!self->reach || !view || view->members_count < 2) {
-        if (self->reach)
+        if (self->reach && self->index == 0)
             self->reach->count = 0;
         return UINT64_MAX;
     }
@@ -64,6 +64,8 @@ router_reach (router_t *self)
         return self->reach_at - self->now;
     self->reach_at = self->now + S_ASK_MS;
     s_probe_next (self, view);
+    if (self->index != 0) // Every router needs to know, but only one reports
+        return S_ASK_MS;
     node_id_t nodes[REACH_MAX];
     size_t count = owner_connections_silent (self->owners, self->now, S_SILENT_MS, nodes, REACH_MAX);
     //  Members of 0.1 without a client endpoint have none for members either
@@ -106,13 +108,10 @@ router_detour (void *arg, node_id_t node)
 bool
 router_open_line (router_t *self, node_id_t node, uint32_t actor)
 {
-    char text[VIEW_HOST_MAX + 16];
-    const char *endpoint = text;
+    char endpoint[VIEW_HOST_MAX + 16];
     if (owner_connections_has (self->owners, node, actor))
         return true;
-    if (node == self->node && actor < self->actors)
-        endpoint = self->storage_inprocs[actor];
-    else if (!forward_endpoint (self->forward, node, actor, text, sizeof text))
+    if (!forward_endpoint (self->forward, node, actor, endpoint, sizeof endpoint))
         return false;
     const view_t *view = forward_view (self->forward);
     const member_t *member = view ? view_member (view, node) : NULL;

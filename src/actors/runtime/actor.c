@@ -20,12 +20,11 @@
 #include "host/context.h"
 #include "actor_pipe.h"
 #include "base/mem.h"
-#include "poll_hint.h"
 
 #define S_MESSAGES_PER_TURN 64 // From one socket, before others are read
 #define S_WAIT_MAX 60000       // Milliseconds
 #define S_UNWANTED_MS 50       // Interval for writing replies while no requests are read
-#define S_BORROW_NS 100000     // Longest wait of a borrower
+#define S_SPIN_NS 4000         // A borrower spins this long before it sleeps, as most turns are short
 #define S_DESCRIPTORS (ACTOR_MEMBERS_MAX + 1)
 #define S_BELL (ACTOR_SOCKETS_MAX + S_DESCRIPTORS) // Number of the bell in events, behind all others
 #define S_PIPE (S_BELL + 1)
@@ -42,19 +41,22 @@ struct actor {
     int epoll; // Waits for the pipe, the bell and all sockets: poll would register them again each time
     _Atomic bool handover; // See s_hand_over
 
+    bool stopped;            // Used by the creator
+    _Atomic uint32_t unread; // One bit for each socket in which a borrower has seen a message
+    _Atomic uint64_t borrow_wait_ns;
+
     //  Its holder may use the state. The actor holds it except while it waits.
     pthread_mutex_t turn;
-    _Atomic bool wanted; // The actor waits for it and has priority
     locale_t neutral;
     //  Protected by `turn`
     void *state_lent;      // NULL: the actor is not running
     uint64_t sleeps_until; // Of the boot clock
-    bool touched;          // A borrower used its sockets: their descriptors may miss a signal (poll_hint.h)
+    poll_hint_t hint;      // The actor's sockets
     struct {
         locale_t locale;
         int cancel;
-        bool touched;
-    } borrower; // Scheduling of the borrower's thread, restored by actor_return
+        poll_hint_t *hint;
+    } borrower; // State of the borrower's thread, restored by actor_return
 };
 
 typedef struct {
@@ -62,7 +64,6 @@ typedef struct {
     actor_t *actor;
     zsock_t *pipe;
     void *state;
-    void *sockets[ACTOR_SOCKETS_MAX];
     size_t socket_count;
     //  The actor's additional descriptors. Messages are received from the first `receiving` of them, like
     //  from further sockets.
@@ -185,15 +186,29 @@ s_may_receive (const s_run_t *self)
     return false;
 }
 
-//  Checks a socket's events, which clears its descriptor's signal.
-static void
-s_check_events (s_run_t *self, size_t which)
+//  Checks the sockets that were used after they were empty, which clears their descriptors' signals
+//  (poll_hint.h). Returns one bit for each that has a message.
+static uint32_t
+s_check_used (poll_hint_t *hint)
 {
-    int events = 0;
-    size_t size = sizeof events;
-    zmq_getsockopt (self->sockets[which], ZMQ_EVENTS, &events, &size);
-    if (events & ZMQ_POLLIN)
-        self->ready[which] = true;
+    uint32_t unread = 0;
+    for (size_t which = 0; hint->used >> which; which++) {
+        int events = 0;
+        size_t size = sizeof events;
+        if (hint->used >> which & 1)
+            zmq_getsockopt (hint->sockets[which], ZMQ_EVENTS, &events, &size);
+        if (events & ZMQ_POLLIN)
+            unread |= 1u << which;
+    }
+    hint->used = 0;
+    return unread;
+}
+
+static void
+s_mark_ready (s_run_t *self, uint32_t sockets)
+{
+    for (size_t which = 0; sockets && which < self->socket_count; which++)
+        self->ready[which] |= sockets >> which & 1;
 }
 
 static void
@@ -206,11 +221,8 @@ s_give_turn (const s_run_t *self)
 static void
 s_take_turn (const s_run_t *self)
 {
-    if (!self->spec->lends || pthread_mutex_trylock (&self->actor->turn) == 0)
-        return;
-    atomic_store (&self->actor->wanted, true);
-    pthread_mutex_lock (&self->actor->turn);
-    atomic_store (&self->actor->wanted, false);
+    if (self->spec->lends)
+        pthread_mutex_lock (&self->actor->turn);
 }
 
 //  which: its number in events. False without memory.
@@ -229,9 +241,11 @@ s_wait (s_run_t *self, uint64_t now, uint64_t timeout)
     struct epoll_event events[S_PIPE + 1];
     //  A socket that must not be read now: clear its signal, or it would end each wait at once
     for (size_t which = 0; which < self->socket_count; which++)
-        if (self->ready[which])
-            s_check_events (self, which);
-    timeout = sooner (timeout, S_WAIT_MAX);
+        if (self->ready[which] && !s_wants (self, which))
+            self->actor->hint.used |= 1u << which;
+    s_mark_ready (self, s_check_used (&self->actor->hint));
+    //  A busy actor does not sleep, but it still polls its other sources and lets borrowers in
+    timeout = s_may_receive (self) ? 0 : sooner (timeout, S_WAIT_MAX);
     for (size_t at = 0, which = self->socket_count; at < self->receiving; at++, which++) {
         bool ignored = !s_wants (self, which); // The same for a descriptor
         if (ignored != self->ignored[at])
@@ -244,9 +258,6 @@ s_wait (s_run_t *self, uint64_t now, uint64_t timeout)
     s_give_turn (self);
     int count = epoll_wait (self->actor->epoll, events, S_PIPE + 1, (int) timeout);
     s_take_turn (self);
-    if (self->actor->touched)
-        memset (self->ready, true, self->socket_count);
-    self->actor->touched = false;
     eventfd_t rung;
     for (int at = 0; at < count; at++)
         if (events[at].data.u64 == S_PIPE)
@@ -255,6 +266,7 @@ s_wait (s_run_t *self, uint64_t now, uint64_t timeout)
             eventfd_read (self->actor->bell, &rung);
         else
             self->ready[events[at].data.u64] = true;
+    s_mark_ready (self, atomic_exchange (&self->actor->unread, 0));
 }
 
 static void
@@ -266,15 +278,11 @@ s_loop (s_run_t *self)
         timestamps_t moment = actor_moment ();
         s_receive (self, &moment);
         uint64_t next = self->spec->turn (self->state, &moment);
-        //  Sockets were used after they were empty: their descriptors may miss a signal (poll_hint.h)
-        if (poll_hint_take ())
-            for (size_t which = 0; which < self->socket_count; which++)
-                s_check_events (self, which);
-        if (s_may_receive (self))
-            continue;
         if (self->stopping) {
-            if (moment.now >= self->stop_by || !self->spec->drained
-                || self->spec->drained (self->state, &moment))
+            s_mark_ready (self, s_check_used (&self->actor->hint));
+            if (!s_may_receive (self)
+                && (moment.now >= self->stop_by || !self->spec->drained
+                    || self->spec->drained (self->state, &moment)))
                 return;
             next = next < 5 ? next : 5;
         }
@@ -291,11 +299,12 @@ s_look_up (s_run_t *self)
     self->receiving = self->descriptor_count + self->spec->descriptor_receives;
     if (self->spec->descriptor)
         self->descriptors[self->descriptor_count++] = self->spec->descriptor (self->state);
-    self->socket_count = self->spec->sockets (self->state, self->sockets);
+    poll_hint_t *hint = &self->actor->hint;
+    self->socket_count = hint->count = self->spec->sockets (self->state, hint->sockets);
     bool watched = s_watch (self, EPOLL_CTL_ADD, self->actor->bell, S_BELL, EPOLLIN)
                    && s_watch (self, EPOLL_CTL_ADD, (int) zsock_fd (self->pipe), S_PIPE, EPOLLIN);
     for (size_t which = 0; watched && which < self->socket_count + self->descriptor_count; which++) {
-        int fd = which < self->socket_count ? (int) zsock_fd (self->sockets[which])
+        int fd = which < self->socket_count ? (int) zsock_fd (hint->sockets[which])
                                             : self->descriptors[which - self->socket_count];
         watched = s_watch (self, EPOLL_CTL_ADD, fd, which, EPOLLIN);
     }
@@ -321,7 +330,9 @@ s_actor (zsock_t *pipe, void *args)
     if (self.state) {
         s_take_turn (&self);
         actor->state_lent = self.state;
+        poll_hint_enter (&actor->hint);
         s_loop (&self);
+        poll_hint_enter (NULL);
         actor->state_lent = NULL;
         self.spec->destroy (&self.state);
         s_give_turn (&self);
@@ -374,14 +385,14 @@ s_await (actor_t *self)
 }
 
 static bool
-s_request (actor_t *self, const char *command)
+s_send_command (actor_t *self, const char *command)
 {
     int sent;
     s_hand_over (self);
     do
         sent = zstr_send (self->pipe.socket, command);
     while (sent != 0 && errno == EINTR);
-    return sent == 0 && s_await (self);
+    return sent == 0;
 }
 
 static void
@@ -434,14 +445,29 @@ actor_new (const actor_spec_t *spec, const void *args, buf_t *why)
 }
 
 void
+actor_stop (actor_t *const *actors, size_t count, uint64_t drain_ms)
+{
+    char stop[32];
+    uint64_t sent = 0;
+    assert (count <= 64);
+    snprintf (stop, sizeof stop, S_STOP "%" PRIu64, drain_ms);
+    for (size_t index = 0; index < count; index++)
+        if (actors[index] && !actors[index]->stopped && s_send_command (actors[index], stop))
+            sent |= UINT64_C (1) << index;
+    for (size_t index = 0; index < count; index++)
+        if (sent >> index & 1) {
+            s_await (actors[index]);
+            actors[index]->stopped = true;
+        }
+}
+
+void
 actor_destroy (actor_t **self_p, uint64_t drain_ms)
 {
     actor_t *self = *self_p;
     if (!self)
         return;
-    char stop[32];
-    snprintf (stop, sizeof stop, S_STOP "%" PRIu64, drain_ms);
-    s_request (self, stop);
+    actor_stop (&self, 1, drain_ms);
     s_terminate (self);
     s_free (self);
     *self_p = NULL;
@@ -450,7 +476,7 @@ actor_destroy (actor_t **self_p, uint64_t drain_ms)
 char *
 actor_command (actor_t *self, const char *name)
 {
-    return s_request (self, name) ? actor_pipe_receive (&self->pipe) : NULL;
+    return s_send_command (self, name) && s_await (self) ? actor_pipe_receive (&self->pipe) : NULL;
 }
 
 //  ------------------------------------------------------------------------------------------------
@@ -458,32 +484,33 @@ actor_command (actor_t *self, const char *name)
 
 //  False: the actor or another borrower did not release it in time.
 static bool
-s_borrow_turn (actor_t *self)
+s_borrow_turn (actor_t *self, uint64_t timeout_ns)
 {
-    if (atomic_load (&self->wanted))
-        return false;
-    if (pthread_mutex_trylock (&self->turn) == 0)
-        return true;
-    struct timespec until;
-    clock_gettime (CLOCK_REALTIME, &until); // The clock of pthread_mutex_timedlock
-    until.tv_nsec += S_BORROW_NS;
-    if (until.tv_nsec >= 1000000000) {
-        until.tv_nsec -= 1000000000;
-        until.tv_sec++;
+    bool locked = pthread_mutex_trylock (&self->turn) == 0;
+    if (locked || timeout_ns == 0)
+        return locked;
+    uint64_t began = actor_nanoseconds ();
+    while (!locked && actor_nanoseconds () - began < S_SPIN_NS)
+        locked = pthread_mutex_trylock (&self->turn) == 0;
+    if (!locked) {
+        uint64_t end = clocks_ns (CLOCK_REALTIME) + timeout_ns; // The clock of pthread_mutex_timedlock
+        struct timespec until = { (time_t) (end / 1000000000), (long) (end % 1000000000) };
+        locked = pthread_mutex_timedlock (&self->turn, &until) == 0;
     }
-    return pthread_mutex_timedlock (&self->turn, &until) == 0;
+    self->borrow_wait_ns += actor_nanoseconds () - began;
+    return locked;
 }
 
 void *
-actor_borrow (actor_t *self)
+actor_borrow (actor_t *self, uint64_t timeout_ns)
 {
     int cancel;
     pthread_setcancelstate (PTHREAD_CANCEL_DISABLE, &cancel);
-    if (s_borrow_turn (self)) {
+    if (self && s_borrow_turn (self, timeout_ns)) {
         if (self->state_lent) {
             self->borrower.cancel = cancel;
             self->borrower.locale = uselocale (self->neutral);
-            self->borrower.touched = poll_hint_take ();
+            self->borrower.hint = poll_hint_enter (&self->hint);
             return self->state_lent;
         }
         pthread_mutex_unlock (&self->turn);
@@ -496,16 +523,29 @@ void
 actor_return (actor_t *self, uint64_t due)
 {
     int cancel = self->borrower.cancel;
-    if (poll_hint_take ())
-        self->touched = true;
-    if (self->borrower.touched)
-        poll_hint_set ();
+    uint32_t unread = s_check_used (&self->hint);
+    if (unread)
+        self->unread |= unread;
+    poll_hint_enter (self->borrower.hint);
     uselocale (self->borrower.locale);
-    bool wakes = self->touched || due < self->sleeps_until;
+    bool wakes = unread || due < self->sleeps_until;
     if (wakes)
         self->sleeps_until = 0; // Only one more turn
     pthread_mutex_unlock (&self->turn);
     if (wakes)
         eventfd_write (self->bell, 1);
     pthread_setcancelstate (cancel, NULL);
+}
+
+uint64_t
+actor_borrow_wait_ns (const actor_t *self)
+{
+    return self->borrow_wait_ns;
+}
+
+void
+actor_wake (actor_t *self)
+{
+    self->unread = UINT32_MAX;
+    eventfd_write (self->bell, 1);
 }

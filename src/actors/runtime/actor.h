@@ -8,11 +8,12 @@
 
 #include "base/buf.h"
 #include "base/timer_heap.h"
+#include "poll_hint.h"
 #include "storage/storage.h"
 
 typedef struct actor actor_t;
 
-#define ACTOR_SOCKETS_MAX 72 // Of one actor: the router has one for each storage actor
+#define ACTOR_SOCKETS_MAX POLL_HINT_SOCKETS_MAX
 #define ACTOR_MEMBERS_MAX 2
 
 //  The functions of an actor. They run on its thread; self is the result of create.
@@ -48,7 +49,12 @@ typedef struct {
 actor_t *
 actor_new (const actor_spec_t *spec, const void *args, buf_t *why);
 
-//  Lets the actor finish its work, for at most drain_ms, and stops it. Accepts NULL.
+//  Lets the actors finish their work side by side, for at most drain_ms, and stops them. Entries may be NULL.
+//  Other threads may still try to borrow them until actor_destroy.
+void
+actor_stop (actor_t *const *actors, size_t count, uint64_t drain_ms);
+
+//  Stops the actor if it is still running, and frees it. Accepts NULL.
 void
 actor_destroy (actor_t **self_p, uint64_t drain_ms);
 
@@ -58,13 +64,20 @@ char *
 actor_command (actor_t *self, const char *name);
 
 //  Uses an actor's state on the calling thread, which saves the two thread switches of a message.
-//  Thread-safe, but not within an epoch (store/reclaim.h). Waits for at most a tenth of a millisecond.
-//  Returns the result of `create`, for exclusive use until actor_return; NULL: the actor is busy or not
-//  running.
-//  Several actors at once: only storage_actors_exec, in the order of their indexes, and returned in the
-//  opposite one. As no borrower waits longer, two of them cannot block each other for ever.
+//  Thread-safe, but not within an epoch (store/reclaim.h). Returns the result of `create`, for exclusive use
+//  until actor_return, or NULL if the actor is NULL, is not running, or stays busy for timeout_ns. Because
+//  every wait has a timeout, two borrowers cannot deadlock. Several borrowed actors must be returned in
+//  reverse order.
 void *
-actor_borrow (actor_t *self);
+actor_borrow (actor_t *self, uint64_t timeout_ns);
+
+//  Nanoseconds that borrowers have waited for this actor. Thread-safe.
+uint64_t
+actor_borrow_wait_ns (const actor_t *self);
+
+//  Makes the actor check all its sockets and take a turn. Thread-safe.
+void
+actor_wake (actor_t *self);
 
 //  due: time of the boot clock for the actor's next turn; UINT64_MAX: unchanged.
 void

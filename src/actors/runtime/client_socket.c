@@ -5,7 +5,6 @@
 #include "actor.h"
 #include "bind.h"
 #include "host/context.h"
-#include "poll_hint.h"
 #include "base/mem.h"
 #include "security/permission.h"
 #include "stats/stats_request.h"
@@ -140,6 +139,8 @@ s_make_server (client_socket_t *self, const client_socket_config_t *config, stat
                                     .redis = config->redis,
                                     .http = config->http,
                                     .subs = config->subs,
+                                    .shared = config->shared,
+                                    .lane = config->lane,
                                     .curve = config->curve,
                                     .gone = s_note_closed,
                                     .gone_arg = self,
@@ -291,8 +292,7 @@ s_parse (client_socket_t *self, client_msg_t *arrival, uint64_t now)
                                 .envelope_count = (size_t) body,
                                 .body = frames->frames[at],
                                 .attachments = frames->frames + at + 1,
-                                .attachment_count = frames->count - at - 1,
-                                .frames = frames };
+                                .attachment_count = frames->count - at - 1 };
     uint64_t bytes = 0;
     for (size_t frame = at; frame < frames->count; frame++)
         bytes += frames->frames[frame].size;
@@ -533,17 +533,6 @@ client_socket_is_connected (void *arg, bytes_t route)
 {
     const client_socket_t *self = arg;
     return route.size != ZMTP_SERVER_ROUTE || zmtp_server_is_connected (self->server, route);
-}
-
-bool
-client_socket_has_unread (client_socket_t *self)
-{
-    int events = 0;
-    size_t size = sizeof events;
-    bool unread = zmq_getsockopt (self->socket, ZMQ_EVENTS, &events, &size) != 0 || events & ZMQ_POLLIN;
-    if (unread) // This has taken the signal for the actor's thread
-        poll_hint_set ();
-    return unread;
 }
 
 bool

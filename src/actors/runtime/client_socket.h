@@ -27,7 +27,9 @@ typedef struct {
     uint32_t client_stats_max; // Clients with their own statistics; 0: none
     const char *door;          // Its name in the table `clients`. Not owned
     conn_table_t *table;       // Lists its connections over TCP and ipc. NULL: none does. Not owned
-    const conn_queue_t *redis, *http, *subs; // Take the connections of other clients (zmtp_server.h)
+    conn_queue_t *redis, *http, *subs; // Take the connections of other clients (zmtp_server.h)
+    conn_queue_t *shared; // This and `lane` as in zmtp_server_config_t
+    uint32_t lane;
     const curve_config_t *curve;             // Keys of the server; NULL: no encryption. Not owned
     keyring_t *keyring;                      // Keys and rights of users; NULL: there are no keys. Not owned
     denial_log_t *denials;                   // Then. Not owned
@@ -72,9 +74,9 @@ typedef struct {
     bytes_t body;
     const bytes_t *attachments;
     size_t attachment_count;
-    multipart_t *frames;      // Contains the frames; they may be moved (multipart_pass)
     mp_reader_t records;      // After the signature
-    const request_t *request; // Instead of a body: request_batch_t
+    const request_t *requests; // These three instead of a body, as in request_batch_t
+    size_t request_count;
     const options_t *options;
     bool busy;          // The client does not read replies: reply BUSY to each record
     bool first;         // The first message of a connection
@@ -139,10 +141,6 @@ client_socket_has_lost_client (client_socket_t *self);
 //  False if that connection has closed; arg is the client socket. libzmq does not tell over inproc.
 bool
 client_socket_is_connected (void *arg, bytes_t route);
-
-//  True if a message over inproc waits to be received.
-bool
-client_socket_has_unread (client_socket_t *self);
 
 //  True if replies leave only with the next turn.
 bool

@@ -1,4 +1,5 @@
-//  conn_queue: see conn_queue.h. A pipe: such small writes are atomic, and the system limits their number.
+//  conn_queue: see conn_queue.h. Each lane is a pipe: such small writes are atomic, and the system
+//  limits their number.
 //  SPDX-License-Identifier: MPL-2.0
 #include "conn_queue.h"
 
@@ -19,30 +20,28 @@ moved_conn_close (moved_conn_t *self)
 }
 
 bool
-conn_queue_open (conn_queue_t *self)
+conn_queue_open (conn_queue_t *self, uint32_t lanes)
 {
-    int ends[2];
-    if (pipe2 (ends, O_CLOEXEC | O_NONBLOCK) != 0)
-        return false;
-    *self = (conn_queue_t) { .in = ends[1], .out = ends[0] };
-    return true;
+    while (self->lanes < lanes && pipe2 (self->pipes[self->lanes], O_CLOEXEC | O_NONBLOCK) == 0)
+        self->lanes++;
+    return self->lanes == lanes;
 }
 
 void
 conn_queue_close (conn_queue_t *self)
 {
     moved_conn_t conn;
-    if (self->out < 0)
-        return;
-    while (conn_queue_take (self, &conn))
-        moved_conn_close (&conn);
-    close (self->in);
-    close (self->out);
-    *self = (conn_queue_t) CONN_QUEUE_NONE;
+    while (self->lanes) {
+        uint32_t lane = --self->lanes;
+        while (conn_queue_take (self, lane, &conn))
+            moved_conn_close (&conn);
+        close (self->pipes[lane][0]);
+        close (self->pipes[lane][1]);
+    }
 }
 
 bool
-conn_queue_put (const conn_queue_t *self, const moved_conn_t *conn)
+conn_queue_put (conn_queue_t *self, const moved_conn_t *conn)
 {
     moved_conn_t item;
     memset (&item, 0, sizeof item); // Its gaps, too
@@ -50,11 +49,12 @@ conn_queue_put (const conn_queue_t *self, const moved_conn_t *conn)
     item.tls = conn->tls;
     item.peer = conn->peer;
     item.in = conn->in;
-    return self->in >= 0 && write (self->in, &item, sizeof item) == sizeof item;
+    return self->lanes
+           && write (self->pipes[self->next++ % self->lanes][1], &item, sizeof item) == sizeof item;
 }
 
 bool
-conn_queue_take (const conn_queue_t *self, moved_conn_t *conn)
+conn_queue_take (const conn_queue_t *self, uint32_t lane, moved_conn_t *conn)
 {
-    return read (self->out, conn, sizeof *conn) == sizeof *conn;
+    return read (self->pipes[lane][0], conn, sizeof *conn) == sizeof *conn;
 }

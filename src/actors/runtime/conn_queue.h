@@ -1,8 +1,10 @@
-//  conn_queue: passes open connections from the router's zmtp_server to the server of another thread, which
-//  polls the queue's own descriptor.
+//  conn_queue: passes open connections to the servers of other threads. Each receiving thread polls the
+//  descriptor of its own lane, and connections are dealt out to the lanes in turn.
 //  SPDX-License-Identifier: MPL-2.0
 #ifndef CONN_QUEUE_H_INCLUDED
 #define CONN_QUEUE_H_INCLUDED
+
+#include <stdatomic.h>
 
 #include "host/tls.h"
 #include "wire/zmtp.h"
@@ -18,26 +20,36 @@ typedef struct {
 void
     moved_conn_close (moved_conn_t *self);
 
-typedef struct {
-    int in, out; // -1: there is none
-} conn_queue_t;
+#define CONN_QUEUE_LANES_MAX 16
 
-#define CONN_QUEUE_NONE { -1, -1 }
+//  All zero while it is closed.
+typedef struct {
+    int pipes[CONN_QUEUE_LANES_MAX][2];
+    uint32_t lanes;
+    _Atomic uint32_t next;
+} conn_queue_t;
 
 //  False: no descriptors.
 bool
-    conn_queue_open (conn_queue_t *self);
+conn_queue_open (conn_queue_t *self, uint32_t lanes);
 
 //  Closes the queue, and the connections in it.
 void
-    conn_queue_close (conn_queue_t *self);
+conn_queue_close (conn_queue_t *self);
+
+//  Readable when the lane has a connection.
+static inline int
+conn_queue_descriptor (const conn_queue_t *self, uint32_t lane)
+{
+    return self->pipes[lane][0];
+}
 
 //  False: the queue is full, and the caller keeps the connection.
 bool
-    conn_queue_put (const conn_queue_t *self, const moved_conn_t *conn);
+conn_queue_put (conn_queue_t *self, const moved_conn_t *conn);
 
 //  Takes a connection without blocking; the caller then owns it. False: there is none.
 bool
-    conn_queue_take (const conn_queue_t *self, moved_conn_t *conn);
+conn_queue_take (const conn_queue_t *self, uint32_t lane, moved_conn_t *conn);
 
 #endif

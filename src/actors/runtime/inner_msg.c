@@ -12,7 +12,7 @@ s_send (void *handle, zmq_msg_t *message, bool more)
 {
     int sent;
     tsan_publish (zmq_msg_data (message));
-    poll_hint_set ();
+    poll_hint_set (handle);
     do
         sent = zmq_msg_send (message, handle, ZMQ_DONTWAIT | (more ? ZMQ_SNDMORE : 0));
     while (sent < 0 && errno == EINTR);

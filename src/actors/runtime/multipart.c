@@ -7,9 +7,6 @@
 #include "base/tsan_annotate.h"
 #include "poll_hint.h"
 
-#define S_PASSED_MIN 4096  // Smaller frames are copied
-#define S_SHARED_MIN 32768 // The same in a shared buffer
-
 bool
 multipart_receive (multipart_t *self, void *socket)
 {
@@ -85,7 +82,7 @@ s_send (void *socket, zmq_msg_t *message, bool more)
 {
     int sent;
     tsan_publish (zmq_msg_data (message));
-    poll_hint_set ();
+    poll_hint_set (socket);
     do
         sent = zmq_msg_send (message, socket, ZMQ_DONTWAIT | (more ? ZMQ_SNDMORE : 0));
     while (sent < 0 && errno == EINTR);
@@ -104,72 +101,6 @@ s_large_bytes (const bytes_t *frames, size_t count)
         if (frames[at].size >= INFLIGHT_REPLIES_MIN)
             sum += frames[at].size;
     return sum;
-}
-
-//  Called on the last reader's thread.
-static void
-s_release (void *data, void *hint)
-{
-    shared_buffer_t *owner = hint;
-    (void) data;
-    shared_buffer_release (&owner);
-}
-
-//  Makes a message of bytes without copying them. False: out of memory.
-static bool
-s_lend (zmq_msg_t *message, bytes_t bytes, shared_buffer_t *owner)
-{
-    shared_buffer_retain (owner);
-    //  libzmq does not write there
-    if (zmq_msg_init_data (message, (void *) (uintptr_t) bytes.data, bytes.size, s_release, owner) == 0)
-        return true;
-    shared_buffer_release (&owner);
-    return false;
-}
-
-//  Moves the message with these bytes out of `from`. False: not found, or copying is cheaper.
-static bool
-s_move (zmq_msg_t *message, bytes_t frame, multipart_t *from)
-{
-    if (from->shared && frame.size >= S_SHARED_MIN)
-        return s_lend (message, frame, from->shared);
-    if (frame.size < S_PASSED_MIN)
-        return false;
-    for (size_t at = 0; at < from->messages_count; at++)
-        if (from->frames[at].data == frame.data && from->frames[at].size == frame.size) {
-            zmq_msg_init (message);
-            zmq_msg_move (message, &from->messages[at]);
-            from->frames[at] = bytes_of (NULL, 0);
-            return true;
-        }
-    return false;
-}
-
-int
-multipart_pass (void *socket, bytes_t head, bytes_t head_rest, const bytes_t *frames, size_t count,
-                multipart_t *from, size_t first)
-{
-    zmq_msg_t message;
-    s_make (&message, head, head_rest);
-    int code = s_send (socket, &message, count > 0);
-    for (size_t at = 0; at < count && code == 0; at++) {
-        if (at < first || !s_move (&message, frames[at], from))
-            s_make (&message, frames[at], bytes_of (NULL, 0));
-        code = s_send (socket, &message, at + 1 < count);
-    }
-    return code;
-}
-
-void
-multipart_lend (void *socket, bytes_t body, bytes_t value, shared_buffer_t *owner)
-{
-    zmq_msg_t message;
-    s_make (&message, body, bytes_of (NULL, 0));
-    if (s_send (socket, &message, true) != 0)
-        return;
-    if (!s_lend (&message, value, owner))
-        s_make (&message, value, bytes_of (NULL, 0));
-    s_send (socket, &message, false);
 }
 
 int

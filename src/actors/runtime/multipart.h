@@ -48,14 +48,4 @@ int
     multipart_send (void *socket, bytes_t head, bytes_t head_rest, const bytes_t *frames, size_t count,
                     inflight_replies_t *large);
 
-//  The same without counting. From frame `first` on, frames that are whole messages of `from` are moved
-//  instead of copied, and are empty there afterwards.
-int
-    multipart_pass (void *socket, bytes_t head, bytes_t head_rest, const bytes_t *frames, size_t count,
-                    multipart_t *from, size_t first);
-
-//  Sends a body and a value, which is not copied but referenced until it was read.
-void
-    multipart_lend (void *socket, bytes_t body, bytes_t value, shared_buffer_t *owner);
-
 #endif

@@ -1,6 +1,5 @@
-//  node_msg: messages between the beacon and the other actors of a node, over inproc. Each storage actor, the
-//  router, the rebalancer, the pubsub actor and the gateway have one DEALER, connected to the beacon's ROUTER
-//  "inner".
+//  node_msg: messages between the beacon and the other actors of a node, over inproc. Each storage actor, each
+//  router, the rebalancer and the pubsub actor have one DEALER, connected to the beacon's ROUTER "inner".
 //  SPDX-License-Identifier: MPL-2.0
 #ifndef NODE_MSG_H_INCLUDED
 #define NODE_MSG_H_INCLUDED
@@ -23,15 +22,15 @@ typedef enum {
     NODE_MSG_LIMIT
 } node_msg_kind_t;
 
-#define NODE_MSG_ROUTER UINT32_MAX // As an index
+#define NODE_ROUTERS_MAX 16
+#define NODE_MSG_ROUTER 1000u // The index of the first router; the others follow
 #define NODE_MSG_REBALANCER (UINT32_MAX - 1)
 #define NODE_MSG_PUBSUB (UINT32_MAX - 2)
-#define NODE_MSG_GATEWAY (UINT32_MAX - 3)
 
 //  Unused fields are 0. Bytes point into the received frames.
 typedef struct {
     node_msg_kind_t kind;
-    uint32_t index;       // HERE: of the storage actor, or NODE_MSG_ROUTER…
+    uint32_t index;       // HERE, RECORD: of the storage actor, or NODE_MSG_ROUTER…
     peer_type_t what;     // ASK
     uint32_t partition;   // ASK, HAND_OVER, OFFER, MOVED
     uint64_t epoch;       // ASK, HAND_OVER, OFFER, MOVED

@@ -130,7 +130,7 @@ s_close_retired (owner_connections_t *self, uint64_t now)
             at = &retired->next;
             continue;
         }
-        poll_hint_set ();
+        poll_hint_set (self->socket);
         zmq_disconnect (self->socket, retired->endpoint);
         *at = retired->next;
         mem_free (retired);
@@ -140,7 +140,7 @@ s_close_retired (owner_connections_t *self, uint64_t now)
 static void
 s_close (owner_connections_t *self, owner_connection_t *line)
 {
-    poll_hint_set ();
+    poll_hint_set (self->socket);
     if (*line->endpoint)
         zmq_disconnect (self->socket, line->endpoint);
     hash_table_remove (&self->lines, &line->in_table);
@@ -197,7 +197,7 @@ s_connect (owner_connections_t *self, owner_connection_t *line)
     self->last_route++;
     line->keys = context_connects_with ();
     memcpy (line->route.number, &self->last_route, sizeof self->last_route);
-    poll_hint_set ();
+    poll_hint_set (self->socket);
     return zmq_setsockopt (self->socket, ZMQ_CONNECT_ROUTING_ID, &line->route, sizeof line->route) == 0
            && connect_member (self->socket, line->endpoint, line->bare) == 0;
 }

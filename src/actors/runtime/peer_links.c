@@ -22,7 +22,6 @@
 #include "host/context.h"
 #include "base/hash_table.h"
 #include "base/mem.h"
-#include "poll_hint.h"
 #include "zmtp_client.h"
 
 #define S_OPENING_MS 1000          // Longest wait of messages for a new link
@@ -205,7 +204,6 @@ s_connect (peer_links_t *self, peer_link_t *link)
     keepalive_set_zmq (link->socket, keepalive_member (self->config.stuck));
     if (self->config.io_affinity)
         zsock_set_affinity (link->socket, self->config.io_affinity);
-    poll_hint_set ();
     return connect_member (link->socket, link->resolved, s_is_bare (self, link)) == 0;
 }
 
@@ -329,7 +327,6 @@ s_push (peer_link_t *link, zmq_msg_t *frames, size_t count)
     for (size_t at = 0; at < count; at++) {
         int sent, flags = ZMQ_DONTWAIT | (at + 1 < count ? ZMQ_SNDMORE : 0);
         tsan_publish (zmq_msg_data (&frames[at]));
-        poll_hint_set ();
         do
             sent = zmq_msg_send (&frames[at], link->socket, flags);
         while (sent < 0 && errno == EINTR);

@@ -2,18 +2,21 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "poll_hint.h"
 
-static _Thread_local bool s_touched;
+static _Thread_local poll_hint_t *s_current;
 
-void
-poll_hint_set (void)
+poll_hint_t *
+poll_hint_enter (poll_hint_t *hint)
 {
-    s_touched = true;
+    poll_hint_t *previous = s_current;
+    s_current = hint;
+    return previous;
 }
 
-bool
-poll_hint_take (void)
+void
+poll_hint_set (const void *socket)
 {
-    bool touched = s_touched;
-    s_touched = false;
-    return touched;
+    poll_hint_t *hint = s_current;
+    for (size_t index = 0; hint && index < hint->count; index++)
+        if (hint->sockets[index] == socket)
+            hint->used |= 1u << index;
 }

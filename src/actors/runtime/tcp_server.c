@@ -48,6 +48,7 @@ struct server {
     void *service; // NULL: not open yet
     int epoll, listener;
     const conn_queue_t *passed;
+    uint32_t lane;
     conn_table_t *table;
     denial_log_t *denials;
     bool guarded; // The first byte tells whether a client speaks TLS
@@ -107,6 +108,7 @@ tcp_server_new (const tcp_protocol_t *protocol, const tcp_server_config_t *confi
     }
     self->protocol = protocol;
     self->passed = config->passed;
+    self->lane = config->lane;
     self->table = config->table;
     self->denials = config->denials;
     self->listener = config->endpoint ? s_bind (self, config->endpoint, config->backlog, why) : -1;
@@ -241,7 +243,9 @@ s_listen (tcp_server_t *self, bool on)
     bool changed = self->listener < 0 || epoll_ctl (self->epoll, change, self->listener, &event) == 0;
     event.data.ptr = &self->passed;
     if (self->passed)
-        changed = epoll_ctl (self->epoll, change, self->passed->out, &event) == 0 && changed;
+        changed = epoll_ctl (self->epoll, change, conn_queue_descriptor (self->passed, self->lane), &event)
+                      == 0
+                  && changed;
     if (changed)
         self->listening = on;
 }
@@ -364,7 +368,7 @@ static void
 s_accept_passed (tcp_server_t *self)
 {
     moved_conn_t moved;
-    for (int count = 0; count < S_ACCEPTS && conn_queue_take (self->passed, &moved); count++) {
+    for (int count = 0; count < S_ACCEPTS && conn_queue_take (self->passed, self->lane, &moved); count++) {
         tcp_conn_t *conn = self->count < self->most ? s_add (self, moved.fd, moved.tls, true) : NULL;
         if (!conn)
             s_refuse (self, moved.fd, moved.tls);

@@ -55,6 +55,7 @@ typedef struct {
     const char *endpoint;
     int backlog;                // Connections waiting to be accepted
     const conn_queue_t *passed; // Connections that the router has accepted; NULL: none. Not owned
+    uint32_t lane; // This server's lane in `passed`
     uint32_t clients_max;       // The process's descriptors may allow fewer
     conn_table_t *table;        // Lists the connections. NULL: none does. Not owned
     denial_log_t *denials;      // For failed handshakes. NULL: they are not logged. Not owned

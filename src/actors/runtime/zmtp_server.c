@@ -238,9 +238,8 @@ s_register (zmtp_server_t *self, int fd, const zmtp_t *peer)
 
 //  False without memory.
 static bool
-s_add (void *arg, int fd)
+s_add (zmtp_server_t *self, int fd)
 {
-    zmtp_server_t *self = arg;
     zmtp_t peer = { .server = true,
                     .takes_sub = self->config.subs != NULL,
                     .is_sub = self->config.only_subs,
@@ -262,9 +261,18 @@ s_add (void *arg, int fd)
     return true;
 }
 
+//  A connection stays here if the lane whose turn it is has no space.
+static bool
+s_deal_out (void *arg, int fd)
+{
+    zmtp_server_t *self = arg;
+    return (self->config.shared && conn_queue_put (self->config.shared, &(moved_conn_t) { .fd = fd }))
+           || s_add (self, fd);
+}
+
 //  Passes it on.
 static void
-s_move (zmtp_server_t *self, conn_t *conn, const conn_queue_t *to)
+s_move (zmtp_server_t *self, conn_t *conn, conn_queue_t *to)
 {
     moved_conn_t moved = { .fd = conn->fd, .tls = conn->tls, .peer = conn->zmtp.peer, .in = conn->zmtp.in };
     conn->tls = NULL;
@@ -280,7 +288,10 @@ static void
 s_accept_moved (zmtp_server_t *self)
 {
     moved_conn_t moved;
-    if (!conn_queue_take (self->config.from, &moved))
+    while (self->config.shared && conn_queue_take (self->config.shared, self->config.lane, &moved))
+        if (!s_add (self, moved.fd))
+            moved_conn_close (&moved);
+    if (!self->config.from || !conn_queue_take (self->config.from, 0, &moved))
         return;
     conn_t *conn = s_register (self, moved.fd, &moved.peer);
     if (!conn) {
@@ -306,11 +317,14 @@ zmtp_server_new (const zmtp_server_config_t *config, stats_t *counters)
     self->counters = counters;
     self->epoll = epoll_create1 (EPOLL_CLOEXEC);
     self->listeners = (listeners_t) {
-        .epoll = self->epoll, .mark = S_LISTENER, .members = config->members, .add = s_add, .arg = self
+        .epoll = self->epoll, .mark = S_LISTENER, .members = config->members, .add = s_deal_out, .arg = self
     };
     struct epoll_event event = { .events = EPOLLIN, .data.u64 = S_QUEUE };
+    const conn_queue_t *queue = config->shared ? config->shared : config->from;
     if (!listeners_open (&self->listeners) || self->epoll < 0
-        || (config->from && epoll_ctl (self->epoll, EPOLL_CTL_ADD, config->from->out, &event) != 0))
+        || (queue
+            && epoll_ctl (self->epoll, EPOLL_CTL_ADD, conn_queue_descriptor (queue, config->lane), &event)
+                   != 0))
         zmtp_server_destroy (&self);
     return self;
 }
@@ -391,7 +405,7 @@ s_pass_foreign (zmtp_server_t *self, conn_t *conn)
     first_line_t protocol = self->config.http ? s_read_first_line (self, conn) : FIRST_LINE_REDIS;
     if (protocol == FIRST_LINE_INCOMPLETE)
         return;
-    const conn_queue_t *to = protocol == FIRST_LINE_HTTP ? self->config.http : self->config.redis;
+    conn_queue_t *to = protocol == FIRST_LINE_HTTP ? self->config.http : self->config.redis;
     if (to) {
         curve_destroy (&conn->zmtp.peer.curve);
         conn->zmtp.peer = (zmtp_t) { 0 };

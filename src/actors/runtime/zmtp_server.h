@@ -28,11 +28,15 @@ typedef struct {
     bool counts;          // Their messages and bytes are counted there
     //  Where connections go that do not speak ZMTP. NULL: those of HTTP go with those of Redis, and those are
     //  closed. Not owned
-    const conn_queue_t *redis, *http;
+    conn_queue_t *redis, *http;
     const curve_config_t *curve; // Keys of the server; NULL: no encryption. Not owned
     denial_log_t *denials;       // For failed handshakes. NULL: they are not logged. Not owned
-    const conn_queue_t *subs;    // Where the connections of SUB sockets go; NULL: they are refused. Not owned
+    conn_queue_t *subs;    // Where the connections of SUB sockets go; NULL: they are refused. Not owned
     const conn_queue_t *from;    // Where connections come from; NULL: none do. Not owned
+    //  Accepted connections are dealt out through this queue, and the server takes those of its own lane.
+    //  NULL: it serves all that it accepts. Not together with `from`. Not owned
+    conn_queue_t *shared;
+    uint32_t lane;
     void (*gone) (void *arg, bytes_t route); // A connection has ended. NULL: nobody is told
     void *gone_arg;
     //  Called after an oversized frame. True keeps the connection open for outstanding replies: its input is

@@ -2,7 +2,6 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "journal_link.h"
 
-#include "actors/journal/journal_msg.h"
 #include "actors/runtime/inflight_bytes.h"
 #include "base/mem.h"
 #include "host/context.h"
@@ -20,6 +19,7 @@ struct journal_link {
     buf_t records; // Gathered
     size_t usual;  // Bytes that were sent at once lately: room for them is reserved at once
     uint64_t batch, since;
+    uint64_t done;   // The newest batch that the journal has confirmed
     uint64_t on_way; // Bytes sent that are not written yet
     halt_t halt;     // As the journal says
     uint64_t cut;    // The journal's serial number of the snapshot being written
@@ -163,6 +163,16 @@ s_begin_cut (journal_link_t *self, storage_t *storage, uint64_t partition, uint6
     journal_msg_send (self->socket, NULL, &head, NULL);
 }
 
+void
+journal_link_confirm (journal_link_t *self, storage_t *storage, const journal_msg_t *done, uint64_t now)
+{
+    self->on_way -= done->bytes;
+    if (done->number <= self->done)
+        return;
+    self->done = done->number;
+    storage_synced (storage, done->number, now);
+}
+
 bool
 journal_link_receive (journal_link_t *self, storage_t *storage, uint64_t now)
 {
@@ -173,8 +183,7 @@ journal_link_receive (journal_link_t *self, storage_t *storage, uint64_t now)
     zmq_msg_close (&body);
     switch (head.kind) {
         case JOURNAL_MSG_DONE:
-            self->on_way -= head.bytes;
-            storage_synced (storage, head.number, now);
+            journal_link_confirm (self, storage, &head, now);
             break;
         case JOURNAL_MSG_HALT:
             self->halt = (halt_t) head.number;
@@ -220,7 +229,7 @@ s_settle (journal_link_t *self, storage_t *storage)
 }
 
 uint64_t
-journal_link_turn (journal_link_t *self, storage_t *storage, uint64_t now)
+journal_link_flush (journal_link_t *self, storage_t *storage, uint64_t now)
 {
     s_settle (self, storage);
     uint64_t due = journal_link_due (self);
@@ -228,6 +237,13 @@ journal_link_turn (journal_link_t *self, storage_t *storage, uint64_t now)
         s_send_records (self);
         due = UINT64_MAX;
     }
+    storage_halt (storage, s_halt (self), now);
+    return due == UINT64_MAX ? due : due - now;
+}
+
+uint64_t
+journal_link_turn (journal_link_t *self, storage_t *storage, uint64_t now)
+{
     if (self->piece)
         s_send_piece (self, storage, now);
     bool hung = self->hung;
@@ -238,8 +254,7 @@ journal_link_turn (journal_link_t *self, storage_t *storage, uint64_t now)
     storage_halt (storage, s_halt (self), now);
     if (hung != self->hung) // The next turn reports the alarm
         return 0;
-    due = sooner (due, self->watch_at);
-    return self->piece ? 1 : due == UINT64_MAX ? due : due - now;
+    return self->piece ? 1 : self->watch_at == UINT64_MAX ? UINT64_MAX : self->watch_at - now;
 }
 
 static const char *

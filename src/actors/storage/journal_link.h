@@ -6,6 +6,7 @@
 #define JOURNAL_LINK_H_INCLUDED
 
 #include "actors/journal/journal_actor.h"
+#include "actors/journal/journal_msg.h"
 
 typedef struct journal_link journal_link_t;
 
@@ -40,8 +41,16 @@ bool
 bool
     journal_link_receive (journal_link_t *self, storage_t *storage, uint64_t now);
 
-//  Called at the end of each turn, after storage_flush. Returns the milliseconds until the next call;
+//  Handles JOURNAL_MSG_DONE, which may overtake earlier messages (storage_actor_confirm).
+void
+    journal_link_confirm (journal_link_t *self, storage_t *storage, const journal_msg_t *done, uint64_t now);
+
+//  Sends the records that are due. Called after storage_flush. Returns the milliseconds until the next call;
 //  UINT64_MAX: none.
+uint64_t
+    journal_link_flush (journal_link_t *self, storage_t *storage, uint64_t now);
+
+//  Continues a snapshot and watches the disk. Called at the end of each turn, and returns the same.
 uint64_t
     journal_link_turn (journal_link_t *self, storage_t *storage, uint64_t now);
 

@@ -68,8 +68,10 @@ s_destroy (void **self_p)
         storage_flush (self->storage, self->now);
         storage_write_commits (self->storage);
     }
-    multipart_close (&self->peer_frames);
-    sock_close_bound (&self->peers);
+    multipart_close (&self->router_frames);
+    sock_close_bound (&self->routers);
+    for (size_t router = 0; router < NODE_ROUTERS_MAX; router++)
+        buf_clear (&self->replies[router]);
     client_socket_destroy (&self->clients);
     storage_actor_close_feed (self);
     cluster_link_destroy (&self->cluster_link);
@@ -77,8 +79,7 @@ s_destroy (void **self_p)
     journal_link_destroy (&self->journal);
     push_destroy (&self->push);
     buf_clear (&self->info_copies);
-    buf_clear (&self->out);
-    buf_clear (&self->attached);
+    storage_output_trim (&self->output, 0);
     mem_free (self);
     *self_p = NULL;
 }
@@ -147,9 +148,11 @@ s_create (const void *args, buf_t *why)
                                           .waiting = given->waiting_max,
                                           .logger = given->logger,
                                           .full = &self->counters->process_full };
-    self->peers = sock_new_bound (ZMQ_ROUTER, given->peer_inproc, (int) given->peer_hwm,
-                                  (int) given->peer_hwm);
-    if (!self->clients || !self->peers || !s_join (self, given, why)
+    self->directory = given->directory;
+    self->deliver = given->deliver;
+    self->routers = sock_new_bound (ZMQ_ROUTER, given->routers_inproc, 0,
+                                    0); // The routers limit their requests
+    if (!self->clients || !self->routers || !s_join (self, given, why)
         || !storage_actor_open_feed (self, given)) {
         if (why->size == 0)
             buf_add_text (why, "cannot bind inside the process");
@@ -164,7 +167,7 @@ s_sockets (void *arg, void **sockets)
     storage_actor_t *self = arg;
     void *all[SOURCE_LIMIT] = { [SOURCE_BEACON] = cluster_link_beacon (self->cluster_link)->socket,
                                 [SOURCE_STREAM] = migration_channel_socket (self->stream),
-                                [SOURCE_ROUTER] = self->peers,
+                                [SOURCE_ROUTER] = self->routers,
                                 [SOURCE_CLIENTS] = client_socket_socket (self->clients),
                                 [SOURCE_JOURNAL] = self->journal ? journal_link_socket (self->journal)
                                                                  : NULL };
@@ -248,6 +251,21 @@ s_receive (void *arg, size_t which, const timestamps_t *moment)
     return any;
 }
 
+uint64_t
+storage_actor_finish_round (storage_actor_t *self)
+{
+    uint64_t now = self->now;
+    uint64_t next = self->idle ? UINT64_MAX : self->tick_at > now ? self->tick_at - now : 0;
+    self->flush_due = false;
+    next = sooner (next, storage_actor_turn_cluster (self, now));
+    if (self->journal)
+        next = sooner (next, journal_link_flush (self->journal, self->storage, now));
+    next = sooner (next, storage_actor_notify (self));
+    next = sooner (next, storage_actor_turn_clients (self, now));
+    storage_actor_send_replies (self);
+    return client_socket_wants_turn (self->clients) ? 0 : next;
+}
+
 static uint64_t
 s_turn (void *arg, const timestamps_t *moment)
 {
@@ -261,15 +279,11 @@ s_turn (void *arg, const timestamps_t *moment)
         self->tick_at = next == UINT64_MAX ? now + 1000 : now + next;
         self->idle = next == UINT64_MAX;
     }
-    uint64_t next = self->idle ? UINT64_MAX : self->tick_at - now;
-    next = sooner (next, storage_actor_turn_cluster (self, now));
-    next = sooner (next, storage_actor_notify (self));
-    next = sooner (next, storage_actor_turn_clients (self, now));
-    next = sooner (next, pressure_turn (&self->pressure, now));
+    uint64_t next = sooner (storage_actor_finish_round (self), pressure_turn (&self->pressure, now));
     next = sooner (next, storage_actor_end_round (self));
-    if (client_socket_wants_turn (self->clients))
-        next = 0;
-    return self->journal ? sooner (next, journal_link_turn (self->journal, self->storage, self->now)) : next;
+    if (self->journal)
+        next = sooner (next, journal_link_turn (self->journal, self->storage, self->now));
+    return self->replies_due || client_socket_wants_turn (self->clients) ? 0 : next;
 }
 
 static bool

@@ -4,25 +4,18 @@
 #ifndef STORAGE_ACTOR_H_INCLUDED
 #define STORAGE_ACTOR_H_INCLUDED
 
-#include "actors/runtime/actor.h"
+#include "actors/runtime/actor_directory.h"
 #include "actors/runtime/client_socket.h"
 #include "actors/runtime/node_info.h"
 #include "actors/runtime/log_fn.h"
 #include "actors/http/http_actor.h"
 #include "actors/journal/journal_actor.h"
-#include "actors/redis/gateway_actor.h"
+#include "actors/journal/journal_msg.h"
+#include "actors/redis/gateway_host.h"
 #include "actors/pubsub/pubsub_actor.h"
 #include "actors/rebalancer/rebalancer_actor.h"
 
-//  The first frame of a forwarded message identifies the requester, and is returned with the reply: this byte
-//  and a routing id, or this byte and the number of a ticket (fan_in.h).
-#define PEER_CLIENT 'c'
-#define PEER_TICKET 't'
-//  In front of the mark of a forwarded body, which the router executed itself (storage_actor_run)
-#define PEER_MARK 'm'
-
-//  The routing id of this node's router
-#define PEER_ROUTER "router"
+#define STORAGE_ATTACHED_MAX 48 // Most attachments of one reply
 
 //  Maximum size of messages between storage actors: see storage_flush
 #define STORAGE_DATA_FRAME_MAX (8u << 20)
@@ -33,8 +26,10 @@ typedef struct {
     const char *client_endpoint; // For clients; NULL: only inproc
     const char *client_inproc;
     const char *forward_endpoint; // For requests forwarded by other members (tcp); NULL: as for clients
-    const char *peer_inproc; // For the router
-    uint32_t peer_hwm; // Most messages in flight from the router
+    const char *routers_inproc; // For the routers (storage_msg.h)
+    actor_directory_t *directory; // Must outlive the actor
+    //  Hands replies to a router without a message. Returns false if the router is busy. May be NULL
+    bool (*deliver) (actor_t *router, bytes_t replies);
     const char *beacon_inproc; // The beacon's ROUTER "inner"; may be bound later
     const char *data_endpoint; // For storage actors of other members (tcp); NULL: none
     int data_affinity; // I/O threads for data_endpoint and links to other members; 0: any
@@ -66,14 +61,58 @@ typedef struct {
 //  announces local readers.
 extern const actor_spec_t storage_actor_spec;
 
-//  Executes the records of a body, all of this actor's partitions, on the calling thread, and appends a body
-//  with their replies. Only for few, small records on single keys (node/local.c). client: the sender, for the
-//  slow log. late: the first frame of a message to the router with the replies, if they have to wait for
-//  other members; then nothing is appended. Empty: what would have to wait is not executed. Returns the
-//  number of records; 0: none was executed.
-uint64_t
-    storage_actor_run (actor_t *actor, bytes_t client, bytes_t body, const mp_reader_t *records, bytes_t late,
-                       buf_t *reply);
+//  The destination of a delayed reply. With REPLY_TIMED, the last frame is only for statistics.
+enum { REPLY_TO_CLIENT, REPLY_TO_ROUTER, REPLY_TIMED = 4 };
+
+//  A reply's destination, and its envelope.
+typedef struct {
+    unsigned way;
+    bool attach; // Large values may be attachments
+    bool late;   // Delayed replies may follow in separate messages
+    bool split;  // As in request_batch_t
+    bool stops;  // When the reply is full, the remaining records are left unexecuted instead of refused
+    const bytes_t *before;
+    size_t before_count;
+} reply_route_t;
+
+//  The result of executing a message.
+typedef struct {
+    buf_t body, attached;
+    bytes_t frames[STORAGE_ATTACHED_MAX + 1]; // The body and the attachments, if the reply is ready
+    size_t count;
+    uint64_t records; // Those that were executed
+} storage_output_t;
+
+//  Frees the buffers that are larger than `keep` bytes.
+static inline void
+storage_output_trim (storage_output_t *self, size_t keep)
+{
+    buf_trim (&self->body, keep);
+    buf_trim (&self->attached, keep);
+}
+
+//  HELD: the reply follows after a commit. BUSY: nothing was executed, and the message has to be sent.
+typedef enum { EXECUTE_ANSWERED, EXECUTE_HELD, EXECUTE_LOST, EXECUTE_BUSY } execute_outcome_t;
+
+//  Executes a router's message on the calling thread. back->before begins with a requester (storage_msg.h).
+//  client: the sender, for the slow log. Unless the result is EXECUTE_BUSY, storage_actor_flush must follow.
+execute_outcome_t
+storage_actor_execute_for_router (actor_t *actor, bytes_t client, const client_msg_t *message,
+                                  const reply_route_t *back, storage_output_t *output);
+
+//  Sends the new log entries to the replicas and to the journal. A router calls it once after a round of
+//  messages, so that they share the system calls.
+void
+storage_actor_flush (actor_t *actor);
+
+//  Handles JOURNAL_MSG_DONE on the journal's thread. Returns false if the actor is busy.
+bool
+storage_actor_confirm (actor_t *actor, const journal_msg_t *done);
+
+//  Executes a body of an embedded client on the calling thread, unless a reply would have to wait, and appends
+//  a body with the replies. Only for few, small records on single keys (node/local.c).
+bool
+storage_actor_run (actor_t *actor, bytes_t body, const mp_reader_t *records, buf_t *reply);
 
 //  The same for one record that was not encoded, if the node has neither members nor a disk. True: executed.
 bool

@@ -12,7 +12,7 @@
 #include "clients/invalidation.h"
 #include "clients/push.h"
 
-#define STORAGE_ATTACHED_MAX 48 // Most attachments of one reply
+#define STORAGE_OUTPUT_KEEP (1u << 20) // Buffer size that is kept between messages
 
 //  The sources of messages by priority: first the sockets, and then the descriptors.
 typedef enum {
@@ -35,8 +35,13 @@ typedef struct {
     char name[24];        // For statistics
     timestamps_t moment;  // Time of the message being executed
     client_socket_t *clients;
-    void *peers;
-    multipart_t peer_frames;
+    void *routers;
+    multipart_t router_frames;
+    actor_directory_t *directory;
+    bool (*deliver) (actor_t *router, bytes_t replies);
+    buf_t replies[NODE_ROUTERS_MAX]; // Collected during this round (storage_msg.h)
+    uint32_t replies_due;            // One bit for each router that has some
+    bool flush_due;                  // A borrower has left work for storage_actor_finish_round
     bool serving; // The client sockets are open
     node_info_t info;
     buf_t info_copies; // Memory of the info
@@ -44,9 +49,7 @@ typedef struct {
     uint64_t now; // The latest time used so far: it never goes back
     uint64_t tick_at;
     bool idle;      // No housekeeping is due
-    buf_t out;      // The body of a reply
-    buf_t attached; // Its attachments
-    size_t attached_sizes[STORAGE_ATTACHED_MAX];
+    storage_output_t output;
     cluster_link_t *cluster_link;
     migration_channel_t *stream;
     journal_link_t *journal; // NULL: nothing is kept on disk
@@ -83,20 +86,6 @@ typedef struct {
     const memory_limits_t *limits; // The node's
 } storage_actor_t;
 
-//  The destination of a delayed reply. With REPLY_TIMED, the last frame is only for statistics.
-enum { REPLY_TO_CLIENT, REPLY_TO_ROUTER, REPLY_TIMED = 4 };
-
-//  A reply's destination, and its envelope.
-typedef struct {
-    unsigned way;
-    bool attach; // Large values may be attachments
-    bool late;   // Delayed replies may follow in separate messages
-    const bytes_t *before;
-    size_t before_count;
-} reply_route_t;
-
-typedef enum { EXECUTE_ANSWERED, EXECUTE_HELD, EXECUTE_LOST } execute_outcome_t;
-
 //  Advances self->now. It may already be later, because the clock is read again during a turn.
 static inline void
 storage_actor_set_time (storage_actor_t *self, uint64_t now)
@@ -114,6 +103,11 @@ storage_actor_now (storage_actor_t *self)
     return self->now;
 }
 
+//  storage_actor.c: sends what the executed messages have produced: log entries, notifications and replies.
+//  Returns the milliseconds until the actor's next turn; UINT64_MAX: none is needed.
+uint64_t
+storage_actor_finish_round (storage_actor_t *self);
+
 //  storage_node_ops.c: the request_batch_t.node of a storage actor.
 void
 storage_actor_node_operation (void *arg, const request_t *request, buf_t *out);
@@ -123,17 +117,13 @@ storage_actor_node_operation (void *arg, const request_t *request, buf_t *out);
 //  Returns the cluster's wall clock, which one wrong clock cannot affect, or this node's until that is known.
 uint64_t
 storage_actor_wall (const storage_actor_t *self, const timestamps_t *moment);
-//  Executes a message. After EXECUTE_ANSWERED, the first *count `frames` hold the reply and its attachments.
+//  Executes a message.
 execute_outcome_t
 storage_actor_execute (storage_actor_t *self, const client_msg_t *arrival, const timestamps_t *moment,
-                       const reply_route_t *back, bytes_t *frames, size_t *count, uint64_t *records);
-//  Frees the buffers that a large reply has enlarged.
+                       const reply_route_t *back, storage_output_t *output);
+//  Sends the replies that were collected for the routers.
 void
-storage_actor_trim (storage_actor_t *self);
-//  `before` holds the router's routing id, the requester and the envelope.
-void
-storage_actor_answer_router (storage_actor_t *self, const bytes_t *before, size_t before_count,
-                             const bytes_t *frames, size_t count);
+storage_actor_send_replies (storage_actor_t *self);
 //  Each receives and executes one message. They return false if there is none.
 bool
 storage_actor_receive_client (storage_actor_t *self, bool plain, const timestamps_t *moment);

@@ -2,6 +2,87 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "storage_actor_impl.h"
 
+#define S_ROUTER_WAIT_NS 1000000 // After this time, a router sends a message instead
+#define S_HOST_WAIT_NS 100000    // The same for an embedded client
+
+//  Reads the clocks after locking, so that time never goes back.
+static timestamps_t
+s_read_clocks (storage_actor_t *self)
+{
+    timestamps_t moment = actor_moment ();
+    storage_actor_set_time (self, moment.now);
+    self->wall = storage_actor_wall (self, &moment);
+    moment = (timestamps_t) { self->now, self->wall };
+    storage_clocks (self->storage, moment);
+    return moment;
+}
+
+static execute_outcome_t
+s_execute (storage_actor_t *self, bytes_t client, const client_msg_t *message, const timestamps_t *moment,
+           const reply_route_t *back, storage_output_t *output)
+{
+    if (self->op_stats)
+        op_stats_begin (self->op_stats, client);
+    execute_outcome_t outcome = storage_actor_execute (self, message, moment, back, output);
+    storage_actor_read_feed (self);
+    storage_turn (self->storage, self->now);
+    self->counters->borrowed += output->records;
+    self->idle = false;
+    return outcome;
+}
+
+//  ------------------------------------------------------------------------------------------------
+//  For routers and the journal
+
+execute_outcome_t
+storage_actor_execute_for_router (actor_t *actor, bytes_t client, const client_msg_t *message,
+                                  const reply_route_t *back, storage_output_t *output)
+{
+    execute_outcome_t outcome = EXECUTE_BUSY;
+    storage_actor_t *self = actor_borrow (actor, S_ROUTER_WAIT_NS);
+    if (!self)
+        return outcome;
+    if (self->serving) {
+        timestamps_t moment = s_read_clocks (self);
+        outcome = s_execute (self, client, message, &moment, back, output);
+        self->flush_due = true;
+    }
+    actor_return (actor, UINT64_MAX);
+    return outcome;
+}
+
+static void
+s_finish_and_return (actor_t *actor, storage_actor_t *self)
+{
+    uint64_t next = self->flush_due ? storage_actor_finish_round (self) : UINT64_MAX;
+    actor_return (actor, next == UINT64_MAX ? next : self->now + next);
+}
+
+//  There is no need to wait for a busy actor, because every thread that holds it sees to flush_due.
+void
+storage_actor_flush (actor_t *actor)
+{
+    storage_actor_t *self = actor_borrow (actor, 0);
+    if (self)
+        s_finish_and_return (actor, self);
+}
+
+bool
+storage_actor_confirm (actor_t *actor, const journal_msg_t *done)
+{
+    storage_actor_t *self = actor_borrow (actor, 0);
+    if (!self)
+        return false;
+    s_read_clocks (self);
+    journal_link_confirm (self->journal, self->storage, done, self->now);
+    self->flush_due = true;
+    s_finish_and_return (actor, self);
+    return true;
+}
+
+//  ------------------------------------------------------------------------------------------------
+//  For embedded clients, whose threads neither wait for commits nor serve other clients
+
 //  Gives new log entries to the journal, and to other members. Returns the time of the actor's next turn.
 static uint64_t
 s_flush_lent (storage_actor_t *self)
@@ -13,87 +94,61 @@ s_flush_lent (storage_actor_t *self)
     return sooner (sooner (due, self->tick_at), storage_replicates_at (self->storage));
 }
 
-//  Executes a message as if it came from the router. Returns the time of the actor's next turn.
-static uint64_t
-s_run_borrowed (storage_actor_t *self, bytes_t client, const client_msg_t *message, bytes_t late,
-                buf_t *reply, uint64_t *executed)
+//  Appends the replies to `reply`, and lowers *due to the time of the actor's next turn. Returns false if the
+//  message has to be sent instead.
+static bool
+s_run_borrowed (storage_actor_t *self, const client_msg_t *message, buf_t *reply, uint64_t *due)
 {
-    timestamps_t moment = actor_moment (); // After locking, so that time never goes back
-    storage_actor_set_time (self, moment.now);
-    self->wall = storage_actor_wall (self, &moment);
-    timestamps_t at = { self->now, self->wall };
-    storage_clocks (self->storage, at);
+    static const reply_route_t back = { .way = REPLY_TO_ROUTER };
+    timestamps_t moment = s_read_clocks (self);
     bool alone = storage_is_alone (self->storage);
-    if (message->request ? storage_is_slow_for (self->storage, message->request)
-                         : storage_is_slow (self->storage, message->records))
-        return UINT64_MAX; // The actor copies large values: other clients of this thread need not wait
-    if (!alone) {
-        if (!storage_answers (self->storage, message->records, late.size > 0, self->now))
-            return UINT64_MAX;
-        //  Earlier messages must not be overtaken
-        if (client_socket_has_unread (self->clients))
-            return self->now; // Reading its state may have taken the signal that would wake the actor
-    }
-    const bytes_t before[] = { bytes_str (PEER_ROUTER), late };
-    const reply_route_t back = { .way = REPLY_TO_ROUTER,
-                                 .before = before,
-                                 .before_count = late.size ? 2 : 0 };
-    bytes_t frames[STORAGE_ATTACHED_MAX + 1];
-    size_t count = 0;
-    if (self->op_stats)
-        op_stats_begin (self->op_stats, client);
-    execute_outcome_t outcome = storage_actor_execute (self, message, &at, &back, frames, &count, executed);
-    if (outcome == EXECUTE_LOST
-        && late.size) { // An empty body ends the router's wait: it repeats the request
-        frames[0] = bytes_of (WIRE_SIGNATURE, WIRE_SIGNATURE_SIZE);
-        storage_actor_answer_router (self, before, 2, frames, 1);
-    } else if (outcome == EXECUTE_LOST && !alone) { // Only reads, which can be repeated
-        *executed = 0;
-        return self->now;
-    }
-    if (outcome == EXECUTE_ANSWERED) {
-        size_t skip = reply->size ? WIRE_SIGNATURE_SIZE : 0; // The joined reply has one signature
-        buf_add (reply, frames[0].data + skip, frames[0].size - skip);
-    }
-    storage_actor_trim (self);
-    uint64_t due = storage_has_unsent (self->storage) ? s_flush_lent (self) : self->tick_at;
-    storage_actor_read_feed (self);
-    storage_turn (self->storage, self->now);
-    self->counters->borrowed += *executed;
-    self->idle = false;
-    //  Replies to others, and events of keys, leave with the actor's next turn
-    bool soon = self->publish_count || self->tracking || client_socket_wants_turn (self->clients);
-    return soon ? self->now : due;
+    if (message->requests ? storage_is_slow_for (self->storage, message->requests)
+                          : storage_is_slow (self->storage, message->records))
+        return false;
+    if (!alone && !storage_answers (self->storage, message->records, self->now))
+        return false;
+    execute_outcome_t outcome = s_execute (self, bytes_of (NULL, 0), message, &moment, &back, &self->output);
+    if (outcome == EXECUTE_ANSWERED)
+        buf_add (reply, self->output.body.data, self->output.body.size);
+    storage_output_trim (&self->output, STORAGE_OUTPUT_KEEP);
+    *due = sooner (*due, storage_has_unsent (self->storage) ? s_flush_lent (self) : self->tick_at);
+    return alone || outcome == EXECUTE_ANSWERED; // In a cluster it has only read, which can be repeated
 }
 
-uint64_t
-storage_actor_run (actor_t *actor, bytes_t client, bytes_t body, const mp_reader_t *records, bytes_t late,
-                   buf_t *reply)
+//  Replies to other clients, and key events, leave with the actor's next turn.
+static void
+s_return_from_host (actor_t *actor, const storage_actor_t *self, uint64_t due)
 {
-    uint64_t executed = 0, due = UINT64_MAX;
-    storage_actor_t *self = actor_borrow (actor);
+    bool soon = self->flush_due || self->replies_due || self->publish_count || self->tracking
+                || client_socket_wants_turn (self->clients);
+    actor_return (actor, soon ? 0 : due);
+}
+
+bool
+storage_actor_run (actor_t *actor, bytes_t body, const mp_reader_t *records, buf_t *reply)
+{
+    uint64_t due = UINT64_MAX;
+    storage_actor_t *self = actor_borrow (actor, S_HOST_WAIT_NS);
     if (!self)
-        return 0;
+        return false;
     const client_msg_t message = { .body = body, .records = *records };
-    if (self->serving)
-        due = s_run_borrowed (self, client, &message, late, reply, &executed);
-    actor_return (actor, due);
+    bool executed = self->serving && s_run_borrowed (self, &message, reply, &due);
+    s_return_from_host (actor, self, due);
     return executed;
 }
 
 bool
 storage_actor_call (actor_t *actor, const request_t *request, const options_t *options, buf_t *reply)
 {
-    uint64_t executed = 0, due = UINT64_MAX;
-    const bytes_t none = { NULL, 0 };
-    storage_actor_t *self = actor_borrow (actor);
+    uint64_t due = UINT64_MAX;
+    storage_actor_t *self = actor_borrow (actor, S_HOST_WAIT_NS);
     if (!self)
         return false;
-    const client_msg_t message = { .request = request, .options = options };
-    if (self->serving && !self->journal && storage_is_alone (self->storage))
-        due = s_run_borrowed (self, none, &message, none, reply, &executed);
-    actor_return (actor, due);
-    return executed > 0;
+    const client_msg_t message = { .requests = request, .request_count = 1, .options = options };
+    bool executed = self->serving && !self->journal && storage_is_alone (self->storage)
+                    && s_run_borrowed (self, &message, reply, &due);
+    s_return_from_host (actor, self, due);
+    return executed;
 }
 
 //  One step of storage_actors_exec. Returns the status of its record.
@@ -101,13 +156,11 @@ static unsigned
 s_exec_step (storage_actor_t *self, bytes_t body, bool tries, buf_t *replies, uint64_t *due)
 {
     client_msg_t message = { .body = body, .wide = true, .tries = tries };
-    uint64_t executed = 0;
     mp_reader_t reader;
     reply_t reply = { .status = ZGRID_MAYBE };
     buf_reset (replies);
     if (wire_open (body, &message.records))
-        *due = sooner (*due, s_run_borrowed (self, bytes_of (NULL, 0), &message, bytes_of (NULL, 0), replies,
-                                             &executed));
+        s_run_borrowed (self, &message, replies, due);
     if (wire_open (buf_bytes (replies), &reader))
         (void) wire_next_reply (&reader, &reply);
     return reply.status;
@@ -123,7 +176,7 @@ storage_actors_exec (actor_t *const *actors, const bytes_t *bodies, uint32_t cou
     unsigned status = ZGRID_OK;
     bool possible = true;
     while (possible && have < count) {
-        held[have] = actor_borrow (actors[have]);
+        held[have] = actor_borrow (actors[have], S_HOST_WAIT_NS);
         due[have] = UINT64_MAX;
         possible = held[have] && held[have]->serving && !held[have]->journal
                    && storage_is_alone (held[have]->storage);
@@ -143,7 +196,7 @@ storage_actors_exec (actor_t *const *actors, const bytes_t *bodies, uint32_t cou
         s_exec_step (held[at], bodies[at], false, &replies[at], &due[at]);
     while (have--) { // In reverse order, because each restores the thread's earlier state
         storage_admit_readers (held[have]->storage);
-        actor_return (actors[have], due[have]);
+        s_return_from_host (actors[have], held[have], due[have]);
     }
     return possible;
 }

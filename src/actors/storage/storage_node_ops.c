@@ -76,6 +76,8 @@ storage_actor_node_operation (void *arg, const request_t *request, buf_t *out)
     const peer_links_stats_t *links = cluster_link_links (self->cluster_link);
     self->counters->peer_sent = links->sent;
     self->counters->peer_dropped = links->dropped;
+    actor_t *actor = self->directory->storages[self->index];
+    self->counters->borrow_wait_ns = actor ? actor_borrow_wait_ns (actor) : 0;
     if (self->moves) {
 #define COUNT(name) self->counters->move_##name = self->moves->name;
         REBALANCER_COUNTS (COUNT)

@@ -4,7 +4,6 @@
 #include "pubsub/key_event.h"
 #include "host/context.h"
 #include "storage_actor_impl.h"
-#include "actors/runtime/poll_hint.h"
 
 #define S_FEED_BYTES (4u << 20) // Changes caused by one message
 #define S_PUBLISH_BYTES 65536u  // Approximate size of a message with events
@@ -48,7 +47,6 @@ s_send_events (storage_actor_t *self)
 {
     if (self->publish_count == 0)
         return;
-    poll_hint_set ();
     bool sent = !self->publish.failed
                 && zmq_send (self->events, self->publish.data, self->publish.size, ZMQ_DONTWAIT) != -1;
     *(sent ? &self->counters->events_told : &self->counters->events_lost) += self->publish_count;
@@ -65,7 +63,6 @@ s_report_dropped (storage_actor_t *self)
 {
     if (!self->events_dropped)
         return UINT64_MAX;
-    poll_hint_set ();
     self->events_dropped = zmq_send (self->events, "", 0, ZMQ_DONTWAIT) == -1;
     return self->events_dropped ? S_REPORT_AGAIN_MS : UINT64_MAX;
 }

@@ -2,9 +2,14 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "storage_actor_impl.h"
 
+#include "actors/runtime/inflight_bytes.h"
+#include "actors/runtime/inner_msg.h"
+#include "actors/runtime/storage_msg.h"
 #include "replication/pending_replies.h"
 
-#define S_REPLY_KEEP (1u << 20) // Buffer size that is kept between messages
+#define S_HELD_MAX (256u << 20)    // Bytes of replies that wait for a commit; above it, requests are refused
+#define S_DELIVER_MAX 256          // More reply bytes than this are left to the router's own thread
+#define S_COLLECT_MAX (256u << 10) // More reply bytes than this are sent before the round ends
 
 //  A lookup is only valid if the lease still held after it, so the clock must be read again (replication 6).
 //  An endless lease needs no check.
@@ -24,7 +29,7 @@ storage_actor_wall (const storage_actor_t *self, const timestamps_t *moment)
 
 //  Delays the reply. Its last frame keeps the arrival time of the request, for the latency statistics.
 static bool
-s_hold (storage_actor_t *self, request_batch_t *batch, const reply_route_t *back)
+s_hold (storage_actor_t *self, request_batch_t *batch, const reply_route_t *back, const buf_t *body)
 {
     bytes_t before[PENDING_REPLIES_FRAMES_MAX];
     uint8_t packed[OP_STATS_PACKED_MAX];
@@ -33,25 +38,29 @@ s_hold (storage_actor_t *self, request_batch_t *batch, const reply_route_t *back
     memcpy (before, back->before, count * sizeof (bytes_t));
     if (timed)
         before[count++] = bytes_of (packed, op_stats_pack (self->op_stats, packed));
-    return storage_hold (self->storage, batch, back->way | (timed ? REPLY_TIMED : 0), before, count,
-                         &self->out, self->now);
+    return storage_hold (self->storage, batch, back->way | (timed ? REPLY_TIMED : 0), before, count, body,
+                         self->now);
 }
 
 execute_outcome_t
 storage_actor_execute (storage_actor_t *self, const client_msg_t *arrival, const timestamps_t *moment,
-                       const reply_route_t *back, bytes_t *frames, size_t *count, uint64_t *records)
+                       const reply_route_t *back, storage_output_t *output)
 {
     uint64_t now = storage_actor_now (self);
-    buf_reset (&self->out);
-    buf_reset (&self->attached);
-    wire_begin (&self->out);
+    size_t sizes[STORAGE_ATTACHED_MAX];
+    buf_t *out = &output->body;
+    buf_reset (out);
+    buf_reset (&output->attached);
+    wire_begin (out);
     request_batch_t batch = { .reader = arrival->records,
-                              .request = arrival->request,
+                              .requests = arrival->requests,
+                              .request_count = arrival->request_count,
+                              .split = back->split,
                               .options = arrival->options,
                               .attachments = arrival->attachments,
                               .attachment_count = arrival->attachment_count,
-                              .attached = &self->attached,
-                              .attached_sizes = self->attached_sizes,
+                              .attached = &output->attached,
+                              .attached_sizes = sizes,
                               .attached_room = back->attach ? STORAGE_ATTACHED_MAX : 0,
                               .moment = { now, moment->wall + (now - moment->now) },
                               .body_size = arrival->body.size,
@@ -68,45 +77,40 @@ storage_actor_execute (storage_actor_t *self, const client_msg_t *arrival, const
     storage_verdict_t verdict = STORAGE_SEND;
     self->moment = batch.moment;
     if (arrival->busy)
-        storage_refuse (self->storage, &batch, &self->out, ZGRID_BUSY,
+        storage_refuse (self->storage, &batch, out, ZGRID_BUSY,
                         "too many unread replies; read them before sending more requests");
-    else {
-        if (storage_batch (self->storage, &batch, &self->out, self->reply_max))
-            storage_refuse (self->storage, &batch, &self->out, ZGRID_BUSY,
-                            "the replies exceed limits.window_bytes");
+    else if (back->before_count && storage_held_bytes (self->storage) > S_HELD_MAX) {
+        storage_refuse (self->storage, &batch, out, ZGRID_BUSY,
+                        "too many replies are waiting for the disk or for replicas");
+    } else {
+        if (storage_batch (self->storage, &batch, out, self->reply_max) && !back->stops)
+            storage_refuse (self->storage, &batch, out, ZGRID_BUSY, "the replies exceed limits.window_bytes");
         s_read_clock (self);
         if (back->before_count)
-            verdict = storage_settle (self->storage, &batch, &self->out, self->now);
-        else if (!storage_settle_call (self->storage, &batch, &self->out, self->now))
+            verdict = storage_settle (self->storage, &batch, out, self->now);
+        else if (!storage_settle_call (self->storage, &batch, out, self->now))
             return EXECUTE_LOST;
     }
-    *records = batch.records;
+    output->records = back->stops ? arrival->request_count - batch.request_count : batch.records;
     if (batch.parked && back->way == REPLY_TO_CLIENT) // Each delayed reply is sent separately
         client_socket_flight (self->clients, back->before[0], (int64_t) batch.parked);
-    if (verdict == STORAGE_WAIT && s_hold (self, &batch, back))
+    if (verdict == STORAGE_WAIT && s_hold (self, &batch, back, out))
         return EXECUTE_HELD;
     if (self->op_stats)
         op_stats_answer (self->op_stats);
-    if (verdict == STORAGE_WAIT || self->out.failed) { // The client finds out by its deadline
+    if (verdict == STORAGE_WAIT || out->failed) { // The client finds out by its deadline
         self->counters->dropped++;
-        buf_clear (&self->out);
+        buf_clear (out);
         return EXECUTE_LOST;
     }
-    frames[0] = buf_bytes (&self->out);
-    const uint8_t *at = self->attached.data;
+    output->frames[0] = buf_bytes (out);
+    const uint8_t *at = output->attached.data;
     for (size_t i = 0; i < batch.attached_count; i++) {
-        frames[i + 1] = bytes_of (at, self->attached_sizes[i]);
-        at += self->attached_sizes[i];
+        output->frames[i + 1] = bytes_of (at, sizes[i]);
+        at += sizes[i];
     }
-    *count = batch.attached_count + 1;
+    output->count = batch.attached_count + 1;
     return EXECUTE_ANSWERED;
-}
-
-void
-storage_actor_trim (storage_actor_t *self)
-{
-    buf_trim (&self->out, S_REPLY_KEEP);
-    buf_trim (&self->attached, S_REPLY_KEEP);
 }
 
 bool
@@ -118,80 +122,83 @@ storage_actor_receive_client (storage_actor_t *self, bool plain, const timestamp
         bytes_t before[1 + WIRE_ENVELOPE_MAX] = { arrival.route };
         for (size_t at = 0; at < arrival.envelope_count; at++)
             before[at + 1] = arrival.envelope[at];
-        reply_route_t back = { REPLY_TO_CLIENT, true, true, before, arrival.envelope_count + 1 };
-        bytes_t frames[STORAGE_ATTACHED_MAX + 1];
-        size_t count = 0;
-        uint64_t records;
+        reply_route_t back = { .way = REPLY_TO_CLIENT,
+                               .attach = true,
+                               .late = true,
+                               .before = before,
+                               .before_count = arrival.envelope_count + 1 };
+        storage_output_t *output = &self->output;
         self->arrival = &arrival;
         if (self->op_stats)
             op_stats_begin (self->op_stats, arrival.route);
-        execute_outcome_t outcome = storage_actor_execute (self, &arrival, moment, &back, frames, &count,
-                                                           &records);
-        client_socket_records (self->clients, records);
+        execute_outcome_t outcome = storage_actor_execute (self, &arrival, moment, &back, output);
+        client_socket_records (self->clients, output->records);
         if (outcome == EXECUTE_HELD)
             client_socket_flight (self->clients, arrival.route, 1);
         //  WITH alone has no reply
-        if (outcome == EXECUTE_ANSWERED && frames[0].size > WIRE_SIGNATURE_SIZE)
+        if (outcome == EXECUTE_ANSWERED && output->body.size > WIRE_SIGNATURE_SIZE)
             client_socket_reply (self->clients, arrival.route, arrival.envelope, arrival.envelope_count,
-                                 frames, count, records, moment->now);
+                                 output->frames, output->count, output->records, moment->now);
         self->arrival = NULL;
-        storage_actor_trim (self);
+        storage_output_trim (output, STORAGE_OUTPUT_KEEP);
     }
     return step != CLIENT_SOCKET_EMPTY;
 }
 
-void
-storage_actor_answer_router (storage_actor_t *self, const bytes_t *before, size_t before_count,
-                             const bytes_t *frames, size_t count)
+static void
+s_collect_reply (storage_actor_t *self, const storage_reply_t *reply)
 {
-    bytes_t all[MULTIPART_MAX];
-    size_t all_count = 0;
-    for (size_t at = 1; at < before_count; at++)
-        all[all_count++] = before[at];
-    for (size_t at = 0; at < count; at++)
-        all[all_count++] = frames[at];
-    if (multipart_send (self->peers, before[0], bytes_of (NULL, 0), all, all_count, NULL) != 0)
-        self->counters->dropped++;
+    uint32_t router = reply->before[0].data[0];
+    storage_reply_encode (reply, &self->replies[router]);
+    self->replies_due |= 1u << router;
 }
 
-//  Handles a message of this node's router: [route][requester][envelope…][body][attachments…]. The router
-//  limits its messages to the size of its receive queue, so sending cannot fail. Replies that the router
-//  joins have no attachments, because their numbers would collide.
+//  A few replies are delivered on this thread if the router is idle, because that is faster than waking it.
+void
+storage_actor_send_replies (storage_actor_t *self)
+{
+    for (uint32_t router = 0; self->replies_due; router++) {
+        if (!(self->replies_due >> router & 1))
+            continue;
+        self->replies_due &= ~(1u << router);
+        buf_t *replies = &self->replies[router];
+        bytes_t id = STORAGE_MSG_ID (router);
+        zmq_msg_t frame;
+        bool delivered = self->deliver && replies->size <= S_DELIVER_MAX && !replies->failed
+                         && self->deliver (self->directory->routers[router].actor, buf_bytes (replies));
+        if (!delivered
+            && !(inflight_bytes_message (replies, &frame)
+                 && inner_msg_send (self->routers, &id, bytes_of (NULL, 0), &frame)))
+            self->counters->dropped++;
+        buf_reset (replies);
+    }
+}
+
+//  Handles a message of one of this node's routers: [routing ID][requester][body].
 bool
 storage_actor_receive_router (storage_actor_t *self, const timestamps_t *moment)
 {
-    multipart_t *in = &self->peer_frames;
-    if (!multipart_receive (in, self->peers))
+    multipart_t *in = &self->router_frames;
+    if (!multipart_receive (in, self->routers))
         return false;
-    size_t skip = 2; // Routing id and requester
-    int body = in->count > skip && !in->overflow ? wire_find_body (in->frames + skip, in->count - skip) : -1;
-    client_msg_t arrival = { .busy = false };
-    size_t at = skip + (size_t) (body < 0 ? 0 : body);
-    if (body >= 0) {
-        arrival.body = in->frames[at];
-        arrival.attachments = in->frames + at + 1;
-        arrival.attachment_count = in->count - at - 1;
-    }
-    bool passes = in->count > 1 && in->frames[1].size && in->frames[1].data[0] == PEER_CLIENT;
-    reply_route_t back = { REPLY_TO_ROUTER, passes, false, in->frames, at < in->count ? at : in->count };
-    bytes_t frames[STORAGE_ATTACHED_MAX + 1];
-    size_t count = 0;
-    uint64_t records;
-    execute_outcome_t outcome = EXECUTE_LOST;
-    if (self->op_stats)
-        op_stats_begin (self->op_stats, passes ? bytes_of (in->frames[1].data + 1, in->frames[1].size - 1)
-                                               : bytes_of (NULL, 0));
-    if (body < 0 || !wire_open (arrival.body, &arrival.records))
+    const bytes_t *requester = &in->frames[1];
+    if (in->count != 3 || requester->size == 0 || requester->data[0] >= NODE_ROUTERS_MAX) {
         self->counters->foreign++;
-    else
-        outcome = storage_actor_execute (self, &arrival, moment, &back, frames, &count, &records);
-    if (outcome == EXECUTE_LOST) { // No reply, or no memory for it: an empty body ends the router's wait
-        frames[0] = bytes_of (WIRE_SIGNATURE, WIRE_SIGNATURE_SIZE);
-        count = 1;
+        return true;
     }
-    if (outcome != EXECUTE_HELD)
-        storage_actor_answer_router (self, back.before, back.before_count, frames, count);
-    storage_actor_trim (self);
+    client_msg_t arrival = { .body = in->frames[2] };
+    reply_route_t back = { .way = REPLY_TO_ROUTER, .late = true, .before = requester, .before_count = 1 };
+    storage_output_t *output = &self->output;
+    if (self->op_stats)
+        op_stats_begin (self->op_stats, bytes_of (NULL, 0));
+    if (wire_open (arrival.body, &arrival.records)
+        && storage_actor_execute (self, &arrival, moment, &back, output) == EXECUTE_ANSWERED)
+        s_collect_reply (self,
+                         &(storage_reply_t) { requester, 1, output->frames[0], output->records, false });
+    self->directory->routers[requester->data[0]].queued[self->index]--;
+    storage_output_trim (output, STORAGE_OUTPUT_KEEP);
+    if (self->replies[requester->data[0]].size > S_COLLECT_MAX)
+        storage_actor_send_replies (self);
     return true;
 }
 
@@ -200,12 +207,15 @@ storage_actor_release (void *arg, unsigned tag, const bytes_t *before, size_t be
                        const bytes_t *frames, size_t count, uint64_t records)
 {
     storage_actor_t *self = arg;
-    if (tag & REPLY_TIMED)
-        op_stats_answer_later (self->op_stats, before[--before_count]);
-    if ((tag & ~(unsigned) REPLY_TIMED) == REPLY_TO_CLIENT) {
-        client_socket_flight (self->clients, before[0], -1);
-        client_socket_reply (self->clients, before[0], before + 1, before_count - 1, frames, count, records,
-                             self->now);
-    } else
-        storage_actor_answer_router (self, before, before_count, frames, count);
+    bool partial = tag & STORAGE_PARTIAL;
+    before_count -= (tag & REPLY_TIMED) != 0;
+    if (tag & REPLY_TIMED && !partial)
+        op_stats_answer_later (self->op_stats, before[before_count]);
+    if (tag & REPLY_TO_ROUTER) {
+        s_collect_reply (self, &(storage_reply_t) { before, before_count, frames[0], records, partial });
+        return;
+    }
+    client_socket_flight (self->clients, before[0], partial ? 0 : -1);
+    client_socket_reply (self->clients, before[0], before + 1, before_count - 1, frames, count, records,
+                         self->now);
 }

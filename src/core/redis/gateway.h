@@ -160,13 +160,13 @@ void
 void
     gateway_settle (gateway_t *self);
 
-//  A message for the router. Valid until the next call of any function; the value as long as owner is held.
+//  A message for the router, valid until its records have been answered. The upper half of each record's ID
+//  identifies its connection, so that the router keeps the order only within a connection.
 typedef struct {
     bytes_t body;
     uint64_t records;       // Number of records in body
     bytes_t value;          // The message's only attachment, of its only record
     shared_buffer_t *owner; // Owns the value; NULL: no attachment
-    bool first;             // No other record is in flight
 } gateway_body_t;
 //  The next message to send. False: none now.
 bool

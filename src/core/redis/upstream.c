@@ -218,13 +218,12 @@ s_take_body (upstream_t *self, s_queue_t *queue, gateway_body_t *body)
     queue->first = first->next;
     if (!queue->first)
         queue->last = NULL;
-    bool alone = self->ordinary.flying_records == 0 && self->priority.flying_records == 0;
     if (!first->waits) {
         queue->flying_records += first->records;
         queue->flying_bytes += s_weight (first);
     }
     self->stats->asked += first->records;
-    *body = (gateway_body_t) { buf_bytes (&first->bytes), first->records, first->value, first->owner, alone };
+    *body = (gateway_body_t) { buf_bytes (&first->bytes), first->records, first->value, first->owner };
     return true;
 }
 
@@ -306,7 +305,8 @@ s_add (upstream_t *self, s_queue_t *queue, redis_request_t *request, const grid_
         return false;
     self->count++;
     s_slot_t *it = &self->slots[slot];
-    uint64_t id = (uint64_t) (it->generation & 0x7ff) << S_SLOT_BITS | slot;
+    uint64_t connection = request->connection ? request->connection->id & INT32_MAX : 0;
+    uint64_t id = connection << 32 | (uint64_t) (it->generation & 0x7ff) << S_SLOT_BITS | slot;
     if (body) {
         size_t before = body->bytes.size;
         wire_request (&body->bytes, id, record->op, record->map, record->has_key ? &record->key : NULL,
@@ -427,7 +427,7 @@ upstream_receive (upstream_t *self, bytes_t body, upstream_reply_fn *fn, uint64_
         while ((step = wire_next_reply (&reader, &reply)) == WIRE_RECORD) {
             uint32_t slot = (uint32_t) (reply.id & (UPSTREAM_MAX - 1));
             s_slot_t *it = slot < self->used ? &self->slots[slot] : &self->slots[0];
-            if (!it->request || (it->generation & 0x7ffu) != reply.id >> S_SLOT_BITS || it->due) {
+            if (!it->request || (it->generation & 0x7ffu) != (uint32_t) reply.id >> S_SLOT_BITS || it->due) {
                 self->stats->late += reply.id != 0;
                 continue;
             }

@@ -21,6 +21,9 @@ struct pending_reply {
     uint32_t item_count, waiting;
     uint32_t body_size;
     uint32_t before_count;
+    bool split; // See pending_replies_split
+    bool ready; // A record may have become ready since the last build
+    bool given_up;
     bool begun; // Partly sent, including the records that did not wait
     uint32_t before_sizes[PENDING_REPLIES_FRAMES_MAX];
     s_item_t items[]; // Followed by the envelope frames and the body
@@ -139,12 +142,32 @@ pending_replies_settle (pending_reply_t *self, uint32_t item, pending_replies_st
     assert (self->waiting && state != PENDING_REPLIES_WAITS);
     if (self->items[item].state == PENDING_REPLIES_WAITS)
         self->items[item].state = state;
+    self->ready = true;
     return --self->waiting == 0;
+}
+
+void
+pending_replies_split (pending_reply_t *self)
+{
+    self->split = self->ready = true;
+}
+
+bool
+pending_replies_is_due (const pending_reply_t *self)
+{
+    return self->split && self->ready;
+}
+
+bool
+pending_replies_is_partial (const pending_reply_t *self)
+{
+    return self->waiting && !self->given_up;
 }
 
 void
 pending_replies_give_up (pending_reply_t *self)
 {
+    self->given_up = true;
     for (uint32_t item = 0; item < self->item_count; item++)
         if (self->items[item].state == PENDING_REPLIES_WAITS)
             self->items[item].state = PENDING_REPLIES_REPLACE;
@@ -185,6 +208,7 @@ pending_replies_build (pending_reply_t *self, pending_replies_replace_fn *replac
     if (!self->begun)
         buf_add (out, body + at, self->body_size - at);
     self->begun = true;
+    self->ready = false;
     if (out->size > empty)
         return true;
     out->size = begin;

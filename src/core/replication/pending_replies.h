@@ -74,6 +74,16 @@ void
 bool
     pending_replies_settle (pending_reply_t *self, uint32_t item, pending_replies_state_t state);
 
+//  Makes the reply due whenever some of its records are ready, instead of when all are.
+void
+    pending_replies_split (pending_reply_t *self);
+bool
+    pending_replies_is_due (const pending_reply_t *self);
+
+//  True if some records cannot be sent yet.
+bool
+    pending_replies_is_partial (const pending_reply_t *self);
+
 //  Marks waiting items as PENDING_REPLIES_REPLACE. The reply is kept until its items have left their queues.
 void
     pending_replies_give_up (pending_reply_t *self);

@@ -297,7 +297,7 @@ s_withdraw_reads (storage_t *self, buf_t *out)
 }
 
 bool
-storage_answers (storage_t *self, mp_reader_t records, bool waits, uint64_t now)
+storage_answers (storage_t *self, mp_reader_t records, uint64_t now)
 {
     request_t request;
     self->cluster.now = now;
@@ -308,13 +308,17 @@ storage_answers (storage_t *self, mp_reader_t records, bool waits, uint64_t now)
             continue;
         uint32_t id = slot_partition (slot_of_key (request.key), self->config.partitions);
         const partition_t *part = &self->partitions[id / self->config.actors];
-        if (!replica_serves (self, part))
-            return false;
-        if (!waits
-            && (!HOLDS (call_committed, part->commit == part->sequence) || op_info (request.op)->writes))
+        if (!replica_serves (self, part) || !HOLDS (call_committed, part->commit == part->sequence)
+            || op_info (request.op)->writes)
             return false;
     }
     return true;
+}
+
+uint64_t
+storage_held_bytes (const storage_t *self)
+{
+    return self->cluster.pending_replies.bytes;
 }
 
 bool
@@ -369,6 +373,10 @@ storage_hold (storage_t *self, request_batch_t *batch, unsigned tag, const bytes
     if (!reply)
         return false;
     self->stats.held++;
+    if (batch->split) {
+        pending_replies_split (reply);
+        cluster->has_ready_replies = true;
+    }
     uint32_t item = 0;
     for (uint32_t index = 0; index < cluster->mark_count; index++) {
         if (!cluster->mark_waits[index])

@@ -87,7 +87,9 @@ s_send (storage_t *self, pending_reply_t *reply)
     buf_reset (&cluster->body);
     if (pending_replies_build (reply, s_replace, self, &cluster->body) && !cluster->body.failed) {
         bytes_t frame = buf_bytes (&cluster->body);
-        cluster->port.release (cluster->port.arg, pending_replies_tag (reply), before, count, &frame, 1,
+        unsigned tag = pending_replies_tag (reply)
+                       | (pending_replies_is_partial (reply) ? STORAGE_PARTIAL : 0);
+        cluster->port.release (cluster->port.arg, tag, before, count, &frame, 1,
                                pending_replies_records (reply));
     } else if (cluster->body.failed)
         self->stats.dropped++;
@@ -111,6 +113,18 @@ s_settle (storage_t *self, waits_t *waits, pending_replies_state_t state)
     waits->count--;
     if (pending_replies_settle (wait.reply, wait.item, state))
         replica_release (self, wait.reply);
+    else if (pending_replies_is_due (wait.reply))
+        self->cluster.has_ready_replies = true;
+}
+
+void
+replica_send_ready_replies (storage_t *self)
+{
+    self->cluster.has_ready_replies = false;
+    for (pending_reply_t *reply = self->cluster.pending_replies.first; reply;
+         reply = pending_replies_next (reply))
+        if (pending_replies_is_due (reply))
+            s_send (self, reply);
 }
 
 void

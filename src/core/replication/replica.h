@@ -34,6 +34,10 @@ replica_find (storage_t *self, uint64_t partition)
     return own ? &self->partitions[partition / self->config.actors] : NULL;
 }
 
+//  Sends the ready records of the replies that are split (request_batch_t.split).
+void
+replica_send_ready_replies (storage_t *self);
+
 //  Sends late replies without their uncommitted records, and gives up those that are very late.
 void
 replica_late (storage_t *self, uint64_t now);

@@ -220,6 +220,8 @@ uint64_t
 storage_flush_soon (storage_t *self, uint64_t now)
 {
     replication_t *cluster = &self->cluster;
+    if (cluster->has_ready_replies)
+        replica_send_ready_replies (self);
     if (cluster->dirty_count && cluster->flushes && !cluster->waits && !self->feeding
         && !cluster->gathered_much) {
         if (cluster->gather_until == 0)

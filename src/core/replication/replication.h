@@ -41,6 +41,7 @@ typedef struct {
     uint32_t outbox_count, outbox_room;
     buf_t link_message; // Scratch buffer for probes and relayed bodies
     pending_replies_t pending_replies;
+    bool has_ready_replies; // See replica_send_ready_replies
     lock_waiters_t parked; // Waiting replies to LOCK
     reply_dep_t *marks;    // Marks of the message being executed
     uint32_t mark_count, mark_room;

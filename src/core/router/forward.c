@@ -96,6 +96,19 @@ forward_waiting (const forward_t *self)
     return self->waiting;
 }
 
+bool
+forward_has_due (const forward_t *self)
+{
+    return !TAILQ_EMPTY (&self->due);
+}
+
+bool
+forward_is_full (const forward_t *self)
+{
+    return self->alone && self->count > self->waiting
+           && (self->count >= self->config.records_max || self->stats.bytes >= self->config.bytes_max);
+}
+
 const forward_stats_t *
 forward_stats (const forward_t *self)
 {
@@ -214,7 +227,8 @@ static void
 s_follow (forward_t *self, forward_record_t *record)
 {
     uint32_t target = self->owned[record->partition].target;
-    if ((record->state != RECORD_SENT && record->state != RECORD_DELAYED) || target >= TARGET_PENDING)
+    if ((record->state != RECORD_SENT && record->state != RECORD_DELAYED) || target >= TARGET_PENDING
+        || record->passes)
         return;
     const target_t *to = &self->targets[target];
     bool there = record->sent_to == to->node && record->sent_actor == to->actor;
@@ -243,6 +257,7 @@ forward_set_view (forward_t *self, view_t **view_p, uint64_t now)
     }
     view_destroy (&self->view);
     self->view = view;
+    self->alone = view->members_count == 1 && view->members[0].id == self->config.self && self->targets_count;
     for (uint32_t partition = 0; partition < view->partitions; partition++)
         self->owned[partition].target = s_owner (self, partition);
     //  Backwards, because postponing a record only moves those behind it
@@ -268,11 +283,13 @@ s_busy (forward_t *self, group_t *group, uint64_t id)
     group_reply_error (group, id, ZGRID_BUSY, "too many requests are waiting for their primaries");
 }
 
-//  SIZE and DESTROY without partition: one record for each.
+//  SIZE and DESTROY without partition: one record for each partition, or for each storage actor if they pass
+//  through.
 static void
 s_fan_out (forward_t *self, group_t *group, const request_t *request, const options_t *options, uint64_t now)
 {
-    uint32_t partitions = self->view->partitions;
+    bool passes = self->alone && group->client->ordered == 0;
+    uint32_t partitions = passes ? self->targets_count : self->view->partitions;
     fanout_t *sum = self->count + partitions <= self->config.records_max ? mem_alloc_zero (1, sizeof *sum)
                                                                          : NULL;
     if (!sum) {
@@ -281,7 +298,8 @@ s_fan_out (forward_t *self, group_t *group, const request_t *request, const opti
     }
     sum->group = group;
     sum->id = request->id;
-    sum->pending = partitions;
+    sum->pending = sum->stride = partitions;
+    sum->partitions = self->view->partitions;
     for (uint32_t partition = 0; partition < partitions; partition++) {
         forward_record_t *record = record_new (self, group, request, options, NULL, 0, now);
         if (record) {
@@ -304,7 +322,8 @@ s_aim_scan (const forward_t *self, forward_record_t *record, const options_t *op
     if (!split_scan (cursor, self->view->partitions, &scan))
         return false;
     record->partition = scan.partition;
-    record->stride = scan.stride;
+    record->stride = record->passes && cursor == 0 ? self->targets_count : scan.stride;
+    record->by_partition = !record->passes || record->stride != self->targets_count;
     record->cursor = scan.cursor;
     return true;
 }

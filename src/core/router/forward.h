@@ -10,6 +10,10 @@
 //  that is being retried. If one of several records for the same key is a write, the later ones wait until it
 //  is answered. A LOCK that may wait is answered late: it delays no other record, and is sent again at once
 //  when owner or epoch change, so that it keeps its place.
+//
+//  A node without other members has nowhere else to send a record, and its own storage actors receive
+//  records in order. There, records *pass through*: they are sent once, without waiting for each other, and
+//  any reply goes to the client.
 //  SPDX-License-Identifier: MPL-2.0
 #ifndef FORWARD_H_INCLUDED
 #define FORWARD_H_INCLUDED
@@ -56,6 +60,9 @@ typedef struct {
     bool (*ready) (void *arg, node_id_t node, uint32_t actor);
     //  A member whose router can pass records on while the connection to `node` fails; 0: none. May be NULL.
     node_id_t (*detour) (void *arg, node_id_t node);
+    //  Like `send`, for a body for this node that takes little time. If it returns false, `send` is used. May
+    //  be NULL.
+    bool (*execute) (void *arg, uint32_t actor, uint64_t mark, bytes_t body);
 } forward_port_t;
 
 //  NULL without memory. The caller owns it.
@@ -81,7 +88,8 @@ forward_endpoint (const forward_t *self, node_id_t node, uint32_t actor, char *t
 //  Requests (forward_group.c)
 
 //  Begins a group: the records of a client's message. With an envelope all replies are sent in one message
-//  (REQ). NULL without memory.
+//  (REQ). An empty route stands for many clients, which the upper half of each record's ID tells apart: they
+//  wait neither for each other's records nor for each other's replies. NULL without memory.
 group_t *
 forward_open (forward_t *self, bytes_t route, const bytes_t *envelope, size_t envelope_count);
 
@@ -151,9 +159,19 @@ typedef bool (forward_connected_fn) (void *arg, bytes_t route);
 void
 forward_abandon_waits (forward_t *self, forward_connected_fn *is_connected, void *arg, uint64_t now);
 
-//  True while records of this client are in flight whose order matters to what it sends next.
+//  True if this client's next records pass through: the node has no other members, and none of the client's
+//  earlier records may have to be sent again.
 bool
-forward_holds (const forward_t *self, bytes_t route);
+forward_passes_through (const forward_t *self, bytes_t route);
+
+//  True if forward_turn has records to send.
+bool
+forward_has_due (const forward_t *self);
+
+//  True if no more messages should be read, because records that pass through are never refused for lack of
+//  space.
+bool
+forward_is_full (const forward_t *self);
 
 typedef struct {
     uint64_t bodies;   // Sent

@@ -96,7 +96,10 @@ s_page (forward_t *self, forward_record_t *record, const reply_t *reply, uint64_
     if (!meta_decode (reply->meta, &meta))
         meta.given = 0;
     if (reply->status == ZGRID_OK && (meta.given & META_cursor)) {
-        meta.cursor = split_cursor (meta.cursor, record->partition, record->stride, self->view->partitions);
+        uint32_t partitions = self->view->partitions, last = record->partition;
+        if (!record->by_partition) // The page has covered the rest of the storage actor's partitions
+            last += (partitions - 1 - last) / (uint32_t) record->stride * (uint32_t) record->stride;
+        meta.cursor = split_cursor (meta.cursor, last, record->stride, partitions);
         bool empty = reply->value.kind == VALUE_TREE && reply->value.bytes.size == 1;
         if (empty && meta.cursor && now < record->skip_until
             && split_scan (meta.cursor, self->view->partitions, &scan)
@@ -280,7 +283,9 @@ s_answer (forward_t *self, forward_record_t *record, const reply_t *reply, bytes
     }
     if (status != ZGRID_UNAVAILABLE)
         record->refused_since = 0;
-    if (s_is_refusal (status) && !(record->stays && status == ZGRID_MOVED))
+    if (record->passes)
+        s_finish (self, record, reply, raw, now);
+    else if (s_is_refusal (status) && !(record->stays && status == ZGRID_MOVED))
         s_refused (self, record, reply, now);
     else if (status == ZGRID_TIMEOUT)
         s_expire (self, record, now);

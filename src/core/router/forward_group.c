@@ -37,12 +37,12 @@ s_client (forward_t *self, bytes_t route)
 }
 
 bool
-forward_holds (const forward_t *self, bytes_t route)
+forward_passes_through (const forward_t *self, bytes_t route)
 {
-    if (self->count == 0)
-        return false;
+    if (!self->alone || self->count == 0)
+        return self->alone;
     const forward_client_t *client = s_find_client (self, route, hash_key (&self->secret, route));
-    return client && client->ordered; // What waits for a lock holds nothing back
+    return !client || client->ordered == 0;
 }
 
 //  ------------------------------------------------------------------------------------------------
@@ -107,7 +107,12 @@ s_list (forward_t *self, group_t *group, uint64_t now)
         return;
     group->listed = true;
     group->since = now;
-    TAILQ_INSERT_TAIL (&self->replying, group, place);
+    if (group->client->route_size)
+        TAILQ_INSERT_TAIL (&self->replying, group, place);
+    else { // Replies for different clients leave at the end of this turn
+        group->since -= self->config.linger;
+        TAILQ_INSERT_HEAD (&self->replying, group, place);
+    }
 }
 
 static void
@@ -274,8 +279,8 @@ sum_answer (fanout_t *sum, uint32_t partition, const reply_t *reply)
     if (reply)
         meta_keep_ignored (reply->meta, &sum->ignored);
     if (!reply) {
-        wire_add_uint (&sum->missed, partition);
-        sum->missed_count++;
+        for (; partition < sum->partitions; partition += sum->stride, sum->missed_count++)
+            wire_add_uint (&sum->missed, partition);
     } else if (reply->status != ZGRID_OK) {
         if (!sum->status)
             wire_reply_text (reply, sum->why);

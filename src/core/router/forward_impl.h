@@ -61,6 +61,7 @@ typedef struct {
     group_t *group;
     uint64_t id;
     uint32_t pending;
+    uint32_t stride, partitions; // The record for partition p also stands for p + stride, and so on
     uint32_t missed_count;
     buf_t missed;  // Partitions, encoded
     buf_t ignored; // meta.ignored
@@ -73,6 +74,7 @@ typedef struct {
 typedef struct {
     hash_link_t link;
     forward_client_t *client;
+    uint32_t connection; // Within a client that stands for many (forward_open)
     uint32_t partition;
     uint32_t active;
     forward_records_t records;
@@ -128,13 +130,15 @@ struct forward_record {
     bool waits;  // LOCK: the reply comes when it is granted; later records do not wait for it
     bool detach; // Of such a LOCK: its client has disconnected, and may come back with its session
     bool apart;  // Of a transaction, which keeps the order itself, and for which others may wait
+    bool passes; // It passes through (forward.h)
+    bool slow;   // Its execution may take long
     bool session_own, session_given;
     bool ap;           // Of a map in ap mode
     bool stale;        // A read that any copy may answer
     bool stays;        // fwd: must not leave this node
     bool relayed;      // Another router has passed it on, so it takes no detour
-    bool by_partition; // The option partition is added
-    bool by_cursor;    // And the option cursor
+    bool by_partition; // The option partition is added. Otherwise a sum or scan asks a whole storage actor
+    bool by_cursor;    // The option cursor is added
     uint8_t session[SESSION_SIZE];
     unsigned last_status; // Of the last refusal
     char *why;            // Its text; NULL: none
@@ -175,6 +179,7 @@ struct forward {
     forward_port_t port;
     forward_stats_t stats;
     view_t *view;
+    bool alone; // This node is the only member
     target_t *targets;
     uint32_t targets_count;
     uint32_t silences; // Number of targets with silent_until
@@ -189,6 +194,7 @@ struct forward {
     hash_secret_t secret;
 };
 
+#define EXECUTE_BYTES_MAX 65536 // Larger bodies are not given to forward_port_t.execute
 #define WHY_MAX 160 // Bytes of a refusal's text that are stored
 #define RETRY_FIRST_MS 5
 #define RETRY_MOST_MS 200

@@ -114,9 +114,11 @@ record_new (forward_t *self, group_t *group, const request_t *request, const opt
                                        && bytes_equal (request->map, intent_map ()),
                               .stays = options->given & OPT_fwd,
                               .relayed = options->given & OPT_relayed,
-                              .by_partition = whole,
+                              .slow = info->routing == ROUTING_PART || op_is_archive (request->op),
                               .by_cursor = whole && request->op == OP_SCAN };
     s_set_times (self, group, options, now, &made);
+    made.passes = self->alone && group->client->ordered == 0 && !made.waits;
+    made.by_partition = whole && !made.passes;
     buf_t *kept = &self->body; // It is empty between messages
     buf_reset (kept);
     made.elements = s_copy_elements (request, attachments, attachment_count, kept);
@@ -159,19 +161,16 @@ s_size (const forward_record_t *record)
 //  ------------------------------------------------------------------------------------------------
 //  Queues
 
-static uint64_t
-s_order_hash (const forward_client_t *client, uint32_t partition)
-{
-    return table_hash ((uintptr_t) client, partition + 1);
-}
-
+//  Finds or creates the queue of a record for a partition. NULL without memory.
 static partition_queue_t *
-s_order (forward_t *self, forward_client_t *client, uint32_t partition)
+s_order (forward_t *self, const forward_record_t *record, uint32_t partition)
 {
-    uint64_t hash = s_order_hash (client, partition);
+    forward_client_t *client = record->group->client;
+    uint32_t connection = client->route_size ? 0 : (uint32_t) (record->client_id >> 32);
+    uint64_t hash = table_hash ((uintptr_t) client, (uint64_t) connection << 32 | (partition + 1));
     for (hash_link_t *link = hash_table_find (&self->orders, hash); link; link = hash_table_next (link)) {
         partition_queue_t *order = (partition_queue_t *) link;
-        if (order->client == client && order->partition == partition)
+        if (order->client == client && order->connection == connection && order->partition == partition)
             return order;
     }
     partition_queue_t *order = hash_table_reserve (&self->orders)
@@ -182,6 +181,7 @@ s_order (forward_t *self, forward_client_t *client, uint32_t partition)
     order->link.hash = hash;
     TAILQ_INIT (&order->records);
     order->client = client;
+    order->connection = connection;
     order->partition = partition;
     hash_table_add (&self->orders, &order->link);
     return order;
@@ -264,8 +264,8 @@ bool
 record_aim (forward_t *self, forward_record_t *record, uint32_t partition)
 {
     partition_queue_t *from = record->order;
-    partition_queue_t *to = record->apart ? NULL : s_order (self, record->group->client, partition);
-    if (!to && !record->apart)
+    partition_queue_t *to = from ? s_order (self, record, partition) : NULL;
+    if (from && !to)
         return false;
     hash_table_remove (&self->sent, &record->link);
     record->wire_id = 0;
@@ -273,7 +273,7 @@ record_aim (forward_t *self, forward_record_t *record, uint32_t partition)
     record->tries = record->hops = 0;
     record->again = false;
     record->partition = partition;
-    if (record->apart)
+    if (!from)
         record_due (self, record);
     else {
         if (record->state == RECORD_DUE)
@@ -295,6 +295,8 @@ static bool
 s_has_room (const forward_t *self, const forward_record_t *record)
 {
     uint64_t weight = s_weight (record);
+    if (record->passes) // See forward_is_full
+        return true;
     if (self->count >= self->config.records_max
         || (self->stats.bytes && self->stats.bytes + weight > self->config.bytes_max))
         return false;
@@ -320,31 +322,30 @@ s_count (forward_t *self, const forward_record_t *record, bool in)
     if (record->waits) {
         self->waiting += (uint32_t) one;
         client->waiting += one;
-    } else if (!record->sum) {
+    } else if (!record->sum && !record->passes) {
         client->records[record->apart] += one;
         client->bytes[record->apart] += one * s_size (record);
     }
-    if (!record->waits && record->state != RECORD_OUTSIDE)
+    if (!record->waits && !record->passes && record->state != RECORD_OUTSIDE)
         client->ordered += one;
 }
 
 bool
 record_place (forward_t *self, forward_record_t *record)
 {
-    forward_client_t *client = record->group->client;
+    bool unordered = record->apart || record->passes;
     if (!s_has_room (self, record) || !timer_heap_reserve (&self->wakes, self->wakes.count + 1)
         || !hash_table_reserve (&self->sent))
         return false;
     partition_queue_t *order = NULL;
-    if (record->state != RECORD_OUTSIDE && !record->apart
-        && !(order = s_order (self, client, record->partition)))
+    if (record->state != RECORD_OUTSIDE && !unordered && !(order = s_order (self, record, record->partition)))
         return false;
     s_count (self, record, true);
     record->group->pending++;
     timer_heap_set (&self->wakes, &record->wake, record_until (record));
     if (order)
         s_append (self, order, record);
-    else if (record->apart)
+    else if (unordered)
         record_due (self, record);
     return true;
 }

@@ -4,6 +4,8 @@
 #include "base/mem.h"
 #include "security/audit.h"
 
+#define S_WITH_ID INT64_MAX // No record has this ID, so a refusal of WITH is ignored
+
 //  Every copy can serve a map in ap mode: if the primary is not reachable, this node's own copy or another
 //  one.
 static uint32_t
@@ -111,7 +113,7 @@ s_name (forward_t *self, forward_record_t *record)
         if (s_is_known (self, record->mark, record->wire_id))
             record->mark = ++self->last_number;
     } else {
-        if (record->write && !s_accept_session (self, record))
+        if (record->write && !record->passes && !s_accept_session (self, record))
             return false;
         record->wire_id = ++self->last_number;
     }
@@ -128,7 +130,8 @@ s_encode (const forward_t *self, const forward_record_t *record, bool relayed, u
 {
     const router_session_t *own = &self->owned[record->partition].own[record->waits];
     bool marked = !relayed && audit_covers (record->op); // So that the owner does not log it a second time
-    uint32_t pairs = record->pair_count + (record->write ? 3u + record->ap : 0) + record->by_partition
+    bool has_session = record->write && (record->session_own || record->session_given);
+    uint32_t pairs = record->pair_count + (has_session ? 3u + record->ap : 0) + record->by_partition
                      + record->by_cursor + record->waits + record->detach + relayed + marked;
     uint8_t elements = record->elements;
     wire_add_array (out, pairs ? 6 : elements + 1u);
@@ -153,7 +156,7 @@ s_encode (const forward_t *self, const forward_record_t *record, bool relayed, u
         wire_add_named_uint (out, "relayed", 1);
     if (marked)
         wire_add_named_uint (out, "fwd", 1);
-    if (!record->write)
+    if (!has_session)
         return;
     wire_add_text (out, "session");
     wire_add_bytes (out, bytes_of (record->session, SESSION_SIZE));
@@ -171,21 +174,26 @@ s_encode (const forward_t *self, const forward_record_t *record, bool relayed, u
 //  Takes records with the same mark from the front of a target's list, for one body. A body has one reply, so
 //  records with late replies are sent alone. Returns the last one.
 static forward_record_t *
-s_fill (forward_t *self, const target_t *target, bool relayed, uint64_t now, uint32_t *count)
+s_fill (forward_t *self, const target_t *target, bool relayed, uint64_t now, bool *slow)
 {
-    forward_record_t *last = NULL;
+    static const options_t split = { .given = OPT_split };
+    forward_record_t *last = NULL, *record = TAILQ_FIRST (&target->due);
+    uint32_t count = 0;
     buf_reset (&self->body);
     wire_begin (&self->body);
-    *count = 0;
-    forward_record_t *record;
+    //  Records with mark 0 may come from several clients, none of which should wait for another one's commit
+    if (record->mark == 0 && TAILQ_NEXT (record, in_due) && !relayed
+        && (target->node == self->config.self || self->view->level >= WIRE_SPLIT_LEVEL))
+        wire_request (&self->body, S_WITH_ID, OP_WITH, bytes_of (NULL, 0), NULL, NULL, &split);
     TAILQ_FOREACH (record, &target->due, in_due) {
         uint64_t size = record->elements_size + record->pairs_size + 96;
-        bool full = *count >= self->config.body_records || self->body.size + size > self->config.body_bytes;
+        bool full = count >= self->config.body_records || self->body.size + size > self->config.body_bytes;
         if (last && (full || record->mark != last->mark || record->waits || last->waits))
             break;
         s_encode (self, record, relayed, now, &self->body);
         last = record;
-        ++*count;
+        count++;
+        *slow = *slow || record->slow;
     }
     return last;
 }
@@ -204,7 +212,7 @@ s_note_sent (forward_t *self, forward_record_t *record, const target_t *target, 
     record->hint = 0;
     record->state = RECORD_SENT;
     unsigned shift = record->tries < 3 ? record->tries : 3;
-    record_wake (self, record, now + (self->config.silence << shift));
+    record_wake (self, record, record->passes ? record->deadline : now + (self->config.silence << shift));
 }
 
 //  Without a connection nothing is sent, so that it stays certain that the record was not executed. If there
@@ -235,12 +243,15 @@ s_send_target (forward_t *self, target_t *target, uint64_t now)
         s_keep (self, target, detour != 0, now);
     }
     while (!TAILQ_EMPTY (&target->due)) {
-        uint32_t count;
-        forward_record_t *record, *last = s_fill (self, target, detour != 0, now, &count);
+        bool slow = false;
+        forward_record_t *record, *last = s_fill (self, target, detour != 0, now, &slow);
+        bytes_t body = buf_bytes (&self->body);
+        bool executes = self->port.execute && target->node == self->config.self && !slow
+                        && body.size <= EXECUTE_BYTES_MAX;
         bool taken = !self->body.failed
-                     && self->port.send (self->port.arg, detour ? detour : target->node,
-                                         detour ? FORWARD_ROUTER : target->actor, last->mark,
-                                         buf_bytes (&self->body));
+                     && ((executes && self->port.execute (self->port.arg, target->actor, last->mark, body))
+                         || self->port.send (self->port.arg, detour ? detour : target->node,
+                                             detour ? FORWARD_ROUTER : target->actor, last->mark, body));
         self->stats.bodies += taken;
         do {
             record = TAILQ_FIRST (&target->due);
@@ -249,6 +260,12 @@ s_send_target (forward_t *self, target_t *target, uint64_t now)
                 s_note_sent (self, record, target, now);
             else
                 record_delay (self, record, now + RETRY_FIRST_MS);
+            if (!taken && record->passes) { // A retry could change the order
+                record->last_status = ZGRID_BUSY;
+                record->deadline = now;
+                record->margin = 0;
+                record_wake (self, record, now);
+            }
         } while (record != last);
     }
     buf_trim (&self->body, 4 * self->config.body_bytes);

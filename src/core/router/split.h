@@ -1,25 +1,9 @@
-//  split: assigns the records of a body to storage actors. A pure function of the bytes.
+//  split: the cursors of a scan that is split into the pages of several partitions.
 //  SPDX-License-Identifier: MPL-2.0
 #ifndef SPLIT_H_INCLUDED
 #define SPLIT_H_INCLUDED
 
 #include "wire/wire.h"
-
-typedef enum {
-    SPLIT_ACTOR, // One actor
-    SPLIT_ALL,   // All actors: SIZE, DESTROY and STATS without partition
-    SPLIT_SCAN,  // One actor, and the reply's cursor may continue with the next
-    SPLIT_HERE   // The router itself: operations of the node, and invalid records
-} split_to_t;
-
-typedef struct {
-    split_to_t to;
-    uint32_t actor;
-} split_t;
-
-//  The destination of a request.
-split_t
-    split_request (const request_t *request, uint32_t partitions, uint32_t actors);
 
 //  A scan through all partitions. Its cursor is storage's, (partition + 1) << 33 | position, with the stride
 //  above it: 0 if partitions come in their order; S if they come storage actor by storage actor, on a single

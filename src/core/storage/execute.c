@@ -205,6 +205,8 @@ s_with (op_context_t *call)
         batch->ack = options->ack;
     if (options->given & OPT_deadline)
         batch->deadline = options->deadline;
+    if (options->given & OPT_split)
+        batch->split = true;
 }
 
 static void
@@ -399,11 +401,17 @@ s_broken (storage_t *self, request_batch_t *batch, const request_t *request, buf
 static inline wire_step_t
 s_next (request_batch_t *batch, request_t *request)
 {
-    if (!batch->request)
+    if (!batch->request_count)
         return wire_next_request (&batch->reader, request);
-    *request = *batch->request;
-    batch->request = NULL;
+    *request = *batch->requests++;
+    batch->request_count--;
     return WIRE_RECORD;
+}
+
+static inline bool
+s_is_at_end (const request_batch_t *batch)
+{
+    return !batch->request_count && mp_at_end (&batch->reader);
 }
 
 bool
@@ -420,23 +428,22 @@ storage_batch (storage_t *self, request_batch_t *batch, buf_t *out, size_t reply
         if (self->cluster.waits)
             batch->attached_room = 0; // Replies that wait contain their values
     }
-    if (batch->records == 0 && !batch->request && mp_at_end (&batch->reader)) {
+    if (batch->records == 0 && s_is_at_end (batch)) {
         self->stats.malformed++;
         wire_reply_error (out, 0, ZGRID_MALFORMED, "the body holds no record");
         return false;
     }
     for (;;) {
-        if (out->size >= reply_max && !mp_at_end (&batch->reader))
+        if (out->size >= reply_max && !s_is_at_end (batch))
             return true;
-        if (batch->records >= self->config.batch_max && !mp_at_end (&batch->reader)) {
+        if (batch->records >= self->config.batch_max && !s_is_at_end (batch)) {
             storage_refuse (self, batch, out, ZGRID_BUSY, "more records than limits.batch_records");
             return false;
         }
         unsigned count = 0;
         wire_step_t step = WIRE_RECORD;
         const uint8_t *starts[S_GROUP];
-        while (count < S_GROUP
-               && (batch->records + count < self->config.batch_max || mp_at_end (&batch->reader))) {
+        while (count < S_GROUP && (batch->records + count < self->config.batch_max || s_is_at_end (batch))) {
             starts[count] = batch->reader.at;
             step = s_next (batch, &items[count].request);
             if (step != WIRE_RECORD)
@@ -447,6 +454,10 @@ storage_batch (storage_t *self, request_batch_t *batch, buf_t *out, size_t reply
         unsigned executed = s_execute_group (self, batch, items, count, out, reply_max);
         if (executed < count) { // Large values: the rest of the group follows in the next call
             batch->reader.at = starts[executed];
+            if (batch->requests) {
+                batch->requests -= count - executed;
+                batch->request_count += count - executed;
+            }
             return true;
         }
         if (step == WIRE_BROKEN)
@@ -461,7 +472,7 @@ storage_refuse (storage_t *self, request_batch_t *batch, buf_t *out, unsigned st
 {
     request_t request;
     wire_step_t step;
-    while ((step = wire_next_request (&batch->reader, &request)) == WIRE_RECORD) {
+    while ((step = s_next (batch, &request)) == WIRE_RECORD) {
         self->stats.busy++;
         wire_reply_error (out, request.id, status, text);
     }

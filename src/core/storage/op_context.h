@@ -203,11 +203,4 @@ op_is_lock (unsigned op)
     return op >= OP_LOCK && op <= OP_LEASE;
 }
 
-//  They name a partition by any of its keys.
-static inline bool
-op_is_archive (unsigned op)
-{
-    return op == OP_BACKUP || op == OP_RESTORE;
-}
-
 #endif

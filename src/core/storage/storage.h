@@ -110,8 +110,9 @@ typedef void (storage_track_fn) (void *arg, bytes_t map, bytes_t key, uint64_t h
 //  One body being executed. Attachments live as long as the body.
 typedef struct {
     mp_reader_t reader;
-    //  Instead of a body: one record that nobody had to encode, with its options. NULL: read the body
-    const request_t *request;
+    //  Instead of a body: records that are already decoded. `options` belong to the only one, or are NULL
+    const request_t *requests;
+    size_t request_count;
     const options_t *options;
     const bytes_t *attachments;
     size_t attachment_count;
@@ -127,6 +128,7 @@ typedef struct {
     bytes_t session;         // Set by WITH for the following records; empty: none
     uint64_t ack;
     uint64_t deadline; // Milliseconds after arrival; 0: as in each record
+    bool split; // The records come from several clients, so no reply waits for another one (option `split`)
     //  The destination of delayed replies (LOCK), as with storage_hold; such a record adds nothing to `out`,
     //  its reply is a separate message. before NULL: delayed replies are impossible, and records that would
     //  have to wait are refused.
@@ -223,21 +225,26 @@ typedef struct {
     //  The buffer for records to the journal (journal/journal_block.h), to which those of this batch are
     //  added. When they are on disk, storage_synced is called. Only with config.durable.
     buf_t *(*journal) (void *arg, uint64_t batch);
-    //  A reply given to storage_hold may be sent. The frames are valid during the call.
+    //  A reply given to storage_hold may be sent. The frames are valid during the call. The tag includes
+    //  STORAGE_PARTIAL if some of its records follow later.
     void (*release) (void *arg, unsigned tag, const bytes_t *before, size_t before_count,
                      const bytes_t *frames, size_t count, uint64_t records);
 } storage_port_t;
+#define STORAGE_PARTIAL 0x100u
 
 //  True while a write is complete once this storage has executed it: there is no other member, and replies do
 //  not wait for the disk.
 bool
 storage_is_alone (const storage_t *self);
 
-//  For a thread that executes a body itself in a cluster. False: it has to be sent. waits: the thread can
-//  wait for other members (storage_hold). One that cannot may only read, and only partitions without
-//  uncommitted entries.
+//  True if a thread that cannot wait for a commit may execute these records: they only read, and only
+//  partitions without uncommitted entries.
 bool
-storage_answers (storage_t *self, mp_reader_t records, bool waits, uint64_t now);
+storage_answers (storage_t *self, mp_reader_t records, uint64_t now);
+
+//  Memory of the replies that wait for a commit.
+uint64_t
+storage_held_bytes (const storage_t *self);
 
 //  To be called before the first view. self_id: this node. lease: written by the beacon; must outlive the
 //  storage. port is copied.

@@ -55,6 +55,13 @@ op_info (unsigned op)
     return &op_infos[op < OP_LIMIT ? op : OP_NONE];
 }
 
+//  They name a partition by any of its keys.
+static inline bool
+op_is_archive (unsigned op)
+{
+    return op == OP_BACKUP || op == OP_RESTORE;
+}
+
 //  OP_NONE if unknown.
 op_t
     op_find (bytes_t name);
@@ -118,6 +125,7 @@ typedef struct {
 } request_t;
 
 #define WIRE_TTL_MAX (UINT64_C (100) * 366 * 24 * 3600 * 1000) // 100 years, without the option `far`
+#define WIRE_SPLIT_LEVEL 3 // From this format level on, every member knows the option `split`
 #define WIRE_FAR_LEVEL 3 // From this format level on, every member can store longer TTLs
 
 //  Options of one record, decoded.

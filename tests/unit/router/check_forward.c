@@ -234,6 +234,30 @@ TEST (a_write_waits_for_the_one_before_it)
     net_answered ("ann", 3, ZGRID_OK, 22);
 }
 
+//  The upper half of an ID names the Redis connection.
+TEST (the_gateways_connections_do_not_wait_for_each_other)
+{
+    const uint64_t first = UINT64_C (1) << 32, second = UINT64_C (2) << 32;
+    net->refuse = ZGRID_TRYAGAIN;
+    net->refuse_partition = 4;
+    net->refuse_count = 1;
+    net->refuse_retry = 100;
+    buf_t body = BUF_INIT;
+    wire_begin (&body);
+    s_add (&body, first + 1, OP_PUT, 4, 11);
+    s_add (&body, first + 2, OP_PUT, 4, 22);
+    s_add (&body, second + 1, OP_PUT, 4, 33);
+    owners_say (net, "", false, &body);
+    buf_clear (&body);
+    owners_run (net);
+    net_answered ("", second + 1, ZGRID_OK, 33);
+    ck_assert_ptr_null (owners_answer (net, "", first + 2));
+    owners_pass (net, 101);
+    net_answered ("", first + 1, ZGRID_OK, 11);
+    net_answered ("", first + 2, ZGRID_OK, 22);
+    net_all_gone ();
+}
+
 TEST (reads_do_not_wait_for_each_other)
 {
     net->lose_replies = 1;

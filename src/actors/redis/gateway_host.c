@@ -1,9 +1,6 @@
-//  gateway_actor: see gateway_actor.h.
-//
-//  A turn handles replies from the grid and input of clients, sends all their requests in one body, and
-//  writes the output of each connection.
+//  gateway_host: see gateway_host.h.
 //  SPDX-License-Identifier: MPL-2.0
-#include "gateway_actor.h"
+#include "gateway_host.h"
 
 #include <sys/random.h>
 
@@ -12,44 +9,39 @@
 #include "redis_subscriber.h"
 #include "host/context.h"
 #include "host/guests.h"
-#include "actors/runtime/node_msg.h"
 #include "base/mem.h"
 #include "redis_tcp.h"
 #include "script_actor.h"
 
-#define S_USERS_MS 500          // Interval for retrying a password check that could not be queued
-#define S_GRACE_MS 1000         // Clients wait this long for a starting node before they get LOADING
-#define S_ROUNDS 8              // Most rounds per turn in which replies let clients continue
-#define S_STEPS 32              // Most commands of a client in a round that wait for each other
-#define S_REPLY_KEEP (1u << 20) // Buffer size that is kept between bodies
+#define S_USERS_MS 500  // Interval for retrying a password check that could not be queued
+#define S_GRACE_MS 1000 // Clients wait this long for a starting node before they get LOADING
+#define S_ROUNDS 8      // Most rounds per turn in which replies let clients continue
+#define S_STEPS 32      // Most commands of a client in a round that wait for each other
 
-typedef enum { S_BEACON, S_ROUTER, S_SCRIPTS, S_XPUB, S_USERS, S_SOCKETS } s_socket_t;
+typedef enum { S_SCRIPTS, S_XPUB, S_USERS, S_SOCKETS } s_socket_t;
 
-typedef struct {
+struct gateway_host {
     gateway_t *gateway;
     tcp_server_t *server;
     gateway_status_t *status;
     gateway_port_t port; // Functions of the node
     log_fn_t logger;
-    void *router;
-    beacon_link_t beacon;
+    gateway_host_port_t router;
     redis_subscriber_t *xpub; // NULL: there is no pubsub actor
     proofs_t *users;          // NULL: there are none
     audit_log_t *audit;
-    denial_log_t *denials;       // The same
-    void *scripts;               // To the script actor; NULL: there is none
-    s_socket_t order[S_SOCKETS]; // Of the sockets that there are
+    denial_log_t *denials;           // The same
+    void *scripts;                   // To the script actor; NULL: there is none
+    s_socket_t order[S_SOCKETS + 1]; // The sockets that exist, and S_SOCKETS for the descriptor
     multipart_t frames;
-    run_fn *run;
-    struct local *near;
-    buf_t reply, rest;      // For bodies executed on this thread
+    bool replied;           // The router has delivered replies during this step
     wait_reason_t *waiting; // NULL after the first view
     char reason[WAIT_TEXT_MAX];
     uint64_t grace_until;
     char host[VIEW_HOST_MAX + 1];
     bool open;
     bool stopping;
-} s_gateway_t;
+};
 
 //  ------------------------------------------------------------------------------------------------
 //  Functions for gateway_t
@@ -57,21 +49,21 @@ typedef struct {
 static void
 s_read (void *arg, bytes_t map, const bytes_t *keys, size_t count, buf_t *copy, gateway_found_t *found)
 {
-    const s_gateway_t *self = arg;
+    const gateway_host_t *self = arg;
     self->port.read (self->port.arg, map, keys, count, copy, found);
 }
 
 static bool
 s_exec (void *arg, bytes_t value, buf_t *reply)
 {
-    const s_gateway_t *self = arg;
+    const gateway_host_t *self = arg;
     return self->port.exec (self->port.arg, value, reply);
 }
 
 static void
 s_follow (void *arg, bytes_t topic, bool on)
 {
-    s_gateway_t *self = arg;
+    gateway_host_t *self = arg;
     redis_subscriber_follow (self->xpub, topic, on);
 }
 
@@ -88,7 +80,7 @@ s_random (void *arg, uint8_t *bytes, size_t size)
 static const char *
 s_setting (void *arg, const char *name)
 {
-    const s_gateway_t *self = arg;
+    const gateway_host_t *self = arg;
     return self->port.setting (self->port.arg, name);
 }
 
@@ -96,7 +88,7 @@ s_setting (void *arg, const char *name)
 static void
 s_log (void *arg, unsigned level, const char *text)
 {
-    const s_gateway_t *self = arg;
+    const gateway_host_t *self = arg;
     const char *const pairs[] = { "text", text, NULL };
     self->logger.line (self->logger.arg, level > 2 ? LOG_FN_WARNING : LOG_FN_INFO, "script log", pairs);
 }
@@ -104,7 +96,7 @@ s_log (void *arg, unsigned level, const char *text)
 static user_proof_t
 s_prove (void *arg, void *question, bytes_t password, const char *hash, const char *address)
 {
-    const s_gateway_t *self = arg;
+    const gateway_host_t *self = arg;
     return proofs_prove (self->users, question, password, hash, address);
 }
 
@@ -112,7 +104,7 @@ s_prove (void *arg, void *question, bytes_t password, const char *hash, const ch
 static void
 s_use (void *arg, const keyring_state_t *state)
 {
-    s_gateway_t *self = arg;
+    gateway_host_t *self = arg;
     gateway_set_users (self->gateway, state->users);
     tcp_server_guard (self->server, &state->certificate);
 }
@@ -120,7 +112,7 @@ s_use (void *arg, const keyring_state_t *state)
 static void
 s_proven (void *arg, void *question, bool good)
 {
-    s_gateway_t *self = arg;
+    gateway_host_t *self = arg;
     gateway_proven (self->gateway, question, good);
 }
 
@@ -134,7 +126,7 @@ s_hold (void *arg, uint64_t *held, uint64_t bytes)
 static void
 s_denied (void *arg, const char *user, const char *what, const char *address)
 {
-    const s_gateway_t *self = arg;
+    const gateway_host_t *self = arg;
     char text[256];
     snprintf (text, sizeof text, "%s: %s", user, what);
     denial_log_add (self->denials, user, text, address, 1, actor_moment ().now);
@@ -143,7 +135,7 @@ s_denied (void *arg, const char *user, const char *what, const char *address)
 static void
 s_audit (void *arg, const char *user, const bytes_t *words, size_t count, const char *address)
 {
-    const s_gateway_t *self = arg;
+    const gateway_host_t *self = arg;
     audit_action_t action;
     audit_describe_words (words, count, &action);
     audit_log_add (self->audit, &action, "redis", user ? user : AUDIT_ANONYMOUS, address,
@@ -153,73 +145,37 @@ s_audit (void *arg, const char *user, const bytes_t *words, size_t count, const 
 static bool
 s_evaluate (void *arg, struct script_job *job, void *question)
 {
-    const s_gateway_t *self = arg;
+    const gateway_host_t *self = arg;
     script_actor_msg_t message = { job, question };
     bytes_t none = bytes_of (NULL, 0), frame = bytes_of (&message, sizeof message);
     return multipart_send (self->scripts, none, none, &frame, 1, NULL) == 0;
 }
 
-//  Executes a body on this thread instead of sending it, if no other record is in flight that it could
-//  overtake.
-static bool
-s_run (s_gateway_t *self, const gateway_body_t *body)
-{
-    buf_reset (&self->reply);
-    buf_reset (&self->rest);
-    bytes_t none = bytes_of (NULL, 0);
-    if (self->waiting || !body->first || body->owner
-        || !self->run (self->near, none, body->body, none, &self->reply, &self->rest))
-        return false;
-    bytes_t rest = buf_bytes (&self->rest);
-    if (rest.size)
-        multipart_send (self->router, none, none, &rest, 1, NULL);
-    gateway_receive (self->gateway, buf_bytes (&self->reply));
-    buf_trim (&self->reply, S_REPLY_KEEP);
-    return true;
-}
-
-//  Sending cannot fail: queues are unlimited, and the gateway's window limits their content. True if there
-//  were replies.
-static bool
-s_send_bodies (s_gateway_t *self)
-{
-    gateway_body_t body;
-    bool replied = false;
-    while (gateway_body (self->gateway, &body)) {
-        if (s_run (self, &body)) {
-            replied = true;
-            continue;
-        }
-        bytes_t none = bytes_of (NULL, 0);
-        if (body.owner)
-            multipart_lend (self->router, body.body, body.value, body.owner);
-        else
-            multipart_send (self->router, none, none, &body.body, 1, NULL);
-    }
-    return replied;
-}
-
 //  ------------------------------------------------------------------------------------------------
 //  Messages
 
-static void
-s_adopt_view (s_gateway_t *self, bytes_t encoded)
+void
+gateway_host_reply (gateway_host_t *self, bytes_t body)
 {
-    view_t *view = beacon_link_decode_view (&self->beacon, encoded);
-    if (!view)
-        return;
+    gateway_receive (self->gateway, body);
+    self->replied = true;
+}
+
+void
+gateway_host_set_view (gateway_host_t *self, view_t **view_p)
+{
     if (self->waiting)
         wait_reason_synchronize (self->waiting);
     self->waiting = NULL;
     gateway_set_waiting (self->gateway, NULL);
-    gateway_set_view (self->gateway, &view);
+    gateway_set_view (self->gateway, view_p);
     if (!self->open)
         tcp_server_open (self->server, self->gateway);
     self->open = true;
 }
 
 static bool
-s_receive_script (s_gateway_t *self)
+s_receive_script (gateway_host_t *self)
 {
     script_actor_msg_t message;
     if (!multipart_receive (&self->frames, self->scripts))
@@ -231,11 +187,9 @@ s_receive_script (s_gateway_t *self)
     return true;
 }
 
-static bool
-s_receive (void *arg, size_t which, const timestamps_t *moment)
+bool
+gateway_host_receive (gateway_host_t *self, size_t which, uint64_t now)
 {
-    s_gateway_t *self = arg;
-    gateway_clock (self->gateway, *moment);
     if (self->order[which] == S_USERS)
         return proofs_receive (self->users);
     if (self->order[which] == S_SCRIPTS)
@@ -248,51 +202,37 @@ s_receive (void *arg, size_t which, const timestamps_t *moment)
             gateway_message (self->gateway, topic, body);
         return true;
     }
-    multipart_close (&self->frames);
-    if (self->order[which] == S_BEACON) {
-        node_msg_t message;
-        if (!node_msg_receive (self->beacon.socket, &self->frames, false, &message))
-            return false;
-        if (message.kind == NODE_MSG_VIEW)
-            s_adopt_view (self, message.view);
-        return true;
-    }
-    if (!multipart_receive (&self->frames, self->router))
-        return false;
-    if (self->frames.count)
-        gateway_receive (self->gateway, self->frames.frames[0]);
-    return true;
+    (void) tcp_server_read (self->server, now); // The descriptor stays readable if there is more
+    return false;
 }
 
 //  ------------------------------------------------------------------------------------------------
-//  The actor
+//  Life cycle
 
-static void
-s_destroy (void **self_p)
+void
+gateway_host_destroy (gateway_host_t **self_p)
 {
-    s_gateway_t *self = *self_p;
+    gateway_host_t *self = *self_p;
     if (!self)
         return;
     multipart_close (&self->frames);
-    buf_clear (&self->reply);
-    buf_clear (&self->rest);
     tcp_server_destroy (&self->server);
     proofs_destroy (&self->users);
     gateway_destroy (&self->gateway);
     redis_subscriber_destroy (&self->xpub);
     sock_close (&self->scripts);
-    sock_close (&self->router);
-    sock_close (&self->beacon.socket);
     mem_free (self);
     *self_p = NULL;
 }
 
 static bool
-s_make (s_gateway_t *self, const gateway_actor_args_t *given, buf_t *why)
+s_make (gateway_host_t *self, const gateway_host_args_t *given, buf_t *why)
 {
+    buf_add_text (why, "gateway.endpoint: ");
     self->server = tcp_server_new (&redis_tcp, &given->server, why);
-    self->router = self->server ? sock_new_connected (ZMQ_DEALER, given->router_inproc, 0, 0) : NULL;
-    if (!self->router)
+    if (self->server)
+        buf_reset (why);
+    else
         return false;
     if (given->script_inproc
         && !(self->scripts = sock_new_connected (ZMQ_DEALER, given->script_inproc, 0, 0)))
@@ -321,57 +261,58 @@ s_make (s_gateway_t *self, const gateway_actor_args_t *given, buf_t *why)
     if (self->gateway && given->ring
         && !(self->users = proofs_new (given->ring, given->password_inproc, &proofs)))
         return false;
-    return self->gateway && beacon_link_open (&self->beacon, given->beacon_inproc, NODE_MSG_GATEWAY, 0);
+    return self->gateway != NULL;
 }
 
-static void *
-s_create (const void *args, buf_t *why)
+gateway_host_t *
+gateway_host_new (const gateway_host_args_t *given, const gateway_host_port_t *router, buf_t *why)
 {
-    const gateway_actor_args_t *given = args;
-    s_gateway_t *self = mem_alloc_zero (1, sizeof (s_gateway_t));
+    gateway_host_t *self = mem_alloc_zero (1, sizeof (gateway_host_t));
     if (self) {
         self->status = given->status;
         self->port = given->port;
         self->logger = given->logger;
-        self->run = given->run;
-        self->near = given->near;
+        self->router = *router;
         self->audit = given->audit;
         self->denials = given->denials;
         self->waiting = given->waiting;
         self->grace_until = actor_boot () + S_GRACE_MS;
         if (!s_make (self, given, why))
-            s_destroy ((void **) &self);
+            gateway_host_destroy (&self);
     }
     return self;
 }
 
-static size_t
-s_sockets (void *arg, void **sockets)
+gateway_t *
+gateway_host_gateway (const gateway_host_t *self)
 {
-    s_gateway_t *self = arg;
-    void *all[S_SOCKETS] = { [S_BEACON] = self->beacon.socket,
-                             [S_ROUTER] = self->router,
-                             [S_SCRIPTS] = self->scripts,
+    return self->gateway;
+}
+
+size_t
+gateway_host_sockets (gateway_host_t *self, void **sockets)
+{
+    void *all[S_SOCKETS] = { [S_SCRIPTS] = self->scripts,
                              [S_XPUB] = self->xpub ? redis_subscriber_socket (self->xpub) : NULL,
                              [S_USERS] = self->users ? proofs_socket (self->users) : NULL };
     size_t count = 0;
-    for (s_socket_t socket = S_BEACON; socket < S_SOCKETS; socket++)
+    for (s_socket_t socket = S_SCRIPTS; socket < S_SOCKETS; socket++)
         if (all[socket]) {
             self->order[count] = socket;
             sockets[count++] = all[socket];
         }
+    self->order[count] = S_SOCKETS;
     return count;
 }
 
-static int
-s_descriptor (void *arg)
+int
+gateway_host_descriptor (const gateway_host_t *self)
 {
-    const s_gateway_t *self = arg;
     return tcp_server_descriptor (self->server);
 }
 
 static void
-s_export_status (s_gateway_t *self)
+s_export_status (gateway_host_t *self)
 {
     const gateway_stats_t *stats = gateway_stats (self->gateway);
 #define STAT(name, kind, unit, purpose)                                                                      \
@@ -383,7 +324,7 @@ s_export_status (s_gateway_t *self)
 //  Most starts are quick, and clients that connect early should not see an error then. Returns the
 //  milliseconds until the next call; UINT64_MAX: none is needed.
 static uint64_t
-s_report_waiting (s_gateway_t *self, uint64_t now)
+s_report_waiting (gateway_host_t *self, uint64_t now)
 {
     if (!self->waiting || self->stopping)
         return UINT64_MAX;
@@ -397,33 +338,41 @@ s_report_waiting (s_gateway_t *self, uint64_t now)
     return UINT64_MAX;
 }
 
-static uint64_t
-s_turn (void *arg, const timestamps_t *moment)
+//  Returns true if there were replies.
+static bool
+s_submit_bodies (gateway_host_t *self)
 {
-    s_gateway_t *self = arg;
-    gateway_clock (self->gateway, *moment);
+    gateway_body_t body;
+    self->replied = false;
+    while (gateway_body (self->gateway, &body))
+        self->router.submit (self->router.arg, &body);
+    self->router.flush (self->router.arg);
+    return self->replied;
+}
+
+uint64_t
+gateway_host_turn (gateway_host_t *self, uint64_t now)
+{
     if (self->users)
         proofs_turn (self->users);
-    uint64_t grace = s_report_waiting (self, moment->now);
-    bool more = tcp_server_read (self->server, moment->now), told = true;
-    uint64_t next = UINT64_MAX;
+    uint64_t grace = s_report_waiting (self, now), next = UINT64_MAX;
+    bool told = true;
     for (int round = 0; round < S_ROUNDS && told; round++) {
         for (int step = 0; step < S_STEPS && told; step++) {
             gateway_settle (self->gateway);
             next = gateway_turn (self->gateway);
-            told = s_send_bodies (self) || next == 0;
+            told = s_submit_bodies (self) || next == 0;
         }
         told = tcp_server_write (self->server) || told;
     }
-    next = sooner (next, tcp_server_resume (self->server, moment->now));
-    next = sooner (sooner (next, grace), beacon_link_turn (&self->beacon, moment->now));
+    next = sooner (sooner (next, grace), tcp_server_resume (self->server, now));
     next = sooner (next, self->users ? S_USERS_MS : UINT64_MAX);
     s_export_status (self);
-    return more || told ? 0 : next;
+    return told ? 0 : next;
 }
 
 static void
-s_set_address (s_gateway_t *self, const char *text)
+s_set_address (gateway_host_t *self, const char *text)
 {
     char *rest;
     uint32_t cluster_port = (uint32_t) strtoul (text, &rest, 10), port = (uint32_t) strtoul (rest, &rest, 10);
@@ -431,37 +380,21 @@ s_set_address (s_gateway_t *self, const char *text)
     gateway_set_address (self->gateway, self->host, port, cluster_port);
 }
 
-static const char *
-s_command (void *arg, const char *name)
+const char *
+gateway_host_command (gateway_host_t *self, const char *name)
 {
-    s_gateway_t *self = arg;
-    if (strcmp (name, "ENDPOINT") == 0)
+    if (strcmp (name, GATEWAY_ENDPOINT) == 0)
         return tcp_server_endpoint (self->server);
     if (strncmp (name, GATEWAY_ADDRESS, strlen (GATEWAY_ADDRESS)) == 0)
         s_set_address (self, name + strlen (GATEWAY_ADDRESS));
     return NULL;
 }
 
-//  All commands that were read are answered.
-static bool
-s_drained (void *arg, const timestamps_t *moment)
+bool
+gateway_host_drain (gateway_host_t *self)
 {
-    s_gateway_t *self = arg;
-    (void) moment;
     if (!self->stopping)
         tcp_server_close (self->server);
     self->stopping = true;
     return tcp_server_idle (self->server) && gateway_is_idle (self->gateway);
 }
-
-const actor_spec_t gateway_actor_spec = {
-    .name = "gateway",
-    .create = s_create,
-    .destroy = s_destroy,
-    .sockets = s_sockets,
-    .descriptor = s_descriptor,
-    .receive = s_receive,
-    .turn = s_turn,
-    .command = s_command,
-    .drained = s_drained,
-};

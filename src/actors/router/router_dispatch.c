@@ -1,0 +1,242 @@
+//  router_dispatch: handles the records of a message that is not executed at once. The router answers those
+//  about the node, passes some to the beacon or the pubsub actor, and forwards the rest (forward.h).
+//  SPDX-License-Identifier: MPL-2.0
+#include "router_impl.h"
+
+#include "host/files.h"
+
+void
+router_refuse (router_t *self, buf_t *out, uint64_t id, unsigned status, const char *text)
+{
+    if (status == ZGRID_BUSY)
+        self->counters.busy++;
+    wire_reply_error (out, id, status, text);
+}
+
+//  Checks a record and its options. 0: valid.
+static unsigned
+s_fault (router_t *self, const request_t *request, options_t *options, const char **why)
+{
+    unsigned status = request->faulty;
+    *why = request->fault;
+    if (!status
+        && (!options_decode (request->options, options, why)
+            || (request->op == OP_WITH && !forward_check_session (options, why))))
+        status = ZGRID_MALFORMED;
+    if (status)
+        ++*(status == ZGRID_BADOP    ? &self->counters.badop
+            : status == ZGRID_TOOBIG ? &self->counters.toobig
+                                     : &self->counters.malformed);
+    return status;
+}
+
+//  Handles the end of a malformed or empty body; false: it was valid.
+static bool
+s_broken (router_t *self, const client_msg_t *arrival, const mp_reader_t *reader, wire_step_t step,
+          uint64_t count, uint64_t id, buf_t *out)
+{
+    char text[96] = "the message body contains no requests";
+    if (step != WIRE_BROKEN && count)
+        return false;
+    if (step == WIRE_BROKEN)
+        snprintf (text, sizeof text, "cannot parse the message body at byte %zu",
+                  arrival->body.size - (size_t) (reader->end - reader->at));
+    self->counters.malformed++;
+    router_refuse (self, out, id, ZGRID_MALFORMED, text);
+    return true;
+}
+
+//  HELLO, ROUTES and PING.
+static void
+s_answer_node (router_t *self, const client_msg_t *arrival, const request_t *request, buf_t *out)
+{
+    size_t from = out->size;
+    self->here_ops[request->op]++;
+    if (request->op != OP_HELLO) {
+        node_info_reply (&self->info, request, out);
+        wire_add_ignored (out, from, request->options);
+        return;
+    }
+    if (arrival->first && !files_serve_another ()) {
+        files_count_refused (1);
+        router_refuse (self, out, request->id, ZGRID_BUSY,
+                       "the server has no file descriptors left for another client");
+        return;
+    }
+    uint8_t session[SESSION_SIZE];
+    node_info_hello (&self->info, request, router_make_session (self, session) ? session : NULL,
+                     arrival->user, out);
+    wire_add_ignored (out, from, request->options);
+    uint32_t wants = node_info_wants (request);
+    self->maintenance_due = true;
+    if (wants & OPT_views)
+        push_add (self->push, arrival->route, arrival->envelope, arrival->envelope_count,
+                  self->info.view_version);
+    if (wants & OPT_events)
+        push_add (self->listeners, arrival->route, arrival->envelope, arrival->envelope_count,
+                  event_log_last (self->events));
+}
+
+void
+router_give_busy (router_t *self, uint64_t number, const char *text)
+{
+    buf_t reply = BUF_INIT;
+    router_refuse (self, &reply, number, ZGRID_BUSY, text);
+    forward_give (self->forward, number, buf_bytes (&reply), self->now);
+    buf_clear (&reply);
+}
+
+void
+router_too_early (const router_t *self, group_t *group, uint64_t id)
+{
+    char text[WAIT_TEXT_MAX] = "this member is waiting for a cluster";
+    if (self->waiting)
+        wait_reason_text (self->waiting, text);
+    meta_t meta = { .given = META_error | META_retry, .error = bytes_str (text), .retry = 100 };
+    wire_reply (forward_replies (group), id, ZGRID_TRYAGAIN, value_nil (), 0, &meta);
+    forward_answered (group, 1);
+}
+
+//  Answers CLUSTER and ADMIN in place of the beacon, which starts after the replay. False: it is not needed.
+static bool
+s_answer_during_replay (const router_t *self, group_t *group, const request_t *request)
+{
+    char text[WAIT_TEXT_MAX];
+    if (self->serving || !self->waiting || wait_reason_text (self->waiting, text) != FINDING_REPLAYING)
+        return false;
+    buf_t tree = BUF_INIT;
+    if (request->op == OP_CLUSTER)
+        self->describe_replay (self->describe_arg, &tree);
+    if (tree.size && !tree.failed) {
+        value_t value = { .kind = VALUE_TREE, .bytes = buf_bytes (&tree) };
+        wire_reply (forward_replies (group), request->id, ZGRID_OK, value, 0, NULL);
+        forward_answered (group, 1);
+    } else
+        router_too_early (self, group, request->id);
+    buf_clear (&tree);
+    return true;
+}
+
+//  CLUSTER and ADMIN go to the beacon.
+static void
+s_pass_to_beacon (router_t *self, group_t *group, const request_t *request)
+{
+    self->here_ops[request->op]++;
+    if (s_answer_during_replay (self, group, request))
+        return;
+    uint64_t number = forward_outside (self->forward, group, request->id, ROUTER_BEACON_MS, false, self->now);
+    node_msg_t message = { .kind = NODE_MSG_RECORD,
+                           .index = NODE_MSG_ROUTER + self->index,
+                           .number = number,
+                           .record = request->raw };
+    if (number == 0)
+        return;
+    if (!node_msg_send (self->beacon.socket, NULL, &message))
+        router_give_busy (self, number, "too many pending cluster requests");
+}
+
+//  ADMIN with "disconnect" and a client's number concerns this member only. False: another request.
+static bool
+s_disconnect (router_t *self, group_t *group, const request_t *request)
+{
+    mp_reader_t reader = mp_of (request->value.bytes);
+    uint32_t count;
+    bytes_t word, client;
+    if (request->value.kind != VALUE_TREE || !mp_array (&reader, &count) || count != 2
+        || !mp_bytes (&reader, &word) || !bytes_equal (word, bytes_str ("disconnect"))
+        || !mp_bytes (&reader, &client))
+        return false;
+    if (conn_table_disconnect (self->connections, client)) {
+        wire_reply (forward_replies (group), request->id, ZGRID_OK, value_nil (), 0, NULL);
+        forward_answered (group, 1);
+    } else
+        router_refuse_in_group (self, group, request->id, ZGRID_NOTFOUND,
+                                "no client with that ID is connected to this member; see zgrid clients");
+    return true;
+}
+
+static void
+s_dispatch (router_t *self, group_t *group, const client_msg_t *arrival, const request_t *request)
+{
+    options_t options;
+    const char *why;
+    unsigned status = s_fault (self, request, &options, &why);
+    if (status) {
+        router_refuse_in_group (self, group, request->id, status, why);
+        return;
+    }
+    if (audit_covers (request->op) && arrival->route.size) // The gateway logs its own commands
+        client_socket_audit (self->clients, request);
+    bool open = self->serving;
+    switch (request->op) {
+        case OP_CLUSTER:
+        case OP_ADMIN:
+            if (request->op == OP_CLUSTER || !s_disconnect (self, group, request))
+                s_pass_to_beacon (self, group, request);
+            break;
+        case OP_STATS:
+            router_request_stats (self, group, request);
+            break;
+        case OP_PUBLISH:
+        case OP_CHANNELS:
+        case OP_NUMSUB:
+        case OP_NUMPAT:
+            if (open)
+                router_pubsub_add (self, group, arrival, request, &options);
+            else
+                router_too_early (self, group, request->id);
+            break;
+        case OP_WITH:
+            forward_with (group, &options);
+            break;
+        case OP_HELLO:
+        case OP_ROUTES:
+        case OP_PING:
+            if (!open && request->op != OP_PING) {
+                router_too_early (self, group, request->id);
+                break;
+            }
+            s_answer_node (self, arrival, request, forward_replies (group));
+            forward_answered (group, 1);
+            break;
+        default:
+            if (open)
+                forward_record (self->forward, group, request, &options, arrival->attachments,
+                                arrival->attachment_count, self->now);
+            else
+                router_too_early (self, group, request->id);
+    }
+}
+
+void
+router_dispatch (router_t *self, const client_msg_t *arrival)
+{
+    mp_reader_t reader = arrival->records;
+    request_t request;
+    wire_step_t step;
+    uint64_t count = 0;
+    group_t *group = forward_open (self->forward, arrival->route, arrival->envelope, arrival->envelope_count);
+    if (!group) {
+        self->counters.dropped++;
+        return;
+    }
+    while ((step = wire_next_request (&reader, &request)) == WIRE_RECORD) {
+        if (arrival->busy)
+            router_refuse_in_group (self, group, request.id, ZGRID_BUSY,
+                                    "too many unread replies; read them before sending more requests");
+        else if (count >= self->batch_max)
+            router_refuse_in_group (self, group, request.id, ZGRID_BUSY,
+                                    "the message has more requests than limits.batch_records allows");
+        else
+            s_dispatch (self, group, arrival, &request);
+        count++;
+    }
+    if (arrival->route.size)
+        client_socket_records (self->clients, count);
+    client_socket_flight (self->clients, arrival->route, (int64_t) count);
+    if (s_broken (self, arrival, &reader, step, count, request.id, forward_replies (group)))
+        forward_answered (group, 1);
+    if (self->pubsub_body.size > ROUTER_PUBSUB_MAX)
+        router_pubsub_send (self);
+    forward_close (self->forward, group, self->now);
+}

@@ -1,0 +1,286 @@
+//  router_execute: executes a client's message without keeping a copy of it. That is possible while records
+//  pass through (forward.h), because they are never sent a second time. Each record is decoded once and added
+//  to the batch of its storage actor. Whatever cannot be executed this way is dispatched instead.
+//
+//  A client that pipelines sends many messages with one record each. Those that were read together form a
+//  *series*: they share the batches, so that their cache misses overlap, but each gets a reply of its own.
+//  SPDX-License-Identifier: MPL-2.0
+#include "router_impl.h"
+
+#include "wire/slot.h"
+
+#define S_SERIES_MAX 64   // Messages in a series
+#define S_SINGLE_MAX 1024 // Bytes of each; larger ones gain nothing
+#define S_EXEC_MAX 65536  // Larger transactions take long, and are left to the storage actor's thread
+#define S_JOIN_MAX 65536  // Larger replies of a storage actor are not joined with those of the others
+#define S_ROUTE_MAX 255   // ZeroMQ's limit for a routing ID
+#define S_KEEP (1u << 20) // Buffer size that is kept between messages
+
+void
+router_reply (router_t *self, bytes_t route, const bytes_t *envelope, size_t envelope_count,
+              const bytes_t *frames, size_t count, uint64_t records)
+{
+    if (route.size)
+        client_socket_reply (self->clients, route, envelope, envelope_count, frames, count, records,
+                             self->now);
+    else
+        gateway_host_reply (self->gateway, frames[0]);
+}
+
+void
+router_reply_singly (router_t *self, bytes_t route, bytes_t body)
+{
+    mp_reader_t records;
+    bytes_t record;
+    if (!wire_open (body, &records))
+        return;
+    while (!mp_at_end (&records) && mp_raw (&records, &record)) {
+        buf_reset (&self->single);
+        wire_begin (&self->single);
+        buf_add (&self->single, record.data, record.size);
+        bytes_t frame = buf_bytes (&self->single);
+        if (self->single.failed)
+            self->counters.dropped++;
+        else
+            router_reply (self, route, NULL, 0, &frame, 1, 1);
+    }
+    buf_trim (&self->single, S_KEEP);
+}
+
+//  ------------------------------------------------------------------------------------------------
+//  Filling the batches
+
+//  True for a record on one key that takes little time and does not wait for a lock.
+static bool
+s_is_quick (const request_t *request)
+{
+    options_t options;
+    const char *why;
+    if (request->faulty || !request->has_key || op_info (request->op)->routing != ROUTING_KEY
+        || op_is_archive (request->op))
+        return false;
+    if (request->op == OP_EXEC)
+        return request->value.bytes.size <= S_EXEC_MAX;
+    return request->op != OP_LOCK
+           || (options_decode (request->options, &options, &why) && options.given & OPT_wait
+               && options.wait == 0);
+}
+
+static bool
+s_is_valid_with (const request_t *request)
+{
+    options_t options;
+    const char *why;
+    return request->op == OP_WITH && !request->faulty && options_decode (request->options, &options, &why)
+           && forward_check_session (&options, &why);
+}
+
+//  Adds a record to its batch, after the WITH records that precede it. False without memory.
+static bool
+s_add (router_t *self, const request_t *request)
+{
+    uint32_t actor = slot_partition (slot_of_key (request->key), self->partitions) % self->actors;
+    router_batch_t *batch = &self->batches[actor];
+    if (!(self->batched >> actor & 1)) {
+        self->batched |= UINT64_C (1) << actor;
+        buf_reset (&batch->requests);
+        batch->with_size = 0;
+    }
+    if (batch->with_size < self->with.size)
+        buf_add (&batch->requests, self->with.data + batch->with_size, self->with.size - batch->with_size);
+    batch->with_size = self->with.size;
+    buf_add (&batch->requests, request, sizeof *request);
+    return !batch->requests.failed;
+}
+
+//  Empties the batches. Returns false if this client's records must be dispatched.
+static bool
+s_begin (router_t *self, const client_msg_t *message)
+{
+    self->batched = 0;
+    buf_reset (&self->with);
+    if (message->busy || !self->directory->storages[0]
+        || !forward_passes_through (self->forward, message->route))
+        return false;
+    if (forward_has_due (self->forward)) // The client's earlier records may be among them
+        router_send_forwarded (self);
+    return !forward_has_due (self->forward);
+}
+
+static bool
+s_add_message (router_t *self, const client_msg_t *message)
+{
+    mp_reader_t reader = message->records;
+    request_t request;
+    wire_step_t step;
+    for (uint64_t count = 0; (step = wire_next_request (&reader, &request)) == WIRE_RECORD; count++) {
+        if (s_is_valid_with (&request))
+            buf_add (&self->with, &request, sizeof request);
+        else if (!s_is_quick (&request) || !s_add (self, &request))
+            return false;
+        if (count >= self->batch_max)
+            return false;
+    }
+    //  A client that sends an envelope expects one reply, which several storage actors cannot promise
+    bool several = self->batched & (self->batched - 1);
+    return step == WIRE_END && self->batched && !self->with.failed && !(message->envelope_count && several);
+}
+
+//  Adds a copy of a message with one small record, whose own frames will soon be gone.
+static bool
+s_add_single (router_t *self, const client_msg_t *message)
+{
+    mp_reader_t reader;
+    request_t request;
+    options_t options;
+    const char *why;
+    if (message->busy || message->envelope_count || message->attachment_count
+        || message->body.size > S_SINGLE_MAX)
+        return false;
+    bytes_t copy = bytes_of (self->series.data + self->series.size, message->body.size);
+    buf_add (&self->series, message->body.data, message->body.size);
+    return wire_open (copy, &reader) && wire_next_request (&reader, &request) == WIRE_RECORD
+           && mp_at_end (&reader) && s_is_quick (&request)
+           && !(request.op == OP_GET && request.options.size
+                && options_decode (request.options, &options, &why) && options.given & OPT_attach)
+           && s_add (self, &request);
+}
+
+//  ------------------------------------------------------------------------------------------------
+//  Executing the batches
+
+//  Dispatches the records of a busy storage actor, as messages of `step` records each.
+static void
+s_dispatch_rest (router_t *self, const client_msg_t *message, const client_msg_t *batch, size_t step)
+{
+    client_msg_t rest = *message;
+    for (size_t first = 0; first < batch->request_count; first += step) {
+        buf_reset (&self->unexecuted);
+        wire_begin (&self->unexecuted);
+        for (size_t index = first; index < first + step; index++)
+            buf_add (&self->unexecuted, batch->requests[index].raw.data, batch->requests[index].raw.size);
+        rest.body = buf_bytes (&self->unexecuted);
+        if (!self->unexecuted.failed && wire_open (rest.body, &rest.records))
+            router_dispatch (self, &rest);
+        else
+            self->counters.dropped++;
+    }
+    buf_trim (&self->unexecuted, S_KEEP);
+}
+
+//  Sends the reply in self->output, or joins it with those of other storage actors. Returns the number of
+//  joined records.
+static uint64_t
+s_answer (router_t *self, const client_msg_t *message, bool series)
+{
+    const storage_output_t *output = &self->output;
+    bool is_only = !self->batched && self->joined.size == WIRE_SIGNATURE_SIZE;
+    if (series)
+        router_reply_singly (self, message->route, output->frames[0]);
+    else if (is_only || output->count > 1 || output->body.size > S_JOIN_MAX)
+        router_reply (self, message->route, message->envelope, message->envelope_count, output->frames,
+                      output->count, output->records);
+    else {
+        buf_add (&self->joined, output->body.data + WIRE_SIGNATURE_SIZE,
+                 output->body.size - WIRE_SIGNATURE_SIZE);
+        return output->records;
+    }
+    return 0;
+}
+
+//  Returns the number of joined records.
+static uint64_t
+s_execute_batch (router_t *self, uint32_t actor, const client_msg_t *message, const reply_route_t *back)
+{
+    buf_t *requests = &self->batches[actor].requests;
+    client_msg_t batch = { .requests = (const request_t *) (void *) requests->data,
+                           .request_count = requests->size / sizeof (request_t),
+                           .attachments = message->attachments,
+                           .attachment_count = message->attachment_count };
+    uint64_t joined = 0;
+    while (batch.request_count) {
+        execute_outcome_t outcome = router_execute_at (self, actor, message->route, &batch, back);
+        if (outcome == EXECUTE_BUSY) {
+            s_dispatch_rest (self, message, &batch, back->stops ? 1 : batch.request_count);
+            break;
+        }
+        size_t done = back->stops ? self->output.records : batch.request_count;
+        batch.requests += done;
+        batch.request_count -= done;
+        if (message->route.size)
+            client_socket_records (self->clients, done);
+        if (outcome == EXECUTE_ANSWERED)
+            joined += s_answer (self, message, back->stops);
+        else if (outcome == EXECUTE_HELD) {
+            self->held++;
+            client_socket_flight (self->clients, message->route, 1);
+        }
+    }
+    buf_trim (requests, S_KEEP);
+    return joined;
+}
+
+static void
+s_execute (router_t *self, const client_msg_t *message, bool series)
+{
+    uint8_t requester[2 + S_ROUTE_MAX];
+    bytes_t before[1 + WIRE_ENVELOPE_MAX];
+    requester[0] = (uint8_t) self->index;
+    requester[1] = series ? REQUESTER_SERIES : REQUESTER_CLIENT;
+    if (message->route.size)
+        memcpy (requester + 2, message->route.data, message->route.size);
+    before[0] = bytes_of (requester, 2 + message->route.size);
+    for (size_t index = 0; index < message->envelope_count; index++)
+        before[1 + index] = message->envelope[index];
+    const reply_route_t back = { .way = REPLY_TO_ROUTER,
+                                 .attach = !series,
+                                 .split = series || message->route.size == 0,
+                                 .stops = series,
+                                 .before = before,
+                                 .before_count = 1 + message->envelope_count };
+    uint64_t joined = 0;
+    buf_reset (&self->joined);
+    wire_begin (&self->joined);
+    while (self->batched) {
+        uint32_t actor = (uint32_t) __builtin_ctzll (self->batched);
+        self->batched &= self->batched - 1;
+        joined += s_execute_batch (self, actor, message, &back);
+    }
+    bytes_t body = buf_bytes (&self->joined);
+    if (joined && self->joined.failed)
+        self->counters.dropped++;
+    else if (joined)
+        router_reply (self, message->route, message->envelope, message->envelope_count, &body, 1, joined);
+}
+
+void
+router_handle (router_t *self, const client_msg_t *message)
+{
+    if (s_begin (self, message) && s_add_message (self, message))
+        s_execute (self, message, false);
+    else
+        router_dispatch (self, message);
+}
+
+void
+router_handle_series (router_t *self, client_msg_t *message)
+{
+    uint8_t route[CONN_ID_SIZE];
+    buf_reset (&self->series);
+    //  The records point into this buffer, so it must not move
+    if (!client_socket_has_more (self->clients) || !s_begin (self, message)
+        || !buf_reserve (&self->series, S_SERIES_MAX * S_SINGLE_MAX)) {
+        router_handle (self, message);
+        return;
+    }
+    memcpy (route, message->route.data, sizeof route);
+    const client_msg_t series = { .route = bytes_of (route, sizeof route), .user = message->user };
+    client_socket_step_t step = CLIENT_SOCKET_TAKEN;
+    for (uint32_t count = 1; step == CLIENT_SOCKET_TAKEN && s_add_single (self, message); count++) {
+        bool more = count < S_SERIES_MAX && client_socket_has_more (self->clients);
+        step = more ? client_socket_receive (self->clients, true, message, self->now) : CLIENT_SOCKET_EMPTY;
+    }
+    s_execute (self, &series, true);
+    if (step == CLIENT_SOCKET_TAKEN)
+        router_handle (self, message);
+}

@@ -1,0 +1,139 @@
+//  router_stats: STATS combines the statistics of this node's storage actors (fan_in.h) and routers.
+//  SPDX-License-Identifier: MPL-2.0
+#include "router_impl.h"
+
+#include <sys/param.h>
+
+#include "actors/runtime/process_info.h"
+
+#define S_TIMEOUT_MS 5000
+
+typedef struct {
+    stats_t counters;
+    stats_table_t *table; // NULL: the counters are wanted
+    uint64_t now;
+    bool failed;
+} s_totals_t;
+
+static bool
+s_add_operations (const router_t *router, stats_table_t *table)
+{
+    for (unsigned op = 1; op < OP_LIMIT; op++) {
+        cell_t cells[STATS_TABLE_COLUMNS_MAX] = { 0 };
+        if (router->here_ops[op] == 0)
+            continue;
+        cells[CELL_operations_op].bytes = bytes_str (op_info (op)->name);
+        cells[CELL_operations_records].number = router->here_ops[op];
+        if (!stats_table_add (table, cells))
+            return false;
+    }
+    return true;
+}
+
+static void
+s_add_counters (const router_t *router, stats_t *total)
+{
+    const forward_stats_t *forward = forward_stats (router->forward);
+    stats_add (total, &router->counters);
+    total->busy += forward->busy;
+    total->moved += forward->moved;
+    total->forward_records += forward_count (router->forward);
+    total->forward_bytes += forward->bytes;
+    total->forward_resent += forward->resent;
+    total->forward_timeouts += forward->timeouts;
+    total->forward_maybes += forward->maybes;
+    total->forward_late += forward->late;
+    total->forward_broken += forward->broken;
+}
+
+static void
+s_add_router (void *arg, router_t *router)
+{
+    s_totals_t *totals = arg;
+    if (!totals->table)
+        s_add_counters (router, &totals->counters);
+    else if (stats_table_which (totals->table) == TABLE_clients)
+        totals->failed |= !client_socket_report (router->clients, totals->table,
+                                                 MAX (totals->now, router->now));
+    else
+        totals->failed |= !s_add_operations (router, totals->table);
+}
+
+//  A fan_in_stats_fn.
+static void
+s_encode (void *arg, const stats_t *sum, const stats_t *parts, stats_table_t *table, buf_t *out)
+{
+    router_t *self = arg;
+    s_totals_t totals = { .counters = *sum, .table = table, .now = self->now };
+    bool clients = table && stats_table_which (table) == TABLE_clients;
+    if (!table || clients || stats_table_which (table) == TABLE_operations)
+        router_visit (self, s_add_router, &totals, false);
+    if (totals.failed || (clients && !conn_table_report (self->connections, table, self->now)))
+        out->failed = true;
+    else if (table)
+        node_info_table (&self->info, table, self->now, out);
+    else
+        node_info_stats (&self->info, &totals.counters, parts, self->actors, self->now, out);
+}
+
+void
+router_finish_stats (router_t *self)
+{
+    for (ticket_t *ticket; (ticket = fan_in_next (self->fan_in, self->now));) {
+        buf_t reply = BUF_INIT;
+        self->counters.gathered++;
+        uint64_t number = fan_in_finish (self->fan_in, ticket, s_encode, self, &reply);
+        forward_give (self->forward, number, buf_bytes (&reply), self->now);
+        buf_clear (&reply);
+    }
+}
+
+static void
+s_describe_process (router_t *self, group_t *group, uint64_t id)
+{
+    buf_t tree = BUF_INIT;
+    process_info_add (&self->info, client_socket_certificate (self->clients), self->now, &tree);
+    value_t value = { .kind = VALUE_TREE, .bytes = buf_bytes (&tree) };
+    if (tree.failed)
+        wire_reply_error (forward_replies (group), id, ZGRID_NOMEM, "out of memory");
+    else
+        wire_reply (forward_replies (group), id, ZGRID_OK, value, 0, NULL);
+    forward_answered (group, 1);
+    buf_clear (&tree);
+}
+
+static void
+s_ask_storages (router_t *self, group_t *group, const request_t *request, const stats_request_t *report)
+{
+    router_send_forwarded (self); // The figures should include the client's earlier requests
+    uint64_t number = forward_outside (self->forward, group, request->id, ROUTER_BEACON_MS, false, self->now);
+    if (number == 0)
+        return;
+    buf_t body = BUF_INIT;
+    wire_begin (&body);
+    buf_add (&body, request->raw.data, request->raw.size);
+    if (body.failed
+        || !fan_in_open (self->fan_in, number, report->which, report->most, self->now + S_TIMEOUT_MS))
+        router_give_busy (self, number, "too many pending requests that involve all storage actors");
+    else // One whose queue is full is reported as missing
+        for (uint32_t actor = 0; actor < self->actors; actor++)
+            router_send_to_storage (self, actor, REQUESTER_STATS, number, buf_bytes (&body));
+    buf_clear (&body);
+    self->maintenance_due = true;
+}
+
+void
+router_request_stats (router_t *self, group_t *group, const request_t *request)
+{
+    stats_request_t report;
+    const char *why;
+    if (!stats_request_decode (request, &report, &why)) {
+        self->counters.malformed++;
+        router_refuse_in_group (self, group, request->id, ZGRID_MALFORMED, why);
+    } else if (report.kind == STATS_REQUEST_PROCESS)
+        s_describe_process (self, group, request->id);
+    else if (!self->serving) // The storage actors answer nothing before their first view
+        router_too_early (self, group, request->id);
+    else
+        s_ask_storages (self, group, request, &report);
+}
