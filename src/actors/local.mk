@@ -60,6 +60,8 @@ libzgrid_inner_la_SOURCES += src/actors/runtime/actor.c src/actors/runtime/actor
     src/actors/runtime/password_actor.c src/actors/runtime/password_actor.h \
     src/actors/runtime/proofs.c src/actors/runtime/proofs.h \
     src/actors/runtime/zap_actor.c src/actors/runtime/zap_actor.h \
+    src/actors/runtime/poller.c src/actors/runtime/poller.h \
+    src/actors/runtime/server.c src/actors/runtime/server.h \
     src/actors/runtime/zmtp_client.c src/actors/runtime/zmtp_client.h \
     src/actors/runtime/zmtp_server.c src/actors/runtime/zmtp_server.h
 libzgrid_inner_la_SOURCES += src/actors/storage/cluster_link.c src/actors/storage/cluster_link.h \

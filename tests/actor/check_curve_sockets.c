@@ -19,6 +19,7 @@
 
 static curve_config_t s_server_keys, s_client_keys;
 static bool s_admits;
+static poller_t *s_poller;
 static zmtp_server_t *s_server;
 static stats_t s_counters;
 static waiting_t s_waiting;
@@ -56,6 +57,8 @@ s_setup (void)
     for (size_t at = 0; at < sizeof s_value; at++)
         s_value[at] = (uint8_t) (at * 7 + (at >> 11));
     s_context = zmq_ctx_new ();
+    s_poller = poller_new ();
+    poller_enter (s_poller);
     s_server = zmtp_server_new (&config, &s_counters);
     ck_assert_ptr_nonnull (s_server);
     s_endpoint = zmtp_server_listen (s_server, "tcp://127.0.0.1:*", &why);
@@ -69,6 +72,7 @@ s_teardown (void)
     multipart_close (&s_message);
     zmtp_server_destroy (&s_server);
     ck_assert_uint_eq (atomic_load (&s_waiting.bytes), 0);
+    poller_destroy (&s_poller);
     zmq_ctx_term (s_context);
     free (s_endpoint);
 }
@@ -77,8 +81,8 @@ s_teardown (void)
 static bool
 s_turn (int wait_ms)
 {
-    struct pollfd poll_fd = { zmtp_server_descriptor (s_server), POLLIN, 0 };
-    poll (&poll_fd, 1, wait_ms);
+    poller_wait (s_poller, wait_ms);
+    poller_dispatch (s_poller);
     multipart_close (&s_message);
     bool received = zmtp_server_receive (s_server, &s_message, 1000);
     zmtp_server_turn (s_server, 1000);

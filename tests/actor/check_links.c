@@ -5,8 +5,24 @@
 #include <unistd.h>
 
 #include "actors/runtime/peer_links.h"
+#include "actors/runtime/poller.h"
 #include "actors/beacon/probe.h"
 #include "lib/test.h"
+
+static poller_t *s_poller;
+
+static void
+s_setup (void)
+{
+    s_poller = poller_new ();
+    poller_enter (s_poller);
+}
+
+static void
+s_teardown (void)
+{
+    poller_destroy (&s_poller);
+}
 
 //  A peer port, as the beacon has one, where so many messages wait.
 static zsock_t *
@@ -74,13 +90,12 @@ s_settle (peer_links_t *links)
 {
     uint64_t until = s_now () + 5000;
     while (peer_links_turn (links, s_now ()) == 1 && s_now () < until) {
-        zmq_pollitem_t item = { NULL, peer_links_descriptor (links), ZMQ_POLLIN, 0 };
-        zmq_poll (&item, 1, 1);
-        peer_links_handle (links);
+        poller_wait (s_poller, 1);
+        poller_dispatch (s_poller);
     }
 }
 
-TEST_CASE ("links", .timeout = TEST_TIMEOUT);
+TEST_CASE ("links", .setup = s_setup, .teardown = s_teardown, .timeout = TEST_TIMEOUT);
 
 TEST (the_first_messages_wait_for_the_connection_and_keep_their_order)
 {
@@ -138,9 +153,9 @@ TEST (a_node_that_is_back_need_not_wait_for_the_next_attempt)
         now += 5000;
         peer_links_turn (links, now);
         peer_links_send (links, 1, endpoint, bytes_str ("lost"), now);
-        zmq_pollitem_t item = { NULL, peer_links_descriptor (links), ZMQ_POLLIN, 0 };
-        zmq_poll (&item, 1, 100);
-        peer_links_handle (links);
+        poller_wait (s_poller, 100);
+        poller_dispatch (s_poller);
+        peer_links_turn (links, now);
     }
     ck_assert_int_eq (listen (closed, 1), 0);
     now += 100;

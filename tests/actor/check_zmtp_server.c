@@ -15,6 +15,7 @@
 #define S_FRAME_MAX 4000000
 #define S_WAIT_MS 20000
 
+static poller_t *s_poller;
 static zmtp_server_t *s_server;
 static stats_t s_counters;
 static waiting_t s_waiting;
@@ -49,6 +50,8 @@ s_setup (void)
     s_now = 1000;
     ck_assert (conn_queue_open (&s_passed, 1));
     s_context = zmq_ctx_new ();
+    s_poller = poller_new ();
+    poller_enter (s_poller);
     s_server = zmtp_server_new (&config, &s_counters);
     ck_assert_ptr_nonnull (s_server);
     s_endpoint = zmtp_server_listen (s_server, "tcp://127.0.0.1:*", &why);
@@ -63,6 +66,7 @@ s_teardown (void)
     multipart_close (&s_message);
     zmtp_server_destroy (&s_server);
     ck_assert_uint_eq (atomic_load (&s_waiting.bytes), 0);
+    poller_destroy (&s_poller);
     zmq_ctx_term (s_context);
     free (s_endpoint);
 }
@@ -91,8 +95,8 @@ s_connect_plain (void)
 static bool
 s_turn (int wait_ms)
 {
-    struct pollfd poll_fd = { zmtp_server_descriptor (s_server), POLLIN, 0 };
-    poll (&poll_fd, 1, wait_ms);
+    poller_wait (s_poller, wait_ms);
+    poller_dispatch (s_poller);
     multipart_close (&s_message);
     bool received = zmtp_server_receive (s_server, &s_message, s_now);
     zmtp_server_turn (s_server, s_now);

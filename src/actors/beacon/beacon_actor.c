@@ -224,7 +224,6 @@ s_make (beacon_t *self, const beacon_actor_args_t *given, buf_t *why)
         return false;
     }
     peer_links_config_t links = PEER_LINKS_CONFIG_INIT;
-    links.io_affinity = given->io_affinity;
     links.stuck = 2 * given->cluster.timing.lease;
     self->links = peer_links_new (&links);
     cluster_config_t config = given->cluster;
@@ -294,14 +293,6 @@ s_sockets (void *arg, void **sockets)
     return self->peers ? 2 : 1;
 }
 
-static size_t
-s_members (void *arg, int *fds)
-{
-    const beacon_t *self = arg;
-    fds[0] = peer_links_descriptor (self->links);
-    return 1;
-}
-
 static int
 s_descriptor (void *arg)
 {
@@ -327,12 +318,7 @@ s_receive (void *arg, size_t which, const timestamps_t *moment)
     beacon_t *self = arg;
     self->now = moment->now;
     self->wall = moment->wall;
-    if (which == 0)
-        return beacon_receive_inner (self);
-    if (which == 1 && self->peers)
-        return s_receive_peer (self);
-    peer_links_handle (self->links);
-    return false;
+    return which == 0 ? beacon_receive_inner (self) : s_receive_peer (self);
 }
 
 static uint64_t
@@ -399,7 +385,6 @@ const actor_spec_t beacon_actor_spec = {
     .create = s_create,
     .destroy = s_destroy,
     .sockets = s_sockets,
-    .members = s_members,
     .descriptor = s_descriptor,
     .receive = s_receive,
     .turn = s_turn,

@@ -241,13 +241,6 @@ s_sockets (void *arg, void **sockets)
     return self->users ? 2 : 1;
 }
 
-static int
-s_descriptor (void *arg)
-{
-    const s_http_t *self = arg;
-    return tcp_server_descriptor (self->server);
-}
-
 static bool
 s_receive (void *arg, size_t which, const timestamps_t *moment)
 {
@@ -280,7 +273,8 @@ s_turn (void *arg, const timestamps_t *moment)
         proofs_turn (self->users);
     http_set_clock (self->http, moment->wall);
     uint64_t next = http_turn (self->http, moment->now);
-    bool more = tcp_server_read (self->server, moment->now), written = true;
+    tcp_server_read (self->server, moment->now);
+    bool written = true;
     for (int round = 0; round < S_ROUNDS && written; round++) {
         buf_reset (&self->questions);
         next = sooner (next, site_turn (self->site, moment->now, &self->questions));
@@ -293,7 +287,7 @@ s_turn (void *arg, const timestamps_t *moment)
     next = sooner (next, tcp_server_resume (self->server, moment->now));
     next = sooner (next, self->users ? S_USERS_MS : UINT64_MAX);
     s_export_status (self);
-    return more || written ? 0 : next;
+    return written ? 0 : next;
 }
 
 static const char *
@@ -321,7 +315,6 @@ const actor_spec_t http_actor_spec = {
     .create = s_create,
     .destroy = s_destroy,
     .sockets = s_sockets,
-    .descriptor = s_descriptor,
     .receive = s_receive,
     .turn = s_turn,
     .command = s_command,

@@ -389,11 +389,12 @@ s_sockets (void *arg, void **sockets)
     return self->sockets_count;
 }
 
-static int
-s_descriptor (void *arg)
+static size_t
+s_sources (void *arg, poll_source_t **sources)
 {
-    const pubsub_actor_t *self = arg;
-    return sub_server_descriptor (self->clients);
+    pubsub_actor_t *self = arg;
+    sources[0] = sub_server_source (self->clients);
+    return 1;
 }
 
 static bool
@@ -401,7 +402,7 @@ s_receive (void *arg, size_t which, const timestamps_t *moment)
 {
     pubsub_actor_t *self = arg;
     self->now = moment->now;
-    if (which == self->sockets_count) // The descriptor
+    if (which == self->sockets_count) // The source
         return s_receive_xpub (self, NULL);
     switch (self->which[which]) {
         case PUBSUB_BEACON:
@@ -485,8 +486,7 @@ const actor_spec_t pubsub_actor_spec = {
     .create = s_create,
     .destroy = s_destroy,
     .sockets = s_sockets,
-    .descriptor = s_descriptor,
-    .descriptor_receives = true,
+    .sources = s_sources,
     .receive = s_receive,
     .turn = s_turn,
     .command = s_command,

@@ -95,10 +95,10 @@ sub_server_listen (sub_server_t *self, const char *endpoint, buf_t *why)
     return bound;
 }
 
-int
-sub_server_descriptor (const sub_server_t *self)
+poll_source_t *
+sub_server_source (sub_server_t *self)
 {
-    return zmtp_server_descriptor (self->server);
+    return zmtp_server_source (self->server);
 }
 
 const subscribers_stats_t *

@@ -7,6 +7,7 @@
 #define SUB_SERVER_H_INCLUDED
 
 #include "actors/runtime/conn_queue.h"
+#include "actors/runtime/poller.h"
 #include "actors/runtime/conn_table.h"
 #include "host/keyring.h"
 #include "pubsub/subscribers.h"
@@ -35,9 +36,9 @@ void
 char *
     sub_server_listen (sub_server_t *self, const char *endpoint, buf_t *why);
 
-//  Readable when there is something to receive.
-int
-    sub_server_descriptor (const sub_server_t *self);
+//  Ready when sub_server_receive has something to do.
+poll_source_t *
+    sub_server_source (sub_server_t *self);
 
 //  Receives an event, as xpub_socket_receive.
 bool

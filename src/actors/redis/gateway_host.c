@@ -202,7 +202,7 @@ gateway_host_receive (gateway_host_t *self, size_t which, uint64_t now)
             gateway_message (self->gateway, topic, body);
         return true;
     }
-    (void) tcp_server_read (self->server, now); // The descriptor stays readable if there is more
+    tcp_server_read (self->server, now);
     return false;
 }
 
@@ -305,10 +305,10 @@ gateway_host_sockets (gateway_host_t *self, void **sockets)
     return count;
 }
 
-int
-gateway_host_descriptor (const gateway_host_t *self)
+poll_source_t *
+gateway_host_source (gateway_host_t *self)
 {
-    return tcp_server_descriptor (self->server);
+    return tcp_server_source (self->server);
 }
 
 static void

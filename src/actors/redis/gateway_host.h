@@ -65,10 +65,11 @@ gateway_host_gateway (const gateway_host_t *self);
 //  Lists the sockets that it reads, and returns their number.
 size_t
 gateway_host_sockets (gateway_host_t *self, void **sockets);
-//  Readable when a connection has input.
-int
-gateway_host_descriptor (const gateway_host_t *self);
-//  Receives from one of these sockets, or from the descriptor, which comes after them. False: there is no more.
+//  Ready when a connection has input.
+poll_source_t *
+gateway_host_source (gateway_host_t *self);
+
+//  Receives from one of these sockets, or from that source, which comes after them. False: there is no more.
 bool
 gateway_host_receive (gateway_host_t *self, size_t which, uint64_t now);
 

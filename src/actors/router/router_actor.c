@@ -8,8 +8,8 @@
 #define S_TICKETS_MAX 4096
 #define S_KEEP (1u << 20) // Size of the reply buffers that is kept between turns
 
-//  The sources of messages by priority. The gateway's sockets follow these, and then the descriptors.
-enum { S_BEACON, S_STORAGES, S_OWNERS, S_CLIENTS, S_PUBSUB };
+//  The sources of messages by priority. The gateway's sockets follow these, and then the plain connections.
+enum { S_BEACON, S_STORAGES, S_CLIENTS, S_PUBSUB };
 
 //  ------------------------------------------------------------------------------------------------
 //  Functions for the gateway (gateway_host_port_t)
@@ -126,7 +126,6 @@ s_sockets (void *arg, void **sockets)
     router_t *self = arg;
     sockets[S_BEACON] = self->beacon.socket;
     sockets[S_STORAGES] = self->storages;
-    sockets[S_OWNERS] = owner_connections_socket (self->owners);
     sockets[S_CLIENTS] = client_socket_socket (self->clients);
     sockets[S_PUBSUB] = self->pubsub;
     if (self->gateway)
@@ -135,26 +134,22 @@ s_sockets (void *arg, void **sockets)
 }
 
 static size_t
-s_gateway_descriptor (void *arg, int *fds)
+s_sources (void *arg, poll_source_t **sources)
 {
-    const router_t *self = arg;
+    router_t *self = arg;
+    size_t count = 0;
     if (self->gateway)
-        fds[0] = gateway_host_descriptor (self->gateway);
-    return self->gateway != NULL;
-}
-
-static int
-s_descriptor (void *arg)
-{
-    const router_t *self = arg;
-    return client_socket_descriptor (self->clients);
+        sources[count++] = gateway_host_source (self->gateway);
+    sources[count++] = owner_connections_source (self->owners);
+    sources[count++] = client_socket_source (self->clients);
+    return count;
 }
 
 //  The last source: ZeroMQ clients over TCP and ipc.
 static size_t
 s_plain_clients (const router_t *self)
 {
-    return s_own_sockets (self) + self->gateway_sockets + (self->gateway != NULL);
+    return s_own_sockets (self) + self->gateway_sockets + (self->gateway != NULL) + 1;
 }
 
 static bool
@@ -191,11 +186,12 @@ s_receive (void *arg, size_t which, const timestamps_t *moment)
     s_set_time (self, moment);
     if (which == S_CLIENTS || which == s_plain_clients (self))
         return s_receive_client (self, which != S_CLIENTS);
+    if (which == s_plain_clients (self) - 1)
+        return router_receive_line (self);
     if (which >= s_own_sockets (self))
         return gateway_host_receive (self->gateway, which - s_own_sockets (self), self->now);
     return which == S_BEACON     ? router_receive_beacon (self)
            : which == S_STORAGES ? router_receive_storage (self)
-           : which == S_OWNERS   ? router_receive_line (self)
                                  : router_receive_pubsub (self);
 }
 
@@ -263,9 +259,7 @@ const actor_spec_t router_actor_spec = {
     .create = s_create,
     .destroy = s_destroy,
     .sockets = s_sockets,
-    .members = s_gateway_descriptor,
-    .descriptor = s_descriptor,
-    .descriptor_receives = true,
+    .sources = s_sources,
     .wants = s_wants,
     .receive = s_receive,
     .turn = s_turn,

@@ -27,7 +27,6 @@ typedef struct {
     node_id_t node; // This member
     const char *pubsub_inproc; // The pubsub actor's `inproc`; NULL: there is none
     const char *beacon_inproc; // The beacon's ROUTER "inner"; may be bound later
-    int links_affinity;        // I/O threads for connections to other members' storage actors; 0: any
     reach_t *reach;            // Updated by the first router; NULL: not needed
     const node_info_t *info;   // Name, version, started; copied
     log_fn_t logger;             // Writes to the log

@@ -7,7 +7,6 @@
 #include "host/context.h"
 
 #define S_OWNERS_MAX 2048
-#define S_LINE_HWM 1000
 #define S_LINE_IDLE_MS 60000
 #define S_EVENTS_MS 50    // Interval of event pushes to the same client
 #define S_ROUNDS 8        // Bodies of one client that depend on each other, in one turn
@@ -160,7 +159,9 @@ router_flush (router_t *self)
 {
     router_pubsub_send (self);
     router_send_forwarded (self);
-    owner_connections_turn (self->owners, self->now);
+    uint64_t delay = owner_connections_turn (self->owners, self->now);
+    if (delay != UINT64_MAX)
+        self->flush_at = sooner (self->flush_at, self->now + delay);
     for (uint32_t actor = 0; self->unflushed; actor++, self->unflushed >>= 1)
         if (self->unflushed & 1)
             storage_actor_flush (self->directory->storages[actor]);
@@ -201,15 +202,11 @@ router_join (router_t *self, const router_actor_args_t *given, buf_t *why)
         self, s_send, s_reply, router_make_session, s_is_ready, router_detour, router_execute_forwarded
     };
     owner_connections_config_t owners = { .most = S_OWNERS_MAX,
-                                          .hwm = S_LINE_HWM,
-                                          .frame_max = given->client_socket.frame_max
-                                                       + (int64_t) given->client_socket.flow.window_bytes,
+                                          .frame_max = (uint64_t) given->client_socket.frame_max
+                                                       + given->client_socket.flow.window_bytes,
                                           .idle = S_LINE_IDLE_MS,
-                                          .io_affinity = given->links_affinity,
                                           .ready = s_ready,
                                           .ready_arg = self };
-    if (owners.frame_max > INT32_MAX)
-        owners.frame_max = INT32_MAX;
     self->node = given->node;
     self->reach = given->reach;
     self->waiting = given->waiting;

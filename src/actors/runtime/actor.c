@@ -12,7 +12,6 @@
 
 #include <locale.h>
 #include <stdatomic.h>
-#include <sys/epoll.h>
 #include <sys/eventfd.h>
 #include <time.h>
 
@@ -21,13 +20,13 @@
 #include "actor_pipe.h"
 #include "base/mem.h"
 
-#define S_MESSAGES_PER_TURN 64 // From one socket, before others are read
-#define S_WAIT_MAX 60000       // Milliseconds
-#define S_UNWANTED_MS 50       // Interval for writing replies while no requests are read
-#define S_SPIN_NS 4000         // A borrower spins this long before it sleeps, as most turns are short
-#define S_DESCRIPTORS (ACTOR_MEMBERS_MAX + 1)
-#define S_BELL (ACTOR_SOCKETS_MAX + S_DESCRIPTORS) // Number of the bell in events, behind all others
+#define S_MESSAGES_PER_TURN 64   // From one socket, before others are read
+#define S_WAIT_MAX 60000         // Milliseconds
+#define S_UNWANTED_MS 50         // Interval for writing replies while no requests are read
+#define S_SPIN_NS 4000           // A borrower spins this long before it sleeps, as most turns are short
+#define S_BELL ACTOR_SOCKETS_MAX // Index of its watch, after those of the sockets
 #define S_PIPE (S_BELL + 1)
+#define S_DESCRIPTOR (S_PIPE + 1)
 #define S_STOP "STOP "
 
 struct actor {
@@ -37,8 +36,8 @@ struct actor {
     context_t *context;      // For its sockets
     context_waiter_t waiter; // Lets context_wake_all signal `bell`, which causes a turn
     actor_pipe_t pipe;
-    int bell;  // Event descriptor with which other threads ask for a turn
-    int epoll; // Waits for the pipe, the bell and all sockets: poll would register them again each time
+    int bell;              // Event descriptor with which other threads ask for a turn
+    poller_t *poller;      // Waits for the pipe, the bell, all sockets and all connections
     _Atomic bool handover; // See s_hand_over
 
     bool stopped;            // Used by the creator
@@ -65,12 +64,11 @@ typedef struct {
     zsock_t *pipe;
     void *state;
     size_t socket_count;
-    //  The actor's additional descriptors. Messages are received from the first `receiving` of them, like
-    //  from further sockets.
-    int descriptors[S_DESCRIPTORS];
-    size_t descriptor_count, receiving;
-    bool ignored[S_DESCRIPTORS];                   // Not waited for
-    bool ready[ACTOR_SOCKETS_MAX + S_DESCRIPTORS]; // May have messages
+    poll_source_t *sources[ACTOR_SOURCES_MAX];
+    size_t source_count;
+    poll_source_t own; // Has the following watches
+    poll_watch_t watches[S_DESCRIPTOR + 1];
+    bool ready[ACTOR_SOCKETS_MAX + ACTOR_SOURCES_MAX]; // May have messages
     bool stopping;
     bool terminated;  // $TERM has arrived
     uint64_t stop_by; // Deadline for stopping, in milliseconds of the boot clock
@@ -162,7 +160,7 @@ s_wants (const s_run_t *self, size_t which)
 static size_t
 s_sources (const s_run_t *self)
 {
-    return self->socket_count + self->receiving;
+    return self->socket_count + self->source_count;
 }
 
 //  Reads once from each socket that may have messages. An empty socket is not read again before its
@@ -225,12 +223,23 @@ s_take_turn (const s_run_t *self)
         pthread_mutex_lock (&self->actor->turn);
 }
 
-//  which: its number in events. False without memory.
-static bool
-s_watch (const s_run_t *self, int operation, int fd, size_t which, uint32_t events)
+static void
+s_dispatch_events (s_run_t *self)
 {
-    struct epoll_event event = { .events = events, .data.u64 = which };
-    return fd < 0 || epoll_ctl (self->actor->epoll, operation, fd, &event) == 0;
+    uint32_t events;
+    eventfd_t rung;
+    poller_dispatch (self->actor->poller);
+    for (poll_watch_t *watch; (watch = poll_source_take (&self->own, &events));) {
+        size_t which = (size_t) (watch - self->watches);
+        if (which == S_PIPE)
+            s_read_pipe (self);
+        else if (which == S_BELL)
+            eventfd_read (self->actor->bell, &rung);
+        else if (which != S_DESCRIPTOR)
+            self->ready[which] = true;
+    }
+    for (size_t at = 0; at < self->source_count; at++)
+        self->ready[self->socket_count + at] |= poll_source_is_ready (self->sources[at]);
 }
 
 //  Waits until a socket may be readable, or writable again for messages that could not be sent. zmq_poll is
@@ -238,7 +247,6 @@ s_watch (const s_run_t *self, int operation, int fd, size_t which, uint32_t even
 static void
 s_wait (s_run_t *self, uint64_t now, uint64_t timeout)
 {
-    struct epoll_event events[S_PIPE + 1];
     //  A socket that must not be read now: clear its signal, or it would end each wait at once
     for (size_t which = 0; which < self->socket_count; which++)
         if (self->ready[which] && !s_wants (self, which))
@@ -246,26 +254,14 @@ s_wait (s_run_t *self, uint64_t now, uint64_t timeout)
     s_mark_ready (self, s_check_used (&self->actor->hint));
     //  A busy actor does not sleep, but it still polls its other sources and lets borrowers in
     timeout = s_may_receive (self) ? 0 : sooner (timeout, S_WAIT_MAX);
-    for (size_t at = 0, which = self->socket_count; at < self->receiving; at++, which++) {
-        bool ignored = !s_wants (self, which); // The same for a descriptor
-        if (ignored != self->ignored[at])
-            s_watch (self, EPOLL_CTL_MOD, self->descriptors[at], which, ignored ? 0 : EPOLLIN);
-        self->ignored[at] = ignored;
-        if (ignored)
+    for (size_t which = self->socket_count; which < s_sources (self); which++)
+        if (!s_wants (self, which))
             timeout = sooner (timeout, S_UNWANTED_MS);
-    }
     self->actor->sleeps_until = now + timeout;
     s_give_turn (self);
-    int count = epoll_wait (self->actor->epoll, events, S_PIPE + 1, (int) timeout);
+    poller_wait (self->actor->poller, (int) timeout);
     s_take_turn (self);
-    eventfd_t rung;
-    for (int at = 0; at < count; at++)
-        if (events[at].data.u64 == S_PIPE)
-            s_read_pipe (self);
-        else if (events[at].data.u64 == S_BELL)
-            eventfd_read (self->actor->bell, &rung);
-        else
-            self->ready[events[at].data.u64] = true;
+    s_dispatch_events (self);
     s_mark_ready (self, atomic_exchange (&self->actor->unread, 0));
 }
 
@@ -290,24 +286,27 @@ s_loop (s_run_t *self)
     }
 }
 
+static bool
+s_watch (s_run_t *self, size_t which, int fd)
+{
+    return fd < 0 || poll_watch_add (&self->watches[which], &self->own, fd, EPOLLIN);
+}
+
 //  False without memory.
 static bool
 s_look_up (s_run_t *self)
 {
-    if (self->spec->members)
-        self->descriptor_count = self->spec->members (self->state, self->descriptors);
-    self->receiving = self->descriptor_count + self->spec->descriptor_receives;
-    if (self->spec->descriptor)
-        self->descriptors[self->descriptor_count++] = self->spec->descriptor (self->state);
+    poll_source_init (&self->own);
+    if (self->spec->sources)
+        self->source_count = self->spec->sources (self->state, self->sources);
     poll_hint_t *hint = &self->actor->hint;
     self->socket_count = hint->count = self->spec->sockets (self->state, hint->sockets);
-    bool watched = s_watch (self, EPOLL_CTL_ADD, self->actor->bell, S_BELL, EPOLLIN)
-                   && s_watch (self, EPOLL_CTL_ADD, (int) zsock_fd (self->pipe), S_PIPE, EPOLLIN);
-    for (size_t which = 0; watched && which < self->socket_count + self->descriptor_count; which++) {
-        int fd = which < self->socket_count ? (int) zsock_fd (hint->sockets[which])
-                                            : self->descriptors[which - self->socket_count];
-        watched = s_watch (self, EPOLL_CTL_ADD, fd, which, EPOLLIN);
-    }
+    bool watched = s_watch (self, S_BELL, self->actor->bell)
+                   && s_watch (self, S_PIPE, (int) zsock_fd (self->pipe))
+                   && s_watch (self, S_DESCRIPTOR,
+                               self->spec->descriptor ? self->spec->descriptor (self->state) : -1);
+    for (size_t which = 0; watched && which < self->socket_count; which++)
+        watched = s_watch (self, which, (int) zsock_fd (hint->sockets[which]));
     return watched;
 }
 
@@ -321,6 +320,7 @@ s_actor (zsock_t *pipe, void *args)
     //  Numbers are parsed and printed as in C, independent of the host's locale; affects only this thread
     locale_t before = uselocale (actor->neutral);
     context_enter (actor->context);
+    poller_enter (actor->poller);
     self.state = actor->spec->create (actor->args, actor->why);
     if (self.state && !s_look_up (&self))
         self.spec->destroy (&self.state);
@@ -354,8 +354,7 @@ s_free (actor_t *self)
     context_remove_waiter (self->context, &self->waiter);
     if (self->bell >= 0)
         close (self->bell);
-    if (self->epoll >= 0)
-        close (self->epoll);
+    poller_destroy (&self->poller);
     pthread_mutex_destroy (&self->turn);
     if (self->neutral)
         freelocale (self->neutral);
@@ -406,7 +405,7 @@ s_terminate (actor_t *self)
 static bool
 s_start (actor_t *self, buf_t *why)
 {
-    if (self->epoll < 0) {
+    if (!self->poller) {
         const char *text = strerror (errno), *what = "cannot create a file descriptor: ";
         buf_add_text (why, what);
         buf_add_text (why, text);
@@ -433,7 +432,7 @@ actor_new (const actor_spec_t *spec, const void *args, buf_t *why)
     self->why = why;
     self->context = context_here ();
     self->bell = eventfd (0, EFD_CLOEXEC | EFD_NONBLOCK);
-    self->epoll = self->bell < 0 ? -1 : epoll_create1 (EPOLL_CLOEXEC);
+    self->poller = self->bell < 0 ? NULL : poller_new ();
     s_init_turn (self);
     self->waiter.fd = self->bell;
     context_add_waiter (self->context, &self->waiter);

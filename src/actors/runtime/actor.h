@@ -9,12 +9,13 @@
 #include "base/buf.h"
 #include "base/timer_heap.h"
 #include "poll_hint.h"
+#include "poller.h"
 #include "storage/storage.h"
 
 typedef struct actor actor_t;
 
 #define ACTOR_SOCKETS_MAX POLL_HINT_SOCKETS_MAX
-#define ACTOR_MEMBERS_MAX 2
+#define ACTOR_SOURCES_MAX 4
 
 //  The functions of an actor. They run on its thread; self is the result of create.
 typedef struct {
@@ -26,10 +27,9 @@ typedef struct {
     size_t (*sockets) (void *self, void **sockets);
     //  An additional descriptor: when it is readable there is a turn. NULL: none.
     int (*descriptor) (void *self);
-    bool descriptor_receives; // Its messages are received like those of one more socket, the last one
-    //  The same for connections with other members, at most ACTOR_MEMBERS_MAX: their messages come before
-    //  those of the descriptor. Returns their number. NULL: none.
-    size_t (*members) (void *self, int *fds);
+    //  Lists sources of plain connections, whose messages are received like those of further sockets. Returns
+    //  their number. NULL: none. The events of a source that is not listed must be handled in every turn.
+    size_t (*sources) (void *self, poll_source_t **sources);
     //  False: this socket must not be read now. NULL: all can be read.
     bool (*wants) (void *self, size_t which);
     //  Receives one message from socket `which`; false: there was none. Must not block.

@@ -229,10 +229,10 @@ client_socket_certificate (const client_socket_t *self)
     return self->users ? &self->users->certificate : NULL;
 }
 
-int
-client_socket_descriptor (const client_socket_t *self)
+poll_source_t *
+client_socket_source (client_socket_t *self)
 {
-    return zmtp_server_descriptor (self->server);
+    return zmtp_server_source (self->server);
 }
 
 const char *

@@ -12,6 +12,7 @@
 #include "conn_table.h"
 #include "denial_log.h"
 #include "multipart.h"
+#include "poller.h"
 #include "clients/client_stats.h"
 #include "stats/stats_table.h"
 #include "host/keyring.h"
@@ -57,9 +58,9 @@ client_socket_socket (client_socket_t *self);
 const certificate_t *
     client_socket_certificate (const client_socket_t *self);
 
-//  Readable when there may be a message over TCP or ipc.
-int
-client_socket_descriptor (const client_socket_t *self);
+//  Ready when there may be a message over TCP or ipc.
+poll_source_t *
+client_socket_source (client_socket_t *self);
 
 //  The bound form of a configured endpoint, with the real port; "" if that was NULL. Valid until the client
 //  socket is destroyed.

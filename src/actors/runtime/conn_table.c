@@ -16,11 +16,11 @@ struct conn_table {
     LIST_HEAD (, conn_entry) entries;
 };
 
-uint32_t
+void
 conn_entry_init (conn_entry_t *self, int fd, const char *door, uint32_t place, uint64_t now)
 {
     static _Atomic uint32_t s_last;
-    uint32_t number = atomic_fetch_add_explicit (&s_last, 1, memory_order_relaxed) % UINT32_MAX;
+    uint32_t number = atomic_fetch_add_explicit (&s_last, 1, memory_order_relaxed);
     char address[TCP_NAME_MAX];
     tcp_name (fd, true, address);
     const char *port = strrchr (address, ':');
@@ -32,7 +32,6 @@ conn_entry_init (conn_entry_t *self, int fd, const char *door, uint32_t place, u
     self->id[0] = 0;
     memcpy (self->id + 1, &place, 4);
     memcpy (self->id + 5, &number, 4);
-    return number;
 }
 
 conn_table_t *

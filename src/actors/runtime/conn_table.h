@@ -29,9 +29,9 @@ typedef struct conn_entry {
     bool listed;
 } conn_entry_t;
 
-//  Sets its descriptor, address, times and id. place: any number of the owner. Returns the other part of the
-//  id: a number below UINT32_MAX that no other open connection of the process has.
-uint32_t
+//  Sets its descriptor, address, times and id. place: any number of the owner. The other part of the id is
+//  a number that no other open connection of the process has.
+void
     conn_entry_init (conn_entry_t *self, int fd, const char *door, uint32_t place, uint64_t now);
 
 static inline void

@@ -4,8 +4,6 @@
 
 #include <errno.h>
 #include <stdio.h>
-#include <string.h>
-#include <sys/epoll.h>
 #include <sys/eventfd.h>
 #include <sys/socket.h>
 #include <unistd.h>
@@ -19,27 +17,42 @@
 #define S_BACKLOG 1024        // Connections waiting to be accepted
 #define S_ACCEPT_AGAIN_MS 100 // After running out of memory or descriptors
 
-static int
-s_nothing (void)
-{
-    return eventfd (0, EFD_CLOEXEC);
-}
-
 bool
-listeners_open (listeners_t *self)
+listeners_open (listeners_t *self, poll_source_t *source)
 {
-    self->spare = s_nothing ();
-    return self->spare >= 0;
+    self->source = source;
+    self->spare = -1;
+    return !self->queue
+           || poll_watch_add (self->watches, source, conn_queue_descriptor (self->queue, self->lane),
+                              EPOLLIN);
 }
 
 void
 listeners_close (listeners_t *self)
 {
-    while (self->count)
-        local_socket_close (self->fds[--self->count]);
+    poll_watch_remove (self->watches);
+    for (; self->count; self->count--) {
+        poll_watch_remove (&self->watches[self->count]);
+        local_socket_close (self->watches[self->count].fd);
+    }
     if (self->spare >= 0)
         close (self->spare);
     self->spare = -1;
+}
+
+bool
+listeners_adopt (listeners_t *self, int fd, const char **why)
+{
+    if (self->spare < 0)
+        self->spare = eventfd (0, EFD_CLOEXEC);
+    if (self->count < LISTENERS_MAX && self->spare >= 0
+        && poll_watch_add (&self->watches[self->count + 1], self->source, fd, EPOLLIN)) {
+        self->count++;
+        return true;
+    }
+    *why = self->count == LISTENERS_MAX ? "too many endpoints" : strerror (errno);
+    local_socket_close (fd);
+    return false;
 }
 
 char *
@@ -47,15 +60,9 @@ listeners_add (listeners_t *self, const char *endpoint, const char **why)
 {
     char name[TCP_NAME_MAX], text[TCP_NAME_MAX + 8];
     bool local = strncmp (endpoint, "ipc:", 4) == 0;
-    *why = "too many endpoints";
-    int fd = self->count == LISTENERS_MAX ? -1
-             : local                      ? local_socket_listen (endpoint, S_BACKLOG, why)
-                                          : tcp_listen (endpoint, S_BACKLOG, why);
-    if (fd < 0)
+    int fd = local ? local_socket_listen (endpoint, S_BACKLOG, why) : tcp_listen (endpoint, S_BACKLOG, why);
+    if (fd < 0 || !listeners_adopt (self, fd, why))
         return NULL;
-    struct epoll_event event = { .events = EPOLLIN, .data.u64 = self->mark + self->count };
-    epoll_ctl (self->epoll, EPOLL_CTL_ADD, fd, &event);
-    self->fds[self->count++] = fd;
     if (local) {
         context_serve (files_place (fd));
         return local_socket_endpoint (fd);
@@ -65,13 +72,20 @@ listeners_add (listeners_t *self, const char *endpoint, const char **why)
     return strdup (text);
 }
 
-static void
-s_poll (listeners_t *self, bool on)
+void
+listeners_pause (listeners_t *self, bool paused)
 {
-    for (size_t at = 0; at < self->count; at++) {
-        struct epoll_event event = { .events = EPOLLIN, .data.u64 = self->mark + at };
-        epoll_ctl (self->epoll, on ? EPOLL_CTL_ADD : EPOLL_CTL_DEL, self->fds[at], &event);
-    }
+    for (size_t at = 0; at <= self->count; at++)
+        if (self->watches[at].source)
+            poll_watch_change (&self->watches[at], paused ? 0 : EPOLLIN);
+}
+
+static void
+s_refuse (const listeners_t *self, moved_conn_t *conn)
+{
+    if (self->refuse)
+        self->refuse (self->arg, conn);
+    moved_conn_close (conn);
 }
 
 //  Without a free descriptor, the reserved one accepts the client and closes it: otherwise the client would
@@ -81,38 +95,48 @@ s_turn_away (listeners_t *self, int listener)
 {
     if (self->spare >= 0)
         close (self->spare);
-    int fd = accept4 (listener, NULL, NULL, SOCK_CLOEXEC);
-    if (fd >= 0)
-        close (fd);
-    self->spare = s_nothing ();
-    files_count_refused (fd >= 0);
-    return fd >= 0;
+    moved_conn_t conn = { .fd = accept4 (listener, NULL, NULL, SOCK_CLOEXEC) };
+    if (conn.fd >= 0)
+        s_refuse (self, &conn);
+    self->spare = eventfd (0, EFD_CLOEXEC);
+    files_count_refused (conn.fd >= 0);
+    return conn.fd >= 0;
 }
 
-void
-listeners_accept (listeners_t *self, uint64_t mark, uint64_t now)
+static void
+s_accept (listeners_t *self, int listener, uint64_t now)
 {
-    int listener = self->fds[mark - self->mark];
     for (int count = 0; count < S_ACCEPTS; count++) {
-        int fd = accept4 (listener, NULL, NULL, SOCK_NONBLOCK | SOCK_CLOEXEC);
-        if (fd < 0 && (errno == ECONNABORTED || errno == EINTR))
-            continue;
-        if (fd < 0 && (errno == EAGAIN || errno == EWOULDBLOCK))
+        moved_conn_t conn = { .fd = accept4 (listener, NULL, NULL, SOCK_NONBLOCK | SOCK_CLOEXEC) };
+        if (conn.fd >= 0) {
+            bool reserved = !self->members && conn.fd >= files_reserve_begin ();
+            files_count_refused (reserved);
+            if (reserved || !self->add (self->arg, &conn, false))
+                s_refuse (self, &conn);
+        } else if (errno == EAGAIN)
             return;
-        if (fd < 0 && (errno == EMFILE || errno == ENFILE) && s_turn_away (self, listener))
-            continue;
-        bool reserved = !self->members && fd >= files_reserve_begin ();
-        if (fd >= 0 && !reserved && self->add (self->arg, fd))
-            continue;
-        if (fd >= 0)
-            close (fd);
-        files_count_refused (reserved);
-        if (reserved)
-            continue;
-        s_poll (self, false);
-        self->accept_again = now + S_ACCEPT_AGAIN_MS;
-        return;
+        else if (errno != ECONNABORTED && errno != EINTR
+                 && !((errno == EMFILE || errno == ENFILE) && s_turn_away (self, listener))) {
+            listeners_pause (self, true);
+            self->accept_again = now + S_ACCEPT_AGAIN_MS;
+            return;
+        }
     }
+}
+
+bool
+listeners_handle (listeners_t *self, const poll_watch_t *watch, uint64_t now)
+{
+    if ((uintptr_t) watch - (uintptr_t) self->watches >= sizeof self->watches)
+        return false;
+    moved_conn_t conn;
+    if (watch != self->watches)
+        s_accept (self, watch->fd, now);
+    else
+        for (int count = 0; count < S_ACCEPTS && conn_queue_take (self->queue, self->lane, &conn); count++)
+            if (!self->add (self->arg, &conn, true))
+                s_refuse (self, &conn);
+    return true;
 }
 
 uint64_t
@@ -120,7 +144,7 @@ listeners_turn (listeners_t *self, uint64_t now)
 {
     if (self->accept_again && now >= self->accept_again) {
         self->accept_again = 0;
-        s_poll (self, true);
+        listeners_pause (self, false);
     }
     return self->accept_again ? self->accept_again - now : UINT64_MAX;
 }

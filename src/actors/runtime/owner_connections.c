@@ -1,76 +1,54 @@
-//  owner_connections: see owner_connections.h. Each connection of the ROUTER has a routing id that is set
-//  here (ZMQ_CONNECT_ROUTING_ID), so that messages can be queued before it is established. A reply has the
-//  envelope of its request: a mark, and an empty frame. To check a connection, a PING with its own mark is
-//  sent.
+//  owner_connections: see owner_connections.h. A reply has the envelope of its request, which is either
+//  nothing, or a mark and an empty frame. A connection is checked with a PING that has a mark of its own.
 //
 //  After a change of this node's key (zgrid keys rotate) connections are replaced. The old ones stay a while
 //  for the replies that are on their way.
 //  SPDX-License-Identifier: MPL-2.0
 #include "owner_connections.h"
 
-#include <stdio.h>
-
-#include "host/connect.h"
-#include "host/keepalive.h"
-#include "host/resolver.h"
-#include "multipart.h"
-#include "host/context.h"
 #include "base/hash_table.h"
 #include "base/mem.h"
-#include "poll_hint.h"
+#include "base/timer_heap.h"
+#include "host/context.h"
 #include "wire/wire.h"
+#include "zmtp_client.h"
 
-#define S_HANDSHAKE_MS 3000
-#define S_RECONNECT_MS 20
-#define S_RECONNECT_MOST_MS 500
-#define S_RESOLVE_MS 20 // Interval of checks while a host name has no address
-#define S_MARK 'm'      // First byte of a mark, which must be different from a body's
+#define S_MARK 'm' // First byte of a mark, which must be different from a body's
 #define S_MARK_SIZE 9
 #define S_PING_MARK UINT64_MAX
 #define S_RETIRED_MS 5000
 #define S_SILENT_MS 500 // Without a reply for so long a PING is sent, and repeated at this interval
-
-//  The routing id of a connection.
-typedef struct {
-    char first; // Must not be 0
-    uint8_t number[4];
-    uint8_t actor[4];
-    uint8_t node[8];
-} owner_route_t;
+#define S_MAINTAIN_MS 1000
+#define S_QUEUE_MAX (64u << 20) // Unsent bytes of one connection
 
 typedef struct owner_connection {
     hash_link_t in_table;
     node_id_t node;
     uint32_t actor;
-    bool inside; // In this process: never idle, and always connected
+    endpoint_t endpoint;
+    bool plaintext;             // Its member has no keys
+    const curve_config_t *keys; // This node's keys when `client` last began to connect
+    zmtp_client_t *client;
+    zmtp_client_t *retired; // Its predecessor with the old key, or NULL
+    uint64_t retired_until;
+    bool open; // The state of `client` after its last event
     bool ready;
     uint64_t used;
     uint64_t since; // Time of the first message since the last one received; 0: none
     uint64_t asked; // Time of the PING; 0: none, or answered
     uint64_t asked_first;
-    owner_route_t route;
-    bool bare;
-    const curve_config_t *keys;          // That it was made with
-    char named[CONNECT_ENDPOINT_MAX];    // As the view has it, possibly with a host name
-    char resolved[CONNECT_ENDPOINT_MAX]; // With the name's address; empty until that is known
-    char endpoint[CONNECT_ENDPOINT_MAX]; // As given to ZeroMQ (s_replace); empty while it is not connected
+    bool unflushed;
+    LIST_ENTRY (owner_connection) link; // While it is unflushed
 } owner_connection_t;
-
-//  A connection that was replaced.
-typedef struct retired {
-    struct retired *next;
-    uint64_t until;
-    char endpoint[CONNECT_ENDPOINT_MAX];
-} s_retired_t;
 
 struct owner_connections {
     owner_connections_config_t config;
-    void *socket;
-    multipart_t frames;
-    hash_table_t lines;
-    uint32_t last_route;
-    s_retired_t *retired;
-    uint64_t look_at; // Time of the next search for idle connections
+    context_t *context;
+    poll_source_t source;
+    hash_table_t table;
+    LIST_HEAD (, owner_connection) unflushed;
+    zmtp_client_t *current; // The one whose messages are being received
+    uint64_t maintain_at;
 };
 
 owner_connections_t *
@@ -80,21 +58,8 @@ owner_connections_new (const owner_connections_config_t *config)
     if (!self)
         return NULL;
     self->config = *config;
-    self->socket = sock_new (ZMQ_ROUTER);
-    if (!self->socket) {
-        mem_free (self);
-        return NULL;
-    }
-    zsock_set_router_mandatory (self->socket, 1);
-    zsock_set_sndhwm (self->socket, config->hwm);
-    zsock_set_rcvhwm (self->socket, config->hwm);
-    zsock_set_maxmsgsize (self->socket, (int) config->frame_max);
-    zsock_set_handshake_ivl (self->socket, S_HANDSHAKE_MS);
-    zsock_set_reconnect_ivl (self->socket, S_RECONNECT_MS);
-    zsock_set_reconnect_ivl_max (self->socket, S_RECONNECT_MOST_MS);
-    keepalive_set_zmq (self->socket, KEEPALIVE_MEMBER);
-    if (config->io_affinity)
-        zsock_set_affinity (self->socket, config->io_affinity);
+    self->context = context_here (); // Other threads may run a turn (actor_borrow)
+    poll_source_init (&self->source);
     return self;
 }
 
@@ -107,44 +72,36 @@ s_hash (node_id_t node, uint32_t actor)
 static owner_connection_t *
 s_find (const owner_connections_t *self, node_id_t node, uint32_t actor)
 {
-    owner_connection_t *line = (owner_connection_t *) hash_table_find (&self->lines, s_hash (node, actor));
-    while (line && (line->node != node || line->actor != actor))
-        line = (owner_connection_t *) hash_table_next (&line->in_table);
-    return line;
+    owner_connection_t *conn = (owner_connection_t *) hash_table_find (&self->table, s_hash (node, actor));
+    while (conn && (conn->node != node || conn->actor != actor))
+        conn = (owner_connection_t *) hash_table_next (&conn->in_table);
+    return conn;
 }
 
 //  As hash_table_each.
 static owner_connection_t *
-s_each (const owner_connections_t *self, size_t *place, const owner_connection_t *before)
+s_each (const owner_connections_t *self, size_t *index, const owner_connection_t *before)
 {
-    return (owner_connection_t *) hash_table_each (&self->lines, place, (const hash_link_t *) before);
-}
-
-//  Closes replaced connections whose time is over.
-static void
-s_close_retired (owner_connections_t *self, uint64_t now)
-{
-    for (s_retired_t **at = &self->retired; *at;) {
-        s_retired_t *retired = *at;
-        if (retired->until > now) {
-            at = &retired->next;
-            continue;
-        }
-        poll_hint_set (self->socket);
-        zmq_disconnect (self->socket, retired->endpoint);
-        *at = retired->next;
-        mem_free (retired);
-    }
+    return (owner_connection_t *) hash_table_each (&self->table, index, (const hash_link_t *) before);
 }
 
 static void
-s_close (owner_connections_t *self, owner_connection_t *line)
+s_destroy_client (owner_connections_t *self, zmtp_client_t **client_p)
 {
-    poll_hint_set (self->socket);
-    if (*line->endpoint)
-        zmq_disconnect (self->socket, line->endpoint);
-    hash_table_remove (&self->lines, &line->in_table);
-    mem_free (line);
+    if (self->current == *client_p)
+        self->current = NULL;
+    zmtp_client_destroy (client_p);
+}
+
+static void
+s_close (owner_connections_t *self, owner_connection_t *conn)
+{
+    s_destroy_client (self, &conn->client);
+    s_destroy_client (self, &conn->retired);
+    if (conn->unflushed)
+        LIST_REMOVE (conn, link);
+    hash_table_remove (&self->table, &conn->in_table);
+    mem_free (conn);
 }
 
 void
@@ -153,23 +110,20 @@ owner_connections_destroy (owner_connections_t **self_p)
     owner_connections_t *self = *self_p;
     if (!self)
         return;
-    size_t place = 0;
-    for (owner_connection_t *line = s_each (self, &place, NULL), *next; line; line = next) {
-        next = s_each (self, &place, line);
-        s_close (self, line);
+    size_t index = 0;
+    for (owner_connection_t *conn = s_each (self, &index, NULL), *next; conn; conn = next) {
+        next = s_each (self, &index, conn);
+        s_close (self, conn);
     }
-    hash_table_clear (&self->lines, NULL);
-    s_close_retired (self, UINT64_MAX);
-    multipart_close (&self->frames);
-    sock_close (&self->socket);
+    hash_table_clear (&self->table, NULL);
     mem_free (self);
     *self_p = NULL;
 }
 
-void *
-owner_connections_socket (owner_connections_t *self)
+poll_source_t *
+owner_connections_source (owner_connections_t *self)
 {
-    return self->socket;
+    return &self->source;
 }
 
 bool
@@ -178,310 +132,247 @@ owner_connections_has (const owner_connections_t *self, node_id_t node, uint32_t
     return s_find (self, node, actor) != NULL;
 }
 
-//  The connection that was idle longest; NULL: none can be closed.
-static owner_connection_t *
-s_oldest (owner_connections_t *self)
-{
-    size_t place = 0;
-    owner_connection_t *oldest = NULL;
-    for (owner_connection_t *line = NULL; (line = s_each (self, &place, line));)
-        if (!line->inside && (!oldest || line->used < oldest->used))
-            oldest = line;
-    return oldest;
-}
-
-//  Connects with a new routing id.
-static bool
-s_connect (owner_connections_t *self, owner_connection_t *line)
-{
-    self->last_route++;
-    line->keys = context_connects_with ();
-    memcpy (line->route.number, &self->last_route, sizeof self->last_route);
-    poll_hint_set (self->socket);
-    return zmq_setsockopt (self->socket, ZMQ_CONNECT_ROUTING_ID, &line->route, sizeof line->route) == 0
-           && connect_member (self->socket, line->endpoint, line->bare) == 0;
-}
-
-//  Connects once the host name has an address, and again whenever the address changes. Returns false if
-//  ZeroMQ rejects the endpoint.
-static bool
-s_follow_address (owner_connections_t *self, owner_connection_t *line)
-{
-    char resolved[CONNECT_ENDPOINT_MAX];
-    uint64_t max_age = line->asked_first && !line->ready ? RESOLVER_RETRY_MS : RESOLVER_REFRESH_MS;
-    if (!connect_resolve (line->named, 0, max_age, resolved) || strcmp (resolved, line->resolved) == 0)
-        return true;
-    if (*line->endpoint)
-        zmq_disconnect (self->socket, line->endpoint);
-    memcpy (line->resolved, resolved, strlen (resolved) + 1);
-    memcpy (line->endpoint, resolved, strlen (resolved) + 1);
-    line->ready = line->inside;
-    return s_connect (self, line);
-}
-
-static bool
-s_is_retired (const owner_connections_t *self, const char *endpoint)
-{
-    const s_retired_t *at = self->retired;
-    while (at && strcmp (at->endpoint, endpoint) != 0)
-        at = at->next;
-    return at != NULL;
-}
-
-//  Replaces a connection. ZeroMQ closes all connections to an endpoint at once, so the new one writes its
-//  port differently: with a zero in front, or without. After two changes of the key within a few seconds both
-//  are in use, and the second one waits.
+//  Spares the connection whose message the caller may still be reading.
 static void
-s_replace (owner_connections_t *self, owner_connection_t *line, uint64_t now)
+s_close_oldest (owner_connections_t *self)
 {
-    char next[CONNECT_ENDPOINT_MAX + 1];
-    const char *port = strrchr (line->endpoint, ':');
-    if (!port)
-        return;
-    bool zero = *++port == '0';
-    int size = snprintf (next, sizeof next, "%.*s%s%s", (int) (port - line->endpoint), line->endpoint,
-                         zero ? "" : "0", port + zero);
-    s_retired_t *retired = size < CONNECT_ENDPOINT_MAX && !s_is_retired (self, next)
-                               ? mem_alloc_zero (1, sizeof *retired)
-                               : NULL;
-    if (!retired)
-        return; // Later
-    memcpy (retired->endpoint, line->endpoint, sizeof retired->endpoint);
-    retired->until = now + S_RETIRED_MS;
-    retired->next = self->retired;
-    self->retired = retired;
-    memcpy (line->endpoint, next, (size_t) size + 1);
-    s_connect (self, line);
+    size_t index = 0;
+    const owner_connection_t *busy = self->current ? zmtp_client_owner (self->current) : NULL;
+    owner_connection_t *oldest = NULL;
+    for (owner_connection_t *conn = NULL; (conn = s_each (self, &index, conn));)
+        if (conn != busy && (!oldest || conn->used < oldest->used))
+            oldest = conn;
+    if (oldest)
+        s_close (self, oldest);
+}
+
+static zmtp_client_t *
+s_new_client (owner_connections_t *self, owner_connection_t *conn)
+{
+    uint64_t frame_max = self->config.frame_max;
+    const zmtp_client_config_t config = { .source = &self->source,
+                                          .owner = conn,
+                                          .limits = { frame_max, 2 * frame_max, S_QUEUE_MAX } };
+    return zmtp_client_new (&conn->endpoint, &config);
 }
 
 bool
 owner_connections_open (owner_connections_t *self, node_id_t node, uint32_t actor, const char *endpoint,
-                        bool bare, uint64_t now)
+                        bool plaintext, uint64_t now)
 {
-    owner_connection_t *oldest = self->lines.count >= self->config.most ? s_oldest (self) : NULL;
-    if (oldest)
-        s_close (self, oldest);
-    if (s_find (self, node, actor))
-        return true;
-    bool fits = strlen (endpoint) < CONNECT_ENDPOINT_MAX && hash_table_reserve (&self->lines);
-    owner_connection_t *line = fits ? mem_alloc_zero (1, sizeof *line) : NULL;
-    if (!line)
+    if (self->table.count >= self->config.most)
+        s_close_oldest (self);
+    owner_connection_t *conn = hash_table_reserve (&self->table) ? mem_alloc (sizeof *conn) : NULL;
+    if (!conn)
         return false;
-    line->node = node;
-    line->actor = actor;
-    line->used = now;
-    line->inside = strncmp (endpoint, "inproc:", 7) == 0;
-    line->ready = line->inside;
-    line->bare = bare;
-    line->route.first = 'l';
-    memcpy (line->route.actor, &actor, sizeof actor);
-    memcpy (line->route.node, &node, sizeof node);
-    memcpy (line->named, endpoint, strlen (endpoint) + 1);
-    if (!s_follow_address (self, line)) {
-        mem_free (line);
+    *conn = (owner_connection_t) { .in_table.hash = s_hash (node, actor),
+                                   .node = node,
+                                   .actor = actor,
+                                   .plaintext = plaintext,
+                                   .used = now };
+    if (!endpoint_read_remote (bytes_str (endpoint), &conn->endpoint))
+        conn->client = s_new_client (self, conn);
+    if (!conn->client) {
+        mem_free (conn);
         return false;
     }
-    if (!*line->endpoint)
-        self->look_at = now;
-    line->in_table.hash = s_hash (node, actor);
-    hash_table_add (&self->lines, &line->in_table);
+    hash_table_add (&self->table, &conn->in_table);
+    self->maintain_at = 0;
     return true;
 }
 
 static bool
-s_send (owner_connections_t *self, owner_connection_t *line, uint64_t mark, bytes_t body)
+s_send (owner_connections_t *self, owner_connection_t *conn, uint64_t mark, bytes_t body)
 {
-    if (!*line->endpoint)
-        return false;
     uint8_t envelope[S_MARK_SIZE] = { S_MARK };
     memcpy (envelope + 1, &mark, sizeof mark);
-    bytes_t frames[] = { bytes_of (envelope, sizeof envelope), bytes_of (NULL, 0), body };
-    bytes_t route = bytes_of (&line->route, sizeof line->route);
-    int code = multipart_send (self->socket, route, bytes_of (NULL, 0), frames, 3, NULL);
-    if (code == EHOSTUNREACH) // Closing another connection to the same endpoint has closed this one too
-        s_close (self, line);
-    return code == 0;
+    const bytes_t frames[] = { bytes_of (envelope, sizeof envelope), bytes_of (NULL, 0), body };
+    if (!zmtp_client_send (conn->client, mark ? frames : &body, mark ? 3 : 1))
+        return false;
+    if (!conn->unflushed)
+        LIST_INSERT_HEAD (&self->unflushed, conn, link);
+    conn->unflushed = true;
+    return true;
 }
 
 bool
 owner_connections_send (owner_connections_t *self, node_id_t node, uint32_t actor, uint64_t mark,
                         bytes_t body, uint64_t now)
 {
-    owner_connection_t *line = s_find (self, node, actor);
-    if (!line || !s_send (self, line, mark, body))
+    owner_connection_t *conn = s_find (self, node, actor);
+    if (!conn || !s_send (self, conn, mark, body))
         return false;
-    line->used = now;
-    line->since = line->since ? line->since : now;
+    conn->used = now;
+    conn->since = conn->since ? conn->since : now;
     return true;
 }
 
 static void
-s_probe (owner_connections_t *self, owner_connection_t *line, uint64_t now)
+s_ping (owner_connections_t *self, owner_connection_t *conn)
 {
     buf_t body = BUF_INIT;
     wire_begin (&body);
     wire_request (&body, 1, OP_PING, bytes_str (""), NULL, NULL, NULL);
-    line->used = line->asked = now;
-    line->asked_first = line->asked_first ? line->asked_first : now;
     if (!body.failed)
-        s_send (self, line, S_PING_MARK, buf_bytes (&body));
+        s_send (self, conn, S_PING_MARK, buf_bytes (&body));
     buf_clear (&body);
+}
+
+static void
+s_probe (owner_connections_t *self, owner_connection_t *conn, uint64_t now)
+{
+    if (conn->asked && now - conn->asked < S_SILENT_MS)
+        return;
+    conn->used = conn->asked = now;
+    conn->asked_first = conn->asked_first ? conn->asked_first : now;
+    s_ping (self, conn);
 }
 
 bool
 owner_connections_is_ready (owner_connections_t *self, node_id_t node, uint32_t actor, uint64_t now)
 {
-    owner_connection_t *line = s_find (self, node, actor);
-    if (!line)
+    owner_connection_t *conn = s_find (self, node, actor);
+    if (!conn)
         return false;
-    if (line->inside)
-        return true;
-    line->ready = line->ready && (!line->since || now - line->since < S_SILENT_MS);
-    if (line->ready)
-        return true;
-    if (!line->asked || now - line->asked >= S_SILENT_MS)
-        s_probe (self, line, now);
-    return false;
+    conn->ready = conn->ready && (!conn->since || now - conn->since < S_SILENT_MS);
+    if (!conn->ready)
+        s_probe (self, conn, now);
+    return conn->ready;
 }
 
 void
 owner_connections_probe (owner_connections_t *self, node_id_t node, uint32_t actor, uint64_t now)
 {
-    owner_connection_t *line = s_find (self, node, actor);
-    if (line && !line->inside && (!line->asked || now - line->asked >= S_SILENT_MS))
-        s_probe (self, line, now);
+    owner_connection_t *conn = s_find (self, node, actor);
+    if (conn)
+        s_probe (self, conn, now);
 }
 
 size_t
 owner_connections_silent (const owner_connections_t *self, uint64_t now, uint64_t milliseconds,
                           node_id_t *nodes, size_t room)
 {
-    size_t count = 0, place = 0;
-    for (const owner_connection_t *line = NULL; count < room && (line = s_each (self, &place, line));)
+    size_t count = 0, index = 0;
+    for (const owner_connection_t *conn = NULL; count < room && (conn = s_each (self, &index, conn));)
         //  A firewall may close the public endpoints between members, and that is no fault.
-        if (line->actor < VIEW_ACTORS_MAX && line->asked_first && now - line->asked_first >= milliseconds
-            && !node_is_among (nodes, count, line->node))
-            nodes[count++] = line->node;
+        if (conn->actor < VIEW_ACTORS_MAX && conn->asked_first && now - conn->asked_first >= milliseconds
+            && !node_is_among (nodes, count, conn->node))
+            nodes[count++] = conn->node;
     return count;
 }
 
-//  A received message shows that the connection works.
+//  A new connection is checked with a PING. A lost one is not ready, and is made again in the next turn.
 static void
-s_confirm (owner_connections_t *self, bytes_t from)
+s_track_state (owner_connections_t *self, owner_connection_t *conn)
 {
-    owner_route_t route;
-    node_id_t node;
-    uint32_t actor;
-    if (from.size != sizeof route)
-        return;
-    memcpy (&route, from.data, sizeof route);
-    memcpy (&node, route.node, sizeof node);
-    memcpy (&actor, route.actor, sizeof actor);
-    owner_connection_t *line = s_find (self, node, actor);
-    if (!line || memcmp (&line->route, &route, sizeof route) != 0)
-        return;
-    bool was = line->ready;
-    line->since = line->asked = line->asked_first = 0;
-    line->ready = true;
-    if (!was && self->config.ready)
-        self->config.ready (self->config.ready_arg, node, actor);
+    zmtp_client_state_t state = zmtp_client_state (conn->client);
+    if (state == ZMTP_CLIENT_OPEN && !conn->open)
+        s_ping (self, conn);
+    if (state == ZMTP_CLIENT_CLOSED)
+        self->maintain_at = 0;
+    conn->open = state == ZMTP_CLIENT_OPEN;
+    conn->ready = conn->ready && conn->open;
+}
+
+//  A reply shows that the connection works.
+static void
+s_confirm (owner_connections_t *self, owner_connection_t *conn)
+{
+    bool was_ready = conn->ready;
+    conn->since = conn->asked = conn->asked_first = 0;
+    conn->ready = true;
+    if (!was_ready && self->config.ready)
+        self->config.ready (self->config.ready_arg, conn->node, conn->actor);
 }
 
 bool
 owner_connections_receive (owner_connections_t *self, uint64_t *mark, bytes_t *body)
 {
-    do {
-        *body = bytes_of (NULL, 0);
-        *mark = 0;
-        if (!multipart_receive (&self->frames, self->socket))
-            return false;
-        const bytes_t *frames = self->frames.frames;
-        if (self->frames.count == 4 && frames[1].size == S_MARK_SIZE && frames[1].data[0] == S_MARK
-            && frames[2].size == 0) {
-            memcpy (mark, frames[1].data + 1, sizeof *mark);
-            *body = frames[3];
-            s_confirm (self, frames[0]);
+    while (self->current || (self->current = zmtp_client_next (&self->source))) {
+        bytes_t frames[3];
+        owner_connection_t *conn = zmtp_client_owner (self->current);
+        size_t count = zmtp_client_receive (self->current, frames, 3);
+        s_track_state (self, conn);
+        if (count == 0) {
+            self->current = NULL;
+            continue;
         }
-    } while (*mark == S_PING_MARK);
-    return true;
+        bool marked = count == 3 && frames[0].size == S_MARK_SIZE && frames[0].data[0] == S_MARK
+                      && frames[1].size == 0;
+        *mark = 0;
+        if (marked)
+            memcpy (mark, frames[0].data + 1, sizeof *mark);
+        *body = marked || count == 1 ? frames[count - 1] : bytes_of (NULL, 0);
+        if (body->size && conn->open && self->current == conn->client)
+            s_confirm (self, conn);
+        if (*mark != S_PING_MARK)
+            return true;
+    }
+    return false;
 }
 
 const char *
 owner_connections_address (const owner_connections_t *self)
 {
-    return multipart_address (&self->frames);
-}
-
-//  Closes idle connections.
-typedef bool (s_may_go_fn) (const owner_connections_t *self, const owner_connection_t *line, const void *arg);
-static void
-s_close_some (owner_connections_t *self, s_may_go_fn *may_go, const void *arg)
-{
-    size_t place = 0;
-    for (owner_connection_t *line = s_each (self, &place, NULL), *next; line; line = next) {
-        next = s_each (self, &place, line);
-        if (!line->inside && may_go (self, line, arg))
-            s_close (self, line);
-    }
-}
-
-typedef struct {
-    const view_t *before, *view;
-} s_change_t;
-
-//  A member that has started again has other ports.
-static bool
-s_is_lost (const owner_connections_t *self, const owner_connection_t *line, const void *arg)
-{
-    const s_change_t *change = arg;
-    const member_t *member = view_member (change->view, line->node);
-    const member_t *was = change->before ? view_member (change->before, line->node) : NULL;
-    (void) self;
-    return !member || (member->status == MEMBER_SUSPECT && !member->quarantined)
-           || (was && member_starts (was) != member_starts (member));
+    const owner_connection_t *conn = zmtp_client_owner (self->current);
+    return conn->endpoint.host;
 }
 
 void
 owner_connections_set_view (owner_connections_t *self, const view_t *before, const view_t *view)
 {
-    s_change_t change = { before, view };
-    s_close_some (self, s_is_lost, &change);
+    size_t index = 0;
+    for (owner_connection_t *conn = s_each (self, &index, NULL), *next; conn; conn = next) {
+        next = s_each (self, &index, conn);
+        const member_t *member = view_member (view, conn->node);
+        const member_t *was = before ? view_member (before, conn->node) : NULL;
+        //  A member that has started again has other ports.
+        if (!member || (member->status == MEMBER_SUSPECT && !member->quarantined)
+            || (was && member_starts (was) != member_starts (member)))
+            s_close (self, conn);
+    }
 }
 
-static bool
-s_is_idle (const owner_connections_t *self, const owner_connection_t *line, const void *arg)
+//  Replaces a connection that has an old key, and reconnects. Returns the time of the next call.
+static uint64_t
+s_maintain (owner_connections_t *self, owner_connection_t *conn, uint64_t now)
 {
-    const uint64_t *now = arg;
-    return *now - line->used >= self->config.idle;
+    const curve_config_t *keys = context_keys (self->context);
+    if (now >= conn->retired_until)
+        s_destroy_client (self, &conn->retired);
+    zmtp_client_t *next = conn->open && conn->keys != keys && !conn->retired ? s_new_client (self, conn)
+                                                                             : NULL;
+    if (next) {
+        conn->retired = conn->client;
+        conn->retired_until = now + S_RETIRED_MS;
+        conn->client = next;
+        conn->open = conn->ready = false;
+    }
+    if (zmtp_client_state (conn->client) == ZMTP_CLIENT_CLOSED)
+        conn->keys = keys;
+    return zmtp_client_connect (conn->client, conn->plaintext && keys && keys->optional ? NULL : keys, false,
+                                now);
 }
 
-//  May close the connection.
-static void
-s_maintain (owner_connections_t *self, owner_connection_t *line, uint64_t now)
-{
-    uint32_t last_route = self->last_route;
-    if (!s_follow_address (self, line))
-        s_close (self, line);
-    else if (!*line->endpoint)
-        self->look_at = now + S_RESOLVE_MS;
-    else if (self->last_route != last_route) // It is a new connection, and requests may be waiting for it
-        s_probe (self, line, now);
-    else if (line->keys != context_connects_with ())
-        s_replace (self, line, now);
-}
-
-void
+uint64_t
 owner_connections_turn (owner_connections_t *self, uint64_t now)
 {
-    if (now < self->look_at)
-        return;
-    self->look_at = now + 1000;
-    s_close_some (self, s_is_idle, &now);
-    size_t place = 0;
-    for (owner_connection_t *line = s_each (self, &place, NULL), *next; line; line = next) {
-        next = s_each (self, &place, line);
-        if (!line->inside)
-            s_maintain (self, line, now);
+    for (owner_connection_t *conn; (conn = LIST_FIRST (&self->unflushed));) {
+        LIST_REMOVE (conn, link);
+        conn->unflushed = false;
+        zmtp_client_flush (conn->client);
+        s_track_state (self, conn);
     }
-    s_close_retired (self, now);
+    if (now >= self->maintain_at) {
+        self->maintain_at = now + S_MAINTAIN_MS;
+        size_t index = 0;
+        for (owner_connection_t *conn = s_each (self, &index, NULL), *next; conn; conn = next) {
+            next = s_each (self, &index, conn);
+            if (now >= conn->used + self->config.idle)
+                s_close (self, conn);
+            else
+                self->maintain_at = sooner (self->maintain_at, s_maintain (self, conn, now));
+        }
+    }
+    return self->table.count ? self->maintain_at - now : UINT64_MAX;
 }

@@ -1,30 +1,26 @@
-//  owner_connections: connections to the client endpoints of storage actors, of this node and of others, all
-//  through one ROUTER, so that an actor has only one socket to read. Opened when first needed, closed when
-//  idle.
+//  owner_connections: a router's connections to the storage actors and routers of other members, on plain
+//  sockets (zmtp_client.h). They are opened when first needed, made again when lost, and closed when idle.
 //  SPDX-License-Identifier: MPL-2.0
 #ifndef OWNER_CONNECTIONS_H_INCLUDED
 #define OWNER_CONNECTIONS_H_INCLUDED
 
-#include <czmq.h>
-
 #include "cluster/view.h"
+#include "poller.h"
 
 //  Called by owner_connections_receive when a storage actor has answered a PING.
 typedef void (owner_connections_ready_fn) (void *arg, node_id_t node, uint32_t actor);
 
 typedef struct {
-    uint32_t most;     // Maximum number; above it, the one that was idle longest is closed
-    int hwm;           // Queue length of one connection, each way
-    int64_t frame_max; // Maximum size of a received frame
-    uint64_t idle;     // Milliseconds without a message until it is closed
-    int io_affinity;   // 0: any I/O thread
+    uint32_t most;      // Maximum number; above it, the one that was idle longest is closed
+    uint64_t frame_max; // Maximum size of a received frame
+    uint64_t idle;      // Milliseconds without a message until it is closed
     owner_connections_ready_fn *ready;
     void *ready_arg;
 } owner_connections_config_t;
 
 typedef struct owner_connections owner_connections_t;
 
-//  NULL without memory or sockets. The caller owns it. Single-threaded.
+//  NULL without memory. The caller owns it. Single-threaded.
 owner_connections_t *
     owner_connections_new (const owner_connections_config_t *config);
 
@@ -32,17 +28,19 @@ owner_connections_t *
 void
     owner_connections_destroy (owner_connections_t **self_p);
 
-void *
-    owner_connections_socket (owner_connections_t *self);
+//  Ready when owner_connections_receive has something to do.
+poll_source_t *
+    owner_connections_source (owner_connections_t *self);
 
 //  True if there is a connection to that storage actor.
 bool
     owner_connections_has (const owner_connections_t *self, node_id_t node, uint32_t actor);
 
-//  Connects to it. bare: its member has no keys (connect_member). False: failed.
+//  Adds a connection, which begins to connect with the next turn. plaintext: its member has no keys. False:
+//  out of memory, or the endpoint is not a TCP address.
 bool
     owner_connections_open (owner_connections_t *self, node_id_t node, uint32_t actor, const char *endpoint,
-                            bool bare, uint64_t now);
+                            bool plaintext, uint64_t now);
 
 //  True if the connection works, as far as is known. If it has not answered yet, or not for half a second, a
 //  PING is sent first, and `ready` is called after the reply: a request sent through a connection that was
@@ -60,8 +58,8 @@ size_t
     owner_connections_silent (const owner_connections_t *self, uint64_t now, uint64_t milliseconds,
                               node_id_t *nodes, size_t room);
 
-//  Sends a body without blocking. Replies have the same mark. False: the queue is full, or the connection was
-//  closed.
+//  Queues a body until the end of the turn. Replies have the same mark. With mark 0 the body has no envelope,
+//  so its replies may come in several messages. False: the queue is full, or the connection is not open.
 bool
     owner_connections_send (owner_connections_t *self, node_id_t node, uint32_t actor, uint64_t mark,
                             bytes_t body, uint64_t now);
@@ -71,7 +69,7 @@ bool
 bool
     owner_connections_receive (owner_connections_t *self, uint64_t *mark, bytes_t *body);
 
-//  The sender's network address of the last message; NULL: inproc.
+//  The host that sent the last message.
 const char *
     owner_connections_address (const owner_connections_t *self);
 
@@ -80,8 +78,9 @@ const char *
 void
     owner_connections_set_view (owner_connections_t *self, const view_t *before, const view_t *view);
 
-//  Closes idle connections, and follows host names to their current addresses. Called once a turn.
-void
+//  Writes each connection that has new messages, reconnects, and closes idle connections. Must be called at
+//  the end of every turn. Returns the milliseconds until the next call; UINT64_MAX: none.
+uint64_t
     owner_connections_turn (owner_connections_t *self, uint64_t now);
 
 #endif

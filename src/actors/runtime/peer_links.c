@@ -1,8 +1,8 @@
 //  peer_links: see peer_links.h.
 //
-//  Messages are queued only for established connections (ZMQ_IMMEDIATE), so that they cannot reach another
-//  node that gets the address later. Only the first messages of a new link are kept until it is connected.
-//  PUSH sockets do not need this: their few messages contain the receiver.
+//  Messages are queued only for established connections, so that they cannot reach another node that gets the
+//  address later. Only the first messages of a new link are kept until it is connected. PUSH sockets do not
+//  need this: their few messages contain the receiver.
 //
 //  After a change of this node's key (zgrid keys rotate) links are made anew, as soon as they have nothing to
 //  send.
@@ -10,14 +10,11 @@
 #include "peer_links.h"
 
 #include <errno.h>
-#include <sys/epoll.h>
-#include <unistd.h>
 
 #include "inflight_bytes.h"
 #include "host/connect.h"
 #include "host/keepalive.h"
 #include "host/resolver.h"
-#include "multipart.h"
 #include "base/tsan_annotate.h"
 #include "host/context.h"
 #include "base/hash_table.h"
@@ -30,7 +27,6 @@
 #define S_RECONNECT_MAX_MS 500
 #define S_HANDSHAKE_MS 3000
 #define S_INCOMING_MAX 256 // Links are one-way, but a handshake with keys has frames of 170 bytes
-#define S_EVENTS 16        // Handled at once
 
 typedef struct peer_link {
     hash_link_t in_table;
@@ -50,7 +46,7 @@ typedef struct peer_link {
 struct peer_links {
     peer_links_config_t config;
     peer_links_stats_t stats;
-    int epoll; // Of plain sockets
+    poll_source_t source; // Of plain sockets
     context_t *context;
     const view_t *view; // NULL: not known
     uint32_t opening;   // Links with messages in `waiting`
@@ -66,9 +62,7 @@ peer_links_new (const peer_links_config_t *config)
         return NULL;
     self->config = *config;
     self->context = context_here (); // Other threads may send (actor_borrow)
-    self->epoll = config->pushes ? -1 : epoll_create1 (EPOLL_CLOEXEC);
-    if (self->epoll < 0 && !config->pushes)
-        peer_links_destroy (&self);
+    poll_source_init (&self->source);
     return self;
 }
 
@@ -114,8 +108,6 @@ peer_links_destroy (peer_links_t **self_p)
         s_close (self, link);
     }
     hash_table_clear (&self->links, NULL);
-    if (self->epoll >= 0)
-        close (self->epoll);
     mem_free (self);
     *self_p = NULL;
 }
@@ -169,31 +161,33 @@ s_renew (peer_links_t *self, peer_link_t *link, uint64_t now)
     zmtp_client_connect (link->client, !guesses && s_is_bare (self, link) ? NULL : link->keys, guesses, now);
 }
 
-//  False: without sockets or memory.
+//  False: out of memory, or the endpoint is not a TCP address.
 static bool
-s_connect (peer_links_t *self, peer_link_t *link)
+s_make_client (peer_links_t *self, peer_link_t *link)
 {
-    bool pushes = self->config.pushes;
-    link->keys = context_keys (self->context);
     endpoint_t address;
-    if (!pushes && !endpoint_read_remote (bytes_str (link->endpoint), &address)) {
-        const zmtp_client_config_t config = { .epoll = self->epoll,
-                                              .owner = link,
-                                              .limits = { S_INCOMING_MAX, S_INCOMING_MAX,
-                                                          self->config.queue_max },
-                                              .stuck = self->config.stuck,
-                                              .refused = &self->stats.refused };
+    const zmtp_client_config_t config = { .source = &self->source,
+                                          .limits = { S_INCOMING_MAX, S_INCOMING_MAX,
+                                                      self->config.queue_max },
+                                          .stuck = self->config.stuck,
+                                          .refused = &self->stats.refused };
+    if (!endpoint_read_remote (bytes_str (link->endpoint), &address))
         link->client = zmtp_client_new (&address, &config);
-        return link->client != NULL;
-    }
+    return link->client != NULL;
+}
+
+//  Makes the PUSH socket once the host name has an address. False: without sockets or memory.
+static bool
+s_connect (const peer_links_t *self, peer_link_t *link)
+{
+    link->keys = context_keys (self->context);
     if (!connect_resolve (link->endpoint, 0, RESOLVER_REFRESH_MS, link->resolved))
         return true;
-    link->socket = sock_new (pushes ? ZMQ_PUSH : ZMQ_DEALER);
-    link->inflight_bytes = pushes ? inflight_bytes_new () : NULL;
-    if (!link->socket || (pushes && !link->inflight_bytes))
+    link->socket = sock_new (ZMQ_PUSH);
+    link->inflight_bytes = inflight_bytes_new ();
+    if (!link->socket || !link->inflight_bytes)
         return false;
     sock_set (link->socket, ZMQ_LINGER, 0);
-    sock_set (link->socket, ZMQ_IMMEDIATE, !pushes);
     sock_set (link->socket, ZMQ_SNDHWM, self->config.sndhwm);
     sock_set (link->socket, ZMQ_RECONNECT_IVL, S_RECONNECT_MS);
     sock_set (link->socket, ZMQ_RECONNECT_IVL_MAX, S_RECONNECT_MAX_MS);
@@ -207,9 +201,9 @@ s_connect (peer_links_t *self, peer_link_t *link)
     return connect_member (link->socket, link->resolved, s_is_bare (self, link)) == 0;
 }
 
-//  The same for a socket of ZeroMQ, which does not tell what became of its connection. False: it has none.
+//  Replaces a PUSH socket after a change of its address or of the keys. False: the link has no socket.
 static bool
-s_renew_socket (peer_links_t *self, peer_link_t *link, uint64_t now)
+s_renew_socket (const peer_links_t *self, peer_link_t *link, uint64_t now)
 {
     char resolved[CONNECT_ENDPOINT_MAX];
     bool lost = !link->socket
@@ -224,10 +218,6 @@ s_renew_socket (peer_links_t *self, peer_link_t *link, uint64_t now)
     sock_close (&link->socket);
     inflight_bytes_release (&link->inflight_bytes);
     link->attempts++;
-    if (changed) {
-        link->connected = false;
-        link->opened = now;
-    }
     return s_connect (self, link) && link->socket;
 }
 
@@ -247,7 +237,7 @@ s_open (peer_links_t *self, node_id_t node, const char *endpoint, uint64_t now)
         memcpy (link->endpoint, endpoint, size);
     link->in_table.hash = s_hash (node, endpoint);
     hash_table_add (&self->links, &link->in_table);
-    if (!link->endpoint || !s_connect (self, link)) {
+    if (!link->endpoint || !(self->config.pushes ? s_connect (self, link) : s_make_client (self, link))) {
         s_close (self, link);
         return NULL;
     }
@@ -267,16 +257,10 @@ s_find (peer_links_t *self, node_id_t node, const char *endpoint)
 static bool
 s_send (peer_links_t *self, peer_link_t *link, bytes_t body, uint64_t now)
 {
-    if (link->client)
-        s_renew (self, link, now);
-    else if (!s_renew_socket (self, link, now))
+    s_renew (self, link, now);
+    if (!zmtp_client_send (link->client, &body, 1))
         return false;
-    if (link->client
-            ? !zmtp_client_send (link->client, &body, 1)
-            : multipart_send (link->socket, bytes_of (NULL, 0), bytes_of (NULL, 0), &body, 1, NULL) != 0)
-        return false;
-    if (link->client)
-        zmtp_client_flush (link->client);
+    zmtp_client_flush (link->client);
     link->connected = true;
     self->stats.sent++;
     self->stats.bytes += body.size;
@@ -426,28 +410,12 @@ s_flush (peer_links_t *self, peer_link_t *link, uint64_t now)
     }
 }
 
-int
-peer_links_descriptor (const peer_links_t *self)
-{
-    return self->epoll;
-}
-
-void
-peer_links_handle (peer_links_t *self)
-{
-    struct epoll_event events[S_EVENTS];
-    int count = epoll_wait (self->epoll, events, S_EVENTS, 0);
-    for (int at = 0; at < count; at++) {
-        const peer_link_t *link = events[at].data.ptr;
-        zmtp_client_handle (link->client, events[at].events);
-        while (zmtp_client_receive (link->client, NULL, 0))
-            continue;
-    }
-}
-
 uint64_t
 peer_links_turn (peer_links_t *self, uint64_t now)
 {
+    for (zmtp_client_t *client; (client = zmtp_client_next (&self->source));)
+        while (zmtp_client_receive (client, NULL, 0))
+            continue;
     bool look = now >= self->look_at;
     if (!look && self->opening == 0)
         return self->links.count ? self->look_at - now : UINT64_MAX;

@@ -1,6 +1,6 @@
 //  peer_links: one-way connections to the peer ports of other members, one for each node and endpoint, opened
 //  when first needed, closed when idle. Messages may get lost. peer_links_send uses plain sockets
-//  (zmtp_client.h) for TCP. Host names are resolved in the background (host/resolver.h).
+//  (zmtp_client.h). Host names are resolved in the background (host/resolver.h).
 //  SPDX-License-Identifier: MPL-2.0
 #ifndef PEER_LINKS_H_INCLUDED
 #define PEER_LINKS_H_INCLUDED
@@ -12,11 +12,11 @@
 typedef struct {
     bool pushes;        // For peer_links_push: PUSH sockets
     uint32_t links_max; // Maximum number; above it, the one that was idle longest is closed
-    int sndhwm;         // Queue length of a ZeroMQ socket
+    int sndhwm;         // Queue length of a PUSH socket
     uint64_t queue_max; // Bytes in the queue of one link; 0: no limit. A single message is always accepted
     uint64_t idle;      // Milliseconds without a message until it is closed
     uint64_t stuck;     // Timeout for unacknowledged data in milliseconds; see keepalive_member
-    int io_affinity;    // 0: any I/O thread
+    int io_affinity;    // For PUSH sockets; 0: any I/O thread
 } peer_links_config_t;
 
 #define PEER_LINKS_CONFIG_INIT \
@@ -70,14 +70,8 @@ void
 void
     peer_links_set_view (peer_links_t *self, const view_t *view);
 
-//  Readable when peer_links_handle has something to do: connections that were made or lost, or take more.
-int
-    peer_links_descriptor (const peer_links_t *self);
-void
-    peer_links_handle (peer_links_t *self);
-
-//  Sends waiting messages, and closes idle links. Called once a turn. Returns the milliseconds until the next
-//  call; UINT64_MAX: none.
+//  Handles the events of the sockets, sends waiting messages, and closes idle links. Called once a turn.
+//  Returns the milliseconds until the next call; UINT64_MAX: none.
 uint64_t
     peer_links_turn (peer_links_t *self, uint64_t now);
 

@@ -104,14 +104,3 @@ tcp_name (int fd, bool peer, char name[TCP_NAME_MAX])
                      NI_NUMERICHOST | NI_NUMERICSERV);
     snprintf (name, TCP_NAME_MAX, address.ss_family == AF_INET6 ? "[%s]:%s" : "%s:%s", host, port);
 }
-
-bool
-tcp_is_over (int fd)
-{
-    uint8_t nowhere[4096];
-    ssize_t size;
-    do
-        size = recv (fd, nowhere, sizeof nowhere, MSG_DONTWAIT | MSG_TRUNC);
-    while (size > 0);
-    return size == 0 || (errno != EAGAIN && errno != EWOULDBLOCK && errno != EINTR);
-}

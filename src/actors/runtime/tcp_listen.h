@@ -16,8 +16,4 @@ int
 void
     tcp_name (int fd, bool peer, char name[TCP_NAME_MAX]);
 
-//  Discards input. True: the other end has closed the connection.
-bool
-    tcp_is_over (int fd);
-
 #endif

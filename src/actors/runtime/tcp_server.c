@@ -3,26 +3,15 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "tcp_server.h"
 
-#include <errno.h>
 #include <net/if.h>
-#include <netinet/in.h>
-#include <netinet/tcp.h>
 #include <stdio.h>
-#include <stdlib.h>
-#include <sys/epoll.h>
-#include <sys/queue.h>
 #include <sys/socket.h>
-#include <unistd.h>
 
 #include "host/files.h"
 #include "base/mem.h"
-#include "host/keepalive.h"
 #include "inflight_replies.h"
+#include "server.h"
 
-#define S_EVENTS 512               // Per turn
-#define S_ACCEPTS 64               // Per turn
-#define S_STEPS 4                  // Of TLS handshakes per turn; each takes up to half a millisecond
-#define S_ACCEPT_AGAIN_MS 100      // Retry interval after accepting failed for lack of descriptors or memory
 #define S_OTHER_FILES 256          // Descriptors reserved for the rest of the process
 #define S_FAREWELL_MS 2000         // How long a refused client may be silent before it reads the error
 #define S_REFUSED_MS 60000         // How long it may continue to send
@@ -30,35 +19,21 @@
 
 //  One connection.
 typedef struct conn {
-    int fd;
-    tls_t *tls;         // NULL: not encrypted
-    uint32_t waited;    // Events registered with epoll
-    void *connection;   // Of the protocol; NULL: its first byte is awaited
-    bool ended;         // The client has closed its side
-    uint64_t farewell;  // Deadline for its first byte, or for closing it after the last output; 0: none
-    uint64_t refused;   // The latest deadline
-    uint64_t discarded; // Bytes received after the error
-    bool paused;        // In the list of connections that are read without an event, if at all
+    server_conn_t base;    // It has a deadline while its first byte is awaited, and during a lingering close
+    void *connection;      // Of the protocol; NULL: its first byte is awaited
+    bool ended;            // The client has closed its side
+    uint64_t linger_until; // The latest deadline of a lingering close; 0: that has not begun
+    uint64_t discarded;    // Bytes received after the error
+    bool paused;           // In the list of connections that are read without an event, if at all
     LIST_ENTRY (conn) all, pauses;
-    conn_entry_t entry;
 } tcp_conn_t;
 
-struct server {
+struct tcp_server {
     const tcp_protocol_t *protocol;
     void *service; // NULL: not open yet
-    int epoll, listener;
-    const conn_queue_t *passed;
-    uint32_t lane;
-    conn_table_t *table;
-    denial_log_t *denials;
-    bool guarded; // The first byte tells whether a client speaks TLS
-    const certificate_t *certificate;
-    int steps;             // Of handshakes, in this turn
-    bool listening;        // The listening socket is polled
-    uint64_t accept_again; // 0: accepting is possible
-    uint32_t count, most;
-    uint32_t unwritten;     // Connections with unwritten output
-    uint64_t now, farewell; // Time of the present turn; earliest `farewell` of a connection, UINT64_MAX: none
+    server_t base;
+    uint32_t most;
+    uint32_t unwritten; // Connections with unwritten output
     LIST_HEAD (, conn) all, paused;
     char endpoint[TCP_NAME_MAX + 8];
     uint16_t port;
@@ -78,7 +53,7 @@ s_most (uint32_t wanted)
 }
 
 //  Members and Redis clients get the host as it is written.
-static int
+static bool
 s_bind (tcp_server_t *self, const char *endpoint, int backlog, buf_t *why)
 {
     endpoint_t read;
@@ -86,42 +61,16 @@ s_bind (tcp_server_t *self, const char *endpoint, int backlog, buf_t *why)
     if (!fault && read.kind == ENDPOINT_NAME && if_nametoindex (read.host))
         fault = "use the network interface's address instead of its name";
     int fd = fault ? -1 : tcp_listen (endpoint, backlog, &fault);
-    if (fd < 0) {
+    if (fd < 0 || !listeners_adopt (&self->base.listeners, fd, &fault)) {
         buf_add_text (why, endpoint);
         buf_add_text (why, ": ");
         buf_add_text (why, fault);
-        return -1;
+        return false;
     }
     self->port = files_port (fd);
     snprintf (self->endpoint, sizeof self->endpoint, "%.*s:%u", (int) (strrchr (endpoint, ':') - endpoint),
               endpoint, (unsigned) self->port);
-    return fd;
-}
-
-tcp_server_t *
-tcp_server_new (const tcp_protocol_t *protocol, const tcp_server_config_t *config, buf_t *why)
-{
-    tcp_server_t *self = mem_alloc_zero (1, sizeof (tcp_server_t));
-    if (!self) {
-        buf_add_text (why, "out of memory");
-        return NULL;
-    }
-    self->protocol = protocol;
-    self->passed = config->passed;
-    self->lane = config->lane;
-    self->table = config->table;
-    self->denials = config->denials;
-    self->listener = config->endpoint ? s_bind (self, config->endpoint, config->backlog, why) : -1;
-    bool bound = !config->endpoint || self->listener >= 0;
-    self->epoll = bound ? epoll_create1 (EPOLL_CLOEXEC) : -1;
-    self->farewell = UINT64_MAX;
-    if (bound && self->epoll < 0)
-        buf_add_text (why, "out of file descriptors");
-    if (self->epoll < 0)
-        tcp_server_destroy (&self);
-    else
-        self->most = s_most (config->clients_max);
-    return self;
+    return true;
 }
 
 static void
@@ -147,11 +96,11 @@ s_pause (tcp_server_t *self, tcp_conn_t *conn)
 static bool
 s_count (tcp_conn_t *conn, uint64_t unsent)
 {
-    uint64_t before = atomic_load_explicit (&conn->entry.waiting_bytes, memory_order_relaxed);
+    uint64_t before = atomic_load_explicit (&conn->base.entry.waiting_bytes, memory_order_relaxed);
     if (unsent == before)
         return true;
     waiting_t *all = inflight_replies_waiting ();
-    conn_entry_set (&conn->entry.waiting_bytes, unsent);
+    conn_entry_set (&conn->base.entry.waiting_bytes, unsent);
     uint64_t others = atomic_fetch_add (&all->bytes, unsent - before) - before;
     return unsent < before || others + unsent <= atomic_load (&all->most);
 }
@@ -159,22 +108,15 @@ s_count (tcp_conn_t *conn, uint64_t unsent)
 static void
 s_end (tcp_server_t *self, tcp_conn_t *conn)
 {
-    conn_table_remove (self->table, &conn->entry);
     s_count (conn, 0);
     s_unpause (self, conn);
-    if (conn->waited & EPOLLOUT)
+    if (conn->base.watch.wanted & EPOLLOUT)
         self->unwritten--;
     LIST_REMOVE (conn, all);
     if (conn->connection)
         self->protocol->close (conn->connection);
-    if (conn->tls) {
-        denial_log_handshake (self->denials, "TLS", tls_failure (conn->tls), conn->entry.address, self->now);
-        tls_finish (conn->tls, conn->fd);
-    }
-    tls_destroy (&conn->tls);
-    close (conn->fd); // This also removes it from epoll
+    server_remove (&self->base, &conn->base, NULL);
     mem_free (conn);
-    self->count--;
 }
 
 void
@@ -185,10 +127,7 @@ tcp_server_destroy (tcp_server_t **self_p)
         return;
     while (!LIST_EMPTY (&self->all))
         s_end (self, LIST_FIRST (&self->all));
-    if (self->listener >= 0)
-        close (self->listener);
-    if (self->epoll >= 0)
-        close (self->epoll);
+    server_close (&self->base);
     mem_free (self);
     *self_p = NULL;
 }
@@ -196,8 +135,7 @@ tcp_server_destroy (tcp_server_t **self_p)
 void
 tcp_server_guard (tcp_server_t *self, const certificate_t *certificate)
 {
-    self->guarded = true;
-    self->certificate = certificate;
+    self->base.certificate = certificate;
 }
 
 const char *
@@ -218,10 +156,10 @@ tcp_server_most (const tcp_server_t *self)
     return self->most;
 }
 
-int
-tcp_server_descriptor (const tcp_server_t *self)
+poll_source_t *
+tcp_server_source (tcp_server_t *self)
 {
-    return self->epoll;
+    return &self->base.source;
 }
 
 bool
@@ -233,53 +171,30 @@ tcp_server_idle (const tcp_server_t *self)
 //  ------------------------------------------------------------------------------------------------
 //  Accepting connections
 
-static void
-s_listen (tcp_server_t *self, bool on)
-{
-    if (self->listening == on)
-        return;
-    int change = on ? EPOLL_CTL_ADD : EPOLL_CTL_DEL;
-    struct epoll_event event = { .events = EPOLLIN, .data.ptr = NULL };
-    bool changed = self->listener < 0 || epoll_ctl (self->epoll, change, self->listener, &event) == 0;
-    event.data.ptr = &self->passed;
-    if (self->passed)
-        changed = epoll_ctl (self->epoll, change, conn_queue_descriptor (self->passed, self->lane), &event)
-                      == 0
-                  && changed;
-    if (changed)
-        self->listening = on;
-}
-
 void
 tcp_server_open (tcp_server_t *self, void *service)
 {
     self->service = service;
-    s_listen (self, true);
+    listeners_pause (&self->base.listeners, false);
 }
 
 static void
 s_wait_for (tcp_server_t *self, tcp_conn_t *conn, uint32_t events)
 {
-    if (conn->waited == events)
-        return;
-    struct epoll_event event = { .events = events, .data.ptr = conn };
-    if (epoll_ctl (self->epoll, EPOLL_CTL_MOD, conn->fd, &event) != 0)
+    if (conn->base.watch.wanted == events)
         return;
     self->unwritten += (events & EPOLLOUT) != 0;
-    self->unwritten -= (conn->waited & EPOLLOUT) != 0;
-    conn->waited = events;
+    self->unwritten -= (conn->base.watch.wanted & EPOLLOUT) != 0;
+    poll_watch_change (&conn->base.watch, events);
 }
 
 void
 tcp_server_close (tcp_server_t *self)
 {
-    s_listen (self, false);
-    if (self->listener >= 0)
-        close (self->listener);
-    self->listener = -1;
+    listeners_close (&self->base.listeners);
     for (tcp_conn_t *conn = LIST_FIRST (&self->all); conn; conn = LIST_NEXT (conn, all)) {
         conn->ended = true;
-        s_wait_for (self, conn, conn->waited & EPOLLOUT);
+        s_wait_for (self, conn, conn->base.watch.wanted & EPOLLOUT);
     }
 }
 
@@ -288,54 +203,21 @@ static bool
 s_begin (tcp_server_t *self, tcp_conn_t *conn)
 {
     char address[TCP_NAME_MAX], local[TCP_NAME_MAX];
-    tcp_name (conn->fd, true, address);
-    tcp_name (conn->fd, false, local);
-    conn->farewell = 0;
-    conn->connection = self->protocol->open (self->service, address, local, conn->tls != NULL, conn);
+    tcp_name (conn->base.watch.fd, true, address);
+    tcp_name (conn->base.watch.fd, false, local);
+    server_set_deadline (&self->base, &conn->base, 0);
+    conn->connection = self->protocol->open (self->service, address, local, conn->base.tls != NULL, conn);
     return conn->connection != NULL;
 }
 
-//  known: its first byte has been looked at. NULL: out of memory or descriptors; the caller keeps fd and
-//  tls.
-static tcp_conn_t *
-s_add (tcp_server_t *self, int fd, tls_t *tls, bool known)
-{
-    int on = 1;
-    setsockopt (fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
-    keepalive_set (fd, KEEPALIVE_SERVER);
-    tcp_conn_t *conn = mem_alloc_zero (1, sizeof (tcp_conn_t));
-    if (!conn)
-        return NULL;
-    struct epoll_event event = { .events = EPOLLIN, .data.ptr = conn };
-    *conn = (tcp_conn_t) { .fd = fd, .tls = tls, .waited = EPOLLIN };
-    if ((known && !s_begin (self, conn)) || epoll_ctl (self->epoll, EPOLL_CTL_ADD, fd, &event) != 0) {
-        if (conn->connection)
-            self->protocol->close (conn->connection);
-        mem_free (conn);
-        return NULL;
-    }
-    if (!known) {
-        conn->farewell = self->now + TLS_HANDSHAKE_MS;
-        self->farewell = conn->farewell < self->farewell ? conn->farewell : self->farewell;
-    }
-    if (tls) // Its first bytes have left the socket
-        s_pause (self, conn);
-    LIST_INSERT_HEAD (&self->all, conn, all);
-    self->count++;
-    conn_entry_init (&conn->entry, fd, self->protocol->door, 0, self->now);
-    conn_table_add (self->table, &conn->entry);
-    return conn;
-}
-
-//  Refuses a connection above the limit of clients, with the protocol's error.
+//  Sends the protocol's error to a client that is above the limit.
 static void
-s_refuse (tcp_server_t *self, int fd, tls_t *tls)
+s_refuse (void *arg, const moved_conn_t *conn)
 {
+    const tcp_server_t *self = arg;
     bytes_t full = self->protocol->refuse (self->service);
-    (void) !(tls ? tls_send (tls, fd, full.data, full.size)
-                 : send (fd, full.data, full.size, MSG_NOSIGNAL | MSG_DONTWAIT));
-    tls_destroy (&tls);
-    close (fd);
+    (void) !(conn->tls ? tls_send (conn->tls, conn->fd, full.data, full.size)
+                       : send (conn->fd, full.data, full.size, MSG_NOSIGNAL | MSG_DONTWAIT));
 }
 
 //  `size` bytes have been put into the protocol's buffer.
@@ -343,9 +225,7 @@ static void
 s_received (const tcp_server_t *self, tcp_conn_t *conn, size_t size)
 {
     self->protocol->read (conn->connection, size);
-    conn_entry_add (&conn->entry.bytes_in, size);
-    conn_entry_set (&conn->entry.messages, self->protocol->requests (conn->connection));
-    conn_entry_set (&conn->entry.last, self->now);
+    conn_entry_set (&conn->base.entry.messages, self->protocol->requests (conn->connection));
 }
 
 //  Gives the protocol what the router has read already. False: out of memory.
@@ -359,49 +239,55 @@ s_replay (const tcp_server_t *self, tcp_conn_t *conn, bytes_t received)
     if (room < received.size)
         return false;
     memcpy (at, received.data, received.size);
+    conn_entry_add (&conn->base.entry.bytes_in, received.size);
     s_received (self, conn, received.size);
     return true;
 }
 
-//  Connections that came to the router's port and do not speak ZMTP.
-static void
-s_accept_passed (tcp_server_t *self)
+//  A queued connection came to the router's port, so its first byte has been looked at.
+static bool
+s_add (void *arg, moved_conn_t *from, bool queued)
 {
-    moved_conn_t moved;
-    for (int count = 0; count < S_ACCEPTS && conn_queue_take (self->passed, self->lane, &moved); count++) {
-        tcp_conn_t *conn = self->count < self->most ? s_add (self, moved.fd, moved.tls, true) : NULL;
-        if (!conn)
-            s_refuse (self, moved.fd, moved.tls);
-        else if (!s_replay (self, conn, buf_bytes (&moved.in)))
-            s_end (self, conn);
-        buf_clear (&moved.in);
+    tcp_server_t *self = arg;
+    tcp_conn_t *conn = self->base.count < self->most ? mem_alloc_zero (1, sizeof (tcp_conn_t)) : NULL;
+    if (!conn || !server_add (&self->base, &conn->base, from, 0)) {
+        mem_free (conn);
+        return false;
     }
+    LIST_INSERT_HEAD (&self->all, conn, all);
+    if (!queued && self->base.certificate)
+        server_set_deadline (&self->base, &conn->base, self->base.now + TLS_HANDSHAKE_MS);
+    else if (!s_begin (self, conn) || !s_replay (self, conn, buf_bytes (&from->in)))
+        s_end (self, conn);
+    buf_clear (&from->in);
+    return true;
 }
 
-//  Without descriptors, connections wait in the kernel's queue.
-static void
-s_accept (tcp_server_t *self, uint64_t now)
+tcp_server_t *
+tcp_server_new (const tcp_protocol_t *protocol, const tcp_server_config_t *config, buf_t *why)
 {
-    for (int count = 0; count < S_ACCEPTS; count++) {
-        int fd = accept4 (self->listener, NULL, NULL, SOCK_NONBLOCK | SOCK_CLOEXEC);
-        if (fd < 0 && (errno == ECONNABORTED || errno == EINTR))
-            continue;
-        if (fd < 0 && (errno == EAGAIN || errno == EWOULDBLOCK))
-            return;
-        bool reserved = fd >= files_reserve_begin ();
-        files_count_refused (reserved);
-        if (reserved || (fd >= 0 && self->count >= self->most)) {
-            s_refuse (self, fd, NULL);
-            continue;
-        }
-        if (fd >= 0 && s_add (self, fd, NULL, !self->guarded))
-            continue;
-        if (fd >= 0)
-            close (fd);
-        s_listen (self, false);
-        self->accept_again = now + S_ACCEPT_AGAIN_MS;
-        return;
+    tcp_server_t *self = mem_alloc_zero (1, sizeof (tcp_server_t));
+    if (!self) {
+        buf_add_text (why, "out of memory");
+        return NULL;
     }
+    self->protocol = protocol;
+    self->most = s_most (config->clients_max);
+    self->base = (server_t) { .listeners = { .queue = config->passed,
+                                             .lane = config->lane,
+                                             .add = s_add,
+                                             .refuse = s_refuse,
+                                             .arg = self },
+                              .table = config->table,
+                              .door = protocol->door,
+                              .counts = true,
+                              .denials = config->denials };
+    if (server_open (&self->base)
+        && (!config->endpoint || s_bind (self, config->endpoint, config->backlog, why)))
+        listeners_pause (&self->base.listeners, true);
+    else
+        tcp_server_destroy (&self);
+    return self;
 }
 
 //  ------------------------------------------------------------------------------------------------
@@ -414,21 +300,20 @@ s_read_socket (tcp_server_t *self, tcp_conn_t *conn)
     for (int count = 0; count < 4; count++) {
         if (!self->protocol->wants (conn->connection) || !self->protocol->has_room (self->service)) {
             s_pause (self, conn);
-            s_wait_for (self, conn, conn->waited & EPOLLOUT);
+            s_wait_for (self, conn, conn->base.watch.wanted & EPOLLOUT);
             return true;
         }
         size_t room = 0;
         uint8_t *at = self->protocol->room (conn->connection, &room);
         if (!at || room == 0)
             return false;
-        ssize_t size = conn->tls ? tls_recv (conn->tls, conn->fd, at, room, false)
-                                 : recv (conn->fd, at, room, MSG_DONTWAIT);
-        if (size < 0)
-            return errno == EAGAIN || errno == EWOULDBLOCK || errno == EINTR;
-        if (size == 0) {
+        ssize_t size = server_read (&self->base, &conn->base, at, room);
+        if (size == 0 || size == SERVER_FAILED)
+            return size == 0;
+        if (size == SERVER_EOF) {
             conn->ended = true;
             self->protocol->finish (conn->connection);
-            s_wait_for (self, conn, conn->waited & EPOLLOUT);
+            s_wait_for (self, conn, conn->base.watch.wanted & EPOLLOUT);
             return true;
         }
         s_received (self, conn, (size_t) size);
@@ -442,7 +327,7 @@ static bool
 s_read (tcp_server_t *self, tcp_conn_t *conn)
 {
     bool alive = s_read_socket (self, conn);
-    if (alive && conn->tls && !conn->ended && tls_has_more (conn->tls))
+    if (alive && conn->base.tls && !conn->ended && tls_has_more (conn->base.tls))
         s_pause (self, conn); // No event reports what TLS has buffered
     return alive;
 }
@@ -453,78 +338,42 @@ static bool
 s_meet (tcp_server_t *self, tcp_conn_t *conn)
 {
     uint8_t first;
-    if (conn->tls && self->steps++ >= S_STEPS)
-        return true; // Its descriptor stays readable
-    ssize_t size = conn->tls ? tls_recv (conn->tls, conn->fd, &first, 1, true)
-                             : recv (conn->fd, &first, 1, MSG_PEEK | MSG_DONTWAIT);
-    if (size < 0)
-        return errno == EAGAIN || errno == EWOULDBLOCK || errno == EINTR;
-    if (size == 1 && !conn->tls && first == TLS_FIRST_BYTE) {
-        conn->tls = tls_new (self->certificate);
-        if (!conn->tls)
-            denial_log_handshake (self->denials, "TLS", tls_unavailable (self->certificate),
-                                  conn->entry.address, self->now);
-        return conn->tls != NULL;
-    }
-    return size == 1 && s_begin (self, conn) && s_read (self, conn);
+    ssize_t size = conn->base.tls && !server_may_handshake (&self->base)
+                       ? 0
+                       : server_peek (&self->base, &conn->base, &first);
+    return size == 0 || (size > 0 && s_begin (self, conn) && s_read (self, conn));
 }
 
-//  If a connection is closed while the client sends, TCP resets it, and the client never reads the error. So
-//  only the output is shut down, and further input is discarded until the client closes.
+//  Begins a lingering close if the client may still be sending, so that it can read the error.
 static bool
 s_part (tcp_server_t *self, tcp_conn_t *conn)
 {
     if (conn->ended || self->protocol->end (conn->connection) != TCP_LAST
         || !self->protocol->refused (conn->connection))
         return false;
-    if (conn->tls)
-        tls_finish (conn->tls, conn->fd);
-    if (shutdown (conn->fd, SHUT_WR) != 0)
-        return false;
-    conn->farewell = self->now + S_FAREWELL_MS;
-    conn->refused = self->now + S_REFUSED_MS;
-    if (self->farewell > conn->farewell)
-        self->farewell = conn->farewell;
+    server_shut_down (&conn->base);
+    server_set_deadline (&self->base, &conn->base, self->base.now + S_FAREWELL_MS);
+    conn->linger_until = self->base.now + S_REFUSED_MS;
     s_unpause (self, conn);
     s_wait_for (self, conn, EPOLLIN);
     return true;
 }
 
-//  Discards input. False: the client has closed the connection.
+//  Discards input. False: the client has closed the connection, or has sent too much.
 static bool
-s_pass_over (const tcp_server_t *self, tcp_conn_t *conn)
+s_discard (tcp_server_t *self, tcp_conn_t *conn)
 {
-    uint64_t next = self->now + S_FAREWELL_MS;
-    conn->farewell = next < conn->refused ? next : conn->refused;
-    char nowhere[16384]; // MSG_TRUNC: TCP discards the bytes without copying them
-    for (int count = 0; count < 64; count++) {
-        ssize_t size = recv (conn->fd, nowhere, sizeof nowhere, MSG_DONTWAIT | MSG_TRUNC);
-        if (size <= 0)
-            return size < 0 && (errno == EAGAIN || errno == EWOULDBLOCK || errno == EINTR);
-        conn->discarded += (uint64_t) size;
-    }
-    return conn->discarded < S_REFUSED_BYTES;
-}
-
-static void
-s_end_farewells (tcp_server_t *self)
-{
-    uint64_t next = UINT64_MAX;
-    for (tcp_conn_t *conn = LIST_FIRST (&self->all), *after; conn; conn = after) {
-        after = LIST_NEXT (conn, all);
-        if (conn->farewell && conn->farewell <= self->now)
-            s_end (self, conn);
-        else if (conn->farewell && conn->farewell < next)
-            next = conn->farewell;
-    }
-    self->farewell = next;
+    server_set_deadline (&self->base, &conn->base,
+                         sooner (self->base.now + S_FAREWELL_MS, conn->linger_until));
+    ssize_t size = server_discard (&conn->base);
+    return size >= 0 && (conn->discarded += (uint64_t) size) < S_REFUSED_BYTES;
 }
 
 //  Writes the output. False: the connection has ended.
 static bool
 s_write (tcp_server_t *self, tcp_conn_t *conn)
 {
-    if (conn->farewell)
+    if (conn->linger_until)
         return self->protocol->end (conn->connection) != TCP_DEAD;
     for (;;) {
         bytes_t output = self->protocol->output (conn->connection);
@@ -532,45 +381,29 @@ s_write (tcp_server_t *self, tcp_conn_t *conn)
             return false;
         if (output.size == 0)
             break;
-        ssize_t size = conn->tls ? tls_send (conn->tls, conn->fd, output.data, output.size)
-                                 : send (conn->fd, output.data, output.size, MSG_NOSIGNAL | MSG_DONTWAIT);
-        if (size < 0 && errno == EINTR)
-            continue;
-        if (size < 0 && (errno == EAGAIN || errno == EWOULDBLOCK)) {
-            s_wait_for (self, conn, conn->waited | EPOLLOUT);
+        ssize_t size = server_write (&self->base, &conn->base, output);
+        if (size == 0) {
+            s_wait_for (self, conn, conn->base.watch.wanted | EPOLLOUT);
             s_count (conn, output.size); // One reply is always allowed
             return true;
         }
         if (size < 0)
             return false;
         self->protocol->wrote (conn->connection, (size_t) size);
-        conn_entry_add (&conn->entry.bytes_out, (uint64_t) size);
     }
     s_count (conn, 0);
     if (self->protocol->end (conn->connection) != TCP_OPEN)
         return s_part (self, conn);
-    s_wait_for (self, conn, conn->waited & ~(uint32_t) EPOLLOUT);
+    s_wait_for (self, conn, conn->base.watch.wanted & ~(uint32_t) EPOLLOUT);
     return true;
 }
 
-bool
+void
 tcp_server_read (tcp_server_t *self, uint64_t now)
 {
-    struct epoll_event events[S_EVENTS];
-    self->now = now;
-    self->steps = 0;
-    int count = epoll_wait (self->epoll, events, S_EVENTS, 0);
-    for (int at = 0; at < count; at++) {
-        tcp_conn_t *conn = events[at].data.ptr;
-        uint32_t what = events[at].events;
-        if (!conn) {
-            s_accept (self, now);
-            continue;
-        }
-        if (events[at].data.ptr == &self->passed) {
-            s_accept_passed (self);
-            continue;
-        }
+    uint32_t what;
+    self->base.now = now;
+    for (tcp_conn_t *conn; (conn = (tcp_conn_t *) server_next (&self->base, &what));) {
         if (!conn->connection) {
             if (!s_meet (self, conn))
                 s_end (self, conn);
@@ -581,11 +414,10 @@ tcp_server_read (tcp_server_t *self, uint64_t now)
         if (alive && (what & EPOLLOUT))
             alive = s_write (self, conn);
         if (alive && (what & EPOLLIN) && !conn->ended)
-            alive = conn->farewell ? s_pass_over (self, conn) : s_read (self, conn);
+            alive = conn->linger_until ? s_discard (self, conn) : s_read (self, conn);
         if (!alive)
             s_end (self, conn);
     }
-    return count == S_EVENTS;
 }
 
 bool
@@ -596,7 +428,7 @@ tcp_server_write (tcp_server_t *self)
     while (self->service && (conn = self->protocol->ready (self->service))) {
         any = true;
         bool alive;
-        if (!(conn->waited & EPOLLOUT) || self->protocol->end (conn->connection) == TCP_DEAD)
+        if (!(conn->base.watch.wanted & EPOLLOUT) || self->protocol->end (conn->connection) == TCP_DEAD)
             alive = s_write (self, conn);
         else { // The rest is written when the descriptor is writable
             alive = s_count (conn, self->protocol->output (conn->connection).size);
@@ -612,13 +444,9 @@ tcp_server_write (tcp_server_t *self)
 uint64_t
 tcp_server_resume (tcp_server_t *self, uint64_t now)
 {
-    self->now = now;
-    if (now >= self->farewell)
-        s_end_farewells (self);
-    if (self->accept_again && now >= self->accept_again) {
-        self->accept_again = 0;
-        s_listen (self, true);
-    }
+    self->base.now = now;
+    for (server_conn_t *late; (late = server_expired (&self->base));)
+        s_end (self, (tcp_conn_t *) late);
     bool room = LIST_EMPTY (&self->paused) || self->protocol->has_room (self->service), again = false;
     for (tcp_conn_t *conn = room ? LIST_FIRST (&self->paused) : NULL, *next; conn; conn = next) {
         next = LIST_NEXT (conn, pauses);
@@ -626,17 +454,14 @@ tcp_server_resume (tcp_server_t *self, uint64_t now)
             s_unpause (self, conn);
             if (conn->ended)
                 continue;
-            s_wait_for (self, conn, conn->waited | EPOLLIN);
-            if (!conn->tls || !tls_has_more (conn->tls))
+            s_wait_for (self, conn, conn->base.watch.wanted | EPOLLIN);
+            if (!conn->base.tls || !tls_has_more (conn->base.tls))
                 continue;
             again = true;
             if (!s_read (self, conn))
                 s_end (self, conn);
         }
     }
-    if (again)
-        return 0;
-    uint64_t next = self->accept_again ? self->accept_again : UINT64_MAX;
-    next = self->farewell < next ? self->farewell : next;
-    return next == UINT64_MAX ? UINT64_MAX : next - now;
+    uint64_t next = server_turn (&self->base);
+    return again ? 0 : next;
 }

@@ -1,4 +1,4 @@
-//  tcp_server: TCP connections on plain sockets with epoll, because only then does not reading a connection
+//  tcp_server: TCP connections on plain sockets (server.h), because only then does not reading a connection
 //  stop its sender (doc/adr/0034). It transfers bytes between sockets and the connections of a protocol:
 //  those of Redis clients, and HTTP.
 //  SPDX-License-Identifier: MPL-2.0
@@ -9,6 +9,7 @@
 #include "conn_queue.h"
 #include "conn_table.h"
 #include "denial_log.h"
+#include "poller.h"
 #include "tcp_listen.h"
 
 //  TCP_LAST: close the connection when all output is written. TCP_DEAD: close it now.
@@ -47,7 +48,7 @@ typedef struct {
     void (*count_slow) (void *service);
 } tcp_protocol_t;
 
-typedef struct server tcp_server_t;
+typedef struct tcp_server tcp_server_t;
 
 typedef struct {
     //  "tcp://HOST:PORT", HOST * for all addresses, PORT 0 or * for one chosen by the system; NULL: does not
@@ -82,9 +83,9 @@ uint16_t
 uint32_t
     tcp_server_most (const tcp_server_t *self);
 
-//  A descriptor that is readable when there is work.
-int
-    tcp_server_descriptor (const tcp_server_t *self);
+//  Ready when tcp_server_read has something to do.
+poll_source_t *
+    tcp_server_source (tcp_server_t *self);
 
 //  Starts accepting connections for that service, which must outlive the server.
 void
@@ -93,8 +94,8 @@ void
 void
     tcp_server_close (tcp_server_t *self);
 
-//  Reads available input, with a limit: true if there may be more. now: milliseconds of the boot clock.
-bool
+//  Handles the events that the actor's poller has found. now: milliseconds of the boot clock.
+void
     tcp_server_read (tcp_server_t *self, uint64_t now);
 
 //  Writes output, and closes connections that have ended. False: there was none.

@@ -4,7 +4,6 @@
 
 #include <errno.h>
 #include <netinet/tcp.h>
-#include <sys/epoll.h>
 #include <sys/param.h>
 #include <unistd.h>
 
@@ -20,13 +19,13 @@
 #define S_BACKOFF_MAX_MS 500
 
 struct zmtp_client {
+    poll_watch_t watch;
     zmtp_client_config_t config;
     endpoint_t endpoint;
     resolver_address_t address; // Of the latest attempt
     uint64_t tried, backoff;    // The time of that attempt, and the delay from then until the next one
     uint32_t failures;          // Attempts since the connection was last open
     int fd;
-    uint32_t events; // Those registered with epoll
     zmtp_conn_t conn;
 };
 
@@ -45,7 +44,7 @@ s_close (zmtp_client_t *self)
 {
     if (self->fd < 0)
         return;
-    epoll_ctl (self->config.epoll, EPOLL_CTL_DEL, self->fd, NULL);
+    poll_watch_remove (&self->watch);
     close (self->fd);
     self->fd = -1;
 }
@@ -88,11 +87,9 @@ s_dial (zmtp_client_t *self, const curve_config_t *keys)
     setsockopt (self->fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
     keepalive_set (self->fd, keepalive_member (self->config.stuck));
     zmtp_connect (&self->conn.peer, keys ? curve_new (keys, false) : NULL, &self->conn.out);
-    self->events = EPOLLIN | EPOLLOUT;
-    struct epoll_event event = { .events = self->events, .data.ptr = self->config.owner };
     if (self->conn.out.failed || (keys && !self->conn.peer.curve)
         || (connect (self->fd, &address->any, resolver_address_size (address)) != 0 && errno != EINPROGRESS)
-        || epoll_ctl (self->config.epoll, EPOLL_CTL_ADD, self->fd, &event) != 0)
+        || !poll_watch_add (&self->watch, self->config.source, self->fd, EPOLLIN | EPOLLOUT))
         s_close (self);
 }
 
@@ -144,11 +141,7 @@ s_write (zmtp_client_t *self)
         return;
     }
     zmtp_conn_wrote (conn, (size_t) MAX (size, 0), S_KEEP);
-    struct epoll_event event = { .events = EPOLLIN | (zmtp_conn_unsent (conn) ? EPOLLOUT : 0u),
-                                 .data.ptr = self->config.owner };
-    if (event.events != self->events)
-        epoll_ctl (self->config.epoll, EPOLL_CTL_MOD, self->fd, &event);
-    self->events = event.events;
+    poll_watch_change (&self->watch, zmtp_conn_unsent (conn) ? EPOLLIN | EPOLLOUT : EPOLLIN);
 }
 
 static void
@@ -177,13 +170,26 @@ s_read (zmtp_client_t *self)
     }
 }
 
-void
-zmtp_client_handle (zmtp_client_t *self, uint32_t events)
+void *
+zmtp_client_owner (const zmtp_client_t *self)
 {
-    if (self->fd >= 0 && events & ~(uint32_t) EPOLLOUT)
+    return self->config.owner;
+}
+
+zmtp_client_t *
+zmtp_client_next (poll_source_t *source)
+{
+    uint32_t events;
+    zmtp_client_t *self = (zmtp_client_t *) poll_source_take (source, &events);
+    if (!self)
+        return NULL;
+    if (events & ~(uint32_t) EPOLLOUT)
         s_read (self);
-    if (events & EPOLLOUT || self->conn.peer.state != ZMTP_OPEN)
+    if (events & EPOLLOUT)
         s_write (self);
+    else // The next step of the handshake
+        zmtp_client_flush (self);
+    return self;
 }
 
 size_t
@@ -218,7 +224,7 @@ zmtp_client_send (zmtp_client_t *self, const bytes_t *frames, size_t count)
 void
 zmtp_client_flush (zmtp_client_t *self)
 {
-    if (!(self->events & EPOLLOUT))
+    if (!(self->watch.wanted & EPOLLOUT))
         s_write (self);
 }
 

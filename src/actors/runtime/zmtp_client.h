@@ -7,12 +7,13 @@
 #define ZMTP_CLIENT_H_INCLUDED
 
 #include "base/endpoint.h"
+#include "poller.h"
 #include "wire/zmtp_conn.h"
 
 typedef struct zmtp_client zmtp_client_t;
 
 typedef struct {
-    int epoll; // Reports events with `owner` as data; not owned
+    poll_source_t *source; // Has only the connections of clients. Not owned
     void *owner;
     zmtp_limits_t limits; // output_max also bounds the queue, but a single message is always accepted
     uint64_t stuck;       // Timeout for unacknowledged data in milliseconds; see keepalive_member
@@ -42,9 +43,13 @@ zmtp_client_restart (zmtp_client_t *self);
 zmtp_client_state_t
 zmtp_client_state (const zmtp_client_t *self);
 
-//  Handles events of epoll. Afterwards zmtp_client_receive must be called until it returns 0.
-void
-zmtp_client_handle (zmtp_client_t *self, uint32_t events);
+void *
+zmtp_client_owner (const zmtp_client_t *self);
+
+//  Handles the events of the source's next client, and returns it; NULL: none has any. The caller must then
+//  call zmtp_client_receive until it returns 0.
+zmtp_client_t *
+zmtp_client_next (poll_source_t *source);
 
 //  As zmtp_conn_take; the frames stay valid until the next call. 0: there is no complete message.
 size_t
@@ -54,7 +59,7 @@ zmtp_client_receive (zmtp_client_t *self, bytes_t *frames, size_t capacity);
 bool
 zmtp_client_send (zmtp_client_t *self, const bytes_t *frames, size_t count);
 
-//  Writes what the socket accepts. The rest is written by zmtp_client_handle.
+//  Writes what the socket accepts. The rest is written by zmtp_client_next.
 void
 zmtp_client_flush (zmtp_client_t *self);
 

@@ -3,25 +3,14 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "zmtp_server.h"
 
-#include <errno.h>
-#include <netinet/in.h>
-#include <netinet/tcp.h>
 #include <poll.h>
-#include <string.h>
-#include <sys/epoll.h>
-#include <sys/socket.h>
-#include <unistd.h>
 
 #include "base/mem.h"
-#include "host/keepalive.h"
-#include "base/timer_heap.h"
 #include "host/guests.h"
-#include "listeners.h"
-#include "tcp_listen.h"
+#include "server.h"
 #include "wire/first_line.h"
 #include "wire/zmtp_conn.h"
 
-#define S_EVENTS 256        // Per turn
 #define S_HANDSHAKE_MS 3000 // Timeout of the handshake
 #define S_READY_MS 2000     // A SUB that is taken for a DEALER gives up for good
 #define S_READ 65536        // Bytes read at once
@@ -29,53 +18,36 @@
 #define S_KEEP 65536        // Buffer size that is kept for the next message
 //  Connections that may keep a buffer of that size for the rest of a message; others keep only what they need
 #define S_HALVES 64
-#define S_STEPS 4                                // Of handshakes with keys per turn; each takes 0.1 ms
-#define S_SHARED_MIN 65536                       // Frames of larger messages are passed without copying
-#define S_LISTENER UINT64_C (0xffffffff00000000) // Marks a listener in an event, with its index
-#define S_QUEUE (S_LISTENER | LISTENERS_MAX)     // Marks the queue of connections
-#define S_RESERVE 8       // Fraction of the common limit reserved for replies to accepted requests
-#define S_FAREWELL_MS 100 // How long to wait for the client to close its end
+#define S_SHARED_MIN 65536 // Frames of larger messages are passed without copying
+#define S_RESERVE 8        // Fraction of the common limit reserved for replies to accepted requests
+#define S_FAREWELL_MS 100  // How long to wait for the client to close its end
 
 typedef struct conn {
-    int fd;
-    tls_t *tls; // NULL: not encrypted by TLS
-    uint32_t place, generation;
+    server_conn_t base; // It has a deadline during its handshake
     zmtp_conn_t zmtp;
-    uint64_t counted;  // Its bytes in the common counter
-    uint64_t deadline; // Of its handshake
-    uint64_t guest;    // Bytes held for it during that
-    bool blocked;      // The socket's buffer is full: waits for its descriptor
-    bool changed;      // In the list of those to be written
-    bool broken;       // To be closed
-    bool half;         // One of `halves`
-    bool leaves;       // To be passed on
-    bool foreign;      // It does not speak ZMTP: `in` has the beginning of its first line
-    bool draining;     // Open only for outstanding replies; its input is discarded
+    uint64_t counted; // Its bytes in the common counter
+    uint64_t guest;   // Bytes held for it during its handshake
+    bool blocked;     // The socket's buffer is full: waits for its descriptor
+    bool changed;     // In the list of those to be written
+    bool broken;      // To be closed
+    bool half;        // One of `halves`
+    bool leaves;      // To be passed on
+    bool foreign;     // It does not speak ZMTP: `in` has the beginning of its first line
+    bool draining;    // Open only for outstanding replies; its input is discarded
     struct conn *next_changed;
-    struct conn *older, *younger; // The list of connections in their handshake
-    conn_entry_t entry;
 } conn_t;
 
 struct zmtp_server {
     zmtp_server_config_t config;
     zmtp_limits_t limits;
     stats_t *counters;
-    const certificate_t *certificate; // For TLS, or NULL
-    int epoll;
-    listeners_t listeners;
-    uint64_t now;
+    server_t base;
     conn_t **conns; // By index; NULL: free
     uint32_t conns_room, conns_end, free_from;
     uint32_t blocked; // Connections
     uint32_t halves;  // The same
     conn_t *changed;
-    conn_t *oldest, *youngest;
-    conn_t *waited; // The oldest of those whose READY is still waited for
-    buf_t spare_in; // For the next connection that is read
-    struct epoll_event events[S_EVENTS];
-    int event, events_count;
-    bool polled;     // In this turn
-    int steps;       // The same: of handshakes with keys
+    buf_t spare_in;  // For the next connection that is read
     conn_t *current; // The one whose messages are being received
 };
 
@@ -83,21 +55,23 @@ struct zmtp_server {
 //  Connections
 
 static conn_t *
-s_at (const zmtp_server_t *self, uint32_t place, uint32_t generation)
+s_at (const zmtp_server_t *self, uint32_t place)
 {
     conn_t *conn = place < self->conns_end ? self->conns[place] : NULL;
-    return conn && conn->generation == generation && !conn->broken ? conn : NULL;
+    return conn && !conn->broken ? conn : NULL;
 }
 
 static conn_t *
 s_find (const zmtp_server_t *self, bytes_t route)
 {
-    uint32_t place, generation;
-    if (route.size != ZMTP_SERVER_ROUTE)
-        return NULL;
-    memcpy (&place, route.data + 1, 4);
-    memcpy (&generation, route.data + 5, 4);
-    return s_at (self, place, generation);
+    conn_t *conn = route.size == ZMTP_SERVER_ROUTE ? s_at (self, zmtp_server_place (route)) : NULL;
+    return conn && memcmp (conn->base.entry.id, route.data, ZMTP_SERVER_ROUTE) == 0 ? conn : NULL;
+}
+
+static bytes_t
+s_route (const conn_t *conn)
+{
+    return bytes_of (conn->base.entry.id, ZMTP_SERVER_ROUTE);
 }
 
 //  Unwritten replies and incomplete large messages count towards a common limit of all clients.
@@ -106,7 +80,7 @@ s_count (zmtp_server_t *self, conn_t *conn)
 {
     uint64_t bytes = conn->blocked ? zmtp_conn_unsent (&conn->zmtp) : 0;
     if (self->config.counts)
-        conn_entry_set (&conn->entry.waiting_bytes, bytes);
+        conn_entry_set (&conn->base.entry.waiting_bytes, bytes);
     if (conn->zmtp.in.room > 2 * S_KEEP)
         bytes += conn->zmtp.in.room;
     if (bytes == conn->counted)
@@ -135,51 +109,29 @@ s_break (zmtp_server_t *self, conn_t *conn)
     return false;
 }
 
-//  The handshake is over.
+//  Frees a connection. It is closed, or passed on to a queue unless that is NULL.
 static void
-s_grow_up (zmtp_server_t *self, conn_t *conn)
+s_drop (zmtp_server_t *self, conn_t *conn, conn_queue_t *to)
 {
-    if (!conn->deadline)
-        return;
-    conn->deadline = 0;
+    moved_conn_t moved = { .peer = conn->zmtp.peer, .in = conn->zmtp.in };
+    server_remove (&self->base, &conn->base, to ? &moved : NULL);
     guests_hold (&conn->guest, 0);
-    if (self->waited == conn)
-        self->waited = conn->younger;
-    *(conn->older ? &conn->older->younger : &self->oldest) = conn->younger;
-    *(conn->younger ? &conn->younger->older : &self->youngest) = conn->older;
-}
-
-static void
-s_log_handshake (const zmtp_server_t *self, const conn_t *conn, const char *protocol, const char *failure)
-{
-    denial_log_handshake (self->config.denials, protocol, failure, conn->entry.address, self->now);
-}
-
-//  Frees it; closes its descriptor unless that was passed on.
-static void
-s_drop (zmtp_server_t *self, conn_t *conn, bool closes)
-{
-    s_grow_up (self, conn);
-    conn_table_remove (self->config.table, &conn->entry);
     if (self->config.gone)
-        self->config.gone (self->config.gone_arg, bytes_of (conn->entry.id, ZMTP_SERVER_ROUTE));
+        self->config.gone (self->config.gone_arg, s_route (conn));
     atomic_fetch_sub (&self->config.waiting->bytes, conn->counted);
     self->blocked -= conn->blocked;
     self->halves -= conn->half;
-    self->conns[conn->place] = NULL;
-    if (conn->place < self->free_from)
-        self->free_from = conn->place;
+    uint32_t place = zmtp_server_place (s_route (conn));
+    self->conns[place] = NULL;
+    if (place < self->free_from)
+        self->free_from = place;
     if (self->current == conn)
         self->current = NULL;
-    if (conn->tls) {
-        s_log_handshake (self, conn, "TLS", tls_failure (conn->tls));
-        tls_finish (conn->tls, conn->fd);
+    if (to) {
+        conn->zmtp = (zmtp_conn_t) { .out = conn->zmtp.out };
+        if (!conn_queue_put (to, &moved))
+            moved_conn_close (&moved);
     }
-    tls_destroy (&conn->tls);
-    if (closes)
-        close (conn->fd);
-    else
-        epoll_ctl (self->epoll, EPOLL_CTL_DEL, conn->fd, NULL);
     zmtp_conn_clear (&conn->zmtp);
     mem_free (conn);
 }
@@ -207,100 +159,39 @@ s_make_room (zmtp_server_t *self)
 static bool
 s_is_welcome (const zmtp_server_t *self, conn_t *conn)
 {
-    return !self->config.curve || !conn->deadline
+    return !self->config.curve || conn->zmtp.peer.state == ZMTP_OPEN
            || guests_hold (&conn->guest, sizeof *conn + sizeof (curve_t) + conn->zmtp.in.room);
 }
 
-//  NULL without memory.
-static conn_t *
-s_register (zmtp_server_t *self, int fd, const zmtp_t *peer)
-{
-    int on = 1;
-    conn_t *conn = s_make_room (self) ? mem_alloc_zero (1, sizeof (conn_t)) : NULL;
-    if (!conn)
-        return NULL;
-    setsockopt (fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
-    keepalive_set (fd, self->config.members ? KEEPALIVE_MEMBER : KEEPALIVE_SERVER);
-    conn->fd = fd;
-    conn->zmtp.peer = *peer;
-    conn->place = self->free_from;
-    conn->generation = conn_entry_init (&conn->entry, fd, self->config.door, conn->place, self->now);
-    uint64_t mark = (uint64_t) conn->generation << 32 | conn->place;
-    struct epoll_event event = { .events = EPOLLIN, .data.u64 = mark };
-    if (epoll_ctl (self->epoll, EPOLL_CTL_ADD, fd, &event) != 0) {
-        mem_free (conn);
-        return NULL;
-    }
-    self->conns[conn->place] = conn;
-    conn_table_add (self->config.table, &conn->entry);
-    return conn;
-}
-
-//  False without memory.
+//  Takes a new connection, or one whose handshake another server has completed. False without memory.
 static bool
-s_add (zmtp_server_t *self, int fd)
+s_add (void *arg, moved_conn_t *from, bool queued)
 {
-    zmtp_t peer = { .server = true,
-                    .takes_sub = self->config.subs != NULL,
-                    .is_sub = self->config.only_subs,
-                    .only_sub = self->config.only_subs };
-    if (self->config.curve)
-        peer.curve = curve_new (self->config.curve, true);
-    conn_t *conn = self->config.curve && !peer.curve ? NULL : s_register (self, fd, &peer);
-    if (!conn) {
-        curve_destroy (&peer.curve);
+    zmtp_server_t *self = arg;
+    const zmtp_server_config_t *config = &self->config;
+    //  An accepted connection stays here if the lane whose turn it is has no space.
+    if (!queued && config->shared && conn_queue_put (config->shared, from))
+        return true;
+    bool is_new = !queued || config->shared;
+    if (is_new)
+        from->peer = (zmtp_t) { .server = true,
+                                .takes_sub = config->subs != NULL,
+                                .is_sub = config->only_subs,
+                                .only_sub = config->only_subs,
+                                .curve = config->curve ? curve_new (config->curve, true) : NULL };
+    conn_t *conn = s_make_room (self) ? mem_alloc_zero (1, sizeof (conn_t)) : NULL;
+    if (!conn || (is_new && config->curve && !from->peer.curve)
+        || !server_add (&self->base, &conn->base, from, self->free_from)) {
+        mem_free (conn);
         return false;
     }
-    conn->deadline = self->now + S_HANDSHAKE_MS;
-    conn->older = self->youngest;
-    *(self->youngest ? &self->youngest->younger : &self->oldest) = conn;
-    self->youngest = conn;
-    self->waited = self->waited ? self->waited : conn;
+    self->conns[self->free_from] = conn;
+    conn->zmtp = (zmtp_conn_t) { .peer = from->peer, .in = from->in };
+    if (is_new)
+        server_set_deadline (&self->base, &conn->base, self->base.now + S_READY_MS);
     if (!s_is_welcome (self, conn))
         s_break (self, conn);
     return true;
-}
-
-//  A connection stays here if the lane whose turn it is has no space.
-static bool
-s_deal_out (void *arg, int fd)
-{
-    zmtp_server_t *self = arg;
-    return (self->config.shared && conn_queue_put (self->config.shared, &(moved_conn_t) { .fd = fd }))
-           || s_add (self, fd);
-}
-
-//  Passes it on.
-static void
-s_move (zmtp_server_t *self, conn_t *conn, conn_queue_t *to)
-{
-    moved_conn_t moved = { .fd = conn->fd, .tls = conn->tls, .peer = conn->zmtp.peer, .in = conn->zmtp.in };
-    conn->tls = NULL;
-    conn->zmtp.peer.curve = NULL;
-    conn->zmtp.in = (buf_t) BUF_INIT;
-    s_drop (self, conn, false);
-    if (!conn_queue_put (to, &moved))
-        moved_conn_close (&moved);
-}
-
-//  Takes over a connection; what has been received of it is looked at next.
-static void
-s_accept_moved (zmtp_server_t *self)
-{
-    moved_conn_t moved;
-    while (self->config.shared && conn_queue_take (self->config.shared, self->config.lane, &moved))
-        if (!s_add (self, moved.fd))
-            moved_conn_close (&moved);
-    if (!self->config.from || !conn_queue_take (self->config.from, 0, &moved))
-        return;
-    conn_t *conn = s_register (self, moved.fd, &moved.peer);
-    if (!conn) {
-        moved_conn_close (&moved);
-        return;
-    }
-    conn->tls = moved.tls;
-    conn->zmtp.in = moved.in;
-    self->current = conn;
 }
 
 //  ------------------------------------------------------------------------------------------------
@@ -315,16 +206,16 @@ zmtp_server_new (const zmtp_server_config_t *config, stats_t *counters)
     self->config = *config;
     self->limits = (zmtp_limits_t) { config->frame_max, config->message_max, config->output_max };
     self->counters = counters;
-    self->epoll = epoll_create1 (EPOLL_CLOEXEC);
-    self->listeners = (listeners_t) {
-        .epoll = self->epoll, .mark = S_LISTENER, .members = config->members, .add = s_deal_out, .arg = self
-    };
-    struct epoll_event event = { .events = EPOLLIN, .data.u64 = S_QUEUE };
-    const conn_queue_t *queue = config->shared ? config->shared : config->from;
-    if (!listeners_open (&self->listeners) || self->epoll < 0
-        || (queue
-            && epoll_ctl (self->epoll, EPOLL_CTL_ADD, conn_queue_descriptor (queue, config->lane), &event)
-                   != 0))
+    self->base = (server_t) { .listeners = { .queue = config->shared ? config->shared : config->from,
+                                             .lane = config->lane,
+                                             .members = config->members,
+                                             .add = s_add,
+                                             .arg = self },
+                              .table = config->table,
+                              .door = config->door,
+                              .counts = config->counts,
+                              .denials = config->denials };
+    if (!server_open (&self->base))
         zmtp_server_destroy (&self);
     return self;
 }
@@ -332,19 +223,19 @@ zmtp_server_new (const zmtp_server_config_t *config, stats_t *counters)
 char *
 zmtp_server_listen (zmtp_server_t *self, const char *endpoint, const char **why)
 {
-    return listeners_add (&self->listeners, endpoint, why);
+    return listeners_add (&self->base.listeners, endpoint, why);
 }
 
 void
 zmtp_server_set_certificate (zmtp_server_t *self, const certificate_t *certificate)
 {
-    self->certificate = certificate;
+    self->base.certificate = certificate;
 }
 
-int
-zmtp_server_descriptor (const zmtp_server_t *self)
+poll_source_t *
+zmtp_server_source (zmtp_server_t *self)
 {
-    return self->epoll;
+    return &self->base.source;
 }
 
 bool
@@ -362,36 +253,16 @@ zmtp_server_is_idle (const zmtp_server_t *self)
 //  ------------------------------------------------------------------------------------------------
 //  Reading
 
-//  Looks at the client's first byte, inside TLS if there is any. As recv.
-static ssize_t
-s_peek (zmtp_server_t *self, conn_t *conn, uint8_t *first)
-{
-    if (!conn->tls) {
-        ssize_t size = recv (conn->fd, first, 1, MSG_PEEK | MSG_DONTWAIT);
-        if (size != 1 || *first != TLS_FIRST_BYTE || !self->certificate)
-            return size;
-        conn->tls = tls_new (self->certificate);
-        if (!conn->tls)
-            s_log_handshake (self, conn, "TLS", tls_unavailable (self->certificate));
-        conn->zmtp.peer.covered = true;
-    }
-    errno = EPROTO;
-    return conn->tls ? tls_recv (conn->tls, conn->fd, first, 1, true) : -1;
-}
-
 //  Receives more of the first line, which tells HTTP from Redis. After a peek the socket would stay
 //  readable.
 static first_line_t
 s_read_first_line (zmtp_server_t *self, conn_t *conn)
 {
     uint8_t part[FIRST_LINE_MAX];
-    size_t room = sizeof part - conn->zmtp.in.size;
-    ssize_t size = conn->tls ? tls_recv (conn->tls, conn->fd, part, room, false)
-                             : recv (conn->fd, part, room, MSG_DONTWAIT);
+    ssize_t size = server_read (&self->base, &conn->base, part, sizeof part - conn->zmtp.in.size);
     if (size > 0)
         buf_add (&conn->zmtp.in, part, (size_t) size);
-    if (size == 0 || (size < 0 && errno != EAGAIN && errno != EINTR) || conn->zmtp.in.failed
-        || !s_is_welcome (self, conn)) {
+    if (size < 0 || conn->zmtp.in.failed || !s_is_welcome (self, conn)) {
         s_break (self, conn);
         return FIRST_LINE_INCOMPLETE;
     }
@@ -406,16 +277,13 @@ s_pass_foreign (zmtp_server_t *self, conn_t *conn)
     if (protocol == FIRST_LINE_INCOMPLETE)
         return;
     conn_queue_t *to = protocol == FIRST_LINE_HTTP ? self->config.http : self->config.redis;
-    if (to) {
-        curve_destroy (&conn->zmtp.peer.curve);
-        conn->zmtp.peer = (zmtp_t) { 0 };
-        s_move (self, conn, to);
-        return;
+    if (!to) {
+        self->counters->foreign++;
+        server_discard (&conn->base); // Closing with unread input would reset the connection
     }
-    uint8_t nowhere[4096]; // Closing with unread input would reset the connection
-    self->counters->foreign++;
-    (void) !recv (conn->fd, nowhere, sizeof nowhere, MSG_DONTWAIT);
-    s_drop (self, conn, true);
+    curve_destroy (&conn->zmtp.peer.curve);
+    conn->zmtp.peer = (zmtp_t) { 0 };
+    s_drop (self, conn, to);
 }
 
 //  True: the connection does not speak ZMTP, or its first byte has not arrived yet.
@@ -426,8 +294,9 @@ s_pass (zmtp_server_t *self, conn_t *conn)
         uint8_t first;
         if (conn->zmtp.peer.greeted || conn->zmtp.in.size)
             return false;
-        ssize_t size = s_peek (self, conn, &first);
-        if (size == 0 || (size < 0 && errno != EAGAIN && errno != EINTR))
+        ssize_t size = server_peek (&self->base, &conn->base, &first);
+        conn->zmtp.peer.covered = conn->base.tls != NULL;
+        if (size < 0)
             s_break (self, conn);
         if (size <= 0 || first == ZMTP_FIRST_BYTE)
             return size <= 0;
@@ -445,7 +314,7 @@ s_has_room (const zmtp_server_t *self, uint64_t bytes)
            <= (self->config.yields ? most / 2 : most);
 }
 
-//  Reads once. True if there was data.
+//  Reads once. True if the input may now have a complete message.
 static bool
 s_read (zmtp_server_t *self, conn_t *conn)
 {
@@ -457,7 +326,7 @@ s_read (zmtp_server_t *self, conn_t *conn)
                     : conn->zmtp.in.size        ? S_READ / 4
                                                 : S_READ;
     bool large = wanted > S_READ;
-    if (conn->tls) // No event reports what TLS has buffered
+    if (conn->base.tls) // No event reports what TLS has buffered
         wanted = large ? wanted + TLS_ROOM : TLS_ROOM;
     if ((large && !s_has_room (self, wanted)) || !buf_reserve (&conn->zmtp.in, wanted)) {
         self->counters->busy++;
@@ -466,20 +335,12 @@ s_read (zmtp_server_t *self, conn_t *conn)
     s_count (self, conn);
     if (!s_is_welcome (self, conn))
         return s_break (self, conn);
-    uint8_t *end = conn->zmtp.in.data + conn->zmtp.in.size;
-    size_t room = conn->zmtp.in.room - conn->zmtp.in.size;
-    ssize_t size = conn->tls ? tls_recv (conn->tls, conn->fd, end, room, false)
-                             : recv (conn->fd, end, room, MSG_DONTWAIT);
-    if (size > 0) {
-        conn_entry_set (&conn->entry.last, self->now);
-        if (self->config.counts)
-            conn_entry_add (&conn->entry.bytes_in, (uint64_t) size);
-        zmtp_conn_received (&conn->zmtp, (size_t) size);
-        return conn->zmtp.missing == 0;
-    }
-    if (size == 0 || (errno != EAGAIN && errno != EWOULDBLOCK && errno != EINTR))
-        s_break (self, conn);
-    return false;
+    buf_t *in = &conn->zmtp.in;
+    ssize_t size = server_read (&self->base, &conn->base, in->data + in->size, in->room - in->size);
+    if (size < 0)
+        return s_break (self, conn);
+    zmtp_conn_received (&conn->zmtp, (size_t) size);
+    return conn->zmtp.missing == 0;
 }
 
 //  All complete messages have been received.
@@ -506,39 +367,28 @@ s_put_aside (zmtp_server_t *self, conn_t *conn)
     self->halves -= conn->half;
     conn->half = half;
     s_count (self, conn);
-    s_is_welcome (self, conn); // It holds less
-}
-
-static void
-s_block (zmtp_server_t *self, conn_t *conn, bool on)
-{
-    if (conn->blocked == on)
-        return;
-    uint64_t mark = (uint64_t) conn->generation << 32 | conn->place;
-    struct epoll_event event = { .events = EPOLLIN | (on ? EPOLLOUT : 0u), .data.u64 = mark };
-    epoll_ctl (self->epoll, EPOLL_CTL_MOD, conn->fd, &event);
-    conn->blocked = on;
-    self->blocked += on ? 1 : UINT32_MAX;
+    if (conn->guest)
+        s_is_welcome (self, conn); // It holds less
 }
 
 static void
 s_write (zmtp_server_t *self, conn_t *conn)
 {
-    while (zmtp_conn_unsent (&conn->zmtp) && !conn->broken) {
-        const uint8_t *data = conn->zmtp.out.data + conn->zmtp.written;
-        size_t rest = zmtp_conn_unsent (&conn->zmtp);
-        ssize_t size = conn->tls ? tls_send (conn->tls, conn->fd, data, rest)
-                                 : send (conn->fd, data, rest, MSG_NOSIGNAL | MSG_DONTWAIT);
-        if (size >= 0 && self->config.counts)
-            conn_entry_add (&conn->entry.bytes_out, (uint64_t) size);
-        if (size >= 0)
-            zmtp_conn_wrote (&conn->zmtp, (size_t) size, S_KEEP);
-        else if (errno == EAGAIN || errno == EWOULDBLOCK)
-            break;
-        else if (errno != EINTR)
+    zmtp_conn_t *zmtp = &conn->zmtp;
+    for (ssize_t size = 1; size > 0 && zmtp_conn_unsent (zmtp) && !conn->broken;) {
+        size = server_write (&self->base, &conn->base,
+                             bytes_of (zmtp->out.data + zmtp->written, zmtp_conn_unsent (zmtp)));
+        if (size < 0)
             s_break (self, conn);
+        else
+            zmtp_conn_wrote (zmtp, (size_t) size, S_KEEP);
     }
-    s_block (self, conn, zmtp_conn_unsent (&conn->zmtp) && !conn->broken);
+    bool blocked = zmtp_conn_unsent (zmtp) && !conn->broken;
+    if (blocked != conn->blocked) {
+        poll_watch_change (&conn->base.watch, blocked ? EPOLLIN | EPOLLOUT : EPOLLIN);
+        conn->blocked = blocked;
+        self->blocked += blocked ? 1 : UINT32_MAX;
+    }
     s_count (self, conn);
 }
 
@@ -554,10 +404,9 @@ static void
 s_reject_oversized (zmtp_server_t *self, conn_t *conn)
 {
     const zmtp_server_config_t *config = &self->config;
-    bytes_t route = bytes_of (conn->entry.id, ZMTP_SERVER_ROUTE);
     self->counters->toobig++;
     zmtp_conn_skip (&conn->zmtp);
-    conn->draining = config->defers_close && config->defers_close (config->defers_close_arg, route);
+    conn->draining = config->defers_close && config->defers_close (config->defers_close_arg, s_route (conn));
     if (!conn->draining)
         s_refuse (self, conn);
 }
@@ -570,13 +419,15 @@ s_shake_hands (zmtp_server_t *self, conn_t *conn)
     bool open = conn->zmtp.peer.state == ZMTP_OPEN;
     if (fault) {
         ++*(self->config.curve ? &self->counters->handshakes_refused : &self->counters->foreign);
-        s_log_handshake (self, conn, "ZeroMQ", fault);
+        denial_log_handshake (self->config.denials, "ZeroMQ", fault, conn->base.entry.address,
+                              self->base.now);
         s_refuse (self, conn);
         return false;
     }
     if (open) {
         self->counters->handshakes += zmtp_user (&conn->zmtp.peer) != NULL;
-        s_grow_up (self, conn);
+        server_set_deadline (&self->base, &conn->base, 0);
+        guests_hold (&conn->guest, 0);
     }
     conn->leaves = open && conn->zmtp.peer.is_sub && !self->config.only_subs;
     if (conn->leaves)
@@ -622,9 +473,9 @@ s_share (conn_t *conn, multipart_t *message)
 static void
 s_deliver (conn_t *conn, multipart_t *message)
 {
-    memcpy (message->route, conn->entry.id, ZMTP_SERVER_ROUTE);
+    memcpy (message->route, conn->base.entry.id, ZMTP_SERVER_ROUTE);
     message->frames[0] = bytes_of (message->route, ZMTP_SERVER_ROUTE);
-    message->address = conn->entry.address;
+    message->address = conn->base.entry.address;
     bool large = conn->zmtp.scanned - conn->zmtp.begin >= S_SHARED_MIN;
     size_t count = 1 + zmtp_conn_take (&conn->zmtp, message->frames + 1, MULTIPART_MAX - 1);
     message->overflow = count > MULTIPART_MAX;
@@ -633,33 +484,16 @@ s_deliver (conn_t *conn, multipart_t *message)
         s_share (conn, message);
 }
 
-//  Handshakes with keys take long: others are served between them. Its descriptor stays readable.
-static bool
-s_waits (zmtp_server_t *self, const conn_t *conn)
-{
-    return conn->zmtp.peer.curve && self->steps++ >= S_STEPS;
-}
-
-//  True if self->current may have a message.
+//  Sets self->current if the connection may have a message.
 static void
-s_event (zmtp_server_t *self, const struct epoll_event *event)
+s_handle_events (zmtp_server_t *self, conn_t *conn, uint32_t events)
 {
-    if (event->data.u64 == S_QUEUE) {
-        s_accept_moved (self);
-        return;
-    }
-    if (event->data.u64 >= S_LISTENER) {
-        listeners_accept (&self->listeners, event->data.u64, self->now);
-        return;
-    }
-    conn_t *conn = s_at (self, (uint32_t) event->data.u64, (uint32_t) (event->data.u64 >> 32));
-    if (!conn)
-        return;
-    if (event->events & EPOLLOUT)
+    if (events & EPOLLOUT)
         s_mark (self, conn);
-    if (!(event->events & ~(uint32_t) EPOLLOUT))
+    if (conn->broken || !(events & ~(uint32_t) EPOLLOUT))
         return;
-    if (conn->zmtp.peer.state != ZMTP_OPEN && (s_waits (self, conn) || s_pass (self, conn)))
+    if (conn->zmtp.peer.state != ZMTP_OPEN
+        && ((conn->zmtp.peer.curve && !server_may_handshake (&self->base)) || s_pass (self, conn)))
         return;
     if (s_read (self, conn))
         self->current = conn;
@@ -677,31 +511,23 @@ zmtp_server_has_more (zmtp_server_t *self)
 bool
 zmtp_server_receive (zmtp_server_t *self, multipart_t *message, uint64_t now)
 {
-    self->now = now;
+    self->base.now = now;
     for (;;) {
         conn_t *conn = self->current;
         if (conn && !conn->broken && (conn->zmtp.peer.state == ZMTP_OPEN || s_shake_hands (self, conn))
             && s_scan (self, conn, false)) {
             if (self->config.counts)
-                conn_entry_add (&conn->entry.messages, 1);
+                conn_entry_add (&conn->base.entry.messages, 1);
             s_deliver (conn, message);
             return true;
         }
         if (conn && !conn->broken)
             s_put_aside (self, conn);
         self->current = NULL;
-        if (self->event == self->events_count) {
-            if (self->polled)
-                return false;
-            self->polled = true;
-            self->event = 0;
-            self->events_count = epoll_wait (self->epoll, self->events, S_EVENTS, 0);
-            if (self->events_count <= 0) {
-                self->events_count = 0;
-                return false;
-            }
-        }
-        s_event (self, &self->events[self->event++]);
+        uint32_t events;
+        if (!(conn = (conn_t *) server_next (&self->base, &events)))
+            return false;
+        s_handle_events (self, conn, events);
     }
 }
 
@@ -743,8 +569,7 @@ zmtp_server_send (zmtp_server_t *self, bytes_t route, const bytes_t *frames, siz
 backpressure_sent_t
 zmtp_server_send_to (zmtp_server_t *self, uint32_t place, const bytes_t *frames, size_t count)
 {
-    conn_t *conn = place < self->conns_end ? self->conns[place] : NULL;
-    return s_send (self, conn && !conn->broken ? conn : NULL, frames, count);
+    return s_send (self, s_at (self, place), frames, count);
 }
 
 bool
@@ -826,68 +651,56 @@ s_write_all (zmtp_server_t *self)
         if (conn->changed)
             continue;
         if (conn->broken || (conn->leaves && conn->blocked))
-            s_drop (self, conn, true);
+            s_drop (self, conn, NULL);
         else if (conn->leaves)
-            s_move (self, conn, self->config.subs);
+            s_drop (self, conn, self->config.subs);
     }
 }
 
-//  Clients may wait for the server's READY as well. Returns the time of the next one; UINT64_MAX: none.
-static uint64_t
-s_go_first (zmtp_server_t *self)
+//  A handshake has two deadlines. After the first one the server sends READY, which the client may be waiting
+//  for. After the second one the connection is closed.
+static void
+s_handle_deadline (zmtp_server_t *self, conn_t *conn)
 {
-    for (; self->waited; self->waited = self->waited->younger) {
-        uint64_t due = self->waited->deadline - S_HANDSHAKE_MS + S_READY_MS;
-        if (due > self->now)
-            return due - self->now;
-        if (zmtp_go_first (&self->waited->zmtp.peer, &self->waited->zmtp.out))
-            s_mark (self, self->waited);
-    }
-    return UINT64_MAX;
+    uint64_t timeout = conn->base.entry.began + S_HANDSHAKE_MS;
+    bool late = self->base.now >= timeout;
+    server_set_deadline (&self->base, &conn->base, late ? 0 : timeout);
+    self->counters->handshakes_late += late && !conn->broken;
+    if (late)
+        s_break (self, conn);
+    else if (zmtp_go_first (&conn->zmtp.peer, &conn->zmtp.out))
+        s_mark (self, conn);
 }
 
 uint64_t
 zmtp_server_turn (zmtp_server_t *self, uint64_t now)
 {
-    self->now = now;
-    self->polled = false;
-    self->steps = 0;
-    while (self->oldest && self->oldest->deadline <= now) {
-        self->counters->handshakes_late += !self->oldest->broken;
-        s_break (self, self->oldest);
-        s_grow_up (self, self->oldest);
-    }
-    uint64_t next = sooner (s_go_first (self), listeners_turn (&self->listeners, now));
+    self->base.now = now;
+    for (server_conn_t *conn; (conn = server_expired (&self->base));)
+        s_handle_deadline (self, (conn_t *) conn);
     s_write_all (self);
-    if (self->oldest && self->oldest->deadline - now < next)
-        next = self->oldest->deadline - now;
-    return next;
+    return server_turn (&self->base);
 }
 
-//  Closing with unread input resets the connection, and the client would lose the last replies. So the
-//  sending side is shut down first, and the connection is closed when the client has closed it, too.
+//  Sends the remaining replies, and gives the clients time to close their ends (server_shut_down).
 static void
-s_farewell (zmtp_server_t *self)
+s_linger (zmtp_server_t *self)
 {
-    uint32_t left = self->conns_end;
-    for (int waited = 0; left && waited <= (self->blocked ? self->config.linger : S_FAREWELL_MS); waited++) {
-        left = 0;
+    for (int waited = 0; self->base.count; waited++) {
+        bool late = waited > (self->blocked ? self->config.linger : S_FAREWELL_MS);
         for (uint32_t place = 0; place < self->conns_end; place++) {
             conn_t *conn = self->conns[place];
             if (!conn)
                 continue;
-            if (!conn->deadline && !conn->broken)
+            bool open = conn->zmtp.peer.state == ZMTP_OPEN;
+            if (open && !conn->broken)
                 s_write (self, conn);
-            if (!conn->blocked && conn->tls)
-                tls_finish (conn->tls, conn->fd);
             if (!conn->blocked)
-                shutdown (conn->fd, SHUT_WR);
-            if (conn->deadline || conn->broken || tcp_is_over (conn->fd))
-                s_drop (self, conn, true);
-            else
-                left++;
+                server_shut_down (&conn->base);
+            if (late || !open || conn->broken || server_discard (&conn->base) < 0)
+                s_drop (self, conn, NULL);
         }
-        if (left)
+        if (self->base.count)
             poll (NULL, 0, 1);
     }
 }
@@ -898,13 +711,9 @@ zmtp_server_destroy (zmtp_server_t **self_p)
     zmtp_server_t *self = *self_p;
     if (!self)
         return;
-    listeners_close (&self->listeners);
-    s_farewell (self);
-    for (uint32_t place = 0; place < self->conns_end; place++)
-        if (self->conns[place])
-            s_drop (self, self->conns[place], true);
-    if (self->epoll >= 0)
-        close (self->epoll);
+    listeners_close (&self->base.listeners);
+    s_linger (self);
+    server_close (&self->base);
     buf_clear (&self->spare_in);
     mem_free (self->conns);
     mem_free (self);

@@ -12,6 +12,7 @@
 #include "denial_log.h"
 #include "host/tls.h"
 #include "multipart.h"
+#include "poller.h"
 #include "wire/curve.h"
 
 typedef struct {
@@ -67,9 +68,9 @@ zmtp_server_listen (zmtp_server_t *self, const char *endpoint, const char **why)
 void
 zmtp_server_set_certificate (zmtp_server_t *self, const certificate_t *certificate);
 
-//  Readable when zmtp_server_receive or zmtp_server_turn has something to do.
-int
-zmtp_server_descriptor (const zmtp_server_t *self);
+//  Ready when zmtp_server_receive has something to do.
+poll_source_t *
+zmtp_server_source (zmtp_server_t *self);
 
 //  Receives a message: routing id, then its frames, valid until the next call. False: no more in this turn.
 bool
@@ -124,7 +125,7 @@ bool
 zmtp_server_refuses (zmtp_server_t *self, bytes_t route);
 
 //  Writes queued replies, and closes connections that have timed out. Returns the milliseconds until the next
-//  call; UINT64_MAX: when its descriptor is readable.
+//  call; UINT64_MAX: after the next event.
 uint64_t
 zmtp_server_turn (zmtp_server_t *self, uint64_t now);
 

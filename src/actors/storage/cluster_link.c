@@ -12,8 +12,6 @@
 
 #define S_DATA_BYTES (512u << 20) // Of incomplete messages of other storage actors, all together
 #define S_HEADERS 64              // Of the frames of a message
-#define S_LINK_HWM 1000           // Send queue for one, if its host has a name
-#define S_LINK_IDLE 60000         // Milliseconds
 #define S_MOVES_MAX 64            // Most migrations that are reported
 #define S_TELL_MS 500
 #define S_ALARMS_MS 200
@@ -65,9 +63,6 @@ cluster_link_new (const cluster_link_config_t *config, stats_t *counters, buf_t 
         buf_add_text (why, "out of memory");
         return NULL;
     }
-    links.sndhwm = S_LINK_HWM;
-    links.idle = S_LINK_IDLE;
-    links.io_affinity = config->io_affinity;
     self->index = config->index;
     snprintf (self->name, sizeof self->name, "storage %u", self->index);
     self->counters = counters;
@@ -104,12 +99,10 @@ cluster_link_beacon (cluster_link_t *self)
     return &self->beacon;
 }
 
-size_t
-cluster_link_descriptors (cluster_link_t *self, int *fds)
+poll_source_t *
+cluster_link_source (cluster_link_t *self)
 {
-    fds[0] = zmtp_server_descriptor (self->data);
-    fds[1] = peer_links_descriptor (self->links);
-    return 2;
+    return zmtp_server_source (self->data);
 }
 
 const char *
@@ -125,13 +118,11 @@ cluster_link_receive_beacon (cluster_link_t *self, node_msg_t *message)
 }
 
 bool
-cluster_link_receive (cluster_link_t *self, size_t which, bytes_t *body, uint64_t now)
+cluster_link_receive (cluster_link_t *self, bytes_t *body, uint64_t now)
 {
     multipart_close (&self->frames);
     *body = bytes_of (NULL, 0);
-    if (which == 1)
-        peer_links_handle (self->links);
-    if (which == 1 || !zmtp_server_receive (self->data, &self->frames, now))
+    if (!zmtp_server_receive (self->data, &self->frames, now))
         return false;
     bytes_t last = self->frames.frames[self->frames.count - 1];
     if (self->frames.count == 2 && last.size > PEER_SIGNATURE_SIZE

@@ -16,7 +16,6 @@ typedef struct {
     const char *data_endpoint; // For other members' storage actors (tcp); NULL: none
     const char *beacon_inproc; // The beacon's ROUTER "inner"; may be bound later
     int64_t frame_max;         // Maximum size of a message from another member
-    int io_affinity;           // 0: any I/O thread
     log_fn_t logger;             // Writes to the log
 } cluster_link_config_t;
 
@@ -32,9 +31,9 @@ void
 
 beacon_link_t *
     cluster_link_beacon (cluster_link_t *self);
-//  Readable when cluster_link_receive has something to do. Returns their number.
-size_t
-    cluster_link_descriptors (cluster_link_t *self, int *fds);
+//  Ready when cluster_link_receive has something to do.
+poll_source_t *
+    cluster_link_source (cluster_link_t *self);
 
 //  The bound form of data_endpoint, with the real port; "": none.
 const char *
@@ -51,10 +50,10 @@ uint64_t
 bool
     cluster_link_receive_beacon (cluster_link_t *self, node_msg_t *message);
 
-//  Receives a message of another member from a descriptor. False: there is none. The body is empty for an
+//  Receives a message of another member. False: there is none. The body is empty for an
 //  invalid message, which is counted and logged.
 bool
-    cluster_link_receive (cluster_link_t *self, size_t which, bytes_t *body, uint64_t now);
+    cluster_link_receive (cluster_link_t *self, bytes_t *body, uint64_t now);
 
 //  Counts the last received message as refused.
 void

@@ -91,7 +91,6 @@ s_join (storage_actor_t *self, const storage_actor_args_t *given, buf_t *why)
                                      .data_endpoint = given->data_endpoint,
                                      .beacon_inproc = given->beacon_inproc,
                                      .frame_max = STORAGE_DATA_FRAME_MAX,
-                                     .io_affinity = given->data_affinity,
                                      .logger = given->logger };
     self->info = (node_info_t) { .name = given->info->name,
                                  .version = given->info->version,
@@ -182,17 +181,12 @@ s_sockets (void *arg, void **sockets)
 }
 
 static size_t
-s_members (void *arg, int *fds)
+s_sources (void *arg, poll_source_t **sources)
 {
     storage_actor_t *self = arg;
-    return cluster_link_descriptors (self->cluster_link, fds);
-}
-
-static int
-s_descriptor (void *arg)
-{
-    const storage_actor_t *self = arg;
-    return client_socket_descriptor (self->clients);
+    sources[0] = cluster_link_source (self->cluster_link);
+    sources[1] = client_socket_source (self->clients);
+    return 2;
 }
 
 static bool
@@ -233,7 +227,7 @@ s_receive_work (storage_actor_t *self, storage_source_t source, const timestamps
     else if (source == SOURCE_STREAM)
         any = storage_actor_receive_stream (self);
     else
-        any = storage_actor_receive_data (self, source - SOURCE_DATA);
+        any = storage_actor_receive_data (self);
     if (any)
         self->idle = false;
     return any;
@@ -299,9 +293,7 @@ const actor_spec_t storage_actor_spec = {
     .create = s_create,
     .destroy = s_destroy,
     .sockets = s_sockets,
-    .members = s_members,
-    .descriptor = s_descriptor,
-    .descriptor_receives = true,
+    .sources = s_sources,
     .wants = s_wants,
     .receive = s_receive,
     .turn = s_turn,

@@ -32,7 +32,6 @@ typedef struct {
     bool (*deliver) (actor_t *router, bytes_t replies);
     const char *beacon_inproc; // The beacon's ROUTER "inner"; may be bound later
     const char *data_endpoint; // For storage actors of other members (tcp); NULL: none
-    int data_affinity; // I/O threads for data_endpoint and links to other members; 0: any
     const char *moves_inproc; // The rebalancer's ROUTER (migration_msg.h); may never be bound
     const rebalancer_status_t *moves; // Its counters for STATS; NULL: another actor reports them
     const pubsub_status_t *pubsub; // The same

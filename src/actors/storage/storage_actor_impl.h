@@ -22,7 +22,6 @@ typedef enum {
     SOURCE_CLIENTS,
     SOURCE_JOURNAL,
     SOURCE_DATA,
-    SOURCE_LINKS,
     SOURCE_PLAIN_CLIENTS,
     SOURCE_LIMIT
 } storage_source_t;
@@ -140,7 +139,7 @@ storage_actor_release (void *arg, unsigned tag, const bytes_t *before, size_t be
 bool
 storage_actor_receive_beacon (storage_actor_t *self);
 bool
-storage_actor_receive_data (storage_actor_t *self, size_t which);
+storage_actor_receive_data (storage_actor_t *self);
 bool
 storage_actor_receive_stream (storage_actor_t *self);
 

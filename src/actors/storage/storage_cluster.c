@@ -46,10 +46,10 @@ storage_actor_receive_beacon (storage_actor_t *self)
 }
 
 bool
-storage_actor_receive_data (storage_actor_t *self, size_t which)
+storage_actor_receive_data (storage_actor_t *self)
 {
     bytes_t body;
-    if (!cluster_link_receive (self->cluster_link, which, &body, self->now))
+    if (!cluster_link_receive (self->cluster_link, &body, self->now))
         return false;
     const char *refused = body.size ? storage_peer (self->storage, body, storage_actor_now (self)) : NULL;
     if (refused)

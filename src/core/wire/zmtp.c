@@ -2,8 +2,6 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "zmtp.h"
 
-enum { S_MORE = 1, S_LONG = 2, S_COMMAND = 4 };
-
 //  Inside a CURVE message, libzmq marks a command with this flag instead (curve_mechanism_base.cpp).
 enum { S_SEALED_COMMAND = 2 };
 
@@ -35,7 +33,7 @@ static const uint8_t s_ready_with_key[] = "\5READY" S_KEY_GIVEN;
 enum { S_OLD_PUB = 1, S_OLD_SUB = 2, S_OLD_REQ = 3, S_OLD_DEALER = 5, S_OLD_ROUTER = 6 };
 
 //  Adds the header of a frame.
-static void
+static inline void
 s_write_header (buf_t *out, unsigned flags, uint64_t size)
 {
     uint8_t header[9] = { (uint8_t) flags, (uint8_t) size };
@@ -43,7 +41,7 @@ s_write_header (buf_t *out, unsigned flags, uint64_t size)
         buf_add (out, header, 2);
         return;
     }
-    header[0] |= S_LONG;
+    header[0] |= ZMTP_LONG;
     for (int at = 0; at < 8; at++)
         header[1 + at] = (uint8_t) (size >> (56 - 8 * at));
     buf_add (out, header, 9);
@@ -52,7 +50,7 @@ s_write_header (buf_t *out, unsigned flags, uint64_t size)
 static void
 s_write_command (buf_t *out, const void *data, size_t size)
 {
-    s_write_header (out, S_COMMAND, size);
+    s_write_header (out, ZMTP_COMMAND, size);
     buf_add (out, data, size);
 }
 
@@ -259,7 +257,7 @@ s_serve_plain (zmtp_t *self, bytes_t command, buf_t *out)
     if (!s_suits (self, bytes_of (command.data + 9, command.size - 9)))
         return "the socket type is not REQ, DEALER or ROUTER";
     if (bytes_equal (command, bytes_of (s_initiate_for_key, sizeof s_initiate_for_key - 1))) {
-        s_write_header (out, S_COMMAND, sizeof s_ready_with_key - 1 + CURVE_KEY);
+        s_write_header (out, ZMTP_COMMAND, sizeof s_ready_with_key - 1 + CURVE_KEY);
         buf_add (out, s_ready_with_key, sizeof s_ready_with_key - 1);
         buf_add (out, curve->config->public_key, CURVE_KEY);
     } else
@@ -281,7 +279,7 @@ zmtp_ask_server_key (bytes_t user, bytes_t secret, buf_t *out)
 {
     buf_add (out, s_signature, sizeof s_signature);
     buf_add (out, s_plain, sizeof s_plain);
-    s_write_header (out, S_COMMAND, 8 + user.size + secret.size);
+    s_write_header (out, ZMTP_COMMAND, 8 + user.size + secret.size);
     buf_add (out, "\5HELLO", 6);
     s_write_text (out, user);
     s_write_text (out, secret);
@@ -422,23 +420,6 @@ zmtp_user (const zmtp_t *self)
 }
 
 bool
-zmtp_frame (bytes_t input, zmtp_frame_t *frame)
-{
-    if (input.size < 2)
-        return false;
-    unsigned flags = input.data[0];
-    frame->more = flags & S_MORE;
-    frame->command = flags & S_COMMAND;
-    frame->header = flags & S_LONG ? 9 : 2;
-    if (input.size < frame->header)
-        return false;
-    frame->size = 0;
-    for (size_t at = 1; at < frame->header; at++)
-        frame->size = frame->size << 8 | input.data[at];
-    return true;
-}
-
-bool
 zmtp_unseal (zmtp_t *self, uint8_t *data, zmtp_frame_t *frame)
 {
     uint8_t flags;
@@ -446,15 +427,15 @@ zmtp_unseal (zmtp_t *self, uint8_t *data, zmtp_frame_t *frame)
         return false;
     frame->header += CURVE_SEAL;
     frame->size -= CURVE_SEAL;
-    frame->more = flags & S_MORE;
-    frame->command = flags & (S_SEALED_COMMAND | S_COMMAND); // Release 0.2 sends the latter
+    frame->more = flags & ZMTP_MORE;
+    frame->command = flags & (S_SEALED_COMMAND | ZMTP_COMMAND); // Release 0.2 sends the latter
     //  A header right in front of the content; the bytes before that become a command without a name
     uint8_t room[9];
     buf_t header = { room, 0, sizeof room, false };
-    s_write_header (&header, (flags & S_MORE) | (frame->command ? S_COMMAND : 0u), frame->size);
+    s_write_header (&header, (flags & ZMTP_MORE) | (frame->command ? ZMTP_COMMAND : 0u), frame->size);
     size_t rest = frame->header - header.size;
     memcpy (data + rest, header.data, header.size);
-    data[0] = S_COMMAND;
+    data[0] = ZMTP_COMMAND;
     data[1] = (uint8_t) (rest - 2);
     return true;
 }
@@ -510,7 +491,7 @@ zmtp_write_error (zmtp_t *self, const char *reason, buf_t *out)
 void
 zmtp_write_header (buf_t *out, uint64_t size, bool more)
 {
-    s_write_header (out, more ? S_MORE : 0, size);
+    s_write_header (out, more ? ZMTP_MORE : 0, size);
 }
 
 void
@@ -526,5 +507,5 @@ void
 zmtp_write_sealed (zmtp_t *self, buf_t *out, const bytes_t *frames, size_t count)
 {
     for (size_t at = 0; at < count; at++)
-        s_write_seal (self, out, at + 1 < count ? S_MORE : 0, frames[at]);
+        s_write_seal (self, out, at + 1 < count ? ZMTP_MORE : 0, frames[at]);
 }

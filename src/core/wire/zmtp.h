@@ -51,6 +51,8 @@ zmtp_ask_server_key (bytes_t user, bytes_t secret, buf_t *out);
 bool
 zmtp_read_server_key (bytes_t input, uint8_t key[CURVE_KEY], const char **fault);
 
+enum { ZMTP_MORE = 1, ZMTP_LONG = 2, ZMTP_COMMAND = 4 }; // Flags of a frame
+
 typedef struct {
     size_t header; // Bytes in front of its body
     uint64_t size;
@@ -59,8 +61,17 @@ typedef struct {
 } zmtp_frame_t;
 
 //  Reads the header of a frame. False: more bytes are needed.
-bool
-zmtp_frame (bytes_t input, zmtp_frame_t *frame);
+static inline bool
+zmtp_frame (bytes_t input, zmtp_frame_t *frame)
+{
+    unsigned flags = input.size ? input.data[0] : 0;
+    *frame = (zmtp_frame_t) { flags & ZMTP_LONG ? 9 : 2, 0, flags & ZMTP_MORE, flags & ZMTP_COMMAND };
+    if (input.size < frame->header)
+        return false;
+    for (size_t at = 1; at < frame->header; at++)
+        frame->size = frame->size << 8 | input.data[at];
+    return true;
+}
 
 //  If the connection is sealed: opens a complete frame in its place. `frame` is then the one inside; what
 //  stands there now are plain frames, and a command that means nothing. False: the connection must end.

@@ -47,7 +47,7 @@ s_parse_frame (zmtp_conn_t *self, const zmtp_limits_t *limits, zmtp_frame_t *fra
 {
     for (;;) {
         bytes_t rest = s_unparsed (self);
-        if (rest.size == 0 || !zmtp_frame (rest, frame))
+        if (!zmtp_frame (rest, frame))
             return ZMTP_CONN_INCOMPLETE;
         if (!s_fits (self, limits, frame))
             return ZMTP_CONN_TOO_LARGE;

@@ -1,0 +1,93 @@
+//  server: the sockets under zmtp_server and tcp_server. It accepts connections, detects TLS, reads, writes,
+//  keeps deadlines and closes. It knows nothing about the protocols, and has no buffers.
+//  SPDX-License-Identifier: MPL-2.0
+#ifndef SERVER_H_INCLUDED
+#define SERVER_H_INCLUDED
+
+#include "denial_log.h"
+#include "base/timer_heap.h"
+#include "conn_table.h"
+#include "listeners.h"
+
+//  The first member of a protocol's connection.
+typedef struct {
+    poll_watch_t watch;
+    tls_t *tls; // NULL: not encrypted by TLS
+    heap_timer_t deadline;
+    conn_entry_t entry;
+} server_conn_t;
+
+typedef struct {
+    //  Set by the owner before server_open. None of the pointers is owned
+    listeners_t listeners;
+    conn_table_t *table;   // Lists the connections; may be NULL
+    const char *door;      // Their name there
+    bool counts;           // Their bytes are counted there
+    denial_log_t *denials; // For failed handshakes; may be NULL
+    //  Kept up to date by the owner
+    const certificate_t *certificate; // NULL: no TLS
+    uint64_t now;
+
+    poll_source_t source;
+    timer_heap_t deadlines;
+    uint32_t count; // Connections
+    int handshakes; // Expensive steps of handshakes in this turn
+} server_t;
+
+//  Results of reading and writing, besides a number of bytes. 0 means that the socket is not ready.
+enum { SERVER_EOF = -1, SERVER_FAILED = -2 };
+
+//  False: out of memory. To be closed either way, after all connections have been removed.
+bool
+server_open (server_t *self);
+void
+server_close (server_t *self);
+
+//  Takes over the descriptor and TLS state of `from`. index: see conn_entry_init. False: out of memory.
+bool
+server_add (server_t *self, server_conn_t *conn, const moved_conn_t *from, uint32_t index);
+
+//  Closes the connection, or gives its descriptor and TLS state to `to` unless that is NULL.
+void
+server_remove (server_t *self, server_conn_t *conn, moved_conn_t *to);
+
+//  Accepts new connections, and returns the next one that has events. NULL: none has.
+server_conn_t *
+server_next (server_t *self, uint32_t *events);
+
+//  Handshakes with keys take up to half a millisecond for each step, so only a few steps are allowed in a
+//  turn. The descriptor of a connection that has to wait stays readable.
+bool
+server_may_handshake (server_t *self);
+
+//  Looks at the client's first byte. If that starts TLS, later calls look at the first byte inside TLS.
+ssize_t
+server_peek (const server_t *self, server_conn_t *conn, uint8_t *first);
+
+ssize_t
+server_read (const server_t *self, server_conn_t *conn, void *data, size_t capacity);
+
+//  After a result of 0, the next call must begin with the same bytes.
+ssize_t
+server_write (const server_t *self, server_conn_t *conn, bytes_t data);
+
+//  Closing a socket with unread input resets the connection, and the client loses the last replies. So a
+//  lingering close first shuts down the output, and then discards input until the client has closed too.
+void
+server_shut_down (server_conn_t *conn);
+ssize_t
+server_discard (const server_conn_t *conn);
+
+//  at: a time of the boot clock; 0: no deadline.
+void
+server_set_deadline (server_t *self, server_conn_t *conn, uint64_t at);
+
+//  Returns a connection whose deadline has passed; the caller must change the deadline or remove it.
+server_conn_t *
+server_expired (const server_t *self);
+
+//  Ends a turn. Returns the milliseconds until the next one; UINT64_MAX: after the next event.
+uint64_t
+server_turn (server_t *self);
+
+#endif
