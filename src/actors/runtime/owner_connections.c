@@ -1,5 +1,5 @@
 //  owner_connections: see owner_connections.h. A reply has the envelope of its request, which is either
-//  nothing, or a mark and an empty frame. A connection is checked with a PING that has a mark of its own.
+//  nothing, or a mark and an empty frame. A connection is checked with a PING that has a dedicated mark.
 //
 //  After a change of this node's key (zgrid keys rotate) connections are replaced. The old ones stay a while
 //  for the replies that are on their way.

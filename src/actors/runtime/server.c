@@ -15,21 +15,21 @@
 #define S_DISCARDS 64  // Reads per call of server_discard
 
 bool
-server_open (server_t *self)
+server_open (server_base_t *self)
 {
     poll_source_init (&self->source);
     return listeners_open (&self->listeners, &self->source);
 }
 
 void
-server_close (server_t *self)
+server_close (server_base_t *self)
 {
     listeners_close (&self->listeners);
     mem_free (self->deadlines.timers);
 }
 
 bool
-server_add (server_t *self, server_conn_t *conn, const moved_conn_t *from, uint32_t index)
+server_add (server_base_t *self, server_conn_t *conn, const moved_conn_t *from, uint32_t index)
 {
     if (!timer_heap_reserve (&self->deadlines, self->count + 1)
         || !poll_watch_add (&conn->watch, &self->source, from->fd, EPOLLIN))
@@ -47,7 +47,7 @@ server_add (server_t *self, server_conn_t *conn, const moved_conn_t *from, uint3
 }
 
 void
-server_remove (server_t *self, server_conn_t *conn, moved_conn_t *to)
+server_remove (server_base_t *self, server_conn_t *conn, moved_conn_t *to)
 {
     conn_table_remove (self->table, &conn->entry);
     server_set_deadline (self, conn, 0);
@@ -67,7 +67,7 @@ server_remove (server_t *self, server_conn_t *conn, moved_conn_t *to)
 }
 
 server_conn_t *
-server_next (server_t *self, uint32_t *events)
+server_next (server_base_t *self, uint32_t *events)
 {
     poll_watch_t *watch;
     do
@@ -77,7 +77,7 @@ server_next (server_t *self, uint32_t *events)
 }
 
 bool
-server_may_handshake (server_t *self)
+server_may_handshake (server_base_t *self)
 {
     return self->handshakes++ < S_HANDSHAKES;
 }
@@ -92,7 +92,7 @@ s_result (ssize_t size)
 }
 
 ssize_t
-server_peek (const server_t *self, server_conn_t *conn, uint8_t *first)
+server_peek (const server_base_t *self, server_conn_t *conn, uint8_t *first)
 {
     if (conn->tls)
         return s_result (tls_recv (conn->tls, conn->watch.fd, first, 1, true));
@@ -108,7 +108,7 @@ server_peek (const server_t *self, server_conn_t *conn, uint8_t *first)
 }
 
 ssize_t
-server_read (const server_t *self, server_conn_t *conn, void *data, size_t capacity)
+server_read (const server_base_t *self, server_conn_t *conn, void *data, size_t capacity)
 {
     ssize_t size = conn->tls ? tls_recv (conn->tls, conn->watch.fd, data, capacity, false)
                              : recv (conn->watch.fd, data, capacity, MSG_DONTWAIT);
@@ -121,7 +121,7 @@ server_read (const server_t *self, server_conn_t *conn, void *data, size_t capac
 }
 
 ssize_t
-server_write (const server_t *self, server_conn_t *conn, bytes_t data)
+server_write (const server_base_t *self, server_conn_t *conn, bytes_t data)
 {
     ssize_t size = conn->tls ? tls_send (conn->tls, conn->watch.fd, data.data, data.size)
                              : send (conn->watch.fd, data.data, data.size, MSG_NOSIGNAL | MSG_DONTWAIT);
@@ -151,7 +151,7 @@ server_discard (const server_conn_t *conn)
 }
 
 void
-server_set_deadline (server_t *self, server_conn_t *conn, uint64_t at)
+server_set_deadline (server_base_t *self, server_conn_t *conn, uint64_t at)
 {
     if (at)
         timer_heap_set (&self->deadlines, &conn->deadline, at);
@@ -160,7 +160,7 @@ server_set_deadline (server_t *self, server_conn_t *conn, uint64_t at)
 }
 
 server_conn_t *
-server_expired (const server_t *self)
+server_expired (const server_base_t *self)
 {
     if (self->deadlines.count == 0 || self->deadlines.timers[0]->at > self->now)
         return NULL;
@@ -169,7 +169,7 @@ server_expired (const server_t *self)
 }
 
 uint64_t
-server_turn (server_t *self)
+server_turn (server_base_t *self)
 {
     self->handshakes = 0;
     uint64_t next = listeners_turn (&self->listeners, self->now);

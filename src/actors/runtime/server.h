@@ -32,44 +32,44 @@ typedef struct {
     timer_heap_t deadlines;
     uint32_t count; // Connections
     int handshakes; // Expensive steps of handshakes in this turn
-} server_t;
+} server_base_t;
 
 //  Results of reading and writing, besides a number of bytes. 0 means that the socket is not ready.
 enum { SERVER_EOF = -1, SERVER_FAILED = -2 };
 
 //  False: out of memory. To be closed either way, after all connections have been removed.
 bool
-server_open (server_t *self);
+server_open (server_base_t *self);
 void
-server_close (server_t *self);
+server_close (server_base_t *self);
 
 //  Takes over the descriptor and TLS state of `from`. index: see conn_entry_init. False: out of memory.
 bool
-server_add (server_t *self, server_conn_t *conn, const moved_conn_t *from, uint32_t index);
+server_add (server_base_t *self, server_conn_t *conn, const moved_conn_t *from, uint32_t index);
 
 //  Closes the connection, or gives its descriptor and TLS state to `to` unless that is NULL.
 void
-server_remove (server_t *self, server_conn_t *conn, moved_conn_t *to);
+server_remove (server_base_t *self, server_conn_t *conn, moved_conn_t *to);
 
 //  Accepts new connections, and returns the next one that has events. NULL: none has.
 server_conn_t *
-server_next (server_t *self, uint32_t *events);
+server_next (server_base_t *self, uint32_t *events);
 
 //  Handshakes with keys take up to half a millisecond for each step, so only a few steps are allowed in a
 //  turn. The descriptor of a connection that has to wait stays readable.
 bool
-server_may_handshake (server_t *self);
+server_may_handshake (server_base_t *self);
 
 //  Looks at the client's first byte. If that starts TLS, later calls look at the first byte inside TLS.
 ssize_t
-server_peek (const server_t *self, server_conn_t *conn, uint8_t *first);
+server_peek (const server_base_t *self, server_conn_t *conn, uint8_t *first);
 
 ssize_t
-server_read (const server_t *self, server_conn_t *conn, void *data, size_t capacity);
+server_read (const server_base_t *self, server_conn_t *conn, void *data, size_t capacity);
 
 //  After a result of 0, the next call must begin with the same bytes.
 ssize_t
-server_write (const server_t *self, server_conn_t *conn, bytes_t data);
+server_write (const server_base_t *self, server_conn_t *conn, bytes_t data);
 
 //  Closing a socket with unread input resets the connection, and the client loses the last replies. So a
 //  lingering close first shuts down the output, and then discards input until the client has closed too.
@@ -80,14 +80,14 @@ server_discard (const server_conn_t *conn);
 
 //  at: a time of the boot clock; 0: no deadline.
 void
-server_set_deadline (server_t *self, server_conn_t *conn, uint64_t at);
+server_set_deadline (server_base_t *self, server_conn_t *conn, uint64_t at);
 
 //  Returns a connection whose deadline has passed; the caller must change the deadline or remove it.
 server_conn_t *
-server_expired (const server_t *self);
+server_expired (const server_base_t *self);
 
 //  Ends a turn. Returns the milliseconds until the next one; UINT64_MAX: after the next event.
 uint64_t
-server_turn (server_t *self);
+server_turn (server_base_t *self);
 
 #endif

@@ -31,7 +31,7 @@ typedef struct conn {
 struct tcp_server {
     const tcp_protocol_t *protocol;
     void *service; // NULL: not open yet
-    server_t base;
+    server_base_t base;
     uint32_t most;
     uint32_t unwritten; // Connections with unwritten output
     LIST_HEAD (, conn) all, paused;
@@ -273,15 +273,15 @@ tcp_server_new (const tcp_protocol_t *protocol, const tcp_server_config_t *confi
     }
     self->protocol = protocol;
     self->most = s_most (config->clients_max);
-    self->base = (server_t) { .listeners = { .queue = config->passed,
-                                             .lane = config->lane,
-                                             .add = s_add,
-                                             .refuse = s_refuse,
-                                             .arg = self },
-                              .table = config->table,
-                              .door = protocol->door,
-                              .counts = true,
-                              .denials = config->denials };
+    self->base = (server_base_t) { .listeners = { .queue = config->passed,
+                                                  .lane = config->lane,
+                                                  .add = s_add,
+                                                  .refuse = s_refuse,
+                                                  .arg = self },
+                                   .table = config->table,
+                                   .door = protocol->door,
+                                   .counts = true,
+                                   .denials = config->denials };
     if (server_open (&self->base)
         && (!config->endpoint || s_bind (self, config->endpoint, config->backlog, why)))
         listeners_pause (&self->base.listeners, true);

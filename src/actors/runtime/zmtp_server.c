@@ -41,7 +41,7 @@ struct zmtp_server {
     zmtp_server_config_t config;
     zmtp_limits_t limits;
     stats_t *counters;
-    server_t base;
+    server_base_t base;
     conn_t **conns; // By index; NULL: free
     uint32_t conns_room, conns_end, free_from;
     uint32_t blocked; // Connections
@@ -206,15 +206,15 @@ zmtp_server_new (const zmtp_server_config_t *config, stats_t *counters)
     self->config = *config;
     self->limits = (zmtp_limits_t) { config->frame_max, config->message_max, config->output_max };
     self->counters = counters;
-    self->base = (server_t) { .listeners = { .queue = config->shared ? config->shared : config->from,
-                                             .lane = config->lane,
-                                             .members = config->members,
-                                             .add = s_add,
-                                             .arg = self },
-                              .table = config->table,
-                              .door = config->door,
-                              .counts = config->counts,
-                              .denials = config->denials };
+    self->base = (server_base_t) { .listeners = { .queue = config->shared ? config->shared : config->from,
+                                                  .lane = config->lane,
+                                                  .members = config->members,
+                                                  .add = s_add,
+                                                  .arg = self },
+                                   .table = config->table,
+                                   .door = config->door,
+                                   .counts = config->counts,
+                                   .denials = config->denials };
     if (!server_open (&self->base))
         zmtp_server_destroy (&self);
     return self;

@@ -34,7 +34,7 @@ typedef struct {
     denial_log_t *denials;       // For failed handshakes. NULL: they are not logged. Not owned
     conn_queue_t *subs;    // Where the connections of SUB sockets go; NULL: they are refused. Not owned
     const conn_queue_t *from;    // Where connections come from; NULL: none do. Not owned
-    //  Accepted connections are dealt out through this queue, and the server takes those of its own lane.
+    //  Accepted connections are dealt out through this queue, and the server takes those in `lane`.
     //  NULL: it serves all that it accepts. Not together with `from`. Not owned
     conn_queue_t *shared;
     uint32_t lane;
