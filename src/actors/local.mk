@@ -14,6 +14,13 @@ libzgrid_inner_la_SOURCES += src/actors/journal/journal_actor.c src/actors/journ
     src/actors/journal/journal_msg.h src/actors/journal/journal_sound.c src/actors/journal/journal_sound.h \
     src/actors/journal/journal_votes.c src/actors/journal/journal_votes.h \
     src/actors/journal/journal_writer.c src/actors/journal/journal_writer.h
+libzgrid_inner_la_SOURCES += src/actors/net/conn_queue.c src/actors/net/conn_queue.h \
+    src/actors/net/conn_table.c src/actors/net/conn_table.h src/actors/net/listeners.c \
+    src/actors/net/listeners.h src/actors/net/owner_connections.c src/actors/net/owner_connections.h \
+    src/actors/net/peer_links.c src/actors/net/peer_links.h src/actors/net/relay.c src/actors/net/relay.h \
+    src/actors/net/server.c src/actors/net/server.h src/actors/net/tcp_listen.c src/actors/net/tcp_listen.h \
+    src/actors/net/tcp_server.c src/actors/net/tcp_server.h src/actors/net/zmtp_client.c \
+    src/actors/net/zmtp_client.h src/actors/net/zmtp_server.c src/actors/net/zmtp_server.h
 libzgrid_inner_la_SOURCES += src/actors/pubsub/peer_subscriptions.c src/actors/pubsub/peer_subscriptions.h \
     src/actors/pubsub/pubsub_actor.c src/actors/pubsub/pubsub_actor.h \
     src/actors/pubsub/sub_rights.c src/actors/pubsub/sub_rights.h \
@@ -34,36 +41,23 @@ libzgrid_inner_la_SOURCES += src/actors/router/router_actor.c src/actors/router/
     src/actors/router/router_visit.c \
     src/actors/router/router_pubsub.c src/actors/router/router_reach.c
 libzgrid_inner_la_SOURCES += src/actors/runtime/actor.c src/actors/runtime/actor.h \
-    src/actors/runtime/actor_directory.h src/actors/runtime/storage_msg.h \
-    src/actors/runtime/actor_pipe.c src/actors/runtime/actor_pipe.h \
-    src/actors/runtime/answerer.c src/actors/runtime/answerer.h src/actors/runtime/inner_msg.c \
-    src/actors/runtime/inner_msg.h \
-    src/actors/runtime/bind.c src/actors/runtime/bind.h src/actors/runtime/client_socket.c \
-    src/actors/runtime/client_socket.h src/actors/runtime/conn_queue.c src/actors/runtime/conn_queue.h \
-    src/actors/runtime/conn_table.c src/actors/runtime/conn_table.h src/actors/runtime/listeners.c src/actors/runtime/listeners.h \
-    src/actors/runtime/audit_log.c src/actors/runtime/audit_log.h \
-    src/actors/runtime/denial_log.c \
-    src/actors/runtime/denial_log.h src/actors/runtime/inflight_bytes.c \
-    src/actors/runtime/inflight_bytes.h src/actors/runtime/inflight_replies.c \
-    src/actors/runtime/inflight_replies.h src/actors/runtime/limiter.c src/actors/runtime/limiter.h \
+    src/actors/runtime/actor_directory.h src/actors/runtime/actor_pipe.c src/actors/runtime/actor_pipe.h \
+    src/actors/runtime/answerer.c src/actors/runtime/answerer.h src/actors/runtime/audit_log.c \
+    src/actors/runtime/audit_log.h src/actors/runtime/bind.c src/actors/runtime/bind.h \
+    src/actors/runtime/client_socket.c src/actors/runtime/client_socket.h src/actors/runtime/denial_log.c \
+    src/actors/runtime/denial_log.h src/actors/runtime/inflight_bytes.c src/actors/runtime/inflight_bytes.h \
+    src/actors/runtime/inflight_replies.c src/actors/runtime/inflight_replies.h src/actors/runtime/inner_msg.c \
+    src/actors/runtime/inner_msg.h src/actors/runtime/limiter.c src/actors/runtime/limiter.h \
     src/actors/runtime/log_fn.h src/actors/runtime/migration_msg.c src/actors/runtime/migration_msg.h \
     src/actors/runtime/multipart.c src/actors/runtime/multipart.h src/actors/runtime/node_info.c \
     src/actors/runtime/node_info.h src/actors/runtime/node_msg.c src/actors/runtime/node_msg.h \
-    src/actors/runtime/owner_connections.c src/actors/runtime/owner_connections.h \
-    src/actors/runtime/peer_links.c src/actors/runtime/peer_links.h src/actors/runtime/poll_hint.c \
-    src/actors/runtime/poll_hint.h src/actors/runtime/pressure.c src/actors/runtime/pressure.h \
-    src/actors/runtime/process_info.c src/actors/runtime/process_info.h src/actors/runtime/reject_log.c \
-    src/actors/runtime/reject_log.h src/actors/runtime/relay.c src/actors/runtime/relay.h \
-    src/actors/runtime/wait_reason.c src/actors/runtime/wait_reason.h \
-    src/actors/runtime/tcp_listen.c \
-    src/actors/runtime/tcp_listen.h src/actors/runtime/tcp_server.c src/actors/runtime/tcp_server.h \
-    src/actors/runtime/password_actor.c src/actors/runtime/password_actor.h \
-    src/actors/runtime/proofs.c src/actors/runtime/proofs.h \
-    src/actors/runtime/zap_actor.c src/actors/runtime/zap_actor.h \
-    src/actors/runtime/poller.c src/actors/runtime/poller.h \
-    src/actors/runtime/server.c src/actors/runtime/server.h \
-    src/actors/runtime/zmtp_client.c src/actors/runtime/zmtp_client.h \
-    src/actors/runtime/zmtp_server.c src/actors/runtime/zmtp_server.h
+    src/actors/runtime/password_actor.c src/actors/runtime/password_actor.h src/actors/runtime/poll_hint.c \
+    src/actors/runtime/poll_hint.h src/actors/runtime/poller.c src/actors/runtime/poller.h \
+    src/actors/runtime/pressure.c src/actors/runtime/pressure.h src/actors/runtime/process_info.c \
+    src/actors/runtime/process_info.h src/actors/runtime/proofs.c src/actors/runtime/proofs.h \
+    src/actors/runtime/reject_log.c src/actors/runtime/reject_log.h src/actors/runtime/storage_msg.h \
+    src/actors/runtime/wait_reason.c src/actors/runtime/wait_reason.h src/actors/runtime/zap_actor.c \
+    src/actors/runtime/zap_actor.h
 libzgrid_inner_la_SOURCES += src/actors/storage/cluster_link.c src/actors/storage/cluster_link.h \
     src/actors/storage/journal_link.c src/actors/storage/journal_link.h \
     src/actors/storage/migration_channel.c src/actors/storage/migration_channel.h \

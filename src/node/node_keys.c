@@ -7,7 +7,7 @@
 #include <stdatomic.h>
 
 #include "actors/runtime/password_actor.h"
-#include "actors/runtime/relay.h"
+#include "actors/net/relay.h"
 #include "actors/runtime/zap_actor.h"
 #include "base/endpoint.h"
 #include "base/mem.h"

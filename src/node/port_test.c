@@ -8,7 +8,7 @@
 #include <sys/time.h>
 #include <unistd.h>
 
-#include "actors/runtime/tcp_listen.h"
+#include "actors/net/tcp_listen.h"
 #include "host/context.h"
 #include "host/files.h"
 #include "wire/zmtp.h"

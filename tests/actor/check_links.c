@@ -4,7 +4,7 @@
 #include <czmq.h>
 #include <unistd.h>
 
-#include "actors/runtime/peer_links.h"
+#include "actors/net/peer_links.h"
 #include "actors/runtime/poller.h"
 #include "actors/beacon/probe.h"
 #include "lib/test.h"

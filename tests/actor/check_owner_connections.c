@@ -2,7 +2,7 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include <czmq.h>
 
-#include "actors/runtime/owner_connections.h"
+#include "actors/net/owner_connections.h"
 #include "host/context.h"
 #include "lib/test.h"
 

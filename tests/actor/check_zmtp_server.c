@@ -7,7 +7,7 @@
 #include <unistd.h>
 #include <zmq.h>
 
-#include "actors/runtime/zmtp_server.h"
+#include "actors/net/zmtp_server.h"
 #include "lib/test.h"
 #include "wire/zmtp.h"
 

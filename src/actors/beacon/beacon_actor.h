@@ -9,7 +9,7 @@
 #include "cluster/health.h"
 #include "host/keyring.h"
 #include "actors/runtime/node_msg.h"
-#include "actors/runtime/peer_links.h"
+#include "actors/net/peer_links.h"
 #include "replication/migration.h"
 #include "actors/reach.h"
 

@@ -4,7 +4,7 @@
 
 #include "actors/runtime/multipart.h"
 #include "actors/runtime/proofs.h"
-#include "actors/runtime/tcp_server.h"
+#include "actors/net/tcp_server.h"
 #include "base/endpoint.h"
 #include "base/mem.h"
 #include "host/context.h"

@@ -5,8 +5,8 @@
 #define HTTP_ACTOR_H_INCLUDED
 
 #include "actors/runtime/actor.h"
-#include "actors/runtime/conn_queue.h"
-#include "actors/runtime/conn_table.h"
+#include "actors/net/conn_queue.h"
+#include "actors/net/conn_table.h"
 #include "actors/runtime/denial_log.h"
 #include "host/keyring.h"
 #include "http/site.h"

@@ -17,8 +17,8 @@
 
 #include "cluster/lease.h"
 #include "actors/runtime/actor.h"
-#include "actors/runtime/conn_queue.h"
-#include "actors/runtime/conn_table.h"
+#include "actors/net/conn_queue.h"
+#include "actors/net/conn_table.h"
 #include "actors/runtime/log_fn.h"
 #include "host/keyring.h"
 

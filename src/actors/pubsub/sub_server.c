@@ -4,7 +4,7 @@
 
 #include "actors/runtime/bind.h"
 #include "actors/runtime/inflight_replies.h"
-#include "actors/runtime/zmtp_server.h"
+#include "actors/net/zmtp_server.h"
 #include "base/mem.h"
 #include "sub_rights.h"
 

@@ -1,14 +1,14 @@
 //  sub_server: subscribers in other processes. To them it is an XPUB, but on plain sockets, so that
 //  permissions are checked before a subscription takes effect and queues are limited in bytes. They connect
 //  to its own endpoint, or to the port for clients, where the router makes the handshake
-//  (runtime/conn_queue.h).
+//  (net/conn_queue.h).
 //  SPDX-License-Identifier: MPL-2.0
 #ifndef SUB_SERVER_H_INCLUDED
 #define SUB_SERVER_H_INCLUDED
 
-#include "actors/runtime/conn_queue.h"
+#include "actors/net/conn_queue.h"
 #include "actors/runtime/poller.h"
-#include "actors/runtime/conn_table.h"
+#include "actors/net/conn_table.h"
 #include "host/keyring.h"
 #include "pubsub/subscribers.h"
 #include "wire/curve.h"

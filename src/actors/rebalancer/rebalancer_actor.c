@@ -7,7 +7,7 @@
 #include "actors/runtime/inner_msg.h"
 #include "actors/runtime/migration_msg.h"
 #include "actors/runtime/node_msg.h"
-#include "actors/runtime/peer_links.h"
+#include "actors/net/peer_links.h"
 #include "actors/runtime/reject_log.h"
 #include "base/mem.h"
 #include "base/token_bucket.h"

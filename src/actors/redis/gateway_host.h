@@ -8,7 +8,7 @@
 #include "actors/runtime/audit_log.h"
 #include "actors/runtime/denial_log.h"
 #include "actors/runtime/log_fn.h"
-#include "actors/runtime/tcp_server.h"
+#include "actors/net/tcp_server.h"
 #include "actors/runtime/wait_reason.h"
 #include "host/keyring.h"
 #include "redis/gateway.h"

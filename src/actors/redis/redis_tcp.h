@@ -3,7 +3,7 @@
 #ifndef REDIS_TCP_H_INCLUDED
 #define REDIS_TCP_H_INCLUDED
 
-#include "actors/runtime/tcp_server.h"
+#include "actors/net/tcp_server.h"
 
 extern const tcp_protocol_t redis_tcp;
 

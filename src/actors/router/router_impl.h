@@ -5,7 +5,7 @@
 
 #include "router/forward.h"
 #include "router/fan_in.h"
-#include "actors/runtime/owner_connections.h"
+#include "actors/net/owner_connections.h"
 #include "clients/event_log.h"
 #include "actors/runtime/reject_log.h"
 #include "replication/session_id.h"

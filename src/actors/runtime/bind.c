@@ -14,7 +14,7 @@
 #include "host/context.h"
 #include "host/keepalive.h"
 #include "host/resolver.h"
-#include "relay.h"
+#include "actors/net/relay.h"
 #include "wire/zap.h"
 
 #define S_TRIES 100 // One per millisecond

@@ -8,7 +8,7 @@
 #include "base/mem.h"
 #include "security/permission.h"
 #include "stats/stats_request.h"
-#include "zmtp_server.h"
+#include "actors/net/zmtp_server.h"
 
 #define S_HEADERS 65536 // Of a message's frames, and its envelope
 #define S_DRAIN_MS 2000 // After an oversized frame, how long a connection stays open for outstanding replies

@@ -8,8 +8,8 @@
 
 #include "audit_log.h"
 #include "clients/backpressure.h"
-#include "conn_queue.h"
-#include "conn_table.h"
+#include "actors/net/conn_queue.h"
+#include "actors/net/conn_table.h"
 #include "denial_log.h"
 #include "multipart.h"
 #include "poller.h"

@@ -5,10 +5,10 @@
 #define CLUSTER_LINK_H_INCLUDED
 
 #include "actors/runtime/node_msg.h"
-#include "actors/runtime/peer_links.h"
+#include "actors/net/peer_links.h"
 #include "replication/migration.h"
 #include "actors/runtime/reject_log.h"
-#include "actors/runtime/zmtp_server.h"
+#include "actors/net/zmtp_server.h"
 #include "storage/storage.h"
 
 typedef struct {

@@ -10,8 +10,8 @@
 #include <unistd.h>
 
 #include "actors/runtime/denial_log.h"
-#include "actors/runtime/relay.h"
-#include "actors/runtime/tcp_listen.h"
+#include "actors/net/relay.h"
+#include "actors/net/tcp_listen.h"
 #include "host/files.h"
 #include "host/guests.h"
 #include "lib/test.h"

@@ -9,7 +9,7 @@
 
 #include "host/files.h"
 #include "base/mem.h"
-#include "inflight_replies.h"
+#include "actors/runtime/inflight_replies.h"
 #include "server.h"
 
 #define S_OTHER_FILES 256          // Descriptors reserved for the rest of the process

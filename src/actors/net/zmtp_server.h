@@ -9,10 +9,10 @@
 #include "clients/backpressure.h"
 #include "conn_queue.h"
 #include "conn_table.h"
-#include "denial_log.h"
+#include "actors/runtime/denial_log.h"
 #include "host/tls.h"
-#include "multipart.h"
-#include "poller.h"
+#include "actors/runtime/multipart.h"
+#include "actors/runtime/poller.h"
 #include "wire/curve.h"
 
 typedef struct {

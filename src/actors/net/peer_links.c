@@ -11,7 +11,7 @@
 
 #include <errno.h>
 
-#include "inflight_bytes.h"
+#include "actors/runtime/inflight_bytes.h"
 #include "host/connect.h"
 #include "host/keepalive.h"
 #include "host/resolver.h"
