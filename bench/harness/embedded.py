@@ -20,7 +20,7 @@ def embedded (bench: Bench) -> list [Line]:
     return [Line ('Embedded GET, value copied', MILLIONS, field (reads, 'get'),
                   {'uthash, find and copy': field (reads, 'uthash_get')}, 1.0),
             Line ('Embedded mget of 16 keys, values copied', MILLIONS, field (reads, 'mget16'),
-                  {'uthash, find': field (reads, 'uthash_find')}, 3.0),
+                  {'uthash, find': field (reads, 'uthash_find')}, 2.5),
             Line ('Embedded PUT, p50', Unit ('µs', digits=2, lower_is_better=True), put, target=1.5)]
 
 

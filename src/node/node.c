@@ -315,11 +315,21 @@ s_start_storages (zgrid_node_t *self)
     return true;
 }
 
+static uint32_t
+s_count_routers (const zgrid_node_t *self)
+{
+    uint32_t configured = (uint32_t) settings_uint (self->settings, SETTING_node_routers);
+    if (!node_listens (self) && !node_has_gateway (self))
+        return 1; // There are no connections to deal out
+    return configured ? configured : self->actors < NODE_ROUTERS_MAX ? self->actors : NODE_ROUTERS_MAX;
+}
+
 //  The beacon starts after the other actors, so that it can advertise their ports. They serve after the first
 //  view that contains this node.
 static bool
 s_start_all (zgrid_node_t *self)
 {
+    self->router_count = s_count_routers (self);
     if (!node_has_means (self) || !node_begin_life (self) || !node_open_disk (self) || !s_open_context (self)
         || !s_make_storages (self))
         return false;

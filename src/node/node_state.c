@@ -67,10 +67,4 @@ node_count_actors (zgrid_node_t *self)
         self->actors = self->partitions;
     if (settings_bool (self->settings, SETTING_node_witness))
         self->actors = 1; // It holds no data, but answers requests
-    uint32_t routers = (uint32_t) settings_uint (self->settings, SETTING_node_routers);
-    if (!node_listens (self) && !node_has_gateway (self))
-        routers = 1; // There are no connections to deal out
-    self->router_count = routers                           ? routers
-                         : self->actors < NODE_ROUTERS_MAX ? self->actors
-                                                           : NODE_ROUTERS_MAX;
 }

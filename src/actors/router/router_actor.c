@@ -6,7 +6,6 @@
 #include "base/mem.h"
 
 #define S_TICKETS_MAX 4096
-#define S_KEEP (1u << 20) // Size of the reply buffers that is kept between turns
 
 //  The sources of messages by priority. The gateway's sockets follow these, and then the plain connections.
 enum { S_BEACON, S_STORAGES, S_CLIENTS, S_PUBSUB };
@@ -203,7 +202,7 @@ s_turn (void *arg, const timestamps_t *moment)
     uint64_t now = self->now, next = UINT64_MAX;
     if (self->maintenance_due || now >= self->maintain_at) {
         self->maintenance_due = false;
-        uint64_t delay = router_maintain (self);
+        uint64_t delay = sooner (router_finish_stats (self), router_maintain (self));
         self->maintain_at = delay == UINT64_MAX ? delay : now + delay;
     }
     if (self->gateway) // It calls router_flush after each step
@@ -211,7 +210,7 @@ s_turn (void *arg, const timestamps_t *moment)
     else
         router_flush (self);
     next = sooner (next, client_socket_turn (self->clients, now));
-    storage_output_trim (&self->output, S_KEEP);
+    storage_output_trim (&self->output, ROUTER_KEEP);
     if (client_socket_has_lost_client (self->clients) && forward_waiting (self->forward)) {
         forward_abandon_waits (self->forward, client_socket_is_connected, self->clients, now);
         return 0;

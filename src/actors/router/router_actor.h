@@ -40,8 +40,8 @@ typedef struct {
 //  actors need not exist. Commands: "ENDPOINT" returns the client endpoint; others go to the gateway.
 extern const actor_spec_t router_actor_spec;
 
-//  Passes replies of a storage actor (storage_msg.h) on to their clients, on the calling thread. Returns false
-//  if the router is busy.
+//  Passes replies of a storage actor (storage_msg.h) on to their clients, on the calling thread. Returns
+//  false if the router is busy.
 bool
 router_actor_deliver (actor_t *actor, bytes_t replies);
 

@@ -5,14 +5,6 @@
 
 #include "host/files.h"
 
-void
-router_refuse (router_t *self, buf_t *out, uint64_t id, unsigned status, const char *text)
-{
-    if (status == ZGRID_BUSY)
-        self->counters.busy++;
-    wire_reply_error (out, id, status, text);
-}
-
 //  Checks a record and its options. 0: valid.
 static unsigned
 s_fault (router_t *self, const request_t *request, options_t *options, const char **why)
@@ -75,26 +67,6 @@ s_answer_node (router_t *self, const client_msg_t *arrival, const request_t *req
     if (wants & OPT_events)
         push_add (self->listeners, arrival->route, arrival->envelope, arrival->envelope_count,
                   event_log_last (self->events));
-}
-
-void
-router_give_busy (router_t *self, uint64_t number, const char *text)
-{
-    buf_t reply = BUF_INIT;
-    router_refuse (self, &reply, number, ZGRID_BUSY, text);
-    forward_give (self->forward, number, buf_bytes (&reply), self->now);
-    buf_clear (&reply);
-}
-
-void
-router_too_early (const router_t *self, group_t *group, uint64_t id)
-{
-    char text[WAIT_TEXT_MAX] = "this member is waiting for a cluster";
-    if (self->waiting)
-        wait_reason_text (self->waiting, text);
-    meta_t meta = { .given = META_error | META_retry, .error = bytes_str (text), .retry = 100 };
-    wire_reply (forward_replies (group), id, ZGRID_TRYAGAIN, value_nil (), 0, &meta);
-    forward_answered (group, 1);
 }
 
 //  Answers CLUSTER and ADMIN in place of the beacon, which starts after the replay. False: it is not needed.

@@ -14,38 +14,6 @@
 #define S_EXEC_MAX 65536  // Larger transactions take long, and are left to the storage actor's thread
 #define S_JOIN_MAX 65536  // Larger replies of a storage actor are not joined with those of the others
 #define S_ROUTE_MAX 255   // ZeroMQ's limit for a routing ID
-#define S_KEEP (1u << 20) // Buffer size that is kept between messages
-
-void
-router_reply (router_t *self, bytes_t route, const bytes_t *envelope, size_t envelope_count,
-              const bytes_t *frames, size_t count, uint64_t records)
-{
-    if (route.size)
-        client_socket_reply (self->clients, route, envelope, envelope_count, frames, count, records,
-                             self->now);
-    else
-        gateway_host_reply (self->gateway, frames[0]);
-}
-
-void
-router_reply_singly (router_t *self, bytes_t route, bytes_t body)
-{
-    mp_reader_t records;
-    bytes_t record;
-    if (!wire_open (body, &records))
-        return;
-    while (!mp_at_end (&records) && mp_raw (&records, &record)) {
-        buf_reset (&self->single);
-        wire_begin (&self->single);
-        buf_add (&self->single, record.data, record.size);
-        bytes_t frame = buf_bytes (&self->single);
-        if (self->single.failed)
-            self->counters.dropped++;
-        else
-            router_reply (self, route, NULL, 0, &frame, 1, 1);
-    }
-    buf_trim (&self->single, S_KEEP);
-}
 
 //  ------------------------------------------------------------------------------------------------
 //  Filling the batches
@@ -165,7 +133,7 @@ s_dispatch_rest (router_t *self, const client_msg_t *message, const client_msg_t
         else
             self->counters.dropped++;
     }
-    buf_trim (&self->unexecuted, S_KEEP);
+    buf_trim (&self->unexecuted, ROUTER_KEEP);
 }
 
 //  Sends the reply in self->output, or joins it with those of other storage actors. Returns the number of
@@ -216,7 +184,7 @@ s_execute_batch (router_t *self, uint32_t actor, const client_msg_t *message, co
             client_socket_flight (self->clients, message->route, 1);
         }
     }
-    buf_trim (requests, S_KEEP);
+    buf_trim (requests, ROUTER_KEEP);
     return joined;
 }
 

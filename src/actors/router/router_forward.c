@@ -8,10 +8,8 @@
 
 #define S_OWNERS_MAX 2048
 #define S_LINE_IDLE_MS 60000
-#define S_EVENTS_MS 50    // Interval of event pushes to the same client
-#define S_ROUNDS 8        // Bodies of one client that depend on each other, in one turn
-#define S_KEEP (1u << 20) // Buffer size that is kept between turns
-#define S_STATS_MS 100    // Interval at which late replies to STATS are looked for
+#define S_EVENTS_MS 50 // Interval of event pushes to the same client
+#define S_ROUNDS 8     // Bodies of one client that depend on each other, in one turn
 
 //  ------------------------------------------------------------------------------------------------
 //  Functions for forward_t (forward_port_t)
@@ -147,7 +145,7 @@ router_send_forwarded (router_t *self)
     uint64_t next = forward_turn (self->forward, self->now);
     for (unsigned round = 0; self->executed.size && round < S_ROUNDS; round++) {
         router_handle_replies (self, buf_bytes (&self->executed));
-        buf_trim (&self->executed, S_KEEP);
+        buf_trim (&self->executed, ROUTER_KEEP);
         buf_reset (&self->executed);
         next = forward_turn (self->forward, self->now);
     }
@@ -180,9 +178,7 @@ s_push_event (void *arg, bytes_t route, const bytes_t *frames, size_t count)
 uint64_t
 router_maintain (router_t *self)
 {
-    router_finish_stats (self);
-    uint64_t next = fan_in_count (self->fan_in) ? S_STATS_MS : UINT64_MAX;
-    next = sooner (next, beacon_link_turn (&self->beacon, self->now));
+    uint64_t next = beacon_link_turn (&self->beacon, self->now);
     next = sooner (next, push_turn (self->push, client_socket_push, self->clients, self->now));
     next = sooner (next, router_reach (self));
     next = sooner (next, reject_log_turn (&self->reject_log, &self->logger, "router", self->now));

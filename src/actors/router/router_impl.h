@@ -16,6 +16,7 @@
 #include "clients/push.h"
 
 #define ROUTER_PUBSUB_MAX 65536 // Bytes for the pubsub actor that wait for the end of the turn
+#define ROUTER_KEEP (1u << 20)  // Buffer size that is kept between messages
 #define ROUTER_BEACON_MS 6000   // Longer than the beacon's timeout of 5,000 for operators' requests
 
 //  The second byte of a requester (storage_msg.h) says where the reply goes, and what follows that byte.
@@ -91,18 +92,22 @@ router_handle (router_t *self, const client_msg_t *message);
 //  The same for a message over TCP or ipc, together with those that were read with it.
 void
 router_handle_series (router_t *self, client_msg_t *message);
-//  Sends a reply to a client or to the gateway.
-void
-router_reply (router_t *self, bytes_t route, const bytes_t *envelope, size_t envelope_count, const bytes_t *frames, size_t count, uint64_t records);
-//  Sends each record of a body as a message of its own.
-void
-router_reply_singly (router_t *self, bytes_t route, bytes_t body);
 
 //  router_dispatch.c
 
 //  Answers the records of a message, passes them to other actors, or forwards them.
 void
 router_dispatch (router_t *self, const client_msg_t *arrival);
+
+//  router_reply.c
+
+//  Sends a reply to a client or to the gateway.
+void
+router_reply (router_t *self, bytes_t route, const bytes_t *envelope, size_t envelope_count,
+              const bytes_t *frames, size_t count, uint64_t records);
+//  Sends each record of a body as a message of its own.
+void
+router_reply_singly (router_t *self, bytes_t route, bytes_t body);
 //  Counts a refusal, and appends the error reply to out.
 void
 router_refuse (router_t *self, buf_t *out, uint64_t id, unsigned status, const char *text);
@@ -119,7 +124,8 @@ bool
 router_connect_storages (router_t *self, const router_actor_args_t *given);
 //  Executes a message on this thread, with the result in self->output.
 execute_outcome_t
-router_execute_at (router_t *self, uint32_t actor, bytes_t client, const client_msg_t *message, const reply_route_t *back);
+router_execute_at (router_t *self, uint32_t actor, bytes_t client, const client_msg_t *message,
+                   const reply_route_t *back);
 //  A forward_port_t.execute.
 bool
 router_execute_forwarded (void *arg, uint32_t actor, uint64_t mark, bytes_t body);
@@ -135,8 +141,8 @@ router_handle_replies (router_t *self, bytes_t replies);
 
 void
 router_request_stats (router_t *self, group_t *group, const request_t *request);
-//  Answers the STATS requests that are complete or late.
-void
+//  Answers the STATS requests that are complete or late. Returns the milliseconds until the next call.
+uint64_t
 router_finish_stats (router_t *self);
 
 //  router_visit.c: calls `fn` on this thread for every running router of the node, this one included, with

@@ -7,6 +7,7 @@
 #include "actors/runtime/process_info.h"
 
 #define S_TIMEOUT_MS 5000
+#define S_CHECK_MS 100 // Interval of the checks for that timeout
 
 typedef struct {
     stats_t counters;
@@ -76,7 +77,7 @@ s_encode (void *arg, const stats_t *sum, const stats_t *parts, stats_table_t *ta
         node_info_stats (&self->info, &totals.counters, parts, self->actors, self->now, out);
 }
 
-void
+uint64_t
 router_finish_stats (router_t *self)
 {
     for (ticket_t *ticket; (ticket = fan_in_next (self->fan_in, self->now));) {
@@ -86,6 +87,7 @@ router_finish_stats (router_t *self)
         forward_give (self->forward, number, buf_bytes (&reply), self->now);
         buf_clear (&reply);
     }
+    return fan_in_count (self->fan_in) ? S_CHECK_MS : UINT64_MAX;
 }
 
 static void

@@ -1,5 +1,6 @@
-//  node_msg: messages between the beacon and the other actors of a node, over inproc. Each storage actor, each
-//  router, the rebalancer and the pubsub actor have one DEALER, connected to the beacon's ROUTER "inner".
+//  node_msg: messages between the beacon and the other actors of a node, over inproc. Each storage actor,
+//  each router, the rebalancer and the pubsub actor have one DEALER, connected to the beacon's ROUTER
+//  "inner".
 //  SPDX-License-Identifier: MPL-2.0
 #ifndef NODE_MSG_H_INCLUDED
 #define NODE_MSG_H_INCLUDED

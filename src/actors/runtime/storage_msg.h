@@ -12,6 +12,24 @@
 //  The routing ID of a router or storage actor at the other one's ROUTER socket.
 #define STORAGE_MSG_ID(index) bytes_of ((const uint8_t[]) { 'a', (uint8_t) (index) }, 2)
 
+#define STORAGE_ATTACHED_MAX 48 // Most attachments of one reply
+
+//  The result of executing a message.
+typedef struct {
+    buf_t body, attached;
+    bytes_t frames[STORAGE_ATTACHED_MAX + 1]; // The body and the attachments, if the reply is ready
+    size_t count;
+    uint64_t records; // Those that were executed
+} storage_output_t;
+
+//  Frees the buffers that are larger than `keep` bytes.
+static inline void
+storage_output_trim (storage_output_t *self, size_t keep)
+{
+    buf_trim (&self->body, keep);
+    buf_trim (&self->attached, keep);
+}
+
 typedef struct {
     const bytes_t *before; // The requester, and the client's envelope
     size_t before_count;

@@ -8,14 +8,13 @@
 #include "actors/runtime/client_socket.h"
 #include "actors/runtime/node_info.h"
 #include "actors/runtime/log_fn.h"
+#include "actors/runtime/storage_msg.h"
 #include "actors/http/http_actor.h"
 #include "actors/journal/journal_actor.h"
 #include "actors/journal/journal_msg.h"
 #include "actors/redis/gateway_host.h"
 #include "actors/pubsub/pubsub_actor.h"
 #include "actors/rebalancer/rebalancer_actor.h"
-
-#define STORAGE_ATTACHED_MAX 48 // Most attachments of one reply
 
 //  Maximum size of messages between storage actors: see storage_flush
 #define STORAGE_DATA_FRAME_MAX (8u << 20)
@@ -74,22 +73,6 @@ typedef struct {
     size_t before_count;
 } reply_route_t;
 
-//  The result of executing a message.
-typedef struct {
-    buf_t body, attached;
-    bytes_t frames[STORAGE_ATTACHED_MAX + 1]; // The body and the attachments, if the reply is ready
-    size_t count;
-    uint64_t records; // Those that were executed
-} storage_output_t;
-
-//  Frees the buffers that are larger than `keep` bytes.
-static inline void
-storage_output_trim (storage_output_t *self, size_t keep)
-{
-    buf_trim (&self->body, keep);
-    buf_trim (&self->attached, keep);
-}
-
 //  HELD: the reply follows after a commit. BUSY: nothing was executed, and the message has to be sent.
 typedef enum { EXECUTE_ANSWERED, EXECUTE_HELD, EXECUTE_LOST, EXECUTE_BUSY } execute_outcome_t;
 
@@ -108,8 +91,8 @@ storage_actor_flush (actor_t *actor);
 bool
 storage_actor_confirm (actor_t *actor, const journal_msg_t *done);
 
-//  Executes a body of an embedded client on the calling thread, unless a reply would have to wait, and appends
-//  a body with the replies. Only for few, small records on single keys (node/local.c).
+//  Executes a body of an embedded client on the calling thread, unless a reply would have to wait, and
+//  appends a body with the replies. Only for few, small records on single keys (node/local.c).
 bool
 storage_actor_run (actor_t *actor, bytes_t body, const mp_reader_t *records, buf_t *reply);
 

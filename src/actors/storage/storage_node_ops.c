@@ -35,6 +35,42 @@ s_report (storage_actor_t *self, const request_t *request, const stats_request_t
     stats_table_destroy (&table);
 }
 
+//  Adds the counters that are kept outside the storage.
+static void
+s_update_counters (storage_actor_t *self)
+{
+    const peer_links_stats_t *links = cluster_link_links (self->cluster_link);
+    self->counters->peer_sent = links->sent;
+    self->counters->peer_dropped = links->dropped;
+    actor_t *actor = self->directory->storages[self->index];
+    self->counters->borrow_wait_ns = actor ? actor_borrow_wait_ns (actor) : 0;
+    if (self->moves) {
+#define COUNT(name) self->counters->move_##name = self->moves->name;
+        REBALANCER_COUNTS (COUNT)
+#undef COUNT
+    }
+    if (self->pubsub) {
+#define COUNT(name) self->counters->pubsub_##name = self->pubsub->name;
+        PUBSUB_COUNTS (COUNT)
+#undef COUNT
+    }
+    if (self->gateway) {
+#define STAT(name, kind, unit, purpose) self->counters->gateway_##name = self->gateway->name;
+#include "redis/gateway_stat.def"
+#undef STAT
+    }
+    if (self->http) {
+#define STAT(name, kind, unit, purpose) self->counters->http_##name = self->http->name;
+#include "http/http_stat.def"
+#undef STAT
+    }
+    if (self->journal_status && self->index == 0) {
+#define COUNT(name) self->counters->journal_##name = self->journal_status->name;
+        JOURNAL_COUNTS (COUNT)
+#undef COUNT
+    }
+}
+
 void
 storage_actor_node_operation (void *arg, const request_t *request, buf_t *out)
 {
@@ -73,36 +109,7 @@ storage_actor_node_operation (void *arg, const request_t *request, buf_t *out)
         s_report (self, request, &report, out);
         return;
     }
-    const peer_links_stats_t *links = cluster_link_links (self->cluster_link);
-    self->counters->peer_sent = links->sent;
-    self->counters->peer_dropped = links->dropped;
-    actor_t *actor = self->directory->storages[self->index];
-    self->counters->borrow_wait_ns = actor ? actor_borrow_wait_ns (actor) : 0;
-    if (self->moves) {
-#define COUNT(name) self->counters->move_##name = self->moves->name;
-        REBALANCER_COUNTS (COUNT)
-#undef COUNT
-    }
-    if (self->pubsub) {
-#define COUNT(name) self->counters->pubsub_##name = self->pubsub->name;
-        PUBSUB_COUNTS (COUNT)
-#undef COUNT
-    }
-    if (self->gateway) {
-#define STAT(name, kind, unit, purpose) self->counters->gateway_##name = self->gateway->name;
-#include "redis/gateway_stat.def"
-#undef STAT
-    }
-    if (self->http) {
-#define STAT(name, kind, unit, purpose) self->counters->http_##name = self->http->name;
-#include "http/http_stat.def"
-#undef STAT
-    }
-    if (self->journal_status && self->index == 0) {
-#define COUNT(name) self->counters->journal_##name = self->journal_status->name;
-        JOURNAL_COUNTS (COUNT)
-#undef COUNT
-    }
+    s_update_counters (self);
     buf_t tree = BUF_INIT;
     node_info_stats (&self->info, storage_stats (self->storage), NULL, 0, self->now, &tree);
     wire_reply (out, request->id, ZGRID_OK, (value_t) { .kind = VALUE_TREE, .bytes = buf_bytes (&tree) }, 0,

@@ -4,7 +4,6 @@
 
 #include "actors/runtime/inflight_bytes.h"
 #include "actors/runtime/inner_msg.h"
-#include "actors/runtime/storage_msg.h"
 #include "replication/pending_replies.h"
 
 #define S_HELD_MAX (256u << 20)    // Bytes of replies that wait for a commit; above it, requests are refused
