@@ -110,7 +110,7 @@ s_start_storage (zgrid_node_t *self, uint32_t index, const char *endpoint, const
                                   .moves_inproc = self->moves_inproc,
                                   .moves = index == 0 ? &self->moves : NULL,
                                   .pubsub = index == 0 ? &self->pubsub_status : NULL,
-                                  .gateway = index == 0 ? &self->gateway_status : NULL,
+                                  .gateway = index == 0 ? self->gateway_status : NULL,
                                   .http = index == 0 ? &self->http_status : NULL,
                                   .events_inproc = self->publish_inproc,
                                   .events_wanted = &self->pubsub_status.key_events,
@@ -151,7 +151,7 @@ s_open_queues (zgrid_node_t *self)
     bool open = conn_queue_open (&self->subs, 1)
                 && (self->router_count == 1 || !node_listens (self)
                     || conn_queue_open (&self->accepted, self->router_count))
-                && (!node_shares_redis (self) || conn_queue_open (&self->redis_clients, 1))
+                && (!node_has_gateway (self) || conn_queue_open (&self->redis_clients, self->router_count))
                 && (!node_shares_http (self) || conn_queue_open (&self->http_clients, 1));
     if (!open)
         node_fail (self, "out of file descriptors");
@@ -162,8 +162,8 @@ static bool
 s_start_router (zgrid_node_t *self, uint32_t index)
 {
     gateway_host_args_t gateway;
-    bool first = index == 0, has_gateway = first && node_has_gateway (self);
-    if (has_gateway && !node_prepare_gateway (self, &gateway))
+    bool first = index == 0, has_gateway = node_has_gateway (self);
+    if (has_gateway && !node_prepare_gateway (self, index, &gateway))
         return false;
     router_actor_args_t args = { .index = index,
                                  .directory = &self->directory,
@@ -205,16 +205,17 @@ static bool
 s_start_routers (zgrid_node_t *self)
 {
     self->directory = (actor_directory_t) ACTOR_DIRECTORY_INIT;
-    for (uint32_t index = 0; index < self->router_count; index++)
-        if (!s_start_router (self, index))
-            return false;
+    if (!s_start_router (self, 0))
+        return false;
     self->endpoint = node_bound (self, self->routers[0], "ENDPOINT");
-    if (!self->endpoint || !node_has_gateway (self))
-        return self->endpoint != NULL;
-    self->gateway_endpoint = *node_text (self, SETTING_gateway_endpoint)
-                                 ? node_bound (self, self->routers[0], GATEWAY_ENDPOINT)
-                                 : strdup (self->endpoint);
-    return self->gateway_endpoint != NULL;
+    if (self->endpoint && node_has_gateway (self))
+        self->gateway_endpoint = *node_text (self, SETTING_gateway_endpoint)
+                                     ? node_bound (self, self->routers[0], GATEWAY_ENDPOINT)
+                                     : strdup (self->endpoint);
+    bool started = self->endpoint && (self->gateway_endpoint || !node_has_gateway (self));
+    for (uint32_t index = 1; started && index < self->router_count; index++)
+        started = s_start_router (self, index);
+    return started;
 }
 
 static bool
@@ -226,7 +227,7 @@ s_make_storages (zgrid_node_t *self)
     if (self->disk.view) // Entries are read back before the first view
         memcpy (seed, self->disk.view->seed, sizeof seed);
     self->epochs = epochs_new ((uint32_t) settings_uint (self->settings, SETTING_limits_local_clients)
-                               + node_has_gateway (self));
+                               + (node_has_gateway (self) ? self->router_count : 0));
     if (self->epochs && threads_have_barrier ())
         epochs_set_barrier (self->epochs, threads_barrier);
     self->budgets = budgets_new ();

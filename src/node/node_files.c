@@ -8,9 +8,9 @@
 #include "base/endpoint.h"
 
 //  Descriptors of a node without clients and other members: the measured number and a reserve
-#define S_FILES 76
+#define S_FILES 70
 #define S_FILES_ACTOR 15 // For each storage actor
-#define S_FILES_ROUTER 18
+#define S_FILES_ROUTER 24
 #define S_THREADS 9 // Without routers and storage actors: three of ZeroMQ, two of CZMQ, and the other actors
 #define S_THREADS_DISK 3 // The journal, and its threads for files and for votes
 

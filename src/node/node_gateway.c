@@ -13,11 +13,19 @@
 
 _Static_assert(GATEWAY_READS_MAX <= LOCAL_BATCH_MAX, "one read takes as many");
 
-//  Data for the gateway's thread.
-struct node_gateway {
+_Static_assert(NODE_ROUTERS_MAX <= GATEWAY_GROUP_MAX, "each router has a gateway");
+
+//  The argument of one gateway's callbacks.
+typedef struct {
     const zgrid_node_t *node;
     settings_t *settings; // A copy, because settings_value writes into it
     local_t *reader;
+} s_port_t;
+
+struct node_gateway {
+    s_port_t ports[NODE_ROUTERS_MAX];
+    gateway_group_t group;
+    _Atomic uint32_t clients;
     char run_id[41];
     actor_t *scripts; // NULL: there is no interpreter
     char scripts_inproc[64];
@@ -68,7 +76,7 @@ node_gateway_port (const zgrid_node_t *self, const char *host)
 static void
 s_read (void *arg, bytes_t map, const bytes_t *keys, size_t count, buf_t *copy, gateway_found_t *found)
 {
-    const node_gateway_t *self = arg;
+    const s_port_t *self = arg;
     local_entry_t entries[GATEWAY_READS_MAX];
     local_read (self->reader, map, keys, count, copy, entries);
     for (size_t at = 0; at < count; at++)
@@ -82,14 +90,14 @@ s_read (void *arg, bytes_t map, const bytes_t *keys, size_t count, buf_t *copy, 
 static bool
 s_exec (void *arg, bytes_t value, buf_t *reply)
 {
-    const node_gateway_t *self = arg;
+    const s_port_t *self = arg;
     return local_exec (self->reader, value, reply);
 }
 
 static const char *
 s_setting (void *arg, const char *name)
 {
-    const node_gateway_t *self = arg;
+    const s_port_t *self = arg;
     int id = settings_find (name);
     if (id < 0 || id == SETTING_gateway_password)
         return "";
@@ -157,22 +165,23 @@ s_config (const zgrid_node_t *self)
                                 .started = actor_moment ().wall };
 }
 
-//  Prepares the gateway's configuration. False: node_fail was called.
+//  Prepares what the gateways share. False: node_fail was called.
 static bool
 s_make_own (zgrid_node_t *self)
 {
     uint8_t random[20];
     node_gateway_t *own = self->gateway_own = mem_alloc_zero (1, sizeof (node_gateway_t));
-    if (!own || !(own->settings = settings_clone (self->settings)))
+    bool good = own != NULL;
+    for (uint32_t index = 0; good && index < self->router_count; index++) {
+        own->ports[index] = (s_port_t) { self, settings_clone (self->settings), local_new (self) };
+        good = own->ports[index].settings && own->ports[index].reader;
+    }
+    if (!good)
         return node_fail (self, "out of memory");
     if (getrandom (random, sizeof random, 0) != (ssize_t) sizeof random)
         return node_fail (self, "cannot get random bytes from the operating system");
     sodium_bin2hex (own->run_id, sizeof own->run_id, random, sizeof random);
-    own->node = self;
-    own->reader = local_new (self);
-    if (!own->reader)
-        node_fail (self, "out of memory");
-    return own->reader != NULL;
+    return true;
 }
 
 //  Scripts that take long run on a thread of their own.
@@ -181,7 +190,7 @@ s_start_scripts (zgrid_node_t *self, const gateway_config_t *config, buf_t *why)
 {
     node_gateway_t *own = self->gateway_own;
     script_actor_args_t args = { own->scripts_inproc, *config };
-    if (!config->interpreter)
+    if (!config->interpreter || own->scripts)
         return true;
     snprintf (own->scripts_inproc, sizeof own->scripts_inproc, "inproc://zgrid-%p-scripts", (void *) self);
     own->scripts = actor_new (&script_actor_spec, &args, why);
@@ -189,34 +198,43 @@ s_start_scripts (zgrid_node_t *self, const gateway_config_t *config, buf_t *why)
 }
 
 bool
-node_prepare_gateway (zgrid_node_t *self, gateway_host_args_t *args)
+node_prepare_gateway (zgrid_node_t *self, uint32_t index, gateway_host_args_t *args)
 {
-    if (!node_can_serve (self, SETTING_gateway_endpoint))
+    if (index == 0 && !(node_can_serve (self, SETTING_gateway_endpoint) && s_make_own (self)))
         return false;
-    if (!s_make_own (self))
-        return false;
+    node_gateway_t *own = self->gateway_own;
     const char *endpoint = node_text (self, SETTING_gateway_endpoint);
     *args = (gateway_host_args_t) {
         .config = s_config (self),
-        .server = { .endpoint = *endpoint ? endpoint : NULL,
+        .server = { .endpoint = *endpoint && index == 0 ? endpoint : NULL,
                     .backlog = (int) s_number (self, SETTING_gateway_backlog),
-                    .passed = node_shares_redis (self) ? &self->redis_clients : NULL,
+                    .passed = &self->redis_clients,
+                    .lane = index,
+                    .shared = self->router_count > 1 ? &self->redis_clients : NULL,
+                    .clients = &own->clients,
                     .clients_max = (uint32_t) s_number (self, SETTING_gateway_clients),
                     .table = self->connections,
                     .denials = node_denials (self) },
-        .port = { .arg = self->gateway_own, .read = s_read, .exec = s_exec, .setting = s_setting },
+        .port = { .arg = &own->ports[index],
+                  .group = &own->group,
+                  .index = index,
+                  .read = s_read,
+                  .exec = s_exec,
+                  .setting = s_setting },
         .logger = node_log_fn (self),
         .xpub_inproc = self->gateway_inproc,
         .audit = self->audit,
         .ring = node_keyring (self),
         .denials = node_denials (self),
         .password_inproc = node_passwords (self),
-        .status = &self->gateway_status,
+        .status = &self->gateway_status[index],
         .waiting = &self->waiting
     };
+    if (*endpoint && index > 0)
+        args->config.port = endpoint_port (self->gateway_endpoint);
     buf_t why = BUF_INIT;
     bool started = s_start_scripts (self, &args->config, &why);
-    args->script_inproc = self->gateway_own->scripts ? self->gateway_own->scripts_inproc : NULL;
+    args->script_inproc = own->scripts ? own->scripts_inproc : NULL;
     if (!started)
         node_fail (self, "gateway.endpoint: %.*s", (int) why.size, (const char *) why.data);
     buf_clear (&why);
@@ -233,9 +251,13 @@ node_attach_gateway (zgrid_node_t *self)
     uint16_t port = *node_text (self, SETTING_gateway_endpoint) ? endpoint_port (self->gateway_endpoint)
                                                                 : node_port (self->endpoint, host);
     snprintf (command, sizeof command, GATEWAY_ADDRESS "%u %u %s", s_storage_port (self, host), port, host);
-    free (actor_command (self->routers[0], command));
     node_expect_readers (self);
-    return local_attach (self->gateway_own->reader);
+    for (uint32_t index = 0; index < self->router_count; index++) {
+        free (actor_command (self->routers[index], command));
+        if (!local_attach (self->gateway_own->ports[index].reader))
+            return false;
+    }
+    return true;
 }
 
 void
@@ -249,11 +271,13 @@ void
 node_close_gateway (zgrid_node_t *self)
 {
     node_gateway_t *own = self->gateway_own;
-    if (own) {
-        local_close (&own->reader);
-        settings_destroy (&own->settings);
-        mem_free (own);
+    for (uint32_t index = 0; own && index < self->router_count; index++) {
+        local_close (&own->ports[index].reader);
+        settings_destroy (&own->ports[index].settings);
     }
+    if (own)
+        gateway_group_clear (&own->group);
+    mem_free (own);
     self->gateway_own = NULL;
     free (self->gateway_endpoint);
     self->gateway_endpoint = NULL;

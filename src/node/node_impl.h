@@ -93,7 +93,7 @@ struct zgrid_node {
     wait_reason_t waiting; // Until the node serves for the first time
     rebalancer_status_t moves;
     pubsub_status_t pubsub_status;
-    gateway_status_t gateway_status;
+    gateway_status_t gateway_status[NODE_ROUTERS_MAX];
     http_status_t http_status;
     journal_status_t journal_status;
     reach_t reach;
@@ -349,7 +349,7 @@ uint16_t
 node_gateway_port (const zgrid_node_t *self, const char *host);
 //  Prepares the arguments of the gateway, and starts the script actor. False: node_fail was called.
 bool
-node_prepare_gateway (zgrid_node_t *self, gateway_host_args_t *args);
+node_prepare_gateway (zgrid_node_t *self, uint32_t index, gateway_host_args_t *args);
 //  Gives the gateway access to the storage actors, once they run. False: out of memory.
 bool
 node_attach_gateway (zgrid_node_t *self);

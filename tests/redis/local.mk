@@ -17,6 +17,7 @@ REDIS_TESTS = tests/redis/check_redis_lines.py tests/redis/check_redis_clients.p
     tests/redis/check_redis_load.py tests/redis/check_redis_olric.py tests/redis/check_redis_recipes.py \
     tests/redis/check_redis_caches.py tests/redis/check_redis_events.py tests/redis/check_redis_sums.py tests/redis/check_redis_transactions.py
 REDIS_TESTS += tests/redis/check_redis_isolation.py
+REDIS_TESTS += tests/redis/check_redis_routers.py
 REDIS_TESTS += tests/redis/check_redis_tls.py
 EXTRA_DIST += tests/redis/go/tls.go tests/redis/node/tls_script.js
 dist_check_SCRIPTS += $(REDIS_TESTS)

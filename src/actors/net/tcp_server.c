@@ -32,6 +32,8 @@ struct tcp_server {
     const tcp_protocol_t *protocol;
     void *service; // NULL: not open yet
     server_base_t base;
+    conn_queue_t *shared;
+    _Atomic uint32_t *clients, own_clients;
     uint32_t most;
     uint32_t unwritten; // Connections with unwritten output
     LIST_HEAD (, conn) all, paused;
@@ -115,6 +117,7 @@ s_end (tcp_server_t *self, tcp_conn_t *conn)
     LIST_REMOVE (conn, all);
     if (conn->connection)
         self->protocol->close (conn->connection);
+    --*self->clients; // Before the client can see the end, and connect again
     server_remove (&self->base, &conn->base, NULL);
     mem_free (conn);
 }
@@ -244,18 +247,21 @@ s_replay (const tcp_server_t *self, tcp_conn_t *conn, bytes_t received)
     return true;
 }
 
-//  A queued connection came to the router's port, so its first byte has been looked at.
+//  With keys, the first byte is awaited unless a router has already read it.
 static bool
 s_add (void *arg, moved_conn_t *from, bool queued)
 {
     tcp_server_t *self = arg;
-    tcp_conn_t *conn = self->base.count < self->most ? mem_alloc_zero (1, sizeof (tcp_conn_t)) : NULL;
+    if (!queued && self->shared && conn_queue_put (self->shared, from))
+        return true;
+    tcp_conn_t *conn = (*self->clients)++ < self->most ? mem_alloc_zero (1, sizeof (tcp_conn_t)) : NULL;
     if (!conn || !server_add (&self->base, &conn->base, from, 0)) {
+        --*self->clients;
         mem_free (conn);
         return false;
     }
     LIST_INSERT_HEAD (&self->all, conn, all);
-    if (!queued && self->base.certificate)
+    if (self->base.certificate && !from->tls && !from->in.size)
         server_set_deadline (&self->base, &conn->base, self->base.now + TLS_HANDSHAKE_MS);
     else if (!s_begin (self, conn) || !s_replay (self, conn, buf_bytes (&from->in)))
         s_end (self, conn);
@@ -272,6 +278,8 @@ tcp_server_new (const tcp_protocol_t *protocol, const tcp_server_config_t *confi
         return NULL;
     }
     self->protocol = protocol;
+    self->shared = config->shared;
+    self->clients = config->clients ? config->clients : &self->own_clients;
     self->most = s_most (config->clients_max);
     self->base = (server_base_t) { .listeners = { .queue = config->passed,
                                                   .lane = config->lane,

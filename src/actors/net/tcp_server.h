@@ -57,6 +57,8 @@ typedef struct {
     int backlog;                // Connections waiting to be accepted
     const conn_queue_t *passed; // Connections that the router has accepted; NULL: none. Not owned
     uint32_t lane; // This server's lane in `passed`
+    conn_queue_t *shared;      // Deals the accepted connections out to several servers; NULL: they stay here
+    _Atomic uint32_t *clients; // Counts the clients of those servers for clients_max; NULL: there is only one
     uint32_t clients_max;       // The process's descriptors may allow fewer
     conn_table_t *table;        // Lists the connections. NULL: none does. Not owned
     denial_log_t *denials;      // For failed handshakes. NULL: they are not logged. Not owned

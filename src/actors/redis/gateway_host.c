@@ -13,7 +13,7 @@
 #include "redis_tcp.h"
 #include "script_actor.h"
 
-#define S_USERS_MS 500  // Interval for retrying a password check that could not be queued
+#define S_USERS_MS 500  // Interval for noticing revoked users, and for retrying password checks
 #define S_GRACE_MS 1000 // Clients wait this long for a starting node before they get LOADING
 #define S_ROUNDS 8      // Most rounds per turn in which replies let clients continue
 #define S_STEPS 32      // Most commands of a client in a round that wait for each other
@@ -58,6 +58,20 @@ s_exec (void *arg, bytes_t value, buf_t *reply)
 {
     const gateway_host_t *self = arg;
     return self->port.exec (self->port.arg, value, reply);
+}
+
+static void
+s_visit (void *arg, gateway_visit_fn *fn, void *fn_arg)
+{
+    const gateway_host_t *self = arg;
+    self->router.visit (self->router.arg, fn, fn_arg);
+}
+
+static void
+s_wake (void *arg, uint32_t index)
+{
+    const gateway_host_t *self = arg;
+    self->router.wake (self->router.arg, index);
 }
 
 static void
@@ -202,6 +216,8 @@ gateway_host_receive (gateway_host_t *self, size_t which, uint64_t now)
             gateway_message (self->gateway, topic, body);
         return true;
     }
+    if (self->users) // The users may have been reloaded through another router
+        proofs_turn (self->users);
     tcp_server_read (self->server, now);
     return false;
 }
@@ -245,6 +261,10 @@ s_make (gateway_host_t *self, const gateway_host_args_t *given, buf_t *why)
     config.connections_max = tcp_server_most (self->server);
     s_random (NULL, config.seed, sizeof config.seed);
     gateway_port_t port = { .arg = self,
+                            .group = given->port.group,
+                            .index = given->port.index,
+                            .visit = s_visit,
+                            .wake = s_wake,
                             .read = given->port.read ? s_read : NULL,
                             .exec = given->port.exec ? s_exec : NULL,
                             .follow = self->xpub ? s_follow : NULL,
@@ -366,8 +386,8 @@ gateway_host_turn (gateway_host_t *self, uint64_t now)
         told = tcp_server_write (self->server) || told;
     }
     next = sooner (sooner (next, grace), tcp_server_resume (self->server, now));
-    next = sooner (next, self->users ? S_USERS_MS : UINT64_MAX);
     s_export_status (self);
+    next = sooner (next, self->users && self->status->connections ? S_USERS_MS : UINT64_MAX);
     return told ? 0 : next;
 }
 

@@ -24,7 +24,7 @@ typedef struct {
     gateway_config_t config; // Its strings must outlive the actor; connections_max and seed are set by it,
                              // and port if there is an endpoint
     tcp_server_config_t server;
-    gateway_port_t port;     // read, exec and setting, with their arg; the others are set by the actor
+    gateway_port_t port;     // Its arg, group, index, read, exec and setting; the host sets the rest
     log_fn_t logger;           // Writes to the log
     const char *xpub_inproc;   // pubsub_actor_args_t.gateway_inproc; NULL: there is no such actor
     keyring_t *ring;           // Users; NULL: there are none
@@ -36,8 +36,6 @@ typedef struct {
     audit_log_t *audit; // NULL: actions are not logged
 } gateway_host_args_t;
 
-typedef void (gateway_visitor_fn) (void *fn_arg, gateway_t *gateway);
-
 //  Functions of the router.
 typedef struct {
     void *arg;
@@ -46,7 +44,8 @@ typedef struct {
     //  Sends what was submitted. Called at least once in every gateway_host_turn.
     void (*flush) (void *arg);
     //  Calls `fn` for the gateway of every router, as router_visit does.
-    void (*visit) (void *arg, gateway_visitor_fn *fn, void *fn_arg);
+    void (*visit) (void *arg, gateway_visit_fn *fn, void *fn_arg);
+    void (*wake) (void *arg, uint32_t index); // Makes another router take a turn
 } gateway_host_port_t;
 
 typedef struct gateway_host gateway_host_t;

@@ -30,7 +30,7 @@ s_flush (void *arg)
 }
 
 typedef struct {
-    gateway_visitor_fn *fn;
+    gateway_visit_fn *fn;
     void *arg;
 } s_visitor_t;
 
@@ -43,9 +43,16 @@ s_visit_gateway (void *arg, router_t *router)
 }
 
 static void
-s_visit (void *arg, gateway_visitor_fn *fn, void *fn_arg)
+s_visit (void *arg, gateway_visit_fn *fn, void *fn_arg)
 {
     router_visit (arg, s_visit_gateway, &(s_visitor_t) { fn, fn_arg }, true);
+}
+
+static void
+s_wake (void *arg, uint32_t index)
+{
+    const router_t *self = arg;
+    actor_wake (self->directory->routers[index].actor);
 }
 
 //  ------------------------------------------------------------------------------------------------
@@ -80,7 +87,7 @@ static bool
 s_listen (router_t *self, const router_actor_args_t *given, buf_t *why)
 {
     const char *endpoints[] = { given->client_endpoint, given->client_inproc };
-    const gateway_host_port_t port = { self, s_submit, s_flush, s_visit };
+    const gateway_host_port_t port = { self, s_submit, s_flush, s_visit, s_wake };
     client_socket_config_t clients = given->client_socket;
     clients.door = "router";
     self->connections = clients.table;

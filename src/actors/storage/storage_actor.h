@@ -34,7 +34,7 @@ typedef struct {
     const char *moves_inproc; // The rebalancer's ROUTER (migration_msg.h); may never be bound
     const rebalancer_status_t *moves; // Its counters for STATS; NULL: another actor reports them
     const pubsub_status_t *pubsub; // The same
-    const gateway_status_t *gateway; // The same
+    const gateway_status_t *gateway; // The same, for each of NODE_ROUTERS_MAX routers
     const http_status_t *http; // The same
     uint32_t index; // Index of this storage actor
     node_id_t node; // This member

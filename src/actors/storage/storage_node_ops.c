@@ -55,7 +55,10 @@ s_update_counters (storage_actor_t *self)
 #undef COUNT
     }
     if (self->gateway) {
-#define STAT(name, kind, unit, purpose) self->counters->gateway_##name = self->gateway->name;
+#define STAT(name, kind, unit, purpose)                                                                      \
+    self->counters->gateway_##name = 0;                                                                      \
+    for (size_t at = 0; at < NODE_ROUTERS_MAX; at++)                                                         \
+        self->counters->gateway_##name += self->gateway[at].name;
 #include "redis/gateway_stat.def"
 #undef STAT
     }

@@ -140,10 +140,38 @@ s_answer (run_t *run, const reply_t *reply)
     run->commits->reply (outer, run->then, reply, run->mark | GATEWAY_MARK_WRITES);
 }
 
+//  On a standalone node, the other gateways have to know which keys may be locked.
+static bool
+s_shares_locks (const commits_t *self)
+{
+    return self->functions->visit && (!self->view || self->view->members_count < 2);
+}
+
+//  The mark stays for one deadline, because a refusal may still be on its way when the lock ends.
+static void
+s_announce_lock (const commits_t *self, uint16_t hash)
+{
+    gateway_group_t *group = self->functions->group;
+    if (!s_shares_locks (self))
+        return;
+    group->locked_until[hash] = (uint16_t) ((self->now + self->config->deadline) / 1000 + 1);
+    if (!group->has_locked)
+        group->has_locked = true;
+}
+
+static bool
+s_is_announced (const commits_t *self, uint16_t hash)
+{
+    uint16_t until = self->functions->group->locked_until[hash];
+    return until && (uint16_t) (until - self->now / 1000) <= self->config->deadline / 1000 + 3;
+}
+
 static void
 s_begin (run_t *run)
 {
     commits_t *self = run->commits;
+    for (uint32_t at = 0; at < run->count; at++)
+        s_announce_lock (self, run->keys[at]);
     commit_port_t port = self->port;
     intent_list_t conditions = { run->conditions_count, buf_bytes (&run->conditions) },
                   records = { run->records_count, buf_bytes (&run->records) };
@@ -398,10 +426,11 @@ commits_end_claim (commits_t *self, commits_claim_t *claim, bool in_doubt)
         resolver_wake (self->resolver, self->now);
 }
 
-uint64_t
-commits_key_bit (bytes_t key)
+void
+commits_claim_key (commits_t *self, commits_claim_t *claim, bytes_t key)
 {
-    return UINT64_C (1) << hash_bytes (key) % 64;
+    claim->keys |= UINT64_C (1) << hash_bytes (key) % 64;
+    s_announce_lock (self, (uint16_t) hash_bytes (key));
 }
 
 bool
@@ -423,12 +452,14 @@ commits_lock_keys (const commits_t *self, const command_t *command, const bytes_
         for (const commits_claim_t *claim = LIST_FIRST (&self->claims); claim;
              claim = LIST_NEXT (claim, list))
             reserved |= claim->keys;
-    if (TAILQ_EMPTY (&self->runs) && !unknown && !reserved)
+    bool shared = s_shares_locks (self) && self->functions->group->has_locked;
+    if (TAILQ_EMPTY (&self->runs) && !unknown && !reserved && !shared)
         return false;
     command_keys (command, count, count > 2 ? args[2] : bytes_of (NULL, 0), &keys);
     for (uint32_t at = 0; at < keys.count; at++) {
-        bytes_t key = args[keys.first + at * keys.step];
-        if (unknown || reserved & commits_key_bit (key) || self->used[(uint16_t) hash_bytes (key)])
+        uint16_t hash = (uint16_t) hash_bytes (args[keys.first + at * keys.step]);
+        if (unknown || reserved >> hash % 64 & 1 || (self->used && self->used[hash])
+            || (shared && s_is_announced (self, hash)))
             return true;
     }
     return false;

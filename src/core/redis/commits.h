@@ -37,7 +37,7 @@ typedef struct commits_claim {
     LIST_ENTRY (commits_claim) list;
     intent_name_t name;
     const uint32_t *tags; // See intent_tags
-    uint64_t keys;        // Set by the owner: commits_key_bit of each key that it locks
+    uint64_t keys;        // A bit for the hash of each key that it locks
 } commits_claim_t;
 
 //  Fills in the name and the tags. Returns false if out of memory.
@@ -46,14 +46,14 @@ bool
 //  in_doubt: some of its intents may be left.
 void
     commits_end_claim (commits_t *self, commits_claim_t *claim, bool in_doubt);
-uint64_t
-    commits_key_bit (bytes_t key);
+void
+    commits_claim_key (commits_t *self, commits_claim_t *claim, bytes_t key);
 //  Sends a request on the map of intents. Returns false if out of memory, or after commits_end.
 bool
     commits_ask (commits_t *self, redis_request_t *receiver, const commit_ask_t *ask, redis_reply_fn *then,
                  uint64_t now);
 
-//  True if a transaction of this gateway may lock one of the command's keys. The number of arguments must fit
+//  True if a transaction of this node may lock one of the command's keys. The number of arguments must fit
 //  the command's arity.
 bool
     commits_lock_keys (const commits_t *self, const command_t *command, const bytes_t *args, uint32_t count);

@@ -148,7 +148,7 @@ s_lock_range (reservation_t *self)
         exec_value_condition (&lists, get.map, get.key, 0);
         if (!key->known)
             exec_value_record (&lists, &get);
-        self->claim.keys |= commits_key_bit (get.key);
+        commits_claim_key (self->gateway->commits, &self->claim, get.key);
     }
     self->home = self->home ? self->home : partition + 1;
     wire_add_bytes (&parts, s_intent_key (self, self->home - 1, home));

@@ -424,20 +424,20 @@ s_topic (const subscribed_name_t *entry, uint8_t *frame)
 }
 
 //  The change in the number of subscribers travels as a subscription that is cancelled at once.
-static void
-s_send (const subscriptions_t *self, subscribed_name_t *entry)
+void
+subscriptions_report (const subscriptions_t *self, bytes_t topic, uint32_t before, uint32_t count)
 {
-    uint8_t frame[SUBSCRIBERS_FRAME_MAX] = { 'n' };
-    size_t size = 1 + s_topic (entry, frame + 1);
-    if (!entry->count != !entry->reported)
-        self->port.follow (self->port.arg, bytes_of (frame + 1, size - 1), entry->count > 0);
-    uint32_t change = (2 * self->config.index + 1) * SUBSCRIBERS_BIAS + entry->count - entry->reported;
-    size += (size_t) snprintf ((char *) frame + size, sizeof frame - size, "%" PRIu32, change);
-    if (entry->count != entry->reported) {
-        self->port.follow (self->port.arg, bytes_of (frame, size), true);
-        self->port.follow (self->port.arg, bytes_of (frame, size), false);
-    }
-    entry->reported = entry->count;
+    char frame[SUBSCRIBERS_FRAME_MAX] = "n";
+    size_t size = 1 + topic.size;
+    if (count == before)
+        return;
+    if (!count || !before)
+        self->port.follow (self->port.arg, topic, count > 0);
+    memcpy (frame + 1, topic.data, topic.size);
+    size += (size_t) snprintf (frame + size, sizeof frame - size, "%" PRIu32,
+                               (2 * self->config.index + 1) * SUBSCRIBERS_BIAS + count - before);
+    self->port.follow (self->port.arg, bytes_of (frame, size), true);
+    self->port.follow (self->port.arg, bytes_of (frame, size), false);
 }
 
 static void
@@ -447,8 +447,11 @@ s_send_changes (subscriptions_t *self)
         subscribed_name_t *entry = self->changed;
         self->changed = entry->next_changed;
         entry->changed = false;
+        uint8_t topic[TOPIC_SIZE_MAX];
         if (self->port.follow)
-            s_send (self, entry);
+            subscriptions_report (self, bytes_of (topic, s_topic (entry, topic)), entry->reported,
+                                  entry->count);
+        entry->reported = entry->count;
         if (entry->count == 0)
             s_remove_entry (self, entry);
     }

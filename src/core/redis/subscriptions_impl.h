@@ -67,6 +67,8 @@ subscriptions_name (const subscribed_name_t *entry)
     return bytes_of (entry->name, entry->size);
 }
 
-//  subscriptions.c
+//  Tells the pubsub actor that this gateway's number of subscribers to a topic has changed.
+void
+    subscriptions_report (const subscriptions_t *self, bytes_t topic, uint32_t before, uint32_t count);
 
 #endif

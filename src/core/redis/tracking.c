@@ -529,7 +529,8 @@ s_follow (tracking_t *self, uint32_t database, bool on)
                                             .barrier = subscriptions->sent + 1 };
     if (named && !channel.failed && topic_name_valid (buf_bytes (&channel)) && subscriptions->port.follow) {
         size_t size = topic_write (TOPIC_CHANNEL, buf_bytes (&channel), topic);
-        subscriptions->port.follow (subscriptions->port.arg, bytes_of (topic, size), on);
+        //  A change in the count prompts the first heartbeat, even if another gateway has subscribed already
+        subscriptions_report (subscriptions, bytes_of (topic, size), !on, on);
     }
     buf_clear (&map);
     buf_clear (&channel);

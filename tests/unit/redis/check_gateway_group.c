@@ -251,3 +251,17 @@ TEST (a_transaction_of_another_gateway_is_not_aborted)
     s_contains (s_send (1, ""), "*2\r\n+OK\r\n+OK\r\n");
     buf_clear (&replies);
 }
+
+//  The first may be refused and sent again. If the lock ended in between, the second would overtake it.
+TEST_LOOP (commands_on_a_key_that_another_gateway_locks_are_sent_one_by_one, 0, 2)
+{
+    static const char *const pairs[] = { "INCR free\r\nINCR free\r\n", "INCR a\r\nINCR a\r\n" };
+    redis_rig_warm (&s_rigs[0], 0);
+    redis_rig_pass (&s_rigs[0], 1);
+    s_rigs[1].hold = OP_EXEC;
+    s_send (1, "MULTI\r\nSET a 1\r\nSET b 1\r\nEXEC\r\n");
+    uint64_t before = gateway_stats (s_rigs[0].gateway)->asked;
+    s_rigs[0].hold = OP_INCR;
+    s_send (0, pairs[_i]);
+    ck_assert_uint_eq (gateway_stats (s_rigs[0].gateway)->asked - before, 2 - _i);
+}
