@@ -103,7 +103,7 @@ s_add_gateway (void *arg, gateway_t *gateway)
     for (size_t at = 0; at < INFO_ERROR_CODES_MAX && gateway->error_codes.codes[at].count; at++)
         info_count_errors (&about->error_codes, gateway->error_codes.codes[at].name,
                            gateway->error_codes.codes[at].count);
-    gateway_sample (gateway, totals->now); // An idle gateway takes no samples by itself
+    gateway_sample (gateway, totals->now); // An idle gateway has taken no recent sample
     const info_sample_t *before = &gateway->samples[1];
     double scale = totals->now > before->at ? (double) S_RATE_MS / (double) (totals->now - before->at) : 0;
     about->recent.commands += (uint64_t) (scale * (double) (gateway->stats.commands - before->commands));

@@ -215,6 +215,24 @@ TEST (a_receiver_that_has_gone_is_reported)
     s_contains (s_send (2, "CLIENT TRACKING ON REDIRECT 5\r\n"), "does not exist");
 }
 
+TEST (a_receiver_that_loses_its_permission_learns_no_keys)
+{
+    static const char flush[] = ">2\r\n$10\r\ninvalidate\r\n_\r\n";
+    users_t *users = users_read ("users", bytes_str ("default nopass admin\napp nopass read:other"), NULL);
+    for (unsigned at = 0; at < GATEWAYS; at++)
+        gateway_set_users (s_rigs[at].gateway, users);
+    s_redirect ("CLIENT TRACKING ON REDIRECT 5 BCAST\r\n");
+    s_change ("posted"); // Still in the inbox when the receiver changes its user
+    const char *output = s_send (1, "AUTH app any\r\n");
+    s_contains (output, flush);
+    ck_assert_ptr_null (strstr (output, "posted"));
+    s_change ("later");
+    ck_assert_str_eq (s_send (1, ""), "");
+    for (unsigned at = 0; at < GATEWAYS; at++)
+        gateway_set_users (s_rigs[at].gateway, NULL);
+    users_destroy (&users);
+}
+
 TEST (a_full_inbox_flushes_the_caches)
 {
     s_redirect ("CLIENT TRACKING ON REDIRECT 5 BCAST\r\n");
