@@ -113,7 +113,12 @@ owners_new (const forward_config_t *config)
     assert (self);
     forward_config_t mine = *config;
     mine.self = owners_id (0);
-    forward_port_t port = { self, s_send, s_reply, s_session, s_ready, s_detour, NULL };
+    forward_port_t port = { .arg = self,
+                            .send = s_send,
+                            .reply = s_reply,
+                            .session = s_session,
+                            .ready = s_ready,
+                            .detour = s_detour };
     self->now = 1000;
     self->era = 1;
     self->end = &self->first;

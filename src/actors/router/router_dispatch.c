@@ -181,7 +181,7 @@ s_dispatch (router_t *self, group_t *group, const client_msg_t *arrival, const r
 }
 
 void
-router_dispatch (router_t *self, const client_msg_t *arrival)
+router_dispatch (router_t *self, const client_msg_t *arrival, bool series)
 {
     mp_reader_t reader = arrival->records;
     request_t request;
@@ -192,6 +192,8 @@ router_dispatch (router_t *self, const client_msg_t *arrival)
         self->counters.dropped++;
         return;
     }
+    if (series)
+        forward_reply_singly (group);
     while ((step = wire_next_request (&reader, &request)) == WIRE_RECORD) {
         if (arrival->busy)
             router_refuse_in_group (self, group, request.id, ZGRID_BUSY,

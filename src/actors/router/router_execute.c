@@ -3,7 +3,7 @@
 //  to the batch of its storage actor. Whatever cannot be executed this way is dispatched instead.
 //
 //  A client that pipelines sends many messages with one record each. Those that were read together form a
-//  *series*: they share the batches, so that their cache misses overlap, but each gets a reply of its own.
+//  *series*: they are executed or forwarded like one message, but each gets a reply of its own.
 //  SPDX-License-Identifier: MPL-2.0
 #include "router_impl.h"
 
@@ -94,45 +94,56 @@ s_add_message (router_t *self, const client_msg_t *message)
     return step == WIRE_END && self->batched && !self->with.failed && !(message->envelope_count && several);
 }
 
-//  Adds a copy of a message with one small record, whose own frames will soon be gone.
+//  Copies a message with one small record to the series, because its own frames will soon be gone. Forwarded
+//  replies wait briefly for the others of their series, so reads and writes are then kept apart.
 static bool
-s_add_single (router_t *self, const client_msg_t *message)
+s_add_single (router_t *self, const client_msg_t *message, bool executes, bool *writes)
 {
-    mp_reader_t reader;
     request_t request;
     options_t options;
     const char *why;
     if (message->busy || message->envelope_count || message->attachment_count
         || message->body.size > S_SINGLE_MAX)
         return false;
-    bytes_t copy = bytes_of (self->series.data + self->series.size, message->body.size);
-    buf_add (&self->series, message->body.data, message->body.size);
-    return wire_open (copy, &reader) && wire_next_request (&reader, &request) == WIRE_RECORD
-           && mp_at_end (&reader) && s_is_quick (&request)
-           && !(request.op == OP_GET && request.options.size
-                && options_decode (request.options, &options, &why) && options.given & OPT_attach)
-           && s_add (self, &request);
+    size_t start = self->series.size;
+    buf_add (&self->series, message->records.at, (size_t) (message->records.end - message->records.at));
+    mp_reader_t reader = mp_of (bytes_of (self->series.data + start, self->series.size - start));
+    bool added = wire_next_request (&reader, &request) == WIRE_RECORD && mp_at_end (&reader)
+                 && s_is_quick (&request)
+                 && !(request.op == OP_GET && request.options.size
+                      && options_decode (request.options, &options, &why) && options.given & OPT_attach)
+                 && (executes ? s_add (self, &request)
+                              : start == WIRE_SIGNATURE_SIZE || op_info (request.op)->writes == *writes);
+    if (added)
+        *writes = op_info (request.op)->writes;
+    else
+        self->series.size = start;
+    return added;
 }
 
 //  ------------------------------------------------------------------------------------------------
 //  Executing the batches
 
-//  Dispatches the records of a busy storage actor, as messages of `step` records each.
 static void
-s_dispatch_rest (router_t *self, const client_msg_t *message, const client_msg_t *batch, size_t step)
+s_dispatch_body (router_t *self, const client_msg_t *sender, const buf_t *body, bool series)
 {
-    client_msg_t rest = *message;
-    for (size_t first = 0; first < batch->request_count; first += step) {
-        buf_reset (&self->unexecuted);
-        wire_begin (&self->unexecuted);
-        for (size_t index = first; index < first + step; index++)
-            buf_add (&self->unexecuted, batch->requests[index].raw.data, batch->requests[index].raw.size);
-        rest.body = buf_bytes (&self->unexecuted);
-        if (!self->unexecuted.failed && wire_open (rest.body, &rest.records))
-            router_dispatch (self, &rest);
-        else
-            self->counters.dropped++;
-    }
+    client_msg_t message = *sender;
+    message.body = buf_bytes (body);
+    if (body->failed)
+        self->counters.dropped++;
+    else if (body->size > WIRE_SIGNATURE_SIZE && wire_open (message.body, &message.records))
+        router_dispatch (self, &message, series);
+}
+
+//  Dispatches the records of a busy storage actor.
+static void
+s_dispatch_rest (router_t *self, const client_msg_t *message, const client_msg_t *batch, bool series)
+{
+    buf_reset (&self->unexecuted);
+    wire_begin (&self->unexecuted);
+    for (size_t index = 0; index < batch->request_count; index++)
+        buf_add (&self->unexecuted, batch->requests[index].raw.data, batch->requests[index].raw.size);
+    s_dispatch_body (self, message, &self->unexecuted, series);
     buf_trim (&self->unexecuted, ROUTER_KEEP);
 }
 
@@ -169,7 +180,7 @@ s_execute_batch (router_t *self, uint32_t actor, const client_msg_t *message, co
     while (batch.request_count) {
         execute_outcome_t outcome = router_execute_at (self, actor, message->route, &batch, back);
         if (outcome == EXECUTE_BUSY) {
-            s_dispatch_rest (self, message, &batch, back->stops ? 1 : batch.request_count);
+            s_dispatch_rest (self, message, &batch, back->stops);
             break;
         }
         size_t done = back->stops ? self->output.records : batch.request_count;
@@ -227,7 +238,7 @@ router_handle (router_t *self, const client_msg_t *message)
     if (s_begin (self, message) && s_add_message (self, message))
         s_execute (self, message, false);
     else
-        router_dispatch (self, message);
+        router_dispatch (self, message, false);
 }
 
 void
@@ -236,7 +247,7 @@ router_handle_series (router_t *self, client_msg_t *message)
     uint8_t route[CONN_ID_SIZE];
     buf_reset (&self->series);
     //  The records point into this buffer, so it must not move
-    if (!client_socket_has_more (self->clients) || !s_begin (self, message)
+    if (!client_socket_has_more (self->clients)
         || !buf_reserve (&self->series, S_SERIES_MAX * S_SINGLE_MAX)) {
         router_handle (self, message);
         return;
@@ -244,11 +255,17 @@ router_handle_series (router_t *self, client_msg_t *message)
     memcpy (route, message->route.data, sizeof route);
     const client_msg_t series = { .route = bytes_of (route, sizeof route), .user = message->user };
     client_socket_step_t step = CLIENT_SOCKET_TAKEN;
-    for (uint32_t count = 1; step == CLIENT_SOCKET_TAKEN && s_add_single (self, message); count++) {
-        bool more = count < S_SERIES_MAX && client_socket_has_more (self->clients);
+    bool executes = s_begin (self, message), writes = false;
+    wire_begin (&self->series);
+    for (uint32_t count = 1; step == CLIENT_SOCKET_TAKEN && s_add_single (self, message, executes, &writes);
+         count++) {
+        bool more = count < S_SERIES_MAX && count < self->batch_max && client_socket_has_more (self->clients);
         step = more ? client_socket_receive (self->clients, true, message, self->now) : CLIENT_SOCKET_EMPTY;
     }
-    s_execute (self, &series, true);
+    if (executes)
+        s_execute (self, &series, true);
+    else
+        s_dispatch_body (self, &series, &self->series, true);
     if (step == CLIENT_SOCKET_TAKEN)
         router_handle (self, message);
 }

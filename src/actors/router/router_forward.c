@@ -52,6 +52,14 @@ s_reply (void *arg, bytes_t route, const bytes_t *envelope, size_t envelope_coun
     router_reply (self, route, envelope, envelope_count, &body, 1, records);
 }
 
+static void
+s_reply_singly (void *arg, bytes_t route, bytes_t body, uint64_t records)
+{
+    router_t *self = arg;
+    client_socket_flight (self->clients, route, -(int64_t) records);
+    router_reply_singly (self, route, body);
+}
+
 bool
 router_make_session (void *arg, uint8_t session[SESSION_SIZE])
 {
@@ -194,9 +202,14 @@ router_join (router_t *self, const router_actor_args_t *given, buf_t *why)
     forward_config_t config = { .self = given->node,
                                 .window_records = given->client_socket.flow.window_records,
                                 .window_bytes = given->client_socket.flow.window_bytes };
-    forward_port_t port = {
-        self, s_send, s_reply, router_make_session, s_is_ready, router_detour, router_execute_forwarded
-    };
+    forward_port_t port = { self,
+                            s_send,
+                            s_reply,
+                            router_make_session,
+                            s_is_ready,
+                            router_detour,
+                            router_execute_forwarded,
+                            s_reply_singly };
     owner_connections_config_t owners = { .most = S_OWNERS_MAX,
                                           .frame_max = (uint64_t) given->client_socket.frame_max
                                                        + given->client_socket.flow.window_bytes,

@@ -95,9 +95,10 @@ router_handle_series (router_t *self, client_msg_t *message);
 
 //  router_dispatch.c
 
-//  Answers the records of a message, passes them to other actors, or forwards them.
+//  Answers the records of a message, passes them to other actors, or forwards them. `series`: the records
+//  came in separate messages.
 void
-router_dispatch (router_t *self, const client_msg_t *arrival);
+router_dispatch (router_t *self, const client_msg_t *arrival, bool series);
 
 //  router_reply.c
 

@@ -182,6 +182,10 @@ mp_skip (mp_reader_t *self)
             walk.at++;
             continue;
         }
+        if (walk.at < walk.end && (*walk.at & 0xe0) == 0xa0 && (*walk.at & 0x1f) < walk.end - walk.at) {
+            walk.at += 1 + (*walk.at & 0x1f); // A short string, such as the name of an option
+            continue;
+        }
         mp_token_t token;
         if (!mp_next (&walk, &token))
             return false;

@@ -666,7 +666,7 @@ s_read (gateway_t *gateway, const read_t *reads, uint32_t count)
         if (!request->connection || request_is_done (request))
             s_free_if_unused (request);
         else if (found[at].status == GATEWAY_READ_REMOTE)
-            s_send_get (request, reads[at].key, true, reads[at].then, reads[at].mark);
+            s_send_get (request, reads[at].key, reads[at].withttl, reads[at].then, reads[at].mark);
         else
             s_found (&reads[at], &found[at], &gateway->copy);
     }
@@ -712,7 +712,7 @@ request_read (redis_request_t *request, bytes_t key, bool withttl, redis_reply_f
     if (!gateway->port.read || request->connection->writes || request->in_multi
         || gateway->reads_count == GATEWAY_READS_MAX)
         return s_send_get (request, key, withttl, then, mark);
-    gateway->reads[gateway->reads_count++] = (read_t) { request, key, then, mark };
+    gateway->reads[gateway->reads_count++] = (read_t) { request, key, then, mark, withttl };
     request->pending++;
     return true;
 }

@@ -43,18 +43,6 @@ forward_new (const forward_config_t *config, const forward_port_t *port)
     return self;
 }
 
-static void
-s_no_reply (void *arg, bytes_t route, const bytes_t *envelope, size_t envelope_count, bytes_t body,
-            uint64_t records)
-{
-    (void) arg;
-    (void) route;
-    (void) envelope;
-    (void) envelope_count;
-    (void) body;
-    (void) records;
-}
-
 //  Groups are freed with their records.
 void
 forward_destroy (forward_t **self_p)
@@ -62,7 +50,7 @@ forward_destroy (forward_t **self_p)
     forward_t *self = *self_p;
     if (!self)
         return;
-    self->port.reply = s_no_reply;
+    self->port.reply = NULL;
     while (self->wakes.count)
         record_fail (self, record_at (self, 0), ZGRID_UNAVAILABLE, NULL, 0);
     assert (self->clients.count == 0 && self->orders.count == 0 && self->sent.count == 0);

@@ -63,6 +63,8 @@ typedef struct {
     //  Like `send`, for a body for this node that takes little time. If it returns false, `send` is used. May
     //  be NULL.
     bool (*execute) (void *arg, uint32_t actor, uint64_t mark, bytes_t body);
+    //  Sends each record of a body as a message. Needed only for forward_reply_singly.
+    void (*reply_singly) (void *arg, bytes_t route, bytes_t body, uint64_t records);
 } forward_port_t;
 
 //  NULL without memory. The caller owns it.
@@ -92,6 +94,10 @@ forward_endpoint (const forward_t *self, node_id_t node, uint32_t actor, char *t
 //  wait neither for each other's records nor for each other's replies. NULL without memory.
 group_t *
 forward_open (forward_t *self, bytes_t route, const bytes_t *envelope, size_t envelope_count);
+
+//  The group's records came in separate messages, so each reply is sent as a message of its own.
+void
+forward_reply_singly (group_t *group);
 
 //  False, and *why: an invalid session.
 bool

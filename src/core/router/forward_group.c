@@ -77,6 +77,12 @@ forward_open (forward_t *self, bytes_t route, const bytes_t *envelope, size_t en
     return group;
 }
 
+void
+forward_reply_singly (group_t *group)
+{
+    group->singly = true;
+}
+
 bool
 forward_check_session (const options_t *options, const char **why)
 {
@@ -143,15 +149,19 @@ static void
 s_emit (forward_t *self, group_t *group)
 {
     buf_t *replies = &group->replies;
-    if (!replies->failed && replies->size > WIRE_SIGNATURE_SIZE) {
+    bytes_t route = bytes_of (group->client->route, group->client->route_size);
+    bool sends = !replies->failed && replies->size > WIRE_SIGNATURE_SIZE && self->port.reply;
+    if (sends && group->singly)
+        self->port.reply_singly (self->port.arg, route, buf_bytes (replies), group->said);
+    else if (sends) {
         bytes_t envelope[WIRE_ENVELOPE_MAX];
         const uint8_t *at = group->envelope;
         for (size_t index = 0; index < group->envelope_count; index++) {
             envelope[index] = bytes_of (at, group->envelope_sizes[index]);
             at += group->envelope_sizes[index];
         }
-        self->port.reply (self->port.arg, bytes_of (group->client->route, group->client->route_size),
-                          envelope, group->envelope_count, buf_bytes (replies), group->said);
+        self->port.reply (self->port.arg, route, envelope, group->envelope_count, buf_bytes (replies),
+                          group->said);
     }
     buf_reset (replies);
     wire_begin (replies);

@@ -45,29 +45,24 @@ s_copy_pairs (bytes_t options, const forward_record_t *record, buf_t *out)
     return kept;
 }
 
-//  Copies the elements between id and options. Returns their number. An attached value is inserted; an
-//  invalid reference stays, and the owner reports it.
+//  Finds the elements between the ID and the options, and returns their number. Without `with_value`, the
+//  value is left out.
 static uint8_t
-s_copy_elements (const request_t *request, const bytes_t *attachments, size_t attachment_count, buf_t *out)
+s_find_elements (const request_t *request, bool with_value, bytes_t *elements)
 {
     mp_reader_t reader = mp_of (request->raw);
-    uint32_t count;
-    uint8_t kept = 0;
-    if (!mp_array (&reader, &count) || !mp_skip (&reader))
-        return 0;
-    while (kept + 1u < count && kept < 4) {
-        const uint8_t *start = reader.at;
-        if (!mp_skip (&reader))
-            break;
-        bool inlined = kept == 3 && request->value.kind == VALUE_ATTACHED
-                       && (uint64_t) request->value.integer < attachment_count;
-        if (inlined)
-            wire_add_bytes (out, attachments[request->value.integer]);
-        else
-            buf_add (out, start, (size_t) (reader.at - start));
-        kept++;
-    }
-    return kept;
+    uint32_t count = 1;
+    uint64_t id;
+    if (!mp_array (&reader, &count) || !mp_uint (&reader, &id))
+        count = 1;
+    const uint8_t *start = reader.at;
+    if (with_value) // A sixth element without options is nil
+        reader.at = reader.end - (count < 6 ? 0 : request->options.size ? request->options.size : 1);
+    else
+        for (int skipped = 0; skipped < 3; skipped++)
+            (void) mp_skip (&reader);
+    *elements = bytes_of (start, (size_t) (reader.at - start));
+    return (uint8_t) (count < 6 ? count - 1 : 4);
 }
 
 static uint64_t
@@ -119,17 +114,27 @@ record_new (forward_t *self, group_t *group, const request_t *request, const opt
     s_set_times (self, group, options, now, &made);
     made.passes = self->alone && group->client->ordered == 0 && !made.waits;
     made.by_partition = whole && !made.passes;
-    buf_t *kept = &self->body; // It is empty between messages
-    buf_reset (kept);
-    made.elements = s_copy_elements (request, attachments, attachment_count, kept);
-    made.elements_size = kept->size;
-    made.pair_count = s_copy_pairs (request->options, &made, kept);
-    made.pairs_size = kept->size - made.elements_size;
-    forward_record_t *record = kept->failed ? NULL : mem_alloc (sizeof (forward_record_t) + kept->size);
+    //  An attached value is inserted. An invalid reference stays, and the primary reports it
+    bool attached = request->value.kind == VALUE_ATTACHED
+                    && (uint64_t) request->value.integer < attachment_count;
+    bytes_t elements;
+    buf_t *rest = &self->body; // It is empty between messages
+    buf_reset (rest);
+    made.elements = s_find_elements (request, !attached, &elements);
+    if (attached)
+        wire_add_bytes (rest, attachments[request->value.integer]);
+    made.elements_size = elements.size + rest->size;
+    made.pair_count = s_copy_pairs (request->options, &made, rest);
+    made.pairs_size = elements.size + rest->size - made.elements_size;
+    forward_record_t *record = rest->failed
+                                   ? NULL
+                                   : mem_alloc (sizeof (forward_record_t) + elements.size + rest->size);
     if (!record)
         return NULL;
     *record = made;
-    memcpy (record->data, kept->data, kept->size);
+    memcpy (record->data, elements.data, elements.size);
+    if (rest->size)
+        memcpy (record->data + elements.size, rest->data, rest->size);
     if (info->routing == ROUTING_KEY) {
         record->partition = slot_partition (slot_of_key (request->key), self->view->partitions);
         record->key = (uint32_t) hash_key (&self->secret, request->key) | 1;

@@ -101,33 +101,35 @@ s_short_bytes (mp_reader_t *reader, bytes_t *bytes)
     return true;
 }
 
-//  Fast path for nearly all records: 4 or 5 elements, all of them short. False: another format; the reader
+//  Fast path for nearly all records: short elements, and perhaps options. False: another format; the reader
 //  has not moved.
 static bool
 s_plain_request (mp_reader_t *reader, request_t *request)
 {
     mp_reader_t walk = *reader;
     bytes_t op;
-    if (walk.end - walk.at < 4 || (walk.at[0] != 0x94 && walk.at[0] != 0x95))
+    if (walk.end - walk.at < 4 || walk.at[0] < 0x94 || walk.at[0] > 0x96)
         return false;
-    bool with_value = *walk.at++ == 0x95;
+    unsigned elements = *walk.at++ & 0x0fu;
     if (!mp_uint (&walk, &request->id) || request->id == 0 || !s_short_bytes (&walk, &op)
         || !s_short_bytes (&walk, &request->map) || !s_short_bytes (&walk, &request->key))
         return false;
     request->value.kind = VALUE_NIL;
     request->value.bytes = bytes_of (NULL, 0); // Callers may make a reader of it before they check the kind
-    if (with_value) {
-        if (!s_short_bytes (&walk, &request->value.bytes))
-            return false;
+    if (elements > 4 && s_short_bytes (&walk, &request->value.bytes))
         request->value.kind = VALUE_BYTES;
-    }
+    else if (elements > 4 && (mp_at_end (&walk) || *walk.at++ != 0xc0))
+        return false;
+    request->options = bytes_of (NULL, 0);
+    if (elements > 5
+        && (mp_at_end (&walk) || (*walk.at & 0xf0) != 0x80 || !mp_raw (&walk, &request->options)))
+        return false;
     request->op = op_find (op);
     if (request->op == OP_NONE)
         return false;
     request->faulty = 0;
     request->fault = NULL;
     request->has_key = true;
-    request->options = bytes_of (NULL, 0);
     request->raw = bytes_of (reader->at, (size_t) (walk.at - reader->at));
     *reader = walk;
     return true;
@@ -295,7 +297,8 @@ static const s_option_t *
 s_find (bytes_t name)
 {
     for (size_t at = 0; at < S_COUNT; at++)
-        if (s_options[at].size == name.size && memcmp (s_options[at].name, name.data, name.size) == 0)
+        if (s_options[at].size == name.size && (uint8_t) s_options[at].name[0] == name.data[0]
+            && memcmp (s_options[at].name, name.data, name.size) == 0)
             return &s_options[at];
     return NULL;
 }
