@@ -26,6 +26,7 @@ struct body {
     body_t *next; // The next in the queue, or spare
     LIST_ENTRY (body) all;
     buf_t bytes;
+    const redis_connection_t *connection; // Of its last record; only for comparison
     uint32_t records;
     uint32_t refs;          // Unanswered records
     bool alone;             // No other record may join it
@@ -141,18 +142,29 @@ s_weight (const body_t *body)
     return body->bytes.size + body->value.size;
 }
 
+//  A connection's pipeline is not cut in two while the window allows. On a standalone node, a transaction of
+//  another gateway could unlock a key between the parts, and the second would overtake the refused first.
+static bool
+s_has_space (const upstream_t *self, const body_t *body, const redis_request_t *request)
+{
+    if (body->records < self->body_records && body->bytes.size < self->body_bytes)
+        return true;
+    const view_t *view = request->connection ? request->gateway->view : NULL;
+    return request->connection && body->connection == request->connection && request->gateway->port.visit
+           && (!view || view->members_count < 2) && body->records < self->config->window_records
+           && body->bytes.size < self->config->window_bytes / 2;
+}
+
 //  The batch for the next record, of about so many bytes; alone: one for this record only. NULL if out of
 //  memory.
 static body_t *
-s_open (upstream_t *self, s_queue_t *queue, uint64_t size, bool alone)
+s_open (upstream_t *self, s_queue_t *queue, const redis_request_t *request, uint64_t size, bool alone)
 {
     body_t *body = queue->last;
     alone = alone || size >= self->body_bytes;
-    if (body
-        && (body->records == 0
-            || (!alone && !body->alone && body->records < self->body_records
-                && body->bytes.size < self->body_bytes))) {
+    if (body && (body->records == 0 || (!alone && !body->alone && s_has_space (self, body, request)))) {
         body->alone = alone;
+        body->connection = request->connection;
         return body;
     }
     body = self->spare;
@@ -173,6 +185,7 @@ s_open (upstream_t *self, s_queue_t *queue, uint64_t size, bool alone)
     body->alone = alone;
     body->waits = false;
     body->queue = queue;
+    body->connection = request->connection;
     if (queue->last)
         queue->last->next = body;
     else
@@ -299,7 +312,7 @@ s_add (upstream_t *self, s_queue_t *queue, redis_request_t *request, const grid_
 {
     uint32_t slot = s_take_slot (self);
     bool waits = s_wait_of (record) > 0;
-    body_t *body = slot ? s_open (self, queue, s_size_of (record), owner || waits) : NULL;
+    body_t *body = slot ? s_open (self, queue, request, s_size_of (record), owner || waits) : NULL;
     static const value_t attached = { .kind = VALUE_ATTACHED };
     if (!slot)
         return false;
@@ -361,7 +374,8 @@ s_record_of (const s_slot_t *it)
 static bool
 s_retry (upstream_t *self, s_slot_t *it, bytes_t record)
 {
-    body_t *body = s_open (self, it->body->queue, record.size, it->body->owner || it->body->waits);
+    body_t *body = s_open (self, it->body->queue, it->request, record.size,
+                           it->body->owner || it->body->waits);
     if (!body)
         return false;
     size_t before = body->bytes.size;
