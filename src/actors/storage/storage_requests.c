@@ -34,6 +34,7 @@ s_hold (storage_actor_t *self, request_batch_t *batch, const reply_route_t *back
     uint8_t packed[OP_STATS_PACKED_MAX];
     size_t count = back->before_count;
     bool timed = self->op_stats && count < PENDING_REPLIES_FRAMES_MAX;
+    batch->split = batch->split && count == 1; // A message with an envelope gets exactly one reply
     memcpy (before, back->before, count * sizeof (bytes_t));
     if (timed)
         before[count++] = bytes_of (packed, op_stats_pack (self->op_stats, packed));
