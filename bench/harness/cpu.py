@@ -84,7 +84,7 @@ def threads (bench: Bench) -> list [Line]:
         return servers.Zgrid (bench, '--set', f'storage.actors={actors}')
 
     def lock_wait (zgrid: servers.Zgrid) -> float:
-        return float (bench.stats (zgrid.endpoint).get ('borrow_wait_ns', math.nan))
+        return float (bench.stats (zgrid.endpoint).get ('borrow_wait', math.nan))
 
     @bench.once_per_round
     def shares (actors: int, protocol: str, shape: Shape) -> dict [str, float]:

@@ -266,6 +266,25 @@ s_take (zsock_t *socket)
     return s_take (socket);
 }
 
+//  Answers all records of the next message with one reply message.
+static void
+s_answer_all (zsock_t *socket)
+{
+    mp_reader_t reader;
+    request_t request;
+    buf_t body = BUF_INIT;
+    zmsg_t *message = zmsg_recv (socket);
+    zframe_t *last = zmsg_last (message);
+    ck_assert (wire_open (bytes_of (zframe_data (last), zframe_size (last)), &reader));
+    wire_begin (&body);
+    while (wire_next_request (&reader, &request) == WIRE_RECORD)
+        if (request.op != OP_WITH)
+            wire_reply (&body, request.id, ZGRID_OK, value_nil (), 0, NULL);
+    zframe_reset (last, body.data, body.size);
+    ck_assert_int_eq (zmsg_send (&message, socket), 0);
+    buf_clear (&body);
+}
+
 static void
 s_is_reply (uint64_t id, unsigned status, int64_t value)
 {
@@ -321,6 +340,25 @@ TEST (a_record_goes_to_the_member_that_owns_it)
     request = s_take (s_rig.own);
     s_answer (s_rig.own, request.id, ZGRID_OK, 6, NULL);
     s_is_reply (8, ZGRID_OK, 6);
+}
+
+//  The router may forward the messages together, but a simple client expects one reply for each.
+TEST (pipelined_messages_get_separate_replies)
+{
+    enum { COUNT = 50 };
+    s_begin (s_ours, 1, true);
+    s_await_view ();
+    for (uint64_t id = 1; id <= COUNT; id++)
+        s_send (id, OP_GET, 1, NULL);
+    zpoller_t *poller = zpoller_new (s_rig.client, s_rig.other, NULL);
+    for (unsigned replies = 0; replies < COUNT; replies++) {
+        zsock_t *ready;
+        while ((ready = zpoller_wait (poller, TALK_PATIENCE)) == s_rig.other)
+            s_answer_all (s_rig.other);
+        ck_assert_ptr_eq (ready, s_rig.client);
+        ck_assert_uint_eq (s_reply ().status, ZGRID_OK); // It reads only the first record of a message
+    }
+    zpoller_destroy (&poller);
 }
 
 TEST (what_has_moved_is_sent_after_it)

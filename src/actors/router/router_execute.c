@@ -3,7 +3,7 @@
 //  to the batch of its storage actor. Whatever cannot be executed this way is dispatched instead.
 //
 //  A client that pipelines sends many messages with one record each. Those that were read together form a
-//  *series*: they are executed or forwarded like one message, but each gets a reply of its own.
+//  *series*: they are executed or forwarded like one message, but each gets a separate reply.
 //  SPDX-License-Identifier: MPL-2.0
 #include "router_impl.h"
 

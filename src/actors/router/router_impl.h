@@ -106,7 +106,7 @@ router_dispatch (router_t *self, const client_msg_t *arrival, bool series);
 void
 router_reply (router_t *self, bytes_t route, const bytes_t *envelope, size_t envelope_count,
               const bytes_t *frames, size_t count, uint64_t records);
-//  Sends each record of a body as a message of its own.
+//  Sends each record of a body as a separate message.
 void
 router_reply_singly (router_t *self, bytes_t route, bytes_t body);
 //  Counts a refusal, and appends the error reply to out.

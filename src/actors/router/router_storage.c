@@ -1,5 +1,5 @@
-//  router_storage: the router's access to the storage actors of its own node. It executes requests on its own
-//  thread, and sends a message (storage_msg.h) when that is not possible.
+//  router_storage: the router's access to the storage actors of this node. It executes requests on the
+//  calling thread, and sends a message (storage_msg.h) when that is not possible.
 //  SPDX-License-Identifier: MPL-2.0
 #include "router_impl.h"
 
@@ -19,7 +19,7 @@ s_requester (const router_t *self, uint8_t kind, uint32_t actor, uint64_t number
     return requester;
 }
 
-//  The queues have no limit of their own, because router_send_to_storage counts the messages.
+//  The socket needs no high-water mark, because router_send_to_storage counts the messages.
 bool
 router_connect_storages (router_t *self, const router_actor_args_t *given)
 {

@@ -43,7 +43,7 @@ s_update_counters (storage_actor_t *self)
     self->counters->peer_sent = links->sent;
     self->counters->peer_dropped = links->dropped;
     actor_t *actor = self->directory->storages[self->index];
-    self->counters->borrow_wait_ns = actor ? actor_borrow_wait_ns (actor) : 0;
+    self->counters->borrow_wait = actor ? actor_borrow_wait_ns (actor) : 0;
     if (self->moves) {
 #define COUNT(name) self->counters->move_##name = self->moves->name;
         REBALANCER_COUNTS (COUNT)

@@ -95,7 +95,7 @@ forward_endpoint (const forward_t *self, node_id_t node, uint32_t actor, char *t
 group_t *
 forward_open (forward_t *self, bytes_t route, const bytes_t *envelope, size_t envelope_count);
 
-//  The group's records came in separate messages, so each reply is sent as a message of its own.
+//  The group's records came in separate messages, so each reply is sent as a separate message.
 void
 forward_reply_singly (group_t *group);
 

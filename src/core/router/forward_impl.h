@@ -45,7 +45,7 @@ struct group {
     uint32_t pending;          // Records without a reply
     bool listed, closed;
     bool whole;    // All replies in one message
-    bool singly;   // Each reply in a message of its own
+    bool singly;   // Each reply in a separate message
     uint64_t said; // Records in `replies`
     buf_t replies;
     //  Set by WITH
