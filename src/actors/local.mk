@@ -10,7 +10,7 @@ libzgrid_inner_la_SOURCES += src/actors/journal/journal_actor.c src/actors/journ
     src/actors/journal/journal_crew.c src/actors/journal/journal_crew.h \
     src/actors/journal/journal_files.c src/actors/journal/journal_files.h \
     src/actors/journal/journal_damage.c src/actors/journal/journal_damage.h \
-    src/actors/journal/journal_load.c src/actors/journal/journal_load.h src/actors/journal/journal_msg.c \
+    src/actors/journal/journal_load.c src/actors/journal/journal_load.h \
     src/actors/journal/journal_msg.h src/actors/journal/journal_sound.c src/actors/journal/journal_sound.h \
     src/actors/journal/journal_votes.c src/actors/journal/journal_votes.h \
     src/actors/journal/journal_writer.c src/actors/journal/journal_writer.h
@@ -48,7 +48,7 @@ libzgrid_inner_la_SOURCES += src/actors/runtime/actor.c src/actors/runtime/actor
     src/actors/runtime/denial_log.h src/actors/runtime/inflight_bytes.c src/actors/runtime/inflight_bytes.h \
     src/actors/runtime/inflight_replies.c src/actors/runtime/inflight_replies.h src/actors/runtime/inner_msg.c \
     src/actors/runtime/inner_msg.h src/actors/runtime/limiter.c src/actors/runtime/limiter.h \
-    src/actors/runtime/log_fn.h src/actors/runtime/migration_msg.c src/actors/runtime/migration_msg.h \
+    src/actors/runtime/log_fn.h src/actors/runtime/migration_msg.h \
     src/actors/runtime/multipart.c src/actors/runtime/multipart.h src/actors/runtime/node_info.c \
     src/actors/runtime/node_info.h src/actors/runtime/node_msg.c src/actors/runtime/node_msg.h \
     src/actors/runtime/password_actor.c src/actors/runtime/password_actor.h src/actors/runtime/poll_hint.c \

@@ -22,9 +22,8 @@ connection_new (zgrid_client_t *client, const char *endpoint, size_t frame_max, 
         return NULL;
     STAILQ_INIT (&self->queue);
     self->receive_ms = -1;
-    size_t size = strlen (endpoint) + 1;
     bool plain = strncmp (endpoint, "inproc:", 7) != 0;
-    self->endpoint = mem_alloc (size);
+    self->endpoint = mem_text (endpoint);
     if (self->endpoint && plain)
         self->stream = stream_new (endpoint, frame_max, client->keys);
     else if (self->endpoint) {
@@ -38,7 +37,6 @@ connection_new (zgrid_client_t *client, const char *endpoint, size_t frame_max, 
         errno = error;
         return NULL;
     }
-    memcpy (self->endpoint, endpoint, size);
     if (self->stream)
         return self;
     //  The window limits what is sent, so the queue needs no limit of its own; a server never has more

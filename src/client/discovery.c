@@ -2,8 +2,6 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "client_impl.h"
 
-#include "base/mem.h"
-
 #define S_ENDPOINTS_MAX 64
 #define S_REPLY_MAX 65536 // Bytes of a HELLO reply
 #define S_REPLIES_MAX 16  // Limit of the receive queue

@@ -11,10 +11,10 @@ typedef struct {
     bytes_t map;
     const zgrid_bytes_t *keys;
     const zgrid_bytes_t *values; // NULL: none
-    const options_t *options;    // NULL: none
-    zgrid_entry_t *entries;      // NULL: results are not wanted
-    bool sparse;                 // Only entries with status ZGRID_TRYAGAIN
-    size_t removed;              // Records with status OK
+    options_t options;
+    zgrid_entry_t *entries; // NULL: results are not wanted
+    bool sparse;            // Only entries with status ZGRID_TRYAGAIN
+    size_t removed;         // Records with status OK
     size_t failed;
     int first; // Status of the first failure
     bool over; // The deadline has passed
@@ -31,7 +31,7 @@ s_start (zgrid_client_t *self, const s_many_t *many, size_t from, size_t count)
             continue;
         bytes_t key = request_bytes (many->keys[from + at]);
         value_t value = many->values ? value_bytes (request_bytes (many->values[from + at])) : value_nil ();
-        record_t record = { many->op, many->map, &key, many->values ? &value : NULL, many->options };
+        record_t record = { many->op, many->map, &key, many->values ? &value : NULL, &many->options };
         if (!batch_add (batch, self, at, &record)) {
             batch_start (batch, self, started);
             return false;
@@ -109,9 +109,20 @@ s_round (zgrid_client_t *self, s_many_t *many, size_t from, size_t count, uint32
     s_tally (many, batch->entries, count);
 }
 
+//  status: the result of client_enter.
 static int
-s_run (zgrid_client_t *self, s_many_t *many, size_t count, uint32_t timeout_ms)
+s_run (zgrid_client_t *self, s_many_t *many, size_t count, const zgrid_options_t *options, int status)
 {
+    uint32_t timeout_ms = 0;
+    if (status == ZGRID_OK)
+        status = request_options (self, options, &many->options, &timeout_ms);
+    if (status != ZGRID_OK) { // The call cannot begin: all records fail
+        if (many->entries)
+            s_fail_all (many->entries, count, status);
+        client_fail (self, status, op_info (many->op)->name, many->map,
+                     "invalid arguments, or called from a future's callback");
+        return ZGRID_PARTIAL;
+    }
     for (size_t from = 0; from < count; from += S_ROUND)
         s_round (self, many, from, count - from < S_ROUND ? count - from : S_ROUND, timeout_ms);
     self->poked = true;
@@ -123,17 +134,6 @@ s_run (zgrid_client_t *self, s_many_t *many, size_t count, uint32_t timeout_ms)
     snprintf (why, sizeof why, "%zu of %zu requests failed, the first with %s", many->failed, count,
               status_name (many->first));
     return client_fail (self, ZGRID_PARTIAL, op_info (many->op)->name, many->map, why);
-}
-
-//  The call cannot begin: all records fail.
-static int
-s_refuse (zgrid_client_t *self, const s_many_t *many, size_t count, int status)
-{
-    if (many->entries)
-        s_fail_all (many->entries, count, status);
-    client_fail (self, status, op_info (many->op)->name, many->map,
-                 "invalid arguments, or called from a future's callback");
-    return ZGRID_PARTIAL;
 }
 
 //  Answers from an embedded node and from the near cache. True if that was everything.
@@ -158,8 +158,6 @@ zgrid_client_mget (zgrid_client_t *self, const char *map, const zgrid_bytes_t *k
 {
     s_many_t many = { .op = OP_GET, .map = bytes_str (map), .keys = keys, .entries = entries };
     buf_t stale = BUF_INIT;
-    options_t options;
-    uint32_t timeout_ms;
     int status = client_enter (self);
     if (status == ZGRID_OK && (self->near || self->cached)) {
         many.sparse = true;
@@ -169,11 +167,7 @@ zgrid_client_mget (zgrid_client_t *self, const char *map, const zgrid_bytes_t *k
             return ZGRID_OK; // All are OK or NOTFOUND
         }
     }
-    if (status == ZGRID_OK)
-        status = request_options (self, NULL, &options, &timeout_ms);
-    many.options = &options;
-    status = status == ZGRID_OK ? s_run (self, &many, count, timeout_ms)
-                                : s_refuse (self, &many, count, status);
+    status = s_run (self, &many, count, NULL, status);
     buf_clear (&stale);
     return status;
 }
@@ -186,14 +180,7 @@ zgrid_client_mput (zgrid_client_t *self, const char *map, const zgrid_bytes_t *k
     s_many_t many = {
         .op = OP_PUT, .map = bytes_str (map), .keys = keys, .values = values, .entries = entries
     };
-    options_t wire;
-    uint32_t timeout_ms;
-    int status = client_enter (self);
-    if (status == ZGRID_OK)
-        status = request_options (self, options, &wire, &timeout_ms);
-    many.options = &wire;
-    return status == ZGRID_OK ? s_run (self, &many, count, timeout_ms)
-                              : s_refuse (self, &many, count, status);
+    return s_run (self, &many, count, options, client_enter (self));
 }
 
 int
@@ -201,14 +188,7 @@ zgrid_client_mdel (zgrid_client_t *self, const char *map, const zgrid_bytes_t *k
                    uint64_t *removed)
 {
     s_many_t many = { .op = OP_DEL, .map = bytes_str (map), .keys = keys };
-    options_t options;
-    uint32_t timeout_ms;
-    int status = client_enter (self);
-    if (status == ZGRID_OK)
-        status = request_options (self, NULL, &options, &timeout_ms);
-    many.options = &options;
-    status = status == ZGRID_OK ? s_run (self, &many, count, timeout_ms)
-                                : s_refuse (self, &many, count, status);
+    int status = s_run (self, &many, count, NULL, client_enter (self));
     if (removed)
         *removed = many.removed;
     return status;

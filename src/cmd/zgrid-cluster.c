@@ -70,8 +70,8 @@ cluster_text (json_t *map, const char *name)
 }
 
 void
-cluster_column (const char *text, size_t width)
+cluster_write_column (FILE *out, const char *text, size_t width)
 {
-    tool_print_escaped (zgrid_str (text));
-    printf ("%*s  ", (int) (strlen (text) < width ? width - strlen (text) : 0), "");
+    tool_write_escaped (out, zgrid_str (text));
+    fprintf (out, "%*s  ", (int) (strlen (text) < width ? width - strlen (text) : 0), "");
 }

@@ -55,7 +55,8 @@ const char *
 
 //  Prints text from a server, escaped, and pads it.
 void
-    cluster_column (const char *text, size_t width);
+    cluster_write_column (FILE *out, const char *text, size_t width);
+#define cluster_column(text, width) cluster_write_column (stdout, text, width)
 
 //  The release of a member: "unknown" for 0.1, which does not report it.
 const char *

@@ -7,12 +7,6 @@
 
 #include "zgrid-tool.h"
 
-static int
-s_fail (const tool_t *self, int status)
-{
-    return tool_fail (self, status, zgrid_client_error (self->client));
-}
-
 //  False: invalid, and reported.
 static bool
 s_read (const tool_t *self, int *read)
@@ -44,7 +38,7 @@ command_get (tool_t *self)
     zgrid_entry_t entry;
     int status = zgrid_client_get (self->client, self->map, key, &options, &entry);
     if (status != ZGRID_OK)
-        return s_fail (self, status);
+        return tool_fail_client (self, status);
     if (!self->json) {
         fwrite (entry.value.data, 1, entry.value.size, stdout);
         if (!self->raw)
@@ -80,7 +74,7 @@ command_put (tool_t *self)
                                    &entry);
     free (own);
     if (status != ZGRID_OK)
-        return s_fail (self, status);
+        return tool_fail_client (self, status);
     if (!self->json)
         return EXIT_DONE;
     return tool_print_json (json_pack ("{s:s, s:I}", "status", "OK", "version", (json_int_t) entry.version));
@@ -103,7 +97,7 @@ command_del (tool_t *self)
     else
         printf ("%" PRIu64 "\n", removed);
     if (status != ZGRID_OK)
-        return s_fail (self, status);
+        return tool_fail_client (self, status);
     return removed ? EXIT_DONE : EXIT_NO;
 }
 
@@ -118,7 +112,7 @@ command_incr (tool_t *self)
     int status = zgrid_client_incr (self->client, self->map, zgrid_str (self->operands[0]), delta, &options,
                                     &result);
     if (status != ZGRID_OK)
-        return s_fail (self, status);
+        return tool_fail_client (self, status);
     if (self->json)
         return tool_print_json (json_pack ("{s:I}", "value", (json_int_t) result));
     printf ("%" PRId64 "\n", result);
@@ -131,7 +125,7 @@ command_ttl (tool_t *self)
     int64_t ttl_ms = 0;
     int status = zgrid_client_ttl (self->client, self->map, zgrid_str (self->operands[0]), &ttl_ms);
     if (status != ZGRID_OK)
-        return s_fail (self, status);
+        return tool_fail_client (self, status);
     if (self->json)
         return tool_print_json (json_pack ("{s:I}", "ttl_ms", (json_int_t) ttl_ms));
     printf ("%" PRId64 "\n", ttl_ms);
@@ -148,6 +142,6 @@ command_expire (tool_t *self)
     options.fence = self->fence;
     int status = zgrid_client_expire (self->client, self->map, zgrid_str (self->operands[0]), &options);
     if (status != ZGRID_OK)
-        return s_fail (self, status);
+        return tool_fail_client (self, status);
     return self->json ? tool_print_json (json_pack ("{s:s}", "status", "OK")) : EXIT_DONE;
 }

@@ -146,7 +146,7 @@ command_events (tool_t *self)
             int status = s_look (self, &clients);
             if (status != ZGRID_OK && (clients.count == 0 || tool_exit_code (status) != EXIT_UNREACHABLE)) {
                 member_clients_end (&clients);
-                return tool_fail (self, status, zgrid_client_error (self->client));
+                return tool_fail_client (self, status);
             }
             if (silent != (status != ZGRID_OK))
                 fputs (silent ? "zgrid: reconnected to a member\n"

@@ -25,12 +25,6 @@
 extern char **environ;
 
 static int
-s_fail (const tool_t *self, int status)
-{
-    return tool_fail (self, status, zgrid_client_error (self->client));
-}
-
-static int
 s_print_done (const tool_t *self)
 {
     return self->json ? tool_print_json (json_pack ("{s:s}", "status", "OK")) : EXIT_DONE;
@@ -55,7 +49,7 @@ command_trylock (tool_t *self)
     int status = zgrid_client_trylock (self->client, self->map, zgrid_str (self->operands[0]), self->lease_ms,
                                        &token);
     if (status != ZGRID_OK)
-        return s_fail (self, status);
+        return tool_fail_client (self, status);
     if (self->json)
         return tool_print_json (json_pack ("{s:I}", "token", (json_int_t) token));
     printf ("%" PRIu64 "\n", token);
@@ -69,7 +63,7 @@ command_unlock (tool_t *self)
     if (!s_token (self, self->operands[1], &token))
         return EXIT_USAGE;
     int status = zgrid_client_unlock (self->client, self->map, zgrid_str (self->operands[0]), token);
-    return status == ZGRID_OK ? s_print_done (self) : s_fail (self, status);
+    return status == ZGRID_OK ? s_print_done (self) : tool_fail_client (self, status);
 }
 
 int
@@ -84,7 +78,7 @@ command_lease (tool_t *self)
                               LEASE_MAX_MS, self->operands[2]);
     int status = zgrid_client_lease (self->client, self->map, zgrid_str (self->operands[0]), token,
                                      (uint32_t) lease_ms);
-    return status == ZGRID_OK ? s_print_done (self) : s_fail (self, status);
+    return status == ZGRID_OK ? s_print_done (self) : tool_fail_client (self, status);
 }
 
 //  ----------------------------------------------------------------------------------------------
@@ -233,7 +227,7 @@ command_lock (tool_t *self)
     uint32_t wait_ms = self->wait_ms ? (uint32_t) self->wait_ms : UINT32_MAX;
     int status = zgrid_client_lock (self->client, self->map, hold.key, hold.lease_ms, wait_ms, &hold.token);
     if (status != ZGRID_OK)
-        return s_fail (self, status);
+        return tool_fail_client (self, status);
     //  The lock may have been granted long before the reply arrived, so the lease is renewed at once
     hold.ends_at = s_now () + hold.lease_ms;
     hold.renew_at = s_now ();
@@ -241,5 +235,5 @@ command_lock (tool_t *self)
     if (hold.lost)
         return code ? code : EXIT_NO;
     status = zgrid_client_unlock (self->client, self->map, hold.key, hold.token);
-    return code || status == ZGRID_OK ? code : s_fail (self, status);
+    return code || status == ZGRID_OK ? code : tool_fail_client (self, status);
 }

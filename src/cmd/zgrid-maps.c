@@ -47,7 +47,7 @@ command_scan (tool_t *self)
             count++;
             tries = 0;
         } else if (status != ZGRID_NOTFOUND && ++tries == TRIES) {
-            code = tool_fail (self, status, zgrid_client_error (self->client));
+            code = tool_fail_client (self, status);
             code = count ? EXIT_PARTLY : code;
         }
     }
@@ -65,7 +65,7 @@ s_print_count (tool_t *self, const char *name, uint64_t count, int status)
         else
             printf ("%" PRIu64 "\n", count);
     }
-    return status == ZGRID_OK ? EXIT_DONE : tool_fail (self, status, zgrid_client_error (self->client));
+    return status == ZGRID_OK ? EXIT_DONE : tool_fail_client (self, status);
 }
 
 int

@@ -29,7 +29,7 @@ typedef struct {
     double share;                          // Displayed progress, 0 to 1; never decreases either
     double first_share, began;             // At the start of this rebalancing; without the time spent waiting
     double moved_at;                       // Time of the last progress
-    double sampled_at, shown_at, fresh_at; // Seconds; 0: never
+    double sampled_at, shown_at; // Seconds; 0: never
     int64_t streamed;
     double rate; // Smoothed bytes per second
     migration_progress_sample_t last;

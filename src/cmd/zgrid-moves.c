@@ -261,7 +261,7 @@ s_dry_run (tool_t *self)
     int status, code = EXIT_DONE;
     json_t *tree = cluster_fetch (self->client, self->map, "plan", &status), *row;
     if (!tree)
-        return tool_fail (self, status, zgrid_client_error (self->client));
+        return tool_fail_client (self, status);
     json_t *plan = json_object_get (tree, "plan");
     size_t index;
     if (!json_is_array (plan)) {

@@ -28,7 +28,7 @@ command_ping (tool_t *self)
     int status = zgrid_client_call (self->client, "PING", self->map, NULL, &value, NULL, &entry);
     double took = s_now_ms () - start;
     if (status != ZGRID_OK)
-        return tool_fail (self, status, zgrid_client_error (self->client));
+        return tool_fail_client (self, status);
     if (!entry.has_value || entry.value.size != value.size
         || memcmp (entry.value.data, value.data, value.size))
         return tool_report (self, ZGRID_WRONGTYPE,
@@ -46,7 +46,7 @@ s_request (tool_t *self, const char *operation, int *code)
     zgrid_entry_t entry;
     int status = zgrid_client_call (self->client, operation, self->map, NULL, NULL, NULL, &entry);
     if (status != ZGRID_OK) {
-        *code = tool_fail (self, status, zgrid_client_error (self->client));
+        *code = tool_fail_client (self, status);
         return NULL;
     }
     json_t *tree = entry.has_value ? tree_to_json (entry.value) : NULL;

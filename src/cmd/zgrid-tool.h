@@ -90,6 +90,9 @@ int
 int
     tool_report (const tool_t *self, int status, const char *sentence);
 
+//  tool_fail with the client's last error as the detail.
+#define tool_fail_client(self, status) tool_fail (self, status, zgrid_client_error ((self)->client))
+
 //  Prints an error that does not come from a server, without a full stop. Returns EXIT_USAGE.
 int
     tool_complain (const tool_t *self, const char *format, ...) __attribute__ ((format (printf, 2, 3)));

@@ -165,13 +165,6 @@ s_show_json (const s_picture_t *self)
 }
 
 static void
-s_print_name (FILE *out, const char *name, size_t width)
-{
-    tool_write_escaped (out, zgrid_str (name));
-    fprintf (out, "%*s  ", (int) (strlen (name) < width ? width - strlen (name) : 0), "");
-}
-
-static void
 s_print (const s_picture_t *self, FILE *out)
 {
     size_t width = strlen ("NODE");
@@ -181,13 +174,13 @@ s_print (const s_picture_t *self, FILE *out)
              "OUT MB/S", "CORES", "RSS MB", "ENTRIES");
     for (size_t at = 0; at < self->count; at++) {
         const s_node_t *node = &self->nodes[at];
-        s_print_name (out, node->name, width);
+        cluster_write_column (out, node->name, width);
         fprintf (out, "%11.0f %10.3f %10.3f %6.2f %10.1f %12" PRIu64 "\n", node->records,
                  node->bytes_in / 1e6, node->bytes_out / 1e6, node->cpu, (double) node->rss_bytes / 1e6,
                  node->entries);
     }
     for (size_t at = 0; self->screen && at < self->silent_count; at++) {
-        s_print_name (out, self->silent[at], width);
+        cluster_write_column (out, self->silent[at], width);
         fputs ("not responding\n", out);
     }
     fprintf (out, "\n%-11s %11s %10s %10s %10s %10s\n", "OPERATION", "RECORDS/S", "FAILED/S", "IN MB/S",

@@ -11,12 +11,6 @@
 
 #define LOOK_MS 1000 // Between two looks at where it listens
 
-static int
-s_fail (const tool_t *self, int status)
-{
-    return tool_fail (self, status, zgrid_client_error (self->client));
-}
-
 //  ------------------------------------------------------------------------------------------------
 //  publish
 
@@ -65,7 +59,7 @@ command_publish (tool_t *self)
     if (wrong)
         return tool_complain (self, "stdin: %s", wrong);
     if (status != ZGRID_OK) {
-        int code = s_fail (self, status);
+        int code = tool_fail_client (self, status);
         return messages ? EXIT_PARTLY : code;
     }
     if (self->json)
@@ -206,7 +200,7 @@ command_channels (tool_t *self)
     size_t count;
     int status = zgrid_client_channels (self->client, match, &channels, &count);
     if (status != ZGRID_OK)
-        return s_fail (self, status);
+        return tool_fail_client (self, status);
     for (size_t at = 0; at < count; at++) {
         if (self->json) {
             json_t *object = json_object ();
@@ -245,7 +239,7 @@ command_numsub (tool_t *self)
     }
     free (channels);
     free (counts);
-    return status == ZGRID_OK ? EXIT_DONE : s_fail (self, status);
+    return status == ZGRID_OK ? EXIT_DONE : tool_fail_client (self, status);
 }
 
 int
@@ -254,7 +248,7 @@ command_numpat (tool_t *self)
     uint64_t patterns;
     int status = zgrid_client_numpat (self->client, &patterns);
     if (status != ZGRID_OK)
-        return s_fail (self, status);
+        return tool_fail_client (self, status);
     if (self->json)
         return tool_print_json (json_pack ("{s:I}", "patterns", (json_int_t) patterns));
     printf ("%" PRIu64 "\n", patterns);

@@ -16,7 +16,7 @@ command_whoami (tool_t *self)
     zgrid_entry_t entry;
     int status = zgrid_client_call (self->client, "HELLO", self->map, NULL, NULL, NULL, &entry);
     if (status != ZGRID_OK)
-        return tool_fail (self, status, zgrid_client_error (self->client));
+        return tool_fail_client (self, status);
     json_t *tree = entry.has_value ? tree_to_json (entry.value) : NULL;
     const char *user = json_string_value (json_object_get (tree, "user"));
     const char *rights = json_string_value (json_object_get (tree, "rights"));

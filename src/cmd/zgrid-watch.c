@@ -81,12 +81,12 @@ s_watch_key (tool_t *self)
     bool silent = false;
     int status = zgrid_client_near_cache (self->client, &near);
     if (status != ZGRID_OK)
-        return tool_fail (self, status, zgrid_client_error (self->client));
+        return tool_fail_client (self, status);
     while (!ferror (stdout)) {
         count += s_look (self, &seen, &status);
         bool failed = status != ZGRID_OK && status != ZGRID_NOTFOUND;
         if (failed && (!seen.any || tool_exit_code (status) != EXIT_UNREACHABLE))
-            return tool_fail (self, status, zgrid_client_error (self->client));
+            return tool_fail_client (self, status);
         if (failed != silent)
             fputs (failed ? "zgrid: the key's primary is not responding\n"
                           : "zgrid: the key's primary is responding again\n",

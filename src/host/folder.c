@@ -5,7 +5,6 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
-#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/file.h>
@@ -15,6 +14,7 @@
 #include <unistd.h>
 
 #include "sync_name.h"
+#include "base/text.h"
 
 #define S_MACHINE_ID "/etc/machine-id"
 #define S_MODE 0600
@@ -25,23 +25,11 @@
 #define S_ADOPTIONS 1024 // Starts of an adopted copy that are told apart
 
 bool
-folder_explain (buf_t *why, const char *format, ...)
-{
-    char text[1024];
-    va_list arguments;
-    va_start (arguments, format);
-    int size = vsnprintf (text, sizeof text, format, arguments);
-    va_end (arguments);
-    buf_add (why, text, size < 0 ? 0 : (size_t) size < sizeof text ? (size_t) size : sizeof text - 1);
-    return false;
-}
-
-bool
 folder_fail (const folder_t *self, const char *what, const char *name, buf_t *why)
 {
     int error = errno;
-    return folder_explain (why, "cannot %s %s%s%s: %s", what, self->path, name ? "/" : "", name ? name : "",
-                           strerror (error));
+    return text_fail (why, "cannot %s %s%s%s: %s", what, self->path, name ? "/" : "", name ? name : "",
+                      strerror (error));
 }
 
 //  ------------------------------------------------------------------------------------------------
@@ -440,7 +428,7 @@ s_locate (const folder_t *self, journal_folder_t *place, buf_t *why)
 {
     struct stat info;
     if (!s_machine (self, place->machine))
-        return folder_explain (why, "cannot read " S_MACHINE_ID ": %s", strerror (errno));
+        return text_fail (why, "cannot read " S_MACHINE_ID ": %s", strerror (errno));
     if (!s_stat (self->folder, FOLDER_IDENTITY, &info))
         return folder_fail (self, "read", FOLDER_IDENTITY, why);
     place->inode = (uint64_t) info.st_ino;
@@ -460,7 +448,7 @@ s_lock (folder_t *self, buf_t *why)
             return folder_fail (self, "lock", NULL, why);
         ssize_t size = pread (self->lock, text, sizeof text - 1, 0);
         text[size > 0 ? size : 0] = 0;
-        return folder_explain (why, "%s is in use by process %ld", self->path, strtol (text, NULL, 10));
+        return text_fail (why, "%s is in use by process %ld", self->path, strtol (text, NULL, 10));
     }
     int size = snprintf (text, sizeof text, "%ld\n", (long) getpid ());
     if (!folder_truncate (self->lock, 0)
@@ -493,25 +481,24 @@ s_identify (folder_t *self, bool adopt, buf_t *why)
         return folder_fail (self, "list", NULL, why);
     if (self->fresh)
         return !used
-               || folder_explain (
+               || text_fail (
                    why, "%s/" FOLDER_IDENTITY " is missing or empty; restore the data directory from a copy",
                    self->path);
     if (state == JOURNAL_LATER)
-        return folder_explain (why, "%s was written by a later release (format %u; this one reads up to %u)",
-                               self->path, self->self.head.version, JOURNAL_VERSION);
+        return text_fail (why, "%s was written by a later release (format %u; this one reads up to %u)",
+                          self->path, self->self.head.version, JOURNAL_VERSION);
     if (state != JOURNAL_SOUND)
-        return folder_explain (why, "%s/" FOLDER_IDENTITY " is %s", self->path,
-                               state == JOURNAL_FOREIGN ? "not a zgrid file" : "damaged");
+        return text_fail (why, "%s/" FOLDER_IDENTITY " is %s", self->path,
+                          state == JOURNAL_FOREIGN ? "not a zgrid file" : "damaged");
     if (!s_locate (self, &here, why))
         return false;
     self->copied = self->self.inode != here.inode
                    || memcmp (self->self.machine, here.machine, sizeof here.machine) != 0;
     return !self->copied || adopt
-           || folder_explain (
-               why,
-               "%s was copied. If the original will never be used again, start once with --adopt. "
-               "Otherwise, use --new-member to join as a new member that resyncs from this data",
-               self->path);
+           || text_fail (why,
+                         "%s was copied. If the original will never be used again, start once with --adopt. "
+                         "Otherwise, use --new-member to join as a new member that resyncs from this data",
+                         self->path);
 }
 
 bool
@@ -519,7 +506,7 @@ folder_open (folder_t *self, const char *path, bool adopt, buf_t *why)
 {
     *self = (folder_t) { .path = strdup (path), .folder = -1, .lock = -1 };
     if (!self->path)
-        return folder_explain (why, "out of memory");
+        return text_fail (why, "out of memory");
     int made;
     S_RETRY (made, mkdir (path, 0700));
     if (made != 0 && errno != EEXIST)
@@ -574,7 +561,7 @@ folder_begin (folder_t *self, const folder_use_t *use, buf_t *why)
         *own = (journal_folder_t) { .head = { .kind = JOURNAL_FOLDER } };
         while (own->head.folder == 0)
             if (getrandom (&own->head.folder, sizeof own->head.folder, 0) != sizeof own->head.folder)
-                return folder_explain (why, "cannot get random bytes from the system");
+                return text_fail (why, "cannot get random bytes from the system");
     }
     self->copied = self->copied && use->judged;
     own->head.version = use->version;

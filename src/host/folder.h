@@ -152,8 +152,4 @@ bool
 bool
     folder_fail (const folder_t *self, const char *what, const char *name, buf_t *why);
 
-//  Appends to a sentence: a format as printf's. Returns false.
-bool
-    folder_explain (buf_t *why, const char *format, ...) __attribute__ ((format (printf, 2, 3)));
-
 #endif

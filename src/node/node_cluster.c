@@ -5,7 +5,6 @@
 #include <time.h>
 
 #include "host/probe.h"
-#include "base/mem.h"
 #include "base/endpoint.h"
 #include "node_impl.h"
 

@@ -7,6 +7,7 @@
 #include "actors/journal/journal_sound.h"
 #include "actors/storage/storage_actor.h"
 #include "node_impl.h"
+#include "base/text.h"
 
 bool
 node_has_disk (const zgrid_node_t *self)
@@ -112,7 +113,7 @@ s_keep_new_id (zgrid_node_t *self, buf_t *why)
     view_encode (vote.view, &encoded);
     vote.encoded = buf_bytes (&encoded);
     vote.listed = self->disk.folder.self.starts;
-    bool kept = encoded.failed ? folder_explain (why, "out of memory")
+    bool kept = encoded.failed ? text_fail (why, "out of memory")
                                : journal_load_vote (&self->disk, &vote, vote.view->cluster)
                                      || folder_fail (&self->disk.folder, "write to", NULL, why);
     buf_clear (&encoded);
@@ -214,7 +215,7 @@ node_start_journal (zgrid_node_t *self)
     //  The beacon waits for a vote so briefly that no lease ends meanwhile
     self->votes = self->journal ? journal_votes_new (&self->disk, self->timing.lease / 4) : NULL;
     if (self->journal && !self->votes)
-        folder_explain (&why, "cannot start a thread: %s", strerror (errno));
+        text_printf (&why, "cannot start a thread: %s", strerror (errno));
     return s_report (self, self->votes != NULL, &why);
 }
 

@@ -4,7 +4,6 @@
 
 #include "actors/beacon/discover.h"
 #include "base/endpoint.h"
-#include "base/mem.h"
 #include "base/text.h"
 #include "node_impl.h"
 

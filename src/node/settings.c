@@ -54,13 +54,11 @@ settings_clone (const settings_t *self)
         copy->configured[id] = self->configured[id];
         if (!self->texts[id])
             continue;
-        size_t size = strlen (self->texts[id]) + 1;
-        copy->texts[id] = mem_alloc (size);
+        copy->texts[id] = mem_text (self->texts[id]);
         if (!copy->texts[id]) {
             settings_destroy (&copy);
             return NULL;
         }
-        memcpy (copy->texts[id], self->texts[id], size);
     }
     if (self->maps_count && !(copy->maps = mem_alloc (self->maps_count * sizeof *copy->maps)))
         settings_destroy (&copy);

@@ -87,11 +87,9 @@ s_assign_bool (settings_t *self, setting_t id, const char *value, buf_t *why)
 static int
 s_store (settings_t *self, setting_t id, const char *value)
 {
-    size_t size = strlen (value) + 1;
-    char *text = mem_alloc (size);
+    char *text = mem_text (value); // Before the old one is freed: value may point to it
     if (!text)
         return ZGRID_NOMEM;
-    memcpy (text, value, size); // Before the old one is freed: value may point to it
     mem_free (self->texts[id]);
     self->texts[id] = text;
     return ZGRID_OK;

@@ -44,7 +44,7 @@ TEST (a_snapshot_is_complete_behind_what_it_omits)
     for (unsigned turn = 0; turn < 1000 && !complete; turn++) {
         zmq_msg_t route, body;
         journal_msg_t head;
-        bool any = journal_msg_receive (journal, &route, &head, &body);
+        bool any = inner_msg_receive (journal, &route, &head, sizeof head, &body);
         if (any) {
             bytes_t to = bytes_of (zmq_msg_data (&route), zmq_msg_size (&route));
             journal_msg_t answer = { .kind = head.kind == JOURNAL_MSG_HERE ? JOURNAL_MSG_CUT
@@ -60,7 +60,7 @@ TEST (a_snapshot_is_complete_behind_what_it_omits)
                     last = s_copies.batch[0];
                 }
                 complete = head.kind == JOURNAL_MSG_PIECE && head.number == JOURNAL_PIECE_LAST;
-                journal_msg_send (journal, &to, &answer, NULL);
+                inner_msg_send (journal, &to, bytes_of (&answer, sizeof answer), NULL);
             }
             zmq_msg_close (&body);
         }
@@ -119,7 +119,7 @@ TEST (an_actor_that_ends_sends_what_is_left)
     unsigned batches = 0;
     zmq_msg_t route, body;
     journal_msg_t head;
-    while (journal_msg_receive (journal, &route, &head, &body)) {
+    while (inner_msg_receive (journal, &route, &head, sizeof head, &body)) {
         batches += head.kind == JOURNAL_MSG_BATCH;
         zmq_msg_close (&route);
         zmq_msg_close (&body);

@@ -12,6 +12,7 @@
 #include "host/context.h"
 #include "journal/journal_shrink.h"
 #include "journal_sound.h"
+#include "base/text.h"
 
 #define S_ROUTE_MAX 32
 #define S_BLOCK_MAX (16u << 20) // Bytes of a block, unless one message has more
@@ -112,7 +113,7 @@ s_create (const void *args, buf_t *why)
     const journal_actor_args_t *given = args;
     s_journal_t *self = given->actors <= JOURNAL_ACTORS_MAX ? mem_alloc_zero (1, sizeof (s_journal_t)) : NULL;
     if (!self) {
-        folder_explain (why, "out of memory");
+        text_printf (why, "out of memory");
         return NULL;
     }
     self->folder = given->start->folder;
@@ -126,9 +127,9 @@ s_create (const void *args, buf_t *why)
     self->partitions = given->start->table.partitions / JOURNAL_PLACES;
     self->socket = sock_new_bound (ZMQ_ROUTER, given->inproc, 0, 0); // Limited by storage.queue_bytes
     if (self->sound_to.failed)
-        folder_explain (why, "out of memory");
+        text_printf (why, "out of memory");
     else if (!self->socket)
-        folder_explain (why, "cannot bind an inproc socket");
+        text_printf (why, "cannot bind an inproc socket");
     else
         self->writer = journal_writer_new (given->start, given->log_bytes, given->sync == JOURNAL_ALWAYS,
                                            why);
@@ -154,7 +155,7 @@ s_notify (s_journal_t *self, uint32_t actor, journal_msg_t message)
     const s_client_t *client = &self->clients[actor];
     bytes_t route = bytes_of (client->route, client->route_size);
     if (route.size)
-        journal_msg_send (self->socket, &route, &message, NULL);
+        inner_msg_send (self->socket, &route, bytes_of (&message, sizeof message), NULL);
 }
 
 static void
@@ -516,7 +517,7 @@ s_receive (void *arg, size_t which, const timestamps_t *moment)
     journal_msg_t head;
     zmq_msg_t route, body;
     (void) which;
-    if (!journal_msg_receive (self->socket, &route, &head, &body)) {
+    if (!inner_msg_receive (self->socket, &route, &head, sizeof head, &body)) {
         zmq_msg_close (&route);
         return false;
     }

@@ -6,6 +6,7 @@
 
 #include "base/mem.h"
 #include "cluster/sound_to.h"
+#include "base/text.h"
 
 bool
 journal_damage_begin (journal_damage_t *self, journal_state_at_start_t *start)
@@ -42,11 +43,10 @@ journal_damage_log (journal_damage_t *self, uint64_t position, uint64_t end)
     char name[JOURNAL_NAME];
     journal_log_name (name, span->position);
     if (position < start->files[0].position)
-        folder_explain (&self->found, "%s: the write-ahead log before %s is missing", start->folder->path,
-                        name);
+        text_printf (&self->found, "%s: the write-ahead log before %s is missing", start->folder->path, name);
     else
-        folder_explain (&self->found, "%s/%s is damaged at byte %" PRIu64, start->folder->path, name,
-                        position > span->position ? position - span->position : 0);
+        text_printf (&self->found, "%s/%s is damaged at byte %" PRIu64, start->folder->path, name,
+                     position > span->position ? position - span->position : 0);
 }
 
 void
@@ -54,7 +54,7 @@ journal_damage_no_log (journal_damage_t *self)
 {
     for (uint32_t at = 0; at < self->start->table.partitions; at++)
         self->places[at].hit = true;
-    folder_explain (&self->found, "%s: the write-ahead log is missing", self->start->folder->path);
+    text_printf (&self->found, "%s: the write-ahead log is missing", self->start->folder->path);
 }
 
 void
@@ -65,9 +65,9 @@ journal_damage_part (journal_damage_t *self, uint32_t place, bool there, uint64_
     journal_part_name (name, place, self->start->table.places[place].snapshot);
     self->places[place] = (journal_hit_t) { .hit = true, .snapshot = true, .sound = sound };
     if (self->found.size == 0 && there)
-        folder_explain (&self->found, "%s/%s is damaged at byte %" PRIu64, path, name, sound);
+        text_printf (&self->found, "%s/%s is damaged at byte %" PRIu64, path, name, sound);
     else if (self->found.size == 0)
-        folder_explain (&self->found, "%s/%s is missing", path, name);
+        text_printf (&self->found, "%s/%s is missing", path, name);
 }
 
 void

@@ -9,6 +9,7 @@
 #include "base/mem.h"
 #include "journal_crew.h"
 #include "journal_sound.h"
+#include "base/text.h"
 
 #define S_PIECE (2u << 20)  // Bytes that are read at once
 #define S_LARGE (32u << 20) // Of larger snapshots and blocks there is one in memory at a time,
@@ -105,7 +106,7 @@ s_list_log (journal_load_t *self, buf_t *why)
     if (!folder_list (&self->folder, "log-", s_see_file, &listing))
         return folder_fail (&self->folder, "list", NULL, why);
     if (!listing.complete)
-        return folder_explain (why, "out of memory");
+        return text_fail (why, "out of memory");
     if (state->files_count == 0)
         return true;
     qsort (state->files, state->files_count, sizeof *state->files, s_by_position);
@@ -223,8 +224,8 @@ s_read_blocks (s_round_t *self, int file, const journal_span_t *span)
 static bool
 s_later (const folder_t *folder, const journal_head_t *head, buf_t *why)
 {
-    return folder_explain (why, "%s was written by a later release (format %u; this one reads up to %u)",
-                           folder->path, head->version, JOURNAL_VERSION);
+    return text_fail (why, "%s was written by a later release (format %u; this one reads up to %u)",
+                      folder->path, head->version, JOURNAL_VERSION);
 }
 
 static bool
@@ -238,8 +239,7 @@ s_read_head (s_round_t *self, int file, const journal_span_t *span, const char *
     if (state == JOURNAL_LATER)
         return s_later (folder, &head, why);
     if (state == JOURNAL_SOUND && (head.folder != folder->self.head.folder || head.number != span->position))
-        return folder_explain (why, "%s/%s belongs to another data directory or was renamed", folder->path,
-                               name);
+        return text_fail (why, "%s/%s belongs to another data directory or was renamed", folder->path, name);
     self->first_block = span->position + JOURNAL_HEAD;
     self->head_wall = state == JOURNAL_SOUND ? head.wall : 0;
     return true;
@@ -291,7 +291,7 @@ s_read_table (journal_load_t *self, journal_reader_t *reader, buf_t *why)
         round.reader = (journal_reader_t) { .each = s_note };
         s_begin_round (&round);
         journal_table_end (&state->table);
-        read = journal_table_begin (&state->table, partitions) || folder_explain (why, "out of memory");
+        read = journal_table_begin (&state->table, partitions) || text_fail (why, "out of memory");
         for (uint32_t at = 0; read && at < count; at++)
             read = s_read_file (&round, &state->files[at], why);
     }
@@ -309,7 +309,7 @@ s_measure_snapshots (journal_load_t *self, buf_t *why)
     char name[JOURNAL_NAME];
     state->sizes = mem_alloc_zero (state->table.partitions, sizeof *state->sizes);
     if (!state->sizes)
-        return folder_explain (why, "out of memory");
+        return text_fail (why, "out of memory");
     for (uint32_t at = 0; at < state->table.partitions; at++) {
         journal_part_name (name, at, state->table.places[at].snapshot);
         if (state->table.places[at].snapshot && !folder_size (&self->folder, name, &state->sizes[at])
@@ -358,9 +358,9 @@ s_judge_damage (journal_load_t *self, const journal_load_config_t *config, buf_t
 {
     const buf_t *found = &self->damage.found;
     if (found->failed)
-        return folder_explain (why, "out of memory");
+        return text_fail (why, "out of memory");
     if (found->size && !config->accept_loss && !(self->member && view_copies (self->view) > 1))
-        return folder_explain (
+        return text_fail (
             why,
             "%.*s: restore the data directory from a copy, or start once with --accept-data-loss "
             "to continue without the lost data",
@@ -384,23 +384,22 @@ journal_load_open (journal_load_t *self, const journal_load_config_t *config, bu
     state->boot = config->now.now;
     if (!journal_table_begin (&state->table, JOURNAL_PLACES * config->partitions)
         || !journal_damage_begin (&self->damage, state))
-        return folder_explain (why, "out of memory");
+        return text_fail (why, "out of memory");
     if (!s_list_log (self, why) || !s_read_view (self, why))
         return false;
     if (self->view && self->view->partitions != config->partitions)
-        return folder_explain (
-            why, "%s has %u partitions, but cluster.partitions is %u; the number cannot be changed",
-            self->folder.path, self->view->partitions, config->partitions);
+        return text_fail (why,
+                          "%s has %u partitions, but cluster.partitions is %u; the number cannot be changed",
+                          self->folder.path, self->view->partitions, config->partitions);
     if (self->member && !config->member)
-        return folder_explain (why, "%s belongs to a cluster member, but node.peer is not set",
-                               self->folder.path);
+        return text_fail (why, "%s belongs to a cluster member, but node.peer is not set", self->folder.path);
     journal_reader_t reader;
     if (!s_read_table (self, &reader, why) || !s_measure_snapshots (self, why))
         return false;
     s_check_log (self);
     //  The view is on disk before anything is stored
     if (!self->view && (state->table.numbers || journal_table_needed (&state->table) != JOURNAL_NONE))
-        return folder_explain (why, "%s/register.0 and register.1 are damaged or missing", self->folder.path);
+        return text_fail (why, "%s/register.0 and register.1 are damaged or missing", self->folder.path);
     self->finished = state->files_count && state->files[state->files_count - 1].size == self->last_size;
     state->end = reader.end;
     state->has_view = self->view != NULL;
@@ -548,7 +547,7 @@ journal_load_read (journal_load_t *self, const journal_load_config_t *config, st
                         .actors = actors,
                         .clock = self->state.clock };
     if (!round.crew)
-        return folder_explain (why, "out of memory");
+        return text_fail (why, "out of memory");
     uint64_t wall = config->now.wall > self->left ? config->now.wall : self->left;
     for (uint32_t actor = 0; actor < actors; actor++)
         storage_return (storages[actor], (timestamps_t) { config->now.now, wall }, self->left);
@@ -564,8 +563,8 @@ journal_load_read (journal_load_t *self, const journal_load_config_t *config, st
     for (uint32_t actor = 0; actor < actors; actor++)
         restored = storage_restored (storages[actor]) && restored;
     if (!restored && (config->member || !config->accept_loss))
-        return folder_explain (why, "cannot load %s: out of memory, or it was written by a later release",
-                               self->folder.path);
+        return text_fail (why, "cannot load %s: out of memory, or it was written by a later release",
+                          self->folder.path);
     if (!journal_sound_doubts (buf_bytes (&self->sound_to)))
         buf_reset (&self->sound_to);
     return true;

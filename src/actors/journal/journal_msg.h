@@ -4,9 +4,7 @@
 #ifndef JOURNAL_MSG_H_INCLUDED
 #define JOURNAL_MSG_H_INCLUDED
 
-#include <zmq.h>
-
-#include "base/bytes.h"
+#include "actors/runtime/inner_msg.h"
 
 typedef enum {
     //  To the journal
@@ -25,22 +23,12 @@ typedef enum {
 //  VOID: the copy has ended, and its snapshot
 enum { JOURNAL_PIECE_MORE, JOURNAL_PIECE_LAST, JOURNAL_PIECE_VOID };
 
-//  Unused fields are 0.
+//  The head of a message (inner_msg.h). Unused fields are 0, and so is the kind of an invalid message.
 typedef struct {
     journal_msg_kind_t kind;
     uint32_t actor; // To the journal: the sender
     uint64_t number, bytes;
     uint64_t cut; // Serial number of a snapshot, by which late messages of an abandoned one are ignored
 } journal_msg_t;
-
-//  Sends without blocking. route: of a ROUTER's peer, NULL on a DEALER. body: taken over; NULL: none. False:
-//  the peer is gone.
-bool
-    journal_msg_send (void *handle, const bytes_t *route, const journal_msg_t *head, zmq_msg_t *body);
-
-//  Receives a message without blocking. route: for a ROUTER, the first frame; else NULL. If it returns true,
-//  body and route are initialised and must be closed. kind is 0 for an invalid message.
-bool
-    journal_msg_receive (void *handle, zmq_msg_t *route, journal_msg_t *head, zmq_msg_t *body);
 
 #endif

@@ -11,6 +11,7 @@
 
 #include "actors/runtime/actor.h"
 #include "base/mem.h"
+#include "base/text.h"
 
 #define S_FILE_MAX (64u << 20) // Size of a file, unless a block is larger
 #define S_FILE_MIN (256u << 10)
@@ -824,7 +825,7 @@ journal_writer_new (journal_state_at_start_t *start, uint64_t log_bytes, bool of
 {
     journal_writer_t *self = mem_alloc_zero (1, sizeof (journal_writer_t));
     if (!self) {
-        folder_explain (why, "out of memory");
+        text_printf (why, "out of memory");
         return NULL;
     }
     *self = (journal_writer_t) { .folder = start->folder,

@@ -1,5 +1,5 @@
 //  conn_queue: passes open connections to the servers of other threads. Each receiving thread polls the
-//  descriptor of its own lane, and connections are dealt out to the lanes in turn.
+//  descriptor of its lane, and connections are dealt out to the lanes in turn.
 //  SPDX-License-Identifier: MPL-2.0
 #ifndef CONN_QUEUE_H_INCLUDED
 #define CONN_QUEUE_H_INCLUDED

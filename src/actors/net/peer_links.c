@@ -9,13 +9,11 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "peer_links.h"
 
-#include <errno.h>
-
 #include "actors/runtime/inflight_bytes.h"
+#include "actors/runtime/inner_msg.h"
 #include "host/connect.h"
 #include "host/keepalive.h"
 #include "host/resolver.h"
-#include "base/tsan_annotate.h"
 #include "host/context.h"
 #include "base/hash_table.h"
 #include "base/mem.h"
@@ -229,12 +227,9 @@ s_open (peer_links_t *self, node_id_t node, const char *endpoint, uint64_t now)
     peer_link_t *link = hash_table_reserve (&self->links) ? mem_alloc_zero (1, sizeof (peer_link_t)) : NULL;
     if (!link)
         return NULL;
-    size_t size = strlen (endpoint) + 1;
     link->node = node;
     link->opened = now;
-    link->endpoint = mem_alloc (size);
-    if (link->endpoint)
-        memcpy (link->endpoint, endpoint, size);
+    link->endpoint = mem_text (endpoint);
     link->in_table.hash = s_hash (node, endpoint);
     hash_table_add (&self->links, &link->in_table);
     if (!link->endpoint || !(self->config.pushes ? s_connect (self, link) : s_make_client (self, link))) {
@@ -308,15 +303,11 @@ peer_links_send (peer_links_t *self, node_id_t node, const char *endpoint, bytes
 static bool
 s_push (peer_link_t *link, zmq_msg_t *frames, size_t count)
 {
-    for (size_t at = 0; at < count; at++) {
-        int sent, flags = ZMQ_DONTWAIT | (at + 1 < count ? ZMQ_SNDMORE : 0);
-        tsan_publish (zmq_msg_data (&frames[at]));
-        do
-            sent = zmq_msg_send (&frames[at], link->socket, flags);
-        while (sent < 0 && errno == EINTR);
-        if (sent < 0)
+    for (size_t at = 0; at < count; at++)
+        if (inner_msg_put (link->socket, &frames[at], at + 1 < count) != 0) {
+            zmq_msg_init (&frames[at]); // The caller closes all frames
             return false;
-    }
+        }
     return true;
 }
 

@@ -11,6 +11,7 @@
 #include "base/mem.h"
 #include "actors/runtime/inflight_replies.h"
 #include "server.h"
+#include "base/text.h"
 
 #define S_OTHER_FILES 256          // Descriptors reserved for the rest of the process
 #define S_FAREWELL_MS 2000         // How long a refused client may be silent before it reads the error
@@ -63,12 +64,8 @@ s_bind (tcp_server_t *self, const char *endpoint, int backlog, buf_t *why)
     if (!fault && read.kind == ENDPOINT_NAME && if_nametoindex (read.host))
         fault = "use the network interface's address instead of its name";
     int fd = fault ? -1 : tcp_listen (endpoint, backlog, &fault);
-    if (fd < 0 || !listeners_adopt (&self->base.listeners, fd, &fault)) {
-        buf_add_text (why, endpoint);
-        buf_add_text (why, ": ");
-        buf_add_text (why, fault);
-        return false;
-    }
+    if (fd < 0 || !listeners_adopt (&self->base.listeners, fd, &fault))
+        return text_fail (why, "%s: %s", endpoint, fault);
     self->port = files_port (fd);
     snprintf (self->endpoint, sizeof self->endpoint, "%.*s:%u", (int) (strrchr (endpoint, ':') - endpoint),
               endpoint, (unsigned) self->port);

@@ -12,15 +12,14 @@
 #include "wire/zmtp_conn.h"
 
 #define S_HANDSHAKE_MS 3000 // Timeout of the handshake
-#define S_READY_MS 2000     // A SUB that is taken for a DEALER gives up for good
+#define S_READY_MS 2000     // A SUB that is taken for a DEALER gives up permanently
 #define S_READ 65536        // Bytes read at once
 #define S_WRITE 65536       // More reply bytes than this are written before the end of the turn
 #define S_KEEP 65536        // Buffer size that is kept for the next message
 //  Connections that may keep a buffer of that size for the rest of a message; others keep only what they need
 #define S_HALVES 64
-#define S_SHARED_MIN 65536 // Frames of larger messages are passed without copying
-#define S_RESERVE 8        // Fraction of the common limit reserved for replies to accepted requests
-#define S_FAREWELL_MS 100  // How long to wait for the client to close its end
+#define S_RESERVE 8       // Fraction of the common limit reserved for replies to accepted requests
+#define S_FAREWELL_MS 100 // How long to wait for the client to close its end
 
 typedef struct conn {
     server_conn_t base; // It has a deadline during its handshake
@@ -143,14 +142,8 @@ s_make_room (zmtp_server_t *self)
         self->free_from++;
     if (self->free_from < self->conns_end)
         return true;
-    if (self->conns_end == self->conns_room) {
-        uint32_t room = self->conns_room ? 2 * self->conns_room : 16;
-        conn_t **conns = mem_resize (self->conns, room * sizeof (conn_t *));
-        if (!conns)
-            return false;
-        self->conns = conns;
-        self->conns_room = room;
-    }
+    if (!mem_reserve (&self->conns, &self->conns_room, self->conns_end, sizeof (conn_t *)))
+        return false;
     self->conns[self->conns_end++] = NULL;
     return true;
 }
@@ -349,10 +342,13 @@ s_put_aside (zmtp_server_t *self, conn_t *conn)
 {
     if (zmtp_conn_unsent (&conn->zmtp) && !conn->blocked) // The handshake, or the answer to a command
         s_mark (self, conn);
+    //  A large buffer is given up as soon as its message has been consumed.
+    bool shrinks = conn->zmtp.in.room > 2 * S_KEEP ? conn->zmtp.begin > 0
+                                                   : !conn->half && self->halves >= S_HALVES;
     zmtp_conn_compact (&conn->zmtp);
     size_t left = conn->zmtp.in.size;
     buf_t small = BUF_INIT;
-    if (left && !conn->half && self->halves >= S_HALVES && conn->zmtp.in.room <= 2 * S_KEEP)
+    if (left && shrinks)
         buf_add (&small, conn->zmtp.in.data, left);
     bool half = left && !small.size;
     if (!half && !self->spare_in.data && conn->zmtp.in.room <= 2 * S_KEEP) {
@@ -451,37 +447,15 @@ s_scan (zmtp_server_t *self, conn_t *conn, bool ahead)
     return false;
 }
 
-//  A large message keeps its buffer; the bytes after it are moved.
-static void
-s_share (conn_t *conn, multipart_t *message)
-{
-    buf_t rest = BUF_INIT;
-    size_t left = conn->zmtp.in.size - conn->zmtp.scanned;
-    if (left)
-        buf_add (&rest, conn->zmtp.in.data + conn->zmtp.scanned, left);
-    shared_buffer_t *shared = rest.failed ? NULL : shared_buffer_new (&conn->zmtp.in);
-    if (!shared) {
-        buf_clear (&rest);
-        return;
-    }
-    shared_buffer_take (shared, &conn->zmtp.in);
-    message->shared = shared;
-    conn->zmtp.in = rest;
-    conn->zmtp.begin = conn->zmtp.scanned = 0;
-}
-
 static void
 s_deliver (conn_t *conn, multipart_t *message)
 {
     memcpy (message->route, conn->base.entry.id, ZMTP_SERVER_ROUTE);
     message->frames[0] = bytes_of (message->route, ZMTP_SERVER_ROUTE);
     message->address = conn->base.entry.address;
-    bool large = conn->zmtp.scanned - conn->zmtp.begin >= S_SHARED_MIN;
     size_t count = 1 + zmtp_conn_take (&conn->zmtp, message->frames + 1, MULTIPART_MAX - 1);
     message->overflow = count > MULTIPART_MAX;
     message->count = message->overflow ? MULTIPART_MAX : count;
-    if (large)
-        s_share (conn, message);
 }
 
 //  Sets self->current if the connection may have a message.

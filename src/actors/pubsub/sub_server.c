@@ -76,8 +76,7 @@ sub_server_destroy (sub_server_t **self_p)
     if (!self)
         return;
     multipart_close (&self->frames);
-    if (self->server)
-        zmtp_server_destroy (&self->server);
+    zmtp_server_destroy (&self->server);
     subscribers_destroy (&self->subscribers);
     if (self->keyring)
         keyring_release (self->keyring, self->users);

@@ -326,7 +326,7 @@ rebalancer_receive_inner (rebalancer_t *self)
 {
     zmq_msg_t route, body;
     migration_msg_t msg;
-    if (!migration_msg_receive (self->inner, &route, &msg, &body)) {
+    if (!inner_msg_receive (self->inner, &route, &msg, sizeof msg, &body)) {
         zmq_msg_close (&route);
         zmq_msg_close (&body);
         return false;
@@ -388,7 +388,7 @@ s_deliver (rebalancer_t *self, const migration_frame_head_t *head, zmq_msg_t *bo
     zmq_msg_t passed;
     zmq_msg_init (&passed);
     zmq_msg_move (&passed, body);
-    if (migration_msg_send (self->inner, &route, &msg, &passed)) {
+    if (inner_msg_send (self->inner, &route, bytes_of (&msg, sizeof msg), &passed)) {
         self->status->bytes_in += head->size;
         self->status->received++; // Last, so that its readers see the size too
     } else
@@ -485,7 +485,7 @@ s_grant_one (rebalancer_t *self, rebalancer_storage_t *storage)
         return false;
     bytes_t route = bytes_of (storage->route, storage->route_size);
     storage->wants = 0;
-    if (migration_msg_send (self->inner, &route, &grant, NULL)) {
+    if (inner_msg_send (self->inner, &route, bytes_of (&grant, sizeof grant), NULL)) {
         self->status->grants++;
         self->status->granted_bytes += grant.bytes;
     } // Otherwise it is lost

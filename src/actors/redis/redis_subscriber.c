@@ -2,7 +2,7 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "redis_subscriber.h"
 
-#include "base/tsan_annotate.h"
+#include "actors/runtime/inner_msg.h"
 #include "host/context.h"
 #include "base/mem.h"
 #include "actors/runtime/poll_hint.h"
@@ -60,10 +60,8 @@ static bool
 s_receive (const redis_subscriber_t *self, zmq_msg_t *frame, bytes_t *bytes)
 {
     zmq_msg_close (frame);
-    zmq_msg_init (frame);
-    if (zmq_msg_recv (frame, self->socket, ZMQ_DONTWAIT) < 0)
+    if (!inner_msg_take (self->socket, frame))
         return false;
-    tsan_acquire (zmq_msg_data (frame));
     *bytes = bytes_of (zmq_msg_data (frame), zmq_msg_size (frame));
     return true;
 }

@@ -78,5 +78,4 @@ const actor_spec_t script_actor_spec = {
     .destroy = s_destroy,
     .sockets = answerer_sockets,
     .receive = s_receive,
-    .turn = answerer_turn,
 };

@@ -19,6 +19,7 @@
 #include "host/context.h"
 #include "actor_pipe.h"
 #include "base/mem.h"
+#include "base/text.h"
 
 #define S_MESSAGES_PER_TURN 64   // From one socket, before others are read
 #define S_WAIT_MAX 60000         // Milliseconds
@@ -273,7 +274,7 @@ s_loop (s_run_t *self)
     for (;;) {
         timestamps_t moment = actor_moment ();
         s_receive (self, &moment);
-        uint64_t next = self->spec->turn (self->state, &moment);
+        uint64_t next = self->spec->turn ? self->spec->turn (self->state, &moment) : UINT64_MAX;
         if (self->stopping) {
             s_mark_ready (self, s_check_used (&self->actor->hint));
             if (!s_may_receive (self)
@@ -300,7 +301,8 @@ s_look_up (s_run_t *self)
     if (self->spec->sources)
         self->source_count = self->spec->sources (self->state, self->sources);
     poll_hint_t *hint = &self->actor->hint;
-    self->socket_count = hint->count = self->spec->sockets (self->state, hint->sockets);
+    self->socket_count = hint->count = self->spec->sockets ? self->spec->sockets (self->state, hint->sockets)
+                                                           : 0;
     bool watched = s_watch (self, S_BELL, self->actor->bell)
                    && s_watch (self, S_PIPE, (int) zsock_fd (self->pipe))
                    && s_watch (self, S_DESCRIPTOR,
@@ -405,12 +407,8 @@ s_terminate (actor_t *self)
 static bool
 s_start (actor_t *self, buf_t *why)
 {
-    if (!self->poller) {
-        const char *text = strerror (errno), *what = "cannot create a file descriptor: ";
-        buf_add_text (why, what);
-        buf_add_text (why, text);
-        return false;
-    }
+    if (!self->poller)
+        return text_fail (why, "cannot create a file descriptor: %s", strerror (errno));
     if (!actor_pipe_open (&self->pipe, s_actor, self, why))
         return false;
     if (s_await (self))

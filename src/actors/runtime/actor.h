@@ -23,7 +23,7 @@ typedef struct {
     //  Creates the state and binds the sockets. NULL: failed, see why; empty: without memory or sockets.
     void *(*create) (const void *args, buf_t *why);
     void (*destroy) (void **self_p);
-    //  Lists the sockets that it reads, by priority. Returns their number.
+    //  Lists the sockets that it reads, by priority. Returns their number. NULL: none, and no `receive`.
     size_t (*sockets) (void *self, void **sockets);
     //  An additional descriptor: when it is readable there is a turn. NULL: none.
     int (*descriptor) (void *self);
@@ -35,7 +35,7 @@ typedef struct {
     //  Receives one message from socket `which`; false: there was none. Must not block.
     bool (*receive) (void *self, size_t which, const timestamps_t *moment);
     //  Called after the messages of a turn. Returns the milliseconds until the next turn without a message;
-    //  UINT64_MAX: none.
+    //  UINT64_MAX: none. NULL: the actor only answers messages.
     uint64_t (*turn) (void *self, const timestamps_t *moment);
     //  A command of the creator (actor_command). Returns the reply, valid until the next one, or NULL.
     const char *(*command) (void *self, const char *name);

@@ -7,6 +7,7 @@
 #include "host/context.h"
 #include "host/czmq_actor.h"
 #include "host/threads.h"
+#include "base/text.h"
 
 static _Thread_local bool s_uses_czmq;
 
@@ -19,10 +20,7 @@ actor_pipe_use_czmq (bool use)
 static bool
 s_fail (buf_t *why, const char *what, int error)
 {
-    const char *text = strerror (error);
-    buf_add_text (why, what);
-    buf_add_text (why, text);
-    return false;
+    return text_fail (why, "%s%s", what, strerror (error));
 }
 
 static bool

@@ -9,8 +9,6 @@
 
 typedef struct {
     void *socket;
-    const char *endpoint; // Must live as long
-    bool bound;
     multipart_t frames; // Of the present question
 } answerer_t;
 
@@ -23,7 +21,5 @@ void
 //  For actor_spec_t.
 size_t
     answerer_sockets (void *arg, void **sockets);
-uint64_t
-    answerer_turn (void *arg, const timestamps_t *moment);
 
 #endif

@@ -16,6 +16,7 @@
 #include "host/resolver.h"
 #include "actors/net/relay.h"
 #include "wire/zap.h"
+#include "base/text.h"
 
 #define S_TRIES 100 // One per millisecond
 #define S_FRAME_MAX 65536
@@ -138,8 +139,5 @@ cannot_bind (const char *endpoint, buf_t *why)
 void
 cannot_bind_for (const char *endpoint, const char *reason, buf_t *why)
 {
-    buf_add_text (why, "cannot bind ");
-    buf_add_text (why, endpoint);
-    buf_add_text (why, ": ");
-    buf_add_text (why, reason);
+    text_printf (why, "cannot bind %s: %s", endpoint, reason);
 }

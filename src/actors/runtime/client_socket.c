@@ -40,10 +40,9 @@ struct client_socket {
     bool is_user; // It is one from the users file
     s_draining_t draining[S_DRAINING_MAX];
     size_t draining_count;
-    bool lost_client;                          // See client_socket_has_lost_client
-    buf_t admitted;                            // A body with refusals
-    char *bound[CLIENT_SOCKET_ENDPOINTS_MAX];  // By configured endpoint; NULL: not bound
-    bool unbinds[CLIENT_SOCKET_ENDPOINTS_MAX]; // It belongs to the ROUTER socket
+    bool lost_client;                         // See client_socket_has_lost_client
+    buf_t admitted;                           // A body with refusals
+    char *bound[CLIENT_SOCKET_ENDPOINTS_MAX]; // By configured endpoint; NULL: not bound
 };
 
 static bool
@@ -56,7 +55,6 @@ s_bind (client_socket_t *self, size_t which, const char *endpoint, buf_t *why)
             cannot_bind_for (endpoint, fault, why);
         return self->bound[which] != NULL;
     }
-    self->unbinds[which] = true;
     self->bound[which] = bind_endpoint (self->socket, endpoint, ZAP_CLIENT);
     if (!self->bound[which])
         cannot_bind (endpoint, why);
@@ -201,7 +199,7 @@ client_socket_destroy (client_socket_t **self_p)
     //  Inproc names must be unbound explicitly
     for (size_t at = 0; at < CLIENT_SOCKET_ENDPOINTS_MAX; at++)
         if (self->bound[at]) {
-            if (self->unbinds[at])
+            if (strncmp (self->bound[at], "inproc:", 7) == 0)
                 zmq_unbind (self->socket, self->bound[at]);
             free (self->bound[at]);
         }
@@ -314,17 +312,9 @@ s_parse (client_socket_t *self, client_msg_t *arrival, uint64_t now)
 static const user_t *
 s_sender (const client_socket_t *self, bytes_t route)
 {
-    uint8_t room[KEYS_SIZE];
-    const uint8_t *key = room;
-    if (route.size == ZMTP_SERVER_ROUTE)
-        key = zmtp_server_user (self->server, route);
-    else {
-        const char *text = multipart_user (&self->frames);
-        if (!text) // Within the process
-            return &user_member;
-        if (!keys_from_hex (bytes_str (text), room))
-            return NULL;
-    }
+    if (route.size != ZMTP_SERVER_ROUTE) // Within the process
+        return &user_member;
+    const uint8_t *key = zmtp_server_user (self->server, route);
     return key ? keyring_find (self->users, key) : users_guest (self->users->users);
 }
 

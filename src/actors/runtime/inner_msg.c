@@ -5,10 +5,11 @@
 #include <errno.h>
 
 #include "base/tsan_annotate.h"
+#include "host/context.h"
 #include "poll_hint.h"
 
-static bool
-s_send (void *handle, zmq_msg_t *message, bool more)
+int
+inner_msg_put (void *handle, zmq_msg_t *message, bool more)
 {
     int sent;
     tsan_publish (zmq_msg_data (message));
@@ -16,9 +17,10 @@ s_send (void *handle, zmq_msg_t *message, bool more)
     do
         sent = zmq_msg_send (message, handle, ZMQ_DONTWAIT | (more ? ZMQ_SNDMORE : 0));
     while (sent < 0 && errno == EINTR);
-    if (sent < 0)
+    int code = sent < 0 ? errno : 0;
+    if (code)
         zmq_msg_close (message);
-    return sent >= 0;
+    return code;
 }
 
 static bool
@@ -28,7 +30,7 @@ s_send_bytes (void *handle, bytes_t bytes)
     if (zmq_msg_init_size (&message, bytes.size) != 0)
         return false;
     memcpy (zmq_msg_data (&message), bytes.data, bytes.size);
-    return s_send (handle, &message, true);
+    return inner_msg_put (handle, &message, true) == 0;
 }
 
 bool
@@ -42,11 +44,11 @@ inner_msg_send (void *handle, const bytes_t *route, bytes_t head, zmq_msg_t *bod
     //  Only the first frame can be refused: then nothing was sent
     bool begun = !route || s_send_bytes (handle, *route);
     if (begun && s_send_bytes (handle, head))
-        return s_send (handle, body, false);
+        return inner_msg_put (handle, body, false) == 0;
     zmq_msg_close (body);
     if (route && begun) { // No memory for the head: the message must be completed
         zmq_msg_init (&none);
-        s_send (handle, &none, false);
+        inner_msg_put (handle, &none, false);
     }
     return false;
 }
@@ -54,14 +56,11 @@ inner_msg_send (void *handle, const bytes_t *route, bytes_t head, zmq_msg_t *bod
 bool
 inner_msg_take (void *handle, zmq_msg_t *message)
 {
-    int size;
     zmq_msg_init (message);
-    do
-        size = zmq_msg_recv (message, handle, ZMQ_DONTWAIT);
-    while (size < 0 && errno == EINTR);
-    if (size >= 0)
-        tsan_acquire (zmq_msg_data (message));
-    return size >= 0;
+    if (!sock_receive (handle, message))
+        return false;
+    tsan_acquire (zmq_msg_data (message));
+    return true;
 }
 
 bool

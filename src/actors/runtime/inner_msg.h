@@ -18,6 +18,10 @@ bool
 bool
     inner_msg_receive (void *handle, zmq_msg_t *route, void *head, size_t size, zmq_msg_t *body);
 
+//  Sends one frame without blocking, and takes it over. Returns 0 or an errno.
+int
+    inner_msg_put (void *handle, zmq_msg_t *message, bool more);
+
 //  Receives one frame without blocking; it must be closed in any case. False: there is none.
 bool
     inner_msg_take (void *handle, zmq_msg_t *message);

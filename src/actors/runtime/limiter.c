@@ -156,28 +156,9 @@ s_turn (void *arg, const timestamps_t *moment)
     return self->alone && next < begin / 2 ? S_ALONE_MS : S_LOOK_MS;
 }
 
-static size_t
-s_sockets (void *arg, void **sockets)
-{
-    (void) arg;
-    (void) sockets;
-    return 0;
-}
-
-static bool
-s_receive (void *arg, size_t which, const timestamps_t *moment)
-{
-    (void) arg;
-    (void) which;
-    (void) moment;
-    return false;
-}
-
 const actor_spec_t limiter_spec = {
     .name = "limiter",
     .create = s_create,
     .destroy = s_destroy,
-    .sockets = s_sockets,
-    .receive = s_receive,
     .turn = s_turn,
 };

@@ -5,9 +5,8 @@
 #ifndef MIGRATION_MSG_H_INCLUDED
 #define MIGRATION_MSG_H_INCLUDED
 
-#include <zmq.h>
-
 #include "cluster/view.h"
+#include "inner_msg.h"
 
 typedef enum {
     MIGRATION_MSG_HERE = 1, // To the rebalancer, once: the index of this storage actor
@@ -19,7 +18,7 @@ typedef enum {
     MIGRATION_MSG_BATCH
 } migration_msg_kind_t;
 
-//  Unused fields are 0.
+//  The head of a message (inner_msg.h). Unused fields are 0, and so is the kind of an invalid message.
 typedef struct {
     migration_msg_kind_t kind;
     uint32_t actor; // HERE: the sender; BATCH: an actor of the member `node`
@@ -31,15 +30,5 @@ typedef struct {
 //  MIGRATION_MSG_MOST.
 #define MIGRATION_MSG_LEAST ((256u + 64u) << 10)
 #define MIGRATION_MSG_MOST (1u << 20)
-
-//  Sends without blocking. route: of a ROUTER's peer, NULL on a DEALER. body: of a BATCH, or NULL; taken
-//  over. False: the queue is full or the peer is gone.
-bool
-    migration_msg_send (void *handle, const bytes_t *route, const migration_msg_t *head, zmq_msg_t *body);
-
-//  Receives a message without blocking. route: for a ROUTER, the first frame; else NULL. If it returns true,
-//  body and route are initialised and must be closed. kind is 0 for an invalid message.
-bool
-    migration_msg_receive (void *handle, zmq_msg_t *route, migration_msg_t *head, zmq_msg_t *body);
 
 #endif

@@ -4,8 +4,7 @@
 
 #include <errno.h>
 
-#include "base/tsan_annotate.h"
-#include "poll_hint.h"
+#include "inner_msg.h"
 
 bool
 multipart_receive (multipart_t *self, void *socket)
@@ -15,17 +14,11 @@ multipart_receive (multipart_t *self, void *socket)
         zmq_msg_t spare;
         bool fits = self->count < MULTIPART_MAX;
         zmq_msg_t *message = fits ? &self->messages[self->count] : &spare;
-        zmq_msg_init (message);
-        int size;
-        do
-            size = zmq_msg_recv (message, socket, ZMQ_DONTWAIT);
-        while (size < 0 && errno == EINTR);
-        if (size < 0) {
+        if (!inner_msg_take (socket, message)) {
             zmq_msg_close (message);
             return self->count > 0;
         }
         bool more = zmq_msg_more (message);
-        tsan_acquire (zmq_msg_data (message));
         if (fits) {
             self->frames[self->count] = bytes_of (zmq_msg_data (message), zmq_msg_size (message));
             self->messages_count = ++self->count;
@@ -46,7 +39,6 @@ multipart_close (multipart_t *self)
     self->count = self->messages_count = 0;
     self->overflow = false;
     self->address = NULL;
-    shared_buffer_release (&self->shared);
 }
 
 const char *
@@ -54,12 +46,6 @@ multipart_address (const multipart_t *self)
 {
     return self->messages_count ? zmq_msg_gets (&self->messages[self->messages_count - 1], "Peer-Address")
                                 : self->address;
-}
-
-const char *
-multipart_user (const multipart_t *self)
-{
-    return self->messages_count ? zmq_msg_gets (&self->messages[self->messages_count - 1], "User-Id") : NULL;
 }
 
 //  A message must be completed: without memory its receiver gets an empty frame.
@@ -75,21 +61,6 @@ s_make (zmq_msg_t *message, bytes_t first, bytes_t second)
         memcpy (data, first.data, first.size);
     if (second.size)
         memcpy (data + first.size, second.data, second.size);
-}
-
-static int
-s_send (void *socket, zmq_msg_t *message, bool more)
-{
-    int sent;
-    tsan_publish (zmq_msg_data (message));
-    poll_hint_set (socket);
-    do
-        sent = zmq_msg_send (message, socket, ZMQ_DONTWAIT | (more ? ZMQ_SNDMORE : 0));
-    while (sent < 0 && errno == EINTR);
-    int code = sent < 0 ? errno : 0;
-    if (code)
-        zmq_msg_close (message);
-    return code;
 }
 
 //  Total size of the counted frames.
@@ -114,7 +85,7 @@ multipart_send (void *socket, bytes_t head, bytes_t head_rest, const bytes_t *fr
     int code = 0;
     if (head.size + head_rest.size > 0) {
         s_make (&message, head, head_rest);
-        code = s_send (socket, &message, count > 0);
+        code = inner_msg_put (socket, &message, count > 0);
     }
     //  Only the first frame can be refused: the socket accepts the rest of a message
     for (size_t at = 0; at < count && code == 0; at++) {
@@ -122,7 +93,7 @@ multipart_send (void *socket, bytes_t head, bytes_t head_rest, const bytes_t *fr
                        && inflight_replies_message (large, head, frames[at], &message);
         if (!counted)
             s_make (&message, frames[at], bytes_of (NULL, 0));
-        code = s_send (socket, &message, at + 1 < count);
+        code = inner_msg_put (socket, &message, at + 1 < count);
     }
     return code;
 }

@@ -7,7 +7,6 @@
 
 #include "base/bytes.h"
 #include "inflight_replies.h"
-#include "base/shared_buffer.h"
 #include "wire/wire.h"
 
 #define MULTIPART_ATTACHMENTS_MAX 256 // A message with more is discarded
@@ -20,7 +19,6 @@ typedef struct {
     bytes_t frames[MULTIPART_MAX]; // Point into the messages, or into a buffer
     size_t count;
     size_t messages_count;   // 0: the frames are in a buffer
-    shared_buffer_t *shared; // This buffer, if references to it may be kept; else NULL
     const char *address;     // Of the peer, if there are no messages
     bool overflow;           // There were more frames, which were discarded
     uint8_t route[MULTIPART_ROUTE_MAX]; // Memory for the first frame
@@ -35,10 +33,6 @@ void
 //  The sender's network address, valid until the message is closed; NULL: inproc.
 const char *
     multipart_address (const multipart_t *self);
-
-//  The sender's key, as the ZAP handler has confirmed it; NULL: inproc, or there are no keys.
-const char *
-    multipart_user (const multipart_t *self);
 
 //  Sends all frames without blocking, or none. head: two parts that are joined to a first frame (both empty:
 //  no such frame). large: counts frames of INFLIGHT_REPLIES_MIN bytes and more for the client `head`; NULL:

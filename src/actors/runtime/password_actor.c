@@ -52,5 +52,4 @@ const actor_spec_t password_actor_spec = {
     .destroy = s_destroy,
     .sockets = answerer_sockets,
     .receive = s_receive,
-    .turn = answerer_turn,
 };

@@ -43,7 +43,7 @@ journal_link_new (uint32_t index, const char *inproc, uint64_t most, bool waits,
     self->watch_at = status ? 0 : UINT64_MAX;
     self->socket = sock_new_connected (ZMQ_DEALER, inproc, 0, 0);
     journal_msg_t here = { .kind = JOURNAL_MSG_HERE, .actor = index };
-    if (!self->socket || !journal_msg_send (self->socket, NULL, &here, NULL))
+    if (!self->socket || !inner_msg_send (self->socket, NULL, bytes_of (&here, sizeof here), NULL))
         journal_link_destroy (&self);
     return self;
 }
@@ -54,7 +54,8 @@ s_send (journal_link_t *self, journal_msg_kind_t kind, uint64_t number, buf_t *r
 {
     journal_msg_t head = { .kind = kind, .actor = self->index, .number = number, .cut = self->cut };
     zmq_msg_t body;
-    return inflight_bytes_message (records, &body) && journal_msg_send (self->socket, NULL, &head, &body);
+    return inflight_bytes_message (records, &body)
+           && inner_msg_send (self->socket, NULL, bytes_of (&head, sizeof head), &body);
 }
 
 static void
@@ -160,7 +161,7 @@ s_begin_cut (journal_link_t *self, storage_t *storage, uint64_t partition, uint6
                            .cut = self->cut };
     self->piece = false;
     s_send_records (self); // They belong in front of it
-    journal_msg_send (self->socket, NULL, &head, NULL);
+    inner_msg_send (self->socket, NULL, bytes_of (&head, sizeof head), NULL);
 }
 
 void
@@ -178,7 +179,7 @@ journal_link_receive (journal_link_t *self, storage_t *storage, uint64_t now)
 {
     journal_msg_t head;
     zmq_msg_t body;
-    if (!journal_msg_receive (self->socket, NULL, &head, &body))
+    if (!inner_msg_receive (self->socket, NULL, &head, sizeof head, &body))
         return false;
     zmq_msg_close (&body);
     switch (head.kind) {

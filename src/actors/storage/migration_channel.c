@@ -25,7 +25,7 @@ migration_channel_new (uint32_t index, const char *inproc)
     self->index = index;
     self->socket = sock_new_connected (ZMQ_DEALER, inproc, 0, 0); // Limited by bytes on both sides
     migration_msg_t here = { .kind = MIGRATION_MSG_HERE, .actor = index };
-    if (!self->socket || !migration_msg_send (self->socket, NULL, &here, NULL))
+    if (!self->socket || !inner_msg_send (self->socket, NULL, bytes_of (&here, sizeof here), NULL))
         migration_channel_destroy (&self);
     return self;
 }
@@ -65,7 +65,7 @@ s_request_credit (migration_channel_t *self)
     migration_msg_t want = { .kind = self->heals ? MIGRATION_MSG_HEAL : MIGRATION_MSG_WANT,
                              .actor = self->index,
                              .bytes = (uint64_t) (MIGRATION_MSG_MOST - self->room) };
-    self->asked = migration_msg_send (self->socket, NULL, &want, NULL);
+    self->asked = inner_msg_send (self->socket, NULL, bytes_of (&want, sizeof want), NULL);
 }
 
 //  The request is repeated with the other priority, because the old one may take long.
@@ -91,7 +91,7 @@ migration_channel_send (migration_channel_t *self, node_id_t to, uint32_t actor,
     size_t size = body->size;
     zmq_msg_t message;
     if (size && inflight_bytes_message (body, &message)) {
-        migration_msg_send (self->socket, NULL, &head, &message);
+        inner_msg_send (self->socket, NULL, bytes_of (&head, sizeof head), &message);
         self->room -= (int64_t) size;
     }
     buf_clear (body);
@@ -104,7 +104,7 @@ migration_channel_receive (migration_channel_t *self, bytes_t *body, bool *grant
     *body = bytes_of (NULL, 0);
     *granted = false;
     s_close_body (self);
-    if (!migration_msg_receive (self->socket, NULL, &head, &self->body))
+    if (!inner_msg_receive (self->socket, NULL, &head, sizeof head, &self->body))
         return false;
     self->holds = true;
     if (head.kind == MIGRATION_MSG_GRANT) {

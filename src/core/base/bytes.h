@@ -80,11 +80,29 @@ bytes_compare (bytes_t a, bytes_t b)
     return order ? order : (a.size > b.size) - (a.size < b.size);
 }
 
+//  Orders 64-bit numbers for qsort.
+static inline int
+bytes_compare8 (const void *a, const void *b)
+{
+    return (bytes_load8 (a) > bytes_load8 (b)) - (bytes_load8 (a) < bytes_load8 (b));
+}
+
 //  Returns what follows the first `size` bytes, which must exist.
 static inline bytes_t
 bytes_after (bytes_t bytes, size_t size)
 {
     return bytes_of (bytes.data + size, bytes.size - size);
+}
+
+//  Copies the first `size` bytes and removes them. Returns false if there are fewer.
+static inline bool
+bytes_take (bytes_t *bytes, void *to, size_t size)
+{
+    if (bytes->size < size)
+        return false;
+    memcpy (to, bytes->data, size);
+    *bytes = bytes_after (*bytes, size);
+    return true;
 }
 
 //  Removes the prefix. Returns false, and changes nothing, if the bytes do not start with it.

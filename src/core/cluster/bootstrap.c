@@ -56,7 +56,7 @@ s_contact_add (cluster_t *self, node_id_t id, const char *endpoint)
 }
 
 void
-bootstrap_add_seed (cluster_t *self, const char *endpoint)
+cluster_add_seed (cluster_t *self, const char *endpoint)
 {
     char own[CLUSTER_ENDPOINT_MAX];
     member_endpoint (&self->config.self, own);

@@ -69,7 +69,7 @@ cluster_new (const cluster_config_t *config, const cluster_port_t *port, lease_t
     }
     self->config.vote = NULL;
     for (uint32_t index = 0; index < config->seeds_count; index++)
-        bootstrap_add_seed (self, config->seeds[index]);
+        cluster_add_seed (self, config->seeds[index]);
     return self;
 }
 
@@ -93,12 +93,6 @@ cluster_destroy (cluster_t **self_p)
     buf_clear (&self->body);
     mem_free (self);
     *self_p = NULL;
-}
-
-void
-cluster_add_seed (cluster_t *self, const char *endpoint)
-{
-    bootstrap_add_seed (self, endpoint);
 }
 
 //  ------------------------------------------------------------------------------------------------

@@ -656,8 +656,6 @@ void
     bootstrap_tick (cluster_t *self);
 uint64_t
     bootstrap_next (const cluster_t *self);
-void
-    bootstrap_add_seed (cluster_t *self, const char *endpoint);
 //  A member calls addresses where restarted nodes may be that know no cluster, or found another one.
 void
     bootstrap_call (cluster_t *self);

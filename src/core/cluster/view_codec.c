@@ -213,13 +213,6 @@ s_ports (mp_reader_t *reader, uint16_t *ports, uint32_t *count)
     return true;
 }
 
-static bool
-s_wrong (const char **why, const char *text)
-{
-    *why = text;
-    return false;
-}
-
 bool
 member_decode (mp_reader_t *reader, unsigned level, member_t *member, const char **why)
 {
@@ -228,28 +221,28 @@ member_decode (mp_reader_t *reader, unsigned level, member_t *member, const char
     uint64_t weight;
     uint8_t witness;
     if (!mp_array (reader, &fields) || fields != MEMBER_FIELDS + (level > 1))
-        return s_wrong (why, "a member has more or less than 16 fields");
+        return view_invalid (why, "a member has more or less than 16 fields");
     if (!s_number (reader, 1, UINT64_MAX, &member->id))
-        return s_wrong (why, "a member's id is not a number above 0");
+        return view_invalid (why, "a member's id is not a number above 0");
     if (!s_text (reader, 0, VIEW_NAME_MAX, member->name) || !s_text (reader, 0, VIEW_NAME_MAX, member->zone)
         || !s_text (reader, 0, VIEW_HOST_MAX, member->host))
-        return s_wrong (why, "a member's name, zone or host is not text or too long");
+        return view_invalid (why, "a member's name, zone or host is not text or too long");
     if (!s_number (reader, 1, 1000, &weight) || !s_byte (reader, 0, 1, &witness)
         || !s_byte (reader, MEMBER_UP, MEMBER_LEAVING, &member->status)
         || !s_number (reader, 0, UINT64_MAX, &member->generation))
-        return s_wrong (why, "a member's weight, kind, status or generation is out of range");
+        return view_invalid (why, "a member's weight, kind, status or generation is out of range");
     member->weight = (uint32_t) weight;
     member->witness = witness;
     if (!s_port (reader, &member->router_port) || !s_port (reader, &member->beacon_port)
         || !s_port (reader, &member->move_port) || !s_port (reader, &member->pubsub_port)
         || !s_port (reader, &member->mesh_port) || !s_port (reader, &member->gateway_port)
         || !s_ports (reader, member->client_ports, &clients) || !s_ports (reader, member->peer_ports, &peers))
-        return s_wrong (why, "a member's port is not one, or it has too many");
+        return view_invalid (why, "a member's port is not one, or it has too many");
     if (clients != peers || (clients == 0) != member->witness)
-        return s_wrong (why, "a member's storage actors are not what its kind has");
+        return view_invalid (why, "a member's storage actors are not what its kind has");
     member->actors = (uint16_t) clients;
     return level == 1 || view_fields_decode (member_fields, member, level, reader)
-           || s_wrong (why, "a member's further fields are out of range");
+           || view_invalid (why, "a member's further fields are out of range");
 }
 
 static bool
@@ -276,31 +269,31 @@ view_head_decode (view_t *self, mp_reader_t *reader, const char **why)
     bytes_t seed;
     if (!s_number (reader, 1, UINT64_MAX, &self->cluster) || !mp_uint (reader, &self->version)
         || !mp_uint (reader, &self->cfg))
-        return s_wrong (why, "the cluster's id, the version or cfg is not a number");
+        return view_invalid (why, "the cluster's id, the version or cfg is not a number");
     if (!s_voters (reader, self->voters, &self->voters_count)
         || !s_voters (reader, self->voters_new, &self->voters_new_count))
-        return s_wrong (why, "the voters are too many, or one stands there twice");
+        return view_invalid (why, "the voters are too many, or one stands there twice");
     if (!s_byte (reader, 1, VIEW_VOTERS_MAX, &self->voters_max) || self->voters_max % 2 == 0
         || !s_byte (reader, 1, VIEW_COPIES_MAX, &self->copies)
         || !s_byte (reader, ON_LOST_REFUSE, ON_LOST_WIPE, &self->on_lost)
         || !s_number (reader, 0, UINT32_MAX, &era))
-        return s_wrong (why, "a setting of the cluster is out of range");
+        return view_invalid (why, "a setting of the cluster is out of range");
     self->era = (uint32_t) era;
     if (!mp_bytes (reader, &seed) || seed.size != sizeof self->seed)
-        return s_wrong (why, "the hash seed is not 16 bytes");
+        return view_invalid (why, "the hash seed is not 16 bytes");
     memcpy (self->seed, seed.data, sizeof self->seed);
     uint64_t total;
     if (!mp_uint (reader, &self->move_rate) || !s_byte (reader, 0, 1, &self->moves_paused)
         || !s_number (reader, 0, UINT32_MAX, &total))
-        return s_wrong (why, "what is said of moves is out of range");
+        return view_invalid (why, "what is said of moves is out of range");
     self->moves_total = (uint32_t) total;
     if (self->level == 1)
         return true;
     if (!s_byte (reader, 2, VIEW_LEVEL, &self->level))
-        return s_wrong (why, "it has a format level that this release does not know");
+        return view_invalid (why, "it has a format level that this release does not know");
     memset (self->name, 0, sizeof self->name);
     return view_fields_decode (view_fields, self, self->level, reader)
-           || s_wrong (why, "its further fields are out of range");
+           || view_invalid (why, "its further fields are out of range");
 }
 
 //  A list of at most `most` elements of `size` bytes: *list and *count. False without memory, too.
@@ -309,10 +302,10 @@ s_list (mp_reader_t *reader, uint32_t most, size_t size, void **list, uint32_t *
 {
     uint32_t many;
     if (!mp_array (reader, &many) || many > most)
-        return s_wrong (why, "a list is missing or too long");
+        return view_invalid (why, "a list is missing or too long");
     *list = many ? mem_alloc_zero (many, size) : NULL;
     if (many && !*list)
-        return s_wrong (why, "out of memory");
+        return view_invalid (why, "out of memory");
     *count = many;
     return true;
 }
@@ -328,14 +321,14 @@ s_members (view_t *self, mp_reader_t *reader, const char **why)
         if (!member_decode (reader, self->level, &self->members[index], why))
             return false;
         if (index && self->members[index - 1].id >= self->members[index].id)
-            return s_wrong (why, "the members are not in the order of their ids");
+            return view_invalid (why, "the members are not in the order of their ids");
     }
     for (unsigned index = 0; index < self->voters_count; index++)
         if (!view_member (self, self->voters[index]))
-            return s_wrong (why, "a voter is not a member");
+            return view_invalid (why, "a voter is not a member");
     for (unsigned index = 0; index < self->voters_new_count; index++)
         if (!view_member (self, self->voters_new[index]))
-            return s_wrong (why, "a voter is not a member");
+            return view_invalid (why, "a voter is not a member");
     return true;
 }
 
@@ -389,10 +382,10 @@ s_parts (view_t *self, mp_reader_t *reader, const char **why)
         return false;
     self->parts = list;
     if (self->partitions == 0)
-        return s_wrong (why, "there are no partitions");
+        return view_invalid (why, "there are no partitions");
     for (uint32_t index = 0; index < self->partitions; index++)
         if (!part_decode (self, &self->parts[index], reader))
-            return s_wrong (why, "a partition's row is wrong");
+            return view_invalid (why, "a partition's row is wrong");
     return true;
 }
 
@@ -424,10 +417,10 @@ s_maps (view_t *self, mp_reader_t *reader, const char **why)
     for (uint32_t index = 0; index < self->maps_count; index++) {
         map_settings_t *map = &self->maps[index];
         if (!map_decode (reader, self->level, map))
-            return s_wrong (why, "a map's settings are wrong");
+            return view_invalid (why, "a map's settings are wrong");
         //  Names contain no zero byte: strcmp gives the order of the bytes
         if (index && strcmp (map[-1].name, map->name) >= 0)
-            return s_wrong (why, "the maps are not in the order of their names");
+            return view_invalid (why, "the maps are not in the order of their names");
     }
     return true;
 }
@@ -446,11 +439,11 @@ view_decode (bytes_t encoded, const char **why)
     self->level = good && fields == VIEW_HEAD_FIELDS + VIEW_LISTS ? 1 : 2;
     good = good && fields == view_head_fields (self) + VIEW_LISTS;
     if (!good)
-        s_wrong (why, "it is not an array of 16, nor of 18");
+        view_invalid (why, "it is not an array of 16, nor of 18");
     good = good && view_head_decode (self, &reader, why) && s_members (self, &reader, why)
            && s_parts (self, &reader, why) && s_maps (self, &reader, why);
     if (good && !mp_at_end (&reader))
-        good = s_wrong (why, "there are bytes behind it");
+        good = view_invalid (why, "there are bytes behind it");
     if (!good)
         view_destroy (&self);
     return self;

@@ -15,6 +15,14 @@ view_head_fields (const view_t *self)
     return self->level > 1 ? VIEW_HEAD_FIELDS + VIEW_HEAD_MORE : VIEW_HEAD_FIELDS;
 }
 
+//  Records why decoding has failed, and returns false.
+static inline bool
+view_invalid (const char **why, const char *text)
+{
+    *why = text;
+    return false;
+}
+
 //  The fields of the head, one after the other, without an array around them. Decoding needs the level: 1, or
 //  any other.
 void

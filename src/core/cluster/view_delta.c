@@ -7,7 +7,6 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "view_delta.h"
 
-#include "base/mem.h"
 #include "base/fault_rules.h"
 #include "wire/wire.h"
 #include "view_codec.h"
@@ -205,20 +204,13 @@ view_delta_ends (bytes_t delta, uint64_t *from, uint64_t *to)
     return true;
 }
 
-static bool
-s_wrong (const char **why, const char *text)
-{
-    *why = text;
-    return false;
-}
-
 //  The old head with the changed fields of the delta, and the new version.
 static bool
 s_apply_head (view_t *view, mp_reader_t *reader, const char **why)
 {
     uint32_t count, field = 0;
     if (!mp_array (reader, &count) || count % 2 || count / 2 > view_head_fields (view))
-        return s_wrong (why, "a delta's list of fields is none");
+        return view_invalid (why, "a delta's list of fields is none");
     buf_t was = BUF_INIT, is = BUF_INIT;
     view_head_encode (view, &was);
     mp_reader_t old = mp_of (buf_bytes (&was));
@@ -238,12 +230,12 @@ s_apply_head (view_t *view, mp_reader_t *reader, const char **why)
     while (mp_raw (&old, &raw))
         buf_add (&is, raw.data, raw.size);
     if (was.failed || is.failed)
-        good = s_wrong (why, "out of memory");
+        good = view_invalid (why, "out of memory");
     else if (!good)
-        s_wrong (why, "a delta's list of fields is none");
+        view_invalid (why, "a delta's list of fields is none");
     mp_reader_t fields = mp_of (buf_bytes (&is));
     good = good && view_head_decode (view, &fields, why)
-           && (mp_at_end (&fields) || s_wrong (why, "too long"));
+           && (mp_at_end (&fields) || view_invalid (why, "too long"));
     buf_clear (&was);
     buf_clear (&is);
     return good;
@@ -255,14 +247,14 @@ s_apply_members (view_t *view, mp_reader_t *reader, const char **why)
     uint32_t count;
     uint64_t id;
     if (!mp_array (reader, &count))
-        return s_wrong (why, "a delta's list of former members is none");
+        return view_invalid (why, "a delta's list of former members is none");
     for (; count; count--) {
         if (!mp_uint (reader, &id) || !view_member (view, id))
-            return s_wrong (why, "a delta's former member was none");
+            return view_invalid (why, "a delta's former member was none");
         view_remove_member (view, id);
     }
     if (!mp_array (reader, &count) || count > VIEW_MEMBERS_MAX)
-        return s_wrong (why, "a delta's list of members is none");
+        return view_invalid (why, "a delta's list of members is none");
     for (; count; count--) {
         member_t member, *old;
         if (!member_decode (reader, view->level, &member, why))
@@ -270,8 +262,9 @@ s_apply_members (view_t *view, mp_reader_t *reader, const char **why)
         if ((old = view_member (view, member.id)))
             *old = member;
         else if (!view_add_member (view, &member))
-            return s_wrong (why, view->members_count < VIEW_MEMBERS_MAX ? "out of memory"
-                                                                        : "a delta's members are too many");
+            return view_invalid (why, view->members_count < VIEW_MEMBERS_MAX
+                                          ? "out of memory"
+                                          : "a delta's members are too many");
     }
     return true;
 }
@@ -282,11 +275,11 @@ s_apply_parts (view_t *view, mp_reader_t *reader, const char **why)
     uint32_t count;
     uint64_t partition, least = 0;
     if (!mp_array (reader, &count) || count % 2)
-        return s_wrong (why, "a delta's list of rows is none");
+        return view_invalid (why, "a delta's list of rows is none");
     for (; count; count -= 2) {
         if (!mp_uint (reader, &partition) || partition < least || partition >= view->partitions
             || !part_decode (view, &view->parts[partition], reader))
-            return s_wrong (why, "a delta's row is wrong");
+            return view_invalid (why, "a delta's row is wrong");
         least = partition + 1;
     }
     return true;
@@ -297,24 +290,24 @@ s_apply_maps (view_t *view, mp_reader_t *reader, const char **why)
 {
     uint32_t count;
     if (!mp_array (reader, &count))
-        return s_wrong (why, "a delta's list of former maps is none");
+        return view_invalid (why, "a delta's list of former maps is none");
     for (; count; count--) {
         bytes_t name;
         map_settings_t *map = mp_bytes (reader, &name) ? s_map (view, name) : NULL;
         if (!map)
-            return s_wrong (why, "a delta's former map was none");
+            return view_invalid (why, "a delta's former map was none");
         view_remove_map (view, name);
     }
     if (!mp_array (reader, &count) || count > VIEW_MAPS_MAX)
-        return s_wrong (why, "a delta's list of maps is none");
+        return view_invalid (why, "a delta's list of maps is none");
     for (; count; count--) {
         map_settings_t map;
         memset (&map, 0, sizeof map);
         if (!map_decode (reader, view->level, &map))
-            return s_wrong (why, "a delta's map is wrong");
+            return view_invalid (why, "a delta's map is wrong");
         if (!view_set_map (view, &map))
-            return s_wrong (why, view->maps_count < VIEW_MAPS_MAX ? "out of memory"
-                                                                  : "a delta's maps are too many");
+            return view_invalid (why, view->maps_count < VIEW_MAPS_MAX ? "out of memory"
+                                                                       : "a delta's maps are too many");
     }
     return true;
 }

@@ -2,8 +2,6 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "ap_impl.h"
 
-#include <assert.h>
-
 #define S_BUCKETS 4096 // Buckets scanned in one sweep
 #define S_FREED 2048   // Steps of lazy_free.h per tick
 #define S_TRIM 1024    // Pages returned per tick, for each heap

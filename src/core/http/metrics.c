@@ -3,13 +3,13 @@
 #include "metrics.h"
 
 #include <inttypes.h>
-#include <stdarg.h>
 #include <stdio.h>
 
 #include "base/utf8.h"
 #include "cluster/health.h"
 #include "stats/stats_table.h"
 #include "tree.h"
+#include "base/text.h"
 
 #define S_NAME_MAX 96
 #define S_TABLES_MAX 32
@@ -26,20 +26,6 @@ typedef struct {
     s_kind_t kind;
     bool seconds; // Values are nanoseconds, and written as seconds
 } s_writer_t;
-
-static void
-s_print (buf_t *out, const char *format, ...) __attribute__ ((format (printf, 2, 3)));
-
-static void
-s_print (buf_t *out, const char *format, ...)
-{
-    char text[512];
-    va_list args;
-    va_start (args, format);
-    int size = vsnprintf (text, sizeof text, format, args);
-    va_end (args);
-    buf_add (out, text, size < (int) sizeof text ? (size_t) size : sizeof text - 1);
-}
 
 //  Many maps have ten thousands of samples. printf takes most of the time for them, so they do without.
 //  digits: at least so many, with zeros in front.
@@ -116,14 +102,14 @@ s_describe (s_writer_t *self, const char *purpose)
     static const char *const kinds[] = { "gauge", "counter", "histogram" };
     const char *end = self->kind == S_COUNTER && !self->openmetrics ? "_total" : "";
     size_t size = strlen (self->name);
-    s_print (self->out, "# TYPE %s%s %s\n", self->name, end, kinds[self->kind]);
+    text_printf (self->out, "# TYPE %s%s %s\n", self->name, end, kinds[self->kind]);
     for (unsigned at = 0; self->openmetrics && at < 2; at++) {
         const char *unit = at ? "seconds" : "bytes";
         size_t length = strlen (unit);
         if (size > length && strcmp (self->name + size - length, unit) == 0)
-            s_print (self->out, "# UNIT %s %s\n", self->name, unit);
+            text_printf (self->out, "# UNIT %s %s\n", self->name, unit);
     }
-    s_print (self->out, "# HELP %s%s ", self->name, end);
+    text_printf (self->out, "# HELP %s%s ", self->name, end);
     s_escape (self->out, bytes_str (purpose));
     buf_add (self->out, "\n", 1);
 }
@@ -171,7 +157,7 @@ s_sample (const s_writer_t *self, const char *label, bytes_t value, uint64_t num
     if (label)
         s_labelled (self, s_head (self, label, head), value, number);
     else {
-        s_print (self->out, "%s%s ", self->name, self->kind == S_COUNTER ? "_total" : "");
+        text_printf (self->out, "%s%s ", self->name, self->kind == S_COUNTER ? "_total" : "");
         s_number (self, number);
     }
 }
@@ -195,21 +181,21 @@ s_histogram (const s_writer_t *self, const char *label, bytes_t value, const his
         uint64_t bound = UINT64_C (1) << power;
         while (at < STATS_TABLE_ROOM && (last || histogram_low (histogram, at) < bound))
             count += histogram->buckets[at++];
-        s_print (self->out, "%s_bucket{%s=\"", self->name, label);
+        text_printf (self->out, "%s_bucket{%s=\"", self->name, label);
         s_escape (self->out, value);
         if (last)
-            s_print (self->out, "\",le=\"+Inf\"} %" PRIu64 "\n", count);
+            text_printf (self->out, "\",le=\"+Inf\"} %" PRIu64 "\n", count);
         else
-            s_print (self->out, "\",le=\"%" PRIu64 ".%09" PRIu64 "\"} %" PRIu64 "\n", bound / 1000000000,
-                     bound % 1000000000, count);
+            text_printf (self->out, "\",le=\"%" PRIu64 ".%09" PRIu64 "\"} %" PRIu64 "\n", bound / 1000000000,
+                         bound % 1000000000, count);
     }
-    s_print (self->out, "%s_sum{%s=\"", self->name, label);
+    text_printf (self->out, "%s_sum{%s=\"", self->name, label);
     s_escape (self->out, value);
     buf_add_text (self->out, "\"} ");
     s_number (self, (uint64_t) histogram->sum);
-    s_print (self->out, "%s_count{%s=\"", self->name, label);
+    text_printf (self->out, "%s_count{%s=\"", self->name, label);
     s_escape (self->out, value);
-    s_print (self->out, "\"} %" PRIu64 "\n", count);
+    text_printf (self->out, "\"} %" PRIu64 "\n", count);
 }
 
 //  ------------------------------------------------------------------------------------------------

@@ -13,6 +13,7 @@
 #include "tree.h"
 #include "wire/status.h"
 #include "wire/wire.h"
+#include "base/text.h"
 
 //  What the node can be asked: an operation, and the word that is its value.
 #define S_ASKED(ASK)                                                                                         \
@@ -268,12 +269,8 @@ s_json (size_t page, const bytes_t *answers, buf_t *out)
 static void
 s_index (buf_t *out)
 {
-    for (size_t page = 0; page < S_PAGES; page++) {
-        buf_add_text (out, s_pages[page].path);
-        buf_add_text (out, ": ");
-        buf_add_text (out, s_pages[page].purpose);
-        buf_add_text (out, "\n");
-    }
+    for (size_t page = 0; page < S_PAGES; page++)
+        text_printf (out, "%s: %s\n", s_pages[page].path, s_pages[page].purpose);
 }
 
 //  0: the answers are not there, or malformed.

@@ -63,16 +63,6 @@ locks_encode (const locks_t *self, uint64_t seq, unsigned level, uint64_t now, b
 }
 
 static bool
-s_read (bytes_t *from, void *to, size_t size)
-{
-    if (from->size < size)
-        return false;
-    memcpy (to, from->data, size);
-    *from = bytes_of (from->data + size, from->size - size);
-    return true;
-}
-
-static bool
 s_read_name (bytes_t *from, bytes_t *name, size_t size)
 {
     if (from->size < size)
@@ -88,9 +78,9 @@ s_decode_waiter (locks_t *self, lock_t *lock, bytes_t *from, uint64_t now)
     uint64_t number, lease, left;
     uint8_t has_request;
     lock_request_t request = { .id = 0 };
-    if (!s_read (from, &number, 8) || !s_read (from, &lease, 8) || !s_read (from, &left, 8)
-        || !s_read (from, &has_request, 1) || !s_read (from, request.session, LOCK_SESSION_SIZE)
-        || !s_read (from, &request.id, 8) || left > LOCK_WAIT_MAX || lease > LOCK_LEASE_MAX
+    if (!bytes_take (from, &number, 8) || !bytes_take (from, &lease, 8) || !bytes_take (from, &left, 8)
+        || !bytes_take (from, &has_request, 1) || !bytes_take (from, request.session, LOCK_SESSION_SIZE)
+        || !bytes_take (from, &request.id, 8) || left > LOCK_WAIT_MAX || lease > LOCK_LEASE_MAX
         || (lock->waiters && TAILQ_LAST (&lock->queue, waiters)->number >= number))
         return LOCKS_MALFORMED;
     waiter_t *waiter = lock_add_waiter (self, lock);
@@ -112,11 +102,12 @@ s_decode_lock (locks_t *self, bytes_t *from, uint64_t now)
     uint32_t key_size, waiters;
     uint64_t token, seq, left, fence, fence_seq;
     bytes_t map, key;
-    if (!s_read (from, &map_size, 1) || !s_read (from, &key_size, 4) || !s_read (from, &waiters, 4)
-        || !s_read (from, &token, 8) || !s_read (from, &seq, 8) || !s_read (from, &left, 8)
-        || !s_read (from, &fence, 8) || !s_read (from, &fence_seq, 8) || !s_read_name (from, &map, map_size)
-        || !s_read_name (from, &key, key_size) || (!token && !fence && !waiters) || waiters > LOCK_WAITERS_MAX
-        || left > LOCK_LEASE_MAX || locks_find (self, map, key))
+    if (!bytes_take (from, &map_size, 1) || !bytes_take (from, &key_size, 4)
+        || !bytes_take (from, &waiters, 4) || !bytes_take (from, &token, 8) || !bytes_take (from, &seq, 8)
+        || !bytes_take (from, &left, 8) || !bytes_take (from, &fence, 8) || !bytes_take (from, &fence_seq, 8)
+        || !s_read_name (from, &map, map_size) || !s_read_name (from, &key, key_size)
+        || (!token && !fence && !waiters) || waiters > LOCK_WAITERS_MAX || left > LOCK_LEASE_MAX
+        || locks_find (self, map, key))
         return LOCKS_MALFORMED;
     lock_t *lock = lock_make (self, map, key);
     if (!lock)
@@ -143,8 +134,8 @@ locks_decode (locks_t *self, bytes_t encoded, uint64_t now)
     uint64_t seq, last, released;
     uint32_t count;
     locks_clear (self);
-    if (!s_read (&encoded, &seq, 8) || !s_read (&encoded, &last, 8) || !s_read (&encoded, &released, 8)
-        || !s_read (&encoded, &count, 4) || count > LOCKS_MAX)
+    if (!bytes_take (&encoded, &seq, 8) || !bytes_take (&encoded, &last, 8)
+        || !bytes_take (&encoded, &released, 8) || !bytes_take (&encoded, &count, 4) || count > LOCKS_MAX)
         return LOCKS_MALFORMED;
     locks_decode_result_t taken = LOCKS_DECODED;
     while (count-- && taken == LOCKS_DECODED)

@@ -2,7 +2,6 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "subscribers.h"
 
-#include <stdlib.h>
 #include <sys/queue.h>
 
 #include "base/mem.h"

@@ -19,13 +19,6 @@ typedef struct {
     uint32_t count;
 } s_runs_t;
 
-static int
-s_compare_nodes (const void *one, const void *other)
-{
-    node_id_t a = *(const node_id_t *) one, b = *(const node_id_t *) other;
-    return a < b ? -1 : a > b;
-}
-
 //  Clients give a node one role: what is the master of some slots must not be called a replica of others.
 //  Joins ranges that are the same then. nodes: room for as many as there are ranges.
 static void
@@ -34,12 +27,12 @@ s_settle_roles (s_runs_t *all, node_id_t *nodes)
     uint32_t count = all->count, kept = 0;
     for (uint32_t at = 0; at < count; at++)
         nodes[at] = all->runs[at].master;
-    qsort (nodes, count, sizeof *nodes, s_compare_nodes);
+    qsort (nodes, count, sizeof *nodes, bytes_compare8);
     for (uint32_t at = 0; at < count; at++) {
         slots_t run = all->runs[at], *last = kept ? &all->runs[kept - 1] : NULL;
         uint32_t replicas = 0;
         for (uint32_t replica = 0; replica < run.count; replica++)
-            if (!bsearch (&run.replicas[replica], nodes, count, sizeof *nodes, s_compare_nodes))
+            if (!bsearch (&run.replicas[replica], nodes, count, sizeof *nodes, bytes_compare8))
                 run.replicas[replicas++] = run.replicas[replica];
         run.count = replicas;
         if (last && slots_same (last, &run))

@@ -136,8 +136,8 @@ s_free_if_unused (redis_request_t *request)
 }
 
 //  Detaches the request from its connection. It is kept until all its requests to the grid are answered.
-static void
-s_detach (redis_request_t *request)
+void
+request_leave (redis_request_t *request)
 {
     request->connection->writes -= request->writes;
     request->writes = 0;
@@ -159,19 +159,13 @@ request_release (redis_request_t *request)
 }
 
 void
-request_leave (redis_request_t *request)
-{
-    s_detach (request);
-}
-
-void
 request_orphan_all (redis_connection_t *connection)
 {
     transaction_destroy (&connection->multi.transaction);
     while (connection->first) {
         redis_request_t *request = connection->first;
         connection->first = request->next;
-        s_detach (request);
+        request_leave (request);
     }
     connection->last = NULL;
     connection->requests = 0;
@@ -309,7 +303,7 @@ s_advance (redis_connection_t *connection)
         connection->requests--;
         if (request->tracked && connection->tracker)
             connection->listener->replied (request);
-        s_detach (request);
+        request_leave (request);
         redis_request_t *next = connection->first;
         if (connection->pushes.size) {
             buf_add (&connection->output, connection->pushes.data, connection->pushes.size);

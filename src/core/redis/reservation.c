@@ -184,13 +184,6 @@ s_lock_next (reservation_t *self)
         s_finish (self, &(reply_t) { .status = unknown ? ZGRID_NOMEM : ZGRID_OK });
 }
 
-static int
-s_compare (const void *one, const void *other)
-{
-    uint64_t left = *(const uint64_t *) one, right = *(const uint64_t *) other;
-    return (left > right) - (left < right);
-}
-
 void
 reservation_acquire (reservation_t *self, redis_reply_fn *then)
 {
@@ -206,7 +199,7 @@ reservation_acquire (reservation_t *self, redis_reply_fn *then)
         uint32_t slot = slot_of_key (buf_bytes (&self->keys->keys[at].name));
         self->order[at] = (uint64_t) slot_partition (slot, self->gateway->config.partitions) << 32 | at;
     }
-    qsort (self->order, self->keys->count, sizeof *self->order, s_compare);
+    qsort (self->order, self->keys->count, sizeof *self->order, bytes_compare8);
     s_lock_next (self);
 }
 

@@ -2,7 +2,6 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "dedup.h"
 
-#include <assert.h>
 #include <stddef.h>
 
 #include "base/mem.h"
@@ -346,29 +345,19 @@ dedup_encode (const dedup_t *self, uint32_t from, uint32_t to, size_t most, buf_
     return end < sessions->room ? end : 0;
 }
 
-static bool
-s_read (bytes_t *from, void *to, size_t size)
-{
-    if (from->size < size)
-        return false;
-    memcpy (to, from->data, size);
-    *from = bytes_of (from->data + size, from->size - size);
-    return true;
-}
-
 bool
 dedup_merge (dedup_t *self, bytes_t encoded)
 {
     uint32_t floor;
-    if (!s_read (&encoded, &floor, sizeof floor))
+    if (!bytes_take (&encoded, &floor, sizeof floor))
         return false;
     dedup_raise_floor (self, floor);
     while (encoded.size) {
         request_key_t request;
         uint64_t ack;
         uint32_t count;
-        if (!s_read (&encoded, request.session, SESSION_SIZE) || !s_read (&encoded, &ack, sizeof ack)
-            || !s_read (&encoded, &count, sizeof count))
+        if (!bytes_take (&encoded, request.session, SESSION_SIZE) || !bytes_take (&encoded, &ack, sizeof ack)
+            || !bytes_take (&encoded, &count, sizeof count))
             return false;
         request.ack = ack;
         if (s_era (request.session) >= self->floor) {
@@ -380,8 +369,8 @@ dedup_merge (dedup_t *self, bytes_t encoded)
         while (count--) {
             uint64_t seq;
             uint32_t size;
-            if (!s_read (&encoded, &request.id, 8) || !s_read (&encoded, &seq, 8)
-                || !s_read (&encoded, &size, 4) || size > encoded.size)
+            if (!bytes_take (&encoded, &request.id, 8) || !bytes_take (&encoded, &seq, 8)
+                || !bytes_take (&encoded, &size, 4) || size > encoded.size)
                 return false;
             if (!dedup_record (self, &request, seq, bytes_of (encoded.data, size)))
                 return false;

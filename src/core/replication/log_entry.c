@@ -14,22 +14,6 @@ s_put64 (buf_t *out, uint64_t number)
     buf_add (out, &number, sizeof number);
 }
 
-static uint32_t
-s_get32 (const uint8_t *at)
-{
-    uint32_t number;
-    memcpy (&number, at, sizeof number);
-    return number;
-}
-
-static uint64_t
-s_get64 (const uint8_t *at)
-{
-    uint64_t number;
-    memcpy (&number, at, sizeof number);
-    return number;
-}
-
 size_t
 log_entry_begin (buf_t *out)
 {
@@ -126,8 +110,8 @@ s_change (const uint8_t **at, const uint8_t *end, change_t *change)
     change->kind = (change_kind_t) head[0];
     change->reason = (removal_t) head[2];
     change->cause = head[3];
-    size_t map = head[1], key = s_get32 (head + 4), value = s_get32 (head + 8);
-    change->left = s_get64 (head + 12);
+    size_t map = head[1], key = bytes_load4 (head + 4), value = bytes_load4 (head + 8);
+    change->left = bytes_load8 (head + 12);
     if (change->kind < CHANGE_PUT || (change->kind >= CHANGE_LIMIT && change->kind != CHANGE_RESTORE)
         || head[2] > (change->kind == CHANGE_REMOVE ? REMOVAL_EVICTED : 0)
         || map + key + value > (size_t) (end - head - LOG_ENTRY_CHANGE_HEAD))
@@ -147,7 +131,7 @@ log_entry_open (bytes_t bytes, log_entry_t *decoded)
 {
     if (bytes.size < LOG_ENTRY_HEAD)
         return false;
-    uint32_t size = s_get32 (bytes.data), session_at = s_get32 (bytes.data + 4);
+    uint32_t size = bytes_load4 (bytes.data), session_at = bytes_load4 (bytes.data + 4);
     if (size < LOG_ENTRY_HEAD || size > bytes.size)
         return false;
     if (session_at
@@ -160,8 +144,8 @@ log_entry_open (bytes_t bytes, log_entry_t *decoded)
     if (session_at) {
         const uint8_t *at = bytes.data + session_at;
         memcpy (decoded->request.session, at, SESSION_SIZE);
-        decoded->request.id = s_get64 (at + SESSION_SIZE);
-        decoded->request.ack = s_get64 (at + SESSION_SIZE + 8);
+        decoded->request.id = bytes_load8 (at + SESSION_SIZE);
+        decoded->request.ack = bytes_load8 (at + SESSION_SIZE + 8);
         decoded->result = bytes_of (at + LOG_ENTRY_SESSION_HEAD, size - session_at - LOG_ENTRY_SESSION_HEAD);
     }
     const uint8_t *at = decoded->at;
@@ -188,7 +172,7 @@ log_entry_set_left (uint8_t *entry, const change_t *change, uint64_t left)
 void
 log_entry_age (uint8_t *entry, uint64_t passed)
 {
-    uint32_t size = s_get32 (entry), session_at = s_get32 (entry + 4);
+    uint32_t size = bytes_load4 (entry), session_at = bytes_load4 (entry + 4);
     const uint8_t *end = entry + (session_at ? session_at : size), *next = entry + LOG_ENTRY_HEAD;
     change_t change;
     while (next < end && s_change (&next, end, &change))

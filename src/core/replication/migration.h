@@ -20,7 +20,6 @@ typedef struct migration_info {
     uint64_t epoch; // View epoch in which it began
     node_id_t target;
     migration_state_t state;
-    uint64_t began_at;       // Milliseconds of the storage's clock
     uint64_t entries, bytes; // Sent so far
     uint64_t total;          // Approximate bytes to send, estimated at the start
 } migration_info_t;

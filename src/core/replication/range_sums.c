@@ -11,14 +11,6 @@
 #define S_REMOVAL_HEAD 12
 #define S_FILTER 512 // Words of the filter in front of the search for names
 
-static uint32_t
-s_load4 (const uint8_t *at)
-{
-    uint32_t number;
-    memcpy (&number, at, sizeof number);
-    return number;
-}
-
 static bool
 s_bit (const buf_t *bits, uint32_t range)
 {
@@ -119,13 +111,6 @@ s_term (const s_span_t *span, const entry_t *entry, uint64_t name)
     return hash_mix (name + state) ^ hash_key (span->secret, entry_value (entry));
 }
 
-static int
-s_by_name (const void *a, const void *b)
-{
-    uint64_t left = bytes_load8 (a), right = bytes_load8 (b);
-    return left < right ? -1 : left > right;
-}
-
 //  ------------------------------------------------------------------------------------------------
 //  Primary
 
@@ -184,7 +169,7 @@ range_sums_write (range_sums_t *self, storage_t *storage, const partition_t *par
     if (out->failed)
         return first;
     memcpy (out->data + sums_at, sums, names_at - sums_at);
-    qsort (out->data + names_at, (out->size - names_at) / sizeof *sums, sizeof *sums, s_by_name);
+    qsort (out->data + names_at, (out->size - names_at) / sizeof *sums, sizeof *sums, bytes_compare8);
     return first + span.count;
 }
 
@@ -234,7 +219,8 @@ range_sums_are_sound (const range_sums_t *self, bytes_t sums)
 {
     if (sums.size < S_SUMS_HEAD || (sums.size - S_SUMS_HEAD) % 8 != 0)
         return false;
-    uint32_t bits = s_load4 (sums.data), first = s_load4 (sums.data + 4), count = s_load4 (sums.data + 8);
+    uint32_t bits = bytes_load4 (sums.data), first = bytes_load4 (sums.data + 4),
+             count = bytes_load4 (sums.data + 8);
     size_t numbers = (sums.size - S_SUMS_HEAD) / 8;
     return s_bits_are_sound (bits) && (self->bits == 0 || bits == self->bits) && first == self->next
            && count >= 1 && count <= RANGE_SUMS_SPAN && count <= (1u << bits) - first && numbers >= count
@@ -278,9 +264,9 @@ range_sums_compare (range_sums_t *self, storage_t *storage, const partition_t *p
 {
     uint64_t own[RANGE_SUMS_SPAN] = { 0 }, filter[S_FILTER] = { 0 };
     s_span_t span = { .since = self->since,
-                      .bits = s_load4 (sums.data),
+                      .bits = bytes_load4 (sums.data),
                       .first = self->next,
-                      .count = s_load4 (sums.data + 8),
+                      .count = bytes_load4 (sums.data + 8),
                       .sums = own,
                       .filter = filter };
     if (!buf_reserve (removal, S_REMOVAL_HEAD + span.count * sizeof span.first)
@@ -322,13 +308,14 @@ s_remove_old (void *arg, slot_t *slot, entry_t *entry, uint64_t hash)
 bool
 range_sums_remove (storage_t *storage, const partition_t *part, bytes_t removal)
 {
-    if (removal.size < S_REMOVAL_HEAD || removal.size % 4 != 0 || !s_bits_are_sound (s_load4 (removal.data)))
+    if (removal.size < S_REMOVAL_HEAD || removal.size % 4 != 0
+        || !s_bits_are_sound (bytes_load4 (removal.data)))
         return false;
-    s_span_t span = { .bits = s_load4 (removal.data), .since = bytes_load8 (removal.data + 4) };
+    s_span_t span = { .bits = bytes_load4 (removal.data), .since = bytes_load8 (removal.data + 4) };
     for (size_t at = S_REMOVAL_HEAD; at < removal.size;) {
-        span.first = s_load4 (removal.data + at);
+        span.first = bytes_load4 (removal.data + at);
         span.count = 0;
-        for (; at < removal.size && s_load4 (removal.data + at) == span.first + span.count; at += 4)
+        for (; at < removal.size && bytes_load4 (removal.data + at) == span.first + span.count; at += 4)
             span.count++; // Neighbours are visited together
         if ((uint64_t) span.first + span.count > UINT64_C (1) << span.bits)
             return false;

@@ -7,11 +7,9 @@ void
 replica_move_begin (storage_t *self, partition_t *part, migration_state_t state, node_id_t target,
                     uint64_t now)
 {
-    part->primary.move = (migration_info_t) { .partition = part->id,
-                                              .epoch = part->epoch,
-                                              .target = target,
-                                              .state = part->primary.move.state,
-                                              .began_at = now };
+    part->primary.move = (migration_info_t) {
+        .partition = part->id, .epoch = part->epoch, .target = target, .state = part->primary.move.state
+    };
     replica_move (self, part, state, now);
 }
 

@@ -48,8 +48,8 @@ s_make_evictor (storage_t *self, map_t *map)
     return true;
 }
 
-static void
-s_drop_evictor (storage_t *self, map_t *map)
+void
+limits_end_map (storage_t *self, map_t *map)
 {
     eviction_t *eviction = map->eviction;
     if (!eviction)
@@ -95,7 +95,7 @@ limits_apply (storage_t *self, map_t *map, const map_settings_t *settings)
     if (own && !map->eviction && !s_make_evictor (self, map))
         return false;
     if (!own)
-        s_drop_evictor (self, map);
+        limits_end_map (self, map);
     eviction_t *eviction = own ? map->eviction : &self->eviction;
     s_move_tally (map, eviction);
     if (own) {
@@ -176,7 +176,7 @@ void
 limits_close (storage_t *self)
 {
     while (self->evictors_count)
-        s_drop_evictor (self, self->evictors[0]->map);
+        limits_end_map (self, self->evictors[0]->map);
     mem_free (self->evictors);
     portion_set (&self->entries, NULL, 0);
     portion_set (&self->bytes, NULL, 0);
@@ -205,12 +205,6 @@ storage_set_limits (storage_t *self, const memory_limits_t *limits)
     for (uint32_t number = 0; directory && number < directory->count; number++)
         if (!limits_begin_map (self, directory->slots[directory->room + number]))
             self->limits_due = true;
-}
-
-void
-limits_end_map (storage_t *self, map_t *map)
-{
-    s_drop_evictor (self, map);
 }
 
 //  ------------------------------------------------------------------------------------------------

@@ -620,16 +620,10 @@ index_each (index_t *self, uint64_t from, uint32_t count, index_sweep_fn *visit,
     return s_walk (self, from, count, NULL, visit, arg);
 }
 
-static bool
-s_visit_inside (const index_table_t *table, const slot_t *slot)
-{
-    return table && slot >= table->slots && slot < table->slots + (size_t) table->buckets * INDEX_BUCKET;
-}
-
 bool
 index_holds (const index_t *self, const slot_t *slot, const entry_t *entry)
 {
-    if (!s_visit_inside (index_in_table (self), slot) && !s_visit_inside (index_in_old (self), slot))
+    if (!s_inside (index_in_table (self), slot) && !s_inside (index_in_old (self), slot))
         return false;
     uint64_t content = index_in_load (slot);
     return index_is_entry (content) && index_entry (content) == entry;

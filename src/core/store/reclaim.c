@@ -75,24 +75,6 @@ epochs_leave (epochs_t *self, int place)
     atomic_store (&self->places[place].taken, false);
 }
 
-void
-epochs_enter (epochs_t *self, int place)
-{
-    epochs_in_enter (self, &self->places[place]);
-}
-
-void
-epochs_exit (epochs_t *self, int place)
-{
-    epochs_in_exit (&self->places[place]);
-}
-
-void
-epochs_count (epochs_t *self, int place, uint64_t reads)
-{
-    epochs_in_count (&self->places[place], reads);
-}
-
 uint64_t
 epochs_reads (epochs_t *self)
 {

@@ -33,15 +33,7 @@ int
 void
     epochs_leave (epochs_t *self, int place);
 
-//  Everything reachable after enter stays readable until exit. Must not be nested.
-void
-    epochs_enter (epochs_t *self, int place);
-void
-    epochs_exit (epochs_t *self, int place);
-
-//  Adds to the reader's count of reads; the second returns the total, for statistics.
-void
-    epochs_count (epochs_t *self, int place, uint64_t reads);
+//  The total of the readers' reads, for statistics.
 uint64_t
     epochs_reads (epochs_t *self);
 

@@ -21,6 +21,7 @@ struct epochs {
     epoch_place_t places[];
 };
 
+//  Everything reachable after entering stays readable until the exit. Calls must not be nested.
 //  Either the owner sees this reader's epoch, or the reader sees what the owner has unlinked: that needs a
 //  barrier here, or the owner's on all threads.
 static inline void

@@ -9,7 +9,7 @@
 
 #include "lib/test.h"
 #include "base/mem.h"
-#include "store/reclaim.h"
+#include "store/reclaim_impl.h"
 
 static epochs_t *s_epochs;
 static reclaim_t *s_reclaim;
@@ -72,20 +72,20 @@ TEST (with_readers_it_is_released_in_a_turn)
 TEST (a_reader_holds_what_was_unlinked_after_it_entered)
 {
     int early = epochs_join (s_epochs), late = epochs_join (s_epochs);
-    epochs_enter (s_epochs, early);
+    epochs_in_enter (s_epochs, &s_epochs->places[early]);
     s_retire (10);
     reclaim_turn (s_reclaim);
     ck_assert_int_eq (s_released, 0);
 
     //  One that enters later holds what comes later only
-    epochs_enter (s_epochs, late);
+    epochs_in_enter (s_epochs, &s_epochs->places[late]);
     s_retire (20);
     reclaim_turn (s_reclaim);
-    epochs_exit (s_epochs, early);
+    epochs_in_exit (&s_epochs->places[early]);
     reclaim_turn (s_reclaim);
     ck_assert_int_eq (s_released, 1);
     ck_assert_uint_eq (reclaim_waiting (s_reclaim), 20);
-    epochs_exit (s_epochs, late);
+    epochs_in_exit (&s_epochs->places[late]);
     reclaim_turn (s_reclaim);
     ck_assert_int_eq (s_released, 2);
 }
@@ -101,10 +101,10 @@ TEST (the_turn_of_another_owner_releases_nothing_of_this_one)
     reclaim_later (other, s_release, &s_released, (void *) 5, 5);
     reclaim_turn (other);
     ck_assert_int_eq (s_released, 1);
-    epochs_enter (s_epochs, place);
+    epochs_in_enter (s_epochs, &s_epochs->places[place]);
     reclaim_turn (s_reclaim);
     ck_assert_int_eq (s_released, 1);
-    epochs_exit (s_epochs, place);
+    epochs_in_exit (&s_epochs->places[place]);
     reclaim_turn (s_reclaim);
     ck_assert_int_eq (s_released, 2);
     reclaim_destroy (&other);
@@ -115,11 +115,11 @@ TEST (the_order_and_the_sum_survive_growth)
     int place = epochs_join (s_epochs);
     size_t sum = 0;
     for (size_t round = 0; round < 5; round++) {
-        epochs_enter (s_epochs, place);
+        epochs_in_enter (s_epochs, &s_epochs->places[place]);
         for (size_t at = 1; at <= 700 * (round + 1); at++, sum += at - 1)
             s_retire (at);
         ck_assert_uint_eq (reclaim_waiting (s_reclaim), sum);
-        epochs_exit (s_epochs, place);
+        epochs_in_exit (&s_epochs->places[place]);
         reclaim_turn (s_reclaim);
         ck_assert_uint_eq (reclaim_waiting (s_reclaim), 0);
         sum = 0;
@@ -159,8 +159,8 @@ TEST (there_are_as_many_places_as_said)
     ck_assert_int_eq (epochs_join (s_epochs), -1);
     epochs_leave (s_epochs, places[1]);
     ck_assert_int_eq (epochs_join (s_epochs), places[1]);
-    epochs_count (s_epochs, places[0], 5);
-    epochs_count (s_epochs, places[2], 7);
+    epochs_in_count (&s_epochs->places[places[0]], 5);
+    epochs_in_count (&s_epochs->places[places[2]], 7);
     ck_assert_uint_eq (epochs_reads (s_epochs), 12);
 }
 
@@ -206,13 +206,13 @@ s_read_cells (void *arg)
     (void) arg;
     assert (place >= 0);
     while (!atomic_load (&s_over)) {
-        epochs_enter (s_epochs, place);
+        epochs_in_enter (s_epochs, &s_epochs->places[place]);
         for (int at = 0; at < S_CELLS; at++) {
             const s_cell_t *cell = atomic_load_explicit (&s_cells[at], memory_order_acquire);
             for (int word = 1; cell && word < S_WORDS; word++)
                 assert (cell->words[word] == cell->words[0] && cell->words[0] < 1u << 30);
         }
-        epochs_exit (s_epochs, place);
+        epochs_in_exit (&s_epochs->places[place]);
         atomic_fetch_add (&s_looks, 1);
     }
     epochs_leave (s_epochs, place);
