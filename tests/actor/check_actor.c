@@ -69,7 +69,10 @@ s_receive (void *arg, size_t which, const timestamps_t *moment)
     while (which == 0 && !atomic_load (&s_lies_there))
         sched_yield ();
     const char *letter = which ? "b" : "a";
-    multipart_send (second, bytes_of (letter, 1), self->frames.frames[0], NULL, 0, NULL);
+    char text[32];
+    bytes_t received = self->frames.frames[0];
+    snprintf (text, sizeof text, "%s%.*s", letter, (int) received.size, (const char *) received.data);
+    multipart_send (second, bytes_str (text), NULL, 0, NULL);
     return true;
 }
 

@@ -169,7 +169,7 @@ pubsubs_ask (int node, op_t op, const char *key, const value_t *value)
     wire_begin (&s_body);
     wire_request (&s_body, 7, op, bytes_of (NULL, 0), key ? &named : NULL, value, NULL);
     bytes_t body = buf_bytes (&s_body);
-    ck_assert_int_eq (multipart_send (handle, bytes_str ("mark"), bytes_of (NULL, 0), &body, 1, NULL), 0);
+    ck_assert_int_eq (multipart_send (handle, bytes_str ("mark"), &body, 1, NULL), 0);
     zmq_pollitem_t item = { handle, 0, ZMQ_POLLIN, 0 };
     ck_assert_msg (zmq_poll (&item, 1, 10000) == 1, "no answer");
     multipart_close (&s_frames);

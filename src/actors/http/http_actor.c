@@ -280,7 +280,7 @@ s_turn (void *arg, const timestamps_t *moment)
         next = sooner (next, site_turn (self->site, moment->now, &self->questions));
         bytes_t body = buf_bytes (&self->questions), none = bytes_of (NULL, 0);
         if (body.size && !self->questions.failed) // A page without answers is refused after a while
-            multipart_send (self->router, none, none, &body, 1, NULL);
+            multipart_send (self->router, none, &body, 1, NULL);
         written = tcp_server_write (self->server);
     }
     next = sooner (next, http_turn (self->http, moment->now)); // For new connections

@@ -159,10 +159,10 @@ s_answer (pubsub_actor_t *self, bytes_t route, bytes_t mark, bytes_t body)
     wire_begin (&self->replies);
     while (wire_next_request (&reader, &request) == WIRE_RECORD)
         pubsub_answer (self->pubsub, &request, &self->replies);
-    bytes_t none = bytes_of (NULL, 0), frames[2] = { mark, buf_bytes (&self->replies) };
+    bytes_t frames[2] = { mark, buf_bytes (&self->replies) };
     if (self->replies.failed)
         frames[1] = bytes_of (WIRE_SIGNATURE, WIRE_SIGNATURE_SIZE);
-    multipart_send (self->requests, route, none, frames, 2, NULL);
+    multipart_send (self->requests, route, frames, 2, NULL);
 }
 
 static bool

@@ -162,7 +162,7 @@ s_evaluate (void *arg, struct script_job *job, void *question)
     const gateway_host_t *self = arg;
     script_actor_msg_t message = { job, question };
     bytes_t none = bytes_of (NULL, 0), frame = bytes_of (&message, sizeof message);
-    return multipart_send (self->scripts, none, none, &frame, 1, NULL) == 0;
+    return multipart_send (self->scripts, none, &frame, 1, NULL) == 0;
 }
 
 //  ------------------------------------------------------------------------------------------------

@@ -66,8 +66,7 @@ s_receive (void *arg, size_t which, const timestamps_t *moment)
     if (question->count == 2 && question->frames[1].size == sizeof message) {
         memcpy (&message, question->frames[1].data, sizeof message);
         s_run (self, message.job);
-        multipart_send (self->answerer.socket, question->frames[0], bytes_of (NULL, 0), &question->frames[1],
-                        1, NULL);
+        multipart_send (self->answerer.socket, question->frames[0], &question->frames[1], 1, NULL);
     }
     return true;
 }

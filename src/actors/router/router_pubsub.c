@@ -54,7 +54,7 @@ router_pubsub_send (router_t *self)
     bytes_t frame = buf_bytes (body);
     if (body->size <= WIRE_SIGNATURE_SIZE)
         ;
-    else if (multipart_send (self->pubsub, bytes_str (S_MARK), bytes_of (NULL, 0), &frame, 1, NULL) == 0)
+    else if (multipart_send (self->pubsub, bytes_str (S_MARK), &frame, 1, NULL) == 0)
         self->counters.forwarded++;
     else if (wire_open (frame, &reader))
         while (wire_next_request (&reader, &request) == WIRE_RECORD)

@@ -77,8 +77,7 @@ router_send_to_storage (router_t *self, uint32_t actor, uint8_t kind, uint64_t n
     s_requester_t requester = s_requester (self, kind, actor, number);
     bytes_t frames[] = { bytes_of (&requester, sizeof requester), body };
     if (++*queued > self->queue_max
-        || multipart_send (self->storages, STORAGE_MSG_ID (actor), bytes_of (NULL, 0), frames, 2, NULL)
-               != 0) {
+        || multipart_send (self->storages, STORAGE_MSG_ID (actor), frames, 2, NULL) != 0) {
         --*queued;
         return false;
     }

@@ -404,7 +404,7 @@ s_send_frames (client_socket_t *self, bytes_t route, const bytes_t *frames, size
 {
     if (route.size == ZMTP_SERVER_ROUTE)
         return zmtp_server_send (self->server, route, frames, count);
-    int code = multipart_send (self->socket, route, bytes_of (NULL, 0), frames, count, self->large);
+    int code = multipart_send (self->socket, route, frames, count, self->large);
     return code == 0 ? BACKPRESSURE_SENT : code == EAGAIN ? BACKPRESSURE_FULL : BACKPRESSURE_GONE;
 }
 

@@ -29,7 +29,8 @@ s_send_bytes (void *handle, bytes_t bytes)
     zmq_msg_t message;
     if (zmq_msg_init_size (&message, bytes.size) != 0)
         return false;
-    memcpy (zmq_msg_data (&message), bytes.data, bytes.size);
+    if (bytes.size)
+        memcpy (zmq_msg_data (&message), bytes.data, bytes.size);
     return inner_msg_put (handle, &message, true) == 0;
 }
 

@@ -50,17 +50,12 @@ multipart_address (const multipart_t *self)
 
 //  A message must be completed: without memory its receiver gets an empty frame.
 static void
-s_make (zmq_msg_t *message, bytes_t first, bytes_t second)
+s_make (zmq_msg_t *message, bytes_t bytes)
 {
-    if (zmq_msg_init_size (message, first.size + second.size) != 0) {
+    if (zmq_msg_init_size (message, bytes.size) != 0)
         zmq_msg_init (message);
-        return;
-    }
-    uint8_t *data = zmq_msg_data (message);
-    if (first.size)
-        memcpy (data, first.data, first.size);
-    if (second.size)
-        memcpy (data + first.size, second.data, second.size);
+    else if (bytes.size)
+        memcpy (zmq_msg_data (message), bytes.data, bytes.size);
 }
 
 //  Total size of the counted frames.
@@ -75,16 +70,15 @@ s_large_bytes (const bytes_t *frames, size_t count)
 }
 
 int
-multipart_send (void *socket, bytes_t head, bytes_t head_rest, const bytes_t *frames, size_t count,
-                inflight_replies_t *large)
+multipart_send (void *socket, bytes_t head, const bytes_t *frames, size_t count, inflight_replies_t *large)
 {
     uint64_t large_bytes = large ? s_large_bytes (frames, count) : 0;
     if (large_bytes && !inflight_replies_fits (large, head, large_bytes))
         return EAGAIN;
     zmq_msg_t message;
     int code = 0;
-    if (head.size + head_rest.size > 0) {
-        s_make (&message, head, head_rest);
+    if (head.size > 0) {
+        s_make (&message, head);
         code = inner_msg_put (socket, &message, count > 0);
     }
     //  Only the first frame can be refused: the socket accepts the rest of a message
@@ -92,7 +86,7 @@ multipart_send (void *socket, bytes_t head, bytes_t head_rest, const bytes_t *fr
         bool counted = large && frames[at].size >= INFLIGHT_REPLIES_MIN
                        && inflight_replies_message (large, head, frames[at], &message);
         if (!counted)
-            s_make (&message, frames[at], bytes_of (NULL, 0));
+            s_make (&message, frames[at]);
         code = inner_msg_put (socket, &message, at + 1 < count);
     }
     return code;

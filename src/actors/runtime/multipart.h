@@ -34,12 +34,10 @@ void
 const char *
     multipart_address (const multipart_t *self);
 
-//  Sends all frames without blocking, or none. head: two parts that are joined to a first frame (both empty:
-//  no such frame). large: counts frames of INFLIGHT_REPLIES_MIN bytes and more for the client `head`; NULL:
-//  not counted. Returns 0, or the errno of the first frame: EAGAIN (also with too many large bytes in
-//  flight), EHOSTUNREACH.
+//  Sends all frames without blocking, or none. head: a first frame, such as a routing ID; empty: none. large:
+//  counts frames of INFLIGHT_REPLIES_MIN bytes and more for the client `head`; NULL: not counted. Returns 0,
+//  or the errno of the first frame: EAGAIN (also with too many large bytes in flight), EHOSTUNREACH.
 int
-    multipart_send (void *socket, bytes_t head, bytes_t head_rest, const bytes_t *frames, size_t count,
-                    inflight_replies_t *large);
+    multipart_send (void *socket, bytes_t head, const bytes_t *frames, size_t count, inflight_replies_t *large);
 
 #endif

@@ -27,8 +27,7 @@ node_msg_send (void *handle, const bytes_t *route, const node_msg_t *message)
     bytes_t frames[S_FRAMES] = { buf_bytes (&head), message->view, message->hello, message->routes,
                                  message->record };
     bytes_t none = bytes_of (NULL, 0);
-    bool sent = !head.failed
-                && multipart_send (handle, route ? *route : none, none, frames, S_FRAMES, NULL) == 0;
+    bool sent = !head.failed && multipart_send (handle, route ? *route : none, frames, S_FRAMES, NULL) == 0;
     buf_clear (&head);
     return sent;
 }

@@ -41,7 +41,7 @@ s_receive (void *arg, size_t which, const timestamps_t *moment)
         uint8_t good = password_check (frames[2], (const char *) frames[3].data);
         sodium_memzero (zmq_msg_data (&self->frames.messages[2]), frames[2].size);
         bytes_t reply[2] = { frames[1], bytes_of (&good, 1) };
-        multipart_send (self->socket, frames[0], bytes_of (NULL, 0), reply, 2, NULL);
+        multipart_send (self->socket, frames[0], reply, 2, NULL);
     }
     return true;
 }

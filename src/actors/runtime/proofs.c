@@ -174,7 +174,7 @@ s_send_next (proofs_t *self)
     const s_waiting_t *waiting = &self->waiting[place];
     bytes_t frames[] = { bytes_of (&place, sizeof place), bytes_of (waiting->texts, waiting->password_size),
                          bytes_of (waiting->texts + waiting->password_size, waiting->hash_size) };
-    if (multipart_send (self->socket, bytes_of (NULL, 0), bytes_of (NULL, 0), frames, 3, NULL) == 0)
+    if (multipart_send (self->socket, bytes_of (NULL, 0), frames, 3, NULL) == 0)
         self->unsent = PASSWORD_QUEUE_NONE;
 }
 

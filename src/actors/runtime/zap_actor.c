@@ -55,8 +55,7 @@ s_receive (void *arg, size_t which, const timestamps_t *moment)
         zap_verdict_t verdict = self->args.judge (self->args.arg, &request);
         reply[0] = bytes_of (NULL, 0);
         zap_reply (&request, verdict, user, reply + 1);
-        multipart_send (self->answerer.socket, frames[0], bytes_of (NULL, 0), reply, 1 + ZAP_REPLY_FRAMES,
-                        NULL);
+        multipart_send (self->answerer.socket, frames[0], reply, 1 + ZAP_REPLY_FRAMES, NULL);
     }
     return true;
 }
