@@ -38,6 +38,7 @@ LIBRARY_TESTS += tests/actor/check_regex
 LIBRARY_TESTS += tests/actor/check_resolver
 LIBRARY_TESTS += tests/actor/check_router
 LIBRARY_TESTS += tests/actor/check_router_pubsub
+LIBRARY_TESTS += tests/actor/check_routers
 LIBRARY_TESTS += tests/actor/check_sealed_ports
 LIBRARY_TESTS += tests/actor/check_storage_actor
 LIBRARY_TESTS += tests/actor/check_topic

@@ -41,7 +41,7 @@ typedef struct {
 extern const actor_spec_t router_actor_spec;
 
 //  Passes replies of a storage actor (storage_msg.h) on to their clients, on the calling thread. Returns
-//  false if the router is busy.
+//  false if the router is busy. The thread must not hold another router.
 bool
 router_actor_deliver (actor_t *actor, bytes_t replies);
 

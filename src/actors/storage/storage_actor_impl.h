@@ -41,6 +41,7 @@ typedef struct {
     buf_t replies[NODE_ROUTERS_MAX]; // Collected during this round (storage_msg.h)
     uint32_t replies_due;            // One bit for each router that has some
     bool flush_due;                  // A borrower has left work for storage_actor_finish_round
+    bool holds_router;               // The present borrower is a router
     bool serving; // The client sockets are open
     node_info_t info;
     buf_t info_copies; // Memory of the info

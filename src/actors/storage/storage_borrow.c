@@ -52,9 +52,11 @@ storage_actor_execute_for_router (actor_t *actor, bytes_t client, const client_m
 }
 
 static void
-s_finish_and_return (actor_t *actor, storage_actor_t *self)
+s_finish_and_return (actor_t *actor, storage_actor_t *self, bool holds_router)
 {
+    self->holds_router = holds_router;
     uint64_t next = self->flush_due ? storage_actor_finish_round (self) : UINT64_MAX;
+    self->holds_router = false;
     actor_return (actor, next == UINT64_MAX ? next : self->now + next);
 }
 
@@ -64,7 +66,7 @@ storage_actor_flush (actor_t *actor)
 {
     storage_actor_t *self = actor_borrow (actor, 0);
     if (self)
-        s_finish_and_return (actor, self);
+        s_finish_and_return (actor, self, true);
 }
 
 bool
@@ -76,7 +78,7 @@ storage_actor_confirm (actor_t *actor, const journal_msg_t *done)
     s_read_clocks (self);
     journal_link_confirm (self->journal, self->storage, done, self->now);
     self->flush_due = true;
-    s_finish_and_return (actor, self);
+    s_finish_and_return (actor, self, false);
     return true;
 }
 

@@ -154,6 +154,7 @@ s_collect_reply (storage_actor_t *self, const storage_reply_t *reply)
 }
 
 //  A few replies are delivered on this thread if the router is idle, because that is faster than waking it.
+//  A router's thread must not run a second router, which could then wait for the first in router_visit.
 void
 storage_actor_send_replies (storage_actor_t *self)
 {
@@ -164,7 +165,8 @@ storage_actor_send_replies (storage_actor_t *self)
         buf_t *replies = &self->replies[router];
         bytes_t id = STORAGE_MSG_ID (router);
         zmq_msg_t frame;
-        bool delivered = self->deliver && replies->size <= S_DELIVER_MAX && !replies->failed
+        bool delivered = self->deliver && !self->holds_router && replies->size <= S_DELIVER_MAX
+                         && !replies->failed
                          && self->deliver (self->directory->routers[router].actor, buf_bytes (replies));
         if (!delivered
             && !(inflight_bytes_message (replies, &frame)
