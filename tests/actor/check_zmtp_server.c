@@ -368,6 +368,19 @@ TEST (another_protocol_is_passed_on)
     close (fd);
 }
 
+TEST (thousands_of_connections_can_wait_to_be_passed_on)
+{
+    enum { COUNT = 20000 };
+    int queued = 0, taken = 0;
+    moved_conn_t moved;
+    while (queued < COUNT && conn_queue_put (&s_passed, &(moved_conn_t) { .fd = -1 - queued }))
+        queued++;
+    while (conn_queue_take (&s_passed, 0, &moved) && moved.fd == -1 - taken)
+        taken++;
+    ck_assert_int_eq (queued, COUNT);
+    ck_assert_int_eq (taken, COUNT);
+}
+
 TEST (a_client_that_left_gets_nothing)
 {
     void *client = s_connect (ZMQ_DEALER);

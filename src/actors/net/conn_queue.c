@@ -1,14 +1,24 @@
-//  conn_queue: see conn_queue.h. Each lane is a pipe: such small writes are atomic, and the system
-//  limits their number.
+//  conn_queue: see conn_queue.h. Each lane is a list, and an event descriptor that counts its items.
 //  SPDX-License-Identifier: MPL-2.0
 #include "conn_queue.h"
 
-#include <fcntl.h>
-#include <limits.h>
-#include <string.h>
+#include <pthread.h>
+#include <sys/eventfd.h>
+#include <sys/queue.h>
 #include <unistd.h>
 
-_Static_assert(sizeof (moved_conn_t) <= PIPE_BUF, "larger writes are not atomic");
+#include "base/mem.h"
+
+typedef struct conn_item {
+    moved_conn_t conn;
+    STAILQ_ENTRY (conn_item) link;
+} conn_item_t;
+
+struct conn_lane {
+    int fd;
+    pthread_mutex_t lock;
+    STAILQ_HEAD (, conn_item) items;
+};
 
 void
 moved_conn_close (moved_conn_t *self)
@@ -22,8 +32,14 @@ moved_conn_close (moved_conn_t *self)
 bool
 conn_queue_open (conn_queue_t *self, uint32_t lanes)
 {
-    while (self->lanes < lanes && pipe2 (self->pipes[self->lanes], O_CLOEXEC | O_NONBLOCK) == 0)
+    for (self->lane = mem_alloc_zero (lanes, sizeof *self->lane); self->lane && self->lanes < lanes;) {
+        struct conn_lane *lane = &self->lane[self->lanes];
+        if ((lane->fd = eventfd (0, EFD_CLOEXEC | EFD_NONBLOCK | EFD_SEMAPHORE)) < 0)
+            break;
+        pthread_mutex_init (&lane->lock, NULL);
+        STAILQ_INIT (&lane->items);
         self->lanes++;
+    }
     return self->lanes == lanes;
 }
 
@@ -35,26 +51,46 @@ conn_queue_close (conn_queue_t *self)
         uint32_t lane = --self->lanes;
         while (conn_queue_take (self, lane, &conn))
             moved_conn_close (&conn);
-        close (self->pipes[lane][0]);
-        close (self->pipes[lane][1]);
+        close (self->lane[lane].fd);
+        pthread_mutex_destroy (&self->lane[lane].lock);
     }
+    mem_free (self->lane);
+    self->lane = NULL;
+}
+
+int
+conn_queue_descriptor (const conn_queue_t *self, uint32_t lane)
+{
+    return self->lane[lane].fd;
 }
 
 bool
 conn_queue_put (conn_queue_t *self, const moved_conn_t *conn)
 {
-    moved_conn_t item;
-    memset (&item, 0, sizeof item); // Its gaps, too
-    item.fd = conn->fd;
-    item.tls = conn->tls;
-    item.peer = conn->peer;
-    item.in = conn->in;
-    return self->lanes
-           && write (self->pipes[self->next++ % self->lanes][1], &item, sizeof item) == sizeof item;
+    conn_item_t *item = self->lanes ? mem_alloc (sizeof *item) : NULL;
+    if (!item)
+        return false;
+    struct conn_lane *lane = &self->lane[self->next++ % self->lanes];
+    item->conn = *conn;
+    pthread_mutex_lock (&lane->lock);
+    STAILQ_INSERT_TAIL (&lane->items, item, link);
+    pthread_mutex_unlock (&lane->lock);
+    eventfd_write (lane->fd, 1);
+    return true;
 }
 
 bool
 conn_queue_take (const conn_queue_t *self, uint32_t lane, moved_conn_t *conn)
 {
-    return read (self->pipes[lane][0], conn, sizeof *conn) == sizeof *conn;
+    struct conn_lane *from = &self->lane[lane];
+    eventfd_t one;
+    if (eventfd_read (from->fd, &one) != 0)
+        return false;
+    pthread_mutex_lock (&from->lock);
+    conn_item_t *item = STAILQ_FIRST (&from->items);
+    STAILQ_REMOVE_HEAD (&from->items, link);
+    pthread_mutex_unlock (&from->lock);
+    *conn = item->conn;
+    mem_free (item);
+    return true;
 }

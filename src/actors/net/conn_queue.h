@@ -1,5 +1,6 @@
 //  conn_queue: passes open connections to the servers of other threads. Each receiving thread polls the
-//  descriptor of its lane, and connections are dealt out to the lanes in turn.
+//  descriptor of its lane, and connections are dealt out to the lanes in turn. Only the limit on
+//  descriptors bounds its length, because thousands of clients may connect at once.
 //  SPDX-License-Identifier: MPL-2.0
 #ifndef CONN_QUEUE_H_INCLUDED
 #define CONN_QUEUE_H_INCLUDED
@@ -20,16 +21,14 @@ typedef struct {
 void
     moved_conn_close (moved_conn_t *self);
 
-#define CONN_QUEUE_LANES_MAX 16
-
 //  All zero while it is closed.
 typedef struct {
-    int pipes[CONN_QUEUE_LANES_MAX][2];
+    struct conn_lane *lane; // An array
     uint32_t lanes;
     _Atomic uint32_t next;
 } conn_queue_t;
 
-//  False: no descriptors.
+//  False: no descriptors or no memory. To be closed either way.
 bool
 conn_queue_open (conn_queue_t *self, uint32_t lanes);
 
@@ -38,13 +37,10 @@ void
 conn_queue_close (conn_queue_t *self);
 
 //  Readable when the lane has a connection.
-static inline int
-conn_queue_descriptor (const conn_queue_t *self, uint32_t lane)
-{
-    return self->pipes[lane][0];
-}
+int
+conn_queue_descriptor (const conn_queue_t *self, uint32_t lane);
 
-//  False: the queue is full, and the caller keeps the connection.
+//  False: the queue is closed or there is no memory, and the caller keeps the connection.
 bool
 conn_queue_put (conn_queue_t *self, const moved_conn_t *conn);
 

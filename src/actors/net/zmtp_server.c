@@ -162,7 +162,6 @@ s_add (void *arg, moved_conn_t *from, bool queued)
 {
     zmtp_server_t *self = arg;
     const zmtp_server_config_t *config = &self->config;
-    //  An accepted connection stays here if the lane whose turn it is has no space.
     if (!queued && config->shared && conn_queue_put (config->shared, from))
         return true;
     bool is_new = !queued || config->shared;
