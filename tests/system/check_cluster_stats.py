@@ -106,6 +106,13 @@ def everything_else(cluster):
     check({row["node"] for row in clients if row["door"] == "router"} == set(names), "clients: %s" % clients)
     #  Routers of other members are clients of storage actors
     check(any(row["door"].startswith("storage") and row["records"] for row in clients), "clients: %s" % clients)
+    with zgp.Peer(node.cluster.context, node.endpoint, 8) as peer:
+        for _ in range(7):
+            get = peer.request("GET", "m", b"absent")
+            peer.send(zgp.body(peer.request("WITH", None, None, None, {"deadline": 8000}), get))
+            peer.wait([get[0]])
+        mine = [row for row in rows(node, "clients") if (row["door"], row["messages"], row["records"]) == ("router", 7, 14)]
+        check([row["in_flight"] for row in mine] == [0], "WITH has no reply, so it is never in flight: %s" % mine)
     top = answer(node, "top", "--once", "--interval", "200")
     check(sorted(one["name"] for one in top["nodes"]) == names, "top: %s" % top)
     check(any(one["op"] == "STATS" and one["records_per_s"] > 0 for one in top["operations"]), "top: %s" % top)

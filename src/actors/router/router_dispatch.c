@@ -127,7 +127,8 @@ s_disconnect (router_t *self, group_t *group, const request_t *request)
     return true;
 }
 
-static void
+//  Returns false if the record gets no reply.
+static bool
 s_dispatch (router_t *self, group_t *group, const client_msg_t *arrival, const request_t *request)
 {
     options_t options;
@@ -135,7 +136,7 @@ s_dispatch (router_t *self, group_t *group, const client_msg_t *arrival, const r
     unsigned status = s_fault (self, request, &options, &why);
     if (status) {
         router_refuse_in_group (self, group, request->id, status, why);
-        return;
+        return true;
     }
     if (audit_covers (request->op) && arrival->route.size) // The gateway logs its own commands
         client_socket_audit (self->clients, request);
@@ -160,7 +161,7 @@ s_dispatch (router_t *self, group_t *group, const client_msg_t *arrival, const r
             break;
         case OP_WITH:
             forward_with (group, &options);
-            break;
+            return false;
         case OP_HELLO:
         case OP_ROUTES:
         case OP_PING:
@@ -178,6 +179,7 @@ s_dispatch (router_t *self, group_t *group, const client_msg_t *arrival, const r
             else
                 router_too_early (self, group, request->id);
     }
+    return true;
 }
 
 void
@@ -186,7 +188,7 @@ router_dispatch (router_t *self, const client_msg_t *arrival, bool series)
     mp_reader_t reader = arrival->records;
     request_t request;
     wire_step_t step;
-    uint64_t count = 0;
+    uint64_t count = 0, unanswered = 0;
     group_t *group = forward_open (self->forward, arrival->route, arrival->envelope, arrival->envelope_count);
     if (!group) {
         self->counters.dropped++;
@@ -201,13 +203,13 @@ router_dispatch (router_t *self, const client_msg_t *arrival, bool series)
         else if (count >= self->batch_max)
             router_refuse_in_group (self, group, request.id, ZGRID_BUSY,
                                     "the message has more requests than limits.batch_records allows");
-        else
-            s_dispatch (self, group, arrival, &request);
+        else if (!s_dispatch (self, group, arrival, &request))
+            unanswered++;
         count++;
     }
     if (arrival->route.size)
         client_socket_records (self->clients, count);
-    client_socket_flight (self->clients, arrival->route, (int64_t) count);
+    client_socket_flight (self->clients, arrival->route, (int64_t) (count - unanswered));
     if (s_broken (self, arrival, &reader, step, count, request.id, forward_replies (group)))
         forward_answered (group, 1);
     if (self->pubsub_body.size > ROUTER_PUBSUB_MAX)
