@@ -25,6 +25,7 @@
 #define S_WAIT_MAX 60000         // Milliseconds
 #define S_UNWANTED_MS 50         // Interval for writing replies while no requests are read
 #define S_SPIN_NS 4000           // A borrower spins this long before it sleeps, as most turns are short
+#define S_RETAKE_NS 10000000     // An actor asks again for its own turn lock after this time
 #define S_BELL ACTOR_SOCKETS_MAX // Index of its watch, after those of the sockets
 #define S_PIPE (S_BELL + 1)
 #define S_DESCRIPTOR (S_PIPE + 1)
@@ -217,11 +218,22 @@ s_give_turn (const s_run_t *self)
         pthread_mutex_unlock (&self->actor->turn);
 }
 
+static bool
+s_wait_for_turn (actor_t *self, uint64_t timeout_ns)
+{
+    uint64_t end = clocks_ns (CLOCK_REALTIME) + timeout_ns; // The clock of pthread_mutex_timedlock
+    struct timespec until = { (time_t) (end / 1000000000), (long) (end % 1000000000) };
+    return pthread_mutex_timedlock (&self->turn, &until) == 0;
+}
+
+//  Two borrowers may briefly wait for each other. With priority inheritance the kernel can then report a
+//  deadlock to a third thread, and pthread_mutex_lock would respond by sleeping forever.
 static void
 s_take_turn (const s_run_t *self)
 {
-    if (self->spec->lends)
-        pthread_mutex_lock (&self->actor->turn);
+    if (self->spec->lends && pthread_mutex_trylock (&self->actor->turn) != 0)
+        while (!s_wait_for_turn (self->actor, S_RETAKE_NS))
+            ;
 }
 
 static void
@@ -489,11 +501,7 @@ s_borrow_turn (actor_t *self, uint64_t timeout_ns)
     uint64_t began = actor_nanoseconds ();
     while (!locked && actor_nanoseconds () - began < S_SPIN_NS)
         locked = pthread_mutex_trylock (&self->turn) == 0;
-    if (!locked) {
-        uint64_t end = clocks_ns (CLOCK_REALTIME) + timeout_ns; // The clock of pthread_mutex_timedlock
-        struct timespec until = { (time_t) (end / 1000000000), (long) (end % 1000000000) };
-        locked = pthread_mutex_timedlock (&self->turn, &until) == 0;
-    }
+    locked = locked || s_wait_for_turn (self, timeout_ns);
     self->borrow_wait_ns += actor_nanoseconds () - began;
     return locked;
 }
