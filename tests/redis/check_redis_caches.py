@@ -84,4 +84,5 @@ def scenario():
     return "told at every member"
 
 
-servers.cluster.main("redis caches", scenario)
+if __name__ == "__main__":
+    servers.cluster.main("redis caches", scenario)

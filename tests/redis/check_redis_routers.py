@@ -12,6 +12,7 @@ import tempfile
 import servers
 from servers import Grid, check, wait
 from check_cluster_keys import context_of, tool
+from check_redis_caches import is_kept
 from wire import Closed, Wire, request
 
 ROUTERS = 4
@@ -77,6 +78,9 @@ def messages(wires, elsewhere):
 
 
 def invalidations(wires, elsewhere):
+    # A write produces no event until every member knows that tracking has begun
+    same(wires[0].value("CLIENT", "TRACKING", "ON"), b"OK")
+    wait("the start of events", lambda: is_kept(wires[0], "warm"), 30)
     receiver = wires[0].value("CLIENT", "ID")
     for number, wire in enumerate(wires[1:]):
         same(wire.value("CLIENT", "TRACKING", "ON", "REDIRECT", receiver, "BCAST", "PREFIX", "t%d" % number), b"OK")

@@ -579,11 +579,14 @@ s_reads (const command_t *command)
     return command->flags & (COMMAND_READONLY | COMMAND_MOVABLEKEYS) && multi_has_keys (command);
 }
 
+//  BCAST needs no list of reads, except while some members may not publish events yet.
 static bool
 s_tracks (const tracker_t *self, const command_t *command)
 {
+    bool fresh = self->tracking->gateway->moment.now < self->tracking->fresh_until;
     return s_reads (command)
-           && (self->options.mode == TRACKER_ALL || (self->options.mode == TRACKER_OPTIN && self->excepted)
+           && (self->options.mode == TRACKER_ALL || (self->options.mode == TRACKER_BCAST && fresh)
+               || (self->options.mode == TRACKER_OPTIN && self->excepted)
                || (self->options.mode == TRACKER_OPTOUT && !self->excepted));
 }
 
@@ -637,7 +640,8 @@ s_register (tracker_t *self, bytes_t key, uint64_t began)
     bool late = tracking->recent[hash % S_RECENT] >= began
                 || connection->gateway->moment.now < tracking->fresh_until
                 || !tracking_watches (connection->gateway, connection->database);
-    if (late || !s_add_reader (self, buf_bytes (&connection->map), key, hash))
+    bool listed = self->options.mode != TRACKER_BCAST;
+    if (late || (listed && !s_add_reader (self, buf_bytes (&connection->map), key, hash)))
         s_invalidate_key (self, key);
 }
 

@@ -225,6 +225,17 @@ TEST (prefixes_need_no_reads)
             "Prefixes for a single client must not overlap.\r\n");
 }
 
+//  A member that has not heard of the tracking yet would change the key without an event.
+TEST (broadcast_invalidates_early_reads)
+{
+    redis_rig_send (&s_rig, 0, bytes_str ("HELLO 3\r\n"));
+    buf_reset (&s_rig.said[0]);
+    s_says (0, "CLIENT TRACKING ON BCAST\r\n", "+OK\r\n");
+    s_says (0, "GET a\r\n", "_\r\n" TOLD ("a"));
+    redis_rig_pass (&s_rig, 5000);
+    s_says (0, "GET a\r\n", "_\r\n");
+}
+
 #define INFO_FLAGS(count, flags) "%3\r\n$5\r\nflags\r\n~" #count "\r\n$2\r\non\r\n" flags
 #define INFO_PREFIXES "$8\r\nredirect\r\n:0\r\n$8\r\nprefixes\r\n"
 
