@@ -336,8 +336,7 @@ s_start_all (zgrid_node_t *self)
         return false;
     context_t *before = context_enter (self->context);
     bool started = s_start_listeners (self) && s_start_storages (self) && node_start_rebalancer (self)
-                   && node_start_beacon (self) && node_start_limiter (self) && node_start_bridge (self)
-                   && node_test_ports (self, false);
+                   && node_start_beacon (self) && node_start_bridge (self) && node_test_ports (self, false);
     context_enter (before);
     return started;
 }

@@ -5,7 +5,6 @@
 #include "host/files.h"
 #include "host/threads.h"
 #include "node_impl.h"
-#include "base/endpoint.h"
 
 //  Descriptors of a node without clients and other members: the measured number and a reserve
 #define S_FILES 70
@@ -34,27 +33,12 @@ node_has_means (zgrid_node_t *self)
         self->actors, needed, files_limit ());
 }
 
-static void
-s_add (const zgrid_node_t *self, limiter_args_t *args, uint16_t ports[LIMITER_PORTS_MAX], actor_t *actor)
-{
-    char *bound = node_command (self, actor, "ENDPOINT");
-    if (bound && strncmp (bound, "tcp://", 6) == 0 && args->ports_count < LIMITER_PORTS_MAX)
-        ports[args->ports_count++] = endpoint_port (bound);
-    zstr_free (&bound);
-}
-
 bool
 node_start_limiter (zgrid_node_t *self)
 {
-    uint16_t ports[LIMITER_PORTS_MAX];
-    limiter_args_t args = { .ports = ports, .alone = !node_has_peers (self), .logger = node_log_fn (self) };
+    limiter_args_t args = { .alone = !node_has_peers (self), .logger = node_log_fn (self) };
     if (!node_listens (self))
         return true;
-    s_add (self, &args, ports, self->routers[0]);
-    s_add (self, &args, ports, self->pubsub);
-    for (uint32_t index = 0; index < self->actors && self->storage_actors[index]; index++)
-        s_add (self, &args, ports, self->storage_actors[index]);
-    actor_destroy (&self->limiter, 0);
     buf_t why = BUF_INIT;
     self->limiter = actor_new (&limiter_spec, &args, &why);
     if (!self->limiter)

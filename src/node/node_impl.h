@@ -51,10 +51,10 @@ struct zgrid_node {
     uint32_t router_count;
     actor_t *routers[NODE_ROUTERS_MAX]; // The first one listens
     actor_directory_t directory;
-    actor_t *rebalancer;  // NULL: a node without cluster, or a witness
+    actor_t *rebalancer; // NULL: a node without cluster, or a witness
     actor_t *pubsub;
     actor_t *beacon;
-    actor_t *http;    // NULL: there is none
+    actor_t *http; // NULL: there is none
     bridge_t *bridge;
     actor_t *limiter; // NULL: there are no public endpoints
     //  Only with storage.path
@@ -68,8 +68,8 @@ struct zgrid_node {
     conn_table_t *connections;
     conn_queue_t accepted, redis_clients, http_clients, subs; // Connections that the routers pass on
     char *gateway_endpoint;
-    char *http_endpoint;                   // NULL: none
-    char *client_inprocs[NODE_ACTORS_MAX]; // Of the storage actors, for local clients
+    char *http_endpoint;                    // NULL: none
+    char *client_inprocs[NODE_ACTORS_MAX];  // Of the storage actors, for local clients
     char *routers_inprocs[NODE_ACTORS_MAX]; // The same for routers
     char *router_inproc;
     char *beacon_inproc;
@@ -101,8 +101,8 @@ struct zgrid_node {
                            // migrations belongs
     uint32_t left;
     cluster_timing_t timing;
-    node_info_t info;         // Initial information for storage actors and router
-    _Atomic bool interrupted; // zgrid_node_interrupt
+    node_info_t info;                  // Initial information for storage actors and router
+    _Atomic bool interrupted;          // zgrid_node_interrupt
     void (*while_waiting) (void *arg); // Unless NULL, called repeatedly while the start waits for a cluster
     void *while_waiting_arg;
     bool maps_compared; // Used by the beacon: the configured maps were compared with the cluster's
@@ -161,9 +161,6 @@ node_prepare_reloads (zgrid_node_t *node);
 //  a reload that is in progress.
 void
 node_allow_reloads (zgrid_node_t *node, bool allow);
-//  Like actor_command, but waits for a reload, which uses the same pipes from another thread.
-char *
-node_command (const zgrid_node_t *self, actor_t *actor, const char *name);
 
 //  Lets storage actors delay freeing memory for local readers; called before the first one.
 void

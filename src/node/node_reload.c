@@ -272,8 +272,9 @@ s_reload (zgrid_node_t *node, s_outcome_t *outcomes, buf_t *why)
     return status;
 }
 
-char *
-node_command (const zgrid_node_t *self, actor_t *actor, const char *name)
+//  Like actor_command, but waits for a reload, which uses the same pipes from another thread.
+static char *
+s_command (const zgrid_node_t *self, actor_t *actor, const char *name)
 {
     pthread_mutex_lock (&self->reload->reloading);
     char *reply = actor_command (actor, name);
@@ -287,7 +288,7 @@ node_expect_readers (zgrid_node_t *self)
     if (self->readers)
         return;
     for (uint32_t index = 0; index < self->actors; index++)
-        free (node_command (self, self->storage_actors[index], "READERS"));
+        free (s_command (self, self->storage_actors[index], "READERS"));
     self->readers = true;
 }
 

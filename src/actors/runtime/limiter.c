@@ -1,5 +1,4 @@
-//  limiter: see limiter.h. A new connection gets the lowest free descriptor, so one in the reserve came when
-//  all below were in use: only those are checked.
+//  limiter: see limiter.h.
 //  SPDX-License-Identifier: MPL-2.0
 #include "limiter.h"
 
@@ -19,8 +18,6 @@
 #define S_HELD 8        // Descriptors that are freed if there are no others
 
 typedef struct {
-    uint16_t ports[LIMITER_PORTS_MAX];
-    size_t ports_count;
     bool alone;
     log_fn_t logger;
     int idle, hand;    // Descriptors: one unused, and one for a connection while it is closed
@@ -73,8 +70,6 @@ s_create (const void *args, buf_t *why)
         buf_add_text (why, "out of memory");
         return NULL;
     }
-    self->ports_count = given->ports_count;
-    memcpy (self->ports, given->ports, given->ports_count * sizeof *given->ports);
     self->logger = given->logger;
     self->alone = given->alone;
     for (size_t at = 0; at < S_HELD; at++)
@@ -88,29 +83,26 @@ s_create (const void *args, buf_t *why)
     return self;
 }
 
-//  True for an established incoming connection: of a client, unless `any`.
+//  True for an established incoming connection.
 static bool
-s_came_in (const s_limiter_t *self, int fd, bool any)
+s_came_in (int fd)
 {
     struct sockaddr_storage address;
     socklen_t size = sizeof address;
     char byte;
     uint16_t port = files_port (fd);
-    bool ours = port && any && context_serves (port);
-    for (size_t at = 0; port && !ours && at < self->ports_count; at++)
-        ours = port == self->ports[at];
-    return ours && getpeername (fd, (struct sockaddr *) &address, &size) == 0
+    return port && context_serves (port) && getpeername (fd, (struct sockaddr *) &address, &size) == 0
            && recv (fd, &byte, 1, MSG_PEEK | MSG_DONTWAIT) != 0;
 }
 
 //  The descriptor may be reused at any moment, so the connection is duplicated onto a reserved descriptor,
 //  and checked again.
 static bool
-s_refuse (s_limiter_t *self, int fd, bool any)
+s_refuse (s_limiter_t *self, int fd)
 {
-    if (!s_came_in (self, fd, any))
+    if (!s_came_in (fd))
         return false;
-    bool refused = dup3 (fd, self->hand, O_CLOEXEC) == self->hand && s_came_in (self, self->hand, any)
+    bool refused = dup3 (fd, self->hand, O_CLOEXEC) == self->hand && s_came_in (self->hand)
                    && shutdown (self->hand, SHUT_RDWR) == 0;
     dup3 (self->idle, self->hand, O_CLOEXEC);
     return refused;
@@ -136,7 +128,6 @@ s_turn (void *arg, const timestamps_t *moment)
 {
     s_limiter_t *self = arg;
     uint64_t refused = 0;
-    int begin = files_reserve_begin (), end = files_limit ();
     int next = fcntl (self->idle, F_DUPFD_CLOEXEC, 0); // The next descriptor to be assigned
     if (next >= 0) {
         close (next);
@@ -145,15 +136,13 @@ s_turn (void *arg, const timestamps_t *moment)
         //  A pending connection keeps libzmq busy, even a member's: accept it and close it
         s_release (self);
         for (size_t at = 0; at < S_HELD; at++)
-            refused += self->given[at] && s_refuse (self, self->given[at], true);
+            refused += self->given[at] && s_refuse (self, self->given[at]);
     }
-    for (int fd = next >= 0 && next < begin ? end : begin; fd < end; fd++)
-        refused += s_refuse (self, fd, false);
     files_count_refused (refused);
     s_log (self, moment->now);
     if (refused || self->held[0] < 0)
         return S_AGAIN_MS;
-    return self->alone && next < begin / 2 ? S_ALONE_MS : S_LOOK_MS;
+    return self->alone && next < files_reserve_begin () / 2 ? S_ALONE_MS : S_LOOK_MS;
 }
 
 const actor_spec_t limiter_spec = {
