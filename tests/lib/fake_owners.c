@@ -176,7 +176,7 @@ owners_publish (owners_t *self)
     }
     map_settings_t map = { .name = "map", .mode = MAP_AP, .min_sync = 1 };
     assert (!self->ap || view_set_map (view, &map));
-    forward_set_view (self->forward, &view, self->now);
+    forward_set_view (self->forward, &view);
 }
 
 //  ------------------------------------------------------------------------------------------------

@@ -207,7 +207,7 @@ router_learn (process_t *self, const view_t *view)
 {
     view_t *copy = view_copy (view);
     assert (copy);
-    forward_set_view (self->forward, &copy, process_local (self));
+    forward_set_view (self->forward, &copy);
     s_turn (self);
 }
 

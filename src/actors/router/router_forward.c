@@ -27,7 +27,7 @@ static void
 s_ready (void *arg, node_id_t node, uint32_t actor)
 {
     router_t *self = arg;
-    forward_ready (self->forward, node, actor, self->now);
+    forward_ready (self->forward, node, actor);
 }
 
 static bool
@@ -94,7 +94,7 @@ s_receive_view (router_t *self, const node_msg_t *message)
         gateway_host_set_view (self->gateway, &copy);
     push_publish_view (self->push, view);
     owner_connections_set_view (self->owners, forward_view (self->forward), view);
-    forward_set_view (self->forward, &view, self->now);
+    forward_set_view (self->forward, &view);
 }
 
 static void

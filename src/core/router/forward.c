@@ -232,13 +232,12 @@ s_follow (forward_t *self, forward_record_t *record)
 }
 
 void
-forward_set_view (forward_t *self, view_t **view_p, uint64_t now)
+forward_set_view (forward_t *self, view_t **view_p)
 {
     view_t *view = *view_p;
     *view_p = NULL;
     bool newer = !self->view
                  || (view->version > self->view->version && view->partitions == self->view->partitions);
-    (void) now;
     if (!newer || !s_make_targets (self, view)) {
         view_destroy (&view);
         return;

@@ -75,7 +75,7 @@ forward_destroy (forward_t **self_p);
 
 //  Applies a view; takes it over, and ignores older ones.
 void
-forward_set_view (forward_t *self, view_t **view_p, uint64_t now);
+forward_set_view (forward_t *self, view_t **view_p);
 
 //  NULL before the first one.
 const view_t *
@@ -137,7 +137,7 @@ forward_receive (forward_t *self, uint64_t mark, bytes_t body, uint64_t now);
 
 //  The connection to a storage actor works.
 void
-forward_ready (forward_t *self, node_id_t node, uint32_t actor, uint64_t now);
+forward_ready (forward_t *self, node_id_t node, uint32_t actor);
 
 //  Handles the reply to a record of forward_outside.
 void

@@ -333,10 +333,9 @@ forward_receive (forward_t *self, uint64_t mark, bytes_t body, uint64_t now)
 }
 
 void
-forward_ready (forward_t *self, node_id_t node, uint32_t actor, uint64_t now)
+forward_ready (forward_t *self, node_id_t node, uint32_t actor)
 {
     uint32_t target;
-    (void) now;
     if (forward_find_target (self, node, actor, &target) && self->targets[target].silent_until) {
         self->targets[target].silent_until = 0;
         self->silences--;

@@ -292,7 +292,7 @@ TEST (once_there_is_a_connection_all_is_sent_at_once)
     owners_run (net);
     ck_assert_uint_eq (net->bodies, 0);
     net->apart[1] = false;
-    forward_ready (net->forward, owners_id (1), 0, net->now);
+    forward_ready (net->forward, owners_id (1), 0);
     owners_run (net);
     net_answered ("ann", 5, ZGRID_OK, 5);
     net_all_gone ();
