@@ -163,6 +163,9 @@ def refuses_files(disk, copy, logs):
             first, = struct.unpack_from("<I", file.read(68), 64)
         changed(os.path.basename(name) + r" is damaged at byte \d+: ",
                 lambda name, size=first: os.truncate(name, 60 + size), name)
+    # A truncated log can make a snapshot seem to be missing, so the log is named as the cause
+    changed(os.path.basename(logs[-1]) + " is damaged at byte ", lambda log, part: (os.truncate(log, 200), os.remove(part)),
+            logs[-1], parts[0])
     changed("register.0 and register.1 are damaged or missing", lambda *names: [os.truncate(name, 70) for name in names],
             os.path.join(copy, "register.0"), os.path.join(copy, "register.1"))
     #  Root has all rights, unless it gives them up

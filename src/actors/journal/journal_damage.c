@@ -35,8 +35,9 @@ journal_damage_log (journal_damage_t *self, uint64_t position, uint64_t end)
     for (uint32_t at = 0; at < start->table.partitions; at++)
         if (journal_table_needs (&start->table, at, end))
             needed = self->places[at].hit = true;
-    if (!needed || self->found.size)
+    if (!needed)
         return;
+    buf_reset (&self->found); // A snapshot may only seem to be missing, because the log named its successor
     const journal_span_t *span = start->files;
     while (span + 1 < start->files + start->files_count && span->position + span->size <= position)
         span++;

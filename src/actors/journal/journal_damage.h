@@ -17,7 +17,7 @@ typedef struct {
     journal_state_at_start_t *start;
     journal_hit_t *places;
     uint64_t end; // Of the last damage in the log
-    buf_t found;  // The first one that a partition needs, in words; empty: there is none
+    buf_t found;  // Describes damage that affects a partition, preferably in the log; may be empty
 } journal_damage_t;
 
 //  start: must live as long. False: out of memory.
