@@ -272,23 +272,15 @@ s_reload (zgrid_node_t *node, s_outcome_t *outcomes, buf_t *why)
     return status;
 }
 
-//  Like actor_command, but waits for a reload, which uses the same pipes from another thread.
-static char *
-s_command (const zgrid_node_t *self, actor_t *actor, const char *name)
-{
-    pthread_mutex_lock (&self->reload->reloading);
-    char *reply = actor_command (actor, name);
-    pthread_mutex_unlock (&self->reload->reloading);
-    return reply;
-}
-
 void
 node_expect_readers (zgrid_node_t *self)
 {
     if (self->readers)
         return;
+    pthread_mutex_lock (&self->reload->reloading); // A reload uses the same pipes from another thread
     for (uint32_t index = 0; index < self->actors; index++)
-        free (s_command (self, self->storage_actors[index], "READERS"));
+        free (actor_command (self->storage_actors[index], "READERS"));
+    pthread_mutex_unlock (&self->reload->reloading);
     self->readers = true;
 }
 
