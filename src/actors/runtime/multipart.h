@@ -38,6 +38,7 @@ const char *
 //  counts frames of INFLIGHT_REPLIES_MIN bytes and more for the client `head`; NULL: not counted. Returns 0,
 //  or the errno of the first frame: EAGAIN (also with too many large bytes in flight), EHOSTUNREACH.
 int
-    multipart_send (void *socket, bytes_t head, const bytes_t *frames, size_t count, inflight_replies_t *large);
+    multipart_send (void *socket, bytes_t head, const bytes_t *frames, size_t count,
+                    inflight_replies_t *large);
 
 #endif
