@@ -2,6 +2,7 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "actors/runtime/actor.h"
 
+#include <linux/sched.h>
 #include <sched.h>
 #include <stdatomic.h>
 
@@ -21,6 +22,7 @@ typedef struct {
 static const char *const s_endpoints[] = { "inproc://check-actor-first", "inproc://check-actor-second" };
 static atomic_bool s_at_it, s_lies_there, s_refuses;
 static atomic_uint s_turns;
+static atomic_int s_policy; // The scheduling policy of the actor's thread in its last turn
 
 static void
 s_destroy (void **self_p)
@@ -82,6 +84,7 @@ s_turn (void *arg, const timestamps_t *moment)
     (void) arg;
     (void) moment;
     s_turns++;
+    s_policy = sched_getscheduler (0);
     return UINT64_MAX;
 }
 
@@ -180,5 +183,29 @@ TEST (a_message_that_has_to_wait_costs_no_turns)
     s_hears (second, "awaits");
     actor_destroy (&actor, 1000);
     zsock_destroy (&first);
+    zsock_destroy (&second);
+}
+
+TEST (an_actor_is_scheduled_in_batches_only_while_it_is_loaded)
+{
+    buf_t why = BUF_INIT;
+    int original = sched_getscheduler (0), loaded = original == SCHED_OTHER ? SCHED_BATCH : original;
+    actor_t *actor = actor_new (&s_spec, NULL, &why);
+    zsock_t *second = zsock_new_pair (s_endpoints[1]);
+    ck_assert (actor && second);
+    zsock_set_rcvtimeo (second, S_PATIENCE);
+    do {
+        for (int count = 0; count < 500; count++)
+            zstr_send (second, "1");
+        for (int count = 0; count < 500; count++)
+            s_hears (second, "b1");
+    } while (s_policy != loaded);
+
+    while (s_policy != original) {
+        zstr_send (second, "2");
+        s_hears (second, "b2");
+        zclock_sleep (10);
+    }
+    actor_destroy (&actor, 1000);
     zsock_destroy (&second);
 }

@@ -10,6 +10,7 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "actor.h"
 
+#include <linux/sched.h>
 #include <locale.h>
 #include <stdatomic.h>
 #include <sys/eventfd.h>
@@ -26,6 +27,8 @@
 #define S_UNWANTED_MS 50         // Interval for writing replies while no requests are read
 #define S_SPIN_NS 4000           // A borrower spins this long before it sleeps, as most turns are short
 #define S_RETAKE_NS 10000000     // An actor asks again for its own turn lock after this time
+#define S_LOAD_MS 50             // An actor measures its load over this interval
+#define S_LOADED 50              // It is loaded if so many messages or events arrived behind another one
 #define S_BELL ACTOR_SOCKETS_MAX // Index of its watch, after those of the sockets
 #define S_PIPE (S_BELL + 1)
 #define S_DESCRIPTOR (S_PIPE + 1)
@@ -71,6 +74,8 @@ typedef struct {
     poll_source_t own; // Has the following watches
     poll_watch_t watches[S_DESCRIPTOR + 1];
     bool ready[ACTOR_SOCKETS_MAX + ACTOR_SOURCES_MAX]; // May have messages
+    uint64_t load, load_since;                         // See S_LOADED
+    bool batches;                                      // The actor has switched its thread to SCHED_BATCH
     bool stopping;
     bool terminated;  // $TERM has arrived
     uint64_t stop_by; // Deadline for stopping, in milliseconds of the boot clock
@@ -170,10 +175,12 @@ s_sources (const s_run_t *self)
 static void
 s_receive (s_run_t *self, const timestamps_t *moment)
 {
+    uint64_t received = 0;
     for (size_t which = 0; which < s_sources (self); which++)
         for (int count = 0; self->ready[which] && count < S_MESSAGES_PER_TURN && s_wants (self, which);
              count++)
-            self->ready[which] = self->spec->receive (self->state, which, moment);
+            received += self->ready[which] = self->spec->receive (self->state, which, moment);
+    self->load += received ? received - 1 : 0;
 }
 
 //  True if another round may find messages.
@@ -255,6 +262,22 @@ s_dispatch_events (s_run_t *self)
         self->ready[self->socket_count + at] |= poll_source_is_ready (self->sources[at]);
 }
 
+//  If cores are scarce, a thread that wakes up preempts the one that sent to it, and then finds only one
+//  request. SCHED_BATCH lets the sender finish, so a loaded actor uses it. A lightly loaded one does not,
+//  because a request could wait for another process's time slice. An operator's own policy is left alone.
+static void
+s_follow_load (s_run_t *self, uint64_t now)
+{
+    if (now - self->load_since < S_LOAD_MS)
+        return;
+    bool loaded = self->load >= S_LOADED;
+    if (loaded != self->batches && sched_getscheduler (0) == (loaded ? SCHED_OTHER : SCHED_BATCH)
+        && sched_setscheduler (0, loaded ? SCHED_BATCH : SCHED_OTHER, &(struct sched_param) { 0 }) == 0)
+        self->batches = loaded;
+    self->load = 0;
+    self->load_since = now;
+}
+
 //  Waits until a socket may be readable, or writable again for messages that could not be sent. zmq_poll is
 //  not suitable: it does not return when a peer's queue has space, because a ROUTER is always "writable".
 static void
@@ -266,13 +289,15 @@ s_wait (s_run_t *self, uint64_t now, uint64_t timeout)
             self->actor->hint.used |= 1u << which;
     s_mark_ready (self, s_check_used (&self->actor->hint));
     //  A busy actor does not sleep, but it still polls its other sources and lets borrowers in
-    timeout = s_may_receive (self) ? 0 : sooner (timeout, S_WAIT_MAX);
+    s_follow_load (self, now);
+    timeout = s_may_receive (self) ? 0 : sooner (timeout, self->batches ? S_LOAD_MS : S_WAIT_MAX);
     for (size_t which = self->socket_count; which < s_sources (self); which++)
         if (!s_wants (self, which))
             timeout = sooner (timeout, S_UNWANTED_MS);
     self->actor->sleeps_until = now + timeout;
     s_give_turn (self);
-    poller_wait (self->actor->poller, (int) timeout);
+    int ready = poller_wait (self->actor->poller, (int) timeout);
+    self->load += ready > 1 ? (uint64_t) ready - 1 : 0;
     s_take_turn (self);
     s_dispatch_events (self);
     s_mark_ready (self, atomic_exchange (&self->actor->unread, 0));

@@ -61,12 +61,12 @@ s_park (poll_watch_t *watch, bool parked)
     watch->parked = parked;
 }
 
-void
+int
 poller_wait (poller_t *self, int timeout_ms)
 {
     self->removals_before = self->removals;
     self->slept = timeout_ms != 0;
-    self->count = epoll_wait (self->epoll, self->events, S_EVENTS, timeout_ms);
+    return self->count = epoll_wait (self->epoll, self->events, S_EVENTS, timeout_ms);
 }
 
 void

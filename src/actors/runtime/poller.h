@@ -40,8 +40,8 @@ poller_destroy (poller_t **self_p);
 void
 poller_enter (poller_t *self);
 
-//  Waits for events. Meanwhile other threads may add, change and remove watches (actor_borrow).
-void
+//  Waits for events and returns their number, or -1. Meanwhile borrowers may add, change and remove watches.
+int
 poller_wait (poller_t *self, int timeout_ms);
 
 //  Hands the events of the last wait to their sources. Events that a source leaves untaken end at most one
