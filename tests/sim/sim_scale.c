@@ -137,6 +137,8 @@ s_lose_zone (large_t *large, uint32_t members)
         large_start (large, members / 2 + 1);
     if (!large_run (large, LARGE_SETTLED, 5000) || large_view (large)->version != 1)
         return "the members did not bootstrap the cluster together";
+    if (large_load (large, true).bytes > UINT64_C (10000) * members) // A whole view exceeds 10,000 bytes
+        return "one member sent the first view to too many others";
     large_run (large, LARGE_NEVER, 250);
     uint32_t failed = 0;
     for (uint32_t member = (large_coordinator (large) + 1) % LARGE_ZONES; member < members;

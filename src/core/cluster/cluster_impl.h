@@ -18,6 +18,7 @@
 #define CLUSTER_CONTACTS_MAX (VIEW_MEMBERS_MAX + CLUSTER_SEEDS_MAX) // Nodes and addresses, before joining
 #define CLUSTER_OTHERS_MAX 64    // Of them in one MEET_ANSWER
 #define CLUSTER_SEEDS_MAX 64
+#define CLUSTER_SMALL 32 // Up to so many members, sending a whole view to each of them is cheap
 #define CLUSTER_CALLS_MAX 8    // Absent addresses that a member calls in one period
 #define CLUSTER_FOREIGN_MS UINT64_C (60000) // How long another cluster is spoken of
 #define CLUSTER_GONE_MAX 1024  // Ids of removed members: never accepted again
@@ -338,6 +339,7 @@ typedef struct {
     const view_t *base;
     view_t *view;
     bool changed;
+    placement_loads_t loads; // For placement_anyone
 } draft_t;
 
 //  ------------------------------------------------------------------------------------------------
@@ -645,6 +647,10 @@ void
 //  Asks for a newer state, once a heartbeat.
 void
     heartbeat_fetch (cluster_t *self, peer_t *peer);
+//  A large cluster's first view travels down a tree, as the founder's traffic would otherwise grow with the
+//  square of the members. A member that it misses gets it in reply to its MEET. False: it is another view.
+bool
+    heartbeat_relay_first_view (cluster_t *self);
 const member_t *
     heartbeat_self (const cluster_t *self); // As in the known view; NULL: not a member
 

@@ -5,8 +5,6 @@
 #include "base/timer_heap.h"
 #include "cluster_impl.h"
 
-#define S_SMALL_CLUSTER 32 // Members
-
 void
 coordinator_free (cluster_t *self)
 {
@@ -54,7 +52,7 @@ s_on_elected (cluster_t *self)
 static bool
 s_skips (const cluster_t *self, const view_t *before, node_id_t id)
 {
-    return before && before->members_count > S_SMALL_CLUSTER && member_is (before, id, MEMBER_SUSPECT)
+    return before && before->members_count > CLUSTER_SMALL && member_is (before, id, MEMBER_SUSPECT)
            && !coordinator_is_responsive (self, id);
 }
 
@@ -62,6 +60,8 @@ static void
 s_publish (cluster_t *self, const view_t *before)
 {
     const view_t *view = self->known->view;
+    if (!before && heartbeat_relay_first_view (self))
+        return;
     for (uint32_t index = 0; index < self->peers_count; index++)
         if (self->peers[index].id != self->id && !s_skips (self, before, self->peers[index].id))
             heartbeat_publish_now (self, &self->peers[index]);

@@ -192,7 +192,7 @@ static node_id_t
 s_instead_of_standby (const moving_t *moving, uint32_t partition)
 {
     const view_t *view = moving->draft->view;
-    node_id_t other = placement_anyone (view, partition);
+    node_id_t other = placement_anyone (view, partition, &moving->draft->loads);
     return other && !s_barred (moving->draft->cluster, partition, other) ? other
                                                                          : view->parts[partition].standby;
 }

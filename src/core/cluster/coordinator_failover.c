@@ -108,7 +108,7 @@ coordinator_wipe (draft_t *draft, uint32_t partition)
     part_t *part = &draft->view->parts[partition];
     if (doubts_accept (draft, partition))
         return true;
-    node_id_t node = placement_anyone (draft->view, partition);
+    node_id_t node = placement_anyone (draft->view, partition, &draft->loads);
     if (!node || !part_raise (draft, partition))
         return false;
     part->reps_count = 0;

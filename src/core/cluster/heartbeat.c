@@ -7,6 +7,8 @@
 #include "base/mem.h"
 #include "cluster_impl.h"
 
+#define S_CHILDREN 8 // Members to which each one relays the first view
+
 const member_t *
 heartbeat_self (const cluster_t *self)
 {
@@ -234,6 +236,19 @@ heartbeat_publish (cluster_t *self, peer_t *peer)
     heartbeat_publish_now (self, peer);
 }
 
+bool
+heartbeat_relay_first_view (cluster_t *self)
+{
+    const view_t *view = self->known->view;
+    if (view->version != 1 || view->members_count <= CLUSTER_SMALL || !heartbeat_self (self))
+        return false;
+    //  The founder has the smallest ID, so it is the first member and the root of the tree.
+    uint32_t first = (uint32_t) (heartbeat_self (self) - view->members) * S_CHILDREN + 1;
+    for (uint32_t child = first; child < first + S_CHILDREN && child < view->members_count; child++)
+        heartbeat_publish (self, peer_find (self, view->members[child].id));
+    return true;
+}
+
 //  Handles a committed state from another node; takes the edition.
 static void
 s_accept_published (cluster_t *self, node_id_t from, uint64_t version, edition_t *edition)
@@ -249,7 +264,8 @@ s_accept_published (cluster_t *self, node_id_t from, uint64_t version, edition_t
         //  Another node coordinates
         if (self->reg.role == CONSENSUS_COORDINATOR && version > self->reg.accepted->view->version)
             consensus_step_down (self);
-        heartbeat_learn (self, edition);
+        if (heartbeat_learn (self, edition))
+            heartbeat_relay_first_view (self);
     }
     edition_drop (&edition);
 }

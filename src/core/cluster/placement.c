@@ -223,10 +223,13 @@ placement_primary (const placement_t *self, uint32_t partition)
 }
 
 node_id_t
-placement_anyone (const view_t *view, uint32_t partition)
+placement_anyone (const view_t *view, uint32_t partition, placement_loads_t *counted)
 {
-    uint32_t loads[VIEW_MEMBERS_MAX] = { 0 };
-    for (uint32_t index = 0; index < view->partitions; index++)
+    uint32_t *loads = counted->copies;
+    bool counts = counted->members != view->members_count;
+    if (counts)
+        *counted = (placement_loads_t) { .members = view->members_count };
+    for (uint32_t index = 0; counts && index < view->partitions; index++)
         for (unsigned rep = 0; rep < view->parts[index].reps_count; rep++) {
             const member_t *member = view_member (view, view->parts[index].reps[rep]);
             if (member)
@@ -247,6 +250,8 @@ placement_anyone (const view_t *view, uint32_t partition)
                    < 0)
             best = member;
     }
+    if (best)
+        loads[best - view->members]++;
     return best ? best->id : 0;
 }
 

@@ -54,9 +54,14 @@ node_id_t
 node_id_t
     placement_primary (const placement_t *self, uint32_t partition);
 
+typedef struct {
+    uint32_t members; // The view's number of members when the copies were counted; initially 0
+    uint32_t copies[VIEW_MEMBERS_MAX];
+} placement_loads_t;
+
 //  For a partition that restarts empty: the member that is UP, holds data, has no copy of it, and has the
-//  fewest copies for its weight. 0: none.
+//  fewest copies for its weight. 0: none. Calls for the same view share `loads`, so it is counted only once.
 node_id_t
-    placement_anyone (const view_t *view, uint32_t partition);
+    placement_anyone (const view_t *view, uint32_t partition, placement_loads_t *loads);
 
 #endif
