@@ -65,7 +65,7 @@ NETWORK_TESTS = tests/system/check_network_clients.py tests/system/check_network
     tests/system/check_network_names.py tests/system/check_addresses.py
 dist_check_SCRIPTS += $(NETWORK_TESTS)
 TESTS += $(NETWORK_TESTS)
-EXTRA_DIST += tests/system/sandbox.py
+EXTRA_DIST += tests/system/sandbox.py tests/system/secured.py
 
 #  Earlier releases, from the repository's history
 RELEASE_TESTS = tests/release/check_release.py tests/release/check_release_0_2.py
