@@ -9,10 +9,10 @@ import sys
 HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path.insert(0, os.path.join(HERE, ".."))
 import msgpack  # noqa: E402
-from zgrid import _core, _near, _plans, _url, _wire  # noqa: E402
+from zgrid import _core, _near, _plans, _runtime, _transactions, _url, _watches, _wire, codecs  # noqa: E402
 
 READY = (b"\xff" + bytes(7) + b"\x01\x7f\x03\x00NULL").ljust(64, b"\0") + b"\x04\x06\x05READY"
-KINDS = {"LOCK": _core.WAITS, "PUBLISH": _core.UNGUARDED, "DESTROY": _core.UNGUARDED}
+KINDS = {"LOCK": _core.WAITS, "CHANGES": _core.POLLS, "PUBLISH": _core.UNGUARDED, "DESTROY": _core.UNGUARDED}
 
 
 def plain(value):
@@ -42,6 +42,7 @@ class Player:
         self.now, self.machine, self.names, self.ids, self.calls = 0.0, None, {}, {}, {}
         self.servers, self.near = ["tcp://a:3320"], _near.Near()
         self.near.use()
+        self.connected = False
         self.begin_anew()
 
     def begin_anew(self):
@@ -106,14 +107,21 @@ class Player:
         if self.machine is None:
             self.machine = _core.Machine(self.servers)
             self.near.watch(self.machine)
+            self.machine.on_connected = lambda connected: setattr(self, "connected", connected)
         machine = self.machine
         if "ask" in step:
             record = tuple(real(one) for one in step["record"])
-            if len(record) > 2:
+            slot = _core.POLL_SLOT if record[0] == "CHANGES" else -1
+            if len(record) > 2 and record[2] is not None:
                 record = record[:2] + (record[2].encode(),) + record[3:]
-            slot = _wire.slot_of(record[2]) if len(record) > 2 and record[0] != "PUBLISH" else -1
+                if record[0] not in ("PUBLISH", "CHANGES"):
+                    slot = _wire.slot_of(record[2])
             kind = KINDS.get(record[0], _core.READ if record[0] in _plans.READS else _core.WRITE)
+            if record[0] == "TRANSACT" and all(one[1] == "GET" for one in record[3][1]):
+                kind = _core.READ
             request = _core.Request(record, slot, kind)
+            if "timeout" in step:
+                request.set_timeout(step["timeout"] / 1000)
             if record[4:] == ({"track": True},):
                 request.stamp = self.near.stamp(record[2])
             call = _core.Call([request])
@@ -150,6 +158,8 @@ class Player:
                     hoped, found = [sorted(some, key=lambda one: one[0] if what == "send" else one)
                                     for some in (hoped, found)]
                 self.match(hoped, found, "%s, %s" % (where, what))
+            if "state" in wanted:
+                self.match(wanted["state"], "connected" if self.connected else "disconnected", where)
             if "copies" in wanted:
                 copies = {key: reply.value for (_, key), reply in self.near.copies.items()}
                 self.match(wanted["copies"], plain(copies), where)
@@ -192,6 +202,58 @@ def errors(op, status, name):
     assert type(_plans.failure(request)).__name__ == name, "%s with status %d: %r" % (op, status, _plans.failure(request))
 
 
+def cursors(case):
+    watch = _watches.WatchState(None, "m", codecs.CODECS["text"], None, None, False, case["cursor"])
+    watch.in_snapshot = case["in_snapshot"]
+    cursor, changes, state = case["reply"]
+    watch.receive([cursor, [[kind, key.encode(), value and value.encode(), *rest] for kind, key, value, *rest in changes], state])
+    found = [[watch.cursor, watch.in_snapshot]]
+    for kind, key, value, version, ttl, _ in changes:
+        assert watch.take() == (kind, key, value, version, None if ttl < 0 else ttl / 1000), case["name"]
+        found.append([watch.cursor, watch.in_snapshot])
+    assert found == case["after"], "%s: %r" % (case["name"], found)
+
+
+class Script:
+    """A runtime that expects the records of a case, and answers with its replies."""
+
+    def __init__(self, case):
+        self.name, self.exchanges = case["name"], list(case["exchanges"])
+
+    async def run(self, plan):
+        for request in plan[0]:
+            assert self.exchanges, "%s: unexpected %r" % (self.name, request.record)
+            record, (status, value, version) = self.exchanges.pop(0)
+            assert plain(request.record) == record, "%s: sent %r" % (self.name, request.record)
+            request.reply = msgpack.unpackb(msgpack.packb([2, status, value, version, None]), raw=True)
+        return plan[1](plan[0])
+
+    async def sleep(self, seconds):
+        pass
+
+
+def transactions(case):
+    async def function(attempt):
+        values = []
+        for action, *arguments in case["function"]:
+            if action == "throw":
+                raise ZeroDivisionError
+            plans = _plans.Plans(arguments[0], codecs.CODECS["text"], None, _near.Near())
+            if action == "get":
+                values.append(await attempt.get(plans, arguments[1], None))
+            elif action == "set":
+                attempt.set(plans, *arguments[1:], None, False)
+            else:
+                attempt.delete(plans, arguments[1])
+        return values
+    script = Script(case)
+    try:
+        result = _runtime.complete(_transactions.transact(script, function, 30))
+    except ZeroDivisionError:
+        result = "thrown"
+    assert (result, script.exchanges) == (case["result"], []), "%s: %r" % (case["name"], (result, script.exchanges))
+
+
 def near():
     """Copies have a limit of bytes, too."""
     copies = _near.Near()
@@ -211,9 +273,11 @@ def main():
         cases = json.load(file)
     tests = [(lambda key=key, slot=slot: check_slot(key, slot)) for key, slot in cases["slots"]]
     tests += [(lambda case=case: urls(*case)) for case in cases["urls"]]
-    tests += [(lambda case=case: errors(*case)) for case in cases["errors"]]
+    tests += [(lambda case=case: errors(*case)) for case in cases["errors"] + cases["feature_errors"]]
     tests += [(lambda case=case: streams(case)) for case in cases["streams"]]
-    tests += [(lambda case=case: play(case, cases["scenarios"])) for case in cases["scenarios"]] + [near]
+    tests += [(lambda case=case: play(case, cases["scenarios"])) for case in cases["scenarios"] + cases["feature_scenarios"]]
+    tests += [(lambda case=case: cursors(case)) for case in cases["cursors"]]
+    tests += [(lambda case=case: transactions(case)) for case in cases["transactions"]] + [near]
     failed = 0
     for test in tests:
         try:

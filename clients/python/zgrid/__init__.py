@@ -8,12 +8,16 @@ The same for asyncio is in zgrid.aio.
 
 SPDX-License-Identifier: MPL-2.0
 """
-from ._grid import Grid, Lock, Map, Subscription, connect
+from ._blocking import Observer, Transaction, TransactionMap, Watch
+from ._elections import Leader
+from ._grid import Election, Grid, Lock, Map, Subscription, connect
 from ._plans import Entry, Reply
+from ._watches import Change
 from .codecs import Codec
-from .errors import (Cancelled, Closed, CodecError, Conflict, Error, Fenced, Full, Locked, LockLost, Maybe, Refused,
-                     Timeout, Unavailable)
+from .errors import (Cancelled, Closed, CodecError, Conflict, CursorExpired, Error, Fenced, Full, InvalidCursor, Locked,
+                     LockLost, Maybe, Refused, Timeout, Unavailable)
 
 __version__ = "0.3.0"
-__all__ = ["Cancelled", "Closed", "Codec", "CodecError", "Conflict", "Entry", "Error", "Fenced", "Full", "Grid", "Lock",
-           "LockLost", "Locked", "Map", "Maybe", "Refused", "Reply", "Subscription", "Timeout", "Unavailable", "connect"]
+__all__ = ["Cancelled", "Change", "Closed", "Codec", "CodecError", "Conflict", "CursorExpired", "Election", "Entry", "Error",
+           "Fenced", "Full", "Grid", "InvalidCursor", "Leader", "Lock", "LockLost", "Locked", "Map", "Maybe", "Observer",
+           "Refused", "Reply", "Subscription", "Timeout", "Transaction", "TransactionMap", "Unavailable", "Watch", "connect"]

@@ -18,7 +18,8 @@ from ._wire import SIGNATURE, Broken, Frames, User, frame, packer, unpacker
 NEVER = float("inf")
 QUEUED, FLYING, LATER, DONE = range(4)
 IDLE, CONNECTING, OPEN = range(3)
-READ, WRITE, UNGUARDED, WAITS = range(4)  # UNGUARDED: a write that no session covers; WAITS: LOCK
+READ, WRITE, UNGUARDED, WAITS, POLLS = range(5)  # UNGUARDED: a write that no session covers; WAITS: LOCK; POLLS: CHANGES
+POLL_SLOT = -2  # CHANGES goes to the router, but its retries must not delay the other requests without a slot.
 
 SILENCE = 0.5       # Without a reply for so long, a request is lost; then twice as long, up to eight times
 CONNECT_MIN = 5.0   # A connection attempt gets the timeout, but at least this long
@@ -56,15 +57,32 @@ class Request:
     doubt = False      # An attempt without an answer may have been executed
     forsaken = 0.0     # A LOCK that nobody waits for any more: until when it is asked for
     cancelled = False  # Another thread has asked that it be given up
-    timeout = NEVER    # Seconds, if it has less time than the others
+    timeout = 0.0      # Seconds, or 0 for the client's timeout
     renew = False      # It needs another id, under another session
     cause = ""         # Of the last refusal
     refused = 0
     stamp = -1         # Of the copy that is made of its reply; -1: none
+    written: Sequence[Tuple[str, bytes]] = ()  # The maps and keys that a TRANSACT writes, if they are known
     reply: Sequence[Any] = (0, -1, None, 0, None)  # id, status, value, version, meta
 
     def __init__(self, record: Tuple[Any, ...], slot: int = -1, kind: int = READ) -> None:
         self.record, self.slot, self.kind = record, slot, kind
+
+    def set_timeout(self, seconds: float) -> None:
+        """Replaces the client's timeout, and tells the server."""
+        *head, options = (self.record + (None,) * 4)[:5]
+        self.record = (*head, {**(options or {}), "deadline": max(1, round(seconds * 1000))})
+        self.timeout = seconds
+
+    @property
+    def writes(self) -> bool:
+        return READ < self.kind < POLLS
+
+    @property
+    def silent_until(self) -> float:
+        """Until then, a missing reply is expected."""
+        wait: float = self.record[4].get("wait", 0) if self.kind == POLLS else 0
+        return self.sent_at + wait / 1000
 
     @property
     def status(self) -> int:
@@ -93,10 +111,10 @@ class Link:
         self.state = IDLE
         self.frames = Frames()
         self.queue: List[Request] = []
-        self.flying = 0         # Requests in flight, except for LOCK
+        self.flying = 0         # Requests in flight, except for LOCK and CHANGES
         self.bytes = 0          # Theirs
         self.dirty = False      # It is in Machine.busy
-        self.mixed = False      # There is a LOCK in its queue, or something that is not to be sent any more
+        self.mixed = False      # There is a LOCK or CHANGES in its queue, or something that is not to be sent any more
         self.out: List[bytes] = []
         self.since = 0.0        # When it began to connect
         self.heard_at = 0.0
@@ -141,6 +159,7 @@ class Machine:
         self.last_id = 1            # 1 is the id of WITH
         self.open: Dict[int, Request] = {}      # In the order of their ids
         self.locks: Dict[int, Request] = {}     # Those that wait for a lock
+        self.polls: Dict[int, Request] = {}     # Those that wait for changes; they hold back no ack
         self.questions: Dict[int, Request] = {}  # The client's own
         self.later: Dict[int, Lane] = {}
         self.later_at = self.look_at = self.learn_at = NEVER
@@ -155,6 +174,7 @@ class Machine:
         self.finished: List[Call] = []
         self.on_invalidate: Optional[Callable[[Optional[Link], Any], None]] = None
         self.on_done: Optional[Callable[[Request], None]] = None  # Before anybody is told
+        self.on_connected: Callable[[bool], None] = lambda connected: None  # May repeat the same value
         self.search = Search(self, list(endpoints))
 
     # ---------------------------------------------------------------------------------------------
@@ -163,7 +183,7 @@ class Machine:
     def ask(self, call: Call, now: float) -> None:
         """Takes new requests. flush sends them."""
         self.now = now
-        call.deadline = now + min(self.timeout, call.requests[0].timeout)
+        call.deadline = now + (call.requests[0].timeout or self.timeout)
         if call.deadline < self.look_at:
             self.look_at = call.deadline
         number, pack, opened = self.last_id, self.pack, self.open
@@ -186,9 +206,9 @@ class Machine:
                             self.busy.append(link)
                         link.queue.append(request)
                         continue
-            elif request.kind == WAITS:
+            elif request.kind >= WAITS:
                 call.deadline += request.record[4].get("wait", 0) / 1000
-                self.locks[number] = request
+                self._table(request)[number] = request
             else:
                 opened[number] = request
             self._place(request)
@@ -201,7 +221,7 @@ class Machine:
         If there is no final reply, it needs a Call (adopt)."""
         owners = self.owners
         if not owners or self.later or self.busy or request.kind > WRITE or request.slot < 0 or not self.session \
-                or now - self.learned_at > LEARN_AGAIN:
+                or now - self.learned_at > LEARN_AGAIN or request.timeout:
             return None
         link = owners[request.slot * len(owners) >> 14]
         if link is None or link.state != OPEN or link.shunned_until or link.flying or link.queue or link.out:
@@ -239,6 +259,10 @@ class Machine:
         unlock.forsaken = now + self.timeout
         self.ask(Call([unlock]), now)
 
+    def unfinished(self) -> List[Request]:
+        """The requests of the program."""
+        return [*self.open.values(), *self.locks.values(), *self.polls.values()]
+
     def has_forsaken(self) -> bool:
         """Whether an abandoned LOCK still has to be withdrawn or released."""
         return any(request.forsaken for request in [*self.locks.values(), *self.open.values()])
@@ -247,7 +271,7 @@ class Machine:
         """Drops all connections, because an exception may have interrupted the handling of their bytes."""
         self.now = self.look_at = now
         self.unpacker, self.fed, self.busy = unpacker(), 0, []
-        self.last_id = max([self.last_id, *self.open, *self.locks])
+        self.last_id = max([self.last_id, *self.open, *self.locks, *self.polls])
         links = list(self.links.values())
         for link in links:
             link.dirty = False
@@ -330,6 +354,9 @@ class Machine:
     # ---------------------------------------------------------------------------------------------
     # Sending
 
+    def _table(self, request: Request) -> Dict[int, Request]:
+        return self.open if request.kind < WAITS else self.locks if request.kind == WAITS else self.polls
+
     def _target(self, request: Request) -> Optional[Link]:
         owners = self.owners
         if owners and request.slot >= 0 and request.moves <= 3:
@@ -364,7 +391,7 @@ class Machine:
             return
         request.state, request.link = QUEUED, link
         link.queue.append(request)
-        link.mixed = link.mixed or request.kind == WAITS
+        link.mixed = link.mixed or request.kind >= WAITS
         if not link.dirty:
             link.dirty = True
             self.busy.append(link)
@@ -411,16 +438,16 @@ class Machine:
             if link.flying and (link.flying >= self.window or link.bytes + cost > self.window_bytes):
                 break
             another = guard and request.guard and request.guard != guard
-            if parts and (another or size + cost > BODY or request.kind == WAITS):
+            if parts and (another or size + cost > BODY or request.kind >= WAITS):
                 break
             at += 1
             if request.state != QUEUED or request.link is not link:
                 continue  # It was given up
-            guard, waits = guard or request.guard, request.kind == WAITS
+            guard, waits = guard or request.guard, request.kind >= WAITS
             parts.append(request.data)
             request.state, request.sent_at = FLYING, self.now
             if waits:
-                break  # A LOCK is alone: its reply may take a minute
+                break  # A LOCK or CHANGES is alone: its reply may take a minute
             size += cost
             link.flying += 1
             link.bytes += cost
@@ -491,7 +518,7 @@ class Machine:
     def _finish(self, request: Request, status: int, value: Any = None, version: int = 0, meta: Any = None) -> None:
         self._land(request)
         request.state = DONE
-        (self.locks if request.kind == WAITS else self.open).pop(request.id, None)
+        self._table(request).pop(request.id, None)
         request.reply = request.id, status, value, version, meta
         if self.on_done:
             self.on_done(request)
@@ -505,14 +532,16 @@ class Machine:
             self.give_back(request, self.now)
 
     def _other(self, link: Link, reply: Sequence[Any]) -> None:
-        """An answer to a LOCK or to the client's own question, a push, or a late reply."""
+        """An answer to a LOCK, a CHANGES or the client's own question, a push, or a late reply."""
         number, status, value, version, meta = reply
-        lock = self.locks.get(number)
-        if lock is not None:
+        waiting = self.locks.get(number) or self.polls.get(number)
+        if waiting is not None:
             if not 9 <= status <= 16:
-                self._finish(lock, *reply[1:])
-            elif lock.link is link and lock.state == FLYING:
-                self._refused(link, lock, status, meta or {})
+                if waiting.kind == POLLS and link is self.router:
+                    self.refused_from, self.refused_for = NEVER, 1.0
+                self._finish(waiting, *reply[1:])
+            elif waiting.link is link and waiting.state == FLYING:
+                self._refused(link, waiting, status, meta or {})
         elif number:
             question = self.questions.pop(number, None)
             if question and question.then:
@@ -539,7 +568,7 @@ class Machine:
             if request.kind == UNGUARDED:
                 self._finish(request, status, None, 0, meta)
                 return
-            request.doubt = request.kind != READ
+            request.doubt = request.writes
         if link is self.router and status != E.BUSY:
             self.search.refused()
         pause = meta.get("retry", 0) / 1000
@@ -587,6 +616,7 @@ class Machine:
             self.on_invalidate(link, None)
         if self.router is link:
             self.router, self.asked_at = None, NEVER
+            self.on_connected(False)
             self.search.begin(True)
         elif queued or flying or not was_open:
             self._shun(link)
@@ -604,12 +634,12 @@ class Machine:
 
     def _flying(self, link: Link) -> List[Request]:
         """What is in flight there."""
-        return [request for known in (self.questions, self.open, self.locks) for request in known.values()
+        return [request for known in (self.questions, self.open, self.locks, self.polls) for request in known.values()
                 if request.link is link and request.state == FLYING]
 
     def _land(self, request: Request) -> None:
         """It is not in flight any more."""
-        if request.state == FLYING and request.kind != WAITS and request.link:
+        if request.state == FLYING and request.kind < WAITS and request.link:
             request.link.flying -= 1
             request.link.bytes -= len(request.data) + CHARGE
         elif request.state == QUEUED and request.link:
@@ -642,7 +672,7 @@ class Machine:
             self._place(request)
 
     def _renew(self, request: Request) -> None:
-        known = self.locks if request.kind == WAITS else self.open
+        known = self._table(request)
         del known[request.id]
         self.last_id += 1
         request.id, request.renew, request.losses = self.last_id, False, 0
@@ -658,7 +688,7 @@ class Machine:
         elif request.kind == UNGUARDED:
             self._finish(request, E.MAYBE)
         else:
-            request.doubt = request.kind != READ
+            request.doubt = request.writes
             self._postpone(request)
 
     def resume(self) -> None:
@@ -696,7 +726,7 @@ class Machine:
         self.look_at, denied = NEVER, self.search.denied()
         for link in list(self.links.values()):
             self._look_at_link(link)
-        for request in list(self.open.values()) + list(self.locks.values()):
+        for request in self.unfinished():
             if request.state == DONE:
                 continue
             due = request.call.deadline if request.call else request.forsaken or NEVER
@@ -704,7 +734,7 @@ class Machine:
                 self._give_up(request)
                 continue
             if request.state == FLYING:
-                late = request.sent_at + SILENCE * 2 ** min(request.losses, 3)
+                late = request.silent_until + SILENCE * 2 ** min(request.losses, 3)
                 if late <= self.now:
                     late = self._overdue(request)
                 due = min(due, late)
@@ -741,7 +771,7 @@ class Machine:
         assert link is not None
         if request.kind == UNGUARDED:
             return NEVER
-        if request.kind == WAITS or link.heard_at > request.sent_at:
+        if request.kind == WAITS or link.heard_at > request.silent_until:
             if request.kind != WAITS and request.losses:
                 self.search.begin(False)
             self._lost(request)
@@ -758,7 +788,7 @@ class Machine:
         if request.kind == WAITS and (flying or request.doubt) and not request.forsaken:
             self._forsake(request)
             return
-        if request.kind != READ and (flying or request.doubt):
+        if request.writes and (flying or request.doubt):
             status = E.MAYBE
         elif request.refused in (E.UNAVAILABLE, E.BUSY, E.TRYAGAIN):
             status = request.refused
@@ -828,6 +858,7 @@ class Machine:
 
     def greeted(self, hello: Dict[str, Any]) -> None:
         """Takes limits and session from the router's HELLO: each has another one. The second is for locks."""
+        self.on_connected(True)
         self.window, self.window_bytes = hello["window"]
         self.batch, self.frame_max = min(hello["batch"], BATCH), hello["frame"]
         era, session = hello.get("era", 0), hello["session"]

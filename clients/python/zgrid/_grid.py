@@ -3,41 +3,54 @@
 SPDX-License-Identifier: MPL-2.0
 """
 import contextlib
+import copy
 import socket
 import threading
 from time import monotonic, sleep
-from typing import (Any, Dict, ItemsView, Iterable, Iterator, List, Mapping, MutableMapping, Optional, Tuple, Type,
-                    TypeVar, Union, ValuesView)
+from typing import (Any, Callable, Dict, ItemsView, Iterable, Iterator, List, Mapping, MutableMapping, Optional, Protocol,
+                    Tuple, Type, TypeVar, Union, ValuesView)
 
 from . import _plans as P
 from . import errors as E
+from ._blocking import Observer, Transaction, Watch
 from ._core import NEVER
+from ._elections import Candidate, Leader, ObserverState, leader
+from ._loading import load
 from ._locks import LockState
 from ._near import Near
 from ._network import dial, in_background
 from ._plans import MISSING, Entry, Key, Plan, Reply
+from ._runtime import StateCallback, complete
 from ._settings import File, settings_of
-from ._sockets import Sockets
+from ._threads import ThreadRuntime
 from ._topics import AGAIN, Attempts, Failure, Topics
+from ._transactions import Attempt, Record, commit, transact
 from ._url import Url, address
+from ._watches import WatchState
 from ._wire import Broken
 from .codecs import Codec, codec_of, decode, encode
 
 T = TypeVar("T")
 
 
+class Run(Protocol):
+    def __call__(self, plan: Plan[T]) -> T: ...
+
+
 class Grid:
     """A cluster. Threads may share it; after a fork each process has connections of its own."""
 
     def __init__(self, url: Url = None, *, codec: Union[str, Codec, None] = None, timeout: Optional[float] = None,
-                 key: File = None, ca: File = None, cert: File = None, cert_key: File = None) -> None:
+                 key: File = None, ca: File = None, cert: File = None, cert_key: File = None,
+                 on_state: StateCallback = None) -> None:
         settings = settings_of(url, codec, timeout, key=key, ca=ca, cert=cert, cert_key=cert_key)
         self.codec = settings.codec
         self.timeout = settings.timeout
         self._near = Near()
         self._safety = settings.safety
         self._configured = list(settings.endpoints)
-        self._sockets = Sockets(settings.endpoints, self.timeout, self._near.watch, self._safety)
+        self._runtime = ThreadRuntime(settings, self._near, on_state)
+        self._sockets = self._runtime.sockets
 
     def map(self, name: str, *, codec: Union[str, Codec, None] = None, ttl: Optional[float] = None,
             near: Optional[float] = None) -> "Map":
@@ -45,10 +58,51 @@ class Grid:
         what is read in this process, for so many seconds at most."""
         return Map(self, name, codec_of(codec) if codec else self.codec, ttl, near)
 
-    def lock(self, name: Key, *, lease: float = 30.0, wait: Optional[float] = None, map: str = "locks") -> "Lock":
+    def lock(self, name: Key, *, lease: float = 30.0, wait: Optional[float] = None, map: str = "locks",
+             renew: bool = False) -> "Lock":
         """A lock for `with`. lease: seconds until it is free again if this program fails. wait: seconds, then Locked
-        is raised; None: as long as it takes."""
-        return Lock(self, map, name, lease, wait)
+        is raised; None: as long as it takes. With renew, the client renews the lease until the lock is
+        released, and sets `lost` if it cannot."""
+        return Lock(self, map, name, lease, wait, renew)
+
+    def election(self, name: Key, *, identity: Optional[str] = None, lease: float = 10.0, wait: Optional[float] = None,
+                 map: str = "elections") -> "Election":
+        """A candidacy for `with`, which waits until this candidate is the leader, or raises Locked after `wait`
+        seconds. Observers see the identity, which defaults to "host:pid"."""
+        return Election(Candidate(self._runtime, self._near, map, name, lease, wait, identity))
+
+    def leader(self, name: Key, *, map: str = "elections") -> Optional[Leader]:
+        """The token and identity of an election's leader, or None."""
+        return self._run(leader(map, name, self._near))
+
+    def observe(self, name: Key, *, map: str = "elections") -> Observer:
+        """Iterates over the current leader of an election and every later one, with None while there is no leader."""
+        return Observer(ObserverState(self._runtime, map, name))
+
+    def transact(self, function: Callable[[Transaction], T], *, timeout: float = 30.0) -> T:
+        """Runs a function as one transaction over any keys and maps, and returns its result. The function runs again
+        if a key that it read has changed, so it should have no other effects. If it raises, nothing is written.
+        Raises Conflict if it has not succeeded after `timeout` seconds."""
+        async def run(attempt: Attempt) -> T:
+            result: T = await self._runtime.call(function, Transaction(self, attempt))
+            return result
+        return complete(transact(self._runtime, run, timeout))
+
+    def commit(self, *, expect: Iterable[Record] = (), put: Iterable[Record] = (), delete: Iterable[Record] = (),
+               timeout: Optional[float] = None) -> bool:
+        """Applies all writes atomically if all conditions hold, and returns whether they did.
+
+        expect has (map, key, version), where version 0 means that the key must not exist. put has (map, key, value) or
+        (map, key, value, ttl), and delete has (map, key). A map is a Map or a name."""
+        return self._run(P.with_timeout(commit(self._plans_of, expect, put, delete), timeout))
+
+    def _plans_of(self, target: Union[str, "Map"], codec: Union[str, Codec, None] = None,
+                  ttl: Optional[float] = None) -> P.Plans:
+        if isinstance(target, str):
+            return P.Plans(target, codec_of(codec or self.codec), ttl, self._near)
+        if codec or ttl is not None:
+            raise ValueError("a Map has its own codec and TTL; pass its name to use others")
+        return target._plans
 
     def publish(self, channel: Key, message: Any) -> int:
         """Sends a message to all subscribers; returns to how many."""
@@ -66,6 +120,7 @@ class Grid:
 
     def close(self) -> None:
         """Ends the connections. Calls of other threads raise Closed."""
+        self._runtime.close()
         self._sockets.close()
 
     def __enter__(self) -> "Grid":
@@ -79,13 +134,16 @@ class Grid:
 
 
 def connect(url: Url = None, *, codec: Union[str, Codec, None] = None, timeout: Optional[float] = None,
-            key: File = None, ca: File = None, cert: File = None, cert_key: File = None) -> Grid:
+            key: File = None, ca: File = None, cert: File = None, cert_key: File = None,
+            on_state: StateCallback = None) -> Grid:
     """Connects to zgrid://host,host:port/?codec=json&timeout=5, by default to ZGRID_SERVER or this machine, and with
     encryption to zgrids://user:secret@host/?ca=tls.crt. Raises Unavailable with the reason if no server answers.
 
     key is a zgrid key file, ca holds the certificates to trust, and cert and cert_key are a PEM client certificate and
-    its private key. Arguments override the options in the URL."""
-    grid = Grid(url, codec=codec, timeout=timeout, key=key, ca=ca, cert=cert, cert_key=cert_key)
+    its private key. Arguments override the options in the URL.
+
+    on_state is called with "connected", "disconnected" or "closed" whenever the state changes. It runs in its own thread."""
+    grid = Grid(url, codec=codec, timeout=timeout, key=key, ca=ca, cert=cert, cert_key=cert_key, on_state=on_state)
     try:
         grid._run(P.ping())
     except BaseException:
@@ -109,13 +167,24 @@ class Map(MutableMapping[Any, Any]):
 
     def __init__(self, grid: Grid, name: str, codec: Codec, ttl: Optional[float], near: Optional[float]) -> None:
         self.name = name
-        self._grid, self._run, self._near = grid, grid._sockets.run, near
+        self._grid, self._near = grid, near
+        self._run: Run = grid._sockets.run
         self._plans = P.Plans(name, codec, ttl, grid._near)
         if near is not None:
             grid._near.use()
 
     def __repr__(self) -> str:
         return "<zgrid.Map %r>" % self.name
+
+    def with_timeout(self, seconds: float) -> "Map":
+        """The same map with another timeout for each call, as in users.with_timeout(0.2).get("ann")."""
+        P.milliseconds(seconds, "timeout")
+        other = copy.copy(self)
+
+        def run(plan: Plan[T]) -> T:
+            return self._grid._run(P.with_timeout(plan, seconds))
+        other._run = run
+        return other
 
     def __getitem__(self, key: Key) -> Any:
         return self._get(key, MISSING)
@@ -162,6 +231,18 @@ class Map(MutableMapping[Any, Any]):
             if_absent: bool = False, if_present: bool = False, fence: Optional[int] = None) -> bool:
         """Stores a value. False: the condition does not hold, and nothing has changed."""
         return self._run(self._plans.set(key, value, ttl, keep_ttl, if_absent, if_present, fence))
+
+    def get_or_load(self, key: Key, loader: Callable[..., Any], *, ttl: Optional[float] = None,
+                    timeout: float = 60.0) -> Any:
+        """Returns the value of a key. If it is missing, one caller in the cluster runs its loader and stores the result,
+        while the others wait for up to `timeout` seconds. The loader gets the key if it requires an argument."""
+        value = self.get(key, P.GONE)
+        if value is not P.GONE:
+            return value
+
+        async def run(plan: Plan[Any]) -> Any:
+            return self._run(plan)
+        return complete(load(self._grid._runtime, run, self._plans, key, loader, ttl, timeout))
 
     def get_many(self, keys: Iterable[Key], *, fence: Optional[int] = None) -> Dict[Key, Any]:
         """Those that exist, in one message for each server."""
@@ -218,9 +299,11 @@ class Map(MutableMapping[Any, Any]):
         return self._run(self._plans.exchange(key, value, ttl, fence))
 
     def add(self, key: Key, amount: Union[int, float] = 1, *, initial: Union[int, float] = 0,
-            ttl: Optional[float] = None, fence: Optional[int] = None) -> Union[int, float]:
-        """Adds to a number, which may be absent, and returns the sum. Counts once, whatever fails."""
-        return self._run(self._plans.add(key, amount, initial, ttl, fence))
+            ttl: Optional[float] = None, initial_ttl: Optional[float] = None,
+            fence: Optional[int] = None) -> Union[int, float]:
+        """Adds to a number, which may be absent, and returns the sum. Counts once, whatever fails. Unlike ttl,
+        initial_ttl applies only if this call creates the entry."""
+        return self._run(self._plans.add(key, amount, initial, ttl, initial_ttl, fence))
 
     def append(self, key: Key, data: Union[str, bytes], *, fence: Optional[int] = None) -> int:
         """Adds bytes to the end, without the codec; returns the new length."""
@@ -256,9 +339,15 @@ class Map(MutableMapping[Any, Any]):
             yield from items
             more = cursor != 0
 
-    def lock(self, key: Key, *, lease: float = 30.0, wait: Optional[float] = None) -> "Lock":
+    def watch(self, key: Optional[Key] = None, *, prefix: Optional[Key] = None, snapshot: bool = False,
+              cursor: Optional[Key] = None) -> Watch:
+        """Follows the changes of one key, of the keys with a prefix, or of the whole map. With snapshot, the existing
+        entries come first. With the cursor of an earlier watch, it resumes that watch instead."""
+        return Watch(WatchState(self._grid._runtime, self.name, self._plans.codec, key, prefix, snapshot, cursor))
+
+    def lock(self, key: Key, *, lease: float = 30.0, wait: Optional[float] = None, renew: bool = False) -> "Lock":
         """A lock for one key of this map; see Grid.lock."""
-        return Lock(self._grid, self.name, key, lease, wait)
+        return Lock(self._grid, self.name, key, lease, wait, renew)
 
 
 class Lock:
@@ -266,9 +355,9 @@ class Lock:
 
     Threads may share a lock: they take turns, and each sees its own token. It is not reentrant."""
 
-    def __init__(self, grid: Grid, name: str, key: Key, lease: float, wait: Optional[float]) -> None:
+    def __init__(self, grid: Grid, name: str, key: Key, lease: float, wait: Optional[float], renew: bool = False) -> None:
         self._grid = grid
-        self._state = LockState(name, key, lease, wait, threading.current_thread, lambda thread: not thread.is_alive())
+        self._state = LockState(grid._runtime, name, key, lease, wait, renew)
 
     @property
     def token(self) -> int:
@@ -280,21 +369,23 @@ class Lock:
         """Whether the lock was acquired and not yet released. Its lease may have ended."""
         return self._state.held()
 
+    @property
+    def lost(self) -> threading.Event:
+        """With renew=True, this event is set when the lock is lost, before its lease can have ended."""
+        event: threading.Event = self._state.lost()
+        return event
+
     def acquire(self) -> int:
         """Returns its token, which is larger than every earlier one."""
-        token = None
-        with self._state.waiter() as waiter:
-            while token is None:
-                token = self._grid._run(self._state.attempt(waiter))
-        return token
+        return complete(self._state.acquire())
 
     def cancel(self) -> None:
         """Makes every `acquire` that is waiting now raise Cancelled. Any thread or signal handler may call it."""
-        self._state.cancel(self._grid._sockets.cancel)
+        self._state.cancel()
 
     def release(self) -> None:
         """Raises LockLost if its lease had ended, or if it is not held."""
-        self._grid._run(self._state.release())
+        complete(self._state.release())
 
     def renew(self, lease: Optional[float] = None) -> None:
         """Begins the lease anew."""
@@ -310,6 +401,45 @@ class Lock:
         except E.Error:
             if kind is None:  # Else the program's own error says more
                 raise
+
+
+class Election:
+    """with grid.election("scheduler") as leader: jobs.set("next", job, fence=leader.token)"""
+
+    def __init__(self, state: Candidate) -> None:
+        self._state = state
+        self.identity = state.identity
+
+    @property
+    def token(self) -> int:
+        """The fencing token. Raises LockLost before the candidate is elected and after it has resigned."""
+        return self._state.token()
+
+    @property
+    def lost(self) -> threading.Event:
+        """This event is set when the leadership is lost, before its lease can have ended."""
+        event: threading.Event = self._state.lost()
+        return event
+
+    def campaign(self) -> int:
+        """Waits until this candidate is the leader, even through outages, and returns its token."""
+        return complete(self._state.acquire())
+
+    def cancel(self) -> None:
+        """Makes a waiting `campaign` raise Cancelled. Any thread or signal handler may call it."""
+        self._state.cancel()
+
+    def resign(self) -> None:
+        """Lets the next candidate take over. It does nothing if this one is not the leader."""
+        complete(self._state.resign())
+
+    def __enter__(self) -> "Election":
+        self.campaign()
+        return self
+
+    def __exit__(self, *_: Any) -> None:
+        with contextlib.suppress(E.Error):  # The lease ends by itself.
+            self.resign()
 
 
 class Subscription:
@@ -452,4 +582,4 @@ class Subscription:
         self.close()
 
 
-__all__: List[str] = ["Grid", "Lock", "Map", "Subscription", "connect"]
+__all__: List[str] = ["Election", "Grid", "Lock", "Map", "Subscription", "connect"]

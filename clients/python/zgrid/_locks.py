@@ -1,20 +1,25 @@
 """locks: the state of a lock object, which threads or tasks may share. Both front ends use it.
 
 Each acquisition belongs to the thread or task that made it (its owner). An owner therefore never sees or releases the
-token of a later holder. Others, such as a thread that renews the lease, use the latest acquisition. Nothing here blocks,
-so a signal handler may use it too.
+token of a later holder. Others, such as a thread that renews the lease, use the latest acquisition. The state needs no
+mutex, so a signal handler may use it too.
 
 SPDX-License-Identifier: MPL-2.0
 """
 import contextlib
 import weakref
+from functools import partial
 from time import monotonic
-from typing import Any, Callable, Iterator, List, Optional, Set
+from typing import Any, Iterator, List, Optional, Set, Tuple, Type, TypeVar
 
 from . import _plans as P
 from . import errors as E
 from ._core import NEVER, Request
 from ._plans import Key, Plan
+from ._renewal import INTERVAL, LEASE_MIN, Renewal
+from ._runtime import RETRY_PAUSE, TRANSIENT, Runtime
+
+T = TypeVar("T")
 
 
 class Hold:
@@ -23,6 +28,7 @@ class Hold:
     def __init__(self, tokens: List[int], owner: Any) -> None:
         self.tokens = tokens
         self.owner = weakref.ref(owner) if owner else None
+        self.renewal: Optional[Renewal] = None
 
 
 class Waiter:
@@ -35,11 +41,14 @@ class Waiter:
 
 
 class LockState:
-    def __init__(self, name: str, key: Key, lease: float, wait: Optional[float], caller: Callable[[], Any],
-                 has_ended: Callable[[Any], bool]) -> None:
-        """caller returns the running thread or task, and has_ended tells whether such an owner has finished."""
-        self.name, self.key, self.lease, self.wait = name, key, lease, wait
-        self.caller, self.has_ended = caller, has_ended
+    #  `acquire` tries again after these errors, which mean that a renewing lock was lost right after its grant.
+    retried: Tuple[Type[E.Error], ...] = (E.LockLost, E.Fenced)
+
+    def __init__(self, runtime: Runtime, name: str, key: Key, lease: float, wait: Optional[float], renews: bool) -> None:
+        if renews and not lease >= LEASE_MIN:
+            raise ValueError("a lease that renews itself must be at least %g seconds, not %r" % (LEASE_MIN, lease))
+        self.runtime, self.name, self.key, self.lease, self.wait, self.renews = runtime, name, key, lease, wait, renews
+        self.caller, self.has_ended = runtime.caller, runtime.has_ended
         self.holds: "weakref.WeakKeyDictionary[Any, Hold]" = weakref.WeakKeyDictionary()
         self.latest = Hold([], None)
         self.waiters: Set[Waiter] = set()
@@ -65,6 +74,67 @@ class LockState:
             return self._hold().tokens[0]
         except IndexError:
             raise self._not_held() from None
+
+    def lost(self) -> Any:
+        if not self.renews:
+            raise ValueError("only a lock that renews itself reports its loss; pass renew=True")
+        renewal = self._hold().renewal
+        if renewal is None:
+            raise self._not_held()
+        renewal.check()
+        return renewal.lost
+
+    async def acquire(self) -> int:
+        with self.waiter() as waiter:
+            while True:
+                try:
+                    sent_at = monotonic()
+                    token = await self.runtime.run(self.attempt(waiter))
+                    if token is None:
+                        continue
+                    if self.renews:
+                        await self._start_renewal(self._hold(), token, sent_at)
+                    return token
+                except self.retried:
+                    if monotonic() >= waiter.end:
+                        raise
+                    await self.runtime.sleep(RETRY_PAUSE)
+
+    async def _start_renewal(self, hold: Hold, token: int, sent_at: float) -> None:
+        async def renew() -> None:
+            await self.run_briefly(P.renew(self.name, self.key, token, self.lease))
+
+        async def clean_up() -> None:
+            with contextlib.suppress(E.Error):
+                await self.unlock(token)
+
+        try:
+            if monotonic() - sent_at > INTERVAL * self.lease:  # The lease began at some unknown time during the wait.
+                sent_at = monotonic()
+                try:
+                    await renew()
+                except (E.Maybe, *TRANSIENT) as fault:
+                    raise E.LockLost("the lock %r was granted, but could not be renewed" % (self.key,)) from fault
+            await self.acquired(token)
+        except BaseException:
+            hold.tokens.clear()
+            self.runtime.spawn(clean_up())
+            raise
+        hold.renewal = Renewal(self.runtime, self.lease, sent_at)
+        hold.renewal.start(renew, partial(self.renewed, hold, token), clean_up)
+
+    async def run_briefly(self, plan: Plan[T]) -> T:
+        """Gives a request up in time for the next renewal."""
+        return await self.runtime.run(P.with_timeout(plan, min(self.runtime.timeout, INTERVAL * self.lease)))
+
+    async def acquired(self, token: int) -> None:
+        """A subclass may do more after a renewing lock is granted."""
+
+    async def renewed(self, hold: Hold, token: int) -> None:
+        """A subclass may do more after each automatic renewal."""
+
+    async def unlock(self, token: int) -> None:
+        await self.runtime.run(P.unlock(self.name, self.key, token))
 
     @contextlib.contextmanager
     def waiter(self) -> Iterator[Waiter]:
@@ -101,27 +171,28 @@ class LockState:
     def _cancelled(self) -> E.Cancelled:
         return E.Cancelled("the wait for the lock %r was cancelled" % (self.key,))
 
-    def cancel(self, abandon: Callable[[Request], None]) -> None:
+    def cancel(self) -> None:
         for waiter in list(self.waiters):
             waiter.cancelled = True
             if waiter.request:
-                abandon(waiter.request)
+                self.runtime.cancel(waiter.request)
 
-    def release(self) -> Plan[None]:
+    async def release(self) -> None:
         hold = self._hold()
         try:
             token = hold.tokens.pop()
         except IndexError:
             raise self._not_held() from None
-        requests, check = P.unlock(self.name, self.key, token)
-
-        def result(requests: List[Request]) -> None:
-            try:
-                check(requests)
-            except (E.Timeout, E.Unavailable):
+        if hold.renewal and not hold.renewal.stop():
+            raise E.LockLost("the lock %r was lost before it was released" % (self.key,), E.NOSUCHLOCK)
+        try:
+            await self.unlock(token)
+        except TRANSIENT:
+            if not hold.renewal:
                 hold.tokens.append(token)  # Nothing has changed, so the program can try again.
-                raise
-        return requests, result
+            raise
 
     def renew(self, lease: Optional[float]) -> Plan[None]:
+        if self.renews and lease not in (None, self.lease):
+            raise ValueError("the lease of a lock that renews itself cannot be changed")
         return P.renew(self.name, self.key, self.token(), lease or self.lease)

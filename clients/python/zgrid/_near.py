@@ -18,7 +18,7 @@ ROOM = 10000  # Copies; the oldest makes room
 BYTES = 64 << 20  # Of their values
 STAMPS = 1024
 CONFIRM = 1.9  # Seconds for which a reply confirms the copies of its owner
-MORE = ("COPY", "EXEC", "RENAME", "RESTORE")  # They change more keys than the record names
+MORE = ("COPY", "EXEC", "RENAME", "RESTORE", "TRANSACT")  # They change more keys than the record names
 
 
 def _size(reply: Request) -> int:
@@ -62,6 +62,11 @@ class Near:
                 self._keep(name, key, request)
             else:
                 self._compare(name, key, request)
+        elif op == "CHANGES":
+            pass
+        elif request.written:
+            for name, key in request.written:
+                self.forget(name, key)
         elif op in MORE or (name and key is None):
             self.clear()
         elif name:

@@ -7,7 +7,7 @@ from binascii import crc_hqx
 from typing import Any, Callable, Dict, Iterable, List, Mapping, NamedTuple, Optional, Tuple, TypeVar, Union
 
 from . import errors as E
-from ._core import READ, UNGUARDED, WAITS, WRITE, Request
+from ._core import POLL_SLOT, POLLS, READ, UNGUARDED, WAITS, WRITE, Request
 from ._near import Near
 from ._wire import slot_of
 from .codecs import Codec, decode, encode
@@ -58,6 +58,15 @@ def milliseconds(seconds: float, what: str = "ttl") -> int:
     return max(1, round(seconds * 1000))
 
 
+def with_timeout(plan: Plan[T], seconds: Optional[float]) -> Plan[T]:
+    """The same plan with a timeout of its own. None keeps the client's."""
+    if seconds is not None:
+        milliseconds(seconds, "timeout")
+        for request in plan[0]:
+            request.set_timeout(seconds)
+    return plan
+
+
 def first(requests: List[Request]) -> Any:
     """The value of one that must succeed."""
     request = requests[0]
@@ -71,8 +80,10 @@ def failure(request: Request) -> E.Error:
     what = " ".join([record[0]] + [repr(text_of(one) if isinstance(one, bytes) else one)
                                    for one in record[1:3] if one is not None])
     fault = E.error_of(request.status, what, request.meta)
+    if record[0] == "CHANGES" and fault.status in (E.MALFORMED, E.CLUSTER_MISMATCH):
+        return E.InvalidCursor(str(fault), fault.status)
     #  A read has changed nothing; DESTROY has, where partitions have answered
-    return E.Maybe(str(fault), E.PARTIAL) if fault.status == E.PARTIAL and request.kind != READ else fault
+    return E.Maybe(str(fault), E.PARTIAL) if fault.status == E.PARTIAL and request.writes else fault
 
 
 def found(requests: List[Request]) -> bool:
@@ -131,7 +142,11 @@ class Plans:
         record = (op, self.name, data) if fence is None else (op, self.name, data, None, {"fence": fence})
         return Request(record, crc_hqx(data, 0) & 16383 if b"{" not in data else slot_of(data))
 
-    def _times(self, ttl: Optional[float]) -> Dict[str, Any]:
+    def times(self, ttl: Optional[float] = None, keep_ttl: bool = False) -> Dict[str, Any]:
+        if keep_ttl:
+            if ttl is not None:
+                raise ValueError("ttl and keep_ttl cannot be combined")
+            return {"keepttl": True}
         return {"px": milliseconds(ttl)} if ttl is not None else {"px": self.px} if self.px else {}
 
     def get(self, key: Key, default: Any, fence: Optional[int] = None) -> Plan[Any]:
@@ -208,11 +223,7 @@ class Plans:
                 self.near.forget(self.name, data)
             return [Request(("PUT", self.name, data, encode(self.codec, value)),
                             crc_hqx(data, 0) & 16383 if b"{" not in data else slot_of(data), WRITE)], held
-        options = self._times(ttl)
-        if keep_ttl:
-            if ttl is not None:
-                raise ValueError("ttl and keep_ttl cannot be combined")
-            options = {"keepttl": True}
+        options = self.times(ttl, keep_ttl)
         if if_absent:
             if if_present:
                 raise ValueError("if_absent and if_present cannot be combined")
@@ -221,8 +232,16 @@ class Plans:
             options["xx"] = True
         return [self._write("PUT", key, encode(self.codec, value), fence, **options)], held
 
+    def fill(self, key: Key, value: Any, options: Dict[str, Any]) -> Plan[Any]:
+        """Stores a value unless the key exists. The result is the key's value afterward, as a GET would return it."""
+        data = encode(self.codec, value)
+
+        def result(requests: List[Request]) -> Any:
+            return decode(self.codec, data if held(requests) or requests[0].value is None else requests[0].value)
+        return [self._write("PUT", key, data, None, nx=True, get=True, **options)], result
+
     def set_many(self, values: Mapping[Key, Any], ttl: Optional[float], fence: Optional[int]) -> Plan[None]:
-        options = self._times(ttl)
+        options = self.times(ttl)
         if fence is not None:
             options["fence"] = fence
         more = (options,) if options else ()
@@ -244,11 +263,7 @@ class Plans:
 
     def replace(self, key: Key, value: Any, version: Optional[int], equals: Any, ttl: Optional[float],
                 keep_ttl: bool, fence: Optional[int]) -> Plan[int]:
-        options = self._times(ttl)
-        if keep_ttl:
-            if ttl is not None:
-                raise ValueError("ttl and keep_ttl cannot be combined")
-            options = {"keepttl": True}
+        options = self.times(ttl, keep_ttl)
         if version is not None:
             options["ifversion"] = version
         if equals is not MISSING:
@@ -280,12 +295,16 @@ class Plans:
         def result(requests: List[Request]) -> Any:
             old = first(requests)
             return None if old is None else decode(self.codec, old)
-        return [self._write("GETPUT", key, encode(self.codec, value), fence, **self._times(ttl))], result
+        return [self._write("GETPUT", key, encode(self.codec, value), fence, **self.times(ttl))], result
 
     def add(self, key: Key, amount: Union[int, float], initial: Union[int, float], ttl: Optional[float],
-            fence: Optional[int]) -> Plan[Union[int, float]]:
+            initial_ttl: Optional[float], fence: Optional[int]) -> Plan[Union[int, float]]:
         whole = isinstance(amount, int) and isinstance(initial, int)
-        options = self._times(ttl)
+        options = self.times(ttl)
+        if initial_ttl is not None:
+            if ttl is not None:
+                raise ValueError("ttl and initial_ttl cannot be combined")
+            options = {"px": milliseconds(initial_ttl, "initial_ttl"), "newttl": True, "must": ["newttl"]}
         if initial:
             options["initial"] = initial
 
@@ -383,9 +402,11 @@ def request(op: str, name: Optional[str], key: Optional[Key], value: Any, option
     kind = READ if op in READS else UNGUARDED if op in WHOLE else WAITS if op == "LOCK" else WRITE
     if kind == WAITS:
         options.setdefault("wait", 0)
+    elif op == "CHANGES":
+        kind = POLLS
 
     def result(requests: List[Request]) -> Reply:
         one = requests[0]
         return Reply(one.status, one.value, one.version, one.meta or {})
-    slot = slot_of(data) if data is not None and op not in WHOLE else -1
+    slot = POLL_SLOT if kind == POLLS else slot_of(data) if data is not None and op not in WHOLE else -1
     return [Request((op, name, data, value, options), slot, kind)], result

@@ -85,6 +85,7 @@ class Search:
         elif not self.silent:
             self.end()  # Nobody is better than the present one
         else:
+            self.machine.on_connected(False)
             self.left = self._candidates()
 
     def _answer(self, link: "Link", reply: "Request") -> None:

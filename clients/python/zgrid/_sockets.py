@@ -22,7 +22,7 @@ from time import monotonic, sleep
 from typing import Any, Callable, Dict, List, Optional, Sequence, Set, TypeVar
 
 from . import errors as E
-from ._core import CONNECT_MIN, DONE, READ, WAITS, Call, Link, Machine, Request
+from ._core import CONNECT_MIN, DONE, WAITS, Call, Link, Machine, Request
 from ._network import Resolver, dial, discard, in_background, is_numeric, start_connecting
 from ._plans import Plan, ping
 from ._safety import Safety
@@ -126,7 +126,7 @@ class Sockets:
                 if not self._guarded(self._execute, requests):
                     self._execute_nested(requests)
             except Stalled:
-                kind = E.Timeout if all(request.kind == READ for request in requests) else E.Maybe
+                kind = E.Maybe if any(request.writes for request in requests) else E.Timeout
                 raise kind("timed out waiting for another thread, which may be stuck in a signal handler") from None
         return result(requests)
 
@@ -136,12 +136,12 @@ class Sockets:
             with contextlib.suppress(Stalled):
                 self._guarded(self._glance, [])
 
-    def cancel(self, lock: Request) -> None:
-        """Ends the wait of a LOCK. It takes no lock, so that a signal handler can call it."""
-        lock.cancelled = self.cancelling = True
+    def cancel(self, request: Request) -> None:
+        """Ends the wait of a LOCK or CHANGES. It takes no lock, so that a signal handler can call it."""
+        request.cancelled = self.cancelling = True
         self._ring()
         if self.spare:
-            self.spare.cancel(lock)
+            self.spare.cancel(request)
 
     def _guarded(self, action: Callable[[List[Request]], None], requests: List[Request]) -> bool:
         """Runs an action with the lock held. Returns False instead if this thread is in the middle of another one."""
@@ -193,7 +193,7 @@ class Sockets:
         try:
             self.spare.run((requests, len))
         finally:
-            if machine.on_invalidate and any(request.kind != READ for request in requests):
+            if machine.on_invalidate and any(request.writes for request in requests):
                 machine.on_invalidate(None, None)  # The near cache does not see the spare's writes.
 
     def _glance(self, _: List[Request]) -> None:
@@ -347,9 +347,9 @@ class Sockets:
                     self._readable(wire, now)
         if self.cancelling:
             self.cancelling = False
-            for lock in list(machine.locks.values()):
-                if lock.cancelled and lock.call:
-                    machine.abandon(lock.call, now)
+            for request in [*machine.locks.values(), *machine.polls.values()]:
+                if request.cancelled and request.call:
+                    machine.abandon(request.call, now)
         if machine.next_at() <= now:
             machine.tick(now)
         self._act(now)

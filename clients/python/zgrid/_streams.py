@@ -114,13 +114,13 @@ class Streams:
                     self.act()
         return result(requests)
 
-    def cancel(self, lock: Request) -> None:
-        """Ends the wait of a LOCK. Other threads may call it."""
+    def cancel(self, request: Request) -> None:
+        """Ends the wait of a LOCK or CHANGES. Other threads may call it."""
         def abandon() -> None:
-            if lock.call and not self.closed:
-                self.machine.abandon(lock.call, self.loop.time())
+            if request.call and not self.closed:
+                self.machine.abandon(request.call, self.loop.time())
                 self.act()
-        lock.cancelled = True
+        request.cancelled = True
         if self.loop and not self.loop.is_closed():
             self.loop.call_soon_threadsafe(abandon)
 
@@ -141,7 +141,7 @@ class Streams:
         now = self.loop.time()
         if now - asked_at > BLOCKED:  # The timeout starts when a request can be sent.
             for call in filter(lambda one: one.left, fresh):
-                call.deadline = max(call.deadline, now + min(self.timeout, call.requests[0].timeout))
+                call.deadline = max(call.deadline, now + (call.requests[0].timeout or self.timeout))
         self.act()
 
     def _tick(self, due: float) -> None:
@@ -200,7 +200,7 @@ class Streams:
         for link in set(self.machine.links.values()) | set(self.machine.closes):
             if link.transport:
                 link.transport.close()
-        for request in list(self.machine.open.values()) + list(self.machine.locks.values()):
+        for request in self.machine.unfinished():
             if request.call and request.call.waiter and not request.call.waiter.done():
                 request.call.waiter.set_exception(E.Closed("the client was closed during the request"))
         await asyncio.gather(*tasks, return_exceptions=True)

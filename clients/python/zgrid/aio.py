@@ -8,37 +8,51 @@ SPDX-License-Identifier: MPL-2.0
 """
 import asyncio
 import contextlib
+import copy
 from time import monotonic
-from typing import (Any, AsyncIterator, Dict, Generator, Iterable, Mapping, Optional, Tuple, Type, TypeVar, Union)
+from typing import (Any, AsyncIterator, Awaitable, Callable, Dict, Generator, Iterable, Mapping, Optional, Protocol, Tuple,
+                    Type, TypeVar, Union)
 
 from . import _plans as P
 from . import errors as E
+from ._async import Observer, Transaction, TransactionMap, Watch
 from ._core import NEVER
+from ._elections import Candidate, Leader, ObserverState, leader
+from ._loading import load
 from ._locks import LockState
 from ._near import Near
 from ._plans import MISSING, Entry, Key, Plan, Reply
+from ._runtime import StateCallback
 from ._settings import File, settings_of
-from ._streams import Streams
+from ._tasks import TaskRuntime
 from ._topics import AGAIN, Attempts, Failure, Topics
+from ._transactions import Attempt, Record, commit, transact
 from ._url import Url
+from ._watches import WatchState
 from ._wire import Broken
 from .codecs import Codec, codec_of, decode, encode
 
 T = TypeVar("T")
 
 
+class Run(Protocol):
+    async def __call__(self, plan: Plan[T]) -> T: ...
+
+
 class Grid:
     """A cluster. Tasks of one event loop share it."""
 
     def __init__(self, url: Url = None, *, codec: Union[str, Codec, None] = None, timeout: Optional[float] = None,
-                 key: File = None, ca: File = None, cert: File = None, cert_key: File = None) -> None:
+                 key: File = None, ca: File = None, cert: File = None, cert_key: File = None,
+                 on_state: StateCallback = None) -> None:
         settings = settings_of(url, codec, timeout, key=key, ca=ca, cert=cert, cert_key=cert_key)
         self.codec = settings.codec
         self.timeout = settings.timeout
         self._near = Near()
         self._safety = settings.safety
         self._configured = list(settings.endpoints)
-        self._streams = Streams(settings.endpoints, self.timeout, self._near.watch, self._safety)
+        self._runtime = TaskRuntime(settings, self._near, on_state)
+        self._streams = self._runtime.streams
 
     def map(self, name: str, *, codec: Union[str, Codec, None] = None, ttl: Optional[float] = None,
             near: Optional[float] = None) -> "Map":
@@ -46,10 +60,51 @@ class Grid:
         what is read in this process, for so many seconds at most."""
         return Map(self, name, codec_of(codec) if codec else self.codec, ttl, near)
 
-    def lock(self, name: Key, *, lease: float = 30.0, wait: Optional[float] = None, map: str = "locks") -> "Lock":
+    def lock(self, name: Key, *, lease: float = 30.0, wait: Optional[float] = None, map: str = "locks",
+             renew: bool = False) -> "Lock":
         """A lock for `async with`. lease: seconds until it is free again if this program fails. wait: seconds, then
-        Locked is raised; None: as long as it takes."""
-        return Lock(self, map, name, lease, wait)
+        Locked is raised; None: as long as it takes. With renew, the client renews the lease until the lock is
+        released, and sets `lost` if it cannot."""
+        return Lock(self, map, name, lease, wait, renew)
+
+    def election(self, name: Key, *, identity: Optional[str] = None, lease: float = 10.0, wait: Optional[float] = None,
+                 map: str = "elections") -> "Election":
+        """A candidacy for `async with`, which waits until this candidate is the leader, or raises Locked after `wait`
+        seconds. Observers see the identity, which defaults to "host:pid"."""
+        return Election(Candidate(self._runtime, self._near, map, name, lease, wait, identity))
+
+    async def leader(self, name: Key, *, map: str = "elections") -> Optional[Leader]:
+        """The token and identity of an election's leader, or None."""
+        return await self._run(leader(map, name, self._near))
+
+    def observe(self, name: Key, *, map: str = "elections") -> Observer:
+        """Iterates over the current leader of an election and every later one, with None while there is no leader."""
+        return Observer(ObserverState(self._runtime, map, name))
+
+    async def transact(self, function: Callable[[Transaction], Awaitable[T]], *, timeout: float = 30.0) -> T:
+        """Runs a function as one transaction over any keys and maps, and returns its result. The function runs again
+        if a key that it read has changed, so it should have no other effects. If it raises, nothing is written.
+        Raises Conflict if it has not succeeded after `timeout` seconds."""
+        async def run(attempt: Attempt) -> T:
+            result: T = await self._runtime.call(function, Transaction(self, attempt))
+            return result
+        return await transact(self._runtime, run, timeout)
+
+    async def commit(self, *, expect: Iterable[Record] = (), put: Iterable[Record] = (), delete: Iterable[Record] = (),
+                     timeout: Optional[float] = None) -> bool:
+        """Applies all writes atomically if all conditions hold, and returns whether they did.
+
+        expect has (map, key, version), where version 0 means that the key must not exist. put has (map, key, value) or
+        (map, key, value, ttl), and delete has (map, key). A map is a Map or a name."""
+        return await self._run(P.with_timeout(commit(self._plans_of, expect, put, delete), timeout))
+
+    def _plans_of(self, target: Union[str, "Map"], codec: Union[str, Codec, None] = None,
+                  ttl: Optional[float] = None) -> P.Plans:
+        if isinstance(target, str):
+            return P.Plans(target, codec_of(codec or self.codec), ttl, self._near)
+        if codec or ttl is not None:
+            raise ValueError("a Map has its own codec and TTL; pass its name to use others")
+        return target._plans
 
     async def publish(self, channel: Key, message: Any) -> int:
         """Sends a message to all subscribers; returns to how many."""
@@ -67,7 +122,7 @@ class Grid:
 
     async def close(self) -> None:
         """Ends the connections. Calls of other tasks raise Closed."""
-        await self._streams.close()
+        await self._runtime.shut_down()
 
     async def __aenter__(self) -> "Grid":
         return self
@@ -104,13 +159,17 @@ class _Connecting:
 
 
 def connect(url: Url = None, *, codec: Union[str, Codec, None] = None, timeout: Optional[float] = None,
-            key: File = None, ca: File = None, cert: File = None, cert_key: File = None) -> _Connecting:
+            key: File = None, ca: File = None, cert: File = None, cert_key: File = None,
+            on_state: StateCallback = None) -> _Connecting:
     """Connects to zgrid://host,host:port/?codec=json&timeout=5, by default to ZGRID_SERVER or this machine, and with
     encryption to zgrids://user:password@host/?ca=tls.crt. Raises Unavailable with the reason if no server answers.
 
     key is a zgrid key file, ca holds the certificates to trust, and cert and cert_key are a PEM client certificate and
-    its private key. Arguments override the options in the URL."""
-    return _Connecting(Grid(url, codec=codec, timeout=timeout, key=key, ca=ca, cert=cert, cert_key=cert_key))
+    its private key. Arguments override the options in the URL.
+
+    on_state is called with "connected", "disconnected" or "closed" whenever the state changes. It may be async."""
+    return _Connecting(Grid(url, codec=codec, timeout=timeout, key=key, ca=ca, cert=cert, cert_key=cert_key,
+                            on_state=on_state))
 
 
 class Map:
@@ -118,13 +177,24 @@ class Map:
 
     def __init__(self, grid: Grid, name: str, codec: Codec, ttl: Optional[float], near: Optional[float]) -> None:
         self.name = name
-        self._grid, self._run, self._near = grid, grid._streams.run, near
+        self._grid, self._near = grid, near
+        self._run: Run = grid._streams.run
         self._plans = P.Plans(name, codec, ttl, grid._near)
         if near is not None:
             grid._near.use()
 
     def __repr__(self) -> str:
         return "<zgrid.aio.Map %r>" % self.name
+
+    def with_timeout(self, seconds: float) -> "Map":
+        """The same map with another timeout for each call, as in users.with_timeout(0.2).get("ann")."""
+        P.milliseconds(seconds, "timeout")
+        other = copy.copy(self)
+
+        async def run(plan: Plan[T]) -> T:
+            return await self._grid._run(P.with_timeout(plan, seconds))
+        other._run = run
+        return other
 
     async def get(self, key: Key, default: Any = None, *, fence: Optional[int] = None) -> Any:
         """With a fence, earlier holders of the lock can no longer write the key, and the near cache is not used."""
@@ -151,6 +221,15 @@ class Map:
                   if_absent: bool = False, if_present: bool = False, fence: Optional[int] = None) -> bool:
         """Stores a value. False: the condition does not hold, and nothing has changed."""
         return await self._run(self._plans.set(key, value, ttl, keep_ttl, if_absent, if_present, fence))
+
+    async def get_or_load(self, key: Key, loader: Callable[..., Any], *, ttl: Optional[float] = None,
+                          timeout: float = 60.0) -> Any:
+        """Returns the value of a key. If it is missing, one caller in the cluster runs its loader and stores the result,
+        while the others wait for up to `timeout` seconds. The loader gets the key if it requires an argument, and may be async."""
+        value = await self.get(key, P.GONE)
+        if value is not P.GONE:
+            return value
+        return await load(self._grid._runtime, self._run, self._plans, key, loader, ttl, timeout)
 
     async def get_many(self, keys: Iterable[Key], *, fence: Optional[int] = None) -> Dict[Key, Any]:
         """Those that exist, in one message for each server."""
@@ -208,9 +287,11 @@ class Map:
         return await self._run(self._plans.exchange(key, value, ttl, fence))
 
     async def add(self, key: Key, amount: Union[int, float] = 1, *, initial: Union[int, float] = 0,
-                  ttl: Optional[float] = None, fence: Optional[int] = None) -> Union[int, float]:
-        """Adds to a number, which may be absent, and returns the sum. Counts once, whatever fails."""
-        return await self._run(self._plans.add(key, amount, initial, ttl, fence))
+                  ttl: Optional[float] = None, initial_ttl: Optional[float] = None,
+                  fence: Optional[int] = None) -> Union[int, float]:
+        """Adds to a number, which may be absent, and returns the sum. Counts once, whatever fails. Unlike ttl,
+        initial_ttl applies only if this call creates the entry."""
+        return await self._run(self._plans.add(key, amount, initial, ttl, initial_ttl, fence))
 
     async def append(self, key: Key, data: Union[str, bytes], *, fence: Optional[int] = None) -> int:
         """Adds bytes to the end, without the codec; returns the new length."""
@@ -247,16 +328,15 @@ class Map:
                 yield item
             more = cursor != 0
 
-    def lock(self, key: Key, *, lease: float = 30.0, wait: Optional[float] = None) -> "Lock":
+    def watch(self, key: Optional[Key] = None, *, prefix: Optional[Key] = None, snapshot: bool = False,
+              cursor: Optional[Key] = None) -> Watch:
+        """Follows the changes of one key, of the keys with a prefix, or of the whole map. With snapshot, the existing
+        entries come first. With the cursor of an earlier watch, it resumes that watch instead."""
+        return Watch(WatchState(self._grid._runtime, self.name, self._plans.codec, key, prefix, snapshot, cursor))
+
+    def lock(self, key: Key, *, lease: float = 30.0, wait: Optional[float] = None, renew: bool = False) -> "Lock":
         """A lock for one key of this map; see Grid.lock."""
-        return Lock(self._grid, self.name, key, lease, wait)
-
-
-def _current_task() -> Optional["asyncio.Task[Any]"]:
-    try:
-        return asyncio.current_task()
-    except RuntimeError:  # This thread has no event loop.
-        return None
+        return Lock(self._grid, self.name, key, lease, wait, renew)
 
 
 class Lock:
@@ -264,9 +344,9 @@ class Lock:
 
     Tasks may share a lock: they take turns, and each sees its own token. It is not reentrant."""
 
-    def __init__(self, grid: Grid, name: str, key: Key, lease: float, wait: Optional[float]) -> None:
+    def __init__(self, grid: Grid, name: str, key: Key, lease: float, wait: Optional[float], renew: bool = False) -> None:
         self._grid = grid
-        self._state = LockState(name, key, lease, wait, _current_task, asyncio.Task.done)
+        self._state = LockState(grid._runtime, name, key, lease, wait, renew)
 
     @property
     def token(self) -> int:
@@ -278,21 +358,23 @@ class Lock:
         """Whether the lock was acquired and not yet released. Its lease may have ended."""
         return self._state.held()
 
+    @property
+    def lost(self) -> asyncio.Event:
+        """With renew=True, this event is set when the lock is lost, before its lease can have ended."""
+        event: asyncio.Event = self._state.lost()
+        return event
+
     async def acquire(self) -> int:
         """Returns its token, which is larger than every earlier one."""
-        token = None
-        with self._state.waiter() as waiter:
-            while token is None:
-                token = await self._grid._run(self._state.attempt(waiter))
-        return token
+        return await self._state.acquire()
 
     def cancel(self) -> None:
         """Makes every `acquire` that is waiting now raise Cancelled. Any thread or signal handler may call it."""
-        self._state.cancel(self._grid._streams.cancel)
+        self._state.cancel()
 
     async def release(self) -> None:
         """Raises LockLost if its lease had ended, or if it is not held."""
-        await self._grid._run(self._state.release())
+        await self._state.release()
 
     async def renew(self, lease: Optional[float] = None) -> None:
         """Begins the lease anew."""
@@ -308,6 +390,45 @@ class Lock:
         except E.Error:
             if kind is None:  # Else the program's own error says more
                 raise
+
+
+class Election:
+    """async with grid.election("scheduler") as leader: await jobs.set("next", job, fence=leader.token)"""
+
+    def __init__(self, state: Candidate) -> None:
+        self._state = state
+        self.identity = state.identity
+
+    @property
+    def token(self) -> int:
+        """The fencing token. Raises LockLost before the candidate is elected and after it has resigned."""
+        return self._state.token()
+
+    @property
+    def lost(self) -> asyncio.Event:
+        """This event is set when the leadership is lost, before its lease can have ended."""
+        event: asyncio.Event = self._state.lost()
+        return event
+
+    async def campaign(self) -> int:
+        """Waits until this candidate is the leader, even through outages, and returns its token."""
+        return await self._state.acquire()
+
+    def cancel(self) -> None:
+        """Makes a waiting `campaign` raise Cancelled. Any thread or signal handler may call it."""
+        self._state.cancel()
+
+    async def resign(self) -> None:
+        """Lets the next candidate take over. It does nothing if this one is not the leader."""
+        await self._state.resign()
+
+    async def __aenter__(self) -> "Election":
+        await self.campaign()
+        return self
+
+    async def __aexit__(self, *_: Any) -> None:
+        with contextlib.suppress(E.Error):  # The lease ends by itself.
+            await self.resign()
 
 
 class Subscription:
@@ -451,4 +572,5 @@ class Subscription:
         await self.close()
 
 
-__all__ = ["Grid", "Lock", "Map", "Subscription", "connect"]
+__all__ = ["Election", "Grid", "Lock", "Map", "Observer", "Subscription", "Transaction", "TransactionMap", "Watch",
+           "connect"]

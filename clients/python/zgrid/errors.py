@@ -53,6 +53,14 @@ class Refused(Error):
     """The servers do not do this: a value of the wrong type or size, an operation that the map does not have."""
 
 
+class InvalidCursor(Refused):
+    """The cursor of a watch is garbled, or belongs to another cluster, map or filter."""
+
+
+class CursorExpired(Refused):
+    """The changes after the cursor are no longer kept. Open a new watch with a snapshot."""
+
+
 class CodecError(Error, ValueError):
     """The codec of the map cannot store this value, or cannot read what is stored."""
 
@@ -63,23 +71,24 @@ class Closed(Error):
 
 (OK, NOTFOUND, EXISTS, MISMATCH, WRONGTYPE, OVERFLOW, NOSUCHLOCK, FENCED, PARTIAL, MAYBE, MOVED, TRYAGAIN, BUSY,
  UNAVAILABLE, TIMEOUT, SESSION_EXPIRED, STALE_REQUEST, NOMEM, TOOBIG, MALFORMED, BADOP, DENIED, NOT_IN_AP_MODE,
- CLUSTER_MISMATCH, LOCKED) = range(25)
+ CLUSTER_MISMATCH, LOCKED, CURSOR_EXPIRED) = range(26)
 
 NAMES = ("OK NOTFOUND EXISTS MISMATCH WRONGTYPE OVERFLOW NOSUCHLOCK FENCED PARTIAL MAYBE MOVED TRYAGAIN BUSY "
          "UNAVAILABLE TIMEOUT SESSION_EXPIRED STALE_REQUEST NOMEM TOOBIG MALFORMED BADOP DENIED NOT_IN_AP_MODE "
-         "CLUSTER_MISMATCH LOCKED").split()
+         "CLUSTER_MISMATCH LOCKED CURSOR_EXPIRED").split()
 
 _TYPES: Dict[int, Type[Error]] = {
     EXISTS: Conflict, MISMATCH: Conflict, NOSUCHLOCK: LockLost, FENCED: Fenced, PARTIAL: Unavailable, MAYBE: Maybe,
     MOVED: Unavailable, TRYAGAIN: Unavailable, BUSY: Unavailable, UNAVAILABLE: Unavailable, TIMEOUT: Timeout,
-    SESSION_EXPIRED: Unavailable, CLUSTER_MISMATCH: Unavailable, NOMEM: Full, LOCKED: Locked}
+    SESSION_EXPIRED: Unavailable, CLUSTER_MISMATCH: Unavailable, NOMEM: Full, LOCKED: Locked, CURSOR_EXPIRED: CursorExpired}
 
 _TEXTS = {MAYBE: "no reply; the request may have been executed", TIMEOUT: "timed out; nothing was changed",
           PARTIAL: "some partitions did not reply",
           UNAVAILABLE: "no member can serve the request", BUSY: "the cluster is busy",
           MISMATCH: "the entry has changed", EXISTS: "the key exists", LOCKED: "the lock is already held",
           NOSUCHLOCK: "the lock is no longer held", FENCED: "a later holder of the lock has already used the key",
-          WRONGTYPE: "the value is not a number", OVERFLOW: "the result is out of range"}
+          WRONGTYPE: "the value is not a number", OVERFLOW: "the result is out of range",
+          CURSOR_EXPIRED: "the changes after this cursor are no longer kept; open a new watch with a snapshot"}
 
 
 def error_of(status: int, what: str, meta: Any) -> Error:

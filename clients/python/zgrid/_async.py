@@ -1,0 +1,123 @@
+"""async: the watches, observers and transactions of the asyncio client.
+
+SPDX-License-Identifier: MPL-2.0
+"""
+from typing import TYPE_CHECKING, Any, Dict, Generator, Iterable, Optional, Union
+
+from ._elections import Leader, ObserverState
+from ._plans import Key, Plans
+from ._transactions import Attempt
+from ._watches import Change, WatchState
+from .codecs import Codec
+
+if TYPE_CHECKING:
+    from .aio import Grid, Map
+
+
+class Watch:
+    """An asynchronous iterator over changes, for one task. It continues by itself after a failover or an outage. It
+    opens with `async with` or `await`, or when it is first read."""
+
+    def __init__(self, state: WatchState) -> None:
+        self._state = state
+
+    @property
+    def cursor(self) -> str:
+        """The position after the last change that was returned. Pass it to Map.watch to resume from there."""
+        if self._state.cursor is None:
+            raise RuntimeError("the watch is not open yet; use `async with` or `await`")
+        return self._state.cursor
+
+    @property
+    def in_snapshot(self) -> bool:
+        """Whether existing entries may still follow."""
+        return self._state.in_snapshot
+
+    async def poll(self, timeout: Optional[float] = None) -> Optional[Change]:
+        """The next change. Returns None after `timeout` seconds, or when the snapshot ends without another entry."""
+        return await self._state.poll(timeout)
+
+    async def close(self) -> None:
+        """Another task may call it to end the iteration."""
+        self._state.close()
+
+    def __aiter__(self) -> "Watch":
+        return self
+
+    async def __anext__(self) -> Change:
+        change = await self._state.next()
+        if change is None:
+            raise StopAsyncIteration
+        return change
+
+    def __await__(self) -> Generator[Any, None, "Watch"]:
+        return self.__aenter__().__await__()
+
+    async def __aenter__(self) -> "Watch":
+        await self._state.open()
+        return self
+
+    async def __aexit__(self, *_: Any) -> None:
+        await self.close()
+
+
+class Observer:
+    """An asynchronous iterator over the leaders of an election, starting with the current one. None means that there is
+    no leader."""
+
+    def __init__(self, state: ObserverState) -> None:
+        self._state = state
+
+    async def close(self) -> None:
+        """Another task may call it to end the iteration."""
+        self._state.close()
+
+    def __aiter__(self) -> "Observer":
+        return self
+
+    async def __anext__(self) -> Optional[Leader]:
+        if not await self._state.advance():
+            raise StopAsyncIteration
+        return self._state.leader
+
+    async def __aenter__(self) -> "Observer":
+        await self._state.watch.open()
+        return self
+
+    async def __aexit__(self, *_: Any) -> None:
+        await self.close()
+
+
+class Transaction:
+    """The argument of the function that Grid.transact runs."""
+
+    def __init__(self, grid: "Grid", attempt: Attempt) -> None:
+        self._grid, self._attempt = grid, attempt
+
+    def map(self, name: Union[str, "Map"], *, codec: Union[str, Codec, None] = None,
+            ttl: Optional[float] = None) -> "TransactionMap":
+        """A map as this transaction sees it. Pass a Map instead of a name to use its codec and TTL."""
+        return TransactionMap(self._attempt, self._grid._plans_of(name, codec, ttl))
+
+
+class TransactionMap:
+    """Reads are repeatable and see the transaction's own writes. Writes take effect when the transaction commits."""
+
+    def __init__(self, attempt: Attempt, plans: Plans) -> None:
+        self._attempt, self._plans = attempt, plans
+
+    async def get(self, key: Key, default: Any = None) -> Any:
+        return await self._attempt.get(self._plans, key, default)
+
+    async def get_many(self, keys: Iterable[Key]) -> Dict[Key, Any]:
+        """Reads the keys in one round trip, and omits those that do not exist."""
+        return await self._attempt.get_many(self._plans, keys)
+
+    async def exists(self, key: Key) -> bool:
+        return await self._attempt.exists(self._plans, key)
+
+    async def set(self, key: Key, value: Any, *, ttl: Optional[float] = None, keep_ttl: bool = False) -> None:
+        self._attempt.set(self._plans, key, value, ttl, keep_ttl)
+
+    async def delete(self, key: Key) -> None:
+        self._attempt.delete(self._plans, key)

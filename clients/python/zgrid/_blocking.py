@@ -1,0 +1,132 @@
+"""blocking: the watches, observers and transactions of the blocking client.
+
+SPDX-License-Identifier: MPL-2.0
+"""
+from typing import TYPE_CHECKING, Any, Dict, Iterable, Optional, Union
+
+from ._elections import Leader, ObserverState
+from ._plans import MISSING, Key, Plans
+from ._runtime import complete
+from ._transactions import Attempt
+from ._watches import Change, WatchState
+from .codecs import Codec
+
+if TYPE_CHECKING:
+    from ._grid import Grid, Map
+
+
+class Watch:
+    """An iterator over changes, for one thread. It continues by itself after a failover or an outage."""
+
+    def __init__(self, state: WatchState) -> None:
+        self._state = state
+        complete(state.open())
+
+    @property
+    def cursor(self) -> str:
+        """The position after the last change that was returned. Pass it to Map.watch to resume from there."""
+        return self._state.cursor or ""
+
+    @property
+    def in_snapshot(self) -> bool:
+        """Whether existing entries may still follow."""
+        return self._state.in_snapshot
+
+    def poll(self, timeout: Optional[float] = None) -> Optional[Change]:
+        """The next change. Returns None after `timeout` seconds, or when the snapshot ends without another entry."""
+        return complete(self._state.poll(timeout))
+
+    def close(self) -> None:
+        """Another thread or a signal handler may call it to end the iteration."""
+        self._state.close()
+
+    def __iter__(self) -> "Watch":
+        return self
+
+    def __next__(self) -> Change:
+        change = complete(self._state.next())
+        if change is None:
+            raise StopIteration
+        return change
+
+    def __enter__(self) -> "Watch":
+        return self
+
+    def __exit__(self, *_: Any) -> None:
+        self.close()
+
+
+class Observer:
+    """An iterator over the leaders of an election, starting with the current one. None means that there is no leader."""
+
+    def __init__(self, state: ObserverState) -> None:
+        self._state = state
+        complete(state.watch.open())
+
+    def close(self) -> None:
+        """Another thread or a signal handler may call it to end the iteration."""
+        self._state.close()
+
+    def __iter__(self) -> "Observer":
+        return self
+
+    def __next__(self) -> Optional[Leader]:
+        if not complete(self._state.advance()):
+            raise StopIteration
+        return self._state.leader
+
+    def __enter__(self) -> "Observer":
+        return self
+
+    def __exit__(self, *_: Any) -> None:
+        self.close()
+
+
+class Transaction:
+    """The argument of the function that Grid.transact runs."""
+
+    def __init__(self, grid: "Grid", attempt: Attempt) -> None:
+        self._grid, self._attempt = grid, attempt
+
+    def map(self, name: Union[str, "Map"], *, codec: Union[str, Codec, None] = None,
+            ttl: Optional[float] = None) -> "TransactionMap":
+        """A map as this transaction sees it. Pass a Map instead of a name to use its codec and TTL."""
+        return TransactionMap(self._attempt, self._grid._plans_of(name, codec, ttl))
+
+
+class TransactionMap:
+    """Reads are repeatable and see the transaction's own writes. Writes take effect when the transaction commits."""
+
+    def __init__(self, attempt: Attempt, plans: Plans) -> None:
+        self._attempt, self._plans = attempt, plans
+
+    def get(self, key: Key, default: Any = None) -> Any:
+        return complete(self._attempt.get(self._plans, key, default))
+
+    def get_many(self, keys: Iterable[Key]) -> Dict[Key, Any]:
+        """Reads the keys in one round trip, and omits those that do not exist."""
+        return complete(self._attempt.get_many(self._plans, keys))
+
+    def exists(self, key: Key) -> bool:
+        return complete(self._attempt.exists(self._plans, key))
+
+    def set(self, key: Key, value: Any, *, ttl: Optional[float] = None, keep_ttl: bool = False) -> None:
+        self._attempt.set(self._plans, key, value, ttl, keep_ttl)
+
+    def delete(self, key: Key) -> None:
+        """Unlike `del`, it does not read the key, and accepts one that does not exist."""
+        self._attempt.delete(self._plans, key)
+
+    def __getitem__(self, key: Key) -> Any:
+        return self.get(key, MISSING)
+
+    def __setitem__(self, key: Key, value: Any) -> None:
+        self.set(key, value)
+
+    def __delitem__(self, key: Key) -> None:
+        if not self.exists(key):
+            raise KeyError(key)
+        self.delete(key)
+
+    def __contains__(self, key: object) -> bool:
+        return isinstance(key, (str, bytes)) and self.exists(key)

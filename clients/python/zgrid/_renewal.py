@@ -1,0 +1,67 @@
+"""renewal: keeps a lock's lease alive, and reports its loss before the lease can have ended on the server.
+
+SPDX-License-Identifier: MPL-2.0
+"""
+from time import monotonic
+from typing import Awaitable, Callable
+
+from . import errors as E
+from ._runtime import RETRY_PAUSE, Runtime
+
+INTERVAL = 1 / 3  # The share of the lease after which it is renewed
+TRUSTED = 0.9     # The share of the lease that the holder relies on, counted from when it sent the request
+LEASE_MIN = 0.1   # Seconds
+Step = Callable[[], Awaitable[None]]
+
+
+class Renewal:
+    def __init__(self, runtime: Runtime, lease: float, sent_at: float) -> None:
+        self.runtime, self.lease, self.sent_at = runtime, lease, sent_at
+        self.lost, self.ended = runtime.event(), runtime.event()
+
+    def start(self, renew: Step, renewed: Step, clean_up: Step) -> None:
+        """The loss has a timer of its own, so that a request that hangs cannot delay it."""
+        self.runtime.on_close.add(self._lose)
+        self.runtime.spawn(self._guard())
+        self.runtime.spawn(self._keep_renewing(renew, renewed, clean_up))
+
+    def check(self) -> None:
+        """After the process was paused or its event loop blocked, the program may ask before the timer has fired."""
+        if self._time_left() <= 0:
+            self._lose()
+
+    def stop(self) -> bool:
+        """Returns False if the lock was lost before."""
+        self.runtime.on_close.discard(self._lose)
+        self.ended.set()
+        return not self.lost.is_set()
+
+    def _lose(self) -> None:
+        if not self.ended.is_set():
+            self.lost.set()
+            self.stop()
+
+    def _time_left(self) -> float:
+        return self.sent_at + TRUSTED * self.lease - monotonic()
+
+    async def _guard(self) -> None:
+        try:
+            while self._time_left() > 0 and not await self.runtime.wait(self.ended, self._time_left()):
+                pass
+        finally:
+            self._lose()
+
+    async def _keep_renewing(self, renew: Step, renewed: Step, clean_up: Step) -> None:
+        due = self.sent_at + INTERVAL * self.lease
+        while not await self.runtime.wait(self.ended, due - monotonic()):
+            now = monotonic()
+            try:
+                await renew()
+                self.sent_at, due = now, now + INTERVAL * self.lease
+                await renewed()
+            except (E.LockLost, E.Fenced, E.Closed):
+                self._lose()
+            except E.Error:
+                due = monotonic() + min(RETRY_PAUSE, self.lease / 10)
+        if self.lost.is_set():
+            await clean_up()

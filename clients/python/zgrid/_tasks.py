@@ -1,0 +1,92 @@
+"""tasks: the runtime of the asyncio client.
+
+SPDX-License-Identifier: MPL-2.0
+"""
+import asyncio
+import inspect
+import logging
+from typing import Any, Callable, Coroutine, Optional, Set, TypeVar
+
+from ._core import NEVER, Machine, Request
+from ._near import Near
+from ._plans import Plan
+from ._runtime import Runtime, StateCallback
+from ._settings import Settings
+from ._streams import Streams
+
+T = TypeVar("T")
+Tasks = Set["asyncio.Task[None]"]
+
+
+def _start(tasks: Tasks, coroutine: Coroutine[Any, Any, None]) -> None:
+    """The event loop keeps only weak references to its tasks, so the set keeps this one alive."""
+    task = asyncio.create_task(coroutine)
+    tasks.add(task)
+    task.add_done_callback(tasks.discard)
+
+
+class TaskRuntime(Runtime):
+    def __init__(self, settings: Settings, near: Near, on_state: StateCallback) -> None:
+        super().__init__(settings.timeout)
+        self.near, self.on_state = near, on_state
+        self.tasks: Tasks = set()
+        self.callbacks: Tasks = set()  # Closing does not wait for these, because one of them may be the caller.
+        self.streams = Streams(settings.endpoints, settings.timeout, self.attach, settings.safety)
+
+    def attach(self, machine: Machine) -> None:
+        self.near.watch(machine)
+        self.tasks = set()
+        super().attach(machine)
+
+    async def shut_down(self) -> None:
+        self.close()
+        await self.streams.close()
+        if self.tasks and self.streams.loop is asyncio.get_running_loop():
+            await asyncio.wait(self.tasks)
+
+    def report(self, state: str) -> None:
+        if self.on_state:
+            _start(self.callbacks, self._deliver(self.on_state, state))
+
+    async def _deliver(self, callback: Callable[[str], object], state: str) -> None:
+        try:
+            await self.call(callback, state)
+        except Exception:
+            logging.getLogger("zgrid").exception("the on_state callback failed")
+
+    async def run(self, plan: Plan[T]) -> T:
+        return await self.streams.run(plan)
+
+    def cancel(self, request: Request) -> None:
+        self.streams.cancel(request)
+
+    async def call(self, function: Callable[..., Any], *arguments: Any) -> Any:
+        result = function(*arguments)
+        return await result if inspect.isawaitable(result) else result
+
+    async def sleep(self, seconds: float) -> None:
+        await asyncio.sleep(seconds)
+
+    def event(self) -> asyncio.Event:
+        return asyncio.Event()
+
+    async def wait(self, event: asyncio.Event, seconds: float) -> bool:
+        """Before Python 3.12, asyncio.wait_for can swallow a cancellation, so it is not used here."""
+        waiting = asyncio.create_task(event.wait())
+        try:
+            await asyncio.wait([waiting], timeout=None if seconds == NEVER else max(seconds, 0.0))
+        finally:
+            waiting.cancel()
+        return event.is_set()
+
+    def spawn(self, coroutine: Coroutine[Any, Any, None]) -> None:
+        _start(self.tasks, coroutine)
+
+    def caller(self) -> Optional["asyncio.Task[Any]"]:
+        try:
+            return asyncio.current_task()
+        except RuntimeError:  # This thread has no event loop.
+            return None
+
+    def has_ended(self, caller: "asyncio.Task[Any]") -> bool:
+        return caller.done()

@@ -1,0 +1,112 @@
+"""watches: follows the changes of a key, a prefix or a map with one CHANGES request at a time.
+
+SPDX-License-Identifier: MPL-2.0
+"""
+import math
+from collections import deque
+from time import monotonic
+from typing import Any, Deque, Dict, List, NamedTuple, Optional
+
+from . import _plans as P
+from . import errors as E
+from ._core import NEVER, POLL_SLOT, POLLS, Request
+from ._plans import Key
+from ._runtime import RETRY_PAUSE, TRANSIENT, Runtime
+from .codecs import Codec, decode
+
+WAIT = 5.0     # Seconds that the server holds a request while nothing changes
+OVERRUN = 1.0  # Seconds by which `poll` may exceed its timeout while it waits for the server's reply
+
+
+class Change(NamedTuple):
+    """kind is "put", "delete", "expire" or "evict". value is None except for "put". ttl is the entry's remaining time
+    in seconds, or None if it does not expire."""
+
+    kind: str
+    key: str
+    value: Any
+    version: int
+    ttl: Optional[float]
+
+
+class WatchState:
+    def __init__(self, runtime: Runtime, name: str, codec: Codec, key: Optional[Key], prefix: Optional[Key],
+                 snapshot: bool, cursor: Optional[Key]) -> None:
+        if key is not None and prefix is not None:
+            raise ValueError("key and prefix cannot be combined")
+        if not isinstance(cursor, (str, bytes, type(None))):
+            raise TypeError("the cursor must be the str that a watch returned, not %s" % type(cursor).__name__)
+        self.runtime, self.name, self.codec = runtime, name, codec
+        key = key if prefix is None else prefix
+        self.key = None if key is None else P.bytes_of(key)
+        self.flags = {flag: True for flag, given in (("prefix", prefix is not None), ("snapshot", snapshot)) if given}
+        self.cursor = cursor.decode("ascii", "replace") if isinstance(cursor, bytes) else cursor
+        self.in_snapshot = self.opened = self.closed = False
+        self.pending: Deque[List[Any]] = deque()  # Changes that the program has not seen yet
+        self.final = "", False                    # The cursor and in_snapshot after the last of them
+        self.request: Optional[Request] = None
+
+    async def open(self) -> None:
+        if not self.opened:
+            await self._fetch(self.key, {**self.flags, "wait": 0}, 0.0)
+            self.opened = True
+
+    async def _fetch(self, key: Optional[bytes], options: Dict[str, Any], timeout: float) -> None:
+        request = self.request = Request(("CHANGES", self.name, key, self.cursor, options), POLL_SLOT, POLLS)
+        request.timeout = timeout
+        self._check_open()  # Only now can `close` find the request.
+        self.receive(await self.runtime.run(([request], P.first)))
+
+    def _check_open(self) -> None:
+        if self.closed:
+            raise E.Closed("this watch was closed")
+
+    def receive(self, reply: List[Any]) -> None:
+        cursor, changes, state = reply[:3]
+        self.final = cursor, bool(state.get("snapshot"))
+        self.in_snapshot = self.in_snapshot or self.final[1]
+        self.pending.extend(changes)
+        if not changes:
+            self.cursor, self.in_snapshot = self.final
+
+    def take(self) -> Change:
+        """The cursor moves first, so that the program can continue after a value that cannot be decoded."""
+        kind, key, value, version, ttl, mark = self.pending.popleft()[:6]
+        self.cursor, self.in_snapshot = (self.cursor + mark, self.in_snapshot) if self.pending else self.final
+        value = decode(self.codec, value) if kind == "put" else None
+        return Change(kind, P.text_of(key), value, version, ttl / 1000 if ttl > 0 else None)
+
+    async def poll(self, timeout: Optional[float]) -> Optional[Change]:
+        end = NEVER if timeout is None else monotonic() + timeout
+        await self.open()
+        was_in_snapshot = self.in_snapshot
+        while not self.pending:
+            left = max(0.0, end - monotonic())
+            wait = min(left, WAIT)
+            try:
+                await self._fetch(None, {"wait": math.ceil(wait * 1000)}, min(self.runtime.timeout, left - wait + OVERRUN))
+            except TRANSIENT:
+                self._check_open()
+                await self.runtime.sleep(min(RETRY_PAUSE, end - monotonic()))
+            if not self.pending and (monotonic() >= end or was_in_snapshot != self.in_snapshot):
+                return None
+        self._check_open()
+        return self.take()
+
+    async def next(self) -> Optional[Change]:
+        """Waits for the next change. Returns None once the watch is closed."""
+        while not self.closed:
+            try:
+                change = await self.poll(None)
+            except E.Closed:
+                if not self.closed:
+                    raise
+            else:
+                if change:
+                    return change
+        return None
+
+    def close(self) -> None:
+        self.closed = True
+        if self.request:
+            self.runtime.cancel(self.request)
