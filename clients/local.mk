@@ -18,7 +18,8 @@ NODE_CLIENT = README.md eslint.config.js index.cjs index.d.cts index.d.ts index.
     package.json lib/codecs.js lib/core.js lib/dial.js lib/errors.js lib/grid.js lib/keyv.js lib/msgpack.js lib/near.js \
     lib/package.json lib/resolver.js lib/safety.js lib/search.js lib/settings.js lib/sockets.js lib/topics.js lib/url.js \
     lib/wire.js test/cases.js test/history.js test/keyv.test.js test/kill.js test/server.js test/settings.js \
-    test/types.ts
+    test/types.ts lib/calls.js lib/elections.js lib/loading.js lib/locks.js lib/renewal.js lib/timing.js \
+    lib/transactions.js lib/watch.js test/bank.js
 EXTRA_DIST += $(NODE_CLIENT:%=clients/node/%)
 JAVA_CLIENT = AsyncMap Call Callbacks Codec ConnectOptions Connection Grid GridLock GridMap Json Link Machine \
     Message Near Operations Pack Pem Request Resolver Safety Scan Sealed Search Session Settings Sockets Status \

@@ -1,6 +1,6 @@
 //  What eslint looks for: mistakes, not layout. SPDX-License-Identifier: MPL-2.0
-const known = ['AbortController', 'Buffer', 'URL', 'URLSearchParams', 'clearInterval', 'clearTimeout', 'console', 'performance',
-  'process', 'setImmediate', 'setInterval', 'setTimeout'];
+const known = ['AbortController', 'AbortSignal', 'Buffer', 'URL', 'URLSearchParams', 'clearInterval', 'clearTimeout', 'console',
+  'performance', 'process', 'setImmediate', 'setInterval', 'setTimeout'];
 const rules = ['array-callback-return', 'constructor-super', 'default-case-last', 'eqeqeq', 'for-direction', 'getter-return',
   'no-async-promise-executor', 'no-class-assign', 'no-compare-neg-zero', 'no-cond-assign', 'no-const-assign',
   'no-constant-binary-expression', 'no-dupe-args', 'no-dupe-class-members', 'no-dupe-else-if', 'no-dupe-keys',

@@ -2,10 +2,13 @@
 //  SPDX-License-Identifier: MPL-2.0
 'use strict';
 
-const { Closed, CodecError, Conflict, Fenced, Full, LockLost, Locked, Maybe, Refused, Timeout, Unavailable,
-  ZgridError } = require('./lib/errors.js');
-const { Grid, GridMap, Lock, connect } = require('./lib/grid.js');
+const { Election, Observer } = require('./lib/elections.js');
+const { Closed, CodecError, Conflict, CursorExpired, Fenced, Full, InvalidCursor, LockLost, Locked, Maybe, Refused, Timeout,
+  Unavailable, ZgridError } = require('./lib/errors.js');
+const { Grid, GridMap, connect } = require('./lib/grid.js');
+const { Lock } = require('./lib/locks.js');
 const { Subscription } = require('./lib/topics.js');
+const { Watch } = require('./lib/watch.js');
 
-module.exports = { Closed, CodecError, Conflict, Fenced, Full, Grid, GridMap, Lock, LockLost, Locked, Maybe, Refused,
-  Subscription, Timeout, Unavailable, ZgridError, connect };
+module.exports = { Closed, CodecError, Conflict, CursorExpired, Election, Fenced, Full, Grid, GridMap, InvalidCursor, Lock,
+  LockLost, Locked, Maybe, Observer, Refused, Subscription, Timeout, Unavailable, Watch, ZgridError, connect };

@@ -23,6 +23,8 @@ export interface GridOptions {
   cert?: string;
   /** A PEM file with the private key of `cert`, unless that file contains it. */
   certKey?: string;
+  /** Called whenever the state changes. If it throws, the client emits a process warning and continues. */
+  onState?: (state: 'connected' | 'disconnected' | 'closed') => unknown;
 }
 
 export interface MapOptions {
@@ -41,6 +43,59 @@ export interface LockOptions {
   map?: string;
   /** Ends the wait, and the call rejects with the signal's reason. */
   signal?: AbortSignal;
+  /** Renews the lease until the lock is released, and aborts `lost` if that fails. */
+  renew?: boolean;
+}
+
+export interface ElectionOptions extends Omit<LockOptions, 'lease' | 'renew'> {
+  /** What observers see of this candidate. The default is "host:pid". */
+  identity?: string;
+  /** Seconds until another candidate takes over if this program fails. The default is 10. */
+  lease?: number;
+}
+
+export interface Leader {
+  token: number;
+  identity: string;
+}
+
+export interface WatchOptions {
+  /** Watches only this key. Without `key` and `prefix`, it watches the whole map. */
+  key?: Key;
+  prefix?: Key;
+  /** Delivers the existing entries first. */
+  snapshot?: boolean;
+  /** Resumes an earlier watch, with its filter and the rest of its snapshot. */
+  cursor?: Key;
+}
+
+/** `ttl` is the entry's remaining time in seconds, or Infinity. */
+export type Change<V = any> = { key: Key; version: number; ttl: number }
+  & ({ kind: 'put'; value: V } | { kind: 'delete' | 'expire' | 'evict'; value: undefined });
+
+export interface Commit {
+  /** Version 0 means that the key must not exist. */
+  expect?: Iterable<{ map: string | GridMap; key: Key; version: number }>;
+  put?: Iterable<{ map: string | GridMap; key: Key; value: any; ttl?: number; keepTtl?: boolean }>;
+  delete?: Iterable<{ map: string | GridMap; key: Key }>;
+  /** Seconds for this call. */
+  timeout?: number;
+}
+
+export interface Transaction {
+  /** A map as this transaction sees it. Pass a map instead of a name to use its codec and TTL. */
+  map<V>(map: GridMap<V>): TransactionMap<V>;
+  map<V = any>(name: string, options?: Omit<MapOptions, 'near'>): TransactionMap<V>;
+}
+
+/** Reads are repeatable and see the transaction's own writes. Writes take effect when the transaction commits. */
+export interface TransactionMap<V = any> {
+  get(key: Key): Promise<V | undefined>;
+  /** Reads the keys in one round trip, and omits those that do not exist. */
+  getMany<K extends Key>(keys: Iterable<K>): Promise<Map<K, V>>;
+  has(key: Key): Promise<boolean>;
+  set(key: Key, value: V, options?: { ttl?: number; keepTtl?: boolean }): void;
+  delete(key: Key): void;
 }
 
 export interface ReadOptions {
@@ -70,6 +125,21 @@ export class Grid {
   /** Runs a function while the lock is held, and resolves with its result. */
   lock<R>(name: Key, run: (lock: Lock) => R | Promise<R>): Promise<R>;
   lock<R>(name: Key, options: LockOptions, run: (lock: Lock) => R | Promise<R>): Promise<R>;
+  /** Resolves when this candidate is the leader. It keeps campaigning while the cluster is unavailable. */
+  election(name: Key, options?: ElectionOptions): Promise<Election>;
+  /** Runs a function as the leader, resigns, and resolves with the function's result. */
+  election<R>(name: Key, run: (leader: Election) => R | Promise<R>): Promise<R>;
+  election<R>(name: Key, options: ElectionOptions, run: (leader: Election) => R | Promise<R>): Promise<R>;
+  /** The current leader of an election, or undefined. */
+  leader(name: Key, options?: { map?: string }): Promise<Leader | undefined>;
+  /** Follows the leader of an election. */
+  observe(name: Key, options?: { map?: string }): Promise<Observer>;
+  /** Runs a function as one transaction over any keys and maps, and resolves with its result. The function runs again if
+   *  a key that it read has changed, so it should have no other effects. If it throws, nothing is written. Rejects with
+   *  `Conflict` if it has not succeeded after `timeout` seconds (default 30). */
+  transact<R>(run: (tx: Transaction) => R | Promise<R>, options?: { timeout?: number }): Promise<R>;
+  /** Applies all writes atomically if all conditions hold, and resolves with whether they did. */
+  commit(changes: Commit): Promise<boolean>;
   /** Sends a message to all subscribers; resolves with their number. */
   publish(channel: Key, message: any): Promise<number>;
   /** Names with * ? or [ are patterns. Resolves when all members know of it. */
@@ -77,7 +147,7 @@ export class Grid {
   /** Any operation of the protocol, with its reply as it is. */
   request(op: string, record?: { map?: string; key?: Key; value?: any; [option: string]: any }): Promise<{
     status: number; value: any; version: number; meta: Record<string, any>; }>;
-  /** Resolves when the connections are gone. Calls that wait reject with `Closed`; subscriptions end. */
+  /** Resolves when the connections are gone. Calls that wait reject with `Closed`; subscriptions and watches end. */
   close(): Promise<void>;
 }
 
@@ -87,6 +157,14 @@ export class GridMap<V = any> {
   readonly name: string;
   /** undefined: there is no entry. */
   get(key: Key, options?: ReadOptions): Promise<V | undefined>;
+  /** The same map with another timeout for each call, in seconds. */
+  withTimeout(seconds: number): GridMap<V>;
+  /** If the key is missing, one caller in the cluster runs its loader and stores the result, while the others wait for up
+   *  to `timeout` seconds (default 60). */
+  getOrLoad<K extends Key>(key: K, loader: (key: K) => V | Promise<V>, options?: { ttl?: number; timeout?: number }):
+    Promise<V>;
+  /** Follows the changes of a key, a prefix or the whole map. Every change after it resolves is delivered. */
+  watch(options?: WatchOptions): Promise<Watch<V>>;
   /** false: the condition does not hold, and nothing has changed. */
   set(key: Key, value: V, options?: WriteOptions & { ifAbsent?: boolean; ifPresent?: boolean; keepTtl?: boolean }):
     Promise<boolean>;
@@ -111,8 +189,9 @@ export class GridMap<V = any> {
   pop(key: Key, options?: { fence?: number }): Promise<V | undefined>;
   /** Stores a value and resolves with the one before. */
   exchange(key: Key, value: V, options?: WriteOptions): Promise<V | undefined>;
-  /** Adds to a number, which may be absent, and resolves with the sum. Counts once, whatever fails. */
-  add(key: Key, amount?: number | bigint, options?: WriteOptions & { initial?: number }): Promise<number>;
+  /** Adds to a number, which may be absent, and resolves with the sum. Counts once, whatever fails. Unlike `ttl`,
+   *  `initialTtl` applies only if this call creates the entry. */
+  add(key: Key, amount?: number | bigint, options?: WriteOptions & { initial?: number; initialTtl?: number }): Promise<number>;
   /** Adds bytes to the end, without the codec; resolves with the new length. */
   append(key: Key, data: Key, options?: { fence?: number }): Promise<number>;
   /** Seconds left; Infinity: it stays; undefined: there is no entry. */
@@ -139,10 +218,47 @@ export class Lock {
   readonly token: number;
   /** Whether it is not released yet. Its lease may have ended. */
   readonly held: boolean;
+  /** With `renew`, it is aborted when the lock is lost, before its lease can have ended. Otherwise reading it throws. */
+  readonly lost: AbortSignal;
   /** Rejects with `LockLost` if the lease had ended. */
   release(): Promise<void>;
   /** Begins the lease anew. */
   renew(lease?: number): Promise<void>;
+}
+
+export class Election {
+  private constructor();
+  /** The fencing token. Reading it throws `LockLost` after resigning. */
+  readonly token: number;
+  readonly identity: string;
+  /** It is aborted when the leadership is lost, before its lease can have ended. */
+  readonly lost: AbortSignal;
+  /** Lets the next candidate take over. It does nothing if this one is not the leader. */
+  resign(): Promise<void>;
+}
+
+/** Yields the current leader and every later one, with undefined while there is none. Leaving the loop closes it. */
+export class Observer implements AsyncIterableIterator<Leader | undefined> {
+  private constructor();
+  next(): Promise<IteratorResult<Leader | undefined, undefined>>;
+  return(): Promise<IteratorResult<Leader | undefined, undefined>>;
+  close(): Promise<void>;
+  [Symbol.asyncIterator](): this;
+}
+
+/** `for await (const change of watch)`. It continues after a failover or an outage. Leaving the loop closes it. */
+export class Watch<V = any> implements AsyncIterableIterator<Change<V>> {
+  private constructor();
+  /** The position after the last change that was returned. Pass it to `watch` to resume from there. */
+  readonly cursor: string;
+  /** Whether existing entries may still follow. */
+  readonly inSnapshot: boolean;
+  /** The next change. Resolves with undefined after `timeout` seconds, or when the snapshot ends without another entry. */
+  poll(timeout?: number): Promise<Change<V> | undefined>;
+  next(): Promise<IteratorResult<Change<V>, undefined>>;
+  return(): Promise<IteratorResult<Change<V>, undefined>>;
+  close(): Promise<void>;
+  [Symbol.asyncIterator](): this;
 }
 
 /** `for await (const [channel, message] of subscription)`. Leaving the loop closes it. */
@@ -176,6 +292,10 @@ export class LockLost extends ZgridError {}
 export class Full extends ZgridError {}
 /** The servers do not do this: a value of the wrong type or size, an operation that the map does not have. */
 export class Refused extends ZgridError {}
+/** The cursor of a watch is garbled, or belongs to another cluster, map or filter. */
+export class InvalidCursor extends Refused {}
+/** The changes after the cursor are no longer kept. Open a new watch with a snapshot. */
+export class CursorExpired extends Refused {}
 /** The codec cannot store a value, or cannot read what is stored. */
 export class CodecError extends ZgridError {}
 /** The handle was closed. */

@@ -17,7 +17,8 @@ const { Broken, Frames, SIGNATURE, frame } = require('./wire.js');
 
 const [QUEUED, FLYING, LATER, DONE] = [0, 1, 2, 3];
 const [IDLE, CONNECTING, OPEN] = [0, 1, 2];
-const [READ, WRITE, UNGUARDED, WAITS] = [0, 1, 2, 3]; // UNGUARDED: no session covers it; WAITS: LOCK
+const [READ, WRITE, UNGUARDED, WAITS, POLLS] = [0, 1, 2, 3, 4]; // UNGUARDED: no session covers it; WAITS: LOCK; POLLS: CHANGES
+const POLL_SLOT = -2; // CHANGES goes to the router, but its retries must not delay the other requests without a slot.
 
 const SILENCE = 500; // Without a reply for so long, a request is lost; then twice as long, up to eight times
 const CONNECT_MIN = 5000; // A connection attempt gets the timeout, but at least this long
@@ -43,6 +44,7 @@ class Request {
     this.state = QUEUED;
     this.link = null;
     this.guard = null; // The session that it was sent under
+    this.timeout = 0; // Milliseconds, or 0 for the client's timeout
     this.deadline = Infinity;
     this.sentAt = 0;
     this.losses = this.moves = this.refusals = 0;
@@ -58,6 +60,23 @@ class Request {
     this.value = null;
     this.version = 0;
     this.meta = null;
+    this.written = null; // The maps and keys that a TRANSACT writes, if they are known
+  }
+
+  //  Replaces the client's timeout, and tells the server.
+  setTimeout(milliseconds) {
+    const [op, map, key, value, options] = this.record;
+    this.record = [op, map, key, value, { ...options, deadline: milliseconds }];
+    this.timeout = milliseconds;
+  }
+
+  get writes() {
+    return this.kind > READ && this.kind < POLLS;
+  }
+
+  //  Until then, a missing reply is expected.
+  get silentUntil() {
+    return this.sentAt + (this.kind === POLLS ? this.record[4].wait ?? 0 : 0);
   }
 }
 
@@ -68,7 +87,7 @@ class Link {
     this.state = IDLE;
     this.frames = new Frames();
     this.queue = [];
-    this.flying = 0; // Requests in flight, except for LOCK
+    this.flying = 0; // Requests in flight, except for LOCK and CHANGES
     this.bytes = 0; // Theirs
     this.dirty = false; // It is in Machine.busy
     this.out = [];
@@ -106,6 +125,7 @@ class Machine {
     this.lastId = 1; // 1 is the id of WITH
     this.open = new Map(); // In the order of their ids
     this.locks = new Map(); // Those that wait for a lock
+    this.polls = new Map(); // Those that wait for changes; they hold back no ack
     this.questions = new Map(); // The client's own
     this.later = new Map(); // By slot: { due, requests }
     this.laterAt = this.lookAt = this.learnAt = Infinity;
@@ -120,6 +140,7 @@ class Machine {
     this.finished = [];
     this.onInvalidate = () => {};
     this.onDone = () => {}; // Before anybody is told
+    this.onConnected = () => {}; // May repeat the same value
     this.search = new Search(this, endpoints);
   }
 
@@ -129,11 +150,11 @@ class Machine {
   //  Takes a new request. flush sends it.
   ask(request, now) {
     this.now = now;
-    request.deadline = now + this.timeout + (request.kind === WAITS ? request.record[4].wait ?? 0 : 0);
+    request.deadline = now + (request.timeout || this.timeout) + (request.kind >= WAITS ? request.record[4].wait ?? 0 : 0);
     this.lookAt = Math.min(this.lookAt, request.deadline);
     request.data = encodeRecord(this.lastId + 1, request.record); // Throws for a value that the protocol does not have
     request.id = ++this.lastId;
-    (request.kind === WAITS ? this.locks : this.open).set(request.id, request);
+    this.table(request).set(request.id, request);
     this.place(request);
     if (now - this.learnedAt > LEARN_AGAIN && this.router) this.learnSoon();
   }
@@ -142,6 +163,11 @@ class Machine {
   abandon(request, now) {
     this.now = now;
     if (request.state !== DONE) this.giveUp(request);
+  }
+
+  //  The requests of the program.
+  get unfinished() {
+    return [...this.open.values(), ...this.locks.values(), ...this.polls.values()];
   }
 
   //  Puts what was asked since the last time into messages.
@@ -220,6 +246,10 @@ class Machine {
   //  ------------------------------------------------------------------------------------------------
   //  Sending
 
+  table({ kind }) {
+    return kind < WAITS ? this.open : kind === WAITS ? this.locks : this.polls;
+  }
+
   target(request) {
     const { owners } = this;
     if (owners.length && request.slot >= 0 && request.moves <= 3) {
@@ -294,13 +324,13 @@ class Machine {
       }
       if (link.flying && (link.flying >= this.window || link.bytes + cost > this.windowBytes)) break;
       const another = guard && request.guard && request.guard !== guard && !request.guard.equals(guard);
-      if (parts.length > 2 && (another || size + cost > BODY || request.kind === WAITS)) break;
-      waits = request.kind === WAITS;
+      if (parts.length > 2 && (another || size + cost > BODY || request.kind >= WAITS)) break;
+      waits = request.kind >= WAITS;
       guard ??= request.guard;
       parts.push(request.data);
       request.state = FLYING;
       request.sentAt = this.now;
-      if (waits) continue; // A LOCK is alone: its reply may take a minute
+      if (waits) continue; // A LOCK or CHANGES is alone: its reply may take a minute
       size += cost;
       link.flying++;
       link.bytes += cost;
@@ -339,7 +369,7 @@ class Machine {
       const value = reply[2] ?? null; // Others may leave out the last ones
       const version = reply[3] ?? 0;
       const meta = reply[4] ?? null;
-      const request = this.open.get(number) ?? this.locks.get(number);
+      const request = this.open.get(number) ?? this.locks.get(number) ?? this.polls.get(number);
       if (!request) this.other(link, number, status, value, version, meta);
       else if (status < S.MAYBE || status > S.STALE_REQUEST) {
         if (link === this.router) {
@@ -354,7 +384,7 @@ class Machine {
   finish(request, status, value = null, version = 0, meta = null) {
     this.land(request);
     request.state = DONE;
-    (request.kind === WAITS ? this.locks : this.open).delete(request.id);
+    this.table(request).delete(request.id);
     request.status = status;
     request.value = value;
     request.version = version;
@@ -397,7 +427,7 @@ class Machine {
         this.finish(request, status, null, 0, meta);
         return;
       }
-      request.doubt = request.kind !== READ;
+      request.doubt = request.writes;
     }
     if (link === this.router && status !== S.BUSY) this.search.refused();
     let pause = meta.retry ?? 0;
@@ -443,6 +473,7 @@ class Machine {
     if (this.router === link) {
       this.router = null;
       this.askedAt = Infinity;
+      this.onConnected(false);
       this.search.begin(true);
     } else if (queued.length || flying.length || !wasOpen) this.shun(link);
     this.search.failed(link, why);
@@ -456,13 +487,13 @@ class Machine {
   }
 
   flyingAt(link) {
-    return [...this.questions.values(), ...this.open.values(), ...this.locks.values()]
+    return [...this.questions.values(), ...this.unfinished]
       .filter((request) => request.link === link && request.state === FLYING);
   }
 
   //  It is not in flight any more.
   land(request) {
-    if (request.state === FLYING && request.kind !== WAITS && request.link) {
+    if (request.state === FLYING && request.kind < WAITS && request.link) {
       request.link.flying--;
       request.link.bytes -= request.data.length + CHARGE;
     }
@@ -498,7 +529,7 @@ class Machine {
   }
 
   renew(request) {
-    const known = request.kind === WAITS ? this.locks : this.open;
+    const known = this.table(request);
     known.delete(request.id);
     Object.assign(request, { id: ++this.lastId, renew: false, losses: 0 });
     request.data = encode([request.id, ...request.record]);
@@ -512,7 +543,7 @@ class Machine {
     if (request.then) this.questions.delete(request.id);
     else if (request.kind === UNGUARDED) this.finish(request, S.MAYBE);
     else {
-      request.doubt = request.kind !== READ;
+      request.doubt = request.writes;
       this.postpone(request);
     }
   }
@@ -552,7 +583,7 @@ class Machine {
     const denied = this.search.denied();
     this.lookAt = Infinity;
     for (const link of [...this.links.values()]) this.lookAtLink(link);
-    for (const request of [...this.open.values(), ...this.locks.values()]) {
+    for (const request of this.unfinished) {
       if (request.state === DONE) continue;
       if (request.deadline <= this.now || denied) {
         this.giveUp(request);
@@ -560,7 +591,7 @@ class Machine {
       }
       let due = request.deadline;
       if (request.state === FLYING) {
-        let late = request.sentAt + SILENCE * 2 ** Math.min(request.losses, 3);
+        let late = request.silentUntil + SILENCE * 2 ** Math.min(request.losses, 3);
         if (late <= this.now) late = this.overdue(request);
         due = Math.min(due, late);
       }
@@ -596,7 +627,7 @@ class Machine {
   overdue(request) {
     const { link } = request;
     if (request.kind === UNGUARDED) return Infinity;
-    if (request.kind === WAITS || link.heardAt > request.sentAt) {
+    if (request.kind === WAITS || link.heardAt > request.silentUntil) {
       if (request.kind !== WAITS && request.losses) this.search.begin(false);
       this.lost(request);
     } else if (link !== this.router) this.shun(link);
@@ -612,7 +643,7 @@ class Machine {
       this.forsake(request);
       return;
     }
-    if (request.kind !== READ && (flying || request.doubt)) status = S.MAYBE;
+    if (request.writes && (flying || request.doubt)) status = S.MAYBE;
     else if ([S.UNAVAILABLE, S.BUSY, S.TRYAGAIN].includes(request.refused)) status = request.refused;
     else if (!this.router) {
       status = S.UNAVAILABLE;
@@ -677,6 +708,7 @@ class Machine {
 
   //  Takes limits and session from the router's HELLO: each has another one. The second is for locks.
   takeHello(hello) {
+    this.onConnected(true);
     [this.window, this.windowBytes] = hello.window;
     this.batch = Math.min(hello.batch, BATCH);
     this.frameMax = hello.frame;
@@ -761,4 +793,4 @@ class Machine {
   }
 }
 
-module.exports = { Machine, READ, Request, UNGUARDED, WAITS, WRITE };
+module.exports = { Machine, POLLS, POLL_SLOT, READ, Request, UNGUARDED, WAITS, WRITE };

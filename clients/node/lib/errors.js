@@ -20,12 +20,14 @@ class Locked extends ZgridError {} // Somebody else holds the lock
 class LockLost extends ZgridError {} // The lock is not held any more: its lease had ended
 class Full extends ZgridError {} // The servers have no memory left for it. The old value stays
 class Refused extends ZgridError {} // A value of the wrong type or size, an operation that the map does not have
+class InvalidCursor extends Refused {} // A cursor is garbled, or belongs to another cluster, map or filter
+class CursorExpired extends Refused {} // The changes after a cursor are no longer kept
 class CodecError extends ZgridError {} // The codec cannot store a value, or cannot read what is stored
 class Closed extends ZgridError {} // The handle was closed
 
 const NAMES = ('OK NOTFOUND EXISTS MISMATCH WRONGTYPE OVERFLOW NOSUCHLOCK FENCED PARTIAL MAYBE MOVED TRYAGAIN '
   + 'BUSY UNAVAILABLE TIMEOUT SESSION_EXPIRED STALE_REQUEST NOMEM TOOBIG MALFORMED BADOP DENIED NOT_IN_AP_MODE '
-  + 'CLUSTER_MISMATCH LOCKED').split(' ');
+  + 'CLUSTER_MISMATCH LOCKED CURSOR_EXPIRED').split(' ');
 
 //  The statuses by name
 const S = Object.freeze(Object.fromEntries(NAMES.map((name, number) => [name, number])));
@@ -33,7 +35,7 @@ const S = Object.freeze(Object.fromEntries(NAMES.map((name, number) => [name, nu
 const KINDS = new Map([[S.EXISTS, Conflict], [S.MISMATCH, Conflict], [S.NOSUCHLOCK, LockLost], [S.FENCED, Fenced],
   [S.PARTIAL, Unavailable], [S.MAYBE, Maybe], [S.MOVED, Unavailable], [S.TRYAGAIN, Unavailable], [S.BUSY, Unavailable],
   [S.UNAVAILABLE, Unavailable], [S.TIMEOUT, Timeout], [S.SESSION_EXPIRED, Unavailable],
-  [S.CLUSTER_MISMATCH, Unavailable], [S.NOMEM, Full], [S.LOCKED, Locked]]);
+  [S.CLUSTER_MISMATCH, Unavailable], [S.NOMEM, Full], [S.LOCKED, Locked], [S.CURSOR_EXPIRED, CursorExpired]]);
 
 const TEXTS = new Map([[S.MAYBE, 'no reply; the request may have been executed'],
   [S.TIMEOUT, 'timed out; nothing was changed'], [S.UNAVAILABLE, 'no member can serve the request'],
@@ -41,7 +43,8 @@ const TEXTS = new Map([[S.MAYBE, 'no reply; the request may have been executed']
   [S.BUSY, 'the cluster is busy'], [S.MISMATCH, 'the entry has changed'], [S.EXISTS, 'the key exists'],
   [S.NOTFOUND, 'no such key'], [S.LOCKED, 'the lock is already held'],
   [S.NOSUCHLOCK, 'the lock is no longer held'], [S.FENCED, 'a later holder of the lock has already used the key'],
-  [S.WRONGTYPE, 'the value is not a number'], [S.OVERFLOW, 'the result is out of range']]);
+  [S.WRONGTYPE, 'the value is not a number'], [S.OVERFLOW, 'the result is out of range'],
+  [S.CURSOR_EXPIRED, 'the changes after this cursor are no longer kept; open a new watch with a snapshot']]);
 
 //  The error for a status, with the server's own sentence if there is one.
 function errorOf(status, what, meta) {
@@ -50,5 +53,5 @@ function errorOf(status, what, meta) {
   return new Kind(`${what}: ${text} (${NAMES[status] ?? `status ${status}`})`, status);
 }
 
-module.exports = { Closed, CodecError, Conflict, Fenced, Full, LockLost, Locked, Maybe, NAMES, Refused, S, Timeout,
-  Unavailable, ZgridError, errorOf };
+module.exports = { Closed, CodecError, Conflict, CursorExpired, Fenced, Full, InvalidCursor, LockLost, Locked, Maybe,
+  NAMES, Refused, S, Timeout, Unavailable, ZgridError, errorOf };

@@ -2,91 +2,59 @@
 //  SPDX-License-Identifier: MPL-2.0
 'use strict';
 
-const { Buffer, isUtf8 } = require('node:buffer');
 const { inspect } = require('node:util');
-const { codecOf, decodeWith, encodeWith, utf8 } = require('./codecs.js');
-const { READ, Request, UNGUARDED, WAITS, WRITE } = require('./core.js');
-const { Conflict, LockLost, Locked, Maybe, S, Timeout, Unavailable, errorOf } = require('./errors.js');
-const { writeAscii } = require('./msgpack.js');
+const { bytesOf, check, distinct, milliseconds, only, pxOf, textOf } = require('./calls.js');
+const { codecOf, decodeWith, encodeWith } = require('./codecs.js');
+const { POLLS, POLL_SLOT, READ, Request, UNGUARDED, WAITS, WRITE } = require('./core.js');
+const { Election, Observer, leadersOf } = require('./elections.js');
+const { Conflict, S } = require('./errors.js');
+const { getOrLoad } = require('./loading.js');
+const { Lock } = require('./locks.js');
 const { Near } = require('./near.js');
 const { safetyOf } = require('./safety.js');
 const { settingsOf } = require('./settings.js');
 const { Sockets } = require('./sockets.js');
 const { Subscription } = require('./topics.js');
+const { commit, transact } = require('./transactions.js');
+const { Watch } = require('./watch.js');
 const { slotOf } = require('./wire.js');
 
 const PAGE = 1000; // Entries that a SCAN looks at
-const WAIT_MAX = 60000; // Milliseconds of one LOCK
 const WHOLE = new Set(('SCAN SIZE DESTROY HELLO ROUTES PING STATS CLUSTER ADMIN PUBLISH CHANNELS NUMSUB '
   + 'NUMPAT').split(' '));
 const READS = new Set(('GET EXISTS TTL TOUCH IDLE SCAN SIZE HELLO ROUTES PING STATS CLUSTER CHANNELS NUMSUB '
   + 'NUMPAT').split(' '));
-
-const NO_OPTIONS = Object.freeze({});
-
-//  Returns the options of a call. An option that is ignored could cost a write its condition or TTL, so it is an error.
-function only(options, ...names) {
-  if (options === undefined || options === null) return NO_OPTIONS;
-  const valid = () => (names.length ? `valid options: ${names.join(', ')}` : 'this call has no options');
-  if (typeof options !== 'object' || Array.isArray(options))
-    throw new TypeError(`options must be an object, not ${Array.isArray(options) ? 'an array' : typeof options}; ${valid()}`);
-  for (const name of Object.keys(options))
-    if (!names.includes(name)) throw new TypeError(`unknown option "${name}"; ${valid()}`);
-  if (!['undefined', 'number', 'bigint'].includes(typeof (options.fence ?? undefined)))
-    throw new TypeError('fence must be a number; pass lock.token');
-  return options;
-}
-
-function distinct(keys) {
-  if (typeof keys === 'string' || !keys) throw new TypeError('expected an array of keys');
-  return [...new Set(keys)];
-}
-
-function bytesOf(key) {
-  if (typeof key === 'string') {
-    const data = key.length <= 64 && Buffer.allocUnsafe(key.length);
-    return data && writeAscii(key, data, 0) ? data : utf8(key);
-  }
-  if (key instanceof Uint8Array) return Buffer.from(key.buffer, key.byteOffset, key.length);
-  throw new TypeError(`keys must be strings or bytes, not ${typeof key}`);
-}
-
-//  Keys that are no UTF-8 stay bytes.
-const textOf = (key) => (isUtf8(key) ? key.toString() : Buffer.from(key));
-
-function milliseconds(seconds, what) {
-  if (!(seconds > 0)) throw new RangeError(`${what} must be more than 0 seconds, not ${seconds}`);
-  return Math.max(1, Math.round(seconds * 1000));
-}
-
-const pxOf = (ttl) => (ttl === undefined || ttl === Infinity ? undefined : milliseconds(ttl, 'ttl'));
-
-function failure({ record, status, meta, kind }) {
-  const names = record.slice(1, 3).filter((one) => one !== null && one !== undefined);
-  const fault = errorOf(status, [record[0], ...names.map((one) => JSON.stringify(one.toString()))].join(' '), meta);
-  //  A read has changed nothing; DESTROY has, where partitions have answered
-  return status === S.PARTIAL && kind !== READ ? new Maybe(fault.message, status) : fault;
-}
-
-//  The request, if its status is OK or one of these.
-function check(request, ...allowed) {
-  if (request.status === S.OK || allowed.includes(request.status)) return request;
-  throw failure(request);
-}
+const WAITING = new Map([['LOCK', WAITS], ['CHANGES', POLLS]]);
 
 class Grid {
+  #state = 'disconnected';
+  #onState;
+
   constructor(url, given = undefined) {
-    const { codec, timeout, ...files } = only(given, 'codec', 'timeout', 'key', 'ca', 'cert', 'certKey');
+    const { codec, timeout, onState, ...files } = only(given, 'codec', 'timeout', 'onState', 'key', 'ca', 'cert', 'certKey');
+    if (onState !== undefined && typeof onState !== 'function') throw new TypeError('onState must be a function');
+    this.#onState = onState;
     const { endpoints, options } = settingsOf(url, files);
     this.codec = codecOf(codec ?? options.codec ?? 'bytes');
     this.timeout = milliseconds(timeout ?? options.timeout ?? 5, 'timeout');
     this.near = new Near();
     this.subscriptions = new Set();
+    this.renewals = new Set();
+    this.loads = new Map(); // The keys that getOrLoad is loading in this process
     this.safety = safetyOf(options);
     this.configured = endpoints;
     this.sockets = new Sockets(endpoints, this.timeout, this.safety);
     this.sockets.machine.onInvalidate = (what) => this.near.invalidated(what);
     this.sockets.machine.onDone = (request) => this.near.done(request);
+    this.sockets.machine.onConnected = (connected) => this.#setState(connected ? 'connected' : 'disconnected');
+  }
+
+  //  The callback runs later, because the state machine is running now.
+  #setState(state) {
+    if (this.#state === state || this.#state === 'closed') return;
+    this.#state = state;
+    Promise.resolve(state).then(this.#onState)
+      .catch((fault) => process.emitWarning(`the onState callback failed: ${inspect(fault)}`, 'ZgridWarning'));
   }
 
   map(name, options) {
@@ -95,10 +63,49 @@ class Grid {
     return new GridMap(this, name, codec ? codecOf(codec) : this.codec, ttl, near);
   }
 
+  //  Accepts a map or its name.
+  mapOf(map, options = {}) {
+    if (typeof map === 'string') return this.map(map, options);
+    if (!(map instanceof GridMap)) throw new TypeError(`expected a map or its name, not ${typeof map}`);
+    if (Object.keys(options).length) throw new TypeError('a map has its own codec and TTL; pass its name to use others');
+    return map;
+  }
+
+  transact(run, options) {
+    return transact(this, run, options);
+  }
+
+  commit(changes) {
+    return commit(this, changes);
+  }
+
+  //  Resolves when this candidate is the leader; with a function, runs that, resigns, and resolves with its result.
+  async election(name, options = {}, run = undefined) {
+    if (typeof options === 'function') return this.election(name, {}, options);
+    const given = only(options, 'identity', 'lease', 'wait', 'map', 'signal');
+    if (run && typeof run !== 'function') throw new TypeError('the third argument of election must be a function');
+    const election = new Election(this, bytesOf(name), given);
+    await election.acquire(given.signal);
+    if (!run) return election;
+    try {
+      return await run(election);
+    } finally {
+      await election.resign().catch(() => {}); // The lease will expire anyway.
+    }
+  }
+
+  async leader(name, options) {
+    return leadersOf(this, only(options, 'map').map).get(name);
+  }
+
+  async observe(name, options) {
+    return new Observer(leadersOf(this, only(options, 'map').map), bytesOf(name)).open();
+  }
+
   //  Resolves with the lock; with a function, runs that while it is held, and resolves with its result.
   async lock(name, options = {}, run = undefined) {
     if (typeof options === 'function') return this.lock(name, {}, options);
-    const given = only(options, 'lease', 'wait', 'map', 'signal');
+    const given = only(options, 'lease', 'wait', 'renew', 'map', 'signal');
     if (run && typeof run !== 'function') throw new TypeError('the third argument of lock must be a function');
     const lock = new Lock(this, given.map ?? 'locks', bytesOf(name), given);
     await lock.acquire(given.signal);
@@ -138,16 +145,19 @@ class Grid {
   //  Any operation of the protocol, with its reply as it is.
   async request(op, { map = null, key = null, value = null, ...options } = {}) {
     const data = key === null ? null : bytesOf(key);
-    const kind = READS.has(op) ? READ : WHOLE.has(op) ? UNGUARDED : op === 'LOCK' ? WAITS : WRITE;
+    const kind = READS.has(op) ? READ : WHOLE.has(op) ? UNGUARDED : WAITING.get(op) ?? WRITE;
     this.near.clear();
     const given = kind === WAITS ? { wait: 0, ...options } : options;
-    const slot = data && !WHOLE.has(op) ? slotOf(data) : -1;
+    const slot = kind === POLLS ? POLL_SLOT : data && !WHOLE.has(op) ? slotOf(data) : -1;
     const reply = await this.run(new Request([op, map, data, value, given], slot, kind));
     return { status: reply.status, value: reply.value, version: reply.version, meta: reply.meta ?? {} };
   }
 
   async close() {
-    await Promise.all([this.sockets, ...this.subscriptions].map((one) => one.close()));
+    const closing = [this.sockets, ...this.subscriptions].map((one) => one.close());
+    for (const renewal of this.renewals) renewal.lose('the client was closed');
+    this.#setState('closed');
+    await Promise.all(closing);
   }
 
   run(request) {
@@ -174,22 +184,31 @@ async function connect(url, options) {
 
 class GridMap {
   constructor(grid, name, codec, ttl, near) {
-    Object.assign(this, { grid, name, codec, px: pxOf(ttl) });
+    Object.assign(this, { grid, name, codec, px: pxOf(ttl), timeout: 0 });
     this.oldest = near === undefined ? undefined : milliseconds(near, 'near');
     if (near !== undefined) grid.near.used = true;
+  }
+
+  withTimeout(seconds) {
+    return Object.assign(new GridMap(this.grid, this.name, this.codec), this, { timeout: milliseconds(seconds, 'timeout') });
+  }
+
+  run(request) {
+    if (this.timeout) request.setTimeout(this.timeout);
+    return this.grid.run(request);
   }
 
   read(op, key, fence) {
     const data = bytesOf(key);
     const record = fence === undefined ? [op, this.name, data] : [op, this.name, data, null, { fence }];
-    return this.grid.run(new Request(record, slotOf(data)));
+    return this.run(new Request(record, slotOf(data)));
   }
 
   write(op, key, value, options) {
     const data = bytesOf(key);
     this.grid.near.forget(this.name, data);
     const record = options ? [op, this.name, data, value, options] : [op, this.name, data, value];
-    return this.grid.run(new Request(record, slotOf(data), WRITE));
+    return this.run(new Request(record, slotOf(data), WRITE));
   }
 
   times({ ttl, keepTtl, fence }) {
@@ -210,13 +229,21 @@ class GridMap {
     return check(reply, S.NOTFOUND).status === S.OK ? this.decode(reply.value) : undefined;
   }
 
+  getOrLoad(key, loader, options) {
+    return getOrLoad(this, key, loader, options);
+  }
+
+  watch(options) {
+    return Watch.open(this, options);
+  }
+
   readNear(data) {
     const { near } = this.grid;
     const kept = near.find(this.name, data, performance.now(), this.oldest);
     if (kept) return kept;
     const request = new Request(['GET', this.name, data, null, { track: true }], slotOf(data));
     request.stamp = near.stamp(data);
-    return this.grid.run(request);
+    return this.run(request);
   }
 
   async set(key, value, options) {
@@ -293,9 +320,11 @@ class GridMap {
 
   async add(key, amount = 1, options = undefined) {
     if (typeof amount === 'object') throw new TypeError('the amount must be a number; options come third');
-    const { initial = 0, ...times } = only(options, 'initial', 'ttl', 'fence');
+    const { initial = 0, initialTtl, ...times } = only(options, 'initial', 'initialTtl', 'ttl', 'fence');
+    if (initialTtl !== undefined && times.ttl !== undefined) throw new TypeError('ttl and initialTtl cannot be combined');
     const whole = [amount, initial].every((one) => typeof one === 'bigint' || Number.isInteger(one));
     const given = { ...this.times(times), initial: initial || undefined };
+    if (initialTtl !== undefined) Object.assign(given, { px: milliseconds(initialTtl, 'initialTtl'), newttl: true, must: ['newttl'] });
     const { value } = check(await this.write(whole ? 'INCR' : 'INCRBYFLOAT', key, amount, given));
     return whole ? value : Number(value);
   }
@@ -326,13 +355,13 @@ class GridMap {
 
   async size(options) {
     only(options);
-    return check(await this.grid.run(new Request(['SIZE', this.name]))).value;
+    return check(await this.run(new Request(['SIZE', this.name]))).value;
   }
 
   async clear(options) {
     only(options);
     this.grid.near.clear();
-    check(await this.grid.run(new Request(['DESTROY', this.name], -1, UNGUARDED)));
+    check(await this.run(new Request(['DESTROY', this.name], -1, UNGUARDED)));
   }
 
   async* scan(filter) {
@@ -341,7 +370,7 @@ class GridMap {
     let cursor = 0;
     do {
       const options = { cursor, count: PAGE, withvalues: values, match, regex };
-      const { value: items, meta } = check(await this.grid.run(new Request(['SCAN', this.name, null, null, options])));
+      const { value: items, meta } = check(await this.run(new Request(['SCAN', this.name, null, null, options])));
       cursor = meta?.cursor ?? 0;
       for (let at = 0; at < items.length; at += values ? 2 : 1)
         yield [textOf(items[at]), values ? this.decode(items[at + 1]) : undefined];
@@ -369,70 +398,8 @@ class GridMap {
 
   async lock(key, options, run) {
     if (typeof options === 'function') return this.lock(key, undefined, options);
-    return this.grid.lock(key, { ...only(options, 'lease', 'wait', 'signal'), map: this.name }, run);
+    return this.grid.lock(key, { ...only(options, 'lease', 'wait', 'renew', 'signal'), map: this.name }, run);
   }
 }
 
-class Lock {
-  #token;
-
-  constructor(grid, map, key, { lease = 30, wait = Infinity }) {
-    if (Number.isNaN(Number(wait))) throw new RangeError(`wait must be a number of seconds, not ${wait}`);
-    Object.assign(this, { grid, map, key, lease, wait });
-  }
-
-  get held() {
-    return this.#token !== undefined;
-  }
-
-  //  It throws rather than return undefined, which would mean "no fence".
-  get token() {
-    if (!this.held) throw new LockLost(`the lock "${this.key}" is not held; it was released`);
-    return this.#token;
-  }
-
-  async ask(op, kind, value, options, signal) {
-    const request = new Request([op, this.map, this.key, value, options], slotOf(this.key), kind);
-    const abandon = () => this.grid.sockets.abandon(request);
-    signal?.throwIfAborted();
-    signal?.addEventListener('abort', abandon);
-    try {
-      await this.grid.run(request);
-    } finally {
-      signal?.removeEventListener('abort', abandon);
-    }
-    if (request.status !== S.OK) signal?.throwIfAborted();
-    return request;
-  }
-
-  async acquire(signal) {
-    const end = performance.now() + this.wait * 1000;
-    for (;;) {
-      const wait = Math.max(0, Math.min(WAIT_MAX, Math.floor(end - performance.now())));
-      const options = { px: milliseconds(this.lease, 'lease'), wait };
-      const reply = check(await this.ask('LOCK', WAITS, null, options, signal), S.LOCKED);
-      if (reply.status === S.OK) {
-        this.#token = reply.value;
-        return;
-      }
-      if (performance.now() >= end) throw new Locked(`the lock "${this.key}" is already held`, S.LOCKED);
-    }
-  }
-
-  async release() {
-    const { token } = this;
-    this.#token = undefined;
-    try {
-      check(await this.ask('UNLOCK', WRITE, token, {}));
-    } catch (fault) {
-      if (fault instanceof Timeout || fault instanceof Unavailable) this.#token ??= token; // The program can try again.
-      throw fault;
-    }
-  }
-
-  async renew(lease = this.lease) {
-    check(await this.ask('LEASE', WRITE, this.token, { px: milliseconds(lease, 'lease') }));
-  }
-}
-
-module.exports = { Grid, GridMap, Lock, connect, failure };
+module.exports = { Grid, GridMap, connect };

@@ -7,7 +7,7 @@
 //  SPDX-License-Identifier: MPL-2.0
 'use strict';
 
-const { READ } = require('./core.js');
+const { POLLS, READ } = require('./core.js');
 const { S } = require('./errors.js');
 const { slotOf } = require('./wire.js');
 
@@ -15,7 +15,7 @@ const ROOM = 10000; // Copies; the oldest makes room
 const BYTES = 64 * 1024 * 1024; // Of their values
 const STAMPS = 1024;
 const CONFIRM = 1900; // Milliseconds for which a reply confirms the copies of its owner
-const MORE = ['COPY', 'EXEC', 'RENAME', 'RESTORE']; // They change more keys than the record names
+const MORE = ['COPY', 'EXEC', 'RENAME', 'RESTORE', 'TRANSACT']; // They change more keys than the record names
 const nameOf = (map, key) => `${map}\0${key.toString('latin1')}`;
 const own = (value) => (value instanceof Uint8Array ? Buffer.from(value) : value); // The program may change its own
 
@@ -36,12 +36,13 @@ class Near {
   //  A program sees its own writes: a read that was under way together with a write may have found the older value, and
   //  the push of the server comes later than the reply.
   done(request) {
-    if (!this.used) return;
+    if (!this.used || request.kind === POLLS) return;
     const [op, map, key] = request.record;
     if (request.kind === READ) {
       if (request.stamp >= 0) this.keep(map, key, request);
       else if (map && key) this.compare(map, key, request);
-    } else if (MORE.includes(op) || (map && !key)) this.clear();
+    } else if (request.written) for (const name of request.written) this.forget(...name);
+    else if (MORE.includes(op) || (map && !key)) this.clear();
     else if (map) this.forget(map, key);
   }
 

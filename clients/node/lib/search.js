@@ -79,7 +79,10 @@ class Search {
     const enough = this.machine.router ? 16 : Math.min(this.candidates().length, 2);
     if (this.foreign && this.barren >= enough) this.take(this.foreign, true);
     else if (!this.silent) this.end(); // Nobody is better than the present one
-    else this.left = this.candidates();
+    else {
+      this.machine.onConnected(false);
+      this.left = this.candidates();
+    }
   }
 
   answer(link, { status, value: hello }) {

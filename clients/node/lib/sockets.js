@@ -9,10 +9,10 @@ const { Machine } = require('./core.js');
 const { dial } = require('./dial.js');
 const { Closed } = require('./errors.js');
 const { copyOf } = require('./msgpack.js');
+const { TIMER_MAX } = require('./timing.js');
 const { PING } = require('./wire.js');
 
 const QUIET = 5; // Seconds of silence until a connection is probed
-const TIMER_MAX = 2 ** 31 - 1; // Milliseconds; a longer timer would fire at once
 const BLOCKED = 20; // Milliseconds of delay that show that the program has blocked the event loop
 const DEAD = 12; // Seconds of silence until it is closed
 
@@ -152,7 +152,7 @@ class Sockets {
     this.closed = true;
     clearTimeout(this.timer);
     const { machine } = this;
-    for (const request of [...machine.open.values(), ...machine.locks.values(), ...machine.finished])
+    for (const request of [...machine.unfinished, ...machine.finished])
       request.done?.reject(new Closed('the client was closed during the request'));
     const transports = [...machine.links.values(), ...machine.closes].map((link) => link.transport).filter(Boolean);
     for (const { cancel } of transports) cancel();

@@ -2,15 +2,17 @@
 //  SPDX-License-Identifier: MPL-2.0
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
-import { Machine, READ, Request, UNGUARDED, WAITS, WRITE } from '../lib/core.js';
-import { failure } from '../lib/grid.js';
+import { failure } from '../lib/calls.js';
+import { Machine, POLLS, POLL_SLOT, READ, Request, UNGUARDED, WAITS, WRITE } from '../lib/core.js';
+import { Grid } from '../lib/grid.js';
 import { Decoder, encode } from '../lib/msgpack.js';
 import { Near } from '../lib/near.js';
 import { parse } from '../lib/url.js';
+import { Watch } from '../lib/watch.js';
 import { Frames, SIGNATURE, frame, slotOf } from '../lib/wire.js';
 
 const READY = Buffer.concat([new Frames().begin().subarray(0, 64), Buffer.from('\x04\x06\x05READY')]);
-const KINDS = { LOCK: WAITS, PUBLISH: UNGUARDED, DESTROY: UNGUARDED, GET: READ, PING: READ, SIZE: READ };
+const KINDS = { LOCK: WAITS, CHANGES: POLLS, PUBLISH: UNGUARDED, DESTROY: UNGUARDED, GET: READ, PING: READ, SIZE: READ };
 
 //  As JSON has it.
 function plain(value) {
@@ -40,6 +42,7 @@ class Player {
     this.requests = new Map();
     this.near = new Near();
     this.near.used = true;
+    this.connected = false;
     this.beginAnew();
   }
 
@@ -100,13 +103,16 @@ class Player {
       return;
     }
     this.machine ??= Object.assign(new Machine(this.servers), {
-      onInvalidate: (what) => this.near.invalidated(what), onDone: (request) => this.near.done(request) });
+      onInvalidate: (what) => this.near.invalidated(what), onDone: (request) => this.near.done(request),
+      onConnected: (connected) => Object.assign(this, { connected }) });
     const { machine } = this;
     if (step.ask) {
       const record = step.record.map(real);
       if (record[2]) record[2] = Buffer.from(record[2]);
       const slot = record[2] && record[0] !== 'PUBLISH' ? slotOf(record[2]) : -1;
-      const request = new Request(record, slot, KINDS[record[0]] ?? WRITE);
+      const reads = record[0] === 'TRANSACT' && record[3][1].every(([, op]) => op === 'GET');
+      const request = new Request(record, record[0] === 'CHANGES' ? POLL_SLOT : slot, reads ? READ : KINDS[record[0]] ?? WRITE);
+      if (step.timeout) request.setTimeout(step.timeout);
       if (record[4]?.track) request.stamp = this.near.stamp(record[2]);
       this.requests.set(request, step.ask);
       machine.ask(request, this.now);
@@ -144,6 +150,7 @@ class Player {
       this.match(what === 'done' ? hoped : sorted(hoped), what === 'done' ? found : sorted(found));
     }
     const copies = [...this.near.copies].map(([name, { value }]) => [name.split('\0')[1], plain(value)]);
+    if (wanted.state) assert.equal(this.connected ? 'connected' : 'disconnected', wanted.state);
     if (wanted.copies) assert.deepEqual(Object.fromEntries(copies), wanted.copies);
     this.beginAnew();
   }
@@ -189,6 +196,38 @@ function error(op, status, name) {
   assert.equal(failure(request).name, name, `${op} with status ${status}`);
 }
 
+async function cursors({ name, cursor, in_snapshot: inSnapshot, reply: [last, changes, state], after }) {
+  const watch = Object.assign(new Watch({ decode: String }, cursor), { inSnapshot });
+  watch.receive([last, changes.map(([kind, key, ...rest]) => [kind, Buffer.from(key), ...rest]), state]);
+  const found = [[watch.cursor, watch.inSnapshot]];
+  for (const [kind, key, value, version, ttl] of changes) {
+    assert.deepEqual(await watch.poll(), { kind, key, value: value ?? undefined, version, ttl: ttl < 0 ? Infinity : ttl / 1000 });
+    found.push([watch.cursor, watch.inSnapshot]);
+  }
+  assert.deepEqual(found, after, name);
+}
+
+async function transaction({ name, function: actions, exchanges, result }) {
+  const left = [...exchanges];
+  const thrown = new Error('thrown');
+  const grid = new Grid('zgrid://unused/?codec=text');
+  grid.run = async (request) => {
+    const [record, [status, value, version]] = left.shift();
+    assert.deepEqual(plain(request.record), record, `${name}: sent ${JSON.stringify(plain(request.record))}`);
+    return Object.assign(request, { status, value, version });
+  };
+  const found = await grid.transact(async (tx) => {
+    const values = [];
+    for (const [action, map, ...rest] of actions) {
+      if (action === 'throw') throw thrown;
+      const value = await tx.map(map)[action](...rest);
+      if (action === 'get') values.push(value ?? null);
+    }
+    return values;
+  }).catch((fault) => fault.message);
+  assert.deepEqual([found, left], [result, []], `${name}: ${found}`);
+}
+
 //  Copies have a limit of bytes, too.
 function near() {
   const copies = new Near();
@@ -205,12 +244,13 @@ function near() {
 const cases = JSON.parse(readFileSync(new URL('../../cases.json', import.meta.url)));
 const tests = [...cases.slots.map(([key, slot]) => () => assert.equal(slotOf(Buffer.from(key, 'hex')), slot, key)),
   ...cases.urls.map((one) => () => url(...one)), ...cases.streams.map((one) => () => stream(one)),
-  ...cases.errors.map((one) => () => error(...one)),
-  ...cases.scenarios.map((one) => () => play(one, cases.scenarios)), near];
+  ...[...cases.errors, ...cases.feature_errors].map((one) => () => error(...one)),
+  ...[...cases.scenarios, ...cases.feature_scenarios].map((one) => () => play(one, cases.scenarios)),
+  ...cases.cursors.map((one) => () => cursors(one)), ...cases.transactions.map((one) => () => transaction(one)), near];
 let failed = 0;
 for (const test of tests) {
   try {
-    test();
+    await test();
   } catch (fault) {
     failed++;
     console.log(`FAILED: ${process.env.VERBOSE ? fault.stack : fault.message}`);

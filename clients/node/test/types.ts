@@ -27,6 +27,20 @@ export async function program(): Promise<number> {
   });
   const text: Codec<string> = { name: 'text', encode: (one) => Buffer.from(one), decode: String };
   for await (const [channel, message] of await grid.subscribe<User>('news.*')) console.log(channel, message.age, text.name);
+  for await (const change of await users.withTimeout(0.2).watch({ prefix: 'eu:', snapshot: true })) {
+    //  @ts-expect-error: only a put has a value
+    console.log(change.value.age);
+    if (change.kind === 'put') console.log(change.value.age);
+  }
+  const loaded: User = await users.getOrLoad('eve', async (key) => ({ age: key.length }), { ttl: 60 });
+  const older: User | undefined = await grid.transact(async (tx) => {
+    //  @ts-expect-error: a user has an age
+    tx.map(users).set('bob', {});
+    return tx.map<User>('users').get('ann');
+  });
+  await grid.commit({ expect: [{ map: users, key: 'ann', version }], put: [{ map: 'users', key: 'ann', value: older ?? loaded }] });
+  await grid.election('scheduler', { identity: 'me' }, (leader) => leader.lost.throwIfAborted());
+  for await (const leader of await grid.observe('scheduler')) console.log(leader?.identity);
   await new KeyvZgrid(grid, { map: 'cache' }).disconnect();
   await grid.close();
   return held;

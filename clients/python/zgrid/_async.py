@@ -15,7 +15,7 @@ if TYPE_CHECKING:
 
 
 class Watch:
-    """An asynchronous iterator over changes, for one task. It continues by itself after a failover or an outage. It
+    """An asynchronous iterator over changes, for one task. It continues automatically after a failover or an outage. It
     opens with `async with` or `await`, or when it is first read."""
 
     def __init__(self, state: WatchState) -> None:

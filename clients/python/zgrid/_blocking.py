@@ -16,7 +16,7 @@ if TYPE_CHECKING:
 
 
 class Watch:
-    """An iterator over changes, for one thread. It continues by itself after a failover or an outage."""
+    """An iterator over changes, for one thread. It continues automatically after a failover or an outage."""
 
     def __init__(self, state: WatchState) -> None:
         self._state = state

@@ -438,7 +438,7 @@ class Election:
         return self
 
     def __exit__(self, *_: Any) -> None:
-        with contextlib.suppress(E.Error):  # The lease ends by itself.
+        with contextlib.suppress(E.Error):  # The lease will expire anyway.
             self.resign()
 
 

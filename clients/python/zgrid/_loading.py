@@ -56,7 +56,7 @@ async def load(runtime: Runtime, run: Callable[[Plan[Any]], Awaitable[Any]], pla
                 value = await run(plans.fill(key, await runtime.call(loader, *_arguments(loader, key)), options))
             return value
         finally:
-            with contextlib.suppress(E.Error):  # The lease ends by itself.
+            with contextlib.suppress(E.Error):  # The lease will expire anyway.
                 await lock.release()
     finally:
         del loads[plans.name, data]

@@ -59,7 +59,7 @@ def milliseconds(seconds: float, what: str = "ttl") -> int:
 
 
 def with_timeout(plan: Plan[T], seconds: Optional[float]) -> Plan[T]:
-    """The same plan with a timeout of its own. None keeps the client's."""
+    """Gives a plan its own timeout. None keeps the client's."""
     if seconds is not None:
         milliseconds(seconds, "timeout")
         for request in plan[0]:

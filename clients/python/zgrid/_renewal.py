@@ -20,7 +20,7 @@ class Renewal:
         self.lost, self.ended = runtime.event(), runtime.event()
 
     def start(self, renew: Step, renewed: Step, clean_up: Step) -> None:
-        """The loss has a timer of its own, so that a request that hangs cannot delay it."""
+        """A separate timer reports the loss, so that a request that hangs cannot delay it."""
         self.runtime.on_close.add(self._lose)
         self.runtime.spawn(self._guard())
         self.runtime.spawn(self._keep_renewing(renew, renewed, clean_up))

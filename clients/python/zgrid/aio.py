@@ -427,7 +427,7 @@ class Election:
         return self
 
     async def __aexit__(self, *_: Any) -> None:
-        with contextlib.suppress(E.Error):  # The lease ends by itself.
+        with contextlib.suppress(E.Error):  # The lease will expire anyway.
             await self.resign()
 
 

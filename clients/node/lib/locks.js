@@ -1,0 +1,139 @@
+//  locks: one acquisition of a lock, which may renew itself.
+//  SPDX-License-Identifier: MPL-2.0
+'use strict';
+
+const { check, milliseconds } = require('./calls.js');
+const { Request, WAITS, WRITE } = require('./core.js');
+const { Fenced, LockLost, Locked, Maybe, S } = require('./errors.js');
+const { INTERVAL, Renewal } = require('./renewal.js');
+const { RETRY_PAUSE, isTransient, sleep } = require('./timing.js');
+const { slotOf } = require('./wire.js');
+
+const WAIT_MAX = 60000; // Milliseconds of one LOCK
+const LEASE_MIN = 0.1; // Seconds, for a lock that renews itself
+
+class Lock {
+  #token;
+  #renewal;
+
+  constructor(grid, map, key, { lease = 30, wait = Infinity, renew = false }) {
+    if (Number.isNaN(Number(wait))) throw new RangeError(`wait must be a number of seconds, not ${wait}`);
+    if (renew && !(lease >= LEASE_MIN))
+      throw new RangeError(`a lease that renews itself must be at least ${LEASE_MIN} seconds, not ${lease}`);
+    Object.assign(this, { grid, map, key, lease, wait, renews: renew });
+  }
+
+  get held() {
+    return this.#token !== undefined;
+  }
+
+  //  It throws rather than return undefined, which would mean "no fence".
+  get token() {
+    if (!this.held) throw new LockLost(`the lock "${this.key}" is not held; it was released`);
+    return this.#token;
+  }
+
+  get lost() {
+    if (!this.#renewal) throw new TypeError('only a lock that renews itself reports its loss; pass { renew: true }');
+    return this.#renewal.lost;
+  }
+
+  //  The timeout in milliseconds that gives a request up in time for the next renewal.
+  get briefTimeout() {
+    return Math.min(this.grid.timeout, Math.ceil(INTERVAL * this.lease * 1000));
+  }
+
+  async ask(op, kind, value, options, { signal, timeout } = {}) {
+    const request = new Request([op, this.map, this.key, value, options], slotOf(this.key), kind);
+    if (timeout) request.setTimeout(timeout);
+    const abandon = () => this.grid.sockets.abandon(request);
+    signal?.throwIfAborted();
+    signal?.addEventListener('abort', abandon);
+    try {
+      await this.grid.run(request);
+    } finally {
+      signal?.removeEventListener('abort', abandon);
+    }
+    if (request.status !== S.OK) signal?.throwIfAborted();
+    return request;
+  }
+
+  async acquire(signal) {
+    const end = performance.now() + this.wait * 1000;
+    while (!this.held) {
+      try {
+        await this.#attempt(end, signal);
+      } catch (fault) {
+        if (signal?.aborted || !this.retries(fault) || performance.now() >= end) throw fault;
+        await sleep(RETRY_PAUSE);
+      }
+    }
+  }
+
+  //  These errors mean that a renewing lock was lost right after its grant.
+  retries(fault) {
+    return fault instanceof LockLost || fault instanceof Fenced;
+  }
+
+  async #attempt(end, signal) {
+    const sentAt = performance.now();
+    const options = { px: milliseconds(this.lease, 'lease'), wait: Math.max(0, Math.min(WAIT_MAX, Math.floor(end - sentAt))) };
+    const { status, value: token } = check(await this.ask('LOCK', WAITS, null, options, { signal }), S.LOCKED);
+    if (status === S.OK) {
+      if (this.renews) await this.#startRenewal(token, sentAt);
+      this.#token = token;
+    } else if (performance.now() >= end) throw new Locked(`the lock "${this.key}" is already held`, S.LOCKED);
+  }
+
+  async #startRenewal(token, lockSentAt) {
+    let sentAt = lockSentAt;
+    try {
+      if (performance.now() - sentAt > INTERVAL * this.lease * 1000) { // The lease began at some unknown time during the wait.
+        sentAt = performance.now();
+        await this.extend(token).catch((fault) => {
+          if (!isTransient(fault) && !(fault instanceof Maybe)) throw fault;
+          throw new LockLost(`the lock "${this.key}" was granted, but could not be renewed: ${fault.message}`);
+        });
+      }
+      await this.acquired(token);
+    } catch (fault) {
+      this.unlock(token).catch(() => {}); // The lease will expire anyway.
+      throw fault;
+    }
+    this.#renewal = new Renewal(this, token, sentAt);
+  }
+
+  //  A subclass may do more after a renewing lock is granted.
+  async acquired() {}
+
+  //  A subclass may do more after each automatic renewal.
+  async renewed() {}
+
+  async extend(token) {
+    check(await this.ask('LEASE', WRITE, token, { px: milliseconds(this.lease, 'lease') }, { timeout: this.briefTimeout }));
+  }
+
+  async unlock(token) {
+    check(await this.ask('UNLOCK', WRITE, token, {}));
+  }
+
+  async release() {
+    const { token } = this;
+    this.#token = undefined;
+    this.#renewal?.lost.throwIfAborted();
+    this.#renewal?.stop();
+    try {
+      await this.unlock(token);
+    } catch (fault) {
+      if (isTransient(fault) && !this.renews) this.#token ??= token; // The program can try again.
+      throw fault;
+    }
+  }
+
+  async renew(lease = this.lease) {
+    if (this.renews && lease !== this.lease) throw new RangeError('the lease of a lock that renews itself cannot be changed');
+    check(await this.ask('LEASE', WRITE, this.token, { px: milliseconds(lease, 'lease') }));
+  }
+}
+
+module.exports = { Lock };

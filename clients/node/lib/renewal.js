@@ -1,0 +1,73 @@
+//  renewal: keeps a lock's lease alive, and reports its loss before the lease can have ended on the server.
+//  SPDX-License-Identifier: MPL-2.0
+'use strict';
+
+const { Fenced, LockLost, S } = require('./errors.js');
+const { RETRY_PAUSE } = require('./timing.js');
+
+const INTERVAL = 1 / 3; // The share of the lease after which it is renewed
+const TRUSTED = 0.9; // The share of the lease that the holder relies on, counted from when it sent the request
+const LATE = 'its lease could not be renewed in time';
+
+class Renewal {
+  #controller = new AbortController();
+  #timer;
+  #guard; // A separate timer reports the loss, so that a request that hangs cannot delay it.
+  #trustedUntil;
+  #ended = false;
+
+  //  sentAt: when the request that began the current lease was sent
+  constructor(lock, token, sentAt) {
+    Object.assign(this, { lock, token, lease: lock.lease * 1000 });
+    lock.grid.renewals.add(this);
+    this.#extend(sentAt);
+  }
+
+  //  Timers cannot fire while the program blocks the event loop, so this also looks at the clock.
+  get lost() {
+    if (performance.now() >= this.#trustedUntil) this.lose(LATE);
+    return this.#controller.signal;
+  }
+
+  #extend(sentAt) {
+    this.#trustedUntil = sentAt + TRUSTED * this.lease;
+    clearTimeout(this.#guard);
+    const left = Math.max(0, this.#trustedUntil - performance.now());
+    this.#guard = setTimeout(() => this.lose(LATE), left);
+    this.#renewAt(sentAt + INTERVAL * this.lease);
+  }
+
+  #renewAt(due) {
+    clearTimeout(this.#timer);
+    this.#timer = setTimeout(() => this.#renew(), Math.max(0, due - performance.now()));
+  }
+
+  async #renew() {
+    const sentAt = performance.now();
+    try {
+      await this.lock.extend(this.token);
+      if (this.#ended) return;
+      this.#extend(sentAt);
+      await this.lock.renewed(this.token);
+    } catch (fault) {
+      if (fault instanceof LockLost || fault instanceof Fenced) this.lose('the server no longer accepts its token');
+      else if (!this.#ended) this.#renewAt(performance.now() + Math.min(RETRY_PAUSE, this.lease / 10));
+    }
+  }
+
+  stop() {
+    this.#ended = true;
+    clearTimeout(this.#timer);
+    clearTimeout(this.#guard);
+    this.lock.grid.renewals.delete(this);
+  }
+
+  lose(why) {
+    if (this.#ended) return;
+    this.stop();
+    this.#controller.abort(new LockLost(`the lock "${this.lock.key}" was lost, because ${why}`, S.NOSUCHLOCK));
+    this.lock.unlock(this.token).catch(() => {}); // The lease will expire anyway.
+  }
+}
+
+module.exports = { INTERVAL, Renewal };

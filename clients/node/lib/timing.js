@@ -1,0 +1,28 @@
+//  timing: waits with a time limit, and the errors after which a request is worth repeating.
+//  SPDX-License-Identifier: MPL-2.0
+'use strict';
+
+const { setTimeout: sleep } = require('node:timers/promises');
+const { Timeout, Unavailable } = require('./errors.js');
+
+const RETRY_PAUSE = 100; // Milliseconds between two attempts during an outage
+const TIMER_MAX = 2 ** 31 - 1; // Milliseconds; a longer timer would fire at once
+
+//  The request was not executed, and a later attempt may succeed.
+const isTransient = (fault) => fault instanceof Timeout || fault instanceof Unavailable;
+
+//  Resolves with whether the promise was fulfilled before the time `end`, and rejects if the promise does.
+async function fulfilledBy(promise, end) {
+  const left = Math.max(0, Math.ceil(end - performance.now()));
+  let timer;
+  const late = new Promise((resolve) => {
+    if (left <= TIMER_MAX) timer = setTimeout(resolve, left, false);
+  });
+  try {
+    return await Promise.race([promise.then(() => true), late]);
+  } finally {
+    clearTimeout(timer);
+  }
+}
+
+module.exports = { RETRY_PAUSE, TIMER_MAX, fulfilledBy, isTransient, sleep };

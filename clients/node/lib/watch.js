@@ -1,0 +1,115 @@
+//  watch: follows the changes of a key, a prefix or a map with one CHANGES request at a time.
+//  SPDX-License-Identifier: MPL-2.0
+'use strict';
+
+const { bytesOf, check, only, textOf } = require('./calls.js');
+const { POLLS, POLL_SLOT, Request } = require('./core.js');
+const { Closed } = require('./errors.js');
+const { RETRY_PAUSE, fulfilledBy, isTransient, sleep } = require('./timing.js');
+
+const WAIT = 5000; // Milliseconds that the server holds a request while nothing changes
+
+//  Iterates over what `advance` returns, until this object or its client is closed.
+class Stream {
+  async next() {
+    try {
+      return { value: await this.advance(), done: false };
+    } catch (fault) {
+      if (fault instanceof Closed) return { value: undefined, done: true };
+      throw fault;
+    }
+  }
+
+  async return() {
+    await this.close();
+    return { value: undefined, done: true };
+  }
+
+  [Symbol.asyncIterator]() {
+    return this;
+  }
+}
+
+class Watch extends Stream {
+  #map;
+  #pending = []; // Changes that the program has not seen yet, the next one last
+  #final; // The cursor and inSnapshot after all of them
+  #request = null;
+  #fetching = null; // A request outlives a poll that times out, so the next poll continues with it.
+  #closed = false;
+
+  constructor(map, cursor) {
+    super();
+    this.#map = map;
+    this.cursor = cursor;
+    this.inSnapshot = false;
+  }
+
+  static async open(map, options) {
+    const { key, prefix, snapshot, cursor } = only(options, 'key', 'prefix', 'snapshot', 'cursor');
+    if (key !== undefined && prefix !== undefined) throw new TypeError('key and prefix cannot be combined');
+    if (typeof (cursor ?? '') !== 'string' && !(cursor instanceof Uint8Array))
+      throw new TypeError(`the cursor must be the string that a watch returned, not ${typeof cursor}`);
+    const watch = new Watch(map, cursor instanceof Uint8Array ? Buffer.from(cursor).toString() : cursor);
+    const filter = key === undefined ? prefix : key;
+    const flags = { prefix: prefix !== undefined || undefined, snapshot: Boolean(snapshot) || undefined };
+    await watch.#fetch(filter === undefined ? null : bytesOf(filter), { ...flags, wait: 0 });
+    return watch;
+  }
+
+  async #fetch(key, options) {
+    this.#request = new Request(['CHANGES', this.#map.name, key, this.cursor, options], POLL_SLOT, POLLS);
+    this.receive(check(await this.#map.grid.run(this.#request)).value);
+  }
+
+  async #fetchMore() {
+    try {
+      await this.#fetch(null, { wait: WAIT });
+    } catch (fault) {
+      if (!isTransient(fault)) throw fault;
+      if (!this.#closed) await sleep(RETRY_PAUSE);
+    }
+  }
+
+  receive([cursor, changes, { snapshot = false }]) {
+    this.#final = { cursor, inSnapshot: snapshot };
+    this.inSnapshot ||= snapshot;
+    this.#pending = [...changes].reverse();
+    if (!changes.length) Object.assign(this, this.#final);
+  }
+
+  //  The cursor moves first, so that the program can continue after a value that cannot be decoded.
+  #take() {
+    const [kind, key, value, version, ttl, mark] = this.#pending.pop();
+    if (this.#pending.length) this.cursor += mark;
+    else Object.assign(this, this.#final);
+    return { kind, key: textOf(key), value: kind === 'put' ? this.#map.decode(value) : undefined, version,
+      ttl: ttl > 0 ? ttl / 1000 : Infinity };
+  }
+
+  async poll(timeout = Infinity) {
+    if (!(timeout >= 0)) throw new RangeError(`timeout must be a number of seconds, not ${timeout}`);
+    const end = performance.now() + timeout * 1000;
+    const wasInSnapshot = this.inSnapshot;
+    for (;;) {
+      if (this.#closed) throw new Closed('this watch was closed');
+      if (this.#pending.length) return this.#take();
+      if (this.inSnapshot !== wasInSnapshot) return undefined;
+      this.#fetching ??= this.#fetchMore().finally(() => {
+        this.#fetching = null;
+      });
+      if (!await fulfilledBy(this.#fetching, end)) return undefined;
+    }
+  }
+
+  async advance() {
+    return await this.poll() ?? this.advance();
+  }
+
+  async close() {
+    this.#closed = true;
+    if (this.#request) this.#map.grid.sockets.abandon(this.#request);
+  }
+}
+
+module.exports = { Stream, Watch };
