@@ -12,6 +12,7 @@
 #include <zgrid_error.h>
 #include <zgrid_client.h>
 #include <zgrid_topic.h>
+#include <zgrid_watch.h>
 #include <zgrid_node.h>
 
 #endif

@@ -21,6 +21,7 @@
 
 #include <czmq.h>
 #include <zgrid_client.h>
+#include <zgrid_watch.h>
 
 #include "descriptor.h"
 #include "host/clocks.h"
@@ -45,6 +46,7 @@
 #define CLIENT_MOVES_DIRECT 3u          // After so many MOVED replies a record goes through the router
 #define CLIENT_BACKOFF_MS 50u           // Longest pause between retries, unless the server sets one
 #define CLIENT_ABSENCE_MS 200u          // The same after UNAVAILABLE
+#define CLIENT_REPEAT_MS 100u           // Pause before a watch or a renewing lock repeats a failed request
 #define CLIENT_RETRY_MS 1000u           // Longest pause that a server can set
 #define CLIENT_TURN_MESSAGES 64u        // Most messages received from one connection in a row
 //  A record without a reply is sent again after so long, then after twice the time…
@@ -53,7 +55,7 @@
 #define CLIENT_DOUBT_MS 2000u        // A storage endpoint that did not answer is avoided for so long
 #define CLIENT_LEARN_MS 100u         // Shortest interval between two ROUTES
 #define CLIENT_CONFIRM_MS 10000u     // While the router is used, its cluster is checked at this interval
-#define CLIENT_WATCH_MS 1500u        // The same while a LOCK waits, which gets no other messages
+#define CLIENT_WATCH_MS 1500u        // The same while a request waits, which gets no other messages
 #define CLIENT_FORSAKEN_MAX 1024u    // Abandoned locks that are still asked about,
 #define CLIENT_FORSAKEN_MS 60000u    // and for how long
 #define CLIENT_ROUTERS_MAX 64u       // Most public endpoints that are remembered
@@ -97,11 +99,12 @@ struct client_request {
     uint8_t refused;      // The status of the last refusal
     uint32_t stamp;       // Stamp of the near cache, if the reply is to be stored there; else 0
     uint32_t asked_at;    // Then: time of the request in milliseconds of the boot clock, modulo 2^32
+    uint32_t sent_on;     // While SENT: the stream_number of its connection when it was sent
     bool writes;
     bool guarded; // Under a session: repeating it is safe
     bool routed;  // It goes to the router; the slot only keeps its order among others
     bool doubt;   // It may have been executed, but the reply is missing
-    bool waits;   // LOCK: the reply comes when the lock is granted
+    bool waits;   // LOCK and CHANGES: the server may hold back the reply for a long time
     bool apart;   // Sent under the session for locks: not counted in the ack of the other
 };
 
@@ -149,7 +152,7 @@ struct connection {
     struct items queue; // To be sent
     size_t queued, queued_bytes;
     size_t flying, flying_bytes; // In flight: limited by the window
-    size_t waiting;              // Those that wait for a lock, which the window does not count
+    size_t waiting;              // Those that wait for a lock or a change, which the window does not count
     zmq_msg_t unsent;            // A batch that the socket has not accepted yet
     bool has_unsent;
     zmq_msg_t instant; // The reply to a batch that this thread executed itself (local_run)
@@ -237,7 +240,7 @@ typedef struct {
     uint64_t last;      // Id given last
     uint64_t low;       // All smaller ids are answered, or apart
     uint64_t low_apart; // All smaller ids that are apart are answered
-    size_t waiting;     // Those that wait for a lock
+    size_t waiting;     // Those that wait for a lock or a change
 } pending_t;
 
 #include "client_failover.h"
@@ -536,6 +539,14 @@ request_bytes (zgrid_bytes_t bytes)
 int
 reply_overdue (const client_request_t *item);
 
+//  Returns true if a request that ended with this status may succeed later without any change.
+static inline bool
+reply_is_transient (int status)
+{
+    return status == ZGRID_TIMEOUT || status == ZGRID_UNAVAILABLE || status == ZGRID_MAYBE
+           || status == ZGRID_BUSY || status == ZGRID_TRYAGAIN;
+}
+
 //  The text of the last refusal of such a request. Empty: unknown.
 bytes_t
 reply_cause (const zgrid_client_t *client, const client_request_t *item, int status);
@@ -591,6 +602,13 @@ static inline bool
 wait_is_over (const zgrid_client_t *self, uint64_t until)
 {
     return wait_clock () >= until || (self->interruptible && czmq_interrupted ());
+}
+
+//  Converts a timeout, where -1 means none, to a deadline.
+static inline uint64_t
+wait_deadline (int timeout_ms)
+{
+    return timeout_ms < 0 ? TIME_NEVER : wait_clock () + (uint64_t) timeout_ms;
 }
 
 //  Sends, waits for a message until `until` at most, and delivers what has arrived.
@@ -666,6 +684,11 @@ future_make (zgrid_client_t *client, record_t record, const zgrid_options_t *giv
 zgrid_future_t *
 future_known (zgrid_client_t *client, zgrid_entry_t entry);
 
+//  Returns a future that sends nothing and ends after a delay. Returns NULL if out of memory, or if the client
+//  is closing.
+zgrid_future_t *
+future_timer (zgrid_client_t *client, uint32_t delay_ms);
+
 //  Its client, and its deadline.
 zgrid_client_t *
 future_client (const zgrid_future_t *self, uint64_t *until);
@@ -730,6 +753,12 @@ near_call (zgrid_client_t *self, const record_t *record, zgrid_entry_t *entry);
 size_t
 near_mget (zgrid_client_t *self, bytes_t map, const zgrid_bytes_t *keys, size_t count, zgrid_entry_t *entries,
            buf_t *stale);
+
+//  ------------------------------------------------------------------------------------------------
+//  watch.c
+
+zgrid_client_t *
+watch_client (const zgrid_watch_t *self);
 
 #include "client_batch.h"
 #include "client_near_cache.h"

@@ -236,6 +236,7 @@ s_pack (connection_t *self, zgrid_client_t *client, const s_plan_t *plan, const 
 {
     uint8_t *at = zmq_msg_data (&self->unsent);
     uint64_t now = wait_clock ();
+    uint32_t stream = self->stream ? stream_number (self->stream) : 0;
     memcpy (at, WIRE_SIGNATURE, WIRE_SIGNATURE_SIZE);
     at += WIRE_SIGNATURE_SIZE;
     if (guard) {
@@ -256,6 +257,7 @@ s_pack (connection_t *self, zgrid_client_t *client, const s_plan_t *plan, const 
         STAILQ_REMOVE_HEAD (&self->queue, place);
         item_set_state (item, ITEM_SENT);
         item->sent_at = (uint32_t) now;
+        item->sent_on = stream;
         item->sends += item->sends < UINT8_MAX;
         self->queued_bytes -= item->size;
         self->flying_bytes += s_charge (item);
@@ -271,7 +273,8 @@ static bool
 s_run (connection_t *self, zgrid_client_t *client, size_t count)
 {
     const connection_t *router = client->connections[0];
-    if (!client->near || self == router || self->flying != count || router->flying || self->has_instant)
+    if (!client->near || self == router || self->flying != count || router->flying > router->waiting
+        || self->has_instant)
         return false;
     buf_reset (&client->replied);
     bytes_t body = bytes_of (zmq_msg_data (&self->unsent), zmq_msg_size (&self->unsent));

@@ -354,6 +354,19 @@ future_make (zgrid_client_t *client, record_t record, const zgrid_options_t *giv
 }
 
 zgrid_future_t *
+future_timer (zgrid_client_t *client, uint32_t delay_ms)
+{
+    zgrid_future_t *self = client->closing ? NULL : s_new (client, bytes_of (NULL, 0));
+    if (!self)
+        return NULL;
+    self->until = wait_clock () + delay_ms;
+    LIST_INSERT_HEAD (&client->open, self, place);
+    if (self->until < client->expire_at)
+        client->expire_at = self->until;
+    return self;
+}
+
+zgrid_future_t *
 future_known (zgrid_client_t *client, zgrid_entry_t entry)
 {
     zgrid_future_t *self = s_new (client, request_bytes (entry.value));
@@ -444,7 +457,7 @@ zgrid_future_then (zgrid_future_t *self, zgrid_future_fn *fn, void *arg)
 static void
 s_cancel_wait (zgrid_client_t *client, client_request_t *item)
 {
-    if (!item->waits || fork_is_inherited (client))
+    if (!item->waits || item->op != OP_LOCK || fork_is_inherited (client))
         return;
     s_end_wait (item);
     if (item->state == ITEM_SENT && retry_safe (client, item))

@@ -79,7 +79,8 @@ pending_low (pending_t *self, bool apart)
     //  Examines each id once
     for (; *low <= self->last; ++*low) {
         const client_request_t *item = pending_find (self, *low);
-        if (item && item->apart == apart)
+        //  A waiting CHANGES belongs to no session, so it must not hold back the ack
+        if (item && item->apart == apart && item->op != OP_CHANGES)
             break;
     }
     return *low;

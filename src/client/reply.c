@@ -321,7 +321,11 @@ reply_receive (zgrid_client_t *client, connection_t *connection, int wait_ms)
         zmq_msg_init (&spare);
         message = &spare;
     }
+    uint32_t stream = connection->received_on;
     bool received = connection_receive (connection, message, wait_ms);
+    //  The server has dropped the requests that were waiting on the previous connection
+    if (connection->waiting && stream != connection->received_on)
+        client->look_at = 0;
     if (client->cached)
         near_cache_received (client, connection);
     if (!received)
@@ -458,7 +462,9 @@ int
 refuse_receive (zgrid_client_t *client, client_request_t *item, const reply_t *reply)
 {
     meta_t meta;
-    bool node = op_info (item->op)->routing == ROUTING_NODE;
+    //  These two go to the router but depend on partitions, so they are retried like requests for a key
+    bool node = op_info (item->op)->routing == ROUTING_NODE && item->op != OP_CHANGES
+                && item->op != OP_TRANSACT;
     unsigned status = reply->status;
     if (!meta_decode (reply->meta, &meta))
         return ZGRID_WRONGTYPE;

@@ -180,9 +180,10 @@ request_item (const zgrid_client_t *client, const record_t *record, bytes_t enco
     item->routed = record->op == OP_PUBLISH
                    || (record->options && (record->options->given & OPT_read)
                        && bytes_equal (record->options->read, bytes_str ("stale")));
-    item->waits = record->op == OP_LOCK && record->options && record->options->wait;
+    uint64_t wait = record->options ? record->options->wait : 0;
+    item->waits = record->op == OP_CHANGES || (record->op == OP_LOCK && wait);
     if (item->waits)
-        item->wait_until = (uint32_t) (wait_clock () + record->options->wait);
+        item->wait_until = (uint32_t) (wait_clock () + wait);
     item->guarded = item->writes && item->slot != SLOT_NONE && !item->routed;
 }
 

@@ -224,12 +224,23 @@ s_patience (const zgrid_client_t *client, const client_request_t *item)
     return CLIENT_SILENCE_MS << (again < 3 ? again : 3);
 }
 
+//  Returns true if the socket that carried the request has closed since.
+static bool
+s_is_cut_off (const client_request_t *item)
+{
+    const stream_t *stream = item->connection->stream;
+    return stream && stream_number (stream) != item->sent_on;
+}
+
 static bool
 s_overdue (const zgrid_client_t *client, const client_request_t *item, uint64_t now)
 {
     const connection_t *connection = item->connection;
     bool gone = connection->state == CONNECTION_FOREIGN ? connection != client->connections[0]
                                                         : connection->state != CONNECTION_USED;
+    //  Each copy of a long poll would wait at the server, so it is repeated only on a new connection
+    if (item->op == OP_CHANGES)
+        return gone || (s_is_cut_off (item) && stream_is_open (connection->stream));
     return gone || (uint32_t) now - item->sent_at >= s_patience (client, item);
 }
 
@@ -248,6 +259,14 @@ s_may_wait (const client_request_t *item)
     return item->waits && !(stream && stream_due (stream) != TIME_NEVER);
 }
 
+static bool
+s_is_silent (const zgrid_client_t *client, const client_request_t *item, uint64_t now)
+{
+    if (item->op == OP_CHANGES)
+        return s_is_cut_off (item) && stream_due (item->connection->stream) != TIME_NEVER;
+    return !s_may_wait (item) && s_overdue (client, item, now) && s_unheard (item);
+}
+
 //  Finds endpoints that do not answer. True if the router is one of them.
 static bool
 s_find_silent (zgrid_client_t *client, uint64_t now)
@@ -255,8 +274,8 @@ s_find_silent (zgrid_client_t *client, uint64_t now)
     bool router = false;
     for (size_t at = 0; at < client->pending.size; at++) {
         const client_request_t *item = s_pending (client, at);
-        if (!item || item->state != ITEM_SENT || item->kind == ITEM_OF_SCOUT || s_may_wait (item)
-            || !s_overdue (client, item, now) || !s_unheard (item))
+        if (!item || item->state != ITEM_SENT || item->kind == ITEM_OF_SCOUT
+            || !s_is_silent (client, item, now))
             continue;
         if (item->connection == client->connections[0])
             router = true;
@@ -287,6 +306,8 @@ s_resend (zgrid_client_t *client, uint64_t now)
             item->sent_at = (uint32_t) now;
         }
         uint64_t look = now + (s_patience (client, item) - ((uint32_t) now - item->sent_at));
+        if (item->op == OP_CHANGES)
+            look = now + (s_is_cut_off (item) ? CLIENT_BACKOFF_MS : CLIENT_SILENCE_MS);
         client->look_at = look < client->look_at ? look : client->look_at;
     }
 }

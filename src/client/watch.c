@@ -1,0 +1,429 @@
+//  watch: follows changes with one CHANGES request at a time. The next request is sent when the program has
+//  taken the last change of a batch, which bounds memory and lets a slow program set the pace.
+//  SPDX-License-Identifier: MPL-2.0
+#include "base/mem.h"
+#include "client_impl.h"
+
+#define S_HEARTBEAT_MS 5000u
+#define S_CHANGE_FIELDS 6u
+
+static const char *const s_kinds[] = { [ZGRID_CHANGE_PUT] = "put",
+                                       [ZGRID_CHANGE_DELETE] = "delete",
+                                       [ZGRID_CHANGE_EXPIRE] = "expire",
+                                       [ZGRID_CHANGE_EVICT] = "evict" };
+#define S_KINDS ((int) (sizeof s_kinds / sizeof s_kinds[0]))
+
+//  A decoded reply. Everything in it points into the future.
+typedef struct {
+    zgrid_future_t *future;
+    buf_t changes; // Array of zgrid_change_t
+    buf_t marks;   // Array of bytes_t: what each change appends to the cursor
+    size_t count, taken;
+    bytes_t cursor; // The position after the whole batch
+    bool snapshot, more;
+    bool unread; // The program has not reached the end of the batch, which may be empty
+} watch_batch_t;
+
+struct zgrid_watch {
+    zgrid_client_t *client;
+    char *map;
+    buf_t key;         // The key or the prefix, which is sent only with the first request
+    options_t options; // For the next request
+    uint32_t heartbeat_ms;
+    bool has_key, has_cursor, opened, in_snapshot;
+    buf_t cursor; // A zero byte follows its last byte
+    watch_batch_t batch;
+    zgrid_future_t *request; // NULL while the batch is unread, and after a failure
+    bool pausing;            // `request` is the timer before a retry
+    bool receiving;          // The program is waiting in a receive, so it needs no callback
+    int failure;             // Final unless it is ZGRID_OK
+    int last_status;         // Of the last request that had to be repeated
+    char reason[256];        // The server's message for either of them, or empty
+    zgrid_watch_fn *on_ready;
+    void *arg;
+};
+
+const char *
+zgrid_change_kind_name (int kind)
+{
+    return kind >= 0 && kind < S_KINDS ? s_kinds[kind] : "unknown";
+}
+
+static void
+s_fail (zgrid_watch_t *self, int status, const char *reason)
+{
+    self->failure = status;
+    snprintf (self->reason, sizeof self->reason, "%s", reason ? reason : "");
+}
+
+static int
+s_report (const zgrid_watch_t *self, int status)
+{
+    return client_fail (self->client, status, "CHANGES", bytes_str (self->map),
+                        *self->reason ? self->reason : NULL);
+}
+
+static void
+s_extend_cursor (zgrid_watch_t *self, bytes_t text)
+{
+    buf_add (&self->cursor, text.data, text.size);
+    if (buf_reserve (&self->cursor, 1))
+        self->cursor.data[self->cursor.size] = 0;
+}
+
+//  ------------------------------------------------------------------------------------------------
+//  Requests
+
+static zgrid_future_t *
+s_send (const zgrid_watch_t *self)
+{
+    bytes_t key = buf_bytes (&self->key);
+    value_t cursor = self->has_cursor ? value_bytes (buf_bytes (&self->cursor)) : value_nil ();
+    record_t record = { OP_CHANGES, bytes_str (self->map), self->has_key ? &key : NULL, &cursor, NULL };
+    uint32_t timeout_ms = (uint32_t) self->options.wait + CLIENT_TIMEOUT_MS;
+    return future_start (self->client, record, &self->options, timeout_ms, ZGRID_OK);
+}
+
+static void
+s_on_done (zgrid_future_t *future, void *arg);
+
+//  Repeats a request that has failed for a transient reason. Returns true if there is something to receive.
+static bool
+s_is_ready (zgrid_watch_t *self)
+{
+    if (self->batch.unread || self->failure)
+        return true;
+    while (self->request && zgrid_future_done (self->request)) {
+        const zgrid_entry_t *entry = zgrid_future_entry (self->request);
+        if (!self->pausing && !reply_is_transient (entry->status))
+            return true;
+        if (!self->pausing) {
+            self->last_status = entry->status;
+            snprintf (self->reason, sizeof self->reason, "%s", entry->error ? entry->error : "");
+            //  The router may still answer HELLO although it has lost contact with the other members
+            if (entry->status == ZGRID_TIMEOUT)
+                scout_begin (self->client, false);
+        }
+        zgrid_future_destroy (&self->request);
+        self->pausing = !self->pausing;
+        self->request = self->pausing ? future_timer (self->client, CLIENT_REPEAT_MS) : s_send (self);
+    }
+    if (self->request)
+        zgrid_future_then (self->request, s_on_done, self);
+    else
+        s_fail (self, self->client->closing ? ZGRID_UNAVAILABLE : ZGRID_NOMEM, NULL);
+    return self->failure != ZGRID_OK;
+}
+
+static void
+s_on_done (zgrid_future_t *future, void *arg)
+{
+    zgrid_watch_t *self = arg;
+    if (future == self->request && s_is_ready (self) && self->on_ready && !self->receiving)
+        self->on_ready (self, self->arg);
+}
+
+//  ------------------------------------------------------------------------------------------------
+//  Replies
+
+static bool
+s_skip (mp_reader_t *reader, uint32_t count)
+{
+    while (count && mp_skip (reader))
+        count--;
+    return count == 0;
+}
+
+static bool
+s_parse_change (mp_reader_t *reader, zgrid_change_t *change, bytes_t *mark)
+{
+    uint32_t fields;
+    bytes_t kind, key;
+    mp_token_t value, ttl;
+    if (!mp_array (reader, &fields) || fields < S_CHANGE_FIELDS || !mp_bytes (reader, &kind)
+        || !mp_bytes (reader, &key) || !mp_next (reader, &value) || !mp_uint (reader, &change->version)
+        || !mp_next (reader, &ttl) || !mp_bytes (reader, mark) || !s_skip (reader, fields - S_CHANGE_FIELDS))
+        return false;
+    change->kind = 0;
+    while (change->kind < S_KINDS && !bytes_equal (kind, bytes_str (s_kinds[change->kind])))
+        change->kind++;
+    change->key = (zgrid_bytes_t) { key.data, key.size };
+    change->value = value.kind == MP_BYTES ? (zgrid_bytes_t) { value.bytes.data, value.bytes.size }
+                                           : zgrid_str ("");
+    change->ttl_ms = ttl.kind == MP_INT ? ttl.integer : -1;
+    return change->kind < S_KINDS && (value.kind == MP_BYTES || value.kind == MP_NIL)
+           && (ttl.kind == MP_INT || ttl.kind == MP_NIL);
+}
+
+static bool
+s_parse_state (mp_reader_t *reader, watch_batch_t *batch)
+{
+    uint32_t pairs;
+    batch->snapshot = batch->more = false;
+    if (!mp_map (reader, &pairs))
+        return false;
+    while (pairs--) {
+        bytes_t name, value;
+        if (!mp_bytes (reader, &name) || !mp_raw (reader, &value))
+            return false;
+        bool is_true = bytes_equal (value, bytes_str ("\xc3"));
+        if (bytes_equal (name, bytes_str ("snapshot")))
+            batch->snapshot = is_true;
+        else if (bytes_equal (name, bytes_str ("more")))
+            batch->more = is_true;
+    }
+    return true;
+}
+
+//  Also reserves the memory for every cursor within the batch, so that taking a change cannot fail.
+static int
+s_parse_batch (zgrid_watch_t *self, bytes_t reply)
+{
+    watch_batch_t *batch = &self->batch;
+    mp_reader_t reader = mp_of (reply);
+    uint32_t parts, count;
+    size_t marks_size = 0;
+    buf_reset (&batch->changes);
+    buf_reset (&batch->marks);
+    if (!mp_array (&reader, &parts) || parts < 3 || !mp_bytes (&reader, &batch->cursor)
+        || !mp_array (&reader, &count))
+        return ZGRID_WRONGTYPE;
+    for (uint32_t at = 0; at < count; at++) {
+        zgrid_change_t change;
+        bytes_t mark;
+        if (!s_parse_change (&reader, &change, &mark))
+            return ZGRID_WRONGTYPE;
+        buf_add (&batch->changes, &change, sizeof change);
+        buf_add (&batch->marks, &mark, sizeof mark);
+        marks_size += mark.size;
+    }
+    if (!s_parse_state (&reader, batch))
+        return ZGRID_WRONGTYPE;
+    if (batch->changes.failed || batch->marks.failed
+        || !buf_reserve (&self->cursor, marks_size + batch->cursor.size + 1))
+        return ZGRID_NOMEM;
+    batch->count = count;
+    return ZGRID_OK;
+}
+
+static void
+s_move_to_end (zgrid_watch_t *self)
+{
+    self->batch.taken = self->batch.count;
+    self->in_snapshot = self->batch.snapshot;
+    self->has_cursor = true;
+    buf_reset (&self->cursor);
+    s_extend_cursor (self, self->batch.cursor);
+}
+
+//  Makes the finished request the current batch.
+static void
+s_accept_reply (zgrid_watch_t *self)
+{
+    watch_batch_t *batch = &self->batch;
+    zgrid_future_destroy (&batch->future);
+    batch->future = self->request;
+    batch->count = batch->taken = 0;
+    self->request = NULL;
+    zgrid_future_then (batch->future, s_on_done, self); // Runs now, and so cancels a pending callback
+    const zgrid_entry_t *entry = zgrid_future_entry (batch->future);
+    int status = entry->status ? entry->status : s_parse_batch (self, request_bytes (entry->value));
+    if (status != ZGRID_OK) {
+        s_fail (self, status, entry->error);
+        return;
+    }
+    batch->unread = self->opened = true;
+    self->has_key = false;
+    self->options.given = (self->options.given & OPT_count) | OPT_wait;
+    self->options.wait = self->heartbeat_ms;
+    self->in_snapshot = self->in_snapshot || batch->snapshot;
+    if (batch->count == 0)
+        s_move_to_end (self);
+}
+
+//  Requests the next batch, which can then arrive while the program is still working on this one.
+static void
+s_finish_batch (zgrid_watch_t *self)
+{
+    s_move_to_end (self);
+    self->batch.unread = false;
+    self->request = s_send (self);
+    if (!s_is_ready (self))
+        zgrid_client_flush (self->client);
+}
+
+//  Waits for an unread batch. Returns ZGRID_OK, ZGRID_TIMEOUT or the watch's failure.
+static int
+s_await_batch (zgrid_watch_t *self, uint64_t until)
+{
+    zgrid_client_t *client = self->client;
+    if (self->batch.unread)
+        return ZGRID_OK;
+    if (!client_claim (client))
+        return s_report (self, ZGRID_UNAVAILABLE);
+    self->receiving = true;
+    for (bool over = client->inside; !s_is_ready (self) && !over;) {
+        over = wait_is_over (client, until);
+        if (over)
+            zgrid_client_process (client);
+        else {
+            wait_turn (client, until);
+            client->poked = true;
+            future_call (client);
+        }
+    }
+    self->receiving = false;
+    if (!s_is_ready (self))
+        return ZGRID_TIMEOUT;
+    if (!self->failure)
+        s_accept_reply (self);
+    return self->failure ? s_report (self, self->failure) : ZGRID_OK;
+}
+
+//  ------------------------------------------------------------------------------------------------
+
+static void
+s_configure (zgrid_watch_t *self, const zgrid_watch_options_t *given)
+{
+    zgrid_watch_options_t options = ZGRID_WATCH_OPTIONS_INIT;
+    if (given)
+        memcpy (&options, given, given->size < sizeof options ? given->size : sizeof options);
+    zgrid_bytes_t key = options.prefix.data ? options.prefix : options.key;
+    self->has_key = key.data != NULL;
+    if (self->has_key)
+        buf_add (&self->key, key.data, key.size);
+    self->has_cursor = options.cursor != NULL;
+    s_extend_cursor (self, bytes_str (options.cursor));
+    self->in_snapshot = options.snapshot && !options.cursor;
+    self->heartbeat_ms = options.heartbeat_ms ? options.heartbeat_ms : S_HEARTBEAT_MS;
+    self->options.count = options.batch;
+    self->options.given = (options.prefix.data ? OPT_prefix : 0) | (self->in_snapshot ? OPT_snapshot : 0)
+                          | (options.batch ? OPT_count : 0);
+    if (given && given->size < sizeof given->size)
+        s_fail (self, ZGRID_MALFORMED, "initialize the options with ZGRID_WATCH_OPTIONS_INIT");
+    else if (options.key.data && options.prefix.data)
+        s_fail (self, ZGRID_MALFORMED, "set either a key or a prefix, but not both");
+}
+
+zgrid_watch_t *
+zgrid_watch_start (zgrid_client_t *client, const char *map, const zgrid_watch_options_t *options)
+{
+    zgrid_watch_t *self = mem_alloc_zero (1, sizeof *self);
+    if (!self)
+        return NULL;
+    self->client = client;
+    self->map = mem_text (map ? map : "");
+    s_configure (self, options);
+    if (!self->map || self->key.failed || self->cursor.failed) {
+        zgrid_watch_destroy (&self);
+        return NULL;
+    }
+    if (!self->failure)
+        self->request = s_send (self);
+    (void) s_is_ready (self);
+    return self;
+}
+
+int
+zgrid_watch_new (zgrid_watch_t **self_p, zgrid_client_t *client, const char *map,
+                 const zgrid_watch_options_t *options)
+{
+    *self_p = NULL;
+    if (client->inside)
+        return client_fail (client, ZGRID_MALFORMED, "CHANGES", bytes_str (map),
+                            "cannot wait in a callback; use zgrid_watch_start");
+    zgrid_watch_t *self = zgrid_watch_start (client, map, options);
+    if (!self)
+        return client_fail (client, ZGRID_NOMEM, "CHANGES", bytes_str (map), NULL);
+    int status = s_await_batch (self, wait_clock () + client->timeout_ms);
+    if (status == ZGRID_TIMEOUT)
+        status = s_report (self, self->last_status ? self->last_status : ZGRID_TIMEOUT);
+    if (status != ZGRID_OK)
+        zgrid_watch_destroy (&self);
+    *self_p = self;
+    return status;
+}
+
+void
+zgrid_watch_destroy (zgrid_watch_t **self_p)
+{
+    zgrid_watch_t *self = *self_p;
+    if (!self)
+        return;
+    *self_p = NULL;
+    zgrid_future_destroy (&self->request);
+    zgrid_future_destroy (&self->batch.future);
+    buf_clear (&self->batch.changes);
+    buf_clear (&self->batch.marks);
+    buf_clear (&self->cursor);
+    buf_clear (&self->key);
+    mem_free (self->map);
+    mem_free (self);
+}
+
+static const zgrid_change_t *
+s_first_unread (const watch_batch_t *batch)
+{
+    return batch->count ? (const zgrid_change_t *) (const void *) batch->changes.data + batch->taken : NULL;
+}
+
+int
+zgrid_watch_next (zgrid_watch_t *self, zgrid_change_t *change, int timeout_ms)
+{
+    watch_batch_t *batch = &self->batch;
+    uint64_t until = wait_deadline (timeout_ms);
+    int status;
+    while ((status = s_await_batch (self, until)) == ZGRID_OK && batch->count == 0)
+        s_finish_batch (self);
+    if (status != ZGRID_OK)
+        return status;
+    *change = *s_first_unread (batch);
+    s_extend_cursor (self, ((const bytes_t *) (const void *) batch->marks.data)[batch->taken++]);
+    if (batch->taken == batch->count)
+        s_finish_batch (self);
+    return ZGRID_OK;
+}
+
+int
+zgrid_watch_next_batch (zgrid_watch_t *self, const zgrid_change_t **changes, size_t *count, int timeout_ms)
+{
+    int status = s_await_batch (self, wait_deadline (timeout_ms));
+    *changes = status == ZGRID_OK ? s_first_unread (&self->batch) : NULL;
+    *count = status == ZGRID_OK ? self->batch.count - self->batch.taken : 0;
+    if (status == ZGRID_OK)
+        s_finish_batch (self);
+    return status;
+}
+
+const char *
+zgrid_watch_cursor (const zgrid_watch_t *self)
+{
+    return (const char *) self->cursor.data;
+}
+
+bool
+zgrid_watch_in_snapshot (const zgrid_watch_t *self)
+{
+    return self->in_snapshot;
+}
+
+bool
+zgrid_watch_behind (const zgrid_watch_t *self)
+{
+    return !self->opened || self->in_snapshot || self->batch.more || self->batch.taken < self->batch.count;
+}
+
+void
+zgrid_watch_on_ready (zgrid_watch_t *self, zgrid_watch_fn *fn, void *arg)
+{
+    self->on_ready = fn;
+    self->arg = arg;
+    if (fn && s_is_ready (self))
+        fn (self, arg);
+}
+
+zgrid_client_t *
+watch_client (const zgrid_watch_t *self)
+{
+    return self->client;
+}
