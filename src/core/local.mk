@@ -160,6 +160,11 @@ libzgrid_core_la_SOURCES += src/core/store/access_clock.c src/core/store/access_
     src/core/store/page_runs.h src/core/store/reclaim.c src/core/store/reclaim.h src/core/store/reclaim_impl.h \
     src/core/store/slab.c \
     src/core/store/slab.h src/core/store/store.c src/core/store/store.h
+libzgrid_core_la_SOURCES += src/core/watch/map_history.c src/core/watch/map_history.h src/core/watch/history_chunk.c \
+    src/core/watch/history_chunk.h src/core/watch/parked_polls.c src/core/watch/parked_polls.h \
+    src/core/watch/watch_cursor.c src/core/watch/watch_cursor.h src/core/watch/watch_poll.c \
+    src/core/watch/watch_poll.h src/core/replication/log_tail.c src/core/replication/log_tail.h \
+    src/core/replication/replica_history.c src/core/replication/replica_history.h src/core/router/forward_watch.c src/core/storage/op_poll.c
 libzgrid_core_la_SOURCES += src/core/wire/curve.c src/core/wire/curve.h \
     src/core/wire/op.def src/core/wire/option.def src/core/wire/slot.c \
     src/core/wire/slot.h src/core/wire/status.h src/core/wire/wire.h src/core/wire/wire_impl.h \

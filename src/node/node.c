@@ -81,6 +81,7 @@ s_make_storage (zgrid_node_t *self, uint32_t index, const uint8_t *seed)
                                    .slow = settings_uint (settings, SETTING_stats_slow) * 1000 };
     config.op_stats = op_stats.sampling ? &op_stats : NULL;
     memcpy (config.seed, seed, sizeof config.seed);
+    config.history_bytes = settings_uint (settings, SETTING_memory_history) / self->actors;
     config.budgets = self->budgets;
     config.durable = (uint8_t) node_durable (self);
     config.member = node_has_disk (self) && node_has_peers (self);

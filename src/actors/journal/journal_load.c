@@ -565,6 +565,9 @@ journal_load_read (journal_load_t *self, const journal_load_config_t *config, st
     if (!restored && (config->member || !config->accept_loss))
         return text_fail (why, "cannot load %s: out of memory, or it was written by a later release",
                           self->folder.path);
+    for (uint32_t actor = 0; actor < actors; actor++)
+        if (!config->member && (!restored || self->damage.found.size))
+            storage_accept_loss (storages[actor]);
     if (!journal_sound_doubts (buf_bytes (&self->sound_to)))
         buf_reset (&self->sound_to);
     return true;

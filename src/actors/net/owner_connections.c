@@ -10,6 +10,7 @@
 #include "base/mem.h"
 #include "base/timer_heap.h"
 #include "host/context.h"
+#include "router/forward.h"
 #include "wire/wire.h"
 #include "zmtp_client.h"
 
@@ -203,7 +204,8 @@ owner_connections_send (owner_connections_t *self, node_id_t node, uint32_t acto
     if (!conn || !s_send (self, conn, mark, body))
         return false;
     conn->used = now;
-    conn->since = conn->since ? conn->since : now;
+    if (!conn->since && mark != FORWARD_PARKED)
+        conn->since = now;
     return true;
 }
 

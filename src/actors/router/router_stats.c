@@ -45,6 +45,9 @@ s_add_counters (const router_t *router, stats_t *total)
     total->forward_maybes += forward->maybes;
     total->forward_late += forward->late;
     total->forward_broken += forward->broken;
+    total->watchers += forward->watchers;
+    total->watch_changes += forward->changes;
+    total->watch_expired += forward->expired_cursors;
 }
 
 static void

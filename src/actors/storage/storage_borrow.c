@@ -122,7 +122,7 @@ static void
 s_return_from_host (actor_t *actor, const storage_actor_t *self, uint64_t due)
 {
     bool soon = self->flush_due || self->replies_due || self->publish_count || self->tracking
-                || client_socket_wants_turn (self->clients);
+                || client_socket_wants_turn (self->clients) || storage_has_due_polls (self->storage);
     actor_return (actor, soon ? 0 : due);
 }
 

@@ -183,9 +183,13 @@ replica_apply_entry (storage_t *self, partition_t *part, bytes_t entry, uint64_t
     change_t change;
     if (!log_entry_open (entry, &decoded))
         return true; // Was validated on arrival
+    bool watched = false;
     while (log_entry_next (&decoded, &change)) {
         bool done = true;
         lock_change_t lock;
+        watched = watched || change.watched;
+        if (change.kind == CHANGE_WATCH)
+            continue;
         if (log_entry_lock_change (&change, &lock)) {
             if (!replica_learn_lock (self, part, &lock, seq, now))
                 return false;
@@ -212,5 +216,7 @@ replica_apply_entry (storage_t *self, partition_t *part, bytes_t entry, uint64_t
         if (!done)
             return false;
     }
+    if (watched && !replica_record_entry (self, part, entry, seq, now))
+        return false;
     return !decoded.has_session || dedup_record (&part->sessions, &decoded.request, seq, decoded.result);
 }

@@ -7,12 +7,14 @@
 #include "snapshot_chunk.h"
 #include "storage/op_context.h"
 #include "storage/storage_limits.h"
+#include "watch/history_chunk.h"
 #include "replica.h"
 
 #define S_TOMBS_MAX (64u << 20) // Bytes of tombstones
 #define S_LATE_MAX (16u << 20)  // Bytes of lock changes that wait for the locks
 #define S_LEARNING 4            // Learners of a storage actor that get their full credit; more share it
-#define S_FREED 16              // Steps of lazy_free.h per removal
+#define S_LARGE (CHUNK_MORE | CHUNK_LOCKS | CHUNK_HISTORY) // Chunks that are collected before use
+#define S_FREED 16                                         // Steps of lazy_free.h per removal
 
 //  Tombstones of one map since the snapshot began: keys without values, in their own store.
 typedef struct {
@@ -245,10 +247,11 @@ s_may_compare (const storage_t *self, const partition_t *part, uint64_t base)
            && part->commit >> REPLICA_FRESH_SHIFT >= self->cluster.view->restored;
 }
 
-//  The log goes on behind `base`, on top of the entries that are there. Sessions and locks come whole.
+//  The log continues after `base`, on top of the present entries. Sessions, locks and history come whole.
 static void
-s_keep_entries (partition_t *part, uint64_t base)
+s_keep_entries (storage_t *self, partition_t *part, uint64_t base)
 {
+    replica_drop_history (self, part);
     dedup_clear (&part->sessions);
     locks_clear (&part->locks);
     part->sequence = part->commit = part->follower.matched = base;
@@ -265,7 +268,7 @@ s_begin_ahead (storage_t *self, partition_t *part, uint64_t base)
         return false;
     part->follower.receiver->ranges.since = part->commit;
     part->follower.receiver->wanted = range_sums_wanted (self, part);
-    s_keep_entries (part, base);
+    s_keep_entries (self, part, base);
     replica_void (self, part, 0);
     part->journal.written = part->journal.synced = part->journal.commit = base;
     return true;
@@ -459,7 +462,7 @@ s_is_sound (const receiver_t *receiver, uint64_t flags, bytes_t entries)
         return false;
     if (flags & CHUNK_SESSIONS)
         return !receiver->large.size && !(flags & CHUNK_MORE);
-    return flags & (CHUNK_LOCKS | CHUNK_MORE) || receiver->large.size || snapshot_chunk_is_sound (entries);
+    return flags & S_LARGE || receiver->large.size || snapshot_chunk_is_sound (entries);
 }
 
 //  False: larger than members have agreed.
@@ -470,7 +473,7 @@ s_is_small (const storage_t *self, const receiver_t *receiver, uint64_t flags, b
     uint64_t large_max = flags & CHUNK_LOCKS ? 2u * LOCKS_BYTES_MAX : value_max;
     if (flags & CHUNK_SESSIONS)
         return entries.size <= REPLICA_CHUNK_MAX;
-    bool large = flags & (CHUNK_LOCKS | CHUNK_MORE) || receiver->large.size;
+    bool large = flags & S_LARGE || receiver->large.size;
     return entries.size <= REPLICA_MESSAGE_MAX
            && (!large || receiver->large.size + entries.size <= large_max);
 }
@@ -525,6 +528,14 @@ replica_learn_lock (storage_t *self, partition_t *part, const lock_change_t *cha
     return true;
 }
 
+static s_applied_t
+s_apply_history (storage_t *self, const partition_t *part, bytes_t chunk, uint64_t now)
+{
+    uint32_t local = (uint32_t) (part - self->partitions);
+    history_chunk_result_t result = history_chunk_read (&self->histories, local, chunk, now);
+    return result == HISTORY_CHUNK_READ ? S_TAKEN : result == HISTORY_CHUNK_MALFORMED ? S_BROKEN : S_NO_ROOM;
+}
+
 //  Collects data split over several chunks, and applies it when complete.
 static s_applied_t
 s_apply_large (storage_t *self, partition_t *part, uint64_t flags, bytes_t entries, uint64_t now)
@@ -539,7 +550,8 @@ s_apply_large (storage_t *self, partition_t *part, uint64_t flags, bytes_t entri
     }
     if (flags & CHUNK_MORE)
         return S_TAKEN;
-    s_applied_t applied = flags & CHUNK_LOCKS ? s_apply_locks (self, part, buf_bytes (large), now)
+    s_applied_t applied = flags & CHUNK_LOCKS     ? s_apply_locks (self, part, buf_bytes (large), now)
+                          : flags & CHUNK_HISTORY ? s_apply_history (self, part, buf_bytes (large), now)
                           : !snapshot_chunk_is_sound (buf_bytes (large))         ? S_BROKEN
                           : s_apply_entries (self, part, buf_bytes (large), now) ? S_TAKEN
                                                                                  : S_NO_ROOM;
@@ -555,7 +567,7 @@ s_apply_sound (storage_t *self, partition_t *part, uint64_t flags, bytes_t entri
 {
     if (flags & CHUNK_SESSIONS)
         return dedup_merge (&part->sessions, entries) ? S_TAKEN : S_NO_ROOM;
-    if (flags & (CHUNK_MORE | CHUNK_LOCKS) || part->follower.receiver->large.size)
+    if (flags & S_LARGE || part->follower.receiver->large.size)
         return s_apply_large (self, part, flags, entries, now);
     return s_apply_entries (self, part, entries, now) ? S_TAKEN : S_NO_ROOM;
 }
@@ -566,7 +578,7 @@ s_apply (storage_t *self, partition_t *part, uint64_t flags, bytes_t entries, ui
     const receiver_t *receiver = part->follower.receiver;
     if (!s_is_small (self, receiver, flags, entries) || !s_is_sound (receiver, flags, entries))
         return S_BROKEN;
-    if (s_room (self) < entries.size + receiver->large.size)
+    if (!(flags & CHUNK_HISTORY) && s_room (self) < entries.size + receiver->large.size)
         return S_NO_ROOM;
     return s_apply_sound (self, part, flags, entries, now);
 }
@@ -600,7 +612,7 @@ s_restore_ahead (storage_t *self, partition_t *part, bytes_t numbers)
         return false;
     bool same = part->commit == bytes_load8 (numbers.data);
     replica_learn_end (self, part);
-    s_keep_entries (part, bytes_load8 (numbers.data + 8));
+    s_keep_entries (self, part, bytes_load8 (numbers.data + 8));
     part->recovery.learned = part->commit;
     part->follower.tenure = 0;
     return replica_learn_expect (&part->follower) && same;

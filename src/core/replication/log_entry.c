@@ -52,6 +52,13 @@ log_entry_cause (buf_t *out, size_t at, uint8_t cause)
 }
 
 void
+log_entry_set_watched (buf_t *out, size_t at)
+{
+    if (!out->failed)
+        out->data[at] |= LOG_ENTRY_WATCHED;
+}
+
+void
 log_entry_remove (buf_t *out, bytes_t map, bytes_t key, removal_t reason)
 {
     uint8_t head[4] = { CHANGE_REMOVE, (uint8_t) map.size, (uint8_t) reason, 0 };
@@ -107,12 +114,14 @@ s_change (const uint8_t **at, const uint8_t *end, change_t *change)
     const uint8_t *head = *at;
     if (end - head < LOG_ENTRY_CHANGE_HEAD)
         return false;
-    change->kind = (change_kind_t) head[0];
+    change->kind = (change_kind_t) (head[0] & ~LOG_ENTRY_WATCHED);
+    change->watched = head[0] & LOG_ENTRY_WATCHED;
     change->reason = (removal_t) head[2];
     change->cause = head[3];
     size_t map = head[1], key = bytes_load4 (head + 4), value = bytes_load4 (head + 8);
     change->left = bytes_load8 (head + 12);
-    if (change->kind < CHANGE_PUT || (change->kind >= CHANGE_LIMIT && change->kind != CHANGE_RESTORE)
+    if (change->kind < CHANGE_PUT || change->kind > CHANGE_WATCH
+        || (change->kind >= CHANGE_LIMIT && change->kind < CHANGE_RESTORE)
         || head[2] > (change->kind == CHANGE_REMOVE ? REMOVAL_EVICTED : 0)
         || map + key + value > (size_t) (end - head - LOG_ENTRY_CHANGE_HEAD))
         return false;
@@ -122,7 +131,7 @@ s_change (const uint8_t **at, const uint8_t *end, change_t *change)
     change->value = bytes_of (head + map + key, value);
     *at = head + map + key + value;
     lock_change_t lock;
-    return change->kind < CHANGE_LOCK || change->kind == CHANGE_RESTORE
+    return change->kind < CHANGE_LOCK || change->kind >= CHANGE_RESTORE
            || log_entry_lock_change (change, &lock);
 }
 

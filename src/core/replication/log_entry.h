@@ -8,7 +8,8 @@
 //      session = session 16 bytes, id u64, ack u64, result (a reply record) to the end
 //
 //  Numbers are little endian, as on x86 and ARM. left: TTL in milliseconds from now, 0: none. reason: of a
-//  removal (removal_t), else 0. cause: for events only; 0: unknown, as from release 0.1.
+//  removal (removal_t), else 0. cause: for events only; 0: unknown, as from release 0.1. From format
+//  level 3, LOG_ENTRY_WATCHED is added to the kind of a change that belongs in its map's history.
 //  SPDX-License-Identifier: MPL-2.0
 #ifndef LOG_ENTRY_H_INCLUDED
 #define LOG_ENTRY_H_INCLUDED
@@ -25,8 +26,11 @@ typedef enum {
     CHANGE_FLOOR,    // left: the oldest era of valid sessions
     CHANGE_LOCK,     // Followed by the other kinds of lock_change.h, in order; value as there
     CHANGE_LIMIT = CHANGE_LOCK + LOCK_KINDS,
-    CHANGE_RESTORE = 64 // value: entries of a backup, with their versions (replica_restore); left: `passed`
+    CHANGE_RESTORE = 64, // value: entries of a backup, with their versions (replica_restore); left: `passed`
+    CHANGE_WATCH // Starts the map's history if `left` is 1, and otherwise ends it; without a map, ends all
 } change_kind_t;
+
+#define LOG_ENTRY_WATCHED 0x80u
 
 //  Why an entry was removed.
 typedef enum {
@@ -40,6 +44,7 @@ typedef struct {
     change_kind_t kind;
     removal_t reason; // For CHANGE_REMOVE
     uint8_t cause;
+    bool watched;
     bytes_t map, key, value;
     uint64_t left;
 } change_t;
@@ -67,6 +72,9 @@ void
 //  Sets it, for the change that begins at that offset of out.
 void
     log_entry_cause (buf_t *out, size_t at, uint8_t cause);
+//  Sets LOG_ENTRY_WATCHED for the change that begins at that offset.
+void
+    log_entry_set_watched (buf_t *out, size_t at);
 //  Adds a change of a lock.
 void
     log_entry_lock (buf_t *out, const lock_change_t *change);

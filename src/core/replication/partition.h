@@ -95,6 +95,7 @@ typedef struct {
     uint64_t loaded, loaded_at; // Entries up to `loaded` came from disk, and their TTLs count from loaded_at
     uint64_t learned;    // A learner's data was loaded. It may include uncommitted entries up to here, unless
                          // a later entry was committed; 0: none
+    bool has_holes;      // Its disk has lost data in the middle, so its histories must end
     bool unreadable;     // While loading: one of its records could not be read
     uint64_t commit;     // Leftover: its commit index when it left the in-sync set
     uint64_t keep_until; // Leftover: it is dropped after this time, if other members have all replicas
@@ -118,11 +119,22 @@ typedef struct partition {
     dedup_t sessions;
     locks_t locks;
     waits_t waits;
+    struct log_tail *tail; // log_tail.h; NULL unless a backup is being made
     replica_primary_t primary;
     replica_follower_t follower;
     replica_journal_t journal;
     replica_recovery_t recovery;
 } partition_t;
+
+//  The deadline of an entry that had so many milliseconds left at `now`; 0: none. What was read from the disk
+//  may be from before the machine's start: then `now` is negative, and entries that are over get the earliest
+//  deadline.
+static inline uint64_t
+replica_deadline (uint64_t now, uint64_t left)
+{
+    int64_t at = (int64_t) (now + left);
+    return left == 0 ? 0 : at > 0 ? (uint64_t) at : 1;
+}
 
 static inline bool
 replica_is (const partition_t *part, replica_state_t state)

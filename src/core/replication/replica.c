@@ -249,6 +249,8 @@ replica_advance (storage_t *self, partition_t *part, uint64_t now)
             if (seq > part->log.base && seq <= oplog_last (&part->log))
                 self->cluster.watch (self->cluster.watch_arg, part->id, part->epoch, seq,
                                      oplog_entry (&part->log, seq));
+        if (self->polls.groups.count && self->cluster.waits)
+            replica_announce_history (self, part, commit);
         part->commit = commit;
         read_guard_commit (part->shared, commit);
         if (part->primary.others_count)
@@ -267,7 +269,6 @@ replica_remove (storage_t *self, store_t *store, lookup_t *place, removal_t reas
                         : reason == REMOVAL_IDLE  ? &self->stats.idled
                                                   : &self->stats.expired;
     uint64_t *of_map = reason == REMOVAL_EVICTED ? &counts->evicted : &counts->expired;
-    (void) now;
     //  Log entries contain results only: backups do not read clocks
     if (LEFT_OUT (backup_clock) && part->role == ROLE_BACKUP) {
         ++*counter;
@@ -279,19 +280,28 @@ replica_remove (storage_t *self, store_t *store, lookup_t *place, removal_t reas
         return false;
     if (self->intents && !LEFT_OUT (intent_expiry) && intents_lock (self, part, entry_key (place->entry)))
         return false;
+    bytes_t map = map_name (store->map), key = entry_key (place->entry);
+    bool watched = replica_history (self, part, map) != NULL;
     if (primary_logs_writes (&part->primary)) {
-        bytes_t map = map_name (store->map), key = entry_key (place->entry);
         if (replica_full (self, part) || !oplog_open (&part->log, log_entry_size (map, key.size, 0)))
             return false;
         buf_t *out = oplog_bytes (&part->log);
         size_t begin = log_entry_begin (out);
         log_entry_remove (out, map, key, reason);
+        if (watched)
+            log_entry_set_watched (out, begin + LOG_ENTRY_HEAD);
         log_entry_end (out, begin);
         oplog_close (&part->log);
         replica_touch (self, part);
     }
     part->removed = ++part->sequence;
     read_guard_remove (part->shared, part->removed);
+    if (watched || part->tail) {
+        change_t change = {
+            .kind = CHANGE_REMOVE, .reason = reason, .watched = watched, .map = map, .key = key
+        };
+        replica_record_change (self, part, &change, part->sequence, now);
+    }
     if (self->feeding && !primary_logs_writes (&part->primary))
         replica_feed (self, part,
                       (change_feed_change_t) { .kind = CHANGE_FEED_REMOVE,
@@ -304,6 +314,32 @@ replica_remove (storage_t *self, store_t *store, lookup_t *place, removal_t reas
     if (self->archive && reason != REMOVAL_EXPIRED)
         archive_keep (self, store, place->entry);
     store_remove (store, place);
+    return true;
+}
+
+bool
+replica_log_watch (storage_t *self, partition_t *part, bytes_t map, bool starts, uint64_t now)
+{
+    bool logs = primary_logs_writes (&part->primary);
+    bytes_t none = bytes_of (NULL, 0);
+    if (logs && !oplog_open (&part->log, log_entry_size (map, 0, 0)))
+        return false;
+    if (starts && !histories_open (&self->histories, map, (uint32_t) (part - self->partitions), now)) {
+        if (logs)
+            oplog_cancel (&part->log);
+        return false;
+    }
+    if (logs) {
+        buf_t *out = oplog_bytes (&part->log);
+        size_t begin = log_entry_begin (out);
+        log_entry_change (out, CHANGE_WATCH, map, none, none, none, starts);
+        log_entry_set_watched (out, begin + LOG_ENTRY_HEAD);
+        log_entry_end (out, begin);
+        oplog_close (&part->log);
+        replica_touch (self, part);
+    }
+    change_t change = { .kind = CHANGE_WATCH, .map = map, .left = starts };
+    replica_record_change (self, part, &change, ++part->sequence, now);
     return true;
 }
 

@@ -8,7 +8,9 @@
 #include "journal/journal_block.h"
 #include "storage/storage_impl.h"
 #include "log_entry.h"
+#include "log_tail.h"
 #include "partition.h"
+#include "replica_history.h"
 
 #define REPLICA_MESSAGE_MAX (256u << 10) // Bytes of entries in one message; larger entries are sent in parts
 #define REPLICA_PARTS 16                 // Parts of one entry in flight
@@ -75,6 +77,9 @@ replica_touch (storage_t *self, partition_t *part);
 //  The only function that changes the state of a migration.
 void
 replica_move (storage_t *self, partition_t *part, migration_state_t state, uint64_t now);
+//  Starts or ends the history of a map with a log entry; an empty name ends all. False: out of memory.
+bool
+replica_log_watch (storage_t *self, partition_t *part, bytes_t map, bool starts, uint64_t now);
 //  Sends a request to the coordinator, with a limited rate.
 void
 replica_request (storage_t *self, partition_t *part, peer_type_t what, node_id_t node, uint64_t now);
@@ -174,15 +179,6 @@ replica_prefetch (storage_t *self, const partition_t *part, uint64_t seq, replic
 bool
 replica_prefetch_entry (storage_t *self, const partition_t *part, const log_entry_t *entry,
                         replica_prefetch_t *ahead);
-//  The deadline of an entry that had so many milliseconds left at `now`; 0: none. What was read from the disk
-//  may be from before the machine's start: then `now` is negative, and entries that are over get the earliest
-//  deadline.
-static inline uint64_t
-replica_deadline (uint64_t now, uint64_t left)
-{
-    int64_t at = (int64_t) (now + left);
-    return left == 0 ? 0 : at > 0 ? (uint64_t) at : 1;
-}
 bool
 replica_apply_entry (storage_t *self, partition_t *part, bytes_t entry, uint64_t seq, uint64_t now);
 //  Stores a backup's entries (snapshot_chunk.h) with their versions, unless newer ones are there; on every

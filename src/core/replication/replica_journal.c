@@ -220,6 +220,7 @@ replica_drop_data (storage_t *self, partition_t *part, uint64_t start)
             map_drop_store (map, local);
     dedup_clear (&part->sessions);
     locks_clear (&part->locks);
+    replica_drop_history (self, part);
     oplog_clear (&part->log);
     oplog_reset (&part->log, start);
     buf_clear (&part->follower.partial);

@@ -194,7 +194,12 @@ bool
 replica_lock_change (storage_t *self, partition_t *part, const lock_change_t *change, uint64_t seq,
                      uint64_t now)
 {
-    return locks_apply (&part->locks, change, seq, now) && s_record (self, part, change, seq);
+    if (part->tail) // First, because the change may free the lock that holds its names
+        log_tail_add_lock (self, part, change, seq, now);
+    if (locks_apply (&part->locks, change, seq, now) && s_record (self, part, change, seq))
+        return true;
+    log_tail_end (self, part);
+    return false;
 }
 
 void

@@ -80,6 +80,7 @@ s_restore_piece (storage_t *self, partition_t *part, const journal_record_t *rec
     if (record->number && record->number != part->sequence) {
         part->sequence = part->commit = record->number;
         oplog_reset (&part->log, part->sequence);
+        self->histories.partitions[part - self->partitions].applied = record->number;
     }
     return replica_learn_stored (self, part, record->count, record->body,
                                  record->what == JOURNAL_STATE ? clock->now : clock->then);
@@ -180,7 +181,9 @@ storage_restore (storage_t *self, const journal_record_t *record, const restore_
     if (record->partition >= self->config.partitions)
         return replica_ap_restore (self, record, clock->now);
     partition_t *part = &self->partitions[record->partition / self->config.actors];
+    self->replay_lag = self->config.member ? clock->now - clock->then : 0;
     bool read = s_restore (self, part, record, clock);
+    self->replay_lag = 0;
     s_free_removed (self);
     s_grow (self, part);
     //  It may be void, as may what is missing before it: then the copy begins anew behind it
@@ -234,12 +237,20 @@ storage_restored (storage_t *self)
             replica_state_set (&part->state, damaged ? REPLICA_DAMAGED : REPLICA_UNVERIFIED);
         if (holes) // It is no head start: not every hole shows in versions
             part->recovery.learned = UINT64_MAX;
+        part->recovery.has_holes = part->recovery.has_holes || holes;
         part->removed = part->journal.written = part->journal.synced = part->sequence;
         part->follower.commit = part->follower.matched = part->journal.commit = part->commit;
         part->journal.tenure = part->follower.tenure;
         read = read && (!whole || !part->recovery.unreadable || holes);
     }
     return read;
+}
+
+void
+storage_accept_loss (storage_t *self)
+{
+    for (uint32_t local = 0; local < self->local_partitions; local++)
+        self->partitions[local].recovery.has_holes = true;
 }
 
 void

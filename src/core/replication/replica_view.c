@@ -50,6 +50,7 @@ s_set_role (storage_t *self, partition_t *part, role_t role, uint64_t now)
         part->primary.learner.id = 0;
         primary_set_state (&part->primary, PRIMARY_INACTIVE);
         replica_abandon (self, part);
+        log_tail_end (self, part);
         if (self->feeding)
             replica_feed_gone (self, part);
     }
@@ -320,9 +321,31 @@ s_check_min_sync (storage_t *self, partition_t *part)
             replica_abandon (self, part);
 }
 
+//  A parked poll assumes that it sees every commit of its partitions.
+static void
+s_wake_polls (storage_t *self, const partition_t *part, const part_t *row)
+{
+    bool renews = part->sequence >> REPLICA_FRESH_SHIFT < self->cluster.view->restored;
+    if (part->role == ROLE_PRIMARY && (row->primary != self->cluster.self || renews))
+        replica_wake_polls (self, UINT64_MAX);
+}
+
+//  The history of a replica that has lost writes in the middle, or that may have others than those that were
+//  committed, must not be shown to watchers. A log entry ends it, so that it stays ended after a restart.
+static void
+s_end_unreliable_history (storage_t *self, partition_t *part, s_start_t start, uint64_t now)
+{
+    bool unreliable = start == S_RECOVERS || part->recovery.has_holes;
+    if (unreliable && self->histories.partitions[part - self->partitions].count
+        && !replica_log_watch (self, part, bytes_str (""), false, now))
+        replica_drop_history (self, part);
+    part->recovery.has_holes = false;
+}
+
 void
 replica_apply_row (storage_t *self, partition_t *part, const part_t *row, uint64_t now)
 {
+    s_wake_polls (self, part, row);
     s_start_t start = s_start_of (self, part, row);
     bool joined = part->primary.move.state == MOVE_JOINT && part->primary.learner.keeps
                   && part_has (row, part->primary.learner.id) && replica_snapshot_chunks (&part->primary) > 0;
@@ -375,6 +398,7 @@ replica_apply_row (storage_t *self, partition_t *part, const part_t *row, uint64
         oplog_reset (&part->log, part->sequence);
     if ((start >= S_JUMPS && self->config.member) || joined)
         s_append_empty (self, part);
+    s_end_unreliable_history (self, part, start, now);
     s_settle (self, part);
     if (row->learner && part->primary.move.state == MIGRATION_NONE)
         replica_move_begin (self, part, MOVE_LEARNER, row->learner, now);
@@ -423,6 +447,8 @@ storage_set_view (storage_t *self, const view_t *view, uint64_t now)
     const member_t *me = view_member (copy, cluster->self);
     bool alone = me && copy->members_count == 1 && !cluster->watch;
     bool waits = !alone || self->config.durable == DURABLE_ALWAYS || self->config.member;
+    if (cluster->waits != waits) // This changes which log entries are visible
+        replica_wake_polls (self, UINT64_MAX);
     if (!cluster->waits && waits) // Changes made alone are committed
         for (uint32_t local = 0; local < self->local_partitions; local++)
             self->partitions[local].commit = self->partitions[local].sequence;

@@ -162,6 +162,7 @@ replica_clear (storage_t *self, partition_t *part)
 {
     replica_snapshot_end (&part->primary);
     replica_learn_end (self, part);
+    log_tail_end (self, part);
     oplog_clear (&part->log);
     dedup_clear (&part->sessions);
     locks_clear (&part->locks);

@@ -21,6 +21,7 @@
 #define CHUNK_MORE 4u  // Continued in the next one
 #define CHUNK_LOCKS 8u // Contains locks (lock_code.c), not entries
 #define CHUNK_SUMS 16u // Contains sums of ranges (range_sums.h)
+#define CHUNK_HISTORY 128u // Contains histories of watched maps (watch/history_chunk.h); from format level 3
 //  Only in a learner's log on disk
 #define CHUNK_AHEAD 32u   // It learns on top of what it has: its commit u64, the snapshot's base u64
 #define CHUNK_REMOVAL 64u // Contains a removal of ranges (range_sums.h)

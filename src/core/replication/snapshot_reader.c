@@ -9,6 +9,7 @@
 #include "storage/map.h"
 
 #define S_PIECE_BUCKETS 4096 // Buckets scanned for one piece, if few entries qualify
+#define S_HISTORY_PIECES 2   // Pieces of history that are encoded at a time
 
 void
 snapshot_reader_begin (snapshot_reader_t *self, uint64_t base, size_t most)
@@ -321,13 +322,14 @@ s_read_sums (snapshot_reader_t *self, storage_t *storage, const partition_t *par
 }
 
 static void
-s_read_large (snapshot_reader_t *self, const partition_t *part, buf_t *out, snapshot_reader_piece_t *piece)
+s_read_large (snapshot_reader_t *self, buf_t *out, snapshot_reader_piece_t *piece)
 {
     size_t left = self->large.size - self->large_at;
     size_t size = left < self->most ? left : self->most;
     *piece = (snapshot_reader_piece_t) {
         .kind = SNAPSHOT_READER_LARGE,
-        .flags = (size < left ? CHUNK_MORE : 0) | (self->stage == SNAPSHOT_READER_AT_LOCKS ? CHUNK_LOCKS : 0),
+        .flags = (size < left ? CHUNK_MORE : 0) | (self->stage == SNAPSHOT_READER_AT_LOCKS ? CHUNK_LOCKS : 0)
+                 | (self->stage == SNAPSHOT_READER_AT_HISTORY ? CHUNK_HISTORY : 0),
         .begin = self->large_at,
         .end = self->large_at + size
     };
@@ -335,10 +337,8 @@ s_read_large (snapshot_reader_t *self, const partition_t *part, buf_t *out, snap
     if (out->failed)
         return;
     self->large_at = piece->end;
-    if (self->stage == SNAPSHOT_READER_AT_LOCKS && size == left) {
-        self->stage = SNAPSHOT_READER_AT_SESSIONS;
-        self->shuffles = part->sessions.shuffles;
-    }
+    if (self->stage == SNAPSHOT_READER_AT_LOCKS && size == left)
+        self->stage = SNAPSHOT_READER_AT_HISTORY;
 }
 
 //  The last log entry whose effect is in the tables.
@@ -359,6 +359,24 @@ s_load_locks (snapshot_reader_t *self, const partition_t *part, unsigned level, 
                       &self->large);
     else if (self->large_at == self->large.size)
         self->large_waits = true;
+}
+
+//  The history is sent through the same buffer, because one change may be larger than a piece.
+static void
+s_load_history (snapshot_reader_t *self, const storage_t *storage, const partition_t *part, uint64_t now)
+{
+    uint32_t local = (uint32_t) (part - storage->partitions);
+    if (storage->histories.partitions[local].count && !LEFT_OUT (history_moves)) {
+        self->large_waits = self->large.size != 0;
+        if (self->large_waits)
+            return;
+        history_chunk_write (&storage->histories, local, self->base, &self->history,
+                             S_HISTORY_PIECES * self->most, now, &self->large);
+        if (self->large.size || self->large.failed)
+            return;
+    }
+    self->stage = SNAPSHOT_READER_AT_SESSIONS;
+    self->shuffles = part->sessions.shuffles;
 }
 
 //  Replication 9, rule 3: sessions come last.
@@ -407,12 +425,14 @@ snapshot_reader_next (snapshot_reader_t *self, storage_t *storage, partition_t *
         s_read_entries (self, storage, part, out, piece, now);
     if (self->stage == SNAPSHOT_READER_AT_LOCKS && !out->failed && out->size == begin)
         s_load_locks (self, part, storage_level (storage), now);
+    if (self->stage == SNAPSHOT_READER_AT_HISTORY && self->large_at == self->large.size)
+        s_load_history (self, storage, part, now);
     if (self->large.failed) {
         buf_clear (&self->large);
         out->failed = true;
     }
     if (!out->failed && out->size == begin && self->large_at < self->large.size)
-        s_read_large (self, part, out, piece);
+        s_read_large (self, out, piece);
     else if (!out->failed && out->size == begin && self->stage == SNAPSHOT_READER_AT_SESSIONS)
         s_read_sessions (self, part, out, piece);
     else if (!out->failed && self->stage == SNAPSHOT_READER_AT_LAST && all_there)

@@ -6,6 +6,7 @@
 #ifndef SNAPSHOT_READER_H_INCLUDED
 #define SNAPSHOT_READER_H_INCLUDED
 
+#include "watch/history_chunk.h"
 #include "range_sums.h"
 
 //  Position: all maps with smaller numbers are read, and of this map all entries with smaller hashes.
@@ -29,8 +30,8 @@ typedef struct {
 } snapshot_reader_piece_t;
 
 //  For a learner with a head start it begins AT_SUMS, and waits AT_DIFFERENCES for snapshot_reader_narrow.
-typedef enum { SNAPSHOT_READER_AT_ENTRIES, SNAPSHOT_READER_AT_LOCKS, SNAPSHOT_READER_AT_SESSIONS,
-    SNAPSHOT_READER_AT_LAST, SNAPSHOT_READER_AT_END, SNAPSHOT_READER_AT_SUMS,
+typedef enum { SNAPSHOT_READER_AT_ENTRIES, SNAPSHOT_READER_AT_LOCKS, SNAPSHOT_READER_AT_HISTORY,
+    SNAPSHOT_READER_AT_SESSIONS, SNAPSHOT_READER_AT_LAST, SNAPSHOT_READER_AT_END, SNAPSHOT_READER_AT_SUMS,
     SNAPSHOT_READER_AT_DIFFERENCES } snapshot_reader_stage_t;
 
 typedef struct snapshot_reader {
@@ -40,8 +41,9 @@ typedef struct snapshot_reader {
     uint64_t upto;                 // The log's last entry at the latest read
     size_t most;                   // Maximum size of a piece
     snapshot_reader_place_t place; // Start of the next piece
+    history_chunk_place_t history;
     uint32_t sessions_at, shuffles;
-    buf_t large; // An entry too large for one piece, or the locks; and the bytes already sent
+    buf_t large; // An entry too large for one piece, the locks or some history; and the bytes already sent
     size_t large_at;
     bool large_waits; // The next entry is large too: wait until the learner has this one
     bool tired;       // It scanned many buckets without finding entries to send; continues later

@@ -5,6 +5,7 @@
 #include "base/mem.h"
 #include "wire/status.h"
 #include "replica.h"
+#include "snapshot_chunk.h"
 #include "snapshot_reader.h"
 
 #define S_HEAD 128      // Upper bound for a message header
@@ -92,10 +93,12 @@ static size_t
 s_begin_chunk (const storage_t *self, const partition_t *part, uint64_t number, size_t size, buf_t *out)
 {
     peer_head_t head = { self->cluster.view->cluster, self->cluster.self, part->primary.learner.id };
+    //  s_stream overwrites the last byte of the flags. From 128 on, MessagePack puts a marker before it
+    unsigned flags = self->cluster.view->level >= HISTORY_LEVEL ? CHUNK_HISTORY : 0;
     buf_reserve (out, S_HEAD + size);
     peer_begin (out, &head);
     peer_encode (out, PEER_MESSAGE (SNAP_CHUNK, .partition = part->id, .epoch = part->epoch,
-                                    .snapshot = part->primary.sender->id, .index = number));
+                                    .snapshot = part->primary.sender->id, .index = number, .flags = flags));
     return out->size;
 }
 

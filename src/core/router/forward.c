@@ -28,6 +28,7 @@ forward_new (const forward_config_t *config, const forward_port_t *port)
     self->port = *port;
     TAILQ_INIT (&self->due);
     TAILQ_INIT (&self->replying);
+    TAILQ_INIT (&self->watchers.idle);
     forward_config_t *mine = &self->config;
     mine->records_max = mine->records_max ? mine->records_max : 65536;
     mine->body_records = mine->body_records ? mine->body_records : 1024;
@@ -51,6 +52,7 @@ forward_destroy (forward_t **self_p)
     if (!self)
         return;
     self->port.reply = NULL;
+    forward_watch_clear (self);
     while (self->wakes.count)
         record_fail (self, record_at (self, 0), ZGRID_UNAVAILABLE, NULL, 0);
     assert (self->clients.count == 0 && self->orders.count == 0 && self->sent.count == 0);
@@ -82,6 +84,13 @@ uint32_t
 forward_waiting (const forward_t *self)
 {
     return self->waiting;
+}
+
+void
+forward_abandon_waits (forward_t *self, forward_connected_fn *is_connected, void *arg, uint64_t now)
+{
+    forward_watch_end (self, is_connected, arg, now);
+    records_abandon_waits (self, is_connected, arg, now);
 }
 
 bool
@@ -220,7 +229,8 @@ s_follow (forward_t *self, forward_record_t *record)
         return;
     const target_t *to = &self->targets[target];
     bool there = record->sent_to == to->node && record->sent_actor == to->actor;
-    bool later = record->waits && record->epoch != self->view->parts[record->partition].epoch;
+    bool later = record->waits && record->op == OP_LOCK
+                 && record->epoch != self->view->parts[record->partition].epoch;
     if (record->state == RECORD_SENT && there && !later)
         return;
     record->hint = 0;
@@ -321,6 +331,8 @@ s_fault (const forward_t *self, const request_t *request, const options_t *optio
     const char *why;
     if (!forward_check_session (options, &why))
         return why;
+    if (request->op == OP_POLL && !(options->given & OPT_partition))
+        return "POLL is internal; send CHANGES instead";
     if (op_info (request->op)->routing == ROUTING_PART && (options->given & OPT_partition)
         && options->partition >= self->view->partitions)
         return "no such partition";
@@ -338,6 +350,10 @@ forward_record (forward_t *self, group_t *group, const request_t *request, const
     const char *fault = s_fault (self, request, options);
     if (fault) {
         group_reply_error (group, request->id, ZGRID_MALFORMED, fault);
+        return;
+    }
+    if (request->op == OP_CHANGES) {
+        forward_watch_request (self, group, request, options, now);
         return;
     }
     if ((options->given & OPT_detach) && record_abandon (self, group->client, request->id, now))

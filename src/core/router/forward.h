@@ -45,6 +45,9 @@ typedef struct {
 //  In place of a storage actor: the router of that member, at its public endpoint.
 #define FORWARD_ROUTER VIEW_ACTORS_MAX
 
+//  The mark of a body that may stay unanswered for seconds although its connection works.
+#define FORWARD_PARKED (UINT64_MAX - 1)
+
 //  Called by the functions below; must not call them.
 typedef struct {
     void *arg;
@@ -107,8 +110,8 @@ forward_check_session (const options_t *options, const char **why);
 void
 forward_with (group_t *group, const options_t *options);
 
-//  Adds a record that names a key, or partitions. options: its own, decoded. If there is no room, or it
-//  cannot be sent, it is answered at once.
+//  Adds a record that names a key or partitions, or a CHANGES. options: its own, decoded. If there is no
+//  room, or it cannot be sent, it is answered at once.
 void
 forward_record (forward_t *self, group_t *group, const request_t *request, const options_t *options,
                 const bytes_t *attachments, size_t attachment_count, uint64_t now);
@@ -152,7 +155,7 @@ forward_turn (forward_t *self, uint64_t now);
 uint32_t
 forward_count (const forward_t *self);
 
-//  Those among them that may wait for a lock.
+//  Those among them that may wait for a lock or for a change.
 uint32_t
 forward_waiting (const forward_t *self);
 
@@ -160,7 +163,7 @@ forward_waiting (const forward_t *self);
 void
 forward_dismiss (forward_t *self, uint64_t now);
 
-//  Ends the lock waits of the clients that have disconnected.
+//  Ends the lock waits and watches of the clients that have disconnected.
 typedef bool (forward_connected_fn) (void *arg, bytes_t route);
 void
 forward_abandon_waits (forward_t *self, forward_connected_fn *is_connected, void *arg, uint64_t now);
@@ -190,6 +193,9 @@ typedef struct {
     uint64_t late;     // Replies that came too late
     uint64_t broken;   // Malformed bodies
     uint64_t bytes;    // Present size
+    uint64_t watchers; // Present number
+    uint64_t changes;  // Delivered to watchers
+    uint64_t expired_cursors;
 } forward_stats_t;
 const forward_stats_t *
 forward_stats (const forward_t *self);

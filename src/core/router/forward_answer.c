@@ -36,6 +36,7 @@ s_expire (forward_t *self, forward_record_t *record, uint64_t now)
 void
 forward_dismiss (forward_t *self, uint64_t now)
 {
+    forward_watch_end (self, NULL, NULL, now);
     while (self->waiting) // Ending one moves others
         for (uint32_t at = self->wakes.count; at-- > 0;)
             if (at < self->wakes.count && record_at (self, at)->waits)
@@ -117,7 +118,12 @@ s_page (forward_t *self, forward_record_t *record, const reply_t *reply, uint64_
 static void
 s_finish (forward_t *self, forward_record_t *record, const reply_t *reply, bytes_t raw, uint64_t now)
 {
-    if (record->sum)
+    if (record->done) {
+        char why[WIRE_ERROR_MAX];
+        wire_reply_text (reply, why);
+        bytes_t value = reply->value.kind == VALUE_BYTES ? reply->value.bytes : bytes_of (NULL, 0);
+        record->done (self, record->owner, reply->status, value, why, now);
+    } else if (record->sum)
         sum_answer (record->sum, record->partition, reply);
     else if (record->by_cursor) {
         if (!s_page (self, record, reply, now))
@@ -343,7 +349,8 @@ forward_ready (forward_t *self, node_id_t node, uint32_t actor)
     //  Backwards, as in forward_set_view
     for (uint32_t at = self->wakes.count; at-- > 0;) {
         forward_record_t *record = record_at (self, at);
-        if (!record->kept || record->sent_to != node || record->sent_actor != actor)
+        bool parked = record->mark == FORWARD_PARKED && record->state == RECORD_SENT; // Its reply may be lost
+        if (!(record->kept || parked) || record->sent_to != node || record->sent_actor != actor)
             continue;
         record_due (self, record);
         record_wake (self, record, record->deadline);

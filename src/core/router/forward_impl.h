@@ -95,12 +95,18 @@ typedef enum {
     RECORD_OUTSIDE  // Answered by another actor
 } record_state_t;
 
+//  Receives the outcome of a record that the router has sent for itself. It must not add or end records.
+typedef void (record_done_fn) (forward_t *self, void *owner, unsigned status, bytes_t value, const char *why,
+                               uint64_t now);
+
 struct forward_record {
     hash_link_t link; // By mark and wire id
     TAILQ_ENTRY (forward_record) in_order, in_due;
     TAILQ_ENTRY (forward_record) in_own; // Writes under the partition's own session, by wire id
     partition_queue_t *order;
-    group_t *group;
+    group_t *group;       // NULL for a POLL of this router,
+    record_done_fn *done; // which has these two instead
+    void *owner;
     fanout_t *sum; // The sum that it is a part of, or NULL
     uint64_t client_id;
     uint64_t mark, wire_id; // 0 until it is sent for the first time
@@ -128,7 +134,7 @@ struct forward_record {
     bool kept;     // DELAYED, because there is no connection to sent_to
     bool again;    // It was refused, or has no reply: later records wait for it
     bool write;
-    bool waits;  // LOCK: the reply comes when it is granted; later records do not wait for it
+    bool waits;  // LOCK or POLL: the reply may come much later; later records do not wait for it
     bool detach; // Of such a LOCK: its client has disconnected, and may come back with its session
     bool apart;  // Of a transaction, which keeps the order itself, and for which others may wait
     bool passes; // It passes through (forward.h)
@@ -175,6 +181,18 @@ typedef struct {
     router_session_t own[2];
 } owned_t;
 
+//  The state of forward_watch.c.
+typedef struct watcher watcher_t;
+typedef struct {
+    timer_heap_t timers;    // Of all watchers
+    hash_table_t by_cursor; // Those without a request,
+    TAILQ_HEAD (, watcher) idle; // and the same, the oldest first
+    uint64_t bytes;
+    uint32_t polls;  // In flight; they have a separate limit, so that they cannot displace requests
+    uint16_t *spans; // Scratch space: two for each partition
+    buf_t scratch;
+} watchers_t;
+
 struct forward {
     forward_config_t config;
     forward_port_t port;
@@ -191,11 +209,13 @@ struct forward {
     TAILQ_HEAD (, group) replying;
     uint64_t last_number; // Last number of a group, mark or own id
     uint32_t count, waiting;
+    watchers_t watchers;
     buf_t body;
     hash_secret_t secret;
 };
 
 #define EXECUTE_BYTES_MAX 65536 // Larger bodies are not given to forward_port_t.execute
+#define POLLS_MAX 262144
 #define WHY_MAX 160 // Bytes of a refusal's text that are stored
 #define RETRY_FIRST_MS 5
 #define RETRY_MOST_MS 200
@@ -223,6 +243,20 @@ sum_answer (fanout_t *sum, uint32_t partition, const reply_t *reply);
 forward_record_t *
 record_new (forward_t *self, group_t *group, const request_t *request, const options_t *options,
             const bytes_t *attachments, size_t attachment_count, uint64_t now);
+//  The milliseconds within which a request must be answered, not counting its wait.
+uint64_t
+record_timeout (const forward_t *self, const group_t *group, const options_t *options);
+//  Creates a POLL and adds it to the table. NULL: no room.
+typedef struct {
+    bytes_t map, value;
+    uint32_t partition, count;
+    uint64_t wait, timeout;
+    bool slow;
+    record_done_fn *done;
+    void *owner;
+} poll_request_t;
+forward_record_t *
+record_send_poll (forward_t *self, const poll_request_t *request, uint64_t now);
 //  Adds it to the table, after others of its queue. False: no room.
 bool
 record_place (forward_t *self, forward_record_t *record);
@@ -259,6 +293,9 @@ record_wake (forward_t *self, forward_record_t *record, uint64_t at);
 //  Ends the wait of a client's LOCK that has no session. False: there is none with that id.
 bool
 record_abandon (forward_t *self, const forward_client_t *client, uint64_t id, uint64_t now);
+//  The part of forward_abandon_waits that concerns locks.
+void
+records_abandon_waits (forward_t *self, forward_connected_fn *is_connected, void *arg, uint64_t now);
 void
 own_remove (forward_t *self, forward_record_t *record);
 
@@ -271,6 +308,19 @@ record_moved (forward_t *self, forward_record_t *record, uint32_t target, uint64
 //  Resends or ends the records whose time has come.
 void
 forward_wake (forward_t *self, uint64_t now);
+
+//  forward_watch.c: accepts a CHANGES.
+void
+forward_watch_request (forward_t *self, group_t *group, const request_t *request, const options_t *options,
+                       uint64_t now);
+//  Answers the CHANGES requests that are ready, and creates the polls that the others need.
+void
+forward_watch_turn (forward_t *self, uint64_t now);
+//  Ends the watchers whose clients have disconnected, or all if `is_connected` is NULL.
+void
+forward_watch_end (forward_t *self, forward_connected_fn *is_connected, void *arg, uint64_t now);
+void
+forward_watch_clear (forward_t *self);
 
 //  forward.c: records whether a storage actor has replied, so that others can be preferred.
 void

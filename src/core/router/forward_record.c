@@ -65,8 +65,8 @@ s_find_elements (const request_t *request, bool with_value, bytes_t *elements)
     return (uint8_t) (count < 6 ? count - 1 : 4);
 }
 
-static uint64_t
-s_within (const forward_t *self, const group_t *group, const options_t *options)
+uint64_t
+record_timeout (const forward_t *self, const group_t *group, const options_t *options)
 {
     uint64_t within = (options->given & OPT_deadline) ? options->deadline : group->deadline;
     if (within == 0)
@@ -79,11 +79,13 @@ static void
 s_set_times (const forward_t *self, const group_t *group, const options_t *options, uint64_t now,
              forward_record_t *record)
 {
-    uint64_t within = s_within (self, group, options);
+    uint64_t within = record_timeout (self, group, options);
     uint64_t wait = within < LOCK_WAIT_MAX ? within : LOCK_WAIT_MAX;
     if (options->given & OPT_wait)
         wait = options->wait;
-    record->waits = record->op == OP_LOCK && wait > 0 && wait <= LOCK_WAIT_MAX;
+    bool parks = record->op == OP_POLL && (options->given & OPT_wait); // Another router has relayed it
+    record->waits = (record->op == OP_LOCK || parks) && wait > 0 && wait <= LOCK_WAIT_MAX;
+    record->mark = parks && record->waits ? FORWARD_PARKED : 0;
     if (record->waits && within < wait + WAIT_SLACK_MS)
         within = wait + WAIT_SLACK_MS;
     record->wait_until = now + wait;
@@ -148,6 +150,43 @@ record_new (forward_t *self, group_t *group, const request_t *request, const opt
         record->ack = (options->given & OPT_ack) ? options->ack : own ? 0 : group->ack;
     }
     return record;
+}
+
+forward_record_t *
+record_send_poll (forward_t *self, const poll_request_t *request, uint64_t now)
+{
+    static const uint8_t nil = 0xc0;
+    buf_t *data = &self->body;
+    buf_reset (data);
+    wire_add_text (data, op_info (OP_POLL)->name);
+    wire_add_str (data, request->map);
+    buf_add (data, &nil, 1);
+    wire_add_bytes (data, request->value);
+    size_t elements_size = data->size;
+    wire_add_named_uint (data, "count", request->count);
+    forward_record_t *record = data->failed ? NULL : mem_alloc (sizeof *record + data->size);
+    if (!record)
+        return NULL;
+    *record = (forward_record_t) { .done = request->done,
+                                   .owner = request->owner,
+                                   .mark = request->wait ? FORWARD_PARKED : 0,
+                                   .deadline = now + request->timeout,
+                                   .wait_until = now + request->wait,
+                                   .partition = request->partition,
+                                   .op = OP_POLL,
+                                   .waits = request->wait != 0,
+                                   .apart = true,
+                                   .slow = request->slow,
+                                   .by_partition = true,
+                                   .elements = 4,
+                                   .pair_count = 1,
+                                   .elements_size = elements_size,
+                                   .pairs_size = data->size - elements_size };
+    memcpy (record->data, data->data, data->size);
+    if (record_place (self, record))
+        return record;
+    mem_free (record);
+    return NULL;
 }
 
 static uint64_t
@@ -300,6 +339,8 @@ static bool
 s_has_room (const forward_t *self, const forward_record_t *record)
 {
     uint64_t weight = s_weight (record);
+    if (!record->group)
+        return self->watchers.polls < POLLS_MAX;
     if (record->passes) // See forward_is_full
         return true;
     if (self->count >= self->config.records_max
@@ -320,8 +361,13 @@ s_has_room (const forward_t *self, const forward_record_t *record)
 static void
 s_count (forward_t *self, const forward_record_t *record, bool in)
 {
-    forward_client_t *client = record->group->client;
     uint64_t one = in ? 1 : UINT64_MAX; // Modulo 2^64
+    if (!record->group) {
+        self->watchers.polls += (uint32_t) one;
+        return;
+    }
+    forward_client_t *client = record->group->client;
+    record->group->pending += (uint32_t) one;
     self->count += (uint32_t) one;
     self->stats.bytes += one * s_weight (record);
     if (record->waits) {
@@ -346,7 +392,6 @@ record_place (forward_t *self, forward_record_t *record)
     if (record->state != RECORD_OUTSIDE && !unordered && !(order = s_order (self, record, record->partition)))
         return false;
     s_count (self, record, true);
-    record->group->pending++;
     timer_heap_set (&self->wakes, &record->wake, record_until (record));
     if (order)
         s_append (self, order, record);
@@ -379,14 +424,16 @@ record_end (forward_t *self, forward_record_t *record, uint64_t now)
     s_count (self, record, false);
     mem_free (record->why);
     mem_free (record);
-    group->pending--;
-    group_settle (self, group, now);
+    if (group)
+        group_settle (self, group, now);
 }
 
 void
 record_fail (forward_t *self, forward_record_t *record, unsigned status, const char *text, uint64_t now)
 {
-    if (record->sum)
+    if (record->done)
+        record->done (self, record->owner, status, bytes_of (NULL, 0), text, now);
+    else if (record->sum)
         sum_answer (record->sum, record->partition, NULL);
     else
         group_reply_error (record->group, record->client_id, status, text);
@@ -436,11 +483,11 @@ s_abandon (forward_t *self, forward_record_t *record, uint64_t now)
 }
 
 void
-forward_abandon_waits (forward_t *self, forward_connected_fn *is_connected, void *arg, uint64_t now)
+records_abandon_waits (forward_t *self, forward_connected_fn *is_connected, void *arg, uint64_t now)
 {
     for (uint32_t at = 0; self->waiting && at < self->wakes.count; at++) {
         forward_record_t *record = record_at (self, at);
-        const forward_client_t *client = record->waits ? record->group->client : NULL;
+        const forward_client_t *client = record->waits && record->group ? record->group->client : NULL;
         if (client && !is_connected (arg, bytes_of (client->route, client->route_size)))
             s_abandon (self, record, now);
     }
@@ -451,7 +498,7 @@ record_abandon (forward_t *self, const forward_client_t *client, uint64_t id, ui
 {
     for (uint32_t at = 0; client->waiting && at < self->wakes.count; at++) {
         forward_record_t *record = record_at (self, at);
-        if (record->waits && !record->session_given && record->client_id == id
+        if (record->waits && !record->session_given && record->client_id == id && record->group
             && record->group->client == client) {
             s_abandon (self, record, now);
             return true;

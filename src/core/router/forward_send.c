@@ -212,7 +212,8 @@ s_note_sent (forward_t *self, forward_record_t *record, const target_t *target, 
     record->hint = 0;
     record->state = RECORD_SENT;
     unsigned shift = record->tries < 3 ? record->tries : 3;
-    record_wake (self, record, record->passes ? record->deadline : now + (self->config.silence << shift));
+    bool sent_once = record->passes || record->mark == FORWARD_PARKED;
+    record_wake (self, record, sent_once ? record->deadline : now + (self->config.silence << shift));
 }
 
 //  Without a connection nothing is sent, so that it stays certain that the record was not executed. If there
@@ -308,17 +309,22 @@ s_flush (forward_t *self, uint64_t now)
         s_send_target (self, with, now);
 }
 
+static uint64_t
+s_until_first (const timer_heap_t *heap, uint64_t now)
+{
+    if (heap->count == 0)
+        return UINT64_MAX;
+    return heap->timers[0]->at > now ? heap->timers[0]->at - now : 0;
+}
+
 uint64_t
 forward_turn (forward_t *self, uint64_t now)
 {
     forward_wake (self, now);
+    forward_watch_turn (self, now);
     s_flush (self, now);
     groups_turn (self, now);
-    uint64_t next = UINT64_MAX;
-    if (self->wakes.count) {
-        uint64_t wake = self->wakes.timers[0]->at;
-        next = wake > now ? wake - now : 0;
-    }
+    uint64_t next = sooner (s_until_first (&self->wakes, now), s_until_first (&self->watchers.timers, now));
     if (!TAILQ_EMPTY (&self->due)) // Became due during the flush
         next = 0;
     if (!TAILQ_EMPTY (&self->replying)) {

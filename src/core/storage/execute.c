@@ -227,7 +227,7 @@ s_perform (op_context_t *call, s_item_t *item)
     }
     if (self->cluster.restoring && !call_may_restore (call))
         return;
-    if (self->cluster.ap && !op_is_archive (item->request.op)
+    if (self->cluster.ap && !op_is_archive (item->request.op) && item->request.op != OP_POLL
         && ap_try_execute (self->cluster.ap, self->cluster.view, call))
         return;
     if (info->routing == ROUTING_KEY) {

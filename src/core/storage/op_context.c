@@ -359,31 +359,56 @@ s_cause (const op_context_t *call)
     return (uint8_t) (call->request->op | (timed ? LOG_CAUSE_TTL : 0));
 }
 
+//  A key that an intent has locked may outlive its deadline.
+static uint64_t
+s_left (const op_context_t *call, uint64_t deadline)
+{
+    return deadline == 0 ? 0 : deadline > call->moment.now ? deadline - call->moment.now : 1;
+}
+
+//  Watchers get the value with a new TTL, unless the entry of an EXEC would become too large for replicas.
+static bool
+s_logs_value (op_context_t *call)
+{
+    size_t size = entry_value (call->place.entry).size;
+    if (!call->grouped || !primary_logs_writes (&call->partition->primary))
+        return true;
+    if (call->group_bytes + size > call->storage->config.value_max)
+        return false;
+    call->group_bytes += size;
+    return true;
+}
+
 bool
 call_open (op_context_t *call, change_kind_t kind, bytes_t first, bytes_t second, uint64_t deadline)
 {
     partition_t *part = call->partition;
-    if (!primary_logs_writes (&part->primary))
-        return true;
     bytes_t map = call->request->map, key = call->request->key;
-    uint64_t now = call->moment.now;
+    call->watched = kind != CHANGE_RESTORE && replica_history (call->storage, part, map)
+                    && (kind != CHANGE_REMOVE || call->place.entry);
     bytes_t none = bytes_of (NULL, 0);
     //  Replication 9, rule 3: a learner may lack the entry whose deadline changes, because a chunk omits what
     //  is newer than the snapshot; so it gets the whole entry
-    if (kind == CHANGE_DEADLINE && !LEFT_OUT (log_whole) && replica_snapshot_running (part)) {
+    if (kind == CHANGE_DEADLINE
+        && ((!LEFT_OUT (log_whole) && replica_snapshot_running (part))
+            || (call->watched && s_logs_value (call)))) {
         kind = CHANGE_PUT;
         first = entry_value (call->place.entry);
         second = none;
     }
+    call->change = kind;
+    if (!primary_logs_writes (&part->primary))
+        return true;
     size_t room = LOG_ENTRY_CHANGE_HEAD + map.size + key.size + first.size + second.size;
     if (call->grouped ? !call_open_group (call, room) : !s_open (call, room) && !call_refuse_halt (call))
         return false;
     buf_t *out = oplog_bytes (&part->log);
     size_t at = out->size;
-    //  A key that an intent has locked may outlive its deadline
-    uint64_t left = deadline == 0 ? 0 : deadline > now ? deadline - now : 1;
-    log_entry_change (out, kind, map, kind == CHANGE_DESTROY ? none : key, first, second, left);
+    log_entry_change (out, kind, map, kind == CHANGE_DESTROY ? none : key, first, second,
+                      s_left (call, deadline));
     log_entry_cause (out, at, s_cause (call));
+    if (call->watched)
+        log_entry_set_watched (out, at);
     return true;
 }
 
@@ -560,6 +585,19 @@ s_feed (const op_context_t *call, change_feed_kind_t kind)
                                                .key = call->request->key });
 }
 
+void
+call_record_change (op_context_t *call, bytes_t value, uint64_t deadline)
+{
+    change_t change = { .kind = call->change,
+                        .watched = call->watched,
+                        .map = call->request->map,
+                        .key = call->request->key,
+                        .value = value,
+                        .left = s_left (call, deadline) };
+    replica_record_change (call->storage, call->partition, &change, call->partition->sequence,
+                           call->moment.now);
+}
+
 bool
 call_make_room (op_context_t *call, size_t value_size)
 {
@@ -634,6 +672,8 @@ call_store (op_context_t *call, bytes_t first, bytes_t second, uint64_t deadline
         big_entries_add (&self->op_stats->big, call->map->number, call->store->partition, call->place.hash,
                          call->place.key, call->place.key.size + size);
     s_set_version (call, version);
+    if (call->watched || call->partition->tail)
+        call_record_change (call, entry_value (call->place.entry), deadline);
     if (self->feeding)
         s_feed (call, CHANGE_FEED_PUT);
     *version_p = version;
@@ -650,6 +690,8 @@ call_remove (op_context_t *call, uint64_t *version_p)
     part->removed = s_next_version (call);
     s_set_version (call, part->removed);
     read_guard_remove (part->shared, part->removed);
+    if (call->watched || part->tail)
+        call_record_change (call, none, 0);
     if (call->storage->feeding)
         s_feed (call, CHANGE_FEED_REMOVE);
     if (call->storage->archive && call->place.entry)
@@ -672,6 +714,8 @@ call_set_deadline (op_context_t *call, uint64_t deadline)
     s_set_version (call, s_next_version (call));
     store_touch (call->store, call->place.entry, storage_access_clock (call->storage));
     store_set_deadline (call->store, &call->place, call->partition->sequence, deadline);
+    if (call->watched || call->partition->tail)
+        call_record_change (call, entry_value (call->place.entry), deadline);
     if (call->storage->feeding)
         s_feed (call, CHANGE_FEED_PUT);
     return true;

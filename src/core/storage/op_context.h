@@ -31,6 +31,8 @@ typedef struct op_context {
     bool parked;            // The reply is delayed until the lock is granted
     bool lock_moves;        // A waiter may get the lock now
     bool grouped;           // Several changes share one log entry and version (op_exec.c)
+    bool watched;           // The change that call_open began belongs in the map's history
+    change_kind_t change;   // The kind with which it is logged
     bool decided;           // It ends a transaction that has been decided: nothing may prevent that
     uint64_t group_version; // Then: that version; 0: no change so far
     uint64_t group_bytes;   // Then: total size of stored values
@@ -133,6 +135,9 @@ bool
 //  Starts the log entry of a change, before the data is changed. False: out of memory, an error was sent.
 bool
     call_open (op_context_t *call, change_kind_t kind, bytes_t first, bytes_t second, uint64_t deadline);
+//  Adds the change that call_open began to the history and the log tail, once it has its version.
+void
+    call_record_change (op_context_t *call, bytes_t value, uint64_t deadline);
 //  Changes a lock within the record's log entry. False: out of memory, and an error was sent.
 bool
     call_change_lock (op_context_t *call, const lock_change_t *change);

@@ -111,13 +111,21 @@ s_destroy_partition (op_context_t *call, uint32_t local, uint64_t *removed)
         return false;
     if (!store)
         return true;
-    if (!call_open (call, CHANGE_DESTROY, none, none, 0))
+    buf_t keys = BUF_INIT;
+    if (replica_history (call->storage, part, call->request->map))
+        replica_list_keys (call->storage, store, &keys);
+    if (!call_open (call, CHANGE_DESTROY, buf_bytes (&keys), none, 0)) {
+        buf_clear (&keys);
         return false;
+    }
     *removed += store_entries (store);
     if (call->storage->archive)
         archive_give_up (call->storage, local);
     part->removed = ++part->sequence;
     read_guard_remove (part->shared, part->removed);
+    if (call->watched || part->tail)
+        call_record_change (call, buf_bytes (&keys), 0);
+    buf_clear (&keys);
     if (call->storage->feeding && !primary_logs_writes (&part->primary))
         replica_feed (call->storage, part,
                       (change_feed_change_t) { .kind = CHANGE_FEED_DESTROY,

@@ -78,8 +78,12 @@ storage_new (const storage_config_t *config, epochs_t *epochs)
     self->cluster.dirty = mem_alloc (self->local_partitions * sizeof (uint32_t));
     self->tallies = self->pool.tallies = mem_alloc_zero (self->local_partitions + 1, sizeof (store_tally_t));
     self->op_stats = config->op_stats ? op_stats_new (config->op_stats) : NULL;
-    if (!self->pool.heap || !self->pool.tables || !self->pool.reclaim || !self->partitions || !self->words
-        || !self->cluster.dirty || !self->tallies || (config->op_stats && !self->op_stats)) {
+    parked_polls_init (&self->polls, &self->secret);
+    bool has_histories = histories_init (&self->histories, self->local_partitions,
+                                         config->history_bytes ? config->history_bytes
+                                                               : HISTORY_BYTES_DEFAULT);
+    if (!has_histories || !self->pool.heap || !self->pool.tables || !self->pool.reclaim || !self->partitions
+        || !self->words || !self->cluster.dirty || !self->tallies || (config->op_stats && !self->op_stats)) {
         storage_destroy (&self);
         return NULL;
     }
@@ -120,6 +124,8 @@ storage_destroy (storage_t **self_p)
         reclaim_set_readers (self->pool.reclaim, false);
     s_clear_cluster (self);
     archive_end (self);
+    parked_polls_clear (&self->polls);
+    histories_clear (&self->histories);
     limits_close (self);
     map_free_retired (self);
     directory_t *directory = map_directory (self);

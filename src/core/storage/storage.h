@@ -66,6 +66,7 @@ typedef struct {
     uint64_t resend;         // Milliseconds until unacknowledged entries are sent again; 0: 40
     uint64_t silence;        // Milliseconds without progress after which a backup is removed; 0: 1,000
     uint64_t move_bytes;     // Bytes of one migration batch; 0: 256 KiB, which is also the maximum
+    uint64_t history_bytes;  // For the changes of watched maps; 0: 64 MiB
     uint64_t ap_grace;       // Milliseconds that ap maps keep tombstones; 0: an hour
     uint64_t ap_round;       // Milliseconds between two comparisons of ap copies; 0: 10,000
     uint8_t durable;         // durable_t
@@ -195,6 +196,14 @@ storage_hold (storage_t *self, request_batch_t *batch, unsigned tag, const bytes
 typedef bool (storage_connected_fn) (void *arg, bytes_t route);
 void
 storage_detach_waiters (storage_t *self, storage_connected_fn *is_connected, void *arg, uint64_t now);
+
+//  Answers the parked POLL requests that have changes, or whose wait is over. Call it at the end of a turn.
+//  Returns the milliseconds until the next call; UINT64_MAX: after the next event.
+uint64_t
+storage_answer_polls (storage_t *self, uint64_t now);
+//  True if that has to be called because of a change.
+bool
+storage_has_due_polls (const storage_t *self);
 
 //  Answers all remaining records with a status, without executing them.
 void
@@ -371,6 +380,9 @@ storage_restore_progress (storage_t *self, uint64_t done, uint64_t total);
 //  After the last one. False: a copy is not what it was.
 bool
 storage_restored (storage_t *self);
+//  After that, on a standalone node: an operator has accepted that some data could not be read.
+void
+storage_accept_loss (storage_t *self);
 
 //  ------------------------------------------------------------------------------------------------
 

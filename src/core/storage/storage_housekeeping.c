@@ -1,6 +1,7 @@
 //  storage_housekeeping: background work in small steps: expiry, resizing, compaction, finding large entries.
 //  SPDX-License-Identifier: MPL-2.0
 #include "replication/archive.h"
+#include "replication/log_tail.h"
 #include "storage_limits.h"
 #include "map.h"
 
@@ -193,6 +194,7 @@ storage_tick (storage_t *self, uint64_t now)
         limits_refresh (self);
     storage_review_alarms (self);
     archive_tick (self, now);
+    log_tail_tick (self, now);
     bool shrinking = storage_shrink (self, now);
     bool freeing = lazy_work (&self->pool.lazy, S_FREED_PER_TICK);
     if (shrinking || freeing)

@@ -5,6 +5,7 @@
 
 #include "replication/read_guard.h"
 #include "replication/replication.h"
+#include "watch/parked_polls.h"
 #include "alarm.h"
 #include "eviction.h"
 #include "missing_keys.h"
@@ -75,6 +76,12 @@ struct storage {
     buf_t scratch;
     scan_regex_t regex;
     struct archive *archive; // replication/archive.h; NULL: no backup is being made
+    uint32_t tail_count;     // replication/log_tail.h
+    uint64_t tail_bytes;
+    //  Watches
+    histories_t histories;
+    parked_polls_t polls;
+    uint64_t replay_lag; // While a member reads its disk: how long ago the present record was written
     //  Locks
     uint64_t locks_at; // No lock timer ends earlier
     buf_t lock_result; // Result for a waiter's session

@@ -56,6 +56,10 @@ storage_stats (storage_t *self)
         stats->ap_repaired = ap.repaired;
     }
     stats->sessions = stats->log_bytes = stats->locks = stats->lock_waiters = stats->lock_floors = 0;
+    stats->history_changes = self->histories.records;
+    stats->history_bytes = self->histories.bytes;
+    stats->history_dropped = self->histories.dropped;
+    stats->watch_polls = self->polls.envelopes.count;
     stats->parked = self->cluster.parked.count;
     for (uint32_t local = 0; local < self->local_partitions; local++) {
         const partition_t *part = &self->partitions[local];

@@ -1,0 +1,204 @@
+//  replica_history: see replica_history.h.
+//  SPDX-License-Identifier: MPL-2.0
+#include "replica_history.h"
+
+#include "storage/map.h"
+#include "log_tail.h"
+
+#define S_KEYS_LISTED 1               // The first byte of a DESTROY's value if the removed keys follow
+#define S_KEYS_BYTES_MAX (768u << 10) // Keeps that log entry within the size that every replica accepts
+
+static uint32_t
+s_local (const storage_t *self, const partition_t *part)
+{
+    return (uint32_t) (part - self->partitions);
+}
+
+//  ------------------------------------------------------------------------------------------------
+//  Waking polls
+
+//  No visible change has matched a waiting poll, so it skips them all. That saves reading them, and keeps a
+//  watcher of quiet keys from expiring while other keys fill the history.
+static void
+s_wake (storage_t *self, parked_poll_t *poll)
+{
+    for (uint32_t at = 0; at < poll->request.count; at++) {
+        watch_span_t *span = &poll->spans[at];
+        const partition_t *part = &self->partitions[span->partition / self->config.actors];
+        const map_history_t *history = histories_find (&self->histories, poll->map, s_local (self, part));
+        uint64_t visible = LEFT_OUT (watch_committed) ? part->sequence : replica_visible (self, part);
+        if (!history || history->floor.seq > visible)
+            continue;
+        history_position_t last = history_position (history, history_count_upto (history, visible));
+        poll->advanced[at] = !history_position_equal (last, watch_span_position (span));
+        watch_span_advance (span, last);
+    }
+    parked_polls_wake (&self->polls, poll);
+}
+
+void
+replica_wake_polls (storage_t *self, uint64_t until)
+{
+    for (parked_poll_t *poll; (poll = parked_polls_first (&self->polls)) && poll->timeout.at <= until;)
+        s_wake (self, poll);
+}
+
+static void
+s_wake_key (storage_t *self, bytes_t map, bytes_t key)
+{
+    parked_poll_t *poll;
+    while (self->polls.groups.count && (poll = parked_polls_match (&self->polls, map, key)))
+        s_wake (self, poll);
+}
+
+void
+replica_announce_history (storage_t *self, const partition_t *part, uint64_t commit)
+{
+    const map_history_t *history;
+    TAILQ_FOREACH (history, &self->histories.partitions[s_local (self, part)].by_change, by_change) {
+        if (history_position (history, history->count).seq <= part->commit)
+            return;
+        if (history->floor.seq > part->commit && history->floor.index) // Changes were dropped unseen
+            replica_wake_polls (self, UINT64_MAX);
+        for (uint32_t at = history_count_upto (history, part->commit);
+             at < history->count && history_record (history, at)->seq <= commit; at++)
+            s_wake_key (self, history_map_name (history),
+                        history_record_change (history_record (history, at)).key);
+    }
+}
+
+//  ------------------------------------------------------------------------------------------------
+//  Recording
+
+static void
+s_append (storage_t *self, map_history_t *history, uint64_t seq, const history_change_t *change)
+{
+    if (!self->cluster.waits)
+        s_wake_key (self, history_map_name (history), change->key);
+    histories_append (&self->histories, history, seq, change);
+}
+
+static void
+s_skip (storage_t *self, map_history_t *history, uint64_t seq)
+{
+    if (!self->cluster.waits)
+        replica_wake_polls (self, UINT64_MAX);
+    histories_skip (&self->histories, history, seq);
+}
+
+static void
+s_append_destroyed (storage_t *self, map_history_t *history, bytes_t keys, uint64_t seq, uint64_t time)
+{
+    history_change_t change = { .kind = HISTORY_DELETE, .time = time };
+    size_t at = 1;
+    while (at + 4 <= keys.size && bytes_load4 (keys.data + at) <= keys.size - at - 4) {
+        change.key = bytes_of (keys.data + at + 4, bytes_load4 (keys.data + at));
+        at += 4 + change.key.size;
+        s_append (self, history, seq, &change);
+    }
+    if (at != keys.size)
+        s_skip (self, history, seq);
+}
+
+static void
+s_record (storage_t *self, map_history_t *history, const change_t *change, uint64_t seq, uint64_t now)
+{
+    history_change_t record = { .key = change->key, .time = now - self->replay_lag };
+    if (change->kind == CHANGE_PUT) {
+        record.kind = HISTORY_PUT;
+        record.value = change->value;
+        record.deadline = replica_deadline (now, change->left);
+        s_append (self, history, seq, &record);
+    } else if (change->kind == CHANGE_REMOVE) {
+        record.kind = change->reason == REMOVAL_DELETED   ? HISTORY_DELETE
+                      : change->reason == REMOVAL_EVICTED ? HISTORY_EVICT
+                                                          : HISTORY_EXPIRE;
+        s_append (self, history, seq, &record);
+    } else if (change->kind == CHANGE_DESTROY)
+        s_append_destroyed (self, history, change->value, seq, record.time);
+    else // A new TTL whose value did not fit into the log entry
+        s_skip (self, history, seq);
+}
+
+static void
+s_change_watch (storage_t *self, uint32_t local, const change_t *change, uint64_t seq)
+{
+    map_history_t *history = histories_find (&self->histories, change->map, local);
+    if (change->left && history) {
+        histories_restart (&self->histories, history, (history_position_t) { seq, 0 });
+        return;
+    }
+    replica_wake_polls (self, UINT64_MAX);
+    if (history)
+        histories_remove (&self->histories, history);
+    else if (change->map.size == 0)
+        histories_remove_partition (&self->histories, local);
+}
+
+void
+replica_record_change (storage_t *self, partition_t *part, const change_t *change, uint64_t seq, uint64_t now)
+{
+    if (part->tail && change->kind != CHANGE_WATCH)
+        log_tail_add (self, part, change, seq, now);
+    map_history_t *history = change->watched ? replica_history (self, part, change->map) : NULL;
+    if (change->kind == CHANGE_WATCH)
+        s_change_watch (self, s_local (self, part), change, seq);
+    else if (history)
+        s_record (self, history, change, seq, now);
+}
+
+bool
+replica_record_entry (storage_t *self, partition_t *part, bytes_t entry, uint64_t seq, uint64_t now)
+{
+    uint32_t local = s_local (self, part);
+    log_entry_t decoded, again;
+    change_t change;
+    if (seq <= self->histories.partitions[local].applied || !log_entry_open (entry, &decoded))
+        return true;
+    //  A learner may get a change before the snapshot tells it that the map is watched
+    for (again = decoded; log_entry_next (&decoded, &change);)
+        if (change.watched && change.map.size && !histories_open (&self->histories, change.map, local, now))
+            return false;
+    while (log_entry_next (&again, &change))
+        replica_record_change (self, part, &change, seq, now);
+    self->histories.partitions[local].applied = seq;
+    return true;
+}
+
+void
+replica_drop_history (storage_t *self, partition_t *part)
+{
+    uint32_t local = s_local (self, part);
+    histories_remove_partition (&self->histories, local);
+    self->histories.partitions[local].applied = 0;
+    part->recovery.has_holes = false;
+    log_tail_end (self, part);
+}
+
+//  ------------------------------------------------------------------------------------------------
+//  DESTROY
+
+static void
+s_list_key (void *arg, slot_t *slot, entry_t *entry, uint64_t hash)
+{
+    bytes_t key = entry_key (entry);
+    uint32_t size = (uint32_t) key.size;
+    (void) slot;
+    (void) hash;
+    buf_add (arg, &size, sizeof size);
+    buf_add (arg, key.data, key.size);
+}
+
+void
+replica_list_keys (storage_t *self, store_t *store, buf_t *out)
+{
+    //  A map that is too large for the history is not listed at all, which keeps its DESTROY quick
+    const map_t *map = store->map;
+    if (map->tally.entries > self->histories.limit / HISTORY_RECORD_OVERHEAD)
+        return;
+    buf_add (out, &(uint8_t) { S_KEYS_LISTED }, 1);
+    for (uint64_t at = 0; at < INDEX_END && out->size <= S_KEYS_BYTES_MAX;)
+        at = index_visit (&store->index, at, s_list_key, out);
+    if (out->size > S_KEYS_BYTES_MAX || out->failed)
+        buf_clear (out);
+}

@@ -1,0 +1,398 @@
+//  op_poll: POLL, which opens a watch in several partitions, reads their snapshots or changes, or waits for
+//  a change (watch/watch_poll.h, replication 17).
+//  SPDX-License-Identifier: MPL-2.0
+#include <stdlib.h>
+
+#include "replication/replica.h"
+#include "op_context.h"
+
+#define S_STEPS 16384       // Records or buckets that one poll examines, so that other requests wait little
+#define S_UNUSED_MS 600000  // At the limit of watched maps, one that was not read for this long gives way
+#define S_KEEP (256u << 10) // Buffer size that is kept between polls
+
+typedef struct {
+    storage_t *storage;
+    bytes_t map;
+    const watch_poll_t *request;
+    uint64_t now;
+    buf_t *out;
+    uint32_t changes, steps; // How many are left
+    bool answers;            // There is something to report, so the poll must not wait
+    partition_t *depends_on; // The snapshot has seen uncommitted writes of this partition
+} s_poll_t;
+
+static bool
+s_is_full (const s_poll_t *self)
+{
+    return self->changes == 0 || self->steps == 0 || self->depends_on
+           || (self->answers && self->out->size >= self->request->bytes);
+}
+
+static void
+s_add_status (s_poll_t *self, const watch_span_t *span, watch_item_kind_t kind)
+{
+    watch_item_write (self->out, &(watch_item_t) { .span = *span, .kind = kind });
+    self->answers = self->answers || kind != WATCH_ITEM_END;
+}
+
+static void
+s_add_change (s_poll_t *self, const watch_span_t *span, const history_change_t *change, uint64_t version)
+{
+    watch_item_t item = {
+        .span = *span, .kind = change->kind, .key = change->key, .value = change->value, .version = version
+    };
+    if (change->deadline)
+        item.ttl = change->deadline > self->now ? change->deadline - self->now : 1;
+    watch_item_write (self->out, &item);
+    self->changes--;
+    self->answers = true;
+}
+
+//  ------------------------------------------------------------------------------------------------
+//  Opening
+
+//  False: the limit is reached, and all watched maps are in use.
+static bool
+s_make_room (s_poll_t *self, partition_t *part)
+{
+    storage_t *storage = self->storage;
+    const partition_histories_t *all = &storage->histories.partitions[part - storage->partitions];
+    const map_history_t *history;
+    if (all->count < storage->config.maps_max)
+        return true;
+    //  A learner could receive the history after the entry that ends it
+    if (part->primary.sender || self->now < part->primary.since + S_UNUSED_MS)
+        return false;
+    TAILQ_FOREACH (history, &all->by_age, by_age)
+        if (self->now >= history->polled_at + S_UNUSED_MS)
+            return replica_log_watch (storage, part, history_map_name (history), false, self->now);
+    return false;
+}
+
+static void
+s_open (s_poll_t *self, partition_t *part, watch_span_t *span)
+{
+    storage_t *storage = self->storage;
+    map_history_t *history = replica_history (storage, part, self->map);
+    if (!history && !storage->cluster.halt && !replica_full (storage, part)) {
+        if (!s_make_room (self, part)) {
+            s_add_status (self, span, WATCH_ITEM_TOO_MANY);
+            return;
+        }
+        if (replica_log_watch (storage, part, self->map, true, self->now))
+            history = replica_history (storage, part, self->map);
+        replica_advance (storage, part, self->now);
+    }
+    uint64_t visible = replica_visible (storage, part);
+    if (!history || history->floor.seq > visible || history->floor.seq == 0) {
+        s_add_status (self, span, WATCH_ITEM_RETRY);
+        return;
+    }
+    history->polled_at = self->now;
+    watch_span_advance (span, history_position (history, history_count_upto (history, visible)));
+    s_add_status (self, span, WATCH_ITEM_END);
+    self->answers = true;
+}
+
+//  ------------------------------------------------------------------------------------------------
+//  The snapshot
+
+typedef struct {
+    uint64_t hash;
+    const entry_t *entry;
+} s_found_t;
+
+typedef struct {
+    const s_poll_t *poll;
+    const watch_span_t *span;
+    buf_t found;
+} s_scan_t;
+
+//  Entries that have changed since the watch was opened are delivered from the history instead.
+static void
+s_collect (void *arg, slot_t *slot, entry_t *entry, uint64_t hash)
+{
+    s_scan_t *scan = arg;
+    const s_poll_t *poll = scan->poll;
+    (void) slot;
+    if (hash >= scan->span->scan && (entry_version (entry) <= scan->span->seq || LEFT_OUT (watch_snapshot))
+        && watch_filter_matches (&poll->request->filter, entry_key (entry))
+        && !entry_expired (entry, poll->now))
+        buf_add (&scan->found, &(s_found_t) { hash, entry }, sizeof (s_found_t));
+}
+
+static int
+s_by_hash (const void *one, const void *other)
+{
+    uint64_t left = ((const s_found_t *) one)->hash, right = ((const s_found_t *) other)->hash;
+    return left < right ? -1 : left > right;
+}
+
+//  Adds the collected entries in the order of their hashes. False: the reply is full, and some are left.
+static bool
+s_add_found (s_poll_t *self, buf_t *list, watch_span_t *span)
+{
+    s_found_t *found = (s_found_t *) (void *) list->data;
+    size_t count = list->size / sizeof *found;
+    self->out->failed = self->out->failed || list->failed;
+    if (count > 1)
+        qsort (found, count, sizeof *found, s_by_hash);
+    for (size_t at = 0; at < count; at++) {
+        if (s_is_full (self))
+            return false;
+        history_change_t change = { .kind = HISTORY_PUT, .deadline = entry_deadline (found[at].entry) };
+        entry_parts (found[at].entry, &change.key, &change.value);
+        span->scan = found[at].hash + 1;
+        span->in_snapshot = span->scan != 0;
+        s_add_change (self, span, &change, entry_version (found[at].entry));
+    }
+    buf_reset (list);
+    return true;
+}
+
+static void
+s_scan_store (s_poll_t *self, store_t *store, s_scan_t *scan, watch_span_t *span)
+{
+    const watch_filter_t *filter = &self->request->filter;
+    if (filter->scope == WATCH_KEY) {
+        lookup_t place = store_find (store, hash_key (&self->storage->secret, filter->key), filter->key);
+        if (place.entry)
+            s_collect (scan, place.slot, place.entry, place.hash);
+        span->in_snapshot = !s_add_found (self, &scan->found, span);
+        return;
+    }
+    while (span->in_snapshot && !s_is_full (self)) {
+        uint64_t next = index_visit (&store->index, index_position (span->scan), s_collect, scan);
+        if (!s_add_found (self, &scan->found, span))
+            return;
+        span->in_snapshot = next < INDEX_END;
+        span->scan = next << 32;
+        self->steps--;
+    }
+}
+
+static void
+s_read_snapshot (s_poll_t *self, partition_t *part, const map_history_t *history, watch_span_t *span)
+{
+    storage_t *storage = self->storage;
+    if (s_is_full (self)) {
+        s_add_status (self, span, WATCH_ITEM_MORE);
+        return;
+    }
+    const map_t *map = map_find (storage, self->map);
+    store_t *store = map ? map_store (map, (uint32_t) (part - storage->partitions)) : NULL;
+    uint64_t last = history_position (history, history->count).seq;
+    s_scan_t scan = { .poll = self, .span = span };
+    span->seen = last > span->seq ? last : 0;
+    if (store)
+        s_scan_store (self, store, &scan, span);
+    else
+        span->in_snapshot = false;
+    buf_clear (&scan.found);
+    //  If such a write were lost in a failover, the key that it hides would never be delivered
+    if (last > replica_visible (storage, part))
+        self->depends_on = part;
+    s_add_status (self, span, span->in_snapshot || span->seen ? WATCH_ITEM_MORE : WATCH_ITEM_END);
+    self->answers = true;
+}
+
+//  ------------------------------------------------------------------------------------------------
+//  Changes
+
+//  Reports the span if it differs from what the router knows, which `moved` says for the time before.
+static void
+s_read_changes (s_poll_t *self, const partition_t *part, const map_history_t *history, uint32_t next,
+                watch_span_t *span, bool moved)
+{
+    uint64_t visible = LEFT_OUT (watch_committed) ? part->sequence : replica_visible (self->storage, part);
+    for (; next < history->count && history_record (history, next)->seq <= visible; next++) {
+        if (s_is_full (self)) {
+            s_add_status (self, span, WATCH_ITEM_MORE);
+            return;
+        }
+        history_change_t change = history_record_change (history_record (history, next));
+        watch_span_advance (span, history_position (history, next + 1));
+        moved = !watch_filter_matches (&self->request->filter, change.key);
+        if (moved)
+            self->steps--;
+        else
+            s_add_change (self, span, &change, span->seq);
+    }
+    if (moved)
+        s_add_status (self, span, WATCH_ITEM_END);
+}
+
+static bool
+s_has_entry (const map_history_t *history, uint64_t seq)
+{
+    return history_position (history, history_count_upto (history, seq)).seq == seq;
+}
+
+static void
+s_read_partition (s_poll_t *self, watch_span_t *span, bool moved)
+{
+    storage_t *storage = self->storage;
+    partition_t *part = replica_find (storage, span->partition);
+    //  A new primary may not know yet how far its predecessor had committed
+    if (!part || !replica_serves (storage, part) || storage->cluster.restoring
+        || replica_visible (storage, part) < part->tenure_start) {
+        s_add_status (self, span, WATCH_ITEM_RETRY);
+        return;
+    }
+    if (span->seq == 0) {
+        s_open (self, part, span);
+        return;
+    }
+    map_history_t *history = replica_history (storage, part, self->map);
+    uint32_t next;
+    if (!history || !history_seek (history, watch_span_position (span), &next)
+        || (span->seen && !s_has_entry (history, span->seen))) {
+        s_add_status (self, span, WATCH_ITEM_EXPIRED);
+        return;
+    }
+    history->polled_at = self->now;
+    if (span->in_snapshot)
+        s_read_snapshot (self, part, history, span);
+    else
+        s_read_changes (self, part, history, next, span, moved);
+}
+
+//  ------------------------------------------------------------------------------------------------
+//  Requests
+
+static void
+s_park (op_context_t *call, const watch_poll_t *request, uint32_t most)
+{
+    storage_t *storage = call->storage;
+    request_batch_t *batch = call->batch;
+    parked_polls_t *polls = &storage->polls;
+    lock_waiter_t *envelope = lock_waiters_full (&polls->envelopes)
+                                  ? NULL
+                                  : lock_waiters_new (&polls->envelopes, batch->tag, batch->before,
+                                                      batch->before_count, call->request->id);
+    parked_poll_t *poll = envelope ? parked_polls_add (polls, call->request->map, request, envelope,
+                                                       call->moment.now + call->options.wait)
+                                   : NULL;
+    if (!poll) {
+        lock_waiters_destroy (&polls->envelopes, &envelope);
+        storage->stats.busy++;
+        call_refuse (call, ZGRID_BUSY, "too many watches are waiting at this member");
+        return;
+    }
+    poll->most = most;
+    batch->parked++;
+    call->parked = true;
+}
+
+static bool
+s_check_request (op_context_t *call, watch_poll_t *request)
+{
+    const options_t *options = &call->options;
+    const uint64_t needed = OPT_partition | OPT_count;
+    if (call->request->value.kind != VALUE_BYTES || !watch_poll_decode (call->request->value.bytes, request)
+        || request->count == 0 || request->count > call->storage->config.partitions
+        || (options->given & needed) != needed || options->partition >= call->storage->config.partitions
+        || options->count == 0 || options->count > WATCH_COUNT_MAX || request->bytes > WATCH_REPLY_BYTES
+        || ((options->given & OPT_wait) && options->wait > WATCH_WAIT_MAX))
+        return call_malformed (call, "POLL is internal; send CHANGES to a public endpoint instead");
+    if (request->filter.key.size > call->storage->config.key_max)
+        return call_too_big (call, "key", request->filter.key.size, "limits.key_max",
+                             call->storage->config.key_max);
+    if (storage_level (call->storage) < HISTORY_LEVEL)
+        return call_refuse (call, ZGRID_UNAVAILABLE,
+                            "watches need format level 3; run `zgrid upgrade finish`");
+    const view_t *view = call->storage->cluster.view;
+    if (view && view_map (view, call->request->map)->mode == MAP_AP)
+        return call_refuse (call, ZGRID_NOT_IN_AP_MODE, "a map in AP mode cannot be watched");
+    call->partition = replica_find (call->storage, options->partition);
+    if (!call->partition)
+        call_moved (call, (uint32_t) options->partition);
+    return call->partition != NULL;
+}
+
+void
+op_poll (op_context_t *call)
+{
+    storage_t *storage = call->storage;
+    watch_poll_t request;
+    if (!s_check_request (call, &request) || !call_admit (call))
+        return;
+    s_poll_t poll = { .storage = storage,
+                      .map = call->request->map,
+                      .request = &request,
+                      .now = call->moment.now,
+                      .out = &storage->scratch,
+                      .changes = (uint32_t) call->options.count,
+                      .steps = S_STEPS };
+    buf_reset (poll.out);
+    for (uint32_t at = 0; at < request.count; at++) {
+        watch_span_t span = request.spans[at];
+        s_read_partition (&poll, &span, false);
+    }
+    bool waits = (call->options.given & OPT_wait) && call->options.wait && call->batch->before;
+    if (poll.out->failed)
+        call_refuse (call, ZGRID_NOMEM, "out of memory");
+    else if (waits && !poll.answers)
+        s_park (call, &request, (uint32_t) call->options.count);
+    else
+        call_answer (call, ZGRID_OK, value_bytes (buf_bytes (poll.out)), 0);
+    buf_trim (poll.out, S_KEEP);
+    if (poll.depends_on) {
+        call->partition = poll.depends_on;
+        call->saw = poll.depends_on->sequence;
+    }
+    call->before = call->partition->sequence;
+    call_finish (call);
+}
+
+static void
+s_answer_parked (storage_t *self, parked_poll_t *parked, uint64_t now)
+{
+    s_poll_t poll = { .storage = self,
+                      .map = parked->map,
+                      .request = &parked->request,
+                      .now = now,
+                      .out = &self->scratch,
+                      .changes = parked->most,
+                      .steps = S_STEPS };
+    buf_reset (poll.out);
+    for (uint32_t at = 0; at < parked->request.count; at++) {
+        watch_span_t span = parked->spans[at];
+        s_read_partition (&poll, &span, parked->advanced[at]);
+    }
+    buf_t *body = &self->cluster.body;
+    buf_reset (body);
+    wire_begin (body);
+    wire_reply (body, lock_waiters_id (parked->envelope), ZGRID_OK, value_bytes (buf_bytes (poll.out)), 0,
+                NULL);
+    bytes_t before[LOCK_WAITERS_FRAMES_MAX], frame = buf_bytes (body);
+    size_t count = lock_waiters_before (parked->envelope, before);
+    if (body->failed || poll.out->failed) // The router asks again
+        self->stats.dropped++;
+    else
+        self->cluster.port.release (self->cluster.port.arg, lock_waiters_tag (parked->envelope), before,
+                                    count, &frame, 1, 1);
+    buf_trim (poll.out, S_KEEP);
+    buf_trim (body, S_KEEP);
+}
+
+uint64_t
+storage_answer_polls (storage_t *self, uint64_t now)
+{
+    if (self->polls.envelopes.count == 0)
+        return UINT64_MAX;
+    self->cluster.now = now;
+    replica_wake_polls (self, now);
+    for (parked_poll_t *poll; (poll = TAILQ_FIRST (&self->polls.due));) {
+        s_answer_parked (self, poll, now);
+        parked_polls_remove (&self->polls, poll);
+    }
+    const parked_poll_t *first = parked_polls_first (&self->polls);
+    return first ? first->timeout.at - now : UINT64_MAX;
+}
+
+bool
+storage_has_due_polls (const storage_t *self)
+{
+    return !TAILQ_EMPTY (&self->polls.due);
+}

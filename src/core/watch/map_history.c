@@ -1,0 +1,345 @@
+//  map_history: see map_history.h.
+//  SPDX-License-Identifier: MPL-2.0
+#include "map_history.h"
+
+#include "base/hash.h"
+#include "base/mem.h"
+
+#define S_RING_MIN 8
+#define S_RECORDS_MAX (1u << 30)         // Of one history, so that the ring's size fits 32 bits
+#define S_TIME_BIAS (UINT64_C (1) << 62) // Makes negative times sort before the others
+
+typedef struct watched_map {
+    hash_link_t link;
+    heap_timer_t size; // In histories_t.by_size
+    uint64_t bytes;
+    timer_heap_t by_oldest; // Its histories that have records
+    uint32_t count;
+    bytes_t name;
+    map_history_t *histories[]; // By partition; the name follows
+} watched_map_t;
+
+//  ------------------------------------------------------------------------------------------------
+//  Maps
+
+static watched_map_t *
+s_find_map (histories_t *self, bytes_t name)
+{
+    if (self->last_map && bytes_equal (self->last_map->name, name))
+        return self->last_map;
+    for (hash_link_t *link = hash_table_find (&self->maps, hash_bytes (name)); link;
+         link = hash_table_next (link))
+        if (bytes_equal (((watched_map_t *) link)->name, name))
+            return self->last_map = (watched_map_t *) link;
+    return NULL;
+}
+
+static watched_map_t *
+s_new_map (histories_t *self, bytes_t name)
+{
+    if (!hash_table_reserve (&self->maps) || !timer_heap_reserve (&self->by_size, self->maps.count + 1))
+        return NULL;
+    size_t size = sizeof (watched_map_t) + self->partition_count * sizeof (map_history_t *);
+    watched_map_t *map = mem_alloc_zero (1, size + name.size);
+    if (!map)
+        return NULL;
+    memcpy ((uint8_t *) map + size, name.data, name.size);
+    map->name = bytes_of ((uint8_t *) map + size, name.size);
+    map->link.hash = hash_bytes (name);
+    hash_table_add (&self->maps, &map->link);
+    timer_heap_set (&self->by_size, &map->size, UINT64_MAX);
+    return map;
+}
+
+static void
+s_free_map_if_unused (histories_t *self, watched_map_t *map)
+{
+    if (map->count)
+        return;
+    hash_table_remove (&self->maps, &map->link);
+    timer_heap_unset (&self->by_size, &map->size);
+    self->last_map = NULL;
+    mem_free (map->by_oldest.timers);
+    mem_free (map);
+}
+
+bytes_t
+history_map_name (const map_history_t *self)
+{
+    return self->map->name;
+}
+
+//  ------------------------------------------------------------------------------------------------
+//  Records
+
+static uint64_t
+s_weight (const history_record_t *record)
+{
+    return (uint64_t) HISTORY_RECORD_OVERHEAD + record->key_size + record->value_size;
+}
+
+//  `sign` is 1 for a new record and -1 for one that is removed.
+static void
+s_account (histories_t *self, map_history_t *history, const history_record_t *record, int sign)
+{
+    watched_map_t *map = history->map;
+    uint64_t change = (uint64_t) sign * s_weight (record);
+    self->records += (uint64_t) sign;
+    self->bytes += change;
+    map->bytes += change;
+    timer_heap_set (&self->by_size, &map->size, UINT64_MAX - map->bytes);
+}
+
+static void
+s_note_oldest (map_history_t *history)
+{
+    timer_heap_t *heap = &history->map->by_oldest;
+    if (history->count)
+        timer_heap_set (heap, &history->oldest, history_record (history, 0)->time + S_TIME_BIAS);
+    else
+        timer_heap_unset (heap, &history->oldest);
+}
+
+static bool
+s_resize_ring (map_history_t *history, uint32_t room)
+{
+    history_record_t **ring = mem_alloc (room * sizeof (history_record_t *));
+    if (!ring)
+        return false;
+    for (uint32_t at = 0; at < history->count; at++)
+        ring[at] = history->ring[(history->first + at) & (history->room - 1)];
+    mem_free (history->ring);
+    history->ring = ring;
+    history->room = room;
+    history->first = 0;
+    return true;
+}
+
+//  Also makes room for the record in the ring. NULL: out of memory.
+static history_record_t *
+s_new_record (map_history_t *history, history_position_t position, const history_change_t *change)
+{
+    if (history->count == history->room
+        && (history->count == S_RECORDS_MAX
+            || !s_resize_ring (history, history->room ? 2 * history->room : S_RING_MIN)))
+        return NULL;
+    history_record_t *record = mem_alloc (sizeof *record + change->key.size + change->value.size);
+    if (!record)
+        return NULL;
+    *record = (history_record_t) { .seq = position.seq,
+                                   .index = position.index,
+                                   .deadline = change->deadline,
+                                   .time = change->time,
+                                   .key_size = (uint32_t) change->key.size,
+                                   .value_size = (uint32_t) change->value.size,
+                                   .kind = (uint8_t) change->kind };
+    if (change->key.size)
+        memcpy (record->data, change->key.data, change->key.size);
+    if (change->value.size)
+        memcpy (record->data + change->key.size, change->value.data, change->value.size);
+    return record;
+}
+
+static void
+s_drop_oldest (histories_t *self, map_history_t *history)
+{
+    history_record_t *record = history->ring[history->first];
+    history->floor = history_position (history, 1);
+    history->first = (history->first + 1) & (history->room - 1);
+    history->count--;
+    s_account (self, history, record, -1);
+    mem_free (record);
+    s_note_oldest (history);
+    if (history->room > S_RING_MIN && history->count < history->room / 4)
+        (void) s_resize_ring (history, history->room / 2);
+}
+
+void
+histories_trim (histories_t *self)
+{
+    while (self->bytes > self->limit) {
+        uint8_t *largest = (uint8_t *) self->by_size.timers[0];
+        const watched_map_t *map = (watched_map_t *) (void *) (largest - offsetof (watched_map_t, size));
+        map_history_t *history = (map_history_t *) map->by_oldest.timers[0];
+        if (self->bytes - s_weight (history_record (history, 0)) < self->limit)
+            return;
+        s_drop_oldest (self, history);
+        self->dropped++;
+    }
+}
+
+static void
+s_note_change (histories_t *self, map_history_t *history)
+{
+    partition_histories_t *partition = &self->partitions[history->local];
+    TAILQ_REMOVE (&partition->by_change, history, by_change);
+    TAILQ_INSERT_HEAD (&partition->by_change, history, by_change);
+}
+
+static history_position_t
+s_next_position (const map_history_t *history, uint64_t seq)
+{
+    history_position_t last = history_position (history, history->count);
+    return (history_position_t) { seq, last.seq == seq ? last.index + 1 : 1 };
+}
+
+void
+histories_append (histories_t *self, map_history_t *history, uint64_t seq, const history_change_t *change)
+{
+    history_record_t *record = s_new_record (history, s_next_position (history, seq), change);
+    if (!record) {
+        histories_skip (self, history, seq);
+        return;
+    }
+    history->ring[(history->first + history->count++) & (history->room - 1)] = record;
+    s_account (self, history, record, 1);
+    if (history->count == 1)
+        s_note_oldest (history);
+    s_note_change (self, history);
+    histories_trim (self);
+}
+
+void
+histories_prepend (histories_t *self, map_history_t *history, const history_change_t *change,
+                   history_position_t previous)
+{
+    history_record_t *record = s_new_record (history, history->floor, change);
+    if (!record)
+        return;
+    history->first = (history->first - 1) & (history->room - 1);
+    history->ring[history->first] = record;
+    history->count++;
+    history->floor = previous;
+    s_account (self, history, record, 1);
+    s_note_oldest (history);
+}
+
+void
+histories_restart (histories_t *self, map_history_t *history, history_position_t floor)
+{
+    while (history->count)
+        s_drop_oldest (self, history);
+    history->floor = floor;
+    s_note_change (self, history);
+}
+
+void
+histories_skip (histories_t *self, map_history_t *history, uint64_t seq)
+{
+    histories_restart (self, history, s_next_position (history, seq));
+}
+
+//  The number of records up to and including a position. Readers are usually at the end.
+static uint32_t
+s_count_upto (const map_history_t *self, history_position_t position)
+{
+    uint32_t low = 0, high = self->count;
+    for (uint32_t probe = high - 1; low < high; probe = low + (high - low) / 2) {
+        const history_record_t *record = history_record (self, probe);
+        if (record->seq < position.seq || (record->seq == position.seq && record->index <= position.index))
+            low = probe + 1;
+        else
+            high = probe;
+    }
+    return low;
+}
+
+uint32_t
+history_count_upto (const map_history_t *self, uint64_t seq)
+{
+    return s_count_upto (self, (history_position_t) { seq, UINT32_MAX });
+}
+
+bool
+history_seek (const map_history_t *self, history_position_t position, uint32_t *next)
+{
+    *next = s_count_upto (self, position);
+    return position.seq && history_position_equal (history_position (self, *next), position);
+}
+
+//  ------------------------------------------------------------------------------------------------
+//  Histories
+
+bool
+histories_init (histories_t *self, uint32_t partitions, uint64_t limit)
+{
+    *self = (histories_t) { .limit = limit };
+    self->partitions = mem_alloc_zero (partitions + 1, sizeof (partition_histories_t));
+    if (!self->partitions)
+        return false;
+    self->partition_count = partitions;
+    for (uint32_t local = 0; local < partitions; local++) {
+        TAILQ_INIT (&self->partitions[local].by_age);
+        TAILQ_INIT (&self->partitions[local].by_change);
+    }
+    return true;
+}
+
+void
+histories_clear (histories_t *self)
+{
+    for (uint32_t local = 0; local < self->partition_count; local++)
+        histories_remove_partition (self, local);
+    hash_table_clear (&self->maps, NULL);
+    mem_free (self->by_size.timers);
+    mem_free (self->partitions);
+    *self = (histories_t) { .limit = 0 };
+}
+
+map_history_t *
+histories_find (histories_t *self, bytes_t map, uint32_t local)
+{
+    const watched_map_t *found = self->maps.count ? s_find_map (self, map) : NULL;
+    return found ? found->histories[local] : NULL;
+}
+
+map_history_t *
+histories_open (histories_t *self, bytes_t name, uint32_t local, uint64_t now)
+{
+    watched_map_t *map = s_find_map (self, name);
+    if (map && map->histories[local])
+        return map->histories[local];
+    if (!map && !(map = s_new_map (self, name)))
+        return NULL;
+    map_history_t *history = timer_heap_reserve (&map->by_oldest, map->count + 1)
+                                 ? mem_alloc (sizeof *history)
+                                 : NULL;
+    if (!history) {
+        s_free_map_if_unused (self, map);
+        return NULL;
+    }
+    *history = (map_history_t) { .map = map, .local = local, .serial = ++self->serial, .polled_at = now };
+    partition_histories_t *partition = &self->partitions[local];
+    TAILQ_INSERT_TAIL (&partition->by_age, history, by_age);
+    TAILQ_INSERT_TAIL (&partition->by_change, history, by_change);
+    partition->count++;
+    map->count++;
+    return map->histories[local] = history;
+}
+
+void
+histories_remove (histories_t *self, map_history_t *history)
+{
+    partition_histories_t *partition = &self->partitions[history->local];
+    watched_map_t *map = history->map;
+    while (history->count)
+        s_drop_oldest (self, history);
+    TAILQ_REMOVE (&partition->by_age, history, by_age);
+    TAILQ_REMOVE (&partition->by_change, history, by_change);
+    partition->count--;
+    map->histories[history->local] = NULL;
+    map->count--;
+    mem_free (history->ring);
+    mem_free (history);
+    s_free_map_if_unused (self, map);
+}
+
+void
+histories_remove_partition (histories_t *self, uint32_t local)
+{
+    for (map_history_t *history = TAILQ_FIRST (&self->partitions[local].by_age), *next; history;
+         history = next) {
+        next = TAILQ_NEXT (history, by_age);
+        histories_remove (self, history);
+    }
+}

@@ -1,0 +1,152 @@
+//  map_history: the recent changes of watched maps in one storage actor. A map has one history in each
+//  partition in which it is watched. Replicas add a change when they apply it, so the end of a primary's
+//  history may not be committed yet.
+//
+//  All histories share a memory limit. Above it, the map that uses the most memory loses its oldest changes,
+//  in whichever partition they are. So one hot key can use the whole limit, but cannot displace a quiet map.
+//  SPDX-License-Identifier: MPL-2.0
+#ifndef MAP_HISTORY_H_INCLUDED
+#define MAP_HISTORY_H_INCLUDED
+
+#include <sys/queue.h>
+
+#include "base/bytes.h"
+#include "base/hash_table.h"
+#include "base/timer_heap.h"
+
+#define HISTORY_LEVEL 3 // The format level that introduced watches
+#define HISTORY_BYTES_DEFAULT (64u << 20)
+
+//  Identifies a change, in the same way on every replica.
+typedef struct {
+    uint64_t seq;   // Its log entry; 0: no position
+    uint32_t index; // Counts the map's changes in that entry from 1. 0 is the entry that started the history
+} history_position_t;
+
+static inline bool
+history_position_equal (history_position_t one, history_position_t other)
+{
+    return one.seq == other.seq && one.index == other.index;
+}
+
+typedef enum { HISTORY_PUT = 1, HISTORY_DELETE, HISTORY_EXPIRE, HISTORY_EVICT } history_kind_t;
+
+typedef struct {
+    history_kind_t kind;
+    bytes_t key, value;
+    uint64_t deadline; // 0: no TTL
+    uint64_t time;     // When it happened; may be negative if it was before the machine started
+} history_change_t;
+
+typedef struct {
+    uint64_t seq, deadline, time;
+    uint32_t index, key_size, value_size;
+    uint8_t kind;
+    uint8_t data[]; // The key and the value
+} history_record_t;
+
+#define HISTORY_RECORD_OVERHEAD 64 // Bytes counted for a record besides its key and value
+
+typedef struct map_history {
+    heap_timer_t oldest; // Orders a map's histories by their first record. Must be first
+    struct watched_map *map;
+    uint32_t local; // The partition's index in the storage actor
+    TAILQ_ENTRY (map_history) by_age, by_change;
+    uint64_t serial;    // Increases along by_age
+    uint64_t polled_at; // When a watcher last read it
+    //  The position before the first record. It is 0 while a learner waits for the older records.
+    history_position_t floor;
+    history_record_t **ring;
+    uint32_t room, first, count; // room is a power of two
+} map_history_t;
+
+typedef struct {
+    TAILQ_HEAD (, map_history) by_age;    // The oldest history first
+    TAILQ_HEAD (, map_history) by_change; // The one that changed last first
+    uint32_t count;
+    uint64_t applied; // Log entries up to this one must not be recorded again
+} partition_histories_t;
+
+typedef struct {
+    uint64_t limit, bytes, records;
+    uint64_t dropped; // Records removed because of the limit
+    uint64_t serial;
+    hash_table_t maps;
+    timer_heap_t by_size; // Of maps; the largest is first
+    struct watched_map *last_map;
+    uint32_t partition_count;
+    partition_histories_t *partitions;
+} histories_t;
+
+//  False: out of memory.
+bool
+    histories_init (histories_t *self, uint32_t partitions, uint64_t limit);
+void
+    histories_clear (histories_t *self);
+
+//  NULL: the map is not watched in that partition.
+map_history_t *
+    histories_find (histories_t *self, bytes_t map, uint32_t local);
+//  Finds a history, or creates an empty one whose floor is 0. NULL: out of memory.
+map_history_t *
+    histories_open (histories_t *self, bytes_t map, uint32_t local, uint64_t now);
+void
+    histories_remove (histories_t *self, map_history_t *history);
+void
+    histories_remove_partition (histories_t *self, uint32_t local);
+
+//  Adds a change of log entry `seq`, and enforces the limit. Without memory it acts as histories_skip.
+void
+    histories_append (histories_t *self, map_history_t *history, uint64_t seq,
+                      const history_change_t *change);
+//  Discards all records, and restarts the history at that position. All earlier cursors expire.
+void
+    histories_restart (histories_t *self, map_history_t *history, history_position_t floor);
+//  The same for a change of log entry `seq` that cannot be recorded.
+void
+    histories_skip (histories_t *self, map_history_t *history, uint64_t seq);
+//  Adds the change whose position is the floor, and lowers the floor to `previous`. Does nothing without
+//  memory. Call histories_trim afterward.
+void
+    histories_prepend (histories_t *self, map_history_t *history, const history_change_t *change,
+                       history_position_t previous);
+//  Enforces the limit. It may be exceeded by one record, so that a change of any size can be delivered.
+void
+    histories_trim (histories_t *self);
+
+bytes_t
+    history_map_name (const map_history_t *self);
+
+//  Records are numbered from 0, the oldest one.
+static inline const history_record_t *
+history_record (const map_history_t *self, uint32_t number)
+{
+    return self->ring[(self->first + number) & (self->room - 1)];
+}
+
+//  The position after the first `count` records.
+static inline history_position_t
+history_position (const map_history_t *self, uint32_t count)
+{
+    const history_record_t *record = count ? history_record (self, count - 1) : NULL;
+    return record ? (history_position_t) { record->seq, record->index } : self->floor;
+}
+
+//  The number of records up to and including log entry `seq`.
+uint32_t
+    history_count_upto (const map_history_t *self, uint64_t seq);
+
+//  Finds the number of the first record after a position. False: the position is neither the floor nor that
+//  of a record, so it is too old or its change was lost.
+bool
+    history_seek (const map_history_t *self, history_position_t position, uint32_t *next);
+
+static inline history_change_t
+history_record_change (const history_record_t *self)
+{
+    return (history_change_t) { (history_kind_t) self->kind, bytes_of (self->data, self->key_size),
+                                bytes_of (self->data + self->key_size, self->value_size), self->deadline,
+                                self->time };
+}
+
+#endif

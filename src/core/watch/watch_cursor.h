@@ -1,0 +1,42 @@
+//  watch_cursor: the state of a watch as text, which clients keep and send back.
+//
+//      cursor = "w1" cluster map scope key-size first count key span… checksum mark…
+//      span   = seq, index << 2 | in snapshot << 1 | has seen, [scan], [seen - seq]
+//      mark   = "." partition span checksum
+//
+//  Each field is a number, written with five bits per character of the URL-safe Base64 alphabet; the sixth
+//  bit says that more characters follow. Except in a mark, seq is the difference from the previous span's.
+//  A mark replaces the span of its partition, so that a cursor can be advanced by appending to it.
+//  SPDX-License-Identifier: MPL-2.0
+#ifndef WATCH_CURSOR_H_INCLUDED
+#define WATCH_CURSOR_H_INCLUDED
+
+#include "watch_poll.h"
+
+typedef struct {
+    uint64_t cluster;
+    uint32_t map; // watch_cursor_map_id
+    watch_filter_t filter;
+    uint32_t first, count; // The partitions that it covers
+    watch_span_t spans[];  // The filter's key follows
+} watch_cursor_t;
+
+uint32_t
+    watch_cursor_map_id (bytes_t map);
+
+//  A cursor whose spans are not opened yet. Copies the filter. NULL without memory; free it with mem_free.
+watch_cursor_t *
+    watch_cursor_new (uint64_t cluster, uint32_t map, const watch_filter_t *filter, uint32_t first,
+                      uint32_t count);
+
+//  Returns ZGRID_OK, ZGRID_MALFORMED or ZGRID_NOMEM. *cursor_p is NULL unless it succeeds.
+unsigned
+    watch_cursor_decode (bytes_t text, watch_cursor_t **cursor_p);
+
+//  These append text to `out`.
+void
+    watch_cursor_encode (const watch_cursor_t *self, buf_t *out);
+void
+    watch_cursor_encode_mark (const watch_cursor_t *self, const watch_span_t *span, buf_t *out);
+
+#endif

@@ -1,0 +1,76 @@
+//  watch_poll: see watch_poll.h.
+//  SPDX-License-Identifier: MPL-2.0
+#include "watch_poll.h"
+
+typedef struct __attribute__ ((packed)) {
+    uint8_t scope;
+    uint32_t key_size, bytes;
+} s_request_t;
+
+typedef struct __attribute__ ((packed)) {
+    watch_span_t span;
+    uint8_t kind;
+    uint32_t key_size, value_size;
+    uint64_t version, ttl;
+} s_item_t;
+
+void
+watch_poll_begin (buf_t *out, const watch_filter_t *filter, uint32_t bytes)
+{
+    s_request_t head = { (uint8_t) filter->scope, (uint32_t) filter->key.size, bytes };
+    buf_add (out, &head, sizeof head);
+    buf_add (out, filter->key.data, filter->key.size);
+}
+
+bool
+watch_poll_decode (bytes_t encoded, watch_poll_t *poll)
+{
+    s_request_t head;
+    if (encoded.size < sizeof head)
+        return false;
+    memcpy (&head, encoded.data, sizeof head);
+    size_t rest = encoded.size - sizeof head;
+    if (head.scope > WATCH_KEY || head.key_size > rest || (rest - head.key_size) % sizeof (watch_span_t))
+        return false;
+    const uint8_t *key = encoded.data + sizeof head;
+    *poll = (watch_poll_t) { .filter = { (watch_scope_t) head.scope, bytes_of (key, head.key_size) },
+                             .bytes = head.bytes,
+                             .spans = (const watch_span_t *) (key + head.key_size),
+                             .count = (uint32_t) ((rest - head.key_size) / sizeof (watch_span_t)) };
+    return true;
+}
+
+void
+watch_item_write (buf_t *out, const watch_item_t *item)
+{
+    s_item_t head = { .span = item->span,
+                      .kind = (uint8_t) item->kind,
+                      .key_size = (uint32_t) item->key.size,
+                      .value_size = (uint32_t) item->value.size,
+                      .version = item->version,
+                      .ttl = item->ttl };
+    buf_add (out, &head, sizeof head);
+    buf_add (out, item->key.data, item->key.size);
+    buf_add (out, item->value.data, item->value.size);
+}
+
+bool
+watch_item_next (bytes_t *rest, watch_item_t *item)
+{
+    s_item_t head;
+    if (rest->size < sizeof head)
+        return false;
+    memcpy (&head, rest->data, sizeof head);
+    uint64_t size = (uint64_t) head.key_size + head.value_size + sizeof head;
+    if (size > rest->size || head.kind < HISTORY_PUT || head.kind > WATCH_ITEM_TOO_MANY)
+        return false;
+    const uint8_t *key = rest->data + sizeof head;
+    *item = (watch_item_t) { .span = head.span,
+                             .kind = head.kind,
+                             .key = bytes_of (key, head.key_size),
+                             .value = bytes_of (key + head.key_size, head.value_size),
+                             .version = head.version,
+                             .ttl = head.ttl };
+    *rest = bytes_of (rest->data + size, rest->size - size);
+    return true;
+}
