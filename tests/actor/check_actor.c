@@ -204,7 +204,6 @@ TEST (an_actor_is_scheduled_in_batches_only_while_it_is_loaded)
     while (s_policy != original) {
         zstr_send (second, "2");
         s_hears (second, "b2");
-        zclock_sleep (10);
     }
     actor_destroy (&actor, 1000);
     zsock_destroy (&second);
