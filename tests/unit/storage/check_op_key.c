@@ -236,6 +236,21 @@ TEST (times_to_live)
     S_LINES (s_script);
 }
 
+TEST (newttl_applies_only_to_a_new_counter)
+{
+    static const s_line_t s_script[] = {
+        { OP_DECR, "a", "1", "px=50 newttl", ZGRID_OK, "-1" },
+        { OP_INCR, "a", "1", "px=70 newttl", ZGRID_OK, "0" },
+        { OP_INCRBYFLOAT, "a", "1", "pxat=1 newttl", ZGRID_OK, "1" },
+        { OP_TTL, "a", NULL, "", ZGRID_OK, "50" },
+        { OP_INCR, "a", "1", "px=0 newttl", ZGRID_MALFORMED, NULL },
+        { OP_PUT, "b", "1", "", ZGRID_OK, NULL },
+        { OP_INCR, "b", "1", "px=70 newttl", ZGRID_OK, "2" },
+        { OP_TTL, "b", NULL, "", ZGRID_OK, "-1" },
+    };
+    S_LINES (s_script);
+}
+
 TEST (the_expire_family)
 {
     static const s_line_t s_script[] = {
