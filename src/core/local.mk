@@ -43,6 +43,7 @@ libzgrid_core_la_SOURCES += src/core/cluster/about.c src/core/cluster/admin.c sr
     src/core/cluster/view_delta.h src/core/cluster/view_field.c src/core/cluster/view_field.def \
     src/core/cluster/view_field.h
 libzgrid_core_la_SOURCES += src/core/commit/commit.c src/core/commit/commit.h src/core/commit/intent.c \
+    src/core/commit/committer.c src/core/commit/committer.h \
     src/core/commit/intent.h src/core/commit/resolver.c src/core/commit/resolver.h
 libzgrid_core_la_SOURCES += src/core/eventual/ap.c src/core/eventual/ap.h src/core/eventual/ap_disk.c \
     src/core/eventual/ap_maps.c src/core/eventual/ap_sync.c src/core/eventual/ap_tombstones.c \
@@ -130,6 +131,7 @@ libzgrid_core_la_SOURCES += src/core/replication/apply.c src/core/replication/ba
 libzgrid_core_la_SOURCES += src/core/router/fan_in.c src/core/router/fan_in.h src/core/router/forward.c \
     src/core/router/forward.h src/core/router/forward_answer.c src/core/router/forward_group.c \
     src/core/router/forward_impl.h src/core/router/forward_record.c src/core/router/forward_send.c \
+    src/core/router/forward_step.c src/core/router/transact.c src/core/router/transact.h \
     src/core/router/split.c src/core/router/split.h
 libzgrid_core_la_SOURCES += src/core/security/audit.c src/core/security/audit.h \
     src/core/security/keys.c src/core/security/keys.h \

@@ -166,28 +166,30 @@ s_start_router (zgrid_node_t *self, uint32_t index)
     bool first = index == 0, has_gateway = node_has_gateway (self);
     if (has_gateway && !node_prepare_gateway (self, index, &gateway))
         return false;
-    router_actor_args_t args = { .index = index,
-                                 .directory = &self->directory,
-                                 .client_socket = s_client_socket_config (self),
-                                 .client_endpoint = first && node_listens (self)
-                                                        ? node_text (self, SETTING_node_client)
-                                                        : NULL,
-                                 .client_inproc = first ? self->router_inproc : NULL,
-                                 .gateway = has_gateway ? &gateway : NULL,
-                                 .storage_inprocs = (const char *const *) self->routers_inprocs,
-                                 .actors = self->actors,
-                                 .partitions = self->partitions,
-                                 .batch_max = settings_uint (self->settings, SETTING_limits_batch_records),
-                                 .queue_max = S_QUEUE_MAX,
-                                 .node = self->id,
-                                 .pubsub_inproc = self->pubsub_inproc,
-                                 .beacon_inproc = self->beacon_inproc,
-                                 .reach = &self->reach,
-                                 .waiting = &self->waiting,
-                                 .describe_replay = node_describe_replay,
-                                 .describe_arg = self,
-                                 .info = &self->info,
-                                 .logger = node_log_fn (self) };
+    router_actor_args_t args = {
+        .index = index,
+        .directory = &self->directory,
+        .client_socket = s_client_socket_config (self),
+        .client_endpoint = first && node_listens (self) ? node_text (self, SETTING_node_client) : NULL,
+        .client_inproc = first ? self->router_inproc : NULL,
+        .gateway = has_gateway ? &gateway : NULL,
+        .storage_inprocs = (const char *const *) self->routers_inprocs,
+        .actors = self->actors,
+        .partitions = self->partitions,
+        .batch_max = settings_uint (self->settings, SETTING_limits_batch_records),
+        .value_max = settings_uint (self->settings, SETTING_limits_value_max),
+        .resolves = first && !has_gateway && (node_has_peers (self) || node_has_disk (self)),
+        .queue_max = S_QUEUE_MAX,
+        .node = self->id,
+        .pubsub_inproc = self->pubsub_inproc,
+        .beacon_inproc = self->beacon_inproc,
+        .reach = &self->reach,
+        .waiting = &self->waiting,
+        .describe_replay = node_describe_replay,
+        .describe_arg = self,
+        .info = &self->info,
+        .logger = node_log_fn (self)
+    };
     args.client_socket.subs = &self->subs;
     args.client_socket.redis = node_shares_redis (self) ? &self->redis_clients : NULL;
     args.client_socket.http = node_shares_http (self) ? &self->http_clients : NULL;

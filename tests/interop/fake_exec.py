@@ -61,6 +61,40 @@ class Exec:
         self.store.clock = max(self.store.clock, before + 1)
         return OK, replies, 0, None
 
+    def step(self, record):
+        """One record of a TRANSACT, checked."""
+        if not isinstance(record, list) or len(record) < 4:
+            raise Refused(MALFORMED, "no record")
+        number, op, name, key, value, given = (record + [None] * 2)[:6]
+        options = self.options_of(given, self.wrong)
+        if op not in (b"GET", b"PUT", b"DEL") or (op == b"PUT") != isinstance(value, bytes) or "nx" in options:
+            raise Refused(MALFORMED, "not allowed in a transaction")
+        return number, op.decode(), name, key, value, options
+
+    def transact(self, value, changed):
+        good = isinstance(value, list) and len(value) == 2 and all(isinstance(one, list) for one in value)
+        if not good or not all(len(one) == 3 and one[0] != b"zgrid.intents" for one in value[0]):
+            raise Refused(MALFORMED, "no conditions and records")
+        if len(value[1]) > 10000:
+            raise Refused(TOOBIG, "10,000 records")
+        records = [self.step(record) for record in value[1]]
+        reads = {record[1] == "GET" for record in records}
+        if len(reads) > 1 and 84 not in self.wrong:
+            raise Refused(MALFORMED, "reads and writes")
+        for name, key, version in value[0]:
+            found = self.store.find(name, key)
+            if (found.version if found else 0) != version and 82 not in self.wrong:
+                raise Refused(MISMATCH)
+        replies = []
+        for number, op, name, key, given, options in records:
+            try:
+                replies.append([number, *self.store.execute(op, name, key, given, options)])
+            except Refused as refusal:
+                replies.append([number, *refusal.answer])
+            if op != "GET":
+                changed(name, key)
+        return OK, replies if reads == {True} and 83 not in self.wrong else None, 0, None
+
     def do_setrange(self, name, key, value, options, entry):
         old, offset = entry.value if entry else b"", options.get("offset", 0)
         if not isinstance(value, bytes):

@@ -33,6 +33,7 @@ KEY_OPS = """GET PUT DEL EXISTS TTL EXPIRE PEXPIRE EXPIREAT PEXPIREAT PERSIST TO
 APPEND EXEC SETRANGE RENAME COPY IDLE""".split()
 NEED_VALUE = ("PUT", "GETPUT", "CAS", "APPEND")
 FLAGS = ("nx", "xx", "keepttl", "get", "withttl", "gt", "lt", "withvalues", "fwd", "views", "events", "track", "locks")
+FLAGS += ("newttl",)
 UINTS = (
     "ex",
     "px",
@@ -290,6 +291,8 @@ class Fake:
             return OK, value if 38 not in self.wrong or value is None else b"pong", 0, None
         if op in fake_topics.OPS:
             return self.topics.answer(index, op, key, value)
+        if op == "TRANSACT" and index < 0:
+            return self.transact(number, value, options)
         if op in ("HELLO", "ROUTES", "STATS"):
             return OK, getattr(self, op.lower())(), 0, None
         if op not in KEY_OPS + list(fake_locks.OPS) + ["SCAN", "SIZE", "DESTROY"]:
@@ -312,6 +315,12 @@ class Fake:
             raise Refused(TOOBIG, "key_max")
         if op in NEED_VALUE and not isinstance(value, bytes):
             raise Refused(MALFORMED, "the value is neither bin nor str")
+
+    def transact(self, number, value, options):
+        def execute():
+            return self.exec.transact(value, self.tracking.changed)
+
+        return execute() if 85 in self.wrong else self.sessions.once(number, 0, "TRANSACT", options, execute)
 
     def ask_cluster(self, op):
         if op == "CLUSTER":

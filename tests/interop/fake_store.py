@@ -74,6 +74,8 @@ class Store:
 
     def end_of_life(self, options, entry, keep):
         """The end of life that a write gives."""
+        if entry and options.get("newttl") and 86 not in self.wrong:
+            return entry.end
         for name, factor in TIMES.items():
             if name in options:
                 number = options[name] * factor

@@ -1,9 +1,12 @@
-"""rules_exec: checks of several records as one, and of entries that get another key (R76 to R80).
+"""rules_exec: checks of several records as one, and of entries that get another key (R76 to R80, R82 to R85).
 
 SPDX-License-Identifier: MPL-2.0
 """
 from rules import rule, status, value
+from rules_routes import routes
+from rules_sessions import guarded, places, session, told
 from zgp import (
+    BADOP,
     EXISTS,
     MALFORMED,
     MISMATCH,
@@ -137,3 +140,62 @@ def renamed(server):
     value(peer.ask("GET", server.map, b"{t}c"), b"1", "GET of the copy")
     value(peer.ask("GET", server.map + "-other", b"{t}b"), b"1", "GET in another map")
     peer.ask("DESTROY", server.map + "-other")
+
+
+def transaction(server, records, conditions=()):
+    """The value of a TRANSACT of records [op, key, value, options] and conditions [key, version]."""
+    shaped = [[at + 1, record[0], server.map, *record[1:]] for at, record in enumerate(records)]
+    return [[[server.map, *one] for one in conditions], shaped]
+
+
+def transact(peer, server, records, conditions=()):
+    return peer.ask("TRANSACT", None, None, transaction(server, records, conditions))
+
+
+@rule(82, "TRANSACT writes")
+def writes(server):
+    peer, _, reader = places(server, b"{t}a")
+    other = elsewhere(peer)
+    version = peer.ask("PUT", server.map, b"{t}a", b"1").version
+    reader.ask("GET", server.map, b"{t}a", None, {"track": True})
+    records = [["DEL", b"{t}a"], ["PUT", other, b"2", {"ex": 100}]]
+    value(transact(peer, server, records, [[b"{t}a", version + 1]]), None, "TRANSACT with a wrong version", MISMATCH)
+    status(peer.ask("GET", server.map, other), NOTFOUND, "GET after MISMATCH")
+    value(transact(peer, server, records, [[b"{t}a", version], [other, 0]]), None, "TRANSACT")
+    status(peer.ask("GET", server.map, b"{t}a"), NOTFOUND, "GET of the deleted key")
+    value(peer.ask("GET", server.map, other), b"2", "GET of the stored key")
+    check(told(reader, server.map, 1) == b"{t}a", "another key was invalidated")
+
+
+@rule(83, "TRANSACT reads")
+def reads(server):
+    peer, other = server.peer(), elsewhere(server.peer())
+    version = peer.ask("PUT", server.map, other, b"1").version
+    answers(transact(peer, server, [["GET", other], ["GET", b"{t}a"]]), (OK, b"1"), (NOTFOUND, None))
+    value(transact(peer, server, [], [[other, version], [b"{t}a", 0]]), None, "conditions alone")
+    status(transact(peer, server, [], [[other, 0], [b"{t}a", 0]]), MISMATCH, "conditions alone")
+
+
+@rule(84, "what is no TRANSACT")
+def no_transaction(server):
+    peer, put = server.peer(), ["PUT", b"{t}a", b"1"]
+    for bad in (["GET", b"b"], ["INCR", b"b"], ["PUT", b"b"], ["PUT", b"b", b"1", {"nx": True}], ["DEL"]):
+        status(transact(peer, server, [put, bad]), MALFORMED, "TRANSACT of %r" % (bad,))
+    for tree in (None, b"x", [], [[]], [[], [5]], [[[server.map, b"{t}"]], []], [[["zgrid.intents", b"k", 0]], []]):
+        status(peer.ask("TRANSACT", None, None, tree), MALFORMED, "TRANSACT of %r" % (tree,))
+    status(transact(peer, server, [put] * 10001), TOOBIG, "TRANSACT of 10,001 records")
+    status(transact(server.peer(routes(server)[1][0]), server, [put]), BADOP, "TRANSACT at a storage endpoint")
+    status(peer.ask("GET", server.map, b"{t}a"), NOTFOUND, "what TRANSACT refused")
+
+
+@rule(85, "TRANSACT happens once")
+def once(server):
+    peer, second, given = server.peer(), server.peer(), session(server)
+    other = elsewhere(peer)
+    tree = transaction(server, [["PUT", b"{t}a", b"1"], ["PUT", other, b"1"]], [[other, 0]])
+    for number, wanted in ((5, OK), (5, OK), (6, MISMATCH)):
+        status(guarded(peer, None, given, [number, "TRANSACT", None, None, tree]), wanted, "TRANSACT %d" % number)
+    peer.ask("DEL", server.map, other)
+    for number, wanted in ((5, OK), (6, MISMATCH)):
+        status(guarded(second, None, given, [number, "TRANSACT", None, None, tree]), wanted, "retry of %d" % number)
+    status(peer.ask("GET", server.map, other), NOTFOUND, "GET after the retries")

@@ -202,3 +202,12 @@ def persist(server):
     value(peer.ask("TTL", name, b"k"), -1, "after PERSIST")
     value(peer.ask("PERSIST", name, b"k"), 0, "PERSIST without an end")
     value(peer.ask("GET", name, b"k"), b"v", "the value")
+
+
+@rule(86, "newttl")
+def new_counters(server):
+    peer = server.peer()
+    for op in ("INCR", "DECR", "INCRBYFLOAT"):
+        for seconds in (100, 1000):
+            status(peer.ask(op, server.map, op, 1, {"ex": seconds, "newttl": True, "must": ["newttl"]}), OK, op)
+            ttl_between(peer.ask("TTL", server.map, op), 1, 100000, "after %s with newttl" % op)

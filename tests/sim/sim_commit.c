@@ -216,8 +216,10 @@ s_commit (s_gateway_t *self, const intent_list_t *conditions, const intent_list_
     commit_side_t *side = self->sim->commits;
     commit_port_t port = { s_ask_for_commit,  self,       self->sim->plan.partitions, side->tags,
                            self->process->id, self->start };
-    self->commit = commit_new (&port, side->last_serial, conditions, records, s_now (self),
-                               s_now (self) + 5000);
+    commit_request_t request = { .conditions = *conditions,
+                                 .records = *records,
+                                 .until = s_now (self) + 5000 };
+    self->commit = commit_new (&port, side->last_serial, &request, s_now (self));
     assert (self->commit);
 }
 

@@ -136,6 +136,7 @@ CORE_TESTS += tests/unit/router/check_forward
 CORE_TESTS += tests/unit/router/check_forward_locks
 CORE_TESTS += tests/unit/router/check_forward_refusals
 CORE_TESTS += tests/unit/router/check_forward_sessions
+CORE_TESTS += tests/unit/router/check_transact
 
 CORE_TESTS += tests/unit/security/check_audit
 CORE_TESTS += tests/unit/security/check_keys

@@ -183,6 +183,7 @@ s_set_time (router_t *self, const timestamps_t *moment)
     if (self->gateway && moment->now != self->now)
         gateway_clock (gateway_host_gateway (self->gateway), *moment);
     self->now = moment->now;
+    self->wall = moment->wall;
 }
 
 static bool
@@ -257,7 +258,7 @@ s_drained (void *arg, const timestamps_t *moment)
     router_t *self = arg;
     forward_dismiss (self->forward, moment->now);
     return (!self->gateway || gateway_host_drain (self->gateway)) && self->held == 0
-           && forward_count (self->forward) == 0 && client_socket_is_idle (self->clients);
+           && transact_is_drained (self->transact) && client_socket_is_idle (self->clients);
 }
 
 const actor_spec_t router_actor_spec = {

@@ -23,6 +23,8 @@ typedef struct {
     uint32_t actors;                    // 0: a witness
     uint32_t partitions;
     uint64_t batch_max;
+    uint64_t value_max;
+    bool resolves; // It looks for abandoned transactions when the members change, because no gateway does
     uint32_t queue_max; // Most messages queued for one storage actor, or for the pubsub actor
     node_id_t node; // This member
     const char *pubsub_inproc; // The pubsub actor's `inproc`; NULL: there is none

@@ -159,6 +159,13 @@ s_dispatch (router_t *self, group_t *group, const client_msg_t *arrival, const r
             else
                 router_too_early (self, group, request->id);
             break;
+        case OP_TRANSACT:
+            self->here_ops[request->op]++;
+            if (open)
+                transact_record (self->transact, group, request, &options, self->now, self->wall);
+            else
+                router_too_early (self, group, request->id);
+            break;
         case OP_WITH:
             forward_with (group, &options);
             return false;

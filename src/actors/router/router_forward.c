@@ -95,6 +95,7 @@ s_receive_view (router_t *self, const node_msg_t *message)
     push_publish_view (self->push, view);
     owner_connections_set_view (self->owners, forward_view (self->forward), view);
     forward_set_view (self->forward, &view);
+    transact_follow_view (self->transact, self->now);
 }
 
 static void
@@ -150,12 +151,12 @@ router_receive_line (router_t *self)
 void
 router_send_forwarded (router_t *self)
 {
-    uint64_t next = forward_turn (self->forward, self->now);
+    uint64_t next = transact_turn (self->transact, self->now);
     for (unsigned round = 0; self->executed.size && round < S_ROUNDS; round++) {
         router_handle_replies (self, buf_bytes (&self->executed));
         buf_trim (&self->executed, ROUTER_KEEP);
         buf_reset (&self->executed);
-        next = forward_turn (self->forward, self->now);
+        next = transact_turn (self->transact, self->now);
     }
     self->flush_at = self->executed.size ? self->now : next == UINT64_MAX ? next : self->now + next;
 }
@@ -196,6 +197,26 @@ router_maintain (router_t *self)
 //  ------------------------------------------------------------------------------------------------
 //  Creation and destruction
 
+static transact_t *
+s_make_transact (const router_t *self, const router_actor_args_t *given)
+{
+    gateway_group_t *gateways = given->gateway ? given->gateway->port.group : NULL;
+    transact_config_t config = {
+        .committer = { .node = given->node,
+                       .partitions = given->partitions,
+                       .index = COMMITTER_GATEWAYS_MAX + given->index,
+                       .start = gateways ? &gateways->start : &given->directory->commit_start,
+                       .locks = gateways ? &gateways->locks : NULL,
+                       .locks_linger = gateways ? given->gateway->config.deadline : 0 },
+        .value_max = given->value_max,
+        .resolves = given->resolves
+    };
+    uint64_t *random = &config.committer.random;
+    if (!self->forward || getrandom (random, sizeof *random, 0) != (ssize_t) sizeof *random)
+        return NULL;
+    return transact_new (&config, self->forward);
+}
+
 bool
 router_join (router_t *self, const router_actor_args_t *given, buf_t *why)
 {
@@ -230,13 +251,14 @@ router_join (router_t *self, const router_actor_args_t *given, buf_t *why)
         return false;
     }
     self->forward = forward_new (&config, &port);
+    self->transact = s_make_transact (self, given);
     self->owners = owner_connections_new (&owners);
     self->push = push_new (PUSH_MAX);
     self->listeners = push_new (PUSH_MAX);
     self->events = event_log_new ();
     if (self->listeners)
         push_set_records (self->listeners, event_log_write, self->events, S_EVENTS_MS);
-    if (self->forward && self->owners && self->push && self->listeners && self->events
+    if (self->transact && self->owners && self->push && self->listeners && self->events
         && beacon_link_open (&self->beacon, given->beacon_inproc, NODE_MSG_ROUTER + given->index,
                              SOCK_HWM_DEFAULT))
         return true;
@@ -247,6 +269,7 @@ router_join (router_t *self, const router_actor_args_t *given, buf_t *why)
 void
 router_leave (router_t *self)
 {
+    transact_destroy (&self->transact);
     forward_destroy (&self->forward);
     owner_connections_destroy (&self->owners);
     push_destroy (&self->push);

@@ -5,6 +5,7 @@
 
 #include "router/forward.h"
 #include "router/fan_in.h"
+#include "router/transact.h"
 #include "actors/net/owner_connections.h"
 #include "clients/event_log.h"
 #include "actors/runtime/reject_log.h"
@@ -39,7 +40,7 @@ typedef struct router {
     node_id_t node;
     uint32_t actors, partitions, queue_max;
     uint64_t batch_max;
-    uint64_t now;
+    uint64_t now, wall;
     bool serving;  // This node has been a member in some view
     bool borrowed; // Another actor's thread is running this router, and may hold a storage actor
     bool maintenance_due;
@@ -76,6 +77,7 @@ typedef struct router {
     node_info_t info;
     buf_t info_copies;
     forward_t *forward;
+    transact_t *transact;
     owner_connections_t *owners;
     reach_t *reach;
     uint64_t reach_at; // Time of the next check of a member

@@ -88,6 +88,7 @@ storage_actor_node_operation (void *arg, const request_t *request, buf_t *out)
         case OP_CHANNELS:
         case OP_NUMSUB:
         case OP_NUMPAT:
+        case OP_TRANSACT:
             self->counters->badop++;
             wire_reply_error (out, request->id, ZGRID_BADOP,
                               "a storage actor cannot serve this request; send it to node.client");

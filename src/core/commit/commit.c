@@ -5,11 +5,26 @@
 #include <stdlib.h>
 
 #include "base/fault_rules.h"
+#include "base/hash.h"
 #include "base/mem.h"
 #include "wire/slot.h"
 #include "wire/status.h"
 
-typedef enum { S_PREPARING, S_COMMITTING, S_RELEASING, S_FINISHING, S_FORGETTING, S_OVER } s_phase_t;
+//  The `result` that a decision records identifies its attempt, and has this bit. Others are statuses.
+#define S_ATTEMPT_BIT (UINT64_C (1) << 62)
+
+typedef enum {
+    S_EXECUTING, // The only partition executes everything at once
+    S_PREPARING,
+    S_COMMITTING,
+    S_WITHDRAWING, // The home no longer knows the request, so its intent has to show what happened
+    S_RELEASING,
+    S_RECORDING, // The failure is recorded under the session
+    S_AWAITING,  // Another attempt has committed, and may not have finished its parts yet
+    S_FINISHING,
+    S_FORGETTING,
+    S_OVER
+} s_phase_t;
 
 typedef enum {
     PART_FREE,
@@ -46,7 +61,12 @@ struct commit {
     bool takes_over;         // Some part has a reservation
     uint32_t attempts;       // That have ended
     bool committed, answered, troubled;
-    buf_t keys; // Of all intents, encoded
+    bool brief, has_session; // As in commit_request_t
+    request_key_t request_key;
+    bool recorded;  // The outcome is the one that the home has recorded
+    bool duplicate; // Another attempt has committed
+    bool partial;   // A record of a brief transaction has failed after the decision
+    buf_t keys;     // Of all intents, encoded
     buf_t first, value, intent;
 };
 
@@ -160,6 +180,36 @@ s_list (uint32_t count, const buf_t *bytes)
     return (intent_list_t) { count, buf_bytes (bytes) };
 }
 
+//  Sends the EXEC in self->value to the part. With a result, it is sent under the client's session.
+static bool
+s_send (commit_t *self, const s_part_t *part, const uint64_t *result)
+{
+    options_t options;
+    bool urgent = self->phase == S_PREPARING || self->phase == S_EXECUTING;
+    commit_ask_t ask = { .op = OP_EXEC,
+                         .key = bytes_str (part->key),
+                         .value = { .kind = VALUE_TREE, .bytes = buf_bytes (&self->value) },
+                         .until = urgent ? self->until : 0 };
+    if (result) {
+        options = (options_t) { .given = OPT_result | (self->has_session ? OPT_session | OPT_ack : 0),
+                                .result = *result,
+                                .session = value_bytes (bytes_of (self->request_key.session, SESSION_SIZE)),
+                                .ack = self->request_key.ack };
+        ask.options = &options;
+        ask.id = self->has_session ? self->request_key.id : 0;
+    }
+    if (self->value.failed || !self->port.ask (self->port.arg, &ask, (uint32_t) (part - self->parts)))
+        return false;
+    self->pending++;
+    return true;
+}
+
+static uint64_t
+s_attempt (const commit_t *self)
+{
+    return S_ATTEMPT_BIT | hash_bytes (bytes_str (self->parts->key)) >> 2;
+}
+
 //  Sends an EXEC whose first record stores the intent, or removes it.
 static bool
 s_exec (commit_t *self, s_part_t *part, const intent_t *intent, const intent_under_t *under,
@@ -177,14 +227,33 @@ s_exec (commit_t *self, s_part_t *part, const intent_t *intent, const intent_und
     wire_request (&self->first, 1, intent ? OP_PUT : OP_DEL, intent_map (), &key, intent ? &stored : NULL,
                   &fresh);
     intent_exec (&self->value, under, conditions, &self->first, records);
-    commit_ask_t ask = { .op = OP_EXEC,
-                         .key = key,
-                         .value = { .kind = VALUE_TREE, .bytes = buf_bytes (&self->value) } };
-    if (self->intent.failed || self->value.failed
-        || !self->port.ask (self->port.arg, &ask, (uint32_t) (part - self->parts)))
-        return false;
-    self->pending++;
-    return true;
+    bool decides = self->brief && self->phase == S_COMMITTING;
+    uint64_t attempt = decides ? s_attempt (self) : 0;
+    return !self->intent.failed && s_send (self, part, decides ? &attempt : NULL);
+}
+
+//  Sends an EXEC that does not touch an intent.
+static bool
+s_exec_plain (commit_t *self, const s_part_t *part, intent_list_t conditions, intent_list_t records,
+              const uint64_t *result)
+{
+    buf_reset (&self->value);
+    wire_add_array (&self->value, 2);
+    intent_add_list (&self->value, &conditions);
+    intent_add_list (&self->value, &records);
+    return s_send (self, part, result);
+}
+
+static void
+s_execute (commit_t *self)
+{
+    static const uint64_t result = ZGRID_OK;
+    const s_part_t *part = self->parts;
+    s_name (self);
+    self->phase = S_EXECUTING;
+    if (!s_exec_plain (self, part, s_list (part->conditions_count, &part->conditions),
+                       s_list (part->records_count, &part->records), self->brief ? &result : NULL))
+        self->status = ZGRID_NOMEM;
 }
 
 //  Listing all parts in every intent would take space quadratic in their number.
@@ -256,6 +325,45 @@ s_release (commit_t *self)
             s_remove (self, part);
 }
 
+//  Removes the home's intent if it is still the prepared one, which proves that this attempt has not
+//  committed.
+static void
+s_withdraw (commit_t *self)
+{
+    intent_under_t under = { bytes_str (self->parts->key), self->parts->version };
+    self->phase = S_WITHDRAWING;
+    (void) s_exec (self, self->parts, NULL, &under, NULL, NULL);
+}
+
+//  Makes the failure final, unless another attempt has recorded an outcome first.
+static void
+s_record (commit_t *self)
+{
+    static const intent_list_t none = { .count = 0 };
+    uint64_t result = self->status;
+    self->phase = S_RECORDING;
+    if (!s_exec_plain (self, self->parts, none, none, &result))
+        self->status = ZGRID_TIMEOUT;
+}
+
+//  Sends each part a condition on one of its keys, which is answered once that key is no longer locked. Reads
+//  of single keys would wait for the lock themselves, but SCAN and SIZE would not.
+static void
+s_await (commit_t *self)
+{
+    request_t record;
+    self->phase = S_AWAITING;
+    for (const s_part_t *part = self->parts + 1; part < self->parts + self->count; part++) {
+        mp_reader_t reader = mp_of (buf_bytes (&part->records));
+        if (wire_next_request (&reader, &record) != WIRE_RECORD)
+            continue;
+        buf_reset (&self->first);
+        intent_add_condition (&self->first, record.map, record.key, 0);
+        if (!self->first.failed)
+            (void) s_exec_plain (self, part, s_list (1, &self->first), (intent_list_t) { .count = 0 }, NULL);
+    }
+}
+
 static void
 s_begin (commit_t *self)
 {
@@ -295,10 +403,13 @@ s_prepared (commit_t *self, s_part_t *part, const reply_t *reply)
 {
     mp_reader_t reader;
     reply_t first;
-    if (s_open (reply, part->takeover.size != 0, &reader, &first) && first.status == ZGRID_OK) {
+    bool opened = s_open (reply, part->takeover.size != 0, &reader, &first);
+    if (opened && first.status == ZGRID_OK) {
         part->state = PART_PREPARED;
         part->version = first.version;
-    } else if (reply->status == ZGRID_LOCKED && !self->takes_over)
+    } else if (opened && first.status == ZGRID_TOOBIG) // The intent exceeds limits.value_max
+        s_refuse (self, first.status, &first);
+    else if (reply->status == ZGRID_LOCKED && !self->takes_over)
         self->taken = true;
     else if (reply->status == ZGRID_MAYBE || reply->status == ZGRID_OK) {
         part->state = PART_DOUBTFUL;
@@ -319,6 +430,55 @@ s_keep (s_part_t *part, const reply_t *reply)
 }
 
 static void
+s_finished (commit_t *self, s_part_t *part, const reply_t *reply)
+{
+    mp_reader_t reader;
+    reply_t one;
+    if (!self->brief)
+        s_keep (part, reply);
+    else if (s_open (reply, part->records_count, &reader, &one))
+        while (wire_next_reply (&reader, &one) == WIRE_RECORD)
+            self->partial = self->partial || (one.status != ZGRID_OK && one.status != ZGRID_NOTFOUND);
+}
+
+//  Adopts the reply to an EXEC with the option `result`, which may be that of another attempt.
+static void
+s_adopt (commit_t *self, const reply_t *reply)
+{
+    uint64_t result = (uint64_t) reply->value.integer;
+    unsigned status = reply->status;
+    if (status == ZGRID_OK && reply->value.kind != VALUE_INT) // The home ran out of memory halfway
+        status = ZGRID_MAYBE;
+    else if (status == ZGRID_OK && result < S_ATTEMPT_BIT)
+        status = (unsigned) result;
+    else if (status == ZGRID_MAYBE && self->phase == S_RECORDING) // This attempt has changed nothing
+        status = ZGRID_TIMEOUT;
+    self->recorded = reply->status == ZGRID_OK;
+    if (status == ZGRID_OK) {
+        self->committed = self->phase == S_EXECUTING
+                          || (self->phase == S_COMMITTING
+                              && (result == s_attempt (self) || LEFT_OUT (outcome_attempt)));
+        self->duplicate = !self->committed;
+    }
+    if (status == self->status)
+        return; // Its own error message is still the right one
+    self->status = 0;
+    s_refuse (self, status, self->recorded ? NULL : reply);
+}
+
+static void
+s_executed (commit_t *self, const reply_t *reply)
+{
+    mp_reader_t reader = mp_of (reply->value.bytes);
+    uint32_t count;
+    self->committed = reply->status == ZGRID_OK;
+    if (!self->committed)
+        s_refuse (self, reply->status, reply);
+    else if (reply->value.kind == VALUE_TREE && mp_array (&reader, &count))
+        buf_add (&self->parts->replies, reader.at, (size_t) (reader.end - reader.at));
+}
+
+static void
 s_decided (commit_t *self, const reply_t *reply)
 {
     self->committed = reply->status == ZGRID_OK;
@@ -326,6 +486,72 @@ s_decided (commit_t *self, const reply_t *reply)
         s_keep (self->parts, reply);
     else
         s_refuse (self, reply->status == ZGRID_MISMATCH ? ZGRID_TIMEOUT : reply->status, reply);
+}
+
+//  True if the home has discarded what it may have recorded for the request. The decision may have been sent
+//  more than once, so it may have been executed all the same.
+static bool
+s_is_forgotten (const commit_t *self)
+{
+    return self->status == ZGRID_STALE_REQUEST || self->status == ZGRID_SESSION_EXPIRED;
+}
+
+//  True for a failure that the client will not retry, so that no other attempt may succeed any more.
+static bool
+s_must_record (const commit_t *self)
+{
+    unsigned status = self->status;
+    return self->has_session && !self->recorded && !s_is_forgotten (self) && status != ZGRID_TIMEOUT
+           && status != ZGRID_UNAVAILABLE && status != ZGRID_BUSY && !LEFT_OUT (outcome_failure);
+}
+
+static void
+s_end (commit_t *self)
+{
+    self->answered = true;
+    self->phase = S_OVER;
+}
+
+//  Nobody knows the outcome: the resolver will find out.
+static void
+s_abandon (commit_t *self)
+{
+    self->status = 0;
+    s_refuse (self, ZGRID_MAYBE, NULL);
+    self->troubled = true;
+    s_end (self);
+}
+
+static void
+s_after_decision (commit_t *self)
+{
+    if (self->committed)
+        s_finish (self);
+    else if (self->status == ZGRID_MAYBE) {
+        self->troubled = true; // The resolver will find out
+        s_end (self);
+    } else if (s_is_forgotten (self))
+        s_withdraw (self);
+    else
+        s_release (self);
+}
+
+static void
+s_after_release (commit_t *self, uint64_t now)
+{
+    if (self->duplicate)
+        s_await (self);
+    else if (!self->status && now < self->until && ++self->attempts < COMMIT_ATTEMPTS) {
+        self->taken = false;
+        self->patient = true;
+        s_begin (self);
+    } else {
+        self->status = self->status ? self->status : ZGRID_TIMEOUT;
+        if (s_must_record (self))
+            s_record (self);
+        else
+            s_end (self);
+    }
 }
 
 //  All replies of the phase are there.
@@ -344,25 +570,22 @@ s_go_on (commit_t *self, uint64_t now)
                 s_refuse (self, ZGRID_TIMEOUT, NULL);
             break;
         case S_COMMITTING:
-            if (self->committed)
-                s_finish (self);
-            else if (self->status != ZGRID_MAYBE)
+            s_after_decision (self);
+            break;
+        case S_WITHDRAWING:
+            if (self->parts->state == PART_FREE)
                 s_release (self);
-            else { // Nobody knows: the resolver will find out
-                self->troubled = self->answered = true;
-                self->phase = S_OVER;
-            }
+            else
+                s_abandon (self);
             break;
         case S_RELEASING:
-            if (!self->status && now < self->until && ++self->attempts < COMMIT_ATTEMPTS) {
-                self->taken = false;
-                self->patient = true;
-                s_begin (self);
-                break;
-            }
-            self->status = self->status ? self->status : ZGRID_TIMEOUT;
-            self->answered = true;
-            self->phase = S_OVER;
+            s_after_release (self, now);
+            break;
+        case S_RECORDING:
+            if (self->duplicate)
+                s_await (self);
+            else
+                s_end (self);
             break;
         case S_FINISHING:
             self->answered = true;
@@ -371,7 +594,7 @@ s_go_on (commit_t *self, uint64_t now)
                 s_remove (self, self->parts);
             break;
         default:
-            self->phase = S_OVER;
+            s_end (self);
     }
 }
 
@@ -387,14 +610,28 @@ commit_reply (commit_t *self, const reply_t *reply, uint32_t mark, uint64_t now)
 {
     s_part_t *part = &self->parts[mark];
     self->pending--;
-    if (self->phase == S_PREPARING)
-        s_prepared (self, part, reply);
-    else if (self->phase == S_COMMITTING)
-        s_decided (self, reply);
-    else if (self->phase == S_FINISHING && reply->status == ZGRID_OK)
-        s_keep (part, reply);
-    else if (reply->status != ZGRID_OK && reply->status != ZGRID_MISMATCH) // MISMATCH: a resolver was faster
-        self->troubled = true;
+    switch (self->phase) {
+        case S_PREPARING:
+            s_prepared (self, part, reply);
+            break;
+        case S_EXECUTING:
+            (self->brief ? s_adopt : s_executed) (self, reply);
+            break;
+        case S_COMMITTING:
+        case S_RECORDING:
+            (self->brief ? s_adopt : s_decided) (self, reply);
+            break;
+        case S_WITHDRAWING:
+            part->state = reply->status == ZGRID_OK ? PART_FREE : part->state;
+            break;
+        case S_AWAITING:
+            break;
+        default:
+            if (self->phase == S_FINISHING && reply->status == ZGRID_OK)
+                s_finished (self, part, reply);
+            else if (reply->status != ZGRID_OK && reply->status != ZGRID_MISMATCH) // A resolver may be faster
+                self->troubled = true;
+    }
     s_advance (self, now);
 }
 
@@ -419,20 +656,25 @@ s_set_up (commit_t *self, const intent_list_t *conditions, const intent_list_t *
 }
 
 commit_t *
-commit_new (const commit_port_t *port, uint64_t serial, const intent_list_t *conditions,
-            const intent_list_t *records, uint64_t now, uint64_t until)
+commit_new (const commit_port_t *port, uint64_t serial, const commit_request_t *request, uint64_t now)
 {
     commit_t *self = mem_alloc_zero (1, sizeof (commit_t));
     if (!self)
         return NULL;
     self->port = *port;
     self->serial = serial;
-    self->until = until;
-    if (!s_set_up (self, conditions, records)) {
+    self->until = request->until;
+    self->brief = request->brief;
+    self->has_session = request->has_session;
+    self->request_key = request->request_key;
+    if (!s_set_up (self, &request->conditions, &request->records)) {
         commit_destroy (&self);
         return NULL;
     }
-    s_begin (self);
+    if (self->count == 1 && !self->takes_over)
+        s_execute (self);
+    else
+        s_begin (self);
     s_advance (self, now);
     return self;
 }
@@ -496,7 +738,9 @@ commit_outcome (commit_t *self, buf_t *room)
     //  A transaction that only reads has no effect to be in doubt about, so it is safe to repeat as a whole
     if (!self->writes && (self->committed ? s_has_lost_replies (self) : self->status == ZGRID_MAYBE))
         return (reply_t) { .status = ZGRID_TIMEOUT };
-    if (!self->committed)
+    if (self->partial)
+        return (reply_t) { .status = ZGRID_MAYBE };
+    if (!self->committed || self->brief)
         return outcome;
     for (uint32_t at = 0; at < self->count; at++)
         self->parts[at].reader = mp_of (buf_bytes (&self->parts[at].replies));

@@ -9,11 +9,17 @@
 //  part, its home, decides: it replaces the intent and executes the records there. Then the others execute
 //  theirs. If other transactions use the keys, it lets go of its parts, and prepares them in the order of
 //  partitions, waiting for each. So there are no deadlocks.
+//
+//  Keys in a single partition need no intent: one EXEC checks the conditions and executes the records.
+//
+//  A client with a session may send the same transaction to several members, so several attempts may run at
+//  once. The home records the first outcome under that session, and every attempt reports it (ADR 53).
 //  SPDX-License-Identifier: MPL-2.0
 #ifndef COMMIT_H_INCLUDED
 #define COMMIT_H_INCLUDED
 
 #include "intent.h"
+#include "replication/dedup.h"
 
 #define COMMIT_ATTEMPTS 4096 // At most; an intent's serial divided by this is that of commit_new
 
@@ -24,6 +30,8 @@ typedef struct {
     bytes_t key; // Empty: none
     value_t value;
     const options_t *options; // NULL: none
+    uint64_t id;              // The record's ID if the options contain a session, otherwise 0
+    uint64_t until;           // The reply is of no use after this time; 0: it is always needed
 } commit_ask_t;
 typedef bool (commit_ask_fn) (void *arg, const commit_ask_t *ask, uint32_t mark);
 
@@ -37,13 +45,23 @@ typedef struct {
 
 typedef struct commit commit_t;
 
-//  Starts a transaction. Lists as in EXEC, already checked for being well-formed; copied. serial: another
-//  number each time; until: when it gives up waiting for other transactions. The records may end with
-//  removals of reservations, one for each partition at most, which get no reply. Such a transaction already
-//  holds locks, so it fails with LOCKED instead of waiting. NULL: out of memory, or malformed.
+//  What a transaction does. The lists are as in EXEC, and must be well-formed.
+typedef struct {
+    intent_list_t conditions;
+    //  They may end with removals of reservations, one for each partition at most, which get no reply. Such a
+    //  transaction already holds locks, so it fails with LOCKED instead of waiting.
+    intent_list_t records;
+    uint64_t until; // When it gives up waiting for other transactions
+    //  The outcome is OK only if every record has succeeded, and it has no value. Only for PUT and DEL.
+    bool brief;
+    bool has_session; // Requires `brief`
+    request_key_t request_key;
+} commit_request_t;
+
+//  Starts a transaction, and copies the request. serial: another number each time. NULL: out of memory, or
+//  malformed.
 commit_t *
-    commit_new (const commit_port_t *port, uint64_t serial, const intent_list_t *conditions,
-                const intent_list_t *records, uint64_t now, uint64_t until);
+    commit_new (const commit_port_t *port, uint64_t serial, const commit_request_t *request, uint64_t now);
 //  Accepts NULL. What is prepared stays prepared, if it is not over: then a resolver has to end it.
 void
     commit_destroy (commit_t **self_p);

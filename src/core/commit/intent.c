@@ -8,8 +8,8 @@
 #include "base/mem.h"
 #include "wire/slot.h"
 
-static void
-s_add_list (buf_t *out, const intent_list_t *list)
+void
+intent_add_list (buf_t *out, const intent_list_t *list)
 {
     wire_add_array (out, list->count);
     buf_add (out, list->bytes.data, list->bytes.size);
@@ -21,13 +21,13 @@ intent_write (buf_t *out, const intent_t *intent)
     wire_add_array (out, 5);
     wire_add_uint (out, intent->state);
     wire_add_uint (out, intent->patient);
-    s_add_list (out, &intent->parts);
-    s_add_list (out, &intent->conditions);
-    s_add_list (out, &intent->records);
+    intent_add_list (out, &intent->parts);
+    intent_add_list (out, &intent->conditions);
+    intent_add_list (out, &intent->records);
 }
 
-static bool
-s_read_list (mp_reader_t *reader, intent_list_t *list)
+bool
+intent_read_list (mp_reader_t *reader, intent_list_t *list)
 {
     if (!mp_array (reader, &list->count))
         return false;
@@ -46,12 +46,22 @@ intent_read (bytes_t value, intent_t *intent)
     uint32_t fields;
     uint64_t state, patient;
     if (!mp_array (&reader, &fields) || fields != 5 || !mp_uint (&reader, &state)
-        || !mp_uint (&reader, &patient) || state > INTENT_ABORTED || !s_read_list (&reader, &intent->parts)
-        || !s_read_list (&reader, &intent->conditions) || !s_read_list (&reader, &intent->records))
+        || !mp_uint (&reader, &patient) || state > INTENT_ABORTED
+        || !intent_read_list (&reader, &intent->parts) || !intent_read_list (&reader, &intent->conditions)
+        || !intent_read_list (&reader, &intent->records))
         return false;
     intent->state = (intent_state_t) state;
     intent->patient = patient != 0;
     return true;
+}
+
+void
+intent_add_condition (buf_t *out, bytes_t map, bytes_t key, uint64_t version)
+{
+    wire_add_array (out, 3);
+    wire_add_bytes (out, map);
+    wire_add_bytes (out, key);
+    wire_add_uint (out, version);
 }
 
 bool
@@ -133,12 +143,8 @@ intent_exec (buf_t *out, const intent_under_t *under, const intent_list_t *condi
     records = records ? records : &none;
     wire_add_array (out, 2);
     wire_add_array (out, conditions->count + (under->key.size != 0));
-    if (under->key.size) {
-        wire_add_array (out, 3);
-        wire_add_bytes (out, intent_map ());
-        wire_add_bytes (out, under->key);
-        wire_add_uint (out, under->version);
-    }
+    if (under->key.size)
+        intent_add_condition (out, intent_map (), under->key, under->version);
     buf_add (out, conditions->bytes.data, conditions->bytes.size);
     wire_add_array (out, records->count + 1);
     buf_add (out, first->data, first->size);

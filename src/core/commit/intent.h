@@ -57,6 +57,15 @@ void
 bool
     intent_read (bytes_t value, intent_t *intent);
 
+//  Appends a list as an array, and reads one. False: not an array.
+void
+    intent_add_list (buf_t *out, const intent_list_t *list);
+bool
+    intent_read_list (mp_reader_t *reader, intent_list_t *list);
+
+//  Appends a condition: the key must have this version.
+void
+    intent_add_condition (buf_t *out, bytes_t map, bytes_t key, uint64_t version);
 //  The next condition of a list: its map and key.
 bool
     intent_next_condition (mp_reader_t *reader, bytes_t *map, bytes_t *key);

@@ -1,6 +1,5 @@
-//  commits: the transactions over several partitions that a gateway executes (commit/commit.h), and the
-//  resolver for those of members that are gone. Transactions of this gateway that use the same keys wait for
-//  each other here, in the order in which they came.
+//  commits: connects a gateway to its committer (commit/committer.h), which executes the transactions over
+//  several partitions. The committer's steps travel through the gateway's upstream.
 //  SPDX-License-Identifier: MPL-2.0
 #ifndef COMMITS_H_INCLUDED
 #define COMMITS_H_INCLUDED
@@ -8,7 +7,7 @@
 #include <sys/queue.h>
 
 #include "command.h"
-#include "commit/commit.h"
+#include "commit/committer.h"
 #include "exec_value.h"
 #include "upstream.h"
 

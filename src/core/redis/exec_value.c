@@ -17,10 +17,7 @@ s_place (exec_value_t *self, bytes_t key)
 void
 exec_value_condition (exec_value_t *self, bytes_t map, bytes_t key, uint64_t version)
 {
-    wire_add_array (&self->conditions, 3);
-    wire_add_bytes (&self->conditions, map);
-    wire_add_bytes (&self->conditions, key);
-    wire_add_uint (&self->conditions, version);
+    intent_add_condition (&self->conditions, map, key, version);
     self->conditions_count++;
     s_place (self, key);
 }

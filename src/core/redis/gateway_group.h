@@ -5,6 +5,7 @@
 #ifndef GATEWAY_GROUP_H_INCLUDED
 #define GATEWAY_GROUP_H_INCLUDED
 
+#include "commit/committer.h"
 #include "subscriptions.h"
 
 #define GATEWAY_GROUP_MAX 64                // Gateways
@@ -35,8 +36,7 @@ typedef struct {
     _Atomic uint32_t long_scripts;              // On the script thread, or waiting for it
     _Atomic uint64_t log_second, log_lines;     // Lines of redis.log in that second
     _Atomic uint32_t watchers[64];              // For each database, the gateways that track its keys
-    _Atomic bool has_locked;                    // Some key has been marked in locked_until
-    _Atomic uint16_t locked_until[UINT16_MAX + 1]; // By key hash, in seconds that wrap around
+    committer_locks_t locks;
     subscriptions_totals_t subscriptions;
     gateway_inbox_t inboxes[GATEWAY_GROUP_MAX];
 } gateway_group_t;

@@ -30,7 +30,7 @@
 //                 |                      ^
 //                 +-----> ANSWERED ------+
 typedef enum {
-    REQUEST_NEW,      // Its handler was not called
+    REQUEST_UNSTARTED, // Its handler was not called
     REQUEST_RUNNING,  // Its handler is running
     REQUEST_WAITING,  // The handler has returned, the reply is not complete
     REQUEST_ANSWERED, // The reply is complete, the handler is still running

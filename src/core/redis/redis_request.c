@@ -24,7 +24,7 @@ s_allocate (gateway_t *gateway)
         return NULL;
     self->next = NULL;
     self->gateway = gateway;
-    self->state = REQUEST_NEW;
+    self->state = REQUEST_UNSTARTED;
     self->in_multi = self->mute = false;
     self->tracked = 0;
     return self;

@@ -65,7 +65,9 @@ s_send (reservation_t *self, uint32_t partition, const buf_t *intent, const inte
     buf_t first = BUF_INIT, value = BUF_INIT;
     wire_request (&first, 1, intent ? OP_PUT : OP_DEL, intent_map (), &key, intent ? &stored : NULL, NULL);
     intent_exec (&value, &unconditional, NULL, &first, reads);
-    commit_ask_t ask = { OP_EXEC, key, { .kind = VALUE_TREE, .bytes = buf_bytes (&value) }, NULL };
+    commit_ask_t ask = { .op = OP_EXEC,
+                         .key = key,
+                         .value = { .kind = VALUE_TREE, .bytes = buf_bytes (&value) } };
     bool sent = !value.failed
                 && commits_ask (self->gateway->commits, &self->inner, &ask, then, self->gateway->moment.now);
     buf_clear (&first);

@@ -332,7 +332,7 @@ s_continue (transaction_t *self)
         queued->answer = NULL;
         if (answer)
             answer (queued->request);
-        else if (queued->request->state == REQUEST_NEW)
+        else if (queued->request->state == REQUEST_UNSTARTED)
             transaction_begin_command (queued);
         if (!request_is_done (queued->request)) {
             self->running = false;

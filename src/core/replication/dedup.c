@@ -254,7 +254,9 @@ static void
 s_keep_result (dedup_t *self, session_t *session, s_done_t *done, bytes_t result)
 {
     done->size = 0;
-    if (result.size > SESSION_RESULT_MAX || session->results + result.size > SESSION_RESULTS_MAX)
+    //  Inline results cost no memory, and a retry would take a dropped MISMATCH for a success.
+    if (result.size > SESSION_RESULT_MAX
+        || (result.size > S_INLINE && session->results + result.size > SESSION_RESULTS_MAX))
         return;
     uint8_t *to = done->result.bytes;
     if (result.size > S_INLINE) {

@@ -29,6 +29,7 @@ forward_new (const forward_config_t *config, const forward_port_t *port)
     TAILQ_INIT (&self->due);
     TAILQ_INIT (&self->replying);
     TAILQ_INIT (&self->watchers.idle);
+    TAILQ_INIT (&self->answered_steps);
     forward_config_t *mine = &self->config;
     mine->records_max = mine->records_max ? mine->records_max : 65536;
     mine->body_records = mine->body_records ? mine->body_records : 1024;
@@ -55,6 +56,11 @@ forward_destroy (forward_t **self_p)
     forward_watch_clear (self);
     while (self->wakes.count)
         record_fail (self, record_at (self, 0), ZGRID_UNAVAILABLE, NULL, 0);
+    while (!TAILQ_EMPTY (&self->answered_steps)) {
+        group_t *group = TAILQ_FIRST (&self->answered_steps);
+        TAILQ_REMOVE (&self->answered_steps, group, place);
+        group_destroy (self, group);
+    }
     assert (self->clients.count == 0 && self->orders.count == 0 && self->sent.count == 0);
     hash_table_clear (&self->clients, NULL);
     hash_table_clear (&self->orders, NULL);
@@ -63,6 +69,7 @@ forward_destroy (forward_t **self_p)
     mem_free (self->targets);
     mem_free (self->owned);
     buf_clear (&self->body);
+    buf_clear (&self->step);
     view_destroy (&self->view);
     mem_free (self);
     *self_p = NULL;
@@ -373,27 +380,49 @@ forward_record (forward_t *self, group_t *group, const request_t *request, const
     mem_free (record);
 }
 
-uint64_t
-forward_outside (forward_t *self, group_t *group, uint64_t id, uint64_t within, bool writes, uint64_t now)
+//  Adds a copy of a record that is answered through forward_give. Returns its number, or 0 after replying.
+static uint64_t
+s_place_outside (forward_t *self, const forward_record_t *model)
 {
-    forward_record_t *record = mem_alloc_zero (1, sizeof *record);
+    forward_record_t *record = mem_alloc (sizeof *record);
     if (record) {
         uint64_t number = ++self->last_number;
-        *record = (forward_record_t) { .group = group,
-                                       .client_id = id,
-                                       .deadline = now + within,
-                                       .state = RECORD_OUTSIDE,
-                                       .write = writes,
-                                       .unknown = writes,
-                                       .mark = number,
-                                       .wire_id = number,
-                                       .link = { NULL, table_hash (number, number) } };
+        *record = *model;
+        record->state = RECORD_OUTSIDE;
+        record->unknown = record->write;
+        record->mark = record->wire_id = number;
+        record->link.hash = table_hash (number, number);
         if (record_place (self, record)) {
             hash_table_add (&self->sent, &record->link);
             return number;
         }
         mem_free (record);
     }
-    s_busy (self, group, id);
+    s_busy (self, model->group, model->client_id);
     return 0;
+}
+
+uint64_t
+forward_outside (forward_t *self, group_t *group, uint64_t id, uint64_t within, bool writes, uint64_t now)
+{
+    forward_record_t record = { .group = group, .client_id = id, .deadline = now + within, .write = writes };
+    return s_place_outside (self, &record);
+}
+
+uint64_t
+forward_transaction (forward_t *self, group_t *group, const request_t *request, const options_t *options,
+                     commit_request_t *commit, uint64_t now)
+{
+    forward_record_t record = { .group = group,
+                                .client_id = request->id,
+                                .write = commit->brief,
+                                .elements_size = request->value.bytes.size };
+    record_set_times (self, group, options, now, &record);
+    record_set_session (group, options, &record);
+    //  The margin leaves time to release the keys, so that the client gets TIMEOUT instead of MAYBE.
+    commit->until = record.deadline - record.margin;
+    commit->has_session = commit->brief && record.session_given;
+    commit->request_key = (request_key_t) { .id = request->id, .ack = record.ack };
+    memcpy (commit->request_key.session, record.session, SESSION_SIZE);
+    return s_place_outside (self, &record);
 }

@@ -19,6 +19,7 @@
 #define FORWARD_H_INCLUDED
 
 #include "cluster/view.h"
+#include "commit/commit.h"
 #include "replication/dedup.h"
 #include "wire/wire.h"
 
@@ -121,6 +122,12 @@ forward_record (forward_t *self, group_t *group, const request_t *request, const
 uint64_t
 forward_outside (forward_t *self, group_t *group, uint64_t id, uint64_t within, bool writes, uint64_t now);
 
+//  Like forward_outside, for a TRANSACT, which counts against its client's window. Sets the time limit and
+//  the session in *commit.
+uint64_t
+forward_transaction (forward_t *self, group_t *group, const request_t *request, const options_t *options,
+                     commit_request_t *commit, uint64_t now);
+
 //  The buffer for immediate replies; forward_answered must follow, with their count.
 buf_t *
 forward_replies (group_t *group);
@@ -130,6 +137,23 @@ forward_answered (group_t *group, uint64_t records);
 //  Ends the message. The group must not be used after this.
 void
 forward_close (forward_t *self, group_t *group, uint64_t now);
+
+//  ------------------------------------------------------------------------------------------------
+//  Steps of the transactions that this router coordinates (forward_step.c)
+
+//  Adds a step. It is retried like any record, even on a node without other members. It needs no room,
+//  because its transaction has been admitted. Returns false if out of memory.
+bool
+forward_step (forward_t *self, const commit_ask_t *ask, uint64_t tag, uint64_t now);
+
+//  True if forward_take_step_replies has something to pass on.
+bool
+forward_has_step_replies (const forward_t *self);
+
+//  Passes on the replies to steps, each once. The function may call any function of this module.
+typedef void (forward_step_fn) (void *arg, uint64_t tag, const reply_t *reply);
+void
+forward_take_step_replies (forward_t *self, forward_step_fn *fn, void *arg);
 
 //  ------------------------------------------------------------------------------------------------
 //  Replies (forward_answer.c), and time (forward_send.c)

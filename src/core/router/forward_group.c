@@ -130,8 +130,8 @@ s_unlist (forward_t *self, group_t *group)
     TAILQ_REMOVE (&self->replying, group, place);
 }
 
-static void
-s_destroy (forward_t *self, group_t *group)
+void
+group_destroy (forward_t *self, group_t *group)
 {
     forward_client_t *client = group->client;
     s_unlist (self, group);
@@ -172,11 +172,16 @@ void
 group_settle (forward_t *self, group_t *group, uint64_t now)
 {
     bool complete = group->closed && group->pending == 0;
+    if (group->step) {
+        if (complete)
+            TAILQ_INSERT_TAIL (&self->answered_steps, group, place);
+        return;
+    }
     bool full = !group->whole && group->replies.size >= self->config.body_bytes;
     if (complete || full)
         s_emit (self, group);
     if (complete)
-        s_destroy (self, group);
+        group_destroy (self, group);
     else if (full)
         s_unlist (self, group);
     else if (group->replies.size > WIRE_SIGNATURE_SIZE && !group->whole)

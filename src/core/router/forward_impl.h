@@ -46,6 +46,8 @@ struct group {
     bool listed, closed;
     bool whole;    // All replies in one message
     bool singly;   // Each reply in a separate message
+    bool step;     // It holds one record of forward_step
+    uint64_t tag;  // Of that step
     uint64_t said; // Records in `replies`
     buf_t replies;
     //  Set by WITH
@@ -207,10 +209,11 @@ struct forward {
     timer_heap_t wakes;
     forward_records_t due;
     TAILQ_HEAD (, group) replying;
+    TAILQ_HEAD (, group) answered_steps;
     uint64_t last_number; // Last number of a group, mark or own id
     uint32_t count, waiting;
     watchers_t watchers;
-    buf_t body;
+    buf_t body, step;
     hash_secret_t secret;
 };
 
@@ -229,6 +232,8 @@ struct forward {
 //  forward_group.c: checks whether the group has replies to send; frees it if it is complete.
 void
 group_settle (forward_t *self, group_t *group, uint64_t now);
+void
+group_destroy (forward_t *self, group_t *group);
 void
 group_reply_raw (forward_t *self, group_t *group, uint64_t id, bytes_t record, bool spare);
 void
@@ -257,6 +262,13 @@ typedef struct {
 } poll_request_t;
 forward_record_t *
 record_send_poll (forward_t *self, const poll_request_t *request, uint64_t now);
+//  Sets its deadline, and the other times that follow from the options.
+void
+record_set_times (const forward_t *self, const group_t *group, const options_t *options, uint64_t now,
+                  forward_record_t *record);
+//  Takes its session from the options, or else from the group's WITH.
+void
+record_set_session (const group_t *group, const options_t *options, forward_record_t *record);
 //  Adds it to the table, after others of its queue. False: no room.
 bool
 record_place (forward_t *self, forward_record_t *record);

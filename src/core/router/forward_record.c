@@ -74,10 +74,10 @@ record_timeout (const forward_t *self, const group_t *group, const options_t *op
     return within < DEADLINE_MOST_MS ? within : DEADLINE_MOST_MS;
 }
 
-//  Its timeout. A LOCK with a wait gets its reply after that.
-static void
-s_set_times (const forward_t *self, const group_t *group, const options_t *options, uint64_t now,
-             forward_record_t *record)
+//  A LOCK with a wait gets its reply after that wait.
+void
+record_set_times (const forward_t *self, const group_t *group, const options_t *options, uint64_t now,
+                  forward_record_t *record)
 {
     uint64_t within = record_timeout (self, group, options);
     uint64_t wait = within < LOCK_WAIT_MAX ? within : LOCK_WAIT_MAX;
@@ -92,6 +92,18 @@ s_set_times (const forward_t *self, const group_t *group, const options_t *optio
     record->deadline = now + within;
     record->margin = within / 8 < MARGIN_MOST_MS ? within / 8 : MARGIN_MOST_MS;
     record->skip_until = now + (within / 4 < SKIP_MOST_MS ? within / 4 : SKIP_MOST_MS);
+}
+
+void
+record_set_session (const group_t *group, const options_t *options, forward_record_t *record)
+{
+    //  A session of its own has its own ack; nil means none
+    bool own = options->given & OPT_session;
+    record->session_given = own ? options->session.kind == VALUE_BYTES : group->with_session;
+    if (record->session_given) {
+        memcpy (record->session, own ? options->session.bytes.data : group->session, SESSION_SIZE);
+        record->ack = (options->given & OPT_ack) ? options->ack : own ? 0 : group->ack;
+    }
 }
 
 forward_record_t *
@@ -113,8 +125,8 @@ record_new (forward_t *self, group_t *group, const request_t *request, const opt
                               .relayed = options->given & OPT_relayed,
                               .slow = info->routing == ROUTING_PART || op_is_archive (request->op),
                               .by_cursor = whole && request->op == OP_SCAN };
-    s_set_times (self, group, options, now, &made);
-    made.passes = self->alone && group->client->ordered == 0 && !made.waits;
+    record_set_times (self, group, options, now, &made);
+    made.passes = self->alone && group->client->ordered == 0 && !made.waits && !group->step;
     made.by_partition = whole && !made.passes;
     //  An attached value is inserted. An invalid reference stays, and the primary reports it
     bool attached = request->value.kind == VALUE_ATTACHED
@@ -142,13 +154,7 @@ record_new (forward_t *self, group_t *group, const request_t *request, const opt
         record->key = (uint32_t) hash_key (&self->secret, request->key) | 1;
     } else if (!whole)
         record->partition = (uint32_t) options->partition;
-    //  A session of its own has its own ack; nil means none
-    bool own = options->given & OPT_session;
-    record->session_given = own ? options->session.kind == VALUE_BYTES : group->with_session;
-    if (record->session_given) {
-        memcpy (record->session, own ? options->session.bytes.data : group->session, SESSION_SIZE);
-        record->ack = (options->given & OPT_ack) ? options->ack : own ? 0 : group->ack;
-    }
+    record_set_session (group, options, record);
     return record;
 }
 
@@ -341,7 +347,7 @@ s_has_room (const forward_t *self, const forward_record_t *record)
     uint64_t weight = s_weight (record);
     if (!record->group)
         return self->watchers.polls < POLLS_MAX;
-    if (record->passes) // See forward_is_full
+    if (record->passes || record->group->step) // See forward_is_full and forward_step
         return true;
     if (self->count >= self->config.records_max
         || (self->stats.bytes && self->stats.bytes + weight > self->config.bytes_max))

@@ -116,8 +116,8 @@ permission_subscribe (const user_t *user, bytes_t name, bool pattern, denial_t *
                    && permission_has (user, RIGHT_MONITOR, name, denial)));
 }
 
-//  EXEC: [[[map, key, version]…], [record…]]. A condition tells whether its key has changed, which is
-//  reading.
+//  EXEC and TRANSACT: [[[map, key, version]…], [record…]]. A condition tells whether its key has changed,
+//  which is reading.
 static bool
 s_check_exec (const user_t *user, const request_t *request, denial_t *denial)
 {
@@ -142,7 +142,8 @@ s_check_exec (const user_t *user, const request_t *request, denial_t *denial)
     if (!mp_array (&reader, &count))
         return s_malformed (denial, why);
     while (count--) {
-        if (wire_next_request (&reader, &inner) != WIRE_RECORD || inner.op == OP_EXEC)
+        if (wire_next_request (&reader, &inner) != WIRE_RECORD || inner.op == OP_EXEC
+            || inner.op == OP_TRANSACT)
             return s_malformed (denial, why);
         if (!permission_check (user, &inner, denial))
             return false;
@@ -179,7 +180,7 @@ permission_check_options (const user_t *user, const request_t *request, const op
         rights |= RIGHT_WRITE;
     if (request->op == OP_HELLO && (options->given & OPT_events))
         rights |= RIGHT_MONITOR;
-    if (request->op == OP_EXEC)
+    if (request->op == OP_EXEC || request->op == OP_TRANSACT)
         return s_check_exec (user, request, denial);
     if ((options->given & OPT_into)
         && (!permission_has (user, RIGHT_WRITE, options->into, denial)

@@ -28,6 +28,8 @@ typedef struct {
     bool at_home;        // That intent is the first of its transaction
     bool ends;           // Its first record ends an intent
     bool writes_intent;  // Any of its records changes an intent
+    bool brief;          // It has the option `result`
+    bool failed;         // One of its records has failed
     bytes_t reservation; // The key of the reservation whose locks it takes over, or empty
 } s_exec_t;
 
@@ -345,6 +347,27 @@ s_make_room (s_exec_t *self)
     return !why || s_refuse (call, ZGRID_NOMEM, why);
 }
 
+//  Creates the maps that a transaction will write to, because limits.maps must not refuse only some of its
+//  records. Returns false after replying.
+static bool
+s_make_maps (s_exec_t *self)
+{
+    op_context_t *call = self->call;
+    const directory_t *directory = map_directory (call->storage);
+    const s_item_t *items = self->items + self->conditions;
+    uint32_t records = self->records + self->later, held = 0;
+    if (call->decided || !(self->later || self->brief)
+        || (directory ? directory->count : 0) + records <= call->storage->config.maps_max)
+        return true;
+    while (held < records
+           && (items[held].request.op != OP_PUT || call_hold_map (call, items[held].request.map)))
+        held++;
+    for (uint32_t at = 0; at < held; at++)
+        if (items[at].request.op == OP_PUT)
+            map_find (call->storage, items[at].request.map)->held = false;
+    return held == records;
+}
+
 //  True if the operation returns the present value.
 static bool
 s_shows (const request_t *request)
@@ -440,6 +463,7 @@ s_run (s_exec_t *self, buf_t *replies)
             s_refuse (call, ZGRID_TOOBIG, "the replies together are longer than limits.value_max");
         else
             self->handlers[request->op](call);
+        self->failed = self->failed || (call->status != ZGRID_OK && call->status != ZGRID_NOTFOUND);
         //  The first record ends an intent: without that nothing else may happen
         if (at == 0 && self->records > 1 && self->ends && call->status != ZGRID_OK)
             break;
@@ -467,14 +491,32 @@ s_reply (op_context_t *call, uint32_t count, const buf_t *replies)
     wire_reply (call->out, call->request->id, ZGRID_OK, value_nil (), call->partition->sequence, &meta);
 }
 
+//  Executes the records and replies.
+static void
+s_apply (s_exec_t *self, uint64_t result)
+{
+    op_context_t *call = self->call;
+    buf_t replies = BUF_INIT;
+    if (self->records)
+        s_run (self, &replies);
+    bool must_change = self->ends ? self->records > 1 || self->failed : self->brief && self->failed;
+    if (must_change && call->partition->sequence == call->before)
+        call_refuse_halt (call); // Nothing could be logged
+    else if (self->brief && !self->failed)
+        call_answer (call, ZGRID_OK, value_int ((int64_t) (result & INT64_MAX)), 0);
+    else
+        s_reply (call, self->records, &replies);
+    buf_clear (&replies);
+}
+
 static void
 s_exec (s_exec_t *self)
 {
     op_context_t *call = self->call;
-    buf_t replies = BUF_INIT;
     const options_t options = call->options;
+    self->brief = options.given & OPT_result;
     if (!s_read (self) || !s_check (self) || !s_is_free (self) || !s_expire (self) || !s_fits_reply (self)
-        || !s_make_room (self))
+        || !s_make_room (self) || !s_make_maps (self))
         return;
     call->saw = 0;
     call->before = call->partition->sequence;
@@ -482,16 +524,12 @@ s_exec (s_exec_t *self)
     if (holds)
         s_lock_readers (self);
     call->request = self->asked;
-    if (!holds || call->batch->tries)
+    if (!holds && self->ends && self->brief) // A MISMATCH would be recorded as the client's outcome
+        call_refuse (call, ZGRID_TIMEOUT, "the transaction took too long and was aborted");
+    else if (!holds || call->batch->tries)
         call_answer (call, holds ? ZGRID_OK : ZGRID_MISMATCH, value_nil (), 0);
-    else {
-        s_run (self, &replies);
-        if (self->records > 1 && self->ends && call->partition->sequence == call->before)
-            call_refuse_halt (call); // Nothing could be logged
-        else
-            s_reply (call, self->records, &replies);
-        buf_clear (&replies);
-    }
+    else
+        s_apply (self, self->brief ? options.result : 0);
     if (!call->batch->wide && (self->writes_intent || !call->storage->cluster.waits))
         intents_publish (call->storage, call->partition);
     call->options = options;

@@ -141,7 +141,7 @@ typedef struct {
     uint64_t cursor, count, partition, deadline, ack, attach, epoch;
     bytes_t match, read, regex, into;
     uint64_t wait;
-    uint64_t fence, offset, far;
+    uint64_t fence, offset, far, result;
     value_t session;
 } options_t;
 

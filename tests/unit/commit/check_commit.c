@@ -145,8 +145,10 @@ s_start (s_work_t *self)
     commit_port_t port = { s_ask, &self->commit, S_PARTITIONS, s_tags, S_OWNER, 1 };
     self->c.bytes = buf_bytes (&self->conditions);
     self->r.bytes = buf_bytes (&self->records);
-    self->commit = commit_new (&port, ++s_serial, &self->c, &self->r, s_rig.moment.now,
-                               s_rig.moment.now + 5000);
+    commit_request_t request = { .conditions = self->c,
+                                 .records = self->r,
+                                 .until = s_rig.moment.now + 5000 };
+    self->commit = commit_new (&port, ++s_serial, &request, s_rig.moment.now);
     buf_clear (&self->conditions);
     buf_clear (&self->records);
     ck_assert_ptr_nonnull (self->commit);
@@ -567,8 +569,8 @@ TEST (without_memory_all_is_done_or_nothing)
             s_add (&work, OP_PUT, s_names[at], "new");
         work.r.bytes = buf_bytes (&work.records);
         mem_fail_at (nth);
-        work.commit = commit_new (&port, ++s_serial, &work.c, &work.r, s_rig.moment.now,
-                                  s_rig.moment.now + 5000);
+        commit_request_t request = { .records = work.r, .until = s_rig.moment.now + 5000 };
+        work.commit = commit_new (&port, ++s_serial, &request, s_rig.moment.now);
         mem_fail_at (0);
         buf_clear (&work.records);
         if (work.commit) {

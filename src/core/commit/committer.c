@@ -1,0 +1,404 @@
+//  committer: see committer.h.
+//  SPDX-License-Identifier: MPL-2.0
+#include "committer.h"
+
+#include <stdatomic.h>
+#include <sys/queue.h>
+
+#include "base/hash_table.h"
+#include "base/mem.h"
+#include "resolver.h"
+#include "wire/status.h"
+
+#define S_INDEXES (UINT64_C (2) * COMMITTER_GATEWAYS_MAX)
+#define S_MARK_BITS 16    // A tag holds a run's number above the mark of its commit
+#define S_KEEP (1U << 16) // Buffer size that is kept between outcomes
+
+typedef struct run run_t;
+
+//  A run's place in the queue of a key hash.
+typedef struct place {
+    struct place *previous, *next;
+    run_t *run;
+    uint16_t hash;
+} place_t;
+
+//  A transaction.
+struct run {
+    hash_link_t link; // The hash is its number
+    TAILQ_ENTRY (run) in_ready;
+    committer_t *committer;
+    committer_job_t job;
+    buf_t lists;      // The job's conditions and records, while it waits
+    commit_t *commit; // NULL: it has not begun
+    bool answered;
+    uint32_t blocked; // The number of queues in which it is not the first
+    uint32_t count;
+    place_t places[];
+};
+
+struct committer {
+    committer_config_t config;
+    committer_port_t port;
+    uint64_t start;
+    resolver_t *resolver;
+    const view_t *view;
+    uint64_t members; // Sum of hashes of the members that are up, and of their numbers of starts
+    uint32_t *tags;   // NULL before the first transaction
+    place_t **tails;  // The same. By key hash, the last place in its queue
+    hash_table_t runs;
+    TAILQ_HEAD (, run) ready; // They have reached the front of all their queues
+    uint64_t last_number;
+    buf_t outcome;
+};
+
+//  The serial in the name of an intent tells which committer of the node it belongs to.
+static uint64_t
+s_serial (const committer_t *self, uint64_t number)
+{
+    return number * S_INDEXES + self->config.index;
+}
+
+//  ------------------------------------------------------------------------------------------------
+//  The resolver
+
+static bool
+s_ask_for_resolver (void *arg, const commit_ask_t *ask, uint32_t mark)
+{
+    const committer_t *self = arg;
+    (void) mark;
+    return self->port.ask (self->port.arg, ask, COMMITTER_RESOLVER_TAG);
+}
+
+static bool
+s_is_gone (void *arg, const intent_name_t *name)
+{
+    const committer_t *self = arg;
+    uint64_t serial = name->serial / COMMIT_ATTEMPTS;
+    if (name->owner != self->config.node) {
+        const member_t *member = self->view ? view_member (self->view, name->owner) : NULL;
+        return !member || member->status == MEMBER_SUSPECT;
+    }
+    //  A member with a data directory keeps its ID when it restarts.
+    if (name->start != self->start)
+        return true;
+    //  Another committer of this node wakes its own resolver if it abandons an intent.
+    if (serial % S_INDEXES != self->config.index)
+        return false;
+    return !hash_table_find (&self->runs, serial / S_INDEXES)
+           && !(self->port.is_claimed && self->port.is_claimed (self->port.arg, name));
+}
+
+void
+committer_resolve (committer_t *self, uint64_t now)
+{
+    resolver_wake (self->resolver, now);
+}
+
+bool
+committer_is_resolving (const committer_t *self)
+{
+    return resolver_is_busy (self->resolver);
+}
+
+void
+committer_set_view (committer_t *self, const view_t *view, bool resolves, uint64_t now)
+{
+    uint64_t members = 0;
+    for (uint32_t at = 0; view && at < view->members_count; at++) {
+        const member_t *member = &view->members[at];
+        if (member->status != MEMBER_SUSPECT)
+            members += hash_mix (member->id + member_starts (member));
+    }
+    self->view = view;
+    if (resolves && members != self->members)
+        resolver_wake (self->resolver, now);
+    self->members = members;
+}
+
+uint64_t
+committer_turn (committer_t *self, uint64_t now)
+{
+    return resolver_turn (self->resolver, now);
+}
+
+//  ------------------------------------------------------------------------------------------------
+//  Locked keys
+
+static bool
+s_shares_locks (const committer_t *self)
+{
+    return self->config.locks && (!self->view || self->view->members_count < 2);
+}
+
+void
+committer_announce (const committer_t *self, uint16_t hash, uint64_t now)
+{
+    committer_locks_t *locks = self->config.locks;
+    if (!s_shares_locks (self))
+        return;
+    locks->until[hash] = (uint16_t) ((now + self->config.locks_linger) / 1000 + 1);
+    if (!locks->any)
+        locks->any = true;
+}
+
+bool
+committer_may_lock_any (const committer_t *self)
+{
+    return self->runs.count || (s_shares_locks (self) && self->config.locks->any);
+}
+
+bool
+committer_may_lock (const committer_t *self, uint16_t hash, uint64_t now)
+{
+    if (self->tails && self->tails[hash])
+        return true;
+    uint16_t until = s_shares_locks (self) ? self->config.locks->until[hash] : 0;
+    return until && (uint16_t) (until - now / 1000) <= self->config.locks_linger / 1000 + 3;
+}
+
+//  ------------------------------------------------------------------------------------------------
+//  Queues
+
+static void
+s_enqueue_key (run_t *run, bytes_t key)
+{
+    uint16_t hash = committer_hash (key);
+    place_t *last = run->committer->tails[hash];
+    if (last && last->run == run)
+        return;
+    place_t *place = &run->places[run->count++];
+    *place = (place_t) { .previous = last, .run = run, .hash = hash };
+    if (last) {
+        last->next = place;
+        run->blocked++;
+    }
+    run->committer->tails[hash] = place;
+}
+
+static void
+s_enqueue (run_t *run)
+{
+    mp_reader_t reader = mp_of (run->job.request.conditions.bytes);
+    bytes_t map, keys[2];
+    request_t record;
+    while (intent_next_condition (&reader, &map, &keys[0]))
+        s_enqueue_key (run, keys[0]);
+    reader = mp_of (run->job.request.records.bytes);
+    while (wire_next_request (&reader, &record) == WIRE_RECORD)
+        for (uint32_t at = intent_keys_of (&record, keys); at--;)
+            s_enqueue_key (run, keys[at]);
+}
+
+//  A run that does not queue may leave from the middle of a queue.
+static void
+s_dequeue (run_t *run)
+{
+    committer_t *self = run->committer;
+    for (const place_t *place = run->places; place < run->places + run->count; place++) {
+        place_t *next = place->next;
+        if (next)
+            next->previous = place->previous;
+        else
+            self->tails[place->hash] = place->previous;
+        if (place->previous)
+            place->previous->next = next;
+        else if (next && --next->run->blocked == 0 && next->run->job.queues)
+            TAILQ_INSERT_TAIL (&self->ready, next->run, in_ready);
+    }
+    run->count = 0;
+}
+
+//  ------------------------------------------------------------------------------------------------
+//  Transactions
+
+static void
+s_free (void *arg)
+{
+    run_t *run = arg;
+    commit_destroy (&run->commit);
+    buf_clear (&run->lists);
+    mem_free (run);
+}
+
+static void
+s_remove (run_t *run)
+{
+    s_dequeue (run);
+    hash_table_remove (&run->committer->runs, &run->link);
+    s_free (run);
+}
+
+static bool
+s_ask (void *arg, const commit_ask_t *ask, uint32_t mark)
+{
+    const run_t *run = arg;
+    const committer_port_t *port = &run->committer->port;
+    return port->ask (port->arg, ask, run->link.hash << S_MARK_BITS | mark);
+}
+
+static void
+s_begin (run_t *run, uint64_t now)
+{
+    const committer_t *self = run->committer;
+    commit_port_t port = { s_ask, run, self->config.partitions, self->tags, self->config.node, self->start };
+    for (uint32_t at = 0; at < run->count; at++)
+        committer_announce (self, run->places[at].hash, now);
+    run->commit = commit_new (&port, s_serial (self, run->link.hash), &run->job.request, now);
+    buf_clear (&run->lists);
+}
+
+static void
+s_answer (run_t *run, const reply_t *outcome)
+{
+    const committer_port_t *port = &run->committer->port;
+    run->answered = true;
+    port->answer (port->arg, run->job.caller, outcome);
+    s_dequeue (run);
+}
+
+//  Answers a run when its outcome is known, and frees it when nothing is left to do.
+static void
+s_settle (run_t *run, uint64_t now)
+{
+    committer_t *self = run->committer;
+    if (!run->answered && commit_is_answered (run->commit)) {
+        reply_t outcome = commit_outcome (run->commit, &self->outcome);
+        if (self->outcome.failed) // It was executed, but the replies are lost
+            outcome = (reply_t) { .status = ZGRID_MAYBE };
+        s_answer (run, &outcome);
+        buf_trim (&self->outcome, S_KEEP);
+    }
+    if (!commit_is_over (run->commit))
+        return;
+    if (commit_is_troubled (run->commit))
+        resolver_wake (self->resolver, now);
+    s_remove (run);
+}
+
+static void
+s_begin_ready (committer_t *self, uint64_t now)
+{
+    while (!TAILQ_EMPTY (&self->ready)) {
+        run_t *run = TAILQ_FIRST (&self->ready);
+        bool expired = run->job.expires && now >= run->job.request.until;
+        TAILQ_REMOVE (&self->ready, run, in_ready);
+        if (!expired)
+            s_begin (run, now);
+        if (run->commit)
+            s_settle (run, now);
+        else {
+            s_answer (run, &(reply_t) { .status = expired ? ZGRID_TIMEOUT : ZGRID_NOMEM });
+            s_remove (run);
+        }
+    }
+}
+
+//  Makes the job refer to a copy of its lists. Returns false if out of memory.
+static bool
+s_copy_lists (run_t *run)
+{
+    bytes_t *conditions = &run->job.request.conditions.bytes, *records = &run->job.request.records.bytes;
+    buf_add (&run->lists, conditions->data, conditions->size);
+    buf_add (&run->lists, records->data, records->size);
+    if (run->lists.failed)
+        return false;
+    conditions->data = run->lists.data;
+    records->data = run->lists.data + conditions->size;
+    return true;
+}
+
+bool
+committer_submit (committer_t *self, const committer_job_t *job, uint64_t now)
+{
+    size_t places = job->request.conditions.count + (size_t) 2 * job->request.records.count;
+    if (!self->tails)
+        self->tails = mem_alloc_zero (UINT16_MAX + 1, sizeof (place_t *));
+    run_t *run = self->tails && committer_tags (self) && hash_table_reserve (&self->runs)
+                     ? mem_alloc (sizeof (run_t) + places * sizeof (place_t))
+                     : NULL;
+    if (!run)
+        return false;
+    *run = (run_t) { .link.hash = ++self->last_number, .committer = self, .job = *job };
+    hash_table_add (&self->runs, &run->link);
+    s_enqueue (run);
+    bool waits = run->blocked && job->queues;
+    if (!waits)
+        s_begin (run, now);
+    if (waits ? s_copy_lists (run) : run->commit && !commit_is_answered (run->commit))
+        return true;
+    s_remove (run);
+    return false;
+}
+
+void
+committer_reply (committer_t *self, uint64_t tag, const reply_t *reply, uint64_t now)
+{
+    if (tag == COMMITTER_RESOLVER_TAG) {
+        resolver_reply (self->resolver, reply, 0, now);
+        return;
+    }
+    run_t *run = (run_t *) hash_table_find (&self->runs, tag >> S_MARK_BITS);
+    commit_reply (run->commit, reply, (uint32_t) tag & ((1U << S_MARK_BITS) - 1), now);
+    s_settle (run, now);
+    s_begin_ready (self, now);
+}
+
+bool
+committer_is_idle (const committer_t *self)
+{
+    return self->runs.count == 0;
+}
+
+const uint32_t *
+committer_tags (committer_t *self)
+{
+    if (!self->tags)
+        self->tags = intent_tags (self->config.partitions);
+    return self->tags;
+}
+
+intent_name_t
+committer_name_reservation (committer_t *self)
+{
+    return (intent_name_t) { .owner = self->config.node,
+                             .start = self->start,
+                             .serial = s_serial (self, ++self->last_number) * COMMIT_ATTEMPTS,
+                             .reserves = true };
+}
+
+//  ------------------------------------------------------------------------------------------------
+//  Creation and destruction
+
+committer_t *
+committer_new (const committer_config_t *config, const committer_port_t *port)
+{
+    committer_t *self = mem_alloc_zero (1, sizeof (committer_t));
+    if (!self)
+        return NULL;
+    uint64_t unset = 0;
+    atomic_compare_exchange_strong (config->start, &unset, config->random);
+    self->start = *config->start >> 32;
+    self->config = *config;
+    self->port = *port;
+    TAILQ_INIT (&self->ready);
+    self->resolver = resolver_new (s_ask_for_resolver, s_is_gone, self);
+    if (!self->resolver)
+        committer_destroy (&self);
+    return self;
+}
+
+void
+committer_destroy (committer_t **self_p)
+{
+    committer_t *self = *self_p;
+    if (!self)
+        return;
+    resolver_destroy (&self->resolver);
+    hash_table_clear (&self->runs, s_free);
+    mem_free (self->tags);
+    mem_free (self->tails);
+    buf_clear (&self->outcome);
+    mem_free (self);
+    *self_p = NULL;
+}

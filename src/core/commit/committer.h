@@ -1,0 +1,122 @@
+//  committer: runs the transactions (commit.h) of one gateway or router, and a resolver for those that were
+//  abandoned. Transactions that share keys queue up here in the order of their arrival, which is much cheaper
+//  than conflicting at the partitions.
+//  SPDX-License-Identifier: MPL-2.0
+#ifndef COMMITTER_H_INCLUDED
+#define COMMITTER_H_INCLUDED
+
+#include "base/hash.h"
+#include "cluster/view.h"
+#include "commit.h"
+
+#define COMMITTER_GATEWAYS_MAX 64 // The indexes below this belong to gateways, and as many more to routers
+#define COMMITTER_RESOLVER_TAG 0  // The tag of the resolver's requests, of which one at a time is under way
+
+typedef struct committer committer_t;
+
+//  The keys that the committers of a standalone node may have locked. Initialize it with zeros.
+typedef struct {
+    _Atomic bool any;
+    _Atomic uint16_t until[UINT16_MAX + 1]; // By committer_hash, in seconds that wrap around
+} committer_locks_t;
+
+typedef struct {
+    node_id_t node;
+    uint32_t partitions;
+    uint32_t index;           // Unique within the node
+    _Atomic uint64_t *start;  // Shared by the node's committers, and initially 0; see intent_name_t
+    uint64_t random;          // The first committer stores this in *start
+    committer_locks_t *locks; // Shared by the node's committers; NULL: nobody needs them
+    uint64_t locks_linger;    // How long a key stays in `locks`, because refusals may still be on their way
+} committer_config_t;
+
+//  Identifies the caller's request.
+typedef union {
+    void *pointer;
+    uint64_t number;
+} committer_caller_t;
+
+typedef struct {
+    void *arg;
+    //  Like commit_ask_fn. The reply goes to committer_reply with the same tag, but not during this call.
+    bool (*ask) (void *arg, const commit_ask_t *ask, uint64_t tag);
+    //  Receives the outcome of each transaction once. It may submit further ones.
+    void (*answer) (void *arg, committer_caller_t caller, const reply_t *outcome);
+    //  True if a name from committer_name_reservation is still in use. May be NULL.
+    bool (*is_claimed) (void *arg, const intent_name_t *name);
+} committer_port_t;
+
+//  Returns NULL if out of memory.
+committer_t *
+committer_new (const committer_config_t *config, const committer_port_t *port);
+
+//  Drops the remaining transactions without answering them. Accepts NULL.
+void
+committer_destroy (committer_t **self_p);
+
+typedef struct {
+    commit_request_t request;
+    committer_caller_t caller;
+    bool queues;  // It waits for earlier transactions with the same keys
+    bool expires; // It gets TIMEOUT instead of a try if its time has run out in the queue
+} committer_job_t;
+
+//  Copies a transaction and starts it as soon as possible. It is never answered during this call. Returns
+//  false if out of memory, in which case nothing was done.
+bool
+committer_submit (committer_t *self, const committer_job_t *job, uint64_t now);
+
+void
+committer_reply (committer_t *self, uint64_t tag, const reply_t *reply, uint64_t now);
+
+//  The view must stay valid until the next call; NULL means that this node is alone. With `resolves`, a
+//  change of the members makes the resolver look for abandoned transactions.
+void
+committer_set_view (committer_t *self, const view_t *view, bool resolves, uint64_t now);
+
+//  Returns the milliseconds until the next call; UINT64_MAX: after the next event.
+uint64_t
+committer_turn (committer_t *self, uint64_t now);
+
+//  True if it has no transactions.
+bool
+committer_is_idle (const committer_t *self);
+
+//  Makes the resolver look for abandoned intents soon.
+void
+committer_resolve (committer_t *self, uint64_t now);
+
+//  See resolver_is_busy.
+bool
+committer_is_resolving (const committer_t *self);
+
+//  The result of intent_tags, or NULL if out of memory.
+const uint32_t *
+committer_tags (committer_t *self);
+
+//  Returns a new name for the intents of a reservation.
+intent_name_t
+committer_name_reservation (committer_t *self);
+
+//  ------------------------------------------------------------------------------------------------
+//  Locked keys. On a standalone node a gateway has to know them in order to keep pipelines in order.
+
+static inline uint16_t
+committer_hash (bytes_t key)
+{
+    return (uint16_t) hash_bytes (key);
+}
+
+//  Tells the node's other committers that a key is about to be locked.
+void
+committer_announce (const committer_t *self, uint16_t hash, uint64_t now);
+
+//  False if committer_may_lock is false for every key.
+bool
+committer_may_lock_any (const committer_t *self);
+
+//  True if a transaction of this committer, or an announced one, may lock a key with this hash.
+bool
+committer_may_lock (const committer_t *self, uint16_t hash, uint64_t now);
+
+#endif

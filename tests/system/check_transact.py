@@ -1,0 +1,125 @@
+#!/usr/bin/python3 -B
+"""check_transact: TRANSACT happens exactly once while members are killed (kill -9), although every request is sent twice.
+The Redis gateway is off, so the routers have to resolve abandoned transactions themselves.
+
+SPDX-License-Identifier: MPL-2.0
+"""
+import random
+import threading
+import time
+
+import zmq
+from cluster import check, main, rounds, wait
+from storage import Disk, Site
+from zgp import BUSY, MAYBE, MISMATCH, OK, TIMEOUT, TRYAGAIN, UNAVAILABLE, Peer, body
+
+MAP = "counts"
+NO_GATEWAY = {"gateway.shared": "false"}
+WORKERS = 6
+
+
+class Worker(threading.Thread):
+    """Adds 1 to its own two keys and to a key that it shares with another worker, and counts its commits."""
+
+    def __init__(self, cluster, number):
+        super().__init__(daemon=True)
+        self.context, self.endpoints = cluster.context, [node.endpoint for node in cluster.nodes.values()]
+        self.keys = [b"left%d" % number, b"right%d" % number, b"shared%d" % (number // 2)]
+        self.commits, self.last_id, self.stopping, self.error, self.peers = 0, 0, False, None, []
+
+    def ask(self, conditions, records, session=None):
+        """Sends the request on two connections, and again until one has a final reply, which both must agree on."""
+        self.last_id += 1
+        options = {"session": session, "ack": self.last_id, "deadline": 1000}
+        shaped = [[at + 1, record[0], MAP, *record[1:]] for at, record in enumerate(records)]
+        request = body([self.last_id, "TRANSACT", None, None, [conditions, shaped], options])
+        while True:
+            waiting, final, end = random.sample(self.peers, 2 if session else 1), [], time.monotonic() + 0.3
+            for peer in waiting:
+                peer.send(request)
+            while waiting and time.monotonic() < end:
+                zmq.select([peer.socket for peer in waiting], [], [], 0.05)
+                for peer in list(waiting):
+                    peer.replies.clear()
+                    reply = peer.take(0) and peer.replies.get(self.last_id)
+                    if reply:
+                        waiting.remove(peer)
+                        final += [] if reply.status in (BUSY, MAYBE, TIMEOUT, TRYAGAIN, UNAVAILABLE) else [reply]
+            if final:
+                check({reply.status for reply in final} in ({OK}, {MISMATCH}), "the attempts got %r" % (final,))
+                return final[0]
+            time.sleep(0.01)
+
+    def read(self):
+        found = self.ask([], [["GET", key, None, {"watch": True}] for key in self.keys]).value
+        counts = [int(reply[2] or 0) for reply in found]
+        check(counts[:2] == [self.commits] * 2, "%r after %d commits" % (counts, self.commits))
+        return counts, [[MAP, key, reply[3]] for key, reply in zip(self.keys, found)]
+
+    def run(self):
+        try:
+            self.peers = [Peer(self.context, endpoint) for endpoint in self.endpoints * 2]
+            session = self.peers[0].ask("HELLO").value["session"]
+            while True:
+                stopping = self.stopping
+                counts, conditions = self.read()
+                if stopping:
+                    break
+                writes = [["PUT", key, b"%d" % (count + 1)] for key, count in zip(self.keys, counts)]
+                self.commits += self.ask(conditions, writes, session).status == OK
+        except Exception as error:
+            self.error = error
+        finally:
+            for peer in self.peers:
+                peer.close()
+
+
+def await_progress(workers):
+    goals = [(worker, worker.commits + 3) for worker in workers]
+    wait("commits of all workers", lambda: all(worker.error or worker.commits >= goal for worker, goal in goals), 90)
+    for worker in workers:
+        check(not worker.error, repr(worker.error))
+
+
+def survive(cluster, crash):
+    workers = [Worker(cluster, number) for number in range(WORKERS)]
+    for worker in workers:
+        worker.start()
+    await_progress(workers)
+    for _ in range(rounds(1)):
+        crash(workers)
+        await_progress(workers)
+    for worker in workers:
+        worker.stopping = True
+    for worker in workers:
+        worker.join()
+        check(not worker.error, repr(worker.error))
+    with Peer(cluster.context, workers[0].endpoints[0], 30) as peer:
+        for one, other in zip(workers[::2], workers[1::2]):
+            total = wait("the shared key", lambda key=one.keys[2]: peer.ask("GET", MAP, key).value, 30)
+            check(int(total) == one.commits + other.commits, "%r is not %d + %d" % (total, one.commits, other.commits))
+    return sum(worker.commits for worker in workers)
+
+
+def scenario():
+    def kill_member(workers):
+        name = random.choice(site.names)
+        site.end(name)
+        await_progress(workers)
+        site.begin(name).ready()
+
+    def restart(_):
+        disk.node.kill()
+        disk.begin()
+
+    with Site(sets=NO_GATEWAY) as site:
+        site.begin_all()
+        site.wait_safe(3)
+        commits = survive(site, kill_member)
+    with Disk(sets=NO_GATEWAY) as disk:
+        disk.begin()
+        commits += survive(disk, restart)
+    return "%d commits" % commits
+
+
+main("transactions under kill -9", scenario)

@@ -1,0 +1,672 @@
+//  check_transact: TRANSACT at two routers that share one storage. The tests choose the order in which the
+//  steps are executed, and which of them are lost.
+//  SPDX-License-Identifier: MPL-2.0
+#include <stdio.h>
+
+#include "base/mem.h"
+#include "lib/dice.h"
+#include "lib/rig.h"
+#include "lib/test.h"
+#include "router/transact.h"
+
+#define S_PARTITIONS 8
+#define S_BODIES 256
+#define S_IDS 600
+#define S_VALUE_MAX (1U << 20)
+#define S_NO_REPLY 255
+#define S_ALL UINT32_MAX
+
+typedef struct {
+    forward_t *forward;
+    transact_t *transact;
+    _Atomic uint64_t start;
+    bool stalled;            // Its steps are not executed
+    bool deaf;               // It gets no replies
+    uint8_t statuses[S_IDS]; // By request ID
+    buf_t last;              // The last body for the client
+} s_router_t;
+
+typedef struct {
+    s_router_t *router;
+    uint64_t mark;
+    buf_t bytes;
+} s_body_t;
+
+static rig_t s_rig;
+static s_router_t s_routers[2], *const s_one = s_routers, *const s_two = s_routers + 1;
+static s_body_t s_bodies[S_BODIES];
+static uint32_t s_count;
+static uint64_t s_executed, s_sessions, s_version;
+static buf_t s_conditions, s_records;
+static uint32_t s_conditions_count, s_records_count;
+static const char *s_map;
+
+static bool
+s_send (void *arg, node_id_t node, uint32_t actor, uint64_t mark, bytes_t body)
+{
+    (void) node;
+    (void) actor;
+    if (s_count == S_BODIES)
+        return false;
+    s_bodies[s_count] = (s_body_t) { .router = arg, .mark = mark };
+    buf_add (&s_bodies[s_count].bytes, body.data, body.size);
+    if (s_bodies[s_count].bytes.failed)
+        return false;
+    s_count++;
+    return true;
+}
+
+static void
+s_reply (void *arg, bytes_t route, const bytes_t *envelope, size_t count, bytes_t body, uint64_t records)
+{
+    s_router_t *self = arg;
+    mp_reader_t reader;
+    reply_t reply;
+    (void) route;
+    (void) envelope;
+    (void) count;
+    (void) records;
+    buf_reset (&self->last);
+    buf_add (&self->last, body.data, body.size);
+    if (wire_open (body, &reader))
+        while (wire_next_reply (&reader, &reply) == WIRE_RECORD)
+            self->statuses[reply.id] = (uint8_t) reply.status;
+}
+
+static bool
+s_session (void *arg, uint8_t session[SESSION_SIZE])
+{
+    (void) arg;
+    memset (session, 1, SESSION_SIZE);
+    s_sessions++;
+    memcpy (session + 8, &s_sessions, sizeof s_sessions);
+    return true;
+}
+
+//  The routers are members 1 and 2, and member 1 is the primary of all partitions.
+static void
+s_set_view (s_router_t *self, uint32_t members, uint8_t level)
+{
+    view_t *view = view_new (S_PARTITIONS);
+    map_settings_t eventual = *view_map (view, bytes_str ("ap"));
+    view->version = ++s_version;
+    view->level = level;
+    view->members = mem_alloc_zero (members, sizeof (member_t));
+    for (; view->members_count < members; view->members_count++)
+        view->members[view->members_count] = (member_t) { .id = 1 + view->members_count, .actors = 1 };
+    for (uint32_t at = 0; at < S_PARTITIONS; at++)
+        view->parts[at].primary = 1;
+    eventual.mode = MAP_AP;
+    snprintf (eventual.name, sizeof eventual.name, "ap");
+    ck_assert (view_set_map (view, &eventual));
+    forward_set_view (self->forward, &view);
+    transact_follow_view (self->transact, s_rig.moment.now);
+}
+
+static void
+s_open_router (s_router_t *self, uint8_t level, bool resolves)
+{
+    node_id_t node = self == s_one ? 1 : 2;
+    forward_port_t port = { .arg = self, .send = s_send, .reply = s_reply, .session = s_session };
+    transact_config_t config = {
+        .committer = { .node = node, .partitions = S_PARTITIONS, .start = &self->start, .random = 1 },
+        .value_max = S_VALUE_MAX,
+        .resolves = resolves
+    };
+    *self = (s_router_t) { .forward = forward_new (&(forward_config_t) { .self = node }, &port) };
+    self->transact = transact_new (&config, self->forward);
+    ck_assert_ptr_nonnull (self->transact);
+    s_set_view (self, 2, level);
+}
+
+static void
+s_close_router (s_router_t *self)
+{
+    transact_destroy (&self->transact);
+    forward_destroy (&self->forward);
+    buf_clear (&self->last);
+}
+
+static void
+s_clear (void)
+{
+    buf_clear (&s_conditions);
+    buf_clear (&s_records);
+    s_conditions_count = s_records_count = 0;
+    s_map = "m";
+}
+
+static void
+s_open_with (const storage_config_t *config)
+{
+    ck_assert (rig_open_with (&s_rig, config, NULL));
+    s_open_router (s_one, TRANSACT_LEVEL, false);
+    s_open_router (s_two, TRANSACT_LEVEL, false);
+    s_clear ();
+}
+
+static void
+s_set_up (void)
+{
+    storage_config_t config = rig_config (1, S_PARTITIONS);
+    s_open_with (&config);
+}
+
+static void
+s_tear_down (void)
+{
+    mem_fail_at (0);
+    while (s_count)
+        buf_clear (&s_bodies[--s_count].bytes);
+    s_close_router (s_one);
+    s_close_router (s_two);
+    s_clear ();
+    rig_verify (&s_rig);
+    rig_close (&s_rig);
+}
+
+static void
+s_reset (void)
+{
+    s_tear_down ();
+    s_set_up ();
+}
+
+//  ------------------------------------------------------------------------------------------------
+//  Executing the steps
+
+static void
+s_turn (void)
+{
+    for (s_router_t *router = s_one; router <= s_two; router++)
+        while (!router->stalled && transact_turn (router->transact, s_rig.moment.now) == 0)
+            ;
+}
+
+static void
+s_execute (uint32_t at)
+{
+    s_body_t body = s_bodies[at];
+    buf_t replies = BUF_INIT;
+    memmove (s_bodies + at, s_bodies + at + 1, (--s_count - at) * sizeof body);
+    buf_clear (&s_rig.body);
+    s_rig.body = body.bytes;
+    s_executed += rig_run (&s_rig, 0);
+    wire_begin (&replies);
+    buf_add (&replies, s_rig.out.data, s_rig.out.size);
+    if (!body.router->deaf && !replies.failed && !s_rig.lost)
+        forward_receive (body.router->forward, body.mark, buf_bytes (&replies), s_rig.moment.now);
+    buf_clear (&replies);
+}
+
+//  Executes up to `most` bodies while time stands still. Returns false if there were fewer.
+static bool
+s_run (uint32_t most)
+{
+    for (; most; most--) {
+        uint32_t at = 0;
+        s_turn ();
+        while (at < s_count && s_bodies[at].router->stalled)
+            at++;
+        if (at == s_count)
+            return false;
+        s_execute (at);
+    }
+    s_turn ();
+    return true;
+}
+
+static void
+s_pass (uint64_t milliseconds)
+{
+    for (uint64_t passed = 0; !s_run (S_ALL) && passed < milliseconds; passed += 20)
+        rig_pass (&s_rig, 20);
+}
+
+//  ------------------------------------------------------------------------------------------------
+//  Requests
+
+static void
+s_if (const char *key, uint64_t version)
+{
+    intent_add_condition (&s_conditions, bytes_str (s_map), bytes_str (key), version);
+    s_conditions_count++;
+}
+
+static void
+s_add (op_t op, const char *key, const char *value, const char *options)
+{
+    rig_request_t ask = rig_words (op, key, value, options);
+    wire_request (&s_records, 100 + ++s_records_count, op, bytes_str (s_map), key ? &ask.key : NULL,
+                  &ask.value, &ask.options);
+}
+
+//  The keys a, b and c are in three different partitions.
+static void
+s_put_all (const char *value)
+{
+    s_add (OP_PUT, "a", value, "");
+    s_add (OP_PUT, "b", value, "");
+    s_add (OP_PUT, "c", value, "");
+}
+
+static void
+s_submit_with (s_router_t *self, uint64_t id, options_t options)
+{
+    buf_t tree = BUF_INIT;
+    wire_add_array (&tree, 2);
+    intent_add_list (&tree, &(intent_list_t) { s_conditions_count, buf_bytes (&s_conditions) });
+    intent_add_list (&tree, &(intent_list_t) { s_records_count, buf_bytes (&s_records) });
+    request_t request = { .id = id, .op = OP_TRANSACT, .value = { VALUE_TREE, buf_bytes (&tree), 0, 0 } };
+    group_t *group = tree.failed ? NULL : forward_open (self->forward, bytes_str ("client"), NULL, 0);
+    self->statuses[id] = S_NO_REPLY;
+    if (group) {
+        transact_record (self->transact, group, &request, &options, s_rig.moment.now, s_rig.moment.wall);
+        forward_close (self->forward, group, s_rig.moment.now);
+    }
+    buf_clear (&tree);
+}
+
+static options_t
+s_in_session (uint64_t ack)
+{
+    return (options_t) { .given = OPT_session | OPT_ack,
+                         .session = value_bytes (bytes_str ("0123456789abcdef")),
+                         .ack = ack };
+}
+
+static void
+s_submit (s_router_t *self, uint64_t id)
+{
+    s_submit_with (self, id, s_in_session (0));
+}
+
+static unsigned
+s_ask (s_router_t *self, uint64_t id)
+{
+    s_submit (self, id);
+    s_pass (100);
+    return self->statuses[id];
+}
+
+static reply_t
+s_last (const s_router_t *self)
+{
+    mp_reader_t reader;
+    reply_t reply;
+    ck_assert (wire_open (buf_bytes (&self->last), &reader));
+    ck_assert_int_eq (wire_next_reply (&reader, &reply), WIRE_RECORD);
+    return reply;
+}
+
+static void
+s_expect_error (unsigned status, const char *part)
+{
+    static uint64_t id = 0;
+    char text[WIRE_ERROR_MAX];
+    ck_assert_uint_eq (s_ask (s_one, ++id), status);
+    reply_t reply = s_last (s_one);
+    wire_reply_text (&reply, text);
+    ck_assert_msg (strstr (text, part), "\"%s\" lacks \"%s\"", text, part);
+    ck_assert_uint_eq (rig_do (&s_rig, OP_GET, "a", NULL, "").status, ZGRID_NOTFOUND);
+    s_clear ();
+}
+
+static bool
+s_has (const char *key, const char *value)
+{
+    answer_t answer = rig_do (&s_rig, OP_GET, key, NULL, "");
+    return value ? answer_is (&answer, value) : answer.status == ZGRID_NOTFOUND;
+}
+
+static bool
+s_all_have (const char *value)
+{
+    return s_has ("a", value) && s_has ("b", value) && s_has ("c", value);
+}
+
+static void
+s_delete_all (void)
+{
+    ck_assert_uint_eq (rig_do (&s_rig, OP_DESTROY, NULL, NULL, "").status, ZGRID_OK);
+}
+
+//  ------------------------------------------------------------------------------------------------
+
+TEST_CASE ("one attempt", .setup = s_set_up, .teardown = s_tear_down, .timeout = TEST_TIMEOUT);
+
+TEST_LOOP (writes_happen_if_the_conditions_hold, 0, 2)
+{
+    options_t options = _i ? s_in_session (0) : (options_t) { .given = 0 };
+    uint64_t version = rig_do (&s_rig, OP_PUT, "d", "old", "").version;
+    s_if ("d", version);
+    s_put_all ("1");
+    s_add (OP_DEL, "d", NULL, "");
+    s_add (OP_DEL, "missing", NULL, "");
+    s_add (OP_PUT, "timed", "1", "px=5000");
+    s_submit_with (s_one, 1, options);
+    s_run (S_ALL);
+    ck_assert_uint_eq (s_one->statuses[1], ZGRID_OK);
+    ck_assert_int_eq (s_last (s_one).value.kind, VALUE_NIL);
+    ck_assert (s_all_have ("1") && s_has ("d", NULL));
+    ck_assert_int_eq (rig_do (&s_rig, OP_TTL, "timed", NULL, "").value.integer, 5000);
+    s_delete_all ();
+    s_submit_with (s_one, 2, options);
+    s_run (S_ALL);
+    ck_assert_uint_eq (s_one->statuses[2], ZGRID_MISMATCH);
+    ck_assert (s_all_have (NULL) && transact_is_drained (s_one->transact));
+}
+
+TEST (one_partition_takes_one_step)
+{
+    s_if ("{t}a", 0);
+    s_add (OP_PUT, "{t}a", "1", "");
+    s_add (OP_PUT, "{t}b", "1", "");
+    s_executed = 0;
+    ck_assert_uint_eq (s_ask (s_one, 1), ZGRID_OK);
+    ck_assert_uint_eq (s_executed, 1);
+    ck_assert_uint_eq (s_ask (s_two, 1), ZGRID_OK);
+    ck_assert_uint_eq (s_ask (s_two, 2), ZGRID_MISMATCH);
+    s_delete_all ();
+    ck_assert_uint_eq (s_ask (s_one, 2), ZGRID_MISMATCH);
+    ck_assert (s_has ("{t}b", NULL));
+}
+
+TEST_LOOP (reads_return_a_reply_for_each_record, 0, 2)
+{
+    const char *missing = _i ? "b" : "{a}b";
+    uint64_t version = rig_do (&s_rig, OP_PUT, "a", "1", "").version;
+    uint32_t count;
+    reply_t reply;
+    s_add (OP_GET, missing, NULL, "watch");
+    s_add (OP_GET, "a", NULL, "withttl");
+    ck_assert_uint_eq (s_ask (s_one, 1), ZGRID_OK);
+    mp_reader_t reader = mp_of (s_last (s_one).value.bytes);
+    ck_assert (mp_array (&reader, &count) && count == 2);
+    ck_assert_int_eq (wire_next_reply (&reader, &reply), WIRE_RECORD);
+    ck_assert (reply.id == 101 && reply.status == ZGRID_NOTFOUND);
+    s_clear ();
+    s_if (missing, reply.version);
+    s_if ("a", version);
+    ck_assert_int_eq (wire_next_reply (&reader, &reply), WIRE_RECORD);
+    ck_assert (reply.id == 102 && reply.version == version && reply.meta.size);
+    ck_assert_uint_eq (s_ask (s_one, 2), ZGRID_OK);
+    ck_assert_int_eq (s_last (s_one).value.kind, VALUE_NIL);
+    rig_do (&s_rig, OP_PUT, missing, "1", "");
+    rig_do (&s_rig, OP_DEL, missing, NULL, "");
+    ck_assert_uint_eq (s_ask (s_one, 3), ZGRID_MISMATCH);
+    s_clear ();
+    ck_assert_uint_eq (s_ask (s_one, 4), ZGRID_OK);
+}
+
+TEST (an_invalid_record_prevents_all)
+{
+    static const struct {
+        op_t op;
+        unsigned status;
+        const char *map, *key, *value, *options, *text;
+    } cases[] = {
+        { OP_GET, ZGRID_MALFORMED, "m", "b", NULL, "", "only GET" },
+        { OP_INCR, ZGRID_MALFORMED, "m", "b", NULL, "", "only PUT and DEL" },
+        { OP_PUT, ZGRID_MALFORMED, "m", NULL, "1", "", "key" },
+        { OP_PUT, ZGRID_MALFORMED, "m", "b", NULL, "", "value" },
+        { OP_PUT, ZGRID_MALFORMED, "m", "b", "1", "nx", "options" },
+        { OP_DEL, ZGRID_MALFORMED, "m", "b", NULL, "ifversion=1", "options" },
+        { OP_PUT, ZGRID_MALFORMED, "m", "b", "1", "px=0", "TTL" },
+        { OP_PUT, ZGRID_TOOBIG, "m", "b", "1", "ex=4000000000", "100 years" },
+        { OP_PUT, ZGRID_TOOBIG, "m", "b", "1", "exat=18446744073709551615", "100 years" },
+        { OP_PUT, ZGRID_MALFORMED, "", "b", "1", "", "map name" },
+        { OP_PUT, ZGRID_MALFORMED, WIRE_INTENT_MAP, "b", "1", "", "reserved" },
+        { OP_PUT, ZGRID_NOT_IN_AP_MODE, "ap", "b", "1", "", "CP map" },
+    };
+    for (size_t at = 0; at < sizeof cases / sizeof cases[0]; at++) {
+        s_add (OP_PUT, "a", "1", "");
+        s_map = cases[at].map;
+        s_add (cases[at].op, cases[at].key, cases[at].value, cases[at].options);
+        s_expect_error (cases[at].status, cases[at].text);
+    }
+    s_map = WIRE_INTENT_MAP;
+    s_if ("a", 0);
+    s_expect_error (ZGRID_MALFORMED, "reserved");
+}
+
+TEST (limits_are_named)
+{
+    static char large[S_VALUE_MAX / 2 + 1];
+    char key[16];
+    memset (large, 'x', sizeof large - 1);
+    s_put_all (large);
+    s_expect_error (ZGRID_TOOBIG, "limits.value_max");
+    s_add (OP_PUT, "a", "1", "");
+    s_add (OP_PUT, large + sizeof large - 70000, "1", "");
+    s_expect_error (ZGRID_TOOBIG, "limits.key_max");
+    for (const char *const *name = (const char *const[]) { "b", "c", NULL }; *name; name++) {
+        rig_do (&s_rig, OP_PUT, *name, large, "");
+        s_add (OP_GET, *name, NULL, "");
+    }
+    s_expect_error (ZGRID_TOOBIG, "limits.value_max");
+    for (unsigned at = 0; at < TRANSACT_ITEMS_MAX; at++) {
+        snprintf (key, sizeof key, "k%u", at);
+        s_if (key, 0);
+        s_add (OP_PUT, key, "1", "");
+    }
+    ck_assert_uint_eq (s_ask (s_one, 99), ZGRID_OK);
+    s_add (OP_PUT, "a", "1", "");
+    s_expect_error (ZGRID_TOOBIG, "10,000");
+}
+
+TEST_LOOP (a_map_beyond_the_limit_prevents_all, 0, 2)
+{
+    storage_config_t config = rig_config (1, S_PARTITIONS);
+    config.maps_max = 2;
+    s_tear_down ();
+    s_open_with (&config);
+    rig_do (&s_rig, OP_PUT, "z", "1", "");
+    s_add (OP_PUT, "a", "1", "");
+    for (const char *const *name = (const char *const[]) { "second", "third", NULL }; *name; name++) {
+        s_map = *name;
+        s_add (OP_PUT, _i ? "b" : "a", "1", "");
+    }
+    s_expect_error (ZGRID_TOOBIG, "limits.maps");
+}
+
+TEST (a_cluster_has_to_finish_its_upgrade)
+{
+    s_close_router (s_one);
+    s_open_router (s_one, TRANSACT_LEVEL - 1, false);
+    s_put_all ("1");
+    s_expect_error (ZGRID_BADOP, "zgrid upgrade finish");
+}
+
+TEST (transactions_on_the_same_keys_run_in_order_without_conflicts)
+{
+    char value[16];
+    for (uint64_t id = 1; id < S_IDS; id++) {
+        snprintf (value, sizeof value, "%u", (unsigned) id);
+        s_clear ();
+        s_put_all (value);
+        s_submit (s_one, id);
+    }
+    s_run (S_ALL); // No time passes, so nothing was retried
+    for (uint64_t id = 1; id < S_IDS; id++)
+        ck_assert_uint_eq (s_one->statuses[id], ZGRID_OK);
+    ck_assert (s_all_have (value));
+}
+
+TEST (a_transaction_that_cannot_get_its_keys_times_out)
+{
+    s_put_all ("1");
+    s_submit (s_two, 1);
+    s_run (1);
+    s_two->stalled = true;
+    s_submit_with (s_one, 2, (options_t) { .given = OPT_deadline, .deadline = 800 });
+    s_submit_with (s_one, 3, (options_t) { .given = OPT_deadline, .deadline = 800 });
+    s_pass (790);
+    ck_assert_uint_eq (s_one->statuses[2], ZGRID_TIMEOUT);
+    ck_assert_uint_eq (s_one->statuses[3], ZGRID_TIMEOUT);
+}
+
+TEST (the_window_limits_the_bytes_in_flight)
+{
+    static char large[S_VALUE_MAX / 4];
+    memset (large, 'x', sizeof large - 1);
+    s_put_all (large);
+    for (uint64_t id = 1; id <= 6; id++)
+        s_submit (s_one, id);
+    s_run (S_ALL);
+    ck_assert_uint_eq (s_one->statuses[5], ZGRID_OK);
+    ck_assert_uint_eq (s_one->statuses[6], ZGRID_BUSY);
+}
+
+TEST (a_router_without_memory_changes_all_keys_or_none)
+{
+    unsigned done = 0, refused = 0;
+    for (uint64_t nth = 1; nth < 60; nth++) {
+        s_reset ();
+        s_put_all ("1");
+        mem_fail_at (nth);
+        s_submit (s_one, 1);
+        s_turn ();
+        mem_fail_at (0);
+        s_pass (1000);
+        unsigned status = s_one->statuses[1];
+        ck_assert_msg (s_all_have (status == ZGRID_OK ? "1" : NULL), "allocation %d: %u", (int) nth, status);
+        done += status == ZGRID_OK;
+        refused += status != ZGRID_OK;
+    }
+    ck_assert (done > 0 && refused > 0);
+}
+
+//  ------------------------------------------------------------------------------------------------
+
+TEST_CASE ("several attempts", .setup = s_set_up, .teardown = s_tear_down, .timeout = TEST_TIMEOUT);
+
+TEST_LOOP (a_retry_after_the_commit_succeeds_and_writes_nothing, 0, 2)
+{
+    if (_i)
+        s_if ("a", 0);
+    s_put_all ("1");
+    ck_assert_uint_eq (s_ask (s_one, 1), ZGRID_OK);
+    rig_do (&s_rig, OP_PUT, "b", "later", "");
+    rig_do (&s_rig, OP_PUT, "c", "later", "");
+    ck_assert_uint_eq (s_ask (s_two, 1), ZGRID_OK);
+    ck_assert (s_has ("a", "1") && s_has ("b", "later") && s_has ("c", "later"));
+}
+
+TEST_LOOP (a_late_duplicate_of_a_mismatch_does_not_succeed, 0, 3)
+{
+    const char key[] = { (char) ('a' + _i), 0 };
+    rig_do (&s_rig, OP_PUT, key, "there", "");
+    s_if (key, 0);
+    s_put_all ("1");
+    ck_assert_uint_eq (s_ask (s_one, 1), ZGRID_MISMATCH);
+    s_delete_all ();
+    ck_assert_uint_eq (s_ask (s_two, 1), ZGRID_MISMATCH);
+    ck_assert (s_all_have (NULL));
+}
+
+TEST (concurrent_attempts_write_once)
+{
+    dice_t dice = { .seed = dice_seed (32) };
+    s_put_all ("1");
+    for (uint64_t id = 1; id < 200; id++) {
+        uint64_t puts = 0;
+        s_submit (s_one, id);
+        s_run (dice_roll (&dice, 4));
+        s_submit (s_two, id);
+        while (s_one->statuses[id] == S_NO_REPLY || s_two->statuses[id] == S_NO_REPLY) {
+            if (s_count)
+                s_execute (dice_roll (&dice, s_count));
+            else
+                rig_pass (&s_rig, 1);
+            s_turn ();
+            if (!puts && (s_one->statuses[id] == ZGRID_OK || s_two->statuses[id] == ZGRID_OK))
+                puts = (uint64_t) rig_do (&s_rig, OP_SIZE, NULL, NULL, "").value.integer;
+        }
+        s_run (S_ALL);
+        ck_assert (s_one->statuses[id] == ZGRID_OK && s_two->statuses[id] == ZGRID_OK && puts == 3);
+        s_delete_all ();
+    }
+}
+
+//  The first router stalls after each of its steps in turn, and is removed from the cluster. It continues
+//  when the retry has been answered.
+TEST_LOOP (a_retry_completes_what_a_failed_member_began, 0, 2)
+{
+    for (uint32_t steps = 0; steps < 6; steps++) {
+        s_reset ();
+        s_close_router (s_one);
+        s_open_router (s_one, TRANSACT_LEVEL, true);
+        if (_i)
+            s_if ("b", 0);
+        s_put_all ("1");
+        s_submit (s_two, 1);
+        s_run (steps);
+        s_two->stalled = true;
+        s_submit (s_one, 1);
+        s_set_view (s_one, 1, TRANSACT_LEVEL);
+        while (s_one->statuses[1] == S_NO_REPLY)
+            s_pass (20);
+        ck_assert_uint_eq (s_one->statuses[1], ZGRID_OK);
+        ck_assert_int_eq (rig_do (&s_rig, OP_SIZE, NULL, NULL, "").value.integer, 3);
+        s_pass (500);
+        s_delete_all ();
+        s_two->stalled = false;
+        s_pass (1000);
+        ck_assert_uint_eq (s_two->statuses[1], ZGRID_OK);
+        ck_assert (s_all_have (NULL));
+    }
+}
+
+//  The abort must not be recorded as a MISMATCH, because the transaction has no conditions.
+TEST (an_aborted_attempt_can_be_retried)
+{
+    s_close_router (s_one);
+    s_open_router (s_one, TRANSACT_LEVEL, true);
+    s_put_all ("1");
+    s_submit (s_two, 1);
+    s_run (1);
+    s_two->stalled = true;
+    s_set_view (s_one, 1, TRANSACT_LEVEL);
+    s_pass (400);
+    s_two->stalled = false;
+    s_pass (100);
+    ck_assert_uint_eq (s_two->statuses[1], ZGRID_TIMEOUT);
+    ck_assert (s_all_have (NULL));
+    ck_assert_uint_eq (s_ask (s_two, 1), ZGRID_OK);
+    ck_assert (s_all_have ("1"));
+}
+
+//  Records a later request of the session in every partition, with this `ack`.
+static void
+s_acknowledge (uint64_t ack)
+{
+    for (const char *const *key = (const char *const[]) { "{a}x", "{b}x", "{c}x", NULL }; *key; key++) {
+        rig_request_t ask = rig_words (OP_DEL, *key, NULL, "");
+        ask.options = s_in_session (ack);
+        ck_assert_uint_eq (rig_ask (&s_rig, &ask).status, ZGRID_NOTFOUND);
+    }
+}
+
+TEST (an_acknowledged_request_is_stale)
+{
+    s_acknowledge (2);
+    s_put_all ("1");
+    ck_assert_uint_eq (s_ask (s_one, 1), ZGRID_STALE_REQUEST);
+    ck_assert (s_all_have (NULL));
+}
+
+//  The repeated decision gets STALE_REQUEST although it was executed, so the other parts have to stay.
+TEST (an_ack_during_the_decision_does_not_tear_the_transaction)
+{
+    s_put_all ("1");
+    s_submit (s_one, 1);
+    s_run (1);
+    s_one->deaf = true;
+    s_run (1);
+    s_one->deaf = false;
+    s_acknowledge (2);
+    s_pass (2000);
+    ck_assert_uint_eq (s_one->statuses[1], ZGRID_MAYBE);
+    ck_assert (s_all_have ("1"));
+}
