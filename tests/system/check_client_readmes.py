@@ -9,11 +9,11 @@ import importlib.util
 import os
 import pathlib
 import re
-import shutil
 import subprocess
 import sys
 import tempfile
 
+from client_builds import version
 from cluster import BUILD, PATIENCE, SANITIZED, SOURCE, check, main, say
 
 CLIENTS = pathlib.Path(SOURCE).resolve() / "clients"
@@ -26,14 +26,6 @@ def run(directory, *command, **variables):
                           capture_output=True, text=True, timeout=180 * PATIENCE, check=False)
     check(done.returncode == 0, "%s exited with %d:\n%s" % (command[0], done.returncode, done.stderr[-3000:]))
     return done.stdout
-
-
-def version(pattern, *command):
-    """The version number that a tool prints, or 0 if the tool is not installed."""
-    if not shutil.which(command[0]):
-        return 0
-    found = re.search(pattern, subprocess.check_output(command, stderr=subprocess.STDOUT, text=True))
-    return int(found[1]) if found else 0
 
 
 def run_python(directory, program):

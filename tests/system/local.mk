@@ -89,7 +89,7 @@ dist_check_SCRIPTS += $(CLUSTER_TESTS) tests/system/check_clock.py tests/system/
 TESTS += tests/system/check_reload.py
 TESTS += $(CLUSTER_TESTS) tests/system/check_clock.py tests/system/check_http.py tests/system/check_notify.py \
     tests/system/check_overview.py
-EXTRA_DIST += tests/system/services.py tests/system/machines.py tests/system/browser.py tests/system/picture.py tests/system/clients.py tests/system/cluster.py tests/system/confine.py tests/system/net.py tests/system/naive.py tests/system/proxy.py \
+EXTRA_DIST += tests/system/services.py tests/system/machines.py tests/system/browser.py tests/system/picture.py tests/system/clients.py tests/system/client_builds.py tests/system/cluster.py tests/system/confine.py tests/system/net.py tests/system/naive.py tests/system/proxy.py \
     tests/system/operator-tools.sh tests/system/soak-live.sh
 CLEANFILES += cluster-tests-*.lock release-*.lock soak-live.log
 

@@ -1,0 +1,46 @@
+"""client_builds: compiles the test programs of the Go and Java clients, without a network and outside of the sources.
+
+SPDX-License-Identifier: MPL-2.0
+"""
+import glob
+import os
+import re
+import shutil
+import subprocess
+
+from cluster import BUILD, SOURCE, check
+
+CLIENTS = os.path.join(os.path.abspath(SOURCE), "clients")
+QUICK_START = ["-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC"]  # For Java programs that run a few seconds
+
+
+def version(pattern, *command):
+    """The version number that a tool prints, or 0 if the tool is not installed."""
+    if not shutil.which(command[0]):
+        return 0
+    found = re.search(pattern, subprocess.check_output(command, stderr=subprocess.STDOUT, text=True))
+    return int(found[1]) if found else 0
+
+
+def build_go(folder):
+    """The command that runs the Go client's tests, or None without Go 1.23. GO_TEST_FLAGS can add -race."""
+    if version(r"go1\.(\d+)", "go", "version") < 23:
+        return None
+    program = os.path.join(folder, "client_go.test")
+    cache = {} if "HOME" in os.environ else {"GOCACHE": os.path.join(os.path.abspath(BUILD), "go-cache")}
+    environment = dict(os.environ, **cache, GOFLAGS="-mod=readonly " + os.environ.get("GO_TEST_FLAGS", ""), GOPROXY="off",
+                       GOTOOLCHAIN="local", GO111MODULE="on", GOWORK="off")
+    built = subprocess.run(["go", "test", "-c", "-vet=off", "-o", program, "."], cwd=os.path.join(CLIENTS, "go"),
+                           env=environment, stdin=subprocess.DEVNULL, check=False)
+    check(built.returncode == 0, "go test -c: exit code %d" % built.returncode)
+    return [program]
+
+
+def build_java(folder):
+    """The command that runs a class of the Java client's tests once its name is appended, or None without Java 17."""
+    if not shutil.which("java") or version(r"javac (\d+)", "javac", "-version") < 17:
+        return None
+    files = glob.glob(os.path.join(CLIENTS, "java", "src", "*", "java", "zgrid", "*.java"))
+    subprocess.run(["javac", *("-J" + option for option in QUICK_START), "--release", "17", "-proc:none", "-d", folder,
+                    *files], check=True)
+    return ["java", *QUICK_START, "-cp", folder]
