@@ -23,6 +23,7 @@ type step struct {
 	Servers []string
 	Ask     string
 	Record  []any
+	Timeout int64
 	Cancel  string
 	Open    string
 	Close   string
@@ -50,6 +51,11 @@ type cases struct {
 	}
 	Errors    [][3]any
 	Scenarios []scenario
+
+	FeatureErrors    [][3]any   `json:"feature_errors"`
+	FeatureScenarios []scenario `json:"feature_scenarios"`
+	Cursors          []cursorCase
+	Transactions     []transactionCase
 }
 
 func readCases(t *testing.T) (found cases) {
@@ -61,9 +67,12 @@ func readCases(t *testing.T) (found cases) {
 	if err == nil {
 		err = json.Unmarshal(data, &found)
 	}
-	if err != nil || len(found.Slots)*len(found.URLs)*len(found.Streams)*len(found.Errors)*len(found.Scenarios) == 0 {
+	if err != nil || len(found.Slots)*len(found.URLs)*len(found.Streams)*len(found.Errors)*len(found.Scenarios)*
+		len(found.FeatureErrors)*len(found.FeatureScenarios)*len(found.Cursors)*len(found.Transactions) == 0 {
 		t.Fatalf("%s: %v", name, err)
 	}
+	found.Errors = append(found.Errors, found.FeatureErrors...)
+	found.Scenarios = append(found.Scenarios, found.FeatureScenarios...)
 	return found
 }
 
@@ -102,7 +111,7 @@ func TestURLs(t *testing.T) {
 
 func TestErrors(t *testing.T) {
 	kinds := map[any]error{"Maybe": ErrMaybe, "Unavailable": ErrUnavailable, "Timeout": ErrTimeout, "Full": ErrFull,
-		"Refused": ErrRefused}
+		"Refused": ErrRefused, "InvalidCursor": ErrInvalidCursor, "CursorExpired": ErrCursorExpired}
 	for _, one := range readCases(t).Errors {
 		r := &request{kind: kindOf(one[0]), status: Status(one[1].(float64))}
 		if err := check(r, one[0].(string), "m", ""); kinds[one[2]] == nil || !errors.Is(err, kinds[one[2]]) {
@@ -346,6 +355,9 @@ func (p *player) expect(wanted map[string]any) error {
 		}
 	}
 	p.did = map[string][]any{}
+	if state, ok := wanted["state"]; ok && (state == "connected") != p.machine.connected() {
+		return fmt.Errorf("the state is not %s", state)
+	}
 	if copies, ok := wanted["copies"]; ok {
 		found := map[string]any{}
 		for name, one := range p.near.copies {
@@ -379,10 +391,10 @@ func kindOf(op any) kind {
 	return write
 }
 
-func (p *player) ask(name string, record []any) {
+func (p *player) ask(name string, record []any, timeout int64) {
 	record = real(record).([]any)
 	slot, key := -1, ""
-	if len(record) > 2 {
+	if len(record) > 2 && record[2] != nil {
 		key = record[2].(string)
 		record[2] = bin(key)
 		if record[0] != "PUBLISH" {
@@ -394,9 +406,13 @@ func (p *player) ask(name string, record []any) {
 	if err != nil {
 		panic(err)
 	}
-	if kind == waits {
+	if timeout > 0 {
+		r.deadline = p.now + timeout
+		r.addDeadline(timeout)
+	}
+	if r.parks() {
 		r.wait = record[4].(map[string]any)["wait"].(int64)
-	} else if len(record) > 4 {
+	} else if len(record) > 4 && r.op == "GET" {
 		r.stamp = p.near.stamp(key) // Of the options there is only track
 	}
 	p.requests[r] = name
@@ -431,7 +447,7 @@ func (p *player) step(s step) error {
 	}
 	switch m := p.machine; {
 	case s.Ask != "":
-		p.ask(s.Ask, s.Record)
+		p.ask(s.Ask, s.Record, s.Timeout)
 	case s.Cancel != "":
 		for r, name := range p.requests {
 			if name == s.Cancel {
@@ -487,8 +503,8 @@ func FuzzAnswers(f *testing.F) {
 	f.Fuzz(func(t *testing.T, one, other []byte) {
 		p := &player{servers: []string{"tcp://a:3320"}, ids: map[string]any{}, requests: map[*request]string{},
 			did: map[string][]any{}, machine: newMachine([]string{"tcp://a:3320"}, 5000)}
-		p.ask("get", []any{"GET", "m", "k"})
-		p.ask("put", []any{"PUT", "m", "k", "v"})
+		p.ask("get", []any{"GET", "m", "k"}, 0)
+		p.ask("put", []any{"PUT", "m", "k", "v"}, 0)
 		hello, _ := appendAny(nil, []any{4, 0, hello})
 		for _, body := range [][]byte{hello, one, other} {
 			for _, link := range p.machine.links {

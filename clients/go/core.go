@@ -3,6 +3,7 @@
 package zgrid
 
 import (
+	"bytes"
 	"math"
 	"slices"
 )
@@ -65,7 +66,10 @@ type request struct {
 	count    int    // How many those are
 	slot     int    // -1: no key
 	kind     kind
-	wait     int64 // Milliseconds that a LOCK may take
+	wait     int64     // Milliseconds that a LOCK or CHANGES may take
+	poll     bool      // It is a CHANGES
+	keys     []nearKey // Those of a TRANSACT's records
+	options  int       // Where the options start in body, or 0 if there are none
 	id       uint64
 	state    state
 	link     *link
@@ -95,7 +99,7 @@ type request struct {
 }
 
 func newRequest(kind kind, slot int, elements ...any) (*request, error) {
-	size := 32
+	size := 48
 	for _, one := range elements {
 		switch one := one.(type) {
 		case bin:
@@ -115,13 +119,41 @@ func newRequest(kind kind, slot int, elements ...any) (*request, error) {
 		key, _ := elements[2].(bin)
 		made.key = string(key)
 	}
+	if made.poll = made.op == "CHANGES"; made.poll {
+		made.kind, made.slot = read, changesSlot
+	} else if made.op == "TRANSACT" && len(elements) > 3 {
+		made.inspectTransaction(elements[3])
+	}
 	var err error
-	for _, one := range elements {
+	for at, one := range elements {
+		if at == 4 {
+			made.options = len(made.body)
+		}
 		if made.body, err = appendAny(made.body, one); err != nil {
 			return nil, err
 		}
 	}
 	return made, nil
+}
+
+// parks reports whether the server may hold the request. Such a request travels alone, and is outside the window.
+func (r *request) parks() bool {
+	return r.kind == waits || r.poll
+}
+
+// addDeadline tells the server for how many milliseconds the reply is useful, unless the program has done so itself.
+func (r *request) addDeadline(milliseconds int64) {
+	if r.options == 0 {
+		for ; r.count < 4; r.count++ {
+			r.body = append(r.body, 0xc0)
+		}
+		r.options, r.count, r.body = len(r.body), 5, append(r.body, 0x80)
+	}
+	const name = "\xa8deadline"
+	if head := r.body[r.options]; head >= 0x80 && head < 0x8f && !bytes.Contains(r.body[r.options:], []byte(name)) {
+		r.body[r.options]++
+		r.body = appendInt(append(r.body, name...), milliseconds)
+	}
 }
 
 func (r *request) size() int {
@@ -226,6 +258,7 @@ type machine struct {
 	lastID       uint64 // 1 is the id of WITH
 	open         known
 	locks        known // Those that wait for a lock
+	polls        known // CHANGES, which must not hold back the ack of either session
 	questions    known // The client's own
 	later        map[int]*lane
 	laterAt      int64
@@ -359,6 +392,11 @@ func (m *machine) tick(now int64) {
 	}
 }
 
+// connected reports whether a public endpoint is usable. A silent one counts until a search has found no other.
+func (m *machine) connected() bool {
+	return m.router != nil && !(m.search.silent && m.search.cycle > 0)
+}
+
 // nextAt is when tick has something to do next.
 func (m *machine) nextAt() int64 {
 	return min(m.lookAt, m.laterAt, m.learnAt, m.askedAt+learnSilence, m.search.due)
@@ -369,6 +407,8 @@ func (m *machine) nextAt() int64 {
 func (m *machine) knownOf(r *request) *known {
 	if r.kind == waits {
 		return &m.locks
+	} else if r.poll {
+		return &m.polls
 	}
 	return &m.open
 }
@@ -463,7 +503,7 @@ func (m *machine) writeSome(link *link, at int) int {
 			break
 		}
 		another := guard != "" && r.guard != "" && r.guard != guard
-		if len(picked) > 0 && (another || size+cost > bodyMost || r.kind == waits) {
+		if len(picked) > 0 && (another || size+cost > bodyMost || r.parks()) {
 			break
 		}
 		if guard == "" {
@@ -471,7 +511,7 @@ func (m *machine) writeSome(link *link, at int) int {
 		}
 		picked = append(picked, r)
 		r.state, r.sentAt = flying, m.now
-		if alone = r.kind == waits; alone {
+		if alone = r.parks(); alone {
 			continue // Its reply may take a minute
 		}
 		size += cost

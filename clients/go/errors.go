@@ -26,6 +26,12 @@ var (
 	ErrClosed      = errors.New("the client is closed") // Of what was under way, nobody knows
 )
 
+// The errors of a watch's cursor. Both are also an ErrRefused.
+var (
+	ErrInvalidCursor = errors.New("the cursor is garbled, or belongs to another watch or cluster")
+	ErrCursorExpired = errors.New("the changes after the cursor are no longer kept; open a new watch with a snapshot")
+)
+
 // Status is how the protocol says what has happened.
 type Status int
 
@@ -56,11 +62,12 @@ const (
 	StatusNotInAPMode
 	StatusClusterMismatch
 	StatusLocked
+	StatusCursorExpired
 )
 
 var statusNames = strings.Fields(`OK NOTFOUND EXISTS MISMATCH WRONGTYPE OVERFLOW NOSUCHLOCK FENCED PARTIAL MAYBE MOVED
 	TRYAGAIN BUSY UNAVAILABLE TIMEOUT SESSION_EXPIRED STALE_REQUEST NOMEM TOOBIG MALFORMED BADOP DENIED NOT_IN_AP_MODE
-	CLUSTER_MISMATCH LOCKED`)
+	CLUSTER_MISMATCH LOCKED CURSOR_EXPIRED`)
 
 // String is the name in the protocol.
 func (s Status) String() string {
@@ -74,7 +81,8 @@ var statusErrors = map[Status]error{StatusNotFound: ErrNotFound, StatusExists: E
 	StatusMismatch: ErrConflict, StatusNoSuchLock: ErrLockLost, StatusFenced: ErrFenced, StatusPartial: ErrUnavailable,
 	StatusMaybe: ErrMaybe, StatusMoved: ErrUnavailable, StatusTryAgain: ErrUnavailable, StatusBusy: ErrUnavailable,
 	StatusUnavailable: ErrUnavailable, StatusTimeout: ErrTimeout, StatusSessionExpired: ErrUnavailable,
-	StatusClusterMismatch: ErrUnavailable, StatusNoMem: ErrFull, StatusLocked: ErrLocked}
+	StatusClusterMismatch: ErrUnavailable, StatusNoMem: ErrFull, StatusLocked: ErrLocked,
+	StatusCursorExpired: ErrCursorExpired}
 
 // Error is what a call returns. errors.Is tells its kind, and whether a context has ended the call.
 type Error struct {
@@ -110,6 +118,9 @@ func (e *Error) Unwrap() []error {
 	if e.kind == ErrFenced {
 		kinds = append(kinds, ErrConflict)
 	}
+	if e.kind == ErrInvalidCursor || e.kind == ErrCursorExpired {
+		kinds = append(kinds, ErrRefused)
+	}
 	if e.ended != nil {
 		kinds = append(kinds, e.ended)
 	}
@@ -124,6 +135,9 @@ func check(r *request, op, table, key string, allowed ...Status) error {
 	kind := statusErrors[r.status]
 	if kind == nil {
 		kind = ErrRefused
+	}
+	if op == "CHANGES" && (r.status == StatusMalformed || r.status == StatusClusterMismatch) {
+		kind = ErrInvalidCursor
 	}
 	detail := textOf(r.meta["error"])
 	if r.status == StatusPartial && detail == "" {

@@ -106,7 +106,7 @@ type Reply struct {
 }
 
 var (
-	wholeOps = strings.Fields(`SCAN SIZE DESTROY HELLO ROUTES PING STATS CLUSTER ADMIN PUBLISH CHANNELS NUMSUB NUMPAT`)
+	wholeOps = strings.Fields(`SCAN SIZE DESTROY HELLO ROUTES PING STATS CLUSTER ADMIN PUBLISH CHANNELS NUMSUB NUMPAT TRANSACT`)
 	readOps  = strings.Fields(`GET EXISTS TTL TOUCH IDLE SCAN SIZE HELLO ROUTES PING STATS CLUSTER CHANNELS NUMSUB NUMPAT`)
 )
 
@@ -121,6 +121,8 @@ func (g *Grid) Request(ctx context.Context, op string, record Record) (Reply, er
 		kind = unguarded
 	case op == "LOCK":
 		kind = waits
+	}
+	if kind == waits || op == "CHANGES" {
 		switch given := record.Options["wait"].(type) {
 		case int:
 			wait = int64(given)

@@ -26,16 +26,17 @@ type reading struct {
 	quick   quickReader
 }
 
-// quiet: no server owes an answer.
-func (m *machine) quiet() bool {
-	return m.open.first == nil && m.locks.first == nil && m.questions.first == nil
+// quiet: no server owes an answer, except for changes that will arrive on another link.
+func (m *machine) quiet(link *link) bool {
+	return m.open.first == nil && m.locks.first == nil && m.questions.first == nil &&
+		(m.polls.first == nil || link != m.router)
 }
 
 // lend lets others read, if that is worth it.
 func (s *sockets) lend(t *transport) bool {
 	s.mutex.Lock()
 	defer s.mutex.Unlock()
-	if !s.machine.quiet() {
+	if !s.machine.quiet(t.link) {
 		t.alone = 0
 		return false
 	}
@@ -90,7 +91,7 @@ func (s *sockets) recallReaders(requests ...*request) {
 
 // mayLead returns the transport that the goroutine of a request shall read.
 func (s *sockets) mayLead(r *request) *transport {
-	if r.state != flying || r.kind == waits || s.leader != nil || len(s.machine.open.byID) != 1 {
+	if r.state != flying || r.parks() || s.leader != nil || len(s.machine.open.byID) != 1 {
 		return nil
 	}
 	t := r.link.transport
@@ -128,7 +129,7 @@ func (s *sockets) led(t *transport, r *request, data []byte, err error) bool {
 		s.leader, s.leading = r, t
 		return true
 	}
-	if t.alone = 1; err == nil && s.machine.quiet() {
+	if t.alone = 1; err == nil && s.machine.quiet(t.link) {
 		s.release(t)
 	} else {
 		s.giveBack(t) // The reader meets the error, too

@@ -28,6 +28,10 @@ type Lock struct {
 	mutex  sync.Mutex
 	owed   uint64   // The token, until the cluster has answered an UNLOCK
 	unlock *request // The UNLOCK whose result no caller has seen yet
+
+	renewing bool          // AutoRenew was given
+	renewal  *renewal      // nil without AutoRenew
+	record   *leaderRecord // nil unless this is the lock of an election
 }
 
 // Lock returns when the lock is held. If the context ends first, the program leaves the queue of waiters.
@@ -45,10 +49,16 @@ func (g *Grid) lock(ctx context.Context, table, key string, options []LockOption
 	for begin := time.Now(); ; {
 		left := max(0, l.wait-time.Since(begin))
 		wait := min(left, lockWaitMax).Milliseconds()
+		sent := time.Now()
 		r, err := l.run(ctx, waits, wait, "LOCK", nil, pair{"px", l.lease}, pair{"wait", wait})
 		if err == nil {
 			l.owed = uint64(numberOf(r.value))
 			l.token.Store(l.owed)
+			if l.renewing {
+				if err := l.startRenewal(ctx, sent); err != nil {
+					return nil, err
+				}
+			}
 			return l, nil
 		}
 		if !errors.Is(err, ErrLocked) || left == 0 {
@@ -72,10 +82,10 @@ func (l *Lock) run(ctx context.Context, kind kind, wait int64, op string, value 
 	return r, check(r, op, l.table, l.key)
 }
 
-// Token is larger than that of every earlier holder. After Release it is 0, which Fence and WithFence reject with
-// ErrLockLost.
+// Token is larger than that of every earlier holder. After Release or a loss it is 0, which Fence and WithFence
+// reject with ErrLockLost.
 func (l *Lock) Token() uint64 {
-	if l == nil {
+	if l == nil || l.renewal.isLost() {
 		return 0
 	}
 	return l.token.Load()
@@ -86,7 +96,7 @@ func (l *Lock) Token() uint64 {
 // the lease had ended, or that the lock was already released.
 func (l *Lock) Release(ctx context.Context) error {
 	r := l.startUnlock(ctx)
-	if r == nil {
+	if r == nil || l.renewal.isLost() {
 		return l.notHeld("UNLOCK")
 	}
 	limit := ctx
@@ -123,10 +133,14 @@ func (l *Lock) startUnlock(ctx context.Context) *request {
 	if l == nil {
 		return nil
 	}
+	l.renewal.stop()
 	l.mutex.Lock()
 	defer l.mutex.Unlock()
 	l.token.Store(0)
 	if l.unlock == nil && l.owed != 0 {
+		if l.record != nil {
+			l.record.withdraw(l.owed)
+		}
 		l.unlock, _ = newRequest(write, slotOf(l.key), "UNLOCK", l.table, bin(l.key), l.owed)
 		if deadline, _ := ctx.Deadline(); time.Until(deadline) > l.grid.timeout {
 			l.unlock.deadline = deadline.Sub(l.grid.sockets.begin).Milliseconds()

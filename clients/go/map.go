@@ -241,7 +241,7 @@ func (m *Map[V]) Exchange(ctx context.Context, key string, value V, options ...W
 
 // Add adds to a number, which may be absent, and returns the sum. It counts once, whatever fails.
 func (m *Map[V]) Add(ctx context.Context, key string, amount int64, options ...WriteOption) (int64, error) {
-	r, err := m.write(ctx, "INCR", key, amount, options, "px", "fence", "initial")
+	r, err := m.write(ctx, "INCR", key, amount, options, "px", "fence", "initial", "newttl")
 	if err != nil {
 		return 0, err
 	}
@@ -250,7 +250,7 @@ func (m *Map[V]) Add(ctx context.Context, key string, amount int64, options ...W
 
 // AddFloat is Add for numbers that are not whole.
 func (m *Map[V]) AddFloat(ctx context.Context, key string, amount float64, options ...WriteOption) (float64, error) {
-	r, err := m.write(ctx, "INCRBYFLOAT", key, amount, options, "px", "fence", "initial")
+	r, err := m.write(ctx, "INCRBYFLOAT", key, amount, options, "px", "fence", "initial", "newttl")
 	if err != nil {
 		return 0, err
 	}

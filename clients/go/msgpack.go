@@ -264,6 +264,8 @@ func textOf(value any) string {
 		return value
 	case []byte:
 		return string(value)
+	case bin:
+		return string(value)
 	case nil:
 		return ""
 	}
@@ -279,6 +281,14 @@ func numberOf(value any) int64 {
 		return math.MaxInt64
 	}
 	return 0
+}
+
+// versionOf keeps all 64 bits, because the version of a missing key has the highest one set.
+func versionOf(value any) uint64 {
+	if large, ok := value.(uint64); ok {
+		return large
+	}
+	return uint64(numberOf(value))
 }
 
 // dataOf are the bytes of a value.

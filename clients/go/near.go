@@ -64,6 +64,10 @@ func (n *near) stampOf(key string) *uint64 {
 // and the push of the server comes later than the reply.
 func (n *near) done(r *request) {
 	switch {
+	case r.keys != nil:
+		for _, name := range r.keys {
+			n.forget(name.table, name.key)
+		}
 	case r.kind == read && r.stamp != 0:
 		n.keep(r)
 	case r.kind == read:

@@ -10,10 +10,10 @@ import (
 // MapOption is TTL, Near or With.
 type MapOption interface{ mapOption(*mapOptions) error }
 
-// WriteOption is TTL, Fence, Version, Equals, Initial, IfAbsent, IfPresent or KeepTTL.
+// WriteOption is TTL, Fence, Version, Equals, Initial, InitialTTL, IfAbsent, IfPresent or KeepTTL.
 type WriteOption interface{ writeOption(*writing) error }
 
-// LockOption is Lease or Wait.
+// LockOption is Lease, Wait or AutoRenew.
 type LockOption interface{ lockOption(*Lock) error }
 
 // TTL is how long entries live: those of a map, or of one write.
@@ -30,6 +30,9 @@ type Version uint64
 
 // Initial is what Add begins with if there is no entry.
 type Initial int64
+
+// InitialTTL is the TTL that Add and AddFloat give to an entry that they create. An existing entry keeps its own.
+type InitialTTL time.Duration
 
 // Lease is how long a lock is held if this program fails: 30 seconds without it.
 type Lease time.Duration
@@ -123,7 +126,11 @@ func writingOf(op string, of mapOptions, options []WriteOption, taken ...string)
 		if !known {
 			return nil, fmt.Errorf("zgrid: %s has no option %T", op, options[at])
 		}
-		timed = timed || one.name == "px" || one.name == "keepttl"
+		if one.name == "newttl" { // An older server must refuse the option instead of ignoring it
+			w.pairs[at].name = "px"
+			w.pairs = append(w.pairs, pair{"newttl", true}, pair{"must", []any{"newttl"}})
+		}
+		timed = timed || w.pairs[at].name == "px" || one.name == "keepttl"
 		fenced = fenced || one.name == "fence"
 	}
 	if !fenced {
@@ -146,6 +153,14 @@ func (o TTL) writeOption(w *writing) error {
 		return err
 	}
 	return w.add("px", px)
+}
+
+func (o InitialTTL) writeOption(w *writing) error {
+	px, err := milliseconds(time.Duration(o), "InitialTTL")
+	if err != nil {
+		return err
+	}
+	return w.add("newttl", px)
 }
 
 func (o equals) writeOption(w *writing) error {

@@ -3,6 +3,7 @@
 package zgrid
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -30,7 +31,7 @@ func (m *machine) replies(link *link, body []byte) error {
 			return fmt.Errorf("malformed reply: %w", d.err)
 		}
 		details, _ := meta.(map[string]any)
-		m.reply(link, uint64(numberOf(number)), what, value, uint64(numberOf(version)), details)
+		m.reply(link, uint64(numberOf(number)), what, value, versionOf(version), details)
 	}
 	return nil
 }
@@ -38,7 +39,7 @@ func (m *machine) replies(link *link, body []byte) error {
 func (m *machine) reply(link *link, number uint64, what, value any, version uint64, meta map[string]any) {
 	r := m.open.byID[number]
 	if r == nil {
-		r = m.locks.byID[number]
+		r = cmp.Or(m.locks.byID[number], m.polls.byID[number])
 	}
 	code, ok := what.(int64)
 	status := Status(code)
@@ -184,14 +185,14 @@ func all(lists ...*known) []*request {
 }
 
 func (m *machine) flyingAt(link *link) []*request {
-	return slices.DeleteFunc(all(&m.questions, &m.open, &m.locks), func(r *request) bool {
+	return slices.DeleteFunc(all(&m.questions, &m.open, &m.locks, &m.polls), func(r *request) bool {
 		return r.link != link || r.state != flying
 	})
 }
 
 // land: it is not in flight any more.
 func (m *machine) land(r *request) {
-	if r.state == flying && r.kind != waits && r.link != nil {
+	if r.state == flying && !r.parks() && r.link != nil {
 		r.link.flying--
 		r.link.bytes -= r.size() + charge
 	}
@@ -301,7 +302,7 @@ func (m *machine) look() {
 	for _, link := range m.links {
 		m.lookAtLink(link)
 	}
-	for _, r := range all(&m.open, &m.locks) {
+	for _, r := range all(&m.open, &m.locks, &m.polls) {
 		if r.state == done {
 			continue
 		}
@@ -312,6 +313,9 @@ func (m *machine) look() {
 		due := r.deadline
 		if r.state == flying {
 			late := r.sentAt + int64(silence)<<min(r.losses, 3)
+			if r.poll {
+				late += r.wait
+			}
 			if late <= m.now {
 				late = m.overdue(r)
 			}
@@ -359,6 +363,9 @@ func (m *machine) overdue(r *request) int64 {
 	link := r.link
 	if r.kind == unguarded {
 		return never
+	}
+	if r.poll && m.askedAt == never && !m.search.active {
+		m.learnSoon() // The router may have hung at any time during the wait
 	}
 	if r.kind == waits || link.heardAt > r.sentAt {
 		if r.kind != waits && r.losses > 0 {

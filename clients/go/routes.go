@@ -161,7 +161,7 @@ func (m *machine) trim() {
 	for _, link := range m.owners {
 		needed[link] = true
 	}
-	for _, r := range all(&m.open, &m.locks) {
+	for _, r := range all(&m.open, &m.locks, &m.polls) {
 		needed[r.link] = true
 	}
 	for endpoint, link := range m.links {

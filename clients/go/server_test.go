@@ -303,7 +303,9 @@ func TestNear(t *testing.T) {
 	value[0] = '?'
 	value, err = near.Get(ctx, "x")
 	want(t, []byte("1"), value, err)
+	grid.near.mutex.Lock()
 	want(t, 1, len(grid.near.copies), nil)
+	grid.near.mutex.Unlock()
 	want(t, nil, nil, far.Set(ctx, "x", "2"))
 	for end := time.Now().Add(10 * time.Second); string(value) != "2" && time.Now().Before(end); {
 		value, err = near.Get(ctx, "x")

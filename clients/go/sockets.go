@@ -39,6 +39,8 @@ type sockets struct {
 	leader   *request // Its goroutine reads leading
 	leading  *transport
 	called   bool // leading was told to stop reading
+	online   bool // What states was last told
+	states   stateFeed
 }
 
 // transport is the socket of a link. Its fields belong to the mutex of sockets.
@@ -56,6 +58,7 @@ type transport struct {
 func newSockets(endpoints []string, timeout time.Duration, safety safety) *sockets {
 	s := &sockets{safety: safety, machine: newMachine(endpoints, timeout.Milliseconds()), begin: time.Now(), timerAt: never}
 	s.machine.user = safety.user
+	s.states.current, s.states.listeners = Disconnected, map[*stateListener]bool{}
 	s.life, s.end = context.WithCancel(context.Background())
 	s.timer = time.AfterFunc(time.Hour, s.tick)
 	return s
@@ -134,6 +137,9 @@ func (s *sockets) ask(ctx context.Context, requests []*request) (*transport, err
 		r.done = signals.Get().(chan struct{})
 		if limited {
 			r.deadline = never // The context's counts
+			if !r.parks() {
+				r.addDeadline(max(0, time.Until(deadline).Milliseconds()) + 1)
+			}
 		}
 	}
 	s.mutex.Lock()
@@ -244,6 +250,13 @@ func (s *sockets) act() {
 	}
 	m.finished = m.finished[:0]
 	s.callLeader()
+	if s.online != m.connected() {
+		if s.online = !s.online; s.online {
+			s.states.set(Connected)
+		} else {
+			s.states.set(Disconnected)
+		}
+	}
 	if due := m.nextAt(); due < s.timerAt {
 		s.timerAt, s.firesAt = due, max(due, s.now())
 		s.timer.Reset(max(0, time.Until(s.begin.Add(time.Duration(min(due, never/1e7))*time.Millisecond))))
@@ -389,8 +402,9 @@ func (s *sockets) close() {
 		s.closed = true
 		s.timer.Stop()
 		s.end()
+		s.states.set(Closed)
 		m := s.machine
-		for _, r := range append(all(&m.open, &m.locks), m.finished...) {
+		for _, r := range append(all(&m.open, &m.locks, &m.polls), m.finished...) {
 			if r.done != nil {
 				r.status = -1
 				r.done <- struct{}{}

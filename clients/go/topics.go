@@ -189,9 +189,11 @@ func (s *Subscription) Close() error {
 	return nil
 }
 
-func tell(whom chan struct{}) {
+func tell(whom chan struct{}) bool {
 	select {
 	case whom <- struct{}{}:
+		return true
 	default:
+		return false
 	}
 }

@@ -1,0 +1,342 @@
+// SPDX-License-Identifier: MPL-2.0
+
+package zgrid
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+)
+
+// TestFeatures is started by tests/system/check_client_features.py, with the URL of one member of a cluster and that of an
+// unrelated server. The checks use separate maps and run at the same time, because most of them wait for leases.
+func TestFeatures(t *testing.T) {
+	if flag.NArg() != 2 {
+		t.Skip("no cluster is named")
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), 90*time.Second)
+	defer cancel()
+	var all sync.WaitGroup
+	for name, check := range map[string]func(context.Context, *testing.T, *Grid){"watch": checkWatch,
+		"bad watches": checkBadWatches, "transactions": checkTransactions, "bad transactions": checkBadTransactions,
+		"election": checkElection, "cut off": checkCutOff, "loader": checkLoader, "failing loaders": checkFailingLoaders,
+		"counters and deadlines": checkCountersAndDeadlines} {
+		all.Add(1)
+		go func() {
+			defer all.Done()
+			t.Run(name, func(t *testing.T) { check(ctx, t, member(t)) })
+		}()
+	}
+	all.Wait()
+	checkFailover(ctx, t, member(t))
+}
+
+func member(t *testing.T) *Grid {
+	grid := must(Connect(context.Background(), flag.Arg(0)))
+	t.Cleanup(func() { grid.Close() })
+	return grid
+}
+
+func must[T any](value T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return value
+}
+
+func briefly(t *testing.T) context.Context {
+	ctx, cancel := context.WithTimeout(context.Background(), 50*time.Millisecond)
+	t.Cleanup(cancel)
+	return ctx
+}
+
+func panicOf(action func()) (cause any) {
+	defer func() { cause = recover() }()
+	action()
+	return nil
+}
+
+func checkWatch(ctx context.Context, t *testing.T, grid *Grid) {
+	users := MapOf[int](grid, "go users")
+	want(t, nil, nil, users.SetMany(ctx, map[string]int{"eu:ann": 1, "eu:bob": 2, "us:eve": 3}))
+	changes, saved, seen := must(users.Watch(ctx, Prefix("eu:"), Snapshot)), "", []string{}
+	want(t, true, changes.InSnapshot() && changes.Cursor() != "", nil)
+	for change, err := range changes.All(ctx) {
+		want(t, nil, nil, err)
+		seen, saved = append(seen, fmt.Sprintf("%s %s %d", change.Kind, change.Key, change.Value)), changes.Cursor()
+		if len(seen) == 2 {
+			want(t, nil, nil, errors.Join(users.Set(ctx, "us:eve", 4), errorOf(users.Delete(ctx, "eu:ann"))))
+		} else if len(seen) == 3 {
+			changes.Close()
+		}
+	}
+	slices.Sort(seen)
+	want(t, []string{"delete eu:ann 0", "put eu:ann 1", "put eu:bob 2"}, seen, nil)
+
+	want(t, nil, nil, users.Set(ctx, "eu:cy", 5, TTL(200*time.Millisecond)))
+	changes = must(users.Watch(ctx, Prefix("eu:"), Snapshot, Cursor(saved)))
+	put, expired := must(changes.Next(ctx)), must(changes.Next(ctx))
+	want(t, []any{"eu:cy", 5, true, ChangeExpire, false},
+		[]any{put.Key, put.Value, put.TTL > 0 && put.Version > 0, expired.Kind, changes.InSnapshot()}, nil)
+	want(t, context.DeadlineExceeded, nil, errorOf(changes.Next(briefly(t))))
+	want(t, nil, nil, errors.Join(MapOf[string](grid, "go users").Set(ctx, "eu:bad", "text"), users.Set(ctx, "eu:bad", 6)))
+	want(t, ErrCodec, nil, errorOf(changes.Next(ctx)))
+	want(t, 6, must(changes.Next(ctx)).Value, nil)
+
+	ended, other := make(chan error), must(users.Watch(ctx, Key("nobody")))
+	go func() { ended <- errorOf(changes.Next(ctx)) }()
+	go func() { ended <- errorOf(other.Next(ctx)) }()
+	must(users.Size(ctx))
+	changes.Close()
+	want(t, ErrClosed, nil, <-ended)
+	grid.Close()
+	want(t, ErrClosed, nil, <-ended)
+}
+
+func checkBadWatches(ctx context.Context, t *testing.T, grid *Grid) {
+	unrelated := must(Connect(ctx, flag.Arg(1)))
+	defer unrelated.Close()
+	users := MapOf[int](grid, "go bad watches")
+	for _, cursor := range []string{"garbled", must(MapOf[int](unrelated, "go bad watches").Watch(ctx)).Cursor(),
+		must(MapOf[int](grid, "go other").Watch(ctx)).Cursor()} {
+		want(t, ErrInvalidCursor, nil, errorOf(users.Watch(ctx, Cursor(cursor))))
+	}
+	var refusal *Error
+	errors.As(errorOf(MapOf[int](grid, "loose").Watch(ctx)), &refusal)
+	want(t, StatusNotInAPMode, refusal.Status, nil)
+	want(t, Connected, grid.State(), nil)
+}
+
+func checkTransactions(ctx context.Context, t *testing.T, grid *Grid) {
+	accounts, log := MapOf[int](grid, "go accounts", Near(time.Minute)), MapOf[string](grid, "go log", TTL(time.Hour))
+	want(t, nil, nil, accounts.SetMany(ctx, map[string]int{"ann": 10, "bob": 0}))
+	must(accounts.Get(ctx, "ann"))
+	attempts := 0
+	err := grid.Transact(ctx, func(tx *Tx) error {
+		ann, bob := must(accounts.In(tx).Get("ann")), must(accounts.In(tx).Get("bob"))
+		want(t, ErrNotFound, nil, errorOf(log.In(tx).Get("missing")))
+		if attempts++; attempts == 1 { // A key that appears and disappears again is a conflict too
+			want(t, nil, nil, errors.Join(log.Set(ctx, "missing", ""), errorOf(log.Delete(ctx, "missing"))))
+		}
+		accounts.In(tx).Set("ann", ann-3)
+		accounts.In(tx).Set("bob", bob+3)
+		log.In(tx).Set("last", "first", TTL(time.Minute))
+		return log.In(tx).Set("last", "second", KeepTTL)
+	})
+	want(t, []any{true, 7, 3}, []any{attempts > 1, must(accounts.Get(ctx, "ann")), must(accounts.Get(ctx, "bob"))}, err)
+	left := must(log.TTL(ctx, "last"))
+	want(t, true, left > 0 && left <= time.Minute, nil)
+
+	_, version, err := accounts.Entry(ctx, "ann")
+	steps := []Step{accounts.IfVersion("ann", version), log.IfVersion("new", 0), accounts.ThenDelete("ann"),
+		log.ThenSet("new", "x")}
+	want(t, []bool{true, false, false},
+		[]bool{must(grid.Commit(ctx, steps...)), must(grid.Commit(ctx, steps...)), must(accounts.Has(ctx, "ann"))}, err)
+
+	limited, cancel := context.WithTimeout(ctx, 2*time.Second)
+	defer cancel()
+	attempts = 0
+	err = grid.Transact(limited, func(tx *Tx) error {
+		if attempts++; attempts > 1 {
+			<-limited.Done()
+		}
+		log.In(tx).Get("hot")
+		log.In(tx).Set("hot", "never")
+		return log.Set(ctx, "hot", "changed")
+	})
+	if attempts > 1 { // A slow machine may use up the time before the first conflict
+		want(t, ErrConflict, nil, err)
+	}
+}
+
+func checkBadTransactions(ctx context.Context, t *testing.T, grid *Grid) {
+	numbers := MapOf[int](grid, "go bad transactions")
+	after := func(action func(tx *Tx) error) error {
+		return grid.Transact(ctx, func(tx *Tx) error {
+			numbers.In(tx).Set("a", 1)
+			return action(tx)
+		})
+	}
+	want(t, errFromProgram, nil, after(func(*Tx) error { return errFromProgram }))
+	want(t, "boom", panicOf(func() { after(func(*Tx) error { panic("boom") }) }), nil)
+	want(t, ErrRefused, nil, after(func(tx *Tx) error { return numbers.WithFence(1).In(tx).Set("b", 1) }))
+	want(t, ErrRefused, nil, after(func(tx *Tx) error { return MapOf[int](grid, "loose").In(tx).Set("b", 1) }))
+	var escaped *Tx
+	want(t, ErrCodec, nil, after(func(tx *Tx) error {
+		escaped = tx
+		MapOf[func()](grid, "go bad transactions").In(tx).Set("b", nil) // Ignoring its error does not help
+		return nil
+	}))
+	want(t, errTxOver, nil, numbers.In(escaped).Delete("a"))
+	err := after(func(tx *Tx) error {
+		for number := range 10000 {
+			numbers.In(tx).Set(fmt.Sprint(number), 1)
+		}
+		return nil
+	})
+	want(t, true, errors.Is(err, ErrRefused) && strings.Contains(err.Error(), "TOOBIG"), nil)
+	want(t, int64(0), must(numbers.Size(ctx)), nil)
+}
+
+func checkElection(ctx context.Context, t *testing.T, grid *Grid) {
+	const name, lease = "go scheduler", 3 * time.Second
+	other, jobs := member(t), MapOf[string](grid, "go jobs")
+	observer := must(other.Observe(ctx, name))
+	defer observer.Close()
+	want(t, Leader{}, must(observer.Next(ctx)), nil)
+	want(t, ErrNotFound, nil, errorOf(other.Leader(ctx, name)))
+
+	leader := must(grid.Election(ctx, name, Identity("first one"), Lease(lease)))
+	first := Leader{leader.Token(), "first one"}
+	want(t, nil, nil, jobs.Set(ctx, "next", "job", Fence(leader.Token())))
+	want(t, first, must(observer.Next(ctx)), nil)
+	want(t, ErrLocked, nil, errorOf(other.Election(ctx, name, Wait(lease+lease/10)))) // It outlives its first lease
+	want(t, first, must(other.Leader(ctx, name)), nil)
+	want(t, nil, nil, leader.Resign(ctx))
+	want(t, Leader{}, must(observer.Next(ctx)), nil)
+	select {
+	case <-leader.Lost():
+		t.Error("resigning counts as a loss")
+	default:
+	}
+
+	successor := must(other.Election(ctx, name))
+	want(t, true, strings.HasSuffix(must(observer.Next(ctx)).Identity, fmt.Sprint(":", os.Getpid())), nil)
+	want(t, nil, nil, jobs.Set(ctx, "next", "newer", Fence(successor.Token())))
+	want(t, ErrFenced, nil, jobs.Set(ctx, "next", "stale", Fence(first.Token)))
+	other.Close()
+	<-successor.Lost()
+}
+
+func checkCutOff(ctx context.Context, t *testing.T, grid *Grid) {
+	other := member(t)
+	contested := must(grid.Lock(ctx, "go contested", Lease(3*time.Second), AutoRenew))
+	untouched := must(grid.Lock(ctx, "go untouched", Lease(3*time.Second), AutoRenew))
+	grid.sockets.mutex.Lock() // From now on, the client neither sends nor receives anything
+	_, err := other.Lock(ctx, "go contested")
+	want(t, uint64(0), contested.Token(), err)
+	select {
+	case <-untouched.Lost():
+	case <-ctx.Done():
+		t.Error("the holder was not told")
+	}
+	grid.sockets.mutex.Unlock()
+	want(t, ErrLockLost, nil, contested.Release(ctx))
+}
+
+func constant(value string) func(context.Context, string) (string, error) {
+	return func(context.Context, string) (string, error) { return value, nil }
+}
+
+func checkLoader(ctx context.Context, t *testing.T, grid *Grid) {
+	caches := []*Map[string]{MapOf[string](grid, "go pages", Near(time.Minute)), MapOf[string](member(t), "go pages")}
+	var loads atomic.Int32
+	render := func(_ context.Context, key string) (string, error) { return fmt.Sprint(key, loads.Add(1)), nil }
+	pages := make(chan string)
+	for caller := range 8 {
+		go func() { pages <- must(caches[caller%2].GetOrLoad(ctx, "home", render, TTL(time.Hour))) }()
+	}
+	for range 8 {
+		want(t, "home1", <-pages, nil)
+	}
+	want(t, true, must(caches[0].TTL(ctx, "home")) > 0, nil)
+	page, err := caches[0].GetOrLoad(ctx, "raced", func(ctx context.Context, key string) (string, error) {
+		return "loaded", caches[1].Set(ctx, key, "written")
+	})
+	want(t, "written", page, err)
+}
+
+func checkFailingLoaders(ctx context.Context, t *testing.T, grid *Grid) {
+	cache, dying := MapOf[string](grid, "go failing loaders"), member(t)
+	_, err := cache.GetOrLoad(ctx, "k", func(context.Context, string) (string, error) { return "x", errFromProgram })
+	want(t, errFromProgram, nil, err)
+	want(t, "boom", panicOf(func() {
+		cache.GetOrLoad(ctx, "k", func(context.Context, string) (string, error) { panic("boom") })
+	}), nil)
+	want(t, nil, nil, must(cache.Lock(ctx, loaderLockPrefix+"k", Wait(0))).Release(ctx))
+	_, err = MapOf[string](dying, cache.name).GetOrLoad(ctx, "k", func(context.Context, string) (string, error) {
+		want(t, context.DeadlineExceeded, nil, errorOf(cache.GetOrLoad(briefly(t), "k", constant("impatient"))))
+		return "dead", dying.Close() // The lock stays held, as after a crash
+	})
+	want(t, ErrClosed, nil, err)
+	want(t, "next", must(cache.GetOrLoad(ctx, "k", constant("next"))), nil)
+}
+
+func checkCountersAndDeadlines(ctx context.Context, t *testing.T, grid *Grid) {
+	counters := MapOf[int64](grid, "go counters", TTL(100*time.Hour))
+	must(counters.Add(ctx, "n", 1, InitialTTL(time.Hour)))
+	must(counters.AddFloat(ctx, "n", 1, InitialTTL(10*time.Hour)))
+	left := must(counters.TTL(ctx, "n"))
+	want(t, true, left > 0 && left <= time.Hour, nil)
+	reply, err := grid.Request(ctx, "GET", Record{Map: "go counters", Key: "n", Options: map[string]any{"deadline": 60000}})
+	want(t, StatusOK, reply.Status, err)
+}
+
+// checkFailover has the client's member killed while a watch is open, one transaction has read its keys, and others are
+// committing. Each transfer also counts itself, so the watch must deliver the numbers from 1 up without a gap or repeat.
+func checkFailover(ctx context.Context, t *testing.T, grid *Grid) {
+	states, stuck := make(chan ConnectionState, 100), make(chan struct{})
+	defer close(stuck)
+	grid.OnState(func(ConnectionState) { <-stuck })
+	grid.OnState(func(state ConnectionState) {
+		if states <- state; state == Disconnected {
+			panic("this is expected")
+		}
+	})
+	want(t, Connected, <-states, nil)
+	accounts, transfers := MapOf[int64](grid, "go bank"), MapOf[int64](grid, "go transfers")
+	changes := must(transfers.Watch(ctx))
+	var wanted atomic.Int64
+	made := make(chan int64)
+	go func() {
+		count := int64(0)
+		for ; (wanted.Load() == 0 || wanted.Add(-1) > 0) && pause(ctx, 5*time.Millisecond) == nil; count++ {
+			want(t, nil, nil, grid.Transact(ctx, func(tx *Tx) error { return transfer(tx, accounts, transfers, "n") }))
+		}
+		made <- count
+	}()
+	want(t, int64(1), must(changes.Next(ctx)).Value, nil)
+	rest := make(chan int64, 1<<16)
+	go func() {
+		defer close(rest)
+		for change, err := range changes.All(ctx) {
+			if want(t, nil, nil, err); change.Kind == ChangeDelete {
+				return
+			}
+			rest <- change.Value
+		}
+	}()
+	killed := sync.OnceFunc(func() {
+		fmt.Println("kill")
+		must(bufio.NewReader(os.Stdin).ReadString('\n'))
+	})
+	want(t, nil, nil, grid.Transact(ctx, func(tx *Tx) error {
+		err := transfer(tx, MapOf[int64](grid, "go second bank"), MapOf[int64](grid, "go second count"), "n")
+		killed()
+		return err
+	}))
+	want(t, int64(1), must(MapOf[int64](grid, "go second count").Get(ctx, "n")), nil)
+	wanted.Store(10)
+	count, last := <-made, int64(1)
+	want(t, count, must(transfers.Pop(ctx, "n")), nil)
+	for number := range rest {
+		want(t, last+1, number, nil)
+		last = number
+	}
+	want(t, []int64{count, 0}, []int64{last, must(totalOf(ctx, accounts))}, nil)
+	grid.Close()
+	seen := []ConnectionState{<-states}
+	for seen[len(seen)-1] != Closed {
+		seen = append(seen, <-states)
+	}
+	want(t, true, len(seen) >= 3 && seen[0] == Disconnected && seen[1] == Connected, nil)
+}

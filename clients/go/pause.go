@@ -1,0 +1,25 @@
+// SPDX-License-Identifier: MPL-2.0
+
+package zgrid
+
+import (
+	"context"
+	"errors"
+	"time"
+)
+
+const retryPause = 50 * time.Millisecond // Between the attempts of watches, renewals and candidates
+
+// isTransient reports whether a call has failed only because the cluster did not answer in time.
+func isTransient(err error) bool {
+	return errors.Is(err, ErrTimeout) || errors.Is(err, ErrUnavailable) || errors.Is(err, ErrMaybe)
+}
+
+// pause sleeps, and returns the context's error if that has ended.
+func pause(ctx context.Context, duration time.Duration) error {
+	select {
+	case <-time.After(duration):
+	case <-ctx.Done():
+	}
+	return ctx.Err()
+}

@@ -1,0 +1,215 @@
+// SPDX-License-Identifier: MPL-2.0
+
+package zgrid
+
+import (
+	"context"
+	"errors"
+	"iter"
+	"sync"
+	"time"
+)
+
+// WatchOption is Key, Prefix, Cursor or Snapshot. Without Key or Prefix, a watch covers the whole map.
+type WatchOption interface{ watchOption(*watchOptions) }
+
+// Key limits a watch to one key.
+type Key string
+
+// Prefix limits a watch to the keys that start with it.
+type Prefix string
+
+// Cursor resumes a watch, with its key or prefix, from a position that Watch.Cursor returned. An empty Cursor opens a
+// new watch, so a program can pass the same options on its first run and on later ones.
+type Cursor string
+
+type snapshotOption int
+
+// Snapshot makes a new watch deliver the existing entries before the changes.
+const Snapshot snapshotOption = 0
+
+type watchOptions struct {
+	key      any // A bin, or nil for the whole map
+	prefix   bool
+	snapshot bool
+	cursor   string
+}
+
+func (o Key) watchOption(w *watchOptions)          { w.key, w.prefix = bin(o), false }
+func (o Prefix) watchOption(w *watchOptions)       { w.key, w.prefix = bin(o), true }
+func (o Cursor) watchOption(w *watchOptions)       { w.cursor = string(o) }
+func (snapshotOption) watchOption(w *watchOptions) { w.snapshot = true }
+
+// ChangeKind says what happened to an entry.
+type ChangeKind string
+
+// The kinds of change. A change of only the TTL is a ChangePut, and so is every entry of a snapshot.
+const (
+	ChangePut    ChangeKind = "put"
+	ChangeDelete ChangeKind = "delete"
+	ChangeExpire ChangeKind = "expire"
+	ChangeEvict  ChangeKind = "evict"
+)
+
+// Change is one committed change of an entry.
+type Change[V any] struct {
+	Kind    ChangeKind
+	Key     string
+	Value   V // The zero value unless Kind is ChangePut
+	Version uint64
+	TTL     time.Duration // The time that the entry has left, or 0 if it does not expire
+}
+
+// Watch delivers every committed change once, and in order for each key. It fetches changes only when the program asks
+// for them, and it keeps retrying while the cluster is unreachable.
+type Watch[V any] struct {
+	source *Map[V]
+	life   context.Context
+	end    context.CancelFunc
+	turn   chan struct{} // Held by the goroutine that is in Next. Unlike a mutex, it can be awaited with a context
+	mutex  sync.Mutex    // Guards the fields below
+	feed   feed
+	poll   *request // The CHANGES in flight. It outlives a call whose context ends
+}
+
+// Watch opens a watch. Every change that commits after it returns is delivered. The context limits only this call.
+func (m *Map[V]) Watch(ctx context.Context, options ...WatchOption) (*Watch[V], error) {
+	w := &Watch[V]{source: m, turn: make(chan struct{}, 1), feed: feed{table: m.name}}
+	for _, option := range options {
+		option.watchOption(&w.feed.options)
+	}
+	r := w.feed.request()
+	if err := m.run(ctx, r); err != nil {
+		return nil, err
+	}
+	if err := w.feed.accept(r); err != nil {
+		return nil, err
+	}
+	w.life, w.end = context.WithCancel(context.Background())
+	return w, nil
+}
+
+// Next waits for the next change. If the context ends first, it returns the context's error, and the watch stays usable.
+// After ErrCodec, the change has everything but its value, and the watch continues with the next one. ErrCursorExpired
+// means that the program has fallen too far behind, and must open a new watch with Snapshot.
+func (w *Watch[V]) Next(ctx context.Context) (Change[V], error) {
+	return w.next(ctx, false)
+}
+
+// next is like Next. With untilCurrent, it returns the zero Change once the watch has caught up.
+func (w *Watch[V]) next(ctx context.Context, untilCurrent bool) (change Change[V], err error) {
+	if !tell(w.turn) {
+		select {
+		case w.turn <- struct{}{}:
+		case <-ctx.Done():
+			return change, ctx.Err()
+		}
+	}
+	defer func() { <-w.turn }()
+	for ctx.Err() != context.Canceled {
+		w.mutex.Lock()
+		if w.life.Err() != nil || w.source.grid.sockets.life.Err() != nil {
+			w.mutex.Unlock()
+			return change, ErrClosed
+		}
+		if fields := w.feed.take(); fields != nil || untilCurrent && !w.feed.inSnapshot && !w.feed.behind {
+			w.mutex.Unlock()
+			if fields != nil {
+				change, err = w.decode(fields)
+			}
+			return change, err
+		}
+		if w.poll == nil {
+			w.poll = w.feed.request()
+			w.source.grid.sockets.start(w.poll)
+		}
+		poll := w.poll
+		w.mutex.Unlock()
+		if err := w.await(ctx, poll); err != nil {
+			return change, err
+		}
+	}
+	return change, context.Canceled
+}
+
+// await waits for the reply to a CHANGES, and returns an error unless the watch should continue.
+func (w *Watch[V]) await(ctx context.Context, poll *request) error {
+	if len(poll.done) > 0 { // A reply that has already arrived wins over a deadline that has passed
+		<-poll.done
+	} else {
+		select {
+		case <-poll.done:
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-w.life.Done():
+			return ErrClosed
+		}
+	}
+	w.mutex.Lock()
+	w.poll = nil
+	err := ErrClosed
+	if poll.status >= 0 && w.life.Err() == nil {
+		err = w.feed.accept(poll)
+	}
+	w.mutex.Unlock()
+	if isTransient(err) {
+		return pause(ctx, retryPause)
+	}
+	return err
+}
+
+func (w *Watch[V]) decode(fields []any) (change Change[V], err error) {
+	change = Change[V]{Kind: ChangeKind(textOf(fields[0])), Key: textOf(fields[1]), Version: versionOf(fields[3]),
+		TTL: time.Duration(max(0, numberOf(fields[4]))) * time.Millisecond}
+	w.source.grid.near.forget(w.source.name, change.Key) // A read that follows must not return an older value
+	if change.Kind == ChangePut {
+		change.Value, err = w.source.decode(fields[2])
+	}
+	return change, err
+}
+
+// All yields changes until the watch is closed. It also ends after it has yielded an error other than ErrCodec.
+func (w *Watch[V]) All(ctx context.Context) iter.Seq2[Change[V], error] {
+	return func(yield func(Change[V], error) bool) {
+		for ctx.Err() == nil {
+			change, err := w.Next(ctx)
+			if err == ErrClosed && w.life.Err() != nil || !yield(change, err) || err != nil && !errors.Is(err, ErrCodec) {
+				return
+			}
+		}
+		yield(Change[V]{}, ctx.Err())
+	}
+}
+
+// Cursor returns the position after the last change that was delivered. It is valid at any member, and in any client.
+func (w *Watch[V]) Cursor() string {
+	w.mutex.Lock()
+	defer w.mutex.Unlock()
+	return w.feed.cursor
+}
+
+// InSnapshot reports whether some of the existing entries may not have been delivered yet. It can turn false while Next
+// is waiting, so a loop that reads only the snapshot needs a timeout.
+func (w *Watch[V]) InSnapshot() bool {
+	w.mutex.Lock()
+	defer w.mutex.Unlock()
+	return w.feed.inSnapshot
+}
+
+// restart makes a watch that has failed begin again with a snapshot.
+func (w *Watch[V]) restart() {
+	w.mutex.Lock()
+	defer w.mutex.Unlock()
+	w.feed.cursor, w.feed.inSnapshot = "", true
+}
+
+// Close ends the watch. Its cursor stays valid.
+func (w *Watch[V]) Close() error {
+	w.mutex.Lock()
+	defer w.mutex.Unlock()
+	w.end()
+	if w.poll != nil {
+		w.source.grid.sockets.abandon(w.life, w.poll)
+	}
+	return nil
+}
