@@ -8,6 +8,7 @@ import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
+import java.util.function.Function;
 
 /**
  * A map in the cluster, with futures. They fail with {@link ZgridException}; cancelling one gives its request up.
@@ -35,6 +36,12 @@ public final class AsyncMap<K, V> {
     /** null: there is no entry. */
     public CompletableFuture<V> get(K key) {
         return operations.get(key).start(sockets);
+    }
+
+    /** Like {@link GridMap#getOrLoad(Object, Function)}. The loader runs on one of the client's threads. */
+    public CompletableFuture<V> getOrLoad(K key, Function<? super K, ? extends V> loader) {
+        return get(key).thenCompose(value -> value != null ? CompletableFuture.completedFuture(value)
+            : operations.grid().workers.start(() -> Loader.load(operations, key, loader, Loader.WAIT)));
     }
 
     /** Those that exist. */
@@ -94,12 +101,22 @@ public final class AsyncMap<K, V> {
 
     /** Adds to a number, which may be absent. Counts once, whatever fails. */
     public CompletableFuture<Long> add(K key, long amount) {
-        return operations.increment(key, amount).start(sockets);
+        return operations.increment(key, amount, null).start(sockets);
     }
 
     /** Adds to a number, which may be absent. Counts once, whatever fails. */
     public CompletableFuture<Double> add(K key, double amount) {
-        return operations.increment(key, amount).start(sockets);
+        return operations.increment(key, amount, null).start(sockets);
+    }
+
+    /** Like add, with a TTL that applies only if this call creates the entry. */
+    public CompletableFuture<Long> add(K key, long amount, Duration initialTtl) {
+        return operations.increment(key, amount, initialTtl).start(sockets);
+    }
+
+    /** Like add, with a TTL that applies only if this call creates the entry. */
+    public CompletableFuture<Double> add(K key, double amount, Duration initialTtl) {
+        return operations.increment(key, amount, initialTtl).start(sockets);
     }
 
     /** The time that is left, or {@link GridMap#FOREVER}. null: there is no entry. */

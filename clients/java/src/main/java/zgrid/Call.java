@@ -9,6 +9,8 @@ import java.util.function.Function;
 
 /** One request, and what its reply means to the program: for threads that wait, and for futures. */
 final class Call<T> {
+    static final long RETRY_PAUSE = 50; // Milliseconds between the attempts of watches, renewals and candidates
+
     final Request request;
     private final Function<Request, T> read;
 
@@ -89,6 +91,8 @@ final class Call<T> {
             what.append(' ').append(Json.write(text.length() > 100 ? text.substring(0, 100) + "..." : text));
         }
         ZgridException fault = ZgridException.of(request.status, what.toString(), request.cause);
+        if (request.poll && (request.status == Status.MALFORMED || request.status == Status.CLUSTER_MISMATCH))
+            return new ZgridException.InvalidCursor(fault.getMessage(), request.status);
         //  A read has changed nothing; DESTROY has, where partitions have answered
         return request.status == Status.PARTIAL && request.kind != Request.Kind.READ
             ? new ZgridException.Maybe(fault.getMessage(), request.status) : fault;

@@ -9,17 +9,21 @@ import java.util.Map;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.function.Consumer;
+import java.util.function.Function;
 import zgrid.Request.Kind;
 
 /** A cluster, or a single server. One handle serves all threads of a program. */
 public final class Grid implements AutoCloseable {
     private static final Set<String> WHOLE = Set.of("SCAN", "SIZE", "DESTROY", "HELLO", "ROUTES", "PING", "STATS",
-        "CLUSTER", "ADMIN", "PUBLISH", "CHANNELS", "NUMSUB", "NUMPAT");
+        "CLUSTER", "ADMIN", "PUBLISH", "CHANNELS", "NUMSUB", "NUMPAT", "TRANSACT");
     private static final Set<String> READS = Set.of("GET", "EXISTS", "TTL", "TOUCH", "IDLE", "SCAN", "SIZE", "HELLO",
         "ROUTES", "PING", "STATS", "CLUSTER", "CHANNELS", "NUMSUB", "NUMPAT");
 
     final Sockets sockets;
     final Near near = new Near();
+    final Workers workers = new Workers();
+    final Set<Renewal> renewals = ConcurrentHashMap.newKeySet();
     private final Codec<?> codec;
     private final Settings settings;
     private final Set<Subscription<?>> subscriptions = ConcurrentHashMap.newKeySet();
@@ -71,7 +75,7 @@ public final class Grid implements AutoCloseable {
     /** A map with any keys. */
     public <K, V> GridMap<K, V> map(String name, Codec<K> keys, Codec<V> values) {
         if (name.isEmpty()) throw new IllegalArgumentException("the map name must not be empty");
-        return new GridMap<>(new Operations<>(this, name, keys, values, null, null, null));
+        return new GridMap<>(new Operations<>(this, name, keys, values, null, null, null, null));
     }
 
     /** Waits for a lock, as long as it takes. Its lease is 30 seconds: then it is free again if this program fails. */
@@ -82,6 +86,95 @@ public final class Grid implements AutoCloseable {
     /** Waits for a lock, but no longer than this: then it throws {@link ZgridException.Locked}. */
     public GridLock lock(String name, Duration lease, Duration wait) {
         return new GridLock(this, "locks", name.getBytes(StandardCharsets.UTF_8), lease).acquire(wait);
+    }
+
+    /** Waits for a lock that renews its lease of 30 seconds until it is closed. See {@link GridLock#lost}. */
+    public GridLock renewingLock(String name) {
+        return renewingLock(name, GridLock.LEASE, GridMap.FOREVER);
+    }
+
+    /** Like {@link #lock(String, Duration, Duration)}, but the lock renews its lease until it is closed. */
+    public GridLock renewingLock(String name, Duration lease, Duration wait) {
+        return map("locks").renewingLock(name, lease, wait);
+    }
+
+    /** Returns when this program is the leader. It keeps waiting while the cluster is unreachable. */
+    public Leadership election(String name) {
+        return election(name, new ElectionOptions());
+    }
+
+    /** Like {@link #election(String)}, with options. An interrupt ends the wait. */
+    public Leadership election(String name, ElectionOptions options) {
+        return Leadership.win(this, name, options);
+    }
+
+    /** The current leader of an election, or {@link Leader#NONE}. */
+    public Leader leader(String name) {
+        return leader(name, new ElectionOptions());
+    }
+
+    /** Like {@link #leader(String)}, for an election in another map. */
+    public Leader leader(String name, ElectionOptions options) {
+        return Leader.parse(name, map(options.map, Codec.TEXT).get(name));
+    }
+
+    /** Follows an election without taking part. */
+    public LeaderObserver observe(String name) {
+        return observe(name, new ElectionOptions());
+    }
+
+    /** Like {@link #observe(String)}, for an election in another map. */
+    public LeaderObserver observe(String name, ElectionOptions options) {
+        return new LeaderObserver(map(options.map, Codec.TEXT), name);
+    }
+
+    /**
+     * Runs a function as a strictly serializable transaction over any keys and maps, and returns its result. It runs
+     * again if another client has changed a key that it has read, so it should have no other side effects. Writes are
+     * buffered, and are applied together and exactly once. If the function throws, nothing is written, and the
+     * exception reaches the caller, unless the function may have seen an inconsistent state; then it runs again.
+     * After 30 seconds of conflicts, {@link ZgridException.Conflict} is thrown.
+     */
+    public <T> T transact(Function<Transaction, T> function) {
+        return transact(Transaction.TIMEOUT, function);
+    }
+
+    /** Like {@link #transact(Function)}, with another limit for retrying after conflicts. */
+    public <T> T transact(Duration timeout, Function<Transaction, T> function) {
+        return Transaction.run(this, sockets::ask, timeout, function);
+    }
+
+    /** Like {@link #transact(Function)}. The function runs on one of the client's threads. */
+    public <T> CompletableFuture<T> transactAsync(Function<Transaction, T> function) {
+        return workers.start(() -> transact(function));
+    }
+
+    /** Applies all writes, atomically and exactly once, if all conditions hold. Returns whether they held. */
+    public boolean commit(Step... steps) {
+        return Step.commit(null, List.of(steps)).get(sockets);
+    }
+
+    /** Like {@link #commit(Step...)}, with a timeout of its own. */
+    public boolean commit(Duration timeout, Step... steps) {
+        return Step.commit(Operations.milliseconds(timeout, "timeout"), List.of(steps)).get(sockets);
+    }
+
+    /** Like {@link #commit(Step...)}, with a future. */
+    public CompletableFuture<Boolean> commitAsync(Step... steps) {
+        return Step.commit(null, List.of(steps)).start(sockets);
+    }
+
+    /** The current state of the connection. */
+    public ConnectionState state() {
+        return sockets.states.current();
+    }
+
+    /**
+     * Calls back with the current state, and then with every change, until the returned action is run. The calls are
+     * made in order on a thread of their own. The callback may block, throw or use the client.
+     */
+    public Runnable onState(Consumer<ConnectionState> callback) {
+        return sockets.states.add(callback);
     }
 
     private <V> Call<Long> publishing(String channel, V message, Codec<V> with) {
@@ -150,6 +243,7 @@ public final class Grid implements AutoCloseable {
     /** Returns when the connections are gone. Calls that wait fail with {@link ZgridException.Closed}. */
     @Override
     public void close() {
+        renewals.forEach(renewal -> renewal.finish(true));
         subscriptions.forEach(Subscription::close);
         sockets.close();
     }

@@ -4,6 +4,7 @@ package zgrid;
 import java.nio.charset.StandardCharsets;
 import java.time.Duration;
 import java.util.Map;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.atomic.AtomicBoolean;
 import zgrid.Request.Kind;
 
@@ -15,13 +16,16 @@ public final class GridLock implements AutoCloseable {
     static final Duration LEASE = Duration.ofSeconds(30);
     private static final long WAIT_MAX = 60000; // Milliseconds of one LOCK
 
+    final long lease;
     private final Grid grid;
     private final String map;
     private final byte[] key;
-    private final long lease;
     private final AtomicBoolean unlocking = new AtomicBoolean(); // An UNLOCK is in progress, or has had its answer
     private volatile Object token;
     private volatile boolean released;
+    private volatile Renewal renewal; // null unless it renews itself
+    private volatile LeaderRecord record; // null unless this is the lock of an election
+    private long sentAt; // System.nanoTime before the last LOCK
 
     GridLock(Grid grid, String map, byte[] key, Duration lease) {
         this.grid = grid;
@@ -39,6 +43,7 @@ public final class GridLock implements AutoCloseable {
         long most = wait.compareTo(Duration.ofDays(36500)) > 0 ? Machine.NEVER : Math.max(0, wait.toMillis());
         for (;;) {
             long left = Math.max(0, Math.min(WAIT_MAX, begin + most - Sockets.now()));
+            sentAt = System.nanoTime();
             Request reply = ask(Kind.WAITS, "LOCK", null, Pack.options("px", lease, "wait", left));
             if (reply.status != Status.OK && Thread.currentThread().isInterrupted())
                 reply.cause = "the thread was interrupted while it waited for the lock";
@@ -51,21 +56,63 @@ public final class GridLock implements AutoCloseable {
         }
     }
 
-    private Object held() {
-        if (released)
-            throw new ZgridException.LockLost("the lock " + new String(key, StandardCharsets.UTF_8) + " is not held",
-                -1);
-        return token;
+    /** Acquires the lock and starts to renew it, together with the record of a leader if there is one. */
+    GridLock acquireRenewing(Duration wait, LeaderRecord leader) {
+        acquire(wait);
+        if (System.nanoTime() - sentAt > lease * 100_000) { // It has waited, so the start of the lease is unknown
+            sentAt = System.nanoTime();
+            Request reply = grid.sockets.ask(leaseRequest());
+            if (reply.status != Status.OK) {
+                startUnlock();
+                throw Call.failure(reply);
+            }
+        }
+        record = leader;
+        renewal = new Renewal(grid, this, leader, sentAt);
+        renewal.start();
+        return this;
     }
 
-    /** Larger than every earlier one. Throws {@link ZgridException.LockLost} once the lock has been released. */
+    Request leaseRequest() {
+        return new Request(Kind.WRITE, Wire.slotOf(key), "LEASE", map, key, token, Map.of("px", lease));
+    }
+
+    long grantedToken() {
+        return (Long) token;
+    }
+
+    private void checkHeld() {
+        if (released || isLost()) throw notHeld();
+    }
+
+    ZgridException notHeld() {
+        return new ZgridException.LockLost("the lock " + new String(key, StandardCharsets.UTF_8) + " is not held", -1);
+    }
+
+    /**
+     * Completes if a renewing lock is lost, which happens before its lease ends and another client can take it.
+     * Closing the client counts as a loss, but closing the lock does not. Other locks throw IllegalStateException.
+     */
+    public CompletableFuture<Void> lost() {
+        if (renewal == null) throw new IllegalStateException("only a lock from renewingLock can report its loss");
+        return renewal.reported.copy();
+    }
+
+    /** Whether this is a renewing lock that has been lost. */
+    public boolean isLost() {
+        return renewal != null && renewal.isLost();
+    }
+
+    /** Larger than every earlier one. Throws {@link ZgridException.LockLost} once the lock is released or lost. */
     public long token() {
-        return (Long) held();
+        checkHeld();
+        return grantedToken();
     }
 
     /** Begins the lease anew. */
     public void renew() {
-        Call.check(ask(Kind.WRITE, "LEASE", held(), Pack.options("px", lease)));
+        checkHeld();
+        Call.check(grid.sockets.ask(leaseRequest()));
     }
 
     /**
@@ -74,12 +121,23 @@ public final class GridLock implements AutoCloseable {
      */
     @Override
     public void close() {
+        boolean first = !released;
         released = true;
-        if (unlocking.getAndSet(true)) return;
-        Request unlock = new Request(Kind.WRITE, Wire.slotOf(key), "UNLOCK", map, key, token);
-        grid.sockets.run(unlock);
+        Request unlock = startUnlock();
+        if (first && isLost()) throw notHeld();
+        if (unlock == null || isLost()) return;
         grid.sockets.await(unlock, false);
         if (unlock.status != Status.OK && unlock.status != Status.NOSUCHLOCK) unlocking.set(false);
         Call.check(unlock);
+    }
+
+    /** Stops renewing and sends the UNLOCK. Returns null if that has already been done. */
+    Request startUnlock() {
+        if (renewal != null) renewal.finish(false);
+        if (unlocking.getAndSet(true)) return null;
+        if (record != null) grid.sockets.run(record.withdraw(grantedToken())); // The UNLOCK cannot overtake it
+        Request unlock = new Request(Kind.WRITE, Wire.slotOf(key), "UNLOCK", map, key, token);
+        grid.sockets.run(unlock);
+        return unlock;
     }
 }

@@ -28,7 +28,7 @@ public final class GridMap<K, V> extends AbstractMap<K, V> implements Concurrent
     /** For {@link #expire}, and from {@link #ttl}: the entry stays. */
     public static final Duration FOREVER = Operations.FOREVER;
 
-    private final Operations<K, V> operations;
+    final Operations<K, V> operations;
     private final Sockets sockets;
 
     GridMap(Operations<K, V> operations) {
@@ -43,7 +43,7 @@ public final class GridMap<K, V> extends AbstractMap<K, V> implements Concurrent
     public GridMap<K, V> withTtl(Duration ttl) {
         Operations<K, V> o = operations;
         return new GridMap<>(new Operations<>(o.grid(), o.name(), o.keys(), o.values(),
-            Operations.milliseconds(ttl, "ttl"), o.fence(), o.near()));
+            Operations.milliseconds(ttl, "ttl"), o.fence(), o.near(), o.timeout()));
     }
 
     /**
@@ -51,9 +51,14 @@ public final class GridMap<K, V> extends AbstractMap<K, V> implements Concurrent
      * thrown if a later holder has read or written the key with its token. Iteration and clear are not fenced.
      */
     public GridMap<K, V> withFence(GridLock lock) {
+        return withFence(lock.token());
+    }
+
+    /** Like {@link #withFence(GridLock)}, for the token of a lock or a {@link Leadership}. */
+    public GridMap<K, V> withFence(long token) {
         Operations<K, V> o = operations;
         return new GridMap<>(new Operations<>(o.grid(), o.name(), o.keys(), o.values(), o.px(),
-            lock.token(), o.near()));
+            token, o.near(), o.timeout()));
     }
 
     /** get keeps copies of what was read for so long at most. Servers tell when a key changes. */
@@ -61,7 +66,14 @@ public final class GridMap<K, V> extends AbstractMap<K, V> implements Concurrent
         Operations<K, V> o = operations;
         o.grid().near.use();
         return new GridMap<>(new Operations<>(o.grid(), o.name(), o.keys(), o.values(), o.px(), o.fence(),
-            Operations.milliseconds(oldest, "near")));
+            Operations.milliseconds(oldest, "near"), o.timeout()));
+    }
+
+    /** Each of its requests has this timeout instead of the client's. Waits for locks and changes are not affected. */
+    public GridMap<K, V> withTimeout(Duration timeout) {
+        Operations<K, V> o = operations;
+        return new GridMap<>(new Operations<>(o.grid(), o.name(), o.keys(), o.values(), o.px(), o.fence(), o.near(),
+            Operations.milliseconds(timeout, "timeout")));
     }
 
     /** The same calls with futures. */
@@ -292,6 +304,41 @@ public final class GridMap<K, V> extends AbstractMap<K, V> implements Concurrent
         operations.set(key, value).get(sockets);
     }
 
+    /**
+     * Returns the value of a key. If there is none, one caller in the whole cluster runs its loader and stores the
+     * result with this map's TTL, while the others wait for up to a minute. If that loader throws, returns null or
+     * dies, nothing is stored, and the next caller runs its own. A value that is stored meanwhile is kept and returned.
+     */
+    public V getOrLoad(K key, Function<? super K, ? extends V> loader) {
+        return getOrLoad(key, loader, Loader.WAIT);
+    }
+
+    /** Like {@link #getOrLoad(Object, Function)}. After waiting this long, it throws {@link ZgridException.Locked}. */
+    public V getOrLoad(K key, Function<? super K, ? extends V> loader, Duration wait) {
+        V value = operations.get(key).get(sockets);
+        return value != null ? value : Loader.load(operations, key, loader, wait);
+    }
+
+    /** Prepares a watch of this map: {@code users.watch().prefix("eu:").snapshot().open()}. */
+    public WatchBuilder<K, V> watch() {
+        return new WatchBuilder<>(operations);
+    }
+
+    /** For {@link Grid#commit(Step...)}: the entry must have this version, or be absent if it is 0. */
+    public Step ifVersion(K key, long version) {
+        return Step.condition(Step.nameOf(operations, key), version);
+    }
+
+    /** For {@link Grid#commit(Step...)}: stores a value if the conditions hold. */
+    public Step thenSet(K key, V value) {
+        return Step.put(operations, key, value);
+    }
+
+    /** For {@link Grid#commit(Step...)}: removes an entry, if there is one and the conditions hold. */
+    public Step thenDelete(K key) {
+        return Step.delete(Step.nameOf(operations, key));
+    }
+
     /** Removes an entry. false: there was none. */
     public boolean delete(K key) {
         return operations.remove(key).get(sockets);
@@ -327,12 +374,22 @@ public final class GridMap<K, V> extends AbstractMap<K, V> implements Concurrent
 
     /** Adds to a number, which may be absent, and returns the sum. Counts once, whatever fails. */
     public long add(K key, long amount) {
-        return operations.increment(key, amount).get(sockets);
+        return operations.increment(key, amount, null).get(sockets);
     }
 
     /** Adds to a number, which may be absent, and returns the sum. Counts once, whatever fails. */
     public double add(K key, double amount) {
-        return operations.increment(key, amount).get(sockets);
+        return operations.increment(key, amount, null).get(sockets);
+    }
+
+    /** Like add, with a TTL that applies only if this call creates the entry. */
+    public long add(K key, long amount, Duration initialTtl) {
+        return operations.increment(key, amount, initialTtl).get(sockets);
+    }
+
+    /** Like add, with a TTL that applies only if this call creates the entry. */
+    public double add(K key, double amount, Duration initialTtl) {
+        return operations.increment(key, amount, initialTtl).get(sockets);
     }
 
     /** Adds bytes to the end, without the codec; returns the new length. */
@@ -368,5 +425,10 @@ public final class GridMap<K, V> extends AbstractMap<K, V> implements Concurrent
     /** The lock of one key of this map, as {@link Grid#lock(String, Duration, Duration)}. */
     public GridLock lock(K key, Duration lease, Duration wait) {
         return new GridLock(operations.grid(), name(), operations.key(key), lease).acquire(wait);
+    }
+
+    /** The lock of one key of this map, as {@link Grid#renewingLock(String, Duration, Duration)}. */
+    public GridLock renewingLock(K key, Duration lease, Duration wait) {
+        return new GridLock(operations.grid(), name(), operations.key(key), lease).acquireRenewing(wait, null);
     }
 }

@@ -46,6 +46,7 @@ final class Machine {
     final Map<String, Link> links = new LinkedHashMap<>();
     final Map<Long, Request> open = new LinkedHashMap<>(); // In the order of their ids
     final Map<Long, Request> locks = new TreeMap<>(); // Those that wait for a lock
+    final Map<Long, Request> polls = new LinkedHashMap<>(); // CHANGES, which must not hold back any session's ack
     List<Link> busy = new ArrayList<>();
     List<Link> connects = new ArrayList<>();
     List<Link> closes = new ArrayList<>();
@@ -94,7 +95,7 @@ final class Machine {
     void ask(Request request, long at) {
         now = at;
         if (request.state == State.DONE) return; // It was given up before it came here
-        request.deadline = now + timeout + request.patience();
+        request.deadline = now + (request.timeout > 0 ? request.timeout : timeout) + request.patience();
         lookAt = Math.min(lookAt, request.deadline);
         number(request);
         place(request);
@@ -177,6 +178,11 @@ final class Machine {
         if (laterAt <= now) release();
     }
 
+    /** Whether a public endpoint is usable. A silent one counts until a search has found no other. */
+    boolean isConnected() {
+        return router != null && !search.hasFoundNobody();
+    }
+
     /** When tick has something to do next. */
     long nextAt() {
         return Math.min(Math.min(Math.min(lookAt, laterAt), Math.min(learnAt, askedAt + LEARN_SILENCE)), search.due);
@@ -186,7 +192,7 @@ final class Machine {
     //  Sending
 
     private Map<Long, Request> known(Request request) {
-        return request.kind == Kind.WAITS ? locks : open;
+        return request.kind == Kind.WAITS ? locks : request.poll ? polls : open;
     }
 
     private void number(Request request) {
@@ -269,13 +275,13 @@ final class Machine {
             }
             if (link.flying > 0 && (link.flying >= window || link.bytes + cost > windowBytes)) break;
             boolean another = guard != null && request.guard != null && !request.guard.is(guard);
-            if (parts.size() > 1 && (another || size + cost > BODY || request.kind == Kind.WAITS)) break;
-            waits = request.kind == Kind.WAITS;
+            if (parts.size() > 1 && (another || size + cost > BODY || request.parks())) break;
+            waits = request.parks();
             if (guard == null) guard = request.guard;
             parts.add(request.data);
             request.state = State.FLYING;
             request.sentAt = now;
-            if (waits) continue; // A LOCK is alone: its reply may take a minute
+            if (waits) continue; // A LOCK or CHANGES is alone: its reply may take a minute
             size += cost;
             link.flying++;
             link.bytes += cost;
@@ -294,10 +300,11 @@ final class Machine {
         Pack.Reader reader = new Pack.Reader(body, start, body.length);
         while (!reader.done()) {
             Object[] reply = Arrays.copyOf((Object[]) reader.next(), 5); // Others may leave out the last ones
-            long version = reply[3] == null ? 0 : (Long) reply[3];
+            long version = Pack.version(reply[3]);
             Map<?, ?> meta = (Map<?, ?>) reply[4];
             Request request = open.get(reply[0]);
             if (request == null) request = locks.get(reply[0]);
+            if (request == null) request = polls.get(reply[0]);
             if (request == null) {
                 other(link, (Long) reply[0], reply[1], reply[2], version, meta);
                 continue;
@@ -437,7 +444,7 @@ final class Machine {
 
     private List<Request> flyingAt(Link link) {
         List<Request> found = new ArrayList<>();
-        for (Map<Long, Request> some : List.of(questions, open, locks))
+        for (Map<Long, Request> some : List.of(questions, open, locks, polls))
             for (Request request : some.values())
                 if (request.link == link && request.state == State.FLYING) found.add(request);
         return found;
@@ -445,7 +452,7 @@ final class Machine {
 
     /** It is not in flight any more. */
     private void land(Request request) {
-        if (request.state == State.FLYING && request.kind != Kind.WAITS && request.link != null) {
+        if (request.state == State.FLYING && !request.parks() && request.link != null) {
             request.link.flying--;
             request.link.bytes -= request.data.length + CHARGE;
         }
@@ -535,6 +542,7 @@ final class Machine {
         for (Link link : List.copyOf(links.values())) lookAtLink(link);
         List<Request> all = new ArrayList<>(open.values());
         all.addAll(locks.values());
+        all.addAll(polls.values());
         for (Request request : all) {
             if (request.state == State.DONE) continue;
             if (request.deadline <= now || denied) {
@@ -544,6 +552,7 @@ final class Machine {
             long due = request.deadline;
             if (request.state == State.FLYING) {
                 long late = request.sentAt + ((long) SILENCE << Math.min(request.losses, 3));
+                if (request.poll) late += request.patience();
                 if (late <= now) late = overdue(request);
                 due = Math.min(due, late);
             }
@@ -578,6 +587,7 @@ final class Machine {
     private long overdue(Request request) {
         Link link = request.link;
         if (request.kind == Kind.UNGUARDED) return NEVER;
+        if (request.poll && askedAt == NEVER && !search.active) learnSoon(); // It may have hung during the wait
         if (request.kind == Kind.WAITS || link.heardAt > request.sentAt) {
             if (request.kind != Kind.WAITS && request.losses > 0) search.begin(false);
             lost(request);

@@ -24,7 +24,7 @@ final class Near {
     //  They change more keys than the record names
     private static final Set<Object> MORE = Set.of("COPY", "EXEC", "RENAME", "RESTORE");
 
-    private record Name(String map, byte[] key) {
+    record Name(String map, byte[] key) {
         @Override
         public boolean equals(Object other) {
             return other instanceof Name name && map.equals(name.map) && Arrays.equals(key, name.key);
@@ -65,7 +65,8 @@ final class Near {
     void done(Request request) {
         if (!used) return;
         Object[] record = Arrays.copyOf(request.record, 3);
-        if (request.kind == Kind.READ) {
+        if ("TRANSACT".equals(record[0])) Step.invalidate(this, request.record);
+        else if (request.kind == Kind.READ) {
             if (request.stamp >= 0) keep((String) record[1], (byte[]) record[2], request);
             else if (record[1] != null && record[2] != null) compare((String) record[1], (byte[]) record[2], request);
         } else if (MORE.contains(record[0]) || record[1] != null && record[2] == null) clear();

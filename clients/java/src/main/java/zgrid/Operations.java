@@ -8,7 +8,8 @@ import java.util.function.Function;
 import zgrid.Request.Kind;
 
 /** What a map asks the servers for, and what their replies mean. Blocking maps and those with futures share it. */
-record Operations<K, V>(Grid grid, String name, Codec<K> keys, Codec<V> values, Long px, Long fence, Long near) {
+record Operations<K, V>(Grid grid, String name, Codec<K> keys, Codec<V> values, Long px, Long fence, Long near,
+                        Long timeout) {
     static final Duration FOREVER = Duration.ofSeconds(Long.MAX_VALUE);
 
     static long milliseconds(Duration time, String what) {
@@ -43,19 +44,23 @@ record Operations<K, V>(Grid grid, String name, Codec<K> keys, Codec<V> values, 
         return encode(keys, Objects.requireNonNull(key, "the key must not be null"));
     }
 
+    Request request(Kind kind, int slot, Object... record) {
+        return Request.within(timeout, kind, slot, record);
+    }
+
     private <T> Call<T> read(String op, K key, Function<Request, T> read) {
         byte[] data = key(key);
         int slot = Wire.slotOf(data);
-        return new Call<>(fence == null ? new Request(Kind.READ, slot, op, name, data)
-            : new Request(Kind.READ, slot, op, name, data, null, Map.of("fence", fence)), read);
+        return new Call<>(fence == null ? request(Kind.READ, slot, op, name, data)
+            : request(Kind.READ, slot, op, name, data, null, Map.of("fence", fence)), read);
     }
 
     private <T> Call<T> write(String op, K key, Object value, Map<String, Object> options, Function<Request, T> read) {
         byte[] data = key(key);
         grid.near.forget(name, data);
         int slot = Wire.slotOf(data);
-        return new Call<>(options == null ? new Request(Kind.WRITE, slot, op, name, data, value)
-            : new Request(Kind.WRITE, slot, op, name, data, value, options), read);
+        return new Call<>(options == null ? request(Kind.WRITE, slot, op, name, data, value)
+            : request(Kind.WRITE, slot, op, name, data, value, options), read);
     }
 
     private Map<String, Object> times() {
@@ -75,7 +80,7 @@ record Operations<K, V>(Grid grid, String name, Codec<K> keys, Codec<V> values, 
         byte[] data = key(key);
         Request kept = grid.near.find(name, data, Sockets.now(), near);
         if (kept != null) return new Call<>(kept, this::ownValue);
-        Request request = new Request(Kind.READ, Wire.slotOf(data), "GET", name, data, null, Map.of("track", true));
+        Request request = request(Kind.READ, Wire.slotOf(data), "GET", name, data, null, Map.of("track", true));
         request.stamp = grid.near.stamp(data);
         return new Call<>(request, this::ownValue);
     }
@@ -105,6 +110,13 @@ record Operations<K, V>(Grid grid, String name, Codec<K> keys, Codec<V> values, 
     Call<Boolean> add(K key, V value) {
         return write("PUT", key, encode(values, value), Pack.options("px", px, "fence", fence, "nx", true),
             reply -> Call.check(reply, Status.EXISTS).status == Status.OK);
+    }
+
+    /** Stores a value if there is none, and gives the value that is stored afterward. */
+    Call<V> storeLoaded(K key, V value) {
+        byte[] data = encode(values, value);
+        return write("PUT", key, data, Pack.options("px", px, "fence", fence, "nx", true, "get", true),
+            reply -> decode(values, Call.check(reply, Status.EXISTS).value == null ? data : reply.value));
     }
 
     Call<V> exchange(K key, V value) {
@@ -139,12 +151,18 @@ record Operations<K, V>(Grid grid, String name, Codec<K> keys, Codec<V> values, 
         return write("GETDEL", key, null, Pack.options("fence", fence), this::value);
     }
 
-    Call<Long> increment(K key, long amount) {
-        return write("INCR", key, amount, times(), reply -> (Long) Call.check(reply).value);
+    /** initialTtl applies only to a new entry, and may be null. An older server must refuse it, not ignore it. */
+    private Map<String, Object> counting(Duration initialTtl) {
+        return initialTtl == null ? times() : Pack.options("px", milliseconds(initialTtl, "ttl"), "fence", fence,
+            "newttl", true, "must", new Object[] {"newttl"});
     }
 
-    Call<Double> increment(K key, double amount) {
-        return write("INCRBYFLOAT", key, amount, times(), reply -> {
+    Call<Long> increment(K key, long amount, Duration initialTtl) {
+        return write("INCR", key, amount, counting(initialTtl), reply -> (Long) Call.check(reply).value);
+    }
+
+    Call<Double> increment(K key, double amount, Duration initialTtl) {
+        return write("INCRBYFLOAT", key, amount, counting(initialTtl), reply -> {
             Object sum = Call.check(reply).value;
             return sum instanceof Number number ? number.doubleValue()
                 : Double.parseDouble(sum instanceof byte[] data ? Wire.latin(data, 0, data.length) : sum.toString());
@@ -170,12 +188,12 @@ record Operations<K, V>(Grid grid, String name, Codec<K> keys, Codec<V> values, 
     }
 
     Call<Long> size() {
-        return new Call<>(new Request(Kind.READ, -1, "SIZE", name), reply -> (Long) Call.check(reply).value);
+        return new Call<>(request(Kind.READ, -1, "SIZE", name), reply -> (Long) Call.check(reply).value);
     }
 
     Call<Void> clear() {
         grid.near.clear();
-        return new Call<>(new Request(Kind.UNGUARDED, -1, "DESTROY", name), reply -> {
+        return new Call<>(request(Kind.UNGUARDED, -1, "DESTROY", name), reply -> {
             Call.check(reply);
             return null;
         });

@@ -53,6 +53,16 @@ final class Pack {
         return found;
     }
 
+    /** A version from a reply, with all 64 bits, because that of a missing key has the highest one set. */
+    static long version(Object number) {
+        return number == null ? 0 : ((Number) number).longValue();
+    }
+
+    /** The inverse of {@link #version}. */
+    static Object unsigned(long version) {
+        return version >= 0 ? (Object) version : new BigInteger(Long.toUnsignedString(version));
+    }
+
     private void room(int size) {
         if (at + size > out.length) out = Arrays.copyOf(out, Math.max(out.length * 2, at + size));
     }
@@ -95,6 +105,8 @@ final class Pack {
             head(data.length, 0xa0, 31, 0xda);
             raw(data);
         } else if (value instanceof Long || value instanceof Integer) integer(((Number) value).longValue());
+        else if (value instanceof BigInteger large && large.signum() > 0 && large.bitLength() <= 64)
+            number(0xcf, large.longValue(), 8);
         else if (value instanceof Double number) number(0xcb, Double.doubleToLongBits(number), 8);
         else if (value instanceof Boolean truth) number(truth ? 0xc3 : 0xc2, 0, 0);
         else if (value instanceof Object[] values) {
@@ -136,11 +148,6 @@ final class Pack {
             long value = 0;
             for (int from = take(size); from < at; from++) value = value << 8 | data[from] & 0xff;
             return value;
-        }
-
-        private Object unsigned() {
-            long value = number(8);
-            return value >= 0 ? (Object) value : new BigInteger(Long.toUnsignedString(value));
         }
 
         private byte[] bytes(long size) {
@@ -186,7 +193,7 @@ final class Pack {
                 case 0xca -> (double) Float.intBitsToFloat((int) number(4));
                 case 0xcb -> Double.longBitsToDouble(number(8));
                 case 0xcc, 0xcd, 0xce -> number(1 << code - 0xcc);
-                case 0xcf -> unsigned();
+                case 0xcf -> unsigned(number(8));
                 case 0xd0 -> (long) (byte) number(1);
                 case 0xd1 -> (long) (short) number(2);
                 case 0xd2 -> (long) (int) number(4);

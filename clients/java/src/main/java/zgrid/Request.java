@@ -1,6 +1,7 @@
 //  SPDX-License-Identifier: MPL-2.0
 package zgrid;
 
+import java.util.Arrays;
 import java.util.LinkedHashMap;
 import java.util.Map;
 import java.util.concurrent.locks.LockSupport;
@@ -15,10 +16,14 @@ final class Request {
     /** QUEUED at a link, FLYING once it is sent, LATER while it waits for another attempt. */
     enum State { QUEUED, FLYING, LATER, DONE }
 
+    private static final int POLL_SLOT = -2; // A separate queue, so that a retried CHANGES delays nothing else
+
     final Object[] record; // Without the id
     final byte[] data;
     final int slot;
     final Kind kind;
+    final boolean poll; // It is a CHANGES
+    long timeout; // In milliseconds, or 0 for the client's
     long id;
     State state = State.QUEUED;
     Link link;
@@ -46,10 +51,28 @@ final class Request {
     private volatile boolean told;
 
     Request(Kind kind, int slot, Object... record) {
-        this.kind = kind;
-        this.slot = slot;
+        poll = "CHANGES".equals(record[0]);
+        this.kind = poll ? Kind.READ : "TRANSACT".equals(record[0]) ? Step.kindOf(record) : kind;
+        this.slot = poll ? POLL_SLOT : slot;
         this.record = record;
         data = Pack.record(record);
+    }
+
+    /** A request with a timeout of its own, which the server also learns. null stands for the client's timeout. */
+    static Request within(Long timeout, Kind kind, int slot, Object... record) {
+        if (timeout == null) return new Request(kind, slot, record);
+        Object[] whole = Arrays.copyOf(record, 5);
+        Map<Object, Object> options = new LinkedHashMap<>(whole[4] == null ? Map.of() : (Map<?, ?>) whole[4]);
+        options.put("deadline", timeout);
+        whole[4] = options;
+        Request request = new Request(kind, slot, whole);
+        request.timeout = timeout;
+        return request;
+    }
+
+    /** Whether the server may hold it. Such a request travels alone, and is outside the window. */
+    boolean parks() {
+        return kind == Kind.WAITS || poll;
     }
 
     /** The same LOCK for another attempt, with a wait of at most 1 ms. No thread waits for it. */
@@ -71,7 +94,7 @@ final class Request {
 
     /** How long the server may take to answer, in milliseconds. */
     long patience() {
-        return kind == Kind.WAITS && record[4] instanceof Map<?, ?> options
+        return parks() && record[4] instanceof Map<?, ?> options
             && options.get("wait") instanceof Number wait ? wait.longValue() : 0;
     }
 
@@ -89,6 +112,13 @@ final class Request {
         told = true;
         Thread thread = waiter;
         if (thread != null) LockSupport.unpark(thread);
+    }
+
+    /** Returns when it is done, the time has passed, or this thread is unparked or interrupted. */
+    void park(long nanoseconds) {
+        waiter = Thread.currentThread();
+        if (!told) LockSupport.parkNanos(this, nanoseconds);
+        waiter = null;
     }
 
     /** Returns when it is done, or this thread is interrupted. */

@@ -51,7 +51,7 @@ final class Scan<K, V> implements Iterator<Map.Entry<K, V>> {
     private void page() {
         Map<String, Object> options = Pack.options("cursor", cursor, "count", PAGE, "withvalues", withValues,
             "match", match);
-        Request request = new Request(Kind.READ, -1, "SCAN", operations.name(), null, null, options);
+        Request request = operations.request(Kind.READ, -1, "SCAN", operations.name(), null, null, options);
         Request reply = new Call<>(request, Call::check).get(operations.grid().sockets);
         items = (Object[]) reply.value;
         at = 0;

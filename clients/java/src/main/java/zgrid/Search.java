@@ -143,6 +143,11 @@ final class Search {
         machine.settle(found.link, found.hello, anew);
     }
 
+    /** Whether a whole round of the search has found no replacement for a silent router. */
+    boolean hasFoundNobody() {
+        return silent && cycle > 0;
+    }
+
     /** The present router answers after all. */
     void heard() {
         if (active && silent) end();

@@ -38,6 +38,7 @@ final class Sockets {
 
     final Machine machine;
     final Resolver resolver = new Resolver();
+    final StateFeed states = new StateFeed();
     private final ReentrantLock lock = new ReentrantLock(); // Guards the machine and the wires
     private final Queue<Request> inbox = new ConcurrentLinkedQueue<>();
     private final Queue<Runnable> tasks = new ConcurrentLinkedQueue<>(); // For the thread, with the lock
@@ -131,6 +132,16 @@ final class Sockets {
         if (interrupted) Thread.currentThread().interrupt();
     }
 
+    /** Waits for a reply for a limited time. It may return early, as LockSupport.parkNanos does. */
+    void park(Request request, long nanoseconds) {
+        callbacks.beforeBlocking();
+        request.park(nanoseconds);
+    }
+
+    boolean isClosed() {
+        return closed;
+    }
+
     /** Sends what is asked for. Whoever has the lock does it for all. */
     private void drive() {
         while (!inbox.isEmpty() && lock.tryLock()) {
@@ -217,6 +228,7 @@ final class Sockets {
         }
         if (watchAt <= now) watchForSilence();
         long dialAt = act();
+        states.set(machine.isConnected() ? ConnectionState.CONNECTED : ConnectionState.DISCONNECTED);
         return Math.min(machine.nextAt(), Math.min(watchAt, dialAt));
     }
 
@@ -335,6 +347,7 @@ final class Sockets {
     /** Runs again on the next reader if a callback blocks here. */
     private void end() {
         closed = true;
+        states.set(ConnectionState.CLOSED);
         lock.lock();
         try {
             for (Link link : machine.links.values()) if (link.transport instanceof Wire wire) destroy(wire);
@@ -342,6 +355,8 @@ final class Sockets {
             machine.finished.clear();
             List<Request> left = new ArrayList<>(machine.open.values());
             left.addAll(machine.locks.values());
+            left.addAll(machine.polls.values());
+            machine.polls.clear();
             machine.open.clear();
             machine.locks.clear();
             for (Request request = inbox.poll(); request != null; request = inbox.poll()) left.add(request);

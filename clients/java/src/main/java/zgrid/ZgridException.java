@@ -94,6 +94,24 @@ public class ZgridException extends RuntimeException {
         }
     }
 
+    /** A watch's cursor is garbled, or belongs to another watch or cluster. */
+    public static class InvalidCursor extends Refused {
+        private static final long serialVersionUID = 1;
+
+        InvalidCursor(String text, int status) {
+            super(text, status);
+        }
+    }
+
+    /** The changes after a watch's cursor are no longer kept. Open a new watch with a snapshot. */
+    public static class CursorExpired extends Refused {
+        private static final long serialVersionUID = 1;
+
+        CursorExpired(String text, int status) {
+            super(text, status);
+        }
+    }
+
     /** The codec cannot store a value, or cannot read what is stored. */
     public static class CodecError extends ZgridException {
         private static final long serialVersionUID = 1;
@@ -113,6 +131,11 @@ public class ZgridException extends RuntimeException {
         }
     }
 
+    /** Whether the call has failed only because the cluster did not answer in time. */
+    boolean isTransient() {
+        return this instanceof Timeout || this instanceof Unavailable || this instanceof Maybe;
+    }
+
     /** The error for a status. given: the server's own sentence, or null. */
     static ZgridException of(int status, String what, String given) {
         String text = what + ": " + (given != null ? given : text(status)) + " (" + Status.name(status) + ")";
@@ -126,6 +149,7 @@ public class ZgridException extends RuntimeException {
             case Status.TIMEOUT -> new Timeout(text, status);
             case Status.NOMEM -> new Full(text, status);
             case Status.LOCKED -> new Locked(text, status);
+            case Status.CURSOR_EXPIRED -> new CursorExpired(text, status);
             case Status.CLOSED -> new Closed(what + ": the client is closed");
             default -> new Refused(text, status);
         };
@@ -144,6 +168,7 @@ public class ZgridException extends RuntimeException {
             case Status.PARTIAL -> "some partitions did not reply";
             case Status.TIMEOUT -> "timed out; nothing was changed";
             case Status.LOCKED -> "the lock is already held";
+            case Status.CURSOR_EXPIRED -> "the changes after the cursor are no longer kept; open a new watch";
             default -> "refused by the server";
         };
     }

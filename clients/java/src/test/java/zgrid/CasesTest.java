@@ -47,7 +47,7 @@ public final class CasesTest {
         if (!condition) throw new AssertionError(text);
     }
 
-    private static void same(Object wanted, Object found, String what) {
+    static void same(Object wanted, Object found, String what) {
         check(Objects.equals(wanted, found), what + ": wanted " + Json.write(wanted) + ", found " + Json.write(found));
     }
 
@@ -64,7 +64,7 @@ public final class CasesTest {
         }
     }
 
-    private static List<?> list(Object value) {
+    static List<?> list(Object value) {
         return value == null ? List.of() : (List<?>) value;
     }
 
@@ -83,8 +83,12 @@ public final class CasesTest {
         Files.delete(key);
         Files.delete(directory);
         each(list(cases.get("streams")), one -> stream((Map<?, ?>) one));
-        each(list(cases.get("errors")), one -> error(list(one)));
-        each(list(cases.get("scenarios")), one -> play((Map<?, ?>) one, list(cases.get("scenarios"))));
+        for (String prefix : List.of("", "feature_")) {
+            each((List<?>) cases.get(prefix + "errors"), one -> error(list(one)));
+            each((List<?>) cases.get(prefix + "scenarios"), one -> play((Map<?, ?>) one, list(cases.get("scenarios"))));
+        }
+        each((List<?>) cases.get("cursors"), one -> FeatureCases.cursor((Map<?, ?>) one));
+        each((List<?>) cases.get("transactions"), one -> FeatureCases.transaction((Map<?, ?>) one));
     }
 
     private static void url(List<?> one) {
@@ -211,7 +215,7 @@ public final class CasesTest {
     }
 
     /** As JSON has it. */
-    private static Object plain(Object value) {
+    static Object plain(Object value) {
         if (value instanceof byte[] data)
             return data.length > 1000 ? Map.of("bytes", (long) data.length) : new String(data, StandardCharsets.UTF_8);
         if (value instanceof Object[] values) return Arrays.stream(values).map(CasesTest::plain).toList();
@@ -222,7 +226,7 @@ public final class CasesTest {
     }
 
     /** As a server or a program has it. */
-    private static Object real(Object value) {
+    static Object real(Object value) {
         if (value instanceof String text && text.startsWith("session-")) return Wire.latin(text);
         if (value instanceof List<?> values) return values.stream().map(CasesTest::real).toArray();
         if (!(value instanceof Map<?, ?> pairs)) return value;
@@ -324,7 +328,7 @@ public final class CasesTest {
                 machine.onDone = near::done;
                 near.use();
             }
-            if (step.get("ask") != null) ask((String) step.get("ask"), list(step.get("record")));
+            if (step.get("ask") instanceof String name) ask(name, list(step.get("record")), (Long) step.get("timeout"));
             else if (step.get("cancel") != null) {
                 for (Map.Entry<Request, String> one : requests.entrySet())
                     if (one.getValue().equals(step.get("cancel"))) machine.abandon(one.getKey(), now);
@@ -336,13 +340,13 @@ public final class CasesTest {
             else expect((Map<?, ?>) step.get("expect"));
         }
 
-        private void ask(String name, List<?> given) {
+        private void ask(String name, List<?> given, Long timeout) {
             Object[] record = (Object[]) real(given);
             Kind kind = kind((String) record[0]);
-            byte[] key = record.length < 3 ? null : Wire.latin((String) record[2]);
+            byte[] key = record.length < 3 || record[2] == null ? null : Wire.latin((String) record[2]);
             if (key != null) record[2] = key;
             int slot = key == null || record[0].equals("PUBLISH") ? -1 : Wire.slotOf(key);
-            Request request = new Request(kind, slot, record);
+            Request request = Request.within(timeout, kind, slot, record);
             if (record.length > 4 && record[4] instanceof Map<?, ?> options && options.containsKey("track"))
                 request.stamp = near.stamp(key);
             requests.put(request, name);
@@ -383,6 +387,8 @@ public final class CasesTest {
                 if (what.equals("done")) match(list(wanted.get(what)), list(did.get(what)));
                 else match(sorted(wanted.get(what)), sorted(did.get(what)));
             }
+            if (wanted.get("state") != null)
+                same(wanted.get("state"), machine.isConnected() ? "connected" : "disconnected", "state");
             if (wanted.get("copies") != null) same(wanted.get("copies"), plain(near.values()), "copies");
             did.clear();
         }

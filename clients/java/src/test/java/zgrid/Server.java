@@ -84,11 +84,11 @@ final class Server {
         return Grid.connect("zgrid://" + endpoint.replace("tcp://", "") + "/?" + options);
     }
 
-    private static void same(Object wanted, Object found) {
+    static void same(Object wanted, Object found) {
         check(Objects.deepEquals(wanted, found), "wanted " + wanted + ", found " + found);
     }
 
-    private static <T extends Throwable> T fails(Class<T> kind, Callable<?> call) {
+    static <T extends Throwable> T fails(Class<T> kind, Callable<?> call) {
         try {
             Object found = call.call();
             throw new AssertionError("no " + kind.getSimpleName() + ", but " + found);

@@ -1,0 +1,20 @@
+//  SPDX-License-Identifier: MPL-2.0
+package zgrid;
+
+import java.time.Duration;
+
+/**
+ * One committed change of an entry, as a {@link Watch} delivers it.
+ *
+ * @param <K> the key
+ * @param <V> the value
+ * @param kind what happened
+ * @param key the entry's key
+ * @param value the new value; null unless the kind is PUT
+ * @param version the version of the change
+ * @param ttl the time that the entry has left, or {@link GridMap#FOREVER}
+ */
+public record Change<K, V>(Kind kind, K key, V value, long version, Duration ttl) {
+    /** What happened to an entry. A change of only the TTL is a PUT, and so is every entry of a snapshot. */
+    public enum Kind { PUT, DELETE, EXPIRE, EVICT }
+}

@@ -1,0 +1,70 @@
+//  SPDX-License-Identifier: MPL-2.0
+package zgrid;
+
+import java.util.Map;
+import zgrid.Request.Kind;
+
+/** The position of a watch, and the changes that it has fetched but not yet delivered. It does no I/O. */
+final class Feed {
+    private static final long WAIT = 5000; // Milliseconds for which the server holds a CHANGES when nothing changes
+    private static final int MARK = 5; // The index of the mark in a change
+
+    private final StringBuilder cursor = new StringBuilder();
+    private boolean inSnapshot;
+    private boolean behind; // The server knows of changes that have not been fetched
+    private Object[] changes = {};
+    private int delivered;
+    private String nextCursor; // The cursor and the snapshot state that apply once all changes are delivered
+    private boolean nextInSnapshot;
+
+    Feed(String start, boolean inSnapshot) {
+        cursor.append(start);
+        this.inSnapshot = inSnapshot;
+    }
+
+    synchronized Request request(String map) {
+        return new Request(Kind.READ, -1, "CHANGES", map, null, cursor(), Map.of("wait", WAIT));
+    }
+
+    /** Takes the value of the reply to a CHANGES. */
+    synchronized void accept(Object reply) {
+        Object[] parts = (Object[]) reply;
+        Map<?, ?> flags = (Map<?, ?>) parts[2];
+        nextCursor = (String) parts[0];
+        changes = (Object[]) parts[1];
+        delivered = 0;
+        nextInSnapshot = Boolean.TRUE.equals(flags.get("snapshot"));
+        behind = Boolean.TRUE.equals(flags.get("more"));
+        inSnapshot |= nextInSnapshot;
+        settle();
+    }
+
+    /** Returns the fields of the next change and moves the cursor past it, or null if none has been fetched. */
+    synchronized Object[] take() {
+        if (delivered == changes.length) return null;
+        Object[] fields = (Object[]) changes[delivered];
+        changes[delivered++] = null;
+        cursor.append((String) fields[MARK]);
+        settle();
+        return fields;
+    }
+
+    private void settle() {
+        if (delivered < changes.length) return;
+        cursor.replace(0, cursor.length(), nextCursor);
+        inSnapshot = nextInSnapshot;
+    }
+
+    synchronized String cursor() {
+        return cursor.toString();
+    }
+
+    synchronized boolean inSnapshot() {
+        return inSnapshot;
+    }
+
+    /** Whether everything that the server knew of has been delivered. */
+    synchronized boolean isCurrent() {
+        return !inSnapshot && !behind && delivered == changes.length;
+    }
+}
