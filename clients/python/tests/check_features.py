@@ -1,0 +1,399 @@
+"""check_features: watches, transactions, renewing locks, elections and loaders, in both front ends.
+
+Usage: check_features.py URL OTHER_URL, as started by tests/system/check_client_features.py. The checks use separate maps
+and run at the same time, because most of them wait for leases.
+
+SPDX-License-Identifier: MPL-2.0
+"""
+import asyncio
+import contextlib
+import inspect
+import itertools
+import logging
+import os
+import queue
+import subprocess
+import sys
+import threading
+import time
+import traceback
+import types
+from concurrent.futures import ThreadPoolExecutor
+from unittest import TestCase
+
+HOME = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..")
+sys.path.insert(0, HOME)
+import zgrid  # noqa: E402
+import zgrid.aio  # noqa: E402
+
+URL, OTHER_URL = sys.argv[1] + "&codec=json", sys.argv[2]
+PATIENCE = 60
+expect = TestCase()
+same, raises = expect.assertEqual, expect.assertRaisesRegex
+pool = ThreadPoolExecutor(64)
+
+
+def wait_for(condition):
+    end = time.monotonic() + PATIENCE
+    while not condition():
+        assert time.monotonic() < end, "the condition never held"
+        time.sleep(0.01)
+
+
+def cut_off(machine):
+    """From now on, the client's requests and their replies vanish, but its connections stay open."""
+    machine.ask_one = machine.receive = lambda *_: None
+    machine._post = lambda link, *_: link.out.append(b"\x04\x07\x04PING\0\0")  # A ZMTP command, which changes nothing
+
+
+def fail(*_):
+    raise ZeroDivisionError("from the program")
+
+
+def check_watch(grid):
+    users = grid.map("users")
+    users.update({"eu:ann": 1, "eu:bob": 2, "us:eve": 3})
+    seen = []
+
+    def apply(change):
+        seen.append((change.kind, change.key, change.value))
+        if len(seen) == 2:
+            users["us:eve"] = 4
+            del users["eu:ann"]
+        elif len(seen) == 3:
+            changes.close()
+    index = types.SimpleNamespace(apply=apply)
+
+    with users.watch(prefix="eu:", snapshot=True) as changes:
+        for change in changes:
+            index.apply(change); saved = changes.cursor  # noqa: E702
+
+    same(sorted(seen), [("delete", "eu:ann", None), ("put", "eu:ann", 1), ("put", "eu:bob", 2)])
+    users.set("eu:cy", 5, ttl=0.2)
+    with users.watch(cursor=saved) as changes:
+        put, expired = next(changes), next(changes)
+        same((put[:3], expired[:3]), (("put", "eu:cy", 5), ("expire", "eu:cy", None)))
+        assert 0 < put.ttl <= 0.2 and not changes.in_snapshot
+        same((changes.poll(0), changes.poll(0.05)), (None, None))
+        grid.map("users", codec="text").set("eu:bad", "not JSON")
+        users["eu:bad"] = 6
+        with raises(zgrid.CodecError, "json"):
+            next(changes)
+        same(next(changes).value, 6)
+        reader = pool.submit(list, changes)
+        wait_for(lambda: grid._sockets.machine.polls)
+    same(reader.result(PATIENCE), [])
+    with raises(zgrid.Closed, "watch"):
+        changes.poll(0)
+
+
+def check_bad_watches(grid):
+    users = grid.map("bad watches")
+    with zgrid.connect(OTHER_URL, timeout=PATIENCE) as other:
+        foreign = other.map(users.name).watch().cursor
+    for cursor, status in (("garbled", "MALFORMED"), (foreign, "CLUSTER_MISMATCH"),
+                           (grid.map("another").watch().cursor, "MALFORMED")):
+        with raises(zgrid.InvalidCursor, status):
+            users.watch(cursor=cursor)
+    with raises(zgrid.Refused, "NOT_IN_AP_MODE"):
+        grid.map("loose").watch()
+    with raises(ValueError, "prefix"):
+        users.watch("a", prefix="b")
+    with raises(TypeError, "cursor"):
+        users.watch(cursor=5)
+
+
+def check_expired_cursor(grid):
+    """It uses the other server, because filling the history would disturb the other checks."""
+    with zgrid.connect(OTHER_URL, timeout=PATIENCE) as other, other.observe("{a}", map="flood") as leaders:
+        flood = other.map("flood")
+        changes = flood.watch()
+        same(next(leaders), None)
+        flood["{a}"] = "5 missed"
+        flood["{a}"] = "7 current"
+        for _ in range(70):
+            flood["{a} filler"] = bytes(1 << 20)
+        with raises(zgrid.CursorExpired, "snapshot"):
+            next(changes)
+        same(next(leaders), (7, "current"))
+
+
+def check_transactions(grid):
+    bank = grid.map("accounts", near=60)
+    bank.update(ann=100, bob=0)
+    same(bank["ann"], 100)
+
+    def transfer(tx):
+        accounts = tx.map("accounts")
+        accounts["ann"] -= 3; accounts["bob"] += 3  # noqa: E702
+    grid.transact(transfer)
+
+    same(bank["ann"], 97)
+    transfers = [pool.submit(grid.transact, transfer) for _ in range(9)]
+    same(grid.transact(lambda tx: sum(tx.map(bank).get_many(["ann", "bob", "eve"]).values())), 100)
+    for one in transfers:
+        one.result()
+    same(bank.get_many(["ann", "bob"]), {"ann": 70, "bob": 30})
+
+    def edit(tx):
+        accounts = tx.map(bank)
+        del accounts["bob"]
+        accounts.set("eve", 1, ttl=1000)
+        accounts.set("eve", 2, keep_ttl=True)
+        assert "bob" not in accounts and accounts["eve"] == 2
+        return accounts
+    with raises(zgrid.Closed, "ended"):
+        grid.transact(edit).set("late", 1)
+    assert dict(bank.items()) == {"ann": 70, "eve": 2} and bank.ttl("eve") > 900
+
+    writes = {"put": [("audit", "last", "ann", 1000)], "delete": [(bank, "eve")]}
+    version = bank.entry("ann").version
+    assert not grid.commit(expect=[(bank, "ann", version), (bank, "eve", 0)], **writes) and "eve" in bank
+    assert grid.commit(expect=[(bank, "ann", version), (bank, "bob", 0)], **writes) and "eve" not in bank
+    assert grid.map("audit").ttl("last") > 900
+
+
+def check_bad_transactions(grid):
+    data = grid.map("bad transactions")
+    with raises(ZeroDivisionError, "from the program"):
+        grid.transact(lambda tx: (tx.map(data).set("a", 1), fail()))
+    with raises(KeyError, "missing"):
+        grid.transact(lambda tx: tx.map(data)["missing"])
+    with raises(zgrid.Refused, "TOOBIG"):
+        grid.commit(put=[(data, str(number), 1) for number in range(10001)])
+    with raises(zgrid.Refused, "NOT_IN_AP_MODE"):
+        grid.commit(put=[(data, "a", 1), ("loose", "a", 1)])
+    with raises(TypeError, "aio"):
+        grid.transact(asyncio.sleep)
+    with raises(zgrid.Conflict, "nothing was changed"):
+        grid.transact(lambda tx: (tx.map(data).set("a", tx.map(data).get("n")), data.add("n")), timeout=0.05)
+    same(list(data), ["n"])
+
+
+def check_election(grid):
+    jobs, job = grid.map("jobs"), "backup"
+    with grid.observe("scheduler") as leaders:
+        same((next(leaders), grid.leader("scheduler")), (None, None))
+
+        with grid.election("scheduler") as leader:
+            jobs.set("next", job, fence=leader.token)
+
+            first = leader.token
+            same(next(leaders), (first, leader.identity))
+            same(grid.map("elections", codec="text")["scheduler"], "%d %s" % (first, leader.identity))
+            with raises(zgrid.Locked, "scheduler"):
+                grid.election("scheduler", wait=0).campaign()
+        assert next(leaders) is None and not leader.lost.is_set()
+        with grid.election("scheduler", identity="second one", lease=3) as leader:
+            same(next(leaders), (leader.token, "second one"))
+            del grid.map("elections")["scheduler"]
+            same((next(leaders), next(leaders)), (None, (leader.token, "second one")))  # A renewal restores the entry.
+            jobs.get("next", fence=leader.token)
+    with raises(zgrid.Fenced, "next"):
+        jobs.set("next", job, fence=first)
+
+
+def check_renewal(grid):
+    with grid.lock("renewed", lease=3, renew=True) as lock:
+        with raises(zgrid.Locked, "renewed"):
+            grid.lock("renewed", wait=3.5).acquire()
+        assert not lock.lost.is_set()
+    lock.acquire()
+    grid.request("UNLOCK", "locks", "renewed", lock.token)
+    assert lock.lost.wait(PATIENCE)
+    with raises(zgrid.LockLost, "lost"):
+        lock.release()
+    lock.acquire()
+    assert not lock.lost.is_set()
+    grid.close()
+    assert lock.lost.is_set()
+
+
+def check_holder_cut_off(grid):
+    states = []
+    with zgrid.connect(URL, on_state=states.append) as holder, holder.election("cut", lease=4) as old:
+        cut_off(holder._sockets.machine)
+        with grid.election("cut", lease=3) as new:  # This one has waited for longer than its own lease.
+            assert old.lost.is_set() and not new.lost.is_set() and new.token > old.token
+        wait_for(lambda: states[-1] == "disconnected")
+        with raises((zgrid.Timeout, zgrid.Unavailable), "GET"):
+            holder.map("cut").with_timeout(0.05).get("key")
+    wait_for(lambda: states[-1] == "closed")
+
+
+def check_loader(grid):
+    cache, calls = grid.map("pages"), []
+
+    def render():
+        calls.append(1)
+        wait_for(lambda: grid._runtime.loads and other._runtime.loads)
+        return "<html>"
+
+    with zgrid.connect(URL) as other:
+        rivals = [pool.submit(one.map("pages").get_or_load, "home", render, ttl=60) for one in (grid, other, other)]
+
+        page = cache.get_or_load("home", render, ttl=60)
+
+        same(([page] + [rival.result() for rival in rivals], calls), (["<html>"] * 4, [1]))
+    assert 0 < cache.ttl("home") <= 60
+    with raises(ZeroDivisionError, "from the program"):
+        cache.get_or_load("about", fail)
+    same(cache.get_or_load("about", lambda key: key.upper()), "ABOUT")
+    same(cache.get_or_load("raced", lambda: cache.set("raced", "newer")), "newer")
+    same((cache.get_or_load("none", lambda: None), cache.get_or_load("none", fail)), (None, None))
+    with cache.lock("zgrid.load:slow"), raises(zgrid.Timeout, "still loading"):
+        cache.get_or_load("slow", fail, timeout=0.05)
+
+
+def check_loader_dies(grid):
+    program = "import os, sys, zgrid; zgrid.connect(sys.argv[1]).map('dying').get_or_load('key', lambda: os._exit(7))"
+    same(subprocess.run([sys.executable, "-B", "-c", program, URL], cwd=HOME, check=False).returncode, 7)
+    same(grid.map("dying").get_or_load("key", lambda: "mine"), "mine")
+
+
+def check_counters(grid):
+    hits = grid.map("hits", ttl=5000).with_timeout(PATIENCE)
+    same((hits.add("a", initial_ttl=100), hits.add("a", initial_ttl=1000)), (1, 2))
+    assert hits.ttl("a") <= 100
+    with raises(ValueError, "initial_ttl"):
+        hits.add("a", ttl=1, initial_ttl=1)
+    with raises(ValueError, "timeout"):
+        hits.with_timeout(0)
+
+
+async def check_examples_aio(grid):
+    users = grid.map("aio users")
+    await users.set("eu:ann", 1)
+    async with users.watch(prefix="eu:", snapshot=True) as changes:
+        async for change in changes:
+            saved = changes.cursor
+            break
+        with contextlib.suppress(asyncio.TimeoutError):
+            await asyncio.wait_for(changes.__anext__(), 0.05)
+
+    async def transfer(tx):
+        accounts = tx.map(users)
+        await accounts.set("eu:ann", await accounts.get("eu:ann") + 1)
+        await accounts.delete("nobody")
+    await asyncio.gather(*[grid.transact(transfer) for _ in range(5)])
+    changes = await users.watch(cursor=saved)
+    same([change.value] + [(await changes.poll()).value for _ in range(5)], [1, 2, 3, 4, 5, 6])
+    reader = asyncio.ensure_future(changes.poll())
+    await asyncio.sleep(0)
+    await changes.close()
+    with raises(zgrid.Closed, "watch"):
+        await reader
+    assert await grid.commit(expect=[(users, "new", 0)], put=[(users, "new", 1)])
+    with raises(zgrid.InvalidCursor, "MALFORMED"):
+        await users.watch(cursor="garbled")
+
+    async with grid.election("aio", identity="me") as leader, grid.observe("aio") as leaders:
+        await users.with_timeout(PATIENCE).set("next", "job", fence=leader.token)
+        same([await leaders.__anext__(), await grid.leader("aio")], [(leader.token, "me")] * 2)
+        await leader.resign()
+        same(await leaders.__anext__(), None)
+
+
+async def check_loader_aio(grid):
+    cache, calls, started = grid.map("aio pages"), [], asyncio.Event()
+
+    async def render():
+        calls.append(1)
+        started.set()
+        await asyncio.sleep(PATIENCE if len(calls) == 1 else 0)
+        return 1 / (len(calls) - 2)
+
+    loads = [asyncio.ensure_future(cache.get_or_load("home", render, ttl=60))]
+    await started.wait()
+    loads += [asyncio.ensure_future(cache.get_or_load("home", render)) for _ in range(20)]
+    loads[0].cancel()
+    results = await asyncio.gather(*loads, return_exceptions=True)
+    same((len(calls), results.count(1), sum(isinstance(one, ZeroDivisionError) for one in results)), (3, 19, 1))
+
+
+async def check_holder_cut_off_aio(grid):
+    states = []
+    async with zgrid.aio.connect(URL, on_state=lambda state: (states.append(state), fail())) as holder:
+        lock = holder.lock("aio cut", lease=3, renew=True)
+        await lock.acquire()
+        cut_off(holder._streams.machine)
+        async with grid.lock("aio cut"):
+            assert lock.lost.is_set()
+    same((states[0], states[-2:]), ("connected", ["disconnected", "closed"]))
+
+
+def check_failover(grid):
+    """Both front ends count in two keys and watch one of them, while their member is killed."""
+    counters, killed, attempts, states = grid.map("failover"), threading.Event(), itertools.count(), queue.SimpleQueue()
+    counters.update(a=0, b=0)
+
+    def increment(tx):
+        tx.map(counters)["a"] += 1
+        tx.map(counters)["b"] += 1
+
+    def interrupted(tx):
+        value = tx.map(counters).get("other", 0)
+        if not next(attempts):
+            print("kill", flush=True)
+            sys.stdin.readline()
+            killed.set()
+        tx.map(counters)["other"] = value + 1
+
+    def count():
+        for done in itertools.count(1):
+            last = killed.is_set()
+            grid.transact(increment, timeout=PATIENCE)
+            if last:
+                return done
+
+    def until_deleted(changes):
+        return [change.value for change in itertools.takewhile(lambda change: change.kind == "put", changes)]
+
+    async def watch_aio(cursor):
+        async with zgrid.aio.connect(URL) as other:
+            values = []
+            async for change in other.map("failover").watch(cursor=cursor):
+                connected.set()
+                if change.kind == "delete":
+                    return values
+                values.append(change.value)
+
+    connected, watch = threading.Event(), counters.watch("a")
+    with zgrid.connect(URL, on_state=lambda state: (states.put(state), fail())):
+        watchers = [pool.submit(asyncio.run, watch_aio(watch.cursor)), pool.submit(until_deleted, watch)]
+        counting = [pool.submit(count) for _ in range(2)]
+        assert connected.wait(PATIENCE)
+        grid.transact(interrupted)
+        total = sum(one.result() for one in counting)
+        same([states.get(timeout=PATIENCE) for _ in range(3)], ["connected", "disconnected", "connected"])
+    same((counters.pop("a"), counters["b"], counters["other"]), (total, total, 1))
+    same([one.result(PATIENCE) for one in watchers], [list(range(1, total + 1))] * 2)
+
+
+def run(check):
+    """Returns whether the check has passed."""
+    async def run_aio():
+        async with zgrid.aio.connect(URL) as grid:
+            await asyncio.wait_for(check(grid), PATIENCE)
+    try:
+        if inspect.iscoroutinefunction(check):
+            asyncio.run(run_aio())
+        else:
+            with zgrid.connect(URL) as grid:
+                check(grid)
+        return True
+    except Exception:
+        print("FAILED: %s\n%s" % (check.__name__, traceback.format_exc()), flush=True)
+        return False
+
+
+def main():
+    logging.getLogger("zgrid").disabled = True  # Some state callbacks fail on purpose.
+    checks = [check for name, check in globals().items() if name.startswith("check_") and check is not check_failover]
+    results = list(pool.map(run, checks)) + [run(check_failover)]
+    print("Python: %d passed, %d failed" % (results.count(True), results.count(False)), flush=True)
+    os._exit(0 if all(results) else 1)  # A failed check may have left threads behind.
+
+
+if __name__ == "__main__":
+    main()
