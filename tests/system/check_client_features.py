@@ -1,6 +1,6 @@
 #!/usr/bin/python3 -B
-"""check_client_features: watches, transactions, elections and loaders of the Python and Node.js clients, against three
-members with persistence and authentication.
+"""check_client_features: watches, transactions, elections and loaders of the Python, Node.js, Go and Java clients,
+against three members with persistence and authentication.
 
 Each client's program gets the URL of one member and that of an unrelated server. It runs its checks, prints "kill" once
 it is in the middle of a watch and a transaction, and continues when it reads a line that says the member is dead.
@@ -13,19 +13,23 @@ import os
 import shutil
 import subprocess
 import sys
+import tempfile
 
+from client_builds import CLIENTS, build_go, build_java
 from clients import sealed
-from cluster import PATIENCE, SOURCE, check, main, say
+from cluster import PATIENCE, check, main, say
 from secured import SecuredSite
 
-CLIENTS = os.path.join(os.path.abspath(SOURCE), "clients")
 
-
-def commands():
+def commands(folder):
     if importlib.util.find_spec("msgpack"):
         yield [sys.executable, "-B", os.path.join(CLIENTS, "python", "tests", "check_features.py")]
     if shutil.which("node") and int(subprocess.check_output(["node", "-p", "process.versions.node.split('.')[0]"])) >= 18:
         yield ["node", os.path.join(CLIENTS, "node", "test", "features.js")]
+    if go := build_go(folder):
+        yield [*go, "-test.run=^TestFeatures$"]
+    if java := build_java(folder):
+        yield [*java, "zgrid.Features"]
 
 
 @contextlib.contextmanager
@@ -39,14 +43,15 @@ def running(command):
 
 def scenario():
     with contextlib.ExitStack() as stack:
+        installed = list(commands(stack.enter_context(tempfile.TemporaryDirectory())))
+        if not installed:
+            sys.exit(77)
         site = stack.enter_context(SecuredSite())
         site.serve()
         site.admin("map", "loose", "mode", "ap")
         victim, other = site.nodes["n1"], stack.enter_context(sealed())
         url = site.url(victim.name, options="&timeout=%d" % (20 * PATIENCE))
-        programs = [stack.enter_context(running([*command, url, other.url])) for command in commands()]
-        if not programs:
-            sys.exit(77)
+        programs = [stack.enter_context(running([*command, url, other.url])) for command in installed]
         for program in programs:
             while (line := program.stdout.readline()) != "kill\n":
                 check(line, "%s ended early" % program.args[-3])
@@ -60,4 +65,4 @@ def scenario():
         check(all(program.returncode == 0 for program in programs), "a client's checks failed")
 
 
-main("watches, transactions and elections in Python and Node.js", scenario, 120)
+main("watches, transactions and elections of the clients", scenario, 120)
