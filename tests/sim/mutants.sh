@@ -14,6 +14,7 @@ for rule in $($sim --list); do
         call*) side=--calls ;;
         intent*synced) side='--commits --disks' ;;
         intent*) side=--commits ;;
+        outcome*) side=--transact ;;
         vote_synced | ack_synced | start_* | learner_synced | cut_co* | doubts | ahead_*) side=--disks ;;
         cut_* | read_synced | copy_kept | doubts_* | numbers_jump | damage_* | adopted_*) side=--mishaps ;;
         removal_proven | second_opinion | resign_* | quarantine* | relay) side=--partial ;;

@@ -8,7 +8,7 @@
 #define SIM_H_INCLUDED
 
 #include "cluster/cluster.h"
-#include "router/forward.h"
+#include "router/transact.h"
 #include "lib/linear.h"
 #include "replication/migration.h"
 #include "replication/session_id.h"
@@ -27,6 +27,7 @@
 #define SIM_AP_CLIENT 100   // Who asks for the map in ap mode; clients are numbered below it
 #define SIM_BACKUP_CLIENT 101 // Who makes backups, and restores one
 #define SIM_QUIET_CLIENT 102 // Who writes in scenarios, and gets no replies
+#define SIM_TRANSACT_CLIENT 150 // The clients that send TRANSACT, from there on
 #define SIM_LOCK_CLIENT 200 // Who asks for locks, from there on
 #define SIM_COMMIT_CLIENT 300 // Who changes keys of several partitions together, from there on
 
@@ -228,6 +229,8 @@ struct process {
     uint64_t beacon_wake;
     disk_t *disk;       // Of its machine; NULL: it keeps nothing
     forward_t *forward; // Its router
+    transact_t *transact;
+    _Atomic uint64_t commit_start;
     uint64_t router_wake;
     const view_t *view; // The newest its beacon showed
     bool leaving;
@@ -545,6 +548,20 @@ void
     commit_side_check (sim_t *sim);
 
 //  ------------------------------------------------------------------------------------------------
+//  Clients that send each TRANSACT several times (sim_transact.c), if the plan has them
+
+typedef struct transact_side transact_side_t;
+
+void
+    transact_side_start (sim_t *sim);
+void
+    transact_side_destroy (sim_t *sim);
+event_fn transact_side_on_reply;
+//  True if every client has read its keys after the faults. why: what is missing.
+bool
+    transact_side_settled (sim_t *sim, char *why, size_t size);
+
+//  ------------------------------------------------------------------------------------------------
 //  Backups, and their restoring into another cluster (sim_backup.c), if the plan has them
 
 typedef struct backup_side backup_side_t;
@@ -678,6 +695,7 @@ const view_t *
     TOTAL (locks_lost) TOTAL (locks_fenced) TOTAL (execs) \
     TOTAL (commits) TOTAL (commits_changed) TOTAL (commits_refused) TOTAL (commits_lost) \
     TOTAL (commits_resolved) TOTAL (commits_mixed) TOTAL (commits_undecided) \
+    TOTAL (transacts) TOTAL (transacts_repeated) \
     TOTAL (syncs) TOTAL (snapshots) TOTAL (torn) TOTAL (restarts) TOTAL (blackouts) TOTAL (full_disks) \
     TOTAL (recovered) TOTAL (cut_off) TOTAL (ranges_equal) TOTAL (ranges_replaced) \
     TOTAL (lost_disks) TOTAL (damages) TOTAL (moved_disks) TOTAL (outdated_disks) TOTAL (accepted_losses) \
@@ -724,6 +742,7 @@ struct plan {
     bool exec;      // Clients change keys together
     bool commits;   // Some change keys of several partitions together
     bool levels;    // Members of two releases: every other one of the first processes is old
+    bool transacts; // Some clients send TRANSACT
     bool calls;     // Routers execute some requests themselves
     bool disks;     // Members keep their data; and on these machines they do not
     uint64_t without_disk;
@@ -768,6 +787,7 @@ struct sim {
     check_t check;
     ap_side_t *ap;      // NULL: no map in ap mode
     lock_side_t *locks; // NULL: no locks
+    transact_side_t *transacts; // NULL: no client sends TRANSACT
     commit_side_t *commits; // NULL: no transactions over several partitions
     backup_side_t *backup;  // NULL: no backups
     struct mishaps *mishaps; // NULL: none
@@ -792,6 +812,7 @@ struct sim {
 #define SIDE_DISKS 64u // Members keep their data, and all of them may end at once
 #define SIDE_MISHAPS 1024u // And their disks are lost, damaged and copied
 #define SIDE_BACKUP 2048u // Backups are made, and the last one is restored into another cluster with disks
+#define SIDE_TRANSACT 262144u // Clients send each TRANSACT to several members
 #define SIDE_PARTIAL 4096u // One member is sick in some way, and then dies
 #define SIDE_ZONES 65536u // Members are in zones of unequal size
 

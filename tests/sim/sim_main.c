@@ -11,6 +11,7 @@
 //    sim --locks                and locks
 //    sim --exec                 and keys that are changed together
 //    sim --commits              and keys of several partitions that are changed together
+//    sim --transact             and clients that send each TRANSACT to several members
 //    sim --levels               and members are of two releases, until the format level is raised
 //    sim --calls                and routers execute requests themselves where they can
 //    sim --disks                and members keep their data on disks, and may all end at once
@@ -75,18 +76,19 @@ s_report (const s_options_t *options, uint64_t seed, const char *why)
     if (options->quiet)
         return;
     fprintf (stderr, "seed %" PRIu64 " copies %" PRIu32 "%s: %s\n", seed, options->copies,
-             options->sides & SIDE_PARTIAL   ? " partial"
-             : options->sides & SIDE_LOCKS   ? " locks"
-             : options->sides & SIDE_EXEC    ? " exec"
-             : options->sides & SIDE_AP      ? " ap"
-             : options->sides & SIDE_LEVELS  ? " levels"
-             : options->sides & SIDE_CALLS   ? " calls"
-             : options->sides & SIDE_COMMITS ? " commits"
-             : options->sides & SIDE_DISKS   ? " disks"
-             : options->sides & SIDE_MISHAPS ? " mishaps"
-             : options->sides & SIDE_BACKUP  ? " backup"
-             : options->sides & SIDE_ZONES   ? " zones"
-                                             : "",
+             options->sides & SIDE_PARTIAL    ? " partial"
+             : options->sides & SIDE_LOCKS    ? " locks"
+             : options->sides & SIDE_EXEC     ? " exec"
+             : options->sides & SIDE_AP       ? " ap"
+             : options->sides & SIDE_LEVELS   ? " levels"
+             : options->sides & SIDE_CALLS    ? " calls"
+             : options->sides & SIDE_COMMITS  ? " commits"
+             : options->sides & SIDE_TRANSACT ? " transact"
+             : options->sides & SIDE_DISKS    ? " disks"
+             : options->sides & SIDE_MISHAPS  ? " mishaps"
+             : options->sides & SIDE_BACKUP   ? " backup"
+             : options->sides & SIDE_ZONES    ? " zones"
+                                              : "",
              why);
 }
 
@@ -293,6 +295,10 @@ s_missing (const s_options_t *options, const totals_t *sum)
         S_NEED (ap_reads)
         S_NEED (ap_merged)
     }
+    if (options->sides & SIDE_TRANSACT) {
+        S_NEED (transacts)
+        S_NEED (transacts_repeated)
+    }
     if (options->sides & SIDE_EXEC)
         S_NEED (execs)
     if (options->sides & SIDE_COMMITS) {
@@ -380,19 +386,20 @@ s_open (const char *name)
 static unsigned
 s_sides (const char *word)
 {
-    return strcmp (word, "ap") == 0        ? SIDE_AP
-           : strcmp (word, "locks") == 0   ? SIDE_LOCKS
-           : strcmp (word, "exec") == 0    ? SIDE_EXEC
-           : strcmp (word, "levels") == 0  ? SIDE_LEVELS
-           : strcmp (word, "calls") == 0   ? SIDE_CALLS
-           : strcmp (word, "commits") == 0 ? SIDE_COMMITS
-           : strcmp (word, "outage") == 0  ? SIDE_COMMITS | SIDE_DISKS
-           : strcmp (word, "disks") == 0   ? SIDE_DISKS
-           : strcmp (word, "mishaps") == 0 ? SIDE_MISHAPS
-           : strcmp (word, "backup") == 0  ? SIDE_BACKUP
-           : strcmp (word, "partial") == 0 ? SIDE_PARTIAL
-           : strcmp (word, "zones") == 0   ? SIDE_ZONES
-                                           : 0;
+    return strcmp (word, "ap") == 0         ? SIDE_AP
+           : strcmp (word, "locks") == 0    ? SIDE_LOCKS
+           : strcmp (word, "exec") == 0     ? SIDE_EXEC
+           : strcmp (word, "levels") == 0   ? SIDE_LEVELS
+           : strcmp (word, "calls") == 0    ? SIDE_CALLS
+           : strcmp (word, "commits") == 0  ? SIDE_COMMITS
+           : strcmp (word, "transact") == 0 ? SIDE_TRANSACT
+           : strcmp (word, "outage") == 0   ? SIDE_COMMITS | SIDE_DISKS
+           : strcmp (word, "disks") == 0    ? SIDE_DISKS
+           : strcmp (word, "mishaps") == 0  ? SIDE_MISHAPS
+           : strcmp (word, "backup") == 0   ? SIDE_BACKUP
+           : strcmp (word, "partial") == 0  ? SIDE_PARTIAL
+           : strcmp (word, "zones") == 0    ? SIDE_ZONES
+                                            : 0;
 }
 
 static bool
@@ -558,6 +565,9 @@ s_set (s_options_t *options, int option)
         case 'P':
             options->sides |= SIDE_COMMITS;
             return true;
+        case 'R':
+            options->sides |= SIDE_TRANSACT;
+            return true;
         case 'D':
             options->sides |= SIDE_DISKS;
             return true;
@@ -596,7 +606,7 @@ s_parse (s_options_t *options, int argc, char **argv)
         { "locks", 0, NULL, 'L' },   { "exec", 0, NULL, 'X' },      { "levels", 0, NULL, 'V' },
         { "calls", 0, NULL, 'B' },   { "commits", 0, NULL, 'P' },   { "disks", 0, NULL, 'D' },
         { "mishaps", 0, NULL, 'H' }, { "backup", 0, NULL, 'K' },    { "zones", 0, NULL, 'Z' },
-        { "partial", 0, NULL, 'I' }, { NULL, 0, NULL, 0 }
+        { "partial", 0, NULL, 'I' }, { "transact", 0, NULL, 'R' },  { NULL, 0, NULL, 0 }
     };
     for (int option; (option = getopt_long (argc, argv, "", s_long, NULL)) != -1;) {
         uint64_t number = optarg ? strtoull (optarg, NULL, 10) : 0;

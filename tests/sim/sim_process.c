@@ -274,7 +274,7 @@ s_start_beacon (process_t *self, bool first, const cluster_vote_t *vote, const u
     bool old = self->index == 1 || (self->index == plan->slots && !plan->disks);
     cluster_config_t config = { .self = self->self,
                                 .level = (plan->levels ? !old : plan->disks) || plan->later || plan->partial
-                                                 || (plan->zones && !plan->levels)
+                                                 || plan->transacts || (plan->zones && !plan->levels)
                                              ? VIEW_LEVEL
                                              : 1,
                                 .partitions = plan->partitions,
@@ -395,6 +395,7 @@ process_destroy (process_t *self)
         disk_stop (self);
     for (uint32_t at = 0; at < self->actors_count; at++)
         actor_destroy (&self->actors[at]);
+    transact_destroy (&self->transact);
     forward_destroy (&self->forward);
     cluster_destroy (&self->cluster);
     self->alive = false;

@@ -123,9 +123,10 @@ s_reply (void *arg, bytes_t route, const bytes_t *envelope, size_t envelope_coun
     uint32_t client;
     assert (route.size == sizeof client);
     memcpy (&client, route.data, sizeof client);
-    event_t *event = event_new (client >= SIM_COMMIT_CLIENT ? commit_side_on_reply
-                                : client >= SIM_LOCK_CLIENT ? lock_side_on_reply
-                                                            : client_on_reply,
+    event_t *event = event_new (client >= SIM_COMMIT_CLIENT     ? commit_side_on_reply
+                                : client >= SIM_LOCK_CLIENT     ? lock_side_on_reply
+                                : client >= SIM_TRANSACT_CLIENT ? transact_side_on_reply
+                                                                : client_on_reply,
                                 body);
     event->number = client;
     event->process = SIM_NOBODY;
@@ -152,7 +153,7 @@ static void
 s_turn (process_t *self)
 {
     uint64_t local = process_local (self);
-    uint64_t next = forward_turn (self->forward, local);
+    uint64_t next = transact_turn (self->transact, local);
     uint64_t wake = next == UINT64_MAX ? 0 : process_time (self, local + (next ? next : 1));
     if (wake == self->router_wake || !wake)
         return;
@@ -208,6 +209,7 @@ router_learn (process_t *self, const view_t *view)
     view_t *copy = view_copy (view);
     assert (copy);
     forward_set_view (self->forward, &copy);
+    transact_follow_view (self->transact, process_local (self));
     s_turn (self);
 }
 
@@ -230,7 +232,9 @@ router_on_request (sim_t *sim, event_t *event)
         while (wire_next_request (&reader, &request) == WIRE_RECORD) {
             bool good = options_decode (request.options, &options, &why);
             assert (good);
-            if (request.op != OP_WITH)
+            if (request.op == OP_TRANSACT)
+                transact_record (self->transact, group, &request, &options, local, 0);
+            else if (request.op != OP_WITH)
                 forward_record (self->forward, group, &request, &options, NULL, 0, local);
             else if (!forward_check_session (&options, &why))
                 sim_fail (sim, "the router refuses WITH: %s", why);
@@ -291,5 +295,12 @@ router_start (process_t *self)
         config.seed[at] = (uint8_t) chance_below (&self->sim->chance, 256);
     forward_port_t port = { .arg = self, .send = s_send, .reply = s_reply, .session = s_session };
     self->forward = forward_new (&config, &port);
-    assert (self->forward);
+    transact_config_t transact = { .committer = { .node = self->id,
+                                                  .partitions = self->sim->plan.partitions,
+                                                  .start = &self->commit_start,
+                                                  .random = (uint64_t) (self->index + 1) << 32 },
+                                   .value_max = 1U << 20,
+                                   .resolves = self->sim->plan.transacts };
+    self->transact = transact_new (&transact, self->forward);
+    assert (self->forward && self->transact);
 }

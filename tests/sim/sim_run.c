@@ -94,6 +94,7 @@ s_on_look (sim_t *sim, event_t *event)
                 snprintf (run->missing, sizeof run->missing, "clients wait for answers");
             else if (check_settled (sim, run->missing, sizeof run->missing)
                      && ap_side_settled (sim, run->missing, sizeof run->missing)
+                     && transact_side_settled (sim, run->missing, sizeof run->missing)
                      && lock_side_settled (sim, run->missing, sizeof run->missing)
                      && commit_side_settled (sim, run->missing, sizeof run->missing)
                      && backup_side_settled (sim, run->missing, sizeof run->missing)) {
@@ -157,6 +158,7 @@ s_set_up (sim_t *sim)
     lock_side_start (sim);
     if (!restores)
         lock_side_begin (sim);
+    transact_side_start (sim);
     commit_side_start (sim);
     sim->faults_on = !sim->plan.partial;
     if (sim->plan.partial)
@@ -180,6 +182,7 @@ s_tear_down (sim_t *sim)
     mishap_destroy (sim);
     ap_side_destroy (sim);
     lock_side_destroy (sim);
+    transact_side_destroy (sim);
     commit_side_destroy (sim);
     check_destroy (sim);
     free (sim->network);
@@ -203,6 +206,7 @@ s_plan (sim_t *sim, uint32_t copies, unsigned sides)
     sim->plan.levels = sides & SIDE_LEVELS;
     sim->plan.calls = sides & SIDE_CALLS;
     sim->plan.commits = (sides & SIDE_COMMITS) && !sim->plan.memory_limit;
+    sim->plan.transacts = (sides & SIDE_TRANSACT) && !sim->plan.memory_limit;
     if (sides & (SIDE_DISKS | SIDE_MISHAPS | SIDE_BACKUP))
         plan_disks (&sim->plan, &sim->chance);
     if (sides & SIDE_MISHAPS)

@@ -106,6 +106,11 @@ TEST (a_result_that_is_too_large_is_not_kept)
         kept += done.result.size;
     }
     ck_assert_uint_eq (kept, SESSION_RESULTS_MAX);
+    //  A bare status is kept even then, because a retry would take a dropped result for OK.
+    key = s_key (1, 1, 40, 0);
+    ck_assert (dedup_record (&sessions, &key, 40, bytes_of (text, 22)));
+    ck_assert_int_eq (dedup_find (&sessions, &key, &done), REQUEST_KNOWN);
+    ck_assert_uint_eq (done.result.size, 22);
     dedup_clear (&sessions);
 }
 

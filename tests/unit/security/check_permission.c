@@ -62,7 +62,7 @@ s_needs (uint32_t rights, op_t op, const value_t *value, const options_t *option
 
 TEST (every_operation_needs_its_rights)
 {
-    static const op_t open[] = { OP_HELLO, OP_ROUTES, OP_PING, OP_WITH, OP_EXEC };
+    static const op_t open[] = { OP_HELLO, OP_ROUTES, OP_PING, OP_WITH, OP_EXEC, OP_TRANSACT };
     for (unsigned op = 1; op < OP_LIMIT; op++) {
         if (!op_info (op)->name)
             continue;
@@ -70,10 +70,10 @@ TEST (every_operation_needs_its_rights)
         for (size_t at = 0; at < sizeof open / sizeof open[0]; at++)
             free = free || open[at] == op;
         ck_assert_msg (free == !op_info (op)->rights, "%s", op_info (op)->name);
-        ck_assert_msg (!op_info (op)->writes || op_info (op)->rights & ~(uint32_t) RIGHT_READ
-                           || op == OP_EXEC,
+        ck_assert_msg (!op_info (op)->writes || op_info (op)->rights & ~(uint32_t) RIGHT_READ || op == OP_EXEC
+                           || op == OP_TRANSACT,
                        "%s writes", op_info (op)->name);
-        if (op != OP_EXEC)
+        if (op != OP_EXEC && op != OP_TRANSACT)
             s_needs (op_info (op)->rights, (op_t) op, NULL, NULL);
     }
 }
@@ -121,22 +121,23 @@ s_exec (const char *map, op_t op, const options_t *options)
     return (value_t) { .kind = VALUE_TREE, .bytes = buf_bytes (&s_value) };
 }
 
-TEST (a_transaction_needs_all_rights_of_its_records)
+TEST_LOOP (a_transaction_needs_all_rights_of_its_records, 0, 2)
 {
+    op_t op = _i ? OP_TRANSACT : OP_EXEC;
     options_t get = { .given = OPT_get };
     value_t value = s_exec ("", OP_GET, NULL);
-    s_needs (RIGHT_READ, OP_EXEC, &value, NULL);
+    s_needs (RIGHT_READ, op, &value, NULL);
     value = s_exec ("", OP_PUT, &get);
-    s_needs (RIGHT_BOTH, OP_EXEC, &value, NULL);
+    s_needs (RIGHT_BOTH, op, &value, NULL);
     value = s_exec ("carts", OP_DEL, NULL);
-    s_needs (RIGHT_BOTH, OP_EXEC, &value, NULL);
+    s_needs (RIGHT_BOTH, op, &value, NULL);
     value = s_exec ("other", OP_PUT, NULL);
-    ck_assert_uint_eq (s_ask (RIGHT_BOTH, OP_EXEC, &value, NULL), 1);
+    ck_assert_uint_eq (s_ask (RIGHT_BOTH, op, &value, NULL), 1);
     ck_assert_str_eq (s_denial.text, "user app may not read map other");
     //  Nothing that cannot be read is let through
     value.bytes.size = 1;
     value = (value_t) { .kind = VALUE_TREE, .bytes = bytes_of ("\x92\xc0\xc0", 3) };
-    ck_assert_uint_eq (s_ask (RIGHT_BOTH, OP_EXEC, &value, NULL), 1);
+    ck_assert_uint_eq (s_ask (RIGHT_BOTH, op, &value, NULL), 1);
     ck_assert_uint_eq (s_denial.status, ZGRID_MALFORMED);
 }
 

@@ -1,0 +1,282 @@
+//  sim_transact: clients that send each TRANSACT to several members at once, repeat it until it is answered,
+//  and repeat it again long afterwards. Only its owner writes a client's keys, so every outcome and every
+//  read can be predicted. All clients sometimes write one further key, which makes their transactions conflict.
+//  SPDX-License-Identifier: MPL-2.0
+#include <assert.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "sim.h"
+#include "wire/status.h"
+
+#define S_CLIENTS 3
+#define S_KEYS 3  // Of a client. The last one is its flag, which is stored and deleted in turn
+#define S_IDS 64U // Requests of a client
+#define S_MAP "attempts"
+
+typedef struct {
+    uint64_t id; // The last write that has committed. It is the value of the keys; 0: they are absent
+    bool flag;
+} s_state_t;
+
+typedef struct {
+    uint32_t index;
+    uint8_t session[SESSION_SIZE];
+    uint32_t era;
+    bool has_session;
+    uint64_t id; // Of the present request
+    buf_t body;  // The present request; empty once it is answered
+    uint64_t resend_at;
+    bool reads;
+    s_state_t state, next;   // Before and after the present write
+    bool in_doubt;           // The session has expired, so the next read has to tell which of the two holds
+    uint8_t expected[S_IDS]; // The status of each write, plus 1
+    bool done;               // It has read its keys after the faults
+} s_client_t;
+
+struct transact_side {
+    chance_t chance;
+    s_client_t clients[S_CLIENTS];
+};
+
+static void
+s_send (sim_t *sim, uint32_t client, bytes_t body)
+{
+    event_t *event = event_new (router_on_request, body);
+    event->kind = ITEM_CLIENT;
+    event->process = SIM_NOBODY;
+    event->port = SIM_ROUTER_PORT;
+    event->route = (route_t) { .client = SIM_TRANSACT_CLIENT + client, .via = SIM_NOBODY };
+    network_send (sim, SIM_NOBODY, chance_below (&sim->transacts->chance, sim->plan.slots), event);
+}
+
+static void
+s_on_late (sim_t *sim, event_t *event)
+{
+    if (sim->faults_on)
+        s_send (sim, event->number, event_body (event));
+    event_free (event);
+}
+
+//  ------------------------------------------------------------------------------------------------
+//  Requests
+
+static bytes_t
+s_key (const s_client_t *self, uint32_t at, char text[32])
+{
+    snprintf (text, 32, "client%" PRIu32 ".%" PRIu32, self->index, at);
+    return bytes_str (text);
+}
+
+static void
+s_add_reads (const s_client_t *self, buf_t *tree)
+{
+    char text[32];
+    wire_add_array (tree, 0);
+    wire_add_array (tree, S_KEYS);
+    for (uint32_t at = 0; at < S_KEYS; at++) {
+        bytes_t key = s_key (self, at, text);
+        wire_request (tree, at + 1, OP_GET, bytes_str (S_MAP), &key, NULL, NULL);
+    }
+}
+
+//  The condition that the flag is absent can fail now and hold later, when a duplicate arrives.
+static void
+s_add_writes (s_client_t *self, chance_t *chance, buf_t *tree)
+{
+    char text[32], number[24];
+    bool conditional = chance_of (chance, 0.5), fails = conditional && self->state.flag;
+    s_state_t written = { self->id, chance_of (chance, 0.5) };
+    snprintf (number, sizeof number, "%" PRIu64, self->id);
+    value_t value = value_bytes (bytes_str (number));
+    wire_add_array (tree, conditional);
+    if (conditional)
+        intent_add_condition (tree, bytes_str (S_MAP), s_key (self, S_KEYS - 1, text), 0);
+    uint32_t count = S_KEYS + chance_of (chance, 0.2);
+    wire_add_array (tree, count);
+    for (uint32_t at = 0; at < count; at++) {
+        bytes_t key = at < S_KEYS ? s_key (self, at, text) : bytes_str ("shared");
+        bool deletes = at == S_KEYS - 1 && !written.flag;
+        wire_request (tree, at + 1, deletes ? OP_DEL : OP_PUT, bytes_str (S_MAP), &key,
+                      deletes ? NULL : &value, NULL);
+    }
+    self->next = fails ? self->state : written;
+    self->expected[self->id] = 1 + (fails ? ZGRID_MISMATCH : ZGRID_OK);
+}
+
+static bool
+s_renew_session (sim_t *sim, s_client_t *self)
+{
+    const process_t *process = process_at (sim, chance_below (&sim->transacts->chance, sim->plan.slots));
+    uint8_t random[SESSION_RANDOM];
+    if (process && process->view && (!self->has_session || process->view->era > self->era)) {
+        sim_session_random (sim, random);
+        session_make (process->view->cluster, process->view->era, random, self->session);
+        self->era = process->view->era;
+        self->has_session = true;
+    }
+    return self->has_session;
+}
+
+static void
+s_begin (sim_t *sim, s_client_t *self)
+{
+    chance_t *chance = &sim->transacts->chance;
+    buf_t tree = BUF_INIT;
+    self->id++;
+    self->reads = !sim->faults_on || self->in_doubt || chance_of (chance, 0.4);
+    wire_add_array (&tree, 2);
+    if (self->reads)
+        s_add_reads (self, &tree);
+    else
+        s_add_writes (self, chance, &tree);
+    options_t options = { .given = OPT_session | OPT_ack,
+                          .session = value_bytes (bytes_of (self->session, SESSION_SIZE)),
+                          .ack = chance_of (chance, 0.3) ? self->id : 0 };
+    value_t value = { .kind = VALUE_TREE, .bytes = buf_bytes (&tree) };
+    wire_begin (&self->body);
+    wire_request (&self->body, self->id, OP_TRANSACT, bytes_of (NULL, 0), NULL, &value, &options);
+    buf_clear (&tree);
+    self->done = !sim->faults_on;
+    self->resend_at = sim->now;
+    if (self->reads)
+        return;
+    if (chance_of (chance, 0.3))
+        s_send (sim, self->index, buf_bytes (&self->body));
+    event_t *late = event_new (s_on_late, buf_bytes (&self->body));
+    late->number = self->index;
+    sim_at (sim, sim->now + chance_between (chance, 1000, 2 * SIM_SECOND), late);
+}
+
+static void
+s_on_step (sim_t *sim, event_t *event)
+{
+    s_client_t *self = &sim->transacts->clients[event->number];
+    bool rests = self->done || (sim->faults_on && self->id == S_IDS - 2);
+    if (!self->body.size && !rests && s_renew_session (sim, self))
+        s_begin (sim, self);
+    if (self->body.size && sim->now >= self->resend_at) {
+        s_send (sim, self->index, buf_bytes (&self->body));
+        self->resend_at = sim->now + chance_between (&sim->transacts->chance, 100000, 1500000);
+    }
+    sim_at (sim, sim->now + chance_between (&sim->transacts->chance, 1000, 100000), event);
+}
+
+//  ------------------------------------------------------------------------------------------------
+//  Replies
+
+static bool
+s_shows (const reply_t *outcome, s_state_t state)
+{
+    mp_reader_t reader = mp_of (outcome->value.bytes);
+    uint32_t count;
+    reply_t reply;
+    char number[24];
+    snprintf (number, sizeof number, "%" PRIu64, state.id);
+    bool same = mp_array (&reader, &count) && count == S_KEYS;
+    for (uint32_t at = 0; same && at < S_KEYS; at++) {
+        bool exists = at < S_KEYS - 1 ? state.id != 0 : state.flag;
+        same = wire_next_reply (&reader, &reply) == WIRE_RECORD
+               && (exists ? bytes_equal (reply.value.bytes, bytes_str (number)) && reply.status == ZGRID_OK
+                          : reply.status == ZGRID_NOTFOUND);
+    }
+    return same;
+}
+
+static void
+s_on_read (sim_t *sim, s_client_t *self, const reply_t *reply)
+{
+    if (self->in_doubt && s_shows (reply, self->next))
+        self->state = self->next;
+    if (!s_shows (reply, self->state))
+        sim_fail (sim, "transact: client %" PRIu32 " does not read what its request %" PRIu64 " wrote",
+                  self->index, self->state.id);
+    self->in_doubt = false;
+    buf_reset (&self->body);
+}
+
+static bool
+s_is_temporary (unsigned status)
+{
+    return status == ZGRID_MAYBE || status == ZGRID_TIMEOUT || status == ZGRID_UNAVAILABLE
+           || status == ZGRID_BUSY || status == ZGRID_TRYAGAIN;
+}
+
+static void
+s_on_written (sim_t *sim, s_client_t *self, const reply_t *reply, bool present)
+{
+    if (reply->status == ZGRID_SESSION_EXPIRED || (reply->status == ZGRID_STALE_REQUEST && !present)) {
+        self->in_doubt = self->in_doubt || present;
+        self->has_session = self->has_session && !present;
+    } else if (reply->status + 1 != self->expected[reply->id])
+        sim_fail (sim, "transact: request %" PRIu64 " of client %" PRIu32 " got %s", reply->id, self->index,
+                  status_name ((int) reply->status));
+    else if (present) {
+        self->state = self->next;
+        sim->totals.transacts++;
+    } else
+        sim->totals.transacts_repeated++;
+    if (present)
+        buf_reset (&self->body);
+}
+
+void
+transact_side_on_reply (sim_t *sim, event_t *event)
+{
+    s_client_t *self = &sim->transacts->clients[event->number - SIM_TRANSACT_CLIENT];
+    mp_reader_t reader;
+    reply_t reply;
+    network_arrived (sim, event);
+    if (wire_open (event_body (event), &reader) && wire_next_reply (&reader, &reply) == WIRE_RECORD
+        && !s_is_temporary (reply.status)) {
+        bool present = reply.id == self->id && self->body.size;
+        TRACE (sim, "transact: client %" PRIu32 " request %" PRIu64 " -> %s", self->index, reply.id,
+               status_name ((int) reply.status));
+        if (self->expected[reply.id])
+            s_on_written (sim, self, &reply, present);
+        else if (present)
+            s_on_read (sim, self, &reply);
+    }
+    event_free (event);
+}
+
+//  ------------------------------------------------------------------------------------------------
+//  Start and end
+
+void
+transact_side_start (sim_t *sim)
+{
+    if (!sim->plan.transacts)
+        return;
+    transact_side_t *self = sim->transacts = calloc (1, sizeof *self);
+    assert (self);
+    self->chance.state = sim->seed * 0xe7037ed1a0b428db + sim->plan.copies;
+    for (uint32_t index = 0; index < S_CLIENTS; index++) {
+        event_t *event = event_new (s_on_step, bytes_of (NULL, 0));
+        event->number = self->clients[index].index = index;
+        sim_at (sim, sim->now + chance_between (&self->chance, 200000, 900000), event);
+    }
+}
+
+void
+transact_side_destroy (sim_t *sim)
+{
+    for (uint32_t index = 0; sim->transacts && index < S_CLIENTS; index++)
+        buf_clear (&sim->transacts->clients[index].body);
+    free (sim->transacts);
+    sim->transacts = NULL;
+}
+
+bool
+transact_side_settled (sim_t *sim, char *why, size_t size)
+{
+    for (uint32_t index = 0; sim->transacts && index < S_CLIENTS; index++) {
+        const s_client_t *client = &sim->transacts->clients[index];
+        if (!client->done || client->body.size) {
+            snprintf (why, size, "client %" PRIu32 " waits for a TRANSACT", index);
+            return false;
+        }
+    }
+    return true;
+}
