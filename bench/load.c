@@ -1,11 +1,12 @@
 //  load: one load generator for every peer, so that the client costs the same: connections on plain sockets,
 //  one thread, and on each connection a number of requests that are sent together and awaited together.
 //
-//      bench-load [OPTION...] PROTOCOL PORT CONNECTIONS DEPTH get|put|fill SECONDS [KEYS]
+//      bench-load [OPTION...] PROTOCOL PORT CONNECTIONS DEPTH get|put|fill|pair SECONDS [KEYS]
 //
 //  PROTOCOL: zgrid (a message for each request), batch (one message for all), redis, memcached, echo (as many
-//  bytes as redis, which come back). `fill` writes every key in order, and stops after the last one. SIGTERM
-//  ends a run early. Prints one JSON object; times are those of the whole DEPTH.
+//  bytes as redis, which come back). `fill` writes every key in order, and stops after the last one. `pair`
+//  writes two keys in a transaction: TRANSACT with a session, or MULTI, SET, SET and EXEC. SIGTERM ends a run
+//  early. Prints one JSON object; times are those of the whole DEPTH.
 //  SPDX-License-Identifier: MPL-2.0
 #include <arpa/inet.h>
 #include <errno.h>
@@ -21,6 +22,7 @@
 #include <unistd.h>
 
 #include "base/buf.h"
+#include "replication/dedup.h"
 #include "wire/status.h"
 #include "wire/wire.h"
 #include "wire/zmtp.h"
@@ -29,6 +31,7 @@
 #define S_TIMES_MAX (1u << 22)
 #define S_EVENTS 256
 #define S_TIMEOUT_SECONDS 10
+#define S_PAIR_LINES 6 // OK, QUEUED twice, and an array of two OKs
 #define S_WAIT "*3\r\n$4\r\nWAIT\r\n$1\r\n1\r\n$1\r\n0\r\n"
 #define S_WAITAOF "*4\r\n$7\r\nWAITAOF\r\n$1\r\n1\r\n$1\r\n1\r\n$1\r\n0\r\n"
 
@@ -42,6 +45,8 @@ typedef struct {
     size_t left;  // Replies that are still expected
     size_t bytes; // Of the requests, for the echo
     uint64_t began;
+    uint8_t session[SESSION_SIZE]; // For transactions
+    uint64_t answered;             // Requests so far, which is what the session's IDs count
 } s_conn_t;
 
 typedef struct {
@@ -49,13 +54,13 @@ typedef struct {
     uint16_t port;
     size_t depth, keys;
     uint32_t *numbers; // The keys to use, or NULL for all from 0 to keys - 1
-    bool put, fill;
+    bool put, fill, pair;
     const char *wait; // A Redis command that follows each DEPTH of SETs, or NULL
     size_t wait_replies;
     const char *user, *secret;
     const curve_config_t *curve;
     uint64_t random;
-    buf_t out, body;
+    buf_t out, body, pair_value;
     char value[S_VALUE];
     uint64_t sent, misses, errors;
 } s_load_t;
@@ -219,16 +224,49 @@ s_request (s_load_t *self, s_conn_t *conn, uint64_t id)
 }
 
 static void
+s_request_pair (s_load_t *self, s_conn_t *conn, uint64_t id)
+{
+    if (self->protocol == S_REDIS) {
+        buf_add_text (&self->out, "*1\r\n$5\r\nMULTI\r\n");
+        s_request (self, conn, id);
+        s_request (self, conn, id);
+        buf_add_text (&self->out, "*1\r\n$4\r\nEXEC\r\n");
+        return;
+    }
+    buf_t *tree = &self->pair_value;
+    buf_reset (tree);
+    wire_add_array (tree, 2);
+    wire_add_array (tree, 0);
+    wire_add_array (tree, 2);
+    for (uint64_t at = 1; at <= 2; at++) {
+        char key[32];
+        snprintf (key, sizeof key, "k%015zu", s_next_key (self));
+        bytes_t name = bytes_of (key, 16);
+        value_t value = value_bytes (bytes_of (self->value, S_VALUE));
+        wire_request (tree, at, OP_PUT, bytes_str ("default"), &name, &value, NULL);
+    }
+    options_t options = { .given = OPT_session | OPT_ack,
+                          .session = value_bytes (bytes_of (conn->session, SESSION_SIZE)),
+                          .ack = conn->answered + 1 };
+    buf_reset (&self->body);
+    wire_begin (&self->body);
+    wire_request (&self->body, conn->answered + id, OP_TRANSACT, bytes_of (NULL, 0), NULL,
+                  &(value_t) { .kind = VALUE_TREE, .bytes = buf_bytes (tree) }, &options);
+    s_add_message (self, conn);
+}
+
+static void
 s_ask (s_load_t *self, s_conn_t *conn)
 {
     buf_reset (&self->out);
     buf_reset (&self->body);
     wire_begin (&self->body);
     for (size_t at = 0; at < self->depth; at++)
-        s_request (self, conn, at + 1);
+        (self->pair ? s_request_pair : s_request) (self, conn, at + 1);
+    conn->answered += self->depth;
     if (self->protocol == S_BATCH)
         s_add_message (self, conn);
-    conn->left = self->depth;
+    conn->left = self->depth * (self->pair && self->protocol == S_REDIS ? S_PAIR_LINES : 1);
     if (self->put && self->wait) {
         buf_add (&self->out, self->wait, strlen (self->wait));
         conn->left += self->wait_replies;
@@ -236,6 +274,21 @@ s_ask (s_load_t *self, s_conn_t *conn)
     conn->bytes = self->out.size;
     conn->began = s_now ();
     s_send (conn, buf_bytes (&self->out));
+}
+
+//  Keeps the session in a reply to HELLO.
+static void
+s_take_session (s_conn_t *conn, bytes_t hello)
+{
+    mp_reader_t reader = mp_of (hello);
+    uint32_t pairs = 0;
+    bytes_t name, session;
+    (void) mp_map (&reader, &pairs);
+    while (pairs-- && mp_bytes (&reader, &name))
+        if (!bytes_equal (name, bytes_str ("session")))
+            (void) mp_skip (&reader);
+        else if (mp_bytes (&reader, &session) && session.size == SESSION_SIZE)
+            memcpy (conn->session, session.data, SESSION_SIZE);
 }
 
 static size_t
@@ -251,6 +304,8 @@ s_take_message (s_load_t *self, s_conn_t *conn, bytes_t rest)
     if (!wire_open (bytes_of (rest.data + frame.header, frame.size), &reader))
         s_fail ("reply");
     while (wire_next_reply (&reader, &reply) == WIRE_RECORD) {
+        if (reply.value.kind == VALUE_TREE)
+            s_take_session (conn, reply.value.bytes);
         self->misses += reply.status == ZGRID_NOTFOUND;
         if (reply.status != ZGRID_OK && reply.status != ZGRID_NOTFOUND && self->errors++ == 0)
             fprintf (stderr, "bench-load: first error: %s\n", status_name ((int) reply.status));
@@ -300,6 +355,19 @@ s_take (s_load_t *self, s_conn_t *conn)
     }
 }
 
+static void
+s_open_session (s_load_t *self, s_conn_t *conn)
+{
+    buf_reset (&self->out);
+    buf_reset (&self->body);
+    wire_begin (&self->body);
+    wire_request (&self->body, 1, OP_HELLO, bytes_of (NULL, 0), NULL, NULL, NULL);
+    s_add_message (self, conn);
+    s_send (conn, buf_bytes (&self->out));
+    for (conn->left = 1; conn->left; s_take (self, conn))
+        s_read (conn);
+}
+
 static int
 s_compare (const void *one, const void *other)
 {
@@ -336,6 +404,8 @@ s_run (s_load_t *self, size_t connections, double seconds)
         s_fail ("memory");
     for (size_t at = 0; at < connections; at++) {
         s_connect (self, &conns[at]);
+        if (self->pair && self->protocol == S_ZGRID)
+            s_open_session (self, &conns[at]);
         struct epoll_event event = { .events = EPOLLIN, .data.ptr = &conns[at] };
         epoll_ctl (epoll, EPOLL_CTL_ADD, conns[at].fd, &event);
     }
@@ -407,7 +477,7 @@ s_serve_echo (uint16_t port)
 static void
 s_usage (void)
 {
-    fputs ("usage: bench-load [OPTION...] PROTOCOL PORT CONNECTIONS DEPTH get|put|fill SECONDS [KEYS]\n"
+    fputs ("usage: bench-load [OPTION...] PROTOCOL PORT CONNECTIONS DEPTH get|put|fill|pair SECONDS [KEYS]\n"
            "       bench-load serve PORT     the peer of echo\n"
            "PROTOCOL: zgrid, batch, redis, memcached or echo\n"
            "  -k FILE    use only the keys whose numbers FILE lists\n"
@@ -500,10 +570,12 @@ main (int argc, char **argv)
     load.port = (uint16_t) atoi (argv[1]);
     load.depth = strtoul (argv[3], NULL, 10);
     load.fill = strcmp (argv[4], "fill") == 0;
-    load.put = load.fill || strcmp (argv[4], "put") == 0;
+    load.pair = strcmp (argv[4], "pair") == 0;
+    load.put = load.fill || load.pair || strcmp (argv[4], "put") == 0;
     if (argc > 6 && !load.numbers)
         load.keys = strtoul (argv[6], NULL, 10);
-    if (load.protocol == S_PROTOCOLS || !load.depth || !load.keys || (load.wait && load.protocol != S_REDIS))
+    if (load.protocol == S_PROTOCOLS || !load.depth || !load.keys || (load.wait && load.protocol != S_REDIS)
+        || (load.pair && load.protocol != S_ZGRID && load.protocol != S_REDIS))
         s_usage ();
     signal (SIGTERM, s_stop);
     s_run (&load, strtoul (argv[2], NULL, 10), atof (argv[5]));

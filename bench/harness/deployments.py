@@ -98,6 +98,22 @@ def authenticated (bench: Bench) -> list [Line]:
                             [Case (Shape (mix, 50, depth)) for mix in ('put', 'get') for depth in (1, 64)])
 
 
+def transactions (bench: Bench) -> list [Line]:
+    """A native transaction of two keys against the same through MULTI, on three members that sync every write."""
+    zgrid = cache (partial (servers.Zgrid, bench, members=3, synced=True))
+
+    @cache
+    def target (protocol: str) -> Target:
+        return zgrid ().target (protocol)
+
+    def rate (protocol: str, shape: Shape) -> float:
+        return load.run (bench, target (protocol), shape) ['per_second']
+
+    return [Line (f'3 members synced: TRANSACT of two keys, {str (shape).split (", ") [1]}', RATE,
+                  partial (rate, 'zgrid', shape), {'zgrid, `MULTI`': partial (rate, 'redis', shape)}, 1.0)
+            for shape in (Shape ('pair'), Shape ('pair', 50), Shape ('pair', 50, 8))]
+
+
 def beside_writers (bench: Bench) -> list [Line]:
     """Whether a read waits for the syncs of other clients."""
     @cache

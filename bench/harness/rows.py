@@ -7,6 +7,7 @@ from .rounds import Row
 DEPLOYMENTS: dict [str, Row] = {
     'authenticated': deployments.authenticated, 'replicated-synced': deployments.replicated_synced,
     'replicated': deployments.replicated, 'synced': deployments.synced, 'beside-writers': deployments.beside_writers,
+    'transactions': deployments.transactions,
     'in-memory': deployments.in_memory, 'syscalls': cpu.syscalls, 'threads': cpu.threads, 'idle': cpu.idle}
 BASICS: dict [str, Row] = {
     'pipelined': c_client.pipelined, 'batches': c_client.batches, 'single': single.single, 'client': c_client.client,
