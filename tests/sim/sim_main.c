@@ -295,10 +295,8 @@ s_missing (const s_options_t *options, const totals_t *sum)
         S_NEED (ap_reads)
         S_NEED (ap_merged)
     }
-    if (options->sides & SIDE_TRANSACT) {
-        S_NEED (transacts)
+    if (options->sides & SIDE_TRANSACT)
         S_NEED (transacts_repeated)
-    }
     if (options->sides & SIDE_EXEC)
         S_NEED (execs)
     if (options->sides & SIDE_COMMITS) {
@@ -310,9 +308,8 @@ s_missing (const s_options_t *options, const totals_t *sum)
     if (options->sides & SIDE_PARTIAL) {
         S_NEED (quarantines) S_NEED (bad_links) S_NEED (slow_members) S_NEED (hung_disks)
     }
-    if (options->sides & SIDE_LEVELS) {
+    if (options->sides & SIDE_LEVELS)
         S_NEED (upgrades)
-    }
     if (options->sides & SIDE_CALLS) {
         S_NEED (called)
         S_NEED (called_late)
@@ -332,12 +329,10 @@ s_missing (const s_options_t *options, const totals_t *sum)
     if (options->sides & SIDE_BACKUP) {
         S_NEED (saved_partitions) S_NEED (restored_entries)
     }
-    if ((options->sides & SIDE_BACKUP) && (options->sides & SIDE_LOCKS)) {
+    if ((options->sides & SIDE_BACKUP) && (options->sides & SIDE_LOCKS))
         S_NEED (restored_locks)
-    }
-    if ((options->sides & SIDE_BACKUP) && (options->sides & SIDE_AP)) {
+    if ((options->sides & SIDE_BACKUP) && (options->sides & SIDE_AP))
         S_NEED (restored_ap)
-    }
     if (options->sides & SIDE_LOCKS) {
         S_NEED (locks_granted)
         S_NEED (locks_passed)

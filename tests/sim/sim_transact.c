@@ -1,6 +1,6 @@
 //  sim_transact: clients that send each TRANSACT to several members at once, repeat it until it is answered,
 //  and repeat it again long afterwards. Only its owner writes a client's keys, so every outcome and every
-//  read can be predicted. All clients sometimes write one further key, which makes their transactions conflict.
+//  read can be predicted. All clients sometimes write one further key, so that they conflict.
 //  SPDX-License-Identifier: MPL-2.0
 #include <assert.h>
 #include <inttypes.h>
