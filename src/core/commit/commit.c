@@ -180,6 +180,15 @@ s_list (uint32_t count, const buf_t *bytes)
     return (intent_list_t) { count, buf_bytes (bytes) };
 }
 
+//  An intent can be removed only once, and its name is never reused. Repeating the step that finishes a part
+//  is therefore harmless too, unless the replies of its records are needed.
+static bool
+s_is_repeatable (const commit_t *self)
+{
+    return self->phase == S_RELEASING || self->phase == S_FORGETTING || self->phase == S_AWAITING
+           || (self->phase == S_FINISHING && self->brief);
+}
+
 //  Sends the EXEC in self->value to the part. With a result, it is sent under the client's session.
 static bool
 s_send (commit_t *self, const s_part_t *part, const uint64_t *result)
@@ -189,7 +198,8 @@ s_send (commit_t *self, const s_part_t *part, const uint64_t *result)
     commit_ask_t ask = { .op = OP_EXEC,
                          .key = bytes_str (part->key),
                          .value = { .kind = VALUE_TREE, .bytes = buf_bytes (&self->value) },
-                         .until = urgent ? self->until : 0 };
+                         .until = urgent ? self->until : 0,
+                         .repeatable = s_is_repeatable (self) };
     if (result) {
         options = (options_t) { .given = OPT_result | (self->has_session ? OPT_session | OPT_ack : 0),
                                 .result = *result,

@@ -32,6 +32,7 @@ typedef struct {
     const options_t *options; // NULL: none
     uint64_t id;              // The record's ID if the options contain a session, otherwise 0
     uint64_t until;           // The reply is of no use after this time; 0: it is always needed
+    bool repeatable;          // It may be executed twice, so it needs no session
 } commit_ask_t;
 typedef bool (commit_ask_fn) (void *arg, const commit_ask_t *ask, uint32_t mark);
 

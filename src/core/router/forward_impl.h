@@ -47,6 +47,7 @@ struct group {
     bool whole;    // All replies in one message
     bool singly;   // Each reply in a separate message
     bool step;     // It holds one record of forward_step
+    bool repeatable; // That step needs no session
     uint64_t tag;  // Of that step
     uint64_t said; // Records in `replies`
     buf_t replies;
@@ -210,6 +211,7 @@ struct forward {
     forward_records_t due;
     TAILQ_HEAD (, group) replying;
     TAILQ_HEAD (, group) answered_steps;
+    uint64_t steps_mark;  // Shared by the steps under clients' sessions in this flush; 0: none so far
     uint64_t last_number; // Last number of a group, mark or own id
     uint32_t count, waiting;
     watchers_t watchers;

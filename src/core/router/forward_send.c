@@ -100,6 +100,14 @@ s_is_known (const forward_t *self, uint64_t mark, uint64_t id)
     return false;
 }
 
+//  True for a step of a transaction under a client's session. Each has a group to itself, so they share a mark
+//  and stay together in a target's list, or else each would need a message to itself.
+static bool
+s_is_decision (const forward_record_t *record)
+{
+    return record->session_given && record->group->step;
+}
+
 //  Sets the id for sending. With a client's session it is the client's id, and the mark distinguishes it from
 //  others'. Ids under the router's own sessions increase, as they are assigned at the first sending.
 static bool
@@ -110,10 +118,13 @@ s_name (forward_t *self, forward_record_t *record)
     if (record->session_given && record->write) {
         record->wire_id = record->client_id;
         record->mark = record->sum ? ++self->last_number : record->group->number;
+        if (s_is_decision (record))
+            record->mark = self->steps_mark = self->steps_mark ? self->steps_mark : record->mark;
         if (s_is_known (self, record->mark, record->wire_id))
             record->mark = ++self->last_number;
     } else {
-        if (record->write && !record->passes && !s_accept_session (self, record))
+        if (record->write && !record->passes && !record->group->repeatable
+            && !s_accept_session (self, record))
             return false;
         record->wire_id = ++self->last_number;
     }
@@ -181,8 +192,8 @@ s_fill (forward_t *self, const target_t *target, bool relayed, uint64_t now, boo
     uint32_t count = 0;
     buf_reset (&self->body);
     wire_begin (&self->body);
-    //  Records with mark 0 may come from several clients, none of which should wait for another one's commit
-    if (record->mark == 0 && TAILQ_NEXT (record, in_due) && !relayed
+    //  These records may come from several clients, none of which should wait for another one's commit
+    if ((record->mark == 0 || s_is_decision (record)) && TAILQ_NEXT (record, in_due) && !relayed
         && (target->node == self->config.self || self->view->level >= WIRE_SPLIT_LEVEL))
         wire_request (&self->body, S_WITH_ID, OP_WITH, bytes_of (NULL, 0), NULL, NULL, &split);
     TAILQ_FOREACH (record, &target->due, in_due) {
@@ -281,7 +292,10 @@ s_assign (forward_t *self, forward_record_t *record, uint32_t target, target_t *
         to->next = *with;
         *with = to;
     }
-    TAILQ_INSERT_TAIL (&to->due, record, in_due);
+    if (s_is_decision (record))
+        TAILQ_INSERT_HEAD (&to->due, record, in_due);
+    else
+        TAILQ_INSERT_TAIL (&to->due, record, in_due);
 }
 
 //  Sends all due records.
@@ -290,6 +304,7 @@ s_flush (forward_t *self, uint64_t now)
 {
     target_t *with = NULL;
     forward_record_t *record;
+    self->steps_mark = 0;
     while ((record = TAILQ_FIRST (&self->due))) {
         TAILQ_REMOVE (&self->due, record, in_due);
         record->state = RECORD_DELAYED; // Unless it is sent

@@ -30,6 +30,7 @@ forward_step (forward_t *self, const commit_ask_t *ask, uint64_t tag, uint64_t n
     if (!group)
         return false;
     group->step = true;
+    group->repeatable = ask->repeatable;
     group->tag = tag;
     if (ask->until && ask->until < now + self->config.deadline)
         group->deadline = ask->until > now ? ask->until - now : 1;

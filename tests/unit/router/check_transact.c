@@ -518,23 +518,40 @@ TEST (the_window_limits_the_bytes_in_flight)
     ck_assert_uint_eq (s_one->statuses[6], ZGRID_BUSY);
 }
 
-TEST (a_router_without_memory_changes_all_keys_or_none)
+//  An allocation fails while the router accepts the request and its duplicate, or after one of the steps.
+TEST_LOOP (a_router_without_memory_changes_all_keys_or_none, 0, 4)
 {
-    unsigned done = 0, refused = 0;
-    for (uint64_t nth = 1; nth < 60; nth++) {
+    for (uint64_t nth = 1; nth < (_i ? 15 : 50); nth++) {
         s_reset ();
         s_put_all ("1");
-        mem_fail_at (nth);
+        mem_fail_at (_i ? 0 : nth);
+        s_submit (s_one, 1);
         s_submit (s_one, 1);
         s_turn ();
+        for (int step = 1; step <= _i; step++) {
+            s_execute (0);
+            mem_fail_at (step == _i ? nth : 0);
+            s_turn ();
+        }
         mem_fail_at (0);
         s_pass (1000);
-        unsigned status = s_one->statuses[1];
-        ck_assert_msg (s_all_have (status == ZGRID_OK ? "1" : NULL), "allocation %d: %u", (int) nth, status);
-        done += status == ZGRID_OK;
-        refused += status != ZGRID_OK;
+        ck_assert (s_all_have ("1") || (s_all_have (NULL) && s_one->statuses[1] != ZGRID_OK));
+        unsigned status = s_ask (s_two, 1);
+        ck_assert (status == ZGRID_OK ? s_all_have ("1") : status == ZGRID_NOMEM && s_all_have (NULL));
     }
-    ck_assert (done > 0 && refused > 0);
+}
+
+TEST (the_decisions_of_several_clients_share_a_message)
+{
+    char key[16];
+    for (uint64_t id = 1; id <= 10; id++) {
+        s_clear ();
+        snprintf (key, sizeof key, "k%u", (unsigned) id);
+        s_add (OP_PUT, key, "1", "");
+        s_submit (s_one, id);
+    }
+    ck_assert (s_run (1) && s_count == 0);
+    ck_assert (s_one->statuses[1] == ZGRID_OK && s_one->statuses[10] == ZGRID_OK);
 }
 
 //  ------------------------------------------------------------------------------------------------
