@@ -15,6 +15,7 @@ zgrid_SOURCES = \
     src/cmd/zgrid-commands.c src/cmd/zgrid-commands.h src/cmd/command.def src/cmd/option.def \
     src/cmd/zgrid-complete.c src/cmd/zgrid-unused-options.c \
     src/cmd/zgrid-shell.c src/cmd/zgrid-shell.h src/cmd/zgrid-words.c src/cmd/zgrid-words.h \
+    src/cmd/zgrid-backup-follow.c src/cmd/zgrid-backup-follow.h \
     src/cmd/zgrid-archive.c src/cmd/zgrid-archive.h src/cmd/zgrid-backup.c src/cmd/zgrid-restore.c \
     src/cmd/zgrid-restore.h src/cmd/zgrid-restore-map.c src/cmd/zgrid-restore-plan.c \
     src/cmd/zgrid-prune.c \

@@ -9,6 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/file.h>
+#include <sys/mman.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
 #include <time.h>
@@ -228,19 +229,25 @@ archive_out_create (archive_out_t *self, const char *name)
     return self->handle >= 0 || s_fail (self, self->file);
 }
 
-bool
-archive_out_write (archive_out_t *self, const void *data, size_t size)
+static bool
+s_write_all (int handle, const void *data, size_t size)
 {
     for (const char *at = data; size;) {
-        ssize_t written = write (self->handle, at, size);
+        ssize_t written = write (handle, at, size);
         if (written < 0 && errno == EINTR)
             continue;
         if (written < 0)
-            return s_fail (self, self->file);
+            return false;
         at += written;
         size -= (size_t) written;
     }
     return true;
+}
+
+bool
+archive_out_write (archive_out_t *self, const void *data, size_t size)
+{
+    return s_write_all (self->handle, data, size) || s_fail (self, self->file);
 }
 
 bool
@@ -252,15 +259,6 @@ archive_out_close (archive_out_t *self)
     good = close (self->handle) == 0 && good;
     self->handle = -1;
     return good || s_fail (self, self->file);
-}
-
-bool
-archive_out_discard (archive_out_t *self, uint32_t partition)
-{
-    char name[32];
-    close (self->handle);
-    self->handle = -1;
-    return unlinkat (self->folder, archive_name (partition, name), 0) == 0 || s_fail (self, self->file);
 }
 
 bool
@@ -291,6 +289,73 @@ archive_out_end (archive_out_t *self)
     self->handle = self->folder = -1;
 }
 
+//  The names start like those of the final files, so that they are removed after an interruption too.
+static const char *
+s_spool_name (uint32_t partition, archive_spool_t spool, char name[32])
+{
+    snprintf (name, 32, "part-%05u.%s", partition, spool == SPOOL_SNAPSHOT ? "snapshot" : "changes");
+    return name;
+}
+
+static bool
+s_spool_fail (const archive_out_t *self, const char *name)
+{
+    return tool_reject (self->tool, "%s/%s: %s", self->path, name, strerror (errno));
+}
+
+//  The file is not kept open, because there can be more partitions than file descriptors.
+bool
+archive_spool_append (const archive_out_t *self, uint32_t partition, archive_spool_t spool, bytes_t data)
+{
+    char name[32];
+    if (data.size == 0)
+        return true;
+    int handle = openat (self->folder, s_spool_name (partition, spool, name),
+                         O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600);
+    if (handle < 0)
+        return s_spool_fail (self, name);
+    bool good = s_write_all (handle, data.data, data.size) || s_spool_fail (self, name);
+    return close (handle) == 0 ? good : good && s_spool_fail (self, name);
+}
+
+bool
+archive_spool_map (const archive_out_t *self, uint32_t partition, archive_spool_t spool, bytes_t *data)
+{
+    char name[32];
+    struct stat info;
+    *data = bytes_of (NULL, 0);
+    int handle = openat (self->folder, s_spool_name (partition, spool, name), O_RDONLY | O_CLOEXEC);
+    if (handle < 0)
+        return errno == ENOENT || s_spool_fail (self, name);
+    void *mapped = fstat (handle, &info) == 0
+                       ? mmap (NULL, (size_t) info.st_size, PROT_READ, MAP_SHARED, handle, 0)
+                       : MAP_FAILED;
+    if (mapped == MAP_FAILED)
+        s_spool_fail (self, name);
+    else
+        *data = bytes_of (mapped, (size_t) info.st_size);
+    close (handle);
+    return mapped != MAP_FAILED;
+}
+
+void
+archive_spool_unmap (bytes_t *data)
+{
+    if (data->size)
+        munmap ((void *) (uintptr_t) data->data, data->size);
+    *data = bytes_of (NULL, 0);
+}
+
+bool
+archive_spool_remove (const archive_out_t *self, uint32_t partition)
+{
+    char name[32];
+    for (archive_spool_t spool = SPOOL_SNAPSHOT; spool <= SPOOL_CHANGES; spool++)
+        if (unlinkat (self->folder, s_spool_name (partition, spool, name), 0) != 0 && errno != ENOENT)
+            return s_spool_fail (self, name);
+    return true;
+}
+
 bool
 archive_delete (const tool_t *tool, const char *path, bool dry_run)
 {
@@ -306,9 +371,13 @@ archive_delete (const tool_t *tool, const char *path, bool dry_run)
 void
 archive_warn_about_transactions (const archive_manifest_t *manifest, json_t *summary)
 {
-    const char *warning = "each partition was saved at a different moment, so a transaction that spans "
-                          "partitions and ran during the backup may be only partly included";
-    if (manifest->partitions == 1)
+    const char *warning = "this backup is not one moment of the cluster: each partition was saved at a "
+                          "different time, so a transaction that spans partitions and ran during the backup "
+                          "may be only partly included";
+    bool only_ap = archive_rows (manifest) == 1 && archive_row (manifest, 0).partition == ARCHIVE_AP;
+    if (summary)
+        json_object_set_new (summary, "consistent", json_boolean (manifest->barrier));
+    if (manifest->barrier || manifest->partitions == 1 || only_ap)
         return;
     if (summary)
         json_object_set_new (summary, "warning", json_string (warning));

@@ -47,22 +47,31 @@ bool
 //  Closes the file once it is on disk.
 bool
     archive_out_close (archive_out_t *self);
-//  Removes the file of a partition, which will be written anew.
-bool
-    archive_out_discard (archive_out_t *self, uint32_t partition);
 //  Makes it the backup of that name.
 bool
     archive_out_publish (archive_out_t *self, const char *folder);
 void
     archive_out_end (archive_out_t *self);
 
+//  Each partition has two temporary files, from which its final file is merged.
+typedef enum { SPOOL_SNAPSHOT, SPOOL_CHANGES } archive_spool_t;
+bool
+    archive_spool_append (const archive_out_t *self, uint32_t partition, archive_spool_t spool, bytes_t data);
+//  Maps the file into memory. A file that does not exist is empty.
+bool
+    archive_spool_map (const archive_out_t *self, uint32_t partition, archive_spool_t spool, bytes_t *data);
+void
+    archive_spool_unmap (bytes_t *data);
+//  Removes both files, if they exist.
+bool
+    archive_spool_remove (const archive_out_t *self, uint32_t partition);
+
 //  Deletes a backup, complete or not. It fails without deleting anything if the directory holds other files,
 //  or if a backup is being written to it. A dry run only makes these checks.
 bool
     archive_delete (const tool_t *tool, const char *path, bool dry_run);
 
-//  Warns that a backup is not a snapshot of the whole cluster: in the JSON summary, or on stderr if that is
-//  NULL.
+//  Warns if a backup is not one moment of the cluster: in the JSON summary, or on stderr if that is NULL.
 void
     archive_warn_about_transactions (const archive_manifest_t *manifest, json_t *summary);
 

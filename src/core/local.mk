@@ -106,7 +106,10 @@ libzgrid_core_la_SOURCES += src/core/table/csv.c src/core/table/csv.h src/core/t
     src/core/table/table_columns.h src/core/table/table_header.c src/core/table/table_header.h \
     src/core/table/table_layout.c src/core/table/table_layout.h
 libzgrid_core_la_SOURCES += src/core/archive/archive_file.c src/core/archive/archive_file.h \
-    src/core/replication/archive.c src/core/replication/archive.h src/core/storage/op_archive.c
+    src/core/replication/archive.c src/core/replication/archive.h src/core/storage/op_archive.c \
+    src/core/replication/barrier.c src/core/replication/barrier.h \
+    src/core/archive/archive_changes.c src/core/archive/archive_changes.h src/core/archive/archive_cut.c \
+    src/core/archive/archive_cut.h src/core/archive/archive_merge.c src/core/archive/archive_merge.h
 libzgrid_core_la_SOURCES += src/core/replication/apply.c src/core/replication/backup.c \
     src/core/replication/change_feed.c src/core/replication/change_feed.h src/core/replication/dedup.c \
     src/core/replication/dedup.h src/core/replication/learner.c src/core/replication/leave.c \

@@ -101,6 +101,7 @@ s_is_small (const request_t *request)
         case OP_COPY:
         case OP_BACKUP: // Their keys stand for partitions
         case OP_RESTORE:
+        case OP_BARRIER:
             return false;
         default:
             return !request->faulty && request->has_key && op_info (request->op)->routing == ROUTING_KEY

@@ -83,6 +83,7 @@ s_make_storage (zgrid_node_t *self, uint32_t index, const uint8_t *seed)
     memcpy (config.seed, seed, sizeof config.seed);
     config.history_bytes = settings_uint (settings, SETTING_memory_history) / self->actors;
     config.budgets = self->budgets;
+    config.node_barrier = &self->barrier;
     config.durable = (uint8_t) node_durable (self);
     config.member = node_has_disk (self) && node_has_peers (self);
     config.returns = self->disk.member;

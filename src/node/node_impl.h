@@ -46,6 +46,7 @@ struct zgrid_node {
     node_keys_t *keys;  // NULL: connections are neither encrypted nor checked
     epochs_t *epochs;
     budgets_t *budgets; // Limits shared by the storage actors
+    _Atomic uint64_t barrier; // See storage_config_t.node_barrier
     storage_t *storages[NODE_ACTORS_MAX];
     actor_t *storage_actors[NODE_ACTORS_MAX];
     uint32_t router_count;

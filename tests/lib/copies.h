@@ -92,6 +92,7 @@ typedef struct {
     const char *ifeq; // CAS
     bool absent;      // CAS: ifeq nil
     uint64_t px;
+    uint64_t ifversion; // 0: none
     const char *read;
     uint64_t wait;  // LOCK; 0: not at all
     uint64_t fence; // 0: none

@@ -6,6 +6,7 @@ rollback and one crash on the way, and loses nothing.
 SPDX-License-Identifier: MPL-2.0
 """
 import contextlib
+import json
 import os
 import random
 import subprocess
@@ -198,7 +199,8 @@ def try_rolling_upgrade(scratch):
                 finish = subprocess.run([os.path.join(BUILD, "zgrid"), "-s", cluster.endpoints, "--key", cluster.key,
                                          "upgrade", "finish"], stderr=subprocess.PIPE, check=False)
                 check(finish.returncode and b"n3" in finish.stderr, "an old member must block the upgrade: %s" % finish.stderr)
-                cluster.tool(BUILD, "backup", os.path.join(scratch, "mixed"), "--fast", "--verify")
+                mixed = json.loads(cluster.tool(BUILD, "--json", "backup", os.path.join(scratch, "mixed"), "--fast", "--verify"))
+                check(not mixed["consistent"] and "not one moment" in mixed["warning"], "a backup at level 2: %r" % mixed)
             if name == "n2":
                 cluster.nodes[name].kill()
             else:

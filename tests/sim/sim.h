@@ -700,6 +700,7 @@ const view_t *
     TOTAL (recovered) TOTAL (cut_off) TOTAL (ranges_equal) TOTAL (ranges_replaced) \
     TOTAL (lost_disks) TOTAL (damages) TOTAL (moved_disks) TOTAL (outdated_disks) TOTAL (accepted_losses) \
     TOTAL (renewed_disks) TOTAL (quarantines) TOTAL (bad_links) TOTAL (slow_members) TOTAL (hung_disks) \
+    TOTAL (barriers) \
     TOTAL (saved_partitions) TOTAL (restored_entries) TOTAL (restored_locks) TOTAL (restored_ap) \
     TOTAL (deltas_sent) TOTAL (deltas_applied) TOTAL (asked_for_whole) TOTAL (delta_bytes_saved)
 

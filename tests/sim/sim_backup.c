@@ -1,7 +1,8 @@
 //  sim_backup: reads partitions as `zgrid backup` does, again and again among writes and faults.
 //  Each must be what its committed log gives up to one entry. Then another cluster gets the last of them as
 //  from `zgrid restore`, among faults again, and must have them entry by entry. The locks and the map in
-//  ap mode are judged by their own sides.
+//  ap mode are judged by their own sides. Meanwhile it places barriers, and each one that is confirmed must
+//  be a moment of the cluster.
 //  SPDX-License-Identifier: MPL-2.0
 #include <assert.h>
 #include <inttypes.h>
@@ -39,7 +40,18 @@ typedef struct {
     uint32_t locks_count;
 } s_image_t;
 
+//  A barrier in progress. The IDs of its requests are S_BARRIER_BIT, its ID, the step and the partition.
+#define S_BARRIER_BIT (UINT64_C (1) << 60)
+typedef struct {
+    uint64_t id;
+    bool releases;
+    bool answered[SIM_PARTITIONS_MAX];
+    uint64_t positions[SIM_PARTITIONS_MAX];
+    uint64_t committed[SIM_PARTITIONS_MAX]; // When the last hold was answered
+} s_barrier_t;
+
 struct backup_side {
+    s_barrier_t barrier;
     buf_t logs[SIM_PARTITIONS_MAX]; // What is committed: entries, each behind its number
     uint64_t committed[SIM_PARTITIONS_MAX];
     saved_ap_t ap[SIM_AP_KEYS];
@@ -231,6 +243,12 @@ s_compare_locks (sim_t *sim, const s_image_t *found, const s_image_t *wanted)
 //  ------------------------------------------------------------------------------------------------
 //  Requests
 
+static bool
+s_is_saved (const backup_side_t *self)
+{
+    return self->saved[self->partitions - 1].file.whole;
+}
+
 static void
 s_step_in (sim_t *sim, uint64_t delay)
 {
@@ -245,19 +263,19 @@ s_partition_of (const sim_t *sim, const char *key)
     return slot_partition (slot_of_key (bytes_str (key)), sim->plan.partitions);
 }
 
-//  To the primary of the present partition. lock: its name; NULL: the request is about the partition.
-static void
-s_send (sim_t *sim, op_t op, const char *lock, value_t value, options_t options)
+//  To the primary of a partition. lock: its name; NULL: the request is about the partition.
+static bool
+s_send_to (sim_t *sim, uint32_t partition, uint64_t id, op_t op, const char *lock, value_t value,
+           options_t options)
 {
-    backup_side_t *self = sim->backup;
     const view_t *view = check_newest (sim);
-    const process_t *owner = process_of (sim, view->parts[self->partition].primary);
+    const process_t *owner = process_of (sim, view->parts[partition].primary);
     uint8_t random[SESSION_RANDOM], session[SESSION_SIZE];
     char name[12] = "0";
     buf_t body = BUF_INIT;
     if (!owner)
-        return;
-    for (unsigned number = 1; s_partition_of (sim, name) != self->partition; number++)
+        return false;
+    for (unsigned number = 1; s_partition_of (sim, name) != partition; number++)
         snprintf (name, sizeof name, "%u", number);
     if (op == OP_RESTORE) { // Writes of the tool have a session
         sim_session_random (sim, random);
@@ -266,18 +284,105 @@ s_send (sim_t *sim, op_t op, const char *lock, value_t value, options_t options)
         options.session = value_bytes (bytes_of (session, sizeof session));
     }
     bytes_t key = bytes_str (lock ? lock : name);
-    self->sent_at = sim->now;
     wire_begin (&body);
-    wire_request (&body, ++self->id, op, bytes_str (lock ? SIM_LOCK_MAP : "backup"), &key, &value, &options);
+    wire_request (&body, id, op, bytes_str (lock ? SIM_LOCK_MAP : "backup"), &key, &value, &options);
     event_t *event = event_new (actor_on_item, buf_bytes (&body));
     event->kind = ITEM_CLIENT;
     event->once = true;
     event->process = SIM_NOBODY;
-    event->actor = self->partition % owner->actors_count;
+    event->actor = partition % owner->actors_count;
     event->port = owner->port + 100 + event->actor;
     event->route = (route_t) { .client = SIM_BACKUP_CLIENT, .via = SIM_NOBODY };
     network_send (sim, SIM_NOBODY, owner->slot, event);
     buf_clear (&body);
+    return true;
+}
+
+static void
+s_send (sim_t *sim, op_t op, const char *lock, value_t value, options_t options)
+{
+    backup_side_t *self = sim->backup;
+    if (s_send_to (sim, self->partition, self->id + 1, op, lock, value, options)) {
+        self->id++;
+        self->sent_at = sim->now;
+    }
+}
+
+//  ------------------------------------------------------------------------------------------------
+//  Barriers
+
+static uint64_t
+s_barrier_request (const s_barrier_t *barrier, uint32_t partition)
+{
+    return S_BARRIER_BIT | ((2 * barrier->id + barrier->releases) * SIM_PARTITIONS_MAX + partition);
+}
+
+static void
+s_send_barrier (sim_t *sim)
+{
+    s_barrier_t *barrier = &sim->backup->barrier;
+    memset (barrier->answered, 0, sizeof barrier->answered);
+    for (uint32_t partition = 0; partition < sim->plan.partitions; partition++)
+        s_send_to (sim, partition, s_barrier_request (barrier, partition), OP_BARRIER, NULL,
+                   value_bytes (bytes_str (barrier->releases ? "release" : "hold")),
+                   (options_t) { .given = OPT_ifversion, .ifversion = barrier->id });
+}
+
+//  A barrier that is not confirmed in time is abandoned, as if the tool had died.
+static void
+s_on_barrier_due (sim_t *sim, event_t *event)
+{
+    s_barrier_t *barrier = &sim->backup->barrier;
+    if (!sim->faults_on && s_is_saved (sim->backup)) {
+        event_free (event);
+        return;
+    }
+    sim_at (sim, sim->now + SIM_SECOND, event);
+    *barrier = (s_barrier_t) { .id = barrier->id + 1 };
+    if (check_newest (sim))
+        s_send_barrier (sim);
+}
+
+static uint64_t
+s_position_in (const reply_t *reply, uint32_t partition)
+{
+    mp_reader_t reader = mp_of (reply->value.bytes);
+    uint32_t count;
+    uint64_t listed, position;
+    if (mp_array (&reader, &count))
+        while (mp_uint (&reader, &listed) && mp_uint (&reader, &position))
+            if (listed == partition)
+                return position;
+    return UINT64_MAX;
+}
+
+static void
+s_take_barrier_reply (sim_t *sim, const reply_t *reply)
+{
+    backup_side_t *self = sim->backup;
+    s_barrier_t *barrier = &self->barrier;
+    uint32_t partition = (uint32_t) ((reply->id & ~S_BARRIER_BIT) % SIM_PARTITIONS_MAX);
+    if (self->restores || reply->id != s_barrier_request (barrier, partition) || reply->status != ZGRID_OK
+        || barrier->answered[partition])
+        return;
+    if (!barrier->releases)
+        barrier->positions[partition] = s_position_in (reply, partition);
+    else if (reply->version != barrier->positions[partition])
+        return;
+    else if (barrier->committed[partition] > reply->version)
+        sim_fail (sim, "barrier: p%" PRIu32 " had committed beyond its position", partition);
+    else if ((uint32_t) reply->version && reply->version > self->committed[partition])
+        sim_fail (sim, "barrier: the position of p%" PRIu32 " is not committed", partition);
+    barrier->answered[partition] = true;
+    if (memchr (barrier->answered, false, sim->plan.partitions))
+        return;
+    if (barrier->releases) {
+        sim->totals.barriers++;
+        return;
+    }
+    memcpy (barrier->committed, self->committed, sizeof barrier->committed);
+    barrier->releases = true;
+    s_send_barrier (sim);
 }
 
 //  ------------------------------------------------------------------------------------------------
@@ -289,12 +394,6 @@ s_begin_reading (backup_side_t *self)
     s_clear (&self->reading);
     archive_part_begin (&self->reading.file, 1, self->partition);
     self->piece = 0;
-}
-
-static bool
-s_is_saved (const backup_side_t *self)
-{
-    return self->saved[self->partitions - 1].file.whole;
 }
 
 static void
@@ -538,6 +637,8 @@ backup_side_on_reply (sim_t *sim, event_t *event)
         sim_fail (sim, "backup: a reply is none");
     else if (reply.status == ZGRID_MALFORMED)
         sim_fail (sim, "backup: a request is refused as malformed");
+    else if (reply.id & S_BARRIER_BIT)
+        s_take_barrier_reply (sim, &reply);
     else if (reply.id == self->id) {
         self->id++;
         if (!self->restores)
@@ -577,6 +678,8 @@ backup_side_start (sim_t *sim)
         sim->backup->partitions = sim->plan.partitions;
         sim->backup->reader = 1;
         s_begin_reading (sim->backup);
+        if (sim->seed % 2 == 0) // The other half of the runs keeps its commits undisturbed
+            sim_at (sim, sim->now + SIM_SECOND, event_new (s_on_barrier_due, bytes_of (NULL, 0)));
     }
     s_step_in (sim, chance_between (&sim->chance, 500000, 3000000));
 }

@@ -327,7 +327,7 @@ s_missing (const s_options_t *options, const totals_t *sum)
         S_NEED (damages) S_NEED (moved_disks) S_NEED (outdated_disks) S_NEED (accepted_losses)
     }
     if (options->sides & SIDE_BACKUP) {
-        S_NEED (saved_partitions) S_NEED (restored_entries)
+        S_NEED (saved_partitions) S_NEED (restored_entries) S_NEED (barriers)
     }
     if ((options->sides & SIDE_BACKUP) && (options->sides & SIDE_LOCKS))
         S_NEED (restored_locks)

@@ -128,7 +128,7 @@ def back_up(folder):
             time.sleep(0.5)
             said = tool(cluster, "backup", folder, "--verify", "--fast")
             say(said)
-            check("transaction" in said, "backup does not warn that it may split transactions")
+            check("AP maps" in said and "warning" not in said, "backup says: " + said)
             #  Two at once: one waits for the other
             more = [subprocess.Popen([os.path.join(BUILD, "zgrid"), "--server", cluster.living[0].endpoint, "backup",
                                       folder + name], stderr=subprocess.DEVNULL) for name in ("2", "3")]
@@ -152,7 +152,7 @@ def restore(folder, members, partitions, wanted):
         cluster.up(members)
         said = tool(cluster, "restore", folder)
         say(said)
-        check("transaction" in said, "restore does not warn that the backup may have split transactions")
+        check("warning" not in said, "restore says: " + said)
         with zgp.Peer(cluster.context, cluster.living[0].endpoint, 20) as peer:
             same(still, entries(peer, "still"), "still")
             same(near, entries(peer, "near"), "near", versions=False)
@@ -215,7 +215,8 @@ def earlier_formats():
         with Cluster(copies=1, partitions=8) as cluster, tempfile.TemporaryDirectory(prefix="zgrid-backup-") as place:
             cluster.up(1)
             shutil.unpack_archive(os.path.join(SOURCE, "tests", "system", "backup-format-%d.tar.gz" % number), place)
-            tool(cluster, "restore", os.path.join(place, "backup"), *words)
+            said = tool(cluster, "restore", os.path.join(place, "backup"), *words)
+            check("not one moment" in said, "restore does not warn that the backup may have split transactions")
             with zgp.Peer(cluster.context, cluster.living[0].endpoint, 20) as peer:
                 found = entries(peer, "m")
                 value, version, expiry = found[b"k7"]
@@ -257,7 +258,7 @@ def bad_folders(folder):
             refuses(later(name), "%s was written by a later release (format 3; this one reads up to 2)" % name)
         refuses(lambda copy: os.remove(os.path.join(copy, "manifest")), "is not a complete backup: it has no manifest")
         refuses(lambda copy: os.remove(os.path.join(copy, "part-00003")), "the backup is not complete")
-        refuses(write("part-00003", 200, b"\0\1\2\3"), "part-00003 is damaged at byte 64")
+        refuses(write("part-00003", 200, b"\0\1\2\3"), "part-00003 is damaged at byte 144")
         refuses(write("manifest", 100, b"\0\1\2\3"), "manifest is damaged")
         refuses(write("manifest", 0, b"ZGRIDXXX"), "manifest is not a backup manifest")
         refuses(lambda copy: os.truncate(os.path.join(copy, "part-00003"), 5000), "part-00003 is damaged")

@@ -168,7 +168,7 @@ def scenario():
         zgrid("-s", server, "backup", os.path.join(scratch, "empty"), "--fast")
         zgrid("-s", server, "put", "key", "value")
         summary = json.loads(zgrid("-s", server, "backup", os.path.join(scratch, "full"), "--fast", "--json").stdout)
-        check(summary["entries"] == 1 and "transaction" in summary["warning"], "the summary is %s" % summary)
+        check(summary["entries"] == 1 and summary["consistent"], "the summary is %s" % summary)
         check_one_map(scratch, server)
         check_targets(scratch, server)
         zgrid("-s", server, "del", "key")

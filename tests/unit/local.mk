@@ -1,6 +1,7 @@
 #  SPDX-License-Identifier: MPL-2.0
 #  One line for each program. tests/local.mk explains CORE_TESTS and LIBRARY_TESTS.
 
+CORE_TESTS += tests/unit/archive/check_archive_cut
 CORE_TESTS += tests/unit/archive/check_archive_file
 
 CORE_TESTS += tests/unit/base/check_buf
@@ -112,6 +113,7 @@ CORE_TESTS += tests/unit/redis/check_subscriptions
 CORE_TESTS += tests/unit/redis/check_tracking
 CORE_TESTS += tests/unit/redis/check_trial
 
+CORE_TESTS += tests/unit/replication/check_barrier
 CORE_TESTS += tests/unit/replication/check_change_feed
 CORE_TESTS += tests/unit/replication/check_dedup
 CORE_TESTS += tests/unit/replication/check_leave

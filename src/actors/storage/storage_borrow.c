@@ -184,6 +184,10 @@ storage_actors_exec (actor_t *const *actors, const bytes_t *bodies, uint32_t cou
                    && storage_is_alone (held[have]->storage);
         have += held[have] != NULL;
     }
+    //  A backup's barrier must fall on the same side of the transaction in all storage actors
+    uint64_t barrier = possible && count ? storage_node_barrier (held[0]->storage) : 0;
+    for (uint32_t at = 0; possible && at < count; at++)
+        storage_follow_barrier (held[at]->storage, barrier);
     for (uint32_t at = 0; possible && status == ZGRID_OK && at < count; at++) {
         status = s_exec_step (held[at], bodies[at], true, &replies[at], &due[at]);
         if (status != ZGRID_OK && at > 0) {

@@ -40,7 +40,7 @@ archive_row (const archive_manifest_t *self, uint32_t at)
 static void
 s_add_tree (const archive_manifest_t *self, buf_t *out)
 {
-    wire_add_array (out, S_FIELDS + (self->map.size > 0));
+    wire_add_array (out, S_FIELDS + (self->map.size > 0) + (self->barrier > 0));
     wire_add_uint (out, self->partitions);
     wire_add_uint (out, self->epoch);
     wire_add_bytes (out, self->release);
@@ -57,6 +57,8 @@ s_add_tree (const archive_manifest_t *self, buf_t *out)
     buf_add (out, self->orders.data, self->orders.size);
     if (self->map.size)
         wire_add_bytes (out, self->map);
+    if (self->barrier)
+        wire_add_uint (out, self->barrier);
 }
 
 void
@@ -130,6 +132,9 @@ s_read_tree (archive_manifest_t *self, bytes_t tree)
     bool one_map = self->head.version >= S_VERSION_ONE_MAP;
     if (one_map && (fields == S_FIELDS || !mp_bytes (&reader, &self->map)))
         return false;
+    mp_reader_t extra = reader;
+    if (fields == (uint32_t) S_FIELDS + one_map || !mp_uint (&extra, &self->barrier))
+        self->barrier = 0;
     return !self->rows.failed && !self->orders.failed && s_skip (&reader, fields - S_FIELDS - one_map);
 }
 
@@ -256,21 +261,6 @@ s_count_entries (archive_part_t *self, bytes_t chunk)
         if (item == SNAPSHOT_CHUNK_END)
             return true;
         self->row.entries += item == SNAPSHOT_CHUNK_IS_ENTRY;
-    }
-}
-
-void
-archive_select_map (bytes_t chunk, bytes_t map, buf_t *out)
-{
-    const uint8_t *at = chunk.data, *start = at, *end = chunk.data + chunk.size;
-    snapshot_chunk_map_t current = { .entries = 0 };
-    snapshot_chunk_entry_t entry;
-    for (;; start = at) {
-        snapshot_chunk_item_t item = snapshot_chunk_next (&at, end, &current, &entry);
-        if (item == SNAPSHOT_CHUNK_END || item == SNAPSHOT_CHUNK_BROKEN)
-            return;
-        if (bytes_equal (current.name, map))
-            buf_add (out, start, (size_t) (at - start));
     }
 }
 

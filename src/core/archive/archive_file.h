@@ -28,6 +28,7 @@ typedef struct {
     buf_t orders;    // Requests for ADMIN that declare the maps, as MessagePack: arrays of words
     uint32_t orders_count;
     bytes_t map; // The only map in the backup; empty in a backup of the whole cluster
+    uint64_t barrier; // The Unix time in milliseconds that all partitions are as of; 0 if they differ
 } archive_manifest_t;
 
 static inline uint32_t
@@ -96,10 +97,6 @@ typedef enum {
 } archive_what_t;
 archive_what_t
     archive_part_read (archive_part_t *self, bytes_t *records, bytes_t *what);
-
-//  Appends to `out` the part of a chunk of entries that belongs to one map, or nothing if there is none.
-void
-    archive_select_map (bytes_t chunk, bytes_t map, buf_t *out);
 
 //  The entries and sizes of the file are those of the row.
 static inline bool

@@ -42,6 +42,13 @@ typedef enum {
     PRIMARY_YIELDING   // Its disk accepts no writes, so it is sealed until another replica takes over
 } primary_state_t;
 
+//  Where a barrier (barrier.h) cuts the log.
+typedef struct {
+    uint64_t id; // Of the barrier; 0 if the position is not valid
+    uint64_t tenure, position;
+    bool holds; // In this tenure, nothing beyond the position may be committed for now
+} barrier_position_t;
+
 //  What a primary needs to replicate its log and to migrate the partition.
 typedef struct {
     uint8_t state; // primary_state_t; see primary_set_state
@@ -56,6 +63,7 @@ typedef struct {
     uint64_t since;        // When it became the primary; another member recorded the earlier accesses
     uint64_t drain_until;  // A DESTROY waits for intents: no new one is prepared before this time
     uint64_t reported, maybe_reported; // The previous primary published changes this far: certainly, possibly
+    barrier_position_t barrier;
 } replica_primary_t;
 
 //  What a backup or a learner needs to follow the primary's log.

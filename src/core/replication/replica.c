@@ -241,6 +241,9 @@ replica_advance (storage_t *self, partition_t *part, uint64_t now)
     if (part->role != ROLE_PRIMARY || (self->config.durable && !self->cluster.waits)) // As replica_write
         return;
     uint64_t commit = s_commit (self, part, now);
+    const barrier_position_t *barrier = &part->primary.barrier;
+    if (barrier->holds && barrier->tenure == part->tenure && commit > barrier->position)
+        commit = barrier->position;
     if (commit > part->commit) {
         for (uint64_t seq = part->commit + 1; self->feeding && seq <= commit; seq++)
             if (seq > part->log.base && seq <= oplog_last (&part->log))

@@ -244,9 +244,10 @@ uint64_t
 storage_replicate (storage_t *self, uint64_t now)
 {
     replication_t *cluster = &self->cluster;
-    uint64_t locks = replica_lock_tick (self, now);
+    uint64_t locks = replica_lock_tick (self, now), barrier = barrier_tick (self, now);
     uint64_t ap = cluster->ap ? ap_tick (cluster->ap, now) : UINT64_MAX;
     ap = ap < locks ? ap : locks;
+    ap = ap < barrier ? ap : barrier;
     if (!cluster->waits && cluster->pending_replies.count) { // See replica_order_step
         replica_late (self, now);
         return ap < S_TICK_MS ? ap : S_TICK_MS;

@@ -423,6 +423,8 @@ storage_batch (storage_t *self, request_batch_t *batch, buf_t *out, size_t reply
         self->cluster.marks_lost = false;
         self->cluster.now = batch->moment.now;
         access_clock_time (&self->ages, batch->moment.now);
+        if (!batch->wide)
+            storage_follow_barrier (self, storage_node_barrier (self));
         if (self->cluster.ap)
             ap_clock (self->cluster.ap, batch->moment);
         if (self->cluster.waits)

@@ -1,9 +1,11 @@
-//  op_archive: BACKUP, which reads a partition for `zgrid backup`, and RESTORE, which stores it again.
+//  op_archive: BACKUP and BARRIER, which serve `zgrid backup`, and RESTORE, which stores a backup again.
 //  SPDX-License-Identifier: MPL-2.0
+#include "archive/archive_changes.h"
 #include "base/utf8.h"
 #include "eventual/ap.h"
 #include "replication/snapshot_chunk.h"
 #include "replication/archive.h"
+#include "replication/log_tail.h"
 #include "replication/replica.h"
 #include "op_context.h"
 #include "storage_limits.h"
@@ -18,35 +20,189 @@ call_may_restore (op_context_t *call)
     return call_refuse (call, ZGRID_UNAVAILABLE, "a backup is being restored");
 }
 
-void
-op_backup (op_context_t *call)
+static void
+s_refuse_busy (op_context_t *call)
+{
+    call->storage->stats.busy++;
+    call_refuse (call, ZGRID_BUSY, "another backup is in progress");
+}
+
+static void
+s_refuse_no_memory (op_context_t *call)
+{
+    call->storage->stats.nomem++;
+    call_refuse (call, ZGRID_NOMEM, "out of memory");
+}
+
+//  Reading changes discards the earlier ones, so only one backup at a time can follow a storage actor. False:
+//  another one does, and BUSY was replied.
+static bool
+s_claim_tails (op_context_t *call)
+{
+    storage_t *self = call->storage;
+    if (self->follower.id != call->options.ifversion && call->moment.now < self->follower.until) {
+        s_refuse_busy (call);
+        return false;
+    }
+    self->follower.id = call->options.ifversion;
+    self->follower.until = call->moment.now + ARCHIVE_IDLE;
+    return true;
+}
+
+static void
+s_follow (op_context_t *call)
+{
+    if (!s_claim_tails (call))
+        return;
+    if (log_tail_keep (call->storage, call->partition, call->moment.now))
+        call_answer (call, ZGRID_OK, value_bytes (bytes_str ("")), 0);
+    else
+        s_refuse_no_memory (call);
+}
+
+static void
+s_read_changes (op_context_t *call, uint64_t after)
+{
+    buf_t changes = BUF_INIT;
+    uint64_t upto;
+    if (!s_claim_tails (call))
+        return;
+    archive_changes_add_time (&changes, call->moment.wall);
+    if (!log_tail_read (call->storage, call->partition, after, ARCHIVE_CHANGES_BYTES, call->moment.now,
+                        &changes, &upto))
+        call_refuse (call, ZGRID_MISMATCH, "some changes were not recorded; read the partition again");
+    else if (changes.failed)
+        s_refuse_no_memory (call);
+    else {
+        call->saw = upto;
+        call->storage->stats.archive_bytes += changes.size;
+        call_answer (call, ZGRID_OK, value_bytes (buf_bytes (&changes)), upto);
+    }
+    buf_clear (&changes);
+}
+
+static void
+s_stop_following (op_context_t *call)
+{
+    storage_t *self = call->storage;
+    if (self->follower.id == call->options.ifversion) {
+        self->follower.id = self->follower.until = 0;
+        for (uint32_t local = 0; local < self->local_partitions; local++)
+            log_tail_end (self, &self->partitions[local]);
+    }
+    call_answer (call, ZGRID_OK, value_bytes (bytes_str ("")), 0);
+}
+
+static void
+s_read_chunk (op_context_t *call, uint64_t number)
 {
     storage_t *self = call->storage;
     uint32_t local = (uint32_t) (call->partition - self->partitions);
-    int64_t number;
     bytes_t records;
-    if (!(call->options.given & OPT_ifversion) || !call_number (call->request->value, &number)
-        || number < 0) {
-        call_malformed (call, "BACKUP requires a chunk number and ifversion");
-        return;
-    }
-    switch (archive_read (self, local, call->options.ifversion, (uint64_t) number, call->moment, &records,
+    switch (archive_read (self, local, call->options.ifversion, number, call->moment, &records,
                           &call->saw)) {
         case ARCHIVE_READ:
             call_answer (call, ZGRID_OK, value_bytes (records), call->saw);
             return;
         case ARCHIVE_BUSY:
-            self->stats.busy++;
-            call_refuse (call, ZGRID_BUSY, "another backup is in progress");
+            s_refuse_busy (call);
             return;
         case ARCHIVE_GONE:
             call_refuse (call, ZGRID_MISMATCH,
                          "the partition changed too much during the backup; read it again");
             return;
         default:
-            self->stats.nomem++;
-            call_refuse (call, ZGRID_NOMEM, "out of memory");
+            s_refuse_no_memory (call);
     }
+}
+
+static bytes_t
+s_text (const op_context_t *call)
+{
+    return call->request->value.kind == VALUE_BYTES ? call->request->value.bytes : bytes_str ("");
+}
+
+void
+op_backup (op_context_t *call)
+{
+    const bytes_t text = s_text (call), after = bytes_str ("after ");
+    bool reads_changes = text.size > after.size && bytes_equal (bytes_of (text.data, after.size), after);
+    value_t digits = reads_changes ? value_bytes (bytes_of (text.data + after.size, text.size - after.size))
+                                   : call->request->value;
+    int64_t number;
+    if (!(call->options.given & OPT_ifversion))
+        call_malformed (call, "BACKUP requires ifversion");
+    else if (bytes_equal (text, bytes_str ("follow")))
+        s_follow (call);
+    else if (bytes_equal (text, bytes_str ("stop")))
+        s_stop_following (call);
+    else if (!call_number (digits, &number) || number < 0)
+        call_malformed (call, "BACKUP requires a chunk number, follow, after NUMBER or stop");
+    else if (reads_changes)
+        s_read_changes (call, (uint64_t) number);
+    else
+        s_read_chunk (call, (uint64_t) number);
+}
+
+//  ------------------------------------------------------------------------------------------------
+//  BARRIER
+
+static bool
+s_is_listed (const partition_t *part, uint64_t id)
+{
+    return id ? barrier_covers (part, id) : part->role == ROLE_PRIMARY;
+}
+
+//  Replies with the positions of a barrier. With the ID 0, it lists the primaries and the ends of their logs.
+static void
+s_list_positions (op_context_t *call, uint64_t id)
+{
+    const storage_t *self = call->storage;
+    const partition_t *end = self->partitions + self->local_partitions;
+    buf_t tree = BUF_INIT;
+    uint32_t count = 0;
+    for (const partition_t *part = self->partitions; part < end; part++)
+        count += s_is_listed (part, id);
+    wire_add_array (&tree, 2 * count);
+    for (const partition_t *part = self->partitions; part < end; part++)
+        if (s_is_listed (part, id)) {
+            wire_add_uint (&tree, part->id);
+            wire_add_uint (&tree, id ? part->primary.barrier.position : part->sequence);
+        }
+    if (tree.failed)
+        s_refuse_no_memory (call);
+    else
+        call_answer (call, ZGRID_OK, (value_t) { .kind = VALUE_TREE, .bytes = buf_bytes (&tree) }, 0);
+    buf_clear (&tree);
+}
+
+//  Like that of a read, the reply waits until the position is committed, and needs a valid lease.
+static void
+s_release (op_context_t *call, uint64_t id)
+{
+    barrier_release (call->storage, id, call->moment.now);
+    if (!barrier_covers (call->partition, id)) {
+        call_refuse (call, ZGRID_MISMATCH, "the barrier timed out, or the partition has another primary");
+        return;
+    }
+    call->saw = call->partition->primary.barrier.position;
+    call_answer (call, ZGRID_OK, value_nil (), call->saw);
+}
+
+void
+op_barrier (op_context_t *call)
+{
+    const bytes_t step = s_text (call);
+    uint64_t id = call->options.given & OPT_ifversion ? call->options.ifversion : 0;
+    if (bytes_equal (step, bytes_str ("probe")))
+        s_list_positions (call, 0);
+    else if (id && bytes_equal (step, bytes_str ("hold"))) {
+        barrier_hold (call->storage, id, call->moment.now);
+        s_list_positions (call, id);
+    } else if (id && bytes_equal (step, bytes_str ("release")))
+        s_release (call, id);
+    else
+        call_malformed (call, "BARRIER requires probe, or hold or release with a nonzero ID in ifversion");
 }
 
 //  ------------------------------------------------------------------------------------------------

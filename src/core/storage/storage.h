@@ -75,6 +75,7 @@ typedef struct {
     //  And may lack the last of what it had acknowledged: as in cluster_config_t. Must live until
     //  storage_restored
     const uint64_t *sound_to;
+    _Atomic uint64_t *node_barrier; // The latest barrier's ID, shared by the node's actors; may be NULL
     const struct regex_port *regex; // scan_filter.h; NULL: SCAN knows no regular expressions. Lives as long
     uint8_t seed[HASH_SEED_SIZE];   // Until a view has the cluster's
     //  Statistics beside stat.def (op_stats.h); NULL: none. Copied
@@ -98,6 +99,13 @@ typedef struct {
 //  Updates both clocks: maps in ap mode and lock tokens need the wall clock outside of requests as well.
 void
 storage_clocks (storage_t *self, timestamps_t moment);
+
+//  The ID of a standalone node's latest barrier (replication/barrier.h), or 0. storage_batch follows it by
+//  itself, except for wide batches, whose caller must pass the same ID to all storage actors first.
+uint64_t
+storage_node_barrier (const storage_t *self);
+void
+storage_follow_barrier (storage_t *self, uint64_t id);
 
 //  ------------------------------------------------------------------------------------------------
 //  Records (execute.c), and what their replies wait for (replication/primary.c)

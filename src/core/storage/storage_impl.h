@@ -3,6 +3,7 @@
 #ifndef STORAGE_IMPL_H_INCLUDED
 #define STORAGE_IMPL_H_INCLUDED
 
+#include "replication/barrier.h"
 #include "replication/read_guard.h"
 #include "replication/replication.h"
 #include "watch/parked_polls.h"
@@ -78,6 +79,10 @@ struct storage {
     struct archive *archive; // replication/archive.h; NULL: no backup is being made
     uint32_t tail_count;     // replication/log_tail.h
     uint64_t tail_bytes;
+    barrier_t barrier;
+    struct {
+        uint64_t id, until;
+    } follower; // The backup that reads the partitions' changes, and when another one may take over
     //  Watches
     histories_t histories;
     parked_polls_t polls;

@@ -59,7 +59,7 @@ op_info (unsigned op)
 static inline bool
 op_is_archive (unsigned op)
 {
-    return op == OP_BACKUP || op == OP_RESTORE;
+    return op == OP_BACKUP || op == OP_RESTORE || op == OP_BARRIER;
 }
 
 //  OP_NONE if unknown.

@@ -4,10 +4,12 @@
 #include <stdio.h>
 
 #include "archive/archive_file.h"
+#include "archive/archive_merge.h"
 #include "lib/copies.h"
 #include "lib/dice.h"
 #include "lib/rig.h"
 #include "lib/test.h"
+#include "lock/lock.h"
 #include "replication/archive.h"
 #include "replication/log_entry.h"
 #include "replication/snapshot_chunk.h"
@@ -174,6 +176,152 @@ TEST (the_partition_is_read_as_it_was_at_the_first_piece)
         rig_verify (&s_rig);
         rig_close (&s_rig);
     }
+}
+
+static answer_t
+s_follow (uint64_t id, const char *words)
+{
+    char options[32];
+    snprintf (options, sizeof options, "ifversion=%llu", (unsigned long long) id);
+    return rig_do (&s_rig, OP_BACKUP, "any", words, options);
+}
+
+//  Appends the changes after *position, and advances it.
+static void
+s_fetch_changes (uint64_t *position, buf_t *changes)
+{
+    for (uint64_t before = UINT64_MAX; before != *position;) {
+        char words[32];
+        before = *position;
+        snprintf (words, sizeof words, "after %llu", (unsigned long long) before);
+        answer_t answer = s_follow (ID, words);
+        ck_assert_uint_eq (answer.status, ZGRID_OK);
+        buf_add (changes, answer.value.bytes.data, answer.value.bytes.size);
+        *position = answer.version;
+    }
+}
+
+//  Starts to follow the partition, and appends its snapshot. Returns the snapshot's last log entry.
+static uint64_t
+s_fetch_snapshot (buf_t *snapshot)
+{
+    archive_part_t part;
+    archive_part_begin (&part, 1, 0);
+    ck_assert_uint_eq (s_follow (ID, "follow").status, ZGRID_OK);
+    for (int64_t piece = 0; !part.whole; piece++) {
+        answer_t answer = s_read (ID, piece);
+        s_take (&part, &answer);
+        buf_add (snapshot, answer.value.bytes.data, answer.value.bytes.size);
+    }
+    archive_part_end (&part);
+    memset (s_found, 0, sizeof s_found);
+    return part.number;
+}
+
+static void
+s_merge_pass (archive_merge_t *merge, bytes_t snapshot)
+{
+    archive_part_t part;
+    buf_t out = BUF_INIT;
+    bytes_t chunk;
+    archive_part_begin (&part, 1, 0);
+    for (archive_what_t found; (found = archive_part_read (&part, &snapshot, &chunk)) != ARCHIVE_END;)
+        if (found == ARCHIVE_ENTRIES)
+            archive_merge_filter (merge, chunk, &out);
+    while (archive_merge_add_changed (merge, 1000, &out))
+        ;
+    s_note (buf_bytes (&out));
+    archive_part_end (&part);
+    buf_clear (&out);
+}
+
+//  Bit 0 of _i forces several passes, and bit 1 destroys a map in between.
+TEST_LOOP (a_snapshot_merged_with_its_changes_equals_the_partition, 0, 4)
+{
+    static const hash_secret_t secret = { { 1, 2, 3 } };
+    dice_t dice = { .seed = dice_seed (9) };
+    buf_t snapshot = BUF_INIT, changes = BUF_INIT;
+    uint64_t number = 0, passes = 0;
+    s_open ();
+    while (number < 6000)
+        s_change (&dice, number++);
+    uint64_t position = s_fetch_snapshot (&snapshot), moment = s_rig.moment.wall;
+    for (; number < 12000; number++) {
+        s_change (&dice, number);
+        if (number == 9000 && (_i & 2))
+            rig_ask (&s_rig, &(rig_request_t) { .op = OP_DESTROY, .map = s_map (1) });
+        if (number % 500 == 0)
+            rig_pass (&s_rig, 30);
+        if (number % 1700 == 0)
+            s_fetch_changes (&position, &changes);
+    }
+    s_fetch_changes (&position, &changes);
+    s_look ();
+    for (unsigned at = 0; at < 2 * KEYS; at++) // In a backup, TTLs count from the snapshot
+        if (s_model[at / KEYS][at % KEYS].left)
+            s_model[at / KEYS][at % KEYS].left += s_rig.moment.wall - moment;
+    archive_merge_t merge = { .changes = buf_bytes (&changes),
+                              .moment = moment,
+                              .keys_max = _i & 1 ? 500 : ARCHIVE_MERGE_KEYS,
+                              .secret = &secret };
+    for (; archive_merge_next_pass (&merge); passes++)
+        s_merge_pass (&merge, buf_bytes (&snapshot));
+    ck_assert (!merge.failed);
+    ck_assert_int_eq (passes > 1, _i & 1);
+    s_compare ();
+    archive_merge_clear (&merge);
+    buf_clear (&snapshot);
+    buf_clear (&changes);
+    rig_close (&s_rig);
+}
+
+TEST (merged_locks_have_the_tokens_that_were_granted_after_the_snapshot)
+{
+    static const hash_secret_t secret = { { 1, 2, 3 } };
+    buf_t snapshot = BUF_INIT, changes = BUF_INIT, merged = BUF_INIT;
+    archive_part_t part;
+    locks_t locks = { .secret = &secret };
+    char token[24];
+    s_open ();
+    snprintf (token, sizeof token, "%lld",
+              (long long) rig_do (&s_rig, OP_TRYLOCK, "old", NULL, "px=9000").value.integer);
+    uint64_t position = s_fetch_snapshot (&snapshot);
+    archive_merge_t merge = { .moment = s_rig.moment.wall, .secret = &secret };
+    ck_assert_uint_eq (rig_do (&s_rig, OP_UNLOCK, "old", token, "").status, ZGRID_OK);
+    int64_t granted = rig_do (&s_rig, OP_TRYLOCK, "new", NULL, "px=3600000").value.integer;
+    s_fetch_changes (&position, &changes);
+    merge.changes = buf_bytes (&changes);
+    bytes_t records = buf_bytes (&snapshot), encoded;
+    archive_part_begin (&part, 1, 0);
+    ck_assert_int_eq (archive_part_read (&part, &records, &encoded), ARCHIVE_LOCKS);
+    archive_merge_locks (&merge, encoded, position, s_rig.moment.wall - 1, &merged); // The clock was set back
+    ck_assert_int_eq (locks_decode (&locks, buf_bytes (&merged), 0), LOCKS_DECODED);
+    ck_assert_ptr_null (locks_find (&locks, s_map (0), bytes_str ("old")));
+    ck_assert_int_eq (locks_find (&locks, s_map (0), bytes_str ("new"))->token, granted);
+    ck_assert_int_eq (locks.last, granted);
+    locks_clear (&locks);
+    archive_part_end (&part);
+    buf_clear (&snapshot);
+    buf_clear (&changes);
+    buf_clear (&merged);
+    rig_close (&s_rig);
+}
+
+TEST (one_backup_at_a_time_follows_the_changes)
+{
+    s_open ();
+    ck_assert_uint_eq (s_follow (ID, "after 0").status, ZGRID_MISMATCH);
+    ck_assert_uint_eq (s_follow (ID, "after x").status, ZGRID_MALFORMED);
+    ck_assert_uint_eq (s_follow (ID, "follow").status, ZGRID_OK);
+    ck_assert_uint_eq (s_follow (ID + 1, "follow").status, ZGRID_BUSY);
+    ck_assert_uint_eq (s_follow (ID + 1, "stop").status, ZGRID_OK);
+    ck_assert_uint_eq (s_follow (ID, "after 0").status, ZGRID_OK);
+    ck_assert_uint_eq (s_follow (ID, "stop").status, ZGRID_OK);
+    ck_assert_uint_eq (s_follow (ID + 1, "after 0").status, ZGRID_MISMATCH);
+    ck_assert_uint_eq (s_follow (ID, "follow").status, ZGRID_BUSY);
+    rig_pass (&s_rig, ARCHIVE_IDLE + 1000);
+    ck_assert_uint_eq (s_follow (ID, "follow").status, ZGRID_OK);
+    rig_close (&s_rig);
 }
 
 TEST (one_reader_at_a_time)

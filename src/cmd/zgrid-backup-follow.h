@@ -1,0 +1,40 @@
+//  zgrid-backup-follow.h: collects the changes of the partitions that a backup has read, and ends them at a
+//  common barrier (ADR 54). The changes go to one temporary file per partition.
+//  SPDX-License-Identifier: MPL-2.0
+#ifndef ZGRID_BACKUP_FOLLOW_H_INCLUDED
+#define ZGRID_BACKUP_FOLLOW_H_INCLUDED
+
+#include "archive/archive_cut.h"
+#include "zgrid-archive.h"
+
+//  The caller sets and owns the first six fields.
+typedef struct {
+    tool_t *tool;
+    const archive_out_t *out;
+    archive_key_t *keys;
+    uint32_t partitions;
+    uint64_t id; // Of the backup
+    archive_cut_t *cut;
+
+    double due;        // When to fetch changes next
+    uint64_t barriers; // Number of attempts
+    bool failed;       // An error was reported, and the backup cannot continue
+} follower_t;
+
+//  Asks the partition's primary to record its changes. Returns the status.
+int
+follower_start (follower_t *self, uint32_t partition);
+
+//  Fetches new changes if that is due. A partition whose changes are lost is dropped from `cut`.
+void
+follower_poll (follower_t *self);
+
+//  Tries once to bring all partitions to a common barrier. Returns its Unix time in milliseconds, or 0.
+uint64_t
+follower_try_barrier (follower_t *self);
+
+//  Lets the primaries stop recording. If this fails, they stop by themselves a minute later.
+void
+follower_stop (follower_t *self);
+
+#endif
