@@ -1,8 +1,9 @@
 #  SPDX-License-Identifier: MPL-2.0
-#  Examples see what users see: the public headers and the library. tests/system/check_example*.sh run them.
+#  Examples see what users see: the public headers and the library. tests/system/check_example*.sh and
+#  check_c_features.py run them.
 EXAMPLES = examples/hello_embedded examples/pipeline examples/event_loop examples/lock \
     examples/bare_zsock examples/publisher examples/subscriber examples/czmq_cert examples/czmq_worker \
-    examples/czmq_zloop
+    examples/czmq_zloop examples/watch examples/transfer examples/election examples/get_or_load
 check_PROGRAMS += $(EXAMPLES)
 
 examples_hello_embedded_CPPFLAGS = $(USER_CPPFLAGS)
@@ -20,6 +21,22 @@ examples_event_loop_LDADD = libzgrid.la
 examples_lock_CPPFLAGS = $(USER_CPPFLAGS)
 examples_lock_SOURCES = examples/lock.c
 examples_lock_LDADD = libzgrid.la
+
+examples_watch_CPPFLAGS = $(USER_CPPFLAGS)
+examples_watch_SOURCES = examples/watch.c
+examples_watch_LDADD = libzgrid.la
+
+examples_transfer_CPPFLAGS = $(USER_CPPFLAGS)
+examples_transfer_SOURCES = examples/transfer.c
+examples_transfer_LDADD = libzgrid.la
+
+examples_election_CPPFLAGS = $(USER_CPPFLAGS)
+examples_election_SOURCES = examples/election.c
+examples_election_LDADD = libzgrid.la
+
+examples_get_or_load_CPPFLAGS = $(USER_CPPFLAGS)
+examples_get_or_load_SOURCES = examples/get_or_load.c
+examples_get_or_load_LDADD = libzgrid.la
 
 examples_czmq_cert_CPPFLAGS = $(USER_CPPFLAGS) $(CZMQ_CFLAGS) $(ZMQ_CFLAGS)
 examples_czmq_cert_SOURCES = examples/czmq_cert.c

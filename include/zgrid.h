@@ -13,6 +13,8 @@
 #include <zgrid_client.h>
 #include <zgrid_topic.h>
 #include <zgrid_watch.h>
+#include <zgrid_transaction.h>
+#include <zgrid_lock.h>
 #include <zgrid_node.h>
 
 #endif

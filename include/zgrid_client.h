@@ -132,6 +132,29 @@ zgrid_client_destroy (zgrid_client_t **self_p);
 ZGRID_EXPORT const char *
 zgrid_client_error (const zgrid_client_t *self);
 
+//  Sets the timeout for later calls that have none of their own (0: 5,000), and returns the previous one.
+//  This gives a deadline to calls that take no options.
+ZGRID_EXPORT uint32_t
+zgrid_client_set_timeout (zgrid_client_t *self, uint32_t timeout_ms);
+
+typedef enum {
+    ZGRID_STATE_CONNECTED = 0,    // A member of the cluster answers
+    ZGRID_STATE_DISCONNECTED = 1, // No member answers, and the client keeps trying
+    ZGRID_STATE_CLOSED = 2        // The client is being destroyed
+} zgrid_state_t;
+
+//  Returns "connected", "disconnected" or "closed".
+ZGRID_EXPORT const char *
+zgrid_state_name (int state);
+
+//  Calls fn (arg, state) whenever the connection state changes. A new client is connected, and a switch to
+//  another member is not a change. The client checks the connection every 1.5 s, but only from within
+//  zgrid_client_process or a call that waits, and fn runs there too. It must neither use the client nor fork.
+//  If fn is NULL, the calls stop. A client of an embedded node is connected until it is closed.
+typedef void (zgrid_state_fn) (void *arg, int state);
+ZGRID_EXPORT void
+zgrid_client_on_state (zgrid_client_t *self, zgrid_state_fn *fn, void *arg);
+
 //  ----------------------------------------------------------------------------------------------
 //  Options of single operations. NULL: none. A field with 0 is absent, unless stated otherwise.
 
@@ -162,12 +185,15 @@ typedef struct {
     int64_t *age_ms; // zgrid_client_get: set to the time since the replying copy last heard from
                      // the owner; -1: the owner replied. NULL: not requested
     int read;        // GET: zgrid_read_t
+    int reserved;    // Ignored. Programs built for release 0.2 have padding here
+    bool ttl_if_new; // INCR family: apply the TTL only if the call creates the counter
+    bool watch;      // GET: give a missing key a version too, for zgrid_transaction_require
 } zgrid_options_t;
 
 #define ZGRID_OPTIONS_INIT                                                                                   \
     {                                                                                                        \
         sizeof (zgrid_options_t), 0, 0, false, false, false, false, false, false, false, NULL, NULL, NULL,   \
-            0, 0, false, NULL, 0                                                                             \
+            0, 0, false, NULL, 0, 0, false, false                                                            \
     }
 
 //  ----------------------------------------------------------------------------------------------
@@ -178,6 +204,19 @@ typedef struct {
 ZGRID_EXPORT int
 zgrid_client_get (zgrid_client_t *self, const char *map, zgrid_bytes_t key, const zgrid_options_t *options,
                   zgrid_entry_t *entry);
+
+//  Computes the value of a missing key and returns ZGRID_OK, or returns any other number to fail. The bytes
+//  of *value must stay valid until zgrid_client_get_or_load returns. A loader may use the client.
+typedef int (zgrid_loader_fn) (void *arg, zgrid_bytes_t key, zgrid_bytes_t *value);
+
+//  Reads an entry. If it is missing, one caller in the whole cluster runs its loader and stores the result
+//  with options->ttl_ms or expire_at_ms, while the others wait up to options->timeout_ms (0: 60,000). A value
+//  that was stored in the meantime wins. If a loader fails or its process dies, nothing is stored and the
+//  next caller loads. A miss takes a renewing lock (zgrid_lock.h), so it needs the `lock` permission.
+//  Returns ZGRID_OK; the number with which the loader failed; ZGRID_TIMEOUT.
+ZGRID_EXPORT int
+zgrid_client_get_or_load (zgrid_client_t *self, const char *map, zgrid_bytes_t key, zgrid_loader_fn *loader,
+                          void *arg, const zgrid_options_t *options, zgrid_entry_t *entry);
 
 //  Stores an entry; entry->version is the new version. Returns ZGRID_OK; or, if nothing was stored,
 //  ZGRID_EXISTS (if_absent), ZGRID_NOTFOUND (if_present) or ZGRID_MISMATCH (if_version, if_equal).
@@ -276,6 +315,8 @@ zgrid_client_call (zgrid_client_t *self, const char *op, const char *map, const 
 //  nothing if the entry has seen a larger token, or if the lock with the entry's own map and key has passed
 //  on; see examples/lock.c. Operations without options here (getdel, append, persist) accept a fence through
 //  zgrid_client_call.
+//
+//  These locks expire unless the program renews them. zgrid_lock.h has locks that renew themselves.
 //
 //  To cancel a wait, destroy its future. A wait also ends when the client's connection closes.
 //

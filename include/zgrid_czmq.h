@@ -2,16 +2,16 @@
 
     SPDX-License-Identifier: MPL-2.0
 
-    A node, a client and a subscriber can each be a zactor_t. You talk to them with zstr_send, zmsg_recv and
-    the like, pass them to zpoller_new or zloop_reader, and end them with zactor_destroy. They run their own
-    timers. Destroy the clients and subscribers of a node before the node, and everything before
+    Nodes, clients, subscribers, watches and locks can be actors. You talk to them with zstr_send, zmsg_recv
+    and the like, pass them to zpoller_new or zloop_reader, and end them with zactor_destroy. They run their
+    own timers. Destroy the clients and subscribers of a node before the node, and everything before
     zsys_shutdown. If you set a receive timeout on an actor, reset it to -1 first, because zactor_destroy
     waits no longer than that. Actors that remain when the program exits end by themselves, before any atexit
     handler that was registered earlier than the first actor; a node then stops as if it had crashed.
 
-    The zgrid_client_t and zgrid_topic_t handles from this header work with every function of zgrid_client.h
-    and zgrid_topic.h. In addition, once zsys_interrupted is set, their blocking calls end within about 0.1 s
-    as if they had timed out: with ZGRID_TIMEOUT, or with ZGRID_MAYBE if a write was already sent.
+    The zgrid_client_t and zgrid_topic_t handles from this header work with every function in the other
+    headers. In addition, once zsys_interrupted is set, their blocking calls end within about 0.1 s as if
+    they had timed out: with ZGRID_TIMEOUT, or with ZGRID_MAYBE if a write was already sent.
 */
 #ifndef ZGRID_CZMQ_H_INCLUDED
 #define ZGRID_CZMQ_H_INCLUDED
@@ -116,11 +116,20 @@ zgrid_czmq_topic_new (zgrid_topic_t **self_p, const zgrid_topic_options_t *optio
 //  Operations and options have their names from doc/reference/protocol.md, and numbers are decimal text. An
 //  option other than a flag is followed by its value; `deadline` is the request's timeout in milliseconds.
 //  Leave a frame empty if the operation does not use it, or omit it at the end. PUBLISH takes the channel as
-//  its key. SCAN is not available; use a zgrid_iterator_t.
+//  its key. Use a zgrid_iterator_t instead of SCAN, and zgrid_czmq_watch_actor instead of CHANGES.
 //
-//  Every request gets one reply, even if it is invalid. Replies for different keys can arrive in any order,
-//  so each carries the tag of its request, which can be any bytes. The status is a name such as "OK" or
-//  "NOTFOUND". Do not send more than 1,048,576 requests without reading replies.
+//  TRANSACT is followed by its tag and any number of these steps, and replies OK or MISMATCH:
+//
+//    "IF", map, key, version           A condition. The version 0 means that the key is absent
+//    "PUT", map, key, value            A write, which can be followed by "px" and a TTL in milliseconds
+//    "DEL", map, key
+//
+//  STATE with a tag subscribes to the connection state. The present state and each change are sent as
+//  replies with that tag, the status "OK" and the value "connected" or "disconnected".
+//
+//  Every other request gets one reply, even if it is invalid. Replies for different keys can arrive in any
+//  order, so each carries the tag of its request, which can be any bytes. The status is a name such as "OK"
+//  or "NOTFOUND". Do not send more than 1,048,576 requests without reading replies.
 //  zactor_destroy waits for outstanding requests other than LOCK, unless zsys_interrupted is set.
 ZGRID_EXPORT zactor_t *
 zgrid_czmq_client_actor (zgrid_client_t *client);
@@ -136,6 +145,35 @@ zgrid_czmq_client_actor (zgrid_client_t *client);
 //  unread messages in addition to the subscriber's own queue.
 ZGRID_EXPORT zactor_t *
 zgrid_czmq_topic_actor (zgrid_topic_t *topic);
+
+//  ----------------------------------------------------------------------------------------------
+//  Watches, observers and locks as actors
+
+//  Turns a watch into an actor, which owns both the watch and its client from then on, even after a failure.
+//  Returns NULL as zgrid_czmq_client_actor does. The actor takes no commands, and pauses the watch while its
+//  pipe is full. You receive:
+//
+//    "CHANGE", kind, key, value, version, TTL, cursor
+//    "SYNCED", cursor                  The snapshot is complete
+//    "ERROR", status, error message    The watch has ended
+//
+//  The kind is "put", "delete", "expire" or "evict", and the TTL is in milliseconds or -1.
+ZGRID_EXPORT zactor_t *
+zgrid_czmq_watch_actor (zgrid_watch_t *watch);
+
+//  Turns an observer and its client into an actor in the same way. You receive "ERROR" as above, or:
+//
+//    "LEADER", token, identity         The token is 0 if there is no leader
+ZGRID_EXPORT zactor_t *
+zgrid_czmq_observer_actor (zgrid_observer_t *observer);
+
+//  Turns a renewing lock or a candidate in an election into an actor, which owns the lock but not its client.
+//  The lock may still be waiting. zactor_destroy releases it. You receive each of these at most once:
+//
+//    "HELD", token
+//    "LOST", status, error message     The lock was lost, or could not be acquired
+ZGRID_EXPORT zactor_t *
+zgrid_czmq_lock_actor (zgrid_lock_t *lock);
 
 //  ----------------------------------------------------------------------------------------------
 //  Credentials

@@ -111,7 +111,7 @@ END {
     print "prints.\n.Sh DESCRIPTION"
     printf "%s", body
     print ".Sh SEE ALSO"
-    pages = split("client czmq error node topic watch", page, " ")
+    pages = split("client czmq error lock node topic transaction watch", page, " ")
     for (at = 1; at <= pages; at++)
         if ("zgrid_" page[at] != name)
             print ".Xr zgrid_" page[at] " 3 ,"

@@ -20,10 +20,11 @@ s_age (const zgrid_options_t *options, int *read)
 }
 
 static bool
-s_has_fence (const zgrid_options_t *options)
+s_needs_primary (const zgrid_options_t *options)
 {
-    return options && options->size >= offsetof (zgrid_options_t, fence) + sizeof options->fence
-           && options->fence;
+    size_t size = options ? options->size : 0;
+    return (size >= offsetof (zgrid_options_t, fence) + sizeof options->fence && options->fence)
+           || (size >= offsetof (zgrid_options_t, watch) + sizeof options->watch && options->watch);
 }
 
 //  near: the embedded node has not been tried yet.
@@ -37,7 +38,7 @@ s_get (zgrid_client_t *self, const char *map, zgrid_bytes_t key, const zgrid_opt
     if (age)
         *age = -1;
     //  Reads of an embedded node's own keys need no request
-    if (near && here && read == ZGRID_READ_LEASE && !s_has_fence (options)) {
+    if (near && here && read == ZGRID_READ_LEASE && !s_needs_primary (options)) {
         zgrid_entry_t unseen;
         zgrid_entry_t *found = entry ? entry : &unseen;
         if (near_get (self, bytes_str (map), key, options && options->want_ttl, found))
@@ -262,7 +263,7 @@ zgrid_client_append (zgrid_client_t *self, const char *map, zgrid_bytes_t key, z
     return status;
 }
 
-//  The value of ADMIN and EXEC is a MessagePack value. False: it is not exactly one.
+//  The value of ADMIN, EXEC and TRANSACT is a MessagePack value. False: it is not exactly one.
 static bool
 s_tree (value_t *value)
 {
@@ -283,7 +284,7 @@ zgrid_client_call (zgrid_client_t *self, const char *op, const char *map, const 
     }
     bytes_t named = key ? request_bytes (*key) : bytes_of (NULL, 0);
     value_t given = value ? value_bytes (request_bytes (*value)) : value_nil ();
-    if (value && (known == OP_ADMIN || known == OP_EXEC) && !s_tree (&given)) {
+    if (value && (known == OP_ADMIN || known == OP_EXEC || known == OP_TRANSACT) && !s_tree (&given)) {
         if (entry)
             *entry = entry_of (ZGRID_MALFORMED);
         return client_fail (self, ZGRID_MALFORMED, op, bytes_str (map),

@@ -206,6 +206,35 @@ client_new_inner (zgrid_client_t **self_p, const zgrid_client_options_t *options
     return status;
 }
 
+zgrid_client_t *
+client_clone (const zgrid_client_t *source)
+{
+    zgrid_client_options_t options = ZGRID_CLIENT_OPTIONS_INIT;
+    options.timeout_ms = source->timeout_ms;
+    options.batch_records = source->batch_records;
+    options.window_records = source->window_records;
+    options.indirect = source->indirect || source->inner; // The embedded node's router reaches every key
+    zgrid_client_t *self = s_new (&options, source->context ? context_hold (source->context) : NULL);
+    if (!self)
+        return NULL;
+    self->inner = source->inner;
+    self->cluster = source->cluster;
+    self->window_bytes = source->window_bytes;
+    self->frame_max = source->frame_max;
+    self->keys_room = source->keys_room;
+    self->keys = source->keys ? &self->keys_room : NULL;
+    self->awaits_session = source->guard || source->awaits_session;
+    self->learn_at = 0;
+    s_settle (self);
+    const char *routers = self->indirect ? NULL : source->routes.routers;
+    self->endpoints = source->endpoints ? mem_text (source->endpoints) : NULL;
+    self->routes.routers = routers ? mem_text (routers) : NULL;
+    if ((source->endpoints && !self->endpoints) || (routers && !self->routes.routers)
+        || !connection_to (self, source->connections[0]->endpoint))
+        zgrid_client_destroy (&self);
+    return self;
+}
+
 void
 zgrid_client_destroy (zgrid_client_t **self_p)
 {
@@ -217,6 +246,9 @@ zgrid_client_destroy (zgrid_client_t **self_p)
     self->closing = true;
     if (self->connection_count)
         future_abandon (self);
+    if (self->renewer)
+        self->stop_renewer (self->renewer);
+    client_set_state (self, ZGRID_STATE_CLOSED);
     //  Their records were freed with them; no item uses a connection now
     for (size_t at = 0; at < self->connection_count; at++)
         connection_destroy (&self->connections[at]);
@@ -275,4 +307,28 @@ const char *
 zgrid_client_error (const zgrid_client_t *self)
 {
     return self ? self->error : s_why_not ? s_why_not : "";
+}
+
+uint32_t
+zgrid_client_set_timeout (zgrid_client_t *self, uint32_t timeout_ms)
+{
+    uint32_t before = self->timeout_ms;
+    self->timeout_ms = timeout_ms ? timeout_ms : CLIENT_TIMEOUT_MS;
+    return before;
+}
+
+const char *
+zgrid_state_name (int state)
+{
+    return state == ZGRID_STATE_CONNECTED      ? "connected"
+           : state == ZGRID_STATE_DISCONNECTED ? "disconnected"
+           : state == ZGRID_STATE_CLOSED       ? "closed"
+                                               : "unknown";
+}
+
+void
+zgrid_client_on_state (zgrid_client_t *self, zgrid_state_fn *fn, void *arg)
+{
+    self->on_state = fn;
+    self->state_arg = arg;
 }

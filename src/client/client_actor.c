@@ -12,12 +12,13 @@
 #define S_OPTIONS                                                                                            \
     (OPT_nx | OPT_xx | OPT_ex | OPT_px | OPT_exat | OPT_pxat | OPT_keepttl | OPT_ifversion | OPT_ifeq        \
      | OPT_get | OPT_gt | OPT_lt | OPT_initial | OPT_deadline | OPT_read | OPT_wait | OPT_fence | OPT_offset \
-     | OPT_into)
+     | OPT_into | OPT_watch | OPT_newttl)
 
 typedef struct {
     zsock_t *pipe; // NULL after $TERM
     zgrid_client_t *client;
-    size_t outstanding; // Requests that must complete before the actor ends
+    size_t outstanding;  // Requests that must complete before the actor ends
+    zframe_t *state_tag; // The tag for changes of the connection state, or NULL
 } client_actor_t;
 
 typedef struct {
@@ -127,14 +128,80 @@ s_complete (zgrid_future_t *future, void *arg)
     zgrid_future_destroy (&future);
 }
 
+static bool
+s_parse_number (zframe_t *frame, uint64_t *number)
+{
+    bytes_t digits = czmq_bytes (frame);
+    *number = 0;
+    for (size_t at = 0; at < digits.size; at++)
+        if (!isdigit (digits.data[at]) || __builtin_mul_overflow (*number, 10, number)
+            || __builtin_add_overflow (*number, digits.data[at] - '0', number))
+            return false;
+    return digits.size > 0;
+}
+
+//  Adds the step that starts at *frame, and moves past it. Returns false if it is incomplete or unknown.
+static bool
+s_add_step (zgrid_transaction_t *transaction, zmsg_t *message, zframe_t **frame)
+{
+    zframe_t *step = *frame, *map_frame = zmsg_next (message);
+    zframe_t *key_frame = map_frame ? zmsg_next (message) : NULL;
+    bool deletes = zframe_streq (step, "DEL"), puts = zframe_streq (step, "PUT");
+    zframe_t *operand = key_frame && !deletes ? zmsg_next (message) : NULL;
+    if (!key_frame || (!deletes && !operand) || memchr (zframe_data (map_frame), 0, zframe_size (map_frame)))
+        return false;
+    zgrid_options_t options = ZGRID_OPTIONS_INIT;
+    uint64_t version = 0;
+    *frame = zmsg_next (message);
+    if (puts && *frame && zframe_streq (*frame, "px")) {
+        if (!s_parse_number (zmsg_next (message), &options.ttl_ms) || !options.ttl_ms)
+            return false;
+        *frame = zmsg_next (message);
+    }
+    if (!deletes && !puts && !(zframe_streq (step, "IF") && s_parse_number (operand, &version)))
+        return false;
+    //  The commit reports the errors of these calls
+    char *map = zframe_strdup (map_frame);
+    zgrid_bytes_t key = { zframe_data (key_frame), zframe_size (key_frame) };
+    if (deletes)
+        (void) zgrid_transaction_del (transaction, map, key);
+    else if (puts)
+        (void) zgrid_transaction_put (transaction, map, key,
+                                      (zgrid_bytes_t) { zframe_data (operand), zframe_size (operand) },
+                                      &options);
+    else
+        (void) zgrid_transaction_require (transaction, map, key, version);
+    zstr_free (&map);
+    return true;
+}
+
+static zgrid_future_t *
+s_start_transaction (zgrid_client_t *client, zmsg_t *message, zgrid_entry_t *failure)
+{
+    zgrid_transaction_t *transaction = zgrid_transaction_new (client);
+    zframe_t *frame = zmsg_first (message);
+    bool valid = transaction != NULL;
+    while (valid && frame)
+        valid = s_add_step (transaction, message, &frame);
+    if (transaction && !valid)
+        *failure = (zgrid_entry_t) { .status = ZGRID_MALFORMED,
+                                     .error = "each step must be IF map key version, PUT map key value "
+                                              "[px milliseconds], or DEL map key" };
+    zgrid_future_t *future = valid ? zgrid_transaction_commit_future (transaction, 0) : NULL;
+    zgrid_transaction_destroy (&transaction);
+    return future;
+}
+
 //  Starts the request in the frames after the tag. Returns NULL after setting `failure`.
 static zgrid_future_t *
 s_start (zgrid_client_t *client, op_t op, zmsg_t *message, zgrid_entry_t *failure)
 {
-    if (op == OP_NONE || op == OP_WITH || op == OP_SCAN) {
+    if (op == OP_NONE || op == OP_WITH || op == OP_SCAN || op == OP_CHANGES) {
         *failure = entry_of (ZGRID_BADOP);
         return NULL;
     }
+    if (op == OP_TRANSACT)
+        return s_start_transaction (client, message, failure);
     //  zmsg_next would return to the first frame after the last one
     bool has_key = zmsg_size (message) >= 2;
     while (zmsg_size (message) < 3)
@@ -152,6 +219,8 @@ s_start (zgrid_client_t *client, op_t op, zmsg_t *message, zgrid_entry_t *failur
                           : options.deadline < INT32_MAX ? (uint32_t) options.deadline
                                                          : INT32_MAX;
     request_wait (client, op, &options, &timeout_ms);
+    if (options.given & OPT_newttl)
+        options.given |= OPT_must;
     record_t record = { op, map, key.size || op_info (op)->routing == ROUTING_KEY ? &key : NULL, &value,
                         NULL };
     zgrid_future_t *future = why ? NULL : future_start (client, record, &options, timeout_ms, ZGRID_OK);
@@ -161,9 +230,25 @@ s_start (zgrid_client_t *client, op_t op, zmsg_t *message, zgrid_entry_t *failur
 }
 
 static void
+s_on_state (void *arg, int state)
+{
+    const client_actor_t *self = arg;
+    s_reply (self, self->state_tag, OP_NONE,
+             &(zgrid_entry_t) { .value = zgrid_str (zgrid_state_name (state)) });
+}
+
+static void
 s_handle_request (client_actor_t *self, zmsg_t *message)
 {
     zframe_t *name = zmsg_pop (message), *tag = zmsg_pop (message);
+    if (zframe_streq (name, "STATE")) {
+        zframe_destroy (&name);
+        zframe_destroy (&self->state_tag);
+        self->state_tag = tag;
+        zgrid_client_on_state (self->client, s_on_state, self);
+        s_on_state (self, (int) self->client->state);
+        return;
+    }
     op_t op = op_find (czmq_bytes (name));
     zgrid_entry_t failure = entry_of (ZGRID_NOMEM);
     actor_request_t *request = mem_alloc (sizeof *request);
@@ -211,6 +296,7 @@ s_run (zsock_t *pipe, void *client)
         zgrid_client_process (client);
     }
     zgrid_client_destroy (&self.client);
+    zframe_destroy (&self.state_tag);
     czmq_actor_end ();
 }
 

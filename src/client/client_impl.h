@@ -21,6 +21,7 @@
 
 #include <czmq.h>
 #include <zgrid_client.h>
+#include <zgrid_lock.h>
 #include <zgrid_watch.h>
 
 #include "descriptor.h"
@@ -246,6 +247,7 @@ typedef struct {
 #include "client_failover.h"
 
 typedef struct near_cache near_cache_t;
+typedef struct renewer renewer_t;
 
 typedef struct {
     uint64_t foreign;   // Messages of another protocol
@@ -343,12 +345,28 @@ struct zgrid_client {
     descriptor_t epoll;   // Closed: no descriptor was requested
     zgrid_event_fn *on_event; // NULL: no handler
     void *event_arg;
+    zgrid_state_t state;
+    zgrid_state_fn *on_state; // NULL: no handler
+    void *state_arg;
+    renewer_t *renewer; // NULL until the first renewing lock
+    void (*stop_renewer) (renewer_t *renewer);
     client_counters_t counters;
     int64_t age;          // Of the last result of a blocking call, if it came from a copy; else -1
     uint8_t cause_status; // Status of the last refusal,
     char cause[160];      // and its text
     char error[320];
 };
+
+//  Reports a change of the connection state.
+static inline void
+client_set_state (zgrid_client_t *self, zgrid_state_t state)
+{
+    if (self->state == state || (self->inner && state != ZGRID_STATE_CLOSED))
+        return;
+    self->state = state;
+    if (self->on_state)
+        self->on_state (self->state_arg, (int) state);
+}
 
 //  ------------------------------------------------------------------------------------------------
 //  client.c
@@ -357,6 +375,11 @@ struct zgrid_client {
 int
 client_connect (zgrid_client_t **self_p, const zgrid_client_options_t *options, zcert_t *cert,
                 bool interruptible);
+
+//  Creates a client with the same cluster and credentials for another thread, without waiting for a server.
+//  Returns NULL if out of resources.
+zgrid_client_t *
+client_clone (const zgrid_client_t *source);
 
 //  Begins a blocking call. Returns ZGRID_OK; ZGRID_MALFORMED within a future's function; ZGRID_UNAVAILABLE
 //  for a handle that is refused after a fork.
@@ -535,6 +558,11 @@ request_bytes (zgrid_bytes_t bytes)
     return bytes_of (bytes.data, bytes.size);
 }
 
+//  Positions the reader at the records in the value of a TRANSACT, and returns their number. Returns 0 if the
+//  value is malformed.
+uint32_t
+request_open_transaction (bytes_t value, mp_reader_t *reader);
+
 //  The status of an item that ends without a reply.
 int
 reply_overdue (const client_request_t *item);
@@ -684,8 +712,8 @@ future_make (zgrid_client_t *client, record_t record, const zgrid_options_t *giv
 zgrid_future_t *
 future_known (zgrid_client_t *client, zgrid_entry_t entry);
 
-//  Returns a future that sends nothing and ends after a delay. Returns NULL if out of memory, or if the client
-//  is closing.
+//  Returns a future that sends nothing and ends after a delay. Returns NULL if out of memory, or if the
+//  client is closing.
 zgrid_future_t *
 future_timer (zgrid_client_t *client, uint32_t delay_ms);
 
@@ -755,10 +783,14 @@ near_mget (zgrid_client_t *self, bytes_t map, const zgrid_bytes_t *keys, size_t 
            buf_t *stale);
 
 //  ------------------------------------------------------------------------------------------------
-//  watch.c
+//  watch.c, observer.c
+
+#define ELECTION_MAP "elections"
 
 zgrid_client_t *
 watch_client (const zgrid_watch_t *self);
+zgrid_client_t *
+observer_client (const zgrid_observer_t *self);
 
 #include "client_batch.h"
 #include "client_near_cache.h"

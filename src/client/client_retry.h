@@ -27,12 +27,18 @@ learn_busy (const zgrid_client_t *client)
     return item_is_open (&client->learning[0]) || item_is_open (&client->learning[1]);
 }
 
-//  When the router's cluster is checked again. The interval is shorter while a LOCK waits, because no other
-//  message would show that the owner is gone.
+//  Returns true if the client must notice soon that its router is gone, although no reply is due.
+static inline bool
+learn_is_vigilant (const zgrid_client_t *client)
+{
+    return client->pending.waiting || client->on_state;
+}
+
+//  When the router's cluster is checked again.
 static inline uint64_t
 learn_confirm_at (const zgrid_client_t *client)
 {
-    uint64_t interval = client->pending.waiting ? CLIENT_WATCH_MS : CLIENT_CONFIRM_MS;
+    uint64_t interval = learn_is_vigilant (client) ? CLIENT_WATCH_MS : CLIENT_CONFIRM_MS;
     return client->inner ? TIME_NEVER : client->learned_at + interval;
 }
 

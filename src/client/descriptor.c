@@ -4,6 +4,7 @@
 
 #include <pthread.h>
 #include <sys/epoll.h>
+#include <sys/eventfd.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -84,6 +85,15 @@ descriptor_open_epoll (descriptor_t *self)
 {
     s_lock ();
     bool opened = s_add (self, epoll_create1 (EPOLL_CLOEXEC));
+    s_unlock ();
+    return opened;
+}
+
+bool
+descriptor_open_event (descriptor_t *self)
+{
+    s_lock ();
+    bool opened = s_add (self, eventfd (0, EFD_NONBLOCK | EFD_CLOEXEC));
     s_unlock ();
     return opened;
 }

@@ -17,11 +17,13 @@ typedef struct descriptor {
 
 #define DESCRIPTOR_CLOSED ((descriptor_t) { .number = -1 })
 
-//  Open a stream socket that does not block, or an epoll set. False: see errno.
+//  Open a stream socket or an eventfd that does not block, or an epoll set. False: see errno.
 bool
     descriptor_open_socket (descriptor_t *self, int family);
 bool
     descriptor_open_epoll (descriptor_t *self);
+bool
+    descriptor_open_event (descriptor_t *self);
 
 //  Accepts one that is closed.
 void

@@ -381,8 +381,11 @@ learn_turn (zgrid_client_t *client, uint64_t now)
 {
     s_follow_keys (client);
     if (learn_busy (client)) {
-        if (now >= client->learning_until)
+        if (now >= client->learning_until) {
+            if (item_is_open (&client->learning[0]))
+                client_set_state (client, ZGRID_STATE_DISCONNECTED);
             s_give_up (client);
+        }
     } else if (now >= client->learn_at)
         s_start (client, now);
     else if (now >= learn_confirm_at (client))
@@ -407,6 +410,7 @@ learn_hello (zgrid_client_t *client, connection_t *connection, bytes_t tree)
     if (connection == client->connections[0]) {
         client->router_epoch = hello.epoch;
         scout_ours (client);
+        client_set_state (client, ZGRID_STATE_CONNECTED);
     }
 }
 
@@ -589,6 +593,15 @@ s_has_answered (const zgrid_client_t *client)
     return router->state != CONNECTION_FOREIGN && (int32_t) (router->heard_at - client->scouting.begun) > 0;
 }
 
+//  No other router was found. If the present one is merely silent, the timeout of HELLO decides instead.
+static void
+s_check_connected (zgrid_client_t *client)
+{
+    const connection_t *router = client->connections[0];
+    if (router->state == CONNECTION_FOREIGN || (router->stream && !stream_is_open (router->stream)))
+        client_set_state (client, ZGRID_STATE_DISCONNECTED);
+}
+
 //  Begins the search that scout_begin has requested.
 static void
 s_begin (zgrid_client_t *client)
@@ -605,8 +618,10 @@ s_begin (zgrid_client_t *client)
     self->silent = silent;
     self->begun = (uint32_t) now;
     self->asked = 0;
-    if (!s_round (client, now) && client->connections[0]->state != CONNECTION_FOREIGN)
+    if (!s_round (client, now) && client->connections[0]->state != CONNECTION_FOREIGN) {
         self->until = 0;
+        s_check_connected (client);
+    }
 }
 
 void
@@ -699,6 +714,8 @@ scout_turn (zgrid_client_t *client, uint64_t now)
     bool silent = self->silent && !heard;
     if (heard)
         scout_ours (client);
+    if (self->whole && !self->ours)
+        s_check_connected (client);
     if (s_adopted (client))
         return;
     //  An outdated router is better than a silent one, if all have been asked

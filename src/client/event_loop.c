@@ -29,7 +29,7 @@ wait_next (const zgrid_client_t *self)
     if (self->scouting.wanted)
         next = 0;
     uint64_t watch = self->learned_at + CLIENT_WATCH_MS;
-    if (self->pending.waiting && !self->inner && !learn_busy (self) && watch < next)
+    if (learn_is_vigilant (self) && !self->inner && !learn_busy (self) && watch < next)
         next = watch;
     return self->pending.used && self->look_at < next ? self->look_at : next;
 }

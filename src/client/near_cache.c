@@ -141,7 +141,7 @@ near_cache_allows (const zgrid_options_t *options)
     zgrid_options_t given = ZGRID_OPTIONS_INIT;
     if (options)
         memcpy (&given, options, options->size < sizeof given ? options->size : sizeof given);
-    return !given.fresh && !given.want_ttl && !given.fence && given.read == ZGRID_READ_LEASE;
+    return !given.fresh && !given.want_ttl && !given.fence && !given.watch && given.read == ZGRID_READ_LEASE;
 }
 
 void
@@ -249,6 +249,18 @@ near_cache_serve (zgrid_client_t *client, batch_t *batch, client_request_t *item
 //  ------------------------------------------------------------------------------------------------
 //  Requests and replies
 
+static void
+s_drop_transaction (cache_t *cache, const client_request_t *item)
+{
+    request_t request;
+    mp_reader_t reader = mp_of (bytes_of (item->data, item->size));
+    if (wire_next_request (&reader, &request) != WIRE_RECORD)
+        return;
+    uint32_t count = request_open_transaction (request.value.bytes, &reader);
+    while (count-- && wire_next_request (&reader, &request) == WIRE_RECORD)
+        cache_drop (cache, request.map, request.key);
+}
+
 void
 near_cache_started (zgrid_client_t *client, client_request_t *item)
 {
@@ -259,6 +271,10 @@ near_cache_started (zgrid_client_t *client, client_request_t *item)
     if (item->op == OP_EXEC || item->op == OP_RENAME || item->op == OP_COPY) { // They affect more keys than
                                                                                // the record names
         near_cache_forget (client);
+        return;
+    }
+    if (item->op == OP_TRANSACT) {
+        s_drop_transaction (cache, item);
         return;
     }
     bool named = s_read (item, &map, &key);

@@ -326,6 +326,8 @@ reply_receive (zgrid_client_t *client, connection_t *connection, int wait_ms)
     //  The server has dropped the requests that were waiting on the previous connection
     if (connection->waiting && stream != connection->received_on)
         client->look_at = 0;
+    if (client->on_state && stream != connection->received_on && connection == client->connections[0])
+        learn_soon (client);
     if (client->cached)
         near_cache_received (client, connection);
     if (!received)

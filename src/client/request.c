@@ -11,6 +11,8 @@
 //  Programs of zgrid 0.1.0 know the fields before it, and do not initialise the padding after them
 _Static_assert(offsetof (zgrid_options_t, age_ms) >= offsetof (zgrid_options_t, fresh) + sizeof (uint64_t),
                "what is new lies behind what was released");
+_Static_assert(offsetof (zgrid_options_t, ttl_if_new) >= offsetof (zgrid_options_t, read) + sizeof (uint64_t),
+               "the fields of release 0.3 follow the padding of release 0.2");
 
 //  TTL and expiry time.
 static int
@@ -90,7 +92,8 @@ request_options (const zgrid_client_t *client, const zgrid_options_t *given, opt
         options->given = (given->keep_ttl ? OPT_keepttl : 0) | (given->if_absent ? OPT_nx : 0)
                          | (given->if_present ? OPT_xx : 0) | (given->if_greater ? OPT_gt : 0)
                          | (given->if_less ? OPT_lt : 0) | (given->want_old ? OPT_get : 0)
-                         | (given->want_ttl ? OPT_withttl : 0);
+                         | (given->want_ttl ? OPT_withttl : 0) | (given->watch ? OPT_watch : 0)
+                         | (given->ttl_if_new ? OPT_newttl | OPT_must : 0);
         status = s_times (given, options);
         if (status == ZGRID_OK)
             status = s_conditions (given, options);
@@ -168,6 +171,32 @@ s_slot (const zgrid_client_t *client, const record_t *record)
     return SLOT_NONE;
 }
 
+uint32_t
+request_open_transaction (bytes_t value, mp_reader_t *reader)
+{
+    uint32_t parts, count;
+    *reader = mp_of (value);
+    return value.size && mp_array (reader, &parts) && parts >= 2 && mp_skip (reader)
+                   && mp_array (reader, &count)
+               ? count
+               : 0;
+}
+
+//  A transaction is either all reads or all writes, so its first record tells which. That record's key gives
+//  it a lane for its retries, apart from those of HELLO and ROUTES.
+static void
+s_classify_transaction (const record_t *record, client_request_t *item)
+{
+    mp_reader_t reader;
+    request_t first;
+    bool has_records = record->value && record->value->kind == VALUE_TREE
+                       && request_open_transaction (record->value->bytes, &reader)
+                       && wire_next_request (&reader, &first) == WIRE_RECORD && !first.faulty;
+    item->slot = has_records ? (uint16_t) slot_of_key (first.key) : 0;
+    item->writes = item->guarded = has_records && first.op != OP_GET;
+    item->routed = true;
+}
+
 void
 request_item (const zgrid_client_t *client, const record_t *record, bytes_t encoded, client_request_t *item)
 {
@@ -185,6 +214,8 @@ request_item (const zgrid_client_t *client, const record_t *record, bytes_t enco
     if (item->waits)
         item->wait_until = (uint32_t) (wait_clock () + wait);
     item->guarded = item->writes && item->slot != SLOT_NONE && !item->routed;
+    if (record->op == OP_TRANSACT)
+        s_classify_transaction (record, item);
 }
 
 int

@@ -3,6 +3,7 @@
 tests_lib_libactors_a_SOURCES += tests/actor/beacons.c tests/actor/beacons.h \
     tests/actor/carrier.c tests/actor/carrier.h \
     tests/actor/one_client.c tests/actor/one_client.h \
+    tests/actor/one_node.c tests/actor/one_node.h \
     tests/actor/pubsubs.c tests/actor/pubsubs.h \
     tests/actor/stage.c tests/actor/stage.h \
     tests/actor/talk.c tests/actor/talk.h
@@ -17,8 +18,11 @@ LIBRARY_TESTS += tests/actor/check_client_futures
 LIBRARY_TESTS += tests/actor/check_client_keys
 LIBRARY_TESTS += tests/actor/check_client_locks
 LIBRARY_TESTS += tests/actor/check_client_many
+LIBRARY_TESTS += tests/actor/check_client_renewing
 LIBRARY_TESTS += tests/actor/check_client_scouts
 LIBRARY_TESTS += tests/actor/check_client_sessions
+LIBRARY_TESTS += tests/actor/check_client_transactions
+LIBRARY_TESTS += tests/actor/check_client_watch
 LIBRARY_TESTS += tests/actor/check_curve_sockets
 LIBRARY_TESTS += tests/actor/check_czmq_api
 LIBRARY_TESTS += tests/actor/check_gateway

@@ -1,0 +1,44 @@
+//  election: waits to become the leader, schedules three jobs with its fencing token, and resigns.
+//  SPDX-License-Identifier: MPL-2.0
+//
+//      election ENDPOINT
+#include <stdio.h>
+#include <stdlib.h>
+#include <zgrid.h>
+
+static int
+s_lead (zgrid_client_t *client, zgrid_lock_t *leader)
+{
+    static const char *const jobs[] = { "backup", "report", "cleanup" };
+    zgrid_options_t fenced = ZGRID_OPTIONS_INIT;
+    fenced.fence = zgrid_lock_token (leader);
+    int status = ZGRID_OK;
+    //  The lease renews itself. zgrid_lock_wait paces the loop, and returns early if the leadership is lost
+    for (int at = 0; at < 3 && status == ZGRID_OK && zgrid_lock_wait (leader, 10) == ZGRID_OK; at++) {
+        status = zgrid_client_put (client, "jobs", zgrid_str ("next"), zgrid_str (jobs[at]), &fenced, NULL);
+        printf ("%s: %s\n", jobs[at], zgrid_status_name (status));
+    }
+    return status;
+}
+
+int
+main (int argc, char **argv)
+{
+    zgrid_client_options_t options = ZGRID_CLIENT_OPTIONS_INIT;
+    options.endpoints = argc > 1 ? argv[1] : NULL;
+    options.key = getenv ("ZGRID_KEY");
+    zgrid_client_t *client;
+    if (zgrid_client_new (&client, &options) != ZGRID_OK) {
+        (void) fprintf (stderr, "cannot connect: %s\n", zgrid_client_error (NULL));
+        return EXIT_FAILURE;
+    }
+    zgrid_lock_t *leader;
+    int status = zgrid_election_campaign (&leader, client, NULL, "scheduler", NULL);
+    if (status == ZGRID_OK)
+        status = s_lead (client, leader);
+    zgrid_lock_destroy (&leader);
+    if (status != ZGRID_OK)
+        (void) fprintf (stderr, "%s\n", zgrid_client_error (client));
+    zgrid_client_destroy (&client);
+    return status == ZGRID_OK ? EXIT_SUCCESS : EXIT_FAILURE;
+}

@@ -1,0 +1,100 @@
+/*  zgrid_transaction.h: transactions over any keys and maps.
+
+    SPDX-License-Identifier: MPL-2.0
+
+    A transaction collects conditions and writes in the client, and commits them with one request. If every
+    condition holds, all writes happen at one moment and exactly once. Otherwise nothing happens. Reading a
+    key through the transaction adds the condition that the key has not changed since.
+
+    zgrid_client_transact runs a function in a transaction and repeats it after a conflict. To commit only
+    once, or without blocking, use zgrid_transaction_new.
+
+    A transaction can have 10,000 conditions and 10,000 writes, and its values together must fit within the
+    servers' limits.value_max. A larger one fails with ZGRID_TOOBIG, and one that uses a map in AP mode fails
+    with ZGRID_NOT_IN_AP_MODE. After a read, a write or a condition has failed with an error, the commit
+    returns that error and changes nothing, so it is enough to check the commit. zgrid_client_error has the
+    reason for every error.
+
+    A transaction uses its client's thread, and must be destroyed before the client.
+*/
+#ifndef ZGRID_TRANSACTION_H_INCLUDED
+#define ZGRID_TRANSACTION_H_INCLUDED
+
+#include <zgrid_client.h>
+
+#ifdef __cplusplus
+extern "C" {
+#endif
+
+typedef struct zgrid_transaction zgrid_transaction_t;
+
+//  Reads and writes through `transaction`, and returns ZGRID_OK to commit or any other number to abort. It
+//  can run several times, and an attempt that is going to be repeated may see keys from different moments,
+//  so it should have no other effects.
+typedef int (zgrid_transaction_fn) (zgrid_transaction_t *transaction, void *arg);
+
+//  Calls fn (transaction, arg) and commits, repeating both for up to timeout_ms (0: 30,000) while other
+//  clients change the keys that fn has read. Returns ZGRID_OK; the number with which fn aborted, after
+//  checking that its reads were consistent; ZGRID_MISMATCH if every attempt had a conflict; ZGRID_MAYBE if
+//  the outcome of the commit is unknown. Nothing was written unless it returns ZGRID_OK or ZGRID_MAYBE.
+ZGRID_EXPORT ZGRID_CHECKED int
+zgrid_client_transact (zgrid_client_t *self, zgrid_transaction_fn *fn, void *arg, uint32_t timeout_ms);
+
+//  ----------------------------------------------------------------------------------------------
+//  Reads, writes and conditions
+
+//  Reads a key from its primary, and blocks to do so. Later reads return the same result, or the
+//  transaction's own write, which has version 0. The entry stays valid until the transaction ends, and may be
+//  NULL. Returns ZGRID_OK or ZGRID_NOTFOUND.
+ZGRID_EXPORT int
+zgrid_transaction_get (zgrid_transaction_t *self, const char *map, zgrid_bytes_t key, zgrid_entry_t *entry);
+
+//  Adds a write, which replaces any earlier write to the key. `options` may be NULL, and can set only ttl_ms,
+//  expire_at_ms or keep_ttl.
+ZGRID_EXPORT int
+zgrid_transaction_put (zgrid_transaction_t *self, const char *map, zgrid_bytes_t key, zgrid_bytes_t value,
+                       const zgrid_options_t *options);
+
+//  Adds a deletion. The key does not have to exist.
+ZGRID_EXPORT int
+zgrid_transaction_del (zgrid_transaction_t *self, const char *map, zgrid_bytes_t key);
+
+//  Reads a decimal integer. Returns ZGRID_OK; ZGRID_NOTFOUND, with *value 0; ZGRID_WRONGTYPE.
+ZGRID_EXPORT int
+zgrid_transaction_get_int (zgrid_transaction_t *self, const char *map, const char *key, int64_t *value);
+
+//  Writes a decimal integer.
+ZGRID_EXPORT int
+zgrid_transaction_put_int (zgrid_transaction_t *self, const char *map, const char *key, int64_t value);
+
+//  Adds the condition that the key has this version, or is absent if the version is 0. To detect that a
+//  missing key was created and deleted again, take its version from a GET with the option `watch`.
+ZGRID_EXPORT int
+zgrid_transaction_require (zgrid_transaction_t *self, const char *map, zgrid_bytes_t key, uint64_t version);
+
+//  ----------------------------------------------------------------------------------------------
+//  Committing once
+
+//  Returns an empty transaction, which the caller owns, or NULL if out of memory.
+ZGRID_EXPORT zgrid_transaction_t *
+zgrid_transaction_new (zgrid_client_t *client);
+
+//  Discards anything that was not committed, and sets *self_p to NULL. Accepts NULL.
+ZGRID_EXPORT void
+zgrid_transaction_destroy (zgrid_transaction_t **self_p);
+
+//  Commits, waiting up to timeout_ms (0: the client's timeout), and leaves the transaction empty for reuse.
+//  Returns ZGRID_OK, or ZGRID_MISMATCH if a condition failed.
+ZGRID_EXPORT ZGRID_CHECKED int
+zgrid_transaction_commit (zgrid_transaction_t *self, uint32_t timeout_ms);
+
+//  Commits without blocking. The transaction can be reused or destroyed at once. The commit is not ordered
+//  with other futures that are in flight. Returns NULL if out of memory.
+ZGRID_EXPORT zgrid_future_t *
+zgrid_transaction_commit_future (zgrid_transaction_t *self, uint32_t timeout_ms);
+
+#ifdef __cplusplus
+}
+#endif
+
+#endif

@@ -1,0 +1,158 @@
+//  observer: reads and follows the entry in which the leader of an election publishes "TOKEN IDENTITY".
+//  SPDX-License-Identifier: MPL-2.0
+#include "base/mem.h"
+#include "client_impl.h"
+#include "redis/args.h"
+
+struct zgrid_observer {
+    zgrid_client_t *client;
+    char *map, *name;
+    zgrid_watch_t *watch;
+    const zgrid_change_t *changes; // The rest of the current batch
+    size_t count;
+    bool known;    // The current watch has shown whether there is a leader
+    bool reported; // The program has been told `token`
+    uint64_t token;
+    zgrid_observer_fn *on_ready;
+    void *arg;
+};
+
+//  Returns a token of 0 if the value was not written by an election.
+static zgrid_leader_t
+s_parse (zgrid_bytes_t value)
+{
+    const char *text = value.data, *space = value.size ? memchr (text, ' ', value.size) : NULL;
+    size_t digits = space ? (size_t) (space - text) : 0;
+    int64_t token;
+    if (!space || !word_int (bytes_of (text, digits), &token) || token <= 0)
+        return (zgrid_leader_t) { 0, zgrid_str ("") };
+    return (zgrid_leader_t) { (uint64_t) token, { space + 1, value.size - digits - 1 } };
+}
+
+int
+zgrid_election_leader (zgrid_client_t *client, const char *map, const char *name, zgrid_leader_t *leader)
+{
+    zgrid_options_t options = ZGRID_OPTIONS_INIT;
+    zgrid_entry_t entry;
+    options.fresh = true;
+    map = map ? map : ELECTION_MAP;
+    int status = zgrid_client_get (client, map, zgrid_str (name), &options, &entry);
+    *leader = s_parse (status == ZGRID_OK ? entry.value : zgrid_str (""));
+    if (status == ZGRID_OK && !leader->token)
+        return client_fail (client, ZGRID_WRONGTYPE, "GET", bytes_str (map),
+                            "the entry was not written by an election");
+    return status;
+}
+
+static zgrid_watch_options_t
+s_watch_options (const zgrid_observer_t *self)
+{
+    zgrid_watch_options_t options = ZGRID_WATCH_OPTIONS_INIT;
+    options.key = zgrid_str (self->name);
+    options.snapshot = true;
+    return options;
+}
+
+int
+zgrid_observer_new (zgrid_observer_t **self_p, zgrid_client_t *client, const char *map, const char *name)
+{
+    zgrid_observer_t *self = mem_alloc_zero (1, sizeof *self);
+    int status;
+    if (self) {
+        self->client = client;
+        self->map = mem_text (map ? map : ELECTION_MAP);
+        self->name = mem_text (name ? name : "");
+    }
+    if (self && self->map && self->name) {
+        zgrid_watch_options_t options = s_watch_options (self);
+        status = zgrid_watch_new (&self->watch, client, self->map, &options);
+    } else
+        status = client_fail (client, ZGRID_NOMEM, "CHANGES", bytes_str (map), NULL);
+    if (status != ZGRID_OK)
+        zgrid_observer_destroy (&self);
+    *self_p = self;
+    return status;
+}
+
+void
+zgrid_observer_destroy (zgrid_observer_t **self_p)
+{
+    zgrid_observer_t *self = *self_p;
+    if (!self)
+        return;
+    *self_p = NULL;
+    zgrid_watch_destroy (&self->watch);
+    mem_free (self->map);
+    mem_free (self->name);
+    mem_free (self);
+}
+
+static void
+s_on_ready (zgrid_watch_t *watch, void *arg)
+{
+    zgrid_observer_t *self = arg;
+    if (watch == self->watch && self->on_ready)
+        self->on_ready (self, self->arg);
+}
+
+//  Only the current leader matters, so a new snapshot can replace the history that is gone.
+static int
+s_reopen (zgrid_observer_t *self)
+{
+    zgrid_watch_options_t options = s_watch_options (self);
+    zgrid_watch_t *watch = zgrid_watch_start (self->client, self->map, &options);
+    if (!watch)
+        return client_fail (self->client, ZGRID_NOMEM, "CHANGES", bytes_str (self->map), NULL);
+    zgrid_watch_on_ready (watch, s_on_ready, self);
+    zgrid_watch_destroy (&self->watch);
+    self->watch = watch;
+    self->known = false;
+    return ZGRID_OK;
+}
+
+//  Returns true if this is news to the program.
+static bool
+s_note (zgrid_observer_t *self, zgrid_bytes_t value, zgrid_leader_t *leader)
+{
+    *leader = s_parse (value);
+    bool changed = !self->reported || leader->token != self->token;
+    self->known = self->reported = true;
+    self->token = leader->token;
+    return changed;
+}
+
+int
+zgrid_observer_next (zgrid_observer_t *self, zgrid_leader_t *leader, int timeout_ms)
+{
+    uint64_t until = wait_deadline (timeout_ms);
+    int status = ZGRID_OK;
+    while (status == ZGRID_OK) {
+        while (self->count) {
+            self->count--;
+            if (s_note (self, self->changes++->value, leader))
+                return ZGRID_OK;
+        }
+        if (!self->known && !zgrid_watch_behind (self->watch) && s_note (self, zgrid_str (""), leader))
+            return ZGRID_OK;
+        uint64_t now = wait_clock ();
+        int left_ms = timeout_ms < 0 ? -1 : until > now ? (int) (until - now) : 0;
+        status = zgrid_watch_next_batch (self->watch, &self->changes, &self->count, left_ms);
+        if (status == ZGRID_CURSOR_EXPIRED)
+            status = s_reopen (self);
+    }
+    return status;
+}
+
+void
+zgrid_observer_on_ready (zgrid_observer_t *self, zgrid_observer_fn *fn, void *arg)
+{
+    self->on_ready = fn;
+    self->arg = arg;
+    zgrid_watch_on_ready (self->watch, s_on_ready, self);
+}
+
+zgrid_client_t *
+observer_client (const zgrid_observer_t *self)
+{
+    return self->client;
+}

@@ -1,0 +1,136 @@
+//  renewer: see renewer.h.
+//  SPDX-License-Identifier: MPL-2.0
+#include "renewer.h"
+
+#include <poll.h>
+#include <sys/eventfd.h>
+
+#include "base/mem.h"
+#include "host/threads.h"
+
+#define S_SLEEP_MAX_MS 1000 // poll does not count the time during which the machine is suspended
+
+//  Advances every lock, and returns the milliseconds until one of them needs attention, or -1.
+static int
+s_advance (renewer_t *self)
+{
+    uint64_t next = TIME_NEVER;
+    for (zgrid_lock_t *lock = LIST_FIRST (&self->locks), *following; lock; lock = following) {
+        following = LIST_NEXT (lock, place);
+        uint64_t due = lock_steps_advance (lock, self->client);
+        next = due < next ? due : next;
+        if (lock->step != LOCK_STEP_FINISHED)
+            continue;
+        LIST_REMOVE (lock, place);
+        self->lock_count--;
+        if (lock->destroyed)
+            lock_steps_free (lock);
+        pthread_cond_broadcast (&self->changed);
+    }
+    if (next == TIME_NEVER)
+        return -1;
+    uint64_t now = lock_steps_clock (), left = next > now ? next - now : 0;
+    return left < S_SLEEP_MAX_MS ? (int) left : S_SLEEP_MAX_MS;
+}
+
+static void *
+s_run (void *arg)
+{
+    renewer_t *self = arg;
+    for (;;) {
+        eventfd_t ignored;
+        (void) eventfd_read (self->wake.number, &ignored);
+        (void) zgrid_client_process (self->client);
+        pthread_mutex_lock (&self->mutex);
+        int wait_ms = s_advance (self);
+        bool done = self->stopping && self->lock_count == 0;
+        pthread_mutex_unlock (&self->mutex);
+        if (done)
+            return NULL;
+        int client_ms = zgrid_client_timeout (self->client);
+        if (client_ms >= 0 && (wait_ms < 0 || client_ms < wait_ms))
+            wait_ms = client_ms;
+        struct pollfd items[] = { { self->wake.number, POLLIN, 0 },
+                                  { zgrid_client_fd (self->client), POLLIN, 0 } };
+        (void) poll (items, 2, wait_ms);
+    }
+}
+
+static void
+s_free (renewer_t *self)
+{
+    pthread_cond_destroy (&self->changed);
+    pthread_mutex_destroy (&self->mutex);
+    mem_free (self);
+}
+
+void
+renewer_wake (renewer_t *self)
+{
+    if (!self->stopping)
+        (void) eventfd_write (self->wake.number, 1);
+}
+
+void
+renewer_unlock_and_release (renewer_t *self)
+{
+    bool last = --self->references == 0;
+    pthread_mutex_unlock (&self->mutex);
+    if (last)
+        s_free (self);
+}
+
+//  Releases all locks and ends the thread. A forked child has no such thread and may find the mutex locked
+//  forever, so it leaves the parent's renewer alone.
+static void
+s_stop (renewer_t *self)
+{
+    if (self->forks != descriptor_forks ())
+        return;
+    zgrid_lock_t *lock;
+    pthread_mutex_lock (&self->mutex);
+    LIST_FOREACH (lock, &self->locks, place) {
+        lock_steps_check_lease (lock);
+        lock->unwanted = true;
+        lock_steps_end (lock, ZGRID_UNAVAILABLE, "the client was destroyed");
+    }
+    renewer_wake (self);
+    self->stopping = true;
+    pthread_mutex_unlock (&self->mutex);
+    pthread_join (self->thread, NULL);
+    zgrid_client_destroy (&self->client);
+    descriptor_close (&self->wake);
+    pthread_mutex_lock (&self->mutex);
+    renewer_unlock_and_release (self);
+}
+
+renewer_t *
+renewer_of (zgrid_client_t *client)
+{
+    if (client->renewer && client->renewer->forks == descriptor_forks ())
+        return client->renewer;
+    renewer_t *self = mem_alloc_zero (1, sizeof *self);
+    if (!self)
+        return NULL;
+    pthread_condattr_t monotonic;
+    pthread_condattr_init (&monotonic);
+    pthread_condattr_setclock (&monotonic, CLOCK_MONOTONIC);
+    pthread_cond_init (&self->changed, &monotonic);
+    pthread_condattr_destroy (&monotonic);
+    pthread_mutex_init (&self->mutex, NULL);
+    self->references = 1;
+    self->forks = descriptor_forks ();
+    self->interruptible = client->interruptible;
+    self->wake = DESCRIPTOR_CLOSED;
+    self->client = client_clone (client);
+    if (!self->client || zgrid_client_fd (self->client) < 0 || !descriptor_open_event (&self->wake)
+        || threads_start (&self->thread, s_run, self) != 0) {
+        zgrid_client_destroy (&self->client);
+        descriptor_close (&self->wake);
+        s_free (self);
+        return NULL;
+    }
+    client->renewer = self;
+    client->stop_renewer = s_stop;
+    return self;
+}

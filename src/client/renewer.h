@@ -1,0 +1,36 @@
+//  renewer: the thread that acquires, renews and releases the renewing locks of one client. It has a client
+//  of its own, because the program's client makes progress only while the program calls it.
+//
+//  The renewer's mutex protects the renewer and all of its locks. It is never held while waiting for a reply.
+//  SPDX-License-Identifier: MPL-2.0
+#ifndef RENEWER_H_INCLUDED
+#define RENEWER_H_INCLUDED
+
+#include "lock_steps.h"
+
+struct renewer {
+    pthread_mutex_t mutex;
+    pthread_cond_t changed; // A lock has changed its status or has finished
+    pthread_t thread;
+    descriptor_t wake;              // An eventfd that tells the thread to look at the locks
+    zgrid_client_t *client;         // Used only by the thread
+    LIST_HEAD (, zgrid_lock) locks; // Those that have not finished
+    size_t lock_count;
+    size_t references; // The program's client, and each lock that the program has not destroyed
+    unsigned forks;    // Identifies the process in which the thread runs
+    bool interruptible, stopping;
+};
+
+//  Returns the client's renewer, and starts it if necessary. Returns NULL if out of resources.
+renewer_t *
+renewer_of (zgrid_client_t *client);
+
+//  Tells the thread to look at the locks. The caller holds the mutex.
+void
+renewer_wake (renewer_t *self);
+
+//  Drops a reference and unlocks the mutex.
+void
+renewer_unlock_and_release (renewer_t *self);
+
+#endif
