@@ -109,6 +109,8 @@ command_incr (tool_t *self)
         (void) tool_integer (self->operands[1], INT64_MIN, INT64_MAX, &delta); // main has checked it
     zgrid_options_t options = ZGRID_OPTIONS_INIT;
     options.fence = self->fence;
+    options.ttl_ms = self->ttl_ms;
+    options.ttl_if_new = self->ttl_ms != 0;
     int status = zgrid_client_incr (self->client, self->map, zgrid_str (self->operands[0]), delta, &options,
                                     &result);
     if (status != ZGRID_OK)
@@ -141,6 +143,54 @@ command_expire (tool_t *self)
                               self->operands[1]);
     options.fence = self->fence;
     int status = zgrid_client_expire (self->client, self->map, zgrid_str (self->operands[0]), &options);
+    if (status != ZGRID_OK)
+        return tool_fail_client (self, status);
+    return self->json ? tool_print_json (json_pack ("{s:s}", "status", "OK")) : EXIT_DONE;
+}
+
+//  Adds the step that starts at operand `at`. Returns its number of words, or 0 after reporting a mistake.
+static int
+s_add_step (const tool_t *self, zgrid_transaction_t *transaction, int at, const char **map)
+{
+    const char *const *words = self->operands + at;
+    int left = self->operand_count - at;
+    int64_t version;
+    //  The commit reports the errors of these calls
+    if (strcmp (words[0], "map") == 0 && left >= 2) {
+        *map = words[1];
+        return 2;
+    }
+    if (strcmp (words[0], "del") == 0 && left >= 2) {
+        (void) zgrid_transaction_del (transaction, *map, zgrid_str (words[1]));
+        return 2;
+    }
+    if (strcmp (words[0], "put") == 0 && left >= 3) {
+        (void) zgrid_transaction_put (transaction, *map, zgrid_str (words[1]), zgrid_str (words[2]), NULL);
+        return 3;
+    }
+    if (strcmp (words[0], "if") == 0 && left >= 3 && tool_integer (words[2], 0, INT64_MAX, &version)) {
+        (void) zgrid_transaction_require (transaction, *map, zgrid_str (words[1]), (uint64_t) version);
+        return 3;
+    }
+    tool_complain (self, "invalid step at %s: expected if KEY VERSION, put KEY VALUE, del KEY or map MAP",
+                   words[0]);
+    return 0;
+}
+
+int
+command_transact (tool_t *self)
+{
+    zgrid_transaction_t *transaction = zgrid_transaction_new (self->client);
+    if (!transaction)
+        return tool_fail (self, ZGRID_NOMEM, NULL);
+    const char *map = self->map;
+    int words = 1;
+    for (int at = 0; words && at < self->operand_count; at += words)
+        words = s_add_step (self, transaction, at, &map);
+    int status = words ? zgrid_transaction_commit (transaction, 0) : ZGRID_OK;
+    zgrid_transaction_destroy (&transaction);
+    if (!words)
+        return EXIT_USAGE;
     if (status != ZGRID_OK)
         return tool_fail_client (self, status);
     return self->json ? tool_print_json (json_pack ("{s:s}", "status", "OK")) : EXIT_DONE;

@@ -52,16 +52,23 @@ s_print (json_t *event)
     putchar ('\n');
 }
 
+void
+tool_print_event (const tool_t *self, json_t *event)
+{
+    if (self->json)
+        tool_print_json (json_incref (event));
+    else
+        s_print (event);
+}
+
 static void
 s_print_event (const tool_t *self, zgrid_bytes_t json)
 {
     json_t *event = json_loadb (json.data, json.size, JSON_ALLOW_NUL, NULL);
     if (!json_is_object (event))
         fprintf (stderr, "zgrid: skipped an event that could not be parsed\n");
-    else if (self->json)
-        tool_print_json (json_incref (event));
     else
-        s_print (event);
+        tool_print_event (self, event);
     json_decref (event);
 }
 

@@ -1,23 +1,22 @@
-//  zgrid-locks: commands on locks, and running a program while a lock is held.
+//  zgrid-locks: commands for locks and elections, and running a program while a lock is held.
 //  SPDX-License-Identifier: MPL-2.0
 #include <errno.h>
 #include <inttypes.h>
+#include <poll.h>
 #include <signal.h>
 #include <spawn.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/signalfd.h>
 #include <sys/wait.h>
-#include <time.h>
+#include <unistd.h>
 
-#include "../host/clocks.h"
+#include "zgrid-progress.h"
 #include "zgrid-tool.h"
 
-#define LEASE_STANDARD_MS 30000
 #define LEASE_MAX_MS 3600000
-#define RENEWALS 3 // Per lease
-#define MARGIN_MAX_MS 2000
-#define LOOK_MS 20       // Polling interval while a reply is due
+#define TOKEN_VARIABLE "ZGRID_TOKEN="
 #define EXIT_NOT_RUN 126 // The exit code of env and nice
 #define EXIT_NOT_FOUND 127
 #define EXIT_SIGNAL 128 // Plus the signal's number
@@ -84,123 +83,67 @@ command_lease (tool_t *self)
 //  ----------------------------------------------------------------------------------------------
 //  Running a program
 
-typedef struct {
-    tool_t *tool;
-    zgrid_bytes_t key;
-    uint64_t token;
-    uint32_t lease_ms;
-    int64_t renew_at, ends_at; // The lease, as far as known here
-    zgrid_future_t *renewal;   // Requested at asked_at; NULL: none
-    int64_t asked_at;
-    bool lost;
-    pid_t child;
-} s_hold_t;
-
-static int64_t
-s_now (void)
-{
-    return (int64_t) clocks_ms (CLOCK_BOOTTIME);
-}
-
-static void
-s_note_lease (s_hold_t *self, int64_t asked_at)
-{
-    self->ends_at = asked_at + self->lease_ms;
-    self->renew_at = asked_at + self->lease_ms / RENEWALS;
-}
-
-//  The lock is lost, or will expire soon: the program must end. It has the rest of the lease to do so, and is
-//  then killed.
-static void
-s_lose (s_hold_t *self, int status)
-{
-    self->lost = true;
-    tool_report (self->tool, status,
-                 status == ZGRID_NOSUCHLOCK ? "lost the lock to another client; terminating the command"
-                                            : "could not renew the lease in time; terminating the command");
-    kill (self->child, SIGTERM);
-}
-
-//  How long before the end of the lease the program is told to end.
-static int64_t
-s_margin (const s_hold_t *self)
-{
-    return self->lease_ms / 10 < MARGIN_MAX_MS ? self->lease_ms / 10 : MARGIN_MAX_MS;
-}
-
-//  Requests a renewal and handles the reply, without blocking.
-static void
-s_renew (s_hold_t *self)
-{
-    const tool_t *tool = self->tool;
-    if (!self->renewal && s_now () >= self->renew_at) {
-        self->asked_at = s_now ();
-        self->renewal = zgrid_client_lease_future (tool->client, tool->map, self->key, self->token,
-                                                   self->lease_ms);
-        zgrid_client_flush (tool->client);
-    }
-    zgrid_client_process (tool->client);
-    if (!self->renewal || !zgrid_future_done (self->renewal))
-        return;
-    int status = zgrid_future_entry (self->renewal)->status;
-    zgrid_future_destroy (&self->renewal);
-    if (status == ZGRID_OK)
-        s_note_lease (self, self->asked_at);
-    else if (status == ZGRID_NOSUCHLOCK)
-        s_lose (self, status);
-    else
-        self->renew_at = s_now () + self->lease_ms / 20;
-}
-
-//  Starts the program with the original signal handling. Returns 0 or an errno.
+//  Starts the program with the original signal mask and the token in its environment. Returns 0 or an errno.
+//  The environment is copied, because setenv is not safe while the library's threads run.
 static int
-s_spawn (s_hold_t *self, const sigset_t *mask)
+s_spawn (const tool_t *self, uint64_t token, const sigset_t *mask, pid_t *child)
 {
-    char token[32];
-    snprintf (token, sizeof token, "%" PRIu64, self->token);
-    if (setenv ("ZGRID_TOKEN", token, 1) != 0)
-        return errno;
+    char variable[48];
+    size_t count = 0;
+    while (environ[count])
+        count++;
+    char **environment = calloc (count + 2, sizeof *environment);
+    if (!environment)
+        return ENOMEM;
+    snprintf (variable, sizeof variable, TOKEN_VARIABLE "%" PRIu64, token);
+    environment[0] = variable;
+    for (size_t from = 0, to = 1; from < count; from++)
+        if (strncmp (environ[from], TOKEN_VARIABLE, strlen (TOKEN_VARIABLE)) != 0)
+            environment[to++] = environ[from];
     posix_spawnattr_t attributes;
     posix_spawnattr_init (&attributes);
     posix_spawnattr_setsigmask (&attributes, mask);
     posix_spawnattr_setflags (&attributes, POSIX_SPAWN_SETSIGMASK);
     //  The arguments belong to this process, and are not modified
-    char **words = (char **) (uintptr_t) (self->tool->operands + 1);
-    int error = posix_spawnp (&self->child, words[0], NULL, &attributes, words, environ);
+    char **words = (char **) (uintptr_t) (self->operands + 1);
+    int error = posix_spawnp (child, words[0], NULL, &attributes, words, environment);
     posix_spawnattr_destroy (&attributes);
+    free (environment);
     return error;
 }
 
-//  Waits for the program's end, and renews the lease. Forwards signals to the program. Returns its exit code.
+//  Waits for the program to end, forwards signals to it, and returns its exit code. If the lock is lost, the
+//  program has the rest of the lease to end, and is then killed.
 static int
-s_attend (s_hold_t *self, const sigset_t *waited)
+s_supervise (const tool_t *self, zgrid_lock_t *lock, int signals, pid_t child, bool *lost)
 {
     int result;
     bool killed = false;
-    while (waitpid (self->child, &result, WNOHANG) == 0) {
-        int64_t now = s_now (), next = self->lost ? self->ends_at : self->ends_at - s_margin (self);
-        if (!self->lost && self->renew_at < next)
-            next = self->renewal ? now + LOOK_MS : self->renew_at;
-        int64_t left = killed || next < now ? LOOK_MS : next - now;
-        struct timespec pause = { left / 1000, left % 1000 * 1000000 };
-        siginfo_t info;
-        int number = sigtimedwait (waited, &info, &pause);
+    while (waitpid (child, &result, WNOHANG) == 0) {
+        int status = zgrid_lock_status (lock);
+        if (status != ZGRID_OK && !*lost) {
+            char text[300];
+            snprintf (text, sizeof text, "%s; terminating the command", zgrid_lock_error (lock));
+            tool_report (self, status, text);
+            kill (child, SIGTERM);
+            *lost = true;
+        }
+        int left_ms = (int) zgrid_lock_remaining (lock);
+        if (*lost && !killed && left_ms == 0)
+            killed = kill (child, SIGKILL) == 0;
+        struct pollfd items[] = { { signals, POLLIN, 0 }, { *lost ? -1 : zgrid_lock_fd (lock), POLLIN, 0 } };
+        poll (items, 2, *lost && left_ms ? left_ms : -1);
+        struct signalfd_siginfo info;
         //  The program gets the terminal's signals as well
-        if (number > 0 && number != SIGCHLD && info.si_code != SI_KERNEL)
-            kill (self->child, number);
-        if (!self->lost)
-            s_renew (self);
-        if (!self->lost && s_now () >= self->ends_at - s_margin (self))
-            s_lose (self, ZGRID_TIMEOUT);
-        if (self->lost && !killed && s_now () >= self->ends_at)
-            killed = kill (self->child, SIGKILL) == 0;
+        while (read (signals, &info, sizeof info) == sizeof info)
+            if (info.ssi_signo != SIGCHLD && info.ssi_code != SI_KERNEL)
+                kill (child, (int) info.ssi_signo);
     }
-    zgrid_future_destroy (&self->renewal);
     return WIFEXITED (result) ? WEXITSTATUS (result) : EXIT_SIGNAL + WTERMSIG (result);
 }
 
 static int
-s_run (s_hold_t *self)
+s_run (const tool_t *self, zgrid_lock_t *lock, bool *lost)
 {
     //  Job control belongs to the shell, and faults to this process
     static const int kept[] = { SIGTSTP, SIGTTIN, SIGTTOU, SIGCONT, SIGSEGV, SIGBUS,
@@ -209,31 +152,132 @@ s_run (s_hold_t *self)
     sigfillset (&waited);
     for (size_t at = 0; at < sizeof kept / sizeof kept[0]; at++)
         sigdelset (&waited, kept[at]);
-    sigprocmask (SIG_BLOCK, &waited, &before);
-    int error = s_spawn (self, &before);
-    if (error) {
-        tool_complain (self->tool, "%s: %s", self->tool->operands[1], strerror (error));
-        return error == ENOENT ? EXIT_NOT_FOUND : EXIT_NOT_RUN;
-    }
-    return s_attend (self, &waited);
+    pthread_sigmask (SIG_BLOCK, &waited, &before);
+    pid_t child = 0;
+    int signals = signalfd (-1, &waited, SFD_NONBLOCK | SFD_CLOEXEC);
+    int error = signals < 0 || zgrid_lock_fd (lock) < 0
+                    ? EMFILE
+                    : s_spawn (self, zgrid_lock_token (lock), &before, &child);
+    int code = error == ENOENT ? EXIT_NOT_FOUND : EXIT_NOT_RUN;
+    if (error)
+        tool_complain (self, "%s: %s", self->operands[1], strerror (error));
+    else
+        code = s_supervise (self, lock, signals, child, lost);
+    if (signals >= 0)
+        close (signals);
+    return code;
+}
+
+//  Runs the program, and then releases and destroys the lock.
+static int
+s_run_with (const tool_t *self, zgrid_lock_t *lock)
+{
+    bool lost = false;
+    int code = s_run (self, lock, &lost);
+    int status = zgrid_lock_release (lock);
+    zgrid_lock_destroy (&lock);
+    if (code || status == ZGRID_OK)
+        return code;
+    return lost ? EXIT_NO : tool_fail (self, status, "could not release the lock");
+}
+
+static zgrid_lock_options_t
+s_lock_options (const tool_t *self)
+{
+    zgrid_lock_options_t options = ZGRID_LOCK_OPTIONS_INIT;
+    options.lease_ms = self->lease_ms;
+    options.identity = self->identity;
+    if (self->wait_ms)
+        options.wait_ms = (int) self->wait_ms;
+    return options;
 }
 
 int
 command_lock (tool_t *self)
 {
-    s_hold_t hold = { .tool = self, .key = zgrid_str (self->operands[0]), .lease_ms = self->lease_ms };
-    if (!hold.lease_ms)
-        hold.lease_ms = LEASE_STANDARD_MS;
-    uint32_t wait_ms = self->wait_ms ? (uint32_t) self->wait_ms : UINT32_MAX;
-    int status = zgrid_client_lock (self->client, self->map, hold.key, hold.lease_ms, wait_ms, &hold.token);
+    zgrid_lock_options_t options = s_lock_options (self);
+    zgrid_lock_t *lock;
+    int status = zgrid_lock_acquire (&lock, self->client, self->map, zgrid_str (self->operands[0]), &options);
+    return status == ZGRID_OK ? s_run_with (self, lock) : tool_fail_client (self, status);
+}
+
+//  ----------------------------------------------------------------------------------------------
+//  Elections
+
+//  Only an explicit --map applies, so that candidates with different contexts join the same election.
+static const char *
+s_election_map (const tool_t *self)
+{
+    return self->map_explicit ? self->map : NULL;
+}
+
+int
+command_elect (tool_t *self)
+{
+    zgrid_lock_options_t options = s_lock_options (self);
+    zgrid_lock_t *lock;
+    int status = zgrid_election_campaign (&lock, self->client, s_election_map (self), self->operands[0],
+                                          &options);
+    return status == ZGRID_OK ? s_run_with (self, lock) : tool_fail_client (self, status);
+}
+
+static int
+s_print_leader (const tool_t *self, const zgrid_leader_t *leader)
+{
+    if (self->json) {
+        json_t *object = json_pack ("{s:o}", "token",
+                                    leader->token ? json_integer ((json_int_t) leader->token) : json_null ());
+        if (object && leader->token && !json_set_bytes (object, "identity", leader->identity)) {
+            json_decref (object);
+            object = NULL;
+        }
+        return tool_print_json (object);
+    }
+    if (leader->token) {
+        printf ("%" PRIu64 " ", leader->token);
+        tool_print_escaped (leader->identity);
+    }
+    puts (leader->token ? "" : "(no leader)");
+    return EXIT_DONE;
+}
+
+static int
+s_follow_leader (const tool_t *self, zgrid_observer_t *observer)
+{
+    double until = progress_now () + (double) self->wait_ms / 1000;
+    for (uint64_t count = 0; !self->count || count < self->count; count++) {
+        double left_ms = (until - progress_now ()) * 1000;
+        zgrid_leader_t leader;
+        int status = zgrid_observer_next (observer, &leader,
+                                          !self->wait_ms ? -1
+                                          : left_ms > 0  ? (int) left_ms
+                                                         : 0);
+        if (status == ZGRID_TIMEOUT)
+            return self->count ? EXIT_UNREACHABLE : EXIT_DONE;
+        if (status != ZGRID_OK)
+            return tool_fail_client (self, status);
+        if (s_print_leader (self, &leader) != EXIT_DONE || fflush (stdout) != 0)
+            return EXIT_PARTLY;
+    }
+    return EXIT_DONE;
+}
+
+int
+command_leader (tool_t *self)
+{
+    if (!self->watch && (self->count || self->wait_ms))
+        return tool_complain (self, "--count and --wait require --watch");
+    zgrid_observer_t *observer = NULL;
+    zgrid_leader_t leader;
+    int status = self->watch
+                     ? zgrid_observer_new (&observer, self->client, s_election_map (self), self->operands[0])
+                     : zgrid_election_leader (self->client, s_election_map (self), self->operands[0],
+                                              &leader);
+    if (status == ZGRID_NOTFOUND)
+        return tool_report (self, status, "the election has no leader");
     if (status != ZGRID_OK)
         return tool_fail_client (self, status);
-    //  The lock may have been granted long before the reply arrived, so the lease is renewed at once
-    hold.ends_at = s_now () + hold.lease_ms;
-    hold.renew_at = s_now ();
-    int code = s_run (&hold);
-    if (hold.lost)
-        return code ? code : EXIT_NO;
-    status = zgrid_client_unlock (self->client, self->map, hold.key, hold.token);
-    return code || status == ZGRID_OK ? code : tool_fail_client (self, status);
+    int code = self->watch ? s_follow_leader (self, observer) : s_print_leader (self, &leader);
+    zgrid_observer_destroy (&observer);
+    return code;
 }

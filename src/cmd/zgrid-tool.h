@@ -44,7 +44,7 @@ typedef struct {
     bool raw;                       // get: no newline after the value
     const char *read;               // get: lease, confirm or stale; NULL: not given
     bool refound, accept_data_loss; // recover
-    uint64_t ttl_ms;                // put; 0: none
+    uint64_t ttl_ms;                // put, incr; 0: none
     uint64_t fence;                 // put, incr, expire; 0: none
     uint32_t lease_ms;              // lock, trylock; 0: not given
     const char *mode, *min_sync;    // map create; NULL: not given
@@ -53,7 +53,10 @@ typedef struct {
     bool dry_run, pause, resume;    // rebalance
     const char *rate;               // rebalance; NULL: not given
     uint64_t wait_ms;               // drain, rebalance, status, lock: timeout; 0: none
-    bool watch;                     // status
+    bool watch;                     // status, leader
+    const char *identity;           // elect; NULL: not given
+    bool snapshot;                  // watch
+    const char *prefix, *cursor, *cursor_file; // watch; NULL: not given
     const char *node;               // stats and related commands: a member; NULL: not given
     bool all;                       // stats: of all members
     bool once;                      // top
@@ -161,6 +164,10 @@ void
 #include "command.def"
 #undef GROUP
 #undef COMMAND
+
+//  zgrid-events.c: prints an event as a line of text or JSON.
+void
+    tool_print_event (const tool_t *self, json_t *event);
 
 //  zgrid-topics.c: subscribes and prints messages until there were enough, the time is over, or stdout is
 //  closed. Returns the exit code.

@@ -55,7 +55,7 @@ def alive(pids):
 
 
 def watch(servers):
-    """Changes of a key as they come, its removal too; those of a map if it has events."""
+    """Changes of a key as they come, its removal too; those of a map without any setup."""
     with running("--json", "-s", servers, "--map", "w", "watch", "key", "--count", "4", "--wait", "60s") as one:
         check(json.loads(line(one)) == {"key": "key", "version": None}, "there is no entry at first")
         for value in ("first", "second"):
@@ -64,8 +64,6 @@ def watch(servers):
         zgrid("-s", servers, "--map", "w", "del", "key")
         check(json.loads(line(one))["version"] is None, "the removal is printed")
         check(one.wait(20 * PATIENCE) == 0, "it ends after four changes")
-    check("map set w events all" in zgrid("-s", servers, "--map", "w", "watch", code=1), "a map without events says so")
-    zgrid("-s", servers, "map", "set", "w", "events", "all")
     with running("--json", "-s", servers, "--map", "w", "watch", "--count", "1") as all_keys:
         wait("a change of the map", lambda: zgrid("-s", servers, "--map", "w", "put", "key", "x") is not None
              and select.select([all_keys.stdout], [], [], 0.2)[0], 20)

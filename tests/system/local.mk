@@ -56,6 +56,17 @@ tests_system_near_CPPFLAGS = $(USER_CPPFLAGS)
 tests_system_near_LDADD = libzgrid.la
 tests_system_near_LDFLAGS = -pthread
 
+#  Watches, transactions and elections in the C library and the tool
+check_PROGRAMS += tests/system/bank tests/system/candidate
+tests_system_bank_SOURCES = tests/system/bank.c
+tests_system_bank_CPPFLAGS = $(USER_CPPFLAGS)
+tests_system_bank_LDADD = libzgrid.la
+tests_system_candidate_SOURCES = tests/system/candidate.c
+tests_system_candidate_CPPFLAGS = $(USER_CPPFLAGS)
+tests_system_candidate_LDADD = libzgrid.la
+dist_check_SCRIPTS += tests/system/check_c_features.py
+TESTS += tests/system/check_c_features.py
+
 #  Slow name servers, dead connections and lost invalidations
 check_PROGRAMS += tests/system/c_client
 tests_system_c_client_SOURCES = tests/system/c_client.c
