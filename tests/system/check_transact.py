@@ -101,6 +101,25 @@ def survive(cluster, crash):
     return sum(worker.commits for worker in workers)
 
 
+def check_key_events(site):
+    """The subscription takes effect a little later, so the transaction is repeated until both events have come."""
+    site.admin("map", "shown", "events", "put")
+    writes = [[1, "PUT", "shown", b"a", b"1"], [2, "PUT", "shown", b"b", b"1"]]
+    frames = []
+    with Peer(site.context, site.living[0].endpoint, 30) as peer, site.context.socket(zmq.SUB) as subscriber:
+        subscriber.linger = 0
+        subscriber.connect(site.living[1].endpoint)
+        subscriber.subscribe(b"czgrid.events.shown\0")
+
+        def both_came():
+            peer.ask("TRANSACT", None, None, [[], writes])
+            while subscriber.poll(20):
+                frames.extend(subscriber.recv_multipart())
+            return all(b'"key":"%s"' % key in b"".join(frames) for key in (b"a", b"b"))
+
+        wait("the key events of a transaction", both_came, 30)
+
+
 def scenario():
     def kill_member(workers):
         name = random.choice(site.names)
@@ -115,6 +134,7 @@ def scenario():
     with Site(sets=NO_GATEWAY) as site:
         site.begin_all()
         site.wait_safe(3)
+        check_key_events(site)
         commits = survive(site, kill_member)
     with Disk(sets=NO_GATEWAY) as disk:
         disk.begin()
