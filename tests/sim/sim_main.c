@@ -407,8 +407,8 @@ s_run_seeds (s_options_t options, const char *name)
     options.jobs = 1;
     options.quiet = false;
     while (fgets (line, sizeof line, file)) {
-        char word[8] = "";
-        if (sscanf (line, "%" SCNu32 " %" SCNu64 " %7[a-z]", &options.copies, &options.first, word) >= 2) {
+        char word[16] = "";
+        if (sscanf (line, "%" SCNu32 " %" SCNu64 " %15[a-z]", &options.copies, &options.first, word) >= 2) {
             options.sides = s_sides (word);
             seeds++;
             memset (s_shared, 0, sizeof *s_shared);
@@ -475,11 +475,11 @@ s_run_mutants (s_options_t options, const char *name)
     options.quiet = true;
     while (fgets (line, sizeof line, file)) {
         bool excuse = sscanf (line, "# redundant: %63[a-z_]", rule) == 1;
-        char word[16], side[8] = "";
+        char word[16], side[16] = "";
         bool scene = sscanf (line, "%63[a-z_] %15[a-z]", rule, word) == 2 && strcmp (word, "scenario") == 0;
         options.count = 1;
         if (!excuse && !scene
-            && sscanf (line, "%63[a-z_] %" SCNu32 " %" SCNu64 " %" SCNu64 " %7[a-z]", rule, &options.copies,
+            && sscanf (line, "%63[a-z_] %" SCNu32 " %" SCNu64 " %" SCNu64 " %15[a-z]", rule, &options.copies,
                        &options.first, &options.count, side)
                    < 3)
             continue;
