@@ -89,7 +89,7 @@ s_answer (void *arg, committer_caller_t waiting, const reply_t *outcome)
     mem_free (caller);
 }
 
-//  On a node alone it may need no steps. False: nothing was done.
+//  On a standalone node it may need no steps. False: nothing was done.
 static bool
 s_execute (commits_t *self, caller_t *caller, const exec_value_t *value)
 {

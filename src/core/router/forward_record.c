@@ -97,7 +97,7 @@ record_set_times (const forward_t *self, const group_t *group, const options_t *
 void
 record_set_session (const group_t *group, const options_t *options, forward_record_t *record)
 {
-    //  A session of its own has its own ack; nil means none
+    //  A session in the options does not inherit the ack of WITH, and nil means no session
     bool own = options->given & OPT_session;
     record->session_given = own ? options->session.kind == VALUE_BYTES : group->with_session;
     if (record->session_given) {

@@ -100,8 +100,8 @@ s_is_known (const forward_t *self, uint64_t mark, uint64_t id)
     return false;
 }
 
-//  True for a step of a transaction under a client's session. Each has a group to itself, so they share a mark
-//  and stay together in a target's list, or else each would need a message to itself.
+//  True for a step of a transaction under a client's session. Such steps share a mark and stay together in a
+//  target's list, because otherwise each would need a separate message.
 static bool
 s_is_decision (const forward_record_t *record)
 {
