@@ -132,7 +132,7 @@ zgrid_client_destroy (zgrid_client_t **self_p);
 ZGRID_EXPORT const char *
 zgrid_client_error (const zgrid_client_t *self);
 
-//  Sets the timeout for later calls that have none of their own (0: 5,000), and returns the previous one.
+//  Sets the timeout for later calls that do not specify one (0: 5,000), and returns the previous one.
 //  This gives a deadline to calls that take no options.
 ZGRID_EXPORT uint32_t
 zgrid_client_set_timeout (zgrid_client_t *self, uint32_t timeout_ms);

@@ -120,7 +120,7 @@ ZGRID_EXPORT int
 zgrid_election_leader (zgrid_client_t *client, const char *map, const char *name, zgrid_leader_t *leader);
 
 //  Starts to follow an election, which needs only the `read` permission. An observer is a watch, with the
-//  same rules and errors as in zgrid_watch.h, except that it recovers from an expired cursor by itself.
+//  same rules and errors as in zgrid_watch.h, except that it automatically recovers from an expired cursor.
 ZGRID_EXPORT ZGRID_CHECKED int
 zgrid_observer_new (zgrid_observer_t **self_p, zgrid_client_t *client, const char *map, const char *name);
 

@@ -1,5 +1,5 @@
-//  renewer: the thread that acquires, renews and releases the renewing locks of one client. It has a client
-//  of its own, because the program's client makes progress only while the program calls it.
+//  renewer: the thread that acquires, renews and releases the renewing locks of one client. It has a
+//  separate client, because the program's client makes progress only while the program calls it.
 //
 //  The renewer's mutex protects the renewer and all of its locks. It is never held while waiting for a reply.
 //  SPDX-License-Identifier: MPL-2.0

@@ -1,5 +1,6 @@
 //  check_client_transactions: both forms of transactions, and a counter's initial TTL, against a real node.
 //  SPDX-License-Identifier: MPL-2.0
+#include "client/client_impl.h"
 #include "one_node.h"
 
 #define S_ABORT (-7)
@@ -63,6 +64,23 @@ TEST_LOOP (a_future_commits_and_sees_a_key_that_came_and_went, 0, 2)
         zgrid_future_destroy (&future);
     }
     ck_assert_int_eq (s_value (client, "m", "b"), 5);
+}
+
+TEST (a_commit_whose_reply_is_lost_is_not_executed_again)
+{
+    zgrid_client_t *client = one_node_clients[1];
+    zgrid_transaction_t *transaction = zgrid_transaction_new (client);
+    zgrid_transaction_require (transaction, "m", zgrid_str ("a"), 0);
+    zgrid_transaction_put_int (transaction, "m", "a", 1);
+    zgrid_transaction_put_int (transaction, "n", "b", 1);
+    zgrid_future_t *future = zgrid_transaction_commit_future (transaction, 0);
+    zgrid_transaction_destroy (&transaction);
+    while (s_value (one_node_clients[0], "m", "a") != 1)
+        zgrid_client_flush (client);
+    stream_restart (client->connections[0]->stream);
+    ck_assert (zgrid_future_wait (future, 0) && client->counters.resent > 0);
+    ck_assert_int_eq (zgrid_future_entry (future)->status, ZGRID_OK);
+    zgrid_future_destroy (&future);
 }
 
 //  A function that reads a and b while another client adds to both between those reads.

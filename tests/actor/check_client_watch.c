@@ -1,5 +1,7 @@
 //  check_client_watch: watches and the connection state in the C client, against a real node.
 //  SPDX-License-Identifier: MPL-2.0
+#include <sys/wait.h>
+
 #include "client/client_impl.h"
 #include "one_node.h"
 
@@ -116,6 +118,59 @@ TEST (bad_options_and_cursors_are_refused_with_their_cause)
     zgrid_client_destroy (&foreign);
     zgrid_node_destroy (&one_node);
     one_node = first;
+}
+
+TEST (an_expired_cursor_ends_a_watch_but_not_an_observer)
+{
+    static const char large[65536];
+    one_node_teardown ();
+    one_node_start ("tcp://127.0.0.1:0", "memory.history", "1M");
+    zgrid_client_t *client = one_node_clients[0] = one_node_connect ();
+    zgrid_watch_t *watch = s_open (client, NULL);
+    zgrid_observer_t *observer;
+    zgrid_leader_t leader;
+    ck_assert_int_eq (zgrid_observer_new (&observer, client, "m", "e"), ZGRID_OK);
+    ck_assert (zgrid_observer_next (observer, &leader, -1) == ZGRID_OK && leader.token == 0);
+    s_put (client, "e", "1 first");
+    ck_assert (zgrid_observer_next (observer, &leader, -1) == ZGRID_OK && leader.token == 1);
+    //  This change ends the observer's prefetch, so that it cannot keep up with those that follow
+    s_put (client, "e", "1 first");
+    for (int at = 0; at < 100; at++)
+        ck_assert_int_eq (zgrid_client_put (client, "m", zgrid_str ("e"),
+                                            (zgrid_bytes_t) { large, sizeof large }, NULL, NULL),
+                          ZGRID_OK);
+    s_put (client, "e", "2 second");
+    zgrid_change_t change;
+    ck_assert_int_eq (zgrid_watch_next (watch, &change, -1), ZGRID_CURSOR_EXPIRED);
+    while (leader.token != 2)
+        ck_assert_int_eq (zgrid_observer_next (observer, &leader, -1), ZGRID_OK);
+    zgrid_observer_destroy (&observer);
+    zgrid_watch_destroy (&watch);
+}
+
+TEST (a_watch_continues_on_a_new_connection_and_in_a_forked_child)
+{
+    zgrid_client_t *client = one_node_clients[1];
+    zgrid_watch_options_t options = ZGRID_WATCH_OPTIONS_INIT;
+    options.heartbeat_ms = 60000;
+    zgrid_watch_t *watch = s_open (client, &options);
+    zgrid_change_t change;
+    ck_assert_int_eq (zgrid_watch_next (watch, &change, 0), ZGRID_TIMEOUT);
+    ck_assert_int_eq (shutdown (stream_fd (client->connections[0]->stream), SHUT_RDWR), 0);
+    s_put (one_node_clients[0], "k", "1");
+    s_expect (watch, ZGRID_CHANGE_PUT, "k", "1");
+    ck_assert_uint_eq (client->counters.expired, 0);
+    pid_t child = fork ();
+    if (child == 0)
+        _exit (zgrid_watch_next (watch, &change, ONE_NODE_WAIT_MS) == ZGRID_OK
+                       && *(const char *) change.value.data == '2'
+                   ? 0
+                   : 1);
+    s_put (one_node_clients[0], "k", "2");
+    s_expect (watch, ZGRID_CHANGE_PUT, "k", "2");
+    int result;
+    ck_assert (waitpid (child, &result, 0) == child && result == 0);
+    zgrid_watch_destroy (&watch);
 }
 
 static void

@@ -86,8 +86,8 @@ def commands(site, cursor):
     tool("keys", "user", "reader", "read:users", "--dir", site.keys, "--members", HOSTS, "--key", reader)
     site.tool("reload")
     lines = tool("--server", site.endpoints, "--key", reader, "--map", "users", "watch", "--cursor", cursor, "--count", "2")
-    check([line.split()[2:5] for line in lines.splitlines()] == [["put", "map=users", "key=eu:ann"],
-                                                                ["delete", "map=users", "key=eu:ann"]], lines)
+    expected = [[kind, "map=users", "key=eu:ann"] for kind in ("put", "delete")]
+    check([line.split()[2:5] for line in lines.splitlines()] == expected, lines)
     tool("--server", site.endpoints, "--key", reader, "--map", "jobs", "watch", code=REFUSED)
     check("cursor" in site.tool("--map", "users", "watch", "--cursor", "garbled", code=USAGE), "the cause is not named")
     site.tool("--map", "jobs", "watch", "--cursor", cursor, code=USAGE)
