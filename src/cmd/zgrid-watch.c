@@ -117,40 +117,43 @@ s_watch_key (tool_t *self)
     return EXIT_PARTLY;
 }
 
-//  False: none, and reported.
+//  Takes over the cluster's state, which may be NULL.
 static bool
-s_has_events (tool_t *self, int *code)
+s_publishes_events (const tool_t *self, json_t *tree)
 {
-    json_t *tree = cluster_read (self, code);
     const char *events = "none";
-    if (!tree)
-        return false;
     json_t *maps = json_object_get (tree, "maps");
     for (size_t at = 0; at < json_array_size (maps); at++)
         if (strcmp (cluster_text (json_array_get (maps, at), "name"), self->map) == 0)
             events = cluster_text (json_array_get (maps, at), "events");
-    bool has = strcmp (events, "none") != 0;
+    bool publishes = strcmp (events, "none") != 0;
     json_decref (tree);
-    if (!has) {
-        char text[700];
-        snprintf (text, sizeof text,
-                  "map %s does not publish events; enable them with: zgrid map set %s events all", self->map,
-                  self->map);
-        *code = tool_report (self, ZGRID_MISMATCH, text);
-    }
-    return has;
+    return publishes;
+}
+
+static int
+s_follow_events (tool_t *self)
+{
+    self->map_named = true;
+    return command_events (self);
 }
 
 static int
 s_fall_back (tool_t *self)
 {
-    int code = EXIT_DONE;
     if (self->operand_count)
         return s_watch_key (self);
-    if (!s_has_events (self, &code))
+    int code = EXIT_DONE;
+    json_t *tree = cluster_read (self, &code);
+    if (!tree)
         return code;
-    self->map_named = true;
-    return command_events (self);
+    if (s_publishes_events (self, tree))
+        return s_follow_events (self);
+    char text[700];
+    snprintf (text, sizeof text,
+              "map %s does not publish events; enable them with: zgrid map set %s events all", self->map,
+              self->map);
+    return tool_report (self, ZGRID_MISMATCH, text);
 }
 
 //  ------------------------------------------------------------------------------------------------
@@ -340,7 +343,13 @@ s_watch (s_watcher_t *self)
     self->state_unknown = tool->operand_count && !self->options.cursor;
     self->plain = !tool->prefix && !tool->snapshot && !tool->cursor && !tool->cursor_file
                   && (!tool->values || tool->operand_count);
-    int status = zgrid_watch_new (&self->watch, tool->client, tool->map, &self->options);
+    //  Scripts rely on the fields and the filter of published events, which a watch does not have. A user who
+    //  may not read the cluster's state gets a watch.
+    int status;
+    if (self->plain && !tool->operand_count
+        && s_publishes_events (tool, cluster_fetch (tool->client, tool->map, NULL, &status)))
+        return s_follow_events (tool);
+    status = zgrid_watch_new (&self->watch, tool->client, tool->map, &self->options);
     if (self->plain && (status == ZGRID_BADOP || status == ZGRID_NOT_IN_AP_MODE))
         return s_fall_back (tool);
     if (status != ZGRID_OK)

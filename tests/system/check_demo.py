@@ -68,6 +68,11 @@ def watch(servers):
         wait("a change of the map", lambda: zgrid("-s", servers, "--map", "w", "put", "key", "x") is not None
              and select.select([all_keys.stdout], [], [], 0.2)[0], 20)
         check(json.loads(line(all_keys))["key"] == "key", "the event has the key")
+    zgrid("-s", servers, "map", "set", "w", "events", "put")
+    with running("--json", "-s", servers, "--map", "w", "watch", "--count", "1") as published:
+        wait("an event of the map", lambda: zgrid("-s", servers, "--map", "w", "put", "key", "y") is not None
+             and select.select([published.stdout], [], [], 0.2)[0], 20)
+        check({"node", "partition", "seq"} <= set(json.loads(line(published))), "published events keep their fields")
 
 
 def contexts(servers):
