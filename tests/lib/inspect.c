@@ -86,6 +86,11 @@ storage_partition_digest (storage_t *self, uint32_t partition)
             at = index_visit (&store->index, at, s_digest_one, &digest);
     }
     const partition_t *part = &self->partitions[local];
+    const map_history_t *history; // Replicas may keep different amounts, but their histories end alike
+    TAILQ_FOREACH (history, &self->histories.partitions[local].by_age, by_age) {
+        history_position_t last = history_position (history, history->count);
+        digest.sum += hash_mix (hash_bytes (history_map_name (history)) + hash_mix (last.seq) + last.index);
+    }
     return digest.sum + hash_mix (dedup_digest (&part->sessions)) + hash_mix (locks_digest (&part->locks));
 }
 

@@ -37,6 +37,9 @@ for copies in 2 3; do
     "$sim" --first 1 --count $few --copies $copies --jobs "$jobs" --mishaps --backup || exit 1
     "$sim" --first 1 --count $((count / 20 + 20)) --copies $copies --jobs "$jobs" --zones --locks || exit 1
     "$sim" --first 1 --count $few --copies $copies --jobs "$jobs" --zones --disks || exit 1
+    "$sim" --first 1 --count $few --copies $copies --jobs "$jobs" --watches --calls || exit 1
+    "$sim" --first 1 --count $few --copies $copies --jobs "$jobs" --watches --disks || exit 1
+    "$sim" --first 1 --count $few --copies $copies --jobs "$jobs" --watches --mishaps || exit 1
 done
 "$sim" --first 1 --count $((count / 50 + 40)) --jobs "$jobs" --need --mishaps --backup --locks --ap || exit 1
 #  A late repetition of the first request of a backup

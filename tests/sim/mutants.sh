@@ -11,6 +11,7 @@ for rule in $($sim --list); do
     case $rule in
         lock*) side=--locks ;;
         exec*) side=--exec ;;
+        watch_* | history_*) side=--watches ;;
         call*) side=--calls ;;
         intent*synced) side='--commits --disks' ;;
         intent*) side=--commits ;;

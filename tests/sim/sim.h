@@ -30,6 +30,7 @@
 #define SIM_TRANSACT_CLIENT 150 // The clients that send TRANSACT, from there on
 #define SIM_LOCK_CLIENT 200 // Who asks for locks, from there on
 #define SIM_COMMIT_CLIENT 300 // Who changes keys of several partitions together, from there on
+#define SIM_WATCH_CLIENT 1000 // The watchers and their writer, from there on
 
 typedef struct sim sim_t;
 typedef struct process process_t;
@@ -494,6 +495,23 @@ void
     ap_side_check_restored (sim_t *sim, const saved_ap_t saved[SIM_AP_KEYS]);
 
 //  ------------------------------------------------------------------------------------------------
+//  Watches (sim_watch.c), if the plan has them
+
+typedef struct watch_side watch_side_t;
+
+void
+    watch_side_start (sim_t *sim);
+void
+    watch_side_destroy (sim_t *sim);
+event_fn watch_side_on_reply;
+//  Call it when a log entry is committed for the first time.
+void
+    watch_side_committed (sim_t *sim, uint32_t partition, uint64_t seq, bytes_t entry);
+//  True if every watcher's copy equals the map. why: the first difference.
+bool
+    watch_side_settled (sim_t *sim, char *why, size_t size);
+
+//  ------------------------------------------------------------------------------------------------
 //  Locks (sim_lock.c, sim_lock_check.c), if the plan has them
 
 typedef struct lock_side lock_side_t;
@@ -702,6 +720,7 @@ const view_t *
     TOTAL (renewed_disks) TOTAL (quarantines) TOTAL (bad_links) TOTAL (slow_members) TOTAL (hung_disks) \
     TOTAL (barriers) \
     TOTAL (saved_partitions) TOTAL (restored_entries) TOTAL (restored_locks) TOTAL (restored_ap) \
+    TOTAL (watch_changes) TOTAL (watch_resumed) TOTAL (watch_expired) \
     TOTAL (deltas_sent) TOTAL (deltas_applied) TOTAL (asked_for_whole) TOTAL (delta_bytes_saved)
 
 typedef struct {
@@ -741,6 +760,8 @@ struct plan {
     bool ap;        // A map in ap mode is used, too
     bool locks;     // Locks are used, too
     bool exec;      // Clients change keys together
+    bool watches;   // A map is watched, too
+    uint64_t history_bytes; // 0: enough for all its changes
     bool commits;   // Some change keys of several partitions together
     bool levels;    // Members of two releases: every other one of the first processes is old
     bool transacts; // Some clients send TRANSACT
@@ -791,6 +812,7 @@ struct sim {
     transact_side_t *transacts; // NULL: no client sends TRANSACT
     commit_side_t *commits; // NULL: no transactions over several partitions
     backup_side_t *backup;  // NULL: no backups
+    watch_side_t *watches;  // NULL: no watches
     struct mishaps *mishaps; // NULL: none
     totals_t totals;
     bool faults_on;
@@ -816,6 +838,7 @@ struct sim {
 #define SIDE_TRANSACT 262144u // Clients send each TRANSACT to several members
 #define SIDE_PARTIAL 4096u // One member is sick in some way, and then dies
 #define SIDE_ZONES 65536u // Members are in zones of unequal size
+#define SIDE_WATCHES 131072u // Watchers rebuild a map
 
 //  Runs one schedule. why: at least 400 bytes.
 verdict_t

@@ -310,6 +310,8 @@ s_end_turn (actor_t *self)
     }
     uint64_t next = storage_replicate (self->storage, local);
     storage_flush (self->storage, local);
+    uint64_t polls = storage_answer_polls (self->storage, local);
+    next = polls < next ? polls : next;
     disk_take (self);
     if (next == 0 || disk_cut_on (self))
         next = 1;
@@ -515,6 +517,7 @@ actor_start (actor_t *self, process_t *process, uint32_t index, bool returns, co
                                 .resend = 40,
                                 .silence = plan->partial ? plan->timing.detection : 450,
                                 .move_bytes = plan->move_bytes,
+                                .history_bytes = plan->history_bytes,
                                 .ap_grace = 3600000,
                                 .ap_round = 300,
                                 .durable = !process->disk                                ? DURABLE_NOT

@@ -325,6 +325,7 @@ check_committed (void *arg, uint32_t partition, uint64_t epoch, uint64_t seq, by
                  actor->process->slot, partition, epoch, seq, place->content ? " again" : "");
     if (!place->content) {
         *place = (committed_t) { content, epoch, sim->now };
+        watch_side_committed (sim, partition, seq | base, entry);
         lock_side_committed (sim, partition, seq | base, entry);
         backup_side_committed (sim, partition, seq | base, entry);
     }

@@ -19,6 +19,7 @@
 //    sim --backup               and backups are made; the last one is restored into another cluster
 //    sim --partial              instead of the usual faults: one member is sick in some way, and then dies
 //    sim --zones                and members are in zones, which the voters must follow
+//    sim --watches              and watchers rebuild a map
 //    sim --need                 fails if no failover, join… happened in any of them
 //    sim --stop N               stops at the Nth schedule that is wrong (8 without it)
 //  With the rules of fault_rule.def compiled in as mutants (sim-mutants):
@@ -77,6 +78,7 @@ s_report (const s_options_t *options, uint64_t seed, const char *why)
         return;
     fprintf (stderr, "seed %" PRIu64 " copies %" PRIu32 "%s: %s\n", seed, options->copies,
              options->sides & SIDE_PARTIAL    ? " partial"
+             : options->sides & SIDE_WATCHES  ? " watches"
              : options->sides & SIDE_LOCKS    ? " locks"
              : options->sides & SIDE_EXEC     ? " exec"
              : options->sides & SIDE_AP       ? " ap"
@@ -297,6 +299,10 @@ s_missing (const s_options_t *options, const totals_t *sum)
     }
     if (options->sides & SIDE_TRANSACT)
         S_NEED (transacts_repeated)
+    if (options->sides & SIDE_WATCHES) {
+        S_NEED (watch_changes)
+        S_NEED (watch_resumed)
+    }
     if (options->sides & SIDE_EXEC)
         S_NEED (execs)
     if (options->sides & SIDE_COMMITS) {
@@ -393,6 +399,7 @@ s_sides (const char *word)
            : strcmp (word, "mishaps") == 0  ? SIDE_MISHAPS
            : strcmp (word, "backup") == 0   ? SIDE_BACKUP
            : strcmp (word, "partial") == 0  ? SIDE_PARTIAL
+           : strcmp (word, "watches") == 0  ? SIDE_WATCHES
            : strcmp (word, "zones") == 0    ? SIDE_ZONES
                                             : 0;
 }
@@ -578,6 +585,9 @@ s_set (s_options_t *options, int option)
         case 'Z':
             options->sides |= SIDE_ZONES;
             return true;
+        case 'W':
+            options->sides |= SIDE_WATCHES;
+            return true;
         case 'N':
             options->need = true;
             return true;
@@ -601,7 +611,8 @@ s_parse (s_options_t *options, int argc, char **argv)
         { "locks", 0, NULL, 'L' },   { "exec", 0, NULL, 'X' },      { "levels", 0, NULL, 'V' },
         { "calls", 0, NULL, 'B' },   { "commits", 0, NULL, 'P' },   { "disks", 0, NULL, 'D' },
         { "mishaps", 0, NULL, 'H' }, { "backup", 0, NULL, 'K' },    { "zones", 0, NULL, 'Z' },
-        { "partial", 0, NULL, 'I' }, { "transact", 0, NULL, 'R' },  { NULL, 0, NULL, 0 }
+        { "partial", 0, NULL, 'I' }, { "transact", 0, NULL, 'R' },  { "watches", 0, NULL, 'W' },
+        { NULL, 0, NULL, 0 }
     };
     for (int option; (option = getopt_long (argc, argv, "", s_long, NULL)) != -1;) {
         uint64_t number = optarg ? strtoull (optarg, NULL, 10) : 0;

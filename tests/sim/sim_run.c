@@ -97,6 +97,7 @@ s_on_look (sim_t *sim, event_t *event)
                      && transact_side_settled (sim, run->missing, sizeof run->missing)
                      && lock_side_settled (sim, run->missing, sizeof run->missing)
                      && commit_side_settled (sim, run->missing, sizeof run->missing)
+                     && watch_side_settled (sim, run->missing, sizeof run->missing)
                      && backup_side_settled (sim, run->missing, sizeof run->missing)) {
                 if (run->phase == PHASE_HEAL)
                     clients_judge (sim);
@@ -160,6 +161,7 @@ s_set_up (sim_t *sim)
         lock_side_begin (sim);
     transact_side_start (sim);
     commit_side_start (sim);
+    watch_side_start (sim);
     sim->faults_on = !sim->plan.partial;
     if (sim->plan.partial)
         partial_start (sim);
@@ -184,6 +186,7 @@ s_tear_down (sim_t *sim)
     lock_side_destroy (sim);
     transact_side_destroy (sim);
     commit_side_destroy (sim);
+    watch_side_destroy (sim);
     check_destroy (sim);
     free (sim->network);
 }
@@ -218,12 +221,16 @@ s_plan (sim_t *sim, uint32_t copies, unsigned sides)
         sim->plan.later = sim->plan.never = UINT64_MAX;
         sim->plan.without_disk = 0;
     }
-    if (!outage && (sides & ~(SIDE_DISKS | SIDE_MISHAPS))) { // They judge nothing that may be lost
+    if (!outage
+        && (sides & ~(SIDE_DISKS | SIDE_MISHAPS | SIDE_WATCHES))) { // They judge nothing that may be lost
         sim->plan.later = sim->plan.never = 0;
         sim->plan.reckless = false;
     }
     if (sides & SIDE_PARTIAL)
         partial_plan (&sim->plan, &sim->chance);
+    sim->plan.watches = (sides & SIDE_WATCHES) && !sim->plan.memory_limit;
+    if (sim->plan.watches && chance_of (&sim->chance, 0.2))
+        sim->plan.history_bytes = chance_between (&sim->chance, 500, 5000);
     sim->plan.locks = (sides & SIDE_LOCKS) && !sim->plan.memory_limit;
 }
 

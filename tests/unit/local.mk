@@ -139,6 +139,7 @@ CORE_TESTS += tests/unit/router/check_forward_locks
 CORE_TESTS += tests/unit/router/check_forward_refusals
 CORE_TESTS += tests/unit/router/check_forward_sessions
 CORE_TESTS += tests/unit/router/check_transact
+CORE_TESTS += tests/unit/router/check_forward_watch
 
 CORE_TESTS += tests/unit/security/check_audit
 CORE_TESTS += tests/unit/security/check_keys
@@ -183,6 +184,9 @@ CORE_TESTS += tests/unit/store/check_slab
 CORE_TESTS += tests/unit/store/check_store
 
 CORE_TESTS += tests/unit/table/check_table
+
+CORE_TESTS += tests/unit/watch/check_map_history
+CORE_TESTS += tests/unit/watch/check_watch_cursor
 
 CORE_TESTS += tests/unit/wire/check_curve
 CORE_TESTS += tests/unit/wire/check_first_line

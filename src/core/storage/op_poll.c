@@ -329,7 +329,8 @@ op_poll (op_context_t *call)
         watch_span_t span = request.spans[at];
         s_read_partition (&poll, &span, false);
     }
-    bool waits = (call->options.given & OPT_wait) && call->options.wait && call->batch->before;
+    bool waits = (call->options.given & OPT_wait) && call->options.wait && call->batch->before
+                 && call->batch->before_count;
     if (poll.out->failed)
         call_refuse (call, ZGRID_NOMEM, "out of memory");
     else if (waits && !poll.answers)

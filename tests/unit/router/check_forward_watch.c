@@ -1,0 +1,522 @@
+//  check_forward_watch: CHANGES from the router to the store, on a standalone node with and without a disk.
+//  SPDX-License-Identifier: MPL-2.0
+#include <stdio.h>
+
+#include "journal/journal_block.h"
+#include "lib/rig.h"
+#include "lib/test.h"
+#include "router/forward.h"
+
+#define S_PARTITIONS 8
+
+static rig_t s_rig;
+static storage_config_t s_config;
+static forward_t *s_forward;
+static view_t *s_view;
+static lease_t s_lease;
+static buf_t s_journal;
+static buf_t s_requests, s_replies; // Bodies between the router and the storage, as mark, size and bytes
+
+//  The last reply to the client
+static struct {
+    unsigned count, status;
+    char cursor[10000];
+    char changes[2000]; // For example "put a=1 delete b"
+    char after_first[10100];
+    int64_t ttl;
+    bool snapshot, more;
+} s_got;
+
+static void
+s_enqueue (buf_t *queue, uint64_t mark, bytes_t body)
+{
+    const uint64_t head[] = { mark, body.size };
+    buf_add (queue, head, sizeof head);
+    buf_add (queue, body.data, body.size);
+}
+
+static bool
+s_send (void *arg, node_id_t node, uint32_t actor, uint64_t mark, bytes_t body)
+{
+    (void) arg, (void) node, (void) actor;
+    s_enqueue (&s_requests, mark, body);
+    return true;
+}
+
+static void
+s_release (void *arg, unsigned tag, const bytes_t *before, size_t before_count, const bytes_t *frames,
+           size_t count, uint64_t records)
+{
+    (void) arg, (void) tag, (void) before_count, (void) count, (void) records;
+    s_enqueue (&s_replies, bytes_load8 (before[0].data), frames[0]);
+}
+
+static void
+s_read_change (mp_reader_t *reader, bool is_first)
+{
+    uint32_t fields;
+    bytes_t kind, key, mark;
+    mp_token_t value, ttl;
+    ck_assert (mp_array (reader, &fields) && mp_bytes (reader, &kind) && mp_bytes (reader, &key));
+    ck_assert (mp_next (reader, &value) && mp_skip (reader) && mp_next (reader, &ttl)
+               && mp_bytes (reader, &mark));
+    size_t at = strlen (s_got.changes);
+    bool has_value = value.kind == MP_BYTES;
+    snprintf (s_got.changes + at, sizeof s_got.changes - at, "%s%.*s %.*s%s%.*s", at ? " " : "",
+              (int) kind.size, kind.data, (int) key.size, key.data, has_value ? "=" : "",
+              has_value ? (int) value.bytes.size : 0, has_value ? (const char *) value.bytes.data : "");
+    s_got.ttl = ttl.integer;
+    if (is_first)
+        snprintf (s_got.after_first, sizeof s_got.after_first, "%s%.*s", s_got.cursor, (int) mark.size,
+                  mark.data);
+}
+
+static void
+s_reply (void *arg, bytes_t route, const bytes_t *envelope, size_t envelope_count, bytes_t body,
+         uint64_t records)
+{
+    mp_reader_t reader;
+    reply_t reply;
+    uint32_t count;
+    bytes_t cursor;
+    mp_token_t snapshot, more;
+    (void) arg, (void) route, (void) envelope, (void) envelope_count, (void) records;
+    ck_assert (wire_open (body, &reader) && wire_next_reply (&reader, &reply) == WIRE_RECORD);
+    s_got.count++;
+    s_got.status = reply.status;
+    if (reply.status != ZGRID_OK)
+        return;
+    reader = mp_of (reply.value.bytes);
+    ck_assert (mp_array (&reader, &count) && mp_bytes (&reader, &cursor) && mp_array (&reader, &count));
+    for (uint32_t at = 0; at < count; at++)
+        s_read_change (&reader, at == 0);
+    ck_assert (mp_map (&reader, &count) && mp_skip (&reader) && mp_next (&reader, &snapshot));
+    ck_assert (mp_skip (&reader) && mp_next (&reader, &more));
+    s_got.snapshot = snapshot.integer;
+    s_got.more = more.integer;
+    snprintf (s_got.cursor, sizeof s_got.cursor, "%.*s", (int) cursor.size, cursor.data);
+}
+
+static buf_t *
+s_journal_buffer (void *arg, uint64_t batch)
+{
+    (void) arg, (void) batch;
+    return &s_journal;
+}
+
+static void
+s_execute (uint64_t mark, bytes_t body)
+{
+    bytes_t before = bytes_of (&mark, sizeof mark);
+    request_batch_t batch = { .moment = s_rig.moment, .before = &before, .before_count = 1 };
+    buf_t out = BUF_INIT;
+    wire_begin (&out);
+    ck_assert (wire_open (body, &batch.reader) && !storage_batch (s_rig.storage[0], &batch, &out, SIZE_MAX));
+    if (out.size > WIRE_SIGNATURE_SIZE && !out.failed)
+        s_enqueue (&s_replies, mark, buf_bytes (&out));
+    buf_clear (&out);
+}
+
+static void
+s_receive (uint64_t mark, bytes_t body)
+{
+    forward_receive (s_forward, mark, body, s_rig.moment.now);
+}
+
+static bool
+s_drain (buf_t *queue, void (*handle) (uint64_t mark, bytes_t body))
+{
+    bool any = queue->size;
+    for (size_t at = 0; at < queue->size; at += 16 + bytes_load8 (queue->data + at + 8))
+        handle (bytes_load8 (queue->data + at),
+                bytes_of (queue->data + at + 16, bytes_load8 (queue->data + at + 8)));
+    buf_reset (queue);
+    return any;
+}
+
+//  Runs both sides until they are idle, and then again every 5 ms for some time.
+static void
+s_run (uint64_t milliseconds)
+{
+    for (uint64_t end = s_rig.moment.now + milliseconds;; rig_pass (&s_rig, 5)) {
+        for (bool busy = true; busy;) {
+            forward_turn (s_forward, s_rig.moment.now);
+            busy = s_drain (&s_requests, s_execute);
+            storage_flush (s_rig.storage[0], s_rig.moment.now);
+            storage_answer_polls (s_rig.storage[0], s_rig.moment.now);
+            busy = s_drain (&s_replies, s_receive) || busy;
+        }
+        if (s_rig.moment.now >= end)
+            return;
+    }
+}
+
+static void
+s_publish_view (void)
+{
+    s_view->version++;
+    view_t *copy = view_copy (s_view);
+    ck_assert (storage_set_view (s_rig.storage[0], s_view, s_rig.moment.now));
+    forward_set_view (s_forward, &copy);
+}
+
+//  Starts the node, and replays the records in `disk`.
+static void
+s_start (bytes_t disk, bool accepts_loss)
+{
+    ck_assert (rig_open_with (&s_rig, &s_config, NULL));
+    storage_t *storage = s_rig.storage[0];
+    const restore_clock_t clock = { s_rig.moment.now, s_rig.moment.now };
+    for (journal_record_t record; journal_record_next (&record, &disk);)
+        ck_assert (storage_restore (storage, &record, &clock));
+    ck_assert (storage_restored (storage));
+    if (accepts_loss)
+        storage_accept_loss (storage);
+    storage_join (storage, 1, &s_lease,
+                  &(storage_port_t) { .journal = s_journal_buffer, .release = s_release });
+    s_forward = forward_new (&(forward_config_t) { .self = 1 },
+                             &(forward_port_t) { .send = s_send, .reply = s_reply });
+    for (uint32_t partition = 0; partition < S_PARTITIONS; partition++)
+        s_view->parts[partition].epoch++;
+    s_publish_view ();
+}
+
+static void
+s_stop (void)
+{
+    forward_destroy (&s_forward);
+    rig_close (&s_rig);
+}
+
+static void
+s_setup (void)
+{
+    s_view = view_new (S_PARTITIONS);
+    s_view->cluster = 77;
+    s_view->level = VIEW_LEVEL;
+    view_add_member (s_view, &(member_t) { .id = 1, .actors = 1, .generation = 1 });
+    for (uint32_t partition = 0; partition < S_PARTITIONS; partition++)
+        s_view->parts[partition] = (part_t) { .primary = 1, .reps = { 1 }, .reps_count = 1 };
+    s_config = rig_config (1, S_PARTITIONS);
+    s_config.history_bytes = 10000;
+    s_config.maps_max = 4;
+    s_start (bytes_of (NULL, 0), false);
+}
+
+static void
+s_teardown (void)
+{
+    s_stop ();
+    view_destroy (&s_view);
+    buf_clear (&s_journal);
+    buf_clear (&s_requests);
+    buf_clear (&s_replies);
+}
+
+//  Sends a CHANGES. Returns its status, or -1 if it is still waiting.
+static int
+s_ask_in (const char *map, const char *key, const char *cursor, options_t options)
+{
+    char sent[sizeof s_got.after_first];
+    snprintf (sent, sizeof sent, "%s", cursor ? cursor : "");
+    request_t request = { .id = 1, .op = OP_CHANGES, .map = bytes_str (map), .key = bytes_str (key) };
+    request.has_key = key != NULL;
+    request.value = cursor ? value_bytes (bytes_str (sent)) : value_nil ();
+    memset (&s_got, 0, sizeof s_got);
+    snprintf (s_got.cursor, sizeof s_got.cursor, "%.9999s", sent);
+    group_t *group = forward_open (s_forward, bytes_str ("client"), NULL, 0);
+    forward_record (s_forward, group, &request, &options, NULL, 0, s_rig.moment.now);
+    forward_close (s_forward, group, s_rig.moment.now);
+    s_run (0);
+    return s_got.count ? (int) s_got.status : -1;
+}
+
+static void
+s_open (const char *key, uint64_t flags)
+{
+    ck_assert_int_eq (s_ask_in ("m", key, NULL, (options_t) { .given = flags }), ZGRID_OK);
+}
+
+static int
+s_next (uint64_t wait, uint64_t count)
+{
+    return s_ask_in ("m", NULL, s_got.cursor,
+                     (options_t) { .given = OPT_wait | OPT_count, .wait = wait, .count = count });
+}
+
+static void
+s_expect (const char *changes)
+{
+    ck_assert_int_eq (s_next (0, 100), ZGRID_OK);
+    ck_assert_str_eq (s_got.changes, changes);
+}
+
+static void
+s_put (const char *key, const char *value)
+{
+    ck_assert_uint_eq (rig_do (&s_rig, OP_PUT, key, value, "").status, ZGRID_OK);
+}
+
+static void
+s_put_many (const char *prefix, unsigned count)
+{
+    char key[32];
+    for (unsigned at = 0; at < count; at++) {
+        snprintf (key, sizeof key, "%s%u", prefix, at);
+        s_put (key, "v");
+    }
+}
+
+TEST_CASE ("watch", .setup = s_setup, .teardown = s_teardown, .timeout = TEST_TIMEOUT);
+
+TEST (every_kind_of_change_is_delivered)
+{
+    s_put ("k", "old");
+    s_open ("k", 0);
+    s_put ("k2", "other");
+    rig_do (&s_rig, OP_APPEND, "k", "er", "");
+    rig_do (&s_rig, OP_PEXPIRE, "k", "50", "");
+    s_expect ("put k=older put k=older");
+    ck_assert_int_eq (s_got.ttl, 50);
+    s_run (6000);
+    s_put ("k", "1");
+    rig_do (&s_rig, OP_DEL, "k", NULL, "");
+    rig_do (&s_rig, OP_DEL, "k", NULL, "");
+    s_put ("k", "2");
+    rig_do (&s_rig, OP_DESTROY, NULL, NULL, "");
+    s_expect ("expire k put k=1 delete k put k=2 delete k");
+    ck_assert_int_eq (s_got.ttl, -1);
+}
+
+TEST (evictions_are_delivered)
+{
+    s_stop ();
+    s_config.entries_limit = 1;
+    s_config.policy = MAP_POLICY_LRU;
+    s_start (bytes_of (NULL, 0), false);
+    s_put ("k", "1");
+    s_open ("k", 0);
+    s_put_many ("other", 5);
+    s_expect ("evict k");
+}
+
+TEST (a_waiting_request_wakes_only_for_its_prefix_and_is_not_resent)
+{
+    s_open ("eu:", OPT_prefix);
+    ck_assert_int_eq (s_next (60000, 10), -1);
+    uint64_t sent = forward_stats (s_forward)->sent;
+    s_put_many ("us:", 1000); // Several times the limit of the history
+    s_put ("eu", "too short");
+    s_run (3000);
+    ck_assert (s_got.count == 0 && forward_stats (s_forward)->sent == sent
+               && rig_stats (&s_rig).watch_polls == 1);
+    s_put ("eu:1", "x");
+    s_run (0);
+    ck_assert_str_eq (s_got.changes, "put eu:1=x");
+    s_expect ("");
+}
+
+TEST (the_end_of_a_wait_brings_a_fresh_cursor)
+{
+    s_open ("eu:", OPT_prefix);
+    ck_assert_int_eq (s_next (5000, 10), -1);
+    s_put_many ("us:", 1000);
+    s_run (5000);
+    ck_assert (s_got.count == 1 && s_got.status == ZGRID_OK && !s_got.more);
+    s_run (10000); // The router forgets the watcher
+    ck_assert (forward_stats (s_forward)->watchers == 0 && rig_stats (&s_rig).watch_polls == 0);
+    s_expect ("");
+}
+
+TEST (a_mark_resumes_inside_a_log_entry)
+{
+    s_put ("{t}a", "1");
+    s_open (NULL, 0);
+    rig_do (&s_rig, OP_RENAME, "{t}a", "{t}b", "");
+    s_expect ("put {t}b=1 delete {t}a");
+    ck_assert_int_eq (s_ask_in ("m", NULL, s_got.after_first, (options_t) { 0 }), ZGRID_OK);
+    ck_assert_str_eq (s_got.changes, "delete {t}a");
+}
+
+TEST (a_snapshot_resumes_after_any_entry_and_omits_changed_keys)
+{
+    bool seen[200] = { false };
+    unsigned count = 0;
+    s_put_many ("k", 200);
+    s_open (NULL, OPT_snapshot);
+    s_put ("k7", "new");
+    for (s_next (0, 5); s_got.changes[0] && !strstr (s_got.changes, "new"); count++) {
+        size_t key = strtoul (s_got.changes + strlen ("put k"), NULL, 10);
+        ck_assert (key != 7 && !seen[key]);
+        seen[key] = true;
+        ck_assert_int_eq (
+            s_ask_in ("m", NULL, s_got.after_first, (options_t) { .given = OPT_count, .count = 5 }),
+            ZGRID_OK);
+    }
+    ck_assert_uint_eq (count, 199);
+}
+
+TEST (the_snapshot_of_a_missing_key_ends_at_once)
+{
+    s_open ("k", OPT_snapshot);
+    ck_assert (s_got.snapshot);
+    ck_assert_int_eq (s_next (5000, 10), ZGRID_OK);
+    ck_assert (!s_got.snapshot && !s_got.more && !s_got.changes[0]);
+}
+
+TEST_LOOP (a_gap_in_the_history_expires_the_cursor, 0, 2)
+{
+    if (_i)
+        s_put_many ("k", 1000);
+    s_open (NULL, 0);
+    if (_i) {
+        ck_assert_int_eq (s_next (5000, 10), -1);
+        rig_do (&s_rig, OP_DESTROY, NULL, NULL, "");
+        s_run (0);
+    } else {
+        s_put_many ("k", 1000);
+        s_next (5000, 10);
+    }
+    ck_assert_uint_eq (s_got.status, ZGRID_CURSOR_EXPIRED);
+}
+
+TEST (bad_requests_name_their_cause)
+{
+    char cursor[sizeof s_got.cursor];
+    s_open ("a", OPT_prefix);
+    memcpy (cursor, s_got.cursor, sizeof cursor);
+    const options_t none = { 0 };
+    ck_assert_int_eq (s_ask_in ("m", "a", cursor, (options_t) { .given = OPT_prefix }), ZGRID_OK);
+    ck_assert_int_eq (s_ask_in ("m", "a", cursor, none), ZGRID_MALFORMED);
+    ck_assert_int_eq (s_ask_in ("n", NULL, cursor, none), ZGRID_MALFORMED);
+    ck_assert_int_eq (s_ask_in ("m", NULL, cursor + 1, none), ZGRID_MALFORMED);
+    ck_assert_int_eq (s_ask_in ("", NULL, NULL, none), ZGRID_MALFORMED);
+    ck_assert_int_eq (s_ask_in ("m", NULL, cursor, (options_t) { .given = OPT_count }), ZGRID_MALFORMED);
+    ck_assert_uint_eq (rig_do (&s_rig, OP_POLL, NULL, "garbage", "partition=0 count=1").status,
+                       ZGRID_MALFORMED);
+    s_view->cluster++;
+    s_publish_view ();
+    ck_assert_int_eq (s_ask_in ("m", NULL, cursor, none), ZGRID_CLUSTER_MISMATCH);
+    s_view->level = 2;
+    s_publish_view ();
+    ck_assert_int_eq (s_ask_in ("m", NULL, NULL, none), ZGRID_BADOP);
+}
+
+TEST (at_the_limit_only_an_unused_map_gives_way)
+{
+    const options_t none = { 0 };
+    const char *const maps[] = { "a", "b", "c", "m" };
+    for (size_t at = 0; at < 4; at++)
+        ck_assert_int_eq (s_ask_in (maps[at], NULL, NULL, none), ZGRID_OK);
+    char cursor[sizeof s_got.cursor];
+    memcpy (cursor, s_got.cursor, sizeof cursor);
+    ck_assert_int_eq (s_ask_in ("e", NULL, NULL, none), ZGRID_TOOBIG);
+    rig_pass (&s_rig, 600000);
+    ck_assert_int_eq (s_ask_in ("m", NULL, cursor, none), ZGRID_OK);
+    for (size_t at = 0; at < 4; at++)
+        ck_assert_int_eq (s_ask_in ((char[]) { (char) ('e' + at), 0 }, NULL, NULL, none),
+                          at < 3 ? ZGRID_OK : ZGRID_TOOBIG);
+    ck_assert_int_eq (s_ask_in ("m", NULL, cursor, none), ZGRID_OK);
+}
+
+static bool
+s_is_never_connected (void *arg, bytes_t route)
+{
+    (void) arg, (void) route;
+    return false;
+}
+
+TEST_LOOP (a_wait_ends_with_its_connection_or_the_node, 0, 2)
+{
+    s_open (NULL, 0);
+    ck_assert_int_eq (s_next (60000, 10), -1);
+    if (_i)
+        forward_dismiss (s_forward, s_rig.moment.now);
+    else
+        forward_abandon_waits (s_forward, s_is_never_connected, NULL, s_rig.moment.now);
+    ck_assert (s_got.status == ZGRID_UNAVAILABLE && forward_count (s_forward) == 0);
+    s_run (4000);
+    ck_assert (forward_stats (s_forward)->watchers == 0 && rig_stats (&s_rig).watch_polls == 0);
+}
+
+//  ------------------------------------------------------------------------------------------------
+//  Restarts
+
+static void
+s_restart (size_t lost_from, bool accepts_loss)
+{
+    s_run (0);
+    s_stop ();
+    s_journal.size = lost_from < s_journal.size ? lost_from : s_journal.size;
+    s_config.durable = DURABLE_LATER;
+    s_start (buf_bytes (&s_journal), accepts_loss);
+}
+
+//  Replaces the log by snapshots, but keeps its records from an offset on.
+static void
+s_checkpoint (size_t kept_from)
+{
+    buf_t disk = BUF_INIT;
+    s_run (0);
+    for (uint32_t partition = 0; partition < S_PARTITIONS; partition++) {
+        ck_assert (storage_cut (s_rig.storage[0], partition));
+        while (storage_cut_next (s_rig.storage[0], &disk, s_rig.moment.now))
+            continue;
+    }
+    buf_add (&disk, s_journal.data + kept_from, s_journal.size - kept_from);
+    buf_clear (&s_journal);
+    s_journal = disk;
+}
+
+TEST_LOOP (a_cursor_survives_restarts, 0, 3)
+{
+    s_restart (0, false);
+    s_open ("k", 0);
+    s_run (0);
+    size_t opened = s_journal.size;
+    s_put ("k", "1");
+    s_run (0);
+    if (_i) // In the last case, the snapshot and the log both have the first change
+        s_checkpoint (_i == 1 ? s_journal.size : opened);
+    s_put ("k", "2");
+    s_restart (SIZE_MAX, false);
+    s_put ("k", "3");
+    s_restart (SIZE_MAX, false);
+    s_expect ("put k=1 put k=2 put k=3");
+}
+
+TEST_LOOP (a_cursor_expires_if_a_write_that_it_has_seen_is_lost, 0, 2)
+{
+    s_restart (0, false);
+    s_put ("a", "old");
+    s_put ("b", "old");
+    s_open (NULL, _i ? OPT_snapshot : 0);
+    size_t synced = s_journal.size;
+    s_put ("a", "lost"); // The snapshot omits this key
+    s_expect (_i ? "put b=old" : "put a=lost");
+    s_restart (synced, false);
+    s_put ("a", "later");
+    ck_assert_int_eq (s_next (0, 10), ZGRID_CURSOR_EXPIRED);
+}
+
+TEST (an_accepted_loss_expires_all_cursors_for_good)
+{
+    s_restart (0, false);
+    s_open (NULL, 0);
+    s_restart (SIZE_MAX, true);
+    ck_assert_int_eq (s_next (0, 10), ZGRID_CURSOR_EXPIRED);
+    s_restart (SIZE_MAX, false);
+    ck_assert_int_eq (s_next (0, 10), ZGRID_CURSOR_EXPIRED);
+}
+
+TEST (a_restore_wakes_and_expires_a_waiting_watcher)
+{
+    s_open (NULL, 0);
+    ck_assert_int_eq (s_next (60000, 10), -1);
+    s_view->restored = 5;
+    for (uint32_t partition = 0; partition < S_PARTITIONS; partition++)
+        s_view->parts[partition].epoch = 5;
+    s_publish_view ();
+    s_run (0);
+    ck_assert_uint_eq (s_got.status, ZGRID_CURSOR_EXPIRED);
+}
