@@ -1,7 +1,7 @@
 #  SPDX-License-Identifier: MPL-2.0
 #  Not built by make all: `make bench-programs`, and `make bench` measures.
 EXTRA_PROGRAMS = bench-echo bench-fanout bench-hiredis bench-hits bench-load bench-local bench-misses \
-    bench-near bench-operations bench-scale bench-scan bench-stream
+    bench-near bench-operations bench-scale bench-scan bench-stream bench-watch
 CLEANFILES += $(EXTRA_PROGRAMS)
 bench_echo_CPPFLAGS = $(ZMQ_CFLAGS)
 bench_echo_SOURCES = bench/echo.c
@@ -43,6 +43,9 @@ bench_scale_LDFLAGS = -Wl,--wrap=edition_of -Wl,--wrap=deltas_edition
 bench_scan_CPPFLAGS = $(USER_CPPFLAGS)
 bench_scan_SOURCES = bench/scan.c
 bench_scan_LDADD = libzgrid.la
+bench_watch_CPPFLAGS = $(UNIT_CPPFLAGS) $(ZMQ_CFLAGS)
+bench_watch_SOURCES = bench/watch.c
+bench_watch_LDADD = libzgrid-core.la $(SODIUM_LIBS) $(ZMQ_LIBS)
 EXTRA_DIST += bench/README.md bench/run bench/clients bench/clients.mjs bench/Clients.java bench/go/go.mod bench/go/go.sum \
     bench/go/main.go bench/stalls bench/failover bench/moves bench/disks bench/restart bench/scripts bench/tls \
     bench/harness/__init__.py bench/harness/bad_input.py bench/harness/bench.py bench/harness/c_client.py \
@@ -50,7 +53,8 @@ EXTRA_DIST += bench/README.md bench/run bench/clients bench/clients.mjs bench/Cl
     bench/harness/embedded.py bench/harness/expiry.py bench/harness/fanout.py bench/harness/gateway.py \
     bench/harness/lines.py bench/harness/load.py bench/harness/machine.py bench/harness/memory.py \
     bench/harness/monitoring.py bench/harness/processes.py bench/harness/rounds.py bench/harness/rows.py \
-    bench/harness/scale.py bench/harness/servers.py bench/harness/single.py bench/harness/storage.py
+    bench/harness/scale.py bench/harness/servers.py bench/harness/single.py bench/harness/storage.py \
+    bench/harness/watch.py
 
 bench-programs: $(EXTRA_PROGRAMS)
 bench: all

@@ -128,6 +128,7 @@ CORE_TESTS += tests/unit/replication/check_read_guard
 CORE_TESTS += tests/unit/replication/check_replica
 CORE_TESTS += tests/unit/replication/check_replica_ap
 CORE_TESTS += tests/unit/replication/check_replica_intents
+CORE_TESTS += tests/unit/replication/check_log_tail
 CORE_TESTS += tests/unit/replication/check_replica_journal
 CORE_TESTS += tests/unit/replication/check_replica_restore
 CORE_TESTS += tests/unit/replication/check_replica_state
