@@ -29,6 +29,7 @@ import rules_routes
 import rules_sessions
 import rules_time
 import rules_topics
+import rules_watch
 from zgp import Failure, Peer
 
 HERE = os.path.dirname(os.path.abspath(__file__))
@@ -74,6 +75,7 @@ def checks():
         rules_sessions,
         rules_locks,
         rules_topics,
+        rules_watch,
     ):
         assert module.rule is rules.rule  # It adds to the one list
     for number, title, function in rules.RULES:

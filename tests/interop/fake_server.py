@@ -23,6 +23,7 @@ import fake_msgpack
 import fake_sessions
 import fake_topics
 import fake_tracking
+import fake_watch
 from fake_msgpack import Attached, Broken, Twice
 from fake_store import KEY_MAX, VALUE_MAX, Refused, Store, TIMES
 from zgp import BADOP, BUSY, MALFORMED, MOVED, OK, SIGNATURE, TOOBIG, pack, partition_of
@@ -34,6 +35,7 @@ APPEND EXEC SETRANGE RENAME COPY IDLE""".split()
 NEED_VALUE = ("PUT", "GETPUT", "CAS", "APPEND")
 FLAGS = ("nx", "xx", "keepttl", "get", "withttl", "gt", "lt", "withvalues", "fwd", "views", "events", "track", "locks")
 FLAGS += ("newttl",)
+FLAGS += ("prefix", "snapshot")
 UINTS = (
     "ex",
     "px",
@@ -111,6 +113,7 @@ class Fake:
         self.locks = fake_locks.Locks(wrong, self.sessions)
         self.topics = fake_topics.Topics(self.context, wrong)
         self.tracking = fake_tracking.Tracking(wrong, PARTITIONS)
+        self.watches = fake_watch.Watches(self.store)
         self.epoch = 1
         self.began = time.monotonic()
         with open(os.path.join(HERE, "..", "..", "doc", "reference", "statistics.md"), encoding="utf-8") as file:
@@ -132,8 +135,9 @@ class Fake:
         poller.register(sys.stdin.fileno(), zmq.POLLIN)
         print("ready client=%s" % self.endpoints[0], flush=True)
         while True:
-            ready = dict(poller.poll(10 if self.locks.waits() else None))
+            ready = dict(poller.poll(10 if self.locks.waits() or self.watches.waiting else None))
             self.locks.turn()
+            self.watches.turn()
             if sys.stdin.fileno() in ready:
                 return
             if self.topics.socket in ready:
@@ -260,6 +264,8 @@ class Fake:
             return self.execute(index, number, record, attachments)
         except Refused as refusal:
             return refusal.answer
+        finally:
+            self.watches.record()
 
     def execute(self, index, number, record, attachments):
         if not 2 <= len(record) <= 6 or not number:
@@ -287,6 +293,8 @@ class Fake:
             self.sessions.watch(*self.arrival)
         if op == "HELLO" and options.get("events"):
             self.sessions.listen(*self.arrival)
+        if op == "CHANGES" and index < 0:
+            return self.watches.execute(number, name, key, value, options, self.arrival)
         if op == "PING":
             return OK, value if 38 not in self.wrong or value is None else b"pong", 0, None
         if op in fake_topics.OPS:

@@ -16,7 +16,7 @@
 #include "map_history.h"
 
 #define WATCH_WAIT_MAX 60000
-#define WATCH_COUNT_DEFAULT 256
+#define WATCH_COUNT_DEFAULT 4096
 #define WATCH_COUNT_MAX 10000
 #define WATCH_REPLY_BYTES (1u << 20)
 

@@ -1,0 +1,76 @@
+"""fake_watch: CHANGES for the fake server. It finds changes by comparing each watched map with its earlier content.
+
+SPDX-License-Identifier: MPL-2.0
+"""
+import re
+import time
+
+from fake_store import Refused
+from zgp import MALFORMED, OK, SIGNATURE, pack
+
+
+class Watches:
+    """A cursor is "WATCH-POSITION_", and a mark ".POSITION_". Positions count the watch's snapshot, then its changes."""
+
+    def __init__(self, store):
+        self.store, self.wrong = store, store.wrong
+        self.known, self.history = {}, {}  # By map
+        self.watches, self.waiting = [], []
+
+    def record(self):
+        """Call it after each request."""
+        for name, known in self.known.items():
+            present = {key: (entry.value, entry.version, entry.end) for key, entry in self.store.maps.get(name, {}).items()}
+            for key in sorted(known.keys() - present.keys()):
+                end = known[key][2]
+                expired = end is not None and end <= time.time() * 1000 and 87 not in self.wrong
+                self.history[name].append(("expire" if expired else "delete", key, None, self.store.clock, None))
+            self.history[name] += [("put", key, *entry) for key, entry in present.items() if known.get(key) != entry]
+            self.known[name] = present
+
+    def execute(self, number, name, key, cursor, options, arrival):
+        """The answer, or None if it comes later."""
+        if options.get("wait", 0) > 60000:
+            raise Refused(MALFORMED, "wait")
+        scope = (key or b"", key is None or "prefix" in options)
+        if cursor is None:
+            self.known.setdefault(name, {})
+            self.history.setdefault(name, [])
+            self.record()
+            existing = [("put", key, *entry) for key, entry in self.known[name].items()] if "snapshot" in options else []
+            self.watches.append((name, scope, existing, len(self.history[name])))
+            return OK, ["%d-0_" % (len(self.watches) - 1), [], {"snapshot": "snapshot" in options, "more": False}], 0, None
+        match = re.fullmatch(rb"(\d+)-(?:\d+_\.)*(\d+)_", cursor)
+        watch = self.watches[int(match[1])] if match else None
+        if not watch or watch[0] != name or (key is not None and scope != watch[1]):
+            raise Refused(MALFORMED, "the cursor")
+        wait = 0 if 90 in self.wrong else options.get("wait", 0)
+        request = (int(match[1]), int(match[2]), options.get("count", 4096), time.monotonic() + wait / 1000)
+        answer = self.read(*request)
+        if not answer:
+            self.waiting.append((number, arrival, request))
+        return answer
+
+    def read(self, index, position, count, until):
+        name, (wanted, is_prefix), existing, start = self.watches[index]
+        later = self.history[name][start:]
+        changed = set() if 89 in self.wrong else {change[1] for change in later}
+        items, found = existing + later, []
+        while position < len(items) and len(found) < count:
+            kind, key, value, version, end = items[position]
+            position += 1
+            if (key.startswith(wanted) if is_prefix else key == wanted) and (position > len(existing) or key not in changed):
+                ttl = -1 if end is None else max(1, int(end - time.time() * 1000))
+                found.append([kind, key, value, version, ttl, ".%d_" % (position - (88 in self.wrong))])
+        if not found and time.monotonic() < until:
+            return None
+        state = {"snapshot": position < len(existing), "more": position < len(items)}
+        return OK, ["%d-%d_" % (index, position), found, state], 0, None
+
+    def turn(self):
+        for waiter in list(self.waiting):
+            number, (socket, route, envelope), request = waiter
+            answer = self.read(*request)
+            if answer:
+                self.waiting.remove(waiter)
+                socket.send_multipart([route, *envelope, SIGNATURE + pack([number, *answer])])

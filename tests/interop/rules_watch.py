@@ -1,0 +1,85 @@
+"""rules_watch: checks of CHANGES (R87 to R90).
+
+SPDX-License-Identifier: MPL-2.0
+"""
+import re
+
+from rules import rule, status, until_gone
+from zgp import MALFORMED, OK, body, check
+
+
+def changes(peer, name, key=None, cursor=None, **options):
+    """The cursor, the changes and the state of one reply."""
+    reply = peer.ask("CHANGES", name, key, cursor, options or None)
+    status(reply, OK, "CHANGES")
+    check(isinstance(reply.value, list) and len(reply.value) == 3, "CHANGES: %r" % (reply.value,))
+    return reply.value
+
+
+def read_all(peer, name, cursor, **options):
+    """All changes after a cursor."""
+    found = []
+    while True:
+        cursor, more, state = changes(peer, name, None, cursor, **options)
+        found += more
+        if not more and not state["snapshot"] and not state["more"]:
+            return found
+
+
+@rule(87, "CHANGES delivers every change")
+def every_change(server):
+    peer = server.peer()
+    peer.ask("PUT", server.map, b"k", b"before")
+    cursors = [changes(peer, server.map, key, prefix=prefix) for key, prefix in ((None, False), (b"k", True), (b"k", False))]
+    check(all(opened[1] == [] for opened in cursors), "opening returns changes: %r" % (cursors,))
+    version = peer.ask("PUT", server.map, b"k", b"1").version
+    peer.batch([("PUT", server.map, b"k2", b"2"), ("PUT", server.map, b"x", b"3"), ("DEL", server.map, b"k")])
+    peer.batch([("PUT", server.map, b"k", b"4"), ("PEXPIRE", server.map, b"k", 1)])
+    until_gone(peer, server.map, b"k")
+    for (cursor, _, _), keys in zip(cursors, ({b"k", b"k2", b"x"}, {b"k", b"k2"}, {b"k"})):
+        found = read_all(peer, server.map, cursor)
+        check({change[1] for change in found} == keys, "the keys are not %r: %r" % (keys, found))
+        own = [change for change in found if change[1] == b"k"]
+        wanted = [("put", b"1", -1), ("delete", None, -1), ("put", b"4", -1), ("put", b"4", 1), ("expire", None, -1)]
+        check([(change[0], change[2], change[4]) for change in own] == wanted and own[0][3] == version, "%r" % (own,))
+
+
+@rule(88, "cursors and marks")
+def resuming(server):
+    peer = server.peer()
+    cursor = changes(peer, server.map)[0]
+    peer.batch([("PUT", server.map, b"k%d" % number, b"v") for number in range(10)])
+    first = changes(peer, server.map, None, cursor, count=4)[1]
+    check(1 <= len(first) <= 4, "count 4: %r" % (first,))
+    resumed = cursor + "".join(change[5] for change in first[:3])
+    check(re.fullmatch(r"[A-Za-z0-9_.-]+", resumed), "the cursor is %r" % resumed)
+    keys = [change[1] for change in first[:3] + read_all(server.peer(), server.map, resumed)]
+    check(sorted(keys) == [b"k%d" % number for number in range(10)], "with marks: %r" % (keys,))
+    status(peer.ask("CHANGES", server.map, None, cursor[:-1]), MALFORMED, "a truncated cursor")
+    status(peer.ask("CHANGES", server.map + "-other", None, cursor), MALFORMED, "the cursor of another map")
+    status(peer.ask("CHANGES", server.map, b"k1", cursor), MALFORMED, "the cursor of another filter")
+
+
+@rule(89, "the snapshot of a watch")
+def snapshot(server):
+    peer = server.peer()
+    peer.batch([("PUT", server.map, key, b"old") for key in (b"a", b"b", b"c")])
+    cursor, _, state = changes(peer, server.map, snapshot=True)
+    check(state["snapshot"] is True, "the state is %r" % (state,))
+    peer.ask("PUT", server.map, b"b", b"new")
+    found = [(change[1], change[2]) for change in read_all(peer, server.map, cursor, count=1)]
+    check(sorted(found[:2]) + found[2:] == [(b"a", b"old"), (b"c", b"old"), (b"b", b"new")], "%r" % (found,))
+
+
+@rule(90, "CHANGES waits")
+def waiting(server):
+    peer = server.peer()
+    cursor = changes(peer, server.map)[0]
+    cursor, found, _ = changes(peer, server.map, None, cursor, wait=20)
+    check(found == [], "changes without writes: %r" % (found,))
+    request = peer.request("CHANGES", server.map, None, cursor, {"wait": 60000})
+    peer.send(body(request))
+    status(peer.ask("PUT", server.map, b"k", b"v"), OK, "a PUT behind a waiting CHANGES")
+    reply = peer.wait([request[0]])[0]
+    check(reply.status == OK and [change[1] for change in reply.value[1]] == [b"k"], "%r" % (reply,))
+    status(peer.ask("CHANGES", server.map, None, cursor, {"wait": 60001}), MALFORMED, "a longer wait")
