@@ -94,7 +94,7 @@ s_begin_chunk (const storage_t *self, const partition_t *part, uint64_t number, 
 {
     peer_head_t head = { self->cluster.view->cluster, self->cluster.self, part->primary.learner.id };
     //  s_stream overwrites the last byte of the flags. From 128 on, MessagePack puts a marker before it
-    unsigned flags = self->cluster.view->level >= HISTORY_LEVEL ? CHUNK_HISTORY : 0;
+    unsigned flags = histories_were_used (&self->histories) ? CHUNK_HISTORY : 0;
     buf_reserve (out, S_HEAD + size);
     peer_begin (out, &head);
     peer_encode (out, PEER_MESSAGE (SNAP_CHUNK, .partition = part->id, .epoch = part->epoch,

@@ -8,6 +8,16 @@
 #define S_RING_MIN 8
 #define S_RECORDS_MAX (1u << 30)         // Of one history, so that the ring's size fits 32 bits
 #define S_TIME_BIAS (UINT64_C (1) << 62) // Makes negative times sort before the others
+#define S_BLOCK_MAX 16384
+#define S_BLOCK_SHARE 16  // A block holds this share of a history's records, so little space is unused
+#define S_SLACK_SHARE 256 // Trimming in batches may go this share below the limit,
+#define S_BATCH_SHARE 64  // and may remove changes that are this share of the history's age younger
+
+//  Records are allocated in blocks, because they come and go in order. They follow this header.
+typedef struct history_block {
+    uint32_t size, used;
+    uint64_t records; // Those that have not been removed
+} history_block_t;
 
 typedef struct watched_map {
     hash_link_t link;
@@ -78,16 +88,46 @@ s_weight (const history_record_t *record)
     return (uint64_t) HISTORY_RECORD_OVERHEAD + record->key_size + record->value_size;
 }
 
-//  `sign` is 1 for a new record and -1 for one that is removed.
+//  For a removal, `bytes` is negative modulo 2^64.
 static void
-s_account (histories_t *self, map_history_t *history, const history_record_t *record, int sign)
+s_account (histories_t *self, const map_history_t *history, uint64_t bytes)
 {
     watched_map_t *map = history->map;
-    uint64_t change = (uint64_t) sign * s_weight (record);
-    self->records += (uint64_t) sign;
-    self->bytes += change;
-    map->bytes += change;
+    self->bytes += bytes;
+    map->bytes += bytes;
     timer_heap_set (&self->by_size, &map->size, UINT64_MAX - map->bytes);
+}
+
+static history_record_t *
+s_allocate (map_history_t *history, size_t size)
+{
+    history_block_t *block = history->block;
+    size = (size + 7) & ~(size_t) 7;
+    if (!block || block->size - block->used < size) {
+        size_t room = size * (history->count / S_BLOCK_SHARE + 1);
+        room = room <= S_BLOCK_MAX ? room : size > S_BLOCK_MAX ? size : S_BLOCK_MAX / size * size;
+        block = mem_alloc (sizeof *block + room);
+        if (!block)
+            return NULL;
+        *block = (history_block_t) { .size = (uint32_t) (sizeof *block + room), .used = sizeof *block };
+        history->block = block;
+    }
+    history_record_t *record = (history_record_t *) (void *) ((uint8_t *) block + block->used);
+    record->offset = (uint16_t) block->used;
+    block->used += (uint32_t) size;
+    block->records++;
+    return record;
+}
+
+static void
+s_free (map_history_t *history, history_record_t *record)
+{
+    history_block_t *block = (history_block_t *) (void *) ((uint8_t *) record - record->offset);
+    if (--block->records)
+        return;
+    if (history->block == block)
+        history->block = NULL;
+    mem_free (block);
 }
 
 static void
@@ -123,10 +163,11 @@ s_new_record (map_history_t *history, history_position_t position, const history
         && (history->count == S_RECORDS_MAX
             || !s_resize_ring (history, history->room ? 2 * history->room : S_RING_MIN)))
         return NULL;
-    history_record_t *record = mem_alloc (sizeof *record + change->key.size + change->value.size);
+    history_record_t *record = s_allocate (history, sizeof *record + change->key.size + change->value.size);
     if (!record)
         return NULL;
-    *record = (history_record_t) { .seq = position.seq,
+    *record = (history_record_t) { .offset = record->offset,
+                                   .seq = position.seq,
                                    .index = position.index,
                                    .deadline = change->deadline,
                                    .time = change->time,
@@ -140,18 +181,35 @@ s_new_record (map_history_t *history, history_position_t position, const history
     return record;
 }
 
+//  Removes the oldest record, and further ones up to a time while they total less than `most` bytes.
 static void
-s_drop_oldest (histories_t *self, map_history_t *history)
+s_drop_oldest (histories_t *self, map_history_t *history, uint64_t until, uint64_t most)
 {
-    history_record_t *record = history->ring[history->first];
-    history->floor = history_position (history, 1);
-    history->first = (history->first + 1) & (history->room - 1);
-    history->count--;
-    s_account (self, history, record, -1);
-    mem_free (record);
+    uint64_t bytes = 0;
+    do {
+        history_record_t *record = history->ring[history->first];
+        history->floor = (history_position_t) { record->seq, record->index };
+        history->first = (history->first + 1) & (history->room - 1);
+        history->count--;
+        self->records--;
+        bytes += s_weight (record);
+        s_free (history, record);
+    } while (history->count && history_record (history, 0)->time + S_TIME_BIAS <= until
+             && bytes + s_weight (history_record (history, 0)) < most);
+    s_account (self, history, 0 - bytes);
     s_note_oldest (history);
-    if (history->room > S_RING_MIN && history->count < history->room / 4)
-        (void) s_resize_ring (history, history->room / 2);
+    uint32_t room = history->room;
+    while (room > S_RING_MIN && history->count < room / 4)
+        room /= 2;
+    if (room < history->room)
+        (void) s_resize_ring (history, room);
+}
+
+static void
+s_drop_all (histories_t *self, map_history_t *history)
+{
+    if (history->count)
+        s_drop_oldest (self, history, UINT64_MAX, UINT64_MAX);
 }
 
 void
@@ -163,8 +221,10 @@ histories_trim (histories_t *self)
         map_history_t *history = (map_history_t *) map->by_oldest.timers[0];
         if (self->bytes - s_weight (history_record (history, 0)) < self->limit)
             return;
-        s_drop_oldest (self, history);
-        self->dropped++;
+        uint64_t oldest = history->oldest.at, latest = self->time + S_TIME_BIAS, records = self->records;
+        s_drop_oldest (self, history, oldest + (latest > oldest ? (latest - oldest) / S_BATCH_SHARE : 0),
+                       self->limit / S_SLACK_SHARE);
+        self->dropped += records - self->records;
     }
 }
 
@@ -172,6 +232,8 @@ static void
 s_note_change (histories_t *self, map_history_t *history)
 {
     partition_histories_t *partition = &self->partitions[history->local];
+    if (TAILQ_FIRST (&partition->by_change) == history)
+        return;
     TAILQ_REMOVE (&partition->by_change, history, by_change);
     TAILQ_INSERT_HEAD (&partition->by_change, history, by_change);
 }
@@ -192,11 +254,14 @@ histories_append (histories_t *self, map_history_t *history, uint64_t seq, const
         return;
     }
     history->ring[(history->first + history->count++) & (history->room - 1)] = record;
-    s_account (self, history, record, 1);
+    self->records++;
+    s_account (self, history, s_weight (record));
     if (history->count == 1)
         s_note_oldest (history);
     s_note_change (self, history);
-    histories_trim (self);
+    self->time = change->time;
+    if (self->bytes > self->limit)
+        histories_trim (self);
 }
 
 void
@@ -210,15 +275,15 @@ histories_prepend (histories_t *self, map_history_t *history, const history_chan
     history->ring[history->first] = record;
     history->count++;
     history->floor = previous;
-    s_account (self, history, record, 1);
+    self->records++;
+    s_account (self, history, s_weight (record));
     s_note_oldest (history);
 }
 
 void
 histories_restart (histories_t *self, map_history_t *history, history_position_t floor)
 {
-    while (history->count)
-        s_drop_oldest (self, history);
+    s_drop_all (self, history);
     history->floor = floor;
     s_note_change (self, history);
 }
@@ -229,12 +294,14 @@ histories_skip (histories_t *self, map_history_t *history, uint64_t seq)
     histories_restart (self, history, s_next_position (history, seq));
 }
 
-//  The number of records up to and including a position. Readers are usually at the end.
+//  The number of records up to and including a position. Readers are usually near the end, so the search
+//  starts there, with steps that double.
 static uint32_t
 s_count_upto (const map_history_t *self, history_position_t position)
 {
     uint32_t low = 0, high = self->count;
-    for (uint32_t probe = high - 1; low < high; probe = low + (high - low) / 2) {
+    for (uint64_t step = 1; low < high; step = step < high ? 2 * step : step) {
+        uint32_t half = (high - low + 1) / 2, probe = high - (step < half ? (uint32_t) step : half);
         const history_record_t *record = history_record (self, probe);
         if (record->seq < position.seq || (record->seq == position.seq && record->index <= position.index))
             low = probe + 1;
@@ -322,8 +389,7 @@ histories_remove (histories_t *self, map_history_t *history)
 {
     partition_histories_t *partition = &self->partitions[history->local];
     watched_map_t *map = history->map;
-    while (history->count)
-        s_drop_oldest (self, history);
+    s_drop_all (self, history);
     TAILQ_REMOVE (&partition->by_age, history, by_age);
     TAILQ_REMOVE (&partition->by_change, history, by_change);
     partition->count--;

@@ -41,6 +41,7 @@ typedef struct {
 typedef struct {
     uint64_t seq, deadline, time;
     uint32_t index, key_size, value_size;
+    uint16_t offset; // From the start of its block
     uint8_t kind;
     uint8_t data[]; // The key and the value
 } history_record_t;
@@ -56,6 +57,7 @@ typedef struct map_history {
     uint64_t polled_at; // When a watcher last read it
     //  The position before the first record. It is 0 while a learner waits for the older records.
     history_position_t floor;
+    struct history_block *block; // The one that new records go into; NULL: none
     history_record_t **ring;
     uint32_t room, first, count; // room is a power of two
 } map_history_t;
@@ -71,6 +73,7 @@ typedef struct {
     uint64_t limit, bytes, records;
     uint64_t dropped; // Records removed because of the limit
     uint64_t serial;
+    uint64_t time; // Of the last change that was appended
     hash_table_t maps;
     timer_heap_t by_size; // Of maps; the largest is first
     struct watched_map *last_map;
@@ -83,6 +86,12 @@ bool
     histories_init (histories_t *self, uint32_t partitions, uint64_t limit);
 void
     histories_clear (histories_t *self);
+
+static inline bool
+histories_were_used (const histories_t *self)
+{
+    return self->serial != 0;
+}
 
 //  NULL: the map is not watched in that partition.
 map_history_t *

@@ -63,12 +63,14 @@ s_prefixes (const parked_polls_t *self, size_t *count)
 
 //  Counts a group that is added or removed. Space for another length must be reserved.
 static void
-s_count_prefix (parked_polls_t *self, const watch_filter_t *filter, bool added)
+s_count_group (parked_polls_t *self, const watch_filter_t *filter, bool added)
 {
     size_t count, at = 0;
     s_prefix_t *prefixes = s_prefixes (self, &count);
-    if (filter->scope != WATCH_PREFIX)
+    if (filter->scope == WATCH_KEY) {
+        self->key_groups += added ? 1 : UINT32_MAX;
         return;
+    }
     while (at < count && prefixes[at].length != filter->key.size)
         at++;
     if (at == count)
@@ -96,7 +98,7 @@ s_open_group (parked_polls_t *self, bytes_t map, const watch_filter_t *filter)
     group->link = (hash_link_t) { .hash = s_hash (self, map_hash, filter) };
     TAILQ_INIT (&group->polls);
     hash_table_add (&self->groups, &group->link);
-    s_count_prefix (self, filter, true);
+    s_count_group (self, filter, true);
     return group;
 }
 
@@ -138,7 +140,9 @@ parked_polls_match (const parked_polls_t *self, bytes_t map, bytes_t key)
     size_t count;
     const s_prefix_t *prefixes = s_prefixes (self, &count);
     uint64_t map_hash = hash_bytes (map);
-    const poll_group_t *group = s_find_group (self, map, map_hash, &(watch_filter_t) { WATCH_KEY, key });
+    const poll_group_t *group = self->key_groups
+                                    ? s_find_group (self, map, map_hash, &(watch_filter_t) { WATCH_KEY, key })
+                                    : NULL;
     for (size_t at = 0; !group && at < count; at++) {
         watch_filter_t filter = { WATCH_PREFIX, bytes_of (key.data, prefixes[at].length) };
         if (filter.key.size <= key.size)
@@ -153,7 +157,7 @@ parked_polls_wake (parked_polls_t *self, parked_poll_t *poll)
     poll_group_t *group = poll->group;
     TAILQ_REMOVE (&group->polls, poll, link);
     if (TAILQ_EMPTY (&group->polls)) {
-        s_count_prefix (self, &poll->request.filter, false);
+        s_count_group (self, &poll->request.filter, false);
         hash_table_remove (&self->groups, &group->link);
         mem_free (group);
     }

@@ -26,6 +26,7 @@ typedef struct parked_poll {
 typedef struct {
     const hash_secret_t *secret;
     hash_table_t groups;             // Of polls with the same map and filter
+    uint32_t key_groups;             // How many of them watch a single key
     buf_t prefixes;                  // The prefix lengths in use
     timer_heap_t timeouts;           // Of all polls that are not due
     TAILQ_HEAD (, parked_poll) due; // To be answered at the end of the turn

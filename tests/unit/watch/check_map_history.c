@@ -133,3 +133,16 @@ TEST (a_truncated_chunk_is_rejected)
                           HISTORY_CHUNK_MALFORMED);
     buf_clear (&chunk);
 }
+
+TEST (trimming_in_batches_spares_the_recent_changes_of_a_cold_partition)
+{
+    s_all.limit = 10000 * S_SMALL;
+    map_history_t *cold = s_start ("m", 0), *hot = s_start ("m", 1);
+    s_add (&s_all, cold, 2, 2, 35);
+    s_add (&s_all, cold, 30000, 30000, 35);
+    s_add (&s_all, hot, 10, 30000, 35);
+    ck_assert (cold->count == 1 && s_knows (cold, 2, 1));
+    ck_assert (s_all.records > 9950 && s_all.records <= 10000 && s_all.dropped == 29993 - s_all.records);
+    for (uint64_t seq = hot->floor.seq; seq <= 30000; seq++)
+        ck_assert_uint_eq (history_count_upto (hot, seq), seq - hot->floor.seq);
+}
