@@ -1,7 +1,7 @@
 //  watch: watchers of the map `default`, over one connection.
 //
 //      bench-watch ENDPOINT follow            reads all changes until it is stopped
-//      bench-watch ENDPOINT idle COUNT        keeps so many watches of unused prefixes open
+//      bench-watch ENDPOINT idle COUNT        keeps this many watches of unused prefixes open
 //      bench-watch ENDPOINT latency SECONDS   times the delay from a PUT's reply to its change, and a GET
 //
 //  The first two print a ready line when their watches are open. All print one JSON object at the end.

@@ -68,7 +68,9 @@ s_partition (const sim_t *sim, uint32_t key)
 static bool
 s_covers (const s_watcher_t *watcher, const char *key)
 {
-    return !watcher->key || strncmp (key, watcher->key, strlen (watcher->key) + !watcher->prefix) == 0;
+    watch_filter_t filter = { watcher->key && !watcher->prefix ? WATCH_KEY : WATCH_PREFIX,
+                              bytes_str (watcher->key) };
+    return watch_filter_matches (&filter, bytes_str (key));
 }
 
 void

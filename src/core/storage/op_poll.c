@@ -314,7 +314,7 @@ void
 op_poll (op_context_t *call)
 {
     storage_t *storage = call->storage;
-    watch_poll_t request;
+    watch_poll_t request = { .count = 0 };
     if (!s_check_request (call, &request) || !call_admit (call))
         return;
     s_poll_t poll = { .storage = storage,

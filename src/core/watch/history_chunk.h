@@ -1,7 +1,7 @@
 //  history_chunk: the histories of a partition in a snapshot, for a learner or for the disk.
 //
 //  A snapshot holds the changes up to its base, and the log holds the later ones. The receiver may apply
-//  either first, so records are sent from the newest to the oldest and are added in front of what it has.
+//  either first, so records are sent from the newest to the oldest and are added before what it has.
 //
 //      chunk    = section…
 //      section  = position, count u32, name size u8, name, record × count

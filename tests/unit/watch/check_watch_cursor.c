@@ -36,6 +36,7 @@ s_make (buf_t *text)
     watch_filter_t filter = { s_number () % 2, bytes_of (&key, s_number () % 9) };
     watch_cursor_t *cursor = watch_cursor_new (s_number (), (uint32_t) s_number (), &filter,
                                                s_number () % 16000, 1 + s_number () % 20);
+    assert (cursor->count);
     for (uint32_t at = 0; at < cursor->count; at++)
         s_randomize (&cursor->spans[at]);
     buf_reset (text);
