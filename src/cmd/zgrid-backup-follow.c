@@ -9,11 +9,12 @@
 #include "archive/archive_changes.h"
 #include "base/msgpack_reader.h"
 
-#define WINDOW 128              // Requests for changes in flight, which bounds the memory for their replies
-#define REPEATS 32              // Most requests in a row for a partition that has a backlog
-#define POLL_SECONDS 0.1        // Between two polls, unless there is a backlog
-#define POLL_RESTS 4            // With many partitions, the pause is this many times as long as the poll
-#define TIMEOUT_MS 1000         // Short, so that a dead member does not delay the other partitions for long
+#define WINDOW 128       // Requests for changes in flight, which bounds the memory for their replies
+#define REPEATS 32       // Most requests in a row for a partition that has a backlog
+#define POLL_SECONDS 0.1 // Between two polls, unless there is a backlog
+#define POLL_RESTS 4     // With many partitions, the pause is this many times as long as the poll
+#define TIMEOUT_MS 1000  // Short, so that a dead member does not delay the other partitions for long
+#define DOUBLINGS_MAX 5  // It doubles while requests time out, because a reply may hold a very large value
 #define RELEASE_TIMEOUT_MS 5000 // The reply to a release waits for a commit
 #define SETTLE_SECONDS 20 // A transaction whose member has died is finished by another one within this time
 #define SETTLE_PAUSE_MS 10
@@ -69,6 +70,7 @@ follower_start (follower_t *self, uint32_t partition)
 static bool
 s_take (follower_t *self, uint32_t partition, const zgrid_entry_t *reply)
 {
+    self->timed_out = self->timed_out || reply->status == ZGRID_TIMEOUT;
     if (reply->status == ZGRID_MISMATCH)
         archive_cut_drop (self->cut, partition);
     if (reply->status != ZGRID_OK || self->failed)
@@ -97,7 +99,7 @@ s_fetch_window (follower_t *self, uint32_t first, uint32_t count)
             if (done[at] || !archive_cut_wants (self->cut, first + at, &after))
                 continue;
             snprintf (words, sizeof words, "after %" PRIu64, after);
-            futures[at] = s_send (self, "BACKUP", first + at, words, self->id, TIMEOUT_MS);
+            futures[at] = s_send (self, "BACKUP", first + at, words, self->id, TIMEOUT_MS << self->doublings);
         }
         for (uint32_t at = 0; at < count; at++) {
             done[at] = !futures[at] || !s_take (self, first + at, s_reply (futures[at]));
@@ -112,6 +114,8 @@ static bool
 s_fetch (follower_t *self)
 {
     bool backlog = false;
+    self->doublings = self->timed_out ? self->doublings + (self->doublings < DOUBLINGS_MAX) : 0;
+    self->timed_out = false;
     for (uint32_t first = 0; first < self->partitions && !self->failed; first += WINDOW) {
         uint32_t left = self->partitions - first;
         backlog = s_fetch_window (self, first, left < WINDOW ? left : WINDOW) || backlog;

@@ -16,9 +16,11 @@ typedef struct {
     uint64_t id; // Of the backup
     archive_cut_t *cut;
 
-    double due;        // When to fetch changes next
-    uint64_t barriers; // Number of attempts
-    bool failed;       // An error was reported, and the backup cannot continue
+    double due;         // When to fetch changes next
+    uint64_t barriers;  // Number of attempts
+    bool timed_out;     // A request of the last poll did
+    unsigned doublings; // Of the timeout
+    bool failed;        // An error was reported, and the backup cannot continue
 } follower_t;
 
 //  Asks the partition's primary to record its changes. Returns the status.
