@@ -114,11 +114,14 @@ def try_files(scratch):
                 deployment.crash_all()
                 deployment.launch(BUILD, *names)
                 compare(deployment, expected, "%d node(s) %s" % (len(names), when))
-    for tool in BUILD, OLD:
+    newer = os.path.join(scratch, "backup-new")
+    for tool, source in (BUILD, backup), (OLD, backup), (OLD, newer):
         with Deployment(scratch, NAMES[:1]) as deployment:
             deployment.launch(BUILD, "n1")
-            deployment.tool(tool, "restore", backup)
+            deployment.tool(tool, "restore", source)
             compare(deployment, expected, "after a restore with the %s tool" % ("old" if tool == OLD else "new"))
+            if tool == BUILD:
+                deployment.tool(BUILD, "backup", newer, "--fast")
 
 
 class Worker(threading.Thread):
