@@ -35,7 +35,7 @@ follower_poll (follower_t *self);
 uint64_t
 follower_try_barrier (follower_t *self);
 
-//  Lets the primaries stop recording. If this fails, they stop by themselves a minute later.
+//  Lets the primaries stop recording. If this fails, they time out a minute later.
 void
 follower_stop (follower_t *self);
 

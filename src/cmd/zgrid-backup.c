@@ -19,7 +19,7 @@
 
 #define TRIES 100                // To read a partition, which fails when it moves or a map is destroyed
 #define PATIENCE_MS 15000        // Longer than ARCHIVE_IDLE: until a backup that has ended counts no more
-#define RESTS 9                  // After each partition it rests so many times as long as it has worked,
+#define RESTS 9                  // After each partition it rests this many times as long as it has worked,
 #define REST_MAX 5               // but not longer than these seconds
 #define PAUSE_MS 100             // Between two tries
 #define QUEUE_SECONDS 3600       // How long it waits for another backup before it has started

@@ -20,7 +20,7 @@
 //  A storage actor's latest barrier.
 typedef struct {
     uint64_t id;        // 0 if there has been none
-    uint64_t until;     // When the hold ends by itself; 0 if nothing is being held
+    uint64_t until;     // When the hold times out; 0 if nothing is being held
     bool needs_release; // The positions are valid only if they are still the limit of commits at the release
 } barrier_t;
 

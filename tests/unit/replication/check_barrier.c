@@ -1,4 +1,4 @@
-//  check_barrier: a barrier delays the writes after its position, ends by itself, and is confirmed only if
+//  check_barrier: a barrier delays the writes after its position, times out, and is confirmed only if
 //  nothing got past it.
 //  SPDX-License-Identifier: MPL-2.0
 #include "lib/copies.h"
