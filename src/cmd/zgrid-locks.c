@@ -1,13 +1,14 @@
 //  zgrid-locks: commands for locks and elections, and running a program while a lock is held.
 //  SPDX-License-Identifier: MPL-2.0
 #include <errno.h>
+#include <fcntl.h>
 #include <inttypes.h>
 #include <poll.h>
 #include <signal.h>
-#include <spawn.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/prctl.h>
 #include <sys/signalfd.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -83,6 +84,32 @@ command_lease (tool_t *self)
 //  ----------------------------------------------------------------------------------------------
 //  Running a program
 
+//  Like posix_spawnp, but the child gets SIGTERM if this process is killed. It would otherwise keep running
+//  beside the lock's next holder.
+static int
+s_start_child (char **words, char **environment, const sigset_t *mask, pid_t *child)
+{
+    int failure[2], error = 0;
+    pid_t parent = getpid ();
+    if (pipe2 (failure, O_CLOEXEC) != 0)
+        return errno;
+    *child = fork ();
+    if (*child == 0) {
+        sigprocmask (SIG_SETMASK, mask, NULL);
+        if (prctl (PR_SET_PDEATHSIG, SIGTERM) == 0 && getppid () == parent)
+            execvpe (words[0], words, environment);
+        error = errno;
+        _exit (write (failure[1], &error, sizeof error) < 0 ? EXIT_NOT_RUN : EXIT_NOT_FOUND);
+    }
+    if (*child < 0)
+        error = errno;
+    close (failure[1]);
+    if (read (failure[0], &error, sizeof error) > 0) // A successful exec closes the pipe instead
+        waitpid (*child, NULL, 0);
+    close (failure[0]);
+    return error;
+}
+
 //  Starts the program with the original signal mask and the token in its environment. Returns 0 or an errno.
 //  The environment is copied, because setenv is not safe while the library's threads run.
 static int
@@ -100,14 +127,9 @@ s_spawn (const tool_t *self, uint64_t token, const sigset_t *mask, pid_t *child)
     for (size_t from = 0, to = 1; from < count; from++)
         if (strncmp (environ[from], TOKEN_VARIABLE, strlen (TOKEN_VARIABLE)) != 0)
             environment[to++] = environ[from];
-    posix_spawnattr_t attributes;
-    posix_spawnattr_init (&attributes);
-    posix_spawnattr_setsigmask (&attributes, mask);
-    posix_spawnattr_setflags (&attributes, POSIX_SPAWN_SETSIGMASK);
     //  The arguments belong to this process, and are not modified
     char **words = (char **) (uintptr_t) (self->operands + 1);
-    int error = posix_spawnp (child, words[0], NULL, &attributes, words, environment);
-    posix_spawnattr_destroy (&attributes);
+    int error = s_start_child (words, environment, mask, child);
     free (environment);
     return error;
 }

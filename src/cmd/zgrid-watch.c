@@ -298,6 +298,15 @@ s_receive (s_watcher_t *self)
     return s_print_change (self, &change) ? ZGRID_OK : ZGRID_NOMEM;
 }
 
+static int
+s_fail (const tool_t *self, int status)
+{
+    int code = tool_fail_client (self, status);
+    if (self->cursor_file && (status == ZGRID_CURSOR_EXPIRED || status == ZGRID_CLUSTER_MISMATCH))
+        tool_warn (self, "to start over, delete %s and use --snapshot", self->cursor_file);
+    return code;
+}
+
 static void
 s_on_state (void *arg, int state)
 {
@@ -327,7 +336,7 @@ s_follow (s_watcher_t *self)
         if (ferror (stdout))
             return EXIT_PARTLY;
         if (status != ZGRID_OK)
-            return tool_fail_client (tool, status);
+            return s_fail (tool, status);
     }
     return s_save_cursor (self) ? code : EXIT_PARTLY;
 }
@@ -353,7 +362,7 @@ s_watch (s_watcher_t *self)
     if (self->plain && (status == ZGRID_BADOP || status == ZGRID_NOT_IN_AP_MODE))
         return s_fall_back (tool);
     if (status != ZGRID_OK)
-        return tool_fail_client (tool, status);
+        return s_fail (tool, status);
     //  Saving the cursor before exiting means that the next run repeats nothing
     struct sigaction action = { .sa_handler = s_on_signal, .sa_flags = (int) SA_RESETHAND };
     if (tool->cursor_file) {

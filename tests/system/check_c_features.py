@@ -117,6 +117,12 @@ def commands(site, cursor):
     leader.finish(7)
     check(observer.finish() == ["(no leader)", token + " me", "(no leader)"], observer.lines)
 
+    orphan = 'trap "echo ended; exit" TERM; echo running; while sleep 0.1; do :; done'
+    killed = start_tool(site, "elect", "orphans", "--", "sh", "-c", orphan)
+    killed.wait_lines(1)
+    killed.process.kill()
+    check(killed.wait_lines(2) == ["running", "ended"], "the program outlives zgrid elect")
+
 
 class Candidate:
     """A candidate that reaches the cluster only through its own proxy, so that pausing the proxy cuts it off."""

@@ -38,7 +38,7 @@ async function loadWithLock(map, key, loader, times, end, late) {
 }
 
 async function getOrLoad(map, key, loader, options) {
-  const { ttl, timeout = 60 } = only(options, 'ttl', 'timeout');
+  const { ttl, timeout = map.timeout ? map.timeout / 1000 : 60 } = only(options, 'ttl', 'timeout');
   if (typeof loader !== 'function') throw new TypeError(`the loader must be a function, not ${typeof loader}`);
   const times = map.times({ ttl });
   const end = performance.now() + milliseconds(timeout, 'timeout');

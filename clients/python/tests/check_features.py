@@ -245,6 +245,15 @@ def check_loader(grid):
         cache.get_or_load("slow", fail, timeout=0.05)
 
 
+def check_loader_timeout(grid):
+    slow = grid.map("slow")
+    with slow.lock("zgrid.load:key", lease=600):
+        try:
+            slow.with_timeout(0.2).get_or_load("key", fail)
+        except zgrid.Timeout as fault:
+            assert "after 60 s" not in str(fault), "the map's timeout does not limit the wait"
+
+
 def check_loader_dies(grid):
     program = "import os, sys, zgrid; zgrid.connect(sys.argv[1]).map('dying').get_or_load('key', lambda: os._exit(7))"
     same(subprocess.run([sys.executable, "-B", "-c", program, URL], cwd=HOME, check=False).returncode, 7)

@@ -169,6 +169,7 @@ class Map(MutableMapping[Any, Any]):
         self.name = name
         self._grid, self._near = grid, near
         self._run: Run = grid._sockets.run
+        self._load_timeout = 60.0
         self._plans = P.Plans(name, codec, ttl, grid._near)
         if near is not None:
             grid._near.use()
@@ -183,7 +184,7 @@ class Map(MutableMapping[Any, Any]):
 
         def run(plan: Plan[T]) -> T:
             return self._grid._run(P.with_timeout(plan, seconds))
-        other._run = run
+        other._run, other._load_timeout = run, seconds
         return other
 
     def __getitem__(self, key: Key) -> Any:
@@ -233,15 +234,17 @@ class Map(MutableMapping[Any, Any]):
         return self._run(self._plans.set(key, value, ttl, keep_ttl, if_absent, if_present, fence))
 
     def get_or_load(self, key: Key, loader: Callable[..., Any], *, ttl: Optional[float] = None,
-                    timeout: float = 60.0) -> Any:
+                    timeout: Optional[float] = None) -> Any:
         """Returns the value of a key. If it is missing, one caller in the cluster runs its loader and stores the result,
-        while the others wait for up to `timeout` seconds. The loader gets the key if it requires an argument."""
+        while the others wait for up to `timeout` seconds: by default 60, or the time given to with_timeout.
+        The loader gets the key if it requires an argument."""
         value = self.get(key, P.GONE)
         if value is not P.GONE:
             return value
 
         async def run(plan: Plan[Any]) -> Any:
             return self._run(plan)
+        timeout = self._load_timeout if timeout is None else timeout
         return complete(load(self._grid._runtime, run, self._plans, key, loader, ttl, timeout))
 
     def get_many(self, keys: Iterable[Key], *, fence: Optional[int] = None) -> Dict[Key, Any]:

@@ -179,6 +179,7 @@ class Map:
         self.name = name
         self._grid, self._near = grid, near
         self._run: Run = grid._streams.run
+        self._load_timeout = 60.0
         self._plans = P.Plans(name, codec, ttl, grid._near)
         if near is not None:
             grid._near.use()
@@ -193,7 +194,7 @@ class Map:
 
         async def run(plan: Plan[T]) -> T:
             return await self._grid._run(P.with_timeout(plan, seconds))
-        other._run = run
+        other._run, other._load_timeout = run, seconds
         return other
 
     async def get(self, key: Key, default: Any = None, *, fence: Optional[int] = None) -> Any:
@@ -223,12 +224,14 @@ class Map:
         return await self._run(self._plans.set(key, value, ttl, keep_ttl, if_absent, if_present, fence))
 
     async def get_or_load(self, key: Key, loader: Callable[..., Any], *, ttl: Optional[float] = None,
-                          timeout: float = 60.0) -> Any:
+                          timeout: Optional[float] = None) -> Any:
         """Returns the value of a key. If it is missing, one caller in the cluster runs its loader and stores the result,
-        while the others wait for up to `timeout` seconds. The loader gets the key if it requires an argument, and may be async."""
+        while the others wait for up to `timeout` seconds: by default 60, or the time given to with_timeout.
+        The loader gets the key if it requires an argument, and may be async."""
         value = await self.get(key, P.GONE)
         if value is not P.GONE:
             return value
+        timeout = self._load_timeout if timeout is None else timeout
         return await load(self._grid._runtime, self._run, self._plans, key, loader, ttl, timeout)
 
     async def get_many(self, keys: Iterable[Key], *, fence: Optional[int] = None) -> Dict[Key, Any]:

@@ -138,8 +138,7 @@ s_note_statuses (watcher_t *watcher, bytes_t items, uint64_t now)
         if (item.kind == WATCH_ITEM_EXPIRED)
             s_fail (
                 watcher, ZGRID_CURSOR_EXPIRED,
-                "the changes after this cursor are no longer available; open a new watch with a snapshot, "
-                "and consider raising memory.history");
+                "open a new watch with a snapshot and without this cursor, and consider raising memory.history");
         if (item.kind == WATCH_ITEM_TOO_MANY)
             s_fail (watcher, ZGRID_TOOBIG,
                     "cannot watch another map: as many as limits.maps are being watched");

@@ -310,7 +310,7 @@ public final class GridMap<K, V> extends AbstractMap<K, V> implements Concurrent
      * dies, nothing is stored, and the next caller runs its own. A value that is stored meanwhile is kept and returned.
      */
     public V getOrLoad(K key, Function<? super K, ? extends V> loader) {
-        return getOrLoad(key, loader, Loader.WAIT);
+        return getOrLoad(key, loader, Loader.defaultWait(operations));
     }
 
     /** Like {@link #getOrLoad(Object, Function)}. After waiting this long, it throws {@link ZgridException.Locked}. */

@@ -8,11 +8,16 @@ import java.util.function.Function;
 
 /** Loads a missing entry under a lock, so that only one caller in the whole cluster does the work. */
 final class Loader {
-    static final Duration WAIT = Duration.ofMinutes(1);
+    private static final Duration WAIT = Duration.ofMinutes(1);
     private static final Duration LEASE = Duration.ofSeconds(3);
     private static final byte[] LOCK_PREFIX = "zgrid.load:".getBytes(StandardCharsets.US_ASCII);
 
     private Loader() {
+    }
+
+    /** A map with its own timeout waits no longer than that for another caller's loader. */
+    static Duration defaultWait(Operations<?, ?> map) {
+        return map.timeout() == null ? WAIT : Duration.ofMillis(map.timeout());
     }
 
     static <K, V> V load(Operations<K, V> map, K key, Function<? super K, ? extends V> loader, Duration wait) {
