@@ -13,6 +13,7 @@
 #    include <sodium.h>
 
 #    include "host/resolver.h"
+#    include "host/tls_client.h"
 #    include "wire/zmtp.h"
 
 #    define S_PAUSE_MS 100 // Between two rounds over all servers
@@ -35,35 +36,6 @@ s_fail (const s_attempt_t *self, int status, const char *what, const char *detai
 {
     (void) snprintf (s_why, sizeof s_why, "%s:%u: %s%s", self->server.host, self->server.port, what, detail);
     return status;
-}
-
-static const char *
-s_openssl_error (void)
-{
-    unsigned long code = ERR_peek_error ();
-    const char *reason = ERR_GET_LIB (code) == ERR_LIB_SYS ? strerror (ERR_GET_REASON (code))
-                                                           : ERR_reason_error_string (code);
-    return reason ? reason : "unknown error";
-}
-
-//  Returns the path of the file that cannot be used, or NULL.
-static const char *
-s_configure (SSL_CTX *context, const url_t *url)
-{
-    const char *key = *url->cert_key ? url->cert_key : url->cert;
-    static char no_passphrase[] = ""; // Without one, OpenSSL would prompt on the terminal
-    SSL_CTX_set_default_passwd_cb_userdata (context, no_passphrase);
-    SSL_CTX_set_verify (context, SSL_VERIFY_PEER, NULL);
-    X509_VERIFY_PARAM_set_flags (SSL_CTX_get0_param (context), X509_V_FLAG_PARTIAL_CHAIN);
-    if (SSL_CTX_get_min_proto_version (context) < TLS1_2_VERSION)
-        SSL_CTX_set_min_proto_version (context, TLS1_2_VERSION);
-    if (!*url->ca)
-        SSL_CTX_set_default_verify_paths (context);
-    else if (SSL_CTX_load_verify_locations (context, url->ca, NULL) != 1)
-        return url->ca;
-    if (*url->cert && SSL_CTX_use_certificate_chain_file (context, url->cert) != 1)
-        return url->cert;
-    return *key && SSL_CTX_use_PrivateKey_file (context, key, SSL_FILETYPE_PEM) != 1 ? key : NULL;
 }
 
 static bool
@@ -100,19 +72,13 @@ s_connect (s_attempt_t *self, unsigned round)
 static bool
 s_start_tls (s_attempt_t *self)
 {
-    char *host = self->server.host;
     self->ssl = SSL_new (self->context);
     if (!self->ssl)
         return false;
     SSL_set_bio (self->ssl, BIO_new (BIO_s_mem ()), BIO_new (BIO_s_mem ()));
     SSL_set_connect_state (self->ssl);
-    if (!SSL_get_rbio (self->ssl) || !SSL_get_wbio (self->ssl))
-        return false;
-    if (self->server.kind == ENDPOINT_NAME)
-        return SSL_set_tlsext_host_name (self->ssl, host) == 1 && SSL_set1_host (self->ssl, host) == 1;
-    size_t size = self->server.kind == ENDPOINT_IPV4 ? 4 : 16;
-    return X509_VERIFY_PARAM_set1_ip (SSL_get0_param (self->ssl), self->server.address + 16 - size, size)
-           == 1;
+    return SSL_get_rbio (self->ssl) && SSL_get_wbio (self->ssl)
+           && tls_client_expect (self->ssl, &self->server);
 }
 
 //  Sends what OpenSSL has written, and gives it the server's next bytes.
@@ -146,7 +112,7 @@ s_retry (s_attempt_t *self, int result)
     if (verdict != X509_V_OK)
         return s_fail (self, ZGRID_DENIED, "the server's certificate is not trusted; check ca= in the URL: ",
                        X509_verify_cert_error_string (verdict));
-    return s_fail (self, ZGRID_DENIED, "TLS failed: ", s_openssl_error ());
+    return s_fail (self, ZGRID_DENIED, "TLS failed: ", tls_client_error ());
 }
 
 static int
@@ -212,10 +178,10 @@ server_key_fetch (const url_t *url, uint64_t until, uint8_t key[CURVE_KEY], cons
     SSL_CTX *context = SSL_CTX_new (TLS_client_method ());
     if (!context)
         return ZGRID_NOMEM;
-    const char *file = s_configure (context, url);
+    const char *file = tls_client_configure (context, url);
     int status = file ? ZGRID_MALFORMED : s_try_all (url, context, 0, until, key);
     if (file)
-        (void) snprintf (s_why, sizeof s_why, "cannot use %.800s: %s", file, s_openssl_error ());
+        (void) snprintf (s_why, sizeof s_why, "cannot use %.800s: %s", file, tls_client_error ());
     for (unsigned round = 1; status == ZGRID_TIMEOUT && wait_clock () + 2 * (uint64_t) S_PAUSE_MS < until;
          round++) {
         poll (NULL, 0, S_PAUSE_MS);

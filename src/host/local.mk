@@ -18,5 +18,5 @@ libzgrid_inner_la_SOURCES += \
     src/host/secret_file.c src/host/secret_file.h \
     src/host/async_task.c src/host/async_task.h \
     src/host/threads.c src/host/threads.h \
-    src/host/tls.c src/host/tls.h
+    src/host/tls.c src/host/tls.h src/host/tls_client.c src/host/tls_client.h
 libzgrid_inner_la_SOURCES += src/host/czmq_actor.c src/host/czmq_actor.h

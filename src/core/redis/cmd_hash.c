@@ -11,55 +11,21 @@
 #include "optimistic.h"
 #include "small_hash.h"
 
-#define S_BYTES_MAX 65536
-#define S_FIELD_OVERHEAD (2 * sizeof (uint32_t))
-
 static const char s_too_large[] = "ERR a hash cannot be larger than 64 KiB";
 
 //  ------------------------------------------------------------------------------------------------
 //  The value
 
-typedef struct {
-    bytes_t name, value;
-} s_field_t;
-
-//  The next field; *at: 0 at first. False: no more.
-static bool
-s_next (bytes_t hash, size_t *at, s_field_t *field)
-{
-    uint32_t sizes[2];
-    *at = *at ? *at : SMALL_HASH_MARK_SIZE;
-    if (hash.size < *at + sizeof sizes)
-        return false;
-    memcpy (sizes, hash.data + *at, sizeof sizes);
-    *at += sizeof sizes;
-    if (hash.size - *at < (uint64_t) sizes[0] + sizes[1])
-        return false;
-    *field = (s_field_t) { bytes_of (hash.data + *at, sizes[0]),
-                           bytes_of (hash.data + *at + sizes[0], sizes[1]) };
-    *at += (size_t) sizes[0] + sizes[1];
-    return true;
-}
-
 static bool
 s_find (bytes_t hash, bytes_t name, bytes_t *value)
 {
-    s_field_t field;
-    for (size_t at = 0; s_next (hash, &at, &field);)
+    small_hash_field_t field;
+    for (size_t at = 0; small_hash_next (hash, &at, &field);)
         if (bytes_equal (field.name, name)) {
             *value = field.value;
             return true;
         }
     return false;
-}
-
-static void
-s_add (buf_t *out, bytes_t name, bytes_t value)
-{
-    uint32_t sizes[2] = { (uint32_t) name.size, (uint32_t) value.size };
-    buf_add (out, sizes, sizeof sizes);
-    buf_add (out, name.data, name.size);
-    buf_add (out, value.data, value.size);
 }
 
 //  ------------------------------------------------------------------------------------------------
@@ -142,8 +108,8 @@ s_add_increased (s_update_t *self, bytes_t before, buf_t *after)
         return "ERR hash value is not an integer";
     if (__builtin_add_overflow (number, by, &self->answer))
         return "ERR increment or decrement would overflow";
-    s_add (after, name,
-           bytes_of (text, (size_t) snprintf (text, sizeof text, "%lld", (long long) self->answer)));
+    small_hash_add (after, name,
+                    bytes_of (text, (size_t) snprintf (text, sizeof text, "%lld", (long long) self->answer)));
     return NULL;
 }
 
@@ -153,21 +119,24 @@ static const char *
 s_rewrite (s_update_t *self, bytes_t before, buf_t *after)
 {
     const redis_request_t *request = self->attempt.request;
-    s_field_t field;
+    small_hash_field_t field;
     int64_t found = 0;
     buf_reset (after);
     buf_add (after, SMALL_HASH_MARK, SMALL_HASH_MARK_SIZE);
-    for (size_t at = 0; s_next (before, &at, &field);)
+    for (size_t at = 0; small_hash_next (before, &at, &field);)
         if (key_index_find (&self->named, 0, field.name) == KEY_INDEX_NONE)
-            s_add (after, field.name, field.value);
+            small_hash_add (after, field.name, field.value);
         else
             found++;
     self->answer = self->change == S_DELETE ? found : self->named.count - found;
     for (uint32_t at = 2; self->change == S_SET && at < request_count (request); at += 2)
         if (key_index_find (&self->named, 0, request_arg (request, at)) == at)
-            s_add (after, request_arg (request, at), request_arg (request, at + 1));
+            small_hash_add (after, request_arg (request, at), request_arg (request, at + 1));
     const char *error = self->change == S_INCREASE ? s_add_increased (self, before, after) : NULL;
-    return error ? error : after->failed ? REDIS_OOM : after->size > S_BYTES_MAX ? s_too_large : NULL;
+    return error                                ? error
+           : after->failed                      ? REDIS_OOM
+           : after->size > SMALL_HASH_BYTES_MAX ? s_too_large
+                                                : NULL;
 }
 
 static void
@@ -226,7 +195,8 @@ s_index_fields (s_update_t *self)
         if (key_index_find (&self->named, 0, name) != KEY_INDEX_NONE)
             continue;
         if (self->change == S_SET
-            && (bytes += S_FIELD_OVERHEAD + name.size + request_arg (request, at + 1).size) > S_BYTES_MAX)
+            && (bytes += SMALL_HASH_FIELD_OVERHEAD + name.size + request_arg (request, at + 1).size)
+                   > SMALL_HASH_BYTES_MAX)
             return s_too_large;
         if (!key_index_add (&self->named, 0, name, at))
             return REDIS_OOM;
