@@ -34,9 +34,8 @@ PKG_CHECK_MODULES([CHECK], [check >= 0.15], [have_check=yes], [have_check=no])
 AS_IF([test "$have_check" = no], [AC_MSG_WARN([libcheck is not here: unit and actor tests are left out])])
 AM_CONDITIONAL([HAVE_CHECK], [test "$have_check" = yes])
 AM_CONDITIONAL([HAVE_SHARED], [test "$enable_shared" != no])
-#  A client that tests connect to the gateway; zgrid itself does not need it
-PKG_CHECK_MODULES([HIREDIS], [hiredis], [have_hiredis=yes], [have_hiredis=no])
-AM_CONDITIONAL([HAVE_HIREDIS], [test "$have_hiredis" = yes])
+#  Only `zgrid import` uses hiredis; the library does not depend on it
+PKG_CHECK_MODULES([HIREDIS], [hiredis >= 0.14])
 AC_ARG_WITH([lz4], [AS_HELP_STRING([--without-lz4], [batches of moves are never compressed])], [],
   [with_lz4=auto])
 AS_CASE([$with_lz4],

@@ -6,7 +6,7 @@
 build_packages ()
 {
     echo gcc libc6-dev make pkgconf libzmq3-dev libczmq-dev libmsgpack-dev libxxhash-dev liblz4-dev \
-        libpcre2-dev liblua5.1-0-dev libjansson-dev libsodium-dev libssl-dev libedit-dev
+        libpcre2-dev liblua5.1-0-dev libjansson-dev libsodium-dev libssl-dev libedit-dev libhiredis-dev
     [ -x configure ] || echo autoconf automake libtool
 }
 

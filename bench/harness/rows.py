@@ -1,7 +1,7 @@
 #  rows: the names of all rows. A row is a group of lines that share their servers (see lines.py).
 #  SPDX-License-Identifier: MPL-2.0
-from . import (bad_input, c_client, copies, cpu, deployments, embedded, expiry, fanout, gateway, memory, monitoring, scale,
-               single, storage, watch)
+from . import (bad_input, c_client, copies, cpu, deployments, embedded, expiry, fanout, gateway, imports, memory, monitoring,
+               scale, single, storage, watch)
 from .rounds import Row
 
 DEPLOYMENTS: dict [str, Row] = {
@@ -18,7 +18,7 @@ BASICS: dict [str, Row] = {
 EXTRAS: dict [str, Row] = {
     'near': c_client.near, 'moves-stream': copies.moves_stream, 'expiry': expiry.expiry, 'locks': c_client.locks,
     'mix': c_client.mix, 'scan': c_client.scan, 'statistics': monitoring.statistics, 'scrape': monitoring.scrape,
-    'gateway': gateway.gateway, 'scale': scale.scale, 'watch': watch.watch}
+    'gateway': gateway.gateway, 'import': imports.imports, 'scale': scale.scale, 'watch': watch.watch}
 
 GROUPS = {'deployments': DEPLOYMENTS, 'basics': BASICS, 'extras': EXTRAS}
 TABLE = DEPLOYMENTS | BASICS

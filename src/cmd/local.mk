@@ -7,9 +7,9 @@ zgridd_LDADD = libzgrid.la $(CZMQ_LIBS)
 zgridd_SOURCES = src/cmd/zgridd.c src/cmd/zgrid-notify.c src/cmd/zgrid-notify.h src/host/threads.c
 #  From the core: from a key to its partition
 zgrid_CPPFLAGS = $(USER_CPPFLAGS) -I$(top_srcdir)/src/core $(MSGPACK_CFLAGS) $(JANSSON_CFLAGS) \
-    $(SODIUM_CFLAGS) $(EDIT_CFLAGS) $(OPENSSL_CFLAGS) $(ZMQ_CFLAGS)
+    $(SODIUM_CFLAGS) $(EDIT_CFLAGS) $(OPENSSL_CFLAGS) $(ZMQ_CFLAGS) $(HIREDIS_CFLAGS)
 zgrid_LDADD = libzgrid-core.la libzgrid.la $(MSGPACK_LIBS) $(JANSSON_LIBS) $(SODIUM_LIBS) $(OPENSSL_LIBS) \
-    $(EDIT_LIBS) $(ZMQ_LIBS) -lm
+    $(EDIT_LIBS) $(ZMQ_LIBS) $(HIREDIS_LIBS) -lm
 zgrid_SOURCES = \
     src/cmd/zgrid.c src/cmd/zgrid-tool.c src/cmd/zgrid-tool.h \
     src/cmd/zgrid-commands.c src/cmd/zgrid-commands.h src/cmd/command.def src/cmd/option.def \
@@ -47,6 +47,13 @@ zgrid_SOURCES = \
     src/cmd/zgrid-input-csv.c src/cmd/zgrid-input-json.c src/cmd/zgrid-input-tsv.c \
     src/cmd/zgrid-load.c \
     src/cmd/zgrid-dump.c \
+    src/cmd/zgrid-import.c src/cmd/zgrid-import.h src/cmd/zgrid-import-passes.c \
+    src/cmd/zgrid-source.c src/cmd/zgrid-source.h src/cmd/zgrid-source-olric.c \
+    src/cmd/zgrid-source-redis.c src/cmd/zgrid-source-redis-read.c src/cmd/zgrid-source-tracking.c \
+    src/cmd/zgrid-resp-client.c src/cmd/zgrid-resp-client.h src/host/tls_client.c src/host/tls_client.h \
+    src/cmd/zgrid-mirror.c src/cmd/zgrid-mirror-map.c src/cmd/zgrid-mirror-map.h \
+    src/cmd/zgrid-metrics-server.c src/cmd/zgrid-metrics-server.h \
+    src/cmd/zgrid-target.c src/cmd/zgrid-target.h \
     src/cmd/zgrid-topics.c src/cmd/zgrid-upgrade.c src/cmd/zgrid-users.c \
     src/cmd/zgrid-context.c src/cmd/zgrid-context.h src/cmd/zgrid-demo.c src/cmd/zgrid-watch.c
 

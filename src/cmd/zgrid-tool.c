@@ -3,7 +3,9 @@
 #include "zgrid-tool.h"
 
 #include <errno.h>
+#include <signal.h>
 #include <stdarg.h>
+#include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -145,6 +147,31 @@ tool_flush (int code)
         return code;
     fprintf (stderr, "zgrid: stdout: %s\n", before ? "the output is incomplete" : strerror (errno));
     return EXIT_PARTLY;
+}
+
+static atomic_bool s_stop_requested;
+
+static void
+s_on_stop_signal (int number)
+{
+    (void) number;
+    s_stop_requested = true;
+    signal (SIGINT, SIG_DFL);
+    signal (SIGTERM, SIG_DFL);
+}
+
+void
+tool_catch_stop_signals (void)
+{
+    struct sigaction action = { .sa_handler = s_on_stop_signal, .sa_flags = SA_RESTART };
+    sigaction (SIGINT, &action, NULL);
+    sigaction (SIGTERM, &action, NULL);
+}
+
+bool
+tool_stop_requested (void)
+{
+    return s_stop_requested;
 }
 
 //  Parses "5", "-5", "+5", and "5.0", which some programs write for integers.

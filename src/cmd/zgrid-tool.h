@@ -64,6 +64,8 @@ typedef struct {
     format_t format;                // load; subscribe
     quotes_t quotes;                // load
     const char *key_column, *value_column, *header, *separator, *encoding; // load; NULL: not given
+    bool follow, replace;           // import, mirror
+    const char *metrics;            // mirror; NULL: not given
     bool pattern;                   // subscribe: operands are patterns
     const char *members;            // keys: hosts of a new cluster's members; NULL: not given
     const char *key;                // A key file; NULL: not given
@@ -114,6 +116,13 @@ int
 //  Flushes stdout. Returns code, or EXIT_PARTLY on failure.
 int
     tool_flush (int code);
+
+//  Makes SIGINT and SIGTERM ask the command to finish, which tool_stop_requested then reports. A second
+//  signal ends the process at once.
+void
+    tool_catch_stop_signals (void);
+bool
+    tool_stop_requested (void);
 
 //  Parses a decimal integer. False: invalid, or out of range.
 bool

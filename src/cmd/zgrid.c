@@ -270,7 +270,7 @@ static bool
 s_long (const tool_command_t *command)
 {
     return command->run == command_load || command->run == command_dump || command->run == command_backup
-           || command->run == command_restore;
+           || command->run == command_restore || command->run == command_import;
 }
 
 static int

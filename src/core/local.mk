@@ -45,6 +45,9 @@ libzgrid_core_la_SOURCES += src/core/cluster/about.c src/core/cluster/admin.c sr
 libzgrid_core_la_SOURCES += src/core/commit/commit.c src/core/commit/commit.h src/core/commit/intent.c \
     src/core/commit/committer.c src/core/commit/committer.h \
     src/core/commit/intent.h src/core/commit/resolver.c src/core/commit/resolver.h
+libzgrid_core_la_SOURCES += src/core/copy/copy_batch.c src/core/copy/copy_batch.h src/core/copy/copy_error.h \
+    src/core/copy/mirror_status.c src/core/copy/mirror_status.h src/core/copy/source_format.c \
+    src/core/copy/source_format.h
 libzgrid_core_la_SOURCES += src/core/eventual/ap.c src/core/eventual/ap.h src/core/eventual/ap_disk.c \
     src/core/eventual/ap_maps.c src/core/eventual/ap_sync.c src/core/eventual/ap_tombstones.c \
     src/core/eventual/ap_execute.c src/core/eventual/ap_impl.h src/core/eventual/ap_record.c src/core/eventual/hlc.h

@@ -63,7 +63,8 @@ node_describe_hello (void *arg, const view_t *view, buf_t *out)
     wire_add_named_uint (out, "value_max", settings_uint (settings, SETTING_limits_value_max));
     wire_add_named_text (out, "server", "zgrid " ZGRID_VERSION);
     wire_add_named_text (out, "pubsub", self->subscribe_endpoint);
-    return 14;
+    wire_add_named_text (out, "gateway_map", node_text (self, SETTING_gateway_map));
+    return 15;
 }
 
 //  ------------------------------------------------------------------------------------------------

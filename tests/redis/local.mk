@@ -16,6 +16,8 @@ REDIS_TESTS = tests/redis/check_redis_lines.py tests/redis/check_redis_clients.p
     tests/redis/check_redis_ioredis.py tests/redis/check_redis_node_redis.py tests/redis/check_redis_go.py \
     tests/redis/check_redis_load.py tests/redis/check_redis_olric.py tests/redis/check_redis_recipes.py \
     tests/redis/check_redis_caches.py tests/redis/check_redis_events.py tests/redis/check_redis_sums.py tests/redis/check_redis_transactions.py
+REDIS_TESTS += tests/redis/check_redis_import.py tests/redis/check_redis_mirror.py
+EXTRA_DIST += tests/redis/imports.py
 REDIS_TESTS += tests/redis/check_redis_isolation.py
 REDIS_TESTS += tests/redis/check_redis_routers.py
 REDIS_TESTS += tests/redis/check_redis_tls.py
@@ -23,9 +25,7 @@ EXTRA_DIST += tests/redis/go/tls.go tests/redis/node/tls_script.js
 dist_check_SCRIPTS += $(REDIS_TESTS)
 TESTS += $(REDIS_TESTS)
 
-if HAVE_HIREDIS
 check_PROGRAMS += tests/redis/hiredis_script
-endif
 tests_redis_hiredis_script_SOURCES = tests/redis/hiredis_script.c
 tests_redis_hiredis_script_CPPFLAGS = $(HIREDIS_CFLAGS)
 tests_redis_hiredis_script_LDADD = $(HIREDIS_LIBS)
@@ -39,7 +39,8 @@ redis-clients:
 interop: all
 	$(SHELL) $(srcdir)/tests/redis/recipes/install.sh '$(abs_top_builddir)/redis-recipes' all
 	$(SHELL) $(srcdir)/tests/interop/zeromq/install.sh '$(abs_top_builddir)/zeromq-clients'
-	$(MAKE) $(AM_MAKEFLAGS) check TESTS='tests/redis/check_redis_recipes.py tests/system/check_zeromq.py'
+	$(MAKE) $(AM_MAKEFLAGS) check TESTS='tests/redis/check_redis_recipes.py tests/system/check_zeromq.py \
+	    tests/redis/check_redis_import.py'
 clean-local:
 	rm -rf '$(abs_top_builddir)/redis-recipes' '$(abs_top_builddir)/redis-clients' '$(abs_top_builddir)/redis-go' '$(abs_top_builddir)/zeromq-clients'
 .PHONY: check-redis redis-clients interop

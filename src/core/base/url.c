@@ -9,6 +9,7 @@
 #include "text.h"
 
 #define S_BAD_SERVER "a server in the URL is not a valid host or host:port"
+#define S_REDIS_PORT 6379
 #define S_SECONDS_MAX 4000000 // Its milliseconds fit 32 bits
 
 //  Decodes percent escapes, and in a query the plus sign. False: it is too long, or contains a zero byte.
@@ -33,7 +34,7 @@ s_decode (bytes_t text, bool query, char *out, size_t room)
 }
 
 static const char *
-s_add_server (url_t *self, bytes_t server)
+s_add_server (url_t *self, bytes_t server, int default_port)
 {
     char host[ENDPOINT_HOST_MAX + 8];
     endpoint_t endpoint;
@@ -45,7 +46,7 @@ s_add_server (url_t *self, bytes_t server)
     const char *comma = used ? "," : "";
     int size = strchr (bracket ? bracket : host, ':')
                    ? snprintf (self->endpoints + used, room, "%stcp://%s", comma, host)
-                   : snprintf (self->endpoints + used, room, "%stcp://%s:%d", comma, host, URL_PORT);
+                   : snprintf (self->endpoints + used, room, "%stcp://%s:%d", comma, host, default_port);
     if (size < 0 || (size_t) size >= room)
         return "the URL names too many servers";
     return endpoint_read_remote (bytes_str (self->endpoints + used + strlen (comma)), &endpoint)
@@ -58,7 +59,7 @@ s_parse_servers (url_t *self, bytes_t servers)
 {
     const char *error = NULL;
     while (servers.size && !error)
-        error = s_add_server (self, text_trim (bytes_cut (&servers, ',')));
+        error = s_add_server (self, text_trim (bytes_cut (&servers, ',')), URL_PORT);
     return error;
 }
 
@@ -158,6 +159,61 @@ url_parse (const char *text, url_t *self)
         error = option.size ? s_parse_option (self, option) : NULL;
     }
     return error ? error : s_check (self);
+}
+
+//  As in redis-cli, credentials without a colon are a password.
+static const char *
+s_parse_source_user (url_t *self, bytes_t credentials)
+{
+    bool has_user = memchr (credentials.data, ':', credentials.size);
+    bytes_t user = has_user ? bytes_cut (&credentials, ':') : bytes_of (NULL, 0);
+    bool fits = s_decode (user, false, self->user, sizeof self->user)
+                && s_decode (credentials, false, self->secret, sizeof self->secret);
+    return fits ? NULL : "the user name and the password are limited to 255 bytes each";
+}
+
+static const char *
+s_parse_source_path (url_source_t *self, bytes_t path)
+{
+    if (!s_decode (path, false, self->path, sizeof self->path))
+        return "the path in the URL is too long";
+    if (self->olric || !*self->path)
+        return NULL;
+    size_t digits = strspn (self->path, "0123456789");
+    bool number = !self->path[digits] && digits <= 9 && (digits == 1 || *self->path != '0');
+    return number ? NULL : "the path in a Redis URL must be a database number, as in redis://HOST/2";
+}
+
+const char *
+url_parse_source (const char *text, url_source_t *self)
+{
+    url_t *url = &self->url;
+    bytes_t query = text_trim (bytes_str (text));
+    memset (self, 0, sizeof *self);
+    url->tls = bytes_strip_prefix (&query, "rediss://") || bytes_strip_prefix (&query, "valkeys://");
+    self->olric = !url->tls && bytes_strip_prefix (&query, "olric://");
+    if (!url->tls && !self->olric && !bytes_strip_prefix (&query, "redis://")
+        && !bytes_strip_prefix (&query, "valkey://"))
+        return "the source must be a URL that starts with redis://, rediss:// or olric://; use `zgrid load` "
+               "for a file, and `zgrid mirror` for another zgrid cluster";
+    //  The credentials end at the last @, so that no part of an unescaped password is mistaken for the host
+    //  and shown in a message.
+    size_t after = query.size;
+    while (after && query.data[after - 1] != '@')
+        after--;
+    const char *error = after ? s_parse_source_user (url, bytes_of (query.data, after - 1)) : NULL;
+    query = bytes_after (query, after);
+    bytes_t path = bytes_cut (&query, '?'), server = bytes_cut (&path, '/');
+    if (!error)
+        error = s_add_server (url, server, self->olric ? URL_PORT : S_REDIS_PORT);
+    if (!error)
+        error = s_parse_source_path (self, path);
+    while (query.size && !error)
+        if (s_parse_option (url, bytes_cut (&query, '&')) || *url->key)
+            error = "the URL has an invalid option; valid options: timeout, ca, cert, cert_key";
+    if (!error && !url->tls && (*url->ca || *url->cert || *url->cert_key))
+        error = "the ca, cert and cert_key options require rediss://";
+    return error;
 }
 
 bool

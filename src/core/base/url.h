@@ -27,6 +27,19 @@ typedef struct {
 const char *
 url_parse (const char *text, url_t *self);
 
+//  The address of a server that `zgrid import` reads:
+//
+//      redis://user:password@host:6379/2    rediss://:password@host/?ca=ca.crt    olric://host/dmap
+typedef struct {
+    url_t url; // It has exactly one endpoint
+    bool olric;
+    char path[URL_WORD_MAX]; // A database number or a DMap name; empty for all of them
+} url_source_t;
+
+//  Returns NULL, or an error that does not quote the text.
+const char *
+url_parse_source (const char *text, url_source_t *self);
+
 //  True if the text is meant as a URL, or may contain a secret. Any other text that url_parse rejects may
 //  still be a list of ZeroMQ endpoints, such as ipc://PATH, and is safe to show.
 bool

@@ -24,6 +24,8 @@ if [ -x "$(command -v go)" ]; then
     export GOFLAGS=-mod=readonly GOTOOLCHAIN=local
     (cd "$here/go" && go build -buildvcs=false -o "$folder/go_recipes" .)
     (cd "$here/olric" && go build -buildvcs=false -o "$folder/olric_recipes" .)
+    (cd "$here/olric" && go build -buildvcs=false -o "$folder/olric_server" \
+        github.com/olric-data/olric/cmd/olric-server)
 fi
 if [ -x "$(command -v mvn)" ]; then
     mvn --quiet --batch-mode --file "$here/java/pom.xml" \

@@ -1,0 +1,278 @@
+//  zgrid-import-passes: the passes of `zgrid import`. Each reads keys from the source, and then writes them
+//  to the target or compares them with it. A batch is written before anything newer is read, so an old value
+//  never overwrites a newer one.
+//  SPDX-License-Identifier: MPL-2.0
+#include "base/text.h"
+#include "zgrid-import.h"
+
+#define TTL_TOLERANCE_MS 1000 // In addition to the time that reads and writes have taken
+#define WARNINGS_MAX 20
+#define CHANGE_ROUNDS 8 // Batches of changes between two pages of a pass
+
+typedef enum {
+    PASS_COPY,         // Writes the source's keys
+    PASS_COPY_CHANGES, // Writes or deletes the keys that have changed
+    PASS_PRUNE,        // Deletes those of the target's keys that the source lacks
+    PASS_COMPARE,      // Lists the source's keys that differ in the target
+    PASS_LIST_EXTRA,   // Lists those of the target's keys that the source lacks
+    PASS_COUNT_EXTRA   // Counts them
+} s_kind_t;
+
+typedef struct {
+    import_t *import;
+    import_map_t *map;
+    s_kind_t kind;
+    copy_batch_t batch;
+    source_sink_t sink;
+    uint64_t extra;
+    copy_digest_t digest;
+} s_pass_t;
+
+//  Prints a key that was skipped or is different.
+static void
+s_list (const s_pass_t *self, const char *problem, bytes_t key, const char *reason)
+{
+    zgrid_bytes_t name = { key.data, key.size };
+    if (self->import->tool->json) {
+        json_t *line = json_pack ("{s:s, s:s?}", "problem", problem, "reason", reason);
+        if (line && json_set_bytes (line, "map", zgrid_str (self->map->name)))
+            json_set_bytes (line, "key", name);
+        tool_print_json (line);
+        return;
+    }
+    progress_end (&self->import->progress);
+    printf ("%s\t", problem);
+    tool_print_escaped (zgrid_str (self->map->name));
+    putchar ('\t');
+    tool_print_escaped (name);
+    putchar ('\t');
+    tool_print_escaped (zgrid_str (reason));
+    putchar ('\n');
+}
+
+//  With --follow a key can be seen many times and may be gone in the end, so only the final comparison lists
+//  it. The first few are shown early, because they may rule out switching over.
+static void
+s_skip (s_pass_t *self, bytes_t key, const char *reason)
+{
+    import_t *import = self->import;
+    if (self->kind == (import->tool->follow ? PASS_COMPARE : PASS_COPY)) {
+        import->skipped++;
+        s_list (self, "skipped", key, reason);
+    } else if (import->following && self->kind <= PASS_COPY_CHANGES && import->warnings < WARNINGS_MAX) {
+        buf_t quoted = BUF_INIT;
+        text_quote (&quoted, key);
+        progress_end (&import->progress);
+        tool_warn (import->tool, "cannot copy %.*s into map %s: %s%s", (int) quoted.size,
+                   quoted.size ? (const char *) quoted.data : "", self->map->name, reason,
+                   ++import->warnings == WARNINGS_MAX ? " (further keys are listed at the end)" : "");
+        buf_clear (&quoted);
+    }
+}
+
+static void
+s_on_difference (void *arg, bytes_t key, const char *how)
+{
+    s_pass_t *self = arg;
+    if (self->kind == PASS_COUNT_EXTRA) {
+        self->extra++;
+        return;
+    }
+    self->import->different++;
+    self->import->verified -= self->kind == PASS_COMPARE;
+    s_list (self, "different", key, how);
+}
+
+static bool
+s_flush (s_pass_t *self)
+{
+    import_t *import = self->import;
+    uint64_t tolerance = TTL_TOLERANCE_MS + 2 * import->source->slowest_ms;
+    bool good = self->kind <= PASS_PRUNE ? target_write (&import->target, self->map->name, &self->batch)
+                                         : target_compare (&import->target, self->map->name, &self->batch,
+                                                           tolerance, s_on_difference, self);
+    copy_batch_reset (&self->batch);
+    return good;
+}
+
+static bool
+s_on_entry (void *arg, const copy_entry_t *found, const char *unsupported)
+{
+    s_pass_t *self = arg;
+    import_t *import = self->import;
+    copy_entry_t entry = *found;
+    const char *reason = unsupported ? unsupported : target_refusal (&import->target, &entry);
+    if (reason) {
+        s_skip (self, entry.key, reason);
+        entry.present = false;
+    }
+    bool wants_present = self->kind == PASS_COPY || self->kind == PASS_COMPARE;
+    import->done += wants_present;
+    if (self->kind != PASS_COPY_CHANGES && entry.present != wants_present)
+        return true;
+    if (self->kind == PASS_COPY)
+        copy_digest_add (&self->digest, &entry);
+    import->verified += self->kind == PASS_COMPARE;
+    if (!copy_batch_add (&self->batch, &entry))
+        return copy_out_of_memory (&import->error);
+    return !copy_batch_is_full (&self->batch) || s_flush (self);
+}
+
+//  A long pass keeps taking the source's changes, because Redis buffers only a limited number of them.
+static bool
+s_on_page (void *arg)
+{
+    s_pass_t *self = arg;
+    import_t *import = self->import;
+    progress_show (&import->progress, import->done, import->done);
+    if (!s_flush (self))
+        return false;
+    for (unsigned round = 0; import->following && round < CHANGE_ROUNDS; round++) {
+        uint64_t before = import->changed;
+        if (!import_copy_changes (import, 0))
+            return false;
+        if (import->changed == before)
+            break;
+    }
+    return true;
+}
+
+static void
+s_begin (s_pass_t *self, import_t *import, import_map_t *map, s_kind_t kind)
+{
+    *self = (s_pass_t) { .import = import, .map = map, .kind = kind };
+    self->sink = (source_sink_t) { s_on_entry, s_on_page, !import->following, self };
+}
+
+static bool
+s_end (s_pass_t *self, bool good)
+{
+    good = good && s_flush (self);
+    copy_batch_clear (&self->batch);
+    return good;
+}
+
+static bool
+s_scan_source (s_pass_t *self)
+{
+    source_t *source = self->import->source;
+    return s_end (self, source->ops->scan (source, &self->map->keyspace, &self->sink));
+}
+
+static bool
+s_on_target_keys (void *arg, const copy_batch_t *keys)
+{
+    s_pass_t *self = arg;
+    source_t *source = self->import->source;
+    return source->ops->read (source, &self->map->keyspace, keys, &self->sink) && s_on_page (self)
+           && source_keep_alive (source, NULL);
+}
+
+static bool
+s_scan_target (s_pass_t *self)
+{
+    return s_end (self, target_scan (&self->import->target, self->map->name, false, s_on_target_keys, self));
+}
+
+bool
+import_copy (import_t *self, import_map_t *map)
+{
+    s_pass_t pass;
+    s_begin (&pass, self, map, PASS_COPY);
+    bool good = s_scan_source (&pass);
+    self->copied += pass.digest.entries - map->digest.entries;
+    map->digest = pass.digest;
+    return good;
+}
+
+bool
+import_prune (import_t *self, import_map_t *map)
+{
+    s_pass_t pass;
+    s_begin (&pass, self, map, PASS_PRUNE);
+    return s_scan_target (&pass);
+}
+
+bool
+import_count_extra (import_t *self, import_map_t *map, uint64_t *count)
+{
+    s_pass_t pass;
+    s_begin (&pass, self, map, PASS_COUNT_EXTRA);
+    bool good = s_scan_target (&pass);
+    *count = pass.extra;
+    return good;
+}
+
+bool
+import_copy_changes (import_t *self, int wait_ms)
+{
+    source_changes_t *changes = &self->changes;
+    copy_batch_reset (&changes->keys);
+    changes->flushed = changes->lost = false;
+    if (!source_take_changes (self->source, wait_ms, changes))
+        return false;
+    if (changes->lost)
+        tool_warn (self->tool, "the source has dropped its stream of changes; copying all keys again");
+    self->changed += changes->keys.count;
+    if (!copy_batch_deduplicate (&changes->keys, &self->target.secret))
+        return copy_out_of_memory (&self->error);
+    //  Redis does not say which database a change belongs to
+    for (import_map_t *map = self->maps; map < self->maps + self->map_count; map++) {
+        s_pass_t pass;
+        map->needs_prune |= changes->flushed || changes->lost;
+        map->needs_copy |= changes->lost;
+        s_begin (&pass, self, map, PASS_COPY_CHANGES);
+        if (changes->keys.count
+            && !s_end (&pass,
+                       self->source->ops->read (self->source, &map->keyspace, &changes->keys, &pass.sink)))
+            return false;
+    }
+    return true;
+}
+
+bool
+import_compare (import_t *self, import_map_t *map)
+{
+    s_pass_t pass;
+    s_begin (&pass, self, map, PASS_COMPARE);
+    if (!s_scan_source (&pass))
+        return false;
+    s_begin (&pass, self, map, PASS_LIST_EXTRA);
+    return !map->exclusive || s_scan_target (&pass);
+}
+
+static bool
+s_on_target_entries (void *arg, const copy_batch_t *batch)
+{
+    s_pass_t *self = arg;
+    import_t *import = self->import;
+    for (uint32_t at = 0; at < batch->count; at++) {
+        copy_entry_t entry = copy_batch_get (batch, at);
+        copy_digest_add (&self->digest, &entry);
+    }
+    uint64_t done = import->done + self->digest.entries;
+    progress_show (&import->progress, done, done);
+    return source_keep_alive (import->source, NULL);
+}
+
+bool
+import_check_digest (import_t *self, import_map_t *map, bool *same)
+{
+    s_pass_t pass;
+    uint64_t size;
+    s_begin (&pass, self, map, PASS_COMPARE);
+    *same = false;
+    if (!target_check_map (&self->target, map->name, &size))
+        return false;
+    if (size != map->digest.entries)
+        return true;
+    if (!target_scan (&self->target, map->name, true, s_on_target_entries, &pass)
+        || !target_count_ttls (&self->target, map->name, &pass.digest.with_ttl))
+        return false;
+    *same = memcmp (&pass.digest, &map->digest, sizeof pass.digest) == 0;
+    if (*same) {
+        self->done += size;
+        self->verified += size;
+    }
+    return true;
+}

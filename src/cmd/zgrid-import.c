@@ -1,0 +1,268 @@
+//  zgrid-import: copies a running Redis or Olric server or cluster (ADR 55). It checks both sides, copies the
+//  keys, optionally follows the source's changes until a signal arrives, and then verifies the result.
+//  SPDX-License-Identifier: MPL-2.0
+#include "zgrid-import.h"
+
+#include <inttypes.h>
+#include <signal.h>
+
+#include "base/mem.h"
+
+#define WAIT_MS 100
+#define INSPECT_INTERVAL 0.5 // Seconds
+
+static void
+s_say (import_t *self, const char *stage, const char *text)
+{
+    progress_end (&self->progress);
+    if (self->tool->json) {
+        tool_print_json (json_pack ("{s:s}", "stage", stage));
+        fflush (stdout);
+    } else
+        fprintf (stderr, "zgrid: %s\n", text);
+}
+
+static void
+s_begin_progress (import_t *self, const char *verb, bool with_total)
+{
+    uint64_t total = 0;
+    for (uint32_t at = 0; with_total && at < self->source->keyspace_count; at++)
+        total += self->source->keyspaces[at].keys;
+    progress_end (&self->progress);
+    progress_begin (&self->progress, verb, total, self->tool->json);
+    self->done = 0;
+}
+
+//  ------------------------------------------------------------------------------------------------
+//  Maps
+
+static bool
+s_name_map (import_t *self, import_map_t *map)
+{
+    const url_source_t *address = &self->source->address;
+    const char *keyspace = map->keyspace.name, *given = self->tool->map_explicit ? self->tool->map : NULL;
+    const char *base = given ? given : address->olric ? keyspace : self->target.gateway_map;
+    if (address->olric && given && !*address->path)
+        return copy_fail (&self->error, ZGRID_MALFORMED,
+                          "--map renames one DMap; name that DMap in the URL, as in olric://HOST/DMAP");
+    bool numbered = !address->olric && strcmp (keyspace, "0") != 0 && !(given && *address->path);
+    int size = snprintf (map->name, sizeof map->name, "%s%s%s", base, numbered ? ":" : "",
+                         numbered ? keyspace : "");
+    return (size_t) size < sizeof map->name
+           || copy_fail (&self->error, ZGRID_MALFORMED, "a map name is limited to 255 bytes; shorten --map");
+}
+
+//  Following deletes whatever the source lacks, for example after a flush, so other keys need consent.
+static bool
+s_check_map (import_t *self, import_map_t *map)
+{
+    const tool_t *tool = self->tool;
+    uint64_t size, extra = 0;
+    if (!s_name_map (self, map) || !target_check_map (&self->target, map->name, &size)
+        || (size && tool->follow && !tool->replace && !import_count_extra (self, map, &extra)))
+        return false;
+    map->exclusive = size == 0 || tool->follow || tool->replace;
+    map->needs_prune = size > 0 && (tool->follow || tool->replace);
+    map->needs_copy = true;
+    return extra == 0
+           || copy_fail (&self->error, ZGRID_EXISTS,
+                         "map %s has %" PRIu64 " keys that the source lacks, and --follow would delete them; "
+                         "confirm that with --replace, or choose another map with --map",
+                         map->name, extra);
+}
+
+static bool
+s_add_new_maps (import_t *self)
+{
+    while (self->map_count < self->source->keyspace_count) {
+        import_map_t map = { .keyspace = self->source->keyspaces[self->map_count] };
+        if (!s_check_map (self, &map))
+            return false;
+        if (!mem_reserve (&self->maps, &self->map_room, self->map_count, sizeof map))
+            return copy_out_of_memory (&self->error);
+        self->maps[self->map_count++] = map;
+    }
+    return true;
+}
+
+//  Runs the passes that the maps need. The changes that arrive meanwhile can call for more of them.
+static bool
+s_synchronize (import_t *self, bool *worked)
+{
+    *worked = false;
+    for (import_map_t *map = self->maps; map < self->maps + self->map_count; map++) {
+        bool prune = map->needs_prune, copy = map->needs_copy;
+        map->needs_prune = map->needs_copy = false;
+        if ((prune || copy) && !*worked)
+            s_begin_progress (self, "copied", true);
+        *worked |= prune || copy;
+        if ((prune && !import_prune (self, map)) || (copy && !import_copy (self, map)))
+            return false;
+    }
+    return true;
+}
+
+//  ------------------------------------------------------------------------------------------------
+//  Following
+
+//  Finds what tracking does not report: new databases, swapped databases, and a source that is gone.
+static bool
+s_inspect (import_t *self)
+{
+    bool swapped;
+    if (!self->source->ops->inspect (self->source) || !source_check_swaps (self->source, &swapped))
+        return false;
+    for (uint32_t at = 0; swapped && at < self->map_count; at++)
+        self->maps[at].needs_prune = self->maps[at].needs_copy = true;
+    return s_add_new_maps (self);
+}
+
+static bool
+s_follow (import_t *self)
+{
+    bool worked = true;
+    s_say (self, "following",
+           "copied all keys, and now following changes; to switch over, stop the source's writers and press "
+           "Ctrl-C");
+    for (double inspect_at = 0; !tool_stop_requested ();) {
+        if (worked)
+            s_begin_progress (self, "followed changes to", false);
+        if (progress_now () >= inspect_at) {
+            if (!s_inspect (self) || !source_keep_alive (self->source, NULL))
+                return false;
+            if (!source_has_markers (self->source))
+                source_mark (self->source);
+            inspect_at = progress_now () + INSPECT_INTERVAL;
+        }
+        uint64_t before = self->changed;
+        if (!import_copy_changes (self, WAIT_MS) || !s_synchronize (self, &worked))
+            return false;
+        self->done += self->changed - before;
+        progress_show (&self->progress, self->done, 0);
+    }
+    return true;
+}
+
+//  Copies every change that was made before this call.
+static bool
+s_drain (import_t *self)
+{
+    source_mark (self->source);
+    while (source_has_markers (self->source))
+        if (!import_copy_changes (self, WAIT_MS))
+            return false;
+    bool worked = true;
+    if (!s_inspect (self))
+        return false;
+    while (worked)
+        if (!s_synchronize (self, &worked))
+            return false;
+    self->following = false;
+    source_unfollow (self->source);
+    s_say (self, "verifying", "copied all changes, and will write no more; verifying");
+    return true;
+}
+
+//  ------------------------------------------------------------------------------------------------
+//  The command
+
+//  If the source has not been written since the copy began, reading it again would return the same entries,
+//  so a digest of the target is enough. Otherwise, or if the digest differs, every key is compared.
+static bool
+s_verify (import_t *self, uint64_t first_revision)
+{
+    source_t *source = self->source;
+    if (!source->ops->inspect (source) || !s_add_new_maps (self))
+        return false;
+    bool unchanged = !self->tool->follow && first_revision && first_revision == source->revision;
+    s_begin_progress (self, "verified", true);
+    for (import_map_t *map = self->maps; map < self->maps + self->map_count; map++) {
+        bool same = false;
+        if ((unchanged && !import_check_digest (self, map, &same)) || (!same && !import_compare (self, map)))
+            return false;
+    }
+    return true;
+}
+
+static bool
+s_import (import_t *self)
+{
+    const tool_t *tool = self->tool;
+    bool worked;
+    self->source = source_new (tool->operands[0], tool->timeout_ms, &self->error);
+    if (!self->source)
+        return false;
+    self->source->ops = self->source->address.olric ? &source_olric : &source_redis;
+    if (!self->source->ops->inspect (self->source) || !target_open (&self->target, tool->client, &self->error)
+        || !s_add_new_maps (self))
+        return false;
+    if (tool->follow) {
+        if (!source_follow (self->source))
+            return false;
+        self->following = true;
+        tool_catch_stop_signals ();
+    }
+    uint64_t revision = self->source->revision;
+    return s_synchronize (self, &worked) && (!tool->follow || (s_follow (self) && s_drain (self)))
+           && s_verify (self, revision);
+}
+
+static int
+s_report_failure (import_t *self)
+{
+    const char *outcome = !self->target.changed ? "Nothing was changed"
+                          : self->tool->follow
+                              ? "The copy is incomplete; run this command again with --replace"
+                              : "The copy is incomplete; run this command again";
+    char text[sizeof self->error.text + 128];
+    snprintf (text, sizeof text, "%s. %s", self->error.text, outcome);
+    int code = tool_report (self->tool, self->error.status, text);
+    return self->target.changed ? EXIT_PARTLY : code;
+}
+
+static int
+s_report (const import_t *self, double seconds)
+{
+    const tool_t *tool = self->tool;
+    fflush (stdout);
+    if (tool->json)
+        tool_print_json (json_pack ("{s:I, s:I, s:I, s:I, s:I, s:I, s:f}", "copied",
+                                    (json_int_t) self->copied, "changes", (json_int_t) self->changed,
+                                    "verified", (json_int_t) self->verified, "skipped",
+                                    (json_int_t) self->skipped, "different", (json_int_t) self->different,
+                                    "maps", (json_int_t) self->map_count, "seconds", seconds));
+    else {
+        fprintf (stderr, "zgrid: copied %" PRIu64 " keys", self->copied);
+        if (tool->follow)
+            fprintf (stderr, " and %" PRIu64 " changes", self->changed);
+        fprintf (stderr,
+                 " into %u map%s in %.2f s: %" PRIu64 " verified, %" PRIu64 " skipped, %" PRIu64
+                 " different\n",
+                 self->map_count, self->map_count == 1 ? "" : "s", seconds, self->verified, self->skipped,
+                 self->different);
+    }
+    if (self->different)
+        tool_warn (
+            tool,
+            "the target differs from the source, because one of them was written meanwhile or the target "
+            "has evicted entries; stop the writers%s, check the target's memory limits, and run this "
+            "command again with --replace",
+            tool->follow || self->source->address.olric ? "" : " or use --follow");
+    return self->skipped || self->different ? EXIT_PARTLY : EXIT_DONE;
+}
+
+int
+command_import (tool_t *tool)
+{
+    import_t self = { .tool = tool };
+    double start = progress_now ();
+    signal (SIGPIPE, SIG_IGN); // OpenSSL cannot suppress it when the source closes its connection
+    bool good = s_import (&self);
+    progress_end (&self.progress);
+    int code = good ? s_report (&self, progress_now () - start) : s_report_failure (&self);
+    copy_batch_clear (&self.changes.keys);
+    mem_free (self.maps);
+    target_close (&self.target);
+    source_destroy (&self.source);
+    return code;
+}

@@ -1,0 +1,67 @@
+//  mirror_status: see mirror_status.h.
+//  SPDX-License-Identifier: MPL-2.0
+#include "mirror_status.h"
+
+#include <inttypes.h>
+
+#include "base/text.h"
+
+uint64_t
+mirror_status_lag (const mirror_status_t *self, uint64_t now)
+{
+    uint64_t age = now > self->complete_at ? now - self->complete_at : 0;
+    return self->idle && age <= MIRROR_SILENCE_MS ? 0 : age;
+}
+
+void
+mirror_status_set_busy (mirror_status_t *self, uint64_t now)
+{
+    self->complete_at = now - mirror_status_lag (self, now);
+    self->idle = false;
+}
+
+enum { S_LAG, S_SNAPSHOT, S_CHANGES, S_SKIPPED, S_RESYNCS, S_METRICS };
+
+static const struct {
+    const char *name, *type, *help;
+} s_metrics[S_METRICS] = {
+    [S_LAG] = { "lag_seconds", "gauge", "Time since the target last had all of the source's changes" },
+    [S_SNAPSHOT] = { "in_snapshot", "gauge", "1 while the existing entries are being copied" },
+    [S_CHANGES] = { "changes_total", "counter", "Changes applied to the target" },
+    [S_SKIPPED] = { "skipped_total", "counter", "Changes that exceeded the target's size limits" },
+    [S_RESYNCS] = { "resyncs_total", "counter", "Full copies after a saved cursor had become unusable" },
+};
+
+static void
+s_write_label (const char *text, buf_t *out)
+{
+    for (; *text; text++) {
+        if (*text == '\\' || *text == '"' || *text == '\n')
+            buf_add_text (out, "\\");
+        buf_add (out, *text == '\n' ? "n" : text, 1);
+    }
+}
+
+static void
+s_write_sample (const mirror_status_t *map, unsigned metric, uint64_t now, buf_t *out)
+{
+    const uint64_t values[S_METRICS] = { mirror_status_lag (map, now), map->in_snapshot, map->changes,
+                                         map->skipped, map->resyncs };
+    text_printf (out, "zgrid_mirror_%s{map=\"", s_metrics[metric].name);
+    s_write_label (map->map, out);
+    if (metric == S_LAG)
+        text_printf (out, "\"} %" PRIu64 ".%03" PRIu64 "\n", values[metric] / 1000, values[metric] % 1000);
+    else
+        text_printf (out, "\"} %" PRIu64 "\n", values[metric]);
+}
+
+void
+mirror_status_write_metrics (const mirror_status_t *maps, size_t count, uint64_t now, buf_t *out)
+{
+    for (unsigned metric = 0; metric < S_METRICS; metric++) {
+        text_printf (out, "# HELP zgrid_mirror_%s %s\n", s_metrics[metric].name, s_metrics[metric].help);
+        text_printf (out, "# TYPE zgrid_mirror_%s %s\n", s_metrics[metric].name, s_metrics[metric].type);
+        for (size_t at = 0; at < count; at++)
+            s_write_sample (&maps[at], metric, now, out);
+    }
+}

@@ -1,0 +1,33 @@
+//  mirror_status: how far the mirror of one map has come, and the same as Prometheus metrics.
+//  SPDX-License-Identifier: MPL-2.0
+#ifndef MIRROR_STATUS_H_INCLUDED
+#define MIRROR_STATUS_H_INCLUDED
+
+#include "base/buf.h"
+
+#define MIRROR_HEARTBEAT_MS 1000 // How often the source confirms that a quiet map has not changed
+#define MIRROR_SILENCE_MS 2000   // After this long without a confirmation, changes may have been missed
+
+//  Times are milliseconds on a monotonic clock.
+typedef struct {
+    const char *map;
+    uint64_t complete_at; // The target has every change up to this time; at first, the mirror's start time
+    bool idle;            // The mirror has written everything it knows of, and is waiting for the source
+    bool in_snapshot;
+    uint64_t changes, skipped, resyncs;
+} mirror_status_t;
+
+//  Returns how many milliseconds of the source's changes the target may lack. An idle mirror has no lag,
+//  unless the source has been silent for too long.
+uint64_t
+    mirror_status_lag (const mirror_status_t *self, uint64_t now);
+
+//  Records that the mirror is no longer idle, so its lag grows from its present value.
+void
+    mirror_status_set_busy (mirror_status_t *self, uint64_t now);
+
+//  Appends the metrics in Prometheus's text format.
+void
+    mirror_status_write_metrics (const mirror_status_t *maps, size_t count, uint64_t now, buf_t *out);
+
+#endif

@@ -1,0 +1,137 @@
+//  source_format: see source_format.h.
+//  SPDX-License-Identifier: MPL-2.0
+#include "source_format.h"
+
+#include <stdlib.h>
+#include <zgrid_error.h>
+
+#include "base/text.h"
+#include "redis/small_hash.h"
+
+bytes_t
+source_info_field (bytes_t info, const char *name)
+{
+    while (info.size) {
+        bytes_t line = bytes_cut (&info, '\n');
+        if (bytes_strip_prefix (&line, name) && bytes_strip_prefix (&line, ":"))
+            return text_trim (line);
+    }
+    return bytes_str ("");
+}
+
+//  Removes a label and the decimal number that follows it.
+static bool
+s_take_number (bytes_t *text, const char *label, uint64_t *number)
+{
+    if (!bytes_strip_prefix (text, label) || !text->size || !text_is_digit (*text->data))
+        return false;
+    for (*number = 0; text->size && text_is_digit (*text->data); *text = bytes_after (*text, 1))
+        *number = *number * 10 + (uint64_t) (*text->data - '0');
+    return true;
+}
+
+bool
+source_info_next_database (bytes_t *info, source_database_t *database)
+{
+    while (info->size) {
+        bytes_t line = bytes_cut (info, '\n');
+        uint64_t number, keys, expires;
+        if (s_take_number (&line, "db", &number) && number <= UINT32_MAX
+            && s_take_number (&line, ":keys=", &keys)) {
+            bool has_ttls = !s_take_number (&line, ",expires=", &expires) || expires > 0;
+            *database = (source_database_t) { (uint32_t) number, keys, has_ttls };
+            return true;
+        }
+    }
+    return false;
+}
+
+int
+source_error_status (bytes_t reply, const char **advice)
+{
+    static const char resharding[] = "the cluster is resharding or failing over; try again when it is stable";
+    static const char busy[] = "the server cannot serve reads yet; try again when it can";
+    static const struct {
+        const char *prefix;
+        int status;
+        const char *advice;
+    } errors[] = {
+        { "NOAUTH", ZGRID_DENIED,
+          "it requires a password; put one in the URL, as in //USER:PASSWORD@HOST or //:PASSWORD@HOST, "
+          "or set ZGRID_IMPORT_PASSWORD" },
+        { "NOPERM", ZGRID_DENIED,
+          "the user lacks a permission; grant it ~* +@read +@connection +info +cluster|slots, and for "
+          "--follow also &__redis__:invalidate +subscribe" },
+        { "DENIED", ZGRID_DENIED, "it is in protected mode; set a password, or run the import on its host" },
+        { "MOVED ", ZGRID_UNAVAILABLE, resharding },
+        { "ASK ", ZGRID_UNAVAILABLE, resharding },
+        { "TRYAGAIN", ZGRID_UNAVAILABLE, resharding },
+        { "CLUSTERDOWN", ZGRID_UNAVAILABLE, resharding },
+        { "LOADING", ZGRID_UNAVAILABLE, busy },
+        { "BUSY", ZGRID_UNAVAILABLE, busy },
+        { "MASTERDOWN", ZGRID_UNAVAILABLE, busy },
+        { "ERR max number of clients", ZGRID_UNAVAILABLE, busy },
+        { "ERR DB index", ZGRID_MALFORMED, "check the database number in the URL" },
+        { "ERR unknown", ZGRID_BADOP,
+          "the server lacks this command; use redis:// for Redis and Valkey (--follow needs Redis 6 or "
+          "later), and olric:// for Olric 0.5 or later" },
+    };
+    for (size_t at = 0; at < sizeof errors / sizeof *errors; at++)
+        if (bytes_strip_prefix (&reply, errors[at].prefix)) {
+            *advice = errors[at].advice;
+            return errors[at].status;
+        }
+    *advice = "check the server's log, and try again";
+    return ZGRID_UNAVAILABLE;
+}
+
+static uint64_t
+s_big_endian (const uint8_t *data, size_t size)
+{
+    uint64_t number = 0;
+    while (size--)
+        number = number << 8 | *data++;
+    return number;
+}
+
+//  The entry is the key's size (1 byte), the key, the times of expiry, last write and last access (8 bytes
+//  each), the value's size (4 bytes), and the value.
+bool
+source_olric_entry (bytes_t reply, bytes_t *value, uint64_t *expires_at)
+{
+    uint8_t key_size, header[28];
+    if (!bytes_take (&reply, &key_size, 1) || reply.size < key_size)
+        return false;
+    *value = bytes_after (reply, key_size);
+    if (!bytes_take (value, header, sizeof header))
+        return false;
+    *expires_at = s_big_endian (header, 8);
+    return s_big_endian (header + 24, 4) == value->size;
+}
+
+static int
+s_compare_fields (const void *one, const void *other)
+{
+    const small_hash_field_t *a = one, *b = other;
+    return bytes_compare (a->name, b->name);
+}
+
+bool
+source_hash_sort (bytes_t hash, buf_t *sorted)
+{
+    buf_t list = BUF_INIT;
+    small_hash_field_t field;
+    for (size_t at = 0; small_hash_next (hash, &at, &field);)
+        buf_add (&list, &field, sizeof field);
+    const small_hash_field_t *fields = (const void *) list.data;
+    size_t count = list.size / sizeof field;
+    if (count)
+        qsort (list.data, count, sizeof field, s_compare_fields);
+    buf_reset (sorted);
+    buf_add (sorted, SMALL_HASH_MARK, SMALL_HASH_MARK_SIZE);
+    for (size_t at = 0; at < count; at++)
+        small_hash_add (sorted, fields[at].name, fields[at].value);
+    bool complete = !list.failed && !sorted->failed;
+    buf_clear (&list);
+    return complete;
+}

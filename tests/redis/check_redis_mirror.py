@@ -1,0 +1,154 @@
+#!/usr/bin/python3 -B
+"""check_redis_mirror: `zgrid mirror` keeps a second cluster equal to the first through restarts of itself and of both
+clusters, recovers from an expired cursor, and reports its lag. The test writes through the Redis gateways.
+
+SPDX-License-Identifier: MPL-2.0
+"""
+import os
+import re
+import subprocess
+import tempfile
+import urllib.request
+
+import servers
+from imports import Tool, dump, send_all
+from servers import check, say
+from wire import Wire
+
+
+class Side:
+    """A node with a data directory and its own credentials."""
+
+    def __init__(self, directory, name, permissions, *flags):
+        self.keys, self.admin, self.key = (os.path.join(directory, name + end) for end in ("-keys", "-admin.key", ".key"))
+        self.endpoint = "127.0.0.1:%d" % servers.cluster.free_ports("127.0.0.1", 1)[0]
+        for words in ("new", self.keys, "--key", self.admin), \
+                ("user", "mirror", *permissions, "--dir", self.keys, "--key", self.key):
+            Tool("keys", *words, "--members", "127.0.0.1", XDG_CONFIG_HOME=directory).ends(0)
+        with open(self.admin, encoding="ascii") as file:
+            self.login = dict(line.split() for line in file)
+        self.flags = ["--client", "tcp://" + self.endpoint, "--set", "node.keys=" + self.keys, "--set", "storage.actors=1",
+                      "--set", "cluster.partitions=8", "--set", "log.level=error", *flags]
+        self.data, self.process = os.path.join(directory, name + "-data"), None
+
+    def __enter__(self):
+        self.start()
+        return self
+
+    def __exit__(self, *_):
+        self.kill()
+
+    def start(self):
+        self.process = subprocess.Popen([os.path.join(servers.BUILD, "zgridd"), "--path", self.data, *self.flags],
+                                        stdout=subprocess.PIPE)
+        check(self.process.stdout.readline().startswith(b"ready"), "the node does not start")
+
+    def kill(self):
+        self.process.kill()
+        self.process.communicate()
+
+    def restart_empty(self):
+        self.kill()
+        self.data += "-new"
+        self.start()
+
+    def send(self, commands):
+        host, port = self.endpoint.split(":")
+        with Wire((host, int(port)), 60) as wire:
+            return send_all(wire, [("AUTH", self.login["user"], self.login["secret"]), *commands])[1:]
+
+    def tool(self, *words):
+        return Tool("-s", self.endpoint, "--key", self.admin, *words).ends(0)
+
+    def entries(self, name="default"):
+        return dump(name, "-s", self.endpoint, "--key", self.admin)
+
+
+class Mirror(Tool):
+    def __init__(self, source, target, *words):
+        self.source, self.target = source, target
+        self.address = "127.0.0.1:%d" % servers.cluster.free_ports("127.0.0.1", 1)[0]
+        super().__init__("-s", source.endpoint, "--key", source.key, "--timeout", "20s", "mirror",
+                         "zgrid://%s/?key=%s" % (target.endpoint, target.key), "--metrics", self.address, *words)
+
+    def metric(self, name):
+        """The value for the map `default`, or None if the mirror does not serve it yet."""
+        try:
+            with urllib.request.build_opener(urllib.request.ProxyHandler({})).open("http://%s/metrics" % self.address) as page:
+                return float(re.search(r'^zgrid_mirror_%s\{map="default"\} (.*)$' % name, page.read().decode(), re.M)[1])
+        except OSError:
+            return None
+
+    def converges(self, what, name="default"):
+        self.until(what, lambda: self.target.entries(name) == self.source.entries(name))
+        self.until("the lag is gone", lambda: self.metric("lag_seconds") == 0)
+
+
+def checks_before_writing(source, target):
+    Tool("-s", source.endpoint, "--key", source.admin, "mirror", "zgrid://%s/?key=%s" % (source.endpoint, source.admin)) \
+        .ends(2, "MALFORMED", "same cluster")
+    Tool("-s", source.endpoint, "--key", source.key, "mirror", target.endpoint).ends(5, "DENIED", "the target")
+    source.tool("map", "create", "loose", "--mode", "ap")
+    Mirror(source, target, "default", "loose").ends(5, "NOT_IN_AP_MODE", "map loose")
+    target.send([("SET", "foreign", 1)])
+    Mirror(source, target, "default").ends(1, "EXISTS", "--replace")
+    check(target.entries() == {"foreign": ("1", False)} and not target.entries("zgrid.mirror"), "nothing was changed")
+
+
+def follows_and_resumes(source, target):
+    with Mirror(source, target, "--replace") as mirror:
+        mirror.converges("the snapshot arrives")
+        source.send([("DEL", "key:0"), ("EXPIRE", "key:1", 5000), ("PEXPIRE", "key:2", 1), ("PERSIST", "session"),
+                     *[("INCR", "counter")] * 500, ("DM.PUT", "later", "key", "value")])
+        mirror.converges("changes arrive")
+        check(4000 < target.send([("TTL", "key:1")])[0] <= 5000, "the TTL")
+        mirror.converges("a new map is found", "later")
+        check("map loose is not mirrored" in mirror.errors, "an AP map is reported")
+        mirror.stop()
+    source.send([("DEL", "key:3"), ("SET", "key:4", "new"), ("DM.DESTROY", "later")])
+    with Mirror(source, target) as mirror:
+        mirror.converges("it resumes")
+        mirror.converges("a map that was emptied meanwhile is emptied", "later")
+        check(mirror.metric("changes_total") < 10, "only the new changes are copied")
+
+        source.send([("SET", "key:5", "x" * 3000)])
+        mirror.until("an oversized value is counted", lambda: mirror.metric("skipped_total") == 1)
+        check("key:5" not in target.entries(), "its outdated value is deleted")
+        source.send([("DEL", "key:5")])
+
+        target.kill()
+        source.send([("SET", "during", "outage")])
+        mirror.until("the lag grows", lambda: mirror.metric("lag_seconds") > 0.1)
+        target.start()
+        mirror.converges("it survives a restart of the target")
+        source.kill()
+        source.start()
+        source.send([("DEL", "key:6")])
+        mirror.converges("it survives a restart of the source")
+
+
+def resynchronizes(source, target):
+    """The last mirror was killed, so this one also has to wait for its lock."""
+    source.send([("DEL", "key:7"), *[("SET", "churn", "%01000d" % number) for number in range(3000)]])
+    with Mirror(source, target, "default") as mirror:
+        mirror.converges("an expired cursor leads to a full copy")
+        check(mirror.metric("resyncs_total") == 1, "the full copy is counted")
+        target.restart_empty()
+        mirror.converges("a target that has lost its data is filled again")
+        expected = target.entries()
+        source.restart_empty()
+        mirror.ends(5, "CLUSTER_MISMATCH", "--replace")
+    check(target.entries() == expected, "a source that has lost its data does not erase the copy")
+
+
+def scenario():
+    with tempfile.TemporaryDirectory() as directory, \
+            Side(directory, "source", ["read:*", "monitor"], "--set", "memory.history=1M") as source, \
+            Side(directory, "target", ["read,write:*", "lock:zgrid.mirror"], "--set", "limits.value_max=2000") as target:
+        source.send([*(("SET", "key:%d" % number, number) for number in range(1000)), ("SET", "session", 1, "EX", 5000)])
+        for test in checks_before_writing, follows_and_resumes, resynchronizes:
+            say(test.__name__)
+            test(source, target)
+
+
+servers.cluster.main("mirror", scenario)

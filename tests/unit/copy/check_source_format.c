@@ -1,0 +1,106 @@
+//  check_source_format: the URLs and replies of the servers that `zgrid import` reads.
+//  SPDX-License-Identifier: MPL-2.0
+#include <zgrid_error.h>
+
+#include "base/url.h"
+#include "copy/source_format.h"
+#include "lib/test.h"
+#include "redis/small_hash.h"
+
+TEST (a_source_url_has_credentials_a_server_and_a_path)
+{
+    static const char *const cases[][5] = {
+        { "redis://host", "tcp://host:6379", "", "", "" },
+        { "valkey://secret@host:1/", "tcp://host:1", "", "secret", "" },
+        { "redis://:p%40ss@[::1]/12", "tcp://[::1]:6379", "", "p@ss", "12" },
+        { "rediss://ann:a/b?c@d@host/0?ca=ca.crt", "tcp://host:6379", "ann", "a/b?c@d", "0" },
+        { "olric://host/my%20map", "tcp://host:3320", "", "", "my map" },
+    };
+    for (size_t at = 0; at < sizeof cases / sizeof *cases; at++) {
+        url_source_t source;
+        ck_assert_pstr_eq (url_parse_source (cases[at][0], &source), NULL);
+        ck_assert_str_eq (source.url.endpoints, cases[at][1]);
+        ck_assert_str_eq (source.url.user, cases[at][2]);
+        ck_assert_str_eq (source.url.secret, cases[at][3]);
+        ck_assert_str_eq (source.path, cases[at][4]);
+        ck_assert_int_eq (source.url.tls, *source.url.ca != 0);
+        ck_assert_int_eq (source.olric, *cases[at][0] == 'o');
+    }
+}
+
+TEST (an_invalid_source_url_is_not_quoted)
+{
+    static const char *const cases[] = { "dump.rdb",
+                                         "http://:hush@host",
+                                         "redis://",
+                                         "redis://ann:hush",
+                                         "redis://host/hush",
+                                         "redis://host/01",
+                                         "redis://host?hush=1",
+                                         "redis://host?ca=hush",
+                                         "redis://host?key=hush" };
+    for (size_t at = 0; at < sizeof cases / sizeof *cases; at++) {
+        url_source_t source;
+        const char *error = url_parse_source (cases[at], &source);
+        ck_assert_msg (error && !strstr (error, "hush"), "%s", cases[at]);
+    }
+}
+
+TEST (info_has_fields_and_databases)
+{
+    bytes_t info = bytes_str ("# Server\r\nrdb_saves_x:1\r\nrdb_saves:2\r\ndbfilename:x\r\n"
+                              "db0:keys=5,expires=0,avg_ttl=0\r\ndb12:keys=7,expires=3\r\ndb13:keys=1");
+    source_database_t database;
+    ck_assert (bytes_is (source_info_field (info, "rdb_saves"), "2"));
+    ck_assert_uint_eq (source_info_field (info, "rdb").size, 0);
+    ck_assert (source_info_next_database (&info, &database));
+    ck_assert (database.number == 0 && database.keys == 5 && !database.has_ttls);
+    ck_assert (source_info_next_database (&info, &database));
+    ck_assert (database.number == 12 && database.keys == 7 && database.has_ttls);
+    ck_assert (source_info_next_database (&info, &database));
+    ck_assert (database.has_ttls); // It does not say, so it may have some
+    ck_assert (!source_info_next_database (&info, &database));
+}
+
+TEST (error_replies_have_a_status_and_advice)
+{
+    const char *advice;
+    ck_assert_int_eq (source_error_status (bytes_str ("NOAUTH Authentication required."), &advice),
+                      ZGRID_DENIED);
+    ck_assert_ptr_nonnull (strstr (advice, "password"));
+    ck_assert_int_eq (source_error_status (bytes_str ("ASK 1 host:1"), &advice), ZGRID_UNAVAILABLE);
+    ck_assert_ptr_nonnull (strstr (advice, "resharding"));
+    ck_assert_int_eq (source_error_status (bytes_str (""), &advice), ZGRID_UNAVAILABLE);
+}
+
+TEST (an_olric_entry_must_be_complete)
+{
+    const uint8_t entry[] = { 1, 'k', [8] = 1, [9] = 2, [29] = 2, 'h', 'i' };
+    bytes_t value;
+    uint64_t expires_at;
+    ck_assert (source_olric_entry (bytes_of (entry, sizeof entry), &value, &expires_at));
+    ck_assert (bytes_is (value, "hi"));
+    ck_assert_uint_eq (expires_at, 258);
+    for (size_t size = 0; size < sizeof entry; size++)
+        ck_assert (!source_olric_entry (bytes_of (entry, size), &value, &expires_at));
+}
+
+static void
+s_write_hash (buf_t *hash, const char *names)
+{
+    buf_add (hash, SMALL_HASH_MARK, SMALL_HASH_MARK_SIZE);
+    for (; *names; names++)
+        small_hash_add (hash, bytes_of (names, 1), bytes_of ("value", (size_t) (*names - 'a')));
+}
+
+TEST (the_fields_of_a_hash_are_sorted)
+{
+    buf_t hash = BUF_INIT, sorted = BUF_INIT, expected = BUF_INIT;
+    s_write_hash (&hash, "cab");
+    s_write_hash (&expected, "abc");
+    ck_assert (source_hash_sort (buf_bytes (&hash), &sorted));
+    ck_assert (bytes_equal (buf_bytes (&sorted), buf_bytes (&expected)));
+    buf_clear (&hash);
+    buf_clear (&sorted);
+    buf_clear (&expected);
+}
