@@ -99,6 +99,9 @@ def play_faults(site, watcher):
     site.wait_safe(4)
     watcher.progresses("a join")
     site.tool("drain", "n2")
+    with zgp.Peer(site.context, site.nodes["n2"].endpoint, 30) as drained:
+        reply = drained.ask("CHANGES", MAP)
+        check(reply.status != zgp.BADOP, "a drained member refuses watches: %r" % (reply,))
     site.nodes["n2"].leave()
     site.wait_safe(3)
     watcher.progresses("a drain")

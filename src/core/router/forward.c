@@ -259,6 +259,9 @@ forward_set_view (forward_t *self, view_t **view_p)
         view_destroy (&view);
         return;
     }
+    //  A member that has left is sent its last view at level 1, but it still forwards for its clients.
+    if (self->view && self->view->level > view->level)
+        view->level = self->view->level;
     view_destroy (&self->view);
     self->view = view;
     self->alone = view->members_count == 1 && view->members[0].id == self->config.self && self->targets_count;

@@ -136,9 +136,9 @@ s_note_statuses (watcher_t *watcher, bytes_t items, uint64_t now)
         if (item.kind > WATCH_ITEM_END)
             *state = item.kind == WATCH_ITEM_MORE ? S_POLLED | S_BEHIND : S_POLLED;
         if (item.kind == WATCH_ITEM_EXPIRED)
-            s_fail (
-                watcher, ZGRID_CURSOR_EXPIRED,
-                "open a new watch with a snapshot and without this cursor, and consider raising memory.history");
+            s_fail (watcher, ZGRID_CURSOR_EXPIRED,
+                    "open a new watch with a snapshot and no cursor. If the watcher fell behind, raise "
+                    "memory.history");
         if (item.kind == WATCH_ITEM_TOO_MANY)
             s_fail (watcher, ZGRID_TOOBIG,
                     "cannot watch another map: as many as limits.maps are being watched");

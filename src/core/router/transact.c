@@ -16,7 +16,6 @@ struct transact {
     transact_config_t config;
     forward_t *forward;
     committer_t *committer;
-    uint8_t level;      // The highest format level so far, because a member that has left is sent level 1
     bool resolver_asks; // One of the forwarded records is the resolver's
     uint64_t now;
     buf_t reply;
@@ -129,7 +128,8 @@ s_check (const transact_t *self, s_check_t *check, const request_t *request, com
 {
     mp_reader_t reader = mp_of (request->value.bytes);
     uint32_t parts;
-    if (self->level < TRANSACT_LEVEL)
+    const view_t *view = forward_view (self->forward);
+    if (!view || view->level < TRANSACT_LEVEL)
         return s_fail (
             check, ZGRID_BADOP,
             "transactions need format level 3; upgrade all members and run 'zgrid upgrade finish'");
@@ -220,10 +220,7 @@ transact_record (transact_t *self, group_t *group, const request_t *request, con
 void
 transact_follow_view (transact_t *self, uint64_t now)
 {
-    const view_t *view = forward_view (self->forward);
-    if (view && view->level > self->level)
-        self->level = view->level;
-    committer_set_view (self->committer, view, self->config.resolves, now);
+    committer_set_view (self->committer, forward_view (self->forward), self->config.resolves, now);
 }
 
 uint64_t
