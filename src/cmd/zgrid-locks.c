@@ -240,6 +240,8 @@ command_elect (tool_t *self)
     zgrid_lock_t *lock;
     int status = zgrid_election_campaign (&lock, self->client, s_election_map (self), self->operands[0],
                                           &options);
+    if (status == ZGRID_LOCKED)
+        return tool_report (self, status, "another candidate is still the leader; see zgrid leader");
     return status == ZGRID_OK ? s_run_with (self, lock) : tool_fail_client (self, status);
 }
 

@@ -2,7 +2,7 @@
 
 SPDX-License-Identifier: MPL-2.0
 """
-from typing import TYPE_CHECKING, Any, Dict, Iterable, Optional, Union
+from typing import TYPE_CHECKING, Any, Dict, Iterable, NoReturn, Optional, Union
 
 from ._elections import Leader, ObserverState
 from ._plans import MISSING, Key, Plans
@@ -130,3 +130,6 @@ class TransactionMap:
 
     def __contains__(self, key: object) -> bool:
         return isinstance(key, (str, bytes)) and self.exists(key)
+
+    def __iter__(self) -> NoReturn:
+        raise TypeError("a transaction cannot list a map's keys; name them, as in get_many")
