@@ -60,10 +60,12 @@ s_reply (zgrid_future_t *future)
 int
 follower_start (follower_t *self, uint32_t partition)
 {
-    zgrid_future_t *future = s_send (self, "BACKUP", partition, "follow", self->id, TIMEOUT_MS);
-    int status = s_reply (future)->status;
-    zgrid_future_destroy (&future);
-    return status;
+    zgrid_bytes_t key = zgrid_str (self->keys[partition]), value = zgrid_str ("follow");
+    zgrid_options_t options = ZGRID_OPTIONS_INIT;
+    zgrid_entry_t entry;
+    options.if_version = &self->id;
+    options.timeout_ms = TIMEOUT_MS;
+    return zgrid_client_call (self->tool->client, "BACKUP", "backup", &key, &value, &options, &entry);
 }
 
 //  Returns true if the partition has a backlog. Most errors pass, so the next poll simply asks again.

@@ -23,7 +23,7 @@ typedef struct {
     bool failed;        // An error was reported, and the backup cannot continue
 } follower_t;
 
-//  Asks the partition's primary to record its changes. Returns the status.
+//  Asks the partition's primary to record its changes. Returns the status; zgrid_client_error has the cause.
 int
 follower_start (follower_t *self, uint32_t partition);
 
