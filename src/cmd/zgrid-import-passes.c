@@ -107,7 +107,7 @@ s_on_entry (void *arg, const copy_entry_t *found, const char *unsupported)
         entry.present = false;
     }
     bool wants_present = self->kind == PASS_COPY || self->kind == PASS_COMPARE;
-    import->done += wants_present;
+    import->done += wants_present || self->kind == PASS_COUNT_EXTRA;
     if (self->kind != PASS_COPY_CHANGES && entry.present != wants_present)
         return true;
     if (self->kind == PASS_COPY)

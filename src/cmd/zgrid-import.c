@@ -10,6 +10,13 @@
 
 #define WAIT_MS 100
 #define INSPECT_INTERVAL 0.5 // Seconds
+#define DATABASES_MAX 1024   // The most that a gateway can serve
+
+static const char *
+s_plural (uint64_t count)
+{
+    return count == 1 ? "" : "s";
+}
 
 static void
 s_say (import_t *self, const char *stage, const char *text)
@@ -25,9 +32,7 @@ s_say (import_t *self, const char *stage, const char *text)
 static void
 s_begin_progress (import_t *self, const char *verb, bool with_total)
 {
-    uint64_t total = 0;
-    for (uint32_t at = 0; with_total && at < self->source->keyspace_count; at++)
-        total += self->source->keyspaces[at].keys;
+    uint64_t total = with_total ? source_key_count (self->source) : 0;
     progress_end (&self->progress);
     progress_begin (&self->progress, verb, total, self->tool->json);
     self->done = 0;
@@ -58,17 +63,53 @@ s_check_map (import_t *self, import_map_t *map)
 {
     const tool_t *tool = self->tool;
     uint64_t size, extra = 0;
-    if (!s_name_map (self, map) || !target_check_map (&self->target, map->name, &size)
-        || (size && tool->follow && !tool->replace && !import_count_extra (self, map, &extra)))
+    if (!s_name_map (self, map) || !target_check_map (&self->target, map->name, &size))
+        return false;
+    map->needs_prune = size > 0 && (tool->follow || tool->replace);
+    //  If the source has restarted without its data, the target may hold the only copy
+    if (map->needs_prune && source_key_count (self->source) == 0)
+        return copy_fail (&self->error, ZGRID_EXISTS,
+                          "the source is empty, so this import would delete every key in map %s; check "
+                          "whether the source has lost its data. To empty the map deliberately, run `zgrid "
+                          "--map %s destroy --yes`",
+                          map->name, map->name);
+    if (map->needs_prune && !tool->replace && !import_count_extra (self, map, &extra))
         return false;
     map->exclusive = size == 0 || tool->follow || tool->replace;
-    map->needs_prune = size > 0 && (tool->follow || tool->replace);
     map->needs_copy = true;
     return extra == 0
            || copy_fail (&self->error, ZGRID_EXISTS,
-                         "map %s has %" PRIu64 " keys that the source lacks, and --follow would delete them; "
+                         "map %s has %" PRIu64 " key%s that the source lacks, which --follow would delete; "
                          "confirm that with --replace, or choose another map with --map",
-                         map->name, extra);
+                         map->name, extra, s_plural (extra));
+}
+
+//  Redis does not list its empty databases, but their maps may still have keys from an earlier import.
+static bool
+s_add_empty_databases (import_t *self)
+{
+    source_t *source = self->source;
+    if (source->address.olric || source->cluster || *source->address.path)
+        return true;
+    for (unsigned number = 1; number < DATABASES_MAX; number++) {
+        import_map_t map = { .exclusive = false };
+        bool exists;
+        uint64_t size = 0;
+        snprintf (map.keyspace.name, sizeof map.keyspace.name, "%u", number);
+        if (!source_redis_has_database (source, map.keyspace.name, &exists))
+            return false;
+        if (!exists)
+            break;
+        if (!s_name_map (self, &map))
+            return false;
+        //  A user needs no permissions for the maps of unused databases
+        int status = zgrid_client_size (self->target.client, map.name, &size);
+        if (status != ZGRID_OK && status != ZGRID_DENIED)
+            return target_fail (&self->target, status, map.name, zgrid_client_error (self->target.client));
+        if (status == ZGRID_OK && size && !source_add_keyspace (source, map.keyspace.name, 0))
+            return false;
+    }
+    return true;
 }
 
 static bool
@@ -193,8 +234,9 @@ s_import (import_t *self)
     if (!self->source)
         return false;
     self->source->ops = self->source->address.olric ? &source_olric : &source_redis;
+    s_begin_progress (self, "checked", false);
     if (!self->source->ops->inspect (self->source) || !target_open (&self->target, tool->client, &self->error)
-        || !s_add_new_maps (self))
+        || ((tool->follow || tool->replace) && !s_add_empty_databases (self)) || !s_add_new_maps (self))
         return false;
     if (tool->follow) {
         if (!source_follow (self->source))
@@ -212,9 +254,11 @@ s_report_failure (import_t *self)
 {
     const char *outcome = !self->target.changed ? "Nothing was changed"
                           : self->tool->follow
-                              ? "The copy is incomplete; run this command again with --replace"
+                              ? "The copy is incomplete. Check that the source still has its data "
+                                "before you run this command again with --replace, which deletes "
+                                "every key that the source lacks"
                               : "The copy is incomplete; run this command again";
-    char text[sizeof self->error.text + 128];
+    char text[sizeof self->error.text + 256];
     snprintf (text, sizeof text, "%s. %s", self->error.text, outcome);
     int code = tool_report (self->tool, self->error.status, text);
     return self->target.changed ? EXIT_PARTLY : code;
@@ -226,20 +270,20 @@ s_report (const import_t *self, double seconds)
     const tool_t *tool = self->tool;
     fflush (stdout);
     if (tool->json)
-        tool_print_json (json_pack ("{s:I, s:I, s:I, s:I, s:I, s:I, s:f}", "copied",
-                                    (json_int_t) self->copied, "changes", (json_int_t) self->changed,
-                                    "verified", (json_int_t) self->verified, "skipped",
-                                    (json_int_t) self->skipped, "different", (json_int_t) self->different,
-                                    "maps", (json_int_t) self->map_count, "seconds", seconds));
+        tool_print_json (json_pack (
+            "{s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:f}", "copied", (json_int_t) self->copied, "changes",
+            (json_int_t) self->changed, "deleted", (json_int_t) self->target.deleted, "verified",
+            (json_int_t) self->verified, "skipped", (json_int_t) self->skipped, "different",
+            (json_int_t) self->different, "maps", (json_int_t) self->map_count, "seconds", seconds));
     else {
-        fprintf (stderr, "zgrid: copied %" PRIu64 " keys", self->copied);
+        fprintf (stderr, "zgrid: copied %" PRIu64 " key%s", self->copied, s_plural (self->copied));
         if (tool->follow)
-            fprintf (stderr, " and %" PRIu64 " changes", self->changed);
+            fprintf (stderr, " and %" PRIu64 " change%s", self->changed, s_plural (self->changed));
         fprintf (stderr,
-                 " into %u map%s in %.2f s: %" PRIu64 " verified, %" PRIu64 " skipped, %" PRIu64
-                 " different\n",
-                 self->map_count, self->map_count == 1 ? "" : "s", seconds, self->verified, self->skipped,
-                 self->different);
+                 " into %u map%s in %.2f s: %" PRIu64 " deleted, %" PRIu64 " verified, %" PRIu64
+                 " skipped, %" PRIu64 " different\n",
+                 self->map_count, s_plural (self->map_count), seconds, self->target.deleted, self->verified,
+                 self->skipped, self->different);
     }
     if (self->different)
         tool_warn (

@@ -20,7 +20,8 @@
 #define LEASE_MS 3000
 #define RENEW_INTERVAL_MS 500
 #define SAVE_INTERVAL_MS 200
-#define WAIT_MS 100 // The longest wait before the thread looks for a request to stop
+#define VERIFY_INTERVAL_MS 1000 // Between reads of a saved cursor that has not moved
+#define WAIT_MS 100             // The longest wait before the thread looks for a request to stop
 #define RETRY_PAUSE_MS 250
 #define WARNINGS_MAX 20
 
@@ -39,7 +40,7 @@ struct mirror_map {
     //  The state in the target
     uint64_t token, renewed_at;
     buf_t cursor; // As saved, with a terminating zero
-    uint64_t cursor_version, saved_at;
+    uint64_t cursor_version, saved_at, verified_at;
     bool wrote_without_lock;
     //  Shared with other threads
     pthread_t thread;
@@ -154,6 +155,28 @@ s_load_cursor (mirror_map_t *self)
     return s_check_state (self, status) && s_remember_cursor (self, entry.value, entry.version);
 }
 
+static bool
+s_fail_cursor_changed (mirror_map_t *self)
+{
+    return copy_fail (&self->error, ZGRID_MISMATCH, "the saved cursor of map %s was changed or deleted",
+                      self->name);
+}
+
+//  An operator deletes the cursor to request a new copy, which must also work while the source is idle.
+static bool
+s_verify_cursor (mirror_map_t *self)
+{
+    zgrid_entry_t entry;
+    if (s_now () - self->verified_at < VERIFY_INTERVAL_MS)
+        return true;
+    self->verified_at = s_now ();
+    int status = zgrid_client_get (self->target_client, MIRROR_STATE_MAP, zgrid_str (self->name), NULL,
+                                   &entry);
+    if (status == ZGRID_NOTFOUND || (status == ZGRID_OK && entry.version != self->cursor_version))
+        return s_fail_cursor_changed (self);
+    return s_check_state (self, status);
+}
+
 //  Every change before the cursor has been acknowledged by the target. The condition notices a target that
 //  has lost its data or was restored meanwhile, where the cursor would claim too much.
 static bool
@@ -164,12 +187,12 @@ s_save_cursor (mirror_map_t *self)
     zgrid_entry_t entry;
     self->saved_at = s_now ();
     if (strcmp (cursor.data, (const char *) self->cursor.data) == 0)
-        return true;
+        return s_verify_cursor (self);
     options.if_version = &self->cursor_version;
     int status = zgrid_client_put (self->target_client, MIRROR_STATE_MAP, zgrid_str (self->name), cursor,
                                    &options, &entry);
     if (status == ZGRID_MISMATCH || status == ZGRID_NOTFOUND)
-        return copy_fail (&self->error, ZGRID_MISMATCH, "the saved cursor of map %s has changed", self->name);
+        return s_fail_cursor_changed (self);
     return s_check_state (self, status) && s_remember_cursor (self, cursor, entry.version);
 }
 
@@ -315,11 +338,11 @@ s_check (mirror_map_t *self)
         return false;
     self->checked = self->extra_keys == 0;
     return self->checked
-           || copy_fail (&self->error, ZGRID_EXISTS,
-                         "map %s in the target has %" PRIu64
-                         " keys that the source lacks, and mirroring would "
-                         "delete them; confirm that with --replace",
-                         self->name, self->extra_keys);
+           || copy_fail (
+               &self->error, ZGRID_EXISTS,
+               "map %s in the target has %" PRIu64
+               " key%s that the source lacks, which mirroring would delete; confirm that with --replace",
+               self->name, self->extra_keys, self->extra_keys == 1 ? "" : "s");
 }
 
 //  The watch is opened before extra keys are deleted, so a key that is deleted later still arrives as a
@@ -412,8 +435,8 @@ s_run (void *arg)
     while (!self->stopping) {
         self->error.status = ZGRID_OK;
         bool good = s_begin_session (self);
-        if (good && reported != ZGRID_OK)
-            tool_warn (self->config->tool, "mirroring map %s again", self->name);
+        if (good && reported != ZGRID_OK && !self->config->tool->json)
+            fprintf (stderr, "zgrid: resumed mirroring map %s\n", self->name);
         reported = good ? ZGRID_OK : reported;
         while (good && !self->stopping)
             good = s_apply_next_batch (self)

@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "../host/clocks.h"
+#include "base/endpoint.h"
 #include "base/url.h"
 #include "wire/wire.h"
 #include "zgrid-cluster.h"
@@ -182,8 +183,8 @@ s_show_progress (mirror_t *self, const char **shown, double *shown_at)
         return;
     }
     char text[128];
-    snprintf (text, sizeof text, "%s: %zu map%s, %" PRIu64 " changes, lag %.1f s", state, count,
-              count == 1 ? "" : "s", changes, (double) lag / 1000);
+    snprintf (text, sizeof text, "%s: %zu map%s, %" PRIu64 " change%s, lag %.1f s", state, count,
+              count == 1 ? "" : "s", changes, changes == 1 ? "" : "s", (double) lag / 1000);
     progress_line (stderr, terminal, -1, text);
 }
 
@@ -191,10 +192,39 @@ s_show_progress (mirror_t *self, const char **shown, double *shown_at)
 //  The command
 
 static bool
+s_has_foreign_scheme (const char *url)
+{
+    static const char *const schemes[] = { "zgrid", "zgrids", "tcp", "ipc" };
+    bytes_t scheme = bytes_of (url, strspn (url, "abcdefghijklmnopqrstuvwxyz"));
+    for (size_t at = 0; at < sizeof schemes / sizeof *schemes; at++)
+        if (bytes_is (scheme, schemes[at]))
+            return false;
+    return strncmp (url + scheme.size, "://", 3) == 0;
+}
+
+static bool
+s_check_metrics_address (mirror_t *self)
+{
+    const char *address = self->tool->metrics;
+    char text[ENDPOINT_HOST_MAX + 32];
+    endpoint_t endpoint;
+    if (!address)
+        return true;
+    snprintf (text, sizeof text, "%s%s", strstr (address, "://") ? "" : "tcp://", address);
+    return !endpoint_read_tcp (bytes_str (text), &endpoint)
+           || copy_fail (&self->error, ZGRID_MALFORMED,
+                         "--metrics needs HOST:PORT, such as 127.0.0.1:9320, not %s", address);
+}
+
+static bool
 s_configure (mirror_t *self)
 {
     const tool_t *tool = self->tool;
     url_t url;
+    if (s_has_foreign_scheme (tool->operands[0]))
+        return copy_fail (&self->error, ZGRID_MALFORMED,
+                          "the target must be a zgrid cluster, with a URL that starts with zgrid:// or "
+                          "zgrids://; to copy from Redis or Olric, use `zgrid import`");
     const char *invalid = url_parse (tool->operands[0], &url);
     if (invalid)
         return copy_fail (&self->error, ZGRID_MALFORMED, "invalid target: %s", invalid);
@@ -269,7 +299,7 @@ command_mirror (tool_t *tool)
 {
     mirror_t self = { .tool = tool };
     metrics_server_t *metrics = NULL;
-    bool good = s_configure (&self) && s_prepare (&self);
+    bool good = s_check_metrics_address (&self) && s_configure (&self) && s_prepare (&self);
     if (good && tool->metrics) {
         metrics = metrics_server_new (tool->metrics, s_write_metrics, &self, &self.error);
         good = metrics;

@@ -127,4 +127,19 @@ s_inspect (source_t *self)
     return true;
 }
 
+//  CONFIG GET would need another permission, and managed services often disable it.
+bool
+source_redis_has_database (source_t *self, const char *database, bool *exists)
+{
+    source_node_t *node = &self->nodes[0];
+    resp_token_t token;
+    resp_client_command (node->client, "SELECT", database);
+    if (!resp_client_next (node->client, &token))
+        return false;
+    *exists = token.type == TOKEN_STRING;
+    if (*exists)
+        snprintf (node->selected, sizeof node->selected, "%s", database);
+    return *exists || token.type == TOKEN_ERROR || resp_client_reject (node->client, "SELECT", &token);
+}
+
 const source_ops_t source_redis = { s_inspect, source_redis_scan, source_redis_read };

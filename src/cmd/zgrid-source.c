@@ -81,6 +81,15 @@ source_destroy (source_t **self_p)
     *self_p = NULL;
 }
 
+uint64_t
+source_key_count (const source_t *self)
+{
+    uint64_t total = 0;
+    for (uint32_t at = 0; at < self->keyspace_count; at++)
+        total += self->keyspaces[at].keys;
+    return total;
+}
+
 bool
 source_keep_alive (source_t *self, const source_node_t *busy)
 {

@@ -78,14 +78,27 @@ extern const source_ops_t source_redis, source_olric;
 //  Parses the URL and connects to its server. The caller then sets `ops` and calls `inspect`. A timeout of 0
 //  selects the default. Returns NULL on failure.
 source_t *
-    source_new (const char *url, uint32_t timeout_ms, copy_error_t *error);
+source_new (const char *url, uint32_t timeout_ms, copy_error_t *error);
 void
-    source_destroy (source_t **self_p);
+source_destroy (source_t **self_p);
+
+//  The number of keys in all keyspaces, as of the last `inspect`.
+uint64_t
+source_key_count (const source_t *self);
+
+//  Sets *exists if a Redis source has this database, which may be empty.
+bool
+source_redis_has_database (source_t *self, const char *database, bool *exists);
+
+//  Adds to the key count of a keyspace, which is created if it is new. Keyspaces that the URL does not ask
+//  for are ignored.
+bool
+source_add_keyspace (source_t *self, const char *name, uint64_t keys);
 
 //  Pings the idle connections, because servers may be configured to close them. `busy` may be NULL, or a node
 //  that has replies pending.
 bool
-    source_keep_alive (source_t *self, const source_node_t *busy);
+source_keep_alive (source_t *self, const source_node_t *busy);
 
 //  ------------------------------------------------------------------------------------------------
 //  Following a Redis source (zgrid-source-tracking.c)
@@ -98,41 +111,36 @@ typedef struct {
 
 //  Asks every primary to report changes from now on.
 bool
-    source_follow (source_t *self);
+source_follow (source_t *self);
 void
-    source_unfollow (source_t *self);
+source_unfollow (source_t *self);
 
 //  Adds about SOURCE_PAGE_KEYS changed keys at most. If there are none, it waits up to wait_ms for some to
 //  arrive, and leaves them for the next call.
 bool
-    source_take_changes (source_t *self, int wait_ms, source_changes_t *changes);
+source_take_changes (source_t *self, int wait_ms, source_changes_t *changes);
 
 //  Sends a marker through the streams of changes. Once source_has_markers returns false, every change that
 //  was made before the marker has been taken.
 void
-    source_mark (source_t *self);
+source_mark (source_t *self);
 bool
-    source_has_markers (const source_t *self);
+source_has_markers (const source_t *self);
 
 //  Sets *swapped if SWAPDB has run since the last call. Redis reports no changed keys for it.
 bool
-    source_check_swaps (source_t *self, bool *swapped);
+source_check_swaps (source_t *self, bool *swapped);
 
 //  ------------------------------------------------------------------------------------------------
 //  For the implementations
 
 //  Finds the node with the address HOST:PORT, and connects to it if it is new.
 bool
-    source_add_node (source_t *self, bytes_t host, int64_t port, uint32_t *index);
-
-//  Adds to the key count of a keyspace, which is created if it is new. Keyspaces that the URL does not ask
-//  for are ignored.
-bool
-    source_add_keyspace (source_t *self, const char *name, uint64_t keys);
+source_add_node (source_t *self, bytes_t host, int64_t port, uint32_t *index);
 
 //  Stores the layout, or fails if it differs from the one found before.
 bool
-    source_set_layout (source_t *self, uint64_t layout);
+source_set_layout (source_t *self, uint64_t layout);
 
 typedef struct {
     char cursor[32];
@@ -150,25 +158,25 @@ typedef struct {
 
 //  Reads a reply to SCAN or DM.SCAN into the page.
 bool
-    source_read_page (source_t *self, resp_client_t *client, const char *command, source_page_t *page);
+source_read_page (source_t *self, resp_client_t *client, const char *command, source_page_t *page);
 
 //  Chooses the size of the next page from the bytes in the last one, to keep the server's reply buffer small.
 void
-    source_resize_page (source_page_t *page, uint32_t keys, uint64_t bytes);
+source_resize_page (source_page_t *page, uint32_t keys, uint64_t bytes);
 
 //  Records the duration of a read.
 void
-    source_note_duration (source_t *self, uint64_t started_at);
+source_note_duration (source_t *self, uint64_t started_at);
 
 //  zgrid-source-redis-read.c
 bool
-    source_redis_scan (source_t *self, const source_keyspace_t *keyspace, const source_sink_t *sink);
+source_redis_scan (source_t *self, const source_keyspace_t *keyspace, const source_sink_t *sink);
 bool
-    source_redis_read (source_t *self, const source_keyspace_t *keyspace, const copy_batch_t *keys,
-                       const source_sink_t *sink);
+source_redis_read (source_t *self, const source_keyspace_t *keyspace, const copy_batch_t *keys,
+                   const source_sink_t *sink);
 
 //  Selects a database on a connection that has no replies pending.
 bool
-    source_redis_select (source_node_t *node, const char *database);
+source_redis_select (source_node_t *node, const char *database);
 
 #endif

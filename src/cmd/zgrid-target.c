@@ -145,6 +145,26 @@ s_remove_default_ttls (copy_target_t *self, const char *map, const copy_batch_t 
     return s_execute (self, map, added);
 }
 
+static bool
+s_is_stored (const copy_entry_t *entry, uint64_t now)
+{
+    return entry->present && (!entry->expires_at || entry->expires_at > now);
+}
+
+//  Reads the replies to the pipeline that target_write has executed.
+static void
+s_count_deleted (copy_target_t *self, const copy_batch_t *batch, uint64_t now)
+{
+    size_t request = 0;
+    for (uint32_t at = 0; at < batch->count; at++) {
+        copy_entry_t entry = copy_batch_get (batch, at);
+        if (s_is_stored (&entry, now))
+            request++;
+        else if (entry.key.size <= self->key_max)
+            self->deleted += zgrid_pipeline_entry (self->pipeline, request++)->status == ZGRID_OK;
+    }
+}
+
 bool
 target_write (copy_target_t *self, const char *map, copy_batch_t *batch)
 {
@@ -158,14 +178,17 @@ target_write (copy_target_t *self, const char *map, copy_batch_t *batch)
     for (uint32_t at = 0; added >= 0 && at < batch->count; at++) {
         copy_entry_t entry = copy_batch_get (batch, at);
         options.ttl_ms = entry.expires_at > now ? entry.expires_at - now : 0;
-        if (entry.present && (!entry.expires_at || options.ttl_ms))
+        if (s_is_stored (&entry, now))
             added = zgrid_pipeline_put (self->pipeline, map, s_public (entry.key), s_public (entry.value),
                                         options.ttl_ms ? &options : NULL);
         else if (entry.key.size <= self->key_max)
             added = zgrid_pipeline_del (self->pipeline, map, s_public (entry.key), NULL);
     }
     self->changed |= batch->count > 0;
-    return s_execute (self, map, added) && s_remove_default_ttls (self, map, batch);
+    if (!s_execute (self, map, added))
+        return false;
+    s_count_deleted (self, batch, now);
+    return s_remove_default_ttls (self, map, batch);
 }
 
 bool

@@ -19,6 +19,7 @@ typedef struct {
     char gateway_map[TARGET_MAP_MAX]; // The map of Redis database 0
     uint64_t key_max, value_max;
     bool changed;        // Something may have been written
+    uint64_t deleted;    // Keys that existed and were deleted
     uint64_t slowest_ms; // The longest request, which limits the precision of TTLs
     //  Whether the map that was last written gives its entries a default TTL
     char probed_map[TARGET_MAP_MAX];
@@ -28,39 +29,39 @@ typedef struct {
 
 //  The client must outlive the target. Call target_close even if this fails.
 bool
-    target_open (copy_target_t *self, zgrid_client_t *client, copy_error_t *error);
+target_open (copy_target_t *self, zgrid_client_t *client, copy_error_t *error);
 void
-    target_close (copy_target_t *self);
+target_close (copy_target_t *self);
 
 //  Records a failed request on a map, with advice. `detail` may be NULL. Returns false.
 bool
-    target_fail (copy_target_t *self, int status, const char *map, const char *detail);
+target_fail (copy_target_t *self, int status, const char *map, const char *detail);
 
 //  Checks that the map can be read and written, without changing it, and counts its entries.
 bool
-    target_check_map (copy_target_t *self, const char *map, uint64_t *size);
+target_check_map (copy_target_t *self, const char *map, uint64_t *size);
 
 //  Returns the reason why the target cannot store an entry, or NULL.
 const char *
-    target_refusal (const copy_target_t *self, const copy_entry_t *entry);
+target_refusal (const copy_target_t *self, const copy_entry_t *entry);
 
 //  Stores the present entries and deletes the others. If a key occurs twice, its last entry counts.
 bool
-    target_write (copy_target_t *self, const char *map, copy_batch_t *batch);
+target_write (copy_target_t *self, const char *map, copy_batch_t *batch);
 
 //  Reads the batch's keys from the target, and calls `differs` for each that does not match (copy_compare).
 typedef void (target_differs_fn) (void *arg, bytes_t key, const char *how);
 bool
-    target_compare (copy_target_t *self, const char *map, const copy_batch_t *batch, uint64_t tolerance_ms,
-                    target_differs_fn *differs, void *arg);
+target_compare (copy_target_t *self, const char *map, const copy_batch_t *batch, uint64_t tolerance_ms,
+                target_differs_fn *differs, void *arg);
 
 //  Passes the map's entries to `visit` in batches, without their TTLs. `visit` returns false to stop.
 typedef bool (target_visit_fn) (void *arg, const copy_batch_t *batch);
 bool
-    target_scan (copy_target_t *self, const char *map, bool with_values, target_visit_fn *visit, void *arg);
+target_scan (copy_target_t *self, const char *map, bool with_values, target_visit_fn *visit, void *arg);
 
 //  Counts the entries that have a TTL.
 bool
-    target_count_ttls (copy_target_t *self, const char *map, uint64_t *count);
+target_count_ttls (copy_target_t *self, const char *map, uint64_t *count);
 
 #endif

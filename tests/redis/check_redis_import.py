@@ -69,6 +69,33 @@ def copies_types_databases_and_ttls(grid, target):
         check(entries(grid, "timed") == {"other": ("3", False)}, "a map's default TTL is not applied")
 
 
+def replaces_safely(grid):
+    with Redis() as redis, Wire(redis.address) as source:
+        def run(*flags):
+            return start_import(grid, url_of(redis), "--map", "safe", *flags)
+
+        def text(*flags):
+            return subprocess.run([os.path.join(BUILD, "zgrid"), "-s", grid.endpoints, "--map", "safe", "import",
+                                   url_of(redis), *flags], capture_output=True, text=True, timeout=90, check=False).stderr
+
+        run("--replace").ends(0)
+        send_all(source, [("SET", "a", 1), ("SET", "b", 1), ("SELECT", 15), ("SET", "stale", 1)])
+        run().ends(0)
+        send_all(source, [("FLUSHALL",), ("SELECT", 0)])
+        for flags in ["--replace"], ["--follow"], ["--follow", "--replace"]:
+            run(*flags).ends(1, "EXISTS", "the source is empty", "--map safe destroy", "Nothing was changed")
+        check(len(entries(grid, "safe")) == 2, "an empty source does not erase the copy")
+
+        source.value("SET", "a", 2)
+        errors = text("--follow")
+        check("has 1 key that" in errors and "(null)" not in errors, errors)
+        summary = start_import(grid, url_of(redis, "/0"), "--map", "safe", "--replace").ends(0).lines[-1]
+        check(summary["deleted"] == 1 and entries(grid, "safe:15"), "only the named database is replaced: %s" % summary)
+        errors = text("--replace")
+        check("copied 1 key into 2 maps" in errors and "1 deleted" in errors, errors)
+        check(not entries(grid, "safe:15"), "the map of an empty database is emptied")
+
+
 def notices_evictions(grid):
     grid.admin("map", "small", "max_entries", "100", "policy", "lru")
     with Redis() as redis, Wire(redis.address) as source:
@@ -200,7 +227,7 @@ def follows_changes(grid):
         with start_import(grid, url_of(redis), "--map", "live", "--follow") as tool:
             tool.until_following()
             redis.process.kill()
-            tool.ends(6, "UNAVAILABLE", "lost the connection", "incomplete")
+            tool.ends(6, "UNAVAILABLE", "lost the connection", "incomplete", "still has its data")
         check(entries(grid, "live") == expected, "the copy survives its source")
 
 
@@ -268,8 +295,8 @@ def scenario():
         grid.up()
         with Wire(grid.address) as target:
             copies_types_databases_and_ttls(grid, target)
-        for test in (notices_evictions, rejects_bad_sources, reports_a_source_that_goes_away, uses_tls, follows_changes,
-                     copies_a_cluster):
+        for test in (replaces_safely, notices_evictions, rejects_bad_sources, reports_a_source_that_goes_away, uses_tls,
+                     follows_changes, copies_a_cluster):
             say(test.__name__)
             test(grid)
         with servers.one_node(shared=True) as other:

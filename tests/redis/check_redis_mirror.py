@@ -88,10 +88,13 @@ def checks_before_writing(source, target):
     Tool("-s", source.endpoint, "--key", source.admin, "mirror", "zgrid://%s/?key=%s" % (source.endpoint, source.admin)) \
         .ends(2, "MALFORMED", "same cluster")
     Tool("-s", source.endpoint, "--key", source.key, "mirror", target.endpoint).ends(5, "DENIED", "the target")
+    Tool("-s", source.endpoint, "--key", source.key, "mirror", "redis://" + target.endpoint).ends(2, "MALFORMED", "zgrid://")
+    Tool("-s", source.endpoint, "--key", source.key, "mirror", target.endpoint, "--metrics", "junk") \
+        .ends(2, "MALFORMED", "--metrics needs HOST:PORT")
     source.tool("map", "create", "loose", "--mode", "ap")
     Mirror(source, target, "default", "loose").ends(5, "NOT_IN_AP_MODE", "map loose")
     target.send([("SET", "foreign", 1)])
-    Mirror(source, target, "default").ends(1, "EXISTS", "--replace")
+    Mirror(source, target, "default").ends(1, "EXISTS", "1 key that", "--replace")
     check(target.entries() == {"foreign": ("1", False)} and not target.entries("zgrid.mirror"), "nothing was changed")
 
 
@@ -133,6 +136,10 @@ def resynchronizes(source, target):
     with Mirror(source, target, "default") as mirror:
         mirror.converges("an expired cursor leads to a full copy")
         check(mirror.metric("resyncs_total") == 1, "the full copy is counted")
+        target.tool("--map", "default", "destroy", "--yes")
+        target.tool("--map", "zgrid.mirror", "del", "default")
+        mirror.converges("deleting the cursor forces a new copy")
+        check("mirroring map" not in mirror.errors, "a recovery is not a warning: " + mirror.errors)
         target.restart_empty()
         mirror.converges("a target that has lost its data is filled again")
         expected = target.entries()
