@@ -149,7 +149,8 @@ def scenario():
 
                 def stored():
                     with zgp.Peer(site.context, site.living[0].endpoint, 30) as peer:
-                        return {key: int(reply.value) for key, reply in zip(keys, peer.batch([("GET", MAP, key) for key in keys]))}
+                        replies = peer.batch([("GET", MAP, key) for key in keys])
+                    return {key: int(reply.value) for key, reply in zip(keys, replies)}
 
                 wait("the watcher's copy to equal the map", lambda: watcher.failure or watcher.copy == stored(), 60)
             finally:

@@ -99,8 +99,7 @@ s_read_chunk (op_context_t *call, uint64_t number)
     storage_t *self = call->storage;
     uint32_t local = (uint32_t) (call->partition - self->partitions);
     bytes_t records;
-    switch (archive_read (self, local, call->options.ifversion, number, call->moment, &records,
-                          &call->saw)) {
+    switch (archive_read (self, local, call->options.ifversion, number, call->moment, &records, &call->saw)) {
         case ARCHIVE_READ:
             call_answer (call, ZGRID_OK, value_bytes (records), call->saw);
             return;
