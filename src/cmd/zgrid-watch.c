@@ -9,9 +9,11 @@
 #include <unistd.h>
 
 #include "../host/clocks.h"
+#include "base/text_lines.h"
 #include "zgrid-cluster.h"
 #include "zgrid-progress.h"
 
+#define CURSOR_FILE_MAX (4u << 20) // Far more than the longest cursor
 #define LOOK_MS 200
 #define FIRST_LOOK_MS 5 // While it is not known yet whether the key exists
 #define SHOWN_MAX 1000  // Bytes of a value; more with --json
@@ -167,23 +169,31 @@ s_on_signal (int number)
     s_stop_signal = number;
 }
 
-//  Sets *cursor to the file's first line, or to NULL if the file is missing or empty. The caller frees it.
+//  Sets *cursor to the file's first word, or to NULL if the file is missing or blank. The caller frees it.
 static bool
 s_load_cursor (const char *path, char **cursor)
 {
     FILE *file = fopen (path, "re");
-    size_t room = 0;
     *cursor = NULL;
     if (!file)
         return errno == ENOENT;
-    if (getline (cursor, &room, file) > 0)
-        (*cursor)[strcspn (*cursor, "\r\n")] = 0;
-    else {
-        free (*cursor);
-        *cursor = NULL;
-    }
-    bool good = !ferror (file);
+    uint8_t *content = malloc (CURSOR_FILE_MAX);
+    size_t size = content ? fread (content, 1, CURSOR_FILE_MAX, file) : 0;
+    bool good = content && !ferror (file);
     fclose (file);
+    text_lines_t lines;
+    bytes_t line, word = { .size = 0 };
+    if (text_lines_open (&lines, bytes_of (content, size)) && good) {
+        errno = EILSEQ;
+        good = false;
+    }
+    while (good && word.size == 0 && text_lines_next (&lines, &line))
+        word = text_lines_word (&line);
+    if (word.size)
+        good = (*cursor = strndup ((const char *) word.data, word.size)) != NULL;
+    good = good && !lines.text.failed;
+    text_lines_close (&lines);
+    free (content);
     return good;
 }
 

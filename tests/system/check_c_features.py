@@ -88,6 +88,11 @@ def commands(site, cursor):
     lines = tool("--server", site.endpoints, "--key", reader, "--map", "users", "watch", "--cursor", cursor, "--count", "2")
     expected = [[kind, "map=users", "key=eu:ann"] for kind in ("put", "delete")]
     check([line.split()[2:5] for line in lines.splitlines()] == expected, lines)
+    for encoding in "utf-8-sig", "utf-16":
+        with open(site.path("edited.cursor"), "w", encoding=encoding) as file:
+            file.write("\r\n %s \r\n" % cursor)
+        lines = site.tool("--map", "users", "watch", "--cursor-file", site.path("edited.cursor"), "--count", "2")
+        check([line.split()[2:5] for line in lines.splitlines()] == expected, lines)
     tool("--server", site.endpoints, "--key", reader, "--map", "jobs", "watch", code=REFUSED)
     check("cursor" in site.tool("--map", "users", "watch", "--cursor", "garbled", code=USAGE), "the cause is not named")
     site.tool("--map", "jobs", "watch", "--cursor", cursor, code=USAGE)
