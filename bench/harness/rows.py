@@ -7,7 +7,6 @@ from .rounds import Row
 DEPLOYMENTS: dict [str, Row] = {
     'authenticated': deployments.authenticated, 'replicated-synced': deployments.replicated_synced,
     'replicated': deployments.replicated, 'synced': deployments.synced, 'beside-writers': deployments.beside_writers,
-    'transactions': deployments.transactions,
     'in-memory': deployments.in_memory, 'syscalls': cpu.syscalls, 'threads': cpu.threads, 'idle': cpu.idle}
 BASICS: dict [str, Row] = {
     'pipelined': c_client.pipelined, 'batches': c_client.batches, 'single': single.single, 'client': c_client.client,
@@ -18,7 +17,8 @@ BASICS: dict [str, Row] = {
 EXTRAS: dict [str, Row] = {
     'near': c_client.near, 'moves-stream': copies.moves_stream, 'expiry': expiry.expiry, 'locks': c_client.locks,
     'mix': c_client.mix, 'scan': c_client.scan, 'statistics': monitoring.statistics, 'scrape': monitoring.scrape,
-    'gateway': gateway.gateway, 'import': imports.imports, 'scale': scale.scale, 'watch': watch.watch}
+    'gateway': gateway.gateway, 'import': imports.imports, 'scale': scale.scale, 'watch': watch.watch,
+    'transactions': deployments.transactions}
 
 GROUPS = {'deployments': DEPLOYMENTS, 'basics': BASICS, 'extras': EXTRAS}
 TABLE = DEPLOYMENTS | BASICS

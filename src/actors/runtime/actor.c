@@ -28,7 +28,7 @@
 #define S_SPIN_NS 4000           // A borrower spins this long before it sleeps, as most turns are short
 #define S_RETAKE_NS 10000000     // An actor asks again for its own turn lock after this time
 #define S_LOAD_MS 50             // An actor measures its load over this interval
-#define S_LOADED 50              // It is loaded if so many messages or events arrived behind another one
+#define S_LOADED 50              // It is loaded if this many messages or events arrived behind another one
 #define S_BELL ACTOR_SOCKETS_MAX // Index of its watch, after those of the sockets
 #define S_PIPE (S_BELL + 1)
 #define S_DESCRIPTOR (S_PIPE + 1)

@@ -18,7 +18,7 @@
 #define CLUSTER_CONTACTS_MAX (VIEW_MEMBERS_MAX + CLUSTER_SEEDS_MAX) // Nodes and addresses, before joining
 #define CLUSTER_OTHERS_MAX 64    // Of them in one MEET_ANSWER
 #define CLUSTER_SEEDS_MAX 64
-#define CLUSTER_SMALL 32 // Up to so many members, sending a whole view to each of them is cheap
+#define CLUSTER_SMALL 32 // Up to this many members, sending a whole view to each of them is cheap
 #define CLUSTER_CALLS_MAX 8    // Absent addresses that a member calls in one period
 #define CLUSTER_FOREIGN_MS UINT64_C (60000) // How long another cluster is spoken of
 #define CLUSTER_GONE_MAX 1024  // Ids of removed members: never accepted again
