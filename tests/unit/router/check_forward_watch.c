@@ -397,8 +397,9 @@ TEST (bad_requests_name_their_cause)
     s_view->cluster++;
     s_publish_view ();
     ck_assert_int_eq (s_ask_in ("m", NULL, cursor, none), ZGRID_CLUSTER_MISMATCH);
+    s_stop ();
     s_view->level = 2;
-    s_publish_view ();
+    s_start (bytes_of (NULL, 0), false);
     ck_assert_int_eq (s_ask_in ("m", NULL, NULL, none), ZGRID_BADOP);
 }
 
