@@ -68,7 +68,7 @@ follower_start (follower_t *self, uint32_t partition)
     return zgrid_client_call (self->tool->client, "BACKUP", "backup", &key, &value, &options, &entry);
 }
 
-//  Returns true if the partition has a backlog. Most errors pass, so the next poll simply asks again.
+//  Returns true if the partition has a backlog. Most errors are transient, so the next poll asks again.
 static bool
 s_take (follower_t *self, uint32_t partition, const zgrid_entry_t *reply)
 {

@@ -18,8 +18,8 @@ typedef struct {
 
     double due;         // When to fetch changes next
     uint64_t barriers;  // Number of attempts
-    bool timed_out;     // A request of the last poll did
-    unsigned doublings; // Of the timeout
+    bool timed_out;     // A request in the last poll timed out
+    unsigned doublings; // How many times the timeout has been doubled
     bool failed;        // An error was reported, and the backup cannot continue
 } follower_t;
 

@@ -369,7 +369,7 @@ s_read_snapshot (backup_t *self, uint32_t partition)
         self->done++;
     }
     self->partitions[partition].complete = true;
-    //  The rest leaves the members to their clients for most of the time
+    //  Pause, so that the members spend most of their time serving clients
     double rest = self->tool->fast ? 0 : (progress_now () - start) * RESTS;
     return s_pause (self, rest < REST_MAX ? rest : REST_MAX);
 }

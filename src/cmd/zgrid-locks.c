@@ -174,6 +174,7 @@ s_run (const tool_t *self, zgrid_lock_t *lock, bool *lost)
     sigfillset (&waited);
     for (size_t at = 0; at < sizeof kept / sizeof kept[0]; at++)
         sigdelset (&waited, kept[at]);
+    signal (SIGCHLD, SIG_DFL); // If our parent left it ignored, we would never learn that the program ended
     pthread_sigmask (SIG_BLOCK, &waited, &before);
     pid_t child = 0;
     int signals = signalfd (-1, &waited, SFD_NONBLOCK | SFD_CLOEXEC);

@@ -299,6 +299,10 @@ s_missing (const s_options_t *options, const totals_t *sum)
     }
     if (options->sides & SIDE_TRANSACT)
         S_NEED (transacts_repeated)
+    if (options->sides & SIDE_WATCHES) {
+        S_NEED (watch_changes)
+        S_NEED (watch_resumed)
+    }
     if (options->sides & SIDE_EXEC)
         S_NEED (execs)
     if (options->sides & SIDE_COMMITS) {

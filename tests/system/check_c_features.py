@@ -122,6 +122,14 @@ def commands(site, cursor):
     leader.finish(7)
     check(observer.finish() == ["(no leader)", token + " me", "(no leader)"], observer.lines)
 
+    ignoring = "import os, signal as s, sys; s.signal(s.SIGCHLD, s.SIG_IGN); os.execv(sys.argv[1], sys.argv[1:])"
+    program = os.path.join(BUILD, ".libs", "zgrid")  # The shell of libtool's wrapper would reset the signal
+    libraries = "LD_LIBRARY_PATH=" + os.path.dirname(program)
+    locker = Program(site, "env", libraries, sys.executable, "-c", ignoring, program if os.path.exists(program) else ZGRID,
+                     "--server", site.url(), "lock", "unnoticed", "--", "sh", "-c", "exit 7")
+    wait("zgrid lock to end with SIGCHLD ignored", lambda: locker.process.poll() is not None, 30)
+    locker.finish(7)
+
     orphan = 'trap "echo ended; exit" TERM; echo running; while sleep 0.1; do :; done'
     killed = start_tool(site, "elect", "orphans", "--", "sh", "-c", orphan)
     killed.wait_lines(1)

@@ -134,7 +134,7 @@ typedef struct partition {
     replica_recovery_t recovery;
 } partition_t;
 
-//  The deadline of an entry that had so many milliseconds left at `now`; 0: none. What was read from the disk
+//  The deadline of an entry with `left` milliseconds to live at `now`; 0: none. What was read from the disk
 //  may be from before the machine's start: then `now` is negative, and entries that are over get the earliest
 //  deadline.
 static inline uint64_t

@@ -330,8 +330,8 @@ s_wake_polls (storage_t *self, const partition_t *part, const part_t *row)
         replica_wake_polls (self, UINT64_MAX);
 }
 
-//  The history of a replica that has lost writes in the middle, or that may have others than those that were
-//  committed, must not be shown to watchers. A log entry ends it, so that it stays ended after a restart.
+//  Watchers must not see a history that has gaps or may differ from the committed log. A log entry ends
+//  such a history, so that it stays ended after a restart.
 static void
 s_end_unreliable_history (storage_t *self, partition_t *part, s_start_t start, uint64_t now)
 {

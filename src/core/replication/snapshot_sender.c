@@ -93,7 +93,7 @@ static size_t
 s_begin_chunk (const storage_t *self, const partition_t *part, uint64_t number, size_t size, buf_t *out)
 {
     peer_head_t head = { self->cluster.view->cluster, self->cluster.self, part->primary.learner.id };
-    //  s_stream overwrites the last byte of the flags. From 128 on, MessagePack puts a marker before it
+    //  s_stream patches the flags in place. CHUNK_HISTORY needs two bytes in MessagePack, so reserve them now
     unsigned flags = histories_were_used (&self->histories) ? CHUNK_HISTORY : 0;
     buf_reserve (out, S_HEAD + size);
     peer_begin (out, &head);

@@ -199,7 +199,7 @@ s_read_snapshot (s_poll_t *self, partition_t *part, const map_history_t *history
 //  ------------------------------------------------------------------------------------------------
 //  Changes
 
-//  Reports the span if it differs from what the router knows, which `moved` says for the time before.
+//  `moved` is true if the span advanced while the poll was parked, so it is reported even without changes.
 static void
 s_read_changes (s_poll_t *self, const partition_t *part, const map_history_t *history, uint32_t next,
                 watch_span_t *span, bool moved)

@@ -10,8 +10,8 @@
 #define S_TIME_BIAS (UINT64_C (1) << 62) // Makes negative times sort before the others
 #define S_BLOCK_MAX 16384
 #define S_BLOCK_SHARE 16  // A block holds this share of a history's records, so little space is unused
-#define S_SLACK_SHARE 256 // Trimming in batches may go this share below the limit,
-#define S_BATCH_SHARE 64  // and may remove changes that are this share of the history's age younger
+#define S_SLACK_SHARE 256 // Trimming in batches may go this share below the limit
+#define S_BATCH_SHARE 64  // One batch spans at most this share of the history's age
 
 //  Records are allocated in blocks, because they come and go in order. They follow this header.
 typedef struct history_block {
