@@ -276,16 +276,30 @@ s_moves_missing (const totals_t *sum)
     return missing;
 }
 
-//  Nothing that has not happened has been tested.
-static bool
-s_missing (const s_options_t *options, const totals_t *sum)
-{
-    bool missing = false;
 #define S_NEED(name)                                                                                         \
     if (sum->name == 0) {                                                                                    \
         printf ("no " #name " in any schedule\n");                                                           \
         missing = true;                                                                                      \
     }
+
+static bool
+s_locks_missing (const totals_t *sum)
+{
+    bool missing = false;
+    S_NEED (locks_granted)
+    S_NEED (locks_passed)
+    S_NEED (locks_expired)
+    S_NEED (locks_refused)
+    S_NEED (locks_lost)
+    S_NEED (locks_fenced)
+    return missing;
+}
+
+//  Nothing that has not happened has been tested.
+static bool
+s_missing (const s_options_t *options, const totals_t *sum)
+{
+    bool missing = false;
     S_NEED (failovers)
     S_NEED (joins)
     S_NEED (handovers)
@@ -339,14 +353,8 @@ s_missing (const s_options_t *options, const totals_t *sum)
         S_NEED (restored_locks)
     if ((options->sides & SIDE_BACKUP) && (options->sides & SIDE_AP))
         S_NEED (restored_ap)
-    if (options->sides & SIDE_LOCKS) {
-        S_NEED (locks_granted)
-        S_NEED (locks_passed)
-        S_NEED (locks_expired)
-        S_NEED (locks_refused)
-        S_NEED (locks_lost)
-        S_NEED (locks_fenced)
-    }
+    if (options->sides & SIDE_LOCKS)
+        missing = s_locks_missing (sum) || missing;
 #undef S_NEED
     if (s_shared->right >= S_ENOUGH)
         missing = s_moves_missing (sum) || missing;
