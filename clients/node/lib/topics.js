@@ -35,6 +35,7 @@ class Subscription {
     this.confirmed.catch(() => {}); // Whoever waits for it is told
     this.isConfirmed = false;
     this.live = false; // The present connection is confirmed
+    this.numbers = new Map(); // The last message on this connection, by publisher and topic
     this.first = Math.floor(Math.random() * 65536); // Spreads subscribers over the members
     this.attempts = 0; // Since the last confirmation
     this.deadline = setTimeout(() => setImmediate(() => this.expire()), Math.min(timeout, 2 ** 31 - 1));
@@ -60,7 +61,7 @@ class Subscription {
     if (this.closed) return;
     const round = Math.floor(this.attempts / ends.length);
     const patience = ends.length > 1 ? PATIENCE * 2 ** Math.min(round, 5) : Math.max(this.timeout, DEAD);
-    Object.assign(this, { frames: new Frames('SUB', this.safety.user), numbers: new Map(), tokens: [], subscribed: false,
+    Object.assign(this, { frames: new Frames('SUB', this.safety.user), tokens: [], subscribed: false,
       patience, unansweredSince: Infinity });
     this.heardAt = this.askedAt = performance.now();
     //  Timers run before the sockets are read. After a busy spell, what has arrived must count first.
@@ -97,8 +98,10 @@ class Subscription {
     if (this.closed) return;
     this.hangUp();
     this.why = fault;
-    if (this.live) this.lost++; // Nobody counts the messages that are published until the next connection.
+    //  Messages can arrive before all members have confirmed a connection, and then its end is a gap too.
+    if (this.live || this.numbers.size) this.lost++;
     this.live = false;
+    this.numbers.clear();
     if (fault instanceof Denied) {
       this.denial = errorOf(S.DENIED, 'SUBSCRIBE', { error: fault.message });
       this.fail(this.denial);

@@ -221,6 +221,23 @@ const checks = {
     assert.ok(others.closed && (await end).done);
   },
 
+  //  A connection that has delivered messages leaves a gap when it breaks, even if it was never confirmed.
+  async unconfirmedGap(endpoint) {
+    const grid = await connect(endpoint);
+    try {
+      const messages = await grid.subscribe('node unconfirmed');
+      const take = messages.take.bind(messages);
+      messages.take = (topic, body) => messages.tokens.some((token) => token.equals(topic)) || take(topic, body);
+      await once(messages.socket.destroy(), 'close');
+      while (!messages.messages.length) await grid.publish('node unconfirmed', '1');
+      assert.equal(messages.lost, 1);
+      await once(messages.socket.destroy(), 'close');
+      assert.equal(messages.lost, 2);
+    } finally {
+      await grid.close();
+    }
+  },
+
   async slowReader(endpoint) {
     const grid = await connect(endpoint);
     const messages = await grid.subscribe('node many');

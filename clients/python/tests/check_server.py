@@ -3,6 +3,7 @@
 SPDX-License-Identifier: MPL-2.0
 """
 import asyncio
+import faulthandler
 import gc
 import inspect
 import os
@@ -11,6 +12,7 @@ import socket
 import sys
 import threading
 import time
+import traceback
 import types
 from concurrent.futures import ThreadPoolExecutor
 from collections.abc import MutableMapping
@@ -21,6 +23,7 @@ import zgrid.aio  # noqa: E402
 from zgrid import _network, _topics  # noqa: E402
 from zgrid._safety import safety_of  # noqa: E402
 
+HANG = 40  # Seconds until a check shows where it hangs. The caller kills this program after 60.
 MANY = {"key %d" % number: {"n": number} for number in range(3000)}
 
 #  Method, arguments, options, result or error: each front end does all of it in this order
@@ -316,6 +319,35 @@ async def check_gaps_aio(endpoint):
                 await messages.get(0)
 
 
+def withhold_confirmations(topics):
+    """Keeps a subscription in the state where its member delivers messages, but other members have not confirmed it."""
+    take = topics._take
+    topics._take = lambda parts: parts[0] in topics.tokens or take(parts)
+
+
+def check_unconfirmed_gap(endpoint):
+    """A connection that has delivered messages leaves a gap when it breaks, even if it was never confirmed."""
+    with zgrid.connect(endpoint, timeout=60) as grid, grid.subscribe("unconfirmed") as messages:
+        withhold_confirmations(messages._topics)
+        messages._sock.shutdown(socket.SHUT_RDWR)
+        wait_for("it is back", lambda: grid.publish("unconfirmed", "1") >= 0 and messages.get(0))
+        same("one gap", 1, messages.lost)
+        messages._sock.shutdown(socket.SHUT_RDWR)
+        wait_for("the second gap is counted", lambda: messages.lost == 2)
+
+
+async def check_unconfirmed_gap_aio(endpoint):
+    async with zgrid.aio.connect(endpoint, timeout=60) as grid, grid.subscribe("unconfirmed") as messages:
+        withhold_confirmations(messages._topics)
+        messages._writer.transport.abort()
+        while not await messages.get(0):
+            await grid.publish("unconfirmed", "1")
+        same("one gap", 1, messages.lost)
+        messages._writer.transport.abort()
+        while messages.lost != 2:
+            await messages.get(0.01)
+
+
 async def check_locks_aio(endpoint):
     async with zgrid.aio.connect(endpoint) as grid:
         lock = grid.lock("shared by tasks", lease=600)
@@ -524,23 +556,24 @@ def check_bad_servers(_):
 CHECKS = (check_names, check_steps, check_steps_aio, check_mapping, check_locks, check_messages,
           check_no_subscribers, check_aio, check_aio_loops, check_near, check_threads, check_fork, check_large, check_close,
           check_bad_servers, check_none, check_fenced_reads, check_shared_lock, check_cancelled_wait, check_signal_handler,
-          check_frequent_signals, check_busy_subscriber, check_gaps, check_gaps_aio, check_locks_aio, check_addresses)
+          check_frequent_signals, check_busy_subscriber, check_gaps, check_gaps_aio, check_unconfirmed_gap,
+          check_unconfirmed_gap_aio, check_locks_aio, check_addresses)
 
 
 def main(endpoint):
     failed = 0
     for check in CHECKS:
+        faulthandler.dump_traceback_later(HANG)
         try:
             if inspect.iscoroutinefunction(check):
-                asyncio.run(asyncio.wait_for(check(endpoint), 60))
+                asyncio.run(asyncio.wait_for(check(endpoint), HANG))
             else:
                 check(endpoint)
         except Exception as fault:
             failed += 1
             print("FAILED: %s: %s: %s" % (check.__name__, type(fault).__name__, fault))
-            if os.environ.get("VERBOSE"):
-                import traceback
-                traceback.print_exc()
+            traceback.print_exc()  # For a coroutine that timed out, this shows where it was waiting.
+    faulthandler.cancel_dump_traceback_later()
     print("server: %d passed, %d failed" % (len(CHECKS) - failed, failed))
     return 1 if failed else 0
 

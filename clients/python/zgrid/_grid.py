@@ -473,6 +473,7 @@ class Subscription:
                     return
                 except BaseException as fault:
                     self._hang_up()
+                    self._topics.disconnected()
                     if isinstance(fault, E.Error) or not isinstance(fault, (OSError, Broken)):
                         raise
                     attempts.failed(endpoint, fault)
@@ -540,13 +541,12 @@ class Subscription:
                     self.close()
                 raise failure.error
             return True
-        connected = self._sock is not None
         try:
             return self._read(seconds)
         except (OSError, Broken):
             self._hang_up()
             if not self._closed:
-                self._topics.lost += connected
+                self._topics.disconnected()
                 self._reconnect()
             return False
 

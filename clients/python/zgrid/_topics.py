@@ -37,16 +37,23 @@ class Topics:
         self.messages: Deque[Tuple[str, bytes]] = deque()
         self.lost = 0          # A gap of unknown size counts as one
         self.unpacker = unpacker()
+        self.numbers: Dict[Tuple[bytes, int], int] = {}  # The last message on this connection, by topic and publisher
+        self.confirmed = False
 
     def connect(self, now: float, patience: float) -> bytes:
         """What to send first on a new connection. patience: seconds that each step of the handshake may take."""
-        self.frames, self.numbers = Frames(b"SUB", self.user), {}  # type: Frames, Dict[Tuple[bytes, int], int]
+        self.frames = Frames(b"SUB", self.user)
         self.tokens: List[bytes] = []
-        self.confirmed = self.subscribed = False
+        self.subscribed = False
         self.heard_at = self.asked_at = now
         self.unanswered_since: Optional[float] = None
         self.patience = patience
         return self.frames.begin()
+
+    def disconnected(self) -> None:
+        """Counts a gap if the connection was in use. Messages can arrive before all members have confirmed it."""
+        self.lost += self.confirmed or bool(self.numbers)
+        self.confirmed, self.numbers = False, {}
 
     def receive(self, data: bytes, now: float) -> bytes:
         """Returns what to send. Raises Broken."""

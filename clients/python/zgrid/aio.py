@@ -463,6 +463,7 @@ class Subscription:
                     return
                 except BaseException as fault:
                     self._hang_up()
+                    self._topics.disconnected()
                     if isinstance(fault, E.Error) or not isinstance(fault, (OSError, Broken, asyncio.TimeoutError)):
                         raise
                     attempts.failed(endpoint, fault)
@@ -527,13 +528,12 @@ class Subscription:
                     await self.close()
                 raise failure.error
             return True
-        connected = self._reader is not None
         try:
             return await self._read(seconds)
         except (OSError, Broken):
             self._hang_up()
             if not self._closed:
-                self._topics.lost += connected
+                self._topics.disconnected()
                 self._connecting = asyncio.create_task(self._connect_in_background())
             return False
 
