@@ -15,6 +15,7 @@
 #include <zgrid_watch.h>
 #include <zgrid_transaction.h>
 #include <zgrid_lock.h>
+#include <zgrid_queue.h>
 #include <zgrid_node.h>
 
 #endif

@@ -41,7 +41,7 @@
       ZGRID_TOOBIG       key, value or map name exceeds a limit; nothing was changed
       ZGRID_NOMEM        out of memory, here or at the owner; the old value is kept
       ZGRID_DENIED       the server does not allow this
-      ZGRID_WRONGTYPE    the server's reply violates the protocol
+      ZGRID_WRONGTYPE    the key holds another type, such as a list, or the reply violates the protocol
       ZGRID_FENCED       with fence: a later holder of the lock has already used the key
       ZGRID_NOT_IN_AP_MODE    not available for maps in ap mode, because it needs a single current value:
                          conditional writes, getput, getdel, cas, incr, append, locks, fences, read CONFIRM
@@ -299,8 +299,8 @@ zgrid_client_destroy_map (zgrid_client_t *self, const char *map, uint64_t *count
 //  name in the protocol ("STATS", "ROUTES", "PING"). key and value may be NULL. Requests without a session
 //  ("ADMIN", or "DESTROY" of all partitions at once) are not retried: without a reply they return
 //  ZGRID_MAYBE. If the reply's value is neither bytes nor an integer, entry->value is its MessagePack
-//  encoding. ADMIN takes an array of words, EXEC one of conditions and of records (protocol.md, 10.9): value
-//  is its MessagePack encoding.
+//  encoding. ADMIN, QUERY and UPDATE take an array of words, and EXEC one of conditions and of records
+//  (protocol.md, 10.9): value is its MessagePack encoding. WAIT waits for the timeout, but at most 2 s.
 //  Returns the reply's status; ZGRID_BADOP if the server does not know the operation.
 ZGRID_EXPORT int
 zgrid_client_call (zgrid_client_t *self, const char *op, const char *map, const zgrid_bytes_t *key,
@@ -613,6 +613,11 @@ zgrid_iterator_destroy (zgrid_iterator_t **self_p);
 //  ZGRID_NOTFOUND at the end; any other status is an error of this step, and the call may be repeated.
 ZGRID_EXPORT int
 zgrid_iterator_next (zgrid_iterator_t *self, zgrid_bytes_t *key, zgrid_bytes_t *value);
+
+//  Returns true if the key that zgrid_iterator_next returned last holds a hash, list, set, sorted set or
+//  stream. Its value is then empty, but not NULL. Always false for an iterator without values.
+ZGRID_EXPORT bool
+zgrid_iterator_is_collection (const zgrid_iterator_t *self);
 
 #ifdef __cplusplus
 }

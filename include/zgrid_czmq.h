@@ -116,7 +116,8 @@ zgrid_czmq_topic_new (zgrid_topic_t **self_p, const zgrid_topic_options_t *optio
 //  Operations and options have their names from doc/reference/protocol.md, and numbers are decimal text. An
 //  option other than a flag is followed by its value; `deadline` is the request's timeout in milliseconds.
 //  Leave a frame empty if the operation does not use it, or omit it at the end. PUBLISH takes the channel as
-//  its key. Use a zgrid_iterator_t instead of SCAN, and zgrid_czmq_watch_actor instead of CHANGES.
+//  its key. Use a zgrid_iterator_t instead of SCAN, and zgrid_czmq_watch_actor instead of CHANGES. Arrays,
+//  such as the value of QUERY and UPDATE and the reply to TAKE, are encoded in MessagePack.
 //
 //  TRANSACT is followed by its tag and any number of these steps, and replies OK or MISMATCH:
 //
@@ -130,7 +131,7 @@ zgrid_czmq_topic_new (zgrid_topic_t **self_p, const zgrid_topic_options_t *optio
 //  Every other request gets one reply, even if it is invalid. Replies for different keys can arrive in any
 //  order, so each carries the tag of its request, which can be any bytes. The status is a name such as "OK"
 //  or "NOTFOUND". Do not send more than 1,048,576 requests without reading replies.
-//  zactor_destroy waits for outstanding requests other than LOCK, unless zsys_interrupted is set.
+//  zactor_destroy waits for outstanding requests other than LOCK and WAIT, unless zsys_interrupted is set.
 ZGRID_EXPORT zactor_t *
 zgrid_czmq_client_actor (zgrid_client_t *client);
 
@@ -157,7 +158,7 @@ zgrid_czmq_topic_actor (zgrid_topic_t *topic);
 //    "SYNCED", cursor                  The snapshot is complete
 //    "ERROR", status, error message    The watch has ended
 //
-//  The kind is "put", "delete", "expire" or "evict", and the TTL is in milliseconds or -1.
+//  The kind is "put", "delete", "expire", "evict" or "collection", and the TTL is in milliseconds or -1.
 ZGRID_EXPORT zactor_t *
 zgrid_czmq_watch_actor (zgrid_watch_t *watch);
 

@@ -30,7 +30,7 @@ typedef struct {
     size_t size;           // sizeof (zgrid_watch_options_t)
     zgrid_bytes_t key;     // Watch only this key. Not set if its data is NULL
     zgrid_bytes_t prefix;  // Watch only the keys with this prefix. Not set if its data is NULL
-    bool snapshot;         // First deliver the existing entries as ZGRID_CHANGE_PUT, with no gap after them
+    bool snapshot;         // First deliver the existing entries as changes, with no gap after them
     uint32_t batch;        // Maximum number of changes in a batch (0: 256; at most 10,000)
     const char *cursor;    // Resume here. The cursor remembers the key, the prefix and the snapshot
     uint32_t heartbeat_ms; // Interval of empty batches while nothing changes (0: 5,000; at most 60,000)
@@ -42,21 +42,22 @@ typedef struct {
     }
 
 typedef enum {
-    ZGRID_CHANGE_PUT = 0,    // The value or the TTL was set
-    ZGRID_CHANGE_DELETE = 1, // A client removed the entry
-    ZGRID_CHANGE_EXPIRE = 2, // Its TTL or idle time ran out
-    ZGRID_CHANGE_EVICT = 3   // It was removed to free memory
+    ZGRID_CHANGE_PUT = 0,       // The value or the TTL was set
+    ZGRID_CHANGE_DELETE = 1,    // A client removed the entry
+    ZGRID_CHANGE_EXPIRE = 2,    // Its TTL or idle time ran out
+    ZGRID_CHANGE_EVICT = 3,     // It was removed to free memory
+    ZGRID_CHANGE_COLLECTION = 4 // A hash, list, set, sorted set or stream was written
 } zgrid_change_kind_t;
 
 typedef struct {
     int kind; // zgrid_change_kind_t
     zgrid_bytes_t key;
-    zgrid_bytes_t value; // Empty unless the kind is ZGRID_CHANGE_PUT
+    zgrid_bytes_t value; // The value for a PUT, the type such as "list" for a COLLECTION, and otherwise empty
     uint64_t version;
     int64_t ttl_ms; // Milliseconds left, or -1 if there is no TTL
 } zgrid_change_t;
 
-//  Returns "put", "delete", "expire" or "evict".
+//  Returns "put", "delete", "expire", "evict" or "collection".
 ZGRID_EXPORT const char *
 zgrid_change_kind_name (int kind);
 

@@ -263,15 +263,6 @@ zgrid_client_append (zgrid_client_t *self, const char *map, zgrid_bytes_t key, z
     return status;
 }
 
-//  The value of ADMIN, EXEC and TRANSACT is a MessagePack value. False: it is not exactly one.
-static bool
-s_tree (value_t *value)
-{
-    mp_reader_t reader = mp_of (value->bytes);
-    value->kind = VALUE_TREE;
-    return mp_skip (&reader) && mp_at_end (&reader);
-}
-
 int
 zgrid_client_call (zgrid_client_t *self, const char *op, const char *map, const zgrid_bytes_t *key,
                    const zgrid_bytes_t *value, const zgrid_options_t *options, zgrid_entry_t *entry)
@@ -283,8 +274,8 @@ zgrid_client_call (zgrid_client_t *self, const char *op, const char *map, const 
         return client_fail (self, ZGRID_BADOP, op, bytes_str (map), NULL);
     }
     bytes_t named = key ? request_bytes (*key) : bytes_of (NULL, 0);
-    value_t given = value ? value_bytes (request_bytes (*value)) : value_nil ();
-    if (value && (known == OP_ADMIN || known == OP_EXEC || known == OP_TRANSACT) && !s_tree (&given)) {
+    value_t given;
+    if (request_parse_value (known, value, &given) != ZGRID_OK) {
         if (entry)
             *entry = entry_of (ZGRID_MALFORMED);
         return client_fail (self, ZGRID_MALFORMED, op, bytes_str (map),

@@ -272,6 +272,7 @@ zgrid_client_destroy (zgrid_client_t **self_p)
     buf_clear (&self->called[0]);
     buf_clear (&self->called[1]);
     buf_clear (&self->listed);
+    buf_clear (&self->job);
     near_cache_destroy (self);
     if (self->near)
         local_close (&self->near);

@@ -12,7 +12,7 @@
 #define S_OPTIONS                                                                                            \
     (OPT_nx | OPT_xx | OPT_ex | OPT_px | OPT_exat | OPT_pxat | OPT_keepttl | OPT_ifversion | OPT_ifeq        \
      | OPT_get | OPT_gt | OPT_lt | OPT_initial | OPT_deadline | OPT_read | OPT_wait | OPT_fence | OPT_offset \
-     | OPT_into | OPT_watch | OPT_newttl)
+     | OPT_into | OPT_watch | OPT_newttl | OPT_release)
 
 typedef struct {
     zsock_t *pipe; // NULL after $TERM
@@ -43,18 +43,13 @@ static const struct {
 static const char *
 s_parse_value (op_t op, bytes_t frame, value_t *value)
 {
-    mp_reader_t reader = mp_of (frame);
     *value = value_bytes (frame);
     if (op == OP_PUT || op == OP_GETPUT || op == OP_CAS || op == OP_APPEND || op == OP_SETRANGE
         || op == OP_PUBLISH)
         return NULL;
-    if (frame.size == 0)
-        *value = value_nil ();
-    else if (op == OP_ADMIN || op == OP_EXEC || op == OP_NUMSUB) {
-        value->kind = VALUE_TREE;
-        return mp_skip (&reader) && mp_at_end (&reader) ? NULL : "the value must be encoded in MessagePack";
-    }
-    return NULL;
+    zgrid_bytes_t given = { frame.data, frame.size };
+    int status = request_parse_value (op, frame.size ? &given : NULL, value);
+    return status == ZGRID_OK ? NULL : "the value must be encoded in MessagePack";
 }
 
 //  Encodes one option as a pair of a MessagePack map. Returns NULL, or the reason why it is invalid.
@@ -117,12 +112,19 @@ s_reply (const client_actor_t *self, zframe_t *tag, op_t op, const zgrid_entry_t
                 zgrid_status_name (entry->status), value.data, value.size, entry->version, error);
 }
 
+//  The actor does not delay its end for these requests.
+static bool
+s_may_wait (op_t op)
+{
+    return op == OP_LOCK || op == OP_WAIT;
+}
+
 static void
 s_complete (zgrid_future_t *future, void *arg)
 {
     actor_request_t *request = arg;
     s_reply (request->actor, request->tag, request->op, zgrid_future_entry (future));
-    request->actor->outstanding -= request->op != OP_LOCK;
+    request->actor->outstanding -= !s_may_wait (request->op);
     zframe_destroy (&request->tag);
     mem_free (request);
     zgrid_future_destroy (&future);
@@ -256,7 +258,7 @@ s_handle_request (client_actor_t *self, zmsg_t *message)
     zframe_destroy (&name);
     if (future) {
         *request = (actor_request_t) { self, tag, op };
-        self->outstanding += op != OP_LOCK;
+        self->outstanding += !s_may_wait (op);
         zgrid_future_then (future, s_complete, request);
         return;
     }

@@ -57,6 +57,7 @@
 #define CLIENT_LEARN_MS 100u         // Shortest interval between two ROUTES
 #define CLIENT_CONFIRM_MS 10000u     // While the router is used, its cluster is checked at this interval
 #define CLIENT_WATCH_MS 1500u        // The same while a request waits, which gets no other messages
+#define CLIENT_KEY_WAIT_MS 2000u     // The longest time that a server holds a WAIT
 #define CLIENT_FORSAKEN_MAX 1024u    // Abandoned locks that are still asked about,
 #define CLIENT_FORSAKEN_MS 60000u    // and for how long
 #define CLIENT_ROUTERS_MAX 64u       // Most public endpoints that are remembered
@@ -105,7 +106,7 @@ struct client_request {
     bool guarded; // Under a session: repeating it is safe
     bool routed;  // It goes to the router; the slot only keeps its order among others
     bool doubt;   // It may have been executed, but the reply is missing
-    bool waits;   // LOCK and CHANGES: the server may hold back the reply for a long time
+    bool waits;   // LOCK, CHANGES and WAIT: the server may hold back the reply for a long time
     bool apart;   // Sent under the session for locks: not counted in the ack of the other
 };
 
@@ -183,6 +184,13 @@ connection_set_state (connection_t *self, connection_state_t state)
 {
     if (self->state != CONNECTION_LOST)
         self->state = state;
+}
+
+//  Returns true for a read that the server holds until there is something to report.
+static inline bool
+item_is_long_poll (const client_request_t *self)
+{
+    return self->op == OP_CHANGES || self->op == OP_WAIT;
 }
 
 //  True if requests can be sent to it.
@@ -342,6 +350,7 @@ struct zgrid_client {
     buf_t replied;        // Replies of local_run
     buf_t called[2];      // Replies of local_call: the last one, and the one before
     buf_t listed;         // Result of a query for names
+    buf_t job;            // The value that zgrid_take returned last
     descriptor_t epoll;   // Closed: no descriptor was requested
     zgrid_event_fn *on_event; // NULL: no handler
     void *event_arg;
@@ -519,10 +528,15 @@ int
 request_options (const zgrid_client_t *client, const zgrid_options_t *given, options_t *options,
                  uint32_t *timeout_ms);
 
-//  Sets how long a LOCK may wait, by default until the deadline, and extends the timeout, because the reply
-//  comes after that.
+//  Sets how long a LOCK or a WAIT may wait, by default until the deadline, and extends the timeout, because
+//  the reply comes after that.
 void
 request_wait (const zgrid_client_t *client, op_t op, options_t *options, uint32_t *timeout_ms);
+
+//  Converts the value of a call by name, which may be NULL. For an operation that takes an array, the value
+//  is encoded in MessagePack. Returns ZGRID_OK, or ZGRID_MALFORMED if that encoding is invalid.
+int
+request_parse_value (op_t op, const zgrid_bytes_t *given, value_t *value);
 
 //  Checks the record's sizes: ZGRID_OK, ZGRID_MALFORMED, or ZGRID_TOOBIG.
 int

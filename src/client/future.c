@@ -409,8 +409,10 @@ zgrid_client_call_future (zgrid_client_t *self, const char *op, const char *map,
                           const zgrid_bytes_t *value, const zgrid_options_t *options)
 {
     bytes_t named = key ? request_bytes (*key) : bytes_of (NULL, 0);
-    value_t given = value ? value_bytes (request_bytes (*value)) : value_nil ();
+    value_t given;
     record_t record = { op_find (bytes_str (op)), bytes_str (map), key ? &named : NULL, &given, NULL };
+    if (request_parse_value (record.op, value, &given) != ZGRID_OK)
+        return future_known (self, entry_of (ZGRID_MALFORMED));
     return future_make (self, record, options);
 }
 

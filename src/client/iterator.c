@@ -31,6 +31,7 @@ struct zgrid_iterator {
     kept_t kept;
     mp_reader_t reader; // The rest of the present page
     uint32_t left;      // Remaining elements
+    bool is_collection; // Of the last key that was returned
     int failed;         // Status of a lane that failed, until it is returned
 };
 
@@ -87,17 +88,32 @@ zgrid_iterator_destroy (zgrid_iterator_t **self_p)
     }
 }
 
+//  Reads a value, which is nil for a collection. It becomes empty, since older programs expect a pointer.
+static bool
+s_read_value (mp_reader_t *reader, zgrid_bytes_t *value, bool *is_collection)
+{
+    mp_token_t token;
+    if (!mp_next (reader, &token) || (token.kind != MP_BYTES && token.kind != MP_NIL))
+        return false;
+    *is_collection = token.kind == MP_NIL;
+    *value = *is_collection ? zgrid_str ("") : (zgrid_bytes_t) { token.bytes.data, token.bytes.size };
+    return true;
+}
+
 //  Checks the whole page before it is used, so that no key is returned twice.
 static bool
 s_sound (const zgrid_iterator_t *self, bytes_t page)
 {
     mp_reader_t reader = mp_of (page);
     uint32_t count;
-    bytes_t bytes;
+    bytes_t key;
+    zgrid_bytes_t value;
+    bool is_collection;
     if (!mp_array (&reader, &count) || (self->with_values && count % 2))
         return false;
-    while (count--)
-        if (!mp_bytes (&reader, &bytes))
+    for (; count; count -= self->with_values ? 2 : 1)
+        if (!mp_bytes (&reader, &key)
+            || (self->with_values && !s_read_value (&reader, &value, &is_collection)))
             return false;
     return true;
 }
@@ -215,15 +231,20 @@ zgrid_iterator_next (zgrid_iterator_t *self, zgrid_bytes_t *key, zgrid_bytes_t *
     mp_bytes (&self->reader, &bytes); // s_sound has checked it
     self->left--;
     *key = (zgrid_bytes_t) { bytes.data, bytes.size };
-    if (value)
-        *value = (zgrid_bytes_t) { NULL, 0 };
+    zgrid_bytes_t found = { NULL, 0 };
     if (self->with_values) {
-        mp_bytes (&self->reader, &bytes);
+        s_read_value (&self->reader, &found, &self->is_collection);
         self->left--;
-        if (value)
-            *value = (zgrid_bytes_t) { bytes.data, bytes.size };
     }
+    if (value)
+        *value = found;
     return ZGRID_OK;
+}
+
+bool
+zgrid_iterator_is_collection (const zgrid_iterator_t *self)
+{
+    return self->is_collection;
 }
 
 //  ------------------------------------------------------------------------------------------------

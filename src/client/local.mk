@@ -12,4 +12,4 @@ libzgrid_inner_la_SOURCES += src/client/adopt.c src/client/api.c src/client/batc
     src/client/session.c src/client/stream.c src/client/stream.h src/client/subscriber.c src/client/subscriber_impl.h \
     src/client/subscriber_actor.c src/client/subscriber_inner.h src/client/watch.c src/client/watch_actor.c \
     src/client/transaction.c src/client/loader.c src/client/lock.c src/client/lock_steps.c src/client/observer.c \
-    src/client/lock_steps.h src/client/renewer.c src/client/renewer.h
+    src/client/lock_steps.h src/client/queue.c src/client/renewer.c src/client/renewer.h

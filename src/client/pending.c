@@ -79,8 +79,8 @@ pending_low (pending_t *self, bool apart)
     //  Examines each id once
     for (; *low <= self->last; ++*low) {
         const client_request_t *item = pending_find (self, *low);
-        //  A waiting CHANGES belongs to no session, so it must not hold back the ack
-        if (item && item->apart == apart && item->op != OP_CHANGES)
+        //  A long poll belongs to no session, so it must not hold back the ack
+        if (item && item->apart == apart && !item_is_long_poll (item))
             break;
     }
     return *low;

@@ -36,8 +36,9 @@ zgrid_pipeline_destroy (zgrid_pipeline_t **self_p)
     }
 }
 
+//  Adds a record, or its failure if `status` is an error in its arguments.
 static int
-s_add (zgrid_pipeline_t *self, record_t record, const zgrid_options_t *given)
+s_add (zgrid_pipeline_t *self, record_t record, const zgrid_options_t *given, int status)
 {
     batch_t *batch = &self->batch;
     size_t index = batch->count;
@@ -46,9 +47,9 @@ s_add (zgrid_pipeline_t *self, record_t record, const zgrid_options_t *given)
     if (index == batch->room && !batch_reserve (batch, index ? index + 1 : S_ROOM_FIRST))
         return -1;
     options_t options;
-    int status = ZGRID_OK;
+    bool waits = record.op == OP_LOCK || record.op == OP_WAIT;
     //  Most replies have no metadata, and decoding takes time
-    if (given || self->client->timeout_ms != CLIENT_TIMEOUT_MS || record.op == OP_LOCK) {
+    if (status == ZGRID_OK && (given || self->client->timeout_ms != CLIENT_TIMEOUT_MS || waits)) {
         uint32_t timeout_ms; // The pipeline has one timeout for all
         status = request_options (self->client, given, &options, &timeout_ms);
         request_wait (self->client, record.op, &options, &timeout_ms);
@@ -66,7 +67,7 @@ zgrid_pipeline_get (zgrid_pipeline_t *self, const char *map, zgrid_bytes_t key,
                     const zgrid_options_t *options)
 {
     bytes_t named = request_bytes (key);
-    return s_add (self, (record_t) { OP_GET, bytes_str (map), &named, NULL, NULL }, options);
+    return s_add (self, (record_t) { OP_GET, bytes_str (map), &named, NULL, NULL }, options, ZGRID_OK);
 }
 
 int
@@ -75,7 +76,7 @@ zgrid_pipeline_put (zgrid_pipeline_t *self, const char *map, zgrid_bytes_t key, 
 {
     bytes_t named = request_bytes (key);
     value_t stored = value_bytes (request_bytes (value));
-    return s_add (self, (record_t) { OP_PUT, bytes_str (map), &named, &stored, NULL }, options);
+    return s_add (self, (record_t) { OP_PUT, bytes_str (map), &named, &stored, NULL }, options, ZGRID_OK);
 }
 
 int
@@ -83,7 +84,7 @@ zgrid_pipeline_del (zgrid_pipeline_t *self, const char *map, zgrid_bytes_t key,
                     const zgrid_options_t *options)
 {
     bytes_t named = request_bytes (key);
-    return s_add (self, (record_t) { OP_DEL, bytes_str (map), &named, NULL, NULL }, options);
+    return s_add (self, (record_t) { OP_DEL, bytes_str (map), &named, NULL, NULL }, options, ZGRID_OK);
 }
 
 int
@@ -92,7 +93,7 @@ zgrid_pipeline_incr (zgrid_pipeline_t *self, const char *map, zgrid_bytes_t key,
 {
     bytes_t named = request_bytes (key);
     value_t added = value_int (delta);
-    return s_add (self, (record_t) { OP_INCR, bytes_str (map), &named, &added, NULL }, options);
+    return s_add (self, (record_t) { OP_INCR, bytes_str (map), &named, &added, NULL }, options, ZGRID_OK);
 }
 
 int
@@ -100,9 +101,9 @@ zgrid_pipeline_call (zgrid_pipeline_t *self, const char *op, const char *map, co
                      const zgrid_bytes_t *value, const zgrid_options_t *options)
 {
     bytes_t named = key ? request_bytes (*key) : bytes_of (NULL, 0);
-    value_t given = value ? value_bytes (request_bytes (*value)) : value_nil ();
+    value_t given;
     record_t record = { op_find (bytes_str (op)), bytes_str (map), key ? &named : NULL, &given, NULL };
-    return s_add (self, record, options);
+    return s_add (self, record, options, request_parse_value (record.op, value, &given));
 }
 
 int

@@ -121,15 +121,32 @@ request_options (const zgrid_client_t *client, const zgrid_options_t *given, opt
 void
 request_wait (const zgrid_client_t *client, op_t op, options_t *options, uint32_t *timeout_ms)
 {
-    if (op != OP_LOCK)
+    if (op != OP_LOCK && op != OP_WAIT)
         return;
     if (!(options->given & OPT_wait))
         options->wait = *timeout_ms < LOCK_WAIT_MAX ? *timeout_ms : LOCK_WAIT_MAX;
+    if (op == OP_WAIT && options->wait > CLIENT_KEY_WAIT_MS)
+        options->wait = CLIENT_KEY_WAIT_MS;
     uint64_t within = options->wait + client->timeout_ms;
     if (options->wait <= LOCK_WAIT_MAX && *timeout_ms < within)
         *timeout_ms = within < UINT32_MAX ? (uint32_t) within : UINT32_MAX;
     options->given |= OPT_wait | OPT_deadline;
     options->deadline = *timeout_ms;
+}
+
+int
+request_parse_value (op_t op, const zgrid_bytes_t *given, value_t *value)
+{
+    *value = given ? value_bytes (request_bytes (*given)) : value_nil ();
+    bool takes_array = op == OP_ADMIN || op == OP_EXEC || op == OP_TRANSACT || op == OP_NUMSUB
+                       || op == OP_QUERY || op == OP_UPDATE;
+    if (!given || !takes_array)
+        return ZGRID_OK;
+    if (!given->data)
+        return ZGRID_MALFORMED;
+    mp_reader_t reader = mp_of (value->bytes);
+    value->kind = VALUE_TREE;
+    return mp_skip (&reader) && mp_at_end (&reader) ? ZGRID_OK : ZGRID_MALFORMED;
 }
 
 int
@@ -210,7 +227,7 @@ request_item (const zgrid_client_t *client, const record_t *record, bytes_t enco
                    || (record->options && (record->options->given & OPT_read)
                        && bytes_equal (record->options->read, bytes_str ("stale")));
     uint64_t wait = record->options ? record->options->wait : 0;
-    item->waits = record->op == OP_CHANGES || (record->op == OP_LOCK && wait);
+    item->waits = item_is_long_poll (item) || (record->op == OP_LOCK && wait);
     if (item->waits)
         item->wait_until = (uint32_t) (wait_clock () + wait);
     item->guarded = item->writes && item->slot != SLOT_NONE && !item->routed;

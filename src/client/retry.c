@@ -239,7 +239,7 @@ s_overdue (const zgrid_client_t *client, const client_request_t *item, uint64_t 
     bool gone = connection->state == CONNECTION_FOREIGN ? connection != client->connections[0]
                                                         : connection->state != CONNECTION_USED;
     //  Each copy of a long poll would wait at the server, so it is repeated only on a new connection
-    if (item->op == OP_CHANGES)
+    if (item_is_long_poll (item))
         return gone || (s_is_cut_off (item) && stream_is_open (connection->stream));
     return gone || (uint32_t) now - item->sent_at >= s_patience (client, item);
 }
@@ -262,7 +262,7 @@ s_may_wait (const client_request_t *item)
 static bool
 s_is_silent (const zgrid_client_t *client, const client_request_t *item, uint64_t now)
 {
-    if (item->op == OP_CHANGES)
+    if (item_is_long_poll (item))
         return s_is_cut_off (item) && stream_due (item->connection->stream) != TIME_NEVER;
     return !s_may_wait (item) && s_overdue (client, item, now) && s_unheard (item);
 }
@@ -306,7 +306,7 @@ s_resend (zgrid_client_t *client, uint64_t now)
             item->sent_at = (uint32_t) now;
         }
         uint64_t look = now + (s_patience (client, item) - ((uint32_t) now - item->sent_at));
-        if (item->op == OP_CHANGES)
+        if (item_is_long_poll (item))
             look = now + (s_is_cut_off (item) ? CLIENT_BACKOFF_MS : CLIENT_SILENCE_MS);
         client->look_at = look < client->look_at ? look : client->look_at;
     }

@@ -10,7 +10,8 @@
 static const char *const s_kinds[] = { [ZGRID_CHANGE_PUT] = "put",
                                        [ZGRID_CHANGE_DELETE] = "delete",
                                        [ZGRID_CHANGE_EXPIRE] = "expire",
-                                       [ZGRID_CHANGE_EVICT] = "evict" };
+                                       [ZGRID_CHANGE_EVICT] = "evict",
+                                       [ZGRID_CHANGE_COLLECTION] = "collection" };
 #define S_KINDS ((int) (sizeof s_kinds / sizeof s_kinds[0]))
 
 //  A decoded reply. Everything in it points into the future.

@@ -18,6 +18,7 @@ LIBRARY_TESTS += tests/actor/check_client_futures
 LIBRARY_TESTS += tests/actor/check_client_keys
 LIBRARY_TESTS += tests/actor/check_client_locks
 LIBRARY_TESTS += tests/actor/check_client_many
+LIBRARY_TESTS += tests/actor/check_client_queue
 LIBRARY_TESTS += tests/actor/check_client_renewing
 LIBRARY_TESTS += tests/actor/check_client_scouts
 LIBRARY_TESTS += tests/actor/check_client_sessions

@@ -1,0 +1,68 @@
+/*  zgrid_queue.h: reliable job queues.
+
+    SPDX-License-Identifier: MPL-2.0
+
+    A queue is a list under a key of a map, so Redis clients can push to it with RPUSH. A worker takes a job
+    with a lease, and acknowledges it when the work is done. If the lease ends first, for example because the
+    worker has died, the job returns to the front of the queue. An acknowledged push is therefore delivered at
+    least once, and a job must be safe to run twice.
+
+    These are blocking calls on a client, with the threading rules and the errors listed in zgrid_client.h.
+    They also return ZGRID_WRONGTYPE if the key holds something other than a list, ZGRID_NOT_IN_AP_MODE for a
+    map in AP mode, and ZGRID_BADOP if the servers are too old or their upgrade is not finished. Pushing needs
+    the `write` permission, and a worker needs both `read` and `write`.
+*/
+#ifndef ZGRID_QUEUE_H_INCLUDED
+#define ZGRID_QUEUE_H_INCLUDED
+
+#include <zgrid_client.h>
+
+#ifdef __cplusplus
+extern "C" {
+#endif
+
+typedef struct {
+    zgrid_bytes_t value; // Valid until the next zgrid_take on the client, or until the client is destroyed
+    char receipt[32];    // A string that identifies this delivery. Any client can use it
+    int64_t lease_ms;    // How long the lease lasted when the server granted it
+} zgrid_job_t;
+
+//  Appends from 1 to 100,000 jobs to a queue, atomically and in order. Sets *length, unless it is NULL, to
+//  the new length of the queue.
+ZGRID_EXPORT int
+zgrid_push (zgrid_client_t *client, const char *map, zgrid_bytes_t key, const zgrid_bytes_t *values,
+            size_t count, uint64_t *length);
+
+//  Takes the job at the front of a queue, with a lease of lease_ms (0: 30,000). While the queue is empty or
+//  the cluster is unavailable, it waits up to wait_ms, or without a limit if that is -1. During an outage,
+//  the last request can add the client's timeout to this. The client's futures make progress meanwhile.
+//  Returns ZGRID_OK; ZGRID_NOTFOUND if the queue stayed empty; or the last error if the wait ended during an
+//  outage. After ZGRID_MAYBE a job may have been taken, and it returns to the queue when its lease ends.
+ZGRID_EXPORT ZGRID_CHECKED int
+zgrid_take (zgrid_client_t *client, const char *map, zgrid_bytes_t key, uint32_t lease_ms, int wait_ms,
+            zgrid_job_t *job);
+
+//  Acknowledges a job, which removes it for good. Returns ZGRID_OK; ZGRID_NOTFOUND if the lease has ended or
+//  the receipt is unknown, in which case the job may run again; ZGRID_MALFORMED if the receipt is garbled.
+ZGRID_EXPORT int
+zgrid_ack (zgrid_client_t *client, const char *map, zgrid_bytes_t key, const char *receipt);
+
+//  Changes a job's lease to end lease_ms (0: 30,000) from now. Returns the same as zgrid_ack.
+ZGRID_EXPORT int
+zgrid_extend (zgrid_client_t *client, const char *map, zgrid_bytes_t key, const char *receipt,
+              uint32_t lease_ms);
+
+//  Ends a job's lease and returns the job to the front of the queue. Returns the same as zgrid_ack.
+ZGRID_EXPORT int
+zgrid_release (zgrid_client_t *client, const char *map, zgrid_bytes_t key, const char *receipt);
+
+//  Sets *length to the number of jobs that are waiting, which excludes leased jobs. A queue that does not
+//  exist has the length 0.
+ZGRID_EXPORT int
+zgrid_queue_length (zgrid_client_t *client, const char *map, zgrid_bytes_t key, uint64_t *length);
+
+#ifdef __cplusplus
+}
+#endif
+
+#endif

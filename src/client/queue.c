@@ -1,0 +1,210 @@
+//  queue: reliable job queues, built on UPDATE, QUERY, TAKE, ACK and WAIT.
+//  SPDX-License-Identifier: MPL-2.0
+#include <sys/param.h>
+#include <zgrid_queue.h>
+
+#include "client_impl.h"
+
+#define S_LEASE_MS 30000u
+#define S_PUSH_MAX 100000u // The servers' limit for the elements that one command changes
+
+static int
+s_enter (zgrid_client_t *client, op_t op, bytes_t map)
+{
+    int status = client_enter (client);
+    return status == ZGRID_OK
+               ? status
+               : client_fail (client, status, op_info (op)->name, map, "cannot block in a callback");
+}
+
+//  Sends a record with the client's timeout, and waits for the reply.
+static int
+s_call (zgrid_client_t *client, record_t record, options_t options, zgrid_entry_t *entry)
+{
+    int status = s_enter (client, record.op, record.map);
+    if (status != ZGRID_OK) {
+        *entry = entry_of (status);
+        return status;
+    }
+    uint32_t timeout_ms = client->timeout_ms;
+    options.given |= OPT_deadline;
+    options.deadline = timeout_ms;
+    request_wait (client, record.op, &options, &timeout_ms);
+    record.options = &options;
+    return call_wire (client, &record, timeout_ms, entry);
+}
+
+static options_t
+s_lease (uint32_t lease_ms)
+{
+    return (options_t) { .given = OPT_px, .px = lease_ms ? lease_ms : S_LEASE_MS };
+}
+
+//  Runs a list command whose result is the length of the list.
+static int
+s_run_command (zgrid_client_t *client, op_t op, const char *map, bytes_t key, const char *command,
+               const zgrid_bytes_t *values, uint32_t count, uint64_t *length)
+{
+    buf_t words = BUF_INIT;
+    wire_add_array (&words, count + 1);
+    wire_add_text (&words, command);
+    for (uint32_t at = 0; at < count; at++)
+        wire_add_bytes (&words, request_bytes (values[at]));
+    value_t value = { .kind = VALUE_TREE, .bytes = buf_bytes (&words) };
+    record_t record = { op, bytes_str (map), &key, &value, NULL };
+    zgrid_entry_t entry = entry_of (ZGRID_NOMEM);
+    int status = words.failed ? client_fail (client, ZGRID_NOMEM, op_info (op)->name, record.map, NULL)
+                              : s_call (client, record, (options_t) { .given = 0 }, &entry);
+    buf_clear (&words);
+    if (length)
+        *length = (uint64_t) entry.integer;
+    return status;
+}
+
+int
+zgrid_push (zgrid_client_t *client, const char *map, zgrid_bytes_t key, const zgrid_bytes_t *values,
+            size_t count, uint64_t *length)
+{
+    if (length)
+        *length = 0;
+    if (count > S_PUSH_MAX)
+        return client_fail (client, ZGRID_TOOBIG, "UPDATE", bytes_str (map),
+                            "push at most 100,000 jobs at a time");
+    bool valid = values && count;
+    for (size_t at = 0; valid && at < count; at++)
+        valid = values[at].data || values[at].size == 0;
+    if (!valid)
+        return client_fail (client, ZGRID_MALFORMED, "UPDATE", bytes_str (map),
+                            "a push needs at least one value, and none may be NULL");
+    return s_run_command (client, OP_UPDATE, map, request_bytes (key), "RPUSH", values, (uint32_t) count,
+                          length);
+}
+
+int
+zgrid_queue_length (zgrid_client_t *client, const char *map, zgrid_bytes_t key, uint64_t *length)
+{
+    return s_run_command (client, OP_QUERY, map, request_bytes (key), "LLEN", NULL, 0, length);
+}
+
+//  ------------------------------------------------------------------------------------------------
+//  Taking
+
+//  Copies the value, because a worker makes other calls, such as zgrid_extend, while it uses the job.
+static int
+s_read_job (zgrid_client_t *client, bytes_t map, const zgrid_entry_t *entry, zgrid_job_t *job)
+{
+    mp_reader_t reader = mp_of (request_bytes (entry->value));
+    uint32_t count;
+    bytes_t receipt, value;
+    if (!mp_array (&reader, &count) || count < 2 || !mp_bytes (&reader, &receipt)
+        || receipt.size >= sizeof job->receipt || !mp_bytes (&reader, &value))
+        return client_fail (client, ZGRID_WRONGTYPE, "TAKE", map, "the server's reply is not a job");
+    buf_add (&client->job, value.data, value.size);
+    if (client->job.failed)
+        return client_fail (client, ZGRID_NOMEM, "TAKE", map, NULL);
+    job->value = value.size ? (zgrid_bytes_t) { client->job.data, value.size } : zgrid_str ("");
+    memcpy (job->receipt, receipt.data, receipt.size);
+    job->lease_ms = entry->ttl_ms;
+    return ZGRID_OK;
+}
+
+//  Returns ZGRID_OK when the queue may have a job, ZGRID_NOTFOUND at the deadline, or an error.
+static int
+s_await_job (zgrid_client_t *client, bytes_t map, bytes_t key, uint64_t until)
+{
+    int status = ZGRID_NOTFOUND;
+    for (uint64_t now = wait_clock (); status == ZGRID_NOTFOUND && now < until; now = wait_clock ()) {
+        zgrid_entry_t entry;
+        status = s_call (client, (record_t) { OP_WAIT, map, &key, NULL, NULL },
+                         (options_t) { .given = OPT_wait, .wait = until - now }, &entry);
+    }
+    return status;
+}
+
+//  Some failures are reported at once, so repeating the request without a pause could spin.
+static void
+s_pause (zgrid_client_t *client, uint64_t until)
+{
+    uint64_t end = wait_clock () + CLIENT_REPEAT_MS;
+    end = MIN (end, until);
+    while (!wait_is_over (client, end)) {
+        wait_turn (client, end);
+        future_call (client);
+    }
+}
+
+static int
+s_take (zgrid_client_t *client, bytes_t map, bytes_t key, uint32_t lease_ms, uint64_t until, zgrid_job_t *job)
+{
+    for (;;) {
+        zgrid_entry_t entry;
+        int status = s_call (client, (record_t) { OP_TAKE, map, &key, NULL, NULL }, s_lease (lease_ms),
+                             &entry);
+        if (status == ZGRID_OK)
+            return s_read_job (client, map, &entry, job);
+        if (status == ZGRID_NOTFOUND)
+            status = s_await_job (client, map, key, until);
+        //  The server wakes only one worker for each job, so this one tries again even at its deadline.
+        if (status == ZGRID_OK)
+            continue;
+        if (!reply_is_transient (status))
+            return status;
+        s_pause (client, until);
+        if (wait_is_over (client, until))
+            return status;
+    }
+}
+
+int
+zgrid_take (zgrid_client_t *client, const char *map, zgrid_bytes_t key, uint32_t lease_ms, int wait_ms,
+            zgrid_job_t *job)
+{
+    *job = (zgrid_job_t) { .lease_ms = 0 };
+    //  A handle that cannot be used after a fork must fail here, or the loop would treat it as an outage.
+    int status = s_enter (client, OP_TAKE, bytes_str (map));
+    if (status != ZGRID_OK)
+        return status;
+    if (key.size && !key.data)
+        return client_fail (client, ZGRID_MALFORMED, "TAKE", bytes_str (map), "the key must not be NULL");
+    //  The key may be the result of an earlier call, which does not outlive the requests that follow.
+    buf_t name = BUF_INIT;
+    buf_add (&name, key.data, key.size);
+    buf_clear (&client->job);
+    status = name.failed ? client_fail (client, ZGRID_NOMEM, "TAKE", bytes_str (map), NULL)
+                         : s_take (client, bytes_str (map), buf_bytes (&name), lease_ms,
+                                   wait_deadline (wait_ms), job);
+    buf_clear (&name);
+    return status;
+}
+
+//  ------------------------------------------------------------------------------------------------
+//  Receipts
+
+static int
+s_send_ack (zgrid_client_t *client, const char *map, zgrid_bytes_t key, const char *receipt,
+            options_t options)
+{
+    bytes_t name = request_bytes (key);
+    value_t value = value_bytes (bytes_str (receipt));
+    zgrid_entry_t entry;
+    return s_call (client, (record_t) { OP_ACK, bytes_str (map), &name, &value, NULL }, options, &entry);
+}
+
+int
+zgrid_ack (zgrid_client_t *client, const char *map, zgrid_bytes_t key, const char *receipt)
+{
+    return s_send_ack (client, map, key, receipt, (options_t) { .given = 0 });
+}
+
+int
+zgrid_extend (zgrid_client_t *client, const char *map, zgrid_bytes_t key, const char *receipt,
+              uint32_t lease_ms)
+{
+    return s_send_ack (client, map, key, receipt, s_lease (lease_ms));
+}
+
+int
+zgrid_release (zgrid_client_t *client, const char *map, zgrid_bytes_t key, const char *receipt)
+{
+    return s_send_ack (client, map, key, receipt, (options_t) { .given = OPT_release });
+}
