@@ -6,7 +6,8 @@
 //  PROTOCOL: zgrid (a message for each request), batch (one message for all), redis, memcached, echo (as many
 //  bytes as redis, which come back). `fill` writes every key in order, and stops after the last one. `pair`
 //  writes two keys in a transaction: TRANSACT with a session, or MULTI, SET, SET and EXEC. SIGTERM ends a run
-//  early. Prints one JSON object; times are those of the whole DEPTH.
+//  early. Prints one JSON object; times are those of the whole DEPTH. With -c, Redis requests are the given
+//  commands instead of GET and SET.
 //  SPDX-License-Identifier: MPL-2.0
 #include <arpa/inet.h>
 #include <errno.h>
@@ -31,6 +32,7 @@
 #define S_TIMES_MAX (1u << 22)
 #define S_EVENTS 256
 #define S_TIMEOUT_SECONDS 10
+#define S_COMMANDS_MAX 4
 #define S_PAIR_LINES 6 // OK, QUEUED twice, and an array of two OKs
 #define S_WAIT "*3\r\n$4\r\nWAIT\r\n$1\r\n1\r\n$1\r\n0\r\n"
 #define S_WAITAOF "*4\r\n$7\r\nWAITAOF\r\n$1\r\n1\r\n$1\r\n1\r\n$1\r\n0\r\n"
@@ -55,6 +57,8 @@ typedef struct {
     size_t depth, keys;
     uint32_t *numbers; // The keys to use, or NULL for all from 0 to keys - 1
     bool put, fill, pair;
+    buf_t commands[S_COMMANDS_MAX]; // Those of -c, in RESP, with their placeholders
+    size_t command_count;
     const char *wait; // A Redis command that follows each DEPTH of SETs, or NULL
     size_t wait_replies;
     const char *user, *secret;
@@ -62,6 +66,7 @@ typedef struct {
     uint64_t random;
     buf_t out, body, pair_value;
     char value[S_VALUE];
+    uint64_t drawn; // Keys that `fill` has used
     uint64_t sent, misses, errors;
 } s_load_t;
 
@@ -181,15 +186,45 @@ s_add_message (s_load_t *self, s_conn_t *conn)
         zmtp_write (&self->out, &body, 1);
 }
 
-static size_t
-s_next_key (s_load_t *self)
+static uint64_t
+s_random (s_load_t *self)
 {
     self->random ^= self->random << 13;
     self->random ^= self->random >> 7;
     self->random ^= self->random << 17;
-    size_t index = (self->fill ? self->sent : self->random) % self->keys;
-    self->sent++;
+    return self->random;
+}
+
+static size_t
+s_next_key (s_load_t *self)
+{
+    size_t index = (self->fill ? self->drawn++ : s_random (self)) % self->keys;
     return self->numbers ? self->numbers[index] : index;
+}
+
+static void
+s_add_bulk (buf_t *out, const char *data, size_t size)
+{
+    char header[32];
+    buf_add (out, header, (size_t) snprintf (header, sizeof header, "$%zu\r\n", size));
+    buf_add (out, data, size);
+    buf_add (out, "\r\n", 2);
+}
+
+//  Adds a command of -c to `out`, and replaces its placeholders.
+static void
+s_request_command (s_load_t *self, bytes_t command)
+{
+    const char *next = (const char *) command.data, *end = next + command.size;
+    for (const char *mark; (mark = memchr (next, '%', (size_t) (end - next))); next = mark + 2) {
+        char word[32];
+        buf_add (&self->out, next, (size_t) (mark - next));
+        int size = mark[1] == 'k'   ? snprintf (word, sizeof word, "k%015zu", s_next_key (self))
+                   : mark[1] == 'r' ? snprintf (word, sizeof word, "%" PRIu64, s_random (self) % self->keys)
+                                    : snprintf (word, sizeof word, "%" PRIu64, s_now ());
+        s_add_bulk (&self->out, word, (size_t) size);
+    }
+    buf_add (&self->out, next, (size_t) (end - next));
 }
 
 //  Adds one request to `out`. Native requests use the map that holds Redis database 0.
@@ -197,6 +232,12 @@ static void
 s_request (s_load_t *self, s_conn_t *conn, uint64_t id)
 {
     char key[32], text[256];
+    self->sent++;
+    if (self->command_count) {
+        s_request_command (self,
+                           buf_bytes (&self->commands[(conn->answered + id - 1) % self->command_count]));
+        return;
+    }
     snprintf (key, sizeof key, "k%015zu", s_next_key (self));
     if (self->protocol <= S_BATCH) {
         bytes_t name = bytes_of (key, 16);
@@ -240,6 +281,7 @@ s_request_pair (s_load_t *self, s_conn_t *conn, uint64_t id)
     wire_add_array (tree, 2);
     for (uint64_t at = 1; at <= 2; at++) {
         char key[32];
+        self->sent++;
         snprintf (key, sizeof key, "k%015zu", s_next_key (self));
         bytes_t name = bytes_of (key, 16);
         value_t value = value_bytes (bytes_of (self->value, S_VALUE));
@@ -337,6 +379,29 @@ s_take_text (s_load_t *self, s_conn_t *conn, bytes_t rest)
     return size;
 }
 
+//  One item of the reply to a command of -c. The items of an array are counted as further replies.
+static size_t
+s_take_item (s_load_t *self, s_conn_t *conn, bytes_t rest)
+{
+    const uint8_t *end = memchr (rest.data, '\n', rest.size);
+    if (!end)
+        return 0;
+    size_t size = (size_t) (end + 1 - rest.data);
+    bool bulk = rest.data[0] == '$', array = rest.data[0] == '*';
+    long length = bulk || array ? strtol ((const char *) rest.data + 1, NULL, 10) : 0;
+    if (bulk && length >= 0)
+        size += (size_t) length + 2;
+    if (size > rest.size)
+        return 0;
+    self->misses += length < 0 || (array && length == 0);
+    if (rest.data[0] == '-' && self->errors++ == 0)
+        fprintf (stderr, "bench-load: first error: %.*s", (int) size, (const char *) rest.data);
+    if (array && length > 0)
+        conn->left += (size_t) length;
+    conn->left--;
+    return size;
+}
+
 //  Takes the replies that are there.
 static void
 s_take (s_load_t *self, s_conn_t *conn)
@@ -346,6 +411,7 @@ s_take (s_load_t *self, s_conn_t *conn)
         size_t size = rest.size;
         if (size && self->protocol != S_ECHO)
             size = self->protocol <= S_BATCH ? s_take_message (self, conn, rest)
+                   : self->command_count     ? s_take_item (self, conn, rest)
                                              : s_take_text (self, conn, rest);
         if (size == 0)
             return;
@@ -427,7 +493,8 @@ s_run (s_load_t *self, size_t connections, double seconds)
                 continue;
             now = s_now ();
             times[rounds++ % S_TIMES_MAX] = (uint32_t) ((now - conn->began) / 10);
-            if (s_stopped || (self->fill ? self->sent >= self->keys : now >= end))
+            if (s_stopped
+                || (self->fill ? self->drawn >= self->keys || self->sent >= self->keys : now >= end))
                 active--;
             else
                 s_ask (self, conn);
@@ -481,6 +548,8 @@ s_usage (void)
            "       bench-load serve PORT     the peer of echo\n"
            "PROTOCOL: zgrid, batch, redis, memcached or echo\n"
            "  -k FILE    use only the keys whose numbers FILE lists\n"
+           "  -c COMMAND redis: send this command instead; several take turns. These words are replaced:\n"
+           "             %k a key, %v a value, %r a random number below KEYS, %t the time\n"
            "  -w         redis: send WAIT 1 0 with each DEPTH of SETs\n"
            "  -W         redis: send WAITAOF 1 1 0 instead\n"
            "  -u USER    redis: the user for AUTH\n"
@@ -504,6 +573,32 @@ s_read_numbers (s_load_t *self, const char *path)
         s_fail ("memory");
     self->numbers = (void *) numbers.data;
     self->keys = numbers.size / sizeof *self->numbers;
+}
+
+//  Encodes a command of -c. The placeholders that differ between requests stay as they are.
+static void
+s_parse_command (s_load_t *self, char *text)
+{
+    if (self->command_count == S_COMMANDS_MAX)
+        s_usage ();
+    buf_t words = BUF_INIT, *command = &self->commands[self->command_count++];
+    size_t count = 0;
+    for (char *word = strtok (text, " "); word; word = strtok (NULL, " "), count++) {
+        if (!strchr (word, '%'))
+            s_add_bulk (&words, word, strlen (word));
+        else if (word[0] != '%' || strlen (word) != 2 || !strchr ("kvrt", word[1]))
+            s_usage ();
+        else if (word[1] == 'v')
+            s_add_bulk (&words, self->value, S_VALUE);
+        else
+            buf_add_text (&words, word);
+    }
+    if (count == 0)
+        s_usage ();
+    char header[32];
+    buf_add (command, header, (size_t) snprintf (header, sizeof header, "*%zu\r\n", count));
+    buf_add (command, words.data, words.size);
+    buf_clear (&words);
 }
 
 static bool
@@ -530,9 +625,11 @@ static void
 s_parse_options (s_load_t *self, int argc, char **argv)
 {
     const char *server = NULL;
-    for (int option; (option = getopt (argc, argv, "k:wWu:a:s:")) != -1;) {
+    for (int option; (option = getopt (argc, argv, "k:c:wWu:a:s:")) != -1;) {
         if (option == 'k')
             s_read_numbers (self, optarg);
+        else if (option == 'c')
+            s_parse_command (self, optarg);
         else if (option == 'w') {
             self->wait = S_WAIT;
             self->wait_replies = 1;
@@ -548,6 +645,9 @@ s_parse_options (s_load_t *self, int argc, char **argv)
         else
             s_usage ();
     }
+    //  With the same numbers in every run, ZADD would find most of its scores unchanged
+    if (self->command_count)
+        self->random += s_now ();
     if (server)
         self->curve = s_curve_config (self->secret, server);
 }
@@ -559,6 +659,7 @@ main (int argc, char **argv)
     if (argc == 3 && strcmp (argv[1], "serve") == 0)
         s_serve_echo ((uint16_t) atoi (argv[2]));
     s_load_t load = { .protocol = S_ZGRID, .random = 88172645463325252, .keys = 100000, .user = "default" };
+    memset (load.value, 'v', S_VALUE);
     s_parse_options (&load, argc, argv);
     argc -= optind;
     argv += optind;
@@ -566,7 +667,6 @@ main (int argc, char **argv)
         s_usage ();
     while (load.protocol < S_PROTOCOLS && strcmp (s_names[load.protocol], argv[0]) != 0)
         load.protocol++;
-    memset (load.value, 'v', S_VALUE);
     load.port = (uint16_t) atoi (argv[1]);
     load.depth = strtoul (argv[3], NULL, 10);
     load.fill = strcmp (argv[4], "fill") == 0;
@@ -574,7 +674,8 @@ main (int argc, char **argv)
     load.put = load.fill || load.pair || strcmp (argv[4], "put") == 0;
     if (argc > 6 && !load.numbers)
         load.keys = strtoul (argv[6], NULL, 10);
-    if (load.protocol == S_PROTOCOLS || !load.depth || !load.keys || (load.wait && load.protocol != S_REDIS)
+    if (load.protocol == S_PROTOCOLS || !load.depth || !load.keys
+        || ((load.wait || load.command_count) && load.protocol != S_REDIS)
         || (load.pair && load.protocol != S_ZGRID && load.protocol != S_REDIS))
         s_usage ();
     signal (SIGTERM, s_stop);

@@ -24,10 +24,10 @@ IDLE_SECONDS = 1  # At least this long, to include the timers that fire once a s
 SETTLE_SECONDS = 3  # A new cluster has a burst of background work about two seconds after it was loaded
 
 
-def _thread_times (zgrid: servers.Zgrid) -> collections.Counter [str]:
+def thread_times (running: list [processes.Process]) -> collections.Counter [str]:
     """The CPU time of every thread so far, in nanoseconds. `schedstat` is finer than the clock ticks in `stat`."""
     times: collections.Counter [str] = collections.Counter ()
-    for process in zgrid.processes:
+    for process in running:
         for path in glob.glob (f'/proc/{process.pid}/task/*/schedstat'):
             with contextlib.suppress (FileNotFoundError, ProcessLookupError), open (path) as file:
                 times [path] = int (file.read ().split () [0])
@@ -89,9 +89,9 @@ def threads (bench: Bench) -> list [Line]:
     @bench.once_per_round
     def shares (actors: int, protocol: str, shape: Shape) -> dict [str, float]:
         zgrid = node (actors)
-        waited, before = lock_wait (zgrid), _thread_times (zgrid)
+        waited, before = lock_wait (zgrid), thread_times (zgrid.processes)
         load.run (bench, zgrid.target (protocol), shape)
-        used = _thread_times (zgrid) - before
+        used = thread_times (zgrid.processes) - before
         busiest, waiting = max (used.values ()) / used.total (), (lock_wait (zgrid) - waited) / used.total ()
         #  Amdahl's law. All waiting counts as serial work, although several threads may wait at once.
         serial = min (1, busiest + (0 if math.isnan (waiting) else waiting))
@@ -116,9 +116,9 @@ def idle (bench: Bench) -> list [Line]:
     cluster = cache (partial (_quiet_cluster, bench))
 
     def usage (secure: bool) -> float:
-        before, began = _thread_times (cluster (secure)), time.monotonic_ns ()
+        before, began = thread_times (cluster (secure).processes), time.monotonic_ns ()
         time.sleep (max (IDLE_SECONDS, bench.options.seconds))
-        return (_thread_times (cluster (secure)) - before).total () / (time.monotonic_ns () - began)
+        return (thread_times (cluster (secure).processes) - before).total () / (time.monotonic_ns () - began)
 
     return [Line (f'3 members {setup}: idle CPU time', PERCENT_OF_CORE, partial (usage, secure))
             for setup, secure in (('in memory', False), ('synced and authenticated', True))]

@@ -1,7 +1,7 @@
 #  rows: the names of all rows. A row is a group of lines that share their servers (see lines.py).
 #  SPDX-License-Identifier: MPL-2.0
-from . import (bad_input, c_client, copies, cpu, deployments, embedded, expiry, fanout, gateway, imports, memory, monitoring,
-               scale, single, storage, watch)
+from . import (bad_input, bullmq, c_client, copies, cpu, datatypes, deployments, embedded, expiry, fanout, gateway, imports,
+               memory, monitoring, scale, single, storage, watch)
 from .rounds import Row
 
 DEPLOYMENTS: dict [str, Row] = {
@@ -19,7 +19,10 @@ EXTRAS: dict [str, Row] = {
     'mix': c_client.mix, 'scan': c_client.scan, 'statistics': monitoring.statistics, 'scrape': monitoring.scrape,
     'gateway': gateway.gateway, 'import': imports.imports, 'scale': scale.scale, 'watch': watch.watch,
     'transactions': deployments.transactions}
+COLLECTIONS: dict [str, Row] = {
+    'collection-commands': datatypes.commands, 'collection-growth': datatypes.growth,
+    'collection-memory': datatypes.memory, 'collection-removal': datatypes.removal, 'bullmq': bullmq.bullmq}
 
-GROUPS = {'deployments': DEPLOYMENTS, 'basics': BASICS, 'extras': EXTRAS}
+GROUPS = {'deployments': DEPLOYMENTS, 'basics': BASICS, 'extras': EXTRAS, 'collections': COLLECTIONS}
 TABLE = DEPLOYMENTS | BASICS
-ROWS = TABLE | EXTRAS
+ROWS = TABLE | EXTRAS | COLLECTIONS

@@ -1,6 +1,7 @@
 #  servers: starts zgrid and its peers in the setups that bench-load measures.
 #  SPDX-License-Identifier: MPL-2.0
 import binascii
+import itertools
 import os
 import secrets
 
@@ -9,6 +10,10 @@ from .bench import Bench
 from .load import Target
 
 SLOTS = 16384
+
+
+def _partition (key: bytes, partitions: int) -> int:
+    return binascii.crc_hqx (key, 0) % SLOTS * partitions // SLOTS
 
 
 class Zgrid:
@@ -64,8 +69,13 @@ class Zgrid:
 
     def _restrict (self, target: Target, wanted: list [bool]) -> Target:
         return load.with_keys (self.bench, target, (
-            number for number in range (load.KEYS)
-            if wanted [binascii.crc_hqx (load.key (number), 0) % SLOTS * len (wanted) // SLOTS]))
+            number for number in range (load.KEYS) if wanted [_partition (load.key (number), len (wanted))]))
+
+    def hash_tag (self, local: bool) -> str:
+        """A hash tag whose keys have their primary on the first member, or on another one."""
+        partitions = self._local_partitions ()
+        return next (f'{{{number}}}' for number in itertools.count ()
+                     if partitions [_partition (b'%d' % number, len (partitions))] == local)
 
     def forwarded (self, protocol: str) -> Target:
         """Only keys of the other members."""

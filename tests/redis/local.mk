@@ -18,6 +18,7 @@ REDIS_TESTS = tests/redis/check_redis_lines.py tests/redis/check_redis_clients.p
     tests/redis/check_redis_caches.py tests/redis/check_redis_events.py tests/redis/check_redis_sums.py tests/redis/check_redis_transactions.py
 REDIS_TESTS += tests/redis/check_redis_import.py tests/redis/check_redis_mirror.py
 EXTRA_DIST += tests/redis/imports.py
+EXTRA_DIST += tests/redis/queues/node/package.json tests/redis/queues/node/package-lock.json
 REDIS_TESTS += tests/redis/check_redis_isolation.py
 REDIS_TESTS += tests/redis/check_redis_routers.py
 REDIS_TESTS += tests/redis/check_redis_tls.py
