@@ -11,6 +11,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"regexp"
 	"runtime"
 	"strings"
 	"sync"
@@ -148,18 +149,13 @@ func relay(t *testing.T, endpoint string, accepted chan<- net.Conn, edit func([]
 	return "tcp://" + listener.Addr().String()
 }
 
-// The subscriber's round trip takes longer than it waits before it asks for another confirmation.
-func TestDistantSubscriberReportsReconnection(t *testing.T) {
-	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
-	defer cancel()
+// subscribeThroughRelay returns a subscription, and a function that breaks its connection. edit gets what the server sends.
+func subscribeThroughRelay(ctx context.Context, t *testing.T, channel string, edit func([]byte) []byte) (*Subscription, func()) {
 	routes, err := connect(t, "").Request(ctx, "ROUTES", Record{})
 	want(t, nil, nil, err)
 	subscribers, relays := make(chan net.Conn, 100), map[string]string{}
 	for _, end := range endpointsOf(routes.Value.(map[string]any)["pubsub"]) {
-		relays[end] = relay(t, end, subscribers, func(data []byte) []byte {
-			time.Sleep(600 * time.Millisecond)
-			return data
-		})
+		relays[end] = relay(t, end, subscribers, edit)
 		if len(relays[end]) != len(end) {
 			t.Skip("the relay's endpoint does not fit into the routes")
 		}
@@ -173,15 +169,53 @@ func TestDistantSubscriberReportsReconnection(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer grid.Close()
-	messages, err := grid.Subscribe(ctx, "go distant")
+	t.Cleanup(func() { grid.Close() })
+	messages, err := grid.Subscribe(ctx, channel)
 	if err != nil {
 		t.Fatal(err)
 	}
-	want(t, uint64(0), messages.Lost(), nil)
-	for len(subscribers) > 0 {
-		(<-subscribers).Close()
+	return messages, func() {
+		for len(subscribers) > 0 {
+			(<-subscribers).Close()
+		}
 	}
+}
+
+// A connection that has delivered messages leaves a gap when it breaks, even if it was never confirmed.
+func TestUnconfirmedConnectionLeavesGap(t *testing.T) {
+	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
+	defer cancel()
+	var withhold atomic.Bool
+	token := regexp.MustCompile(`s([0-9a-f]{16}\x00)`)
+	messages, disconnect := subscribeThroughRelay(ctx, t, "go unconfirmed", func(data []byte) []byte {
+		if withhold.Load() {
+			return token.ReplaceAll(data, []byte("x$1"))
+		}
+		return data
+	})
+	withhold.Store(true)
+	disconnect()
+	for ctx.Err() == nil && errorOf(messages.Next(briefly(t))) != nil {
+		must(messages.grid.Publish(ctx, "go unconfirmed", "1"))
+	}
+	want(t, uint64(1), messages.Lost(), nil)
+	disconnect()
+	for messages.Lost() == 1 && ctx.Err() == nil {
+		runtime.Gosched()
+	}
+	want(t, uint64(2), messages.Lost(), nil)
+}
+
+// The subscriber's round trip takes longer than it waits before it asks for another confirmation.
+func TestDistantSubscriberReportsReconnection(t *testing.T) {
+	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
+	defer cancel()
+	messages, disconnect := subscribeThroughRelay(ctx, t, "go distant", func(data []byte) []byte {
+		time.Sleep(600 * time.Millisecond)
+		return data
+	})
+	want(t, uint64(0), messages.Lost(), nil)
+	disconnect()
 	for messages.Lost() == 0 && ctx.Err() == nil {
 		runtime.Gosched()
 	}

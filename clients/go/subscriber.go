@@ -39,7 +39,8 @@ func (s *Subscription) work(timeout time.Duration) {
 			err = t.serve()
 			unwatch()
 			t.Close()
-			if t.confirmed && s.life.Err() == nil && !errors.Is(err, ErrRefused) {
+			// Messages can arrive before all members have confirmed a connection, and then its end is a gap too
+			if (t.confirmed || len(t.numbers) > 0) && s.life.Err() == nil && !errors.Is(err, ErrRefused) {
 				s.lost.Add(1) // Nobody knows what is published until the next connection is confirmed
 			}
 		}

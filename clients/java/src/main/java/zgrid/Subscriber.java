@@ -114,8 +114,10 @@ final class Subscriber implements Runnable {
         } finally {
             for (Peer peer : peers) peer.connection.close();
         }
-        if (confirmed && !subscription.isClosed()) subscription.lose(1); // Nobody knows what is published meanwhile
+        //  Messages can arrive before all members have confirmed a connection, and then its end is a gap too
+        if ((confirmed || !numbers.isEmpty()) && !subscription.isClosed()) subscription.lose(1);
         confirmed = false;
+        numbers.clear();
     }
 
     /** Returns the first member that finishes the handshake, or null. A dead member delays the others only briefly. */
@@ -150,7 +152,6 @@ final class Subscriber implements Runnable {
 
     /** Returns when the subscription is closed, and throws when the connection ends. */
     private void serve(Peer peer) throws IOException {
-        numbers.clear();
         token = null;
         backlog = -1;
         for (String topic : topics) peer.connection.add(Wire.frame(new byte[] {1}, Wire.latin(topic)));

@@ -28,7 +28,9 @@ import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.FutureTask;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.BooleanSupplier;
+import java.util.function.UnaryOperator;
 
 /** The client against one server, with what goes wrong in programs. Usage: Server ENDPOINT */
 final class Server {
@@ -59,6 +61,7 @@ final class Server {
         checks.put("locks", server::locks);
         checks.put("lock misuse", server::lockMisuse);
         checks.put("distant subscriber", server::distantSubscriber);
+        checks.put("unconfirmed gap", server::unconfirmedGap);
         checks.put("messages", server::messages);
         checks.put("slow reader", server::slowReader);
         checks.put("near", server::near);
@@ -355,18 +358,16 @@ final class Server {
         }
     }
 
-    /** Forwards connections to an endpoint, and delays whatever the server sends. */
-    private static void relay(ServerSocket listener, String to, Queue<Socket> accepted) {
+    /** Forwards connections to an endpoint, and passes whatever the server sends through edit. */
+    private static void relay(ServerSocket listener, String to, Queue<Socket> accepted, UnaryOperator<String> edit) {
         CompletableFuture.runAsync(() -> {
             try (Socket near = listener.accept(); Socket far = new Socket(Url.hostOf(to), Url.portOf(to))) {
                 accepted.add(near);
-                relay(listener, to, accepted);
+                relay(listener, to, accepted, edit);
                 new Thread(new FutureTask<>(() -> near.getInputStream().transferTo(far.getOutputStream()))).start();
                 byte[] data = new byte[1 << 16];
-                for (int size; (size = far.getInputStream().read(data)) > 0;) {
-                    sleep(600);
-                    near.getOutputStream().write(data, 0, size);
-                }
+                for (int size; (size = far.getInputStream().read(data)) > 0;)
+                    near.getOutputStream().write(Wire.latin(edit.apply(Wire.latin(data, 0, size))));
             } catch (IOException closed) {
                 // The test is over
             }
@@ -379,7 +380,10 @@ final class Server {
         try (ServerSocket silent = new ServerSocket(0, 50, loopback);
              ServerSocket distant = new ServerSocket(0, 50, loopback)) {
             Queue<Socket> accepted = new ConcurrentLinkedQueue<>();
-            relay(distant, endpoint, accepted);
+            relay(distant, endpoint, accepted, data -> {
+                sleep(600);
+                return data;
+            });
             List<String> members = List.of("tcp://127.0.0.1:" + silent.getLocalPort(),
                 "tcp://127.0.0.1:" + distant.getLocalPort());
             Settings settings = new Settings(members, Codec.TEXT, 60000, Safety.NONE);
@@ -390,6 +394,27 @@ final class Server {
                 same(0L, news.lost());
                 for (Socket socket : accepted) socket.close();
                 until("the reconnection is reported", () -> news.lost() == 1);
+            }
+        }
+    }
+
+    /** A connection that has delivered messages leaves a gap when it breaks, even if it was never confirmed. */
+    private void unconfirmedGap() throws Exception {
+        try (Grid grid = connect("");
+             ServerSocket listener = new ServerSocket(0, 50, InetAddress.getByName("127.0.0.1"))) {
+            Queue<Socket> accepted = new ConcurrentLinkedQueue<>();
+            AtomicBoolean withhold = new AtomicBoolean();
+            relay(listener, endpoint, accepted,
+                data -> withhold.get() ? data.replaceAll("s([0-9a-f]{8,16}\0)", "x$1") : data);
+            List<String> members = List.of("tcp://127.0.0.1:" + listener.getLocalPort());
+            try (Subscription<String> news = new Subscription<>(Codec.TEXT, () -> members,
+                new Settings(members, Codec.TEXT, 60000, Safety.NONE), new Resolver(), "java gap").start(30000)) {
+                withhold.set(true);
+                accepted.remove().close();
+                while (news.poll(SOON) == null) grid.publish("java gap", "1", Codec.TEXT);
+                same(1L, news.lost());
+                accepted.remove().close();
+                until("the second gap is counted", () -> news.lost() == 2);
             }
         }
     }
