@@ -179,3 +179,17 @@ libzgrid_core_la_SOURCES += src/core/wire/curve.c src/core/wire/curve.h \
     src/core/wire/wire_reply.c src/core/wire/wire_request.c src/core/wire/zap.c \
     src/core/wire/zap.h src/core/wire/first_line.c src/core/wire/first_line.h src/core/wire/zmtp.c src/core/wire/zmtp.h \
     src/core/wire/zmtp_conn.c src/core/wire/zmtp_conn.h
+libzgrid_core_la_SOURCES += src/core/base/decimal.c src/core/base/decimal.h
+libzgrid_core_la_SOURCES += src/core/collection/collection.c src/core/collection/collection.h \
+    src/core/collection/collection_args.c src/core/collection/collection_command.def \
+    src/core/collection/collection_impl.h src/core/collection/companion_name.h src/core/collection/garbage.c \
+    src/core/collection/garbage.h src/core/collection/hashes.c src/core/collection/list.c src/core/collection/pages.c \
+    src/core/collection/pages.h src/core/collection/sorted_set.c src/core/collection/stream.c src/core/collection/tree.c \
+    src/core/collection/tree.h src/core/collection/tree_edit.c
+libzgrid_core_la_SOURCES += src/core/storage/companion_sweep.c src/core/storage/companion_sweep.h src/core/storage/draft.c \
+    src/core/storage/draft.h src/core/storage/key_waiters.c src/core/storage/key_waiters.h src/core/storage/op_collection.c \
+    src/core/storage/op_collection.h src/core/storage/op_queue.c
+libzgrid_core_la_SOURCES += src/core/redis/blocking.c src/core/redis/blocking.h src/core/redis/cmd_blocking.c \
+    src/core/redis/cmd_collection.c src/core/redis/cmd_xread.c src/core/redis/collection_reply.c \
+    src/core/redis/collection_reply.h src/core/redis/combined.c src/core/redis/combined.h src/core/redis/delivery.c \
+    src/core/redis/delivery.h src/core/redis/primary_script.c src/core/redis/primary_script.h

@@ -7,6 +7,7 @@
 #include <zgrid_czmq.h>
 
 #include "actors/storage/regex.h"
+#include "redis/primary_script.h"
 #include "actors/router/router_actor.h"
 #include "actors/runtime/actor_pipe.h"
 #include "actors/storage/storage_actor.h"
@@ -83,6 +84,10 @@ s_make_storage (zgrid_node_t *self, uint32_t index, const uint8_t *seed)
     memcpy (config.seed, seed, sizeof config.seed);
     config.history_bytes = settings_uint (settings, SETTING_memory_history) / self->actors;
     config.budgets = self->budgets;
+    if (index == 0)
+        self->script_config = node_gateway_config (self);
+    if (node_has_gateway (self)) // A node that runs no scripts for Redis clients runs none for anyone
+        config.scripts = primary_script_functions (&self->script_config);
     config.node_barrier = &self->barrier;
     config.durable = (uint8_t) node_durable (self);
     config.member = node_has_disk (self) && node_has_peers (self);

@@ -129,8 +129,8 @@ s_window (const zgrid_node_t *self)
     return (uint32_t) (window < body ? window : body);
 }
 
-static gateway_config_t
-s_config (const zgrid_node_t *self)
+gateway_config_t
+node_gateway_config (const zgrid_node_t *self)
 {
     return (gateway_config_t) { .limits = { .bulk_max = s_number (self, SETTING_gateway_request_bytes),
                                             .request_max = s_number (self, SETTING_gateway_request_bytes),
@@ -153,6 +153,7 @@ s_config (const zgrid_node_t *self)
                                 .window_records = s_window (self),
                                 .window_bytes = s_number (self, SETTING_limits_window_bytes),
                                 .deadline = s_number (self, SETTING_gateway_deadline),
+                                .pop_lease = s_number (self, SETTING_gateway_pop_lease),
                                 .execute = commands_execute,
                                 .interpreter = lua_interpreter (),
                                 .script_steps = s_number (self, SETTING_gateway_script_steps),
@@ -160,7 +161,7 @@ s_config (const zgrid_node_t *self)
                                 .subscriptions_max = s_number (self, SETTING_pubsub_subscriptions),
                                 .names_max = s_number (self, SETTING_pubsub_names_bytes),
                                 .node = self->id,
-                                .run_id = self->gateway_own->run_id,
+                                .run_id = self->gateway_own ? self->gateway_own->run_id : "",
                                 .endpoint_host = "", // Until node_attach_gateway
                                 .started = actor_moment ().wall };
 }
@@ -205,7 +206,7 @@ node_prepare_gateway (zgrid_node_t *self, uint32_t index, gateway_host_args_t *a
     node_gateway_t *own = self->gateway_own;
     const char *endpoint = node_text (self, SETTING_gateway_endpoint);
     *args = (gateway_host_args_t) {
-        .config = s_config (self),
+        .config = node_gateway_config (self),
         .server = { .endpoint = *endpoint && index == 0 ? endpoint : NULL,
                     .backlog = (int) s_number (self, SETTING_gateway_backlog),
                     .passed = &self->redis_clients,

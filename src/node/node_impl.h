@@ -45,7 +45,7 @@ struct zgrid_node {
     context_t *context; // For the actors' sockets; NULL: the node is not running
     node_keys_t *keys;  // NULL: connections are neither encrypted nor checked
     epochs_t *epochs;
-    budgets_t *budgets; // Limits shared by the storage actors
+    budgets_t *budgets;       // Limits shared by the storage actors
     _Atomic uint64_t barrier; // See storage_config_t.node_barrier
     storage_t *storages[NODE_ACTORS_MAX];
     actor_t *storage_actors[NODE_ACTORS_MAX];
@@ -66,6 +66,7 @@ struct zgrid_node {
     char *journal_inproc;
     bool view_unkept; // Used by the beacon: the last view could not be written
     node_gateway_t *gateway_own;
+    gateway_config_t script_config; // For the scripts that run on storage actors
     conn_table_t *connections;
     conn_queue_t accepted, redis_clients, http_clients, subs; // Connections that the routers pass on
     char *gateway_endpoint;
@@ -336,6 +337,8 @@ node_start_pubsub (zgrid_node_t *self);
 //  True if there is an endpoint for Redis clients.
 bool
 node_has_gateway (const zgrid_node_t *self);
+gateway_config_t
+node_gateway_config (const zgrid_node_t *self);
 //  True if Redis clients may come to the router's port.
 bool
 node_shares_redis (const zgrid_node_t *self);

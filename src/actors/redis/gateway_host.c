@@ -416,5 +416,6 @@ gateway_host_drain (gateway_host_t *self)
     if (!self->stopping)
         tcp_server_close (self->server);
     self->stopping = true;
+    gateway_stop (self->gateway);
     return tcp_server_idle (self->server) && gateway_is_idle (self->gateway);
 }

@@ -25,7 +25,7 @@ s_is_quick (const request_t *request)
     options_t options;
     const char *why;
     if (request->faulty || !request->has_key || op_info (request->op)->routing != ROUTING_KEY
-        || op_is_archive (request->op))
+        || op_is_archive (request->op) || request->op == OP_WAIT)
         return false;
     if (request->op == OP_EXEC)
         return request->value.bytes.size <= S_EXEC_MAX;

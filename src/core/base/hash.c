@@ -30,6 +30,12 @@ hash_bytes (bytes_t bytes)
 }
 
 uint64_t
+hash_seeded (uint64_t seed, bytes_t bytes)
+{
+    return XXH3_64bits_withSeed (bytes.data, bytes.size, seed);
+}
+
+uint64_t
 hash_sum (uint64_t seed, const bytes_t *parts, size_t count)
 {
     XXH3_state_t state;

@@ -15,18 +15,22 @@ typedef struct {
 
 //  Expands the cluster's 128-bit secret. The same seed gives the same hashes on every member.
 void
-    hash_secret (hash_secret_t *secret, const uint8_t seed[HASH_SEED_SIZE]);
+hash_secret (hash_secret_t *secret, const uint8_t seed[HASH_SEED_SIZE]);
 
 uint64_t
-    hash_key (const hash_secret_t *secret, bytes_t key);
+hash_key (const hash_secret_t *secret, bytes_t key);
 
 //  XXH3 without a secret: for data that is not chosen by an adversary.
 uint64_t
-    hash_bytes (bytes_t bytes);
+hash_bytes (bytes_t bytes);
+
+//  XXH3 with a seed.
+uint64_t
+hash_seeded (uint64_t seed, bytes_t bytes);
 
 //  XXH3 with a seed, of several parts as if they were one: to find damage in files.
 uint64_t
-    hash_sum (uint64_t seed, const bytes_t *parts, size_t count);
+hash_sum (uint64_t seed, const bytes_t *parts, size_t count);
 
 //  Spreads a number over all bits (the last step of SplitMix64).
 static inline uint64_t

@@ -4,6 +4,7 @@
 
 #include "cluster/view.h"
 #include "base/json.h"
+#include "collection/collection.h"
 #include "replication/log_entry.h"
 #include "wire/wire.h"
 #include "base/utf8.h"
@@ -64,6 +65,13 @@ s_key (buf_t *out, const change_feed_change_t *change)
     }
 }
 
+static const char *
+s_cause_name (unsigned cause)
+{
+    bool is_command = cause >= LOG_CAUSE_COLLECTION && cause < LOG_CAUSE_COLLECTION + COLLECTION_COMMANDS;
+    return is_command ? collection_commands[cause - LOG_CAUSE_COLLECTION].name : op_info (cause)->name;
+}
+
 void
 key_event_encode (const change_feed_change_t *change, const key_event_source_t *source, buf_t *out)
 {
@@ -74,7 +82,7 @@ key_event_encode (const change_feed_change_t *change, const key_event_source_t *
     s_key (out, change);
     if (change->cause & ~LOG_CAUSE_TTL) {
         buf_add_text (out, ",\"by\":");
-        json_text (out, bytes_str (op_info ((op_t) (change->cause & ~LOG_CAUSE_TTL))->name));
+        json_text (out, bytes_str (s_cause_name (change->cause & ~LOG_CAUSE_TTL)));
         buf_add_text (out, change->cause & LOG_CAUSE_TTL ? ",\"timed\":true" : "");
     }
     if (change->kind != CHANGE_FEED_PUT) {

@@ -39,4 +39,18 @@ word_int (bytes_t word, int64_t *number)
     return true;
 }
 
+//  Only digits; none mean 0.
+static inline bool
+word_uint (bytes_t word, uint64_t *number)
+{
+    *number = 0;
+    for (size_t at = 0; at < word.size; at++) {
+        uint8_t digit = (uint8_t) (word.data[at] - '0');
+        if (digit > 9 || __builtin_mul_overflow (*number, 10u, number)
+            || __builtin_add_overflow (*number, digit, number))
+            return false;
+    }
+    return true;
+}
+
 #endif

@@ -112,7 +112,7 @@ s_slot (const redis_request_t *request, bool *cross)
     uint32_t count = request_count (request), slot = S_NO_SLOT;
     command_keys_t keys;
     *cross = false;
-    command_keys (request_command (request), count, request_arg (request, count > 2 ? 2 : 0), &keys);
+    command_keys (request_command (request), request->args, count, &keys);
     for (uint32_t at = 0; at < keys.count; at++) {
         uint32_t own = slot_of_key (request_arg (request, keys.first + at * keys.step));
         *cross = *cross || (slot != S_NO_SLOT && own != slot);

@@ -415,7 +415,21 @@ cmd_client_no_touch (redis_request_t *request)
     s_on_off (request);
 }
 
-//  No command blocks
+typedef struct {
+    uint64_t id;
+    bool fails, done;
+} s_unblock_t;
+
+static void
+s_unblock (void *arg, gateway_t *gateway)
+{
+    s_unblock_t *unblock = arg;
+    redis_connection_t *connection = gateway_connection (gateway, unblock->id);
+    if (connection)
+        unblock->done = blocking_interrupt (
+            connection, unblock->fails ? "UNBLOCKED client unblocked via CLIENT UNBLOCK" : NULL);
+}
+
 void
 cmd_client_unblock (redis_request_t *request)
 {
@@ -427,8 +441,13 @@ cmd_client_unblock (redis_request_t *request)
         request_fail (request, "ERR CLIENT UNBLOCK reason should be TIMEOUT or ERROR");
     else if (!word_int (request_arg (request, 2), &id))
         request_fail_integer (request);
-    else
-        request_int (request, 0);
+    else {
+        s_unblock_t unblock = { (uint64_t) id,
+                                request_count (request) == 4 && word_is (request_arg (request, 3), "ERROR"),
+                                false };
+        gateway_visit (request_gateway (request), s_unblock, &unblock);
+        request_int (request, unblock.done);
+    }
 }
 
 void

@@ -3,6 +3,7 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "base/glob.h"
 #include "commands.h"
+#include "gateway_impl.h"
 #include "args.h"
 
 #define S_TEXTS_MAX 16
@@ -115,7 +116,12 @@ s_categories (const command_t *command)
     s_add (&texts, all || s_is (command, "DBSIZE") || (generic && (write || readonly)), "@keyspace");
     s_add (&texts, readonly, "@read");
     s_add (&texts, write, "@write");
+    s_add (&texts, strcmp (command->group, "set") == 0, "@set");
+    s_add (&texts, strcmp (command->group, "sorted-set") == 0, "@sortedset");
+    s_add (&texts, strcmp (command->group, "list") == 0, "@list");
+    s_add (&texts, strcmp (command->group, "hash") == 0, "@hash");
     s_add (&texts, strcmp (command->group, "string") == 0, "@string");
+    s_add (&texts, strcmp (command->group, "stream") == 0, "@stream");
     s_add (&texts, command->flags & COMMAND_PUBSUB, "@pubsub");
     s_add (&texts, admin, "@admin");
     s_add (&texts, command->flags & COMMAND_FAST, "@fast");
@@ -157,27 +163,45 @@ s_write_number (resp_writer_t writer, const char *name, int64_t number)
 }
 
 static void
+s_begin_step (resp_writer_t writer, const char *step, const char *type, uint32_t fields)
+{
+    resp_write_text (writer, step);
+    resp_write_map (writer, 2);
+    resp_write_text (writer, "type");
+    resp_write_text (writer, type);
+    resp_write_text (writer, "spec");
+    resp_write_map (writer, fields);
+}
+
+static void
 s_write_key_spec (resp_writer_t writer, const char *flags, int first, int last, int step)
 {
     resp_write_map (writer, 3);
     resp_write_text (writer, "flags");
     s_write_key_flags (writer, flags);
-    resp_write_text (writer, "begin_search");
-    resp_write_map (writer, 2);
-    resp_write_text (writer, "type");
-    resp_write_text (writer, "index");
-    resp_write_text (writer, "spec");
-    resp_write_map (writer, 1);
+    s_begin_step (writer, "begin_search", "index", 1);
     s_write_number (writer, "index", first);
-    resp_write_text (writer, "find_keys");
-    resp_write_map (writer, 2);
-    resp_write_text (writer, "type");
-    resp_write_text (writer, step ? "range" : "keynum");
-    resp_write_text (writer, "spec");
-    resp_write_map (writer, 3);
+    s_begin_step (writer, "find_keys", step ? "range" : "keynum", 3);
     s_write_number (writer, step ? "lastkey" : "keynumidx", step ? last : 0);
     s_write_number (writer, step ? "keystep" : "firstkey", step ? step : 1);
     s_write_number (writer, step ? "limit" : "keystep", step ? 0 : 1);
+}
+
+//  The keys of XREAD are the first half of the arguments after a keyword.
+static void
+s_write_streams_spec (resp_writer_t writer)
+{
+    resp_write_map (writer, 3);
+    resp_write_text (writer, "flags");
+    s_write_key_flags (writer, "RO access");
+    s_begin_step (writer, "begin_search", "keyword", 2);
+    resp_write_text (writer, "keyword");
+    resp_write_text (writer, "STREAMS");
+    s_write_number (writer, "startfrom", 1);
+    s_begin_step (writer, "find_keys", "range", 3);
+    s_write_number (writer, "lastkey", -1);
+    s_write_number (writer, "keystep", 1);
+    s_write_number (writer, "limit", 2);
 }
 
 static void
@@ -186,7 +210,11 @@ s_write_key_specs (resp_writer_t writer, const command_t *command)
     const char *second = command_key_flags (command, 1);
     if (command->flags & COMMAND_MOVABLEKEYS) {
         resp_write_set (writer, 1);
-        s_write_key_spec (writer, command_key_flags (command, 0), 2, 0, 0);
+        if (s_is (command, "XREAD"))
+            s_write_streams_spec (writer);
+        else
+            s_write_key_spec (writer, command_key_flags (command, 0), s_is (command, "SINTERCARD") ? 1 : 2, 0,
+                              0);
     } else if (!command->first)
         resp_write_set (writer, 0);
     else if (second) {
@@ -440,7 +468,7 @@ s_named_command (redis_request_t *request, command_keys_t *keys)
     else if (!command_has_arity (command, count))
         request_fail (request, "ERR Invalid number of arguments specified for command");
     else {
-        command_keys (command, count, request_arg (request, count > 2 ? 4 : 2), keys);
+        command_keys (command, request->args + 2, count, keys);
         return command;
     }
     return NULL;

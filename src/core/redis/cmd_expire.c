@@ -1,6 +1,6 @@
 //  cmd_expire: sets and reads the TTL of keys.
 //  SPDX-License-Identifier: MPL-2.0
-
+#include <stdio.h>
 #include <zgrid_error.h>
 
 #include "commands.h"
@@ -189,7 +189,11 @@ s_type (redis_request_t *request, const reply_t *reply, uint64_t mark)
         request_fail_status (request, reply);
         return;
     }
-    resp_write_status (request_writer (request), reply->status == ZGRID_OK ? "string" : "none");
+    char type[16] = "string";
+    if (reply->value.kind == VALUE_BYTES)
+        snprintf (type, sizeof type, "%.*s", (int) reply->value.bytes.size,
+                  (const char *) reply->value.bytes.data);
+    resp_write_status (request_writer (request), reply->status == ZGRID_OK ? type : "none");
     request_done (request);
 }
 

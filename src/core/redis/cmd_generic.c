@@ -5,7 +5,9 @@
 
 #include "wire/slot.h"
 #include "cluster_redirect.h"
+#include "collection_reply.h"
 #include "commands.h"
+#include "evaluation.h"
 #include "optimistic.h"
 #include "far_expiry.h"
 #include "args.h"
@@ -188,6 +190,11 @@ s_compute (optimistic_t *attempt)
     value_t value = value_bytes (buf_bytes (&source->value));
     buf_t *map = request_scratch (request);
     int64_t number;
+    if (source->is_collection) { // Only a sandbox can read all its nodes
+        optimistic_end (attempt);
+        evaluation_run_command (request, NULL);
+        return;
+    }
     if (source->is_integer && word_int (value.bytes, &number))
         value = value_int (number);
     if (source->version && !(way->nx && attempt->keys.keys[1].version)) {
@@ -314,6 +321,11 @@ s_encoding (redis_request_t *request, const reply_t *reply, uint64_t mark)
     (void) mark;
     if (reply->status == ZGRID_NOTFOUND)
         resp_write_nil (request_writer (request));
+    else if (reply_found_collection (reply))
+        resp_write_text (request_writer (request), bytes_is (reply->value.bytes, "list")     ? "quicklist"
+                                                   : bytes_is (reply->value.bytes, "zset")   ? "skiplist"
+                                                   : bytes_is (reply->value.bytes, "stream") ? "stream"
+                                                                                             : "hashtable");
     else if (reply->status != ZGRID_OK) {
         request_fail_status (request, reply);
         return;
@@ -405,6 +417,12 @@ cmd_object_help (redis_request_t *request)
 static void
 s_usage (redis_request_t *request, const reply_t *reply, uint64_t key_size)
 {
+    if (reply_found_collection (reply)) {
+        grid_request_t record = collection_record (request, COLLECTION_USAGE, request_arg (request, 2), NULL,
+                                                   0, request_scratch (request));
+        request_send (request, &record, request_reply_int, 0);
+        return;
+    }
     if (reply->status == ZGRID_NOTFOUND)
         resp_write_nil (request_writer (request));
     else if (reply->status == ZGRID_OK)
@@ -429,7 +447,7 @@ cmd_memory_usage (redis_request_t *request)
         request_fail_integer (request);
     else if (count == 5 && samples < 0)
         request_fail_syntax (request);
-    else
+    else if (request_keep (request))
         request_read (request, request_arg (request, 2), false, s_usage, request_arg (request, 2).size);
 }
 

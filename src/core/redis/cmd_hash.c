@@ -1,4 +1,5 @@
-//  cmd_hash: small hashes, as some locks keep them: HGET, HEXISTS, HSET, HDEL, HINCRBY. A hash is one
+//  cmd_hash: the small hashes of release 0.2, which a cluster uses until it reaches format level 3:
+//  HGET, HEXISTS, HSET, HDEL, HINCRBY. A hash is one
 //  value: a mark, then for each field the sizes of its name and value, and both. A change replaces the
 //  value optimistically (optimistic.h).
 //  SPDX-License-Identifier: MPL-2.0
@@ -40,7 +41,7 @@ s_is_hash (redis_request_t *request, const reply_t *reply, bytes_t *hash)
     if (reply->status == ZGRID_NOTFOUND || small_hash_is_one (*hash))
         return true;
     if (reply->status == ZGRID_OK)
-        request_fail (request, SMALL_HASH_WRONGTYPE);
+        request_fail (request, REDIS_WRONG_TYPE);
     else
         request_fail_status (request, reply);
     return false;
@@ -66,14 +67,18 @@ s_got (redis_request_t *request, const reply_t *reply, uint64_t exists)
 void
 cmd_hget (redis_request_t *request)
 {
-    if (request_keep (request))
+    if (gateway_has_collections (request->gateway))
+        cmd_collection (request);
+    else if (request_keep (request))
         request_read (request, request_arg (request, 1), false, s_got, 0);
 }
 
 void
 cmd_hexists (redis_request_t *request)
 {
-    if (request_keep (request))
+    if (gateway_has_collections (request->gateway))
+        cmd_collection (request);
+    else if (request_keep (request))
         request_read (request, request_arg (request, 1), false, s_got, 1);
 }
 
@@ -147,7 +152,7 @@ s_compute (optimistic_t *attempt)
     bytes_t before = buf_bytes (&key->value);
     buf_t *after = request_scratch (request);
     const char *error = key->version && !small_hash_is_one (before)
-                            ? SMALL_HASH_WRONGTYPE
+                            ? REDIS_WRONG_TYPE
                             : s_rewrite ((s_update_t *) attempt, before, after);
     if (error) {
         optimistic_end (attempt);
@@ -208,6 +213,10 @@ static void
 s_update (redis_request_t *request, s_change_t change)
 {
     static const optimistic_ops_t ops = { .compute = s_compute, .finish = s_finish, .clear = s_clear };
+    if (gateway_has_collections (request->gateway)) {
+        cmd_collection (request);
+        return;
+    }
     s_update_t *self = optimistic_new (request, &ops, sizeof (s_update_t));
     if (!self)
         return;

@@ -39,14 +39,14 @@ s_memory_limit (const gateway_t *gateway)
     return word_int (bytes_str (text), &limit) && limit > 0 ? (uint64_t) limit : 0;
 }
 
-//  Those that wait for the end of CLIENT PAUSE, or for a lock.
+//  Those that wait for the end of CLIENT PAUSE, for an element or for a lock.
 static uint64_t
 s_blocked (const gateway_t *gateway)
 {
     uint64_t blocked = 0;
     const redis_connection_t *connection;
     TAILQ_FOREACH (connection, &gateway->connections, list)
-        blocked += connection->state == CONNECTION_PAUSED
+        blocked += connection->state == CONNECTION_PAUSED || connection->blocked
                    || (connection->first && connection->first->command
                        && strcmp (connection->first->command->name, "DM.LOCK") == 0);
     return blocked;

@@ -164,6 +164,10 @@ s_value (redis_request_t *request, const reply_t *reply, uint64_t mark)
     s_lcs_t *lcs = request_state (request, sizeof (s_lcs_t));
     buf_t *both = request_scratch (request);
     bytes_t value = request_value (&reply->value, room);
+    if (reply_found_collection (reply)) {
+        request_fail (request, "ERR The specified keys must contain string values");
+        return;
+    }
     if (reply->status != ZGRID_OK && reply->status != ZGRID_NOTFOUND) {
         request_fail_status (request, reply);
         return;

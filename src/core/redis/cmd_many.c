@@ -116,7 +116,7 @@ s_value (redis_request_t *request, const reply_t *reply, uint64_t mark)
     char number[24];
     s_values_t *values = request_state (request, 0);
     bytes_t value = request_value (&reply->value, number);
-    if (reply->status != ZGRID_OK && reply->status != ZGRID_NOTFOUND) {
+    if (reply->status != ZGRID_OK && reply->status != ZGRID_NOTFOUND && !reply_found_collection (reply)) {
         request_fail_status (request, reply);
         return;
     }

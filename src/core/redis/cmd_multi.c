@@ -42,6 +42,7 @@ cmd_exec (redis_request_t *request)
     const command_t *culprit;
     const char *fault;
     char text[256];
+    multi->has_old_hashes = !gateway_has_collections (request->gateway);
     if (!multi->open)
         request_fail (request, "ERR EXEC without MULTI");
     else if (multi->broken) {

@@ -183,6 +183,22 @@ s_cursor (bytes_t word, uint64_t *cursor)
     return word.size > 0;
 }
 
+//  Returns false if no key can have that type.
+static bool
+s_set_type (const redis_request_t *request, options_t *options, bytes_t name)
+{
+    static const char *const types[] = { "STRING", "HASH", "LIST", "SET", "ZSET", "STREAM" };
+    if (!gateway_has_collections (request_gateway (request)))
+        return word_is (name, types[COLLECTION_NONE]);
+    for (collection_type_t type = COLLECTION_NONE; type <= COLLECTION_STREAM; type++)
+        if (word_is (name, types[type])) {
+            options->given |= OPT_type;
+            options->type = bytes_str (collection_type_name (type));
+            return true;
+        }
+    return false;
+}
+
 //  MATCH, COUNT, TYPE. False: an error was sent.
 static bool
 s_scan_options (redis_request_t *request, options_t *options, uint64_t *mark)
@@ -203,7 +219,7 @@ s_scan_options (redis_request_t *request, options_t *options, uint64_t *mark)
             bool possible = s_set_match (options, value);
             *mark = (*mark & S_NONE) | (value.size > GLOB_PATTERN_MAX ? S_LONG : 0) | (possible ? 0 : S_NONE);
         } else if (!last && word_is (word, "TYPE"))
-            *mark |= word_is (value, "STRING") ? 0 : S_NONE; // All values are strings
+            *mark |= s_set_type (request, options, value) ? 0 : S_NONE;
         else
             return request_fail_syntax (request);
     }

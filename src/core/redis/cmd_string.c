@@ -24,7 +24,7 @@ s_value (redis_request_t *request, const reply_t *reply, uint64_t mark)
     (void) mark;
     if (reply->status == ZGRID_OK && reply->value.kind == VALUE_BYTES
         && small_hash_is_one (reply->value.bytes)) {
-        request_fail (request, SMALL_HASH_WRONGTYPE);
+        request_fail (request, REDIS_WRONG_TYPE);
         return;
     }
     if (reply->status == ZGRID_OK && reply->value.kind != VALUE_NIL)
@@ -360,7 +360,8 @@ s_get_and_set (redis_request_t *request, op_t op, value_t time)
     grid_request_t get = {
         OP_GET, request_map (request), request_arg (request, 1), true, value_nil (), NULL
     };
-    grid_request_t set = { op, request_map (request), request_arg (request, 1), true, time, NULL };
+    const options_t of_string = { .given = OPT_type, .type = bytes_str ("string") };
+    grid_request_t set = { op, request_map (request), request_arg (request, 1), true, time, &of_string };
     if (request_in_multi (request)) { // The two become part of the surrounding EXEC
         if (request_send (request, &get, s_got_for_time, 0))
             request_send (request, &set, s_time_set, 0);
@@ -528,7 +529,9 @@ static void
 s_counted_float (redis_request_t *request, const reply_t *reply, uint64_t mark)
 {
     (void) mark;
-    if (reply->status == ZGRID_WRONGTYPE && !request_in_multi (request))
+    if (reply_found_collection (reply))
+        request_fail_status (request, reply);
+    else if (reply->status == ZGRID_WRONGTYPE && !request_in_multi (request))
         request_read (request, request_arg (request, 1), false, s_found_infinite, false);
     else if (reply->status == ZGRID_OVERFLOW)
         s_fail_float (request, true);

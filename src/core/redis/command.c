@@ -113,16 +113,29 @@ command_lower_name (const command_t *command, char name[COMMAND_NAME_SIZE])
 //  ------------------------------------------------------------------------------------------------
 //  Keys
 
+//  The keys of XREAD are the first half of what follows STREAMS. The options before it have one value each.
+static void
+s_find_streams (const bytes_t *args, uint32_t count, command_keys_t *keys)
+{
+    uint32_t at = 1;
+    while (at < count && !word_is (args[at], "STREAMS"))
+        at += 2;
+    if (at < count && (count - at) % 2)
+        *keys = (command_keys_t) { at + 1, 1, (count - at) / 2 };
+}
+
 void
-command_keys (const command_t *command, uint32_t count, bytes_t third, command_keys_t *keys)
+command_keys (const command_t *command, const bytes_t *args, uint32_t count, command_keys_t *keys)
 {
     *keys = (command_keys_t) { 0, 1, 0 };
     if (command->flags & COMMAND_MOVABLEKEYS) {
+        uint32_t first = strcmp (command->group, "scripting") == 0 ? 3 : 2; // After the number of keys
         int64_t number;
-        if (count > 3 && word_int (third, &number) && number > 0 && number <= (int64_t) count - 3) {
-            keys->first = 3;
-            keys->count = (uint32_t) number;
-        }
+        if (strcmp (command->group, "stream") == 0)
+            s_find_streams (args, count, keys);
+        else if (count > first && word_int (args[first - 1], &number) && number > 0
+                 && number <= count - first)
+            *keys = (command_keys_t) { first, 1, (uint32_t) number };
         return;
     }
     if (!command->first || count <= (uint32_t) command->first)

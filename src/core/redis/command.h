@@ -24,16 +24,17 @@ enum {
     COMMAND_NO_AUTH = 1u << 10,
     COMMAND_MOVABLEKEYS = 1u << 11,
     //  zgrid's own
-    COMMAND_NO_MULTI = 1u << 12, // Refused between MULTI and EXEC
-    COMMAND_IN_MULTI = 1u << 13, // Executed immediately there (EXEC, DISCARD, MULTI, WATCH, QUIT, RESET)
+    COMMAND_NO_MULTI = 1u << 12,   // Refused between MULTI and EXEC
+    COMMAND_IN_MULTI = 1u << 13,   // Executed immediately there (EXEC, DISCARD, MULTI, WATCH, QUIT, RESET)
     COMMAND_SUBSCRIBED = 1u << 14, // Allowed in RESP2 while subscribed
-    COMMAND_ALONE = 1u << 15, // A barrier: starts when all earlier commands of its connection are
-                              // answered; later ones start after it
+    COMMAND_ALONE = 1u << 15,      // A barrier: starts when all earlier commands of its connection are
+                                   // answered; later ones start after it
     COMMAND_BEHIND = 1u << 16, // Starts when its connection's writes are acknowledged: others may see their
                                // effect
     COMMAND_MAY_WRITE = 1u << 17, // CLIENT PAUSE WRITE delays it, like commands that write
-    COMMAND_TOGETHER = 1u << 18, // One record if its keys are in one slot
-    COMMAND_REHEARSED = 1u << 19 // Between MULTI and EXEC it runs on copies of its keys (trial.h)
+    COMMAND_TOGETHER = 1u << 18,  // One record if its keys are in one slot
+    COMMAND_OLD_HASH = 1u << 20,  // Below format level 3 it is also ALONE and REHEARSED (cmd_hash.c)
+    COMMAND_REHEARSED = 1u << 19  // Between MULTI and EXEC it runs on copies of its keys (trial.h)
 };
 
 typedef enum {
@@ -51,7 +52,7 @@ typedef struct command {
     uint32_t rights;       // RIGHT_… bits
     int first, last, step; // Positions of the keys, as COMMAND reports them; first 0: no keys
     const char *group;     // "string", "generic", "connection", "server", "pubsub", "transactions",
-                           // "scripting", "cluster", "olric"
+                           // "scripting", "cluster", "olric", or the type of a collection
     const char *since, *complexity, *summary;
     command_state_t state;
     const char *note; // For doc/reference/redis.md: how it differs, or what to use instead
@@ -70,11 +71,11 @@ command_has_handler (const command_t *command)
 
 //  Ignores case. NULL: unknown command.
 const command_t *
-    command_find (bytes_t name);
+command_find (bytes_t name);
 
 //  A subcommand of a container. NULL: unknown.
 const command_t *
-    command_find_sub (const command_t *container, bytes_t sub);
+command_find_sub (const command_t *container, bytes_t sub);
 
 //  Which arguments of a command are keys.
 typedef struct {
@@ -84,7 +85,7 @@ typedef struct {
 //  Writes the name in lower case, as Redis reports it, and returns `name`.
 #define COMMAND_NAME_SIZE 64
 const char *
-    command_lower_name (const command_t *command, char name[COMMAND_NAME_SIZE]);
+command_lower_name (const command_t *command, char name[COMMAND_NAME_SIZE]);
 
 //  True if the command accepts this number of arguments, including its name.
 static inline bool
@@ -93,14 +94,13 @@ command_has_arity (const command_t *command, uint32_t count)
     return command->arity < 0 ? count >= (uint32_t) -command->arity : count == (uint32_t) command->arity;
 }
 
-//  For `count` arguments, already checked against the arity. third: args[2] if there is one: it is the number
-//  of keys of commands with a variable position of keys. No keys, or an invalid number: count 0.
+//  For `count` arguments, already checked against the arity. No keys, or an invalid number of them: count 0.
 void
-    command_keys (const command_t *command, uint32_t count, bytes_t third, command_keys_t *keys);
+command_keys (const command_t *command, const bytes_t *args, uint32_t count, command_keys_t *keys);
 
 //  As COMMAND reports them: "RW access update". which: 0 for the keys; 1 for the second key if it has flags
 //  of its own, otherwise NULL.
 const char *
-    command_key_flags (const command_t *command, int which);
+command_key_flags (const command_t *command, int which);
 
 #endif

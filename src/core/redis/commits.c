@@ -241,7 +241,7 @@ commits_lock_keys (const commits_t *self, const command_t *command, const bytes_
             reserved |= claim->keys;
     if (!unknown && !reserved && !committer_may_lock_any (self->committer))
         return false;
-    command_keys (command, count, count > 2 ? args[2] : bytes_of (NULL, 0), &keys);
+    command_keys (command, args, count, &keys);
     for (uint32_t at = 0; at < keys.count; at++) {
         uint16_t hash = committer_hash (args[keys.first + at * keys.step]);
         if (unknown || reserved >> hash % 64 & 1 || committer_may_lock (self->committer, hash, self->now))

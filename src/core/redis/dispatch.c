@@ -44,6 +44,23 @@ s_unknown (redis_request_t *request)
     request_fail (request, text->failed ? "ERR unknown command" : (const char *) text->data);
 }
 
+static bool
+s_is_for_collections (const command_t *command)
+{
+    return strstr ("list sorted-set stream geo", command->group) || strncmp (command->name, "SORT", 4) == 0;
+}
+
+//  It starts like the error for an unknown command, because clients look for that before they try an older
+//  one.
+static void
+s_unsupported (redis_request_t *request, const command_t *command)
+{
+    char text[160];
+    snprintf (text, sizeof text, "ERR unknown command '%s': zgrid does not support this Redis command",
+              command->name);
+    request_fail (request, text);
+}
+
 //  An unknown subcommand of a container.
 static void
 s_unknown_sub (redis_request_t *request, const command_t *command)
@@ -78,8 +95,8 @@ s_must_wait (redis_connection_t *self, const command_t *command, const bytes_t *
     //  A request for a locked key is refused and sent again. A later one for that key must not overtake it.
     bool locked = command && command_has_arity (command, count)
                   && commits_lock_keys (self->gateway->commits, command, args, count);
-    if (!locked && !(command && command->flags & COMMAND_ALONE)
-        && !(self->last->command->flags & COMMAND_ALONE))
+    uint32_t alone = COMMAND_ALONE | (gateway_has_collections (self->gateway) ? 0 : COMMAND_OLD_HASH);
+    if (!locked && !(command && command->flags & alone) && !(self->last->command->flags & alone))
         return false;
     request_flush_reads (self->gateway);
     return self->first != NULL;
@@ -207,7 +224,9 @@ s_may (redis_request_t *request, const command_t *command, const command_t *inne
 {
     const redis_connection_t *connection = request_connection (request);
     uint32_t count = request_count (request);
-    if (!command || command->state == COMMAND_ABSENT)
+    if (inner && inner->state == COMMAND_ABSENT && s_is_for_collections (inner))
+        s_unsupported (request, inner);
+    else if (!command || command->state == COMMAND_ABSENT)
         s_unknown (request);
     else if (inner != command && count == 1)
         request_fail_arity (request);
@@ -383,6 +402,8 @@ redis_connection_read (redis_connection_t *self, size_t size)
 {
     self->input.size += size;
     self->gateway->stats.bytes_in += size;
+    if (!TAILQ_EMPTY (&self->deliveries))
+        delivery_settle (self, false);
     redis_connection_run (self);
 }
 
@@ -403,6 +424,7 @@ redis_connection_new (gateway_t *gateway, const char *address, const char *local
     hash_table_add (&gateway->by_id, &self->link);
     self->began = self->last_command_at = gateway->moment.wall;
     self->protocol = 2;
+    TAILQ_INIT (&self->deliveries);
     self->expected = GATEWAY_OUTPUT_PAUSE; // A slow start
     TAILQ_INSERT_TAIL (&gateway->connections, self, list);
     gateway->stats.connections++;
@@ -438,6 +460,7 @@ redis_connection_destroy (redis_connection_t **self_p)
     gateway_t *gateway = self->gateway;
     upstream_note_disconnect (gateway->upstream, self);
     request_orphan_all (self);
+    delivery_settle (self, true);
     multi_clear (&self->multi);
     if (self->is_ready)
         LIST_REMOVE (self, ready);

@@ -9,15 +9,15 @@
 #include "base/mem.h"
 #include "cluster_redirect.h"
 #include "optimistic.h"
-#include "script_runner.h"
+#include "primary_script.h"
 #include "wire/slot.h"
 
-#define S_SHORT_STEPS 20000 // Longer scripts run on another thread, as do those that need more memory
-#define S_SHORT_BYTES (4u << 20)
-#define S_SHORT_SCRIPTS 256 // Larger jobs start there, unless it is busy
+#define S_SHORT_SCRIPTS 256 // Larger jobs start on the other thread, unless it is busy
 #define S_SHORT_LISTING (256u << 10)
 #define S_AWAY_MAX 16   // Scripts on the other thread, or waiting for it
 #define S_RUNAWAYS 1024 // Connections with the same remainder replace each other
+#define S_SPANNING 64   // Scripts that are remembered to need other partitions, and for how long
+#define S_SPANNING_MS 1000
 #define S_LINES_MAX 100 // Of redis.log that are written in a second
 #define S_NOTICE 2      // The least level that is written
 
@@ -26,10 +26,11 @@ static const char s_busy[] =
 
 struct evaluation {
     optimistic_t attempt;
-    transaction_outcome_fn *then;  // NULL: a single script
-    TAILQ_ENTRY (evaluation) list; // While it is on the other thread
-    bool is_long;                  // An earlier run needed the other thread
-    uint32_t database;             // Of the next step
+    transaction_outcome_fn *then;       // NULL: a single script
+    evaluation_intercept_fn *intercept; // May be NULL
+    TAILQ_ENTRY (evaluation) list;      // While it is on the other thread
+    bool is_long;                       // An earlier run needed the other thread
+    uint32_t database;                  // Of the next step
     script_job_t job;
     read_set_t texts; // Of the scripts, by id. The cache may forget them meanwhile
     listing_t listing;
@@ -50,6 +51,9 @@ struct scripting {
     uint32_t seed; // Of the last script
     TAILQ_HEAD (, evaluation) away;
     s_runaway_t runaways[S_RUNAWAYS];
+    struct {
+        uint64_t hash, until; // Of the script's ID
+    } spanning[S_SPANNING];
 };
 
 //  ------------------------------------------------------------------------------------------------
@@ -169,6 +173,10 @@ s_finish (optimistic_t *attempt, const reply_t *outcome)
     evaluation_t *self = (evaluation_t *) attempt;
     if (outcome->status == ZGRID_OK && self->job.log.count)
         s_write_log (self);
+    if (self->intercept
+        && self->intercept (attempt->request, outcome,
+                            self->job.count ? buf_bytes (&self->job.steps[0].reply) : bytes_of (NULL, 0)))
+        return;
     if (self->then)
         self->then (attempt->request, outcome, NULL);
     else if (outcome->status == ZGRID_OK)
@@ -257,7 +265,11 @@ s_fetch (void *arg, uint32_t database, bytes_t name)
 static void
 s_run_again (evaluation_t *self)
 {
-    optimistic_read (&self->attempt, self->attempt.keys.count + self->listing.pages.count);
+    const read_set_t *keys = &self->attempt.keys;
+    uint32_t progress = keys->count + self->listing.pages.count;
+    for (uint32_t at = 0; at < keys->count; at++)
+        progress += keys->keys[at].wanted_count;
+    optimistic_read (&self->attempt, progress);
 }
 
 static void
@@ -277,6 +289,15 @@ s_page_fetched (redis_request_t *request, const reply_t *reply, uint64_t mark)
         s_run_again (self);
 }
 
+static bool
+s_lacks_nodes (const read_set_t *keys)
+{
+    for (uint32_t at = 0; at < keys->count; at++)
+        if (keys->keys[at].wanted_count != keys->keys[at].fetched_count && !keys->keys[at].known)
+            return true;
+    return false;
+}
+
 //  The run continued without the first missing key, so the later ones are only guesses. Guesses of earlier
 //  runs that this one has not used are dropped, and therefore never count against the limit.
 static void
@@ -284,7 +305,8 @@ s_fetch_missing (evaluation_t *self)
 {
     mp_reader_t names = mp_of (buf_bytes (&self->job.missing));
     read_set_t *keys = &self->attempt.keys;
-    const char *why = self->job.missing.size || self->listing.query.size ? NULL : REDIS_OOM;
+    const char *why = self->job.missing.size || self->listing.query.size || s_lacks_nodes (keys) ? NULL
+                                                                                                 : REDIS_OOM;
     uint64_t database;
     bytes_t name;
     read_set_prune (keys);
@@ -425,6 +447,7 @@ s_run (optimistic_t *attempt)
     script_job_t *job = &self->job;
     job->sandbox.user = gateway->users ? attempt->request->connection->user : &user_member;
     job->sandbox.moment = gateway->moment;
+    job->sandbox.has_collections = gateway_has_collections (gateway);
     self->is_long = self->is_long || s_is_runaway (self);
     if (!self->is_long) {
         if (s_is_large (self) && s_send_away (self))
@@ -439,6 +462,106 @@ s_run (optimistic_t *attempt)
         s_mark_runaway (self);
         s_fail (self, s_busy);
     }
+}
+
+//  ------------------------------------------------------------------------------------------------
+//  Running at the primary
+
+//  Scripts whose first keys share a hash tag tend to share undeclared keys too, so they take turns.
+static void
+s_run_here (evaluation_t *self)
+{
+    const read_set_t *keys = &self->attempt.keys;
+    optimistic_start (&self->attempt,
+                      keys->count ? slot_of_key (buf_bytes (&keys->keys[0].name)) + 1 : OPTIMISTIC_NO_QUEUE);
+}
+
+static uint64_t
+s_script_hash (const evaluation_t *self)
+{
+    return hash_bytes (bytes_str (self->job.steps[0].id));
+}
+
+//  The primary does not know the user, so a user who lacks a permission keeps the checks of the gateway. A
+//  job that cannot write stays too, because reading its keys is cheaper than the log entry that records a
+//  RUN.
+static bool
+s_suits_primary (const evaluation_t *self)
+{
+    const redis_request_t *request = self->attempt.request;
+    const gateway_t *gateway = request->gateway;
+    const read_set_t *keys = &self->attempt.keys;
+    const script_job_t *job = &self->job;
+    uint32_t partitions = gateway->config.partitions, database = request->connection->database;
+    if (keys->count == 0 || job->count == 0 || self->attempt.failure != ZGRID_OK
+        || !gateway_has_collections (gateway) || request->connection->tracker || s_is_large (self)
+        || s_is_runaway (self)
+        || (gateway->view && view_map (gateway->view, request_map (request))->mode == MAP_AP)
+        || (gateway->users && !users_may (request->connection->user, RIGHT_BOTH, request_map (request))))
+        return false;
+    uint32_t partition = slot_partition (slot_of_key (buf_bytes (&keys->keys[0].name)), partitions);
+    for (const read_key_t *key = keys->keys; key < keys->keys + keys->count; key++)
+        if (key->watched || key->database != database
+            || slot_partition (slot_of_key (buf_bytes (&key->name)), partitions) != partition)
+            return false;
+    bool writes = false;
+    for (const script_step_t *step = job->steps; step < job->steps + job->count; step++) {
+        if (step->database != database)
+            return false;
+        writes = writes || (step->is_script ? !step->reads : step->request->command->flags & COMMAND_WRITE);
+    }
+    uint64_t hash = s_script_hash (self);
+    return writes
+           && (gateway->scripting->spanning[hash % S_SPANNING].hash != hash
+               || gateway->moment.now >= gateway->scripting->spanning[hash % S_SPANNING].until);
+}
+
+static void
+s_offer (evaluation_t *self, bool with_texts);
+
+//  mark: the texts of the scripts were sent.
+static void
+s_primary_replied (redis_request_t *request, const reply_t *reply, uint64_t mark)
+{
+    evaluation_t *self = s_of (request);
+    gateway_t *gateway = request->gateway;
+    int64_t reason = reply->value.kind == VALUE_INT ? reply->value.integer : PRIMARY_SCRIPT_DECLINED;
+    uint64_t hash = s_script_hash (self);
+    if (reply->status == ZGRID_NOTFOUND && !mark)
+        s_offer (self, true);
+    else if (reply->status == ZGRID_MISMATCH) {
+        if (reason == PRIMARY_SCRIPT_SPANS && self->job.steps[0].is_script) {
+            gateway->scripting->spanning[hash % S_SPANNING].hash = hash;
+            gateway->scripting->spanning[hash % S_SPANNING].until = gateway->moment.now + S_SPANNING_MS;
+        }
+        self->is_long = reason == PRIMARY_SCRIPT_IS_LONG && gateway->port.evaluate;
+        s_run_here (self);
+    } else if (reply->status != ZGRID_OK)
+        s_finish (&self->attempt, reply);
+    else if (primary_script_decode (&self->job, reply->value)) {
+        gateway->stats.scripts_at_primary += self->job.scripts;
+        s_finish (&self->attempt, reply);
+    } else
+        s_finish (&self->attempt, &(reply_t) { .status = ZGRID_MAYBE });
+}
+
+static void
+s_offer (evaluation_t *self, bool with_texts)
+{
+    redis_request_t *request = self->attempt.request;
+    buf_t *value = request_scratch (request);
+    buf_reset (value);
+    primary_script_encode (&self->job, with_texts ? &self->texts : NULL, !cluster_spans (request), value);
+    const grid_request_t run = { OP_RUN,
+                                 request_map (request),
+                                 buf_bytes (&self->attempt.keys.keys[0].name),
+                                 true,
+                                 { .kind = VALUE_TREE, .bytes = buf_bytes (value) },
+                                 NULL };
+    if (value->failed || value->size > sooner (SCRIPT_SHORT_BYTES / 4, request->gateway->config.value_max))
+        s_run_here (self);
+    else
+        request_send (request, &run, s_primary_replied, with_texts);
 }
 
 //  ------------------------------------------------------------------------------------------------
@@ -475,8 +598,8 @@ s_scripting (gateway_t *gateway)
     if (self && gateway->port.random)
         gateway->port.random (gateway->port.arg, (uint8_t *) &self->seed, sizeof self->seed);
     if (gateway->port.evaluate) {
-        steps = steps < S_SHORT_STEPS ? steps : S_SHORT_STEPS;
-        bytes = bytes < S_SHORT_BYTES ? bytes : S_SHORT_BYTES;
+        steps = steps < SCRIPT_SHORT_STEPS ? steps : SCRIPT_SHORT_STEPS;
+        bytes = bytes < SCRIPT_SHORT_BYTES ? bytes : SCRIPT_SHORT_BYTES;
     }
     if (self && !(self->runner = script_runner_new (config, steps, bytes))) {
         mem_free (self);
@@ -540,8 +663,7 @@ s_add_step (evaluation_t *self, redis_request_t *request)
     job->steps[job->count] = (script_step_t) {
         .request = request, .args = request->args, .count = request->count, .database = self->database
     };
-    command_keys (request->command, request->count,
-                  request->count > 2 ? request->args[2] : bytes_of (NULL, 0), &keys);
+    command_keys (request->command, request->args, request->count, &keys);
     for (uint32_t at = 0; at < keys.count && self->attempt.keys.count <= job->sandbox.keys_max; at++)
         optimistic_declare (&self->attempt, self->database, request->args[keys.first + at * keys.step]);
     return &job->steps[job->count++];
@@ -598,8 +720,10 @@ evaluation_start (evaluation_t *self)
         self->attempt.bytes_max = request->gateway->config.value_max;
     if (why)
         s_fail (self, why);
-    else // Scripts whose first keys share a hash tag tend to share undeclared keys too
-        optimistic_start (&self->attempt, keys->count ? slot + 1 : OPTIMISTIC_NO_QUEUE);
+    else if (s_suits_primary (self))
+        s_offer (self, false);
+    else
+        s_run_here (self);
 }
 
 void
@@ -613,5 +737,16 @@ evaluation_run (redis_request_t *request, const evaluation_script_t *script)
     if (!self)
         return;
     s_add_script (self, request, script);
+    evaluation_start (self);
+}
+
+void
+evaluation_run_command (redis_request_t *request, evaluation_intercept_fn *intercept)
+{
+    evaluation_t *self = evaluation_new (request, NULL);
+    if (!self)
+        return;
+    self->intercept = intercept;
+    evaluation_add_command (self, request);
     evaluation_start (self);
 }

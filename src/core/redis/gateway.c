@@ -88,6 +88,7 @@ gateway_new (const gateway_config_t *config, const gateway_port_t *port)
         return NULL;
     TAILQ_INIT (&self->connections);
     TAILQ_INIT (&self->deferred);
+    TAILQ_INIT (&self->deliveries);
     hash_secret (&self->secret, config->seed);
     self->config = *config;
     self->port = *port;
@@ -132,6 +133,8 @@ gateway_destroy (gateway_t **self_p)
     commits_end (self->commits);
     if (self->upstream)
         upstream_end (self->upstream, request_reply);
+    blocking_clear (&self->blocking);
+    buf_clear (&self->words);
     if (self->player)
         self->player->end (self);
     (void) s_continue_deferred (self);
@@ -310,11 +313,21 @@ gateway_receive (gateway_t *self, bytes_t body)
     upstream_receive (self->upstream, body, request_reply, self->moment.now);
 }
 
+void
+gateway_stop (gateway_t *self)
+{
+    redis_connection_t *connection;
+    blocking_stop (self);
+    TAILQ_FOREACH (connection, &self->connections, list)
+        delivery_settle (connection, false);
+}
+
 bool
 gateway_is_idle (const gateway_t *self)
 {
-    return upstream_count (self->upstream) == 0 && LIST_EMPTY (&self->ready) && LIST_EMPTY (&self->resuming)
-           && TAILQ_EMPTY (&self->deferred) && (!self->player || self->player->is_idle (self));
+    return upstream_count (self->upstream) == self->blocking.waits && LIST_EMPTY (&self->ready)
+           && LIST_EMPTY (&self->resuming) && TAILQ_EMPTY (&self->deferred)
+           && (!self->player || self->player->is_idle (self));
 }
 
 redis_connection_t *
@@ -357,6 +370,7 @@ gateway_turn (gateway_t *self)
     next = commits < next ? commits : next;
     uint64_t tracking = tracking_turn (self->tracking, self->moment.now);
     next = tracking < next ? tracking : next;
+    next = sooner (next, sooner (blocking_turn (self), delivery_turn (self)));
     uint64_t room = s_report_memory (self);
     next = room < next ? room : next;
     uint64_t pause = !until ? UINT64_MAX : until > self->moment.now ? until - self->moment.now : 0;

@@ -17,6 +17,7 @@
 #include "resp_parser.h"
 
 typedef struct gateway gateway_t;
+struct grid_request;     // redis_request.h
 struct interpreter_port; // interpreter.h
 struct request;          // redis_request.h
 struct script_job;       // script_runner.h
@@ -35,18 +36,19 @@ typedef struct {
     uint64_t value_max;   // Bytes of one argument that is stored: limits.value_max
     const char *map;      // Map of database 0; database n uses "map:n"
     uint32_t databases;
-    uint32_t partitions; // Of the cluster
-    const char *password; // "": no AUTH needed
+    uint32_t partitions;         // Of the cluster
+    const char *password;        // "": no AUTH needed
     gateway_redirect_t redirect; // Which clients get MOVED
-    uint32_t connections_max; // Maximum number of connections
-    uint32_t requests_max; // Unanswered commands of one connection: 4,096
-    uint64_t input_max; // Read-ahead of one connection, in bytes beyond the current command
+    uint32_t connections_max;    // Maximum number of connections
+    uint32_t requests_max;       // Unanswered commands of one connection: 4,096
+    uint64_t input_max;          // Read-ahead of one connection, in bytes beyond the current command
     uint64_t output_hard, output_soft, output_soft_ms; // client-output-buffer-limit normal; 0: no limit
     uint64_t pubsub_hard, pubsub_soft, pubsub_soft_ms; // The same for pubsub
     uint64_t memory_max;     // Bytes of all buffers in the group; above it reading stops
     uint32_t window_records; // In flight to the grid; further ones are queued here
     uint64_t window_bytes;
     uint64_t deadline;          // Timeout of a record in milliseconds: 5,000
+    uint64_t pop_lease;         // Of blocking pops, in milliseconds; 0: they have none
     uint64_t subscriptions_max; // Of one connection
     uint64_t names_max;         // Bytes of the names of all subscribed channels and patterns
     node_id_t node;
@@ -91,6 +93,9 @@ typedef struct {
     //  Executes the value of an EXEC on keys of any partitions directly, if possible (client/local.h:
     //  local_exec). NULL: not available.
     bool (*exec) (void *arg, bytes_t value, buf_t *reply);
+    //  Only in a sandbox: executes a record at once. The reply is valid until the next call. False: out of
+    //  memory.
+    bool (*call) (void *arg, const struct grid_request *record, reply_t *reply);
     //  Adds or removes a ZeroMQ subscription at the node's pubsub actor (subscriptions.h). NULL: there is
     //  none.
     void (*follow) (void *arg, bytes_t topic, bool on);
@@ -119,46 +124,46 @@ typedef struct {
 
 //  NULL without memory. The caller owns it.
 gateway_t *
-    gateway_new (const gateway_config_t *config, const gateway_port_t *port);
+gateway_new (const gateway_config_t *config, const gateway_port_t *port);
 //  All connections must have been destroyed. Accepts NULL.
 void
-    gateway_destroy (gateway_t **self_p);
+gateway_destroy (gateway_t **self_p);
 
 //  Sets the time for everything until the next call.
 void
-    gateway_clock (gateway_t *self, timestamps_t moment);
+gateway_clock (gateway_t *self, timestamps_t moment);
 
 //  Sets the cluster view and takes ownership of it. NULL view: this node is alone.
 void
-    gateway_set_view (gateway_t *self, view_t **view_p);
+gateway_set_view (gateway_t *self, view_t **view_p);
 
 //  While the node does not serve yet, commands that need data fail with LOADING and this reason. The text is
 //  not copied. NULL: the node serves.
 void
-    gateway_set_waiting (gateway_t *self, const char *reason);
+gateway_set_waiting (gateway_t *self, const char *reason);
 
 //  Replaces endpoint_host, port and cluster_port of gateway_config_t, which are known only when the storage
 //  actors have started. The host is not copied.
 void
-    gateway_set_address (gateway_t *self, const char *host, uint32_t port, uint32_t cluster_port);
+gateway_set_address (gateway_t *self, const char *host, uint32_t port, uint32_t cluster_port);
 
 //  Sets the users and their rights. Not owned; the former ones may be destroyed afterwards. Closes the
 //  connections of users that were removed, have another key or password, or have lost a permission that
 //  one of their subscriptions needs. NULL: there are no users.
 void
-    gateway_set_users (gateway_t *self, const users_t *users);
+gateway_set_users (gateway_t *self, const users_t *users);
 
 //  The answer to gateway_port_t.prove.
 void
-    gateway_proven (gateway_t *self, void *question, bool good);
+gateway_proven (gateway_t *self, void *question, bool good);
 
 //  The answer to gateway_port_t.evaluate.
 void
-    gateway_evaluated (gateway_t *self, void *question);
+gateway_evaluated (gateway_t *self, void *question);
 
 //  Finishes a turn: executes queued reads and completes the batch for the grid. Call before gateway_body.
 void
-    gateway_settle (gateway_t *self);
+gateway_settle (gateway_t *self);
 
 //  A message for the router, valid until its records have been answered. The upper half of each record's ID
 //  identifies its connection, so that the router keeps the order only within a connection.
@@ -170,32 +175,36 @@ typedef struct {
 } gateway_body_t;
 //  The next message to send. False: none now.
 bool
-    gateway_body (gateway_t *self, gateway_body_t *body);
+gateway_body (gateway_t *self, gateway_body_t *body);
 
 //  Replies from the router. Malformed ones are counted and otherwise ignored.
 void
-    gateway_receive (gateway_t *self, bytes_t body);
+gateway_receive (gateway_t *self, bytes_t body);
 
 //  A message of the pubsub actor, topic and body (pubsub/message.h), for the subscribed connections.
 void
-    gateway_message (gateway_t *self, bytes_t topic, bytes_t body);
+gateway_message (gateway_t *self, bytes_t topic, bytes_t body);
 
 //  The next connection that got output or must be closed since it was last returned here. NULL: none.
 redis_connection_t *
-    gateway_ready (gateway_t *self);
+gateway_ready (gateway_t *self);
 
 //  Retries and times out requests. Returns the milliseconds until it must be called again; UINT64_MAX: not
 //  before the next event.
 uint64_t
-    gateway_turn (gateway_t *self);
+gateway_turn (gateway_t *self);
+
+//  Disconnects blocked clients, now and later, because the node is stopping.
+void
+gateway_stop (gateway_t *self);
 
 //  True: no request to the grid and no notification is pending.
 bool
-    gateway_is_idle (const gateway_t *self);
+gateway_is_idle (const gateway_t *self);
 
 //  False: the buffers of the whole group exceed memory_max; stop reading.
 bool
-    gateway_has_room (const gateway_t *self);
+gateway_has_room (const gateway_t *self);
 
 //  The counters of gateway_stat.def, for INFO and STATS.
 typedef struct {
@@ -204,6 +213,6 @@ typedef struct {
 #undef STAT
 } gateway_stats_t;
 gateway_stats_t *
-    gateway_stats (gateway_t *self);
+gateway_stats (gateway_t *self);
 
 #endif

@@ -8,6 +8,7 @@
 
 #include "base/json.h"
 #include "cluster/map_settings_text.h"
+#include "collection/collection.h"
 
 #define S_SPACE KEYSPACE_EVENT_PREFIX "space@"
 #define S_EVENT KEYSPACE_EVENT_PREFIX "event@"
@@ -51,6 +52,12 @@ s_unescape (bytes_t text, buf_t *out)
     return true;
 }
 
+static const uint32_t s_classes[] = {
+    [COLLECTION_NONE] = KEYSPACE_GENERIC, [COLLECTION_HASH] = KEYSPACE_HASH,
+    [COLLECTION_LIST] = KEYSPACE_LIST,    [COLLECTION_SET] = KEYSPACE_SET,
+    [COLLECTION_ZSET] = KEYSPACE_ZSET,    [COLLECTION_STREAM] = KEYSPACE_STREAM
+};
+
 //  The first row with the event and its operation, or with none.
 static void
 s_event (bytes_t name, bytes_t by, keyspace_event_t *change)
@@ -75,7 +82,9 @@ s_event (bytes_t name, bytes_t by, keyspace_event_t *change)
                  { "delete", NULL, "del", KEYSPACE_GENERIC },
                  { "expire", NULL, "expired", KEYSPACE_EXPIRED },
                  { "evict", NULL, "evicted", KEYSPACE_EVICTED } };
-    change->event = NULL;
+    const collection_command_t *command = bytes_is (name, "put") ? collection_find (by) : NULL;
+    change->event = command ? command->event : NULL;
+    change->class = command ? s_classes[command->type] : 0;
     for (size_t at = 0; at < sizeof rows / sizeof rows[0] && !change->event; at++)
         if (bytes_equal (name, bytes_str (rows[at].name))
             && (!rows[at].by || bytes_equal (by, bytes_str (rows[at].by)))) {
@@ -142,7 +151,7 @@ keyspace_classes_events (uint32_t classes)
 {
     if (!(classes & (KEYSPACE_KEYSPACE | KEYSPACE_KEYEVENT)))
         return 0;
-    return (classes & (KEYSPACE_GENERIC | KEYSPACE_STRING) ? MAP_EVENT_PUT : 0)
+    return (classes & (KEYSPACE_GENERIC | KEYSPACE_STRING | KEYSPACE_COLLECTIONS) ? MAP_EVENT_PUT : 0)
            | (classes & KEYSPACE_GENERIC ? MAP_EVENT_DELETE : 0)
            | (classes & KEYSPACE_EXPIRED ? MAP_EVENT_EXPIRE : 0)
            | (classes & KEYSPACE_EVICTED ? MAP_EVENT_EVICT : 0);

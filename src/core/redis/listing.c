@@ -10,6 +10,7 @@
 //  The start of a query, which the pattern follows. It has no padding, because queries are compared as bytes.
 typedef struct {
     uint64_t op, given, cursor, count;
+    char type[8];
 } s_query_t;
 
 static s_query_t
@@ -28,9 +29,11 @@ s_encode_query (listing_t *self, const request_t *request)
     const char *why;
     (void) options_decode (request->options, &options, &why); // Written by this gateway
     s_query_t query = { .op = request->op,
-                        .given = options.given & (OPT_cursor | OPT_count | OPT_match),
+                        .given = options.given & (OPT_cursor | OPT_count | OPT_match | OPT_type),
                         .cursor = options.given & OPT_cursor ? options.cursor : 0,
                         .count = options.given & OPT_count ? options.count : 0 };
+    if (options.given & OPT_type && options.type.size < sizeof query.type)
+        memcpy (query.type, options.type.data, options.type.size);
     buf_reset (&self->query);
     buf_add (&self->query, &query, sizeof query);
     if (options.given & OPT_match)
@@ -128,9 +131,11 @@ listing_fetch (listing_t *self, redis_request_t *request, redis_reply_fn *then)
 {
     bytes_t pattern;
     s_query_t query = s_decode_query (self, &pattern);
-    options_t options = {
-        .given = query.given, .cursor = query.cursor, .count = query.count, .match = pattern
-    };
+    options_t options = { .given = query.given,
+                          .cursor = query.cursor,
+                          .count = query.count,
+                          .match = pattern,
+                          .type = bytes_str (query.type) };
     buf_t *map = request_scratch (request);
     if (!gateway_map (request->gateway, self->database, map)) {
         then (request, &(reply_t) { .status = ZGRID_NOMEM }, 0);

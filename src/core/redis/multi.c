@@ -78,7 +78,7 @@ multi_queue (multi_t *self, const command_t *command, const bytes_t *args, uint3
     uint32_t slot = self->slot;
     uint64_t bytes = 0;
     if (multi_has_keys (command))
-        command_keys (command, count, count > 2 ? args[2] : bytes_of (NULL, 0), &keys);
+        command_keys (command, args, count, &keys);
     if (!limits->spread && !s_take_all (&slot, args, &keys))
         return s_cross;
     uint32_t records = keys.count ? keys.count : 1;
@@ -127,14 +127,15 @@ multi_end_of_step (queued_t *first)
 }
 
 static bool
-s_needs_sandbox (const queued_t *queued)
+s_needs_sandbox (const queued_t *queued, bool has_old_hashes)
 {
     const command_t *command = queued->command;
     command_keys_t keys;
     uint32_t slot = 0;
     if (!(command->flags & COMMAND_TOGETHER))
-        return command->flags & (COMMAND_REHEARSED | COMMAND_MOVABLEKEYS);
-    command_keys (command, queued->count, queued->args[2], &keys);
+        return command->flags
+               & (COMMAND_REHEARSED | COMMAND_MOVABLEKEYS | (has_old_hashes ? COMMAND_OLD_HASH : 0));
+    command_keys (command, queued->args, queued->count, &keys);
     return !s_take_all (&slot, queued->args, &keys);
 }
 
@@ -148,7 +149,7 @@ typedef struct {
 
 //  With watched keys, no command may run before they have been checked.
 static s_step_t
-s_survey (queued_t *first, const queued_t *end, bool watches)
+s_survey (queued_t *first, const queued_t *end, bool watches, bool has_old_hashes)
 {
     s_step_t step = { .first = watches ? first : NULL };
     bool listed = false;
@@ -160,7 +161,7 @@ s_survey (queued_t *first, const queued_t *end, bool watches)
         step.first = step.first ? step.first : queued;
         step.last = queued;
         step.last_write = writes ? queued : step.last_write;
-        step.sandboxed = step.sandboxed || s_needs_sandbox (queued) || (listed && writes);
+        step.sandboxed = step.sandboxed || s_needs_sandbox (queued, has_old_hashes) || (listed && writes);
     }
     return step;
 }
@@ -184,7 +185,8 @@ multi_plan (multi_t *self, const command_t **culprit_p)
 {
     for (queued_t *first = self->first, *end; first; first = end ? end->next : NULL) {
         end = multi_end_of_step (first);
-        s_step_t step = s_survey (first, end, first == self->first && self->watched_count);
+        s_step_t step = s_survey (first, end, first == self->first && self->watched_count,
+                                  self->has_old_hashes);
         bool before_write = step.last_write != NULL;
         for (queued_t *queued = step.first; step.last && queued != step.last->next; queued = queued->next) {
             const command_t *command = queued->command;

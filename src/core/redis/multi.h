@@ -31,12 +31,13 @@ typedef struct transaction transaction_t;
 
 //  All zero: nothing queued or watched.
 typedef struct {
-    bool open;        // Between MULTI and EXEC
-    bool broken;      // A command could not be queued: EXEC fails
-    uint32_t slot;    // Slot of the keys plus 1; 0: no keys so far
-    uint32_t count;   // Number of commands
-    uint32_t records; // Keys of all commands, plus commands without keys
-    uint64_t bytes;   // Of all arguments and watched keys
+    bool open;           // Between MULTI and EXEC
+    bool broken;         // A command could not be queued: EXEC fails
+    bool has_old_hashes; // The cluster is below format level 3
+    uint32_t slot;       // Slot of the keys plus 1; 0: no keys so far
+    uint32_t count;      // Number of commands
+    uint32_t records;    // Keys of all commands, plus commands without keys
+    uint64_t bytes;      // Of all arguments and watched keys
     queued_t *first, *last;
     watched_t *watched;
     uint32_t watched_count, watched_room;
@@ -56,43 +57,43 @@ typedef struct {
 //  Queues a command. Returns NULL, or an error text and changes nothing: the keys are in different slots, or
 //  a limit is exceeded.
 const char *
-    multi_queue (multi_t *self, const command_t *command, const bytes_t *args, uint32_t count,
-                 const multi_limits_t *limits);
+multi_queue (multi_t *self, const command_t *command, const bytes_t *args, uint32_t count,
+             const multi_limits_t *limits);
 
 //  Adds watched keys, with unknown versions; keys already watched keep theirs. NULL or an error, as above.
 const char *
-    multi_watch (multi_t *self, uint32_t database, const bytes_t *keys, uint32_t count,
-                 const multi_limits_t *limits);
+multi_watch (multi_t *self, uint32_t database, const bytes_t *keys, uint32_t count,
+             const multi_limits_t *limits);
 //  Removes the keys whose versions did not become known.
 void
-    multi_unwatch_unknown (multi_t *self);
+multi_unwatch_unknown (multi_t *self);
 void
-    multi_unwatch (multi_t *self);
+multi_unwatch (multi_t *self);
 
 //  FLUSHDB and FLUSHALL cannot be part of an atomic step, so they divide a transaction into steps. Returns
 //  the flush that ends the step which begins at `first`, or NULL.
 queued_t *
-    multi_end_of_step (queued_t *first);
+multi_end_of_step (queued_t *first);
 //  Decides which commands run in the sandbox. Returns NULL, or the reason why the commands cannot take
 //  effect in their order, with the offending command in *culprit_p.
 const char *
-    multi_plan (multi_t *self, const command_t **culprit_p);
+multi_plan (multi_t *self, const command_t **culprit_p);
 
 //  Resets everything. There must be no transaction.
 void
-    multi_clear (multi_t *self);
+multi_clear (multi_t *self);
 
 //  True if the command has keys, so that its records belong to the atomic part of EXEC.
 bool
-    multi_has_keys (const command_t *command);
+multi_has_keys (const command_t *command);
 //  True for KEYS, SCAN and DBSIZE.
 bool
-    multi_lists_keys (const command_t *command);
+multi_lists_keys (const command_t *command);
 //  True for a valid SELECT. Sets *database_p then.
 bool
-    multi_selects (const queued_t *queued, uint32_t databases, uint32_t *database_p);
+multi_selects (const queued_t *queued, uint32_t databases, uint32_t *database_p);
 //  The error for exceeding that limit on keys.
 const char *
-    multi_too_many (uint32_t keys_max);
+multi_too_many (uint32_t keys_max);
 
 #endif

@@ -122,14 +122,19 @@ s_store_key (redis_request_t *request, const reply_t *reply, uint32_t position)
     bytes_t value = found ? request_value (&reply->value, digits) : none;
     int64_t ttl = meta_decode (reply->meta, &meta) && meta.given & META_ttl ? meta.ttl : -1;
     key->is_integer = reply->value.kind == VALUE_INT;
-    self->bytes += value.size;
+    bool is_collection = found && reply->value.kind == VALUE_TREE;
+    self->bytes += is_collection ? reply->value.bytes.size : value.size;
+    //  A collection that changes between two rounds of fetching nodes might never hold still without a lock.
+    if (key->wanted_count && key->version != reply->version && self->conflicts == 0)
+        self->conflicts = 1;
     if (!found && reply->status != ZGRID_NOTFOUND)
         s_note_failure (self, reply->status, reply->meta);
     else if (key->watched && key->watched_version != reply->version)
         s_note_failure (self, ZGRID_MISMATCH, none);
     else if (self->bytes > self->bytes_max)
         s_note_failure (self, ZGRID_TOOBIG, none);
-    else if (!read_key_store (key, value, found ? reply->version : 0, ttl))
+    else if (is_collection ? !read_key_store_nodes (key, reply->value.bytes, reply->version, ttl)
+                           : !read_key_store (key, value, found ? reply->version : 0, ttl))
         s_note_failure (self, ZGRID_NOMEM, none);
 }
 
@@ -164,14 +169,14 @@ s_read_key (redis_request_t *request, const read_key_t *key, uint32_t position)
 {
     //  Only the primary knows the version of a missing key
     bool absent = read_key_watches_absence (key);
-    options_t options = { .given = OPT_withttl | (absent ? OPT_watch : 0) };
+    options_t options = { .given = OPT_withttl | (absent ? OPT_watch : 0)
+                                   | (gateway_has_collections (request->gateway) ? OPT_nodes : 0) };
+    value_t wanted = read_key_wanted (key, &request->gateway->words);
     buf_t *map = request_scratch (request);
-    if (!absent && key->database == request->connection->database)
+    if (!absent && !key->wanted_count && key->database == request->connection->database)
         request_read (request, buf_bytes (&key->name), true, s_key_read, position);
-    else if (gateway_map (request->gateway, key->database, map)) {
-        grid_request_t get = {
-            OP_GET, buf_bytes (map), buf_bytes (&key->name), true, value_nil (), &options
-        };
+    else if (!request->gateway->words.failed && gateway_map (request->gateway, key->database, map)) {
+        grid_request_t get = { OP_GET, buf_bytes (map), buf_bytes (&key->name), true, wanted, &options };
         request_send (request, &get, s_key_read, position);
     } else
         s_key_read (request, &(reply_t) { .status = ZGRID_NOMEM }, position);

@@ -187,6 +187,7 @@ void
 redis_connection_wrote (redis_connection_t *self, size_t size)
 {
     self->written += size;
+    self->sent += size;
     self->gateway->stats.bytes_out += size;
     if (self->written == self->output.size) {
         if (self->output.room > S_KEEP_ROOM || !self->authenticated)
@@ -253,6 +254,7 @@ redis_connection_finish (redis_connection_t *self)
 {
     self->finished = true;
     upstream_note_disconnect (self->gateway->upstream, self);
+    blocking_interrupt (self, NULL);
     redis_connection_resume (self);
 }
 

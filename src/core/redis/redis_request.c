@@ -139,6 +139,8 @@ s_free_if_unused (redis_request_t *request)
 void
 request_leave (redis_request_t *request)
 {
+    if (request->connection->blocked)
+        blocking_forget (request);
     request->connection->writes -= request->writes;
     request->writes = 0;
     request->connection = NULL;
@@ -449,6 +451,10 @@ request_fail_status (redis_request_t *request, const reply_t *reply)
         { ZGRID_DENIED, "NOPERM Permission denied" },
     };
     char text[WIRE_ERROR_MAX];
+    if (reply_found_collection (reply)) {
+        request_fail (request, REDIS_WRONG_TYPE);
+        return;
+    }
     wire_reply_text (reply, text);
     const char *code = reply->status == ZGRID_UNAVAILABLE ? s_unavailable_code (text) : NULL;
     if (code) {
@@ -619,7 +625,8 @@ request_send_key (redis_request_t *request, op_t op, value_t value, const option
 static bool
 s_send_get (redis_request_t *request, bytes_t key, bool withttl, redis_reply_fn *then, uint64_t mark)
 {
-    options_t options = { .given = OPT_withttl };
+    options_t options = { .given = OPT_withttl
+                                   | (gateway_has_collections (request->gateway) ? OPT_nodes : 0) };
     grid_request_t record = { OP_GET, request_map (request), key,
                               true,   value_nil (),          withttl ? &options : NULL };
     return request_send (request, &record, then, mark);

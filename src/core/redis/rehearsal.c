@@ -9,6 +9,7 @@
 #include "acl.h"
 #include "args.h"
 #include "base/mem.h"
+#include "collection/collection.h"
 #include "far_expiry.h"
 #include "gateway_impl.h"
 #include "wire/slot.h"
@@ -17,6 +18,7 @@
 #define S_KEEP_ROOM (256u << 10) // Of a buffer between two scripts
 #define S_TICK 64                // Scripts between two rounds of the storage's housekeeping
 #define S_NAME_MAX 64            // Bytes of a command's name that an error repeats
+#define S_NODE_MISSES 16         // A run continues until it lacks this many more nodes than it has asked for
 #define S_LISTED_MAX 20000000    // Keys that the listings of one run may examine
 
 static const char s_too_large[] = "ERR the changes and messages of a script are larger than limits.value_max";
@@ -33,6 +35,9 @@ struct rehearsal {
     buf_t request, replies; // Of the storage
     buf_t missing;
     uint32_t misses;
+    uint32_t node_misses;
+    read_key_t *lacking; // The collection whose node the current record lacks, and that node
+    uint64_t lacked;
     size_t published; // Bytes of all messages
     bool lacks_enough;
     const char *fault; // See rehearsal_fault
@@ -71,6 +76,56 @@ s_publish (void *arg, const request_t *request, buf_t *out)
     buf_clear (&tree);
 }
 
+//  A collection may have been renamed since it was copied, so it is found by the ID in the node's key.
+static read_key_t *
+s_owner_of (const rehearsal_t *self, bytes_t node_key)
+{
+    const read_set_t *keys = self->script->keys;
+    for (read_key_t *key = keys->keys; key < keys->keys + keys->count; key++)
+        if (key->is_collection && key->used && head_may_have_nodes (buf_bytes (&key->value))
+            && memcmp (key->value.data + HEAD_ID, node_key.data + PAGES_TAG_SIZE, PAGES_ID_SIZE) == 0
+            && slot_of_key (buf_bytes (&key->name)) == slot_of_key (node_key))
+            return key;
+    return NULL;
+}
+
+static node_answer_t
+s_read_node (void *arg, bytes_t map, bytes_t node_key, bytes_t *value)
+{
+    rehearsal_t *self = arg;
+    if (self->script->read_node)
+        return self->script->read_node (self->script->arg, map, node_key, value);
+    read_key_t *key = s_owner_of (self, node_key);
+    uint64_t number = pages_load6 (node_key.data + PAGES_TAG_SIZE + PAGES_ID_SIZE);
+    node_answer_t answer = key ? read_key_find_node (key, number, value) : NODE_ABSENT;
+    if (answer == NODE_UNKNOWN && !self->lacking) {
+        self->lacking = key;
+        self->lacked = number;
+    }
+    return answer;
+}
+
+//  Asks for the node that a body has lacked. Records other than QUERY and UPDATE read all nodes.
+static void
+s_want_node (rehearsal_t *self, bytes_t body)
+{
+    static const uint8_t pack[] = { 0x91, 0xa4, 'P', 'A', 'C', 'K' };
+    bytes_t command = bytes_of (pack, sizeof pack);
+    read_key_t *key = self->lacking;
+    mp_reader_t reader;
+    request_t request;
+    bool found = false;
+    for ((void) wire_open (body, &reader); !found && wire_next_request (&reader, &request) == WIRE_RECORD;)
+        if (request.op == OP_QUERY || request.op == OP_UPDATE) {
+            command = request.value.bytes;
+            found = bytes_equal (request.key, buf_bytes (&key->name));
+        }
+    read_key_want_node (key, self->lacked, command);
+    self->node_misses++;
+    self->lacks_enough = self->lacks_enough || key->wanted_count >= 2 * key->fetched_count + S_NODE_MISSES;
+    self->lacking = NULL;
+}
+
 //  Once the replies fill `room` bytes, the remaining records are refused: MGET may name one large value
 //  thousands of times.
 static void
@@ -86,28 +141,51 @@ s_execute (rehearsal_t *self, bytes_t body, buf_t *replies, size_t room)
     if (storage_batch (self->storage, &batch, replies, room))
         storage_refuse (self->storage, &batch, replies, ZGRID_TOOBIG,
                         "the command reads more than gateway.script_bytes allows");
+    if (self->lacking)
+        s_want_node (self, body);
+}
+
+//  Executes one record, and leaves its reply in `replies`. Returns false if out of memory.
+static bool
+s_execute_one (rehearsal_t *self, const grid_request_t *record, buf_t *replies, reply_t *reply)
+{
+    mp_reader_t reader;
+    buf_reset (&self->request);
+    wire_begin (&self->request);
+    wire_request (&self->request, 1, record->op, record->map, &record->key, &record->value, record->options);
+    if (self->request.failed)
+        return false;
+    s_execute (self, buf_bytes (&self->request), replies, SIZE_MAX);
+    return wire_open (buf_bytes (replies), &reader) && wire_next_reply (&reader, reply) == WIRE_RECORD;
 }
 
 //  Applies PUT, DEL or EXISTS to the copy of a key. Returns true if the status is OK.
 static bool
 s_apply (rehearsal_t *self, op_t op, const read_key_t *key)
 {
-    mp_reader_t reader;
-    reply_t reply;
     options_t options = far_expiry_keep_ttl (key->ttl);
-    bytes_t name = buf_bytes (&key->name);
-    value_t value = op == OP_PUT ? value_bytes (buf_bytes (&key->value)) : value_nil ();
+    reply_t reply;
+    options.given |= key->is_collection ? OPT_nodes : 0;
     if (!gateway_map (self->gateway, key->database, &self->map))
         return false;
-    buf_reset (&self->request);
-    wire_begin (&self->request);
-    wire_request (&self->request, 1, op, buf_bytes (&self->map), &name, &value,
-                  op == OP_PUT && options.given ? &options : NULL);
-    if (self->request.failed)
-        return false;
-    s_execute (self, buf_bytes (&self->request), &self->replies, SIZE_MAX);
-    return wire_open (buf_bytes (&self->replies), &reader) && wire_next_reply (&reader, &reply) == WIRE_RECORD
-           && reply.status == ZGRID_OK;
+    const grid_request_t record = { op,
+                                    buf_bytes (&self->map),
+                                    buf_bytes (&key->name),
+                                    true,
+                                    op == OP_PUT ? value_bytes (buf_bytes (&key->value)) : value_nil (),
+                                    op == OP_PUT && options.given ? &options : NULL };
+    return s_execute_one (self, &record, &self->replies, &reply) && reply.status == ZGRID_OK;
+}
+
+static bool
+s_note (rehearsal_t *self, bytes_t body);
+
+//  For gateway_port_t.call.
+static bool
+s_call (void *arg, const grid_request_t *record, reply_t *reply)
+{
+    rehearsal_t *self = arg;
+    return s_execute_one (self, record, &self->replies, reply) && s_note (self, buf_bytes (&self->request));
 }
 
 //  ------------------------------------------------------------------------------------------------
@@ -118,10 +196,10 @@ rehearsal_new (const gateway_config_t *config)
 {
     rehearsal_t *self = mem_alloc_zero (1, sizeof (rehearsal_t));
     gateway_config_t own = *config;
-    gateway_port_t port = { .arg = self };
+    gateway_port_t port = { .arg = self, .call = s_call };
     storage_config_t storage = { .actors = 1,
                                  .partitions = 1,
-                                 .maps_max = config->databases + 1,
+                                 .maps_max = 2 * (config->databases + 1), // With their companions
                                  .key_max = UINT32_MAX,
                                  .value_max = config->value_max,
                                  .memory_limit = S_MEMORY,
@@ -133,6 +211,8 @@ rehearsal_new (const gateway_config_t *config)
     own.redirect = REDIRECT_NEVER;
     own.interpreter = NULL; // A script that gets here is a built-in lock script
     self->storage = storage_new (&storage, NULL);
+    if (self->storage)
+        storage_set_sandbox (self->storage, (storage_sandbox_t) { s_read_node, self });
     self->gateway = gateway_new (&own, &port);
     if (self->gateway)
         self->connection = redis_connection_new (self->gateway, "script:0", "script:0", self);
@@ -180,7 +260,8 @@ void
 rehearsal_begin (rehearsal_t *self, const rehearsal_script_t *script)
 {
     self->script = script;
-    self->misses = 0;
+    self->misses = self->node_misses = 0;
+    self->gateway->lacks_collections = !script->has_collections;
     self->last_hash = self->published = 0;
     self->lacks_enough = false;
     self->fault = NULL;
@@ -212,6 +293,7 @@ rehearsal_end (rehearsal_t *self)
                            .database = (uint32_t) database };
         (void) s_apply (self, OP_DEL, &key); // The script may have stored it
     }
+    storage_drop_nodes (self->storage);
     if (++self->ended % S_TICK == 0)
         (void) storage_tick (self->storage, self->script->moment.now);
     storage_turn (self->storage, self->script->moment.now);
@@ -220,6 +302,7 @@ rehearsal_end (rehearsal_t *self)
     s_shrink (&self->replies);
     s_shrink (&self->missing);
     s_shrink (&self->moved);
+    s_shrink (&self->gateway->words);
 }
 
 void
@@ -247,7 +330,7 @@ rehearsal_fault (const rehearsal_t *self)
 bool
 rehearsal_lacks (const rehearsal_t *self)
 {
-    return self->misses || self->script->listing->query.size;
+    return self->misses || self->node_misses || self->script->listing->query.size;
 }
 
 const bool *
@@ -311,7 +394,7 @@ s_is_possible (const command_t *command, uint32_t count)
     if (!command_has_handler (command) || command->flags & (COMMAND_NOSCRIPT | COMMAND_PUBSUB | COMMAND_ADMIN)
         || strcmp (command->group, "olric") == 0)
         return false;
-    if (command->first)
+    if (multi_has_keys (command))
         return count < 5 || strcmp (command->name, "COPY") != 0; // Without DB
     for (size_t at = 0; at < sizeof plain / sizeof plain[0]; at++)
         if (strcmp (command->name, plain[at]) == 0)
@@ -360,7 +443,7 @@ s_load (rehearsal_t *self, const command_t *command, const bytes_t *args, uint32
 {
     command_keys_t keys = { .count = 0 };
     if (!(command->flags & COMMAND_PUBSUB)) // Channels are no keys
-        command_keys (command, count, count > 2 ? args[2] : bytes_of (NULL, 0), &keys);
+        command_keys (command, args, count, &keys);
     for (uint32_t at = 0; at < keys.count; at++) {
         bytes_t name = args[keys.first + at * keys.step];
         bool is_destination = at == 1 && strcmp (command->name, "COPY") == 0;
@@ -381,35 +464,86 @@ s_load (rehearsal_t *self, const command_t *command, const bytes_t *args, uint32
     return true;
 }
 
+//  Adds the changes that give a key the collection that its copy has.
+static bool
+s_repeat_collection (rehearsal_t *self, grid_request_t record, int64_t ttl)
+{
+    exec_value_t *changes = self->script->changes;
+    options_t options = far_expiry_keep_ttl (ttl);
+    const grid_request_t removal = { OP_DEL, record.map, record.key, true, value_nil (), NULL }, expiry = {
+        OP_PEXPIRE, record.map, record.key, true, value_int ((int64_t) options.time), &options
+    };
+    buf_t words = BUF_INIT;
+    reply_t reply;
+    wire_add_array (&words, 1);
+    wire_add_text (&words, "PACK");
+    record.op = OP_QUERY;
+    record.value = (value_t) { .kind = VALUE_TREE, .bytes = buf_bytes (&words) };
+    bool packed = !words.failed && s_execute_one (self, &record, &self->moved, &reply);
+    buf_reset (&words);
+    wire_add_array (&words, 2);
+    wire_add_text (&words, "UNPACK");
+    wire_add_bytes (&words, packed ? reply.value.bytes : bytes_of (NULL, 0));
+    record.op = OP_UPDATE;
+    record.value.bytes = buf_bytes (&words);
+    options.given &= OPT_far;
+    exec_value_record (changes, &removal);
+    exec_value_record (changes, &record);
+    if (ttl > 0)
+        exec_value_record (changes, &expiry);
+    if (packed && reply.status != ZGRID_OK)
+        self->fault = s_too_large;
+    packed = packed && !words.failed;
+    buf_clear (&words);
+    return packed;
+}
+
 //  Between slots, RENAME and COPY are no record: the other key gets what its copy has.
 static void
 s_repeat_move (rehearsal_t *self, const request_t *request)
 {
-    options_t asked = { .given = OPT_withttl | OPT_far }, options = { .given = 0 }, given;
+    options_t asked = { .given = OPT_withttl | OPT_far | OPT_nodes }, given;
     const char *why;
     bool elsewhere = options_decode (request->options, &given, &why) && given.given & OPT_into;
-    bytes_t map = elsewhere ? given.into : request->map, to = request->value.bytes;
-    value_t none = value_nil ();
-    mp_reader_t reader;
+    grid_request_t record = {
+        OP_GET, elsewhere ? given.into : request->map, request->value.bytes, true, value_nil (), &asked
+    };
+    const grid_request_t removal = { OP_DEL, request->map, request->key, true, value_nil (), NULL };
+    exec_value_t *changes = self->script->changes;
     reply_t reply;
     meta_t meta;
-    buf_reset (&self->request);
-    wire_begin (&self->request);
-    wire_request (&self->request, 1, OP_GET, map, &to, &none, &asked);
-    if (!self->request.failed)
-        s_execute (self, buf_bytes (&self->request), &self->moved, SIZE_MAX);
-    if (self->request.failed || !wire_open (buf_bytes (&self->moved), &reader)
-        || wire_next_reply (&reader, &reply) != WIRE_RECORD || reply.status != ZGRID_OK) {
-        self->script->changes->records.failed = true;
+    if (!s_execute_one (self, &record, &self->moved, &reply)
+        || (reply.status != ZGRID_OK && !self->node_misses)) {
+        changes->records.failed = true;
         return;
     }
-    if (meta_decode (reply.meta, &meta) && meta.given & META_ttl && meta.ttl > 0)
-        options = far_expiry_keep_ttl (meta.ttl);
-    grid_request_t put = { OP_PUT, map, to, true, reply.value, options.given ? &options : NULL },
-                   removal = { OP_DEL, map, request->key, true, none, NULL };
-    exec_value_record (self->script->changes, &put);
+    int64_t ttl = meta_decode (reply.meta, &meta) && meta.given & META_ttl && meta.ttl > 0 ? meta.ttl : -1;
+    options_t options = far_expiry_keep_ttl (ttl);
+    record.options = NULL;
+    if (reply.value.kind != VALUE_TREE)
+        exec_value_record (changes, &(grid_request_t) { OP_PUT, record.map, record.key, true, reply.value,
+                                                        options.given ? &options : NULL });
+    else if (!s_repeat_collection (self, record, ttl))
+        changes->records.failed = true;
     if (request->op == OP_RENAME)
-        exec_value_record (self->script->changes, &removal);
+        exec_value_record (changes, &removal);
+}
+
+//  Commands that depend on chance or on the clock are repeated in a form that gives the same result.
+static void
+s_repeat_update (rehearsal_t *self, const request_t *request, const reply_t *reply)
+{
+    buf_t *pinned = &self->moved;
+    buf_reset (pinned);
+    if (!collection_pin (request->value, reply->value, pinned)) {
+        exec_value_repeat (self->script->changes, request);
+        return;
+    }
+    const grid_request_t record = {
+        OP_UPDATE, request->map, request->key, true, { .kind = VALUE_TREE, .bytes = buf_bytes (pinned) }, NULL
+    };
+    exec_value_record (self->script->changes, &record);
+    self->script->changes->records.failed |= pinned->failed;
 }
 
 //  Each change of a hash stores the whole hash, so only the last of consecutive changes needs to be sent.
@@ -465,7 +599,10 @@ s_note (rehearsal_t *self, bytes_t body)
         const op_info_t *info = op_info (request.op);
         if (!info->writes || info->routing != ROUTING_KEY || reply.status != ZGRID_OK)
             continue;
-        s_repeat (self, &request);
+        if (request.op != OP_UPDATE)
+            s_repeat (self, &request);
+        else if (reply.version) // Otherwise it has changed nothing
+            s_repeat_update (self, &request, &reply);
     }
     return !self->script->changes->records.failed;
 }
@@ -537,7 +674,7 @@ rehearsal_call (rehearsal_t *self, const bytes_t *args, uint32_t count, bytes_t 
         return false;
     if (!command)
         return why == s_unknown ? s_answer_unknown (self, args, count, reply) : s_answer (self, why, reply);
-    command_keys (command, count, count > 2 ? args[2] : bytes_of (NULL, 0), &keys);
+    command_keys (command, args, count, &keys);
     if (command->flags & COMMAND_WRITE
         && self->script->changes->records_count + keys.count > self->script->keys_max)
         self->fault = multi_too_many (self->script->keys_max);
@@ -553,8 +690,9 @@ rehearsal_call (rehearsal_t *self, const bytes_t *args, uint32_t count, bytes_t 
 }
 
 const char *
-rehearsal_permits (const rehearsal_t *self, const bytes_t *args, uint32_t count, bool *allowed)
+rehearsal_permits (rehearsal_t *self, const bytes_t *args, uint32_t count, bool *allowed)
 {
+    self->misses += !self->script->user;
     const command_t *command = command_find (args[0]);
     uint32_t which;
     if (command && command->state == COMMAND_CONTAINER && count > 1)

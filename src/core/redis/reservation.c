@@ -141,12 +141,12 @@ s_lock_range (reservation_t *self)
     bool complete = true;
     for (uint32_t at = self->first; at < self->end; at++) {
         const read_key_t *key = s_key_at (self, at);
-        options_t options = { .given = OPT_withttl | OPT_far
+        options_t options = { .given = OPT_withttl | OPT_far | OPT_nodes
                                        | (read_key_watches_absence (key) ? OPT_watch : 0) };
-        complete = gateway_map (self->gateway, key->database, &map) && complete;
-        grid_request_t get = {
-            OP_GET, buf_bytes (&map), buf_bytes (&key->name), true, value_nil (), &options
-        };
+        value_t wanted = read_key_wanted (key, &self->gateway->words);
+        complete = gateway_map (self->gateway, key->database, &map) && !self->gateway->words.failed
+                   && complete;
+        grid_request_t get = { OP_GET, buf_bytes (&map), buf_bytes (&key->name), true, wanted, &options };
         exec_value_condition (&lists, get.map, get.key, 0);
         if (!key->known)
             exec_value_record (&lists, &get);

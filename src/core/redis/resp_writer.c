@@ -120,6 +120,8 @@ resp_write_double (resp_writer_t writer, double number)
     char text[40];
     if (isinf (number))
         snprintf (text, sizeof text, "%s", number < 0 ? "-inf" : "inf");
+    else if (fabs (number) < 1e15 && fabs (number) >= 1 && !islessgreater (number, (double) (int64_t) number))
+        snprintf (text, sizeof text, "%lld", (long long) number); // Much faster, and most scores are whole
     else
         snprintf (text, sizeof text, "%.17g", number);
     if (writer.protocol < 3)

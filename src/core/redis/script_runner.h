@@ -8,6 +8,12 @@
 #include "rehearsal.h"
 #include "script_text.h"
 
+//  Jobs within these limits run on a router or a storage actor. Others would delay its clients, and get a
+//  thread.
+#define SCRIPT_SHORT_STEPS 20000
+#define SCRIPT_SHORT_BYTES (4u << 20)
+#define SCRIPT_SHORT_COMMANDS 1024
+
 //  A script, or a command of a transaction.
 typedef struct {
     redis_request_t *request; // Owns the arguments. Only the gateway's thread may use it
@@ -42,25 +48,25 @@ typedef struct script_job {
 } script_job_t;
 
 void
-    script_job_clear (script_job_t *self);
+script_job_clear (script_job_t *self);
 //  Replaces `sandbox.user` by a copy, because the users may be reloaded while another thread runs the job.
 //  Returns false if out of memory.
 bool
-    script_job_keep_user (script_job_t *self);
+script_job_keep_user (script_job_t *self);
 
 typedef struct script_runner script_runner_t;
 
 //  steps and bytes: limits of a script. NULL: out of memory. The caller owns it.
 script_runner_t *
-    script_runner_new (const gateway_config_t *config, uint64_t steps, uint64_t bytes);
+script_runner_new (const gateway_config_t *config, uint64_t steps, uint64_t bytes);
 //  Accepts NULL.
 void
-    script_runner_destroy (script_runner_t **self_p);
+script_runner_destroy (script_runner_t **self_p);
 
 //  As interpreter_port_t.compile.
 bool
-    script_runner_compile (script_runner_t *self, bytes_t text, const char *id, buf_t *why);
+script_runner_compile (script_runner_t *self, bytes_t text, const char *id, buf_t *why);
 void
-    script_runner_run (script_runner_t *self, script_job_t *job);
+script_runner_run (script_runner_t *self, script_job_t *job);
 
 #endif

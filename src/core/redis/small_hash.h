@@ -9,7 +9,6 @@
 #define SMALL_HASH_MARK_SIZE 8
 #define SMALL_HASH_BYTES_MAX 65536
 #define SMALL_HASH_FIELD_OVERHEAD (2 * sizeof (uint32_t))
-#define SMALL_HASH_WRONGTYPE "WRONGTYPE Operation against a key holding the wrong kind of value"
 
 static inline bool
 small_hash_is_one (bytes_t value)

@@ -599,8 +599,7 @@ tracker_begin (redis_request_t *request, bool queued)
     bool ends = executes || strcmp (command->name, "DISCARD") == 0;
     command_keys_t keys;
     if (s_tracks (self, command)) {
-        command_keys (command, request->count, request->count > 2 ? request->args[2] : bytes_of (NULL, 0),
-                      &keys);
+        command_keys (command, request->args, request->count, &keys);
         if (!queued && request_keep (request))
             request->tracked = self->tracking->events + 1;
         for (uint32_t at = 0; queued && at < keys.count; at++)
@@ -661,7 +660,7 @@ s_replied (redis_request_t *request)
     }
     if (!s_reads (command) || !request->kept_args)
         return;
-    command_keys (command, request->count, request->count > 2 ? request->args[2] : bytes_of (NULL, 0), &keys);
+    command_keys (command, request->args, request->count, &keys);
     for (uint32_t index = 0; index < keys.count; index++)
         s_register (self, request->args[keys.first + index * keys.step], request->tracked);
 }

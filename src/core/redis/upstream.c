@@ -318,7 +318,7 @@ s_add (upstream_t *self, s_queue_t *queue, redis_request_t *request, const grid_
         return false;
     self->count++;
     s_slot_t *it = &self->slots[slot];
-    uint64_t connection = request->connection ? request->connection->id & INT32_MAX : 0;
+    uint64_t connection = (request->connection ? request->connection->id : request->lane) & INT32_MAX;
     uint64_t id = connection << 32 | (uint64_t) (it->generation & 0x7ff) << S_SLOT_BITS | slot;
     if (body) {
         size_t before = body->bytes.size;

@@ -1,5 +1,6 @@
 //  apply: applies log entries to the tables, with the same result on every copy.
 //  SPDX-License-Identifier: MPL-2.0
+#include "collection/pages.h"
 #include "snapshot_chunk.h"
 #include "storage/map.h"
 #include "replica.h"
@@ -68,8 +69,39 @@ s_put (storage_t *self, partition_t *part, map_t *map, const change_t *change, u
     if (place.entry && entry_version (place.entry) > seq) // A learner may have a newer one from a chunk
         return true;
     uint64_t deadline = replica_deadline (now, change->left);
-    return store_set (store, &place, change->value, bytes_of (NULL, 0), seq, deadline,
-                      storage_access_clock (self));
+    return store_set_typed (store, &place, change->value, change->type, seq, deadline,
+                            storage_access_clock (self));
+}
+
+//  A log may be replayed over a snapshot that already has later changes, so a patch applies only to what it
+//  was made from (replication 18). `patch` is left at the splices.
+static bool
+s_patch_fits (const entry_t *entry, uint64_t seq, bytes_t *patch)
+{
+    uint64_t base, checksum;
+    if (!bytes_take (patch, &base, sizeof base))
+        return false;
+    if (base)
+        return entry_version (entry) == base || LEFT_OUT (patch_base);
+    return bytes_take (patch, &checksum, sizeof checksum) && entry_version (entry) == seq
+           && (hash_bytes (entry_value (entry)) == checksum || LEFT_OUT (patch_checksum));
+}
+
+static bool
+s_patch (storage_t *self, partition_t *part, map_t *map, const change_t *change, uint64_t seq, uint64_t now)
+{
+    store_t *store = map_store (map, s_local (self, part));
+    lookup_t place = { .entry = NULL };
+    bytes_t patch = change->value;
+    uint8_t value[PAGE_ROOM];
+    size_t size;
+    if (store)
+        place = store_find (store, hash_key (&self->secret, change->key), change->key);
+    if (!place.entry || !s_patch_fits (place.entry, seq, &patch)
+        || !page_apply_patch (entry_value (place.entry), patch, value, &size))
+        return true;
+    return store_set_typed (store, &place, bytes_of (value, size), change->type, seq,
+                            replica_deadline (now, change->left), storage_access_clock (self));
 }
 
 static bool
@@ -149,8 +181,8 @@ s_store_entry (storage_t *self, store_t *store, const snapshot_chunk_entry_t *it
     //  Also what has expired meanwhile: only the primary removes it, and a later entry may have prolonged it
     uint64_t left = item->left == 0 ? 0 : item->left > passed ? item->left - passed : 1;
     uint64_t deadline = replica_deadline (now, left);
-    return store_set (store, &place, item->value, bytes_of (NULL, 0), item->version, deadline,
-                      storage_access_before (self, (uint64_t) item->age << ACCESS_CLOCK_TICK_SHIFT));
+    return store_set_typed (store, &place, item->value, item->is_collection, item->version, deadline,
+                            storage_access_before (self, (uint64_t) item->age << ACCESS_CLOCK_TICK_SHIFT));
 }
 
 bool
@@ -205,6 +237,8 @@ replica_apply_entry (storage_t *self, partition_t *part, bytes_t entry, uint64_t
             return false;
         if (change.kind == CHANGE_PUT)
             done = s_put (self, part, map, &change, seq, now);
+        else if (change.kind == CHANGE_PATCH)
+            done = s_patch (self, part, map, &change, seq, now);
         else if (change.kind == CHANGE_REMOVE)
             done = s_remove (self, part, map, &change, seq);
         else if (change.kind == CHANGE_DEADLINE)
@@ -218,5 +252,7 @@ replica_apply_entry (storage_t *self, partition_t *part, bytes_t entry, uint64_t
     }
     if (watched && !replica_record_entry (self, part, entry, seq, now))
         return false;
-    return !decoded.has_session || dedup_record (&part->sessions, &decoded.request, seq, decoded.result);
+    return !decoded.has_session
+           || (decoded.whole_result ? dedup_record_whole : dedup_record) (&part->sessions, &decoded.request,
+                                                                          seq, decoded.result);
 }

@@ -72,7 +72,8 @@ archive_keep (storage_t *self, const store_t *store, const entry_t *entry)
     if (LEFT_OUT (archive_kept) || archive->whole || &self->partitions[store->partition] != archive->part
         || entry_version (entry) > archive->reader.base || map->number < place->map)
         return;
-    snapshot_chunk_entry_t item = { .version = entry_version (entry) };
+    snapshot_chunk_entry_t item = { .version = entry_version (entry),
+                                    .is_collection = entry_is_collection (entry) };
     entry_parts (entry, &item.key, &item.value);
     if (map->number == place->map && hash_key (&self->secret, item.key) < place->hash)
         return;

@@ -250,13 +250,19 @@ s_acknowledge (dedup_t *self, session_t *session, uint64_t ack)
         session->first = 0;
 }
 
+//  Inline results cost no memory, and a retry would take a dropped MISMATCH for a success.
+static bool
+s_is_within_limits (size_t others, size_t size)
+{
+    return size <= S_INLINE || (size <= SESSION_RESULT_MAX && others + size <= SESSION_RESULTS_MAX);
+}
+
 static void
-s_keep_result (dedup_t *self, session_t *session, s_done_t *done, bytes_t result)
+s_keep_result (dedup_t *self, session_t *session, s_done_t *done, bytes_t result, bool whole)
 {
     done->size = 0;
-    //  Inline results cost no memory, and a retry would take a dropped MISMATCH for a success.
-    if (result.size > SESSION_RESULT_MAX
-        || (result.size > S_INLINE && session->results + result.size > SESSION_RESULTS_MAX))
+    if (!s_is_within_limits (session->results, result.size)
+        && !(whole && session->results + result.size <= SESSION_WHOLE_MAX))
         return;
     uint8_t *to = done->result.bytes;
     if (result.size > S_INLINE) {
@@ -273,8 +279,8 @@ s_keep_result (dedup_t *self, session_t *session, s_done_t *done, bytes_t result
     session->results += result.size;
 }
 
-bool
-dedup_record (dedup_t *self, const request_key_t *request, uint64_t seq, bytes_t result)
+static bool
+s_record (dedup_t *self, const request_key_t *request, uint64_t seq, bytes_t result, bool whole)
 {
     if (s_era (request->session) < self->floor)
         return true;
@@ -291,8 +297,20 @@ dedup_record (dedup_t *self, const request_key_t *request, uint64_t seq, bytes_t
     session->done[at].id = request->id;
     session->done[at].seq = seq;
     session->count++;
-    s_keep_result (self, session, &session->done[at], result);
+    s_keep_result (self, session, &session->done[at], result, whole);
     return true;
+}
+
+bool
+dedup_record (dedup_t *self, const request_key_t *request, uint64_t seq, bytes_t result)
+{
+    return s_record (self, request, seq, result, false);
+}
+
+bool
+dedup_record_whole (dedup_t *self, const request_key_t *request, uint64_t seq, bytes_t result)
+{
+    return s_record (self, request, seq, result, true);
 }
 
 void
@@ -321,13 +339,15 @@ s_encode (const session_t *session, buf_t *out)
     buf_add (out, session->id, SESSION_SIZE);
     buf_add (out, &session->ack, sizeof session->ack);
     buf_add (out, &session->count, sizeof session->count);
+    size_t results = 0;
     for (uint32_t at = 0; at < session->count; at++) {
         const s_done_t *done = &session->done[session->first + at];
+        uint32_t size = s_is_within_limits (results, done->size) ? done->size : 0;
+        results += size;
         buf_add (out, &done->id, sizeof done->id);
         buf_add (out, &done->seq, sizeof done->seq);
-        buf_add (out, &done->size, sizeof done->size);
-        bytes_t result = s_result (done);
-        buf_add (out, result.data, result.size);
+        buf_add (out, &size, sizeof size);
+        buf_add (out, s_result (done).data, size);
     }
 }
 

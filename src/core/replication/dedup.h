@@ -16,6 +16,7 @@
 #define DEDUP_MAX 65536                // Sessions of one partition
 #define SESSION_RESULT_MAX 65536       // Larger results are not stored
 #define SESSION_RESULTS_MAX (1u << 20) // Of all results of one session
+#define SESSION_WHOLE_MAX (128u << 20) // The same for results that are kept whatever their size
 
 //  Identifies a request; a retry has the same key.
 typedef struct {
@@ -34,7 +35,7 @@ typedef struct dedup {
 
 //  Removes all sessions; keeps `lazy`.
 void
-    dedup_clear (dedup_t *self);
+dedup_clear (dedup_t *self);
 
 typedef enum {
     REQUEST_NEW,
@@ -53,33 +54,38 @@ typedef struct {
 
 //  Looks up a request. Requests acknowledged by this one no longer count against the limits.
 request_verdict_t
-    dedup_find (const dedup_t *self, const request_key_t *request, request_done_t *done);
+dedup_find (const dedup_t *self, const request_key_t *request, request_done_t *done);
 
 //  Reserves memory, so that dedup_record of this request can fail for its result only. False: out of memory.
 bool
-    dedup_reserve (dedup_t *self, const request_key_t *request);
+dedup_reserve (dedup_t *self, const request_key_t *request);
 
 //  Records that a request was executed as log entry seq, and drops requests below its ack. The result is not
 //  stored if it is too large or memory is short. No effect if the request is known or its session expired.
 //  False: out of memory for the request itself (never after dedup_reserve).
 bool
-    dedup_record (dedup_t *self, const request_key_t *request, uint64_t seq, bytes_t result);
+dedup_record (dedup_t *self, const request_key_t *request, uint64_t seq, bytes_t result);
+
+//  The same for a result that cannot be read again, such as a popped element. Only SESSION_WHOLE_MAX limits
+//  it, but dedup_encode leaves out what exceeds the usual limits.
+bool
+dedup_record_whole (dedup_t *self, const request_key_t *request, uint64_t seq, bytes_t result);
 
 //  Drops the sessions of older eras.
 void
-    dedup_raise_floor (dedup_t *self, uint32_t era);
+dedup_raise_floor (dedup_t *self, uint32_t era);
 
 //  Encodes sessions from bucket `from` up to `to` (0: the end) until out holds `most` bytes; returns the
 //  next bucket, 0 at the end. If `shuffles` has changed, start again. For transfer to another copy, which
 //  merges them.
 uint32_t
-    dedup_encode (const dedup_t *self, uint32_t from, uint32_t to, size_t most, buf_t *out);
+dedup_encode (const dedup_t *self, uint32_t from, uint32_t to, size_t most, buf_t *out);
 //  False: malformed (some sessions may be merged), or out of memory.
 bool
-    dedup_merge (dedup_t *self, bytes_t encoded);
+dedup_merge (dedup_t *self, bytes_t encoded);
 
 //  Equal for equal content.
 uint64_t
-    dedup_digest (const dedup_t *self);
+dedup_digest (const dedup_t *self);
 
 #endif

@@ -384,8 +384,9 @@ s_apply_entry (s_apply_t *apply, unsigned at)
                                              (uint64_t) entry->age << ACCESS_CLOCK_TICK_SHIFT);
     receiver_t *receiver = apply->part->follower.receiver;
     bytes_t data = bytes_of (entry->key.data, entry->key.size + entry->value.size);
-    bool added = store_add (&apply->run, hash, &apply->hints[at], data, entry->key.size, entry->version,
-                            deadline, access);
+    bool added = !entry->is_collection
+                 && store_add (&apply->run, hash, &apply->hints[at], data, entry->key.size, entry->version,
+                               deadline, access);
     lookup_t place = { .entry = NULL };
     if (!added) {
         store_end_run (&apply->run);
@@ -395,8 +396,8 @@ s_apply_entry (s_apply_t *apply, unsigned at)
         return true;
     receiver->newest = entry->version > receiver->newest ? entry->version : receiver->newest;
     return added
-           || store_set (apply->run.store, &place, entry->value, bytes_of (NULL, 0), entry->version, deadline,
-                         access);
+           || store_set_typed (apply->run.store, &place, entry->value, entry->is_collection, entry->version,
+                               deadline, access);
 }
 
 static bool

@@ -2,6 +2,8 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "log_entry.h"
 
+#include "collection/pages.h"
+
 static void
 s_put32 (buf_t *out, uint32_t number)
 {
@@ -49,6 +51,13 @@ log_entry_cause (buf_t *out, size_t at, uint8_t cause)
 {
     if (!out->failed)
         out->data[at + 3] = cause;
+}
+
+void
+log_entry_set_type (buf_t *out, size_t at, unsigned type)
+{
+    if (!out->failed)
+        out->data[at + 2] = (uint8_t) type;
 }
 
 void
@@ -100,6 +109,13 @@ log_entry_session (buf_t *out, size_t begin, const request_key_t *request, bytes
 }
 
 void
+log_entry_keep_result (buf_t *out, size_t begin)
+{
+    if (!out->failed)
+        out->data[begin + LOG_ENTRY_HEAD - 1] |= LOG_ENTRY_WHOLE_RESULT >> 24;
+}
+
+void
 log_entry_end (buf_t *out, size_t begin)
 {
     uint32_t size = (uint32_t) (out->size - begin);
@@ -116,13 +132,17 @@ s_change (const uint8_t **at, const uint8_t *end, change_t *change)
         return false;
     change->kind = (change_kind_t) (head[0] & ~LOG_ENTRY_WATCHED);
     change->watched = head[0] & LOG_ENTRY_WATCHED;
-    change->reason = (removal_t) head[2];
+    bool stores = change->kind == CHANGE_PUT || change->kind == CHANGE_PATCH;
+    change->reason = stores ? REMOVAL_DELETED : (removal_t) head[2];
+    change->type = stores ? head[2] : 0;
     change->cause = head[3];
     size_t map = head[1], key = bytes_load4 (head + 4), value = bytes_load4 (head + 8);
     change->left = bytes_load8 (head + 12);
-    if (change->kind < CHANGE_PUT || change->kind > CHANGE_WATCH
+    if (change->kind < CHANGE_PUT || change->kind > CHANGE_PATCH
         || (change->kind >= CHANGE_LIMIT && change->kind < CHANGE_RESTORE)
-        || head[2] > (change->kind == CHANGE_REMOVE ? REMOVAL_EVICTED : 0)
+        || head[2] > (change->kind == CHANGE_REMOVE ? REMOVAL_EVICTED
+                      : stores                      ? COLLECTION_STREAM
+                                                    : 0)
         || map + key + value > (size_t) (end - head - LOG_ENTRY_CHANGE_HEAD))
         return false;
     head += LOG_ENTRY_CHANGE_HEAD;
@@ -141,6 +161,8 @@ log_entry_open (bytes_t bytes, log_entry_t *decoded)
     if (bytes.size < LOG_ENTRY_HEAD)
         return false;
     uint32_t size = bytes_load4 (bytes.data), session_at = bytes_load4 (bytes.data + 4);
+    decoded->whole_result = session_at & LOG_ENTRY_WHOLE_RESULT;
+    session_at &= ~LOG_ENTRY_WHOLE_RESULT;
     if (size < LOG_ENTRY_HEAD || size > bytes.size)
         return false;
     if (session_at
@@ -181,21 +203,20 @@ log_entry_set_left (uint8_t *entry, const change_t *change, uint64_t left)
 void
 log_entry_age (uint8_t *entry, uint64_t passed)
 {
-    uint32_t size = bytes_load4 (entry), session_at = bytes_load4 (entry + 4);
+    uint32_t size = bytes_load4 (entry), session_at = bytes_load4 (entry + 4) & ~LOG_ENTRY_WHOLE_RESULT;
     const uint8_t *end = entry + (session_at ? session_at : size), *next = entry + LOG_ENTRY_HEAD;
     change_t change;
     while (next < end && s_change (&next, end, &change))
         if (change.kind == CHANGE_RESTORE)
             log_entry_set_left (entry, &change, change.left + passed);
-        else if ((change.kind == CHANGE_PUT || change.kind == CHANGE_DEADLINE) && change.left)
+        else if (change_sets_ttl (change.kind) && change.left)
             log_entry_set_left (entry, &change, change.left > passed ? change.left - passed : 1);
 }
 
 static bool
 s_has_ttl (const change_t *change)
 {
-    return change->kind == CHANGE_RESTORE
-           || ((change->kind == CHANGE_PUT || change->kind == CHANGE_DEADLINE) && change->left);
+    return change->kind == CHANGE_RESTORE || (change_sets_ttl (change->kind) && change->left);
 }
 
 //  Everything but `left` stands at the same places.

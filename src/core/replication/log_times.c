@@ -30,7 +30,7 @@ s_deadline (storage_t *self, const partition_t *part, const change_t *change, ui
     lock_change_t lock;
     if (log_entry_lock_change (change, &lock))
         return s_lease_end (part, &lock, seq);
-    if (change->kind != CHANGE_PUT && change->kind != CHANGE_DEADLINE)
+    if (!change_sets_ttl (change->kind))
         return 0;
     const map_t *map = map_find (self, change->map);
     const store_t *store = map ? map_store (map, (uint32_t) (part - self->partitions)) : NULL;

@@ -108,7 +108,8 @@ static uint64_t
 s_term (const s_span_t *span, const entry_t *entry, uint64_t name)
 {
     uint64_t state = entry_version (entry) * 2 + (entry_deadline (entry) != 0);
-    return hash_mix (name + state) ^ hash_key (span->secret, entry_value (entry));
+    return hash_mix (name + state + ((uint64_t) entry_is_collection (entry) << 63))
+           ^ hash_key (span->secret, entry_value (entry));
 }
 
 //  ------------------------------------------------------------------------------------------------

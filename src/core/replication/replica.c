@@ -263,6 +263,46 @@ replica_advance (storage_t *self, partition_t *part, uint64_t now)
     replica_answer (self, part);
 }
 
+//  Writes a log entry with a removal, with the nodes of a draft, or with both. The caller advances the
+//  sequence.
+static bool
+s_log_removal (storage_t *self, partition_t *part, const change_t *removal, draft_t *draft, uint64_t now)
+{
+    bool logs = primary_logs_writes (&part->primary);
+    uint64_t version = part->sequence + 1;
+    size_t room = removal ? log_entry_size (removal->map, removal->key.size, 0) : LOG_ENTRY_HEAD;
+    if (logs && !oplog_open (&part->log, room + (draft ? draft_log_size (draft, version) : 0)))
+        return false;
+    if (draft && !draft_reserve (draft, version, now)) {
+        if (logs)
+            oplog_cancel (&part->log);
+        return false;
+    }
+    buf_t *out = oplog_bytes (&part->log);
+    size_t begin = logs ? log_entry_begin (out) : 0;
+    if (logs && removal)
+        log_entry_remove (out, removal->map, removal->key, removal->reason);
+    if (logs && removal && removal->watched)
+        log_entry_set_watched (out, begin + LOG_ENTRY_HEAD);
+    if (draft)
+        draft_publish (draft, version, now);
+    if (logs) {
+        log_entry_end (out, begin);
+        oplog_close (&part->log);
+        replica_touch (self, part);
+    }
+    return true;
+}
+
+bool
+replica_write_draft (storage_t *self, draft_t *draft, uint64_t now)
+{
+    if (!s_log_removal (self, draft->part, NULL, draft, now))
+        return false;
+    draft->part->sequence++;
+    return true;
+}
+
 bool
 replica_remove (storage_t *self, store_t *store, lookup_t *place, removal_t reason, uint64_t now)
 {
@@ -285,18 +325,15 @@ replica_remove (storage_t *self, store_t *store, lookup_t *place, removal_t reas
         return false;
     bytes_t map = map_name (store->map), key = entry_key (place->entry);
     bool watched = replica_history (self, part, map) != NULL;
-    if (primary_logs_writes (&part->primary)) {
-        if (replica_full (self, part) || !oplog_open (&part->log, log_entry_size (map, key.size, 0)))
-            return false;
-        buf_t *out = oplog_bytes (&part->log);
-        size_t begin = log_entry_begin (out);
-        log_entry_remove (out, map, key, reason);
-        if (watched)
-            log_entry_set_watched (out, begin + LOG_ENTRY_HEAD);
-        log_entry_end (out, begin);
-        oplog_close (&part->log);
-        replica_touch (self, part);
-    }
+    draft_t *draft = draft_has_nodes (place->entry) && !self->sandbox.read_node ? &self->cleanup : NULL;
+    if (draft)
+        draft_begin (draft, self, part, map, part->sequence + 1);
+    if ((primary_logs_writes (&part->primary) && replica_full (self, part))
+        || (draft && !draft_free_nodes (draft, place->entry))
+        || !s_log_removal (self, part,
+                           &(change_t) { .reason = reason, .watched = watched, .map = map, .key = key },
+                           draft, now))
+        return false;
     part->removed = ++part->sequence;
     read_guard_remove (part->shared, part->removed);
     if (watched || part->tail) {
@@ -314,7 +351,8 @@ replica_remove (storage_t *self, store_t *store, lookup_t *place, removal_t reas
                                                .key = entry_key (place->entry) });
     ++*counter;
     ++*of_map;
-    if (self->archive && reason != REMOVAL_EXPIRED)
+    //  A backup that has the nodes of an expired collection needs its head too, or nothing would free them.
+    if (self->archive && (reason != REMOVAL_EXPIRED || draft))
         archive_keep (self, store, place->entry);
     store_remove (store, place);
     return true;

@@ -10,6 +10,8 @@ void
 replica_feed (storage_t *self, const partition_t *part, change_feed_change_t change)
 {
     const view_t *view = self->cluster.view;
+    if (is_companion (change.map))
+        return;
     bool event = view && view->maps_count && (view_map (view, change.map)->events & key_event_mask (&change));
     if (!event && !self->feed_all)
         return;
@@ -28,7 +30,7 @@ replica_feed_entry (storage_t *self, const partition_t *part, uint64_t seq, byte
     if (seq <= part->primary.reported || !log_entry_open (entry, &decoded))
         return;
     while (log_entry_next (&decoded, &change)) {
-        if (change.kind > CHANGE_DESTROY)
+        if (change.kind > CHANGE_DESTROY && change.kind != CHANGE_PATCH)
             continue;
         change_feed_kind_t kind = change.kind == CHANGE_REMOVE    ? CHANGE_FEED_REMOVE
                                   : change.kind == CHANGE_DESTROY ? CHANGE_FEED_DESTROY

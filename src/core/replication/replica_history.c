@@ -2,6 +2,7 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "replica_history.h"
 
+#include "collection/collection.h"
 #include "storage/map.h"
 #include "log_tail.h"
 
@@ -104,9 +105,9 @@ static void
 s_record (storage_t *self, map_history_t *history, const change_t *change, uint64_t seq, uint64_t now)
 {
     history_change_t record = { .key = change->key, .time = now - self->replay_lag };
-    if (change->kind == CHANGE_PUT) {
-        record.kind = HISTORY_PUT;
-        record.value = change->value;
+    if (change->kind == CHANGE_PUT || change->kind == CHANGE_PATCH) {
+        record.kind = change->type ? HISTORY_COLLECTION : HISTORY_PUT;
+        record.value = change->type ? bytes_str (collection_type_name (change->type)) : change->value;
         record.deadline = replica_deadline (now, change->left);
         s_append (self, history, seq, &record);
     } else if (change->kind == CHANGE_REMOVE) {

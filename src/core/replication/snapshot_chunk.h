@@ -8,7 +8,8 @@
 //      value
 //
 //  Numbers are little endian, as on x86 and ARM. entries: approximate number in the map. age: ticks of 256 ms
-//  since the last access. left: TTL in milliseconds; omitted if there is none.
+//  since the last access, plus SNAPSHOT_CHUNK_COLLECTION for the head of a collection.
+//  left: TTL in milliseconds; omitted if there is none.
 //  SPDX-License-Identifier: MPL-2.0
 #ifndef SNAPSHOT_CHUNK_H_INCLUDED
 #define SNAPSHOT_CHUNK_H_INCLUDED
@@ -18,9 +19,9 @@
 //  Flags of a batch
 #define CHUNK_LAST 1u
 #define CHUNK_SESSIONS 2u
-#define CHUNK_MORE 4u  // Continued in the next one
-#define CHUNK_LOCKS 8u // Contains locks (lock_code.c), not entries
-#define CHUNK_SUMS 16u // Contains sums of ranges (range_sums.h)
+#define CHUNK_MORE 4u      // Continued in the next one
+#define CHUNK_LOCKS 8u     // Contains locks (lock_code.c), not entries
+#define CHUNK_SUMS 16u     // Contains sums of ranges (range_sums.h)
 #define CHUNK_HISTORY 128u // Contains histories of watched maps (watch/history_chunk.h); from format level 3
 //  Only in a learner's log on disk
 #define CHUNK_AHEAD 32u   // It learns on top of what it has: its commit u64, the snapshot's base u64
@@ -28,6 +29,7 @@
 
 #define SNAPSHOT_CHUNK_MAP 0x80000000u
 #define SNAPSHOT_CHUNK_LEFT 0x80000000u
+#define SNAPSHOT_CHUNK_COLLECTION 0x40000000u // From format level 3
 #define SNAPSHOT_CHUNK_ENTRY_HEAD 20
 #define SNAPSHOT_CHUNK_MAP_HEAD 12
 
@@ -35,6 +37,7 @@ typedef struct {
     bytes_t key, value;
     uint64_t version, left; // left 0: no TTL
     uint32_t age;
+    bool is_collection;
 } snapshot_chunk_entry_t;
 
 typedef struct {
@@ -50,7 +53,7 @@ snapshot_chunk_entry_size (const snapshot_chunk_entry_t *entry)
 
 //  Append one item.
 void
-    snapshot_chunk_add_map (buf_t *out, const snapshot_chunk_map_t *map);
+snapshot_chunk_add_map (buf_t *out, const snapshot_chunk_map_t *map);
 
 static inline void
 snapshot_chunk_add_entry (buf_t *out, const snapshot_chunk_entry_t *entry)
@@ -60,7 +63,8 @@ snapshot_chunk_add_entry (buf_t *out, const snapshot_chunk_entry_t *entry)
         return;
     uint8_t *at = out->data + out->size;
     uint32_t sizes[2] = { (uint32_t) entry->key.size, (uint32_t) entry->value.size };
-    uint32_t age = entry->left ? entry->age | SNAPSHOT_CHUNK_LEFT : entry->age;
+    uint32_t age = entry->age | (entry->left ? SNAPSHOT_CHUNK_LEFT : 0)
+                   | (entry->is_collection ? SNAPSHOT_CHUNK_COLLECTION : 0);
     memcpy (at, sizes, 8);
     memcpy (at + 8, &entry->version, 8);
     memcpy (at + 16, &age, 4);
@@ -77,13 +81,16 @@ snapshot_chunk_add_entry (buf_t *out, const snapshot_chunk_entry_t *entry)
 }
 
 //  Reads the next item and advances *at. SNAPSHOT_CHUNK_BROKEN: incomplete or malformed.
-typedef enum { SNAPSHOT_CHUNK_END, SNAPSHOT_CHUNK_IS_MAP, SNAPSHOT_CHUNK_IS_ENTRY,
-    SNAPSHOT_CHUNK_BROKEN } snapshot_chunk_item_t;
+typedef enum {
+    SNAPSHOT_CHUNK_END,
+    SNAPSHOT_CHUNK_IS_MAP,
+    SNAPSHOT_CHUNK_IS_ENTRY,
+    SNAPSHOT_CHUNK_BROKEN
+} snapshot_chunk_item_t;
 
 //  For the function below, which is inline because it is called for each entry.
 bool
-    snapshot_chunk_read_map (const uint8_t **at, const uint8_t *end, uint32_t head,
-                             snapshot_chunk_map_t *map);
+snapshot_chunk_read_map (const uint8_t **at, const uint8_t *end, uint32_t head, snapshot_chunk_map_t *map);
 
 static inline bool
 snapshot_chunk_read_entry (const uint8_t **at, const uint8_t *end, uint32_t key_size,
@@ -103,7 +110,8 @@ snapshot_chunk_read_entry (const uint8_t **at, const uint8_t *end, uint32_t key_
     entry->left = 0;
     if (age & SNAPSHOT_CHUNK_LEFT)
         memcpy (&entry->left, head + SNAPSHOT_CHUNK_ENTRY_HEAD, 8);
-    entry->age = age & ~SNAPSHOT_CHUNK_LEFT;
+    entry->age = age & ~(SNAPSHOT_CHUNK_LEFT | SNAPSHOT_CHUNK_COLLECTION);
+    entry->is_collection = age & SNAPSHOT_CHUNK_COLLECTION;
     entry->key = bytes_of (head + fixed, key_size);
     entry->value = bytes_of (head + fixed + key_size, value_size);
     *at = head + fixed + key_size + value_size;
@@ -127,6 +135,6 @@ snapshot_chunk_next (const uint8_t **at, const uint8_t *end, snapshot_chunk_map_
 
 //  True if the chunk consists of whole items and begins with a map.
 bool
-    snapshot_chunk_is_sound (bytes_t chunk);
+snapshot_chunk_is_sound (bytes_t chunk);
 
 #endif

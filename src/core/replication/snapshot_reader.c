@@ -89,6 +89,7 @@ s_describe (const s_visit_t *visit, const entry_t *entry, snapshot_chunk_entry_t
     uint64_t deadline = entry_deadline (entry);
     entry_parts (entry, &item->key, &item->value);
     item->version = entry_version (entry);
+    item->is_collection = entry_is_collection (entry);
     //  An expired entry gets a TTL of 1 ms: only the primary's log entry may remove it, not the copy's clock
     item->left = deadline == 0 ? 0 : deadline > visit->now ? deadline - visit->now : 1;
     item->age = (uint32_t) (access_clock_since (visit->ages, entry_access (entry))

@@ -83,7 +83,10 @@ record_set_times (const forward_t *self, const group_t *group, const options_t *
     uint64_t wait = within < LOCK_WAIT_MAX ? within : LOCK_WAIT_MAX;
     if (options->given & OPT_wait)
         wait = options->wait;
-    bool parks = record->op == OP_POLL && (options->given & OPT_wait); // Another router has relayed it
+    if (record->op == OP_WAIT)
+        wait = options->given & OPT_wait && wait < WIRE_WAIT_MAX ? wait : WIRE_WAIT_MAX;
+    //  A POLL arrives here only if another router has relayed it.
+    bool parks = record->op == OP_WAIT || (record->op == OP_POLL && (options->given & OPT_wait));
     record->waits = (record->op == OP_LOCK || parks) && wait > 0 && wait <= LOCK_WAIT_MAX;
     record->mark = parks && record->waits ? FORWARD_PARKED : 0;
     if (record->waits && within < wait + WAIT_SLACK_MS)

@@ -424,11 +424,12 @@ s_write_change (watcher_t *watcher, const watch_item_t *item, uint64_t age, buf_
     static const char *const kinds[] = { [HISTORY_PUT] = "put",
                                          [HISTORY_DELETE] = "delete",
                                          [HISTORY_EXPIRE] = "expire",
-                                         [HISTORY_EVICT] = "evict" };
+                                         [HISTORY_EVICT] = "evict",
+                                         [HISTORY_COLLECTION] = "collection" };
     wire_add_array (out, 6);
     wire_add_text (out, kinds[item->kind]);
     wire_add_bytes (out, item->key);
-    if (item->kind == HISTORY_PUT)
+    if (item->kind == HISTORY_PUT || item->kind == HISTORY_COLLECTION)
         wire_add_bytes (out, item->value);
     else
         s_add_code (out, S_NIL);

@@ -26,6 +26,13 @@ call_refuse (op_context_t *call, unsigned status, const char *text)
 }
 
 bool
+call_refuse_no_memory (op_context_t *call)
+{
+    call->storage->stats.nomem++;
+    return call_refuse (call, ZGRID_NOMEM, "out of memory");
+}
+
+bool
 call_malformed (op_context_t *call, const char *why)
 {
     call->storage->stats.malformed++;

@@ -6,6 +6,7 @@
 #include <assert.h>
 #include <stdio.h>
 
+#include "collection/collection.h"
 #include "commit/intent.h"
 #include "wire/slot.h"
 #include "eventual/ap.h"
@@ -17,7 +18,7 @@
 #define S_GROUP 16
 
 //  By operation: its handler in op.def. NULL: an unused number.
-static op_fn *const s_handlers[OP_LIMIT] = {
+op_fn *const op_handlers[OP_LIMIT] = {
 #define OP(name, number, routing, writes, repeatable, handler, answer, right, arguments, reply, statuses,    \
            purpose)                                                                                          \
     [number] = handler,
@@ -30,6 +31,17 @@ void
 op_elsewhere (op_context_t *call)
 {
     call_refuse (call, ZGRID_BADOP, "storage actors do not execute this operation");
+}
+
+//  A member without scripts declines, and the gateway then runs the script itself.
+void
+op_run (op_context_t *call)
+{
+    storage_t *self = call->storage;
+    if (self->config.scripts.run && storage_level (self) >= COLLECTION_LEVEL)
+        self->config.scripts.run (call, self->config.scripts.arg, &self->scripts);
+    else
+        call_answer (call, ZGRID_MISMATCH, value_nil (), 0);
 }
 
 //  A request of the group, and the location of its key.
@@ -117,7 +129,8 @@ s_check (op_context_t *call)
         why = "read is none of lease, confirm and stale";
     else if (op_info (request->op)->routing == ROUTING_NODE)
         return true;
-    else if (!call->map && (request->map.size == 0 || !utf8_is_valid (request->map)))
+    else if (is_companion (request->map)
+             || (!call->map && (request->map.size == 0 || !utf8_is_valid (request->map))))
         why = "the map's name is empty or not UTF-8";
     else if (op_info (request->op)->routing == ROUTING_KEY && !request->has_key)
         why = "the key is missing";
@@ -169,15 +182,15 @@ s_execute_key (op_context_t *call, s_item_t *item)
         return;
     ++*(op_info (item->request.op)->writes ? &call->partition->writes : &call->partition->reads);
     if (op_is_lock (item->request.op)) {
-        lock_operation (call, s_handlers[item->request.op]);
+        lock_operation (call, op_handlers[item->request.op]);
         return;
     }
     if (item->request.op == OP_EXEC) {
-        exec_operation (call, s_handlers);
+        exec_operation (call, op_handlers);
         return;
     }
-    if (op_is_archive (item->request.op)) {
-        s_handlers[item->request.op](call);
+    if (op_is_archive (item->request.op) || item->request.op == OP_RUN) {
+        op_handlers[item->request.op](call);
         call_finish (call);
         return;
     }
@@ -187,7 +200,7 @@ s_execute_key (op_context_t *call, s_item_t *item)
     if (!s_find (call, item->hash, call->store == item->store ? &item->hint : NULL))
         return;
     if (!(call->options.given & OPT_fence) || call_fence (call))
-        s_handlers[item->request.op](call);
+        call_dispatch (call, op_handlers[item->request.op]);
     if (self->intents && call->map == self->intents && op_info (item->request.op)->writes)
         intents_publish (self, call->partition);
     call_finish (call);
@@ -240,7 +253,7 @@ s_perform (op_context_t *call, s_item_t *item)
     }
     if (!call->map)
         call->map = map_find (self, item->request.map);
-    s_handlers[item->request.op](call);
+    op_handlers[item->request.op](call);
 }
 
 //  Notes the reply's offsets if it has to wait for a commit.
@@ -273,7 +286,8 @@ s_execute (storage_t *self, request_batch_t *batch, s_item_t *item, buf_t *out)
     call.out_at = call.out_first = out->size;
     call.saw = 0;
     call.has_session = call.open = call.settled = call.stale = call.parked = call.grouped = false;
-    call.decided = false;
+    call.decided = call.frees = call.keeps_result = call.forgets_result = false;
+    call.command = call.type = 0;
     self->stats.records++;
     batch->records++;
     s_perform (&call, item);
@@ -281,6 +295,19 @@ s_execute (storage_t *self, request_batch_t *batch, s_item_t *item, buf_t *out)
         s_name_ignored (&call);
     item->status = call.status;
     item->bytes_out = out->size - call.out_first;
+}
+
+void
+storage_execute_own (storage_t *self, const request_t *request, const options_t *options, uint64_t now)
+{
+    request_batch_t batch = { .options = options, .moment = { now, now + self->wall_offset } };
+    s_item_t item = { .request = *request };
+    buf_t reply = BUF_INIT;
+    self->cluster.now = now;
+    s_prepare (self, &item);
+    s_execute (self, &batch, &item, &reply);
+    self->cluster.mark_count = 0;
+    buf_clear (&reply);
 }
 
 //  ------------------------------------------------------------------------------------------------

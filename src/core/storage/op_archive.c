@@ -27,13 +27,6 @@ s_refuse_busy (op_context_t *call)
     call_refuse (call, ZGRID_BUSY, "another backup is in progress");
 }
 
-static void
-s_refuse_no_memory (op_context_t *call)
-{
-    call->storage->stats.nomem++;
-    call_refuse (call, ZGRID_NOMEM, "out of memory");
-}
-
 //  Reading changes discards the earlier ones, so only one backup at a time can follow a storage actor. False:
 //  another one does, and BUSY was replied.
 static bool
@@ -57,7 +50,7 @@ s_follow (op_context_t *call)
     if (log_tail_keep (call->storage, call->partition, call->moment.now))
         call_answer (call, ZGRID_OK, value_bytes (bytes_str ("")), 0);
     else
-        s_refuse_no_memory (call);
+        call_refuse_no_memory (call);
 }
 
 static void
@@ -72,7 +65,7 @@ s_read_changes (op_context_t *call, uint64_t after)
                         &changes, &upto))
         call_refuse (call, ZGRID_MISMATCH, "some changes were not recorded; read the partition again");
     else if (changes.failed)
-        s_refuse_no_memory (call);
+        call_refuse_no_memory (call);
     else {
         call->saw = upto;
         call->storage->stats.archive_bytes += changes.size;
@@ -111,7 +104,7 @@ s_read_chunk (op_context_t *call, uint64_t number)
                          "the partition changed too much during the backup; read it again");
             return;
         default:
-            s_refuse_no_memory (call);
+            call_refuse_no_memory (call);
     }
 }
 
@@ -169,7 +162,7 @@ s_list_positions (op_context_t *call, uint64_t id)
             wire_add_uint (&tree, id ? part->primary.barrier.position : part->sequence);
         }
     if (tree.failed)
-        s_refuse_no_memory (call);
+        call_refuse_no_memory (call);
     else
         call_answer (call, ZGRID_OK, (value_t) { .kind = VALUE_TREE, .bytes = buf_bytes (&tree) }, 0);
     buf_clear (&tree);
@@ -223,8 +216,9 @@ s_check_entries (op_context_t *call, bytes_t chunk, room_t *room)
     while ((item = snapshot_chunk_next (&at, end, &map, &entry)) != SNAPSHOT_CHUNK_END) {
         const char *why = NULL;
         if (item == SNAPSHOT_CHUNK_IS_MAP)
-            why = map.name.size && utf8_is_valid (map.name) ? NULL
-                                                            : "a map name is empty or is not valid UTF-8";
+            why = companion_owner (map.name).size && utf8_is_valid (companion_owner (map.name))
+                      ? NULL
+                      : "a map name is empty or is not valid UTF-8";
         else if (slot_partition (slot_of_key (entry.key), config->partitions) != call->partition->id)
             why = "the keys belong to different partitions";
         if (why) {
@@ -371,6 +365,7 @@ void
 op_restore (op_context_t *call)
 {
     const storage_t *self = call->storage;
+    const store_tally_t *tally = &self->tallies[call->partition - self->partitions];
     bool counts = call->request->value.kind == VALUE_NIL && !(call->options.given & OPT_fence);
     //  Maybe the view is late. What is stored before the partition begins anew would be lost
     if (!self->cluster.restoring || !(counts || self->cluster.restoring & VIEW_EMPTIED))
@@ -382,6 +377,5 @@ op_restore (op_context_t *call)
     else if (!counts)
         call_malformed (call, "the value must be a list of entries");
     else
-        call_answer (call, ZGRID_OK,
-                     value_int ((int64_t) self->tallies[call->partition - self->partitions].entries), 0);
+        call_answer (call, ZGRID_OK, value_int ((int64_t) (tally->entries + tally->hidden)), 0);
 }

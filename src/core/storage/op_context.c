@@ -7,12 +7,13 @@
 #include "replication/archive.h"
 #include "replication/replica.h"
 #include "replication/session_id.h"
-#include "op_context.h"
+#include "op_collection.h"
 #include "storage_limits.h"
 
-#define S_RESULT 160           // Upper bound for a reply without a value
-#define S_RESULT_REAL 5248     // Upper bound for one with a decimal number
-#define S_FULL_RETRY_MS 600000 // About one era
+#define S_RESULT 160               // Upper bound for a reply without a value
+#define S_RESULT_REAL 5248         // Upper bound for one with a decimal number
+#define S_ENTRY_SLACK (960u << 10) // Replicas accept log entries that exceed limits.value_max by 1 MiB
+#define S_FULL_RETRY_MS 600000     // About one era
 
 //  ------------------------------------------------------------------------------------------------
 //  Admission
@@ -111,6 +112,10 @@ s_replay (op_context_t *call, const request_done_t *done)
     }
     if (call->request->op == OP_LOCK || call->request->op == OP_TRYLOCK) {
         lock_replay (call, done->seq);
+        return;
+    }
+    if (call->request->op == OP_TAKE) {
+        lease_replay (call, done->seq);
         return;
     }
     meta_t meta = { .given = META_dropped };
@@ -302,6 +307,8 @@ call_is_halted (const op_context_t *call)
     unsigned halt = call->storage->cluster.halt, op = call->request->op;
     if (halt != HALT_FULL)
         return halt != HALT_NONE;
+    if (call->frees)
+        return false;
     if (call->decided) // Until its intent has ended, the keys of a transaction cannot be removed either
         return false;
     //  Any other transaction is rejected, because it must not be executed in part
@@ -356,7 +363,7 @@ static uint8_t
 s_cause (const op_context_t *call)
 {
     bool timed = call->options.given & (OPT_ex | OPT_px | OPT_exat | OPT_pxat);
-    return (uint8_t) (call->request->op | (timed ? LOG_CAUSE_TTL : 0));
+    return call->command ? call->command : (uint8_t) (call->request->op | (timed ? LOG_CAUSE_TTL : 0));
 }
 
 //  A key that an intent has locked may outlive its deadline.
@@ -407,6 +414,8 @@ call_open (op_context_t *call, change_kind_t kind, bytes_t first, bytes_t second
     log_entry_change (out, kind, map, kind == CHANGE_DESTROY ? none : key, first, second,
                       s_left (call, deadline));
     log_entry_cause (out, at, s_cause (call));
+    if (call->type && (kind == CHANGE_PUT || kind == CHANGE_PATCH))
+        log_entry_set_type (out, at, call->type);
     if (call->watched)
         log_entry_set_watched (out, at);
     return true;
@@ -423,6 +432,16 @@ s_cancel_entry (op_context_t *call)
     if (call->open)
         oplog_cancel (&call->partition->log);
     call->open = false;
+}
+
+bool
+call_extend (op_context_t *call, size_t bytes)
+{
+    if (!call->open
+        || oplog_extend (&call->partition->log, bytes + LOG_ENTRY_SESSION_HEAD + call->result_room))
+        return true;
+    s_cancel_entry (call);
+    return call_refuse_no_memory (call);
 }
 
 bool
@@ -506,17 +525,23 @@ s_record (op_context_t *call)
     if (!changed)
         part->sequence++;
     bytes_t result = bytes_of (call->out->data + call->out_at, call->out->size - call->out_at);
-    if (call->grouped && call->open && result.size <= SESSION_RESULT_MAX
+    buf_t *log = oplog_bytes (&part->log);
+    bool whole = call->keeps_result
+                 && (call->open ? log->size - call->entry_at : 0) + result.size
+                        <= call->storage->config.value_max + S_ENTRY_SLACK;
+    bool fits = (whole || result.size <= SESSION_RESULT_MAX) && !call->forgets_result;
+    if ((call->grouped || whole) && call->open && fits
         && oplog_extend (&part->log, LOG_ENTRY_SESSION_HEAD + result.size))
         call->result_room = result.size;
-    bool keep = result.size <= SESSION_RESULT_MAX && (!call->open || result.size <= call->result_room);
-    if (!keep)
+    if (!fits || (call->open && result.size > call->result_room))
         result = bytes_of (NULL, 0);
     if (call->open) {
-        log_entry_session (oplog_bytes (&part->log), call->entry_at, &call->request_key, result);
+        log_entry_session (log, call->entry_at, &call->request_key, result);
+        if (whole)
+            log_entry_keep_result (log, call->entry_at);
         s_close (call);
     }
-    dedup_record (&part->sessions, &call->request_key, part->sequence, result);
+    (whole ? dedup_record_whole : dedup_record) (&part->sessions, &call->request_key, part->sequence, result);
 }
 
 //  Replication 6, confirm: such a read writes a log entry and is answered when every copy has accepted it,
@@ -589,6 +614,7 @@ void
 call_record_change (op_context_t *call, bytes_t value, uint64_t deadline)
 {
     change_t change = { .kind = call->change,
+                        .type = call->type,
                         .watched = call->watched,
                         .map = call->request->map,
                         .key = call->request->key,
@@ -616,9 +642,8 @@ call_make_room (op_context_t *call, size_t value_size)
     return true;
 }
 
-//  Of the next change.
-static uint64_t
-s_next_version (const op_context_t *call)
+uint64_t
+call_next_version (const op_context_t *call)
 {
     bool shared = call->grouped && call->group_version && !call->batch->wide;
     return shared ? call->group_version : call->partition->sequence + 1;
@@ -629,6 +654,99 @@ s_set_version (op_context_t *call, uint64_t version)
 {
     call->partition->sequence = version;
     call->group_version = version;
+}
+
+//  Sets *draft_p if the entry at the call's place has nodes. A sandbox drops all its nodes at once instead.
+static bool
+s_free_nodes (op_context_t *call, draft_t **draft_p)
+{
+    storage_t *self = call->storage;
+    if (!draft_has_nodes (call->place.entry) || self->sandbox.read_node)
+        return true;
+    *draft_p = &self->cleanup;
+    draft_begin (*draft_p, self, call->partition, call->request->map, call_next_version (call));
+    return draft_free_nodes (*draft_p, call->place.entry) || call_refuse_no_memory (call);
+}
+
+//  To be called after call_open. False: replied, and the change is discarded.
+static bool
+s_reserve_nodes (op_context_t *call, draft_t *draft, uint64_t version)
+{
+    if (!call_extend (call, call->open ? draft_log_size (draft, version) : 0))
+        return false;
+    if (draft_reserve (draft, version, call->moment.now))
+        return true;
+    s_cancel_entry (call);
+    return call_refuse_no_memory (call);
+}
+
+static uint32_t
+s_elements (const entry_t *entry)
+{
+    return !entry ? 0 : entry_is_collection (entry) ? collection_count (entry_value (entry)) : 1;
+}
+
+//  Tells everyone who follows the key at the call's place that it was stored. `before` is from s_elements.
+static void
+s_announce (op_context_t *call, bool is_new, uint32_t before)
+{
+    storage_t *self = call->storage;
+    if (is_new && self->missing_keys.slots && !LEFT_OUT (intent_watch))
+        missing_keys_forget (&self->missing_keys, call_missing_id (call));
+    if (is_new)
+        eviction_added (self, call->map->eviction ? call->map->eviction : &self->eviction, call->store,
+                        call->place.entry, call->place.hash);
+    CALL_COUNT (call, puts);
+    size_t size = call->place.key.size + entry_value (call->place.entry).size;
+    if (self->op_stats && big_entries_wants (&self->op_stats->big, size))
+        big_entries_add (&self->op_stats->big, call->map->number, call->store->partition, call->place.hash,
+                         call->place.key, size);
+    if (self->feeding)
+        s_feed (call, CHANGE_FEED_PUT);
+    if (self->waiters.queues.count) {
+        uint32_t after = s_elements (call->place.entry);
+        key_waiters_wake (call, after > before ? after - before : 0);
+    }
+}
+
+bool
+call_put (op_context_t *call, const call_value_t *value, uint64_t deadline, uint64_t *version_p)
+{
+    storage_t *self = call->storage;
+    const draft_change_t *patch = value->patch;
+    draft_t *draft = value->draft;
+    bool is_new = call->place.entry == NULL;
+    uint32_t before = self->waiters.queues.count ? s_elements (call->place.entry) : 0;
+    uint64_t version = call_next_version (call);
+    call->type = (uint8_t) value->type;
+    if ((!draft && !s_free_nodes (call, &draft))
+        || !(patch ? call_open (call, CHANGE_PATCH, patch->first, patch->second, deadline)
+                   : call_open (call, CHANGE_PUT, value->first, value->second, deadline))
+        || (draft && !s_reserve_nodes (call, draft, version)))
+        return false;
+    if (self->archive && !is_new)
+        archive_keep (self, call->store, call->place.entry);
+    uint32_t clock = storage_access_clock (self);
+    if (!(value->type
+              ? store_set_typed (call->store, &call->place, value->first, true, version, deadline, clock)
+              : store_set (call->store, &call->place, value->first, value->second, version, deadline,
+                           clock))) {
+        if (self->archive) // Its entry stays, and was kept already
+            archive_give_up (self, call->store->partition);
+        if (draft)
+            draft_cancel (draft);
+        s_cancel_entry (call);
+        return call_refuse_no_memory (call);
+    }
+    s_set_version (call, version);
+    if (draft)
+        draft_publish (draft, version, call->moment.now);
+    if (call->watched || call->partition->tail)
+        call_record_change (call, entry_value (call->place.entry), deadline);
+    if (!call->store->hidden)
+        s_announce (call, is_new, before);
+    *version_p = version;
+    return true;
 }
 
 bool
@@ -644,52 +762,24 @@ call_store (op_context_t *call, bytes_t first, bytes_t second, uint64_t deadline
                              self->config.value_max);
     if (past) // Expired when it is stored
         return call_remove (call, version_p);
-    if (!call_make_store (call))
-        return false;
-    bool is_new = call->place.entry == NULL;
-    if (!call->grouped && !call_make_room (call, size))
-        return false;
-    uint64_t version = s_next_version (call);
-    if (!call_open (call, CHANGE_PUT, first, second, deadline))
-        return false;
-    if (self->archive && !is_new)
-        archive_keep (self, call->store, call->place.entry);
-    if (!store_set (call->store, &call->place, first, second, version, deadline,
-                    storage_access_clock (self))) {
-        if (self->archive) // Its entry stays, and was kept already
-            archive_give_up (self, call->store->partition);
-        s_cancel_entry (call);
-        self->stats.nomem++;
-        return call_refuse (call, ZGRID_NOMEM, "out of memory");
-    }
-    if (is_new && self->missing_keys.slots && !LEFT_OUT (intent_watch))
-        missing_keys_forget (&self->missing_keys, call_missing_id (call));
-    if (is_new)
-        eviction_added (self, call->map->eviction ? call->map->eviction : &self->eviction, call->store,
-                        call->place.entry, call->place.hash);
-    CALL_COUNT (call, puts);
-    if (self->op_stats && big_entries_wants (&self->op_stats->big, call->place.key.size + size))
-        big_entries_add (&self->op_stats->big, call->map->number, call->store->partition, call->place.hash,
-                         call->place.key, call->place.key.size + size);
-    s_set_version (call, version);
-    if (call->watched || call->partition->tail)
-        call_record_change (call, entry_value (call->place.entry), deadline);
-    if (self->feeding)
-        s_feed (call, CHANGE_FEED_PUT);
-    *version_p = version;
-    return true;
+    return call_make_store (call) && (call->grouped || call_make_room (call, size))
+           && call_put (call, &(call_value_t) { first, .second = second }, deadline, version_p);
 }
 
 bool
-call_remove (op_context_t *call, uint64_t *version_p)
+call_erase (op_context_t *call, draft_t *draft, uint64_t *version_p)
 {
     partition_t *part = call->partition;
     bytes_t none = bytes_of (NULL, 0);
-    if (!call_open (call, CHANGE_REMOVE, none, none, 0))
+    uint64_t version = call_next_version (call);
+    call->type = COLLECTION_NONE;
+    if (!call_open (call, CHANGE_REMOVE, none, none, 0) || (draft && !s_reserve_nodes (call, draft, version)))
         return false;
-    part->removed = s_next_version (call);
-    s_set_version (call, part->removed);
+    part->removed = version;
+    s_set_version (call, version);
     read_guard_remove (part->shared, part->removed);
+    if (draft)
+        draft_publish (draft, version, call->moment.now);
     if (call->watched || part->tail)
         call_record_change (call, none, 0);
     if (call->storage->feeding)
@@ -704,14 +794,22 @@ call_remove (op_context_t *call, uint64_t *version_p)
 }
 
 bool
+call_remove (op_context_t *call, uint64_t *version_p)
+{
+    draft_t *draft = NULL;
+    return s_free_nodes (call, &draft) && call_erase (call, draft, version_p);
+}
+
+bool
 call_set_deadline (op_context_t *call, uint64_t deadline)
 {
     bytes_t none = bytes_of (NULL, 0);
+    call->type = (uint8_t) (entry_is_collection (call->place.entry) ? call_type (call) : COLLECTION_NONE);
     if (!call_open (call, CHANGE_DEADLINE, none, none, deadline))
         return false;
     if (call->storage->archive)
         archive_keep (call->storage, call->store, call->place.entry);
-    s_set_version (call, s_next_version (call));
+    s_set_version (call, call_next_version (call));
     store_touch (call->store, call->place.entry, storage_access_clock (call->storage));
     store_set_deadline (call->store, &call->place, call->partition->sequence, deadline);
     if (call->watched || call->partition->tail)

@@ -1,6 +1,8 @@
 //  op_copy: RENAME and COPY: one entry under two keys of a partition, in one or two maps.
 //  SPDX-License-Identifier: MPL-2.0
+#include "wire/slot.h"
 #include "intents.h"
+#include "op_collection.h"
 
 //  Checks the record of the new key. False: replied.
 static bool
@@ -25,36 +27,73 @@ s_is_taken (op_context_t *call)
     return taken;
 }
 
-//  Stores the value of `source` under the new key, at the call's place. *version_p: of both changes.
+//  The nodes of a collection belong to its map and slot, so only a rename within those can take them along.
 static bool
-s_copy (op_context_t *call, const request_t *source, const request_t *renamed, bool move, uint64_t *version_p)
+s_needs_packing (const op_context_t *call, const request_t *renamed)
+{
+    const request_t *source = call->request;
+    return draft_has_nodes (call->place.entry)
+           && (source->op == OP_COPY || !bytes_equal (source->map, renamed->map)
+               || slot_of_key (source->key) != slot_of_key (renamed->key));
+}
+
+//  Copies the value at the call's place into storage_t.scratch. False: replied.
+static bool
+s_read (op_context_t *call, bool packs)
 {
     buf_t *scratch = &call->storage->scratch;
+    collection_op_t pack = { .command = &collection_commands[COLLECTION_PACK] };
+    bytes_t value = entry_value (call->place.entry);
+    if (packs && !call_run_command (call, &pack))
+        return false;
+    if (packs) {
+        mp_reader_t result = mp_of (buf_bytes (pack.reply));
+        (void) mp_bytes (&result, &value);
+    }
+    buf_reset (scratch);
+    buf_add (scratch, value.data, value.size);
+    return !scratch->failed || call_refuse_no_memory (call);
+}
+
+static bool
+s_write (op_context_t *call, collection_type_t type, bool packs, uint64_t deadline, uint64_t *version_p)
+{
+    bytes_t value = buf_bytes (&call->storage->scratch);
+    collection_op_t unpack = { .command = &collection_commands[COLLECTION_UNPACK],
+                               .args = &value,
+                               .count = 1 };
+    if (type == COLLECTION_NONE)
+        return call_store (call, value, bytes_of (NULL, 0), deadline, false, version_p);
+    if (!call_has_collections (call))
+        return false;
+    if (packs)
+        return call_run_command (call, &unpack) && call_commit_command (call, &unpack, deadline, version_p);
+    return call_put (call, &(call_value_t) { value, .type = type }, deadline, version_p);
+}
+
+//  Stores what s_read has copied under the new key. *version_p: of both changes.
+static bool
+s_copy (op_context_t *call, const request_t *source, const request_t *renamed, bool packs,
+        uint64_t *version_p)
+{
     size_t heads = 2 * (LOG_ENTRY_CHANGE_HEAD + LOG_ENTRY_SESSION_HEAD);
     call_turn_to (call, source);
     if (!call->place.entry) { // It was evicted to make room
         call_answer (call, ZGRID_NOTFOUND, value_nil (), 0);
         return false;
     }
-    bytes_t value = entry_value (call->place.entry);
+    collection_type_t type = entry_is_collection (call->place.entry) ? call_type (call) : COLLECTION_NONE;
     uint64_t deadline = entry_deadline (call->place.entry);
-    buf_reset (scratch);
-    buf_add (scratch, value.data, value.size);
-    if (scratch->failed) {
-        call->storage->stats.nomem++;
-        call_refuse (call, ZGRID_NOMEM, "out of memory");
-        return false;
-    }
     call_turn_to (call, renamed);
     //  Removing must not fail after the value was copied
     size_t names = source->map.size + source->key.size + renamed->map.size + renamed->key.size;
-    if (!call_open_group (call, heads + names + value.size)
-        || !call_store (call, buf_bytes (scratch), bytes_of (NULL, 0), deadline, false, version_p))
+    if (!call_open_group (call, heads + names + call->storage->scratch.size)
+        || !s_write (call, type, packs, deadline, version_p))
         return false;
-    if (!move)
+    if (source->op == OP_COPY)
         return true;
     call_turn_to (call, source);
-    return call_remove (call, NULL);
+    return packs ? call_remove (call, NULL) : call_erase (call, NULL, NULL);
 }
 
 void
@@ -71,22 +110,24 @@ op_copy (op_context_t *call)
         call_answer (call, ZGRID_NOTFOUND, value_nil (), 0);
         return;
     }
-    size_t size = entry_value (call->place.entry).size;
     uint64_t version = entry_version (call->place.entry);
     bool same = bytes_equal (source.map, renamed.map) && bytes_equal (source.key, renamed.key);
     bool within = call->grouped; // EXEC has reserved the space
+    bool packs = !same && s_needs_packing (call, &renamed);
+    if (!s_read (call, packs))
+        return;
     call_turn_to (call, &renamed);
     if (s_is_taken (call) && call->options.given & OPT_nx)
         call_answer (call, ZGRID_EXISTS, value_nil (), entry_version (call->place.entry));
     else if (same)
         call_answer (call, ZGRID_OK, value_nil (), version);
-    else if (call_make_store (call) && (within || call_make_room (call, size))) {
+    else if (call_make_store (call) && (within || call_make_room (call, call->storage->scratch.size))) {
         call->grouped = true;
         if (!within) {
             call->group_version = call->group_bytes = 0;
             call_lock_readers (call);
         }
-        if (s_copy (call, &source, &renamed, source.op == OP_RENAME, &version))
+        if (s_copy (call, &source, &renamed, packs, &version))
             call_answer (call, ZGRID_OK, value_nil (), version);
         if (!within)
             intents_publish (call->storage, call->partition);

@@ -4,6 +4,7 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "base/key_index.h"
 #include "base/mem.h"
+#include "collection/collection.h"
 #include "commit/intent.h"
 #include "wire/slot.h"
 #include "replication/replica.h"
@@ -24,13 +25,14 @@ typedef struct {
     const request_t *asked;
     s_item_t *items; // Conditions, records; then records and conditions of the intent that it prepares
     uint32_t conditions, records, later, later_conditions;
-    bool patient;        // Of that intent
-    bool at_home;        // That intent is the first of its transaction
-    bool ends;           // Its first record ends an intent
-    bool writes_intent;  // Any of its records changes an intent
-    bool brief;          // It has the option `result`
-    bool failed;         // One of its records has failed
-    bytes_t reservation; // The key of the reservation whose locks it takes over, or empty
+    bool patient;          // Of that intent
+    bool at_home;          // That intent is the first of its transaction
+    bool ends;             // Its first record ends an intent
+    bool writes_intent;    // Any of its records changes an intent
+    bool brief;            // It has the option `result`
+    bool failed;           // One of its records has failed
+    const value_t *answer; // Replaces the replies of the records, unless one fails; may be NULL
+    bytes_t reservation;   // The key of the reservation whose locks it takes over, or empty
 } s_exec_t;
 
 static bool
@@ -150,7 +152,8 @@ s_read (s_exec_t *self)
 static bool
 s_may_be_part (unsigned op)
 {
-    return op_info (op)->routing == ROUTING_KEY && !op_is_lock (op) && !op_is_archive (op) && op != OP_EXEC;
+    return op_info (op)->routing == ROUTING_KEY && !op_is_lock (op) && !op_is_archive (op) && op != OP_EXEC
+           && op != OP_TAKE && op != OP_ACK && op != OP_WAIT && op != OP_RUN;
 }
 
 bool
@@ -272,6 +275,17 @@ s_expire (s_exec_t *self)
     return true;
 }
 
+//  An element takes a little more room than its arguments, and a sorted set has an index besides.
+static room_t
+s_room_of_update (const op_context_t *call, const request_t *request)
+{
+    const collection_command_t *command = collection_command_of (request->value);
+    if (!command || !(command->access & ACCESS_ADDS))
+        return (room_t) { 0, 0 };
+    size_t head = call->place.entry ? 0 : entry_size_for (request->key.size, HEAD_STREAM_SIZE);
+    return (room_t) { .entries = !call->place.entry, .bytes = head + request->value.bytes.size * 3 / 2 };
+}
+
 //  Estimated growth of the map by a record.
 static room_t
 s_room_of (op_context_t *call, const request_t *request)
@@ -287,6 +301,8 @@ s_room_of (op_context_t *call, const request_t *request)
             size = present;
             taken = 0;
             break;
+        case OP_UPDATE:
+            return s_room_of_update (call, request);
         case OP_APPEND:
         case OP_SETRANGE:
             size += present;
@@ -462,7 +478,7 @@ s_run (s_exec_t *self, buf_t *replies)
         if (replies->size > call->storage->config.value_max)
             s_refuse (call, ZGRID_TOOBIG, "the replies together are longer than limits.value_max");
         else
-            self->handlers[request->op](call);
+            call_dispatch (call, self->handlers[request->op]);
         self->failed = self->failed || (call->status != ZGRID_OK && call->status != ZGRID_NOTFOUND);
         //  The first record ends an intent: without that nothing else may happen
         if (at == 0 && self->records > 1 && self->ends && call->status != ZGRID_OK)
@@ -491,6 +507,26 @@ s_reply (op_context_t *call, uint32_t count, const buf_t *replies)
     wire_reply (call->out, call->request->id, ZGRID_OK, value_nil (), call->partition->sequence, &meta);
 }
 
+//  The records have succeeded in the script's sandbox, so one can only fail here for lack of memory or space.
+static void
+s_answer_script (s_exec_t *self, const buf_t *replies)
+{
+    op_context_t *call = self->call;
+    mp_reader_t reader = mp_of (buf_bytes (replies));
+    reply_t reply = { .status = ZGRID_OK };
+    char text[WIRE_ERROR_MAX];
+    while (self->failed && reply.status == ZGRID_OK && wire_next_reply (&reader, &reply) == WIRE_RECORD)
+        ;
+    if (!self->failed) {
+        call_answer (call, ZGRID_OK, *self->answer, call->group_version);
+        return;
+    }
+    wire_reply_text (&reply, text);
+    call_refuse (call, reply.status == ZGRID_OK ? ZGRID_NOMEM : reply.status, text);
+    if (call->partition->sequence != call->before) // It must not run again, so the reply has to be recorded
+        call->status = ZGRID_OK;
+}
+
 //  Executes the records and replies.
 static void
 s_apply (s_exec_t *self, uint64_t result)
@@ -502,6 +538,8 @@ s_apply (s_exec_t *self, uint64_t result)
     bool must_change = self->ends ? self->records > 1 || self->failed : self->brief && self->failed;
     if (must_change && call->partition->sequence == call->before)
         call_refuse_halt (call); // Nothing could be logged
+    else if (self->answer)
+        s_answer_script (self, &replies);
     else if (self->brief && !self->failed)
         call_answer (call, ZGRID_OK, value_int ((int64_t) (result & INT64_MAX)), 0);
     else
@@ -542,5 +580,19 @@ exec_operation (op_context_t *call, op_fn *const handlers[OP_LIMIT])
     s_exec (&exec);
     call->request = exec.asked;
     call_finish (call);
+    mem_free (exec.items);
+}
+
+void
+exec_for_script (op_context_t *call, bytes_t value, value_t answer)
+{
+    const request_t *run = call->request;
+    request_t request = *run;
+    request.value = (value_t) { .kind = VALUE_TREE, .bytes = value };
+    s_exec_t exec = { .call = call, .handlers = op_handlers, .asked = &request, .answer = &answer };
+    call->options.given &= ~(uint64_t) OPT_result;
+    call->group_version = 0;
+    s_exec (&exec);
+    call->request = run;
     mem_free (exec.items);
 }

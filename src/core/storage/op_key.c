@@ -1,6 +1,6 @@
 //  op_key: reading, storing and removing one entry.
 //  SPDX-License-Identifier: MPL-2.0
-#include "op_context.h"
+#include "op_collection.h"
 
 //  Remaining milliseconds, -1 without a TTL. A key that an intent has locked may outlive its deadline.
 static int64_t
@@ -54,6 +54,51 @@ s_missing_version (op_context_t *call)
                                call->partition->removed);
 }
 
+static value_t
+s_type_name (const op_context_t *call)
+{
+    collection_type_t type = call_type (call);
+    return type == COLLECTION_NONE ? value_nil () : value_bytes (bytes_str (collection_type_name (type)));
+}
+
+//  Reading a small hash of release 0.2 as a string stays possible, because dumps of that release hold it so.
+static bool
+s_needs_string (const op_context_t *call)
+{
+    switch (call->request->op) {
+        case OP_APPEND:
+        case OP_SETRANGE:
+            return call_type (call) != COLLECTION_NONE;
+        case OP_GET:
+            return entry_is_collection (call->place.entry) && !(call->options.given & OPT_nodes);
+        case OP_PUT:
+        case OP_DEL:
+            return entry_is_collection (call->place.entry) && call->options.given & (OPT_get | OPT_ifeq);
+        case OP_INCR:
+        case OP_DECR:
+        case OP_INCRBYFLOAT:
+        case OP_GETPUT:
+        case OP_GETDEL:
+        case OP_CAS:
+            return entry_is_collection (call->place.entry);
+        default: // GETEX changes the TTL only of a string
+            return entry_is_collection (call->place.entry) && call->options.given & OPT_type;
+    }
+}
+
+void
+call_dispatch (op_context_t *call, op_fn *handler)
+{
+    if (!call->place.entry || !s_needs_string (call)) {
+        handler (call);
+        return;
+    }
+    const meta_t meta = { .given = META_error,
+                          .error = bytes_str ("the key holds a collection, not a string") };
+    call->status = ZGRID_WRONGTYPE;
+    wire_reply (call->out, call->request->id, ZGRID_WRONGTYPE, s_type_name (call), s_version (call), &meta);
+}
+
 void
 op_get (op_context_t *call)
 {
@@ -67,7 +112,8 @@ op_get (op_context_t *call)
     }
     CALL_COUNT (call, get_hits);
     store_touch (call->store, call->place.entry, storage_access_clock (call->storage));
-    if (!(call->options.given & OPT_withttl)) {
+    bool is_collection = entry_is_collection (call->place.entry);
+    if (!(call->options.given & OPT_withttl) && !is_collection) {
         call_answer (call, ZGRID_OK, s_present (call), s_version (call));
         return;
     }
@@ -75,7 +121,10 @@ op_get (op_context_t *call)
     call->status = ZGRID_OK;
     if (call->stale)
         call_add_age (call, &meta);
-    wire_reply (call->out, call->request->id, ZGRID_OK, s_present (call), s_version (call), &meta);
+    if (is_collection)
+        call_export_collection (call, &meta);
+    else
+        wire_reply (call->out, call->request->id, ZGRID_OK, s_present (call), s_version (call), &meta);
 }
 
 //  The result of the conditions ifversion and ifeq: OK or MISMATCH.
@@ -143,7 +192,13 @@ op_put (op_context_t *call)
         call_answer (call, status, given & OPT_get ? s_present (call) : value_nil (), s_version (call));
         return;
     }
-    s_store_and_reply (call, value, deadline, past, given & OPT_get);
+    uint64_t version;
+    if (!(given & OPT_nodes) || !call->storage->sandbox.read_node)
+        s_store_and_reply (call, value, deadline, past, given & OPT_get);
+    else if (call_make_store (call)
+             && call_put (call, &(call_value_t) { value, .type = collection_type_of (value, true) }, deadline,
+                          &version))
+        call_answer (call, ZGRID_OK, value_nil (), version);
 }
 
 void
@@ -275,7 +330,8 @@ void
 op_exists (op_context_t *call)
 {
     if (call->place.entry)
-        call_answer (call, ZGRID_OK, value_nil (), s_version (call));
+        call_answer (call, ZGRID_OK, call->request->op == OP_EXISTS ? s_type_name (call) : value_nil (),
+                     s_version (call));
     else
         call_answer (call, ZGRID_NOTFOUND, value_nil (), s_missing_version (call));
 }

@@ -2,11 +2,9 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include <math.h>
 #include <stdio.h>
-#include <stdlib.h>
 
+#include "base/decimal.h"
 #include "op_context.h"
-
-#define S_TEXT_MAX 5120 // A long double has up to 4,933 digits before its point
 
 //  The initial value: the entry's, or `initial`, or 0.
 static value_t
@@ -73,35 +71,7 @@ s_real (value_t value, long double *real)
         *real = value.kind == VALUE_INT ? (long double) value.integer : (long double) value.real;
         return true;
     }
-    char text[S_TEXT_MAX + 1];
-    if (value.kind != VALUE_BYTES || value.bytes.size == 0 || value.bytes.size > S_TEXT_MAX)
-        return false;
-    for (size_t at = 0; at < value.bytes.size; at++) {
-        char byte = (char) value.bytes.data[at];
-        if (!byte || !strchr ("0123456789+-.eE", byte))
-            return false;
-        text[at] = byte;
-    }
-    text[value.bytes.size] = 0;
-    char *end;
-    *real = strtold (text, &end);
-    return end == text + value.bytes.size;
-}
-
-//  Formats like Redis 7: 17 digits after the point, without trailing zeros.
-static size_t
-s_print (long double real, char *text)
-{
-    int size = snprintf (text, S_TEXT_MAX, "%.17Lf", real);
-    while (size > 0 && text[size - 1] == '0')
-        size--;
-    if (size > 0 && text[size - 1] == '.')
-        size--;
-    if (size == 2 && text[0] == '-' && text[1] == '0') {
-        text[0] = '0';
-        size = 1;
-    }
-    return (size_t) size;
+    return value.kind == VALUE_BYTES && decimal_parse (value.bytes, real);
 }
 
 void
@@ -121,7 +91,7 @@ op_incr_float (op_context_t *call)
         call_refuse (call, ZGRID_OVERFLOW, "the result would be NaN or infinite");
         return;
     }
-    char text[S_TEXT_MAX];
-    size_t size = s_print (number, text);
+    char text[DECIMAL_TEXT_MAX];
+    size_t size = decimal_print (number, text);
     s_put_text (call, text, size, value_bytes (bytes_of (text, size)));
 }

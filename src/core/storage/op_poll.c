@@ -3,6 +3,7 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include <stdlib.h>
 
+#include "collection/collection.h"
 #include "replication/replica.h"
 #include "op_context.h"
 
@@ -142,6 +143,10 @@ s_add_found (s_poll_t *self, buf_t *list, watch_span_t *span)
             return false;
         history_change_t change = { .kind = HISTORY_PUT, .deadline = entry_deadline (found[at].entry) };
         entry_parts (found[at].entry, &change.key, &change.value);
+        if (entry_is_collection (found[at].entry)) {
+            change.kind = HISTORY_COLLECTION;
+            change.value = bytes_str (collection_type_name (collection_type_of (change.value, true)));
+        }
         span->scan = found[at].hash + 1;
         span->in_snapshot = span->scan != 0;
         s_add_change (self, span, &change, entry_version (found[at].entry));
@@ -380,8 +385,9 @@ s_answer_parked (storage_t *self, parked_poll_t *parked, uint64_t now)
 uint64_t
 storage_answer_polls (storage_t *self, uint64_t now)
 {
+    uint64_t next = key_waiters_answer (self, now);
     if (self->polls.envelopes.count == 0)
-        return UINT64_MAX;
+        return next;
     self->cluster.now = now;
     replica_wake_polls (self, now);
     for (parked_poll_t *poll; (poll = TAILQ_FIRST (&self->polls.due));) {
@@ -389,11 +395,11 @@ storage_answer_polls (storage_t *self, uint64_t now)
         parked_polls_remove (&self->polls, poll);
     }
     const parked_poll_t *first = parked_polls_first (&self->polls);
-    return first ? first->timeout.at - now : UINT64_MAX;
+    return first ? sooner (next, first->timeout.at - now) : next;
 }
 
 bool
 storage_has_due_polls (const storage_t *self)
 {
-    return !TAILQ_EMPTY (&self->polls.due);
+    return !TAILQ_EMPTY (&self->polls.due) || key_waiters_are_due (&self->waiters);
 }

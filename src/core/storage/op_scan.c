@@ -99,6 +99,33 @@ s_free_locks (op_context_t *call, partition_t *part)
     return call_refuse (call, ZGRID_BUSY, "the partition's replicas are lagging, or memory is low");
 }
 
+//  A companion can outlive its map, because it holds leases and garbage.
+static bool
+s_make_store (op_context_t *call, store_t **store_p)
+{
+    call->map = map_find_or_copy (call->storage, call->request->map);
+    *store_p = call->map ? map_make_store (call->storage, call->map,
+                                           (uint32_t) (call->partition - call->storage->partitions))
+                         : NULL;
+    return *store_p || call_refuse_no_memory (call);
+}
+
+//  Adds the companion to the open log entry of a DESTROY. False: replied, and the log entry is discarded.
+static bool
+s_destroy_nodes (op_context_t *call, const store_t *nodes)
+{
+    partition_t *part = call->partition;
+    const change_t change = { .kind = CHANGE_DESTROY, .map = map_name (nodes->map) };
+    if (!call_extend (call, LOG_ENTRY_CHANGE_HEAD + change.map.size))
+        return false;
+    if (call->open)
+        log_entry_change (oplog_bytes (&part->log), change.kind, change.map, change.key, change.value,
+                          change.value, 0);
+    replica_record_change (call->storage, part, &change, part->sequence + 1, call->moment.now);
+    map_drop_store (nodes->map, nodes->partition);
+    return true;
+}
+
 //  DESTROY detaches the store as a whole, atomically for the partition. False: no memory for the log entry,
 //  and replied.
 static bool
@@ -109,12 +136,16 @@ s_destroy_partition (op_context_t *call, uint32_t local, uint64_t *removed)
     bytes_t none = bytes_of (NULL, 0);
     if ((call->options.given & OPT_locks) && !s_free_locks (call, part))
         return false;
-    if (!store)
+    store_t *nodes = companion_store (call->storage, part, call->request->map);
+    if (!store && !(nodes && store_entries (nodes)))
         return true;
+    if (!store && !s_make_store (call, &store))
+        return false;
     buf_t keys = BUF_INIT;
     if (replica_history (call->storage, part, call->request->map))
         replica_list_keys (call->storage, store, &keys);
-    if (!call_open (call, CHANGE_DESTROY, buf_bytes (&keys), none, 0)) {
+    if (!call_open (call, CHANGE_DESTROY, buf_bytes (&keys), none, 0)
+        || (nodes && !s_destroy_nodes (call, nodes))) {
         buf_clear (&keys);
         return false;
     }

@@ -2,6 +2,7 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "scan_page.h"
 
+#include "collection/collection.h"
 #include "wire/status.h"
 
 #define S_BUCKET_MAX 64 // Most entries of one home bucket that can be ordered: it has 8 slots
@@ -59,17 +60,30 @@ s_order_one (void *arg, slot_t *slot, entry_t *entry, uint64_t hash)
     bucket->items[at].entry = entry;
 }
 
+static bool
+s_has_type (const scan_page_t *self, const entry_t *entry, bytes_t value)
+{
+    const options_t *options = self->filter.options;
+    return !(options->given & OPT_type)
+           || bytes_is (options->type,
+                        collection_type_name (collection_type_of (value, entry_is_collection (entry))));
+}
+
 static void
 s_add_entry (scan_page_t *self, const entry_t *entry)
 {
     bytes_t key, value;
     self->looked++;
-    if (!self->read (self->arg, entry, &key, &value) || !scan_filter_matches (&self->filter, key))
+    if (!self->read (self->arg, entry, &key, &value) || !s_has_type (self, entry, value)
+        || !scan_filter_matches (&self->filter, key))
         return;
     wire_add_bytes (self->out, key);
     self->items++;
     if (self->filter.options->given & OPT_withvalues) {
-        wire_add_bytes (self->out, value);
+        if (entry_is_collection (entry))
+            wire_add_nil (self->out);
+        else
+            wire_add_bytes (self->out, value);
         self->items++;
     }
 }

@@ -15,7 +15,10 @@
 static bool
 s_expire (void *arg, store_t *store, lookup_t *place, uint64_t now)
 {
-    return replica_remove (arg, store, place, REMOVAL_EXPIRED, now);
+    if (!store->hidden)
+        return replica_remove (arg, store, place, REMOVAL_EXPIRED, now);
+    companion_note_due (arg, store, entry_key (place->entry));
+    return false;
 }
 
 static void
@@ -114,6 +117,36 @@ s_free_map (storage_t *self, map_t *map)
     mem_free (map);
 }
 
+static void
+s_clear_collections (storage_t *self)
+{
+    if (self->scripts)
+        self->config.scripts.end (&self->scripts);
+    pages_clear (&self->draft.pages);
+    pages_clear (&self->cleanup.pages);
+    buf_clear (&self->arguments);
+    buf_clear (&self->result);
+    buf_clear (&self->due.leases);
+    buf_clear (&self->due.garbage);
+    key_waiters_clear (&self->waiters);
+}
+
+void
+storage_set_sandbox (storage_t *self, storage_sandbox_t sandbox)
+{
+    self->sandbox = sandbox;
+}
+
+void
+storage_drop_nodes (storage_t *self)
+{
+    map_t *map;
+    for (uint32_t number = 0; self->tallies[0].hidden && (map = map_numbered (self, number)); number++)
+        if (is_companion (map_name (map)))
+            map_drop_store (map, 0);
+    lazy_finish (&self->pool.lazy);
+}
+
 void
 storage_destroy (storage_t **self_p)
 {
@@ -123,6 +156,7 @@ storage_destroy (storage_t **self_p)
     if (self->pool.reclaim)
         reclaim_set_readers (self->pool.reclaim, false);
     s_clear_cluster (self);
+    s_clear_collections (self);
     archive_end (self);
     parked_polls_clear (&self->polls);
     histories_clear (&self->histories);

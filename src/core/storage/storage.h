@@ -48,6 +48,15 @@ typedef struct {
 //  Whether changes go to the journal, and whether replies wait until they are on disk.
 typedef enum { DURABLE_NOT, DURABLE_LATER, DURABLE_ALWAYS } durable_t;
 
+//  Executes RUN. Scripts belong to the Redis gateway, so it provides these functions
+//  (redis/primary_script.h).
+struct op_context;
+typedef struct {
+    void (*run) (struct op_context *call, const void *arg, void **state_p); // NULL: RUN is declined
+    void (*end) (void **state_p);
+    const void *arg; // Must live as long as the storage
+} storage_scripts_t;
+
 typedef struct {
     uint32_t index;      // Number of this storage actor: it has the partitions p with p % actors == index
     uint32_t actors;     // Number of storage actors
@@ -80,6 +89,7 @@ typedef struct {
     uint8_t seed[HASH_SEED_SIZE];   // Until a view has the cluster's
     //  Statistics beside stat.def (op_stats.h); NULL: none. Copied
     const op_stats_config_t *op_stats;
+    storage_scripts_t scripts;
 } storage_config_t;
 
 //  epochs: NULL if there are no local readers. NULL without memory. The caller owns it.
@@ -205,8 +215,26 @@ typedef bool (storage_connected_fn) (void *arg, bytes_t route);
 void
 storage_detach_waiters (storage_t *self, storage_connected_fn *is_connected, void *arg, uint64_t now);
 
-//  Answers the parked POLL requests that have changes, or whose wait is over. Call it at the end of a turn.
-//  Returns the milliseconds until the next call; UINT64_MAX: after the next event.
+//  Executes a record on the storage's own behalf, and discards the reply. It must not be called within a
+//  batch.
+void
+storage_execute_own (storage_t *self, const request_t *request, const options_t *options, uint64_t now);
+
+//  The storage of a script's sandbox holds copies of heads, which a PUT with the option `nodes` stores. It
+//  reads their nodes through this function. The value must stay valid until the script ends.
+typedef enum { NODE_FOUND, NODE_ABSENT, NODE_UNKNOWN } node_answer_t;
+typedef struct {
+    node_answer_t (*read_node) (void *arg, bytes_t map, bytes_t key, bytes_t *value); // NULL: no sandbox
+    void *arg;
+} storage_sandbox_t;
+void
+storage_set_sandbox (storage_t *self, storage_sandbox_t sandbox);
+//  Removes the nodes that a script has written to a sandbox.
+void
+storage_drop_nodes (storage_t *self);
+
+//  Answers the parked POLL and WAIT requests that have changes, or whose wait is over. Call it at the end of
+//  a turn. Returns the milliseconds until the next call; UINT64_MAX: after the next event.
 uint64_t
 storage_answer_polls (storage_t *self, uint64_t now);
 //  True if that has to be called because of a change.

@@ -164,7 +164,9 @@ s_find_large_entries (storage_t *self)
         if (!store)
             return;
         s_search_t search = { &self->op_stats->big, store, ((map_t *) store->map)->number };
-        self->look_position = index_visit (&store->index, self->look_position, s_check_size, &search);
+        self->look_position = store->hidden
+                                  ? INDEX_END
+                                  : index_visit (&store->index, self->look_position, s_check_size, &search);
         if (self->look_position >= INDEX_END) {
             self->look_position = 0;
             self->look.partition++;
@@ -197,7 +199,7 @@ storage_tick (storage_t *self, uint64_t now)
     log_tail_tick (self, now);
     bool shrinking = storage_shrink (self, now);
     bool freeing = lazy_work (&self->pool.lazy, S_FREED_PER_TICK);
-    if (shrinking || freeing)
+    if (companion_work (self, now) || shrinking || freeing)
         return 1;
     if (behind || idle >= S_EXPIRED_PER_TICK)
         return S_EXPIRED_PAUSE_MS; // Many entries expire at once: continue soon

@@ -8,7 +8,10 @@
 #include "replication/replication.h"
 #include "watch/parked_polls.h"
 #include "alarm.h"
+#include "companion_sweep.h"
+#include "draft.h"
 #include "eviction.h"
+#include "key_waiters.h"
 #include "missing_keys.h"
 #include "scan_filter.h"
 
@@ -25,12 +28,12 @@ struct storage {
     pool_t pool;
     _Atomic (struct directory *) directory;
     uint32_t local_partitions;
-    struct partition *partitions;    // By local partition
-    map_t *last_map;            // Map of the previous record: most records name the same map
-    map_t *intents;             // WIRE_INTENT_MAP; NULL: there is none
-    map_t *retired;             // Maps that have given up their names: freed in the next turn
-    uint32_t spare_at;          // Number of the next map to be checked for emptiness
-    _Atomic uint32_t maps_gone; // Number of names given up: results found earlier may be invalid
+    struct partition *partitions; // By local partition
+    map_t *last_map;              // Map of the previous record: most records name the same map
+    map_t *intents;               // WIRE_INTENT_MAP; NULL: there is none
+    map_t *retired;               // Maps that have given up their names: freed in the next turn
+    uint32_t spare_at;            // Number of the next map to be checked for emptiness
+    _Atomic uint32_t maps_gone;   // Number of names given up: results found earlier may be invalid
     missing_keys_t missing_keys;
     stats_t stats;
     //  Limits
@@ -61,7 +64,7 @@ struct storage {
     op_stats_t *op_stats;   // NULL: no statistics beside stats
     store_tally_t *tallies; // By local partition
     //  Housekeeping
-    store_cursor_t look;            // Searches for large entries
+    store_cursor_t look;    // Searches for large entries
     uint64_t look_position; // In the present store
     store_cursor_t sweep, compact;
     struct {
@@ -87,9 +90,18 @@ struct storage {
     histories_t histories;
     parked_polls_t polls;
     uint64_t replay_lag; // While a member reads its disk: how long ago the present record was written
+    //  Collections
+    draft_t draft;   // Of the current command
+    draft_t cleanup; // Frees nodes, which an eviction may have to do while a command's draft is open
+    uint64_t drafts; // How many have been begun
+    buf_t arguments, result;
+    companion_due_t due;
+    key_waiters_t waiters;
+    storage_sandbox_t sandbox;
+    void *scripts; // The state of config.scripts
     //  Locks
-    uint64_t locks_at; // No lock timer ends earlier
-    buf_t lock_result; // Result for a waiter's session
+    uint64_t locks_at;    // No lock timer ends earlier
+    buf_t lock_result;    // Result for a waiter's session
     uint64_t wall_offset; // The wall clock minus the boot clock, modulo 2^64
 };
 

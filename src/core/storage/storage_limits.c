@@ -33,6 +33,17 @@ s_move_tally (map_t *map, eviction_t *to)
     to->all.used_bytes += map->tally.used_bytes;
 }
 
+//  The bytes of a companion count toward the limits of its map. It has no entries that could be evicted.
+static void
+s_move_tallies (storage_t *self, map_t *map, eviction_t *to)
+{
+    companion_name_t name;
+    map_t *companion = map_find (self, companion_name (map_name (map), &name));
+    s_move_tally (map, to);
+    if (companion)
+        s_move_tally (companion, to);
+}
+
 static bool
 s_make_evictor (storage_t *self, map_t *map)
 {
@@ -54,7 +65,7 @@ limits_end_map (storage_t *self, map_t *map)
     eviction_t *eviction = map->eviction;
     if (!eviction)
         return;
-    s_move_tally (map, &self->eviction);
+    s_move_tallies (self, map, &self->eviction);
     uint32_t at = 0;
     while (self->evictors[at] != eviction)
         at++;
@@ -87,6 +98,11 @@ s_set_portion (const storage_t *self, portion_t *portion, budget_t *budget, uint
 bool
 limits_apply (storage_t *self, map_t *map, const map_settings_t *settings)
 {
+    if (is_companion (map_name (map))) {
+        const map_t *owner = map_find (self, companion_owner (map_name (map)));
+        s_move_tally (map, owner && owner->eviction ? owner->eviction : &self->eviction);
+        return true;
+    }
     bool kept = bytes_equal (map_name (map), intent_map ()); // Never evicted
     bool own = kept || settings->max_entries || settings->max_bytes || settings->policy != MAP_POLICY_NODE;
     map_policy_t policy = kept                                  ? MAP_POLICY_NONE
@@ -97,7 +113,7 @@ limits_apply (storage_t *self, map_t *map, const map_settings_t *settings)
     if (!own)
         limits_end_map (self, map);
     eviction_t *eviction = own ? map->eviction : &self->eviction;
-    s_move_tally (map, eviction);
+    s_move_tallies (self, map, eviction);
     if (own) {
         eviction_set_policy (eviction, policy);
         budget_pair_t *budgets = eviction->budgets;
@@ -303,6 +319,8 @@ s_evict_any (storage_t *self, const entry_t *keep, uint64_t now)
 static bool
 s_evict (storage_t *self, eviction_t *eviction, const entry_t *keep, uint64_t now)
 {
+    if (companion_free_garbage (self, now))
+        return true;
     return eviction ? eviction_evict (self, eviction, keep, now) : s_evict_any (self, keep, now);
 }
 

@@ -90,7 +90,7 @@ S_STEP bool
 s_use_map (storage_reader_t *self, bytes_t name)
 {
     if (atomic_load_explicit (&self->storage->ap_declared, memory_order_acquire) || name.size == 0
-        || name.size > WIRE_MAP_NAME_MAX)
+        || name.size > WIRE_MAP_NAME_MAX || is_companion (name))
         return false;
     if (__builtin_expect (!bytes_equal (name, bytes_of (self->map_name, self->map_size)), 0)) {
         for (uint32_t partition = 0; partition < self->partitions; partition++)
@@ -174,7 +174,8 @@ s_read (const storage_reader_t *self, const s_spot_t *spot, bytes_t key, buf_t *
     uint64_t deadline = atomic_load_explicit (&entry->life, memory_order_acquire) >> ENTRY_ACCESS_BITS;
     uint64_t version = atomic_load_explicit (&entry->version, memory_order_acquire);
     uint32_t clock = atomic_load_explicit (&self->storage->clock, memory_order_relaxed);
-    if (s_is_idle (spot->store, entry, clock) || !read_guard_end (spot->guard, spot->word, version))
+    if (entry_is_collection (entry) || s_is_idle (spot->store, entry, clock)
+        || !read_guard_end (spot->guard, spot->word, version))
         return LOCAL_ASK;
     //  How a TTL beyond the usual limit is reported depends on the request's options
     if (deadline

@@ -60,6 +60,7 @@ storage_stats (storage_t *self)
     stats->history_bytes = self->histories.bytes;
     stats->history_dropped = self->histories.dropped;
     stats->watch_polls = self->polls.envelopes.count;
+    stats->key_waiters = self->waiters.timers.count;
     stats->parked = self->cluster.parked.count;
     for (uint32_t local = 0; local < self->local_partitions; local++) {
         const partition_t *part = &self->partitions[local];
@@ -196,12 +197,17 @@ s_add_map (storage_t *self, stats_table_t *table, const s_map_t *one)
         cells[CELL_maps_used_bytes].number = info.used_bytes;
         return stats_table_add (table, cells);
     }
+    companion_name_t name;
+    const map_t *companion = map_find (self, companion_name (one->name, &name));
     s_counts (cells, one->map->counts);
     for (uint32_t local = 0; local < self->local_partitions; local++) {
-        const store_t *store = map_store (one->map, local);
+        const store_t *store = map_store (one->map, local),
+                      *nodes = companion ? map_store (companion, local) : NULL;
+        bool primary = self->partitions[local].role == ROLE_PRIMARY;
+        cells[CELL_maps_used_bytes].number += nodes ? nodes->used_bytes : 0;
+        cells[CELL_maps_data_bytes].number += nodes && primary ? nodes->data_bytes : 0;
         if (!store)
             continue;
-        bool primary = self->partitions[local].role == ROLE_PRIMARY;
         cells[primary ? CELL_maps_entries : CELL_maps_copies].number += store_entries (store);
         cells[CELL_maps_used_bytes].number += store->used_bytes;
         cells[CELL_maps_data_bytes].number += primary ? store->data_bytes : 0;
@@ -224,7 +230,7 @@ s_maps (storage_t *self, stats_table_t *table, const stats_request_t *report)
     bool more = false, added = true;
     map_t *map;
     for (uint32_t number = 0; (map = map_numbered (self, number)); number++)
-        if (bytes_compare (map_name (map), report->after) > 0)
+        if (bytes_compare (map_name (map), report->after) > 0 && !is_companion (map_name (map)))
             more |= s_rank (maps, &count, most, (s_map_t) { map_name (map), map, number });
     bytes_t name;
     const ap_t *ap = self->cluster.ap;

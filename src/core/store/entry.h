@@ -32,14 +32,15 @@ typedef struct {
 } entry_t;
 
 #define ENTRY_HEAD 20
-_Static_assert (offsetof (entry_t, data) == ENTRY_HEAD, "the layout of entries");
+_Static_assert(offsetof (entry_t, data) == ENTRY_HEAD, "the layout of entries");
 
 #define ENTRY_ACCESS_BITS 22
 #define ENTRY_ACCESS_MASK ((1u << ENTRY_ACCESS_BITS) - 1)
 #define ENTRY_DEADLINE_FAR ((UINT64_C (1) << 42) - 1)
 #define ENTRY_DEADLINE_MAX (ENTRY_DEADLINE_FAR - 1) // The latest that fits into `life`: 139 years after boot
 #define ENTRY_WIDE 0x80000000u
-#define ENTRY_FAR 1u // Only together with ENTRY_WIDE
+#define ENTRY_FAR 1u        // Only together with ENTRY_WIDE
+#define ENTRY_COLLECTION 2u // The same. The value is the head of a collection (collection/pages.h)
 #define ENTRY_FAR_HEAD (ENTRY_HEAD + 16)
 #define ENTRY_FRESH 0x40000000u // In the S3-FIFO queue of new entries (storage/eviction.h)
 #define ENTRY_HIT 0x10000000u
@@ -59,6 +60,16 @@ entry_size_for (size_t key_size, size_t value_size)
     return ENTRY_HEAD + (entry_is_wide (key_size, value_size) ? 8 : 0) + key_size + value_size;
 }
 
+//  Writes wide sizes with these flags, and returns where the key begins.
+static inline uint8_t *
+entry_lay_out_wide (entry_t *self, size_t key_size, size_t value_size, uint32_t flags)
+{
+    uint32_t sizes[2] = { (uint32_t) key_size, (uint32_t) value_size };
+    atomic_store_explicit (&self->sizes, ENTRY_WIDE | flags, memory_order_relaxed);
+    memcpy (self->data, sizes, sizeof sizes);
+    return self->data + sizeof sizes;
+}
+
 //  Writes the sizes, without flags, and returns where the key begins; the value follows it.
 static inline uint8_t *
 entry_lay_out (entry_t *self, size_t key_size, size_t value_size)
@@ -67,21 +78,23 @@ entry_lay_out (entry_t *self, size_t key_size, size_t value_size)
         atomic_store_explicit (&self->sizes, (uint32_t) (key_size << 20 | value_size), memory_order_relaxed);
         return self->data;
     }
-    uint32_t sizes[2] = { (uint32_t) key_size, (uint32_t) value_size };
-    atomic_store_explicit (&self->sizes, ENTRY_WIDE, memory_order_relaxed);
-    memcpy (self->data, sizes, sizeof sizes);
-    return self->data + sizeof sizes;
+    return entry_lay_out_wide (self, key_size, value_size, 0);
 }
 
 //  The same for an entry with a deadline beyond ENTRY_DEADLINE_MAX, whose header has ENTRY_FAR_HEAD bytes.
 static inline uint8_t *
-entry_lay_out_far (entry_t *self, size_t key_size, size_t value_size, uint64_t deadline)
+entry_lay_out_far (entry_t *self, size_t key_size, size_t value_size, uint64_t deadline, uint32_t flags)
 {
-    uint32_t sizes[2] = { (uint32_t) key_size, (uint32_t) value_size };
-    atomic_store_explicit (&self->sizes, ENTRY_WIDE | ENTRY_FAR, memory_order_relaxed);
-    memcpy (self->data, sizes, sizeof sizes);
-    memcpy (self->data + sizeof sizes, &deadline, sizeof deadline);
-    return self->data + sizeof sizes + sizeof deadline;
+    uint8_t *at = entry_lay_out_wide (self, key_size, value_size, ENTRY_FAR | flags);
+    memcpy (at, &deadline, sizeof deadline);
+    return at + sizeof deadline;
+}
+
+static inline bool
+entry_is_collection (const entry_t *self)
+{
+    uint32_t sizes = atomic_load_explicit (&((entry_t *) (uintptr_t) self)->sizes, memory_order_relaxed);
+    return (sizes & (ENTRY_WIDE | ENTRY_COLLECTION)) == (ENTRY_WIDE | ENTRY_COLLECTION);
 }
 
 static inline void

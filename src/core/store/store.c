@@ -79,9 +79,12 @@ s_store_free (void *owner, void *what, size_t size)
 static void
 s_tally_entries (const store_t *self, uint64_t more)
 {
+    store_tally_t *tally = self->pool->tallies ? &self->pool->tallies[self->partition] : NULL;
+    if (tally)
+        *(self->hidden ? &tally->hidden : &tally->entries) += more;
+    if (self->hidden)
+        return;
     self->pool->entries += more;
-    if (self->pool->tallies)
-        self->pool->tallies[self->partition].entries += more;
     for (usage_t *at = self->tally; at; at = at->all)
         at->entries += more;
 }
@@ -129,13 +132,14 @@ store_find_hinted (const store_t *self, uint64_t hash, bytes_t key, const index_
 void
 store_count (store_t *self, usage_t *tally)
 {
+    uint64_t entries = self->hidden ? 0 : self->index.live;
     for (usage_t *at = self->tally; at; at = at->all) {
-        at->entries -= self->index.live;
+        at->entries -= entries;
         at->used_bytes -= self->used_bytes;
     }
     self->tally = tally;
     for (usage_t *at = tally; at; at = at->all) {
-        at->entries += self->index.live;
+        at->entries += entries;
         at->used_bytes += self->used_bytes;
     }
 }
@@ -199,18 +203,20 @@ s_set_in_place (store_t *self, lookup_t *place, bytes_t first, bytes_t second, u
 
 static entry_t *
 s_new_entry (store_t *self, bytes_t key, bytes_t first, bytes_t second, uint64_t life, uint64_t deadline,
-             uint64_t version)
+             uint64_t version, uint32_t flags)
 {
     size_t value_size = first.size + second.size;
     bool far = deadline > ENTRY_DEADLINE_MAX;
-    entry_t *entry = slab_alloc (self->pool->heap, far ? ENTRY_FAR_HEAD + key.size + value_size
-                                                       : entry_size_for (key.size, value_size));
+    entry_t *entry = slab_alloc (self->pool->heap, far     ? ENTRY_FAR_HEAD + key.size + value_size
+                                                   : flags ? ENTRY_HEAD + 8 + key.size + value_size
+                                                           : entry_size_for (key.size, value_size));
     if (!entry)
         return NULL;
     atomic_store_explicit (&entry->version, version, memory_order_relaxed);
     atomic_store_explicit (&entry->life, life, memory_order_relaxed);
-    uint8_t *at = far ? entry_lay_out_far (entry, key.size, value_size, deadline)
-                      : entry_lay_out (entry, key.size, value_size);
+    uint8_t *at = far     ? entry_lay_out_far (entry, key.size, value_size, deadline, flags)
+                  : flags ? entry_lay_out_wide (entry, key.size, value_size, flags)
+                          : entry_lay_out (entry, key.size, value_size);
     if (key.size)
         memcpy (at, key.data, key.size);
     if (first.size)
@@ -236,15 +242,15 @@ s_life_after (const store_t *self, const lookup_t *place, uint64_t deadline, uin
     return entry_life (deadline, entry_access (place->entry));
 }
 
-bool
-store_set (store_t *self, lookup_t *place, bytes_t first, bytes_t second, uint64_t version, uint64_t deadline,
-           uint32_t clock)
+static inline bool
+s_set (store_t *self, lookup_t *place, bytes_t first, bytes_t second, uint64_t version, uint64_t deadline,
+       uint32_t clock, uint32_t flags)
 {
     uint64_t life = s_life_after (self, place, deadline, clock);
-    if (place->entry && deadline <= ENTRY_DEADLINE_MAX
+    if (place->entry && !flags && deadline <= ENTRY_DEADLINE_MAX
         && s_set_in_place (self, place, first, second, life, version))
         return true;
-    entry_t *entry = s_new_entry (self, place->key, first, second, life, deadline, version);
+    entry_t *entry = s_new_entry (self, place->key, first, second, life, deadline, version, flags);
     if (!entry)
         return false;
     if (place->entry) {
@@ -263,6 +269,60 @@ store_set (store_t *self, lookup_t *place, bytes_t first, bytes_t second, uint64
     place->entry = entry;
     s_account (self, entry, true);
     return true;
+}
+
+bool
+store_set (store_t *self, lookup_t *place, bytes_t first, bytes_t second, uint64_t version, uint64_t deadline,
+           uint32_t clock)
+{
+    return s_set (self, place, first, second, version, deadline, clock, 0);
+}
+
+bool
+store_set_typed (store_t *self, lookup_t *place, bytes_t value, bool is_collection, uint64_t version,
+                 uint64_t deadline, uint32_t clock)
+{
+    return s_set (self, place, value, bytes_of (NULL, 0), version, deadline, clock,
+                  is_collection ? ENTRY_COLLECTION : 0);
+}
+
+bool
+store_reserve (store_t *self, const entry_t *entry, size_t value_size, entry_t **spare_p)
+{
+    size_t key_size = entry_key (entry).size, size = entry_size_for (key_size, value_size);
+    *spare_p = NULL;
+    if (slab_block_size (size) == slab_block_size (entry_size (entry))
+        && entry_key (entry).data == entry->data)
+        return true;
+    if ((*spare_p = slab_alloc (self->pool->heap, size)))
+        entry_lay_out (*spare_p, key_size, value_size);
+    return *spare_p != NULL;
+}
+
+void
+store_unreserve (store_t *self, entry_t *spare)
+{
+    slab_free (self->pool->heap, spare, entry_size (spare));
+}
+
+void
+store_overwrite (store_t *self, lookup_t *place, entry_t *spare, bytes_t value, uint64_t version)
+{
+    entry_t *old = place->entry, *entry = spare ? spare : old;
+    bytes_t key = entry_key (old);
+    uint64_t deadline = entry_deadline (old);
+    s_account (self, old, false);
+    uint8_t *at = entry_lay_out (entry, key.size, value.size);
+    memcpy (at + key.size, value.data, value.size);
+    atomic_store_explicit (&entry->version, version, memory_order_relaxed);
+    if (spare) {
+        memcpy (at, key.data, key.size);
+        atomic_store_explicit (&entry->life, entry_life (deadline, 0), memory_order_relaxed);
+        index_replace (place->slot, entry, index_code (deadline));
+        slab_free (self->pool->heap, old, entry_size (old));
+    }
+    place->entry = entry;
+    s_account (self, entry, true);
 }
 
 bool
@@ -304,8 +364,8 @@ store_set_deadline (store_t *self, lookup_t *place, uint64_t version, uint64_t d
     assert (entry);
     if (deadline > ENTRY_DEADLINE_MAX) {
         //  It needs a larger entry. Without memory for that, 139 years must do
-        if (store_set (self, place, entry_value (entry), bytes_of (NULL, 0), version, deadline,
-                       entry_access (entry)))
+        if (store_set_typed (self, place, entry_value (entry), entry_is_collection (entry), version, deadline,
+                             entry_access (entry)))
             return;
         deadline = ENTRY_DEADLINE_MAX;
     }

@@ -14,6 +14,7 @@ struct place;
 //  Totals of the stores of one partition.
 typedef struct {
     uint64_t entries;
+    uint64_t hidden; // Entries of hidden stores
     size_t data_bytes, used_bytes;
 } store_tally_t;
 
@@ -55,6 +56,7 @@ typedef struct store {
     pool_t *pool;
     void *map;             // The map it belongs to; set by the owner
     uint32_t partition;    // Local index; set by the owner
+    bool hidden;           // Its bytes count, but its entries do not; set by the owner
     _Atomic uint8_t notes; // STORE_NOTES_…
     usage_t *tally;        // See store_count; NULL: none
     index_t index;
@@ -69,12 +71,12 @@ typedef struct store {
 
 //  NULL without memory.
 store_t *
-    store_new (pool_t *pool);
+store_new (pool_t *pool);
 
 //  Removes the store at once. Its entries are freed in steps by lazy_work (&pool->lazy), when no local reader
 //  can be using them. Sets *self_p to NULL.
 void
-    store_destroy (store_t **self_p);
+store_destroy (store_t **self_p);
 
 //  The result of a search: an entry, or the place for a new one.
 typedef struct place {
@@ -86,18 +88,33 @@ typedef struct place {
 
 //  Finds expired entries too: see entry_expired. A place is valid until the store changes.
 lookup_t
-    store_find (const store_t *self, uint64_t hash, bytes_t key);
+store_find (const store_t *self, uint64_t hash, bytes_t key);
 
 //  The same with a hint from index_prefetch_entry.
 lookup_t
-    store_find_hinted (const store_t *self, uint64_t hash, bytes_t key, const index_hint_t *hint);
+store_find_hinted (const store_t *self, uint64_t hash, bytes_t key, const index_hint_t *hint);
 
 //  Stores a value at a place. The value is the concatenation of first and second (for APPEND). Replacing an
 //  entry counts as an access. deadline: as in entry.h. False: out of memory, nothing changed. Afterwards the
 //  place refers to the new entry.
 bool
-    store_set (store_t *self, lookup_t *place, bytes_t first, bytes_t second, uint64_t version,
-               uint64_t deadline, uint32_t clock);
+store_set (store_t *self, lookup_t *place, bytes_t first, bytes_t second, uint64_t version, uint64_t deadline,
+           uint32_t clock);
+
+//  The same for a value that may be the head of a collection.
+bool
+store_set_typed (store_t *self, lookup_t *place, bytes_t value, bool is_collection, uint64_t version,
+                 uint64_t deadline, uint32_t clock);
+
+//  Replace a value in two steps, of which only the first can fail. They are for narrow entries without a far
+//  deadline, in stores that local readers never look at. *spare_p is set to a new block, or to NULL if the
+//  present one fits; in that case store_overwrite needs only place->entry.
+bool
+store_reserve (store_t *self, const entry_t *entry, size_t value_size, entry_t **spare_p);
+void
+store_unreserve (store_t *self, entry_t *spare);
+void
+store_overwrite (store_t *self, lookup_t *place, entry_t *spare, bytes_t value, uint64_t version);
 
 //  Adds many entries, with one accounting for all: begin with { .store = … }, and call store_end_run before
 //  any other function.
@@ -110,22 +127,22 @@ typedef struct {
 //  data: key and value. hint: from index_prefetch_bucket. False: not added, because a search is needed first,
 //  or there is no memory: use store_set.
 bool
-    store_add (store_run_t *run, uint64_t hash, const index_hint_t *hint, bytes_t data, size_t key_size,
-               uint64_t version, uint64_t deadline, uint32_t clock);
+store_add (store_run_t *run, uint64_t hash, const index_hint_t *hint, bytes_t data, size_t key_size,
+           uint64_t version, uint64_t deadline, uint32_t clock);
 void
-    store_end_run (store_run_t *run);
+store_end_run (store_run_t *run);
 
 //  Sets version and deadline of an existing entry.
 void
-    store_set_deadline (store_t *self, lookup_t *place, uint64_t version, uint64_t deadline);
+store_set_deadline (store_t *self, lookup_t *place, uint64_t version, uint64_t deadline);
 
 //  Removes an existing entry.
 void
-    store_remove (store_t *self, lookup_t *place);
+store_remove (store_t *self, lookup_t *place);
 
 //  Adds the store to another total, or to none.
 void
-    store_count (store_t *self, usage_t *tally);
+store_count (store_t *self, usage_t *tally);
 
 //  Records an access to an entry. Any thread may call it.
 static inline void
@@ -148,11 +165,11 @@ store_entries (const store_t *self)
 //  count as several. Adds the number of scanned buckets to *looked. A complete round finds every entry that
 //  had expired when it began.
 size_t
-    store_sweep (store_t *self, uint64_t now, uint32_t buckets, size_t most, uint32_t *looked);
+store_sweep (store_t *self, uint64_t now, uint32_t buckets, size_t most, uint32_t *looked);
 
 //  Moves the entries of `buckets` buckets, from *position on (see index_visit), from sparse pages to others.
 //  Returns how many it moved.
 size_t
-    store_compact (store_t *self, uint64_t *position, uint32_t buckets);
+store_compact (store_t *self, uint64_t *position, uint32_t buckets);
 
 #endif

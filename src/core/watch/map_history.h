@@ -29,7 +29,13 @@ history_position_equal (history_position_t one, history_position_t other)
     return one.seq == other.seq && one.index == other.index;
 }
 
-typedef enum { HISTORY_PUT = 1, HISTORY_DELETE, HISTORY_EXPIRE, HISTORY_EVICT } history_kind_t;
+typedef enum {
+    HISTORY_PUT = 1,
+    HISTORY_DELETE,
+    HISTORY_EXPIRE,
+    HISTORY_EVICT,
+    HISTORY_COLLECTION // A collection was written; the value is the name of its type
+} history_kind_t;
 
 typedef struct {
     history_kind_t kind;
@@ -83,9 +89,9 @@ typedef struct {
 
 //  False: out of memory.
 bool
-    histories_init (histories_t *self, uint32_t partitions, uint64_t limit);
+histories_init (histories_t *self, uint32_t partitions, uint64_t limit);
 void
-    histories_clear (histories_t *self);
+histories_clear (histories_t *self);
 
 static inline bool
 histories_were_used (const histories_t *self)
@@ -95,36 +101,35 @@ histories_were_used (const histories_t *self)
 
 //  NULL: the map is not watched in that partition.
 map_history_t *
-    histories_find (histories_t *self, bytes_t map, uint32_t local);
+histories_find (histories_t *self, bytes_t map, uint32_t local);
 //  Finds a history, or creates an empty one whose floor is 0. NULL: out of memory.
 map_history_t *
-    histories_open (histories_t *self, bytes_t map, uint32_t local, uint64_t now);
+histories_open (histories_t *self, bytes_t map, uint32_t local, uint64_t now);
 void
-    histories_remove (histories_t *self, map_history_t *history);
+histories_remove (histories_t *self, map_history_t *history);
 void
-    histories_remove_partition (histories_t *self, uint32_t local);
+histories_remove_partition (histories_t *self, uint32_t local);
 
 //  Adds a change of log entry `seq`, and enforces the limit. Without memory it acts as histories_skip.
 void
-    histories_append (histories_t *self, map_history_t *history, uint64_t seq,
-                      const history_change_t *change);
+histories_append (histories_t *self, map_history_t *history, uint64_t seq, const history_change_t *change);
 //  Discards all records, and restarts the history at that position. All earlier cursors expire.
 void
-    histories_restart (histories_t *self, map_history_t *history, history_position_t floor);
+histories_restart (histories_t *self, map_history_t *history, history_position_t floor);
 //  The same for a change of log entry `seq` that cannot be recorded.
 void
-    histories_skip (histories_t *self, map_history_t *history, uint64_t seq);
+histories_skip (histories_t *self, map_history_t *history, uint64_t seq);
 //  Adds the change whose position is the floor, and lowers the floor to `previous`. Does nothing without
 //  memory. Call histories_trim afterward.
 void
-    histories_prepend (histories_t *self, map_history_t *history, const history_change_t *change,
-                       history_position_t previous);
+histories_prepend (histories_t *self, map_history_t *history, const history_change_t *change,
+                   history_position_t previous);
 //  Enforces the limit. It may be exceeded by one record, so that a change of any size can be delivered.
 void
-    histories_trim (histories_t *self);
+histories_trim (histories_t *self);
 
 bytes_t
-    history_map_name (const map_history_t *self);
+history_map_name (const map_history_t *self);
 
 //  Records are numbered from 0, the oldest one.
 static inline const history_record_t *
@@ -143,12 +148,12 @@ history_position (const map_history_t *self, uint32_t count)
 
 //  The number of records up to and including log entry `seq`.
 uint32_t
-    history_count_upto (const map_history_t *self, uint64_t seq);
+history_count_upto (const map_history_t *self, uint64_t seq);
 
 //  Finds the number of the first record after a position. False: the position is neither the floor nor that
 //  of a record, so it is too old or its change was lost.
 bool
-    history_seek (const map_history_t *self, history_position_t position, uint32_t *next);
+history_seek (const map_history_t *self, history_position_t position, uint32_t *next);
 
 static inline history_change_t
 history_record_change (const history_record_t *self)

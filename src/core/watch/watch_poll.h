@@ -72,18 +72,18 @@ typedef struct {
 
 //  Appends a request without its spans, which the caller appends.
 void
-    watch_poll_begin (buf_t *out, const watch_filter_t *filter, uint32_t bytes);
+watch_poll_begin (buf_t *out, const watch_filter_t *filter, uint32_t bytes);
 //  The result points into `encoded`. False: malformed.
 bool
-    watch_poll_decode (bytes_t encoded, watch_poll_t *poll);
+watch_poll_decode (bytes_t encoded, watch_poll_t *poll);
 
 //  Kinds of items besides the changes (history_kind_t).
 typedef enum {
-    WATCH_ITEM_END = HISTORY_EVICT + 1, // The span has advanced, and the partition has nothing further
-    WATCH_ITEM_MORE,                    // The reply is full, so the partition must be polled again
-    WATCH_ITEM_RETRY,                   // This storage actor cannot serve the partition now
-    WATCH_ITEM_EXPIRED,                 // The history does not reach back to the span
-    WATCH_ITEM_TOO_MANY                 // No further map can be watched
+    WATCH_ITEM_END = HISTORY_COLLECTION + 1, // The span has advanced, and the partition has nothing further
+    WATCH_ITEM_MORE,                         // The reply is full, so the partition must be polled again
+    WATCH_ITEM_RETRY,                        // This storage actor cannot serve the partition now
+    WATCH_ITEM_EXPIRED,                      // The history does not reach back to the span
+    WATCH_ITEM_TOO_MANY                      // No further map can be watched
 } watch_item_kind_t;
 
 typedef struct {
@@ -95,9 +95,9 @@ typedef struct {
 } watch_item_t;
 
 void
-    watch_item_write (buf_t *out, const watch_item_t *item);
+watch_item_write (buf_t *out, const watch_item_t *item);
 //  Reads the first item of *rest and advances. False: there is none, or it is malformed.
 bool
-    watch_item_next (bytes_t *rest, watch_item_t *item);
+watch_item_next (bytes_t *rest, watch_item_t *item);
 
 #endif

@@ -15,9 +15,9 @@
 
 #define WIRE_SIGNATURE "ZG\1"
 #define WIRE_SIGNATURE_SIZE 3
-#define WIRE_ENVELOPE_MAX 8   // Maximum number of envelope frames
-#define WIRE_ATTACHED 1       // MessagePack ext type: the value is in an attachment frame
-#define WIRE_MAP_NAME_MAX 255 // Bytes
+#define WIRE_ENVELOPE_MAX 8             // Maximum number of envelope frames
+#define WIRE_ATTACHED 1                 // MessagePack ext type: the value is in an attachment frame
+#define WIRE_MAP_NAME_MAX 255           // Bytes
 #define WIRE_INTENT_MAP "zgrid.intents" // Map of the prepared parts of transactions (commit/intent.h)
 
 typedef enum {
@@ -64,7 +64,7 @@ op_is_archive (unsigned op)
 
 //  OP_NONE if unknown.
 op_t
-    op_find (bytes_t name);
+op_find (bytes_t name);
 
 //  Wider than int, which ISO C allows since C23.
 __extension__ enum {
@@ -125,8 +125,9 @@ typedef struct {
 } request_t;
 
 #define WIRE_TTL_MAX (UINT64_C (100) * 366 * 24 * 3600 * 1000) // 100 years, without the option `far`
+#define WIRE_WAIT_MAX 2000                                     // Milliseconds that a WAIT is parked at most
 #define WIRE_SPLIT_LEVEL 3 // From this format level on, every member knows the option `split`
-#define WIRE_FAR_LEVEL 3 // From this format level on, every member can store longer TTLs
+#define WIRE_FAR_LEVEL 3   // From this format level on, every member can store longer TTLs
 
 //  Options of one record, decoded.
 typedef struct {
@@ -153,32 +154,32 @@ typedef enum {
 
 //  Checks the signature, and positions the reader after it. False: not protocol 1.
 bool
-    wire_open (bytes_t body, mp_reader_t *reader);
+wire_open (bytes_t body, mp_reader_t *reader);
 
 //  Decodes the next request. Sets faulty if it is valid MessagePack but an invalid request: MALFORMED (id
 //  missing or 0, wrong types, too many elements) or BADOP.
 wire_step_t
-    wire_next_request (mp_reader_t *reader, request_t *request);
+wire_next_request (mp_reader_t *reader, request_t *request);
 
 //  Decodes an encoded options map. Unknown options are ignored unless listed in the option `must`. False if a
 //  value has the wrong type, or more than one of ex, px, exat, pxat is given; *why is then a sentence.
 bool
-    options_decode (bytes_t encoded, options_t *options, const char **why);
+options_decode (bytes_t encoded, options_t *options, const char **why);
 
 //  Appends the signature, with which a body begins.
 void
-    wire_begin (buf_t *out);
+wire_begin (buf_t *out);
 
 //  Appends a request. options may be NULL. A value of kind VALUE_ATTACHED is encoded as a reference to the
 //  attachment.
 void
-    wire_request (buf_t *out, uint64_t id, op_t op, bytes_t map, const bytes_t *key, const value_t *value,
-                  const options_t *options);
+wire_request (buf_t *out, uint64_t id, op_t op, bytes_t map, const bytes_t *key, const value_t *value,
+              const options_t *options);
 
 //  Appends a record for the place of a request that must not be executed: who decodes it finds it faulty,
 //  with this status, DENIED or MALFORMED, and this text.
 void
-    wire_refusal (buf_t *out, uint64_t id, unsigned status, const char *text);
+wire_refusal (buf_t *out, uint64_t id, unsigned status, const char *text);
 
 //  ------------------------------------------------------------------------------------------------
 //  Replies
@@ -224,41 +225,46 @@ enum {
 
 //  Decodes the next reply. WIRE_BROKEN also if it is not a valid reply.
 wire_step_t
-    wire_next_reply (mp_reader_t *reader, reply_t *reply);
+wire_next_reply (mp_reader_t *reader, reply_t *reply);
 
 //  False: not a map, or a known field has the wrong type. Empty bytes count as an empty map.
 bool
-    meta_decode (bytes_t encoded, meta_t *meta);
+meta_decode (bytes_t encoded, meta_t *meta);
 
 //  Appends a reply; meta may be NULL. For VALUE_TREE the bytes are copied as they are.
 void
-    wire_reply (buf_t *out, uint64_t id, unsigned status, value_t value, uint64_t version,
-                const meta_t *meta);
+wire_reply (buf_t *out, uint64_t id, unsigned status, value_t value, uint64_t version, const meta_t *meta);
 
 //  Adds to the meta of the single reply at out[from…] the names of the unknown options in its request's
 //  encoded options. Does nothing if there are none.
 void
-    wire_add_ignored (buf_t *out, size_t from, bytes_t options);
+wire_add_ignored (buf_t *out, size_t from, bytes_t options);
 
 //  For merging several replies into one: keeps the ignored options of the first meta that has any.
 void
-    meta_keep_ignored (bytes_t encoded, buf_t *kept);
+meta_keep_ignored (bytes_t encoded, buf_t *kept);
 
 //  Appends a value of type bin.
 void
-    wire_add_bytes (buf_t *out, bytes_t bytes);
+wire_add_bytes (buf_t *out, bytes_t bytes);
 
-//  Append parts of a tree: an unsigned integer, a text, the header of an array or map.
+//  Append parts of a tree: a number, nil, a text, the header of an array or map.
 void
-    wire_add_uint (buf_t *out, uint64_t number);
+wire_add_uint (buf_t *out, uint64_t number);
 void
-    wire_add_text (buf_t *out, const char *text);
+wire_add_int (buf_t *out, int64_t number);
 void
-    wire_add_str (buf_t *out, bytes_t text);
+wire_add_real (buf_t *out, double number);
 void
-    wire_add_array (buf_t *out, uint32_t count);
+wire_add_nil (buf_t *out);
 void
-    wire_add_map (buf_t *out, uint32_t pairs);
+wire_add_text (buf_t *out, const char *text);
+void
+wire_add_str (buf_t *out, bytes_t text);
+void
+wire_add_array (buf_t *out, uint32_t count);
+void
+wire_add_map (buf_t *out, uint32_t pairs);
 
 //  These append one pair of a map.
 static inline void
@@ -276,16 +282,16 @@ wire_add_named_text (buf_t *out, const char *name, const char *text)
 
 //  Appends an OK reply whose value is an array of `count` encoded values.
 void
-    wire_reply_array (buf_t *out, uint64_t id, uint32_t count, bytes_t encoded, const meta_t *meta);
+wire_reply_array (buf_t *out, uint64_t id, uint32_t count, bytes_t encoded, const meta_t *meta);
 
 //  Appends a reply without value and with an error message in meta.error. text may be NULL.
 void
-    wire_reply_error (buf_t *out, uint64_t id, unsigned status, const char *text);
+wire_reply_error (buf_t *out, uint64_t id, unsigned status, const char *text);
 
 //  Extracts that error message as text; empty if there is none.
 #define WIRE_ERROR_MAX 160 // Longer ones are truncated
 void
-    wire_reply_text (const reply_t *reply, char text[WIRE_ERROR_MAX]);
+wire_reply_text (const reply_t *reply, char text[WIRE_ERROR_MAX]);
 
 //  ------------------------------------------------------------------------------------------------
 //  Envelopes
@@ -295,6 +301,6 @@ void
 //  Returns its index; -1: not this protocol; -2: more than WIRE_ENVELOPE_MAX frames before it. count: number
 //  of frames.
 int
-    wire_find_body (const bytes_t *frames, size_t count);
+wire_find_body (const bytes_t *frames, size_t count);
 
 #endif

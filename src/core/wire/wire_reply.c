@@ -127,6 +127,32 @@ wire_add_uint (buf_t *out, uint64_t number)
     msgpack_pack_uint64 (&packer, number);
 }
 
+static void
+s_add_value (buf_t *out, value_t value)
+{
+    msgpack_packer packer;
+    msgpack_packer_init (&packer, out, wire_write);
+    wire_pack_value (&packer, out, value);
+}
+
+void
+wire_add_int (buf_t *out, int64_t number)
+{
+    s_add_value (out, value_int (number));
+}
+
+void
+wire_add_real (buf_t *out, double number)
+{
+    s_add_value (out, (value_t) { .kind = VALUE_REAL, .real = number });
+}
+
+void
+wire_add_nil (buf_t *out)
+{
+    s_add_value (out, value_nil ());
+}
+
 void
 wire_add_str (buf_t *out, bytes_t text)
 {

@@ -1,0 +1,277 @@
+//  collection: see collection.h.
+//  SPDX-License-Identifier: MPL-2.0
+#include "collection_impl.h"
+#include "garbage.h"
+#include "redis/small_hash.h"
+
+#define S_FREED_AT_ONCE 8 // Nodes that a command frees itself
+#define S_SAMPLES 16      // Elements from which USAGE estimates
+#define S_ENTRY_BYTES 40  // Overhead of an entry and its slot in the index
+
+const collection_command_t collection_commands[COLLECTION_COMMANDS] = {
+#define COLLECTION_COMMAND(name, function, variant, type, arity, access, shape, event)                       \
+    { #name, sizeof #name - 1, function,      variant, COLLECTION_##type,                                    \
+      arity, ACCESS_##access,  SHAPE_##shape, event },
+#include "collection_command.def"
+#undef COLLECTION_COMMAND
+};
+
+const collection_command_t *
+collection_find (bytes_t name)
+{
+    const collection_command_t *end = collection_commands + COLLECTION_COMMANDS;
+    int initial = name.size ? name.data[0] & ~0x20 : 0;
+    for (const collection_command_t *command = collection_commands; command < end; command++)
+        if (command->size == name.size && command->name[0] == initial && word_is (name, command->name))
+            return command;
+    return NULL;
+}
+
+//  Reads the name, and leaves the reader at the first of *count_p arguments.
+static const collection_command_t *
+s_read_command (value_t words, mp_reader_t *reader, uint32_t *count_p)
+{
+    bytes_t name;
+    *reader = mp_of (words.bytes);
+    if (words.kind != VALUE_TREE || !mp_array (reader, count_p) || *count_p == 0 || !mp_bytes (reader, &name))
+        return NULL;
+    --*count_p;
+    return collection_find (name);
+}
+
+const collection_command_t *
+collection_command_of (value_t words)
+{
+    mp_reader_t reader;
+    uint32_t count;
+    return s_read_command (words, &reader, &count);
+}
+
+bool
+collection_decode (collection_op_t *op, value_t words, buf_t *scratch)
+{
+    mp_reader_t reader;
+    op->command = s_read_command (words, &reader, &op->count);
+    if (!op->command)
+        return op_reject (op,
+                          "the value must be an array that starts with a supported command, such as RPUSH");
+    int arity = op->command->arity;
+    if (arity < 0 ? op->count < (uint32_t) -arity - 2 : op->count != (uint32_t) arity - 2)
+        return op_reject (op, "wrong number of arguments");
+    buf_reset (scratch);
+    if (!buf_reserve (scratch, op->count * sizeof (bytes_t))) {
+        op->status = ZGRID_NOMEM;
+        op->error = "out of memory";
+        return false;
+    }
+    bytes_t *args = (bytes_t *) (void *) scratch->data;
+    for (uint32_t at = 0; at < op->count; at++)
+        if (!mp_bytes (&reader, &args[at]))
+            return op_reject (op, "every argument must be bin or str, including numbers");
+    op->args = args;
+    return true;
+}
+
+//  ------------------------------------------------------------------------------------------------
+//  Types
+
+const char *
+collection_type_name (collection_type_t type)
+{
+    static const char *const names[] = { "string", "hash", "list", "set", "zset", "stream" };
+    return names[type <= COLLECTION_STREAM ? type : COLLECTION_NONE];
+}
+
+collection_type_t
+collection_type_of (bytes_t value, bool is_collection)
+{
+    if (!is_collection)
+        return small_hash_is_one (value) ? COLLECTION_HASH : COLLECTION_NONE;
+    //  A head with a damaged type must remain a collection, so that commands report the damage.
+    return head_type (value) == COLLECTION_NONE ? COLLECTION_HASH : head_type (value);
+}
+
+uint32_t
+collection_count (bytes_t head)
+{
+    collection_type_t type = head_type (head);
+    return type == COLLECTION_NONE ? 0 : bytes_load4 (head.data + HEAD_COUNT) >> (type == COLLECTION_ZSET);
+}
+
+//  ------------------------------------------------------------------------------------------------
+//  Executing
+
+//  The converted hash is stored only if the command goes on to change it.
+static bool
+s_open_small_hash (collection_op_t *op, bytes_t value)
+{
+    small_hash_field_t field;
+    pages_open (op->pages, op->key, NULL, COLLECTION_HASH);
+    for (size_t at = 0; op_is_sound (op) && small_hash_next (value, &at, &field);)
+        hash_put (op->pages, field.name, field.value);
+    op->pages->changed = false;
+    return op_is_sound (op);
+}
+
+bool
+op_open (collection_op_t *op)
+{
+    const collection_key_t *stored = &op->stored;
+    bytes_t value = bytes_of (stored->value.data, stored->value.size);
+    collection_type_t wanted = op->command->type;
+    if (!stored->exists)
+        return pages_open (op->pages, op->key, NULL, wanted == COLLECTION_NONE ? COLLECTION_HASH : wanted);
+    collection_type_t type = collection_type_of (value, stored->is_collection);
+    if (stored->is_collection && !pages_open (op->pages, op->key, &stored->value, type))
+        return false;
+    if (type == COLLECTION_NONE || (wanted != COLLECTION_NONE && type != wanted)) {
+        op->status = ZGRID_WRONGTYPE;
+        op->error = COLLECTION_WRONG_TYPE;
+        return false;
+    }
+    return stored->is_collection || s_open_small_hash (op, value);
+}
+
+void
+collection_execute (collection_op_t *op)
+{
+    static const struct {
+        unsigned status;
+        const char *error;
+    } failures[] = {
+        [PAGES_NO_MEMORY] = { ZGRID_NOMEM, "out of memory" },
+        [PAGES_TOO_LARGE] = { ZGRID_TOOBIG,
+                              "the command changes too much of a collection at once; split it up" },
+        [PAGES_DAMAGED] = { ZGRID_MISMATCH, "the collection is damaged; delete the key or restore a backup" }
+    };
+    pages_t *pages = op->pages;
+    op->status = ZGRID_OK;
+    op->error = NULL;
+    pages_close (pages);
+    op->command->function (op);
+    if (op_is_sound (op) && pages->garbage.size)
+        garbage_settle (pages, S_FREED_AT_ONCE);
+    if (op->reply->failed || pages->garbage.failed)
+        pages_fail (pages, PAGES_NO_MEMORY);
+    if (pages->status != PAGES_OK) {
+        op->status = failures[pages->status].status;
+        op->error = failures[pages->status].error;
+    }
+    op->changed = op->status == ZGRID_OK && pages->changed;
+    op->emptied = op->changed && tree_count (pages) == 0 && pages_type (pages) != COLLECTION_STREAM;
+}
+
+bool
+collection_pin (value_t words, value_t result, buf_t *pinned)
+{
+    const collection_command_t *command = collection_command_of (words);
+    if (command == &collection_commands[COLLECTION_SPOP]) {
+        mp_reader_t members = mp_of (result.bytes);
+        uint32_t count = 1;
+        bool many = result.kind == VALUE_TREE && mp_array (&members, &count);
+        wire_add_array (pinned, 1 + count);
+        wire_add_text (pinned, "SREM");
+        if (many)
+            buf_add (pinned, members.at, (size_t) (members.end - members.at));
+        else
+            wire_add_bytes (pinned, result.bytes);
+        return true;
+    }
+    if (command != &collection_commands[COLLECTION_XADD])
+        return false;
+    collection_op_t op = { .count = 0 };
+    buf_t scratch = BUF_INIT;
+    pinned->failed = !collection_decode (&op, words, &scratch);
+    uint32_t id = pinned->failed ? 0 : stream_id_position (op.args, op.count);
+    wire_add_array (pinned, 1 + op.count);
+    wire_add_text (pinned, "XADD");
+    for (uint32_t at = 0; at < op.count && !pinned->failed; at++)
+        wire_add_bytes (pinned, at == id ? result.bytes : op.args[at]);
+    buf_clear (&scratch);
+    return true;
+}
+
+//  ------------------------------------------------------------------------------------------------
+//  Commands for all types
+
+void
+collection_length (collection_op_t *op)
+{
+    if (op_open (op))
+        wire_add_uint (op->reply, op_length (op));
+}
+
+void
+collection_usage (collection_op_t *op)
+{
+    tree_cursor_t cursor;
+    tree_item_t item;
+    if (!op_open (op))
+        return;
+    pages_t *pages = op->pages;
+    uint64_t count = tree_count (pages), samples = count < S_SAMPLES ? count : S_SAMPLES, bytes = 0;
+    for (uint64_t at = 0; at < samples; at++)
+        if (tree_read_rank (&cursor, pages, (uint32_t) ((2 * at + 1) * count / (2 * samples)), &item))
+            bytes += pages->width + 1 + item.payload.size;
+    bytes = samples ? bytes / samples * count : 0;
+    wire_add_uint (op->reply,
+                   op->key.size + pages->root + bytes + (1 + bytes / PAGE_SIZE_MAX) * S_ENTRY_BYTES);
+}
+
+//  The packed form is the head without its root, and then each item's sort key u64, size u32 and payload.
+void
+collection_pack (collection_op_t *op)
+{
+    static const uint8_t bin32 = 0xc6;
+    buf_t *out = op->reply;
+    size_t begin = out->size;
+    tree_walk_t walk;
+    tree_item_t item;
+    if (!op_open (op))
+        return;
+    op_begin_array (op);
+    buf_add (out, pages_head (op->pages), op->pages->root);
+    tree_walk_begin (&walk, op->pages, 0, tree_count (op->pages), false);
+    while (op_reply_fits (op) && tree_walk_next (&walk, &item)) {
+        buf_add (out, &item.key, sizeof item.key);
+        buf_add (out, &(uint32_t) { (uint32_t) item.payload.size }, sizeof (uint32_t));
+        buf_add (out, item.payload.data, item.payload.size);
+    }
+    //  A bin has the same header as an array, except for its first byte.
+    op_end_array (op, begin, (uint32_t) (out->size - begin - 1 - sizeof (uint32_t)));
+    if (!out->failed)
+        out->data[begin] = bin32;
+}
+
+//  Replaces whatever the key holds.
+void
+collection_unpack (collection_op_t *op)
+{
+    static const char invalid[] = "the argument is not a packed collection";
+    pages_t *pages = op->pages;
+    bytes_t packed = op->args[0];
+    collection_type_t type = head_type (packed);
+    if (type == COLLECTION_NONE || (type == COLLECTION_STREAM && packed.size < HEAD_STREAM_SIZE)) {
+        op_reject (op, invalid);
+        return;
+    }
+    if (!pages_open (pages, op->key, op->stored.is_collection ? &op->stored.value : NULL, type)
+        || !garbage_add_all (pages, type) || !pages_set (pages, HEAD_FLAGS, packed.data + HEAD_FLAGS, 1)
+        || !pages_set (pages, HEAD_SEED, packed.data + HEAD_SEED, pages->root - HEAD_SEED))
+        return;
+    packed = bytes_after (packed, pages->root);
+    while (packed.size && op_is_sound (op)) {
+        tree_cursor_t cursor;
+        uint64_t key;
+        uint32_t size;
+        if (!bytes_take (&packed, &key, sizeof key) || !bytes_take (&packed, &size, sizeof size)
+            || size > packed.size) {
+            op_reject (op, invalid);
+            return;
+        }
+        if (tree_seek_rank (&cursor, pages, tree_count (pages), UINT64_MAX))
+            tree_insert (&cursor, key, &(bytes_t) { packed.data, size }, 1);
+        packed = bytes_after (packed, size);
+    }
+    wire_add_text (op->reply, "OK");
+}

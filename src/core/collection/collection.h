@@ -1,0 +1,114 @@
+//  collection: executes one Redis command on the pages of a collection, and writes its result as MessagePack.
+//
+//  Four commands are zgrid's own. PACK and UNPACK copy a whole collection, USAGE estimates its memory, and
+//  XAFTER is XREAD for one stream.
+//  SPDX-License-Identifier: MPL-2.0
+#ifndef COLLECTION_H_INCLUDED
+#define COLLECTION_H_INCLUDED
+
+#include "pages.h"
+#include "wire/wire.h"
+
+#define COLLECTION_LEVEL 3             // The format level that introduced collections
+#define COLLECTION_REMOVALS_MAX 100000 // Elements that one command may remove one by one
+#define COLLECTION_WRONG_TYPE "Operation against a key holding the wrong kind of value"
+#define COLLECTION_TOO_EARLY                                                                                 \
+    "hashes, lists, sets, sorted sets and streams need format level 3; run `zgrid upgrade finish`"
+
+typedef enum {
+    ACCESS_READS = 0,
+    ACCESS_ADDS = 1,    // It may need memory
+    ACCESS_REMOVES = 2, // It is allowed when the memory or the disk is full
+    ACCESS_REVEALS = 4, // It returns stored data, and so needs the permission to read
+    ACCESS_EDITS = ACCESS_ADDS | ACCESS_REVEALS,
+    ACCESS_POPS = ACCESS_REMOVES | ACCESS_REVEALS
+} collection_access_t;
+
+typedef enum {
+    SHAPE_PLAIN,
+    SHAPE_STATUS, // The result is the status OK
+    SHAPE_SET,    // An array is a set in RESP3
+    SHAPE_MAP,    // An array is a map in RESP3
+    SHAPE_PAIRS,  // An array of pairs is flat in RESP2
+    SHAPE_COUNTED // Nil is a nil array if the command has arguments
+} collection_shape_t;
+
+typedef enum {
+#define COLLECTION_COMMAND(name, ...) COLLECTION_##name,
+#include "collection_command.def"
+#undef COLLECTION_COMMAND
+    COLLECTION_COMMANDS
+} collection_command_id_t;
+
+typedef struct collection_op collection_op_t;
+typedef void (collection_fn) (collection_op_t *op);
+
+typedef struct {
+    const char *name;
+    size_t size;
+    collection_fn *function;
+    unsigned variant;
+    collection_type_t type;
+    int arity;
+    collection_access_t access;
+    collection_shape_t shape;
+    const char *event;
+} collection_command_t;
+
+extern const collection_command_t collection_commands[COLLECTION_COMMANDS];
+
+//  Ignores case. NULL: unknown.
+const collection_command_t *
+collection_find (bytes_t name);
+//  Finds the command of the value of a QUERY or UPDATE. NULL: it is malformed or unknown.
+const collection_command_t *
+collection_command_of (value_t words);
+//  Its name for the TYPE command.
+const char *
+collection_type_name (collection_type_t type);
+
+//  What a key holds.
+typedef struct {
+    bool exists, is_collection;
+    page_view_t value;
+} collection_key_t;
+
+//  The type that a stored value has for clients. A small hash of release 0.2 is a hash.
+collection_type_t
+collection_type_of (bytes_t value, bool is_collection);
+//  The number of elements, given a head.
+uint32_t
+collection_count (bytes_t head);
+
+struct collection_op {
+    //  Set by the caller
+    const collection_command_t *command;
+    const bytes_t *args; // After the name, without the key
+    uint32_t count;
+    pages_t *pages; // With its source
+    bytes_t key;
+    collection_key_t stored;
+    uint64_t wall;    // Unix time in milliseconds
+    uint64_t *random; // State for hash_random
+    buf_t *reply;
+    size_t reply_max;
+    //  Results
+    unsigned status;
+    const char *error;
+    bool changed; // The pages have to be stored
+    bool emptied; // And the key has to be removed
+};
+
+//  Decodes the value of a QUERY or UPDATE into `command`, `args` and `count`. The arguments are kept in
+//  `scratch`. Returns false, with a status and an error, if it is invalid.
+bool
+collection_decode (collection_op_t *op, value_t words, buf_t *scratch);
+void
+collection_execute (collection_op_t *op);
+
+//  SPOP and XADD depend on chance or on the clock. Given such a command and its result, this writes a command
+//  that always has the same effect. Returns false for all others.
+bool
+collection_pin (value_t words, value_t result, buf_t *pinned);
+
+#endif

@@ -1,0 +1,195 @@
+//  pages: the nodes of one collection as a command sees them. Changes go to private copies, so a command that
+//  fails has changed nothing. Each copy also records its changes as a patch for the log.
+//
+//      head     = type u8, height u8, flags u8, items u32, next node number u48, ID (11 bytes),
+//                 hash seed u64, 40 more bytes for a stream, root node
+//      node key = "{", two bytes that hash to the head's slot, "}", ID, node number u48
+//      patch    = (offset u16, bytes removed u16, bytes added u16, added bytes)…
+//
+//  Numbers are little endian. A collection gets its ID with its first node, and never reuses a node number.
+//  Stored nodes may be damaged, so every offset is checked before it is used.
+//  SPDX-License-Identifier: MPL-2.0
+#ifndef PAGES_H_INCLUDED
+#define PAGES_H_INCLUDED
+
+#include "base/buf.h"
+#include "base/hash_table.h"
+
+//  These numbers are stored.
+typedef enum {
+    COLLECTION_NONE, // A string
+    COLLECTION_HASH,
+    COLLECTION_LIST,
+    COLLECTION_SET,
+    COLLECTION_ZSET,
+    COLLECTION_STREAM
+} collection_type_t;
+
+enum {
+    HEAD_TYPE = 0,
+    HEAD_HEIGHT = 1,
+    HEAD_FLAGS = 2,
+    HEAD_COUNT = 3,
+    HEAD_NEXT = 7,
+    HEAD_ID = 13,
+    HEAD_SEED = 24,
+    HEAD_SIZE = 32,
+    HEAD_STREAM_SIZE = 72
+};
+#define HEAD_SORTED 1u // Set once a hash or set has given up the order of insertion
+
+#define PAGES_ID_SIZE 11
+#define PAGES_NUMBER_SIZE 6
+#define PAGES_TAG_SIZE 4
+#define PAGES_KEY_SIZE (PAGES_TAG_SIZE + PAGES_ID_SIZE + PAGES_NUMBER_SIZE)
+#define PAGE_SIZE_MAX 2007 // With its key and the entry's header, a node then fills a block of 2 KiB
+#define PAGE_ROOM 2560     // A node may exceed the maximum by one item until it is split
+#define PAGE_PATCH_MAX 1024
+
+//  A node that has been read. The data is valid until the node is changed.
+typedef struct {
+    uint64_t number; // 0: the head
+    const uint8_t *data;
+    size_t size;
+    uint64_t version; // Of the stored node; 0: it is new
+    void *stored;     // For the source's own use; NULL: it is new
+} page_view_t;
+
+//  A node that has been changed, created or freed.
+typedef struct page {
+    hash_link_t link;
+    struct page *next;
+    page_view_t view;
+    size_t room;
+    size_t patch_size; // Above PAGE_PATCH_MAX if there is no complete patch
+    bool freed;
+    bool is_garbage; // A list of subtrees that are to be freed (garbage.h)
+    void *reserved;  // For the code that stores the page
+    uint8_t bytes[]; // `room` bytes for the data; then the patch, if `room` is PAGE_ROOM
+} page_t;
+
+typedef enum { PAGES_OK, PAGES_NO_MEMORY, PAGES_TOO_LARGE, PAGES_DAMAGED } pages_status_t;
+
+typedef struct {
+    //  Fills in the data, size, version and `stored` of a node. Returns false if it does not exist.
+    bool (*read) (void *arg, bytes_t key, page_view_t *view);
+    void *arg;
+    uint8_t id[PAGES_ID_SIZE]; // Used if the collection has none yet. Must be unique within the slot
+    uint64_t seed;             // Used if the collection is new
+    size_t memory_max;         // For all changed pages together
+} pages_source_t;
+
+//  Initialize with zeros, and then set `source` before each use.
+typedef struct {
+    pages_source_t source;
+    pages_status_t status; // The first failure. After one, the pages must not be stored
+    bytes_t key;           // Of the collection
+    page_t *head;
+    bool changed;
+    size_t root;  // Offset of the root node in the head
+    size_t width; // Bytes of a sort key: 8, or 0 for a list
+    page_t *first, *spare;
+    uint32_t spares;
+    hash_table_t by_number;
+    size_t memory;
+    bool has_tag;
+    uint8_t node_key[PAGES_KEY_SIZE];
+    buf_t garbage; // Detached subtrees (garbage.h)
+} pages_t;
+
+//  Begins with a stored head, or with an empty collection of that type if `head` is NULL. Forgets the
+//  previous collection. Like the other functions that return bool or a pointer, it sets `status` if it fails.
+bool
+pages_open (pages_t *self, bytes_t key, const page_view_t *head, collection_type_t type);
+//  Forgets the collection, and keeps a little memory for the next one.
+void
+pages_close (pages_t *self);
+void
+pages_clear (pages_t *self);
+
+//  Records the first failure, and returns false.
+bool
+pages_fail (pages_t *self, pages_status_t status);
+
+//  Valid until the next call.
+bytes_t
+pages_node_key (pages_t *self, uint64_t number);
+//  Writes a hash tag that puts a key into the same slot as `key`.
+void
+pages_slot_tag (bytes_t key, uint8_t tag[PAGES_TAG_SIZE]);
+
+//  Returns false, without setting `status`, if the node does not exist.
+bool
+pages_find (pages_t *self, uint64_t number, page_view_t *view);
+bool
+pages_read (pages_t *self, uint64_t number, page_view_t *view);
+//  Returns the private copy of a tree node.
+page_t *
+pages_edit (pages_t *self, const page_view_t *view);
+//  Creates a tree node.
+page_t *
+pages_add_node (pages_t *self, bytes_t content);
+//  Creates a page that is never edited, from the concatenated parts. If `replaced` is not NULL, it takes that
+//  node's place.
+page_t *
+pages_add_blob (pages_t *self, const bytes_t *parts, size_t count, const page_view_t *replaced);
+bool
+pages_free (pages_t *self, uint64_t number);
+
+//  Replaces `removed` bytes at an offset. Every change of a page goes through here.
+bool
+pages_splice (pages_t *self, page_t *page, size_t at, size_t removed, bytes_t added);
+//  Empties the root, and gives the collection another type.
+bool
+pages_reset (pages_t *self, collection_type_t type);
+
+//  Returns the page's patch, or no bytes if the whole page has to be logged.
+bytes_t
+page_patch (const page_t *page);
+//  Applies a patch to a stored value. Returns false if it does not fit the value.
+bool
+page_apply_patch (bytes_t value, bytes_t patch, uint8_t result[PAGE_ROOM], size_t *size_p);
+
+static inline uint64_t
+pages_load6 (const uint8_t *at)
+{
+    uint64_t number = 0;
+    memcpy (&number, at, PAGES_NUMBER_SIZE);
+    return number;
+}
+
+static inline const uint8_t *
+pages_head (const pages_t *self)
+{
+    return self->head->view.data;
+}
+
+static inline collection_type_t
+pages_type (const pages_t *self)
+{
+    return (collection_type_t) pages_head (self)[HEAD_TYPE];
+}
+
+//  Overwrites a field of the head.
+static inline bool
+pages_set (pages_t *self, size_t at, const void *field, size_t size)
+{
+    return pages_splice (self, self->head, at, size, bytes_of (field, size));
+}
+
+//  COLLECTION_NONE if the head is damaged.
+static inline collection_type_t
+head_type (bytes_t head)
+{
+    bool valid = head.size >= HEAD_SIZE && head.data[HEAD_TYPE] <= COLLECTION_STREAM;
+    return valid ? (collection_type_t) head.data[HEAD_TYPE] : COLLECTION_NONE;
+}
+
+//  False if the head is the whole collection, and always has been.
+static inline bool
+head_may_have_nodes (bytes_t head)
+{
+    return head.size >= HEAD_SIZE && pages_load6 (head.data + HEAD_NEXT) != 0;
+}
+
+#endif

@@ -1,0 +1,309 @@
+//  tree: seeking and reading; see tree.h.
+//  SPDX-License-Identifier: MPL-2.0
+#include "tree.h"
+
+static bool
+s_damaged (pages_t *pages)
+{
+    return pages_fail (pages, PAGES_DAMAGED);
+}
+
+static uint32_t
+s_below (const tree_level_t *level, size_t at)
+{
+    return bytes_load4 (level->node.data + at + TREE_LINK_COUNT);
+}
+
+static size_t
+s_item_size (const pages_t *pages, const tree_level_t *leaf, size_t at)
+{
+    return tree_item_size (pages->width, leaf->node.data + at, leaf->node.data + leaf->node.size);
+}
+
+bool
+tree_read_child (pages_t *pages, const uint8_t *link, bool is_leaf, page_view_t *child)
+{
+    return pages_read (pages, pages_load6 (link), child)
+           && ((child->size && child->size <= PAGE_SIZE_MAX
+                && (is_leaf || child->size % tree_link_size (pages) == 0))
+               || s_damaged (pages));
+}
+
+static bool
+s_descend (tree_cursor_t *self, int depth)
+{
+    const tree_level_t *parent = &self->levels[depth];
+    tree_level_t *child = &self->levels[depth + 1];
+    child->start = child->at = 0;
+    return tree_read_child (self->pages, parent->node.data + parent->at, depth + 1 == self->leaf,
+                            &child->node);
+}
+
+static bool
+s_begin (tree_cursor_t *self, pages_t *pages)
+{
+    size_t root_size = pages->head->view.size - pages->root;
+    self->pages = pages;
+    self->leaf = pages_head (pages)[HEAD_HEIGHT];
+    self->levels[0] = (tree_level_t) { pages->head->view, pages->root, pages->root };
+    if (self->leaf >= TREE_LEVELS || (self->leaf && (root_size == 0 || root_size % tree_link_size (pages))))
+        s_damaged (pages);
+    return pages->status == PAGES_OK;
+}
+
+void
+tree_copy_cursor (tree_cursor_t *to, const tree_cursor_t *from)
+{
+    memcpy (to, from, offsetof (tree_cursor_t, levels) + (size_t) (from->leaf + 1) * sizeof (tree_level_t));
+}
+
+//  ------------------------------------------------------------------------------------------------
+//  Seeking
+
+//  Chooses the child that has the rank, scanning from the nearer end. Returns the number of items before it.
+static uint32_t
+s_choose_by_rank (const pages_t *pages, tree_level_t *level, uint32_t rank, uint32_t total, uint64_t key)
+{
+    size_t step = tree_link_size (pages), at = level->start, last = level->node.size - step;
+    uint32_t before = 0;
+    if (rank > total / 2)
+        for (at = last, before = total - s_below (level, at); before > rank && at > level->start;
+             before -= s_below (level, at))
+            at -= step;
+    else
+        for (; at < last && before + s_below (level, at) <= rank; at += step)
+            before += s_below (level, at);
+    if (before == rank && at > level->start && pages->width
+        && key < bytes_load8 (level->node.data + at + TREE_LINK_KEY)) {
+        at -= step;
+        before -= s_below (level, at);
+    }
+    level->at = at;
+    return before;
+}
+
+bool
+tree_seek_rank (tree_cursor_t *self, pages_t *pages, uint32_t rank, uint64_t key)
+{
+    uint32_t total = tree_count (pages);
+    if (!s_begin (self, pages))
+        return false;
+    for (int depth = 0; depth < self->leaf; depth++) {
+        tree_level_t *level = &self->levels[depth];
+        rank -= s_choose_by_rank (pages, level, rank, total, key);
+        total = s_below (level, level->at);
+        if (!s_descend (self, depth))
+            return false;
+    }
+    tree_level_t *leaf = &self->levels[self->leaf];
+    size_t at = rank == total ? leaf->node.size : leaf->start;
+    for (uint32_t left = rank == total ? 0 : rank; left; left--) {
+        size_t size = s_item_size (pages, leaf, at);
+        if (size == 0)
+            return s_damaged (pages);
+        at += size;
+    }
+    leaf->at = at;
+    return true;
+}
+
+bool
+tree_seek_key (tree_cursor_t *self, pages_t *pages, uint64_t key)
+{
+    const size_t step = TREE_LINK_KEY + sizeof key;
+    if (!s_begin (self, pages))
+        return false;
+    for (int depth = 0; depth < self->leaf; depth++) {
+        tree_level_t *level = &self->levels[depth];
+        const uint8_t *keys = level->node.data + level->start + TREE_LINK_KEY;
+        size_t low = 0;
+        for (size_t count = (level->node.size - level->start) / step; count > 1; count -= count / 2)
+            low += bytes_load8 (keys + (low + count / 2) * step) < key ? count / 2 : 0;
+        level->at = level->start + low * step;
+        if (!s_descend (self, depth))
+            return false;
+    }
+    tree_level_t *leaf = &self->levels[self->leaf];
+    const uint8_t *item = leaf->node.data + leaf->start, *end = leaf->node.data + leaf->node.size;
+    for (size_t size; item < end; item += size) {
+        if ((size = tree_item_size (sizeof key, item, end)) == 0)
+            return s_damaged (pages);
+        if (bytes_load8 (item) >= key)
+            break;
+    }
+    leaf->at = (size_t) (item - leaf->node.data);
+    return true;
+}
+
+//  Payloads are never separators in inner nodes, so items with equal sort keys are bisected by rank.
+bool
+tree_seek_item (tree_cursor_t *self, pages_t *pages, tree_item_t item, bool *found_p)
+{
+    tree_cursor_t probe;
+    tree_item_t there;
+    *found_p = false;
+    if (!tree_seek_key (self, pages, item.key))
+        return false;
+    tree_copy_cursor (&probe, self);
+    if (!tree_peek (&probe, &there.key) || there.key != item.key || !tree_read (&probe, &there))
+        return pages->status == PAGES_OK;
+    int order = bytes_compare (there.payload, item.payload);
+    *found_p = order == 0;
+    if (order >= 0)
+        return true;
+    uint32_t low = tree_rank (self) + 1;
+    uint32_t high = item.key == UINT64_MAX ? tree_count (pages) : tree_rank_of_key (pages, item.key + 1);
+    while (low < high) {
+        uint32_t middle = low + (high - low) / 2;
+        if (!tree_read_rank (self, pages, middle, &there))
+            return false;
+        order = bytes_compare (there.payload, item.payload);
+        if (order == 0) {
+            *found_p = true;
+            return true;
+        }
+        *(order < 0 ? &low : &high) = order < 0 ? middle + 1 : middle;
+    }
+    return tree_seek_rank (self, pages, low, item.key);
+}
+
+uint32_t
+tree_count_part (pages_t *pages, bytes_t part, bool is_leaf)
+{
+    const uint8_t *item = part.data, *end = part.data + part.size;
+    uint32_t count = 0;
+    for (size_t step = tree_link_size (pages); !is_leaf && (size_t) (end - item) >= step; item += step)
+        count += bytes_load4 (item + TREE_LINK_COUNT);
+    for (size_t size; is_leaf && (size = tree_item_size (pages->width, item, end)); item += size)
+        count++;
+    if (item != end)
+        s_damaged (pages);
+    return count;
+}
+
+uint32_t
+tree_rank (const tree_cursor_t *self)
+{
+    uint32_t rank = 0;
+    for (int depth = 0; depth <= self->leaf; depth++) {
+        const tree_level_t *level = &self->levels[depth];
+        rank += tree_count_part (self->pages,
+                                 bytes_of (level->node.data + level->start, level->at - level->start),
+                                 depth == self->leaf);
+    }
+    return rank <= tree_count (self->pages) ? rank : s_damaged (self->pages);
+}
+
+uint32_t
+tree_rank_of_key (pages_t *pages, uint64_t key)
+{
+    tree_cursor_t cursor;
+    return tree_seek_key (&cursor, pages, key) ? tree_rank (&cursor) : 0;
+}
+
+//  ------------------------------------------------------------------------------------------------
+//  Reading
+
+static bool
+s_next_leaf (tree_cursor_t *self)
+{
+    size_t step = tree_link_size (self->pages);
+    int depth = self->leaf - 1;
+    while (depth >= 0 && self->levels[depth].at + step >= self->levels[depth].node.size)
+        depth--;
+    if (depth < 0)
+        return false;
+    for (self->levels[depth].at += step; depth < self->leaf; depth++)
+        if (!s_descend (self, depth))
+            return false;
+    return true;
+}
+
+bool
+tree_peek (tree_cursor_t *self, uint64_t *key_p)
+{
+    pages_t *pages = self->pages;
+    if (pages->status != PAGES_OK)
+        return false;
+    const tree_level_t *leaf = &self->levels[self->leaf];
+    if (leaf->at == leaf->node.size && !s_next_leaf (self))
+        return false;
+    if (s_item_size (pages, leaf, leaf->at) == 0)
+        return s_damaged (pages);
+    *key_p = pages->width ? bytes_load8 (leaf->node.data + leaf->at) : 0;
+    return true;
+}
+
+bool
+tree_read (tree_cursor_t *self, tree_item_t *item)
+{
+    if (!tree_peek (self, &item->key))
+        return false;
+    const tree_level_t *leaf = &self->levels[self->leaf];
+    const uint8_t *size = leaf->node.data + leaf->at + self->pages->width;
+    page_view_t blob;
+    if (*size < 0x80)
+        item->payload = bytes_of (size + 1, *size);
+    else if (*size != TREE_BLOB)
+        item->payload = bytes_of (size + 2, (*size & 0x7fu) << 8 | size[1]);
+    else if (pages_read (self->pages, pages_load6 (size + 1), &blob))
+        item->payload = bytes_of (blob.data, blob.size);
+    else
+        return false;
+    return true;
+}
+
+void
+tree_skip (tree_cursor_t *self)
+{
+    tree_level_t *leaf = &self->levels[self->leaf];
+    leaf->at += s_item_size (self->pages, leaf, leaf->at);
+}
+
+bool
+tree_read_rank (tree_cursor_t *self, pages_t *pages, uint32_t rank, tree_item_t *item)
+{
+    return (tree_seek_rank (self, pages, rank, UINT64_MAX) && tree_read (self, item)) || s_damaged (pages);
+}
+
+void
+tree_walk_begin (tree_walk_t *self, pages_t *pages, uint32_t first, uint32_t count, bool backward)
+{
+    self->cursor.pages = pages;
+    self->rank = first;
+    self->left = count;
+    self->backward = backward;
+    self->started = false;
+    self->earlier = 0;
+}
+
+//  Items can only be parsed forward, so a backward walk notes their offsets when it enters a leaf.
+static void
+s_note_offsets (tree_walk_t *self)
+{
+    const tree_level_t *leaf = &self->cursor.levels[self->cursor.leaf];
+    for (size_t at = leaf->start, size; at < leaf->at && (size = s_item_size (self->cursor.pages, leaf, at));
+         at += size)
+        self->offsets[self->earlier++] = (uint16_t) at;
+}
+
+bool
+tree_walk_next (tree_walk_t *self, tree_item_t *item)
+{
+    tree_cursor_t *cursor = &self->cursor;
+    uint32_t rank = self->rank;
+    if (self->left == 0)
+        return false;
+    self->left--;
+    self->rank = self->backward ? rank - 1 : rank + 1;
+    if (self->earlier)
+        cursor->levels[cursor->leaf].at = self->offsets[--self->earlier];
+    else if (self->started && !self->backward)
+        tree_skip (cursor);
+    else if (!tree_seek_rank (cursor, cursor->pages, rank, UINT64_MAX))
+        return false;
+    else if (self->backward && self->left)
+        s_note_offsets (self);
+    self->started = true;
+    return tree_read (cursor, item) || s_damaged (cursor->pages);
+}

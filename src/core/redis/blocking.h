@@ -1,0 +1,62 @@
+//  blocking: the clients of a gateway that wait for a key (ADR 57). A blocked command makes attempts that do
+//  not block. Between them it waits in a queue for each of its keys, and the gateway keeps one WAIT
+//  outstanding for each queue. The primary holds no other state, so after a failover the gateway simply asks
+//  again.
+//  SPDX-License-Identifier: MPL-2.0
+#ifndef BLOCKING_H_INCLUDED
+#define BLOCKING_H_INCLUDED
+
+#include "base/hash_table.h"
+#include "base/timer_heap.h"
+#include "redis_request.h"
+
+#define BLOCKING_FOREVER UINT64_MAX
+
+//  A gateway's part. Initialize with zeros.
+typedef struct {
+    hash_table_t queues;
+    timer_heap_t timers; // Of all blocked commands
+    uint32_t waits;      // Outstanding WAIT requests
+    uint64_t arrivals;
+    bool stopped;
+} blocking_t;
+
+//  An attempt ends by answering the request, or by calling blocking_wait or blocking_retry.
+typedef void (blocking_attempt_fn) (redis_request_t *request);
+
+//  Makes the first attempt. The keys are `count` arguments from `first` on. The command must be
+//  COMMAND_ALONE.
+void
+blocking_begin (redis_request_t *request, uint32_t first, uint32_t count, uint64_t timeout_ms,
+                blocking_attempt_fn *attempt);
+//  The attempt has found nothing. Waits until a key exists, or with `versions` until one has another version.
+void
+blocking_wait (redis_request_t *request, const uint64_t *versions);
+//  If the attempt has failed because its partition is unavailable, schedules another one and returns true.
+//  The command then times out as usual rather than failing, because some workers exit on any error.
+bool
+blocking_retry (redis_request_t *request, const reply_t *failure);
+//  True if the command is about to queue behind other clients, so that its key is probably empty.
+bool
+blocking_is_behind (const redis_request_t *request);
+//  True if the client has disconnected after the command began to wait.
+bool
+blocking_is_abandoned (const redis_request_t *request);
+
+//  Called when a request leaves its connection.
+void
+blocking_forget (redis_request_t *request);
+//  Ends the connection's wait like a timeout, or with an error. Returns false if it is not waiting.
+bool
+blocking_interrupt (redis_connection_t *connection, const char *error);
+//  Returns the milliseconds until the next call.
+uint64_t
+blocking_turn (gateway_t *gateway);
+//  Disconnects the clients that wait, now and later, so that they go to another member.
+void
+blocking_stop (gateway_t *gateway);
+//  There must be no connections and no outstanding requests.
+void
+blocking_clear (blocking_t *self);
+
+#endif

@@ -1,0 +1,285 @@
+//  draft: see draft.h.
+//  SPDX-License-Identifier: MPL-2.0
+#include "draft.h"
+
+#include "collection/garbage.h"
+#include "replication/archive.h"
+#include "replication/replica.h"
+#include "map.h"
+
+#define S_FREED_AT_ONCE 8                 // Nodes that the removal of a head frees itself
+#define S_MEMORY_SLACK (4u << 20)         // For the private copies, on top of twice limits.value_max
+#define S_SANDBOX_ID (UINT64_C (1) << 63) // Keeps the IDs in a sandbox apart from those of the copied keys
+
+static const bytes_t s_nothing = { NULL, 0 };
+
+store_t *
+companion_store (storage_t *storage, const partition_t *part, bytes_t map)
+{
+    companion_name_t name;
+    const map_t *companion = map_find (storage, companion_name (map, &name));
+    return companion ? map_store (companion, (uint32_t) (part - storage->partitions)) : NULL;
+}
+
+//  At limits.maps an empty map gives up its name, and the owner is still empty before its first write.
+store_t *
+companion_make_store (storage_t *storage, const partition_t *part, bytes_t map)
+{
+    companion_name_t name;
+    map_t *owner = map_find (storage, map);
+    bool was_held = owner && owner->held;
+    if (owner)
+        owner->held = true;
+    map_t *companion = map_find_or_copy (storage, companion_name (map, &name));
+    if (owner)
+        owner->held = was_held;
+    return companion ? map_make_store (storage, companion, (uint32_t) (part - storage->partitions)) : NULL;
+}
+
+//  ------------------------------------------------------------------------------------------------
+//  Reading
+
+static lookup_t
+s_find (const draft_t *self, bytes_t key)
+{
+    return store_find (self->store, hash_key (&self->storage->secret, key), key);
+}
+
+static void
+s_trace (draft_trace_t *trace, const page_view_t *view)
+{
+    bytes_t key = entry_key (view->stored);
+    if (key_index_find (&trace->seen, 0, key) != KEY_INDEX_NONE)
+        return;
+    if (trace->nodes.size + view->size > trace->bytes_max || !key_index_add (&trace->seen, 0, key, 0)) {
+        trace->is_incomplete = true;
+        return;
+    }
+    wire_add_uint (&trace->nodes, view->number);
+    wire_add_bytes (&trace->nodes, bytes_of (view->data, view->size));
+    trace->count++;
+}
+
+//  A sandbox holds only the nodes that it has changed. The others belong to the real partition.
+static bool
+s_read_outside (draft_t *self, bytes_t key, page_view_t *view)
+{
+    const storage_sandbox_t *sandbox = &self->storage->sandbox;
+    bytes_t value = s_nothing;
+    node_answer_t answer = sandbox->read_node ? sandbox->read_node (sandbox->arg, self->map, key, &value)
+                                              : NODE_ABSENT;
+    self->lacks = self->lacks || answer == NODE_UNKNOWN;
+    *view = (page_view_t) { .number = view->number, .data = value.data, .size = value.size };
+    return answer == NODE_FOUND;
+}
+
+static bool
+s_read (void *arg, bytes_t key, page_view_t *view)
+{
+    draft_t *self = arg;
+    if (!self->store)
+        self->store = companion_store (self->storage, self->part, self->map);
+    entry_t *entry = self->store ? s_find (self, key).entry : NULL;
+    if (!entry)
+        return s_read_outside (self, key, view);
+    bytes_t value = entry_value (entry);
+    *view = (page_view_t) { view->number, value.data, value.size, entry_version (entry), entry };
+    if (self->trace)
+        s_trace (self->trace, view);
+    return true;
+}
+
+page_view_t
+draft_view (entry_t *head)
+{
+    bytes_t value = entry_value (head);
+    return (page_view_t) { 0, value.data, value.size, entry_version (head), head };
+}
+
+//  Versions are never reused, and the counter tells apart the collections of one log entry.
+void
+draft_begin (draft_t *self, storage_t *storage, partition_t *part, bytes_t map, uint64_t version)
+{
+    pages_source_t *source = &self->pages.source;
+    uint64_t id[] = { version | (storage->sandbox.read_node ? S_SANDBOX_ID : 0), ++storage->drafts };
+    self->storage = storage;
+    self->part = part;
+    self->map = companion_owner (companion_name (map, &self->name));
+    self->store = NULL;
+    self->trace = NULL;
+    self->lacks = false;
+    source->read = s_read;
+    source->arg = self;
+    source->seed = hash_key (&storage->secret, bytes_of (id, sizeof id));
+    source->memory_max = 2 * storage->config.value_max + S_MEMORY_SLACK;
+    memcpy (source->id, id, PAGES_ID_SIZE);
+}
+
+//  The nodes of a head that cannot be read are lost, but the key can still be deleted.
+bool
+draft_free_nodes (draft_t *self, entry_t *head)
+{
+    page_view_t view = draft_view (head);
+    pages_t *pages = &self->pages;
+    if (pages_open (pages, entry_key (head), &view, COLLECTION_NONE)
+        && garbage_add_all (pages, pages_type (pages)) && garbage_settle (pages, S_FREED_AT_ONCE)) {
+        (void) pages_node_key (pages, 0); // Computes the tag while the head's key still exists
+        return true;
+    }
+    bool is_damaged = pages->status == PAGES_DAMAGED;
+    pages_close (pages);
+    return is_damaged;
+}
+
+//  ------------------------------------------------------------------------------------------------
+//  Sizes and patches
+
+size_t
+draft_growth (const draft_t *self)
+{
+    size_t added = 0, removed = 0;
+    for (const page_t *page = self->pages.first; page; page = page->next) {
+        added += page->freed ? 0 : slab_block_size (entry_size_for (PAGES_KEY_SIZE, page->view.size));
+        removed += page->view.stored ? slab_block_size (entry_size (page->view.stored)) : 0;
+    }
+    return added > removed ? added - removed : 0;
+}
+
+//  A snapshot omits what has changed since it began, so a learner could not apply a patch. But if the same
+//  log entry has changed the node before, every replica has it.
+static bytes_t
+s_patch (const draft_t *self, const page_t *page, uint64_t version)
+{
+    bool is_needed_whole = page->view.version != version && replica_snapshot_running (self->part)
+                           && !LEFT_OUT (patch_whole);
+    return is_needed_whole ? s_nothing : page_patch (page);
+}
+
+void
+draft_describe (const draft_t *self, const page_t *page, uint64_t version, draft_change_t *change)
+{
+    bytes_t patch = primary_logs_writes (&self->part->primary) ? s_patch (self, page, version) : s_nothing;
+    change->is_patch = patch.size != 0;
+    change->first = bytes_of (page->view.data, page->view.size);
+    change->second = patch;
+    if (!change->is_patch)
+        return;
+    bool is_repeated = page->view.version == version;
+    change->header[0] = is_repeated ? 0 : page->view.version;
+    change->header[1] = is_repeated ? hash_bytes (entry_value (page->view.stored)) : 0;
+    change->first = bytes_of (change->header, is_repeated ? sizeof change->header : sizeof change->header[0]);
+}
+
+size_t
+draft_log_size (const draft_t *self, uint64_t version)
+{
+    size_t size = 0;
+    for (const page_t *page = self->pages.first; page; page = page->next) {
+        size_t patch = page->freed ? 0 : s_patch (self, page, version).size;
+        size += LOG_ENTRY_CHANGE_HEAD + 1 + self->map.size + PAGES_KEY_SIZE;
+        size += page->freed ? 0 : patch ? 2 * sizeof (uint64_t) + patch : page->view.size;
+    }
+    return size;
+}
+
+//  ------------------------------------------------------------------------------------------------
+//  Writing
+
+static bytes_t
+s_value (const page_t *page)
+{
+    return bytes_of (page->view.data, page->view.size);
+}
+
+//  A new node is stored at once, because nothing refers to it yet. Garbage has already expired, which is how
+//  the sweep of any later primary finds it.
+static bool
+s_reserve_page (draft_t *self, page_t *page, uint64_t version, uint64_t now)
+{
+    entry_t *spare = NULL;
+    if (page->freed)
+        return true;
+    if (page->view.stored) {
+        bool reserved = store_reserve (self->store, page->view.stored, page->view.size, &spare);
+        page->reserved = spare;
+        return reserved;
+    }
+    lookup_t place = s_find (self, pages_node_key (&self->pages, page->view.number));
+    if (!store_set (self->store, &place, s_value (page), s_nothing, version, page->is_garbage ? now | 1 : 0,
+                    0))
+        return false;
+    page->reserved = place.entry;
+    return true;
+}
+
+bool
+draft_reserve (draft_t *self, uint64_t version, uint64_t now)
+{
+    if (!self->pages.first)
+        return true;
+    if (!self->store && !(self->store = companion_make_store (self->storage, self->part, self->map)))
+        return false;
+    for (page_t *page = self->pages.first; page; page = page->next)
+        if (!s_reserve_page (self, page, version, now)) {
+            draft_cancel (self);
+            return false;
+        }
+    return true;
+}
+
+void
+draft_cancel (draft_t *self)
+{
+    for (page_t *page = self->pages.first; page; page = page->next) {
+        if (page->reserved && page->view.stored)
+            store_unreserve (self->store, page->reserved);
+        else if (page->reserved) {
+            lookup_t place = s_find (self, entry_key (page->reserved));
+            store_remove (self->store, &place);
+        }
+        page->reserved = NULL;
+    }
+}
+
+static void
+s_log (draft_t *self, const page_t *page, bytes_t key, uint64_t version, uint64_t now)
+{
+    change_t change = { .kind = page->freed ? CHANGE_REMOVE : CHANGE_PUT,
+                        .map = bytes_of (self->name.bytes, 1 + self->map.size),
+                        .key = key,
+                        .value = page->freed ? s_nothing : s_value (page),
+                        .left = page->is_garbage && !page->freed };
+    draft_change_t logged = { .is_patch = false };
+    if (self->part->tail)
+        replica_record_change (self->storage, self->part, &change, version, now);
+    if (!primary_logs_writes (&self->part->primary))
+        return;
+    if (!page->freed)
+        draft_describe (self, page, version, &logged);
+    log_entry_change (oplog_bytes (&self->part->log), logged.is_patch ? CHANGE_PATCH : change.kind,
+                      change.map, key, logged.first, logged.second, change.left);
+}
+
+void
+draft_publish (draft_t *self, uint64_t version, uint64_t now)
+{
+    storage_t *storage = self->storage;
+    for (page_t *page = self->pages.first; page; page = page->next) {
+        bytes_t key = pages_node_key (&self->pages, page->view.number);
+        lookup_t place = { .entry = page->view.stored };
+        if (page->freed || (page->view.stored && page->reserved))
+            place = s_find (self, key);
+        if (page->freed && !place.entry)
+            continue;
+        s_log (self, page, key, version, now);
+        if (place.entry && storage->archive)
+            archive_keep (storage, self->store, place.entry);
+        if (page->freed)
+            store_remove (self->store, &place);
+        else if (place.entry)
+            store_overwrite (self->store, &place, page->reserved, s_value (page), version);
+        else if (page->is_garbage)
+            companion_note_due (storage, self->store, key);
+    }
+    pages_close (&self->pages);
+}

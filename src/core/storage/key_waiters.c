@@ -1,0 +1,252 @@
+//  key_waiters: the operation WAIT; see key_waiters.h.
+//  SPDX-License-Identifier: MPL-2.0
+#include "key_waiters.h"
+
+#include "base/mem.h"
+#include "replication/replica.h"
+#include "op_collection.h"
+
+#define S_BYTES_MAX (64u << 20)
+//  A woken waiter may have gone away. The next one therefore looks after this long whether an element is
+//  left.
+#define S_RECHECK_MS 10
+
+typedef struct key_waiter {
+    heap_timer_t timer; // Must be first
+    TAILQ_ENTRY (key_waiter) link;
+    struct waiter_queue *queue; // NULL once it has been woken
+    lock_waiter_t *envelope;
+    const partition_t *part;
+    uint64_t until, version;
+    bool has_version;
+    bytes_t map, key;
+} s_waiter_t;
+
+//  Waiters with and without a version have separate queues. Keys whose hashes collide merely share hints.
+typedef struct waiter_queue {
+    hash_link_t link;
+    TAILQ_HEAD (, key_waiter) waiters;
+} s_queue_t;
+
+static uint64_t
+s_queue_hash (const op_context_t *call, bool has_version)
+{
+    return call->place.hash ^ hash_mix (hash_key (&call->storage->secret, call->request->map) + has_version);
+}
+
+static size_t
+s_size (bytes_t map, bytes_t key)
+{
+    return sizeof (s_waiter_t) + map.size + key.size;
+}
+
+//  Returns the next waiter in the queue, or NULL.
+static s_waiter_t *
+s_leave_queue (key_waiters_t *self, s_waiter_t *waiter)
+{
+    s_queue_t *queue = waiter->queue;
+    if (!queue)
+        return NULL;
+    waiter->queue = NULL;
+    TAILQ_REMOVE (&queue->waiters, waiter, link);
+    s_waiter_t *next = TAILQ_FIRST (&queue->waiters);
+    if (!next) {
+        hash_table_remove (&self->queues, &queue->link);
+        mem_free (queue);
+    }
+    return next;
+}
+
+static void
+s_remove (key_waiters_t *self, s_waiter_t *waiter)
+{
+    s_leave_queue (self, waiter);
+    timer_heap_unset (&self->timers, &waiter->timer);
+    lock_waiters_destroy (&self->envelopes, &waiter->envelope);
+    self->bytes -= s_size (waiter->map, waiter->key);
+    mem_free (waiter);
+}
+
+void
+key_waiters_clear (key_waiters_t *self)
+{
+    while (self->timers.count)
+        s_remove (self, (s_waiter_t *) self->timers.timers[0]);
+    hash_table_clear (&self->queues, NULL);
+    mem_free (self->timers.timers);
+}
+
+//  ------------------------------------------------------------------------------------------------
+//  Parking
+
+static s_queue_t *
+s_make_queue (key_waiters_t *self, uint64_t hash)
+{
+    s_queue_t *queue = (s_queue_t *) hash_table_find (&self->queues, hash);
+    if (queue || !hash_table_reserve (&self->queues) || !(queue = mem_alloc (sizeof *queue)))
+        return queue;
+    queue->link.hash = hash;
+    TAILQ_INIT (&queue->waiters);
+    hash_table_add (&self->queues, &queue->link);
+    return queue;
+}
+
+static bool
+s_park (op_context_t *call, uint64_t wait)
+{
+    key_waiters_t *self = &call->storage->waiters;
+    const request_batch_t *batch = call->batch;
+    bytes_t map = call->request->map, key = call->request->key;
+    bool has_version = call->options.given & OPT_ifversion;
+    if (lock_waiters_full (&self->envelopes) || self->bytes > S_BYTES_MAX
+        || !timer_heap_reserve (&self->timers, self->timers.count + 1))
+        return false;
+    s_waiter_t *waiter = mem_alloc_zero (1, s_size (map, key));
+    if (!waiter)
+        return false;
+    uint8_t *names = (uint8_t *) (waiter + 1);
+    waiter->map = bytes_of (memcpy (names, map.data, map.size), map.size);
+    waiter->key = bytes_of (key.size ? memcpy (names + map.size, key.data, key.size) : names, key.size);
+    waiter->part = call->partition;
+    waiter->until = call->moment.now + wait;
+    waiter->has_version = has_version;
+    waiter->version = has_version ? call->options.ifversion : 0;
+    self->bytes += s_size (map, key);
+    timer_heap_set (&self->timers, &waiter->timer, waiter->until);
+    waiter->envelope = lock_waiters_new (&self->envelopes, batch->tag, batch->before, batch->before_count,
+                                         call->request->id);
+    waiter->queue = waiter->envelope ? s_make_queue (self, s_queue_hash (call, has_version)) : NULL;
+    if (!waiter->queue) {
+        s_remove (self, waiter);
+        return false;
+    }
+    TAILQ_INSERT_TAIL (&waiter->queue->waiters, waiter, link);
+    return true;
+}
+
+static value_t
+s_count (const entry_t *entry)
+{
+    return value_int (!entry ? 0 : entry_is_collection (entry) ? collection_count (entry_value (entry)) : 1);
+}
+
+//  Waiting for a key to exist is waiting for a version other than 0.
+void
+op_wait (op_context_t *call)
+{
+    const options_t *options = &call->options;
+    const entry_t *entry = call->place.entry;
+    uint64_t version = entry ? entry_version (entry) : 0;
+    uint64_t wait = options->given & OPT_wait && options->wait < WIRE_WAIT_MAX ? options->wait
+                                                                               : WIRE_WAIT_MAX;
+    if (!call_has_collections (call))
+        return;
+    if (version != (options->given & OPT_ifversion ? options->ifversion : 0))
+        call_answer (call, ZGRID_OK, s_count (entry), version);
+    else if (wait == 0 || options->given & OPT_detach || call->stale || !call->batch->before_count)
+        call_answer (call, ZGRID_NOTFOUND, value_nil (), version);
+    else if (s_park (call, wait)) {
+        call->batch->parked++;
+        call->parked = true;
+    } else {
+        call->storage->stats.busy++;
+        call_refuse (call, ZGRID_BUSY, "too many clients are waiting at this member");
+    }
+}
+
+//  ------------------------------------------------------------------------------------------------
+//  Waking
+
+static void
+s_recheck (key_waiters_t *self, s_waiter_t *waiter, uint64_t now)
+{
+    if (waiter && now + S_RECHECK_MS < waiter->timer.at)
+        timer_heap_set (&self->timers, &waiter->timer, now + S_RECHECK_MS);
+}
+
+static void
+s_wake_queue (op_context_t *call, bool has_version, uint32_t most)
+{
+    key_waiters_t *self = &call->storage->waiters;
+    const s_queue_t *queue = (s_queue_t *) hash_table_find (&self->queues, s_queue_hash (call, has_version));
+    s_waiter_t *waiter = queue ? TAILQ_FIRST (&queue->waiters) : NULL;
+    for (; waiter && most; most--) {
+        timer_heap_set (&self->timers, &waiter->timer, 0);
+        waiter = s_leave_queue (self, waiter);
+    }
+    s_recheck (self, waiter, call->moment.now);
+}
+
+void
+key_waiters_wake (op_context_t *call, uint32_t added)
+{
+    s_wake_queue (call, true, UINT32_MAX);
+    s_wake_queue (call, false, added);
+}
+
+//  Writes the waiter's reply. Returns false if it should keep waiting.
+static bool
+s_write_reply (storage_t *storage, const s_waiter_t *waiter, uint64_t now, buf_t *out)
+{
+    uint64_t id = lock_waiters_id (waiter->envelope);
+    if (waiter->part->role != ROLE_PRIMARY) {
+        reply_moved (storage, id, waiter->part->id, out);
+        return true;
+    }
+    const map_t *map = map_find (storage, waiter->map);
+    const store_t *store = map ? map_store (map, (uint32_t) (waiter->part - storage->partitions)) : NULL;
+    const entry_t *entry =
+        store ? store_find (store, hash_key (&storage->secret, waiter->key), waiter->key).entry : NULL;
+    uint64_t version = entry ? entry_version (entry) : 0;
+    if (version != waiter->version)
+        wire_reply (out, id, ZGRID_OK, s_count (entry), version, NULL);
+    else
+        wire_reply (out, id, ZGRID_NOTFOUND, value_nil (), version, NULL);
+    return version != waiter->version || !waiter->queue || now >= waiter->until;
+}
+
+static void
+s_answer (storage_t *storage, s_waiter_t *waiter, uint64_t now)
+{
+    key_waiters_t *self = &storage->waiters;
+    buf_t *body = &storage->cluster.body;
+    buf_reset (body);
+    wire_begin (body);
+    if (!s_write_reply (storage, waiter, now, body)) {
+        timer_heap_set (&self->timers, &waiter->timer, waiter->until);
+        return;
+    }
+    bytes_t before[LOCK_WAITERS_FRAMES_MAX], frame = buf_bytes (body);
+    size_t count = lock_waiters_before (waiter->envelope, before);
+    if (body->failed)
+        storage->stats.dropped++;
+    else
+        storage->cluster.port.release (storage->cluster.port.arg, lock_waiters_tag (waiter->envelope), before,
+                                       count, &frame, 1, 1);
+    s_recheck (self, s_leave_queue (self, waiter), now);
+    s_remove (self, waiter);
+}
+
+//  Moving a timer to the front only moves those before it, which have been checked already.
+static void
+s_wake_moved (key_waiters_t *self)
+{
+    for (uint32_t at = 0; at < self->timers.count; at++)
+        if (((const s_waiter_t *) self->timers.timers[at])->part->role != ROLE_PRIMARY)
+            timer_heap_set (&self->timers, self->timers.timers[at], 0);
+}
+
+uint64_t
+key_waiters_answer (storage_t *storage, uint64_t now)
+{
+    key_waiters_t *self = &storage->waiters;
+    const view_t *view = storage->cluster.view;
+    if (self->timers.count == 0)
+        return UINT64_MAX;
+    if (view && view->version != self->view)
+        s_wake_moved (self);
+    self->view = view ? view->version : 0;
+    while (self->timers.count && self->timers.timers[0]->at <= now)
+        s_answer (storage, (s_waiter_t *) self->timers.timers[0], now);
+    return self->timers.count ? self->timers.timers[0]->at - now : UINT64_MAX;
+}

@@ -1,0 +1,37 @@
+//  key_waiters: the WAIT requests that are parked at a storage actor. A reply is only a hint that a TAKE or a
+//  read is worth trying, so waiters are not replicated and nothing waits for a commit.
+//  SPDX-License-Identifier: MPL-2.0
+#ifndef KEY_WAITERS_H_INCLUDED
+#define KEY_WAITERS_H_INCLUDED
+
+#include "base/hash_table.h"
+#include "base/timer_heap.h"
+#include "lock/lock_waiters.h"
+
+struct storage;
+struct op_context;
+
+typedef struct {
+    hash_table_t queues; // Of the waiters for one key
+    timer_heap_t timers; // Of all waiters
+    lock_waiters_t envelopes;
+    size_t bytes;
+    uint64_t view; // The version with which they were last checked
+} key_waiters_t;
+
+void
+key_waiters_clear (key_waiters_t *self);
+//  Wakes those who wait for a new version of the call's key, and `added` of those who wait for an element.
+void
+key_waiters_wake (struct op_context *call, uint32_t added);
+//  Answers the waiters that were woken or have timed out. Returns the milliseconds until the next call.
+uint64_t
+key_waiters_answer (struct storage *storage, uint64_t now);
+
+static inline bool
+key_waiters_are_due (const key_waiters_t *self)
+{
+    return self->timers.count && self->timers.timers[0]->at == 0;
+}
+
+#endif

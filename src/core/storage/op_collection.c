@@ -1,0 +1,273 @@
+//  op_collection: QUERY and UPDATE, and the stored form of collections for the sandboxes of scripts.
+//  SPDX-License-Identifier: MPL-2.0
+#include "op_collection.h"
+
+#include "collection/tree.h"
+
+#define S_KEEP (256u << 10) // Buffer size that is kept between commands
+#define S_REPLY_SLACK 65536 // A reply may exceed limits.value_max by this much, so that any element fits
+#define S_RADIUS_MAX 4096
+#define S_PREFETCH (48u << 10) // Bytes of nodes that a script gets before it asks for any
+
+collection_type_t
+call_type (const op_context_t *call)
+{
+    const entry_t *entry = call->place.entry;
+    if (!entry || storage_level (call->storage) < COLLECTION_LEVEL)
+        return COLLECTION_NONE;
+    return collection_type_of (entry_value (entry), entry_is_collection (entry));
+}
+
+bool
+call_has_collections (op_context_t *call)
+{
+    if (storage_level (call->storage) < COLLECTION_LEVEL)
+        return call_refuse (call, ZGRID_BADOP, COLLECTION_TOO_EARLY);
+    if (call->request->map.size >= WIRE_MAP_NAME_MAX)
+        return call_too_big (call, "map name", call->request->map.size, "the limit for collections",
+                             WIRE_MAP_NAME_MAX - 1);
+    return !bytes_is (call->request->map, WIRE_INTENT_MAP) || call_malformed (call, "this map is internal");
+}
+
+static void
+s_prepare (op_context_t *call, collection_op_t *op)
+{
+    storage_t *storage = call->storage;
+    entry_t *entry = call->place.entry;
+    draft_begin (&storage->draft, storage, call->partition, call->request->map, call_next_version (call));
+    buf_trim (&storage->result, S_KEEP);
+    op->pages = &storage->draft.pages;
+    op->key = call->request->key;
+    op->stored = (collection_key_t) { .exists = entry != NULL,
+                                      .is_collection = entry && entry_is_collection (entry) };
+    if (entry)
+        op->stored.value = draft_view (entry);
+    op->wall = call->moment.wall;
+    op->random = &storage->random;
+    op->reply = &storage->result;
+    op->reply_max = storage->config.value_max + S_REPLY_SLACK;
+}
+
+static void
+s_execute (collection_op_t *op)
+{
+    buf_reset (op->reply);
+    collection_execute (op);
+}
+
+//  A script that lacks a node will be repeated. Until then it continues as if the collection were empty, to
+//  find out what else it lacks.
+void
+call_try_command (op_context_t *call, collection_op_t *op)
+{
+    s_prepare (call, op);
+    s_execute (op);
+    if (!call->storage->draft.lacks)
+        return;
+    op->stored = (collection_key_t) { .exists = false };
+    s_execute (op);
+    op->changed = false;
+}
+
+static bool
+s_refuse (op_context_t *call, const collection_op_t *op)
+{
+    stats_t *stats = &call->storage->stats;
+    stats->malformed += op->status == ZGRID_MALFORMED;
+    stats->nomem += op->status == ZGRID_NOMEM;
+    stats->toobig += op->status == ZGRID_TOOBIG;
+    stats->damaged += op->pages && op->pages->status == PAGES_DAMAGED;
+    return call_refuse (call, op->status, op->error);
+}
+
+bool
+call_run_command (op_context_t *call, collection_op_t *op)
+{
+    call_try_command (call, op);
+    return op->status == ZGRID_OK || s_refuse (call, op);
+}
+
+bool
+call_commit_command (op_context_t *call, const collection_op_t *op, uint64_t deadline, uint64_t *version_p)
+{
+    draft_t *draft = &call->storage->draft;
+    const page_t *head = draft->pages.head;
+    if (!op->changed)
+        return true;
+    uint64_t version = call_next_version (call);
+    draft_change_t logged;
+    draft_describe (draft, head, version, &logged);
+    uint64_t bytes = (call->grouped ? call->group_bytes : 0) + draft_log_size (draft, version)
+                     + (logged.is_patch ? logged.second.size : page_patch (head).size);
+    uint64_t most = call->storage->config.value_max;
+    if (bytes > most + DRAFT_LOG_SLACK)
+        return call_too_big (call, "change", bytes, "limits.value_max", most);
+    call->group_bytes = bytes;
+    if (op->emptied)
+        return call_erase (call, draft, version_p);
+    const call_value_t value = { .first = bytes_of (head->view.data, head->view.size),
+                                 .type = pages_type (&draft->pages),
+                                 .draft = draft,
+                                 .patch = logged.is_patch ? &logged : NULL };
+    return call_make_store (call) && call_put (call, &value, deadline, version_p);
+}
+
+//  ------------------------------------------------------------------------------------------------
+//  QUERY and UPDATE
+
+static bool
+s_begin (op_context_t *call, collection_op_t *op, bool writes)
+{
+    const entry_t *entry = call->place.entry;
+    uint64_t version = entry ? entry_version (entry) : 0;
+    buf_trim (&call->storage->arguments, S_KEEP);
+    op->pages = NULL;
+    if (!call_has_collections (call))
+        return false;
+    if (!collection_decode (op, call->request->value, &call->storage->arguments))
+        return s_refuse (call, op);
+    if (writes != (op->command->access != ACCESS_READS))
+        return call_malformed (call, writes ? "this command only reads; send it with QUERY"
+                                            : "this command writes; send it with UPDATE");
+    if (call->options.given & OPT_ifversion && call->options.ifversion != version) {
+        call_answer (call, ZGRID_MISMATCH, value_nil (), version);
+        return false;
+    }
+    return call_run_command (call, op);
+}
+
+static void
+s_answer (op_context_t *call, const collection_op_t *op, uint64_t version)
+{
+    call_answer (call, ZGRID_OK, (value_t) { .kind = VALUE_TREE, .bytes = buf_bytes (op->reply) }, version);
+    buf_trim (op->reply, S_KEEP);
+    pages_close (op->pages);
+}
+
+void
+op_query (op_context_t *call)
+{
+    entry_t *entry = call->place.entry;
+    collection_op_t op;
+    if ((call->options.given & OPT_track) && call->batch->track && !call->stale)
+        call->batch->track (call->batch->node_arg, call->request->map, call->request->key, call->place.hash,
+                            call->partition->id);
+    if (!s_begin (call, &op, false))
+        return;
+    if (entry) {
+        CALL_COUNT (call, get_hits);
+        store_touch (call->store, entry, storage_access_clock (call->storage));
+    } else
+        CALL_COUNT (call, get_misses);
+    s_answer (call, &op, entry ? entry_version (entry) : 0);
+}
+
+//  The reply is reserved first, because an element that has been popped must not be lost for lack of memory.
+static bool
+s_make_room (op_context_t *call, const collection_op_t *op)
+{
+    const draft_t *draft = &call->storage->draft;
+    if (!buf_reserve (call->out, op->reply->size + 64)) {
+        call->out->failed = false;
+        return call_refuse_no_memory (call);
+    }
+    if (!op->changed || call->grouped)
+        return true;
+    call->frees = op->command->access & ACCESS_REMOVES;
+    return call->frees
+           || (call_make_store (call)
+               && call_make_room (call, draft->pages.head->view.size + draft_growth (draft)));
+}
+
+void
+op_update (op_context_t *call)
+{
+    collection_op_t op;
+    uint64_t version = 0;
+    if (!s_begin (call, &op, true) || !s_make_room (call, &op))
+        return;
+    call->keeps_result = call->keeps_result || op.command->access & ACCESS_REVEALS;
+    call->command = (uint8_t) (LOG_CAUSE_COLLECTION + (op.command - collection_commands));
+    bool stored = call_commit_command (call, &op, call_kept_deadline (call), &version);
+    call->command = 0;
+    if (stored)
+        s_answer (call, &op, version);
+}
+
+//  ------------------------------------------------------------------------------------------------
+//  GET with the option `nodes`
+
+//  Most commands of queues need only the ends of a collection, or all of a small one.
+static void
+s_prefetch (pages_t *pages)
+{
+    uint32_t count = tree_count (pages);
+    const uint32_t ranks[] = { 0, count - 1, count / 2 - (count > 1) };
+    size_t ends = pages_type (pages) == COLLECTION_ZSET ? 3 : 2;
+    tree_walk_t walk;
+    tree_item_t item;
+    for (size_t at = 0; count && at < ends; at++)
+        tree_read_rank (&walk.cursor, pages, ranks[at], &item);
+    tree_walk_begin (&walk, pages, 0, pages_head (pages)[HEAD_HEIGHT] ? 0 : count, false);
+    while (tree_walk_next (&walk, &item))
+        ;
+}
+
+//  The value lists what earlier runs of the script have lacked: each a node number, a radius, and the
+//  command that needed the node. Executing that command here finds the nodes that it will need next. In a
+//  queue, later commands will probably need the nodes whose numbers are within the radius.
+static void
+s_trace_wanted (op_context_t *call, collection_op_t *op)
+{
+    mp_reader_t wanted = mp_of (call->request->value.bytes);
+    value_t words = { .kind = VALUE_TREE };
+    uint32_t count;
+    uint64_t number, radius;
+    page_view_t node;
+    if (call->request->value.kind != VALUE_TREE || !mp_array (&wanted, &count))
+        return;
+    while (!mp_at_end (&wanted) && mp_uint (&wanted, &number) && mp_uint (&wanted, &radius)
+           && mp_raw (&wanted, &words.bytes)) {
+        bool opened = pages_open (op->pages, op->key, &op->stored.value, COLLECTION_NONE);
+        radius = sooner (radius, S_RADIUS_MAX);
+        for (uint64_t at = 0; opened && at <= 2 * radius; at++)
+            pages_find (op->pages, (number - radius + at) % (UINT64_C (1) << 8 * PAGES_NUMBER_SIZE), &node);
+        if (collection_decode (op, words, &call->storage->arguments))
+            s_execute (op);
+    }
+}
+
+void
+call_export_collection (op_context_t *call, const meta_t *meta)
+{
+    storage_t *storage = call->storage;
+    draft_trace_t trace = { .seen.secret = &storage->secret, .bytes_max = S_PREFETCH };
+    buf_t *tree = &storage->result;
+    collection_op_t op;
+    s_prepare (call, &op);
+    storage->draft.trace = &trace;
+    if (pages_open (op.pages, op.key, &op.stored.value, COLLECTION_NONE))
+        s_prefetch (op.pages);
+    trace.bytes_max = op.reply_max;
+    trace.is_incomplete = false;
+    s_trace_wanted (call, &op);
+    buf_reset (tree);
+    wire_add_array (tree, 1 + 2 * trace.count);
+    wire_add_bytes (tree, entry_value (call->place.entry));
+    buf_add (tree, trace.nodes.data, trace.nodes.size);
+    if (tree->failed || trace.nodes.failed)
+        call_refuse_no_memory (call);
+    else if (trace.is_incomplete)
+        call_refuse (call, ZGRID_TOOBIG, "a script or transaction reads too much of a collection");
+    else {
+        call->status = ZGRID_OK;
+        wire_reply (call->out, call->request->id, ZGRID_OK,
+                    (value_t) { .kind = VALUE_TREE, .bytes = buf_bytes (tree) },
+                    entry_version (call->place.entry), meta);
+    }
+    storage->draft.trace = NULL;
+    pages_close (op.pages);
+    buf_trim (tree, S_KEEP);
+    buf_clear (&trace.nodes);
+    key_index_clear (&trace.seen);
+}
