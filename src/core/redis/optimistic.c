@@ -369,6 +369,8 @@ s_committed (redis_request_t *request, const reply_t *reply, uint64_t mark)
         outcome.status = ZGRID_MAYBE;
     for (uint32_t at = 0; at < self->changes.records_count && outcome.status == ZGRID_OK; at++) {
         exec_value_next (&replies, &outcome);
+        if (outcome.status == ZGRID_NOTFOUND) // A collection is copied by removing its destination first
+            outcome.status = ZGRID_OK;
         if (request->connection->tracker && wire_next_request (&records, &record) == WIRE_RECORD)
             tracker_note_write (request->connection->tracker, record.key, outcome.version);
     }
