@@ -9,7 +9,7 @@ TESTS += $(CLIENT_TESTS)
 PYTHON_CLIENT = __init__.py _caches.py _core.py _grid.py _locks.py _near.py _network.py _plans.py _safety.py _search.py \
     _settings.py _sockets.py _streams.py _topics.py _url.py _wire.py aio.py cachelib.py codecs.py django.py errors.py \
     flask.py py.typed _async.py _blocking.py _elections.py _loading.py _renewal.py _runtime.py _tasks.py _threads.py \
-    _transactions.py _watches.py
+    _transactions.py _watches.py _queues.py
 PYTHON_CLIENT_TESTS = cachelib cases django features frameworks history kill server settings
 EXTRA_DIST += clients/cases.json clients/packages.sh clients/python/README.md clients/python/pyproject.toml \
     clients/python/tests/bank.py \
@@ -19,7 +19,7 @@ NODE_CLIENT = README.md eslint.config.js index.cjs index.d.cts index.d.ts index.
     lib/package.json lib/resolver.js lib/safety.js lib/search.js lib/settings.js lib/sockets.js lib/topics.js lib/url.js \
     lib/wire.js test/cases.js test/history.js test/keyv.test.js test/kill.js test/server.js test/settings.js \
     test/types.ts lib/calls.js lib/elections.js lib/loading.js lib/locks.js lib/renewal.js lib/timing.js \
-    lib/transactions.js lib/watch.js test/bank.js test/features.js
+    lib/transactions.js lib/watch.js test/bank.js test/features.js lib/queues.js
 EXTRA_DIST += $(NODE_CLIENT:%=clients/node/%)
 JAVA_CLIENT = AsyncMap Call Callbacks Change Codec ConnectOptions Connection ConnectionState ElectionOptions Feed Grid \
     GridLock GridMap Json Leader LeaderObserver LeaderRecord Leadership Link Loader Machine Message Near Operations Pack \

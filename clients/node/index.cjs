@@ -7,8 +7,9 @@ const { Closed, CodecError, Conflict, CursorExpired, Fenced, Full, InvalidCursor
   Unavailable, ZgridError } = require('./lib/errors.js');
 const { Grid, GridMap, connect } = require('./lib/grid.js');
 const { Lock } = require('./lib/locks.js');
+const { Job, Queue } = require('./lib/queues.js');
 const { Subscription } = require('./lib/topics.js');
 const { Watch } = require('./lib/watch.js');
 
-module.exports = { Closed, CodecError, Conflict, CursorExpired, Election, Fenced, Full, Grid, GridMap, InvalidCursor, Lock,
-  LockLost, Locked, Maybe, Observer, Refused, Subscription, Timeout, Unavailable, Watch, ZgridError, connect };
+module.exports = { Closed, CodecError, Conflict, CursorExpired, Election, Fenced, Full, Grid, GridMap, InvalidCursor, Job,
+  Lock, LockLost, Locked, Maybe, Observer, Queue, Refused, Subscription, Timeout, Unavailable, Watch, ZgridError, connect };

@@ -69,9 +69,24 @@ export interface WatchOptions {
   cursor?: Key;
 }
 
-/** `ttl` is the entry's remaining time in seconds, or Infinity. */
+/** `ttl` is the entry's remaining time in seconds, or Infinity. A write to a collection has the type's name as its value. */
 export type Change<V = any> = { key: Key; version: number; ttl: number }
-  & ({ kind: 'put'; value: V } | { kind: 'delete' | 'expire' | 'evict'; value: undefined });
+  & ({ kind: 'put'; value: V } | { kind: 'delete' | 'expire' | 'evict'; value: undefined }
+    | { kind: 'collection'; value: 'hash' | 'list' | 'set' | 'zset' | 'stream' });
+
+export interface QueueOptions {
+  /** Seconds until a job that was taken returns to the queue. The default is 30. */
+  lease?: number;
+}
+
+export interface TakeOptions {
+  /** Replaces the queue's lease for this job. */
+  lease?: number;
+  /** Seconds to wait for a job. The default is no limit. */
+  timeout?: number;
+  /** Ends the wait, and the call rejects with the signal's reason. */
+  signal?: AbortSignal;
+}
 
 export interface Commit {
   /** Version 0 means that the key must not exist. */
@@ -120,6 +135,8 @@ export class Grid {
   /** Connects when it is first used. */
   constructor(url?: string | string[], options?: GridOptions);
   map<V = any>(name: string, options?: MapOptions): GridMap<V>;
+  /** A reliable queue in the map "default". */
+  queue<V = any>(name: Key, options?: QueueOptions & { codec?: string | Codec }): Queue<V>;
   /** Resolves with the lock when it is held. */
   lock(name: Key, options?: LockOptions): Promise<Lock>;
   /** Runs a function while the lock is held, and resolves with its result. */
@@ -200,16 +217,56 @@ export class GridMap<V = any> {
   expire(key: Key, ttl: number, options?: { fence?: number }): Promise<boolean>;
   /** Marks an entry as used. */
   touch(key: Key): Promise<boolean>;
-  /** match: a glob for keys. values false: without values. */
+  /** match: a glob for keys. values false: without values. The value of a collection, such as a queue, is undefined. */
   scan(options?: { match?: Key; regex?: Key; values?: boolean }): AsyncGenerator<[Key, V]>;
   entries(): AsyncGenerator<[Key, V]>;
   keys(): AsyncGenerator<Key>;
   values(): AsyncGenerator<V>;
   [Symbol.asyncIterator](): AsyncGenerator<[Key, V]>;
+  /** A reliable queue under one key of this map. The map's `ttl` does not apply to it. */
+  queue<J = V>(key: Key, options?: QueueOptions): Queue<J>;
   /** A lock for one key of this map. */
   lock(key: Key, options?: LockOptions): Promise<Lock>;
   lock<R>(key: Key, run: (lock: Lock) => R | Promise<R>): Promise<R>;
   lock<R>(key: Key, options: LockOptions, run: (lock: Lock) => R | Promise<R>): Promise<R>;
+}
+
+/** `for await (const job of queue)` takes one job after another, until the queue or its client is closed. */
+export class Queue<V = any> implements AsyncIterable<Job<V>> {
+  private constructor();
+  /** Appends jobs atomically, and resolves with the new length. */
+  push(...values: V[]): Promise<number>;
+  /** The number of jobs that are waiting, without those that are leased. */
+  size(): Promise<number>;
+  /** Waits for a job, even through outages, and leases it. Resolves with undefined if the queue stays empty for `timeout`
+   *  seconds. If the cluster is still unavailable after that time, it rejects with the last error. */
+  take(options?: TakeOptions & { timeout?: undefined }): Promise<Job<V>>;
+  take(options: TakeOptions): Promise<Job<V> | undefined>;
+  /** Like `job.ack`, for a program that has only the receipt. */
+  ack(receipt: string): Promise<boolean>;
+  /** Like `job.extend`, for a program that has only the receipt. */
+  extend(receipt: string, lease?: number): Promise<boolean>;
+  /** Like `job.release`, for a program that has only the receipt. */
+  release(receipt: string): Promise<boolean>;
+  /** Stops taking jobs through this object: iteration ends, and `take` rejects with `Closed`. Jobs can still be pushed and
+   *  acknowledged. */
+  close(): Promise<void>;
+  [Symbol.asyncIterator](): AsyncGenerator<Job<V>>;
+}
+
+/** A job that was taken from a queue. It returns to the queue unless it is acknowledged before its lease ends. */
+export class Job<V = any> {
+  private constructor();
+  /** Reading it throws `CodecError` if the job cannot be decoded. The job can still be acknowledged. */
+  readonly value: V;
+  /** Identifies this delivery. Any client can pass it to the queue's `ack`, `extend` or `release`. */
+  readonly receipt: string;
+  /** Removes the job permanently. Resolves with false if its lease had already ended. */
+  ack(): Promise<boolean>;
+  /** Restarts the lease, by default with its original length. Resolves with false if it had already ended. */
+  extend(lease?: number): Promise<boolean>;
+  /** Puts the job back at the front of the queue. Resolves with false if its lease had already ended. */
+  release(): Promise<boolean>;
 }
 
 export class Lock {

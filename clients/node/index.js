@@ -3,6 +3,7 @@
 export { Election, Observer } from './lib/elections.js';
 export { Grid, GridMap, connect } from './lib/grid.js';
 export { Lock } from './lib/locks.js';
+export { Job, Queue } from './lib/queues.js';
 export { Subscription } from './lib/topics.js';
 export { Watch } from './lib/watch.js';
 export { Closed, CodecError, Conflict, CursorExpired, Fenced, Full, InvalidCursor, LockLost, Locked, Maybe, Refused, Timeout,

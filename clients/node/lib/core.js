@@ -17,7 +17,7 @@ const { Broken, Frames, SIGNATURE, frame } = require('./wire.js');
 
 const [QUEUED, FLYING, LATER, DONE] = [0, 1, 2, 3];
 const [IDLE, CONNECTING, OPEN] = [0, 1, 2];
-const [READ, WRITE, UNGUARDED, WAITS, POLLS] = [0, 1, 2, 3, 4]; // UNGUARDED: no session covers it; WAITS: LOCK; POLLS: CHANGES
+const [READ, WRITE, UNGUARDED, WAITS, POLLS] = [0, 1, 2, 3, 4]; // UNGUARDED: no session; WAITS: LOCK; POLLS: CHANGES, WAIT
 const POLL_SLOT = -2; // CHANGES goes to the router, but its retries must not delay the other requests without a slot.
 
 const SILENCE = 500; // Without a reply for so long, a request is lost; then twice as long, up to eight times
@@ -87,7 +87,7 @@ class Link {
     this.state = IDLE;
     this.frames = new Frames();
     this.queue = [];
-    this.flying = 0; // Requests in flight, except for LOCK and CHANGES
+    this.flying = 0; // Requests in flight, except for LOCK, CHANGES and WAIT
     this.bytes = 0; // Theirs
     this.dirty = false; // It is in Machine.busy
     this.out = [];
@@ -125,7 +125,7 @@ class Machine {
     this.lastId = 1; // 1 is the id of WITH
     this.open = new Map(); // In the order of their ids
     this.locks = new Map(); // Those that wait for a lock
-    this.polls = new Map(); // Those that wait for changes; they hold back no ack
+    this.polls = new Map(); // Those that wait for changes or jobs; they hold back no ack
     this.questions = new Map(); // The client's own
     this.later = new Map(); // By slot: { due, requests }
     this.laterAt = this.lookAt = this.learnAt = Infinity;
@@ -330,7 +330,7 @@ class Machine {
       parts.push(request.data);
       request.state = FLYING;
       request.sentAt = this.now;
-      if (waits) continue; // A LOCK or CHANGES is alone: its reply may take a minute
+      if (waits) continue; // A LOCK, CHANGES or WAIT is alone: its reply may take a minute
       size += cost;
       link.flying++;
       link.bytes += cost;
@@ -562,7 +562,8 @@ class Machine {
           this.postpone(request);
       link.queue = link.queue.filter((one) => one.then || (one.state === QUEUED && one.link === link));
     }
-    for (const request of [...this.open.values()])
+    const waits = [...this.polls.values()].filter((request) => request.slot !== POLL_SLOT);
+    for (const request of [...this.open.values(), ...waits])
       if (request.state === FLYING && request.kind !== UNGUARDED && this.target(request) !== request.link)
         this.lost(request);
   }

@@ -91,7 +91,7 @@ class Observer extends Stream {
           return this.#leader;
         } else {
           const change = await this.#watch.poll();
-          if (change) this.#leader = change.value;
+          if (change) this.#leader = change.kind === 'put' ? change.value : undefined;
         }
       } catch (fault) {
         if (fault instanceof CursorExpired) this.#watch = null;

@@ -43,7 +43,7 @@ const TEXTS = new Map([[S.MAYBE, 'no reply; the request may have been executed']
   [S.BUSY, 'the cluster is busy'], [S.MISMATCH, 'the entry has changed'], [S.EXISTS, 'the key exists'],
   [S.NOTFOUND, 'no such key'], [S.LOCKED, 'the lock is already held'],
   [S.NOSUCHLOCK, 'the lock is no longer held'], [S.FENCED, 'a later holder of the lock has already used the key'],
-  [S.WRONGTYPE, 'the value is not a number'], [S.OVERFLOW, 'the result is out of range'],
+  [S.WRONGTYPE, 'the value has the wrong type for this operation'], [S.OVERFLOW, 'the result is out of range'],
   [S.CURSOR_EXPIRED, 'the changes after this cursor are no longer kept; open a new watch with a snapshot']]);
 
 //  The error for a status, with the server's own sentence if there is one.

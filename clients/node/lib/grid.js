@@ -11,6 +11,7 @@ const { Conflict, S } = require('./errors.js');
 const { getOrLoad } = require('./loading.js');
 const { Lock } = require('./locks.js');
 const { Near } = require('./near.js');
+const { QUEUE_WAIT, Queue } = require('./queues.js');
 const { safetyOf } = require('./safety.js');
 const { settingsOf } = require('./settings.js');
 const { Sockets } = require('./sockets.js');
@@ -20,11 +21,13 @@ const { Watch } = require('./watch.js');
 const { slotOf } = require('./wire.js');
 
 const PAGE = 1000; // Entries that a SCAN looks at
+const DEFAULT_MAP = 'default'; // Database 0 for Redis clients
 const WHOLE = new Set(('SCAN SIZE DESTROY HELLO ROUTES PING STATS CLUSTER ADMIN PUBLISH CHANNELS NUMSUB '
   + 'NUMPAT').split(' '));
-const READS = new Set(('GET EXISTS TTL TOUCH IDLE SCAN SIZE HELLO ROUTES PING STATS CLUSTER CHANNELS NUMSUB '
+const READS = new Set(('GET QUERY EXISTS TTL TOUCH IDLE SCAN SIZE HELLO ROUTES PING STATS CLUSTER CHANNELS NUMSUB '
   + 'NUMPAT').split(' '));
-const WAITING = new Map([['LOCK', WAITS], ['CHANGES', POLLS]]);
+const WAITING = new Map([['LOCK', WAITS], ['CHANGES', POLLS], ['WAIT', POLLS]]);
+const DEFAULTS = new Map([['LOCK', { wait: 0 }], ['WAIT', { wait: QUEUE_WAIT }]]);
 
 class Grid {
   #state = 'disconnected';
@@ -69,6 +72,11 @@ class Grid {
     if (!(map instanceof GridMap)) throw new TypeError(`expected a map or its name, not ${typeof map}`);
     if (Object.keys(options).length) throw new TypeError('a map has its own codec and TTL; pass its name to use others');
     return map;
+  }
+
+  queue(name, options) {
+    const { codec, lease } = only(options, 'codec', 'lease');
+    return this.map(DEFAULT_MAP, { codec }).queue(name, { lease });
   }
 
   transact(run, options) {
@@ -147,8 +155,8 @@ class Grid {
     const data = key === null ? null : bytesOf(key);
     const kind = READS.has(op) ? READ : WHOLE.has(op) ? UNGUARDED : WAITING.get(op) ?? WRITE;
     this.near.clear();
-    const given = kind === WAITS ? { wait: 0, ...options } : options;
-    const slot = kind === POLLS ? POLL_SLOT : data && !WHOLE.has(op) ? slotOf(data) : -1;
+    const given = { ...DEFAULTS.get(op), ...options };
+    const slot = op === 'CHANGES' ? POLL_SLOT : data && !WHOLE.has(op) ? slotOf(data) : -1;
     const reply = await this.run(new Request([op, map, data, value, given], slot, kind));
     return { status: reply.status, value: reply.value, version: reply.version, meta: reply.meta ?? {} };
   }
@@ -235,6 +243,10 @@ class GridMap {
 
   watch(options) {
     return Watch.open(this, options);
+  }
+
+  queue(key, options) {
+    return new Queue(this, key, only(options, 'lease').lease);
   }
 
   readNear(data) {
@@ -372,8 +384,8 @@ class GridMap {
       const options = { cursor, count: PAGE, withvalues: values, match, regex };
       const { value: items, meta } = check(await this.run(new Request(['SCAN', this.name, null, null, options])));
       cursor = meta?.cursor ?? 0;
-      for (let at = 0; at < items.length; at += values ? 2 : 1)
-        yield [textOf(items[at]), values ? this.decode(items[at + 1]) : undefined];
+      for (let at = 0; at < items.length; at += values ? 2 : 1) // The value of a collection is null.
+        yield [textOf(items[at]), values && items[at + 1] !== null ? this.decode(items[at + 1]) : undefined];
     } while (cursor);
   }
 

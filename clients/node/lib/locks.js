@@ -46,16 +46,7 @@ class Lock {
   async ask(op, kind, value, options, { signal, timeout } = {}) {
     const request = new Request([op, this.map, this.key, value, options], slotOf(this.key), kind);
     if (timeout) request.setTimeout(timeout);
-    const abandon = () => this.grid.sockets.abandon(request);
-    signal?.throwIfAborted();
-    signal?.addEventListener('abort', abandon);
-    try {
-      await this.grid.run(request);
-    } finally {
-      signal?.removeEventListener('abort', abandon);
-    }
-    if (request.status !== S.OK) signal?.throwIfAborted();
-    return request;
+    return this.grid.sockets.abortable(request, signal);
   }
 
   async acquire(signal) {

@@ -7,7 +7,7 @@ const { performance } = require('node:perf_hooks');
 const process = require('node:process');
 const { Machine } = require('./core.js');
 const { dial } = require('./dial.js');
-const { Closed } = require('./errors.js');
+const { Closed, S } = require('./errors.js');
 const { copyOf } = require('./msgpack.js');
 const { TIMER_MAX } = require('./timing.js');
 const { PING } = require('./wire.js');
@@ -62,6 +62,20 @@ class Sockets {
       this.freshSince = this.machine.now;
       process.nextTick(this.flush);
     });
+  }
+
+  //  Runs a request, and abandons it when the signal is aborted. It then rejects, unless the request has succeeded.
+  async abortable(request, signal) {
+    const abandon = () => this.abandon(request);
+    signal?.throwIfAborted();
+    signal?.addEventListener('abort', abandon);
+    try {
+      await this.run(request);
+    } finally {
+      signal?.removeEventListener('abort', abandon);
+    }
+    if (request.status !== S.OK) signal?.throwIfAborted();
+    return request;
   }
 
   //  Nobody waits for it any more.

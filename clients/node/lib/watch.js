@@ -83,8 +83,10 @@ class Watch extends Stream {
     const [kind, key, value, version, ttl, mark] = this.#pending.pop();
     if (this.#pending.length) this.cursor += mark;
     else Object.assign(this, this.#final);
-    return { kind, key: textOf(key), value: kind === 'put' ? this.#map.decode(value) : undefined, version,
-      ttl: ttl > 0 ? ttl / 1000 : Infinity };
+    const change = { kind, key: textOf(key), value: undefined, version, ttl: ttl > 0 ? ttl / 1000 : Infinity };
+    if (kind === 'put') change.value = this.#map.decode(value);
+    else if (kind === 'collection') change.value = value.toString();
+    return change;
   }
 
   async poll(timeout = Infinity) {

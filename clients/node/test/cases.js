@@ -12,7 +12,8 @@ import { Watch } from '../lib/watch.js';
 import { Frames, SIGNATURE, frame, slotOf } from '../lib/wire.js';
 
 const READY = Buffer.concat([new Frames().begin().subarray(0, 64), Buffer.from('\x04\x06\x05READY')]);
-const KINDS = { LOCK: WAITS, CHANGES: POLLS, PUBLISH: UNGUARDED, DESTROY: UNGUARDED, GET: READ, PING: READ, SIZE: READ };
+const KINDS = { LOCK: WAITS, CHANGES: POLLS, WAIT: POLLS, PUBLISH: UNGUARDED, DESTROY: UNGUARDED, GET: READ, QUERY: READ,
+  PING: READ, SIZE: READ };
 
 //  As JSON has it.
 function plain(value) {
@@ -245,8 +246,9 @@ const cases = JSON.parse(readFileSync(new URL('../../cases.json', import.meta.ur
 const tests = [...cases.slots.map(([key, slot]) => () => assert.equal(slotOf(Buffer.from(key, 'hex')), slot, key)),
   ...cases.urls.map((one) => () => url(...one)), ...cases.streams.map((one) => () => stream(one)),
   ...[...cases.errors, ...cases.feature_errors].map((one) => () => error(...one)),
-  ...[...cases.scenarios, ...cases.feature_scenarios].map((one) => () => play(one, cases.scenarios)),
-  ...cases.cursors.map((one) => () => cursors(one)), ...cases.transactions.map((one) => () => transaction(one)), near];
+  ...[...cases.scenarios, ...cases.feature_scenarios, ...cases.queue_scenarios].map((one) => () => play(one, cases.scenarios)),
+  ...[...cases.cursors, ...cases.collection_cursors].map((one) => () => cursors(one)),
+  ...cases.transactions.map((one) => () => transaction(one)), near];
 let failed = 0;
 for (const test of tests) {
   try {

@@ -1,4 +1,4 @@
-//  features: watches, transactions, renewing locks, elections and loaders.
+//  features: watches, transactions, renewing locks, elections, loaders and queues.
 //
 //  Usage: features.js URL OTHER_URL, as started by tests/system/check_client_features.py. The checks use separate maps and
 //  run at the same time, because most of them wait for leases.
@@ -17,6 +17,7 @@ const rejects = (promise, name, message = /./) => assert.rejects(promise, { name
 const next = async (iterator) => (await iterator.next()).value;
 const lostOf = (lock) => lock.lost.aborted || once(lock.lost, 'abort');
 const times = (count, start) => Promise.all(Array.from({ length: count }, start));
+const waits = (grid) => [...grid.sockets.machine.polls.values()].filter(({ record, sentAt }) => record[0] === 'WAIT' && sentAt).length;
 
 function fail() {
   throw new EvalError('from the program');
@@ -213,6 +214,90 @@ const checks = {
     same(await grid.map('js dying').getOrLoad('key', () => 'mine'), 'mine');
   },
 
+  async queue(grid) {
+    const jobs = grid.queue('js emails', { lease: 600 });
+    same([await jobs.take({ timeout: 0 }), await jobs.take({ timeout: 0.05 }), await jobs.push()], [undefined, undefined, 0]);
+    same([await jobs.push({ to: 'ann' }, null), await jobs.size()], [2, 2]);
+    same((await grid.request('QUERY', { map: 'default', key: 'js emails', value: ['LLEN'] })).value, 2);
+    const first = await jobs.take();
+    same([first.value, await jobs.size()], [{ to: 'ann' }, 1]);
+    same([await first.extend(), await first.release(), await first.ack()], [true, true, false]);
+    const seen = [];
+    for await (const job of jobs) {
+      if (seen.push(job.value) === 2) await jobs.close();
+      same([await job.ack(), await job.release()], [true, false]);
+    }
+    same([seen, await jobs.size()], [[{ to: 'ann' }, null], 0]);
+    await rejects(jobs.take(), 'Closed', /queue/);
+  },
+
+  async leases(grid) {
+    const jobs = grid.map('js leases').queue('jobs', { lease: 600 });
+    await jobs.push('slow');
+    const [first, second] = [await jobs.take({ lease: 0.05 }), await jobs.take()];
+    same([second.value, await first.ack(), await first.extend(), await first.release()], ['slow', false, false, false]);
+    assert.ok(await second.extend(0.05));
+    const { receipt } = await jobs.take();
+    const other = await connect();
+    const remote = other.map('js leases').withTimeout(60).queue('jobs');
+    same([await remote.extend(receipt, 600), await remote.take({ timeout: 0 }), await remote.ack(receipt)], [true, undefined, true]);
+    await other.close();
+    assert.ok(!await jobs.ack(receipt));
+  },
+
+  async waitingTake(grid) {
+    const map = grid.map('js waiting');
+    const jobs = map.queue('jobs');
+    const takers = times(2, () => jobs.take());
+    await waitFor(() => waits(grid) === 2);
+    await jobs.push(1, 2);
+    same((await takers).map((job) => job.value).sort(), [1, 2]);
+    const controller = new AbortController();
+    const endings = [[() => controller.abort(), 'AbortError', controller.signal], [(queue) => queue.close(), 'Closed'],
+      [() => grid.close(), 'Closed']];
+    for (const [end, error, signal] of endings) {
+      const empty = map.queue('empty');
+      const ended = rejects(empty.take({ signal }), error);
+      await waitFor(() => waits(grid));
+      await Promise.all([end(empty), ended]);
+    }
+  },
+
+  async badQueues(grid) {
+    const map = grid.map('js bad queues');
+    const jobs = map.queue('jobs');
+    await map.set('text', 1);
+    await grid.map(map.name, { codec: 'text' }).queue('jobs').push('not JSON');
+    const job = await jobs.take({ lease: 600 });
+    assert.throws(() => job.value, zgrid.CodecError);
+    assert.ok(await job.ack());
+    await rejects(map.queue('text').take(), 'Refused', /WRONGTYPE/);
+    await rejects(map.queue('text').push(1), 'Refused', /WRONGTYPE/);
+    await rejects(grid.map('loose').queue('jobs').take(), 'Refused', /NOT_IN_AP_MODE/);
+    await rejects(jobs.ack('garbled'), 'Refused', /MALFORMED/);
+    await rejects(jobs.push(1, undefined), 'CodecError');
+    await rejects(jobs.ack(job), 'TypeError', /receipt/);
+    await rejects(jobs.take({ wait: 1 }), 'TypeError', /unknown option/);
+    await rejects(job.extend(0), 'RangeError');
+    for (const options of [{ lease: 0 }, { timeout: -1 }]) await rejects(jobs.take(options), 'RangeError');
+    same(await jobs.size(), 0);
+  },
+
+  async collections(grid) {
+    const map = grid.map('js collections', { near: 60 });
+    await map.set('text', 1);
+    const changes = await map.watch({ key: 'jobs' });
+    same(await map.get('jobs'), undefined);
+    await map.queue('jobs').push(1);
+    const entries = {};
+    for await (const [key, value] of map) entries[key] = value;
+    same(entries, { text: 1, jobs: undefined });
+    await rejects(map.get('jobs'), 'Refused', /WRONGTYPE/);
+    await map.delete('jobs');
+    same([await next(changes), await next(changes)].map(({ kind, value }) => [kind, value]),
+      [['collection', 'list'], ['delete', undefined]]);
+  },
+
   async counters(grid) {
     const hits = grid.map('js hits', { ttl: 5000 }).withTimeout(60);
     same([await hits.add('a', 1, { initialTtl: 100 }), await hits.add('a', 1, { initialTtl: 1000 })], [1, 2]);
@@ -222,7 +307,7 @@ const checks = {
   },
 };
 
-//  Counts in two keys and watches one of them, while the client's member is killed.
+//  Counts in two keys and watches one of them, and workers wait for jobs, while the client's member is killed.
 async function failover(grid) {
   const counters = grid.map('js failover');
   await counters.setMany({ a: 0, b: 0 });
@@ -258,7 +343,18 @@ async function failover(grid) {
     await Promise.all([count(), count(), grid.transact(interrupted, { timeout: 120 })]);
     same([await counters.pop('a'), await counters.get('b'), await counters.get('other')], [total, total, 1]);
   }
-  await Promise.all([watch(), write()]);
+  //  The queues are spread over the partitions, so some of them lose their primary.
+  const queues = Array.from({ length: 16 }, (_, at) => counters.queue(`jobs ${at}`));
+  async function work(queue, at) {
+    const job = await queue.take();
+    same([job.value, await job.ack()], [at, true]);
+  }
+  async function produce() {
+    await waitFor(() => waits(grid) === queues.length);
+    await write();
+    await Promise.all(queues.map((queue, at) => queue.push(at)));
+  }
+  await Promise.all([watch(), produce(), ...queues.map(work)]);
   same(values, Array.from({ length: total }, (_, at) => at + 1));
 }
 

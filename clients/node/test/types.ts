@@ -41,6 +41,11 @@ export async function program(): Promise<number> {
   await grid.commit({ expect: [{ map: users, key: 'ann', version }], put: [{ map: 'users', key: 'ann', value: older ?? loaded }] });
   await grid.election('scheduler', { identity: 'me' }, (leader) => leader.lost.throwIfAborted());
   for await (const leader of await grid.observe('scheduler')) console.log(leader?.identity);
+  const jobs = grid.queue<User>('signups', { lease: 10 });
+  await jobs.push({ age: 1 }, (await jobs.take()).value);
+  //  @ts-expect-error: with a timeout, there may be no job
+  console.log((await jobs.take({ timeout: 1 })).value);
+  for await (const job of users.queue('birthdays')) console.log(job.value.age, await job.ack());
   await new KeyvZgrid(grid, { map: 'cache' }).disconnect();
   await grid.close();
   return held;

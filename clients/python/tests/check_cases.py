@@ -12,7 +12,8 @@ import msgpack  # noqa: E402
 from zgrid import _core, _near, _plans, _runtime, _transactions, _url, _watches, _wire, codecs  # noqa: E402
 
 READY = (b"\xff" + bytes(7) + b"\x01\x7f\x03\x00NULL").ljust(64, b"\0") + b"\x04\x06\x05READY"
-KINDS = {"LOCK": _core.WAITS, "CHANGES": _core.POLLS, "PUBLISH": _core.UNGUARDED, "DESTROY": _core.UNGUARDED}
+KINDS = {"LOCK": _core.WAITS, "CHANGES": _core.POLLS, "WAIT": _core.POLLS,
+         "PUBLISH": _core.UNGUARDED, "DESTROY": _core.UNGUARDED}
 
 
 def plain(value):
@@ -275,8 +276,9 @@ def main():
     tests += [(lambda case=case: urls(*case)) for case in cases["urls"]]
     tests += [(lambda case=case: errors(*case)) for case in cases["errors"] + cases["feature_errors"]]
     tests += [(lambda case=case: streams(case)) for case in cases["streams"]]
-    tests += [(lambda case=case: play(case, cases["scenarios"])) for case in cases["scenarios"] + cases["feature_scenarios"]]
-    tests += [(lambda case=case: cursors(case)) for case in cases["cursors"]]
+    tests += [(lambda case=case: play(case, cases["scenarios"]))
+              for case in cases["scenarios"] + cases["feature_scenarios"] + cases["queue_scenarios"]]
+    tests += [(lambda case=case: cursors(case)) for case in cases["cursors"] + cases["collection_cursors"]]
     tests += [(lambda case=case: transactions(case)) for case in cases["transactions"]] + [near]
     failed = 0
     for test in tests:

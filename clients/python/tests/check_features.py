@@ -1,4 +1,4 @@
-"""check_features: watches, transactions, renewing locks, elections and loaders, in both front ends.
+"""check_features: watches, transactions, renewing locks, elections, loaders and queues, in both front ends.
 
 Usage: check_features.py URL OTHER_URL, as started by tests/system/check_client_features.py. The checks use separate maps
 and run at the same time, because most of them wait for leases.
@@ -44,6 +44,11 @@ def cut_off(machine):
     """From now on, the client's requests and their replies vanish, but its connections stay open."""
     machine.ask_one = machine.receive = lambda *_: None
     machine._post = lambda link, *_: link.out.append(b"\x04\x07\x04PING\0\0")  # A ZMTP command, which changes nothing
+
+
+def waits(machine):
+    """How many WAIT requests are in flight."""
+    return sum(request.record[0] == "WAIT" and request.sent_at > 0 for request in list(machine.polls.values()))
 
 
 def fail(*_):
@@ -270,6 +275,126 @@ def check_counters(grid):
         hits.with_timeout(0)
 
 
+def check_queue(grid):
+    jobs = grid.queue("emails", lease=600)
+    same((jobs.take(timeout=0), jobs.take(timeout=0.05), jobs.push()), (None, None, 0))
+    same((jobs.push({"to": "ann"}, None), len(jobs), grid.request("QUERY", "default", "emails", ["LLEN"]).value), (2, 2, 2))
+    job = jobs.take()
+    same((job.value, len(jobs), job.extend(), job.release(), job.ack()), ({"to": "ann"}, 1, True, True, False))
+    with raises(ZeroDivisionError, "from the program"), jobs.take() as job:
+        fail()
+    seen = []
+    for job in jobs:
+        with job:
+            seen.append(job.value)
+            if len(seen) == 2:
+                jobs.close()
+    same((seen, job.release(), len(jobs)), ([{"to": "ann"}, None], False, 0))
+    with raises(zgrid.Closed, "queue"):
+        jobs.take()
+
+
+def check_leases(grid):
+    jobs = grid.map("leases").queue("jobs", lease=600)
+    jobs.push("slow")
+    first = jobs.take(lease=0.05)
+    second = jobs.take(timeout=PATIENCE)
+    same((second.value, first.ack(), first.extend(), first.release()), ("slow", False, False, False))
+    assert second.extend(0.05)
+    third = jobs.take(timeout=PATIENCE)
+    with zgrid.connect(URL) as other:
+        remote = other.map("leases").with_timeout(PATIENCE).queue("jobs")
+        same((remote.extend(third.receipt, 600), remote.take(timeout=0), remote.ack(third.receipt)), (True, None, True))
+    assert not third.ack()
+
+
+def check_waiting_take(grid):
+    jobs = grid.map("waiting").queue("jobs")
+    takers = [pool.submit(jobs.take) for _ in range(2)]
+    wait_for(lambda: waits(grid._sockets.machine) == 2)
+    jobs.push(1, 2)
+    same(sorted(taker.result(PATIENCE).value for taker in takers), [1, 2])
+    for closing in "queue", "client":
+        jobs = grid.map("waiting").queue("empty")
+        taker = pool.submit(jobs.take)
+        wait_for(lambda: waits(grid._sockets.machine))
+        (jobs if closing == "queue" else grid).close()
+        with raises(zgrid.Closed, closing):
+            taker.result(PATIENCE)
+
+
+def check_bad_queues(grid):
+    data = grid.map("bad queues")
+    jobs, data["text"] = data.queue("jobs"), 1
+    grid.map(data.name, codec="text").queue("jobs").push("not JSON")
+    job = jobs.take(lease=600)
+    with raises(zgrid.CodecError, "json"):
+        job.value
+    assert job.ack()
+    for error, text, call in ((zgrid.Refused, "WRONGTYPE", data.queue("text").take),
+                              (zgrid.Refused, "WRONGTYPE", lambda: data.queue("text").push(1)),
+                              (zgrid.Refused, "NOT_IN_AP_MODE", grid.map("loose").queue("jobs").take),
+                              (zgrid.Refused, "MALFORMED", lambda: jobs.ack("garbled")),
+                              (zgrid.CodecError, "json", lambda: jobs.push(1, object())),
+                              (TypeError, "receipt", lambda: jobs.ack(job)),
+                              (ValueError, "lease", lambda: jobs.take(lease=0)),
+                              (ValueError, "lease", lambda: job.extend(0)),
+                              (ValueError, "timeout", lambda: jobs.take(timeout=-1))):
+        with raises(error, text):
+            call()
+    same(len(jobs), 0)
+
+
+def check_collections(grid):
+    data = grid.map("collections", near=60)
+    data["text"] = 1
+    with data.watch("jobs") as changes:
+        same(data.get("jobs"), None)
+        data.queue("jobs").push(1)
+        same(dict(data.items()), {"text": 1, "jobs": None})
+        with raises(zgrid.Refused, "WRONGTYPE"):
+            data.get("jobs")
+        same(data.watch("jobs", snapshot=True).poll()[:3], ("collection", "jobs", "list"))
+        del data["jobs"]
+        same([next(changes)[:3] for _ in range(2)], [("collection", "jobs", "list"), ("delete", "jobs", None)])
+
+
+async def check_queue_aio(grid):
+    jobs = grid.queue("aio emails", lease=600)
+
+    async def waiting_take():
+        task = asyncio.ensure_future(jobs.take())
+        while not waits(grid._streams.machine):
+            await asyncio.sleep(0.01)
+        return task
+
+    taker = await waiting_take()
+    same(await jobs.push("a", "b"), 2)
+    job = await taker
+    same((job.value, await jobs.size(), await job.extend(), await job.release()), ("a", 1, True, True))
+    with raises(ZeroDivisionError, "from the program"):
+        async with await jobs.take():
+            fail()
+    await jobs.take(lease=0.05)
+    seen = []
+    async for job in jobs:
+        async with job:
+            seen.append(job.value)
+        if len(seen) == 2:
+            break
+    same((sorted(seen), await job.ack(), await jobs.take(timeout=0.05)), (["a", "b"], False, None))
+    taker = await waiting_take()
+    taker.cancel()
+    await asyncio.wait([taker])
+    assert taker.cancelled() and not grid._streams.machine.polls
+    for closing in "queue", "client":
+        jobs = grid.queue("aio emails")
+        taker = await waiting_take()
+        await (jobs if closing == "queue" else grid).close()
+        with raises(zgrid.Closed, closing):
+            await taker
+
+
 async def check_examples_aio(grid):
     users = grid.map("aio users")
     await users.set("eu:ann", 1)
@@ -332,7 +457,7 @@ async def check_holder_cut_off_aio(grid):
 
 
 def check_failover(grid):
-    """Both front ends count in two keys and watch one of them, while their member is killed."""
+    """Both front ends count in two keys and watch one of them, and workers wait for jobs, while their member is killed."""
     counters, killed, attempts, states = grid.map("failover"), threading.Event(), itertools.count(), queue.SimpleQueue()
     counters.update(a=0, b=0)
 
@@ -367,6 +492,20 @@ def check_failover(grid):
                     return values
                 values.append(change.value)
 
+    async def work_aio(keys):
+        async with zgrid.aio.connect(URL) as other:
+            machines.append(other._streams.machine)
+            jobs = await asyncio.gather(*[other.map("failover").queue(key).take() for key in keys])
+            return [(job.value, await job.ack()) for job in jobs]
+
+    def work(key):
+        job = counters.queue(key).take()
+        return [(job.value, job.ack())]
+
+    #  The queues are spread over the partitions, so some of them lose their primary.
+    keys, machines = ["jobs %d" % number for number in range(16)], [grid._sockets.machine]
+    workers = [pool.submit(work, key) for key in keys[:8]] + [pool.submit(asyncio.run, work_aio(keys[8:]))]
+    wait_for(lambda: sum(map(waits, machines)) == len(keys))
     connected, watch = threading.Event(), counters.watch("a")
     with zgrid.connect(URL, on_state=lambda state: (states.put(state), fail())):
         watchers = [pool.submit(asyncio.run, watch_aio(watch.cursor)), pool.submit(until_deleted, watch)]
@@ -377,6 +516,9 @@ def check_failover(grid):
         same([states.get(timeout=PATIENCE) for _ in range(3)], ["connected", "disconnected", "connected"])
     same((counters.pop("a"), counters["b"], counters["other"]), (total, total, 1))
     same([one.result(PATIENCE) for one in watchers], [list(range(1, total + 1))] * 2)
+    for key in keys:
+        counters.queue(key).push(key)
+    same([done for worker in workers for done in worker.result(PATIENCE)], [(key, True) for key in keys])
 
 
 def run(check):

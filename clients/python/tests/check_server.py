@@ -118,7 +118,8 @@ async def check_steps_aio(endpoint):
 def check_names(_):
     """What one front end has, the other has, too, but for what Python's syntax wants."""
     for one, other in ((zgrid.Grid, zgrid.aio.Grid), (zgrid.Map, zgrid.aio.Map), (zgrid.Lock, zgrid.aio.Lock),
-                       (zgrid.Subscription, zgrid.aio.Subscription)):
+                       (zgrid.Subscription, zgrid.aio.Subscription), (zgrid.Queue, zgrid.aio.Queue),
+                       (zgrid.Job, zgrid.aio.Job)):
         names = [{name for name in dir(kind) if not name.startswith("_")} for kind in (one, other)]
         same(one.__name__, names[0], names[1])
         for name in names[0]:

@@ -8,7 +8,7 @@ The same for asyncio is in zgrid.aio.
 
 SPDX-License-Identifier: MPL-2.0
 """
-from ._blocking import Observer, Transaction, TransactionMap, Watch
+from ._blocking import Job, Observer, Queue, Transaction, TransactionMap, Watch
 from ._elections import Leader
 from ._grid import Election, Grid, Lock, Map, Subscription, connect
 from ._plans import Entry, Reply
@@ -19,5 +19,6 @@ from .errors import (Cancelled, Closed, CodecError, Conflict, CursorExpired, Err
 
 __version__ = "0.3.0"
 __all__ = ["Cancelled", "Change", "Closed", "Codec", "CodecError", "Conflict", "CursorExpired", "Election", "Entry", "Error",
-           "Fenced", "Full", "Grid", "InvalidCursor", "Leader", "Lock", "LockLost", "Locked", "Map", "Maybe", "Observer",
-           "Refused", "Reply", "Subscription", "Timeout", "Transaction", "TransactionMap", "Unavailable", "Watch", "connect"]
+           "Fenced", "Full", "Grid", "InvalidCursor", "Job", "Leader", "Lock", "LockLost", "Locked", "Map", "Maybe",
+           "Observer", "Queue", "Refused", "Reply", "Subscription", "Timeout", "Transaction", "TransactionMap", "Unavailable",
+           "Watch", "connect"]

@@ -1,11 +1,12 @@
-"""async: the watches, observers and transactions of the asyncio client.
+"""async: the watches, observers, queues and transactions of the asyncio client.
 
 SPDX-License-Identifier: MPL-2.0
 """
-from typing import TYPE_CHECKING, Any, Dict, Generator, Iterable, Optional, Union
+from typing import TYPE_CHECKING, Any, Dict, Generator, Iterable, Optional, Type, Union
 
 from ._elections import Leader, ObserverState
 from ._plans import Key, Plans
+from ._queues import JobState, QueueState
 from ._transactions import Attempt
 from ._watches import Change, WatchState
 from .codecs import Codec
@@ -86,6 +87,90 @@ class Observer:
 
     async def __aexit__(self, *_: Any) -> None:
         await self.close()
+
+
+class Job:
+    """A job that was taken from a queue. It returns to the queue unless it is acknowledged before its lease ends.
+
+    `async with job:` acknowledges it at the end of the block, or releases it if the block raises."""
+
+    def __init__(self, state: JobState) -> None:
+        self._state = state
+
+    @property
+    def value(self) -> Any:
+        """Raises CodecError if the job cannot be decoded. It can still be acknowledged."""
+        return self._state.value
+
+    @property
+    def receipt(self) -> str:
+        """Identifies this delivery. Any client can pass it to Queue.ack, Queue.extend or Queue.release."""
+        return self._state.receipt
+
+    async def ack(self) -> bool:
+        """Removes the job permanently. Returns False if its lease had already ended."""
+        return await self._state.settle()
+
+    async def extend(self, lease: Optional[float] = None) -> bool:
+        """Restarts the lease, by default with its original length. Returns False if it had already ended."""
+        return await self._state.extend(lease)
+
+    async def release(self) -> bool:
+        """Puts the job back at the front of the queue. Returns False if its lease had already ended."""
+        return await self._state.settle(release=True)
+
+    async def __aenter__(self) -> "Job":
+        return self
+
+    async def __aexit__(self, kind: Optional[Type[BaseException]], *_: Any) -> None:
+        await self._state.finish(kind is not None)
+
+
+class Queue:
+    """A reliable queue, which tasks may share. Iterating over it takes one job after another, until it is closed."""
+
+    def __init__(self, state: QueueState) -> None:
+        self._state = state
+
+    async def push(self, *values: Any) -> int:
+        """Appends jobs atomically, and returns the new length."""
+        return await self._state.push(values)
+
+    async def size(self) -> int:
+        """The number of jobs that are waiting, without those that are leased."""
+        return await self._state.size()
+
+    async def take(self, *, lease: Optional[float] = None, timeout: Optional[float] = None) -> Optional[Job]:
+        """Waits for a job, even through outages, and leases it. Returns None if the queue stays empty for `timeout`
+        seconds. If the cluster is still unavailable after that time, it raises the last error."""
+        job = await self._state.take(lease, timeout)
+        return Job(job) if job else None
+
+    async def ack(self, receipt: str) -> bool:
+        """Like Job.ack, for a program that has only the receipt."""
+        return await self._state.ack(receipt)
+
+    async def extend(self, receipt: str, lease: Optional[float] = None) -> bool:
+        """Like Job.extend, for a program that has only the receipt."""
+        return await self._state.extend(receipt, lease)
+
+    async def release(self, receipt: str) -> bool:
+        """Like Job.release, for a program that has only the receipt."""
+        return await self._state.ack(receipt, release=True)
+
+    async def close(self) -> None:
+        """Stops taking jobs through this object: iteration ends, and `take` raises Closed. Jobs can still be pushed and
+        acknowledged. Another task may call it."""
+        self._state.close()
+
+    def __aiter__(self) -> "Queue":
+        return self
+
+    async def __anext__(self) -> Job:
+        job = await self._state.next()
+        if job is None:
+            raise StopAsyncIteration
+        return Job(job)
 
 
 class Transaction:

@@ -1,11 +1,12 @@
-"""blocking: the watches, observers and transactions of the blocking client.
+"""blocking: the watches, observers, queues and transactions of the blocking client.
 
 SPDX-License-Identifier: MPL-2.0
 """
-from typing import TYPE_CHECKING, Any, Dict, Iterable, NoReturn, Optional, Union
+from typing import TYPE_CHECKING, Any, Dict, Iterable, NoReturn, Optional, Type, Union
 
 from ._elections import Leader, ObserverState
 from ._plans import MISSING, Key, Plans
+from ._queues import JobState, QueueState
 from ._runtime import complete
 from ._transactions import Attempt
 from ._watches import Change, WatchState
@@ -80,6 +81,96 @@ class Observer:
 
     def __exit__(self, *_: Any) -> None:
         self.close()
+
+
+class Job:
+    """A job that was taken from a queue. It returns to the queue unless it is acknowledged before its lease ends.
+
+    `with job:` acknowledges it at the end of the block, or releases it if the block raises."""
+
+    def __init__(self, state: JobState) -> None:
+        self._state = state
+
+    @property
+    def value(self) -> Any:
+        """Raises CodecError if the job cannot be decoded. It can still be acknowledged."""
+        return self._state.value
+
+    @property
+    def receipt(self) -> str:
+        """Identifies this delivery. Any client can pass it to Queue.ack, Queue.extend or Queue.release."""
+        return self._state.receipt
+
+    def ack(self) -> bool:
+        """Removes the job permanently. Returns False if its lease had already ended."""
+        return complete(self._state.settle())
+
+    def extend(self, lease: Optional[float] = None) -> bool:
+        """Restarts the lease, by default with its original length. Returns False if it had already ended."""
+        return complete(self._state.extend(lease))
+
+    def release(self) -> bool:
+        """Puts the job back at the front of the queue. Returns False if its lease had already ended."""
+        return complete(self._state.settle(release=True))
+
+    def __enter__(self) -> "Job":
+        return self
+
+    def __exit__(self, kind: Optional[Type[BaseException]], *_: Any) -> None:
+        complete(self._state.finish(kind is not None))
+
+
+class Queue:
+    """A reliable queue, which threads may share. Iterating over it takes one job after another, until it is closed."""
+
+    def __init__(self, state: QueueState) -> None:
+        self._state = state
+
+    def push(self, *values: Any) -> int:
+        """Appends jobs atomically, and returns the new length."""
+        return complete(self._state.push(values))
+
+    def size(self) -> int:
+        """The number of jobs that are waiting, without those that are leased."""
+        return complete(self._state.size())
+
+    def take(self, *, lease: Optional[float] = None, timeout: Optional[float] = None) -> Optional[Job]:
+        """Waits for a job, even through outages, and leases it. Returns None if the queue stays empty for `timeout`
+        seconds. If the cluster is still unavailable after that time, it raises the last error."""
+        job = complete(self._state.take(lease, timeout))
+        return Job(job) if job else None
+
+    def ack(self, receipt: str) -> bool:
+        """Like Job.ack, for a program that has only the receipt."""
+        return complete(self._state.ack(receipt))
+
+    def extend(self, receipt: str, lease: Optional[float] = None) -> bool:
+        """Like Job.extend, for a program that has only the receipt."""
+        return complete(self._state.extend(receipt, lease))
+
+    def release(self, receipt: str) -> bool:
+        """Like Job.release, for a program that has only the receipt."""
+        return complete(self._state.ack(receipt, release=True))
+
+    def close(self) -> None:
+        """Stops taking jobs through this object: iteration ends, and `take` raises Closed. Jobs can still be pushed and
+        acknowledged. Another thread or a signal handler may call it."""
+        self._state.close()
+
+    def __iter__(self) -> "Queue":
+        return self
+
+    def __next__(self) -> Job:
+        job = complete(self._state.next())
+        if job is None:
+            raise StopIteration
+        return Job(job)
+
+    def __len__(self) -> int:
+        return self.size()
+
+    def __bool__(self) -> bool:
+        return True
 
 
 class Transaction:

@@ -18,7 +18,7 @@ from ._wire import SIGNATURE, Broken, Frames, User, frame, packer, unpacker
 NEVER = float("inf")
 QUEUED, FLYING, LATER, DONE = range(4)
 IDLE, CONNECTING, OPEN = range(3)
-READ, WRITE, UNGUARDED, WAITS, POLLS = range(5)  # UNGUARDED: a write that no session covers; WAITS: LOCK; POLLS: CHANGES
+READ, WRITE, UNGUARDED, WAITS, POLLS = range(5)  # UNGUARDED: a write without a session; WAITS: LOCK; POLLS: CHANGES, WAIT
 POLL_SLOT = -2  # CHANGES goes to the router, but its retries must not delay the other requests without a slot.
 
 SILENCE = 0.5       # Without a reply for so long, a request is lost; then twice as long, up to eight times
@@ -111,10 +111,10 @@ class Link:
         self.state = IDLE
         self.frames = Frames()
         self.queue: List[Request] = []
-        self.flying = 0         # Requests in flight, except for LOCK and CHANGES
+        self.flying = 0         # Requests in flight, except for LOCK, CHANGES and WAIT
         self.bytes = 0          # Theirs
         self.dirty = False      # It is in Machine.busy
-        self.mixed = False      # There is a LOCK or CHANGES in its queue, or something that is not to be sent any more
+        self.mixed = False      # There is a LOCK, CHANGES or WAIT in its queue, or something that is not to be sent any more
         self.out: List[bytes] = []
         self.since = 0.0        # When it began to connect
         self.heard_at = 0.0
@@ -159,7 +159,7 @@ class Machine:
         self.last_id = 1            # 1 is the id of WITH
         self.open: Dict[int, Request] = {}      # In the order of their ids
         self.locks: Dict[int, Request] = {}     # Those that wait for a lock
-        self.polls: Dict[int, Request] = {}     # Those that wait for changes; they hold back no ack
+        self.polls: Dict[int, Request] = {}     # Those that wait for changes or jobs; they hold back no ack
         self.questions: Dict[int, Request] = {}  # The client's own
         self.later: Dict[int, Lane] = {}
         self.later_at = self.look_at = self.learn_at = NEVER
@@ -447,7 +447,7 @@ class Machine:
             parts.append(request.data)
             request.state, request.sent_at = FLYING, self.now
             if waits:
-                break  # A LOCK or CHANGES is alone: its reply may take a minute
+                break  # A LOCK, CHANGES or WAIT is alone: its reply may take a minute
             size += cost
             link.flying += 1
             link.bytes += cost
@@ -532,7 +532,7 @@ class Machine:
             self.give_back(request, self.now)
 
     def _other(self, link: Link, reply: Sequence[Any]) -> None:
-        """An answer to a LOCK, a CHANGES or the client's own question, a push, or a late reply."""
+        """An answer to a LOCK, a CHANGES, a WAIT or the client's own question, a push, or a late reply."""
         number, status, value, version, meta = reply
         waiting = self.locks.get(number) or self.polls.get(number)
         if waiting is not None:
@@ -706,7 +706,8 @@ class Machine:
                         and self._target(request) is not link:
                     self._postpone(request)
             link.queue = [one for one in link.queue if one.then or (one.state == QUEUED and one.link is link)]
-        for request in list(self.open.values()):
+        waits = [request for request in self.polls.values() if request.slot != POLL_SLOT]
+        for request in [*self.open.values(), *waits]:
             if request.state == FLYING and request.kind != UNGUARDED and self._target(request) is not request.link:
                 self._lost(request)
 

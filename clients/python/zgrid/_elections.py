@@ -86,7 +86,7 @@ class ObserverState:
                     return True
                 change = await self.watch.poll(None)
                 if change:
-                    self.leader = change.value
+                    self.leader = change.value if change.kind == "put" else None
             except E.CursorExpired:
                 self.watch, self.leader = self._new_watch(), None
             except TRANSIENT:

@@ -12,7 +12,7 @@ from typing import (Any, Callable, Dict, ItemsView, Iterable, Iterator, List, Ma
 
 from . import _plans as P
 from . import errors as E
-from ._blocking import Observer, Transaction, Watch
+from ._blocking import Observer, Queue, Transaction, Watch
 from ._core import NEVER
 from ._elections import Candidate, Leader, ObserverState, leader
 from ._loading import load
@@ -20,6 +20,7 @@ from ._locks import LockState
 from ._near import Near
 from ._network import dial, in_background
 from ._plans import MISSING, Entry, Key, Plan, Reply
+from ._queues import QueueState
 from ._runtime import StateCallback, complete
 from ._settings import File, settings_of
 from ._threads import ThreadRuntime
@@ -64,6 +65,10 @@ class Grid:
         is raised; None: as long as it takes. With renew, the client renews the lease until the lock is
         released, and sets `lost` if it cannot."""
         return Lock(self, map, name, lease, wait, renew)
+
+    def queue(self, name: Key, *, codec: Union[str, Codec, None] = None, lease: float = 30.0) -> Queue:
+        """A reliable queue in the map "default". lease: seconds until a job that was taken returns to the queue."""
+        return self.map(P.DEFAULT_MAP, codec=codec).queue(name, lease=lease)
 
     def election(self, name: Key, *, identity: Optional[str] = None, lease: float = 10.0, wait: Optional[float] = None,
                  map: str = "elections") -> "Election":
@@ -241,11 +246,12 @@ class Map(MutableMapping[Any, Any]):
         value = self.get(key, P.GONE)
         if value is not P.GONE:
             return value
-
-        async def run(plan: Plan[Any]) -> Any:
-            return self._run(plan)
         timeout = self._load_timeout if timeout is None else timeout
-        return complete(load(self._grid._runtime, run, self._plans, key, loader, ttl, timeout))
+        return complete(load(self._grid._runtime, self._run_async, self._plans, key, loader, ttl, timeout))
+
+    async def _run_async(self, plan: Plan[T]) -> T:
+        """For the logic that is shared with the asyncio client. It blocks instead of suspending."""
+        return self._run(plan)
 
     def get_many(self, keys: Iterable[Key], *, fence: Optional[int] = None) -> Dict[Key, Any]:
         """Those that exist, in one message for each server."""
@@ -335,7 +341,8 @@ class Map(MutableMapping[Any, Any]):
 
     def scan(self, match: Optional[Key] = None, *, regex: Optional[Key] = None,
              values: bool = True) -> Iterator[Tuple[str, Any]]:
-        """Iterates over keys and values, page by page. match: a glob; values=False: with None instead of them."""
+        """Iterates over keys and values, page by page. match: a glob; values=False: with None instead of them.
+        The value of a collection, such as a queue, is None."""
         cursor, more = 0, True
         while more:
             cursor, items = self._run(self._plans.page(cursor, match, regex, values))
@@ -347,6 +354,10 @@ class Map(MutableMapping[Any, Any]):
         """Follows the changes of one key, of the keys with a prefix, or of the whole map. With snapshot, the existing
         entries come first. With the cursor of an earlier watch, it resumes that watch instead."""
         return Watch(WatchState(self._grid._runtime, self.name, self._plans.codec, key, prefix, snapshot, cursor))
+
+    def queue(self, key: Key, *, lease: float = 30.0) -> Queue:
+        """A reliable queue under one key of this map; see Grid.queue. The map's `ttl` does not apply to it."""
+        return Queue(QueueState(self._grid._runtime, self._run_async, self._plans, key, lease))
 
     def lock(self, key: Key, *, lease: float = 30.0, wait: Optional[float] = None, renew: bool = False) -> "Lock":
         """A lock for one key of this map; see Grid.lock."""

@@ -11,7 +11,7 @@ import threading
 from typing import Any, Dict, Optional, Tuple
 
 from . import errors as E
-from ._core import READ, Link, Machine, Request
+from ._core import POLLS, READ, Link, Machine, Request
 from ._wire import slot_of
 
 ROOM = 10000  # Copies; the oldest makes room
@@ -62,7 +62,7 @@ class Near:
                 self._keep(name, key, request)
             else:
                 self._compare(name, key, request)
-        elif op == "CHANGES":
+        elif request.kind == POLLS:
             pass
         elif request.written:
             for name, key in request.written:

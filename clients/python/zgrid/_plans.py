@@ -19,6 +19,8 @@ MISSING: Any = object()  # No default was given
 GONE: Any = object()     # There is no entry any more
 PAGE = 1000          # Entries that a SCAN looks at
 WAIT_MAX = 60000     # Milliseconds of one LOCK
+QUEUE_WAIT = 2000    # The longest time in milliseconds for which a server holds a WAIT
+DEFAULT_MAP = "default"  # Database 0 for Redis clients
 
 
 class Entry(NamedTuple):
@@ -353,8 +355,33 @@ class Plans:
             after = (requests[0].meta or {}).get("cursor", 0)
             if not values:
                 return after, [(text_of(key), None) for key in items]
-            return after, [(text_of(items[at]), decode(self.codec, items[at + 1])) for at in range(0, len(items), 2)]
+            return after, [(text_of(key), None if data is None else decode(self.codec, data))  # A collection has no data.
+                           for key, data in zip(items[::2], items[1::2])]
         return [Request(("SCAN", self.name, None, None, options))], result
+
+    def push(self, key: bytes, values: Iterable[Any]) -> Plan[int]:
+        return [self._write("UPDATE", key, ["RPUSH", *(encode(self.codec, value) for value in values)])], first
+
+    def length(self, key: bytes) -> Plan[int]:
+        return [Request(("QUERY", self.name, key, ["LLEN"]), slot_of(key))], first
+
+    def take(self, key: bytes, lease: float) -> Plan[Optional[Tuple[str, bytes]]]:
+        """The result is the receipt and the element, or None if the queue is empty."""
+        def result(requests: List[Request]) -> Optional[Tuple[str, bytes]]:
+            if not found(requests):
+                return None
+            receipt, data = requests[0].value[:2]
+            return receipt, data
+        return [self._write("TAKE", key, px=milliseconds(lease, "lease"))], result
+
+    def ack(self, key: bytes, receipt: str, options: Dict[str, Any]) -> Plan[bool]:
+        if not isinstance(receipt, str):
+            raise TypeError("expected the str in job.receipt, not %s" % type(receipt).__name__)
+        return [self._write("ACK", key, receipt, **options)], found
+
+    def wait(self, key: bytes, wait_ms: int) -> Plan[bool]:
+        """The result is whether the key came to exist in time."""
+        return [Request(("WAIT", self.name, key, None, {"wait": wait_ms}), slot_of(key), POLLS)], found
 
 
 def all_done(requests: List[Request]) -> None:
@@ -392,7 +419,7 @@ def ping() -> Plan[None]:
     return [Request(("PING",))], first
 
 
-READS = frozenset("GET EXISTS TTL TOUCH IDLE SCAN SIZE HELLO ROUTES PING STATS CLUSTER CHANNELS NUMSUB NUMPAT".split())
+READS = frozenset("GET QUERY EXISTS TTL TOUCH IDLE SCAN SIZE HELLO ROUTES PING STATS CLUSTER CHANNELS NUMSUB NUMPAT".split())
 WHOLE = frozenset("SCAN SIZE DESTROY HELLO ROUTES PING STATS CLUSTER ADMIN PUBLISH CHANNELS NUMSUB NUMPAT".split())
 
 
@@ -404,9 +431,12 @@ def request(op: str, name: Optional[str], key: Optional[Key], value: Any, option
         options.setdefault("wait", 0)
     elif op == "CHANGES":
         kind = POLLS
+    elif op == "WAIT":
+        kind = POLLS
+        options.setdefault("wait", QUEUE_WAIT)
 
     def result(requests: List[Request]) -> Reply:
         one = requests[0]
         return Reply(one.status, one.value, one.version, one.meta or {})
-    slot = POLL_SLOT if kind == POLLS else slot_of(data) if data is not None and op not in WHOLE else -1
+    slot = POLL_SLOT if op == "CHANGES" else slot_of(data) if data is not None and op not in WHOLE else -1
     return [Request((op, name, data, value, options), slot, kind)], result

@@ -15,6 +15,7 @@ from ._plans import Plan
 T = TypeVar("T")
 TRANSIENT = (E.Timeout, E.Unavailable)  # The request was not executed, and a later attempt may succeed.
 RETRY_PAUSE = 0.1                       # Seconds between two such attempts
+OVERRUN = 1.0                           # Seconds by which a wait may exceed its timeout while the server's reply is due
 StateCallback = Optional[Callable[[str], object]]
 
 
@@ -58,7 +59,7 @@ class Runtime(ABC):
 
     @abstractmethod
     def cancel(self, request: Request) -> None:
-        """Ends the wait of a LOCK or CHANGES request. Any thread may call it."""
+        """Ends the wait of a LOCK, CHANGES or WAIT request. Any thread may call it."""
 
     @abstractmethod
     async def call(self, function: Callable[..., Any], *arguments: Any) -> Any:

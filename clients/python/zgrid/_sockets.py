@@ -137,7 +137,7 @@ class Sockets:
                 self._guarded(self._glance, [])
 
     def cancel(self, request: Request) -> None:
-        """Ends the wait of a LOCK or CHANGES. It takes no lock, so that a signal handler can call it."""
+        """Ends the wait of a LOCK, CHANGES or WAIT. It takes no lock, so that a signal handler can call it."""
         request.cancelled = self.cancelling = True
         self._ring()
         if self.spare:

@@ -115,7 +115,7 @@ class Streams:
         return result(requests)
 
     def cancel(self, request: Request) -> None:
-        """Ends the wait of a LOCK or CHANGES. Other threads may call it."""
+        """Ends the wait of a LOCK, CHANGES or WAIT. Other threads may call it."""
         def abandon() -> None:
             if request.call and not self.closed:
                 self.machine.abandon(request.call, self.loop.time())

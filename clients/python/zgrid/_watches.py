@@ -11,16 +11,16 @@ from . import _plans as P
 from . import errors as E
 from ._core import NEVER, POLL_SLOT, POLLS, Request
 from ._plans import Key
-from ._runtime import RETRY_PAUSE, TRANSIENT, Runtime
+from ._runtime import OVERRUN, RETRY_PAUSE, TRANSIENT, Runtime
 from .codecs import Codec, decode
 
-WAIT = 5.0     # Seconds that the server holds a request while nothing changes
-OVERRUN = 1.0  # Seconds by which `poll` may exceed its timeout while it waits for the server's reply
+WAIT = 5.0  # Seconds that the server holds a request while nothing changes
 
 
 class Change(NamedTuple):
-    """kind is "put", "delete", "expire" or "evict". value is None except for "put". ttl is the entry's remaining time
-    in seconds, or None if it does not expire."""
+    """kind is "put", "delete", "expire", "evict" or "collection". value is the new value for "put", the type's name, such
+    as "list", for "collection", and otherwise None. ttl is the entry's remaining time in seconds, or None if it does not
+    expire."""
 
     kind: str
     key: str
@@ -73,7 +73,10 @@ class WatchState:
         """The cursor moves first, so that the program can continue after a value that cannot be decoded."""
         kind, key, value, version, ttl, mark = self.pending.popleft()[:6]
         self.cursor, self.in_snapshot = (self.cursor + mark, self.in_snapshot) if self.pending else self.final
-        value = decode(self.codec, value) if kind == "put" else None
+        if kind == "collection":
+            value = P.text_of(P.bytes_of(value))
+        else:
+            value = decode(self.codec, value) if kind == "put" else None
         return Change(kind, P.text_of(key), value, version, ttl / 1000 if ttl > 0 else None)
 
     async def poll(self, timeout: Optional[float]) -> Optional[Change]:

@@ -15,13 +15,14 @@ from typing import (Any, AsyncIterator, Awaitable, Callable, Dict, Generator, It
 
 from . import _plans as P
 from . import errors as E
-from ._async import Observer, Transaction, TransactionMap, Watch
+from ._async import Job, Observer, Queue, Transaction, TransactionMap, Watch
 from ._core import NEVER
 from ._elections import Candidate, Leader, ObserverState, leader
 from ._loading import load
 from ._locks import LockState
 from ._near import Near
 from ._plans import MISSING, Entry, Key, Plan, Reply
+from ._queues import QueueState
 from ._runtime import StateCallback
 from ._settings import File, settings_of
 from ._tasks import TaskRuntime
@@ -66,6 +67,10 @@ class Grid:
         Locked is raised; None: as long as it takes. With renew, the client renews the lease until the lock is
         released, and sets `lost` if it cannot."""
         return Lock(self, map, name, lease, wait, renew)
+
+    def queue(self, name: Key, *, codec: Union[str, Codec, None] = None, lease: float = 30.0) -> Queue:
+        """A reliable queue in the map "default". lease: seconds until a job that was taken returns to the queue."""
+        return self.map(P.DEFAULT_MAP, codec=codec).queue(name, lease=lease)
 
     def election(self, name: Key, *, identity: Optional[str] = None, lease: float = 10.0, wait: Optional[float] = None,
                  map: str = "elections") -> "Election":
@@ -323,7 +328,8 @@ class Map:
 
     async def scan(self, match: Optional[Key] = None, *, regex: Optional[Key] = None,
                    values: bool = True) -> AsyncIterator[Tuple[str, Any]]:
-        """Iterates over keys and values, page by page. match: a glob; values=False: with None instead of them."""
+        """Iterates over keys and values, page by page. match: a glob; values=False: with None instead of them.
+        The value of a collection, such as a queue, is None."""
         cursor, more = 0, True
         while more:
             cursor, items = await self._run(self._plans.page(cursor, match, regex, values))
@@ -336,6 +342,10 @@ class Map:
         """Follows the changes of one key, of the keys with a prefix, or of the whole map. With snapshot, the existing
         entries come first. With the cursor of an earlier watch, it resumes that watch instead."""
         return Watch(WatchState(self._grid._runtime, self.name, self._plans.codec, key, prefix, snapshot, cursor))
+
+    def queue(self, key: Key, *, lease: float = 30.0) -> Queue:
+        """A reliable queue under one key of this map; see Grid.queue. The map's `ttl` does not apply to it."""
+        return Queue(QueueState(self._grid._runtime, self._run, self._plans, key, lease))
 
     def lock(self, key: Key, *, lease: float = 30.0, wait: Optional[float] = None, renew: bool = False) -> "Lock":
         """A lock for one key of this map; see Grid.lock."""
@@ -575,5 +585,5 @@ class Subscription:
         await self.close()
 
 
-__all__ = ["Election", "Grid", "Lock", "Map", "Observer", "Subscription", "Transaction", "TransactionMap", "Watch",
-           "connect"]
+__all__ = ["Election", "Grid", "Job", "Lock", "Map", "Observer", "Queue", "Subscription", "Transaction",
+           "TransactionMap", "Watch", "connect"]

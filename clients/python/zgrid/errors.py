@@ -87,7 +87,7 @@ _TEXTS = {MAYBE: "no reply; the request may have been executed", TIMEOUT: "timed
           UNAVAILABLE: "no member can serve the request", BUSY: "the cluster is busy",
           MISMATCH: "the entry has changed", EXISTS: "the key exists", LOCKED: "the lock is already held",
           NOSUCHLOCK: "the lock is no longer held", FENCED: "a later holder of the lock has already used the key",
-          WRONGTYPE: "the value is not a number", OVERFLOW: "the result is out of range",
+          WRONGTYPE: "the value has the wrong type for this operation", OVERFLOW: "the result is out of range",
           CURSOR_EXPIRED: "the changes after this cursor are no longer kept; open a new watch with a snapshot"}
 
 

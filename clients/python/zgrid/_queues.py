@@ -1,0 +1,127 @@
+"""queues: the logic of a reliable queue, shared by the blocking client and the asyncio client.
+
+SPDX-License-Identifier: MPL-2.0
+"""
+import contextlib
+import logging
+import math
+from functools import cached_property
+from time import monotonic
+from typing import Any, Awaitable, Callable, Optional, Sequence, Set
+
+from . import _plans as P
+from . import errors as E
+from ._core import NEVER, Request
+from ._plans import Key, Plan, Plans
+from ._runtime import OVERRUN, RETRY_PAUSE, TRANSIENT, Runtime
+from .codecs import decode
+
+
+class QueueState:
+    def __init__(self, runtime: Runtime, run: Callable[[Plan[Any]], Awaitable[Any]], plans: Plans, key: Key,
+                 lease: float) -> None:
+        """`run` executes a plan with the timeout of the queue's map."""
+        P.milliseconds(lease, "lease")
+        self.runtime, self.run, self.plans, self.key, self.lease = runtime, run, plans, P.bytes_of(key), lease
+        self.waits: Set[Request] = set()
+        self.closed = False
+
+    async def push(self, values: Sequence[Any]) -> int:
+        length: int = await self.run(self.plans.push(self.key, values) if values else self.plans.length(self.key))
+        return length
+
+    async def size(self) -> int:
+        length: int = await self.run(self.plans.length(self.key))
+        return length
+
+    async def take(self, lease: Optional[float], timeout: Optional[float]) -> Optional["JobState"]:
+        if timeout is not None and not timeout >= 0:
+            raise ValueError("timeout must be 0 or more seconds, not %r" % (timeout,))
+        end = NEVER if timeout is None else monotonic() + timeout
+        lease = self.lease if lease is None else lease
+        while True:
+            self._check_open()
+            try:
+                taken = await self.run(self.plans.take(self.key, lease))
+            except (E.Maybe, *TRANSIENT):  # If the TAKE was executed after all, its job returns when the lease ends.
+                if monotonic() >= end:
+                    raise
+                await self.runtime.sleep(RETRY_PAUSE)
+                continue
+            if taken:
+                return JobState(self, lease, *taken)
+            if not await self._wait(end):
+                return None
+
+    async def _wait(self, end: float) -> bool:
+        """Returns True as soon as another TAKE is worth trying, and False if the queue stays empty until `end`."""
+        while (left := end - monotonic()) > 0:
+            seconds = min(left, P.QUEUE_WAIT / 1000)
+            plan = self.plans.wait(self.key, math.ceil(seconds * 1000))
+            request = plan[0][0]
+            request.timeout = min(self.runtime.timeout, left - seconds + OVERRUN)
+            self.waits.add(request)
+            try:
+                self._check_open()  # Only now can `close` find the request.
+                if await self.runtime.run(plan):
+                    return True
+            except TRANSIENT:
+                return True  # The TAKE waits for the failover, or reports the outage.
+            finally:
+                self.waits.discard(request)
+        return False
+
+    def _check_open(self) -> None:
+        if self.closed:
+            raise E.Closed("this queue was closed")
+
+    async def next(self) -> Optional["JobState"]:
+        """Waits for the next job. Returns None once the queue is closed."""
+        try:
+            return await self.take(None, None)
+        except E.Closed:
+            if not self.closed:
+                raise
+            return None
+
+    async def ack(self, receipt: str, **options: Any) -> bool:
+        leased: bool = await self.run(self.plans.ack(self.key, receipt, options))
+        return leased
+
+    async def extend(self, receipt: str, lease: Optional[float]) -> bool:
+        return await self.ack(receipt, px=P.milliseconds(self.lease if lease is None else lease, "lease"))
+
+    def close(self) -> None:
+        self.closed = True
+        for request in list(self.waits):
+            self.runtime.cancel(request)
+
+
+class JobState:
+    def __init__(self, queue: QueueState, lease: float, receipt: str, data: bytes) -> None:
+        self.queue, self.lease, self.receipt, self.data = queue, lease, receipt, data
+        self.settled = False  # The program has acknowledged or released the job.
+
+    @cached_property
+    def value(self) -> Any:
+        """Decoding waits until here, so that the program can still acknowledge a job that cannot be decoded."""
+        return decode(self.queue.plans.codec, self.data)
+
+    async def settle(self, **options: Any) -> bool:
+        leased = await self.queue.ack(self.receipt, **options)
+        self.settled = True
+        return leased
+
+    async def extend(self, lease: Optional[float]) -> bool:
+        return await self.queue.extend(self.receipt, self.lease if lease is None else lease)
+
+    async def finish(self, failed: bool) -> None:
+        """Ends a `with` block."""
+        if self.settled:
+            return
+        if failed:
+            with contextlib.suppress(E.Error):  # The program's own error matters more, and the lease will end anyway.
+                await self.settle(release=True)
+        elif not await self.settle():
+            logging.getLogger("zgrid").warning("a job of the queue %r outlasted its lease and will run again; use a longer "
+                                               "lease or call extend", P.text_of(self.queue.key))
