@@ -22,17 +22,18 @@ NODE_CLIENT = README.md eslint.config.js index.cjs index.d.cts index.d.ts index.
     lib/transactions.js lib/watch.js test/bank.js test/features.js lib/queues.js
 EXTRA_DIST += $(NODE_CLIENT:%=clients/node/%)
 JAVA_CLIENT = AsyncMap Call Callbacks Change Codec ConnectOptions Connection ConnectionState ElectionOptions Feed Grid \
-    GridLock GridMap Json Leader LeaderObserver LeaderRecord Leadership Link Loader Machine Message Near Operations Pack \
-    Pem PollingIterator Renewal Request Resolver Safety Scan Sealed Search Session Settings Sockets StateFeed Status \
-    Step Subscriber Subscription Transaction TransactionMap Url Versioned Views Watch WatchBuilder Wire Workers \
-    ZgridException
+    GridLock GridMap GridQueue Job Json Leader LeaderObserver LeaderRecord Leadership Link Loader Machine Message Near \
+    Operations Pack Pem PollingIterator Renewal Request Resolver Safety Scan Sealed Search Session Settings Sockets \
+    StateFeed Status Step Subscriber Subscription Take Transaction TransactionMap Url Versioned Views Watch \
+    WatchBuilder Wire Workers ZgridException
 JAVA_CLIENT_TESTS = Bank CasesTest FeatureCases Features History Kill Server
 EXTRA_DIST += clients/java/README.md clients/java/checkstyle.xml clients/java/pom.xml \
     $(JAVA_CLIENT:%=clients/java/src/main/java/zgrid/%.java) \
     $(JAVA_CLIENT_TESTS:%=clients/java/src/test/java/zgrid/%.java)
 GO_CLIENT = README.md bank_test.go cases_test.go codec.go commit.go contracts_test.go core.go election.go errors.go \
     feature_cases_test.go features_test.go feed.go go.mod grid.go history_test.go kill_test.go lead.go loader.go lock.go \
-    map.go msgpack.go near.go near_test.go options.go pause.go quick_linux.go quick_other.go race.go renewal.go \
-    resolver.go retry.go routes.go safety.go search.go server_test.go settings.go socket_other.go socket_unix.go \
-    sockets.go state.go subscriber.go timeout_linux.go timeout_other.go topics.go transaction.go url.go watch.go wire.go
+    map.go msgpack.go near.go near_test.go options.go pause.go queue.go quick_linux.go quick_other.go race.go \
+    renewal.go resolver.go retry.go routes.go safety.go search.go server_test.go settings.go socket_other.go \
+    socket_unix.go sockets.go state.go subscriber.go timeout_linux.go timeout_other.go topics.go transaction.go url.go \
+    watch.go wire.go
 EXTRA_DIST += $(GO_CLIENT:%=clients/go/%)

@@ -56,6 +56,9 @@ type cases struct {
 	FeatureScenarios []scenario `json:"feature_scenarios"`
 	Cursors          []cursorCase
 	Transactions     []transactionCase
+
+	QueueScenarios    []scenario   `json:"queue_scenarios"`
+	CollectionCursors []cursorCase `json:"collection_cursors"`
 }
 
 func readCases(t *testing.T) (found cases) {
@@ -68,11 +71,13 @@ func readCases(t *testing.T) (found cases) {
 		err = json.Unmarshal(data, &found)
 	}
 	if err != nil || len(found.Slots)*len(found.URLs)*len(found.Streams)*len(found.Errors)*len(found.Scenarios)*
-		len(found.FeatureErrors)*len(found.FeatureScenarios)*len(found.Cursors)*len(found.Transactions) == 0 {
+		len(found.FeatureErrors)*len(found.FeatureScenarios)*len(found.Cursors)*len(found.Transactions)*
+		len(found.QueueScenarios)*len(found.CollectionCursors) == 0 {
 		t.Fatalf("%s: %v", name, err)
 	}
 	found.Errors = append(found.Errors, found.FeatureErrors...)
-	found.Scenarios = append(found.Scenarios, found.FeatureScenarios...)
+	found.Scenarios = append(append(found.Scenarios, found.FeatureScenarios...), found.QueueScenarios...)
+	found.Cursors = append(found.Cursors, found.CollectionCursors...)
 	return found
 }
 
@@ -384,7 +389,7 @@ func (p *player) wait(milliseconds int64) {
 
 func kindOf(op any) kind {
 	kinds := map[any]kind{"LOCK": waits, "PUBLISH": unguarded, "DESTROY": unguarded, "GET": read, "PING": read,
-		"SIZE": read}
+		"SIZE": read, "QUERY": read}
 	if kind, ok := kinds[op]; ok {
 		return kind
 	}

@@ -66,8 +66,8 @@ type request struct {
 	count    int    // How many those are
 	slot     int    // -1: no key
 	kind     kind
-	wait     int64     // Milliseconds that a LOCK or CHANGES may take
-	poll     bool      // It is a CHANGES
+	wait     int64     // Milliseconds that a LOCK, CHANGES or WAIT may take
+	poll     bool      // It is a CHANGES or a WAIT
 	keys     []nearKey // Those of a TRANSACT's records
 	options  int       // Where the options start in body, or 0 if there are none
 	id       uint64
@@ -119,8 +119,10 @@ func newRequest(kind kind, slot int, elements ...any) (*request, error) {
 		key, _ := elements[2].(bin)
 		made.key = string(key)
 	}
-	if made.poll = made.op == "CHANGES"; made.poll {
-		made.kind, made.slot = read, changesSlot
+	if made.op == "CHANGES" {
+		made.poll, made.kind, made.slot = true, read, changesSlot
+	} else if made.op == "WAIT" {
+		made.poll, made.kind = true, read
 	} else if made.op == "TRANSACT" && len(elements) > 3 {
 		made.inspectTransaction(elements[3])
 	}
@@ -220,6 +222,7 @@ type link struct {
 	queue        []*request
 	flying       int // Requests in flight, except for LOCK
 	bytes        int // Theirs
+	polls        int // CHANGES and WAIT requests in flight
 	dirty        bool
 	out          []byte
 	since        int64 // When it began to connect
@@ -258,7 +261,7 @@ type machine struct {
 	lastID       uint64 // 1 is the id of WITH
 	open         known
 	locks        known // Those that wait for a lock
-	polls        known // CHANGES, which must not hold back the ack of either session
+	polls        known // CHANGES and WAIT, which must not hold back the ack of either session
 	questions    known // The client's own
 	later        map[int]*lane
 	laterAt      int64
@@ -511,6 +514,9 @@ func (m *machine) writeSome(link *link, at int) int {
 		}
 		picked = append(picked, r)
 		r.state, r.sentAt = flying, m.now
+		if r.poll {
+			link.polls++
+		}
 		if alone = r.parks(); alone {
 			continue // Its reply may take a minute
 		}

@@ -12,6 +12,7 @@ import (
 // What errors.Is finds in the errors of this package. Each says whether the cluster has done what it was asked for.
 var (
 	ErrNotFound    = errors.New("no such key")
+	ErrEmpty       = errors.New("the queue is empty")
 	ErrMaybe       = errors.New("no reply; the request may have been executed")
 	ErrTimeout     = errors.New("timed out; nothing was changed")
 	ErrUnavailable = errors.New("no member can serve the request")          // Nothing has changed

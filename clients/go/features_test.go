@@ -29,7 +29,8 @@ func TestFeatures(t *testing.T) {
 	for name, check := range map[string]func(context.Context, *testing.T, *Grid){"watch": checkWatch,
 		"bad watches": checkBadWatches, "transactions": checkTransactions, "bad transactions": checkBadTransactions,
 		"election": checkElection, "cut off": checkCutOff, "loader": checkLoader, "failing loaders": checkFailingLoaders,
-		"counters and deadlines": checkCountersAndDeadlines} {
+		"counters and deadlines": checkCountersAndDeadlines, "queue": checkQueue, "waiting takes": checkWaitingTakes,
+		"collections": checkCollections} {
 		all.Add(1)
 		go func() {
 			defer all.Done()
@@ -281,8 +282,109 @@ func checkCountersAndDeadlines(ctx context.Context, t *testing.T, grid *Grid) {
 	want(t, StatusOK, reply.Status, err)
 }
 
-// checkFailover has the client's member killed while a watch is open, one transaction has read its keys, and others are
-// committing. Each transfer also counts itself, so the watch must deliver the numbers from 1 up without a gap or repeat.
+func checkQueue(ctx context.Context, t *testing.T, grid *Grid) {
+	jobs, hour := QueueOf[int](grid, "go queue"), Lease(time.Hour)
+	want(t, ErrEmpty, nil, errorOf(jobs.Take(ctx, Wait(0))))
+	want(t, []int64{3, 3}, []int64{must(jobs.Push(ctx, 1, 2, 3)), must(jobs.Push(ctx))}, nil)
+	job := must(jobs.Take(ctx, hour))
+	want(t, []any{1, int64(2), true, false, false, false}, []any{job.Value, must(jobs.Len(ctx)), must(job.Ack(ctx)),
+		must(job.Ack(ctx)), must(job.Extend(ctx, time.Hour)), must(job.Release(ctx))}, nil)
+
+	job = must(jobs.Take(ctx, hour))
+	want(t, true, must(QueueOf[int](member(t), "go queue").Job(job.Receipt).Release(ctx)), nil)
+	seen := []int{}
+	for job, err := range jobs.All(ctx, hour, Wait(20*time.Millisecond)) {
+		want(t, true, must(job.Ack(ctx)), err)
+		seen = append(seen, job.Value)
+	}
+	want(t, []int{2, 3}, seen, nil)
+
+	must(jobs.Push(ctx, 4))
+	expired := must(jobs.Take(ctx, Lease(50*time.Millisecond)))
+	job = must(jobs.Take(ctx, hour, Wait(20*time.Second))) // The default lease would be too long for this
+	want(t, []any{4, false, true}, []any{job.Value, must(expired.Ack(ctx)), must(job.Extend(ctx, 50*time.Millisecond))}, nil)
+	job = must(jobs.Take(ctx, hour))
+	ended, cancel := context.WithCancel(ctx)
+	cancel()
+	if released, err := job.Release(ended); !released && !errors.Is(err, ErrMaybe) { // The reply may be late
+		t.Errorf("a release with an ended context was not sent: %v", err)
+	}
+	want(t, true, must(must(jobs.Take(ctx)).Ack(ctx)), nil)
+
+	must(QueueOf[string](grid, "go queue").Push(ctx, "text"))
+	job, err := jobs.Take(ctx)
+	want(t, ErrCodec, nil, err)
+	want(t, true, must(job.Ack(ctx)), nil)
+	want(t, ErrRefused, nil, errorOf(jobs.Job("garbled").Ack(ctx)))
+	want(t, true, errorOf(jobs.Take(ctx, Lease(0))) != nil && errorOf(job.Extend(ctx, 0)) != nil, nil)
+	want(t, ErrRefused, nil, errorOf(MapOf[int](grid, "loose").Queue("go queue").Take(ctx)))
+	want(t, ErrRefused, nil, errorOf(jobs.source.WithFence(1).Queue("go queue").Push(ctx, 1)))
+}
+
+// startTake returns once the client has sent a WAIT. The channel gets the job's value, or the error.
+func startTake(ctx context.Context, jobs *Queue[string]) chan any {
+	result, s := make(chan any, 1), jobs.source.grid.sockets
+	go func() {
+		if job, err := jobs.Take(ctx, Lease(time.Hour)); err == nil {
+			result <- job.Value
+		} else {
+			result <- err
+		}
+	}()
+	for waiting := false; !waiting && len(result) == 0; time.Sleep(time.Millisecond) {
+		s.mutex.Lock()
+		waiting = slices.ContainsFunc(all(&s.machine.polls), func(r *request) bool {
+			return r.key == jobs.key && r.state == flying
+		})
+		s.mutex.Unlock()
+	}
+	return result
+}
+
+func checkWaitingTakes(ctx context.Context, t *testing.T, grid *Grid) {
+	jobs := MapOf[string](grid, "go queues").Queue("idle")
+	taken := startTake(ctx, jobs)
+	must(jobs.Push(ctx, "wake up"))
+	want(t, "wake up", <-taken, nil)
+	want(t, context.DeadlineExceeded, nil, errorOf(jobs.Take(briefly(t))))
+
+	cancelled, cancel := context.WithCancel(ctx)
+	taken = startTake(cancelled, jobs)
+	cancel()
+	want(t, context.Canceled, nil, (<-taken).(error))
+	taken = startTake(ctx, jobs)
+	grid.Close()
+	want(t, ErrClosed, nil, (<-taken).(error))
+}
+
+func checkCollections(ctx context.Context, t *testing.T, grid *Grid) {
+	mixed := MapOf[string](grid, "go collections", Near(time.Minute))
+	changes := must(MapOf[int](grid, mixed.name).Watch(ctx, Key("list")))
+	defer changes.Close()
+	want(t, ErrNotFound, nil, errorOf(mixed.Get(ctx, "list")))
+	want(t, nil, nil, errors.Join(mixed.Set(ctx, "empty", ""), errorOf(mixed.Queue("list").Push(ctx, "a"))))
+	change := must(changes.Next(ctx))
+	want(t, []any{ChangeCollection, "list"}, []any{change.Kind, change.Type}, nil)
+	for _, err := range []error{errorOf(mixed.Get(ctx, "list")), errorOf(mixed.Queue("empty").Take(ctx))} {
+		var refusal *Error
+		want(t, true, errors.Is(err, ErrRefused) && errors.As(err, &refusal) && refusal.Status == StatusWrongType, nil)
+	}
+	var entries, keys []string
+	for entry, err := range mixed.All(ctx, "") {
+		entries = append(entries, must(entry, err).Key)
+	}
+	for key, err := range mixed.Keys(ctx, "") {
+		keys = append(keys, must(key, err))
+	}
+	slices.Sort(keys)
+	want(t, [][]string{{"empty"}, {"empty", "list"}}, [][]string{entries, keys}, nil)
+	want(t, []any{true, true, ChangeDelete},
+		[]any{must(mixed.Has(ctx, "list")), must(mixed.Delete(ctx, "list")), must(changes.Next(ctx)).Kind}, nil)
+}
+
+// checkFailover has the client's member killed while a watch is open, workers are waiting, one transaction has read its
+// keys, and others are committing. Each transfer also counts itself, so the watch must deliver the numbers from 1 up
+// without a gap or repeat.
 func checkFailover(ctx context.Context, t *testing.T, grid *Grid) {
 	states, stuck := make(chan ConnectionState, 100), make(chan struct{})
 	defer close(stuck)
@@ -315,6 +417,11 @@ func checkFailover(ctx context.Context, t *testing.T, grid *Grid) {
 			rest <- change.Value
 		}
 	}()
+	workers := map[*Queue[string]]chan any{}
+	for number := range 8 { // With this many queues, the member that is killed is likely to own one
+		jobs := QueueOf[string](grid, fmt.Sprint("go failover ", number))
+		workers[jobs] = startTake(ctx, jobs)
+	}
 	killed := sync.OnceFunc(func() {
 		fmt.Println("kill")
 		must(bufio.NewReader(os.Stdin).ReadString('\n'))
@@ -325,6 +432,10 @@ func checkFailover(ctx context.Context, t *testing.T, grid *Grid) {
 		return err
 	}))
 	want(t, int64(1), must(MapOf[int64](grid, "go second count").Get(ctx, "n")), nil)
+	for jobs, taken := range workers {
+		must(jobs.Push(ctx, "after"))
+		want(t, "after", <-taken, nil)
+	}
 	wanted.Store(10)
 	count, last := <-made, int64(1)
 	want(t, count, must(transfers.Pop(ctx, "n")), nil)

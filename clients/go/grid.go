@@ -107,7 +107,8 @@ type Reply struct {
 
 var (
 	wholeOps = strings.Fields(`SCAN SIZE DESTROY HELLO ROUTES PING STATS CLUSTER ADMIN PUBLISH CHANNELS NUMSUB NUMPAT TRANSACT`)
-	readOps  = strings.Fields(`GET EXISTS TTL TOUCH IDLE SCAN SIZE HELLO ROUTES PING STATS CLUSTER CHANNELS NUMSUB NUMPAT`)
+	readOps  = strings.Fields(`GET EXISTS TTL TOUCH IDLE SCAN SIZE HELLO ROUTES PING STATS CLUSTER CHANNELS NUMSUB NUMPAT
+		QUERY WAIT`)
 )
 
 // Request executes any operation of the protocol, and returns the reply as it is. It also returns an error if the
@@ -122,7 +123,10 @@ func (g *Grid) Request(ctx context.Context, op string, record Record) (Reply, er
 	case op == "LOCK":
 		kind = waits
 	}
-	if kind == waits || op == "CHANGES" {
+	if op == "WAIT" {
+		wait = queueWaitMax.Milliseconds()
+	}
+	if kind == waits || op == "CHANGES" || op == "WAIT" {
 		switch given := record.Options["wait"].(type) {
 		case int:
 			wait = int64(given)

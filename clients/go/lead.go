@@ -26,10 +26,9 @@ type reading struct {
 	quick   quickReader
 }
 
-// quiet: no server owes an answer, except for changes that will arrive on another link.
+// quiet: no server owes an answer, except for polls whose replies will arrive on another link.
 func (m *machine) quiet(link *link) bool {
-	return m.open.first == nil && m.locks.first == nil && m.questions.first == nil &&
-		(m.polls.first == nil || link != m.router)
+	return m.open.first == nil && m.locks.first == nil && m.questions.first == nil && link.polls == 0
 }
 
 // lend lets others read, if that is worth it.

@@ -124,7 +124,8 @@ func existed(err error) (bool, error) {
 	return err == nil, err
 }
 
-// Get returns the value of a key, or ErrNotFound.
+// Get returns the value of a key, or ErrNotFound. If the key holds a collection, the error is ErrRefused with
+// StatusWrongType.
 func (m *Map[V]) Get(ctx context.Context, key string) (V, error) {
 	if m.options.near != 0 {
 		return m.getNear(ctx, key)
@@ -400,10 +401,14 @@ func (m *Map[V]) Clear(ctx context.Context) error {
 	return err
 }
 
-// All reads the whole map. match: a glob for keys, "" for all. After an error it ends.
+// All reads the whole map. match: a glob for keys, "" for all. After an error it ends. It skips collections, such as
+// queues, because they have no single value.
 func (m *Map[V]) All(ctx context.Context, match string) iter.Seq2[Entry[V], error] {
 	return func(yield func(Entry[V], error) bool) {
 		m.scan(ctx, match, true, func(key string, data any, err error) bool {
+			if err == nil && data == nil {
+				return true
+			}
 			one := Entry[V]{Key: key}
 			if err == nil {
 				one.Value, err = m.decode(data)
@@ -413,7 +418,7 @@ func (m *Map[V]) All(ctx context.Context, match string) iter.Seq2[Entry[V], erro
 	}
 }
 
-// Keys reads all keys, like All.
+// Keys is like All, but reads only the keys, including those of collections.
 func (m *Map[V]) Keys(ctx context.Context, match string) iter.Seq2[string, error] {
 	return func(yield func(string, error) bool) {
 		m.scan(ctx, match, false, func(key string, _ any, err error) bool { return yield(key, err) })

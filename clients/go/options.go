@@ -34,10 +34,11 @@ type Initial int64
 // InitialTTL is the TTL that Add and AddFloat give to an entry that they create. An existing entry keeps its own.
 type InitialTTL time.Duration
 
-// Lease is how long a lock is held if this program fails: 30 seconds without it.
+// Lease is how long a lock or a job is held if this program fails: 30 seconds without it.
 type Lease time.Duration
 
-// Wait is how long to wait for a lock, then the error is ErrLocked. Without it: until the context ends.
+// Wait is how long to wait for a lock or a job before failing with ErrLocked or ErrEmpty. Without it, the wait lasts
+// until the context ends.
 type Wait time.Duration
 
 // Condition is one of the constants.

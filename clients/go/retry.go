@@ -195,6 +195,8 @@ func (m *machine) land(r *request) {
 	if r.state == flying && !r.parks() && r.link != nil {
 		r.link.flying--
 		r.link.bytes -= r.size() + charge
+	} else if r.state == flying && r.poll {
+		r.link.polls--
 	}
 	r.state = later
 }
@@ -277,7 +279,7 @@ func (m *machine) reroute() {
 			return r.then == nil && (r.state != queued || r.link != link)
 		})
 	}
-	for _, r := range all(&m.open) {
+	for _, r := range all(&m.open, &m.polls) {
 		if r.state == flying && r.kind != unguarded && m.target(r) != r.link {
 			m.lost(r)
 		}

@@ -43,12 +43,14 @@ func (snapshotOption) watchOption(w *watchOptions) { w.snapshot = true }
 // ChangeKind says what happened to an entry.
 type ChangeKind string
 
-// The kinds of change. A change of only the TTL is a ChangePut, and so is every entry of a snapshot.
+// The kinds of change. A change of only the TTL is a ChangePut, and so is every entry of a snapshot. For a
+// hash, list, set, sorted set or stream, ChangeCollection takes the place of ChangePut.
 const (
-	ChangePut    ChangeKind = "put"
-	ChangeDelete ChangeKind = "delete"
-	ChangeExpire ChangeKind = "expire"
-	ChangeEvict  ChangeKind = "evict"
+	ChangePut        ChangeKind = "put"
+	ChangeDelete     ChangeKind = "delete"
+	ChangeExpire     ChangeKind = "expire"
+	ChangeEvict      ChangeKind = "evict"
+	ChangeCollection ChangeKind = "collection"
 )
 
 // Change is one committed change of an entry.
@@ -58,6 +60,7 @@ type Change[V any] struct {
 	Value   V // The zero value unless Kind is ChangePut
 	Version uint64
 	TTL     time.Duration // The time that the entry has left, or 0 if it does not expire
+	Type    string        // For ChangeCollection: "hash", "list", "set", "zset" or "stream"
 }
 
 // Watch delivers every committed change once, and in order for each key. It fetches changes only when the program asks
@@ -164,6 +167,8 @@ func (w *Watch[V]) decode(fields []any) (change Change[V], err error) {
 	w.source.grid.near.forget(w.source.name, change.Key) // A read that follows must not return an older value
 	if change.Kind == ChangePut {
 		change.Value, err = w.source.decode(fields[2])
+	} else if change.Kind == ChangeCollection {
+		change.Type = textOf(fields[2])
 	}
 	return change, err
 }

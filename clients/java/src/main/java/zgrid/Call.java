@@ -91,7 +91,8 @@ final class Call<T> {
             what.append(' ').append(Json.write(text.length() > 100 ? text.substring(0, 100) + "..." : text));
         }
         ZgridException fault = ZgridException.of(request.status, what.toString(), request.cause);
-        if (request.poll && (request.status == Status.MALFORMED || request.status == Status.CLUSTER_MISMATCH))
+        if ("CHANGES".equals(request.record[0])
+            && (request.status == Status.MALFORMED || request.status == Status.CLUSTER_MISMATCH))
             return new ZgridException.InvalidCursor(fault.getMessage(), request.status);
         //  A read has changed nothing; DESTROY has, where partitions have answered
         return request.status == Status.PARTIAL && request.kind != Request.Kind.READ

@@ -13,8 +13,12 @@ import java.time.Duration;
  * @param value the new value; null unless the kind is PUT
  * @param version the version of the change
  * @param ttl the time that the entry has left, or {@link GridMap#FOREVER}
+ * @param type "hash", "list", "set", "zset" or "stream"; null unless the kind is COLLECTION
  */
-public record Change<K, V>(Kind kind, K key, V value, long version, Duration ttl) {
-    /** What happened to an entry. A change of only the TTL is a PUT, and so is every entry of a snapshot. */
-    public enum Kind { PUT, DELETE, EXPIRE, EVICT }
+public record Change<K, V>(Kind kind, K key, V value, long version, Duration ttl, String type) {
+    /**
+     * What happened to an entry. A change of only the TTL is a PUT, and so is every entry of a snapshot. For a hash,
+     * list, set, sorted set or stream, COLLECTION takes the place of PUT.
+     */
+    public enum Kind { PUT, DELETE, EXPIRE, EVICT, COLLECTION }
 }

@@ -18,7 +18,7 @@ public final class Grid implements AutoCloseable {
     private static final Set<String> WHOLE = Set.of("SCAN", "SIZE", "DESTROY", "HELLO", "ROUTES", "PING", "STATS",
         "CLUSTER", "ADMIN", "PUBLISH", "CHANNELS", "NUMSUB", "NUMPAT", "TRANSACT");
     private static final Set<String> READS = Set.of("GET", "EXISTS", "TTL", "TOUCH", "IDLE", "SCAN", "SIZE", "HELLO",
-        "ROUTES", "PING", "STATS", "CLUSTER", "CHANNELS", "NUMSUB", "NUMPAT");
+        "ROUTES", "PING", "STATS", "CLUSTER", "CHANNELS", "NUMSUB", "NUMPAT", "QUERY", "WAIT");
 
     final Sockets sockets;
     final Near near = new Near();
@@ -76,6 +76,16 @@ public final class Grid implements AutoCloseable {
     public <K, V> GridMap<K, V> map(String name, Codec<K> keys, Codec<V> values) {
         if (name.isEmpty()) throw new IllegalArgumentException("the map name must not be empty");
         return new GridMap<>(new Operations<>(this, name, keys, values, null, null, null, null));
+    }
+
+    /** The queue with this key in the map "default", which is Redis database 0, with the codec that the URL names. */
+    public <V> GridQueue<V> queue(String key) {
+        return this.<V>map(GridQueue.DEFAULT_MAP).queue(key);
+    }
+
+    /** Like {@link #queue(String)}, with another codec. */
+    public <V> GridQueue<V> queue(String key, Codec<V> values) {
+        return map(GridQueue.DEFAULT_MAP, values).queue(key);
     }
 
     /** Waits for a lock, as long as it takes. Its lease is 30 seconds: then it is free again if this program fails. */

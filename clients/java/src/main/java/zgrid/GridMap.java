@@ -21,6 +21,9 @@ import java.util.function.Function;
  * <p>Iterators and streams read the cluster page by page: they return every entry that exists throughout. As in any
  * Map, equals and hashCode depend on the entries, so they read all of them. Keys and values must not be null.
  *
+ * <p>A key that holds a collection, such as a queue, has no single value. It counts in size and keySet, but entrySet
+ * and values skip it, and get throws {@link ZgridException.Refused}.
+ *
  * @param <K> the keys
  * @param <V> the values
  */
@@ -322,6 +325,11 @@ public final class GridMap<K, V> extends AbstractMap<K, V> implements Concurrent
     /** Prepares a watch of this map: {@code users.watch().prefix("eu:").snapshot().open()}. */
     public WatchBuilder<K, V> watch() {
         return new WatchBuilder<>(operations);
+    }
+
+    /** The queue with this key. It uses the map's codec and timeout, but not its TTL or near cache. */
+    public GridQueue<V> queue(K key) {
+        return new GridQueue<>(operations, operations.key(key).clone(), GridQueue.DEFAULT_LEASE);
     }
 
     /** For {@link Grid#commit(Step...)}: the entry must have this version, or be absent if it is 0. */

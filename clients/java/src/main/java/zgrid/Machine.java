@@ -46,7 +46,7 @@ final class Machine {
     final Map<String, Link> links = new LinkedHashMap<>();
     final Map<Long, Request> open = new LinkedHashMap<>(); // In the order of their ids
     final Map<Long, Request> locks = new TreeMap<>(); // Those that wait for a lock
-    final Map<Long, Request> polls = new LinkedHashMap<>(); // CHANGES, which must not hold back any session's ack
+    final Map<Long, Request> polls = new LinkedHashMap<>(); // CHANGES and WAIT, which must not hold back any ack
     List<Link> busy = new ArrayList<>();
     List<Link> connects = new ArrayList<>();
     List<Link> closes = new ArrayList<>();
@@ -281,7 +281,7 @@ final class Machine {
             parts.add(request.data);
             request.state = State.FLYING;
             request.sentAt = now;
-            if (waits) continue; // A LOCK or CHANGES is alone: its reply may take a minute
+            if (waits) continue; // A LOCK, CHANGES or WAIT is alone: its reply may take a minute
             size += cost;
             link.flying++;
             link.bytes += cost;
@@ -519,7 +519,9 @@ final class Machine {
                     && target(request) != link) postpone(request, 0);
             link.queue.removeIf(one -> one.then == null && (one.state != State.QUEUED || one.link != link));
         }
-        for (Request request : List.copyOf(open.values()))
+        List<Request> all = new ArrayList<>(open.values());
+        all.addAll(polls.values());
+        for (Request request : all)
             if (request.state == State.FLYING && request.kind != Kind.UNGUARDED && target(request) != request.link)
                 lost(request);
     }

@@ -16,13 +16,14 @@ final class Request {
     /** QUEUED at a link, FLYING once it is sent, LATER while it waits for another attempt. */
     enum State { QUEUED, FLYING, LATER, DONE }
 
+    static final long WAIT_MAX = 2000; // The default and the limit for the wait of a WAIT, in milliseconds
     private static final int POLL_SLOT = -2; // A separate queue, so that a retried CHANGES delays nothing else
 
     final Object[] record; // Without the id
     final byte[] data;
     final int slot;
     final Kind kind;
-    final boolean poll; // It is a CHANGES
+    final boolean poll; // It is a CHANGES or a WAIT
     long timeout; // In milliseconds, or 0 for the client's
     long id;
     State state = State.QUEUED;
@@ -51,9 +52,10 @@ final class Request {
     private volatile boolean told;
 
     Request(Kind kind, int slot, Object... record) {
-        poll = "CHANGES".equals(record[0]);
+        boolean changes = "CHANGES".equals(record[0]);
+        poll = changes || "WAIT".equals(record[0]);
         this.kind = poll ? Kind.READ : "TRANSACT".equals(record[0]) ? Step.kindOf(record) : kind;
-        this.slot = poll ? POLL_SLOT : slot;
+        this.slot = changes ? POLL_SLOT : slot;
         this.record = record;
         data = Pack.record(record);
     }
@@ -94,8 +96,10 @@ final class Request {
 
     /** How long the server may take to answer, in milliseconds. */
     long patience() {
-        return parks() && record[4] instanceof Map<?, ?> options
-            && options.get("wait") instanceof Number wait ? wait.longValue() : 0;
+        if (!parks()) return 0;
+        if (record[4] instanceof Map<?, ?> options && options.get("wait") instanceof Number wait)
+            return wait.longValue();
+        return "WAIT".equals(record[0]) ? WAIT_MAX : 0;
     }
 
     boolean isTold() {

@@ -44,8 +44,11 @@ final class Scan<K, V> implements Iterator<Map.Entry<K, V>> {
 
     @Override
     public boolean hasNext() {
-        while (at >= items.length && !last) page();
-        return at < items.length;
+        for (;;) {
+            while (withValues && at < items.length && items[at + 1] == null) at += 2; // A collection has no value
+            if (at < items.length || last) return at < items.length;
+            page();
+        }
     }
 
     private void page() {

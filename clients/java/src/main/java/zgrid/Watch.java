@@ -91,9 +91,11 @@ public final class Watch<K, V> implements Iterable<Change<K, V>>, AutoCloseable 
         long ttl = fields[4] instanceof Long left ? left : -1;
         //  A read that follows must not return an older value
         operations.grid().near.forget(operations.name(), (byte[]) fields[1]);
+        String type = kind != Change.Kind.COLLECTION ? null
+            : fields[2] instanceof byte[] name ? Wire.latin(name, 0, name.length) : (String) fields[2];
         return new Change<>(kind, Operations.decode(operations.keys(), fields[1]),
-            Operations.decode(operations.values(), fields[2]), Pack.version(fields[3]),
-            ttl < 0 ? GridMap.FOREVER : Duration.ofMillis(ttl));
+            type == null ? Operations.decode(operations.values(), fields[2]) : null, Pack.version(fields[3]),
+            ttl < 0 ? GridMap.FOREVER : Duration.ofMillis(ttl), type);
     }
 
     boolean isCurrent() {

@@ -83,11 +83,12 @@ public final class CasesTest {
         Files.delete(key);
         Files.delete(directory);
         each(list(cases.get("streams")), one -> stream((Map<?, ?>) one));
-        for (String prefix : List.of("", "feature_")) {
+        for (String prefix : List.of("", "feature_"))
             each((List<?>) cases.get(prefix + "errors"), one -> error(list(one)));
+        for (String prefix : List.of("", "feature_", "queue_"))
             each((List<?>) cases.get(prefix + "scenarios"), one -> play((Map<?, ?>) one, list(cases.get("scenarios"))));
-        }
-        each((List<?>) cases.get("cursors"), one -> FeatureCases.cursor((Map<?, ?>) one));
+        for (String prefix : List.of("", "collection_"))
+            each((List<?>) cases.get(prefix + "cursors"), one -> FeatureCases.cursor((Map<?, ?>) one));
         each((List<?>) cases.get("transactions"), one -> FeatureCases.transaction((Map<?, ?>) one));
     }
 
@@ -139,7 +140,7 @@ public final class CasesTest {
         return switch (op) {
             case "LOCK" -> Kind.WAITS;
             case "PUBLISH", "DESTROY" -> Kind.UNGUARDED;
-            case "GET", "PING", "SIZE" -> Kind.READ;
+            case "GET", "PING", "SIZE", "QUERY" -> Kind.READ;
             default -> Kind.WRITE;
         };
     }

@@ -15,9 +15,11 @@ import java.util.Set;
 import java.util.concurrent.BlockingQueue;
 import java.util.concurrent.Callable;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ExecutionException;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
 import java.util.concurrent.Future;
+import java.util.concurrent.FutureTask;
 import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
@@ -26,9 +28,9 @@ import java.util.concurrent.locks.Lock;
 import java.util.function.Consumer;
 
 /**
- * Watches, transactions, renewing locks, elections and loaders. tests/system/check_client_features.py starts it with
- * the URL of one member of a cluster and that of an unrelated server. The checks use separate maps and run at the same
- * time, because most of them wait for leases.
+ * Watches, transactions, renewing locks, elections, loaders and queues. tests/system/check_client_features.py starts it
+ * with the URL of one member of a cluster and that of an unrelated server. The checks use separate maps and run at the
+ * same time, because most of them wait for leases.
  */
 final class Features {
     private static final Duration PATIENCE = Duration.ofSeconds(60);
@@ -50,7 +52,8 @@ final class Features {
         otherUrl = arguments[1];
         List<Check> checks = List.of(Features::watch, Features::badWatches, Features::transactions,
             Features::badTransactions, Features::election, Features::cutOff, Features::loader,
-            Features::failingLoaders, Features::countersAndDeadlines);
+            Features::failingLoaders, Features::countersAndDeadlines, Features::queue, Features::waitingTakes,
+            Features::collections);
         for (Future<?> one : checks.stream().map(Features::start).toList()) result(one);
         result(start(Features::failover));
         System.out.printf("Java: %d checks passed%n", checks.size() + 1);
@@ -274,9 +277,104 @@ final class Features {
         same(50L, counters.withTimeout(BRIEFLY).withNear(PATIENCE).operations.get("n").request.timeout);
     }
 
+    private static void queue(Grid grid) throws Exception {
+        GridQueue<Object> jobs = grid.queue("java queue", Codec.JSON).withLease(Duration.ofHours(1));
+        same(null, jobs.poll(Duration.ZERO));
+        same(List.of(1L, 3L, 3L), List.of(jobs.push(1), jobs.pushAll(List.of(2, 3)), jobs.pushAll(List.of())));
+        Job<Object> first = jobs.take();
+        same(List.of(1L, 2L, true, false, false, false),
+            List.of(first.value(), jobs.size(), first.ack(), first.ack(), first.extend(LEASE), first.release()));
+
+        try (Grid other = Grid.connect(url)) {
+            same(true, other.queue("java queue").job(jobs.take().receipt()).release());
+        }
+        jobs.take().close();
+        List<Object> seen = new ArrayList<>();
+        for (Job<Object> job : jobs) {
+            try (job) {
+                seen.add(job.value());
+                if (seen.size() == 2) Thread.currentThread().interrupt();
+                same(true, job.ack());
+            }
+        }
+        same(List.of(true, List.of(2L, 3L)), List.of(Thread.interrupted(), seen));
+        same(null, jobs.poll(BRIEFLY));
+
+        same(1L, result(jobs.pushAsync(4)));
+        Job<Object> expired = jobs.withLease(BRIEFLY).take();
+        Job<Object> again = jobs.poll(Duration.ofSeconds(20)); // The default lease would be too long for this
+        same(List.of(4L, false, true), List.of(again.value(), expired.ack(), result(again.extendAsync(BRIEFLY))));
+        same(true, result(jobs.pollAsync(PATIENCE).thenCompose(Job::ackAsync)));
+
+        grid.queue("java queue", Codec.TEXT).push("not JSON");
+        Job<Object> unreadable = jobs.take();
+        fails(ZgridException.CodecError.class, unreadable::value);
+        same(List.of(true, 0L), List.of(unreadable.ack(), result(jobs.sizeAsync())));
+        fails(ZgridException.Refused.class, jobs.job("garbled")::ack);
+        fails(IllegalArgumentException.class, () -> jobs.withLease(Duration.ZERO));
+        fails(ZgridException.Refused.class, grid.map("loose").queue("java queue")::take);
+        fails(ZgridException.Refused.class, () -> grid.map("java queues").withFence(1).queue("fenced"));
+    }
+
+    /** Waits until the client has this many WAIT or CHANGES requests open. */
+    private static void awaitPolls(Grid grid, int count) throws Exception {
+        for (;; Thread.sleep(1)) {
+            Lock frozen = freeze(grid);
+            int open = grid.sockets.machine.polls.size();
+            frozen.unlock();
+            if (open == count) return;
+        }
+    }
+
+    private static void waitingTakes(Grid grid) throws Exception {
+        GridMap<String, String> queues = grid.map("java queues", Codec.TEXT).withTimeout(PATIENCE);
+        GridQueue<String> jobs = queues.queue("idle").withLease(Duration.ofHours(1));
+        Future<Job<String>> woken = POOL.submit(jobs::take);
+        awaitPolls(grid, 1);
+        jobs.push("wake up");
+        same("wake up", result(woken).value());
+
+        jobs.push("too late");
+        Lock frozen = freeze(grid);
+        jobs.pollAsync(PATIENCE).cancel(false); // Its TAKE is already under way, so the job must be released
+        frozen.unlock();
+        same("too late", jobs.take().value());
+
+        FutureTask<?> interrupted = new FutureTask<>(jobs::take);
+        Thread worker = Callbacks.daemon(interrupted, "worker");
+        worker.start();
+        awaitPolls(grid, 1);
+        worker.interrupt();
+        same(InterruptedException.class, fails(ExecutionException.class, interrupted::get).getCause().getClass());
+        awaitPolls(grid, 0);
+
+        Future<?> closed = POOL.submit(() -> fails(ZgridException.Closed.class, jobs::take));
+        awaitPolls(grid, 1);
+        grid.close();
+        result(closed);
+    }
+
+    private static void collections(Grid grid) throws Exception {
+        GridMap<String, String> mixed = grid.map("java collections", Codec.TEXT).withNear(PATIENCE);
+        try (Watch<String, Object> changes = grid.map(mixed.name(), Codec.JSON).watch().key("list").open()) {
+            same(null, mixed.get("list"));
+            mixed.set("empty", "");
+            mixed.queue("list").push("a");
+            Change<String, Object> change = changes.poll(PATIENCE);
+            same("COLLECTION list null", change.kind() + " " + change.type() + " " + change.value());
+            same("WRONGTYPE", Status.name(fails(ZgridException.Refused.class, () -> mixed.get("list")).status));
+            same("WRONGTYPE", Status.name(fails(ZgridException.Refused.class, mixed.queue("empty")::take).status));
+            same(List.of(Map.entry("empty", "")), List.copyOf(mixed.entrySet()));
+            same(Set.of("empty", "list"), Set.copyOf(mixed.keySet()));
+            same(List.of(true, true, Change.Kind.DELETE),
+                List.of(mixed.containsKey("list"), mixed.delete("list"), changes.poll(PATIENCE).kind()));
+        }
+    }
+
     /**
-     * Has the client's member killed while a watch is open, one transaction has read its keys, and others are
-     * committing. Each transfer also counts itself, so the watch must deliver the numbers from 1 up without a gap.
+     * Has the client's member killed while a watch is open, workers are waiting, one transaction has read its keys, and
+     * others are committing. Each transfer also counts itself, so the watch must deliver the numbers from 1 up without
+     * a gap.
      */
     private static void failover(Grid grid) throws Exception {
         BlockingQueue<ConnectionState> states = new LinkedBlockingQueue<>();
@@ -306,6 +404,9 @@ final class Features {
             }
             return number;
         });
+        List<Future<Job<String>>> workers = new ArrayList<>();
+        for (int number = 0; number < 8; number++) // With this many queues, the victim is likely to own one
+            workers.add(grid.queue("java failover " + number, Codec.TEXT).pollAsync(GridMap.FOREVER));
         grid.transact(PATIENCE, tx -> {
             Bank.transfer(tx, "java second bank", "java second count", "n");
             if (killed.get()) return null;
@@ -314,6 +415,10 @@ final class Features {
             return killed.getAndSet(true);
         });
         same("1", grid.map("java second count", Codec.TEXT).get("n"));
+        for (int number = 0; number < workers.size(); number++) {
+            grid.queue("java failover " + number, Codec.TEXT).push("after");
+            same("after", result(workers.get(number)).value());
+        }
         same(result(made).toString(), transfers.remove("n"));
         same(result(made), result(last));
         same(0L, grid.transact(tx -> Bank.total(tx, "java bank")));

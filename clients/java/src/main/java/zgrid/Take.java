@@ -1,0 +1,85 @@
+//  SPDX-License-Identifier: MPL-2.0
+package zgrid;
+
+import java.time.Duration;
+import java.util.Map;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ExecutionException;
+import java.util.concurrent.TimeUnit;
+import zgrid.Request.Kind;
+
+/** One wait for a job. It alternates between TAKE and WAIT, and each reply triggers the next request. */
+final class Take<V> {
+    private final GridQueue<V> queue;
+    private final long end;
+    private final Thread caller = Thread.currentThread();
+    private final CompletableFuture<Job<V>> result = new CompletableFuture<>();
+    private volatile Request pending;
+
+    Take(GridQueue<V> queue, Duration wait) {
+        this.queue = queue;
+        end = Sockets.now() + Math.max(0, Math.min(Machine.NEVER, TimeUnit.MILLISECONDS.convert(wait)));
+    }
+
+    CompletableFuture<Job<V>> start() {
+        take();
+        //  If the caller gives up during a TAKE, that continues, so that its job can be released
+        result.whenComplete((job, fault) -> {
+            Request request = pending;
+            if (request.poll && !request.isTold()) queue.sockets.abandon(request);
+        });
+        return result;
+    }
+
+    Job<V> await() throws InterruptedException {
+        try {
+            return start().get();
+        } catch (ExecutionException fault) {
+            throw (RuntimeException) fault.getCause().fillInStackTrace();
+        } catch (InterruptedException stop) {
+            if (!result.cancel(false)) result.thenAccept(job -> { // The result has arrived in the meantime
+                if (job != null) job.releaseAsync();
+            });
+            throw stop;
+        }
+    }
+
+    private void take() {
+        send(queue.takeRequest());
+    }
+
+    private void send(Request request) {
+        if (result.isDone()) return;
+        request.asker = caller;
+        request.listener = reply -> {
+            try {
+                handle(reply);
+            } catch (RuntimeException fault) {
+                result.completeExceptionally(fault);
+            }
+        };
+        pending = request;
+        queue.sockets.run(request);
+    }
+
+    private void handle(Request reply) {
+        long left = end - Sockets.now();
+        if (reply.status == Status.OK) {
+            if (reply.poll) take();
+            else deliver((Object[]) reply.value);
+        } else if (reply.status == Status.NOTFOUND) {
+            if (left <= 0) result.complete(null);
+            else send(queue.request(Kind.READ, "WAIT", null, Map.of("wait", Math.min(left, Request.WAIT_MAX))));
+        } else {
+            ZgridException fault = Call.failure(reply);
+            if (!fault.isTransient() || left <= 0 && !reply.poll) throw fault;
+            //  Repeating a TAKE whose reply was lost is safe, because its job returns when the lease ends
+            CompletableFuture.delayedExecutor(Call.RETRY_PAUSE, TimeUnit.MILLISECONDS).execute(this::take);
+        }
+    }
+
+    private void deliver(Object[] parts) {
+        Job<V> job = new Job<>(queue, (String) parts[0], (byte[]) parts[1]);
+        if (!result.complete(job)) job.releaseAsync();
+    }
+}
