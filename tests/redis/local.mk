@@ -16,6 +16,8 @@ REDIS_TESTS = tests/redis/check_redis_lines.py tests/redis/check_redis_clients.p
     tests/redis/check_redis_ioredis.py tests/redis/check_redis_node_redis.py tests/redis/check_redis_go.py \
     tests/redis/check_redis_load.py tests/redis/check_redis_olric.py tests/redis/check_redis_recipes.py \
     tests/redis/check_redis_caches.py tests/redis/check_redis_events.py tests/redis/check_redis_sums.py tests/redis/check_redis_transactions.py
+REDIS_TESTS += tests/redis/check_redis_asynq.py
+EXTRA_DIST += tests/redis/recipes/asynq/go.mod tests/redis/recipes/asynq/go.sum tests/redis/recipes/asynq/main.go
 REDIS_TESTS += tests/redis/check_redis_import.py tests/redis/check_redis_mirror.py
 EXTRA_DIST += tests/redis/imports.py
 EXTRA_DIST += tests/redis/queues/node/package.json tests/redis/queues/node/package-lock.json
@@ -43,7 +45,7 @@ interop: all
 	$(SHELL) $(srcdir)/tests/redis/recipes/install.sh '$(abs_top_builddir)/redis-recipes' all
 	$(SHELL) $(srcdir)/tests/interop/zeromq/install.sh '$(abs_top_builddir)/zeromq-clients'
 	$(MAKE) $(AM_MAKEFLAGS) check TESTS='tests/redis/check_redis_recipes.py tests/system/check_zeromq.py \
-	    tests/redis/check_redis_import.py'
+	    tests/redis/check_redis_asynq.py tests/redis/check_redis_import.py'
 clean-local:
 	rm -rf '$(abs_top_builddir)/redis-recipes' '$(abs_top_builddir)/redis-clients' '$(abs_top_builddir)/redis-go' '$(abs_top_builddir)/zeromq-clients'
 .PHONY: check-redis redis-clients interop

@@ -23,6 +23,7 @@ sh "$here/../node/install.sh" "$folder/node" "$here/node"
 if [ -x "$(command -v go)" ]; then
     export GOFLAGS=-mod=readonly GOTOOLCHAIN=local
     (cd "$here/go" && go build -buildvcs=false -o "$folder/go_recipes" .)
+    (cd "$here/asynq" && go build -buildvcs=false -o "$folder/asynq_recipes" .)
     (cd "$here/olric" && go build -buildvcs=false -o "$folder/olric_recipes" .)
     (cd "$here/olric" && go build -buildvcs=false -o "$folder/olric_server" \
         github.com/olric-data/olric/cmd/olric-server)
