@@ -101,35 +101,21 @@ collection_count (bytes_t head)
 //  ------------------------------------------------------------------------------------------------
 //  Executing
 
-//  The converted hash is stored only if the command goes on to change it.
+//  Converts a small hash of release 0.2. It is stored only if the command goes on to change it.
 static bool
-s_open_small_hash (collection_op_t *op, bytes_t value)
+s_open_small_hash (collection_op_t *op)
 {
+    bytes_t value = bytes_of (op->stored.value.data, op->stored.value.size);
+    collection_type_t wanted = op->command->type;
     small_hash_field_t field;
+    if (!op->stored.exists || op->stored.is_collection || !small_hash_is_one (value)
+        || (wanted != COLLECTION_HASH && wanted != COLLECTION_NONE))
+        return false;
     pages_open (op->pages, op->key, NULL, COLLECTION_HASH);
     for (size_t at = 0; op_is_sound (op) && small_hash_next (value, &at, &field);)
         hash_put (op->pages, field.name, field.value);
     op->pages->changed = false;
-    return op_is_sound (op);
-}
-
-bool
-op_open (collection_op_t *op)
-{
-    const collection_key_t *stored = &op->stored;
-    bytes_t value = bytes_of (stored->value.data, stored->value.size);
-    collection_type_t wanted = op->command->type;
-    if (!stored->exists)
-        return pages_open (op->pages, op->key, NULL, wanted == COLLECTION_NONE ? COLLECTION_HASH : wanted);
-    collection_type_t type = collection_type_of (value, stored->is_collection);
-    if (stored->is_collection && !pages_open (op->pages, op->key, &stored->value, type))
-        return false;
-    if (type == COLLECTION_NONE || (wanted != COLLECTION_NONE && type != wanted)) {
-        op->status = ZGRID_WRONGTYPE;
-        op->error = COLLECTION_WRONG_TYPE;
-        return false;
-    }
-    return stored->is_collection || s_open_small_hash (op, value);
+    return true;
 }
 
 void
@@ -148,6 +134,7 @@ collection_execute (collection_op_t *op)
     op->status = ZGRID_OK;
     op->error = NULL;
     pages_close (pages);
+    op->is_converted = s_open_small_hash (op);
     op->command->function (op);
     if (op_is_sound (op) && pages->garbage.size)
         garbage_settle (pages, S_FREED_AT_ONCE);

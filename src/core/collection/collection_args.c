@@ -15,6 +15,24 @@
 #define S_SCAN_COUNT 10
 #define S_SCAN_STEPS 20000000 // About 20 ms of pattern matching
 
+bool
+op_open (collection_op_t *op)
+{
+    const collection_key_t *stored = &op->stored;
+    collection_type_t wanted = op->command->type;
+    if (op->is_converted)
+        return op_is_sound (op);
+    if (!stored->exists)
+        return pages_open (op->pages, op->key, NULL, wanted == COLLECTION_NONE ? COLLECTION_HASH : wanted);
+    if (stored->is_collection && !pages_open (op->pages, op->key, &stored->value, COLLECTION_NONE))
+        return false;
+    if (stored->is_collection && (wanted == COLLECTION_NONE || wanted == pages_type (op->pages)))
+        return true;
+    op->status = ZGRID_WRONGTYPE;
+    op->error = COLLECTION_WRONG_TYPE;
+    return false;
+}
+
 static bool
 s_fail (collection_op_t *op, unsigned status, const char *error)
 {

@@ -32,8 +32,9 @@ collection_fn zset_add, zset_remove, zset_remove_range, zset_pop, zset_score, zs
     zset_range, zset_random_members, zset_scan;
 collection_fn stream_add, stream_remove, stream_trim, stream_set_id, stream_range, stream_info, stream_after;
 
-//  collection.c: checks the key's type and opens its pages. Commands call it where Redis looks up the key, so
-//  that the same error comes first. Like the functions below, it returns false if the command has failed.
+//  collection_args.c: checks the key's type and opens its pages. Commands call it where Redis looks up the
+//  key, so that the same error comes first. Like the functions below, it returns false if the command has
+//  failed.
 bool
 op_open (collection_op_t *op);
 //  hashes.c: stores a field, and returns true if it is new.

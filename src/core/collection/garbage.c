@@ -65,7 +65,7 @@ static bool
 s_store (pages_t *pages, const page_view_t *replaced)
 {
     bytes_t list = buf_bytes (&pages->garbage);
-    page_t *page = pages_add_blob (pages, &list, 1, replaced);
+    tree_page_t *page = pages_add_blob (pages, &list, 1, replaced);
     if (page)
         page->is_garbage = true;
     return page != NULL;

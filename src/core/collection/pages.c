@@ -52,15 +52,15 @@ pages_node_key (pages_t *self, uint64_t number)
 //  ------------------------------------------------------------------------------------------------
 //  Memory
 
-static page_t *
+static tree_page_t *
 s_allocate (pages_t *self, size_t room)
 {
-    size_t size = sizeof (page_t) + room + (room == PAGE_ROOM ? PAGE_PATCH_MAX : 0);
+    size_t size = sizeof (tree_page_t) + room + (room == PAGE_ROOM ? PAGE_PATCH_MAX : 0);
     if ((self->memory += size) > self->source.memory_max) {
         pages_fail (self, PAGES_TOO_LARGE);
         return NULL;
     }
-    page_t *page = room == PAGE_ROOM ? self->spare : NULL;
+    tree_page_t *page = room == PAGE_ROOM ? self->spare : NULL;
     if (page) {
         self->spare = page->next;
         self->spares--;
@@ -68,12 +68,12 @@ s_allocate (pages_t *self, size_t room)
         pages_fail (self, PAGES_NO_MEMORY);
         return NULL;
     }
-    *page = (page_t) { .room = room };
+    *page = (tree_page_t) { .room = room };
     return page;
 }
 
 static void
-s_release (pages_t *self, page_t *page)
+s_release (pages_t *self, tree_page_t *page)
 {
     if (page->room != PAGE_ROOM || self->spares == S_SPARES) {
         mem_free (page);
@@ -84,14 +84,14 @@ s_release (pages_t *self, page_t *page)
     self->spares++;
 }
 
-static page_t *
+static tree_page_t *
 s_add (pages_t *self, const page_view_t *view, size_t room)
 {
     if (!hash_table_reserve (&self->by_number)) {
         pages_fail (self, PAGES_NO_MEMORY);
         return NULL;
     }
-    page_t *page = s_allocate (self, room);
+    tree_page_t *page = s_allocate (self, room);
     if (!page)
         return NULL;
     page->view = *view;
@@ -104,16 +104,16 @@ s_add (pages_t *self, const page_view_t *view, size_t room)
 }
 
 //  hash_mix is a bijection, so the hash identifies the page.
-static page_t *
+static tree_page_t *
 s_find (const pages_t *self, uint64_t number)
 {
-    return self->first ? (page_t *) hash_table_find (&self->by_number, hash_mix (number)) : NULL;
+    return self->first ? (tree_page_t *) hash_table_find (&self->by_number, hash_mix (number)) : NULL;
 }
 
 void
 pages_close (pages_t *self)
 {
-    for (page_t *page; (page = self->first);) {
+    for (tree_page_t *page; (page = self->first);) {
         self->first = page->next;
         hash_table_remove (&self->by_number, &page->link);
         s_release (self, page);
@@ -133,7 +133,7 @@ void
 pages_clear (pages_t *self)
 {
     pages_close (self);
-    for (page_t *page; (page = self->spare);) {
+    for (tree_page_t *page; (page = self->spare);) {
         self->spare = page->next;
         mem_free (page);
     }
@@ -157,7 +157,7 @@ pages_open (pages_t *self, bytes_t key, const page_view_t *head, collection_type
 {
     pages_close (self);
     self->key = key;
-    page_t *page = self->head = s_allocate (self, PAGE_ROOM);
+    tree_page_t *page = self->head = s_allocate (self, PAGE_ROOM);
     if (!page)
         return false;
     if (head) {
@@ -204,7 +204,7 @@ s_next_number (pages_t *self)
 bool
 pages_find (pages_t *self, uint64_t number, page_view_t *view)
 {
-    const page_t *page = s_find (self, number);
+    const tree_page_t *page = s_find (self, number);
     if (page) {
         *view = page->view;
         return !page->freed;
@@ -219,10 +219,10 @@ pages_read (pages_t *self, uint64_t number, page_view_t *view)
     return pages_find (self, number, view) || pages_fail (self, PAGES_DAMAGED);
 }
 
-page_t *
+tree_page_t *
 pages_edit (pages_t *self, const page_view_t *view)
 {
-    page_t *page = view->number ? s_find (self, view->number) : self->head;
+    tree_page_t *page = view->number ? s_find (self, view->number) : self->head;
     if (!page)
         return s_add (self, view, PAGE_ROOM);
     if (page->room == PAGE_ROOM && !page->freed)
@@ -231,10 +231,10 @@ pages_edit (pages_t *self, const page_view_t *view)
     return NULL;
 }
 
-static page_t *
+static tree_page_t *
 s_create (pages_t *self, page_view_t view, const bytes_t *parts, size_t count, size_t room)
 {
-    page_t *page = view.number ? s_add (self, &view, room) : NULL;
+    tree_page_t *page = view.number ? s_add (self, &view, room) : NULL;
     if (!page)
         return NULL;
     page->view.data = page->bytes;
@@ -246,13 +246,13 @@ s_create (pages_t *self, page_view_t view, const bytes_t *parts, size_t count, s
     return page;
 }
 
-page_t *
+tree_page_t *
 pages_add_node (pages_t *self, bytes_t content)
 {
     return s_create (self, (page_view_t) { .number = s_next_number (self) }, &content, 1, PAGE_ROOM);
 }
 
-page_t *
+tree_page_t *
 pages_add_blob (pages_t *self, const bytes_t *parts, size_t count, const page_view_t *replaced)
 {
     size_t size = 0;
@@ -265,7 +265,7 @@ pages_add_blob (pages_t *self, const bytes_t *parts, size_t count, const page_vi
 bool
 pages_free (pages_t *self, uint64_t number)
 {
-    page_t *page = s_find (self, number);
+    tree_page_t *page = s_find (self, number);
     if (!page && !(page = s_add (self, &(page_view_t) { .number = number }, 0)))
         return false;
     page->freed = true;
@@ -290,7 +290,7 @@ s_splice (uint8_t data[PAGE_ROOM], size_t *size_p, size_t at, size_t removed, by
 }
 
 bool
-pages_splice (pages_t *self, page_t *page, size_t at, size_t removed, bytes_t added)
+pages_splice (pages_t *self, tree_page_t *page, size_t at, size_t removed, bytes_t added)
 {
     page_view_t *view = &page->view;
     if (view->size > PAGE_ROOM)
@@ -312,7 +312,7 @@ pages_splice (pages_t *self, page_t *page, size_t at, size_t removed, bytes_t ad
 }
 
 bytes_t
-page_patch (const page_t *page)
+page_patch (const tree_page_t *page)
 {
     bool useful = page->view.stored && page->patch_size <= PAGE_PATCH_MAX
                   && page->patch_size + 2 * sizeof (uint64_t) < page->view.size;

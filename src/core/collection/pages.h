@@ -66,7 +66,7 @@ typedef struct page {
     bool is_garbage; // A list of subtrees that are to be freed (garbage.h)
     void *reserved;  // For the code that stores the page
     uint8_t bytes[]; // `room` bytes for the data; then the patch, if `room` is PAGE_ROOM
-} page_t;
+} tree_page_t;
 
 typedef enum { PAGES_OK, PAGES_NO_MEMORY, PAGES_TOO_LARGE, PAGES_DAMAGED } pages_status_t;
 
@@ -84,11 +84,11 @@ typedef struct {
     pages_source_t source;
     pages_status_t status; // The first failure. After one, the pages must not be stored
     bytes_t key;           // Of the collection
-    page_t *head;
+    tree_page_t *head;
     bool changed;
     size_t root;  // Offset of the root node in the head
     size_t width; // Bytes of a sort key: 8, or 0 for a list
-    page_t *first, *spare;
+    tree_page_t *first, *spare;
     uint32_t spares;
     hash_table_t by_number;
     size_t memory;
@@ -124,28 +124,28 @@ pages_find (pages_t *self, uint64_t number, page_view_t *view);
 bool
 pages_read (pages_t *self, uint64_t number, page_view_t *view);
 //  Returns the private copy of a tree node.
-page_t *
+tree_page_t *
 pages_edit (pages_t *self, const page_view_t *view);
 //  Creates a tree node.
-page_t *
+tree_page_t *
 pages_add_node (pages_t *self, bytes_t content);
 //  Creates a page that is never edited, from the concatenated parts. If `replaced` is not NULL, it takes that
 //  node's place.
-page_t *
+tree_page_t *
 pages_add_blob (pages_t *self, const bytes_t *parts, size_t count, const page_view_t *replaced);
 bool
 pages_free (pages_t *self, uint64_t number);
 
 //  Replaces `removed` bytes at an offset. Every change of a page goes through here.
 bool
-pages_splice (pages_t *self, page_t *page, size_t at, size_t removed, bytes_t added);
+pages_splice (pages_t *self, tree_page_t *page, size_t at, size_t removed, bytes_t added);
 //  Empties the root, and gives the collection another type.
 bool
 pages_reset (pages_t *self, collection_type_t type);
 
 //  Returns the page's patch, or no bytes if the whole page has to be logged.
 bytes_t
-page_patch (const page_t *page);
+page_patch (const tree_page_t *page);
 //  Applies a patch to a stored value. Returns false if it does not fit the value.
 bool
 page_apply_patch (bytes_t value, bytes_t patch, uint8_t result[PAGE_ROOM], size_t *size_p);

@@ -15,7 +15,7 @@ static const bytes_t s_nothing = { NULL, 0 };
 typedef struct {
     pages_t *pages;
     int leaf;
-    page_t *nodes[TREE_LEVELS];
+    tree_page_t *nodes[TREE_LEVELS];
     size_t at[TREE_LEVELS];
     bool is_first, is_last; // The position is at that end of the whole tree
 } s_path_t;
@@ -29,19 +29,19 @@ s_damaged (pages_t *pages)
 }
 
 static size_t
-s_start (const pages_t *pages, const page_t *node)
+s_start (const pages_t *pages, const tree_page_t *node)
 {
     return node == pages->head ? pages->root : 0;
 }
 
 static bytes_t
-s_part (const page_t *node, size_t from, size_t to)
+s_part (const tree_page_t *node, size_t from, size_t to)
 {
     return bytes_of (node->view.data + from, to - from);
 }
 
 static bool
-s_add_to (pages_t *pages, page_t *node, size_t at, uint32_t more)
+s_add_to (pages_t *pages, tree_page_t *node, size_t at, uint32_t more)
 {
     if (at + sizeof more > node->view.size)
         return s_damaged (pages);
@@ -86,7 +86,8 @@ s_edit_path (s_path_t *self, const tree_cursor_t *cursor, uint32_t more, size_t 
 //  Splitting
 
 static bool
-s_link (pages_t *pages, page_t *parent, size_t at, const page_t *child, uint32_t count, uint64_t key)
+s_link (pages_t *pages, tree_page_t *parent, size_t at, const tree_page_t *child, uint32_t count,
+        uint64_t key)
 {
     uint8_t link[TREE_LINK_KEY + sizeof key];
     memcpy (link, &child->view.number, PAGES_NUMBER_SIZE);
@@ -96,14 +97,14 @@ s_link (pages_t *pages, page_t *parent, size_t at, const page_t *child, uint32_t
 }
 
 //  The head has to keep its key, so its items move down into a new node.
-static page_t *
+static tree_page_t *
 s_lower_root (pages_t *pages)
 {
-    page_t *head = pages->head;
+    tree_page_t *head = pages->head;
     uint8_t root[PAGE_ROOM];
     size_t size = head->view.size - pages->root;
     memcpy (root, head->view.data + pages->root, size);
-    page_t *node = pages_add_node (pages, bytes_of (root, size));
+    tree_page_t *node = pages_add_node (pages, bytes_of (root, size));
     bool done = node && pages_splice (pages, head, pages->root, size, s_nothing) && s_add_height (pages, 1)
                 && s_link (pages, head, pages->root, node, tree_count (pages), 0);
     return done ? node : NULL;
@@ -111,7 +112,7 @@ s_lower_root (pages_t *pages)
 
 //  Returns the offset at which a node is split, or 0 if it is damaged.
 static size_t
-s_find_cut (const pages_t *pages, const page_t *node, bool is_leaf, s_cut_t cut)
+s_find_cut (const pages_t *pages, const tree_page_t *node, bool is_leaf, s_cut_t cut)
 {
     const uint8_t *data = node->view.data;
     size_t end = node->view.size, at = 0;
@@ -126,14 +127,14 @@ s_find_cut (const pages_t *pages, const page_t *node, bool is_leaf, s_cut_t cut)
 }
 
 static uint64_t
-s_key_at (const pages_t *pages, const page_t *node, size_t at)
+s_key_at (const pages_t *pages, const tree_page_t *node, size_t at)
 {
     return pages->width ? bytes_load8 (node->view.data + at) : 0;
 }
 
 //  The new node gets the smaller part, which keeps the log entry small.
 static bool
-s_split_node (pages_t *pages, page_t *node, bool is_leaf, s_cut_t cut, page_t *parent, size_t link)
+s_split_node (pages_t *pages, tree_page_t *node, bool is_leaf, s_cut_t cut, tree_page_t *parent, size_t link)
 {
     size_t at = s_find_cut (pages, node, is_leaf, cut);
     if (at == 0)
@@ -143,7 +144,7 @@ s_split_node (pages_t *pages, page_t *node, bool is_leaf, s_cut_t cut, page_t *p
     uint64_t high = s_key_at (pages, node, at + (is_leaf ? 0 : TREE_LINK_KEY));
     bytes_t moved = front ? s_part (node, 0, at) : s_part (node, at, node->view.size);
     uint32_t count = tree_count_part (pages, moved, is_leaf);
-    const page_t *added = pages_add_node (pages, moved);
+    const tree_page_t *added = pages_add_node (pages, moved);
     if (!added || !pages_splice (pages, node, front ? 0 : at, moved.size, s_nothing)
         || !s_add_to (pages, parent, link + TREE_LINK_COUNT, -count))
         return false;
@@ -160,7 +161,7 @@ s_split (const s_path_t *self, s_cut_t cut)
     for (int depth = self->leaf; self->nodes[depth]->view.size > PAGE_SIZE_MAX; depth--) {
         bool is_leaf = depth == self->leaf;
         if (depth == 0) {
-            page_t *node = s_lower_root (pages);
+            tree_page_t *node = s_lower_root (pages);
             return node && s_split_node (pages, node, is_leaf, cut, pages->head, pages->root);
         }
         if (!s_split_node (pages, self->nodes[depth], is_leaf, cut, self->nodes[depth - 1],
@@ -183,7 +184,7 @@ s_encode (pages_t *pages, uint64_t key, const bytes_t *parts, size_t count, uint
     for (size_t at = 0; at < count; at++)
         size += parts[at].size;
     if (size > TREE_INLINE_MAX) {
-        const page_t *blob = pages_add_blob (pages, parts, count, NULL);
+        const tree_page_t *blob = pages_add_blob (pages, parts, count, NULL);
         if (!blob)
             return 0;
         *to++ = TREE_BLOB;
@@ -244,7 +245,7 @@ tree_replace (tree_cursor_t *self, const bytes_t *parts, size_t count)
     const tree_level_t *leaf = &self->levels[self->leaf];
     //  The inner nodes change only if the leaf has to be split.
     if (leaf->node.size - removed + size <= PAGE_SIZE_MAX) {
-        page_t *node = pages_edit (pages, &leaf->node);
+        tree_page_t *node = pages_edit (pages, &leaf->node);
         return node && pages_splice (pages, node, leaf->at, removed, bytes_of (item, size));
     }
     return s_edit_path (&path, self, 0, removed)
@@ -259,7 +260,7 @@ tree_replace (tree_cursor_t *self, const bytes_t *parts, size_t count)
 static bool
 s_raise_root (pages_t *pages)
 {
-    page_t *head = pages->head;
+    tree_page_t *head = pages->head;
     size_t step = tree_link_size (pages);
     page_view_t only;
     if (head->view.size == pages->root && pages_head (pages)[HEAD_HEIGHT])
@@ -279,7 +280,7 @@ s_raise_root (pages_t *pages)
 
 //  Moves the items of the child at `link` into its left neighbor, if they fit. Returns true if it did.
 static bool
-s_merge_left (pages_t *pages, page_t *parent, size_t link, bool is_leaf)
+s_merge_left (pages_t *pages, tree_page_t *parent, size_t link, bool is_leaf)
 {
     const uint8_t *right_link = parent->view.data + link;
     size_t step = tree_link_size (pages);
@@ -287,7 +288,7 @@ s_merge_left (pages_t *pages, page_t *parent, size_t link, bool is_leaf)
     if (!tree_read_child (pages, right_link - step, is_leaf, &left)
         || !tree_read_child (pages, right_link, is_leaf, &right) || left.size + right.size > S_MERGED)
         return false;
-    page_t *node = left.number == right.number ? NULL : pages_edit (pages, &left);
+    tree_page_t *node = left.number == right.number ? NULL : pages_edit (pages, &left);
     if (!node || node == parent
         || !pages_splice (pages, node, left.size, 0, bytes_of (right.data, right.size)))
         return s_damaged (pages);
@@ -306,7 +307,7 @@ s_shrink (const s_path_t *self)
     pages_t *pages = self->pages;
     size_t step = tree_link_size (pages);
     for (int depth = self->leaf; depth > 0; depth--) {
-        page_t *parent = self->nodes[depth - 1];
+        tree_page_t *parent = self->nodes[depth - 1];
         size_t link = self->at[depth - 1], start = s_start (pages, parent),
                size = self->nodes[depth]->view.size;
         if (size) {
@@ -335,7 +336,7 @@ tree_remove (tree_cursor_t *self)
 }
 
 static bool
-s_trim_leaf (pages_t *pages, page_t *node, uint32_t first, uint32_t count)
+s_trim_leaf (pages_t *pages, tree_page_t *node, uint32_t first, uint32_t count)
 {
     const uint8_t *data = node->view.data, *end = data + node->view.size;
     size_t from = s_start (pages, node), to = from;
@@ -354,7 +355,7 @@ s_trim_leaf (pages_t *pages, page_t *node, uint32_t first, uint32_t count)
 //  left of it. Finds the first child that the range still overlaps, and makes *first_p relative to that
 //  child.
 static bool
-s_trim_inner (pages_t *pages, page_t *node, unsigned height, uint32_t *first_p, uint32_t *count_p,
+s_trim_inner (pages_t *pages, tree_page_t *node, unsigned height, uint32_t *first_p, uint32_t *count_p,
               size_t *link_p)
 {
     size_t step = tree_link_size (pages), from = s_start (pages, node), end = node->view.size;
@@ -377,7 +378,7 @@ static uint32_t
 s_trim_once (pages_t *pages, uint32_t first, uint32_t count)
 {
     unsigned height = pages_head (pages)[HEAD_HEIGHT];
-    page_t *nodes[TREE_LEVELS] = { pages->head };
+    tree_page_t *nodes[TREE_LEVELS] = { pages->head };
     size_t links[TREE_LEVELS];
     uint32_t removed = 0;
     unsigned depth = 0;

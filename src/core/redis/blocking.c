@@ -205,6 +205,27 @@ s_hinted (redis_request_t *asker, const reply_t *reply, uint64_t mark)
     s_attend (queue);
 }
 
+static void
+s_forget (redis_request_t *request)
+{
+    s_blocked_t *self = request->connection->blocked;
+    if (self->request != request)
+        return;
+    request->connection->blocked = NULL;
+    s_leave_queues (self);
+    s_end_attempt (self);
+    timer_heap_unset (&s_of (request)->timers, &self->timer);
+    mem_free (self);
+}
+
+static void
+s_finish (redis_connection_t *connection)
+{
+    blocking_interrupt (connection, NULL);
+}
+
+static const blocking_hooks_t s_hooks = { s_forget, s_finish };
+
 void
 blocking_begin (redis_request_t *request, uint32_t first, uint32_t count, uint64_t timeout_ms,
                 blocking_attempt_fn *attempt)
@@ -230,20 +251,8 @@ blocking_begin (redis_request_t *request, uint32_t first, uint32_t count, uint64
     self->first = first;
     self->count = count;
     request->connection->blocked = self;
+    request->connection->blocked_hooks = &s_hooks;
     s_attempt (self);
-}
-
-void
-blocking_forget (redis_request_t *request)
-{
-    s_blocked_t *self = request->connection->blocked;
-    if (self->request != request)
-        return;
-    request->connection->blocked = NULL;
-    s_leave_queues (self);
-    s_end_attempt (self);
-    timer_heap_unset (&s_of (request)->timers, &self->timer);
-    mem_free (self);
 }
 
 static void

@@ -21,6 +21,12 @@ typedef struct {
     bool stopped;
 } blocking_t;
 
+//  How a connection tells its blocked command what happens to it.
+typedef struct {
+    void (*on_leave) (redis_request_t *request);        // A request leaves the connection
+    void (*on_finish) (redis_connection_t *connection); // The client has disconnected
+} blocking_hooks_t;
+
 //  An attempt ends by answering the request, or by calling blocking_wait or blocking_retry.
 typedef void (blocking_attempt_fn) (redis_request_t *request);
 
@@ -43,9 +49,6 @@ blocking_is_behind (const redis_request_t *request);
 bool
 blocking_is_abandoned (const redis_request_t *request);
 
-//  Called when a request leaves its connection.
-void
-blocking_forget (redis_request_t *request);
 //  Ends the connection's wait like a timeout, or with an error. Returns false if it is not waiting.
 bool
 blocking_interrupt (redis_connection_t *connection, const char *error);

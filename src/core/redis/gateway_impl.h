@@ -177,12 +177,13 @@ struct connection {
     resp_t *resp;
     resp_limits_t limits; // Smaller before AUTH
     buf_t input, output;
-    size_t read, written;          // Bytes of input and output already processed
-    uint64_t sent;                 // All bytes ever written
-    struct blocked *blocked;       // Its first command is a blocking one; may be NULL
-    deliveries_t deliveries;       // Elements that have not been acknowledged yet
-    shared_buffer_t *shared_input; // Keeps the input buffer alive; NULL: no part of it is shared
-    redis_request_t *first, *last; // Commands that are not fully answered
+    size_t read, written;                  // Bytes of input and output already processed
+    uint64_t sent;                         // All bytes ever written
+    struct blocked *blocked;               // Its first command is a blocking one; may be NULL
+    const blocking_hooks_t *blocked_hooks; // Valid while `blocked` is set
+    deliveries_t deliveries;               // Elements that have not been acknowledged yet
+    shared_buffer_t *shared_input;         // Keeps the input buffer alive; NULL: no part of it is shared
+    redis_request_t *first, *last;         // Commands that are not fully answered
     uint32_t requests;
     uint64_t expected;   // Estimated bytes of a reply from the grid, from recent ones
     uint32_t writes;     // Write records without a reply

@@ -254,7 +254,8 @@ redis_connection_finish (redis_connection_t *self)
 {
     self->finished = true;
     upstream_note_disconnect (self->gateway->upstream, self);
-    blocking_interrupt (self, NULL);
+    if (self->blocked)
+        self->blocked_hooks->on_finish (self);
     redis_connection_resume (self);
 }
 

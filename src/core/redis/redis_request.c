@@ -140,7 +140,7 @@ void
 request_leave (redis_request_t *request)
 {
     if (request->connection->blocked)
-        blocking_forget (request);
+        request->connection->blocked_hooks->on_leave (request);
     request->connection->writes -= request->writes;
     request->writes = 0;
     request->connection = NULL;

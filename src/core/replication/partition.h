@@ -196,4 +196,12 @@ primary_find_copy (replica_primary_t *self, node_id_t id)
     return id && self->learner.id == id ? &self->learner : NULL;
 }
 
+//  True while chunks of a snapshot or checkpoint are being read or are in flight.
+static inline bool
+replica_snapshot_running (const partition_t *part)
+{
+    return part->journal.state == DISK_CHECKPOINTING
+           || (part->primary.sender && part->primary.move.state <= MOVE_SNAPSHOT);
+}
+
 #endif

@@ -266,7 +266,7 @@ replica_advance (storage_t *self, partition_t *part, uint64_t now)
 //  Writes a log entry with a removal, with the nodes of a draft, or with both. The caller advances the
 //  sequence.
 static bool
-s_log_removal (storage_t *self, partition_t *part, const change_t *removal, draft_t *draft, uint64_t now)
+s_log_removal (storage_t *self, partition_t *part, const change_t *removal, tree_draft_t *draft, uint64_t now)
 {
     bool logs = primary_logs_writes (&part->primary);
     uint64_t version = part->sequence + 1;
@@ -295,7 +295,7 @@ s_log_removal (storage_t *self, partition_t *part, const change_t *removal, draf
 }
 
 bool
-replica_write_draft (storage_t *self, draft_t *draft, uint64_t now)
+replica_write_draft (storage_t *self, tree_draft_t *draft, uint64_t now)
 {
     if (!s_log_removal (self, draft->part, NULL, draft, now))
         return false;
@@ -325,7 +325,7 @@ replica_remove (storage_t *self, store_t *store, lookup_t *place, removal_t reas
         return false;
     bytes_t map = map_name (store->map), key = entry_key (place->entry);
     bool watched = replica_history (self, part, map) != NULL;
-    draft_t *draft = draft_has_nodes (place->entry) && !self->sandbox.read_node ? &self->cleanup : NULL;
+    tree_draft_t *draft = draft_has_nodes (place->entry) && !self->sandbox.read_node ? &self->cleanup : NULL;
     if (draft)
         draft_begin (draft, self, part, map, part->sequence + 1);
     if ((primary_logs_writes (&part->primary) && replica_full (self, part))

@@ -88,7 +88,7 @@ bool
 replica_remove (storage_t *self, store_t *store, lookup_t *place, removal_t reason, uint64_t now);
 //  Writes the nodes of a draft in a log entry of their own. False: out of memory.
 bool
-replica_write_draft (storage_t *self, draft_t *draft, uint64_t now);
+replica_write_draft (storage_t *self, tree_draft_t *draft, uint64_t now);
 
 //  replication.c --------------------------------------------------
 //  Frees everything of a partition except its entries.
@@ -274,8 +274,6 @@ uint64_t
 replica_snapshot_id (const replica_primary_t *primary); // 0: none
 uint64_t
 replica_snapshot_chunks (const replica_primary_t *primary); // How many have been sent
-bool
-replica_snapshot_running (const partition_t *part); // Chunks are still being read or in flight
 
 //  learner.c: receives the snapshot --------------------------------------------------
 void

@@ -37,13 +37,6 @@ replica_snapshot_chunks (const replica_primary_t *primary)
     return primary->sender ? primary->sender->chunks_read : 0;
 }
 
-bool
-replica_snapshot_running (const partition_t *part)
-{
-    return part->journal.state == DISK_CHECKPOINTING
-           || (part->primary.sender && part->primary.move.state <= MOVE_SNAPSHOT);
-}
-
 void
 replica_snapshot_end (replica_primary_t *primary)
 {

@@ -214,3 +214,23 @@ call_add_age (const op_context_t *call, meta_t *meta)
     meta->seq = part->commit;
     meta->age = now > part->follower.heard_at ? now - part->follower.heard_at : 0;
 }
+
+collection_type_t
+call_type (const op_context_t *call)
+{
+    const entry_t *entry = call->place.entry;
+    if (!entry || storage_level (call->storage) < COLLECTION_LEVEL)
+        return COLLECTION_NONE;
+    return collection_type_of (entry_value (entry), entry_is_collection (entry));
+}
+
+bool
+call_has_collections (op_context_t *call)
+{
+    if (storage_level (call->storage) < COLLECTION_LEVEL)
+        return call_refuse (call, ZGRID_BADOP, COLLECTION_TOO_EARLY);
+    if (call->request->map.size >= WIRE_MAP_NAME_MAX)
+        return call_too_big (call, "map name", call->request->map.size, "the limit for collections",
+                             WIRE_MAP_NAME_MAX - 1);
+    return !bytes_is (call->request->map, WIRE_INTENT_MAP) || call_malformed (call, "this map is internal");
+}

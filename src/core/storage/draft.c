@@ -21,26 +21,11 @@ companion_store (storage_t *storage, const partition_t *part, bytes_t map)
     return companion ? map_store (companion, (uint32_t) (part - storage->partitions)) : NULL;
 }
 
-//  At limits.maps an empty map gives up its name, and the owner is still empty before its first write.
-store_t *
-companion_make_store (storage_t *storage, const partition_t *part, bytes_t map)
-{
-    companion_name_t name;
-    map_t *owner = map_find (storage, map);
-    bool was_held = owner && owner->held;
-    if (owner)
-        owner->held = true;
-    map_t *companion = map_find_or_copy (storage, companion_name (map, &name));
-    if (owner)
-        owner->held = was_held;
-    return companion ? map_make_store (storage, companion, (uint32_t) (part - storage->partitions)) : NULL;
-}
-
 //  ------------------------------------------------------------------------------------------------
 //  Reading
 
 static lookup_t
-s_find (const draft_t *self, bytes_t key)
+s_find (const tree_draft_t *self, bytes_t key)
 {
     return store_find (self->store, hash_key (&self->storage->secret, key), key);
 }
@@ -62,7 +47,7 @@ s_trace (draft_trace_t *trace, const page_view_t *view)
 
 //  A sandbox holds only the nodes that it has changed. The others belong to the real partition.
 static bool
-s_read_outside (draft_t *self, bytes_t key, page_view_t *view)
+s_read_outside (tree_draft_t *self, bytes_t key, page_view_t *view)
 {
     const storage_sandbox_t *sandbox = &self->storage->sandbox;
     bytes_t value = s_nothing;
@@ -76,7 +61,7 @@ s_read_outside (draft_t *self, bytes_t key, page_view_t *view)
 static bool
 s_read (void *arg, bytes_t key, page_view_t *view)
 {
-    draft_t *self = arg;
+    tree_draft_t *self = arg;
     if (!self->store)
         self->store = companion_store (self->storage, self->part, self->map);
     entry_t *entry = self->store ? s_find (self, key).entry : NULL;
@@ -98,7 +83,7 @@ draft_view (entry_t *head)
 
 //  Versions are never reused, and the counter tells apart the collections of one log entry.
 void
-draft_begin (draft_t *self, storage_t *storage, partition_t *part, bytes_t map, uint64_t version)
+draft_begin (tree_draft_t *self, storage_t *storage, partition_t *part, bytes_t map, uint64_t version)
 {
     pages_source_t *source = &self->pages.source;
     uint64_t id[] = { version | (storage->sandbox.read_node ? S_SANDBOX_ID : 0), ++storage->drafts };
@@ -117,7 +102,7 @@ draft_begin (draft_t *self, storage_t *storage, partition_t *part, bytes_t map, 
 
 //  The nodes of a head that cannot be read are lost, but the key can still be deleted.
 bool
-draft_free_nodes (draft_t *self, entry_t *head)
+draft_free_nodes (tree_draft_t *self, entry_t *head)
 {
     page_view_t view = draft_view (head);
     pages_t *pages = &self->pages;
@@ -135,10 +120,10 @@ draft_free_nodes (draft_t *self, entry_t *head)
 //  Sizes and patches
 
 size_t
-draft_growth (const draft_t *self)
+draft_growth (const tree_draft_t *self)
 {
     size_t added = 0, removed = 0;
-    for (const page_t *page = self->pages.first; page; page = page->next) {
+    for (const tree_page_t *page = self->pages.first; page; page = page->next) {
         added += page->freed ? 0 : slab_block_size (entry_size_for (PAGES_KEY_SIZE, page->view.size));
         removed += page->view.stored ? slab_block_size (entry_size (page->view.stored)) : 0;
     }
@@ -148,7 +133,7 @@ draft_growth (const draft_t *self)
 //  A snapshot omits what has changed since it began, so a learner could not apply a patch. But if the same
 //  log entry has changed the node before, every replica has it.
 static bytes_t
-s_patch (const draft_t *self, const page_t *page, uint64_t version)
+s_patch (const tree_draft_t *self, const tree_page_t *page, uint64_t version)
 {
     bool is_needed_whole = page->view.version != version && replica_snapshot_running (self->part)
                            && !LEFT_OUT (patch_whole);
@@ -156,7 +141,7 @@ s_patch (const draft_t *self, const page_t *page, uint64_t version)
 }
 
 void
-draft_describe (const draft_t *self, const page_t *page, uint64_t version, draft_change_t *change)
+draft_describe (const tree_draft_t *self, const tree_page_t *page, uint64_t version, draft_change_t *change)
 {
     bytes_t patch = primary_logs_writes (&self->part->primary) ? s_patch (self, page, version) : s_nothing;
     change->is_patch = patch.size != 0;
@@ -171,10 +156,10 @@ draft_describe (const draft_t *self, const page_t *page, uint64_t version, draft
 }
 
 size_t
-draft_log_size (const draft_t *self, uint64_t version)
+draft_log_size (const tree_draft_t *self, uint64_t version)
 {
     size_t size = 0;
-    for (const page_t *page = self->pages.first; page; page = page->next) {
+    for (const tree_page_t *page = self->pages.first; page; page = page->next) {
         size_t patch = page->freed ? 0 : s_patch (self, page, version).size;
         size += LOG_ENTRY_CHANGE_HEAD + 1 + self->map.size + PAGES_KEY_SIZE;
         size += page->freed ? 0 : patch ? 2 * sizeof (uint64_t) + patch : page->view.size;
@@ -186,7 +171,7 @@ draft_log_size (const draft_t *self, uint64_t version)
 //  Writing
 
 static bytes_t
-s_value (const page_t *page)
+s_value (const tree_page_t *page)
 {
     return bytes_of (page->view.data, page->view.size);
 }
@@ -194,7 +179,7 @@ s_value (const page_t *page)
 //  A new node is stored at once, because nothing refers to it yet. Garbage has already expired, which is how
 //  the sweep of any later primary finds it.
 static bool
-s_reserve_page (draft_t *self, page_t *page, uint64_t version, uint64_t now)
+s_reserve_page (tree_draft_t *self, tree_page_t *page, uint64_t version, uint64_t now)
 {
     entry_t *spare = NULL;
     if (page->freed)
@@ -213,13 +198,12 @@ s_reserve_page (draft_t *self, page_t *page, uint64_t version, uint64_t now)
 }
 
 bool
-draft_reserve (draft_t *self, uint64_t version, uint64_t now)
+draft_reserve (tree_draft_t *self, uint64_t version, uint64_t now)
 {
-    if (!self->pages.first)
-        return true;
-    if (!self->store && !(self->store = companion_make_store (self->storage, self->part, self->map)))
-        return false;
-    for (page_t *page = self->pages.first; page; page = page->next)
+    if (self->pages.first && !self->store
+        && !(self->store = companion_store (self->storage, self->part, self->map)))
+        pages_close (&self->pages); // A damaged collection is being removed, and none of its nodes exist
+    for (tree_page_t *page = self->pages.first; page; page = page->next)
         if (!s_reserve_page (self, page, version, now)) {
             draft_cancel (self);
             return false;
@@ -228,9 +212,9 @@ draft_reserve (draft_t *self, uint64_t version, uint64_t now)
 }
 
 void
-draft_cancel (draft_t *self)
+draft_cancel (tree_draft_t *self)
 {
-    for (page_t *page = self->pages.first; page; page = page->next) {
+    for (tree_page_t *page = self->pages.first; page; page = page->next) {
         if (page->reserved && page->view.stored)
             store_unreserve (self->store, page->reserved);
         else if (page->reserved) {
@@ -242,7 +226,7 @@ draft_cancel (draft_t *self)
 }
 
 static void
-s_log (draft_t *self, const page_t *page, bytes_t key, uint64_t version, uint64_t now)
+s_log (tree_draft_t *self, const tree_page_t *page, bytes_t key, uint64_t version, uint64_t now)
 {
     change_t change = { .kind = page->freed ? CHANGE_REMOVE : CHANGE_PUT,
                         .map = bytes_of (self->name.bytes, 1 + self->map.size),
@@ -261,10 +245,10 @@ s_log (draft_t *self, const page_t *page, bytes_t key, uint64_t version, uint64_
 }
 
 void
-draft_publish (draft_t *self, uint64_t version, uint64_t now)
+draft_publish (tree_draft_t *self, uint64_t version, uint64_t now)
 {
     storage_t *storage = self->storage;
-    for (page_t *page = self->pages.first; page; page = page->next) {
+    for (tree_page_t *page = self->pages.first; page; page = page->next) {
         bytes_t key = pages_node_key (&self->pages, page->view.number);
         lookup_t place = { .entry = page->view.stored };
         if (page->freed || (page->view.stored && page->reserved))

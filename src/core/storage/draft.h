@@ -31,11 +31,12 @@ typedef struct draft {
     store_t *store;       // The companion's; NULL: not looked up, or there is none
     draft_trace_t *trace; // May be NULL
     bool lacks;           // In a sandbox: a node has not been fetched yet
-} draft_t;
+} tree_draft_t;
 
 //  Prepares `pages` for a collection of that map. `version` is the earliest that its changes can get.
 void
-draft_begin (draft_t *self, struct storage *storage, struct partition *part, bytes_t map, uint64_t version);
+draft_begin (tree_draft_t *self, struct storage *storage, struct partition *part, bytes_t map,
+             uint64_t version);
 //  A head as pages_open needs it.
 page_view_t
 draft_view (entry_t *head);
@@ -47,14 +48,14 @@ draft_has_nodes (const entry_t *entry)
 }
 //  Makes the draft free the nodes of a head. Returns false if out of memory.
 bool
-draft_free_nodes (draft_t *self, entry_t *head);
+draft_free_nodes (tree_draft_t *self, entry_t *head);
 
 //  The memory that the changed nodes add.
 size_t
-draft_growth (const draft_t *self);
+draft_growth (const tree_draft_t *self);
 //  The most that they add to the log entry with that version.
 size_t
-draft_log_size (const draft_t *self, uint64_t version);
+draft_log_size (const tree_draft_t *self, uint64_t version);
 
 //  A page as it is logged: either a patch with its header, or whole.
 typedef struct {
@@ -63,22 +64,20 @@ typedef struct {
     uint64_t header[2];
 } draft_change_t;
 void
-draft_describe (const draft_t *self, const page_t *page, uint64_t version, draft_change_t *change);
+draft_describe (const tree_draft_t *self, const tree_page_t *page, uint64_t version, draft_change_t *change);
 
-//  Returns false if out of memory. Otherwise one of the next two functions must follow.
+//  The companion must exist if the draft adds to a collection. Returns false if out of memory. Otherwise one
+//  of the next two functions must follow.
 bool
-draft_reserve (draft_t *self, uint64_t version, uint64_t now);
+draft_reserve (tree_draft_t *self, uint64_t version, uint64_t now);
 void
-draft_cancel (draft_t *self);
+draft_cancel (tree_draft_t *self);
 //  The log entry must be open and have room, if the partition has a log.
 void
-draft_publish (draft_t *self, uint64_t version, uint64_t now);
+draft_publish (tree_draft_t *self, uint64_t version, uint64_t now);
 
 //  Finds the store of a map's companion. NULL: there is none.
 store_t *
 companion_store (struct storage *storage, const struct partition *part, bytes_t map);
-//  The same, but creates it. NULL: out of memory.
-store_t *
-companion_make_store (struct storage *storage, const struct partition *part, bytes_t map);
 
 #endif

@@ -18,7 +18,7 @@
 #define S_GROUP 16
 
 //  By operation: its handler in op.def. NULL: an unused number.
-op_fn *const op_handlers[OP_LIMIT] = {
+static op_fn *const s_handlers[OP_LIMIT] = {
 #define OP(name, number, routing, writes, repeatable, handler, answer, right, arguments, reply, statuses,    \
            purpose)                                                                                          \
     [number] = handler,
@@ -182,15 +182,16 @@ s_execute_key (op_context_t *call, s_item_t *item)
         return;
     ++*(op_info (item->request.op)->writes ? &call->partition->writes : &call->partition->reads);
     if (op_is_lock (item->request.op)) {
-        lock_operation (call, op_handlers[item->request.op]);
+        lock_operation (call, s_handlers[item->request.op]);
         return;
     }
     if (item->request.op == OP_EXEC) {
-        exec_operation (call, op_handlers);
+        exec_operation (call, s_handlers);
         return;
     }
     if (op_is_archive (item->request.op) || item->request.op == OP_RUN) {
-        op_handlers[item->request.op](call);
+        call->handlers = s_handlers;
+        s_handlers[item->request.op](call);
         call_finish (call);
         return;
     }
@@ -200,7 +201,7 @@ s_execute_key (op_context_t *call, s_item_t *item)
     if (!s_find (call, item->hash, call->store == item->store ? &item->hint : NULL))
         return;
     if (!(call->options.given & OPT_fence) || call_fence (call))
-        call_dispatch (call, op_handlers[item->request.op]);
+        call_dispatch (call, s_handlers[item->request.op]);
     if (self->intents && call->map == self->intents && op_info (item->request.op)->writes)
         intents_publish (self, call->partition);
     call_finish (call);
@@ -253,7 +254,7 @@ s_perform (op_context_t *call, s_item_t *item)
     }
     if (!call->map)
         call->map = map_find (self, item->request.map);
-    op_handlers[item->request.op](call);
+    s_handlers[item->request.op](call);
 }
 
 //  Notes the reply's offsets if it has to wait for a commit.

@@ -4,7 +4,7 @@
 
 #include "base/mem.h"
 #include "replication/replica.h"
-#include "op_collection.h"
+#include "op_context.h"
 
 #define S_BYTES_MAX (64u << 20)
 //  A woken waiter may have gone away. The next one therefore looks after this long whether an element is

@@ -66,14 +66,14 @@ map_find (storage_t *self, bytes_t name)
 //  Creates a map. NULL: too many (status TOOBIG) or no memory (NOMEM). At the limit an empty map gives up its
 //  name: earlier pointers to maps may then be outdated (maps_gone), but stay readable until the next turn.
 map_t *
-    map_make (storage_t *self, bytes_t name, unsigned *status);
+map_make (storage_t *self, bytes_t name, unsigned *status);
 //  Finds or creates a map that the partition has on other members, or on the disk: the limit was checked when
 //  its entries were written, and may have been lowered. NULL: no memory.
 map_t *
-    map_find_or_copy (storage_t *self, bytes_t name);
+map_find_or_copy (storage_t *self, bytes_t name);
 //  Frees the maps that were retired before this turn.
 void
-    map_free_retired (storage_t *self);
+map_free_retired (storage_t *self);
 static inline store_t *
 map_store (const map_t *map, uint32_t local)
 {
@@ -81,10 +81,13 @@ map_store (const map_t *map, uint32_t local)
 }
 //  Finds or creates a map's store in a partition. NULL without memory.
 store_t *
-    map_make_store (storage_t *self, map_t *map, uint32_t local);
+map_make_store (storage_t *self, map_t *map, uint32_t local);
+//  The same for the companion of a map, which is created too. NULL: out of memory.
+store_t *
+companion_make_store (storage_t *storage, const partition_t *part, bytes_t map);
 //  Detaches the store atomically; its entries are freed when no reader can see them.
 void
-    map_drop_store (map_t *map, uint32_t local);
+map_drop_store (map_t *map, uint32_t local);
 static inline bytes_t
 map_name (const map_t *map)
 {
@@ -93,7 +96,7 @@ map_name (const map_t *map)
 
 //  Applies the settings of maps in the view. Called for each view.
 void
-    storage_apply_settings (storage_t *self);
+storage_apply_settings (storage_t *self);
 
 static inline uint32_t
 storage_access_clock (const storage_t *self)
@@ -127,12 +130,12 @@ entry_is_idle (const storage_t *self, const map_t *map, const partition_t *part,
 //  Milliseconds since the entry was last used, as seen by this primary: up to two ticks of the access clock
 //  and 1/64 less. Where accesses are not noted (store.h): since it was written.
 uint64_t
-    entry_idle (const storage_t *self, const partition_t *part, const entry_t *entry, uint64_t now);
+entry_idle (const storage_t *self, const partition_t *part, const entry_t *entry, uint64_t now);
 
 //  Removes idle entries, at most `most`: a part of a round, which takes a quarter of the shortest idle time,
 //  limited to 2 to 30 seconds. Called every 20 ms. Returns the number removed.
 size_t
-    storage_sweep_idle (storage_t *self, size_t most, uint64_t now);
+storage_sweep_idle (storage_t *self, size_t most, uint64_t now);
 
 //  Adds the option `far` to a TTL, as long as the expiry time fits into 63 bits.
 static inline uint64_t

@@ -9,26 +9,6 @@
 #define S_RADIUS_MAX 4096
 #define S_PREFETCH (48u << 10) // Bytes of nodes that a script gets before it asks for any
 
-collection_type_t
-call_type (const op_context_t *call)
-{
-    const entry_t *entry = call->place.entry;
-    if (!entry || storage_level (call->storage) < COLLECTION_LEVEL)
-        return COLLECTION_NONE;
-    return collection_type_of (entry_value (entry), entry_is_collection (entry));
-}
-
-bool
-call_has_collections (op_context_t *call)
-{
-    if (storage_level (call->storage) < COLLECTION_LEVEL)
-        return call_refuse (call, ZGRID_BADOP, COLLECTION_TOO_EARLY);
-    if (call->request->map.size >= WIRE_MAP_NAME_MAX)
-        return call_too_big (call, "map name", call->request->map.size, "the limit for collections",
-                             WIRE_MAP_NAME_MAX - 1);
-    return !bytes_is (call->request->map, WIRE_INTENT_MAP) || call_malformed (call, "this map is internal");
-}
-
 static void
 s_prepare (op_context_t *call, collection_op_t *op)
 {
@@ -90,8 +70,8 @@ call_run_command (op_context_t *call, collection_op_t *op)
 bool
 call_commit_command (op_context_t *call, const collection_op_t *op, uint64_t deadline, uint64_t *version_p)
 {
-    draft_t *draft = &call->storage->draft;
-    const page_t *head = draft->pages.head;
+    tree_draft_t *draft = &call->storage->draft;
+    const tree_page_t *head = draft->pages.head;
     if (!op->changed)
         return true;
     uint64_t version = call_next_version (call);
@@ -166,7 +146,7 @@ op_query (op_context_t *call)
 static bool
 s_make_room (op_context_t *call, const collection_op_t *op)
 {
-    const draft_t *draft = &call->storage->draft;
+    const tree_draft_t *draft = &call->storage->draft;
     if (!buf_reserve (call->out, op->reply->size + 64)) {
         call->out->failed = false;
         return call_refuse_no_memory (call);

@@ -7,7 +7,7 @@
 #include "replication/archive.h"
 #include "replication/replica.h"
 #include "replication/session_id.h"
-#include "op_collection.h"
+#include "job_lease.h"
 #include "storage_limits.h"
 
 #define S_RESULT 160               // Upper bound for a reply without a value
@@ -658,7 +658,7 @@ s_set_version (op_context_t *call, uint64_t version)
 
 //  Sets *draft_p if the entry at the call's place has nodes. A sandbox drops all its nodes at once instead.
 static bool
-s_free_nodes (op_context_t *call, draft_t **draft_p)
+s_free_nodes (op_context_t *call, tree_draft_t **draft_p)
 {
     storage_t *self = call->storage;
     if (!draft_has_nodes (call->place.entry) || self->sandbox.read_node)
@@ -670,11 +670,13 @@ s_free_nodes (op_context_t *call, draft_t **draft_p)
 
 //  To be called after call_open. False: replied, and the change is discarded.
 static bool
-s_reserve_nodes (op_context_t *call, draft_t *draft, uint64_t version)
+s_reserve_nodes (op_context_t *call, tree_draft_t *draft, uint64_t version)
 {
     if (!call_extend (call, call->open ? draft_log_size (draft, version) : 0))
         return false;
-    if (draft_reserve (draft, version, call->moment.now))
+    if (draft->pages.first && !draft->store)
+        draft->store = companion_make_store (call->storage, call->partition, call->request->map);
+    if ((draft->store || !draft->pages.first) && draft_reserve (draft, version, call->moment.now))
         return true;
     s_cancel_entry (call);
     return call_refuse_no_memory (call);
@@ -714,7 +716,7 @@ call_put (op_context_t *call, const call_value_t *value, uint64_t deadline, uint
 {
     storage_t *self = call->storage;
     const draft_change_t *patch = value->patch;
-    draft_t *draft = value->draft;
+    tree_draft_t *draft = value->draft;
     bool is_new = call->place.entry == NULL;
     uint32_t before = self->waiters.queues.count ? s_elements (call->place.entry) : 0;
     uint64_t version = call_next_version (call);
@@ -767,7 +769,7 @@ call_store (op_context_t *call, bytes_t first, bytes_t second, uint64_t deadline
 }
 
 bool
-call_erase (op_context_t *call, draft_t *draft, uint64_t *version_p)
+call_erase (op_context_t *call, tree_draft_t *draft, uint64_t *version_p)
 {
     partition_t *part = call->partition;
     bytes_t none = bytes_of (NULL, 0);
@@ -796,7 +798,7 @@ call_erase (op_context_t *call, draft_t *draft, uint64_t *version_p)
 bool
 call_remove (op_context_t *call, uint64_t *version_p)
 {
-    draft_t *draft = NULL;
+    tree_draft_t *draft = NULL;
     return s_free_nodes (call, &draft) && call_erase (call, draft, version_p);
 }
 

@@ -3,6 +3,7 @@
 #ifndef OP_CONTEXT_H_INCLUDED
 #define OP_CONTEXT_H_INCLUDED
 
+#include "collection/collection.h"
 #include "replication/log_entry.h"
 #include "map.h"
 
@@ -45,6 +46,7 @@ typedef struct op_context {
     size_t entry_at;        // Offset of the entry in the log
     size_t result_room;     // Space reserved for the result in the entry
     request_key_t request_key;
+    void (*const *handlers) (struct op_context *call); // For RUN: those of op.def, by operation
 } op_context_t;
 
 typedef void (op_fn) (op_context_t *call);
@@ -71,6 +73,12 @@ call_malformed (op_context_t *call, const char *why);
 //  Replies TRYAGAIN: nothing was done, and it is worth repeating after `retry` milliseconds. Returns false.
 bool
 call_again (op_context_t *call, uint64_t retry);
+//  The type of the entry at the call's place, as clients see it.
+collection_type_t
+call_type (const op_context_t *call);
+//  Checks that the format level and the map allow collections. False: replied.
+bool
+call_has_collections (op_context_t *call);
 //  Refuses a write to a map that has too few copies. Returns false.
 bool
 call_refuse_min_sync (op_context_t *call, bytes_t map);
@@ -127,14 +135,14 @@ call_store (op_context_t *call, bytes_t first, bytes_t second, uint64_t deadline
 typedef struct {
     bytes_t first, second;       // The value is their concatenation. A head has only the first
     collection_type_t type;      // Not COLLECTION_NONE for the head of a collection
-    draft_t *draft;              // The nodes that change with it. NULL: those of the old value are freed
+    tree_draft_t *draft;         // The nodes that change with it. NULL: those of the old value are freed
     const draft_change_t *patch; // Logged instead of the value; may be NULL
 } call_value_t;
 bool
 call_put (op_context_t *call, const call_value_t *value, uint64_t deadline, uint64_t *version_p);
 //  Like call_remove, but changes only the nodes in `draft`, which may be NULL.
 bool
-call_erase (op_context_t *call, draft_t *draft, uint64_t *version_p);
+call_erase (op_context_t *call, tree_draft_t *draft, uint64_t *version_p);
 //  The version that the next change gets, unless an eviction comes first.
 uint64_t
 call_next_version (const op_context_t *call);
@@ -219,8 +227,6 @@ exec_operation (op_context_t *call, op_fn *const handlers[OP_LIMIT]);
 //  Executes the value of an EXEC for a RUN. The reply is `answer` unless a record fails.
 void
 exec_for_script (op_context_t *call, bytes_t value, value_t answer);
-//  execute.c: the handlers of op.def, by operation.
-extern op_fn *const op_handlers[OP_LIMIT];
 
 //  replica_lock.c: repeats the reply of log entry `seq` if it was not recorded for lack of memory.
 void

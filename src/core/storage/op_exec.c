@@ -589,7 +589,7 @@ exec_for_script (op_context_t *call, bytes_t value, value_t answer)
     const request_t *run = call->request;
     request_t request = *run;
     request.value = (value_t) { .kind = VALUE_TREE, .bytes = value };
-    s_exec_t exec = { .call = call, .handlers = op_handlers, .asked = &request, .answer = &answer };
+    s_exec_t exec = { .call = call, .handlers = call->handlers, .asked = &request, .answer = &answer };
     call->options.given &= ~(uint64_t) OPT_result;
     call->group_version = 0;
     s_exec (&exec);

@@ -2,6 +2,8 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "replication/archive.h"
 #include "replication/log_tail.h"
+#include "companion_sweep.h"
+#include "job_lease.h"
 #include "storage_limits.h"
 #include "map.h"
 
@@ -11,6 +13,7 @@
 #define S_EXPIRED_PER_TICK_MAX 4096
 #define S_EXPIRED_TICKS 256  // The limit per tick doubles after this many ticks that reached it
 #define S_EXPIRED_PAUSE_MS 4 // Lets requests and replication run between two such ticks
+#define S_LEASES_PER_TICK 64
 #define S_STORES_PER_TICK 64
 #define S_TRIM_PER_TICK 1024     // Pages of each slab allocator
 #define S_MOVED_PER_TICK 512     // Buckets of tables that are being resized
@@ -174,6 +177,42 @@ s_find_large_entries (storage_t *self)
     }
 }
 
+//  Returns the element of an expired lease to its queue with an ordinary ACK, which obeys the same rules as a
+//  client's. If that is not possible now, the next sweep finds the lease again.
+static void
+s_end_lease (storage_t *self, bytes_t map, const entry_t *lease, uint64_t now)
+{
+    static const options_t release = { .given = OPT_release };
+    char receipt[LEASE_RECEIPT_DIGITS];
+    buf_t queue = BUF_INIT;
+    bytes_t key;
+    if (!lease_identify (lease, &key, receipt))
+        return;
+    buf_add (&queue, key.data, key.size); // The request outlives the lease
+    const request_t ack = { .id = 1,
+                            .op = OP_ACK,
+                            .map = map,
+                            .key = buf_bytes (&queue),
+                            .has_key = true,
+                            .value = value_bytes (bytes_of (receipt, sizeof receipt)) };
+    if (!queue.failed)
+        storage_execute_own (self, &ack, &release, now);
+    buf_clear (&queue);
+}
+
+//  Returns true if there is more to do.
+static bool
+s_sweep_companions (storage_t *self, uint64_t now)
+{
+    for (unsigned count = 0; count < S_LEASES_PER_TICK && self->due.leases.size; count++) {
+        bytes_t map;
+        const entry_t *lease = companion_next_lease (self, now, &map);
+        if (lease)
+            s_end_lease (self, map, lease, now);
+    }
+    return companion_collect (self, now) || self->due.leases.size;
+}
+
 uint64_t
 storage_tick (storage_t *self, uint64_t now)
 {
@@ -199,7 +238,7 @@ storage_tick (storage_t *self, uint64_t now)
     log_tail_tick (self, now);
     bool shrinking = storage_shrink (self, now);
     bool freeing = lazy_work (&self->pool.lazy, S_FREED_PER_TICK);
-    if (companion_work (self, now) || shrinking || freeing)
+    if (s_sweep_companions (self, now) || shrinking || freeing)
         return 1;
     if (behind || idle >= S_EXPIRED_PER_TICK)
         return S_EXPIRED_PAUSE_MS; // Many entries expire at once: continue soon

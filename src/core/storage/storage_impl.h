@@ -8,7 +8,7 @@
 #include "replication/replication.h"
 #include "watch/parked_polls.h"
 #include "alarm.h"
-#include "companion_sweep.h"
+#include "companion_due.h"
 #include "draft.h"
 #include "eviction.h"
 #include "key_waiters.h"
@@ -91,9 +91,9 @@ struct storage {
     parked_polls_t polls;
     uint64_t replay_lag; // While a member reads its disk: how long ago the present record was written
     //  Collections
-    draft_t draft;   // Of the current command
-    draft_t cleanup; // Frees nodes, which an eviction may have to do while a command's draft is open
-    uint64_t drafts; // How many have been begun
+    tree_draft_t draft;   // Of the current command
+    tree_draft_t cleanup; // Frees nodes, which an eviction may have to do while a command's draft is open
+    uint64_t drafts;      // How many have been begun
     buf_t arguments, result;
     companion_due_t due;
     key_waiters_t waiters;

@@ -5,6 +5,7 @@
 #include "commit/intent.h"
 #include "eventual/ap.h"
 #include "storage_limits.h"
+#include "companion_sweep.h"
 #include "map.h"
 
 static void

@@ -379,3 +379,18 @@ storage_sweep_idle (storage_t *self, size_t most, uint64_t now)
     }
     return sweep.removed;
 }
+
+//  At limits.maps an empty map gives up its name, and the owner is still empty before its first write.
+store_t *
+companion_make_store (storage_t *storage, const partition_t *part, bytes_t map)
+{
+    companion_name_t name;
+    map_t *owner = map_find (storage, map);
+    bool was_held = owner && owner->held;
+    if (owner)
+        owner->held = true;
+    map_t *companion = map_find_or_copy (storage, companion_name (map, &name));
+    if (owner)
+        owner->held = was_held;
+    return companion ? map_make_store (storage, companion, (uint32_t) (part - storage->partitions)) : NULL;
+}

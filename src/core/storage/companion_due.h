@@ -1,0 +1,28 @@
+//  companion_due: lists of the expired entries of companions. A lease returns its element to the queue, and
+//  garbage is freed a few nodes at a time. Both change tables, so the sweep only notes them here for later.
+//  The lists are hints: what is lost from them is found again by the next sweep.
+//  SPDX-License-Identifier: MPL-2.0
+#ifndef COMPANION_DUE_H_INCLUDED
+#define COMPANION_DUE_H_INCLUDED
+
+#include "base/buf.h"
+#include "collection/pages.h"
+#include "store/store.h"
+
+struct storage;
+
+typedef struct {
+    uint32_t map, local;
+    uint8_t key[PAGES_KEY_SIZE];
+    uint8_t key_size;
+    uint8_t padding[2];
+} companion_item_t;
+
+typedef struct {
+    buf_t leases, garbage; // Of companion_item_t
+} companion_due_t;
+
+void
+companion_note_due (struct storage *storage, const store_t *store, bytes_t key);
+
+#endif

@@ -1,0 +1,141 @@
+//  job_lease: see job_lease.h.
+//  SPDX-License-Identifier: MPL-2.0
+#include "job_lease.h"
+
+static const char s_digits[] = "0123456789abcdef";
+
+//  A receipt is the version of its TAKE, masked so that a receipt from before a node lost its data is not
+//  mistaken for a new one.
+uint64_t
+lease_receipt (const storage_t *storage, uint64_t version)
+{
+    return version ^ hash_key (&storage->secret, bytes_str ("receipt"));
+}
+
+void
+lease_address (lease_address_t *self, const request_t *queue, uint64_t receipt)
+{
+    pages_slot_tag (queue->key, self->key);
+    memcpy (self->key + PAGES_TAG_SIZE, &receipt, sizeof receipt);
+    self->request = *queue;
+    self->request.map = companion_name (queue->map, &self->map);
+    self->request.key = bytes_of (self->key, sizeof self->key);
+}
+
+bool
+lease_has_score (unsigned command)
+{
+    return command == COLLECTION_ZPOPMIN || command == COLLECTION_ZPOPMAX;
+}
+
+bool
+lease_is_pop (unsigned command)
+{
+    return command == COLLECTION_LPOP || command == COLLECTION_RPOP || lease_has_score (command);
+}
+
+static bool
+s_decode (const entry_t *entry, job_lease_t *lease)
+{
+    bytes_t value = entry_value (entry);
+    uint32_t size;
+    if (!bytes_take (&value, &lease->command, 1) || !bytes_take (&value, &lease->score, sizeof lease->score)
+        || !bytes_take (&value, &size, sizeof size) || size > value.size)
+        return false;
+    lease->queue = bytes_of (value.data, size);
+    lease->element = bytes_after (value, size);
+    return lease_is_pop (lease->command);
+}
+
+static void
+s_print_receipt (uint64_t receipt, char text[LEASE_RECEIPT_DIGITS])
+{
+    for (int at = LEASE_RECEIPT_DIGITS; at--; receipt >>= 4)
+        text[at] = s_digits[receipt & 15];
+}
+
+bool
+lease_parse_receipt (value_t value, uint64_t *receipt_p)
+{
+    *receipt_p = 0;
+    if (value.kind != VALUE_BYTES || value.bytes.size != LEASE_RECEIPT_DIGITS)
+        return false;
+    for (size_t at = 0; at < LEASE_RECEIPT_DIGITS; at++) {
+        const char *digit = memchr (s_digits, value.bytes.data[at], sizeof s_digits - 1);
+        if (!digit)
+            return false;
+        *receipt_p = *receipt_p << 4 | (uint64_t) (digit - s_digits);
+    }
+    return true;
+}
+
+bool
+lease_find (op_context_t *call, lease_address_t *address, uint64_t receipt, job_lease_t *lease)
+{
+    const request_t *queue = call->request;
+    lease_address (address, queue, receipt);
+    call_turn_to (call, &address->request);
+    return call->place.entry && s_decode (call->place.entry, lease) && bytes_equal (lease->queue, queue->key);
+}
+
+void
+lease_answer (op_context_t *call, value_t value, uint64_t version, uint64_t deadline)
+{
+    meta_t meta = { .given = META_ttl,
+                    .ttl = deadline > call->moment.now ? (int64_t) (deadline - call->moment.now) : 1 };
+    call->status = ZGRID_OK;
+    wire_reply (call->out, call->request->id, ZGRID_OK, value, version, &meta);
+}
+
+void
+lease_encode_head (const job_lease_t *lease, buf_t *out)
+{
+    buf_reset (out);
+    buf_add (out, &lease->command, 1);
+    buf_add (out, &lease->score, sizeof lease->score);
+    buf_add (out, &(uint32_t) { (uint32_t) lease->queue.size }, sizeof (uint32_t));
+    buf_add (out, lease->queue.data, lease->queue.size);
+}
+
+bool
+lease_identify (const entry_t *entry, bytes_t *queue_p, char receipt[LEASE_RECEIPT_DIGITS])
+{
+    job_lease_t lease;
+    if (entry_key (entry).size != LEASE_KEY_SIZE || !s_decode (entry, &lease))
+        return false;
+    s_print_receipt (bytes_load8 (entry_key (entry).data + PAGES_TAG_SIZE), receipt);
+    *queue_p = lease.queue;
+    return true;
+}
+
+void
+lease_answer_taken (op_context_t *call, const job_lease_t *lease, uint64_t version, uint64_t deadline)
+{
+    buf_t *tree = &call->storage->scratch;
+    char receipt[LEASE_RECEIPT_DIGITS];
+    s_print_receipt (lease_receipt (call->storage, version), receipt);
+    buf_reset (tree);
+    wire_add_array (tree, 2 + lease_has_score (lease->command));
+    wire_add_str (tree, bytes_of (receipt, sizeof receipt));
+    wire_add_bytes (tree, lease->element);
+    if (lease_has_score (lease->command))
+        wire_add_real (tree, lease->score);
+    if (tree->failed) // The element returns when its lease ends
+        call_refuse_no_memory (call);
+    else
+        lease_answer (call, (value_t) { .kind = VALUE_TREE, .bytes = buf_bytes (tree) }, version, deadline);
+    buf_trim (tree, 1u << 20);
+}
+
+void
+lease_replay (op_context_t *call, uint64_t seq)
+{
+    const request_t *asked = call->request;
+    lease_address_t address;
+    job_lease_t lease;
+    if (lease_find (call, &address, lease_receipt (call->storage, seq), &lease))
+        lease_answer_taken (call, &lease, seq, entry_deadline (call->place.entry));
+    else
+        call_answer (call, ZGRID_NOTFOUND, value_nil (), 0);
+    call->request = asked;
+}

@@ -1,0 +1,60 @@
+//  job_lease: an element that TAKE has moved out of its queue. It is an entry of the map's companion whose
+//  TTL is the lease time, so replication, migration and backups need to know nothing of leases.
+//
+//      key   = the hash tag of the queue's slot, receipt u64
+//      value = the command that popped it u8, score f64, key size u32, the queue's key, element
+//  SPDX-License-Identifier: MPL-2.0
+#ifndef JOB_LEASE_H_INCLUDED
+#define JOB_LEASE_H_INCLUDED
+
+#include "op_context.h"
+
+#define LEASE_KEY_SIZE (PAGES_TAG_SIZE + sizeof (uint64_t))
+#define LEASE_RECEIPT_DIGITS 16
+
+typedef struct {
+    uint8_t command; // collection_command_id_t
+    double score;
+    bytes_t queue, element;
+} job_lease_t;
+
+//  The request for a lease's entry.
+typedef struct {
+    request_t request;
+    companion_name_t map;
+    uint8_t key[LEASE_KEY_SIZE];
+} lease_address_t;
+
+//  True for the commands that TAKE accepts.
+bool
+lease_is_pop (unsigned command);
+bool
+lease_has_score (unsigned command);
+//  Replaces `out` by the lease's value up to its element.
+void
+lease_encode_head (const job_lease_t *lease, buf_t *out);
+
+//  The receipt for the TAKE with that version.
+uint64_t
+lease_receipt (const storage_t *storage, uint64_t version);
+bool
+lease_parse_receipt (value_t value, uint64_t *receipt_p);
+void
+lease_address (lease_address_t *self, const request_t *queue, uint64_t receipt);
+//  Finds the lease of a receipt for the call's queue, and leaves the call at it.
+bool
+lease_find (op_context_t *call, lease_address_t *address, uint64_t receipt, job_lease_t *lease);
+//  Reads what an ACK of a stored lease needs. Returns false if the entry is not a lease.
+bool
+lease_identify (const entry_t *entry, bytes_t *queue_p, char receipt[LEASE_RECEIPT_DIGITS]);
+
+//  Replies OK with the time that is left until `deadline`.
+void
+lease_answer (op_context_t *call, value_t value, uint64_t version, uint64_t deadline);
+void
+lease_answer_taken (op_context_t *call, const job_lease_t *lease, uint64_t version, uint64_t deadline);
+//  Repeats the reply of the TAKE in log entry `seq`, which was not recorded because the lease has it.
+void
+lease_replay (op_context_t *call, uint64_t seq);
+
+#endif
