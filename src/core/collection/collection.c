@@ -51,6 +51,7 @@ bool
 collection_decode (collection_op_t *op, value_t words, buf_t *scratch)
 {
     mp_reader_t reader;
+    op->status = ZGRID_OK;
     op->command = s_read_command (words, &reader, &op->count);
     if (!op->command)
         return op_reject (op,

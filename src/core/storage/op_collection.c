@@ -95,6 +95,17 @@ call_commit_command (op_context_t *call, const collection_op_t *op, uint64_t dea
 //  ------------------------------------------------------------------------------------------------
 //  QUERY and UPDATE
 
+//  A larger element could be stored, but would not fit into a reply. UNPACK's argument is a whole collection.
+static bool
+s_check_sizes (op_context_t *call, const collection_op_t *op)
+{
+    uint64_t most = call->storage->config.value_max;
+    for (uint32_t at = 0; at < op->count; at++)
+        if (op->args[at].size > most && op->command != &collection_commands[COLLECTION_UNPACK])
+            return call_too_big (call, "value", op->args[at].size, "limits.value_max", most);
+    return true;
+}
+
 static bool
 s_begin (op_context_t *call, collection_op_t *op, bool writes)
 {
@@ -113,7 +124,7 @@ s_begin (op_context_t *call, collection_op_t *op, bool writes)
         call_answer (call, ZGRID_MISMATCH, value_nil (), version);
         return false;
     }
-    return call_run_command (call, op);
+    return (!writes || s_check_sizes (call, op)) && call_run_command (call, op);
 }
 
 static void
