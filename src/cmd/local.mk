@@ -20,7 +20,7 @@ zgrid_SOURCES = \
     src/cmd/zgrid-restore.h src/cmd/zgrid-restore-map.c src/cmd/zgrid-restore-plan.c \
     src/cmd/zgrid-prune.c \
     src/cmd/zgrid-entries.c \
-    src/cmd/zgrid-locks.c \
+    src/cmd/zgrid-locks.c src/cmd/zgrid-queue.c \
     src/cmd/zgrid-map.c \
     src/cmd/zgrid-maps.c \
     src/cmd/zgrid-near.c src/cmd/zgrid-near.h \

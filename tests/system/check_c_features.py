@@ -1,6 +1,6 @@
 #!/usr/bin/python3 -B
-"""check_c_features: watches, transactions, elections and get_or_load in the C library and the tool, on three members
-with persistence and authentication, while candidates and members fail.
+"""check_c_features: watches, transactions, elections, queues and get_or_load in the C library and the tool, on three
+members with persistence and authentication, while candidates and members fail.
 
 SPDX-License-Identifier: MPL-2.0
 """
@@ -206,7 +206,11 @@ def elections(site):
 
 
 def failover(site):
-    """The member that a watcher and a bank are connected to hangs and then dies. The watcher is also restarted."""
+    """The member that a watcher, a bank and a worker are connected to hangs and then dies. The watcher is also restarted."""
+    queue = next(key for key in map(str, range(1000)) if site.tool("owner", key).startswith("n1:"))
+    site.tool("queue", "push", queue, "before")
+    receipt = site.tool("queue", "take", queue, "--lease", "1h").split()[0]
+    worker = Program(site, ZGRID, "--server", site.url("n1"), "queue", "take", queue, "--wait", "1h")
     site.tool("--map", "accounts", "transact", *(word for number in range(10) for word in ("put", "a%d" % number, "100")))
     words = ("--map", "transfers", "--json", "watch", "--snapshot", "--values", "--cursor-file", site.path("cursor"))
     first = Program(site, ZGRID, "--server", site.url("n1"), *words)
@@ -222,6 +226,9 @@ def failover(site):
     first.finish(-signal.SIGTERM)
     second = start_tool(site, *words)
     second.wait_lines(20)
+    site.tool("--timeout", "1m", "queue", "release", queue, receipt)
+    check(worker.wait_lines(2)[1] == "before", "the waiting worker got %s" % worker.lines)
+    site.tool("queue", "ack", queue, worker.finish()[0])
     for name, bank in zip("ab", banks):
         lines = bank.finish()
         check({line for line in lines if line.startswith("total")} == {"total 1000"}, "a wrong total: %s" % lines)

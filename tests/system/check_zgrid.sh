@@ -98,6 +98,50 @@ does 0 "1" del fenced
 does 1 "" put fenced b --fence 4
 does 2 "" put fenced b --fence -1
 
+#  ---- Queues
+does 1 "" --map jobs queue take q
+is "an empty queue: stderr" "zgrid: the queue is empty" "$(err)"
+does 1 "" --map jobs queue take q --wait 20ms
+does 0 "0" --map jobs queue push q
+does 0 "2" --map jobs queue push q a b
+taken=$(tool --map jobs queue take q --lease 10m)
+receipt=$(echo "$taken" | head -n 1)
+matches "take prints a receipt and the job" '[0-9a-f]{16} a ' "$(echo "$taken" | tr '\n' ' ')"
+does 0 '{"length":1}' --map jobs queue length q --json
+does 0 "" --map jobs queue extend q "$receipt" 2h
+does 0 '{"status":"OK"}' --map jobs queue release q "$receipt" --json
+does 1 "" --map jobs queue ack q "$receipt"
+taken=$(tool --map jobs queue take q --lease 10m --json)
+matches "take as JSON" '\{"receipt":"[0-9a-f]{16}","lease_ms":600000,"value":"a"\}' "$taken"
+does 0 "" --map jobs queue ack q "$(echo "$taken" | cut -d '"' -f 4)"
+tool --map jobs queue take q --lease 1 > /dev/null
+is "a job returns when its lease ends" b "$(tool --map jobs queue take q --wait 1m --lease 10m | tail -n +2)"
+printf 'a\000\nb' > "$folder/job"
+input=$folder/job
+does 0 "1" --map jobs queue push q -
+does 2 "" --map jobs queue push q - -
+tool --map jobs queue take q --raw --lease 10m | tail -c +18 | cmp - "$folder/job"
+is "a job keeps its bytes" 0 $?
+{ seq 30000; printf '%040000d\n\nlast' 0; } > "$folder/job"
+does 0 '{"pushed":30003,"length":30003}' --map jobs queue push q --json
+is "lines are pushed in order" 1 "$(tool --map jobs queue take q | tail -n +2)"
+printf 'fits\n%070000d\nnever\n' 0 > "$folder/job"
+does 6 "" --map jobs queue push partly
+input=
+does 0 "1" --map jobs queue length partly
+#  The writer keeps its pipe open until the line has arrived
+{ echo live; tool --map jobs queue take live --wait 1m > "$folder/job"; } \
+    | tool --map jobs queue push live > /dev/null
+is "a line is pushed as it arrives" live "$(tail -n +2 "$folder/job")"
+does 5 "" --map jobs get q
+for wrong in "pop q" take "take q r" "ack q" "ack q x" "extend q $receipt 0" "length q --wait 1s"; do
+    # shellcheck disable=SC2086
+    does 2 "" --map jobs queue $wrong
+done
+is "completion of queue" "push take ack extend release length " \
+    "$("$ZGRID" complete 'zgrid queue ' | cut -f 1 | tr '\n' ' ')"
+tool --map jobs destroy --yes > /dev/null
+
 #  ---- Bytes from stdin, bytes that are not text
 printf 'a\000b\377\n' > "$folder/bytes"
 input=$folder/bytes
