@@ -42,7 +42,7 @@ ZGRID_EXPORT ZGRID_CHECKED int
 zgrid_take (zgrid_client_t *client, const char *map, zgrid_bytes_t key, uint32_t lease_ms, int wait_ms,
             zgrid_job_t *job);
 
-//  Acknowledges a job, which removes it for good. Returns ZGRID_OK; ZGRID_NOTFOUND if the lease has ended or
+//  Acknowledges a job, which removes it. Returns ZGRID_OK; ZGRID_NOTFOUND if the lease has ended or
 //  the receipt is unknown, in which case the job may run again; ZGRID_MALFORMED if the receipt is garbled.
 ZGRID_EXPORT int
 zgrid_ack (zgrid_client_t *client, const char *map, zgrid_bytes_t key, const char *receipt);

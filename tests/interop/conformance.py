@@ -25,6 +25,7 @@ import rules_flow
 import rules_frames
 import rules_locks
 import rules_maps
+import rules_queue
 import rules_routes
 import rules_sessions
 import rules_time
@@ -76,6 +77,7 @@ def checks():
         rules_locks,
         rules_topics,
         rules_watch,
+        rules_queue,
     ):
         assert module.rule is rules.rule  # It adds to the one list
     for number, title, function in rules.RULES:

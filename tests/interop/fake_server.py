@@ -20,6 +20,7 @@ import zmq
 import fake_exec
 import fake_locks
 import fake_msgpack
+import fake_queue
 import fake_sessions
 import fake_topics
 import fake_tracking
@@ -31,11 +32,11 @@ from zgp import BADOP, BUSY, MALFORMED, MOVED, OK, SIGNATURE, TOOBIG, pack, part
 HERE = os.path.dirname(os.path.abspath(__file__))
 PARTITIONS, ACTORS, BATCH, WINDOW = 32, 2, 4096, 2048
 KEY_OPS = """GET PUT DEL EXISTS TTL EXPIRE PEXPIRE EXPIREAT PEXPIREAT PERSIST TOUCH INCR DECR INCRBYFLOAT GETPUT GETDEL CAS
-APPEND EXEC SETRANGE RENAME COPY IDLE""".split()
+APPEND EXEC SETRANGE RENAME COPY IDLE QUERY UPDATE TAKE ACK WAIT""".split()
 NEED_VALUE = ("PUT", "GETPUT", "CAS", "APPEND")
 FLAGS = ("nx", "xx", "keepttl", "get", "withttl", "gt", "lt", "withvalues", "fwd", "views", "events", "track", "locks")
 FLAGS += ("newttl",)
-FLAGS += ("prefix", "snapshot")
+FLAGS += ("prefix", "snapshot", "release")
 UINTS = (
     "ex",
     "px",
@@ -52,7 +53,7 @@ UINTS = (
     "wait",
     "fence",
 )
-BYTES = ("match", "read", "into")
+BYTES = ("match", "read", "into", "type")
 
 
 KNOWN = FLAGS + UINTS + BYTES + ("ifeq", "initial", "session", "must")
@@ -107,13 +108,14 @@ class Fake:
         self.wrong = wrong
         self.context = zmq.Context()
         self.store = Store(PARTITIONS, wrong)
-        parts = [op for op in KEY_OPS if op != "EXEC"]
+        parts = [op for op in KEY_OPS if op != "EXEC" and op not in fake_queue.OPS]
         self.exec = fake_exec.Exec(self.store, parts, options_of)
         self.sessions = fake_sessions.Sessions(wrong)
         self.locks = fake_locks.Locks(wrong, self.sessions)
         self.topics = fake_topics.Topics(self.context, wrong)
         self.tracking = fake_tracking.Tracking(wrong, PARTITIONS)
         self.watches = fake_watch.Watches(self.store)
+        self.queues = fake_queue.Queues(self.store)
         self.epoch = 1
         self.began = time.monotonic()
         with open(os.path.join(HERE, "..", "..", "doc", "reference", "statistics.md"), encoding="utf-8") as file:
@@ -135,8 +137,10 @@ class Fake:
         poller.register(sys.stdin.fileno(), zmq.POLLIN)
         print("ready client=%s" % self.endpoints[0], flush=True)
         while True:
-            ready = dict(poller.poll(10 if self.locks.waits() or self.watches.waiting else None))
+            waits = self.locks.waits() or self.watches.waiting or self.queues.waiting
+            ready = dict(poller.poll(10 if waits else None))
             self.locks.turn()
+            self.queues.turn()
             self.watches.turn()
             if sys.stdin.fileno() in ready:
                 return
@@ -347,6 +351,8 @@ class Fake:
             if op in fake_locks.OPS:
                 return self.locks.execute(op, (name, key), value, options, number, self.arrival)
             self.locks.fence(op, (name, key), options)
+            if op in fake_queue.OPS:
+                return self.queues.execute(op, name, key, value, options, (number, self.arrival))
             if op in fake_exec.OPS:
                 return self.exec.execute(op, name, key, value, options)
             return self.store.execute(op, name, key, value, options)
@@ -361,7 +367,7 @@ class Fake:
             self.count["puts"] += op == "PUT"
         if op == "GET" and options.get("track") and index >= 0:
             self.tracking.read(name, key, self.arrival)
-        if op in KEY_OPS and op not in ("GET", "EXISTS", "TTL", "IDLE", "TOUCH") and status == OK:
+        if op in KEY_OPS and op not in fake_sessions.READS and status == OK:
             self.tracking.changed(name, key)
         if op == "GET":
             self.count["get_hits" if status == OK else "get_misses"] += 1

@@ -11,6 +11,7 @@ from zgp import EXISTS, MALFORMED, MISMATCH, NOTFOUND, OK, OVERFLOW, TOOBIG, WRO
 
 KEY_MAX, VALUE_MAX = 65536, 1 << 22
 CENTURY = 100 * 365.25 * 86400 * 1000
+STRING_OPS = ("GET", "GETPUT", "GETDEL", "CAS", "APPEND", "INCR", "DECR", "INCRBYFLOAT")
 TIMES = {"ex": 1000, "px": 1, "exat": 1000, "pxat": 1}
 
 
@@ -44,6 +45,7 @@ class Entry:
     def __init__(self, value, version, end):
         self.value, self.version, self.end = value, version, end
         self.used = time.monotonic()
+        self.is_list = isinstance(value, tuple)
 
 
 def integer(value, otherwise):
@@ -116,6 +118,8 @@ class Store:
     def execute(self, op, name, key, value, options):
         """Answers status, value, version, meta."""
         entry = self.find(name, key)
+        if entry and entry.is_list and op in STRING_OPS:
+            raise Refused(WRONGTYPE, "not a string")
         answer = getattr(self, "do_" + op.lower())(name, key, value, options, entry)
         if entry and op not in ("TTL", "EXISTS", "IDLE") and 81 not in self.wrong:
             entry.used = time.monotonic()
@@ -134,7 +138,8 @@ class Store:
         return -1 if entry.end is None else max(0, int(entry.end - time.time() * 1000)) // unit
 
     def do_exists(self, name, key, value, options, entry):
-        return (OK, None, entry.version, None) if entry else (NOTFOUND, None, 0, None)
+        kind = b"list" if entry and entry.is_list and 92 not in self.wrong else None
+        return (OK, kind, entry.version, None) if entry else (NOTFOUND, None, 0, None)
 
     def do_touch(self, name, key, value, options, entry):
         if entry and 32 in self.wrong:
@@ -273,10 +278,13 @@ class Store:
         keys = self.keys(name, {ordered[at]}) if at < len(ordered) else []
         pattern = glob(options["match"]) if "match" in options else None
         keys = [key for key in keys if pattern is None or pattern.fullmatch(key)]
+        entries = self.maps.get(name, {})
+        if "type" in options:
+            keys = [key for key in keys if options["type"] == (b"list" if entries[key].is_list else b"string")]
         if 35 in self.wrong:
             keys += keys[:1]
         page = (
-            [part for key in keys for part in (key, self.maps[name][key].value)]
+            [part for key in keys for part in (key, None if entries[key].is_list else entries[key].value)]
             if "withvalues" in options and 36 not in self.wrong
             else keys
         )

@@ -59,6 +59,8 @@ class Watches:
         while position < len(items) and len(found) < count:
             kind, key, value, version, end = items[position]
             position += 1
+            if isinstance(value, tuple):
+                kind, value = "put" if 96 in self.wrong else "collection", b"list"
             if (key.startswith(wanted) if is_prefix else key == wanted) and (position > len(existing) or key not in changed):
                 ttl = -1 if end is None else max(1, int(end - time.time() * 1000))
                 found.append([kind, key, value, version, ttl, ".%d_" % (position - (88 in self.wrong))])
