@@ -45,6 +45,7 @@ zgrid_SOURCES = \
     src/cmd/zgrid-input-lines.c src/cmd/zgrid-input-lines.h \
     src/cmd/zgrid-input-entry.c src/cmd/zgrid-input-entry.h \
     src/cmd/zgrid-input-csv.c src/cmd/zgrid-input-json.c src/cmd/zgrid-input-tsv.c \
+    src/cmd/zgrid-input-elements.c src/cmd/zgrid-collections.c src/cmd/zgrid-collections.h \
     src/cmd/zgrid-load.c \
     src/cmd/zgrid-dump.c \
     src/cmd/zgrid-import.c src/cmd/zgrid-import.h src/cmd/zgrid-import-passes.c \

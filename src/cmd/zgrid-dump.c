@@ -6,14 +6,17 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "../host/clocks.h"
 #include "base/json.h"
 #include "base/text.h"
 #include "table/table_columns.h"
+#include "zgrid-collections.h"
 #include "zgrid-progress.h"
 #include "zgrid-tool.h"
 
 #define BATCH_RECORDS 512
 #define TRIES 3 // Of one step of the iteration
+#define WARNINGS_MAX 20
 
 typedef struct {
     tool_t *tool;
@@ -24,7 +27,10 @@ typedef struct {
     uint64_t dumped, failed;
     int first_status; // Of the first failure
     progress_t progress;
-    buf_t row, base64; // For CSV
+    buf_t row, base64;        // For CSV
+    copy_batch_t collections; // The keys of the batch that are not strings
+    uint32_t part;            // The number of lines of the current collection
+    uint64_t incomplete;      // Collections that were left out or may be inconsistent
 } dump_t;
 
 static void
@@ -106,6 +112,97 @@ s_print (dump_t *self, zgrid_bytes_t key, const zgrid_entry_t *entry)
     return true;
 }
 
+static void
+s_warn (dump_t *self, bytes_t key, const char *problem, const char *reason)
+{
+    if (self->incomplete++ >= WARNINGS_MAX)
+        return;
+    buf_t quoted = BUF_INIT;
+    text_quote (&quoted, key);
+    tool_warn (self->tool, "%.*s %s: %s%s", (int) quoted.size, quoted.size ? (const char *) quoted.data : "",
+               problem, reason, self->incomplete == WARNINGS_MAX ? " (further warnings are not shown)" : "");
+    buf_clear (&quoted);
+}
+
+//  Returns false if out of memory.
+static bool
+s_set_elements (json_t *line, const copy_entry_t *page)
+{
+    json_t *array = json_array ();
+    bool good = json_object_set_new (line, "elements", array) == 0;
+    bytes_t rest = page->present ? page->value : bytes_str ("");
+    for (copy_element_t element; good && copy_element_next (&rest, &element);) {
+        if (page->type == COPY_STREAM && element.count == 1) {
+            bytes_t id = copy_element_word (&element);
+            return json_set_bytes (line, "last_id", (zgrid_bytes_t) { id.data, id.size });
+        }
+        json_t *words = element.count == 1 ? array : json_array ();
+        good = words == array || json_array_append_new (array, words) == 0;
+        while (good && element.count--) {
+            bytes_t word = copy_element_word (&element);
+            good = json_array_append_new (words, json_of_bytes ((zgrid_bytes_t) { word.data, word.size }))
+                   == 0;
+        }
+    }
+    return good;
+}
+
+//  A collection that disappears after its first line is withdrawn by a line without elements.
+static bool
+s_print_page (void *arg, const copy_entry_t *page, const char *unsupported)
+{
+    dump_t *self = arg;
+    bool last = page->present && !page->more;
+    if (unsupported)
+        s_warn (self, page->key, "was left out", unsupported);
+    //  The pages of a list are ranges of indexes, which shift. The other types lose no unchanged element.
+    if (last && page->changed && page->type == COPY_LIST)
+        s_warn (self, page->key, "may have missing or repeated elements",
+                "the list was written during the dump; stop its writers, or use `zgrid backup`");
+    if (!page->present && !page->continued)
+        return true;
+    self->part = page->continued && page->present ? self->part + 1 : page->more;
+    json_t *line = json_object ();
+    bool good = line && json_set_bytes (line, "key", (zgrid_bytes_t) { page->key.data, page->key.size })
+                && json_object_set_new (line, "type", json_string (copy_types[page->type].name)) == 0
+                && (!self->part || json_object_set_new (line, "part", json_integer (self->part)) == 0)
+                && (!page->more || json_object_set_new (line, "more", json_true ()) == 0)
+                && s_set_elements (line, page);
+    if (good && last && page->expires_at) {
+        json_int_t ttl_ms = (json_int_t) page->expires_at - (json_int_t) clocks_ms (CLOCK_MONOTONIC);
+        good = json_object_set_new (line, "ttl_ms", json_integer (ttl_ms > 0 ? ttl_ms : 1)) == 0;
+    }
+    self->dumped += good && last;
+    if (good)
+        return tool_print_json (line) == EXIT_DONE;
+    json_decref (line);
+    s_fail (self, ZGRID_NOMEM, NULL);
+    return false;
+}
+
+static bool
+s_print_collections (dump_t *self)
+{
+    copy_error_t error = { .status = ZGRID_OK };
+    bool good = collections_read (self->tool->client, self->tool->map, &self->collections, 0, s_print_page,
+                                  self, &error);
+    if (error.status != ZGRID_OK)
+        s_fail (self, error.status, error.text);
+    return good;
+}
+
+static void
+s_note_collection (dump_t *self, bytes_t key)
+{
+    if (copy_key_is_temporary (key))
+        return;
+    if (self->tool->format == FORMAT_CSV)
+        s_warn (self, key, "was left out",
+                "CSV cannot hold a hash, list, set, sorted set or stream; use --format jsonl");
+    else if (!copy_batch_add (&self->collections, &(copy_entry_t) { .key = key }))
+        s_fail (self, ZGRID_NOMEM, NULL);
+}
+
 //  Requests the entries of the stored keys, and prints those that still exist. False if stdout is broken, or
 //  no member answers.
 static bool
@@ -129,7 +226,9 @@ s_batch (dump_t *self)
         if (entry->status == ZGRID_OK) {
             good = s_print (self, self->keys[at], entry);
             self->dumped++;
-        } else if (entry->status != ZGRID_NOTFOUND) { // Removed since the scan
+        } else if (entry->status == ZGRID_WRONGTYPE)
+            s_note_collection (self, bytes_of (self->keys[at].data, self->keys[at].size));
+        else if (entry->status != ZGRID_NOTFOUND) { // Removed since the scan
             s_fail (self, entry->status, entry->error);
             silent += tool_exit_code (entry->status) == EXIT_UNREACHABLE;
         }
@@ -139,6 +238,8 @@ s_batch (dump_t *self)
         good = false;
     }
     zgrid_pipeline_reset (self->pipeline);
+    good = good && s_print_collections (self);
+    copy_batch_reset (&self->collections);
     for (size_t at = 0; at < self->count; at++)
         free ((char *) (uintptr_t) self->keys[at].data);
     self->count = 0;
@@ -190,10 +291,13 @@ command_dump (tool_t *tool)
         progress_end (&self->progress);
         if (self->failed)
             code = self->dumped ? EXIT_PARTLY : tool_exit_code (self->first_status);
+        else if (self->incomplete)
+            code = EXIT_PARTLY;
     } else
         code = tool_fail (tool, ZGRID_NOMEM, NULL);
     zgrid_pipeline_destroy (&self->pipeline);
     zgrid_iterator_destroy (&self->iterator);
+    copy_batch_clear (&self->collections);
     buf_clear (&self->row);
     buf_clear (&self->base64);
     free (self);

@@ -5,7 +5,36 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "copy/copy_elements.h"
 #include "zgrid-tool.h"
+
+//  Reports a failed command on the key in the first operand. If it is a collection, says how to read it.
+static int
+s_fail_on_key (const tool_t *self, int status)
+{
+    static const char *const readers[COPY_TYPES] = { [COPY_HASH] = "HGETALL",
+                                                     [COPY_LIST] = "LRANGE",
+                                                     [COPY_SET] = "SMEMBERS",
+                                                     [COPY_ZSET] = "ZRANGE",
+                                                     [COPY_STREAM] = "XRANGE" };
+    zgrid_bytes_t key = zgrid_str (self->operands[0]);
+    zgrid_entry_t entry;
+    char text[1024];
+    snprintf (text, sizeof text, "%s", zgrid_client_error (self->client));
+    copy_type_t type = status == ZGRID_WRONGTYPE
+                               && zgrid_client_call (self->client, "EXISTS", self->map, &key, NULL, NULL,
+                                                     &entry)
+                                      == ZGRID_OK
+                           ? copy_type_find (bytes_of (entry.value.data, entry.value.size))
+                           : COPY_STRING;
+    if (type == COPY_STRING)
+        return tool_fail (self, status, text);
+    snprintf (text, sizeof text,
+              "the key holds a %s, not a string; read it with `zgrid dump`, or with %s in a Redis client%s",
+              type == COPY_ZSET ? "sorted set" : copy_types[type].name, readers[type],
+              type == COPY_LIST ? ", or use `zgrid queue`" : "");
+    return tool_report (self, status, text);
+}
 
 //  False: invalid, and reported.
 static bool
@@ -38,7 +67,7 @@ command_get (tool_t *self)
     zgrid_entry_t entry;
     int status = zgrid_client_get (self->client, self->map, key, &options, &entry);
     if (status != ZGRID_OK)
-        return tool_fail_client (self, status);
+        return s_fail_on_key (self, status);
     if (!self->json) {
         fwrite (entry.value.data, 1, entry.value.size, stdout);
         if (!self->raw)
@@ -114,7 +143,7 @@ command_incr (tool_t *self)
     int status = zgrid_client_incr (self->client, self->map, zgrid_str (self->operands[0]), delta, &options,
                                     &result);
     if (status != ZGRID_OK)
-        return tool_fail_client (self, status);
+        return s_fail_on_key (self, status);
     if (self->json)
         return tool_print_json (json_pack ("{s:I}", "value", (json_int_t) result));
     printf ("%" PRId64 "\n", result);

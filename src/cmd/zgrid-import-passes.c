@@ -26,6 +26,7 @@ typedef struct {
     source_sink_t sink;
     uint64_t extra;
     copy_digest_t digest;
+    uint64_t checksum; // Of the collection that is being compared
 } s_pass_t;
 
 //  Prints a key that was skipped or is different.
@@ -101,11 +102,24 @@ s_on_entry (void *arg, const copy_entry_t *found, const char *unsupported)
     s_pass_t *self = arg;
     import_t *import = self->import;
     copy_entry_t entry = *found;
+    bool is_collection = entry.present && entry.type != COPY_STRING;
     const char *reason = unsupported ? unsupported : target_refusal (&import->target, &entry);
-    if (reason) {
-        s_skip (self, entry.key, reason);
-        entry.present = false;
+    reason = !reason && is_collection ? self->map->refusal : reason;
+    entry.present &= !reason;
+    self->map->has_collections |= is_collection;
+    bool in_pages = self->kind <= PASS_COPY_CHANGES && target_needs_pages (&import->target, &entry);
+    //  The batch may hold an older value of the same key
+    if (in_pages && !(s_flush (self) && target_write_page (&import->target, self->map->name, &entry)))
+        return false;
+    if (is_collection && self->kind == PASS_COMPARE) {
+        self->checksum = copy_elements_checksum (self->checksum, &entry);
+        entry.value = bytes_of (&self->checksum, sizeof self->checksum);
     }
+    if (entry.more)
+        return true;
+    if (reason || (entry.present && entry.has_groups))
+        s_skip (self, entry.key,
+                reason ? reason : "consumer groups are not supported; the entries are copied");
     bool wants_present = self->kind == PASS_COPY || self->kind == PASS_COMPARE;
     import->done += wants_present || self->kind == PASS_COUNT_EXTRA;
     if (self->kind != PASS_COPY_CHANGES && entry.present != wants_present)
@@ -113,6 +127,8 @@ s_on_entry (void *arg, const copy_entry_t *found, const char *unsupported)
     if (self->kind == PASS_COPY)
         copy_digest_add (&self->digest, &entry);
     import->verified += self->kind == PASS_COMPARE;
+    if (in_pages && entry.present)
+        return true;
     if (!copy_batch_add (&self->batch, &entry))
         return copy_out_of_memory (&import->error);
     return !copy_batch_is_full (&self->batch) || s_flush (self);
@@ -141,7 +157,10 @@ static void
 s_begin (s_pass_t *self, import_t *import, import_map_t *map, s_kind_t kind)
 {
     *self = (s_pass_t) { .import = import, .map = map, .kind = kind };
-    self->sink = (source_sink_t) { s_on_entry, s_on_page, !import->following, self };
+    bool needs_elements = kind <= PASS_COPY_CHANGES || kind == PASS_COMPARE;
+    copy_read_options_t collections = { .keys_only = !needs_elements || map->refusal,
+                                        .element_max = import->target.value_max };
+    self->sink = (source_sink_t) { s_on_entry, s_on_page, !import->following, self, collections };
 }
 
 static bool
@@ -203,6 +222,27 @@ import_count_extra (import_t *self, import_map_t *map, uint64_t *count)
     return good;
 }
 
+static bool
+s_copy_keys (import_t *self, import_map_t *map, const copy_batch_t *keys, copy_batch_t *deferred)
+{
+    s_pass_t pass;
+    s_begin (&pass, self, map, PASS_COPY_CHANGES);
+    pass.sink.collections.deferred = deferred;
+    return keys->count == 0
+           || s_end (&pass, self->source->ops->read (self->source, &map->keyspace, keys, &pass.sink));
+}
+
+bool
+import_copy_deferred (import_t *self)
+{
+    for (import_map_t *map = self->maps; map < self->maps + self->map_count; map++) {
+        if (!s_copy_keys (self, map, &map->deferred, NULL))
+            return false;
+        copy_batch_reset (&map->deferred);
+    }
+    return true;
+}
+
 bool
 import_copy_changes (import_t *self, int wait_ms)
 {
@@ -218,14 +258,12 @@ import_copy_changes (import_t *self, int wait_ms)
         return copy_out_of_memory (&self->error);
     //  Redis does not say which database a change belongs to
     for (import_map_t *map = self->maps; map < self->maps + self->map_count; map++) {
-        s_pass_t pass;
         map->needs_prune |= changes->flushed || changes->lost;
         map->needs_copy |= changes->lost;
-        s_begin (&pass, self, map, PASS_COPY_CHANGES);
-        if (changes->keys.count
-            && !s_end (&pass,
-                       self->source->ops->read (self->source, &map->keyspace, &changes->keys, &pass.sink)))
+        if (!s_copy_keys (self, map, &changes->keys, &map->deferred))
             return false;
+        if (!copy_batch_deduplicate (&map->deferred, &self->target.secret))
+            return copy_out_of_memory (&self->error);
     }
     return true;
 }
@@ -264,7 +302,7 @@ import_check_digest (import_t *self, import_map_t *map, bool *same)
     *same = false;
     if (!target_check_map (&self->target, map->name, &size))
         return false;
-    if (size != map->digest.entries)
+    if (size != map->digest.entries || map->has_collections)
         return true;
     if (!target_scan (&self->target, map->name, true, s_on_target_entries, &pass)
         || !target_count_ttls (&self->target, map->name, &pass.digest.with_ttl))

@@ -65,6 +65,7 @@ s_check_map (import_t *self, import_map_t *map)
     uint64_t size, extra = 0;
     if (!s_name_map (self, map) || !target_check_map (&self->target, map->name, &size))
         return false;
+    map->refusal = target_collection_refusal (&self->target, map->name);
     map->needs_prune = size > 0 && (tool->follow || tool->replace);
     //  If the source has restarted without its data, the target may hold the only copy
     if (map->needs_prune && source_key_count (self->source) == 0)
@@ -165,7 +166,7 @@ s_follow (import_t *self)
     s_say (self, "following",
            "copied all keys, and now following changes; to switch over, stop the source's writers and press "
            "Ctrl-C");
-    for (double inspect_at = 0; !tool_stop_requested ();) {
+    for (double inspect_at = 0, deferred_at = 0; !tool_stop_requested ();) {
         if (worked)
             s_begin_progress (self, "followed changes to", false);
         if (progress_now () >= inspect_at) {
@@ -178,6 +179,13 @@ s_follow (import_t *self)
         uint64_t before = self->changed;
         if (!import_copy_changes (self, WAIT_MS) || !s_synchronize (self, &worked))
             return false;
+        //  Large collections get at most half of the time, so that the other changes keep up
+        double started_at = progress_now ();
+        if (started_at >= deferred_at) {
+            if (!import_copy_deferred (self))
+                return false;
+            deferred_at = 2 * progress_now () - started_at;
+        }
         self->done += self->changed - before;
         progress_show (&self->progress, self->done, 0);
     }
@@ -200,6 +208,8 @@ s_drain (import_t *self)
             return false;
     self->following = false;
     source_unfollow (self->source);
+    if (!import_copy_deferred (self))
+        return false;
     s_say (self, "verifying", "copied all changes, and will write no more; verifying");
     return true;
 }
@@ -305,6 +315,8 @@ command_import (tool_t *tool)
     progress_end (&self.progress);
     int code = good ? s_report (&self, progress_now () - start) : s_report_failure (&self);
     copy_batch_clear (&self.changes.keys);
+    for (uint32_t at = 0; at < self.map_count; at++)
+        copy_batch_clear (&self.maps[at].deferred);
     mem_free (self.maps);
     target_close (&self.target);
     source_destroy (&self.source);

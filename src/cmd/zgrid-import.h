@@ -16,6 +16,9 @@ typedef struct {
     bool exclusive; // It must end up with no other keys than the source's
     bool needs_copy, needs_prune;
     copy_digest_t digest; // Of what the last copy has written
+    bool has_collections; // The digest does not cover their elements
+    const char *refusal;  // Why the map cannot hold collections, or NULL
+    copy_batch_t deferred; // Large collections that have changed and must be copied again
 } import_map_t;
 
 typedef struct {
@@ -45,9 +48,12 @@ bool
 bool
     import_count_extra (import_t *self, import_map_t *map, uint64_t *count);
 
-//  Copies the keys that have changed, and waits up to wait_ms if there are none.
+//  Copies the keys that have changed, and waits up to wait_ms if there are none. Large collections are left
+//  for import_copy_deferred, so that one copy covers many changes.
 bool
     import_copy_changes (import_t *self, int wait_ms);
+bool
+    import_copy_deferred (import_t *self);
 
 //  Compares the map with the source, key by key, and lists the differences.
 bool

@@ -50,5 +50,6 @@ input_entry_clear (input_entry_t *self)
     json_decref (self->json);
     free (self->own_key);
     free (self->own_value);
+    buf_clear (&self->elements);
     *self = (input_entry_t) { .blank = false };
 }

@@ -3,6 +3,7 @@
 #ifndef ZGRID_INPUT_ENTRY_H_INCLUDED
 #define ZGRID_INPUT_ENTRY_H_INCLUDED
 
+#include "copy/copy_elements.h"
 #include "table/table_columns.h"
 #include "zgrid-tool.h"
 
@@ -14,9 +15,14 @@ typedef struct {
     zgrid_bytes_t key, value;
     uint64_t ttl_ms; // 0 if there is none
     bool blank;      // The line holds no entry
+    //  For a collection, the value holds its elements
+    copy_type_t type;
+    uint32_t part; // From 1 if the collection spans several lines, and otherwise 0
+    bool more;     // Another part follows
     //  The memory that the key and the value may point into
     json_t *json;
     void *own_key, *own_value;
+    buf_t elements;
 } input_entry_t;
 
 //  A CSV file that is being read.
@@ -39,6 +45,10 @@ const char *
     input_entry_from_tsv (input_entry_t *self, quotes_t quotes, bool marked, zgrid_bytes_t line);
 const char *
     input_entry_from_row (input_entry_t *self, input_table_t *table);
+
+//  Reads the fields of a collection from `json`, and adds their number to *fields. Returns NULL or an error.
+const char *
+    input_entry_read_collection (input_entry_t *self, size_t *fields);
 
 //  Formats an error for a parser to return.
 const char *

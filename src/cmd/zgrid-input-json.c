@@ -95,7 +95,9 @@ s_read_standard_field (input_entry_t *self, bytes_t line, const char *name, cons
         return input_entry_error ("%s and %s cannot be used together", name, name64);
     if (!text && !encoded)
         return input_entry_error ("missing field: expected %s or %s%s", name, name64,
-                                  bytes == &self->key ? "; use --key-column to choose another field" : "");
+                                  bytes == &self->key ? "; use --key-column to choose another field"
+                                  : json_object_get (self->json, "type") ? ", or elements for a collection"
+                                                                         : "");
     if (text)
         return s_read_field (self, line, name, bytes);
     if (!json_is_string (encoded))
@@ -128,14 +130,20 @@ s_read_fields (input_entry_t *self, const table_options_t *options, bytes_t line
         self->value = (zgrid_bytes_t) { line.data, line.size };
         return NULL;
     }
-    error = value ? s_read_field (self, line, value, &self->value)
-                  : s_read_standard_field (self, line, "value", "value64", &self->value, &self->own_value);
     json_t *ttl = json_object_get (self->json, "ttl_ms");
+    bool is_collection = !value && json_object_get (self->json, "elements");
+    size_t fields = 1u + !is_collection + (ttl != NULL);
+    error = is_collection ? input_entry_read_collection (self, &fields)
+            : value       ? s_read_field (self, line, value, &self->value)
+                    : s_read_standard_field (self, line, "value", "value64", &self->value, &self->own_value);
     if (!error && ttl)
-        error = input_entry_set_ttl (self, s_field_text (self->json, line, ttl));
+        error = self->more ? "ttl_ms belongs on the last line of a collection"
+                           : input_entry_set_ttl (self, s_field_text (self->json, line, ttl));
     //  A misspelled field would otherwise be lost silently
-    if (!error && !value && json_object_size (self->json) != (ttl ? 3u : 2u))
-        error = "unknown field; expected key, key64, value, value64 or ttl_ms";
+    if (!error && !value && json_object_size (self->json) != fields)
+        error = is_collection
+                    ? "unknown field; expected key, key64, type, elements, part, more, last_id or ttl_ms"
+                    : "unknown field; expected key, key64, value, value64 or ttl_ms";
     return error;
 }
 

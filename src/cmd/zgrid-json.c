@@ -38,6 +38,12 @@ s_bytes (const char *data, size_t size, bool text)
     return string ? string : json_pack ("{s:o}", "base64", s_base64 ((zgrid_bytes_t) { data, size }));
 }
 
+json_t *
+json_of_bytes (zgrid_bytes_t bytes)
+{
+    return s_bytes (bytes.data ? bytes.data : "", bytes.size, true);
+}
+
 static json_t *
 s_convert (const msgpack_object *from, unsigned depth);
 

@@ -7,11 +7,13 @@
 #include <string.h>
 #include <sys/stat.h>
 
+#include "../host/clocks.h"
 #include "base/hash.h"
 #include "base/text.h"
 #include "zgrid-input-entry.h"
 #include "zgrid-input-lines.h"
 #include "zgrid-progress.h"
+#include "zgrid-target.h"
 
 #define BATCH_RECORDS 4096
 #define BATCH_BYTES (1u << 20)
@@ -38,6 +40,17 @@ typedef struct {
     int first_status; // Of the first refused record
     bool stopped;     // No server answers: stop
     progress_t progress;
+    copy_target_t target; // It is opened for the first collection
+    copy_error_t error;
+    const char *refusal; // Why the map cannot hold collections, or NULL
+    //  The collection whose next part is expected
+    struct {
+        buf_t key;
+        copy_type_t type;
+        uint32_t part; // The last one that was read, or 0 if no part is expected
+        uint64_t line; // Of its first part
+        bool failed;   // Its remaining parts are skipped
+    } pending;
 } load_t;
 
 //  Reports an error in a line, unless there are too many.
@@ -56,6 +69,14 @@ s_report (load_t *self, uint64_t number, int status, const char *detail)
         fprintf (stderr, "%s\n", text); // File and line first, as editors expect
 }
 
+static void
+s_refuse (load_t *self, uint64_t number, int status, const char *detail)
+{
+    if (self->refused++ == 0)
+        self->first_status = status;
+    s_report (self, number, status, detail);
+}
+
 //  Executes the pipeline and counts the results.
 static void
 s_execute (load_t *self)
@@ -65,16 +86,13 @@ s_execute (load_t *self)
         return;
     (void) zgrid_pipeline_execute (self->pipeline, 0); // Each record has its own status
     for (size_t at = 0; at < count; at++) {
-        const zgrid_entry_t *entry = zgrid_pipeline_entry (self->pipeline, at);
-        if (entry->status == ZGRID_OK) {
+        int status = collections_status (&self->target.collections,
+                                         zgrid_pipeline_entry (self->pipeline, at));
+        if (status == ZGRID_OK)
             self->loaded++;
-            continue;
-        }
-        if (self->refused++ == 0)
-            self->first_status = entry->status;
-        silent += tool_exit_code (entry->status) == EXIT_UNREACHABLE;
-        s_report (self, self->numbers[at], entry->status,
-                  entry->error ? entry->error : zgrid_status_text (entry->status));
+        else
+            s_refuse (self, self->numbers[at], status, self->target.collections.detail);
+        silent += tool_exit_code (status) == EXIT_UNREACHABLE;
     }
     self->stopped = silent == count;
     self->batch_bytes = 0;
@@ -100,6 +118,21 @@ s_note (const load_t *self, uint64_t line, const char *format, ...)
 //  ------------------------------------------------------------------------------------------------
 //  Entries
 
+static copy_entry_t
+s_page (const input_entry_t *entry)
+{
+    uint64_t expires_at = entry->ttl_ms ? copy_expiry ((int64_t) entry->ttl_ms, clocks_ms (CLOCK_MONOTONIC))
+                                        : 0;
+    return (copy_entry_t) { .key = bytes_of (entry->key.data, entry->key.size),
+                            .value = bytes_of (entry->value.data, entry->value.size),
+                            .present = true,
+                            .expires_at = expires_at,
+                            .type = entry->type,
+                            .continued = entry->part > 1,
+                            .more = entry->more };
+}
+
+//  Adds a string or a small collection to the pipeline.
 static void
 s_store (load_t *self, const input_entry_t *entry)
 {
@@ -109,16 +142,90 @@ s_store (load_t *self, const input_entry_t *entry)
         s_execute (self);
     zgrid_options_t options = ZGRID_OPTIONS_INIT;
     options.ttl_ms = entry->ttl_ms;
-    int at = zgrid_pipeline_put (self->pipeline, self->tool->map, entry->key, entry->value, &options);
-    if (at < 0) {
-        if (self->refused++ == 0)
-            self->first_status = ZGRID_NOMEM;
-        s_report (self, self->line, ZGRID_NOMEM, zgrid_status_text (ZGRID_NOMEM));
-    } else
+    copy_entry_t page = s_page (entry);
+    int at = entry->type == COPY_STRING
+                 ? zgrid_pipeline_put (self->pipeline, self->tool->map, entry->key, entry->value, &options)
+                 : collections_queue (&self->target.collections, self->pipeline, self->tool->map, &page);
+    if (at < 0)
+        s_refuse (self, self->line, ZGRID_NOMEM, zgrid_status_text (ZGRID_NOMEM));
+    else
         self->numbers[at] = self->line;
     self->batch_bytes += size;
     if (zgrid_pipeline_count (self->pipeline) == BATCH_RECORDS)
         s_execute (self);
+}
+
+//  Gives up on a collection whose next part is missing.
+static void
+s_end_pending (load_t *self)
+{
+    if (self->pending.part && !self->pending.failed) {
+        self->wrong++;
+        s_report (
+            self, self->pending.line, ZGRID_MALFORMED,
+            "the collection that starts here was not loaded, because one of its parts is missing or invalid");
+        collections_abandon (&self->target.collections);
+    }
+    self->pending.failed = true;
+}
+
+//  Returns false if the line must be skipped because an earlier part of its collection was not loaded.
+static bool
+s_track_parts (load_t *self, const input_entry_t *entry)
+{
+    bytes_t key = bytes_of (entry->key.data, entry->key.size);
+    bool same = self->pending.part && entry->type == self->pending.type
+                && bytes_equal (key, buf_bytes (&self->pending.key));
+    //  This is how a dump withdraws a collection that was deleted while it was being read
+    if (same && entry->part == 0 && entry->value.size == 0)
+        collections_abandon (&self->target.collections);
+    else if (!same || entry->part != self->pending.part + 1)
+        s_end_pending (self);
+    if (!same || entry->part <= 1) {
+        buf_reset (&self->pending.key);
+        buf_add (&self->pending.key, key.data, key.size);
+        self->pending.type = entry->type;
+        self->pending.line = self->line;
+        self->pending.failed = entry->part > 1;
+        if (self->pending.failed) {
+            self->wrong++;
+            s_report (self, self->line, ZGRID_MALFORMED,
+                      "this collection was not loaded, because its earlier parts do not precede this line");
+        }
+    }
+    self->pending.part = entry->more ? entry->part : 0;
+    return !self->pending.failed;
+}
+
+static void
+s_store_collection (load_t *self, const input_entry_t *entry)
+{
+    copy_target_t *target = &self->target;
+    copy_entry_t page = s_page (entry);
+    if (!s_track_parts (self, entry) || (page.value.size == 0 && !page.continued))
+        return;
+    if (!target->client) {
+        self->stopped = !target_open (target, self->tool->client, &self->error);
+        self->refusal = self->stopped ? self->error.text
+                                      : target_collection_refusal (target, self->tool->map);
+    }
+    if (self->refusal) {
+        s_refuse (self, self->line, self->stopped ? self->error.status : ZGRID_BADOP, self->refusal);
+        self->pending.failed = true;
+        return;
+    }
+    if (collections_is_small (&target->collections, &page)) {
+        s_store (self, entry);
+        return;
+    }
+    s_execute (self); // An earlier line may have the same key
+    int status = collections_write (&target->collections, self->tool->map, &page);
+    self->loaded += status == ZGRID_OK && !page.more;
+    self->pending.failed = status != ZGRID_OK;
+    self->stopped = tool_exit_code (status) == EXIT_UNREACHABLE;
+    if (status != ZGRID_OK)
+        s_refuse (self, self->line, status, target->collections.detail);
+    progress_show (&self->progress, self->loaded, self->lines.bytes);
 }
 
 //  Stores the entry or reports the error, and clears the entry.
@@ -128,8 +235,12 @@ s_accept (load_t *self, input_entry_t *entry, const char *error)
     if (error) {
         self->wrong++;
         s_report (self, self->line, ZGRID_MALFORMED, error);
-    } else if (!entry->blank)
+    } else if (entry->type != COPY_STRING)
+        s_store_collection (self, entry);
+    else if (!entry->blank) {
+        s_end_pending (self);
         s_store (self, entry);
+    }
     self->begun |= error || !entry->blank;
     input_entry_clear (entry);
 }
@@ -409,6 +520,7 @@ s_load (load_t *self)
         s_load_rows (self);
     else
         s_load_lines (self);
+    s_end_pending (self);
     bool broken = ferror (self->lines.file);
     if (broken)
         tool_complain (self->tool, "%s: %s", self->file, strerror (errno));
@@ -483,6 +595,8 @@ command_load (tool_t *tool)
     zgrid_pipeline_destroy (&self->pipeline);
     if (self->lines.file && !standard)
         fclose (self->lines.file);
+    target_close (&self->target);
+    buf_clear (&self->pending.key);
     lines_clear (&self->lines);
     input_table_clear (&self->table);
     free (self->key_hashes);

@@ -7,19 +7,31 @@
 
 #define TRIES 3 // Of one step of an iteration
 
+//  A page of a scan has neither the elements nor the type of a collection. The type takes the value's place.
 static int
-s_print_pair (const tool_t *self, zgrid_bytes_t key, zgrid_bytes_t value)
+s_print_pair (const tool_t *self, zgrid_bytes_t key, zgrid_bytes_t value, bool is_collection)
 {
+    if (is_collection) {
+        zgrid_entry_t entry;
+        int status = zgrid_client_call (self->client, "EXISTS", self->map, &key, NULL, NULL, &entry);
+        if (status != ZGRID_OK && status != ZGRID_NOTFOUND)
+            return tool_fail_client (self, status);
+        if (!entry.has_value) // It has been deleted or replaced since the scan
+            return EXIT_DONE;
+        value = entry.value;
+    }
     if (self->json) {
         json_t *object = json_object ();
         if (object && json_set_bytes (object, "key", key)
-            && (!self->values || json_set_bytes (object, "value", value)))
+            && (!self->values || json_set_bytes (object, is_collection ? "type" : "value", value)))
             return tool_print_json (object);
         json_decref (object);
         return EXIT_REFUSED;
     }
     tool_print_escaped (key);
-    if (self->values) {
+    if (is_collection)
+        printf ("\t(%.*s)", (int) value.size, (const char *) value.data);
+    else if (self->values) {
         putchar ('\t');
         tool_print_escaped (value);
     }
@@ -43,7 +55,7 @@ command_scan (tool_t *self)
         zgrid_bytes_t key, value;
         status = zgrid_iterator_next (iterator, &key, &value);
         if (status == ZGRID_OK) {
-            code = s_print_pair (self, key, value);
+            code = s_print_pair (self, key, value, self->values && zgrid_iterator_is_collection (iterator));
             count++;
             tries = 0;
         } else if (status != ZGRID_NOTFOUND && ++tries == TRIES) {

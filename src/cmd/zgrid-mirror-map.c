@@ -24,6 +24,13 @@
 #define WAIT_MS 100             // The longest wait before the thread looks for a request to stop
 #define RETRY_PAUSE_MS 250
 #define WARNINGS_MAX 20
+#define COPIED_SLOTS 1024
+#define COPIED_BYTES_MIN 4096 // A smaller collection is cheap to read again
+
+//  The version at which a large collection was read. That copy includes all earlier changes.
+typedef struct {
+    uint64_t key_hash, version;
+} s_copied_t;
 
 struct mirror_map {
     const mirror_config_t *config;
@@ -34,6 +41,8 @@ struct mirror_map {
     copy_target_t target;
     zgrid_watch_t *watch;
     copy_batch_t batch;
+    copy_batch_t collections; // The keys that must be read from the source
+    s_copied_t copied[COPIED_SLOTS];
     copy_error_t error;
     bool checked;
     uint64_t extra_keys; // Counted by the check
@@ -210,13 +219,20 @@ s_repair_late_write (mirror_map_t *self)
     return !self->wrote_without_lock || s_check_state (self, status);
 }
 
+static void
+s_note_write (mirror_map_t *self)
+{
+    self->wrote_without_lock |= s_now () - self->renewed_at >= LEASE_MS;
+}
+
 static bool
 s_write_batch (mirror_map_t *self)
 {
     if (!s_keep_lock (self))
         return false;
     bool good = target_write (&self->target, self->name, &self->batch);
-    self->wrote_without_lock |= self->batch.count && s_now () - self->renewed_at >= LEASE_MS;
+    if (self->batch.count)
+        s_note_write (self);
     copy_batch_reset (&self->batch);
     return good;
 }
@@ -288,6 +304,7 @@ s_connect (mirror_map_t *self)
         return false;
     self->lookups = self->lookups ? self->lookups : zgrid_pipeline_new (self->source);
     target_close (&self->target);
+    memset (self->copied, 0, sizeof self->copied);
     return (self->lookups || copy_out_of_memory (&self->error))
            && mirror_cluster_id (self->source, "source", self->source_id, &self->error)
            && target_open (&self->target, self->target_client, &self->error);
@@ -370,14 +387,19 @@ s_begin_session (mirror_map_t *self)
 //  ------------------------------------------------------------------------------------------------
 //  Applying changes
 
-static bool
-s_add_change (mirror_map_t *self, const zgrid_change_t *change, uint64_t now)
+static s_copied_t *
+s_find_copied (mirror_map_t *self, bytes_t key, uint64_t *hash)
 {
-    copy_entry_t entry = { bytes_of (change->key.data, change->key.size),
-                           bytes_of (change->value.data, change->value.size),
-                           change->kind == ZGRID_CHANGE_PUT, copy_expiry (change->ttl_ms, now) };
-    const char *refusal = target_refusal (&self->target, &entry);
-    if (refusal && self->status.skipped++ < WARNINGS_MAX) {
+    *hash = hash_key (&self->target.secret, key);
+    return &self->copied[*hash % COPIED_SLOTS];
+}
+
+//  Adds an entry to the batch, or writes a page of a large collection.
+static bool
+s_add_entry (mirror_map_t *self, copy_entry_t entry, const char *unsupported)
+{
+    const char *refusal = unsupported ? unsupported : target_refusal (&self->target, &entry);
+    if (refusal && !entry.more && self->status.skipped++ < WARNINGS_MAX) {
         buf_t quoted = BUF_INIT;
         text_quote (&quoted, entry.key);
         tool_warn (self->config->tool, "cannot copy %.*s into map %s: %s", (int) quoted.size,
@@ -385,7 +407,71 @@ s_add_change (mirror_map_t *self, const zgrid_change_t *change, uint64_t now)
         buf_clear (&quoted);
     }
     entry.present &= !refusal; // A missing entry is better than an outdated one
+    if (target_needs_pages (&self->target, &entry)) {
+        if (self->stopping || !s_keep_lock (self))
+            return false;
+        bool good = target_write_page (&self->target, self->name, &entry);
+        s_note_write (self);
+        if (!good || entry.present || entry.more)
+            return good;
+    }
     return copy_batch_add (&self->batch, &entry) || copy_out_of_memory (&self->error);
+}
+
+static bool
+s_on_page (void *arg, const copy_entry_t *page, const char *unsupported)
+{
+    mirror_map_t *self = arg;
+    //  The key has been deleted or replaced, which arrives as a separate change
+    if (!page->present && !unsupported) {
+        collections_abandon (&self->target.collections);
+        return true;
+    }
+    if (page->more || page->value.size >= COPIED_BYTES_MIN) {
+        uint64_t hash;
+        s_copied_t *copied = s_find_copied (self, page->key, &hash);
+        *copied = (s_copied_t) { hash, page->version };
+    }
+    return s_add_entry (self, *page, unsupported)
+           && (!copy_batch_is_full (&self->batch) || s_write_batch (self));
+}
+
+static bool
+s_add_change (mirror_map_t *self, const zgrid_change_t *change, uint64_t now)
+{
+    copy_entry_t entry = { .key = bytes_of (change->key.data, change->key.size),
+                           .value = bytes_of (change->value.data, change->value.size),
+                           .present = change->kind == ZGRID_CHANGE_PUT,
+                           .expires_at = copy_expiry (change->ttl_ms, now) };
+    uint64_t hash;
+    s_copied_t *copied = s_find_copied (self, entry.key, &hash);
+    bool was_copied = copied->key_hash == hash;
+    if (copy_key_is_temporary (entry.key))
+        return true;
+    if (change->kind == ZGRID_CHANGE_COLLECTION)
+        return (was_copied && change->version < copied->version)
+               || copy_batch_add (&self->collections, &(copy_entry_t) { .key = entry.key })
+               || copy_out_of_memory (&self->error);
+    if (was_copied) // This change overwrites the copy
+        copied->version = 0;
+    return s_add_entry (self, entry, NULL);
+}
+
+//  A change does not say what has happened to a collection, so its present state is copied. That state is at
+//  least as new as the other changes in the batch, so it is written after them.
+static bool
+s_copy_collections (mirror_map_t *self)
+{
+    if (self->collections.count == 0)
+        return true;
+    const char *refusal = target_collection_refusal (&self->target, self->name);
+    if (refusal)
+        return copy_fail (&self->error, ZGRID_BADOP, "map %s: %s", self->name, refusal);
+    return (copy_batch_deduplicate (&self->collections, &self->target.secret)
+            || copy_out_of_memory (&self->error))
+           && collections_read (self->source, self->name, &self->collections, self->target.value_max,
+                                s_on_page, self, &self->error)
+           && s_write_batch (self);
 }
 
 static bool
@@ -404,10 +490,11 @@ s_apply_next_batch (mirror_map_t *self)
     mirror_status_set_busy (&self->status, now);
     s_publish (self);
     copy_batch_reset (&self->batch);
+    copy_batch_reset (&self->collections);
     for (size_t at = 0; at < count; at++)
         if (!s_add_change (self, &changes[at], now))
             return false;
-    if (!s_write_batch (self))
+    if (!s_write_batch (self) || !s_copy_collections (self))
         return false;
     self->status.changes += count;
     self->status.in_snapshot = zgrid_watch_in_snapshot (self->watch);
@@ -495,6 +582,7 @@ mirror_map_destroy (mirror_map_t **self_p)
     zgrid_client_destroy (&self->source);
     zgrid_client_destroy (&self->target_client);
     copy_batch_clear (&self->batch);
+    copy_batch_clear (&self->collections);
     buf_clear (&self->cursor);
     pthread_mutex_destroy (&self->mutex);
     free (self);

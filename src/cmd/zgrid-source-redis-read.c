@@ -5,14 +5,12 @@
 
 #include "../host/clocks.h"
 #include "copy/source_format.h"
-#include "redis/small_hash.h"
+#include "wire/wire.h"
 #include "zgrid-source.h"
 
 #define PTTL_NONE (-1)
 #define PTTL_MISSING (-2)
-#define HASH_FIELDS_MAX ((int64_t) (SMALL_HASH_BYTES_MAX / SMALL_HASH_FIELD_OVERHEAD))
-
-static const char s_large_hash[] = "a hash of more than 64 KiB";
+#define REPLY_BYTES (64u << 20) // A reply may exceed the largest element that can be copied by this much
 
 //  The reads from one database of one node.
 typedef struct {
@@ -25,10 +23,10 @@ typedef struct {
     uint64_t sent_at; // When the replies that are being read were requested
     uint64_t bytes;
     buf_t ttls; // An int64_t for each requested key
-    //  Keys that need another round trip: strings that must be read with their TTLs, keys that are not
-    //  strings, and the hashes among those
-    copy_batch_t strings, others, hashes;
-    buf_t hash, sorted_hash;
+    //  Keys that need another round trip: strings that must be read with their TTLs, and keys that are not
+    //  strings
+    copy_batch_t strings, others;
+    buf_t reply; // The last reply about a collection, as MessagePack
 } s_reader_t;
 
 //  A request for the values of some keys.
@@ -47,9 +45,7 @@ s_reader_clear (s_reader_t *self)
     copy_batch_clear (&self->strings);
     buf_clear (&self->ttls);
     copy_batch_clear (&self->others);
-    copy_batch_clear (&self->hashes);
-    buf_clear (&self->hash);
-    buf_clear (&self->sorted_hash);
+    buf_clear (&self->reply);
 }
 
 bool
@@ -77,15 +73,12 @@ s_queue_for_each (s_reader_t *self, const char *command, const copy_batch_t *key
 static bool
 s_emit_value (s_reader_t *self, bytes_t key, bytes_t value, int64_t ttl)
 {
-    copy_entry_t entry = { key, value, ttl != PTTL_MISSING, copy_expiry (ttl, self->sent_at) };
+    copy_entry_t entry = { .key = key,
+                           .value = value,
+                           .present = ttl != PTTL_MISSING,
+                           .expires_at = copy_expiry (ttl, self->sent_at) };
     self->bytes += key.size + value.size;
     return self->sink->entry (self->sink->arg, &entry, NULL);
-}
-
-static bool
-s_emit_nothing (s_reader_t *self, bytes_t key, const char *unsupported)
-{
-    return self->sink->entry (self->sink->arg, &(copy_entry_t) { .key = key }, unsupported);
 }
 
 static bool
@@ -124,86 +117,78 @@ s_ttl (const s_reader_t *self, uint32_t position)
 //  ------------------------------------------------------------------------------------------------
 //  Keys that are not strings
 
-static bool
-s_receive_hash (s_reader_t *self, bytes_t key, int64_t ttl)
+static void
+s_send (void *arg, bytes_t key, const char *const *words)
 {
-    resp_token_t array, token;
-    if (!resp_client_next (self->client, &array))
-        return false;
-    if (s_is_wrong_type (&array) || (array.type == TOKEN_ARRAY && array.number == 0))
-        return s_emit_nothing (self, key, NULL); // It has been deleted since TYPE
-    if (array.type != TOKEN_ARRAY || array.number % 2)
-        return resp_client_reject (self->client, "HGETALL", &array);
-    buf_t *name = &self->sorted_hash; // A token does not outlive the next one, and this buffer is free
-    uint64_t size = SMALL_HASH_MARK_SIZE;
-    buf_reset (&self->hash);
-    buf_add (&self->hash, SMALL_HASH_MARK, SMALL_HASH_MARK_SIZE);
-    for (int64_t at = 0; at < array.number; at++) {
-        if (!resp_client_expect (self->client, TOKEN_STRING, "HGETALL", &token))
-            return false;
-        size += token.text.size + SMALL_HASH_FIELD_OVERHEAD / 2;
-        if (size > SMALL_HASH_BYTES_MAX)
-            continue;
-        if (at % 2 == 0) {
-            buf_reset (name);
-            buf_add (name, token.text.data, token.text.size);
-            self->hash.failed |= name->failed;
-        } else
-            small_hash_add (&self->hash, buf_bytes (name), token.text);
+    s_reader_t *self = arg;
+    resp_writer_t writer = resp_client_writer (self->client);
+    size_t count = 0, before_key = strcmp (*words, "XINFO") == 0 ? 2 : 1;
+    while (words[count])
+        count++;
+    resp_write_array (writer, count + 1);
+    for (size_t at = 0; at < count; at++) {
+        resp_write_text (writer, words[at]);
+        if (at + 1 == before_key)
+            resp_write_bulk (writer, key);
     }
-    if (size > SMALL_HASH_BYTES_MAX) {
-        self->bytes += size;
-        return s_emit_nothing (self, key, s_large_hash);
-    }
-    if (self->hash.failed || !source_hash_sort (buf_bytes (&self->hash), &self->sorted_hash))
-        return copy_out_of_memory (self->source->config.error);
-    return s_emit_value (self, key, buf_bytes (&self->sorted_hash), ttl);
+    self->sent_at = clocks_ms (CLOCK_MONOTONIC);
 }
 
-//  Reads the replies to TYPE and HLEN. The field count keeps a huge hash from being read at all.
+//  Converts an array to MessagePack. If a page turns out to be very large, it is discarded and read again in
+//  smaller pieces.
 static bool
-s_receive_type (s_reader_t *self, bytes_t key)
+s_receive_array (s_reader_t *self, resp_token_t token, copy_reply_t *reply)
 {
+    buf_t *out = &self->reply;
+    buf_reset (out);
+    for (int64_t left = 0;; left--) {
+        left += token.type == TOKEN_ARRAY ? token.number : 0;
+        if (out->size > REPLY_BYTES + self->sink->collections.element_max) {
+            reply->status = ZGRID_TOOBIG;
+            return resp_client_skip (self->client, left);
+        }
+        if (token.type == TOKEN_ARRAY)
+            wire_add_array (out, (uint32_t) token.number);
+        else if (token.type == TOKEN_INTEGER)
+            wire_add_uint (out, (uint64_t) token.number);
+        else
+            wire_add_bytes (out, token.text);
+        if (left == 0)
+            break;
+        if (!resp_client_next (self->client, &token))
+            return false;
+    }
+    self->bytes += out->size;
+    reply->value = buf_bytes (out);
+    return !out->failed || copy_out_of_memory (self->source->config.error);
+}
+
+static bool
+s_receive (void *arg, const char *command, copy_reply_t *reply)
+{
+    s_reader_t *self = arg;
     resp_token_t token;
-    char reason[80];
-    if (!resp_client_expect (self->client, TOKEN_STRING, "TYPE", &token))
+    if (!source_keep_alive (self->source, self->node) || !resp_client_next (self->client, &token))
         return false;
-    bool hash = bytes_is (token.text, "hash");
-    //  A key that is a string now was missing when its value was read
-    bool missing = bytes_is (token.text, "none") || bytes_is (token.text, "string");
-    snprintf (reason, sizeof reason, "unsupported type %.*s", (int) token.text.size,
-              (const char *) token.text.data);
-    if (!resp_client_next (self->client, &token))
-        return false;
-    if (!hash)
-        return s_emit_nothing (self, key, missing ? NULL : reason);
-    if (token.type != TOKEN_INTEGER && !s_is_wrong_type (&token))
-        return resp_client_reject (self->client, "HLEN", &token);
-    return token.number > HASH_FIELDS_MAX ? s_emit_nothing (self, key, s_large_hash)
-                                          : s_postpone (self, &self->hashes, key);
+    source_note_duration (self->source, self->sent_at);
+    *reply = (copy_reply_t) { .value = token.text, .integer = token.number, .sent_at = self->sent_at };
+    if (token.type == TOKEN_ARRAY)
+        return s_receive_array (self, token, reply);
+    if (token.type != TOKEN_ERROR)
+        return true;
+    reply->status = ZGRID_NOTFOUND;
+    return s_is_wrong_type (&token) || bytes_is (token.text, "ERR no such key")
+           || resp_client_reject (self->client, command, &token);
 }
 
 static bool
 s_read_others (s_reader_t *self)
 {
-    resp_writer_t writer = resp_client_writer (self->client);
-    for (uint32_t at = 0; at < 2 * self->others.count; at++) {
-        resp_write_array (writer, 2);
-        resp_write_text (writer, at % 2 ? "HLEN" : "TYPE");
-        resp_write_bulk (writer, copy_batch_get (&self->others, at / 2).key);
-    }
-    for (uint32_t at = 0; at < self->others.count; at++)
-        if (!s_receive_type (self, copy_batch_get (&self->others, at).key))
-            return false;
-    self->sent_at = clocks_ms (CLOCK_MONOTONIC);
-    s_queue_for_each (self, "PTTL", &self->hashes);
-    s_queue_for_each (self, "HGETALL", &self->hashes);
-    bool good = s_receive_ttls (self, self->hashes.count);
-    for (uint32_t at = 0; good && at < self->hashes.count; at++)
-        good = s_receive_hash (self, copy_batch_get (&self->hashes, at).key, s_ttl (self, at));
-    source_note_duration (self->source, self->sent_at);
+    const source_sink_t *sink = self->sink;
+    bool good = copy_read_collections (&(copy_connection_t) { s_send, s_receive, self }, &self->others,
+                                       &sink->collections, sink->entry, sink->arg,
+                                       self->source->config.error);
     copy_batch_reset (&self->others);
-    copy_batch_reset (&self->hashes);
     return good;
 }
 
@@ -255,7 +240,8 @@ s_receive_string (s_reader_t *self, bytes_t key, int64_t ttl)
         return s_emit_value (self, key, token.text, ttl);
     if (token.type != TOKEN_NIL && !s_is_wrong_type (&token))
         return resp_client_reject (self->client, "GET", &token);
-    return ttl == PTTL_MISSING ? s_emit_nothing (self, key, NULL) : s_postpone (self, &self->others, key);
+    return ttl == PTTL_MISSING ? s_emit_value (self, key, bytes_str (""), ttl)
+                               : s_postpone (self, &self->others, key);
 }
 
 static bool

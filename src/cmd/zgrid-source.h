@@ -4,7 +4,7 @@
 #ifndef ZGRID_SOURCE_H_INCLUDED
 #define ZGRID_SOURCE_H_INCLUDED
 
-#include "copy/copy_batch.h"
+#include "copy/copy_reader.h"
 #include "wire/slot.h"
 #include "zgrid-resp-client.h"
 
@@ -32,13 +32,13 @@ typedef struct {
 
 //  Receives what is read. A callback returns false to stop the reading.
 typedef struct {
-    //  `unsupported` says why an existing key cannot be copied, or is NULL.
-    bool (*entry) (void *arg, const copy_entry_t *entry, const char *unsupported);
+    copy_entry_fn *entry;
     //  A scan calls this between its pages.
     bool (*page) (void *arg);
     //  Lets a scan request the next page before it calls `page`, which must then not use the source.
     bool read_ahead;
     void *arg;
+    copy_read_options_t collections;
 } source_sink_t;
 
 typedef struct source source_t;

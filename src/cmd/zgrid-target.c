@@ -53,6 +53,7 @@ target_open (copy_target_t *self, zgrid_client_t *client, copy_error_t *error)
     snprintf (self->gateway_map, sizeof self->gateway_map, "%s", gateway_map ? gateway_map : "default");
     self->key_max = (uint64_t) cluster_number (hello, "key_max");
     self->value_max = (uint64_t) cluster_number (hello, "value_max");
+    self->collections = (collections_writer_t) { .client = client, .value_max = self->value_max };
     json_decref (hello);
     return true;
 }
@@ -60,6 +61,7 @@ target_open (copy_target_t *self, zgrid_client_t *client, copy_error_t *error)
 void
 target_close (copy_target_t *self)
 {
+    collections_close (&self->collections);
     zgrid_pipeline_destroy (&self->pipeline);
 }
 
@@ -77,14 +79,26 @@ target_check_map (copy_target_t *self, const char *map, uint64_t *size)
 }
 
 const char *
+target_collection_refusal (copy_target_t *self, const char *map)
+{
+    zgrid_bytes_t key = zgrid_str ("-"), words = zgrid_str ("\x91\xa4LLEN"); // ["LLEN"] as MessagePack
+    int status = zgrid_client_call (self->client, "QUERY", map, &key, &words, NULL, NULL);
+    if (status == ZGRID_BADOP)
+        return "the target is below format level 3, which collections need; upgrade all of its members and "
+               "run `zgrid upgrade finish`";
+    return status == ZGRID_NOT_IN_AP_MODE ? "an AP map cannot hold collections; use a CP map" : NULL;
+}
+
+const char *
 target_refusal (const copy_target_t *self, const copy_entry_t *entry)
 {
     if (!entry->present)
         return NULL;
     if (entry->key.size > self->key_max)
         return "the key is larger than the target's limits.key_max";
-    return entry->value.size > self->value_max ? "the value is larger than the target's limits.value_max"
-                                               : NULL;
+    return entry->type == COPY_STRING && entry->value.size > self->value_max
+               ? "the value is larger than the target's limits.value_max"
+               : NULL;
 }
 
 //  Executes the pipeline. `added` is the result of adding the last request.
@@ -100,7 +114,7 @@ s_execute (copy_target_t *self, const char *map, int added)
     self->slowest_ms = duration > self->slowest_ms ? duration : self->slowest_ms;
     for (size_t at = 0; status != ZGRID_OK && at < count; at++) {
         const zgrid_entry_t *reply = zgrid_pipeline_entry (self->pipeline, at);
-        if (reply->status != ZGRID_OK && reply->status != ZGRID_NOTFOUND)
+        if (reply->status != ZGRID_OK && reply->status != ZGRID_NOTFOUND && reply->status != ZGRID_WRONGTYPE)
             return target_fail (self, reply->status, map, reply->error);
     }
     return true;
@@ -133,7 +147,7 @@ s_remove_default_ttls (copy_target_t *self, const char *map, const copy_batch_t 
     for (uint32_t at = 0; added >= 0 && at < batch->count; at++) {
         copy_entry_t entry = copy_batch_get (batch, at);
         zgrid_bytes_t key = s_public (entry.key);
-        if (!entry.present || entry.expires_at)
+        if (!entry.present || entry.expires_at || entry.type != COPY_STRING)
             continue;
         if (!probed && !s_probe_default_ttl (self, map, entry.key))
             return false;
@@ -152,17 +166,21 @@ s_is_stored (const copy_entry_t *entry, uint64_t now)
 }
 
 //  Reads the replies to the pipeline that target_write has executed.
-static void
-s_count_deleted (copy_target_t *self, const copy_batch_t *batch, uint64_t now)
+static bool
+s_check_writes (copy_target_t *self, const char *map, const copy_batch_t *batch, uint64_t now)
 {
     size_t request = 0;
     for (uint32_t at = 0; at < batch->count; at++) {
         copy_entry_t entry = copy_batch_get (batch, at);
-        if (s_is_stored (&entry, now))
-            request++;
-        else if (entry.key.size <= self->key_max)
+        if (s_is_stored (&entry, now)) {
+            int status = collections_status (&self->collections,
+                                             zgrid_pipeline_entry (self->pipeline, request++));
+            if (status != ZGRID_OK)
+                return target_fail (self, status, map, self->collections.detail);
+        } else if (entry.key.size <= self->key_max)
             self->deleted += zgrid_pipeline_entry (self->pipeline, request++)->status == ZGRID_OK;
     }
+    return true;
 }
 
 bool
@@ -178,17 +196,65 @@ target_write (copy_target_t *self, const char *map, copy_batch_t *batch)
     for (uint32_t at = 0; added >= 0 && at < batch->count; at++) {
         copy_entry_t entry = copy_batch_get (batch, at);
         options.ttl_ms = entry.expires_at > now ? entry.expires_at - now : 0;
-        if (s_is_stored (&entry, now))
+        if (s_is_stored (&entry, now) && entry.type != COPY_STRING)
+            added = collections_queue (&self->collections, self->pipeline, map, &entry);
+        else if (s_is_stored (&entry, now))
             added = zgrid_pipeline_put (self->pipeline, map, s_public (entry.key), s_public (entry.value),
                                         options.ttl_ms ? &options : NULL);
         else if (entry.key.size <= self->key_max)
             added = zgrid_pipeline_del (self->pipeline, map, s_public (entry.key), NULL);
     }
     self->changed |= batch->count > 0;
-    if (!s_execute (self, map, added))
-        return false;
-    s_count_deleted (self, batch, now);
-    return s_remove_default_ttls (self, map, batch);
+    return s_execute (self, map, added) && s_check_writes (self, map, batch, now)
+           && s_remove_default_ttls (self, map, batch);
+}
+
+bool
+target_needs_pages (const copy_target_t *self, const copy_entry_t *entry)
+{
+    return entry->continued
+           || (entry->present && entry->type != COPY_STRING
+               && !collections_is_small (&self->collections, entry));
+}
+
+bool
+target_write_page (copy_target_t *self, const char *map, const copy_entry_t *page)
+{
+    int status = collections_write (&self->collections, map, page);
+    self->changed = true;
+    return status == ZGRID_OK || target_fail (self, status, map, self->collections.detail);
+}
+
+typedef struct {
+    copy_batch_t wanted; // The source's entries for the keys that are collections in the target
+    uint64_t checksum, tolerance_ms;
+    target_differs_fn *differs;
+    void *arg;
+} s_comparison_t;
+
+static void
+s_compare (const s_comparison_t *self, const copy_entry_t *wanted, const copy_entry_t *found)
+{
+    const char *how = copy_compare (wanted, found, clocks_ms (CLOCK_MONOTONIC), self->tolerance_ms);
+    if (how)
+        self->differs (self->arg, wanted->key, how);
+}
+
+static bool
+s_compare_page (void *arg, const copy_entry_t *page, const char *unsupported)
+{
+    s_comparison_t *self = arg;
+    self->checksum = copy_elements_checksum (self->checksum, page);
+    if (page->more)
+        return true;
+    copy_entry_t wanted = copy_batch_get (&self->wanted, copy_batch_find (&self->wanted, page->key)),
+                 found = *page;
+    found.value = bytes_of (&self->checksum, sizeof self->checksum);
+    if (unsupported)
+        self->differs (self->arg, page->key, unsupported);
+    else
+        s_compare (self, &wanted, &found);
+    return true;
 }
 
 bool
@@ -204,16 +270,27 @@ target_compare (copy_target_t *self, const char *map, const copy_batch_t *batch,
     if (!s_execute (self, map, added))
         return false;
     uint64_t now = clocks_ms (CLOCK_MONOTONIC);
-    for (uint32_t at = 0; at < batch->count; at++) {
+    s_comparison_t comparison = { .tolerance_ms = tolerance_ms + 2 * self->slowest_ms,
+                                  .differs = differs,
+                                  .arg = arg };
+    bool good = true;
+    for (uint32_t at = 0; good && at < batch->count; at++) {
         const zgrid_entry_t *reply = zgrid_pipeline_entry (self->pipeline, at);
         copy_entry_t wanted = copy_batch_get (batch, at);
-        copy_entry_t found = { wanted.key, bytes_of (reply->value.data, reply->value.size),
-                               reply->status == ZGRID_OK, copy_expiry (reply->ttl_ms, now) };
-        const char *how = copy_compare (&wanted, &found, now, tolerance_ms + 2 * self->slowest_ms);
-        if (how)
-            differs (arg, wanted.key, how);
+        copy_entry_t found = { .value = bytes_of (reply->value.data, reply->value.size),
+                               .present = reply->status == ZGRID_OK,
+                               .expires_at = copy_expiry (reply->ttl_ms, now) };
+        if (reply->status == ZGRID_WRONGTYPE)
+            good = copy_batch_add (&comparison.wanted, &wanted);
+        else
+            s_compare (&comparison, &wanted, &found);
     }
-    return true;
+    good = ((good && copy_batch_deduplicate (&comparison.wanted, &self->secret))
+            || copy_out_of_memory (self->error))
+           && collections_read (self->client, map, &comparison.wanted, 0, s_compare_page, &comparison,
+                                self->error);
+    copy_batch_clear (&comparison.wanted);
+    return good;
 }
 
 bool
@@ -229,10 +306,12 @@ target_scan (copy_target_t *self, const char *map, bool with_values, target_visi
     for (int status = ZGRID_OK; good && status == ZGRID_OK;) {
         zgrid_bytes_t key = { NULL, 0 }, value = { NULL, 0 };
         status = zgrid_iterator_next (iterator, &key, &value);
-        copy_entry_t entry = { bytes_of (key.data, key.size), bytes_of (value.data, value.size), with_values,
-                               0 };
+        copy_entry_t entry = { .key = bytes_of (key.data, key.size),
+                               .value = bytes_of (value.data, value.size),
+                               .present = with_values };
         if (status == ZGRID_OK)
-            good = copy_batch_add (&batch, &entry) || copy_out_of_memory (self->error);
+            good = copy_key_is_temporary (entry.key) || copy_batch_add (&batch, &entry)
+                   || copy_out_of_memory (self->error);
         else if (status != ZGRID_NOTFOUND)
             good = s_check (self, status, map);
         if (good && batch.count

@@ -1,13 +1,12 @@
-//  zgrid-target: the zgrid cluster that `import` and `mirror` write to. A function that returns false has
-//  recorded the reason in the target's error.
+//  zgrid-target: the zgrid cluster that `import`, `mirror` and `load` write to. A function that returns false
+//  has recorded the reason in the target's error.
 //  SPDX-License-Identifier: MPL-2.0
 #ifndef ZGRID_TARGET_H_INCLUDED
 #define ZGRID_TARGET_H_INCLUDED
 
 #include <zgrid.h>
 
-#include "copy/copy_batch.h"
-#include "copy/copy_error.h"
+#include "zgrid-collections.h"
 
 #define TARGET_MAP_MAX 256 // Bytes of a map name with its terminating zero
 
@@ -15,6 +14,7 @@ typedef struct {
     zgrid_client_t *client;
     zgrid_pipeline_t *pipeline;
     copy_error_t *error;
+    collections_writer_t collections;
     hash_secret_t secret;
     char gateway_map[TARGET_MAP_MAX]; // The map of Redis database 0
     uint64_t key_max, value_max;
@@ -41,6 +41,10 @@ target_fail (copy_target_t *self, int status, const char *map, const char *detai
 bool
 target_check_map (copy_target_t *self, const char *map, uint64_t *size);
 
+//  Returns the reason why the map cannot store collections, or NULL if it can or the target does not say.
+const char *
+target_collection_refusal (copy_target_t *self, const char *map);
+
 //  Returns the reason why the target cannot store an entry, or NULL.
 const char *
 target_refusal (const copy_target_t *self, const copy_entry_t *entry);
@@ -49,13 +53,23 @@ target_refusal (const copy_target_t *self, const copy_entry_t *entry);
 bool
 target_write (copy_target_t *self, const char *map, copy_batch_t *batch);
 
+//  Returns true for a large collection or a page of one, which must not go into a batch for target_write.
+bool
+target_needs_pages (const copy_target_t *self, const copy_entry_t *entry);
+
+//  Writes such an entry (collections_write).
+bool
+target_write_page (copy_target_t *self, const char *map, const copy_entry_t *page);
+
 //  Reads the batch's keys from the target, and calls `differs` for each that does not match (copy_compare).
+//  The value of a collection in the batch is its checksum (copy_elements_checksum).
 typedef void (target_differs_fn) (void *arg, bytes_t key, const char *how);
 bool
 target_compare (copy_target_t *self, const char *map, const copy_batch_t *batch, uint64_t tolerance_ms,
                 target_differs_fn *differs, void *arg);
 
-//  Passes the map's entries to `visit` in batches, without their TTLs. `visit` returns false to stop.
+//  Passes the map's entries to `visit` in batches, without their TTLs and elements. Unfinished collections
+//  are left out. `visit` returns false to stop.
 typedef bool (target_visit_fn) (void *arg, const copy_batch_t *batch);
 bool
 target_scan (copy_target_t *self, const char *map, bool with_values, target_visit_fn *visit, void *arg);

@@ -154,6 +154,10 @@ void
 bool
     json_set_bytes (json_t *object, const char *name, zgrid_bytes_t bytes);
 
+//  Returns a string for text, {"base64":...} for other data, or NULL if out of memory.
+json_t *
+    json_of_bytes (zgrid_bytes_t bytes);
+
 //  ----------------------------------------------------------------------------------------------
 //  MessagePack, as in replies to STATS and ROUTES
 

@@ -25,7 +25,7 @@ typedef struct {
 } s_seen_t;
 
 static void
-s_print_text (zgrid_bytes_t value, bool there)
+s_print_text (zgrid_bytes_t value, bool there, bool is_type)
 {
     char when[40] = "";
     struct timespec now;
@@ -36,7 +36,9 @@ s_print_text (zgrid_bytes_t value, bool there)
     printf ("%s.%03dZ  ", when, (int) (now.tv_nsec / 1000000));
     size_t size = value.size;
     value.size = size < SHOWN_MAX ? size : SHOWN_MAX;
-    if (there)
+    if (is_type)
+        printf ("(%.*s)", (int) value.size, (const char *) value.data);
+    else if (there)
         tool_print_escaped (value);
     if (size > SHOWN_MAX)
         printf ("... (%zu bytes)", size);
@@ -44,11 +46,11 @@ s_print_text (zgrid_bytes_t value, bool there)
 }
 
 static void
-s_print_json (const tool_t *self, const zgrid_entry_t *entry, bool there)
+s_print_json (const tool_t *self, const zgrid_entry_t *entry, bool there, bool is_type)
 {
     json_t *object = json_object ();
     bool good = object && json_set_bytes (object, "key", zgrid_str (self->operands[0]))
-                && (!there || json_set_bytes (object, "value", entry->value))
+                && (!there || json_set_bytes (object, is_type ? "type" : "value", entry->value))
                 && json_object_set_new (object, "version",
                                         there ? json_integer ((json_int_t) entry->version) : json_null ())
                        == 0;
@@ -58,18 +60,19 @@ s_print_json (const tool_t *self, const zgrid_entry_t *entry, bool there)
         json_decref (object);
 }
 
-//  Prints the key's state unless it is the one that was printed last. Returns true if it printed.
+//  Prints the key's state unless it is the one that was printed last. Returns true if it printed. For a
+//  collection, the value is the name of its type.
 static bool
-s_print_state (const tool_t *self, s_seen_t *seen, const zgrid_entry_t *entry)
+s_print_state (const tool_t *self, s_seen_t *seen, const zgrid_entry_t *entry, bool is_type)
 {
     bool there = entry->status == ZGRID_OK;
     if (seen->any && seen->there == there && (!there || seen->version == entry->version))
         return false;
     *seen = (s_seen_t) { true, there, entry->version };
     if (self->json)
-        s_print_json (self, entry, there);
+        s_print_json (self, entry, there, is_type);
     else
-        s_print_text (entry->value, there);
+        s_print_text (entry->value, there, is_type);
     fflush (stdout);
     return true;
 }
@@ -83,7 +86,7 @@ s_look (const tool_t *self, s_seen_t *seen, int *status)
 {
     zgrid_entry_t entry;
     *status = zgrid_client_get (self->client, self->map, zgrid_str (self->operands[0]), NULL, &entry);
-    return (*status == ZGRID_OK || *status == ZGRID_NOTFOUND) && s_print_state (self, seen, &entry);
+    return (*status == ZGRID_OK || *status == ZGRID_NOTFOUND) && s_print_state (self, seen, &entry, false);
 }
 
 static int
@@ -231,9 +234,11 @@ typedef struct {
 static bool
 s_print_event (const tool_t *self, const zgrid_change_t *change)
 {
-    static const char *const reasons[] = {
-        [ZGRID_CHANGE_DELETE] = "deleted", [ZGRID_CHANGE_EXPIRE] = "expired", [ZGRID_CHANGE_EVICT] = "evicted"
-    };
+    static const char *const reasons[] = { [ZGRID_CHANGE_DELETE] = "deleted",
+                                           [ZGRID_CHANGE_EXPIRE] = "expired",
+                                           [ZGRID_CHANGE_EVICT] = "evicted",
+                                           [ZGRID_CHANGE_COLLECTION] = NULL };
+    bool is_collection = change->kind == ZGRID_CHANGE_COLLECTION;
     bool with_value = self->values && change->kind == ZGRID_CHANGE_PUT;
     json_t *event = json_pack ("{s:s}", "event", zgrid_change_kind_name (change->kind));
     bool good = event && json_set_bytes (event, "map", zgrid_str (self->map))
@@ -244,7 +249,8 @@ s_print_event (const tool_t *self, const zgrid_change_t *change)
                                                              (json_int_t) clocks_ms (CLOCK_REALTIME), "node",
                                                              self->json ? NULL : "-"))
                        == 0
-                && (!with_value || change->ttl_ms < 0
+                && (!is_collection || json_set_bytes (event, "type", change->value))
+                && (!self->values || (!with_value && !is_collection) || change->ttl_ms < 0
                     || json_object_set_new (event, "ttl_ms", json_integer (change->ttl_ms)) == 0)
                 && (!with_value || json_set_bytes (event, "value", change->value));
     if (good)
@@ -262,10 +268,12 @@ s_print_change (s_watcher_t *self, const zgrid_change_t *change)
         self->printed++;
         return s_print_event (self->tool, change);
     }
-    zgrid_entry_t entry = { .status = change->kind == ZGRID_CHANGE_PUT ? ZGRID_OK : ZGRID_NOTFOUND,
+    bool is_collection = change->kind == ZGRID_CHANGE_COLLECTION;
+    zgrid_entry_t entry = { .status = change->kind == ZGRID_CHANGE_PUT || is_collection ? ZGRID_OK
+                                                                                        : ZGRID_NOTFOUND,
                             .value = change->value,
                             .version = change->version };
-    self->printed += s_print_state (self->tool, &self->seen, &entry);
+    self->printed += s_print_state (self->tool, &self->seen, &entry, is_collection);
     return true;
 }
 

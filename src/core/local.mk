@@ -46,6 +46,8 @@ libzgrid_core_la_SOURCES += src/core/commit/commit.c src/core/commit/commit.h sr
     src/core/commit/committer.c src/core/commit/committer.h \
     src/core/commit/intent.h src/core/commit/resolver.c src/core/commit/resolver.h
 libzgrid_core_la_SOURCES += src/core/copy/copy_batch.c src/core/copy/copy_batch.h src/core/copy/copy_error.h \
+    src/core/copy/copy_elements.c src/core/copy/copy_elements.h src/core/copy/copy_reader.c \
+    src/core/copy/copy_reader.h \
     src/core/copy/mirror_status.c src/core/copy/mirror_status.h src/core/copy/source_format.c \
     src/core/copy/source_format.h
 libzgrid_core_la_SOURCES += src/core/eventual/ap.c src/core/eventual/ap.h src/core/eventual/ap_disk.c \

@@ -14,13 +14,13 @@ import tempfile
 import threading
 
 import servers
-from imports import Tool, dump, send_all, start_import
+from imports import Tool, collections, contents, dump, send_all, start_import
 from servers import BUILD, Redis, check, say, wait
 from wire import Wire
 
 OLRIC = os.path.join(os.environ.get("REDIS_RECIPES", os.path.join(BUILD, "redis-recipes")), "olric_server")
 SECRET = "hush-hush"
-VALUE_MAX = 200000
+VALUE_MAX = 500000
 
 
 def url_of(server, path="", login="", scheme="redis"):
@@ -54,19 +54,38 @@ def copies_types_databases_and_ttls(grid, target):
         check(target.value("TTL", "far") > 10 ** 9 and target.value("TTL", "key:0") == -1, "long and absent TTLs")
         check(entries(grid, "app:3") == {"other": ("3", False)}, "database 3 has its own map")
 
-        send_all(source, [("LPUSH", "list", 1), ("SET", "huge", "x" * (VALUE_MAX + 1)), ("SET", "k" * 70000, 1),
-                          ("HSET", "wide", "field", "x" * 70000), ("DEL", "key:0")])
+        send_all(source, [("XGROUP", "CREATE", "stream", "workers", 0, "MKSTREAM"),
+                          ("SET", "huge", "x" * (VALUE_MAX + 1)), ("SET", "k" * 70000, 1),
+                          ("HSET", "wide", "field", "x" * (VALUE_MAX + 1)), ("DEL", "key:0")])
         again = start_import(grid, url_of(redis)).ends(6)
         skipped = again.listed("skipped")
-        check(len(skipped) == 4 and "list" in skipped["list"] and "value_max" in skipped["huge"]
-              and "key_max" in skipped["k" * 70000] and "64 KiB" in skipped["wide"], "skipped: %s" % skipped.values())
+        check(len(skipped) == 4 and "consumer groups" in skipped["stream"] and "value_max" in skipped["huge"]
+              and "key_max" in skipped["k" * 70000] and "value_max" in skipped["wide"], "skipped: %s" % skipped.values())
         check(not again.listed("different") and target.value("EXISTS", "key:0"), "other keys in the target stay")
+        check(target.value("EXISTS", "stream") and not target.value("EXISTS", "wide"), "only the groups are left out")
         start_import(grid, url_of(redis), "--replace").ends(6)
         check(not target.value("EXISTS", "key:0"), "--replace deletes the keys that the source lacks")
 
         grid.admin("map", "timed", "ttl", "3600000")
         start_import(grid, url_of(redis, "/3"), "--map", "timed").ends(0)
         check(entries(grid, "timed") == {"other": ("3", False)}, "a map's default TTL is not applied")
+
+
+def copies_collections(grid, target):
+    with Redis() as redis, Wire(redis.address) as source:
+        send_all(source, [*collections("small:", 3), *collections("}large:", 11000)])
+        send_all(target, [("SET", "}large:list", "old"), ("SADD", "small:set", "old"), ("SADD", "}large:set", "old")])
+        before = target.value("DBSIZE")
+        check(start_import(grid, url_of(redis)).ends(0).lines[-1]["verified"] == 12, "all collections are verified")
+        check(target.value("DBSIZE") == before + 9, "no temporary key remains")
+        for prefix in "small:", "}large:":
+            check(contents(target, prefix) == contents(source, prefix), "the elements and TTLs of " + prefix)
+        #  The large list exceeds the target's limits.value_max, so verification has to shrink its pages
+        send_all(source, [("FLUSHALL",), ("RPUSH", "small", 1), ("RPUSH", "large", *["x" * 1000] * 600)])
+        start_import(grid, url_of(redis), "--map", "timed", "--replace").ends(0)
+        check([timed for _, timed in entries(grid, "timed").values()] == [False] * 2, "a map's default TTL is not applied")
+        grid.admin("map", "loose", "mode", "ap")
+        check("AP map" in start_import(grid, url_of(redis), "--map", "loose").ends(6).listed("skipped")["large"], "AP maps")
 
 
 def replaces_safely(grid):
@@ -205,9 +224,13 @@ def follows_changes(grid):
             send_all(source, [("DEL", "key:1", "key:3"), ("EXPIRE", "key:2", 5000), ("LPUSH", "key:3", 1),
                               ("RENAME", "key:4", "renamed"), ("PEXPIRE", "key:5", 1),
                               ("SET", "key:6", 6, "EX", 5000), ("PERSIST", "key:6")])
-            expected.update({"key:2": ("2", True), "renamed": expected.pop("key:4")})
-            del expected["key:1"], expected["key:3"], expected["key:5"]
+            expected.update({"key:2": ("2", True), "renamed": expected.pop("key:4"),
+                             "key:3": (("list", ["1"], None), False)})
+            del expected["key:1"], expected["key:5"]
             arrives("writes, deletes and TTLs arrive", "live", expected)
+            send_all(source, [*(("RPUSH", "key:3", number) for number in range(2, 2000)), ("LPOP", "key:3")])
+            expected["key:3"] = (("list", [str(number) for number in range(2, 2000)], None), False)
+            arrives("a large list arrives", "live", expected)
             send_all(source, [("SELECT", 1), ("SET", "key:0", "one"), ("SELECT", 0)])
             arrives("a new database arrives", "live:1", {"key:0": ("one", False)})
             send_all(source, [("FLUSHDB",), ("SET", "after", "flush")])
@@ -218,10 +241,11 @@ def follows_changes(grid):
             arrives("changes that were not reported arrive", "live", {"a": ("1", False)})
 
             servers.cluster.stand_still(tool.process.pid)
-            expected = {**fill(source, 5000, "last"), "a": ("1", False)}
+            expected = {**fill(source, 5000, "last"), "a": ("1", False), "set": (("set", sorted(map(str, range(900))), None), False)}
+            source.value("SADD", "set", *range(900))
             tool.process.send_signal(signal.SIGTERM)
             tool.process.send_signal(signal.SIGCONT)
-            check(tool.ends(0).lines[-1]["verified"] == 5002, "summary: %s" % tool.lines[-1])
+            check(tool.ends(0).lines[-1]["verified"] == 5003, "summary: %s" % tool.lines[-1])
             check(entries(grid, "live") == expected, "the changes before the signal are drained")
 
         with start_import(grid, url_of(redis), "--map", "live", "--follow") as tool:
@@ -295,6 +319,7 @@ def scenario():
         grid.up()
         with Wire(grid.address) as target:
             copies_types_databases_and_ttls(grid, target)
+            copies_collections(grid, target)
         for test in (replaces_safely, notices_evictions, rejects_bad_sources, reports_a_source_that_goes_away, uses_tls,
                      follows_changes, copies_a_cluster):
             say(test.__name__)

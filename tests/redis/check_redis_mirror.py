@@ -11,7 +11,7 @@ import tempfile
 import urllib.request
 
 import servers
-from imports import Tool, dump, send_all
+from imports import Tool, collections, dump, send_all
 from servers import check, say
 from wire import Wire
 
@@ -105,6 +105,13 @@ def follows_and_resumes(source, target):
                      *[("INCR", "counter")] * 500, ("DM.PUT", "later", "key", "value")])
         mirror.converges("changes arrive")
         check(4000 < target.send([("TTL", "key:1")])[0] <= 5000, "the TTL")
+        source.send([*collections("new:", 300), ("DEL", "old:set"), ("EXPIRE", "old:list", 5000), ("PERSIST", "old:hash"),
+                     *[("RPUSH", "queue", "job" * 9)] * 400, ("LPOP", "queue"), ("SADD", "both", 1), ("SET", "both", 2)])
+        mirror.converges("collections arrive")
+        source.send([("RPUSH", "queue", "last"), ("DEL", "queue"), ("RPUSH", "queue", "again"), ("EXPIRE", "new:list", 5000)])
+        mirror.converges("changes to large collections arrive")
+        source.send([("DEL", *("new:" + name for name in ("list", "set", "hash", "zset", "stream")))])
+        mirror.converges("deleted collections disappear")
         mirror.converges("a new map is found", "later")
         check("map loose is not mirrored" in mirror.errors, "an AP map is reported")
         mirror.stop()
@@ -152,7 +159,8 @@ def scenario():
     with tempfile.TemporaryDirectory() as directory, \
             Side(directory, "source", ["read:*", "monitor"], "--set", "memory.history=1M") as source, \
             Side(directory, "target", ["read,write:*", "lock:zgrid.mirror"], "--set", "limits.value_max=2000") as target:
-        source.send([*(("SET", "key:%d" % number, number) for number in range(1000)), ("SET", "session", 1, "EX", 5000)])
+        source.send([*(("SET", "key:%d" % number, number) for number in range(1000)), ("SET", "session", 1, "EX", 5000),
+                     *collections("old:", 3)])
         for test in checks_before_writing, follows_and_resumes, resynchronizes:
             say(test.__name__)
             test(source, target)

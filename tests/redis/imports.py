@@ -84,6 +84,41 @@ def send_all(wire, commands):
 
 
 def dump(name, *target):
-    """The entries of a map, as {key: (value, whether it has a TTL)}."""
-    lines = Tool(*target, "--map", name, "dump").ends(0).lines
-    return {line["key"]: (line["value"], "ttl_ms" in line) for line in lines}
+    """The entries of a map, as {key: (value, whether it has a TTL)}. A collection's value is its type and elements."""
+    found, elements = {}, []
+    for line in Tool(*target, "--map", name, "dump").ends(0).lines:
+        if "type" in line:
+            elements = (elements if line.get("part", 1) > 1 else []) + line["elements"]
+            ordered = elements if line["type"] in ("list", "stream") else sorted(elements, key=str)
+            line["value"] = (line["type"], ordered, line.get("last_id"))
+        found[line["key"]] = (line["value"], "ttl_ms" in line)
+    return found
+
+
+def collections(prefix, count):
+    """Commands that create one collection of each type, with binary elements, infinite scores and a TTL."""
+    names = [b"\xff\0", b"", *(b"element %d" % number for number in range(count))]
+    for first in range(0, len(names), 1000):
+        part = list(enumerate(names[first:first + 1000], first))
+        yield ("RPUSH", prefix + "list", *(name for _, name in part))
+        yield ("SADD", prefix + "set", *(name for _, name in part))
+        yield ("HSET", prefix + "hash", *(word for _, name in part for word in (name, name)))
+        yield ("ZADD", prefix + "zset", *(word for number, name in part for word in (repr(number / 7), name)))
+    for number, name in enumerate(names[:1500]):
+        yield ("XADD", prefix + "stream", "%d-%d" % (1 + number // 2, number % 2), "a", name, "a", "again")
+    yield ("XSETID", prefix + "stream", "9000-7")
+    yield ("ZADD", prefix + "zset", "-inf", "lowest", "inf", "highest")
+    yield ("XADD", prefix + "empty", "MAXLEN", 0, "5-5", "a", "b")
+    yield ("EXPIRE", prefix + "hash", 5000)
+
+
+def contents(wire, prefix):
+    """What `collections` has created, read with Redis commands."""
+    members, fields, *rest = send_all(wire, [
+        ("SMEMBERS", prefix + "set"), ("HGETALL", prefix + "hash"), ("LRANGE", prefix + "list", 0, -1),
+        ("XRANGE", prefix + "stream", "-", "+")])
+    scores = wire.value("ZRANGE", prefix + "zset", 0, -1, "WITHSCORES")
+    streams = [wire.value("XINFO", "STREAM", prefix + key) for key in ("stream", "empty")]
+    return [set(members), dict(zip(fields[::2], fields[1::2])), *rest, scores[::2], [float(score) for score in scores[1::2]],
+            [info[info.index(b"last-generated-id") + 1] for info in streams],
+            [round(wire.value("TTL", prefix + key), -3) for key in ("hash", "list", "stream")]]

@@ -211,6 +211,10 @@ def try_rolling_upgrade(scratch):
             cluster.launch(program, name)
             say("%s runs the %s release" % (name, "old" if program == OLD else "new"))
         check(cluster.newest()["level"] == 2, "the format level was raised without `zgrid upgrade finish`")
+        refused = subprocess.run([os.path.join(BUILD, "zgrid"), "-s", cluster.endpoints, "--key", cluster.key, "--map", "plain",
+                                  "load", "-"], input=b'{"key":"k0","type":"list","elements":["a"]}', capture_output=True,
+                                 check=False)
+        check(refused.returncode == 5 and b"zgrid upgrade finish" in refused.stderr, "a collection at level 2: %s" % refused)
         wait("every member knows that the others are upgraded", lambda: all(
             [member.get("level_known") for member in (cluster.state(node) or {}).get("members", ())] == [current_level()] * 3
             for node in cluster.living), 20)

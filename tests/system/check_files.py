@@ -183,6 +183,75 @@ def check_csv_dump(endpoint):
     assert load(endpoint, b"key,value\n'a,'b\n")[0] == {b"'a": b"'b"}, "only a dump's apostrophes are removed"
 
 
+def json_lines(*lines):
+    return "".join(json.dumps(line) + "\n" for line in lines).encode()
+
+
+def dumped(endpoint, name):
+    done = tool(endpoint, "--map", name, "dump")
+    assert done.returncode == 0, done.stderr
+    return sorted(map(json.loads, done.stdout.splitlines()), key=lambda line: (line["key"], line.get("part", 0)))
+
+
+def check_collections(endpoint):
+    binary = {"base64": "/wA="}
+    small = [{"key": "empty", "type": "stream", "elements": [], "last_id": "0-0"},
+             {"key": "hash", "type": "hash", "elements": [[binary, ""]]},
+             {"key": "list", "type": "list", "elements": ["b", binary, "b", "K\u00f6ln\0"]},
+             {"key": "set", "type": "set", "elements": ["a"]},
+             {"key": "stream", "type": "stream", "elements": [["1-0", "a", binary], ["1-1", "a", "1", "a", "2"]],
+              "last_id": "18446744073709551615-1"},
+             {"key": "text", "value": "plain"},
+             {"key": "zset", "type": "zset", "elements": [["a", "-inf"], ["b", "0.1"], ["c", "0.30000000000000004"]]}]
+    assert tool(endpoint, "--map", "types", "load", "-", data=json_lines(*small)).returncode == 0
+    found = dumped(endpoint, "types")
+    found[-1]["elements"].sort()
+    assert found == small, found
+
+    done = tool(endpoint, "--map", "types", "dump", "--format", "csv")
+    assert done.returncode == 6 and done.stderr.count(b"CSV cannot hold") == 6 and b"plain" in done.stdout, done
+    for command in "get", "incr":
+        done = tool(endpoint, "--map", "types", command, "zset")
+        assert done.returncode == 5 and b"holds a sorted set" in done.stderr, done
+    assert tool(endpoint, "--map", "types", "scan", "h*", "--values").stdout == b"hash\t(hash)\n"
+    assert json.loads(tool(endpoint, "--map", "types", "--json", "scan", "h*", "--values").stdout)["type"] == "hash"
+    assert tool(endpoint, "--map", "types", "watch", "list", "--count", "1").stdout.endswith(b"  (list)\n")
+    event = json.loads(tool(endpoint, "--map", "types", "--json", "watch", "--prefix", "z", "--snapshot", "--count", "1").stdout)
+    assert (event["event"], event["type"]) == ("collection", "zset"), event
+
+    large = {"key": "large", "type": "list", "elements": ["%01000d" % number for number in range(2500)], "ttl_ms": 9000000}
+    assert tool(endpoint, "--map", "large", "load", "-", data=json_lines(large)).returncode == 0
+    assert tool(endpoint, "--map", "large2", "load", "-", data=json_lines(*dumped(endpoint, "large"))).returncode == 0
+    found = dumped(endpoint, "large2")
+    assert [(line["part"], "more" in line, "ttl_ms" in line) for line in found] \
+        == [(1, True, False), (2, True, False), (3, False, True)]
+    assert [element for line in found for element in line["elements"]] == large["elements"]
+
+
+def check_bad_collections(endpoint):
+    """An invalid or incomplete collection leaves the old value, and no temporary key."""
+    def line(kind, *elements, **fields):
+        return {"key": "name", "type": kind, "elements": elements, **fields}
+
+    first, old = line("list", "a", part=1, more=True), {"key": "name", "value": "Anna"}
+    for cause, *lines in (("2: the collection that starts here", first),
+                          ("2: the collection that starts here", first, line("list", "c", part=3)),
+                          ("2: the collection that starts here", first, old, line("list", "b", part=2)),
+                          ("2: this collection was not loaded", line("list", "b", part=2, more=True), line("list", part=3)),
+                          ("3: ", line("stream", ["2-0", "a", "b"], part=1, more=True), line("stream", ["1-0", "a", "b"], part=2)),
+                          ("2: type must be", line("queue", "a")), ("2: element 2: expected a string", line("set", "a", 1)),
+                          ("2: element 1: expected [FIELD, VALUE]", line("hash", ["a"])),
+                          ("2: element 1: the score", line("zset", ["a", "nan"])),
+                          ("2: element 1: expected an ID", line("stream", ["*", "a", "b"])),
+                          ("2: last_id must be", line("stream", ["2-0", "a", "b"], last_id="1-0")),
+                          ("2: unknown field", line("list", "a", ttl=5)), (None, first, line("list"))):
+        done = tool(endpoint, "--map", "bad", "load", "-", data=json_lines(old, *lines))
+        said = done.stderr.decode().splitlines()
+        assert (done.returncode, len(said)) == ((6, 2) if cause else (0, 1)), (lines, said)
+        assert not cause or said[0].startswith("stdin:" + cause), (lines, said)
+        assert tool(endpoint, "--map", "bad", "scan", "--values").stdout == b"name\tAnna\n", lines
+
+
 def check_unused_options(endpoint):
     """An option without effect is reported, and the command still works."""
     with tempfile.TemporaryDirectory() as directory:
@@ -250,6 +319,8 @@ def main():
             check_columns(endpoint)
             check_json_values(endpoint)
             check_csv_dump(endpoint)
+            check_collections(endpoint)
+            check_bad_collections(endpoint)
             check_unused_options(endpoint)
             check_bytes(endpoint)
             check_messages(endpoint)

@@ -61,6 +61,8 @@ tests_unit_cluster_check_rules_CPPFLAGS = $(UNIT_CPPFLAGS) -DMUTANTS
 CORE_TESTS += tests/unit/commit/check_commit
 
 CORE_TESTS += tests/unit/copy/check_copy_batch
+CORE_TESTS += tests/unit/copy/check_copy_elements
+CORE_TESTS += tests/unit/copy/check_copy_reader
 CORE_TESTS += tests/unit/copy/check_mirror_status
 CORE_TESTS += tests/unit/copy/check_source_format
 

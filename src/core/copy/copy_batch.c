@@ -9,6 +9,7 @@ struct copy_item {
     size_t offset, key_size, value_size;
     uint64_t expires_at;
     bool present;
+    copy_type_t type;
 };
 
 bool
@@ -19,8 +20,8 @@ copy_batch_add (copy_batch_t *self, const copy_entry_t *entry)
     if (!mem_reserve (&self->items, &self->room, self->count, sizeof *self->items)
         || !buf_reserve (&self->data, entry->key.size + value_size + 1))
         return false;
-    self->items[self->count++] = (struct copy_item) { self->data.size, entry->key.size, value_size,
-                                                      entry->expires_at, entry->present };
+    self->items[self->count++] = (struct copy_item) { self->data.size,   entry->key.size, value_size,
+                                                      entry->expires_at, entry->present,  entry->type };
     buf_add (&self->data, entry->key.data, entry->key.size);
     buf_add (&self->data, entry->value.data, value_size);
     return true;
@@ -31,8 +32,11 @@ copy_batch_get (const copy_batch_t *self, uint32_t position)
 {
     const struct copy_item *item = &self->items[position];
     const uint8_t *key = self->data.data + item->offset;
-    return (copy_entry_t) { bytes_of (key, item->key_size), bytes_of (key + item->key_size, item->value_size),
-                            item->present, item->expires_at };
+    return (copy_entry_t) { .key = bytes_of (key, item->key_size),
+                            .value = bytes_of (key + item->key_size, item->value_size),
+                            .present = item->present,
+                            .expires_at = item->expires_at,
+                            .type = item->type };
 }
 
 bool
@@ -49,7 +53,7 @@ copy_batch_deduplicate (copy_batch_t *self, const hash_secret_t *secret)
     key_index_reset (&self->index);
     for (uint32_t at = 0; at < self->count; at++) {
         bytes_t key = copy_batch_get (self, at).key;
-        uint32_t position = key_index_find (&self->index, 0, key);
+        uint32_t position = copy_batch_find (self, key);
         if (position == KEY_INDEX_NONE) {
             position = kept++;
             if (!key_index_add (&self->index, 0, key, position))
@@ -59,6 +63,12 @@ copy_batch_deduplicate (copy_batch_t *self, const hash_secret_t *secret)
     }
     self->count = kept;
     return true;
+}
+
+uint32_t
+copy_batch_find (const copy_batch_t *self, bytes_t key)
+{
+    return key_index_find (&self->index, 0, key);
 }
 
 void
@@ -97,6 +107,8 @@ copy_compare (const copy_entry_t *source, const copy_entry_t *target, uint64_t n
             return NULL;
         return source->present ? "missing from the target" : "missing from the source";
     }
+    if (source->type != target->type)
+        return "the types differ";
     if (!bytes_equal (source->value, target->value))
         return "the values differ";
     bool same_ttl = !source->expires_at == !target->expires_at

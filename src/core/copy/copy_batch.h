@@ -9,12 +9,22 @@
 #define COPY_BATCH_ENTRIES 4096
 #define COPY_BATCH_BYTES (2u << 20)
 
+typedef enum { COPY_STRING, COPY_HASH, COPY_LIST, COPY_SET, COPY_ZSET, COPY_STREAM, COPY_TYPES } copy_type_t;
+
+//  A string, a collection, or one page of a large collection. See copy_elements.h for the value of those.
 typedef struct {
     bytes_t key, value;
     bool present; // False if the source has no value that can be stored
     //  Milliseconds on this process's monotonic clock, so that the servers' clocks need not agree. It is 0 if
     //  the entry has no TTL.
     uint64_t expires_at;
+    copy_type_t type;
+    //  A batch does not keep the following fields
+    bool continued;   // Earlier pages precede this one
+    bool more;        // Further pages follow. The TTL is that of the last one
+    bool changed;     // The collection has been written since its first page was read
+    bool has_groups;  // A stream has consumer groups. Only its last page says so
+    uint64_t version; // Of the collection when its first page was read, or 0 if that is unknown
 } copy_entry_t;
 
 //  Initialize with zeros.
@@ -41,6 +51,10 @@ bool
 //  out of memory.
 bool
     copy_batch_deduplicate (copy_batch_t *self, const hash_secret_t *secret);
+
+//  Returns the position of a key, or KEY_INDEX_NONE. It requires copy_batch_deduplicate first.
+uint32_t
+    copy_batch_find (const copy_batch_t *self, bytes_t key);
 
 //  Removes all entries. The memory is kept unless a large value has inflated it.
 void

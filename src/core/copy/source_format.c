@@ -2,11 +2,9 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "source_format.h"
 
-#include <stdlib.h>
 #include <zgrid_error.h>
 
 #include "base/text.h"
-#include "redis/small_hash.h"
 
 bytes_t
 source_info_field (bytes_t info, const char *name)
@@ -107,31 +105,4 @@ source_olric_entry (bytes_t reply, bytes_t *value, uint64_t *expires_at)
         return false;
     *expires_at = s_big_endian (header, 8);
     return s_big_endian (header + 24, 4) == value->size;
-}
-
-static int
-s_compare_fields (const void *one, const void *other)
-{
-    const small_hash_field_t *a = one, *b = other;
-    return bytes_compare (a->name, b->name);
-}
-
-bool
-source_hash_sort (bytes_t hash, buf_t *sorted)
-{
-    buf_t list = BUF_INIT;
-    small_hash_field_t field;
-    for (size_t at = 0; small_hash_next (hash, &at, &field);)
-        buf_add (&list, &field, sizeof field);
-    const small_hash_field_t *fields = (const void *) list.data;
-    size_t count = list.size / sizeof field;
-    if (count)
-        qsort (list.data, count, sizeof field, s_compare_fields);
-    buf_reset (sorted);
-    buf_add (sorted, SMALL_HASH_MARK, SMALL_HASH_MARK_SIZE);
-    for (size_t at = 0; at < count; at++)
-        small_hash_add (sorted, fields[at].name, fields[at].value);
-    bool complete = !list.failed && !sorted->failed;
-    buf_clear (&list);
-    return complete;
 }

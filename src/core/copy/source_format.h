@@ -28,9 +28,4 @@ int
 bool
     source_olric_entry (bytes_t reply, bytes_t *value, uint64_t *expires_at);
 
-//  Sorts the fields of a small hash (redis/small_hash.h) by name. Redis returns them in no fixed order, but a
-//  copy can only be verified if equal hashes have equal bytes. Returns false if out of memory.
-bool
-    source_hash_sort (bytes_t hash, buf_t *sorted);
-
 #endif

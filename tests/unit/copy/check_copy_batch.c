@@ -7,7 +7,9 @@
 static copy_entry_t
 s_entry (const char *key, const char *value, uint64_t expires_at)
 {
-    return (copy_entry_t) { bytes_str (key), bytes_str (value), value != NULL, expires_at };
+    return (copy_entry_t) {
+        .key = bytes_str (key), .value = bytes_str (value), .present = value != NULL, .expires_at = expires_at
+    };
 }
 
 static void

@@ -5,7 +5,6 @@
 #include "base/url.h"
 #include "copy/source_format.h"
 #include "lib/test.h"
-#include "redis/small_hash.h"
 
 TEST (a_source_url_has_credentials_a_server_and_a_path)
 {
@@ -83,24 +82,4 @@ TEST (an_olric_entry_must_be_complete)
     ck_assert_uint_eq (expires_at, 258);
     for (size_t size = 0; size < sizeof entry; size++)
         ck_assert (!source_olric_entry (bytes_of (entry, size), &value, &expires_at));
-}
-
-static void
-s_write_hash (buf_t *hash, const char *names)
-{
-    buf_add (hash, SMALL_HASH_MARK, SMALL_HASH_MARK_SIZE);
-    for (; *names; names++)
-        small_hash_add (hash, bytes_of (names, 1), bytes_of ("value", (size_t) (*names - 'a')));
-}
-
-TEST (the_fields_of_a_hash_are_sorted)
-{
-    buf_t hash = BUF_INIT, sorted = BUF_INIT, expected = BUF_INIT;
-    s_write_hash (&hash, "cab");
-    s_write_hash (&expected, "abc");
-    ck_assert (source_hash_sort (buf_bytes (&hash), &sorted));
-    ck_assert (bytes_equal (buf_bytes (&sorted), buf_bytes (&expected)));
-    buf_clear (&hash);
-    buf_clear (&sorted);
-    buf_clear (&expected);
 }

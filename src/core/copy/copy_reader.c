@@ -1,0 +1,335 @@
+//  copy_reader: see copy_reader.h.
+//  SPDX-License-Identifier: MPL-2.0
+#include "copy_reader.h"
+
+#include <inttypes.h>
+
+#include "base/mem.h"
+#include "wire/wire.h"
+
+#define FIRST_PAGE_ELEMENTS 256
+#define PAGE_ELEMENTS_MAX 10000
+#define PAGE_BYTES (1u << 20)
+#define PTTL_MISSING (-2)
+
+//  The position in one collection.
+typedef struct {
+    copy_entry_t page; // Its `more` is set until the collection has been read
+    uint32_t count;    // The number of elements to ask for
+    uint64_t index;    // For a list, the next index; for a hash, set or sorted set, the cursor
+    copy_stream_id_t last_id;
+} s_cursor_t;
+
+typedef struct {
+    const copy_connection_t *connection;
+    const copy_read_options_t *options;
+    copy_entry_fn *visit;
+    void *arg;
+    copy_error_t *error;
+    buf_t elements;
+    uint32_t count; // Of those elements
+} s_reader_t;
+
+#define s_send(self, key, ...)                                                                               \
+    (self)->connection->send ((self)->connection->arg, key, (const char *const[]) { __VA_ARGS__, NULL })
+
+static bool
+s_receive (s_reader_t *self, const char *command, copy_reply_t *reply)
+{
+    return self->connection->receive (self->connection->arg, command, reply);
+}
+
+static bool
+s_fail_reply (s_reader_t *self, const char *command)
+{
+    return copy_fail (self->error, ZGRID_WRONGTYPE,
+                      "the reply to %s is invalid; check that the server is Redis, Valkey or zgrid", command);
+}
+
+//  ------------------------------------------------------------------------------------------------
+//  Replies
+
+static bool
+s_add_word (s_reader_t *self, mp_reader_t *reply, bool is_score)
+{
+    mp_token_t token;
+    if (!mp_next (reply, &token))
+        return false;
+    if (!is_score && token.kind == MP_BYTES)
+        wire_add_bytes (&self->elements, token.bytes);
+    else if (is_score
+             && (token.kind == MP_REAL
+                 || (token.kind == MP_BYTES && copy_score_parse (token.bytes, &token.real))))
+        copy_score_add (&self->elements, token.real);
+    else
+        return false;
+    return true;
+}
+
+static bool
+s_parse_words (s_reader_t *self, s_cursor_t *cursor, mp_reader_t *reply)
+{
+    uint32_t words = copy_types[cursor->page.type].words, count;
+    if (!mp_array (reply, &count) || count % words)
+        return false;
+    for (uint32_t at = 0; at < count; at++) {
+        if (at % words == 0)
+            wire_add_array (&self->elements, words);
+        if (!s_add_word (self, reply, cursor->page.type == COPY_ZSET && at % 2))
+            return false;
+    }
+    self->count = count / words;
+    return true;
+}
+
+static bool
+s_parse_scan (s_reader_t *self, s_cursor_t *cursor, mp_reader_t *reply)
+{
+    uint32_t count;
+    bytes_t next;
+    if (!mp_array (reply, &count) || !mp_bytes (reply, &next) || !copy_number_parse (next, &cursor->index))
+        return false;
+    cursor->page.more = cursor->index != 0;
+    return s_parse_words (self, cursor, reply);
+}
+
+static bool
+s_parse_stream (s_reader_t *self, s_cursor_t *cursor, mp_reader_t *reply)
+{
+    if (!mp_array (reply, &self->count))
+        return false;
+    for (uint32_t at = 0; at < self->count; at++) {
+        uint32_t count;
+        bytes_t id;
+        if (!mp_array (reply, &count) || !mp_bytes (reply, &id)
+            || !copy_stream_id_parse (id, &cursor->last_id) || !mp_array (reply, &count) || count == 0)
+            return false;
+        wire_add_array (&self->elements, 1 + count);
+        wire_add_bytes (&self->elements, id);
+        while (count--)
+            if (!s_add_word (self, reply, false))
+                return false;
+    }
+    bool has_successor = cursor->last_id.ms < UINT64_MAX || cursor->last_id.sequence < UINT64_MAX;
+    cursor->page.more = self->count == cursor->count && has_successor;
+    return true;
+}
+
+static bool
+s_parse_page (s_reader_t *self, s_cursor_t *cursor, bytes_t value)
+{
+    mp_reader_t reply = mp_of (value);
+    if (cursor->page.type == COPY_STREAM)
+        return s_parse_stream (self, cursor, &reply);
+    if (cursor->page.type != COPY_LIST)
+        return s_parse_scan (self, cursor, &reply);
+    bool good = s_parse_words (self, cursor, &reply);
+    cursor->index += self->count;
+    cursor->page.more = self->count == cursor->count;
+    return good;
+}
+
+static bool
+s_parse_stream_info (s_reader_t *self, s_cursor_t *cursor, bytes_t value)
+{
+    mp_reader_t reply = mp_of (value);
+    mp_token_t token;
+    bytes_t name, text;
+    if (!mp_next (&reply, &token) || (token.kind != MP_ARRAY && token.kind != MP_MAP))
+        return false;
+    while (mp_bytes (&reply, &name)) {
+        mp_reader_t field = reply;
+        copy_stream_id_t id;
+        uint64_t groups;
+        if (!mp_skip (&reply))
+            return false;
+        if (bytes_is (name, "groups") && mp_uint (&field, &groups))
+            cursor->page.has_groups = groups > 0;
+        //  The ID is too low if the stream has been replaced since its entries were read
+        if (bytes_is (name, "last-generated-id") && mp_bytes (&field, &text)
+            && copy_stream_id_parse (text, &id) && !copy_stream_id_is_less (id, cursor->last_id)) {
+            wire_add_array (&self->elements, 1);
+            wire_add_bytes (&self->elements, text);
+        }
+    }
+    return true;
+}
+
+//  ------------------------------------------------------------------------------------------------
+//  Pages
+
+static void
+s_request_page (s_reader_t *self, const s_cursor_t *cursor)
+{
+    const copy_entry_t *page = &cursor->page;
+    const char *command = copy_types[page->type].read;
+    char from[48], count[24];
+    snprintf (from, sizeof from, "%" PRIu64, cursor->index);
+    snprintf (count, sizeof count, "%" PRIu64,
+              page->type == COPY_LIST ? cursor->index + cursor->count - 1 : cursor->count);
+    if (page->type == COPY_LIST)
+        s_send (self, page->key, command, from, count);
+    else if (page->type != COPY_STREAM)
+        s_send (self, page->key, command, from, "COUNT", count);
+    else {
+        //  Exclusive ranges would need Redis 6.2. No entry has the ID 0-0.
+        uint64_t sequence = cursor->last_id.sequence + 1;
+        snprintf (from, sizeof from, "%" PRIu64 "-%" PRIu64, cursor->last_id.ms + (sequence == 0), sequence);
+        s_send (self, page->key, command, from, "+", "COUNT", count);
+        s_send (self, page->key, "XINFO", "STREAM");
+    }
+    s_send (self, page->key, "PTTL");
+}
+
+//  Receives the replies for s_request_page, and advances the cursor. *status is that of copy_reply_t.
+static bool
+s_receive_page (s_reader_t *self, s_cursor_t *cursor, int *status)
+{
+    copy_entry_t *page = &cursor->page;
+    const char *command = copy_types[page->type].read;
+    copy_reply_t reply;
+    buf_reset (&self->elements);
+    self->count = 0;
+    if (!s_receive (self, command, &reply))
+        return false;
+    *status = reply.status;
+    if (*status == ZGRID_OK && !s_parse_page (self, cursor, reply.value))
+        return s_fail_reply (self, command);
+    page->version = page->continued ? page->version : reply.version;
+    page->changed |= *status == ZGRID_OK && reply.version != page->version;
+    if (page->type == COPY_STREAM) {
+        if (!s_receive (self, "XINFO", &reply))
+            return false;
+        *status = *status == ZGRID_OK ? reply.status : *status;
+        if (*status == ZGRID_OK && !page->more && !s_parse_stream_info (self, cursor, reply.value))
+            return s_fail_reply (self, "XINFO");
+    }
+    if (!s_receive (self, "PTTL", &reply))
+        return false;
+    if (reply.status != ZGRID_OK || reply.integer == PTTL_MISSING)
+        *status = ZGRID_NOTFOUND;
+    page->expires_at = copy_expiry (reply.integer, reply.sent_at);
+    page->value = buf_bytes (&self->elements);
+    return !self->elements.failed || copy_out_of_memory (self->error);
+}
+
+static bool
+s_has_oversized_element (bytes_t elements, uint64_t limit)
+{
+    for (copy_element_t element; limit && elements.size > limit && copy_element_next (&elements, &element);)
+        while (element.count--)
+            if (copy_element_word (&element).size > limit)
+                return true;
+    return false;
+}
+
+static bool
+s_emit_page (s_reader_t *self, s_cursor_t *cursor, int status)
+{
+    copy_entry_t *page = &cursor->page;
+    const char *unsupported = status == ZGRID_TOOBIG ? "an element is too large for a reply from the server"
+                                                     : NULL;
+    if (status == ZGRID_OK && s_has_oversized_element (page->value, self->options->element_max))
+        unsupported = "an element is larger than the target's limits.value_max";
+    page->present = status == ZGRID_OK && !unsupported;
+    page->more &= page->present;
+    if (page->more && self->count == 0) // A scan can return empty pages
+        return true;
+    bool good = self->visit (self->arg, page, unsupported);
+    page->continued = true;
+    return good;
+}
+
+//  Chooses the number of elements for the next page from the size of the last one.
+static uint32_t
+s_next_count (const s_reader_t *self, uint32_t count, int status, uint32_t limit)
+{
+    if (status == ZGRID_TOOBIG)
+        return (count + 3) / 4;
+    uint64_t fitting = self->count ? (uint64_t) self->count * PAGE_BYTES / self->elements.size + 1 : limit;
+    limit = limit < PAGE_ELEMENTS_MAX ? limit : PAGE_ELEMENTS_MAX;
+    return fitting < limit ? (uint32_t) fitting : limit;
+}
+
+static bool
+s_read_large (s_reader_t *self, s_cursor_t *cursor)
+{
+    if (self->options->deferred)
+        return copy_batch_add (self->options->deferred, &(copy_entry_t) { .key = cursor->page.key })
+               || copy_out_of_memory (self->error);
+    while (cursor->page.more) {
+        s_cursor_t before = *cursor;
+        int status;
+        s_request_page (self, cursor);
+        if (!s_receive_page (self, cursor, &status))
+            return false;
+        if (status == ZGRID_TOOBIG && cursor->count > 1)
+            *cursor = before;
+        else if (!s_emit_page (self, cursor, status))
+            return false;
+        cursor->count = s_next_count (self, cursor->count, status, 2 * cursor->count);
+    }
+    return true;
+}
+
+//  A large collection starts over with a page of full size, which often holds all of it at one moment.
+static bool
+s_receive_first_page (s_reader_t *self, s_cursor_t *cursor)
+{
+    s_cursor_t start = *cursor;
+    int status;
+    if (!s_receive_page (self, cursor, &status))
+        return false;
+    if (status == ZGRID_NOTFOUND || (status == ZGRID_OK && !cursor->page.more))
+        return s_emit_page (self, cursor, status);
+    *cursor = start;
+    cursor->count = s_next_count (self, start.count, status, PAGE_ELEMENTS_MAX);
+    return true;
+}
+
+static bool
+s_receive_type (s_reader_t *self, bytes_t key, s_cursor_t *cursor)
+{
+    copy_reply_t reply;
+    char reason[80];
+    if (!s_receive (self, "TYPE", &reply))
+        return false;
+    copy_type_t type = copy_type_find (reply.value);
+    cursor->page = (copy_entry_t) { .key = key, .present = type != COPY_STRING, .type = type };
+    cursor->page.more = cursor->page.present && !self->options->keys_only;
+    cursor->count = FIRST_PAGE_ELEMENTS;
+    if (cursor->page.more)
+        return true;
+    if (type != COPY_STRING || reply.value.size == 0 || bytes_is (reply.value, "none")
+        || bytes_is (reply.value, "string"))
+        return self->visit (self->arg, &cursor->page, NULL);
+    snprintf (reason, sizeof reason, "unsupported type %.*s", (int) reply.value.size,
+              (const char *) reply.value.data);
+    return self->visit (self->arg, &cursor->page, reason);
+}
+
+bool
+copy_read_collections (const copy_connection_t *connection, const copy_batch_t *keys,
+                       const copy_read_options_t *options, copy_entry_fn *visit, void *arg,
+                       copy_error_t *error)
+{
+    if (keys->count == 0)
+        return true;
+    s_reader_t self = { connection, options, visit, arg, error, BUF_INIT, 0 };
+    s_cursor_t *cursors = mem_alloc_zero (keys->count, sizeof *cursors);
+    bool good = cursors || copy_out_of_memory (error);
+    for (uint32_t at = 0; good && at < keys->count; at++)
+        s_send (&self, copy_batch_get (keys, at).key, "TYPE");
+    for (uint32_t at = 0; good && at < keys->count; at++)
+        good = s_receive_type (&self, copy_batch_get (keys, at).key, &cursors[at]);
+    for (uint32_t at = 0; good && at < keys->count; at++)
+        if (cursors[at].page.more)
+            s_request_page (&self, &cursors[at]);
+    for (uint32_t at = 0; good && at < keys->count; at++)
+        good = !cursors[at].page.more || s_receive_first_page (&self, &cursors[at]);
+    for (uint32_t at = 0; good && at < keys->count; at++)
+        good = !cursors[at].page.more || s_read_large (&self, &cursors[at]);
+    buf_clear (&self.elements);
+    mem_free (cursors);
+    return good;
+}
