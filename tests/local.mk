@@ -20,7 +20,8 @@ tests_lib_libcore_a_SOURCES = tests/lib/main.c tests/lib/suite.c tests/lib/test.
     tests/lib/ap_net.c tests/lib/ap_net.h tests/lib/copies.c tests/lib/copies.h \
     tests/lib/fake_owners.c tests/lib/fake_owners.h tests/lib/grid.c tests/lib/grid.h \
     tests/lib/least_cost.c tests/lib/least_cost.h tests/lib/linear.c tests/lib/linear.h \
-    tests/lib/net.c tests/lib/net.h tests/lib/redis_rig.c tests/lib/redis_rig.h
+    tests/lib/net.c tests/lib/net.h tests/lib/redis_rig.c tests/lib/redis_rig.h \
+    tests/lib/command_rig.c tests/lib/command_rig.h
 tests_lib_libactors_a_CPPFLAGS = $(ACTOR_CPPFLAGS)
 tests_lib_libactors_a_SOURCES = tests/lib/fake_local.c tests/lib/fake_local.h tests/lib/fake_map.c \
     tests/lib/fake_map.h tests/lib/fake_port.c tests/lib/fake_port.h tests/lib/fake_server.c \

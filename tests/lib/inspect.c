@@ -111,7 +111,7 @@ s_verify_limits (storage_t *self)
         for (uint32_t local = 0; local < self->local_partitions; local++) {
             const store_t *store = map_store (map, local);
             assert (!store || (store->tally != NULL) == self->partitions[local].primary.counted);
-            tally.entries += store && store->tally ? store_entries (store) : 0;
+            tally.entries += store && store->tally && !store->hidden ? store_entries (store) : 0;
             tally.used_bytes += store && store->tally ? store->used_bytes : 0;
         }
         assert (tally.entries == map->tally.entries && tally.used_bytes == map->tally.used_bytes);
@@ -146,7 +146,7 @@ storage_verify (storage_t *self)
             if (!store)
                 continue;
             store_verify (store);
-            sum.entries += store_entries (store);
+            sum.entries += store->hidden ? 0 : store_entries (store);
             sum.expiring += store->expiring;
             sum.data_bytes += store->data_bytes;
             sum.used_bytes += store->used_bytes;

@@ -4,6 +4,8 @@
 
 #include "base/mem.h"
 #include "redis/commands.h"
+#include "redis/primary_script.h"
+#include "storage/storage_impl.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -74,6 +76,9 @@ s_execute (redis_rig_t *self, bytes_t body, const bytes_t *attached, buf_t *out)
                               .node_arg = self,
                               .attachments = attached,
                               .attachment_count = attached != NULL };
+    const bytes_t route = bytes_str ("gateway");
+    batch.before = self->parks ? &route : NULL;
+    batch.before_count = self->parks;
     ck_assert (wire_open (body, &batch.reader));
     buf_reset (out);
     wire_begin (out);
@@ -194,9 +199,22 @@ s_wake (void *arg, uint32_t index)
 }
 
 static void
+s_release (void *arg, unsigned tag, const bytes_t *before, size_t before_count, const bytes_t *frames,
+           size_t count, uint64_t records)
+{
+    redis_rig_t *self = arg;
+    (void) tag;
+    (void) before;
+    (void) records;
+    ck_assert (before_count == 1 && count == 1);
+    bytes_t replies = self->released.size ? bytes_after (frames[0], WIRE_SIGNATURE_SIZE) : frames[0];
+    buf_add (&self->released, replies.data, replies.size);
+}
+
+static void
 s_open (redis_rig_t *self, const gateway_config_t *config, gateway_group_t *group, uint32_t index)
 {
-    bool threads = self->threads;
+    bool threads = self->threads, runs_at_primary = self->runs_at_primary;
     gateway_config_t usual = redis_rig_config ();
     storage_config_t storage = { .actors = 1,
                                  .partitions = 16,
@@ -213,9 +231,14 @@ s_open (redis_rig_t *self, const gateway_config_t *config, gateway_group_t *grou
     port.index = self->index = index;
     port.visit = group ? s_visit : NULL;
     port.wake = group ? s_wake : NULL;
+    self->config = config ? *config : usual;
+    if (runs_at_primary)
+        storage.scripts = primary_script_functions (&self->config);
     self->storage = index ? (self - index)->storage : storage_new (&storage, NULL);
     self->gateway = gateway_new (config ? config : &usual, &port);
     ck_assert (self->storage && self->gateway);
+    if (index == 0)
+        self->storage->cluster.port = (storage_port_t) { .arg = self, .release = s_release };
     gateway_clock (self->gateway, self->moment);
     for (unsigned at = 0; at < REDIS_RIG_TALKS; at++) {
         self->talks[at] = redis_connection_new (self->gateway, "127.0.0.1:50000", "127.0.0.1:6380", self);
@@ -253,6 +276,7 @@ redis_rig_close (redis_rig_t *self)
     if (self->index == 0)
         storage_destroy (&self->storage);
     buf_clear (&self->logged);
+    buf_clear (&self->released);
 }
 
 void
@@ -296,6 +320,13 @@ redis_rig_turn (redis_rig_t *self)
             s_execute (self, body.body, body.owner ? &body.value : NULL, &out);
             gateway_receive (self->gateway, buf_bytes (&out));
         }
+        if (self->parks)
+            storage_answer_polls (self->storage, self->moment.now);
+        if (self->released.size) {
+            more = true;
+            gateway_receive (self->gateway, buf_bytes (&self->released));
+            buf_reset (&self->released);
+        }
         gateway_settle (self->gateway);
         s_take_output (self);
     }
@@ -316,6 +347,8 @@ redis_rig_pass (redis_rig_t *self, uint64_t milliseconds)
     self->moment.now += milliseconds;
     self->moment.wall += milliseconds;
     gateway_clock (self->gateway, self->moment);
+    if (self->parks)
+        storage_tick (self->storage, self->moment.now);
     gateway_turn (self->gateway);
     redis_rig_turn (self);
 }

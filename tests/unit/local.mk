@@ -5,6 +5,7 @@ CORE_TESTS += tests/unit/archive/check_archive_cut
 CORE_TESTS += tests/unit/archive/check_archive_file
 
 CORE_TESTS += tests/unit/base/check_buf
+CORE_TESTS += tests/unit/base/check_decimal
 CORE_TESTS += tests/unit/base/check_endpoint
 CORE_TESTS += tests/unit/base/check_glob
 CORE_TESTS += tests/unit/base/check_hash_table
@@ -58,6 +59,10 @@ tests_unit_cluster_check_rules_SOURCES = tests/unit/cluster/check_rules.c src/co
     src/core/cluster/coordinator_voters.c src/core/cluster/heartbeat.c src/core/cluster/consensus.c
 tests_unit_cluster_check_rules_CPPFLAGS = $(UNIT_CPPFLAGS) -DMUTANTS
 
+CORE_TESTS += tests/unit/collection/check_collection
+CORE_TESTS += tests/unit/collection/check_pages
+CORE_TESTS += tests/unit/collection/check_tree
+
 CORE_TESTS += tests/unit/commit/check_commit
 
 CORE_TESTS += tests/unit/copy/check_copy_batch
@@ -93,7 +98,9 @@ CORE_TESTS += tests/unit/pubsub/check_topic
 CORE_TESTS += tests/unit/pubsub/check_topics
 
 CORE_TESTS += tests/unit/redis/check_client_info
+CORE_TESTS += tests/unit/redis/check_blocking
 CORE_TESTS += tests/unit/redis/check_cmd_acl
+CORE_TESTS += tests/unit/redis/check_cmd_collection
 CORE_TESTS += tests/unit/redis/check_cmd_command
 CORE_TESTS += tests/unit/redis/check_cmd_connection
 CORE_TESTS += tests/unit/redis/check_cmd_generic
@@ -169,7 +176,9 @@ CORE_TESTS += tests/unit/storage/check_missing_keys
 CORE_TESTS += tests/unit/storage/check_model
 CORE_TESTS += tests/unit/storage/check_nomem
 CORE_TESTS += tests/unit/storage/check_op_archive
+CORE_TESTS += tests/unit/storage/check_op_collection
 CORE_TESTS += tests/unit/storage/check_op_exec
+CORE_TESTS += tests/unit/storage/check_op_queue
 CORE_TESTS += tests/unit/storage/check_op_key
 CORE_TESTS += tests/unit/storage/check_op_lock
 CORE_TESTS += tests/unit/storage/check_op_scan

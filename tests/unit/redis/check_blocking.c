@@ -1,0 +1,211 @@
+//  check_blocking: blocked Redis clients, and the leases of the elements that they receive.
+//  SPDX-License-Identifier: MPL-2.0
+#include "base/mem.h"
+#include "lib/redis_rig.h"
+#include "lib/test.h"
+
+#define S_LEASE 10000
+#define S_POPPED(element) "*2\r\n$1\r\nq\r\n$1\r\n" element "\r\n"
+
+static redis_rig_t s_rig;
+
+static void
+s_open (uint64_t lease)
+{
+    gateway_config_t config = redis_rig_config ();
+    config.pop_lease = lease;
+    redis_rig_open (&s_rig, &config);
+    s_rig.parks = true;
+}
+
+static void
+s_set_up (void)
+{
+    s_open (S_LEASE);
+}
+
+static void
+s_tear_down (void)
+{
+    mem_fail_at (0);
+    redis_rig_close (&s_rig);
+}
+
+static void
+s_send (unsigned talk, const char *line)
+{
+    redis_rig_send (&s_rig, talk, bytes_str (line));
+    redis_rig_send (&s_rig, talk, bytes_str ("\r\n"));
+}
+
+static void
+s_expect (unsigned talk, const char *expected)
+{
+    buf_add (&s_rig.said[talk], "", 1);
+    ck_assert_str_eq ((const char *) s_rig.said[talk].data, expected);
+    buf_reset (&s_rig.said[talk]);
+}
+
+static void
+s_pass (uint64_t milliseconds)
+{
+    for (uint64_t step; milliseconds; milliseconds -= step) {
+        step = milliseconds < 20 ? milliseconds : 20;
+        redis_rig_pass (&s_rig, step);
+    }
+}
+
+static uint64_t
+s_leases (void)
+{
+    return storage_stats (s_rig.storage)->expiring;
+}
+
+TEST_CASE ("blocking", .setup = s_set_up, .teardown = s_tear_down, .timeout = TEST_TIMEOUT);
+
+TEST_LOOP (clients_are_served_in_the_order_of_their_arrival, 0, 2)
+{
+    redis_rig_close (&s_rig);
+    s_open (_i ? S_LEASE : 0);
+    s_send (3, "BLPOP q 0");
+    s_send (1, "BLPOP other q 0");
+    s_send (2, "BRPOP q 0");
+    s_pass (5000);
+    redis_rig_words (&s_rig, "RPUSH q a b", ":2");
+    s_expect (3, S_POPPED ("a"));
+    s_expect (1, S_POPPED ("b"));
+    s_expect (2, "");
+    redis_rig_words (&s_rig, "RPUSH q c d", ":2");
+    s_expect (2, S_POPPED ("d"));
+    redis_rig_words (&s_rig, "LRANGE q 0 -1", "*1\r\n$1\r\nc");
+}
+
+TEST (a_timeout_never_ends_early_and_later_commands_wait_for_it)
+{
+    s_send (1, "BLPOP q 2.5\r\nPING");
+    s_pass (2500);
+    s_expect (1, "");
+    s_pass (1);
+    s_expect (1, "*-1\r\n+PONG\r\n");
+    s_pass (3000);
+    ck_assert_uint_eq (storage_stats (s_rig.storage)->key_waiters, 0);
+}
+
+TEST (waiting_costs_one_request_for_each_key_every_two_seconds)
+{
+    for (unsigned talk = 1; talk < REDIS_RIG_TALKS; talk++)
+        s_send (talk, "BLPOP q 0");
+    uint64_t records = s_rig.records;
+    s_pass (20000);
+    ck_assert_uint_le (s_rig.records - records, 11);
+}
+
+TEST_LOOP (a_pop_is_acknowledged_by_the_next_command_by_a_disconnect_or_by_time, 0, 3)
+{
+    redis_rig_words (&s_rig, "RPUSH q a", ":1");
+    s_send (1, "BLPOP q 0");
+    s_expect (1, S_POPPED ("a"));
+    s_pass (S_LEASE / 2 - 100);
+    ck_assert_uint_eq (s_leases (), 1);
+    if (_i == 0)
+        s_send (1, "PING");
+    else if (_i == 1)
+        redis_connection_destroy (&s_rig.talks[1]);
+    s_pass (_i == 2 ? 200 : 1);
+    ck_assert_uint_eq (s_leases (), 0);
+    s_pass (2 * S_LEASE);
+    redis_rig_words (&s_rig, "LLEN q", ":0");
+}
+
+TEST (an_element_is_delivered_again_if_its_acknowledgement_is_lost)
+{
+    redis_rig_words (&s_rig, "RPUSH q a", ":1");
+    s_send (1, "BLPOP q 0");
+    s_send (2, "BLPOP q 0");
+    s_rig.hold = OP_ACK;
+    redis_connection_destroy (&s_rig.talks[1]);
+    s_pass (S_LEASE - 100);
+    s_expect (2, "");
+    s_pass (1500);
+    s_expect (2, S_POPPED ("a"));
+}
+
+TEST (an_element_for_a_client_that_has_gone_is_put_back)
+{
+    redis_rig_words (&s_rig, "RPUSH q a", ":1");
+    s_rig.hold = OP_TAKE;
+    s_send (1, "BLPOP q 0");
+    redis_connection_destroy (&s_rig.talks[1]);
+    s_rig.hold = 0;
+    s_pass (1000);
+    redis_rig_words (&s_rig, "LRANGE q 0 -1", "*1\r\n$1\r\na");
+    ck_assert_uint_eq (s_leases (), 0);
+}
+
+TEST (a_client_that_has_gone_does_not_delay_the_next)
+{
+    s_send (1, "BLPOP q 0");
+    s_send (2, "BLPOP q 0");
+    redis_connection_finish (s_rig.talks[1]);
+    redis_rig_words (&s_rig, "RPUSH q a", ":1");
+    s_expect (2, S_POPPED ("a"));
+}
+
+TEST (moves_and_sorted_sets_block)
+{
+    s_send (1, "BLMOVE from q LEFT RIGHT 0");
+    s_send (2, "BRPOPLPUSH q done 0");
+    s_send (3, "BZPOPMAX z 0");
+    redis_rig_words (&s_rig, "RPUSH from a", ":1");
+    s_expect (1, "$1\r\na\r\n");
+    s_expect (2, "$1\r\na\r\n");
+    redis_rig_words (&s_rig, "LRANGE done 0 -1", "*1\r\n$1\r\na");
+    redis_rig_words (&s_rig, "ZADD z 1 a 2.5 b", ":2");
+    s_expect (3, "*3\r\n$1\r\nz\r\n$1\r\nb\r\n$3\r\n2.5\r\n");
+}
+
+TEST (all_readers_of_a_stream_get_its_next_entry)
+{
+    static const char *const entry =
+        "*1\r\n*2\r\n$1\r\ns\r\n*1\r\n*2\r\n$3\r\n2-0\r\n*2\r\n$1\r\nf\r\n$1\r\nw\r\n";
+    redis_rig_words (&s_rig, "XADD s 1 f v", "$3\r\n1-0");
+    s_send (1, "XREAD BLOCK 0 STREAMS s $");
+    s_send (2, "XREAD BLOCK 9000 STREAMS other s 0 1");
+    s_pass (5000);
+    redis_rig_words (&s_rig, "XDEL s 1", ":1");
+    s_expect (1, "");
+    redis_rig_words (&s_rig, "XADD s 2 f w", "$3\r\n2-0");
+    s_expect (1, entry);
+    s_expect (2, entry);
+}
+
+TEST (errors_and_transactions_do_not_block)
+{
+    static const redis_line_t lines[] = {
+        { "SET s 1", "+OK" },
+        { "BLPOP q s 0", "-WRONGTYPE Operation against a key holding the wrong kind of value" },
+        { "BLPOP q -1", "-ERR timeout is negative" },
+        { "BLPOP q soon", "-ERR timeout is not a float or out of range" },
+        { "MULTI", "+OK" },
+        { "BLPOP q 0", "+QUEUED" },
+        { "RPUSH q a", "+QUEUED" },
+        { "BLPOP other q 0", "+QUEUED" },
+        { "EXEC", "*3\r\n*-1\r\n:1\r\n*2\r\n$1\r\nq\r\n$1\r\na" },
+    };
+    REDIS_PLAY (&s_rig, lines);
+}
+
+TEST (a_wait_can_be_interrupted)
+{
+    s_send (1, "BLPOP q 0");
+    s_send (2, "BLPOP q 0");
+    s_send (3, "BLPOP q 0");
+    redis_rig_words (&s_rig, "CLIENT UNBLOCK 2", ":1");
+    redis_rig_words (&s_rig, "CLIENT UNBLOCK 2", ":0");
+    redis_rig_words (&s_rig, "CLIENT UNBLOCK 3 ERROR", ":1");
+    s_expect (1, "*-1\r\n");
+    s_expect (2, "-UNBLOCKED client unblocked via CLIENT UNBLOCK\r\n");
+    gateway_stop (s_rig.gateway);
+    s_pass (1);
+    ck_assert_ptr_null (s_rig.talks[3]);
+}

@@ -1,0 +1,134 @@
+//  check_cmd_collection: collections through the gateway: reply types, commands on several keys, and the
+//  conversion of small hashes.
+//  SPDX-License-Identifier: MPL-2.0
+#include <stdio.h>
+
+#include "collection/collection.h"
+#include "lib/redis_rig.h"
+#include "lib/test.h"
+
+#define S_WRONG_TYPE "-WRONGTYPE Operation against a key holding the wrong kind of value"
+
+static redis_rig_t s_rig;
+
+static void
+s_set_up (void)
+{
+    s_rig.runs_at_primary = true;
+    redis_rig_open (&s_rig, NULL);
+}
+
+static void
+s_tear_down (void)
+{
+    redis_rig_close (&s_rig);
+}
+
+static void
+s_do (const char *line)
+{
+    redis_rig_send (&s_rig, 0, bytes_str (line));
+    redis_rig_send (&s_rig, 0, bytes_str ("\r\n"));
+    ck_assert (s_rig.said[0].size && s_rig.said[0].data[0] != '-');
+    buf_reset (&s_rig.said[0]);
+}
+
+static void
+s_fill (const char *key, unsigned count)
+{
+    for (unsigned at = 0; at < count; at++) {
+        char line[160];
+        snprintf (line, sizeof line, "RPUSH %s %0100u", key, at);
+        s_do (line);
+    }
+}
+
+TEST_CASE ("collections", .setup = s_set_up, .teardown = s_tear_down, .timeout = TEST_TIMEOUT);
+
+TEST (replies_have_the_types_of_the_protocol)
+{
+    static const redis_line_t second[] = {
+        { "HSET h f v", ":1" },
+        { "SADD s a", ":1" },
+        { "ZADD z 1.5 a", ":1" },
+        { "HGETALL h", "*2\r\n$1\r\nf\r\n$1\r\nv" },
+        { "ZRANGE z 0 -1 WITHSCORES", "*2\r\n$1\r\na\r\n$3\r\n1.5" },
+        { "LPOP none 2", "*-1" },
+        { "TYPE z", "+zset" },
+        { "GET z", S_WRONG_TYPE },
+        { "MGET z", "*1\r\n$-1" },
+    };
+    static const redis_line_t third[] = {
+        { "HGETALL h", "%1\r\n$1\r\nf\r\n$1\r\nv" },
+        { "SMEMBERS s", "~1\r\n$1\r\na" },
+        { "ZRANGE z 0 -1 WITHSCORES", "*1\r\n*2\r\n$1\r\na\r\n,1.5" },
+        { "LPOP none 2", "_" },
+    };
+    REDIS_PLAY (&s_rig, second);
+    s_do ("HELLO 3");
+    REDIS_PLAY (&s_rig, third);
+}
+
+TEST_LOOP (a_move_to_the_wrong_type_keeps_the_element, 0, 2)
+{
+    const char *target = _i ? "{a}t" : "t";
+    char line[64];
+    s_fill ("a", 300);
+    snprintf (line, sizeof line, "SET %s 1", target);
+    s_do (line);
+    snprintf (line, sizeof line, "LMOVE a %s LEFT LEFT", target);
+    redis_rig_words (&s_rig, line, S_WRONG_TYPE);
+    redis_rig_words (&s_rig, "LLEN a", ":300");
+}
+
+TEST (sets_are_combined_across_partitions)
+{
+    static const redis_line_t lines[] = {
+        { "SADD a 1 2 3", ":3" },         { "SADD b 2 3 4", ":3" },          { "SUNIONSTORE c a b", ":4" },
+        { "SDIFF a b", "*1\r\n$1\r\n1" }, { "SINTERSTORE a a none", ":0" },  { "EXISTS a", ":0" },
+        { "SMOVE b a 4", ":1" },          { "SMEMBERS a", "*1\r\n$1\r\n4" },
+    };
+    REDIS_PLAY (&s_rig, lines);
+}
+
+TEST (renamed_and_copied_collections_are_independent)
+{
+    static const redis_line_t lines[] = {
+        { "PEXPIRE a 9000", ":1" },   { "RENAME a {a}b", "+OK" },  { "COPY {a}b {a}c", ":1" },
+        { "RENAME {a}c far", "+OK" }, { "LTRIM {a}b 0 9", "+OK" }, { "LLEN far", ":1000" },
+        { "PTTL far", ":9000" },      { "LLEN {a}b", ":10" },      { "DBSIZE", ":2" },
+        { "LREM far 0 none", ":0" },
+    };
+    s_fill ("a", 1000);
+    REDIS_PLAY (&s_rig, lines);
+}
+
+TEST (a_small_hash_is_converted_by_its_first_write)
+{
+    static const redis_line_t before[] = {
+        { "HSET h a 1 b 2", ":2" },
+        { "PEXPIRE h 9000", ":1" },
+        { "LPUSH l a", "-ERR " COLLECTION_TOO_EARLY },
+    };
+    static const redis_line_t after[] = {
+        { "TYPE h", "+hash" },
+        { "HGET h b", "$1\r\n2" },
+        { "LPUSH h a", S_WRONG_TYPE },
+        { "HINCRBY h a 4", ":5" },
+        { "HGETALL h", "*4\r\n$1\r\na\r\n$1\r\n5\r\n$1\r\nb\r\n$1\r\n2" },
+        { "APPEND h x", S_WRONG_TYPE },
+        { "PTTL h", ":9000" },
+    };
+    redis_rig_set_view (&s_rig, 1, 2, 1);
+    REDIS_PLAY (&s_rig, before);
+    redis_rig_set_view (&s_rig, 2, 3, 1);
+    REDIS_PLAY (&s_rig, after);
+}
+
+TEST (a_watched_collection_aborts_a_transaction)
+{
+    s_fill ("a", 300);
+    s_do ("WATCH a");
+    redis_rig_send (&s_rig, 1, bytes_str ("LSET a 150 x\r\n"));
+    redis_rig_says (&s_rig, "MULTI\r\nLPOP a\r\nEXEC\r\n", "+OK\r\n+QUEUED\r\n*-1\r\n");
+}

@@ -1,0 +1,184 @@
+//  check_op_collection: how collections behave with the other operations, with TTLs and with limits.
+//  SPDX-License-Identifier: MPL-2.0
+#include "collection/collection.h"
+#include "lib/command_rig.h"
+#include "lib/test.h"
+
+static rig_t s_rig;
+
+static void
+s_set_up (void)
+{
+    rig_open (&s_rig, 2, 7);
+}
+
+static void
+s_tear_down (void)
+{
+    rig_verify (&s_rig);
+    rig_close (&s_rig);
+}
+
+static void
+s_reopen (uint64_t memory_limit, map_policy_t policy)
+{
+    storage_config_t config = rig_config (1, 7);
+    config.memory_limit = memory_limit;
+    config.policy = policy;
+    rig_close (&s_rig);
+    ck_assert (rig_open_with (&s_rig, &config, NULL));
+}
+
+static void
+s_fill (const char *key, unsigned count)
+{
+    for (unsigned at = 0; at < count; at++)
+        ck_assert_uint_eq (rig_command (&s_rig, "RPUSH %s %u v*%u", key, at, at % 50 ? 100 : 900).status,
+                           ZGRID_OK);
+}
+
+static unsigned
+s_status (op_t op, const char *key, const char *value, const char *options)
+{
+    return rig_do (&s_rig, op, key, value, options).status;
+}
+
+TEST_CASE ("collections", .setup = s_set_up, .teardown = s_tear_down, .timeout = TEST_TIMEOUT);
+
+TEST (operations_on_strings_refuse_a_collection)
+{
+    static const op_t ops[] = { OP_GET, OP_GETDEL, OP_GETPUT, OP_APPEND, OP_INCR, OP_INCRBYFLOAT };
+    RIG_EXPECT (&s_rig, "2", "RPUSH k a b");
+    for (size_t at = 0; at < sizeof ops / sizeof ops[0]; at++)
+        ck_assert_uint_eq (s_status (ops[at], "k", at < 2 ? NULL : "1", ""), ZGRID_WRONGTYPE);
+    ck_assert_uint_eq (s_status (OP_PUT, "k", "1", "get"), ZGRID_WRONGTYPE);
+    ck_assert_uint_eq (s_status (OP_PUT, "k", "1", "nx"), ZGRID_EXISTS);
+    RIG_EXPECT (&s_rig, "[a b]", "LRANGE k 0 -1");
+    ck_assert_uint_eq (s_status (OP_PUT, "k", "1", ""), ZGRID_OK);
+    RIG_EXPECT (&s_rig, "WRONGTYPE", "LLEN k");
+}
+
+TEST (only_a_change_gives_a_new_version_and_it_keeps_the_ttl)
+{
+    uint64_t version = rig_command (&s_rig, "SADD k a").version;
+    rig_command (&s_rig, "SADD k a");
+    rig_command (&s_rig, "SREM k b");
+    ck_assert_uint_eq (rig_command (&s_rig, "SCARD k").version, version);
+    s_status (OP_EXPIRE, "k", "5", "");
+    ck_assert_uint_gt (rig_command (&s_rig, "SADD k b").version, version);
+    ck_assert_str_eq (answer_text (rig_do (&s_rig, OP_TTL, "k", NULL, "")), "5000");
+    RIG_EXPECT (&s_rig, "2", "SREM k a b");
+    ck_assert_uint_eq (s_status (OP_TTL, "k", NULL, ""), ZGRID_NOTFOUND);
+}
+
+TEST_LOOP (every_way_to_remove_a_collection_frees_its_nodes, 0, 6)
+{
+    s_fill ("k", 5000);
+    ck_assert_uint_gt (rig_companion_entries (&s_rig), 300);
+    if (_i == 0)
+        s_status (OP_DEL, "k", NULL, "");
+    else if (_i == 1)
+        s_status (OP_PUT, "k", "string", "");
+    else if (_i == 2)
+        s_status (OP_EXPIRE, "k", "1", "");
+    else if (_i == 3)
+        rig_command (&s_rig, "LTRIM k 1 0");
+    else if (_i == 4)
+        rig_command (&s_rig, "LPOP k 10000");
+    for (uint32_t actor = 0; _i == 5 && actor < s_rig.actors; actor++) {
+        const rig_request_t destroy = rig_words (OP_DESTROY, NULL, NULL, "");
+        ck_assert_uint_eq (rig_ask_at (&s_rig, actor, &destroy).status, ZGRID_OK);
+    }
+    if (_i < 4) // The request itself frees only a few
+        ck_assert_uint_gt (rig_companion_entries (&s_rig), 250);
+    rig_pass (&s_rig, 3000);
+    ck_assert_uint_eq (rig_companion_entries (&s_rig), 0);
+    ck_assert_uint_eq (rig_stats (&s_rig).entries, _i == 1);
+}
+
+TEST (more_garbage_than_the_list_holds_is_found_by_the_sweep)
+{
+    char key[] = "k00";
+    for (int pass = 0; pass < 2; pass++)
+        for (int at = 0; at < 200; at++) {
+            key[1] = (char) ('A' + at / 20);
+            key[2] = (char) ('A' + at % 20);
+            if (pass)
+                s_status (OP_DEL, key, NULL, "");
+            else
+                s_fill (key, 250);
+        }
+    rig_pass (&s_rig, 10000);
+    ck_assert_uint_eq (rig_companion_entries (&s_rig), 0);
+}
+
+TEST (nodes_count_as_memory_but_not_as_entries)
+{
+    s_fill ("k", 2000);
+    ck_assert_uint_eq (rig_stats (&s_rig).entries, 1);
+    ck_assert_uint_gt (rig_stats (&s_rig).used_bytes, 2000 * 100);
+}
+
+TEST (a_companion_cannot_be_addressed)
+{
+    s_fill ("k", 100);
+    static const op_t ops[] = { OP_GET, OP_DEL, OP_SCAN, OP_SIZE, OP_DESTROY };
+    for (size_t at = 0; at < sizeof ops / sizeof ops[0]; at++)
+        for (uint32_t actor = 0; actor < s_rig.actors; actor++) {
+            rig_request_t request = rig_words (ops[at], at < 2 ? "k" : NULL, NULL, "");
+            request.map = bytes_str ("\xffm");
+            ck_assert_uint_eq (rig_ask_at (&s_rig, actor, &request).status, ZGRID_MALFORMED);
+        }
+}
+
+TEST (at_the_memory_limit_pushes_are_refused_and_pops_are_not)
+{
+    unsigned pushed = 0;
+    s_reopen (300000, MAP_POLICY_NONE);
+    while (rig_command (&s_rig, "RPUSH k v*100").status == ZGRID_OK)
+        ck_assert_uint_lt (++pushed, 3000);
+    ck_assert_uint_gt (pushed, 2000);
+    RIG_EXPECT (&s_rig, "NOMEM", "RPUSH k v*5000");
+    ck_assert_int_eq (rig_command (&s_rig, "LLEN k").value.integer, pushed);
+    ck_assert_uint_eq (s_status (OP_TAKE, "k", NULL, ""), ZGRID_OK);
+    ck_assert_uint_eq (rig_command (&s_rig, "LPOP k 100").status, ZGRID_OK);
+    ck_assert_uint_eq (rig_command (&s_rig, "RPUSH k v*5000").status, ZGRID_OK);
+}
+
+TEST (garbage_is_freed_before_a_write_is_refused)
+{
+    s_reopen (700000, MAP_POLICY_NONE);
+    s_fill ("old", 4000);
+    s_status (OP_DEL, "old", NULL, "");
+    s_fill ("new", 4000);
+}
+
+TEST (eviction_removes_whole_collections)
+{
+    char key[] = "kA";
+    unsigned whole = 0;
+    s_reopen (1000000, MAP_POLICY_LRU);
+    for (key[1] = 'A'; key[1] <= 'Z'; key[1]++) {
+        s_fill (key, 1000);
+        rig_pass (&s_rig, 1000);
+    }
+    for (key[1] = 'A'; key[1] <= 'Z'; key[1]++) {
+        int64_t length = rig_command (&s_rig, "LLEN %s", key).value.integer;
+        ck_assert (length == 0 || length == 2000);
+        ck_assert_uint_eq (rig_command (&s_rig, "LRANGE %s 0 -1", key).status, ZGRID_OK);
+        whole += length != 0;
+    }
+    ck_assert_uint_ge (whole, 5);
+    ck_assert_uint_eq (rig_stats (&s_rig).evicted, 26 - whole);
+    ck_assert_uint_le (rig_stats (&s_rig).used_bytes, 1000000);
+}
+
+TEST (too_many_removals_at_once_are_refused)
+{
+    for (unsigned at = 0; at <= COLLECTION_REMOVALS_MAX / 10; at++)
+        rig_command (&s_rig, "RPUSH k a a a a a a a a a a");
+    RIG_EXPECT (&s_rig, "TOOBIG", "LREM k 0 a");
+    RIG_EXPECT (&s_rig, "100010", "LLEN k");
+    ck_assert_uint_eq (rig_command (&s_rig, "LTRIM k 0 4").status, ZGRID_OK);
+    RIG_EXPECT (&s_rig, "5", "LREM k 0 a");
+}
