@@ -121,6 +121,7 @@ s_categories (const command_t *command)
     s_add (&texts, strcmp (command->group, "list") == 0, "@list");
     s_add (&texts, strcmp (command->group, "hash") == 0, "@hash");
     s_add (&texts, strcmp (command->group, "string") == 0, "@string");
+    s_add (&texts, strcmp (command->group, "bitmap") == 0, "@bitmap");
     s_add (&texts, strcmp (command->group, "stream") == 0, "@stream");
     s_add (&texts, command->flags & COMMAND_PUBSUB, "@pubsub");
     s_add (&texts, admin, "@admin");

@@ -156,6 +156,7 @@ command_key_flags (const command_t *command, int which)
         const char *name, *flags, *second;
     } list[] = {
         { "APPEND", "RW insert", NULL },
+        { "BITFIELD", "RW access update variable_flags", NULL },
         { "COPY", "RO access", "OW update" },
         { "DEL", "RM delete", NULL },
         { "EXISTS", "RO", NULL },

@@ -89,6 +89,7 @@ TEST (what_is_too_long_or_too_many_names_its_limit)
     sprintf (line, "SET a %070001d", 1);
     redis_rig_words (&s_rig, line, too_long);
     redis_rig_words (&s_rig, "SETRANGE a 70000 x", too_long);
+    redis_rig_words (&s_rig, "BITFIELD a SET u8 #70000 1", too_long);
     redis_rig_words (&s_rig, "GET a", "$-1");
     for (int database = 0; database < 100; database++) {
         sprintf (line, "SELECT %d", database);
@@ -290,6 +291,8 @@ TEST (without_memory_a_command_is_answered)
         "MSETNX {t}c 1 {t}d 2\r\n",
         "COPY {t}a {t}c DB 1\r\n",
         "SETRANGE {t}a 3 x\r\n",
+        "BITFIELD {t}a INCRBY u8 #5000 1 GET i4 0\r\n",
+        "BITFIELD_RO {t}a GET i4 0\r\n",
         "RENAME {t}a {t}c\r\n",
         "SCRIPT EXISTS short\r\n",
         "EVAL \"return redis.call('set',KEYS[1],ARGV[1],'NX','PX',ARGV[2])\" 1 {t}l x 100\r\n",
