@@ -74,7 +74,7 @@ class Server:
         load.run (self.bench, self._target ((command,), key, size), Shape ('fill', 1, 100), keys=size)
 
     def prepare (self, workload: Workload, size: int) -> Target:
-        """Gives the workload a collection of its own, which later rounds use again."""
+        """Fills a separate collection for the workload, which later rounds use again."""
         key = f'{WORKLOADS.index (workload)}:{size}'
         if key not in self._filled:
             self.fill (ADD [workload.kind], key, size)

@@ -24,6 +24,12 @@ def benchmark(address, *flags):
     check("rror" not in text, "redis-benchmark: %s" % text)
 
 
+def default_benchmark(address):
+    """Every test that redis-benchmark runs by default, most of which use collections."""
+    text = run(["redis-benchmark", "-h", address[0], "-p", str(address[1]), "-n", "500"])
+    check("rror" not in text and "====== MSET" in text, "redis-benchmark: %s" % text[-1500:])
+
+
 def script(kind, address):
     text = run([*SCRIPT, kind, "%s:%d" % address])
     check(text.strip().endswith("done"), "redis-py: %s" % text)
@@ -41,6 +47,7 @@ def one():
         check(cli(grid.address, "get", "a") == "2", "redis-cli")
         check("zgrid_version" in cli(grid.address, "-3", "info", "server"), "redis-cli -3")
         benchmark(grid.address, "-t", "ping,set,get,incr,mset")
+        default_benchmark(grid.address)
         benchmark(grid.address, "-t", "set,get", "-P", "16")
         script("one", grid.address)
 
@@ -55,6 +62,7 @@ def three():
         script("cluster", first)
         check(cli(last, "-c", "set", "far", "away") == "OK" and cli(first, "-c", "get", "far") == "away", "redis-cli -c")
         benchmark(first, "-t", "set,get", "--cluster")
+        default_benchmark(last)
         with load("one", first) as plain, load("cluster", first) as cluster:
             victim = grid.nodes[names[1]]
             wait("some writes", lambda: int(cli(first, "dbsize")) > 600, 30)

@@ -20,7 +20,12 @@ REDIS_TESTS += tests/redis/check_redis_asynq.py
 EXTRA_DIST += tests/redis/recipes/asynq/go.mod tests/redis/recipes/asynq/go.sum tests/redis/recipes/asynq/main.go
 REDIS_TESTS += tests/redis/check_redis_import.py tests/redis/check_redis_mirror.py
 EXTRA_DIST += tests/redis/imports.py
-EXTRA_DIST += tests/redis/queues/node/package.json tests/redis/queues/node/package-lock.json
+EXTRA_DIST += tests/redis/queues/node/package.json tests/redis/queues/node/package-lock.json \
+    tests/redis/job_queues.py tests/redis/job_kills.py tests/redis/queues/install.sh tests/redis/queues/common.py \
+    tests/redis/queues/celery_app.py tests/redis/queues/channels_app.py tests/redis/queues/dramatiq_app.py \
+    tests/redis/queues/huey_app.py tests/redis/queues/limiter_app.py tests/redis/queues/native_app.py \
+    tests/redis/queues/rq_app.py tests/redis/queues/bullmq_app.js tests/redis/queues/sidekiq_app.rb
+REDIS_TESTS += tests/redis/check_redis_queues.py tests/redis/check_redis_queue_kills.py
 REDIS_TESTS += tests/redis/check_redis_isolation.py
 REDIS_TESTS += tests/redis/check_redis_routers.py
 REDIS_TESTS += tests/redis/check_redis_tls.py
@@ -45,7 +50,7 @@ interop: all
 	$(SHELL) $(srcdir)/tests/redis/recipes/install.sh '$(abs_top_builddir)/redis-recipes' all
 	$(SHELL) $(srcdir)/tests/interop/zeromq/install.sh '$(abs_top_builddir)/zeromq-clients'
 	$(MAKE) $(AM_MAKEFLAGS) check TESTS='tests/redis/check_redis_recipes.py tests/system/check_zeromq.py \
-	    tests/redis/check_redis_asynq.py tests/redis/check_redis_import.py'
+	    tests/redis/check_redis_asynq.py tests/redis/check_redis_import.py tests/redis/check_redis_queues.py'
 clean-local:
 	rm -rf '$(abs_top_builddir)/redis-recipes' '$(abs_top_builddir)/redis-clients' '$(abs_top_builddir)/redis-go' '$(abs_top_builddir)/zeromq-clients'
 .PHONY: check-redis redis-clients interop

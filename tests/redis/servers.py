@@ -36,13 +36,13 @@ def need(*programs):
 class Redis:
     """A redis-server on a port of its own."""
 
-    def __init__(self, *flags):
+    def __init__(self, *flags, address=None):
         #  Debian's redis-tools holds the program under another name, and starts no service when it is installed
         program = shutil.which("redis-server") or shutil.which("redis-check-rdb")
         if not program:
             need("redis-server")
         self.folder = tempfile.mkdtemp(prefix="zgrid-redis-")
-        self.address = ("127.0.0.1", cluster.free_ports("127.0.0.1", 1)[0])
+        self.address = address or ("127.0.0.1", cluster.free_ports("127.0.0.1", 1)[0])
         self.process = subprocess.Popen(
             ["redis-server", "--port", str(self.address[1]), "--bind", "127.0.0.1", "--save", "", "--dir", self.folder,
              *flags], executable=program, stdout=subprocess.DEVNULL, stdin=subprocess.DEVNULL)

@@ -1,7 +1,7 @@
 #!/bin/sh
 #  install.sh FOLDER [all]: the clients that the recipes use, from their registries, into FOLDER: those of
 #  Python and Node.js; with "all" those of Go, Java and Rust as well, as far as their compilers are here.
-#  Nothing is fetched if it is there.
+#  The job queues go into FOLDER/queues. Nothing is fetched if it is there.
 #  SPDX-License-Identifier: MPL-2.0
 set -e
 here=$(cd "$(dirname "$0")" && pwd)
@@ -18,6 +18,7 @@ if [ "$(cat "$folder/python.installed" 2>/dev/null)" != "$python" ]; then
     echo "$python" > "$folder/python.installed"
 fi
 sh "$here/../node/install.sh" "$folder/node" "$here/node"
+sh "$here/../queues/install.sh" "$folder/queues" "$2"
 [ "$2" = all ] || exit 0
 
 if [ -x "$(command -v go)" ]; then
