@@ -29,6 +29,7 @@ REDIS_TESTS += tests/redis/check_redis_queues.py tests/redis/check_redis_queue_k
 REDIS_TESTS += tests/redis/check_redis_isolation.py
 REDIS_TESTS += tests/redis/check_redis_routers.py
 REDIS_TESTS += tests/redis/check_redis_tls.py
+REDIS_TESTS += tests/redis/check_redis_blocking.py
 REDIS_TESTS += tests/redis/check_redis_collections.py
 EXTRA_DIST += tests/redis/random_commands.py
 EXTRA_DIST += tests/redis/go/tls.go tests/redis/node/tls_script.js
