@@ -60,9 +60,9 @@ s_report (load_t *self, uint64_t number, int status, const char *detail)
     uint64_t told = self->wrong + self->refused;
     if (told > SHOWN_MAX)
         return;
-    char text[512];
+    char text[1024];
     const char *more = told == SHOWN_MAX ? " (further errors of this kind are not shown)" : "";
-    snprintf (text, sizeof text, "%s:%" PRIu64 ": %s%s", self->file, number, detail, more);
+    snprintf (text, sizeof text, "%.400s:%" PRIu64 ": %.500s%s", self->file, number, detail, more);
     if (self->tool->json)
         tool_fail (self->tool, status, text);
     else

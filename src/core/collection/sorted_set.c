@@ -96,7 +96,7 @@ static bool
 s_remove (tree_cursor_t *cursor, const tree_item_t *item)
 {
     pages_t *pages = cursor->pages;
-    uint64_t index_key = S_INDEX | member_hash (pages, item->payload), key;
+    uint64_t index_key = S_INDEX | member_hash (pages, item->payload), key = 0;
     if (!tree_remove (cursor) || !tree_seek_key (cursor, pages, index_key))
         return false;
     for (; s_read_index (cursor, index_key, &key); tree_skip (cursor))
@@ -439,7 +439,7 @@ static uint64_t
 s_scan_page (collection_op_t *op, op_scan_t *scan)
 {
     pages_t *pages = op->pages;
-    uint64_t effort = 0, next = scan->cursor, index_key, key;
+    uint64_t effort = 0, next = scan->cursor, index_key, key = 0;
     tree_cursor_t index;
     if (next == COLLECTION_HASH_LIMIT || !tree_seek_key (&index, pages, S_INDEX | next))
         return 0;

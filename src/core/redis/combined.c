@@ -262,7 +262,7 @@ void
 cmd_sintercard (redis_request_t *request)
 {
     s_result_t result = { request, BUF_INIT };
-    int64_t keys, limit = 0;
+    int64_t keys = 0, limit = 0;
     if (!word_int (request->args[1], &keys) || keys <= 0)
         request_fail (request, "ERR numkeys should be greater than 0");
     else if (keys > request->count - 2)
