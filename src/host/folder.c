@@ -564,7 +564,7 @@ folder_begin (folder_t *self, const folder_use_t *use, buf_t *why)
                 return text_fail (why, "cannot get random bytes from the system");
     }
     self->copied = self->copied && use->judged;
-    own->head.version = use->version;
+    own->head.version = own->head.version > use->version ? own->head.version : use->version;
     own->head.node = use->node;
     own->head.wall = use->wall;
     own->head.number = own->starts = s_next_start (self);
@@ -576,6 +576,22 @@ folder_begin (folder_t *self, const folder_use_t *use, buf_t *why)
         return false;
     self->fresh = false;
     return true;
+}
+
+bool
+folder_raise_version (folder_t *self, uint16_t version)
+{
+    uint16_t before = self->self.head.version;
+    if (before >= version)
+        return true;
+    buf_t why = BUF_INIT;
+    self->self.head.version = version;
+    bool written = s_write_identity (self, &why);
+    int error = errno;
+    self->self.head.version = written ? version : before;
+    buf_clear (&why);
+    errno = error;
+    return written;
 }
 
 bool

@@ -42,6 +42,10 @@ typedef struct {
 bool
     folder_begin (folder_t *self, const folder_use_t *use, buf_t *why);
 
+//  Makes releases that do not know this version refuse the directory. False: see errno.
+bool
+    folder_raise_version (folder_t *self, uint16_t version);
+
 //  An adopted copy is the original from now on. False: see errno.
 bool
     folder_accept (folder_t *self);

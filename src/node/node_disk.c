@@ -208,10 +208,10 @@ node_start_journal (zgrid_node_t *self)
     self->journal_status.logger = node_log_fn (self);
     self->journal_status.path = self->disk.folder.path;
     self->journal_status.sync = sync;
-    self->journal_status.format = self->disk.state.version;
     if (journal_load_begin (&self->disk, &self->disk_config, &why)
         && (!s_is_renewed (self) || s_keep_new_id (self, &why)))
         self->journal = actor_new (&journal_actor_spec, &args, &why);
+    self->journal_status.format = self->disk.folder.self.head.version;
     //  The beacon waits for a vote so briefly that no lease ends meanwhile
     self->votes = self->journal ? journal_votes_new (&self->disk, self->timing.lease / 4) : NULL;
     if (self->journal && !self->votes)
@@ -248,6 +248,8 @@ node_keep_vote (void *arg, const cluster_vote_t *vote)
         log_line (self->log, LEVEL_ERROR, "cannot write the cluster state to storage.path", "reason",
                   strerror (errno), NULL);
     self->view_unkept = !kept;
+    if (kept)
+        self->journal_status.format = self->disk.folder.self.head.version;
     return kept;
 }
 
@@ -257,5 +259,5 @@ node_keep_view (void *arg, const view_t *view, bytes_t encoded)
     const zgrid_node_t *self = arg;
     if (!node_has_disk (self) || node_has_peers (self))
         return true;
-    return node_keep_vote (arg, &(cluster_vote_t) { .view = view, .encoded = encoded });
+    return node_keep_vote (arg, &(cluster_vote_t) { .view = view, .encoded = encoded, .level = view->level });
 }

@@ -2,13 +2,15 @@
 """check_storage_formats: folders that earlier releases have written open for ever. storage-format-N.tar.gz is a folder of
 format N: with snapshots, a log of several files, and an end that no process has closed. That of format 2 is the only
 member's of a cluster, and has a map in ap mode. So is that of format 3, whose member came back after the second
-values were written, and was sent only what differed.
+values were written, and was sent only what differed. Format 4 has the collections of sample_collections.py, and a lease
+and a list that have since expired.
 
 SPDX-License-Identifier: MPL-2.0
 """
 import os
 import shutil
 
+import sample_collections
 from cluster import SOURCE, check, main, zgp
 from storage import Disk
 
@@ -20,11 +22,15 @@ def begin(disk, number, *flags):
         disk.node.start("--path", disk.data, *flags).ready()
 
 
+def adopt(disk, number):
+    shutil.unpack_archive(os.path.join(SOURCE, "tests", "system", "storage-format-%d.tar.gz" % number), disk.disk)
+    shutil.move(os.path.join(disk.disk, "storage"), disk.data)
+    begin(disk, number, "--adopt")
+
+
 def opens(number):
     with Disk() as disk:
-        shutil.unpack_archive(os.path.join(SOURCE, "tests", "system", "storage-format-%d.tar.gz" % number), disk.disk)
-        shutil.move(os.path.join(disk.disk, "storage"), disk.data)
-        begin(disk, number, "--adopt")
+        adopt(disk, number)
         for _ in range(2):  # Also what this release has made of it
             with zgp.Peer(disk.context, disk.node.endpoint, 10) as one:
                 for key in range(100):
@@ -39,9 +45,22 @@ def opens(number):
             begin(disk, number)
 
 
+def opens_collections():
+    with Disk() as disk:
+        adopt(disk, 4)
+        with zgp.Peer(disk.context, disk.node.endpoint, 10) as one:
+            sample_collections.verify(one)
+        disk.node.kill()
+        begin(disk, 4)
+        with zgp.Peer(disk.context, disk.node.endpoint, 10) as one:
+            sample_collections.verify(one)
+            sample_collections.remove(one, disk.node.endpoint)
+
+
 def scenario():
     for number in (1, 2, 3):
         opens(number)
+    opens_collections()
 
 
 main("folders of earlier releases", scenario)

@@ -34,7 +34,7 @@ typedef struct {
     //  Set before the actors start
     log_fn_t logger;
     const char *path, *sync; // Settings; NULL: nothing is kept on disk
-    uint32_t format;
+    _Atomic uint32_t format;
 } journal_status_t;
 
 typedef struct {

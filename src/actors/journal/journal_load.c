@@ -379,7 +379,7 @@ journal_load_open (journal_load_t *self, const journal_load_config_t *config, bu
         return false;
     state->folder = &self->folder;
     state->node = config->node;
-    state->version = config->member ? JOURNAL_VERSION : JOURNAL_VERSION_ALONE;
+    state->version = config->member ? JOURNAL_VERSION_MEMBER : JOURNAL_VERSION_ALONE;
     state->clock = config->now.wall;
     state->boot = config->now.now;
     if (!journal_table_begin (&state->table, JOURNAL_PLACES * config->partitions)
@@ -637,6 +637,9 @@ journal_load_vote (journal_load_t *self, const cluster_vote_t *vote, uint64_t cl
                                 .voted = vote->voted,
                                 .committed = vote->committed,
                                 .view = vote->encoded };
+    //  This comes first, because an older release would take a view that it cannot read for damage.
+    if (vote->level >= JOURNAL_VERSION_LEVEL && !folder_raise_version (&self->folder, JOURNAL_VERSION))
+        return false;
     if (!s_write_register (self, &next, cluster) || !s_write_register (self, &next, cluster))
         return false;
     self->state.has_view = true;

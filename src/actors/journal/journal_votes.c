@@ -107,7 +107,7 @@ s_is_same (const cluster_vote_t *one, const cluster_vote_t *other)
     return memcmp (one->promised, other->promised, sizeof one->promised) == 0
            && memcmp (one->accepted, other->accepted, sizeof one->accepted) == 0
            && one->accepted_version == other->accepted_version && one->voted == other->voted
-           && one->committed == other->committed && one->listed == other->listed
+           && one->committed == other->committed && one->listed == other->listed && one->level == other->level
            && bytes_equal (one->encoded, other->encoded);
 }
 

@@ -31,6 +31,7 @@ typedef struct {
     uint64_t listed; // The newest start of its folder that the cluster has listed
     const view_t *view;
     bytes_t encoded; // The same
+    uint8_t level; // The highest format level that the node has accepted or learned of
 } cluster_vote_t;
 
 typedef struct {

@@ -186,6 +186,8 @@ heartbeat_learn (cluster_t *self, edition_t *edition)
     s_follow_addresses (self, old, edition->view);
     if (!old || (!votes && !s_same_members (old, edition->view)))
         reg->unkept = true; // After a restart it has to know whom to ask
+    if (old && edition->view->level > old->level)
+        reg->unkept = true; // The data directory must be marked for the records of the new level
     s_update_swim (self, old, edition->view);
     doubts_settle (self);
     s_see_self (self, old, was);

@@ -69,8 +69,11 @@ returning_keep (cluster_t *self)
                             .voted = reg->accepted != NULL,
                             .committed = self->known || self->returns || self->config.before,
                             .listed = s_listed (self, edition->view),
+                            .level = edition->view->level,
                             .view = edition->view,
                             .encoded = buf_bytes (&edition->bytes) };
+    if (self->known && self->known->view->level > vote.level)
+        vote.level = self->known->view->level;
     reg->unkept = !self->port.keep (self->port.arg, &vote);
     if (!reg->unkept)
         reg->dirty_since = 0;

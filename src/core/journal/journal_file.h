@@ -6,7 +6,9 @@
 
 #include "base/buf.h"
 
-#define JOURNAL_VERSION 3       // The newest; older ones are read, later ones refused
+#define JOURNAL_VERSION 4       // The newest; older ones are read, later ones refused
+#define JOURNAL_VERSION_LEVEL 3 // From this format level on, the file `folder` has the newest version
+#define JOURNAL_VERSION_MEMBER 3 // Of all other files of a cluster member
 #define JOURNAL_VERSION_ALONE 1 // What a node alone writes: it needs nothing newer
 #define JOURNAL_HEAD 64   // Bytes
 
