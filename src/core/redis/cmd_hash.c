@@ -52,6 +52,11 @@ static void
 s_got (redis_request_t *request, const reply_t *reply, uint64_t exists)
 {
     bytes_t hash, value;
+    if (reply_found_collection (reply)) { // The cluster has just been upgraded
+        gateway_note_upgrade (request->gateway);
+        cmd_collection (request);
+        return;
+    }
     if (!s_is_hash (request, reply, &hash))
         return;
     bool found = s_find (hash, request_arg (request, 2), &value);
@@ -149,6 +154,11 @@ s_compute (optimistic_t *attempt)
 {
     redis_request_t *request = attempt->request;
     const read_key_t *key = &attempt->keys.keys[0];
+    if (key->is_collection) { // The cluster has just been upgraded
+        optimistic_end (attempt);
+        cmd_collection (request);
+        return;
+    }
     bytes_t before = buf_bytes (&key->value);
     buf_t *after = request_scratch (request);
     const char *error = key->version && !small_hash_is_one (before)

@@ -33,7 +33,7 @@ enum {
                                // effect
     COMMAND_MAY_WRITE = 1u << 17, // CLIENT PAUSE WRITE delays it, like commands that write
     COMMAND_TOGETHER = 1u << 18,  // One record if its keys are in one slot
-    COMMAND_OLD_HASH = 1u << 20,  // Below format level 3 it is also ALONE and REHEARSED (cmd_hash.c)
+    COMMAND_OLD_HASH = 1u << 20,  // Below format level 3 it is also ALONE (cmd_hash.c)
     COMMAND_REHEARSED = 1u << 19  // Between MULTI and EXEC it runs on copies of its keys (trial.h)
 };
 

@@ -95,7 +95,10 @@ s_must_wait (redis_connection_t *self, const command_t *command, const bytes_t *
     //  A request for a locked key is refused and sent again. A later one for that key must not overtake it.
     bool locked = command && command_has_arity (command, count)
                   && commits_lock_keys (self->gateway->commits, command, args, count);
-    uint32_t alone = COMMAND_ALONE | (gateway_has_collections (self->gateway) ? 0 : COMMAND_OLD_HASH);
+    //  Just after an upgrade, a write to a hash may still be an old one, or may have to be sent again.
+    const gateway_t *gateway = self->gateway;
+    bool is_upgraded = gateway_has_collections (gateway) && gateway->moment.now >= gateway->upgrading_until;
+    uint32_t alone = COMMAND_ALONE | (is_upgraded ? 0 : COMMAND_OLD_HASH);
     if (!locked && !(command && command->flags & alone) && !(self->last->command->flags & alone))
         return false;
     request_flush_reads (self->gateway);

@@ -194,6 +194,8 @@ gateway_set_view (gateway_t *self, view_t **view_p)
     if (self->view && *view_p && (*view_p)->cluster == self->view->cluster
         && (*view_p)->level < self->view->level)
         (*view_p)->level = self->view->level;
+    if (*view_p && (*view_p)->level >= COLLECTION_LEVEL)
+        gateway_note_upgrade (self);
     if (self->tracking && !s_has_same_owners (self->view, *view_p))
         tracking_lost (self->tracking); // Changes that a member had not reported yet are lost
     view_destroy (&self->view);

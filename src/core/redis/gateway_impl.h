@@ -139,6 +139,7 @@ struct gateway {
     blocking_t blocking;
     deliveries_t deliveries; // In the order in which they are due
     buf_t words;             // The value of a QUERY or UPDATE that is being sent
+    uint64_t upgrading_until; // Until then, other members may still be below the level of collections
     bool lacks_collections;  // Set in a sandbox, which has no view of its own
     hash_secret_t secret;    // For tables of keys that clients choose
     pause_t pause;
@@ -317,6 +318,16 @@ static inline bool
 gateway_has_collections (const gateway_t *self)
 {
     return self->view ? self->view->level >= COLLECTION_LEVEL : !self->lacks_collections;
+}
+
+//  Called when the cluster is known to have collections, which a reply can reveal before the view arrives.
+static inline void
+gateway_note_upgrade (gateway_t *self)
+{
+    if (!self->view || gateway_has_collections (self))
+        return;
+    self->view->level = COLLECTION_LEVEL;
+    self->upgrading_until = self->moment.now + self->config.deadline;
 }
 
 //  The most keys that a transaction or script may use, and the most changes that it may make.

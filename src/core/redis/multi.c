@@ -132,9 +132,11 @@ s_needs_sandbox (const queued_t *queued, bool has_old_hashes)
     const command_t *command = queued->command;
     command_keys_t keys;
     uint32_t slot = 0;
+    //  Reads need it too, because the hash may be converted while the transaction is on its way.
+    if (has_old_hashes && strcmp (command->group, "hash") == 0)
+        return true;
     if (!(command->flags & COMMAND_TOGETHER))
-        return command->flags
-               & (COMMAND_REHEARSED | COMMAND_MOVABLEKEYS | (has_old_hashes ? COMMAND_OLD_HASH : 0));
+        return command->flags & (COMMAND_REHEARSED | COMMAND_MOVABLEKEYS);
     command_keys (command, queued->args, queued->count, &keys);
     return !s_take_all (&slot, queued->args, &keys);
 }

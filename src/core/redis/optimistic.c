@@ -158,8 +158,16 @@ s_count_read (redis_request_t *request, const reply_t *reply, uint64_t mark)
 }
 
 static void
+s_read_key (redis_request_t *request, const read_key_t *key, uint32_t position);
+
+static void
 s_key_read (redis_request_t *request, const reply_t *reply, uint64_t position)
 {
+    if (reply_found_collection (reply)) { // The cluster was upgraded after the key had been requested
+        gateway_note_upgrade (request->gateway);
+        s_read_key (request, &s_of (request)->keys.keys[position], (uint32_t) position);
+        return;
+    }
     s_store_key (request, reply, (uint32_t) position);
     s_count_read (request, reply, 0);
 }

@@ -431,6 +431,15 @@ s_wait (upstream_t *self, uint32_t slot, const reply_t *reply, uint64_t now)
         it->request->connection->again++;
 }
 
+//  The gateway uses collections only once the cluster has them, so this primary is about to learn that too.
+static bool
+s_is_upgrade_pending (const reply_t *reply)
+{
+    meta_t meta;
+    return reply->status == ZGRID_BADOP && meta_decode (reply->meta, &meta) && meta.given & META_error
+           && bytes_is (meta.error, COLLECTION_TOO_EARLY);
+}
+
 void
 upstream_receive (upstream_t *self, bytes_t body, upstream_reply_fn *fn, uint64_t now)
 {
@@ -445,6 +454,8 @@ upstream_receive (upstream_t *self, bytes_t body, upstream_reply_fn *fn, uint64_
                 self->stats->late += reply.id != 0;
                 continue;
             }
+            if (s_is_upgrade_pending (&reply))
+                reply.status = ZGRID_TRYAGAIN;
             if ((reply.status == ZGRID_BUSY || reply.status == ZGRID_TRYAGAIN) && now < it->until)
                 s_wait (self, slot, &reply, now);
             else {

@@ -195,6 +195,9 @@ s_check_record (op_context_t *call, const request_t *request)
         return s_refuse (call, ZGRID_MALFORMED, "EXEC may contain only single-key operations on entries");
     if (!request->has_key)
         return s_refuse (call, ZGRID_MALFORMED, "the key is missing");
+    if ((request->op == OP_QUERY || request->op == OP_UPDATE)
+        && storage_level (call->storage) < COLLECTION_LEVEL)
+        return s_refuse (call, ZGRID_BADOP, COLLECTION_TOO_EARLY);
     if (request->value.kind == VALUE_ATTACHED)
         return s_refuse (call, ZGRID_MALFORMED, "values inside EXEC cannot be attachments");
     if (!options_decode (request->options, &call->options, &why))
