@@ -519,7 +519,7 @@ archive_check (const tool_t *tool, const char *folder, const archive_manifest_t 
     bool good = true;
     for (uint32_t at = 0; good && at < archive_rows (manifest); at++) {
         good = archive_read_file (tool, folder, manifest, at, each, arg);
-        entries += archive_row (manifest, at).entries;
+        entries += archive_row_keys (archive_row (manifest, at));
         bytes += archive_row (manifest, at).size;
         progress_show (&progress, entries, bytes);
     }

@@ -79,9 +79,10 @@ s_take (follower_t *self, uint32_t partition, const zgrid_entry_t *reply)
         return false;
     buf_t selected = BUF_INIT;
     if (archive_cut_take (self->cut, partition, bytes_of (reply->value.data, reply->value.size),
-                          reply->version, &selected))
+                          reply->version, &selected)) {
+        archive_changes_compact (&selected, self->secret);
         self->failed = !archive_spool_append (self->out, partition, SPOOL_CHANGES, buf_bytes (&selected));
-    else
+    } else
         archive_cut_drop (self->cut, partition);
     buf_clear (&selected);
     return reply->value.size >= ARCHIVE_CHANGES_BYTES;

@@ -5,6 +5,7 @@
 #define ZGRID_BACKUP_FOLLOW_H_INCLUDED
 
 #include "archive/archive_cut.h"
+#include "base/hash.h"
 #include "zgrid-archive.h"
 
 //  The caller sets and owns the first six fields.
@@ -14,6 +15,7 @@ typedef struct {
     archive_key_t *keys;
     uint32_t partitions;
     uint64_t id; // Of the backup
+    const hash_secret_t *secret;
     archive_cut_t *cut;
 
     double due;         // When to fetch changes next

@@ -163,7 +163,8 @@ s_end_file (backup_t *self)
     if (!archive_out_close (&self->out))
         return false;
     buf_add (&self->manifest.rows, &self->part.row, sizeof self->part.row);
-    self->entries += self->part.row.entries;
+    self->manifest.has_collections |= self->part.has_collections;
+    self->entries += archive_row_keys (self->part.row);
     self->bytes += self->part.row.size;
     self->done++;
     if (self->part.epoch > self->manifest.epoch)
@@ -303,7 +304,7 @@ s_read_chunks (backup_t *self, uint32_t partition, bool last)
         }
         zgrid_future_destroy (&future);
         future = next;
-        s_show (self, self->source.row.entries, bytes, self->source.bytes);
+        s_show (self, archive_row_keys (self->source.row), bytes, self->source.bytes);
     }
     zgrid_future_destroy (&future);
     return result;
@@ -365,7 +366,7 @@ s_read_snapshot (backup_t *self, uint32_t partition)
         }
     }
     if (!self->partitions[partition].complete) {
-        self->entries += self->source.row.entries;
+        self->entries += archive_row_keys (self->source.row);
         self->done++;
     }
     self->partitions[partition].complete = true;
@@ -457,7 +458,7 @@ s_write_pass (backup_t *self, archive_merge_t *merge, const bytes_t snapshot)
         buf_clear (&out);
         //  The pages that were read would otherwise count as memory of this process
         (void) madvise ((void *) (uintptr_t) snapshot.data, snapshot.size, MADV_DONTNEED);
-        s_show (self, self->part.row.entries, self->part.row.size, snapshot.size);
+        s_show (self, archive_row_keys (self->part.row), self->part.row.size, snapshot.size);
     }
     return good;
 }
@@ -696,12 +697,6 @@ s_check (const backup_t *self, json_t *tree, bool declared)
                        "some partitions are lost, so the backup would be incomplete; see `zgrid check`");
         return EXIT_REFUSED;
     }
-    if (self->manifest.map.size && !declared
-        && zgrid_client_size (tool->client, tool->map, &entries) == ZGRID_OK && entries == 0) {
-        tool_complain (tool, "map %s has no entries and no settings; check its name with `zgrid map list`",
-                       tool->map);
-        return EXIT_NO;
-    }
     json_t *all = map_list (tool, tree), *maps = s_covered (self, all), *map;
     size_t index;
     json_array_foreach (maps, index, map)
@@ -711,6 +706,13 @@ s_check (const backup_t *self, json_t *tree, bool declared)
     }
     json_decref (maps);
     json_decref (all);
+    //  A map without entries still has bytes if jobs of its queues are leased.
+    if (self->manifest.map.size && !declared && bytes == 0
+        && zgrid_client_size (tool->client, tool->map, &entries) == ZGRID_OK && entries == 0) {
+        tool_complain (tool, "map %s has no entries and no settings; check its name with `zgrid map list`",
+                       tool->map);
+        return EXIT_NO;
+    }
     return archive_out_has_room (&self->out, bytes) ? EXIT_DONE : EXIT_REFUSED;
 }
 
@@ -729,6 +731,7 @@ s_prepare (backup_t *self, json_t *tree)
                                     .keys = self->keys,
                                     .partitions = partitions,
                                     .id = self->manifest.head.folder,
+                                    .secret = &self->secret,
                                     .cut = archive_cut_new (partitions, self->manifest.map) };
     self->follows = !self->only_ap;
     if (self->follows && cluster_number (tree, "level") < BARRIER_LEVEL)

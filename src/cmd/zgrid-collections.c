@@ -177,13 +177,21 @@ s_add_expiry (collections_writer_t *self, bytes_t key, uint64_t expires_at, uint
         s_add_record (self, OP_PERSIST, key, value_nil (), id);
 }
 
-//  Wraps the records in the value of an EXEC. Returns false if out of memory.
+//  Wraps the records in the value of an EXEC. `replaced` is the key that they store, or NULL if they change
+//  only the temporary one. Returns false if out of memory.
 static bool
-s_end_request (collections_writer_t *self, zgrid_bytes_t *value)
+s_end_request (collections_writer_t *self, const bytes_t *replaced, zgrid_bytes_t *value)
 {
     buf_reset (&self->request);
     wire_add_array (&self->request, 2);
-    wire_add_array (&self->request, 0);
+    bool is_conditional = replaced && self->if_absent;
+    wire_add_array (&self->request, is_conditional);
+    if (is_conditional) {
+        wire_add_array (&self->request, 3);
+        wire_add_text (&self->request, self->map);
+        wire_add_bytes (&self->request, *replaced);
+        wire_add_uint (&self->request, 0);
+    }
     wire_add_array (&self->request, self->record_count);
     buf_add (&self->request, self->records.data, self->records.size);
     bool good = !self->records.failed && !self->request.failed;
@@ -230,8 +238,9 @@ collections_queue (collections_writer_t *self, zgrid_pipeline_t *pipeline, const
     s_add_record (self, OP_DEL, entry->key, value_nil (), ID_OPTIONAL);
     s_add_elements (self, entry->type, entry->key, entry->value, false);
     s_add_expiry (self, entry->key, entry->expires_at, ID_OPTIONAL);
-    return s_end_request (self, &value) ? zgrid_pipeline_call (pipeline, "EXEC", map, &key, &value, NULL)
-                                        : -1;
+    return s_end_request (self, &entry->key, &value)
+               ? zgrid_pipeline_call (pipeline, "EXEC", map, &key, &value, NULL)
+               : -1;
 }
 
 static int
@@ -248,6 +257,8 @@ collections_status (collections_writer_t *self, const zgrid_entry_t *reply)
     uint32_t count;
     reply_t record;
     meta_t meta;
+    if (reply->status == ZGRID_MISMATCH && self->if_absent)
+        return ZGRID_EXISTS;
     if (reply->status != ZGRID_OK)
         return s_fail (self, reply->status, bytes_str (reply->error));
     if (reply->value.size == 0)
@@ -267,11 +278,11 @@ collections_status (collections_writer_t *self, const zgrid_entry_t *reply)
 }
 
 static int
-s_execute (collections_writer_t *self)
+s_execute (collections_writer_t *self, const bytes_t *replaced)
 {
     zgrid_bytes_t key = zgrid_str (self->temporary), value;
     zgrid_entry_t reply = { .status = ZGRID_NOMEM };
-    if (s_end_request (self, &value))
+    if (s_end_request (self, replaced, &value))
         (void) zgrid_client_call (self->client, "EXEC", self->map, &key, &value, NULL, &reply);
     return collections_status (self, &reply);
 }
@@ -302,12 +313,12 @@ collections_write (collections_writer_t *self, const char *map, const copy_entry
         s_add_elements (self, page->type, temporary, leading, exists);
         if (!exists)
             s_add_record (self, OP_PEXPIRE, temporary, value_int (TEMPORARY_TTL_MS), ID_REQUIRED);
-        status = s_execute (self);
+        status = s_execute (self, NULL);
     }
     if (status == ZGRID_OK && !page->more) {
         s_add_expiry (self, temporary, page->expires_at, ID_REQUIRED);
         s_add_record (self, OP_RENAME, temporary, value_bytes (page->key), ID_REQUIRED);
-        status = s_execute (self);
+        status = s_execute (self, &page->key);
         if (status == ZGRID_OK)
             *self->temporary = 0;
     }

@@ -19,6 +19,7 @@ bool
 typedef struct {
     zgrid_client_t *client;
     uint64_t value_max;
+    bool if_absent;   // An existing key is not replaced; the status is then ZGRID_EXISTS
     char detail[512]; // The reason for the last failure
     buf_t records, words, request;
     uint32_t record_count;

@@ -44,7 +44,8 @@ s_read_manifest (const tool_t *tool, s_candidate_t *candidate)
     buf_t file;
     bool ok = archive_open (tool, candidate->path, &manifest, &file);
     for (uint32_t row = 0; ok && row < archive_rows (&manifest); row++)
-        candidate->has_entries = candidate->has_entries || archive_row (&manifest, row).entries > 0;
+        candidate->has_entries = candidate->has_entries
+                                 || archive_row_keys (archive_row (&manifest, row)) > 0;
     if (ok && manifest.map.size)
         snprintf (candidate->map, sizeof candidate->map, "%.*s", (int) manifest.map.size,
                   (const char *) manifest.map.data);

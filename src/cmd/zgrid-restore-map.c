@@ -2,11 +2,15 @@
 //  writes, so they get new versions, and client caches and subscribers learn about them. A key that already
 //  exists is never overwritten, because it may hold a write that was acknowledged during the restore.
 //  SPDX-License-Identifier: MPL-2.0
+#include <sodium.h>
 #include <string.h>
 
+#include "../host/clocks.h"
+#include "archive/archive_collections.h"
 #include "cluster/map_settings_text.h"
-#include "replication/snapshot_chunk.h"
+#include "collection/companion_name.h"
 #include "zgrid-cluster.h"
+#include "zgrid-collections.h"
 #include "zgrid-restore.h"
 
 #define BATCH_ENTRIES 1024
@@ -25,6 +29,10 @@ typedef struct {
     s_item_t items[BATCH_ENTRIES];
     size_t count;
     buf_t data;
+    archive_collections_t collections; // Of the current file
+    collections_writer_t writer;
+    size_t queued_bytes; // Of the small collections in the pipeline
+    bool skips;          // The key of the current large collection exists
     uint64_t restored, kept, bytes;
     int status; // Of the first failure
     progress_t progress;
@@ -116,6 +124,78 @@ s_add (s_restore_t *self, const snapshot_chunk_entry_t *entry, uint64_t expires_
     return true;
 }
 
+//  ------------------------------------------------------------------------------------------------
+//  Collections
+
+static bool
+s_count_collection (s_restore_t *self, int status)
+{
+    self->restored += status == ZGRID_OK;
+    self->kept += status == ZGRID_EXISTS;
+    return status == ZGRID_OK || status == ZGRID_EXISTS || s_fail (self, status, self->writer.detail);
+}
+
+static bool
+s_flush_collections (s_restore_t *self)
+{
+    size_t count = zgrid_pipeline_count (self->pipeline);
+    bool good = true;
+    if (count)
+        (void) zgrid_pipeline_execute (self->pipeline, 0); // Each request has its own status
+    for (size_t at = 0; good && at < count; at++)
+        good = s_count_collection (
+            self, collections_status (&self->writer, zgrid_pipeline_entry (self->pipeline, at)));
+    zgrid_pipeline_reset (self->pipeline);
+    self->queued_bytes = 0;
+    return good;
+}
+
+//  The writer would refuse an existing key too, but only after it has stored a second copy of the collection.
+static bool
+s_write_large (s_restore_t *self, const copy_entry_t *page)
+{
+    zgrid_bytes_t key = { page->key.data, page->key.size };
+    zgrid_entry_t reply;
+    if (!page->continued)
+        self->skips = zgrid_client_call (self->tool->client, "TTL", self->tool->map, &key, NULL, NULL, &reply)
+                      == ZGRID_OK;
+    int status = self->skips ? ZGRID_EXISTS : collections_write (&self->writer, self->tool->map, page);
+    return (page->more && (self->skips || status == ZGRID_OK)) || s_count_collection (self, status);
+}
+
+static bool
+s_write_page (void *arg, const copy_entry_t *page, const char *unsupported)
+{
+    s_restore_t *self = arg;
+    if (unsupported)
+        return s_fail (self, ZGRID_TOOBIG, unsupported);
+    if (!collections_is_small (&self->writer, page))
+        return s_write_large (self, page);
+    if (collections_queue (&self->writer, self->pipeline, self->tool->map, page) < 0)
+        return s_fail (self, ZGRID_NOMEM, NULL);
+    self->queued_bytes += page->key.size + page->value.size;
+    return (zgrid_pipeline_count (self->pipeline) < BATCH_ENTRIES && self->queued_bytes < BATCH_BYTES)
+           || s_flush_collections (self);
+}
+
+static bool
+s_write_collections (s_restore_t *self)
+{
+    copy_error_t error = { .status = ZGRID_OK };
+    uint8_t seed[HASH_SEED_SIZE];
+    hash_secret_t secret;
+    randombytes_buf (seed, sizeof seed);
+    hash_secret (&secret, seed);
+    zgrid_pipeline_reset (self->pipeline);
+    bool good = archive_collections_read (&self->collections, &secret, s_write_page, self, &error)
+                && s_flush_collections (self);
+    archive_collections_clear (&self->collections);
+    return error.status == ZGRID_OK ? good : s_fail (self, error.status, error.text);
+}
+
+//  ------------------------------------------------------------------------------------------------
+//  Files
+
 static bool
 s_add_chunk (void *arg, const archive_part_t *part, archive_what_t what, bytes_t chunk)
 {
@@ -125,14 +205,22 @@ s_add_chunk (void *arg, const archive_part_t *part, archive_what_t what, bytes_t
     snapshot_chunk_map_t map = { .entries = 0 };
     snapshot_chunk_entry_t entry = { .left = 0 };
     snapshot_chunk_item_t item;
-    uint64_t now = archive_now ();
+    uint64_t now = archive_now (), monotonic = clocks_ms (CLOCK_MONOTONIC);
     progress_show (&self->progress, self->restored, self->bytes + part->row.size);
     while (what == ARCHIVE_ENTRIES
            && (item = snapshot_chunk_next (&at, end, &map, &entry)) != SNAPSHOT_CHUNK_END) {
-        if (item != SNAPSHOT_CHUNK_IS_ENTRY || !bytes_equal (map.name, wanted))
+        if (item != SNAPSHOT_CHUNK_IS_ENTRY || !bytes_equal (companion_owner (map.name), wanted))
             continue;
         uint64_t expires_at = entry.left ? part->moment + entry.left : 0;
-        if ((expires_at == 0 || expires_at > now) && !s_add (self, &entry, expires_at))
+        if (is_companion (map.name))
+            archive_collections_add_companion (&self->collections, &entry);
+        else if (expires_at && expires_at <= now)
+            continue;
+        else if (entry.is_collection)
+            archive_collections_add_head (
+                &self->collections, entry,
+                copy_expiry (expires_at ? (int64_t) (expires_at - now) : -1, monotonic));
+        else if (!s_add (self, &entry, expires_at))
             return false;
     }
     return true;
@@ -148,7 +236,8 @@ s_copy (s_restore_t *self, const restore_plan_t *plan)
     progress_begin (&self->progress, "restored", total, self->tool->json);
     bool good = true;
     for (uint32_t at = 0; good && at < files; at++) {
-        good = archive_read_file (self->tool, plan->directory, plan->manifest, at, s_add_chunk, self);
+        good = archive_read_file (self->tool, plan->directory, plan->manifest, at, s_add_chunk, self)
+               && s_write_collections (self);
         self->bytes += archive_row (plan->manifest, at).size;
     }
     return good && s_flush (self);
@@ -179,6 +268,7 @@ restore_map (tool_t *tool, restore_plan_t *plan)
     s_restore_t self = {
         .tool = tool,
         .pipeline = zgrid_pipeline_new (tool->client),
+        .writer = { .client = tool->client, .value_max = plan->value_max, .if_absent = true },
         .ap = strcmp (cluster_text (plan->settings, "mode"), "ap") == 0,
         .default_ttl = map_setting_value (plan->settings, map_settings_find (bytes_str ("ttl"))) > 0
     };
@@ -188,6 +278,8 @@ restore_map (tool_t *tool, restore_plan_t *plan)
     double seconds = progress_end (&self.progress);
     zgrid_pipeline_destroy (&self.pipeline);
     buf_clear (&self.data);
+    archive_collections_clear (&self.collections);
+    collections_close (&self.writer);
     if (good) {
         restore_count_evictions (tool, plan);
         return restore_sum_up (tool, plan, self.restored, self.kept, seconds);

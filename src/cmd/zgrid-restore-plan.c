@@ -5,8 +5,10 @@
 
 #include "base/msgpack_reader.h"
 #include "cluster/map_settings_text.h"
+#include "collection/collection.h"
 #include "commit/intent.h"
 #include "replication/snapshot_chunk.h"
+#include "storage/draft.h"
 #include "store/entry.h"
 #include "zgrid-all-stats.h"
 #include "zgrid-cluster.h"
@@ -17,6 +19,7 @@ typedef struct {
     bytes_t map; // Empty for all maps
     uint64_t now;
     bool found; // The backup mentions the map, even if all its entries have expired
+    bool has_collections;
     uint64_t entries, memory;
     size_t largest_key, largest_value;
 } s_contents_t;
@@ -42,17 +45,21 @@ s_measure (void *arg, const archive_part_t *part, archive_what_t what, bytes_t c
     while (what == ARCHIVE_ENTRIES
            && (item = snapshot_chunk_next (&at, end, &map, &entry)) != SNAPSHOT_CHUNK_END) {
         if (item != SNAPSHOT_CHUNK_IS_ENTRY || bytes_equal (map.name, intent_map ())
-            || (self->map.size && !bytes_equal (map.name, self->map)))
+            || (self->map.size && !bytes_equal (companion_owner (map.name), self->map)))
             continue;
         self->found = true;
-        if (entry.left && part->moment + entry.left <= self->now)
+        bool is_hidden = is_companion (map.name), of_collection = is_hidden || entry.is_collection;
+        self->has_collections = self->has_collections || of_collection;
+        //  The job in an expired lease returns to its queue.
+        if (entry.left && part->moment + entry.left <= self->now && !is_hidden)
             continue;
-        self->entries++;
+        self->entries += !is_hidden;
         self->memory += entry_size_for (entry.key.size, entry.value.size);
         if (entry.key.size > self->largest_key)
             self->largest_key = entry.key.size;
-        if (entry.value.size > self->largest_value)
-            self->largest_value = entry.value.size;
+        size_t slack = of_collection ? DRAFT_LOG_SLACK : 0;
+        if (entry.value.size > self->largest_value + slack)
+            self->largest_value = entry.value.size - slack;
     }
     return true;
 }
@@ -214,16 +221,6 @@ s_capacity (const tool_t *tool, json_t *cluster)
     return capacity;
 }
 
-void
-restore_refuse_used_cluster (const tool_t *tool, uint64_t entries)
-{
-    tool_complain (tool,
-                   "the cluster holds %" PRIu64
-                   " entries; restore requires an empty cluster, or --map to restore "
-                   "one map",
-                   entries);
-}
-
 //  Restoring a whole cluster needs `admin`, which the user should hear before being told to empty it.
 static int
 s_check_permission (const tool_t *tool)
@@ -261,7 +258,10 @@ s_is_cluster_empty (const tool_t *tool, json_t *cluster)
     }
     json_decref (maps);
     if (sum)
-        restore_refuse_used_cluster (tool, sum);
+        tool_complain (tool,
+                       "the cluster holds %" PRIu64
+                       " entries; restore requires an empty cluster, or --map to restore one map",
+                       sum);
     return sum == 0;
 }
 
@@ -355,6 +355,19 @@ s_check_room (const tool_t *tool, const restore_plan_t *plan, const s_contents_t
                                  map_evicts));
 }
 
+static bool
+s_allows_collections (const tool_t *tool, const restore_plan_t *plan)
+{
+    if (cluster_number (plan->cluster, "level") < COLLECTION_LEVEL)
+        return tool_reject (tool,
+                            "the backup has collections, and " COLLECTION_TOO_EARLY ". Nothing was restored");
+    return strcmp (cluster_text (plan->settings, "mode"), "ap") != 0
+           || tool_reject (tool,
+                           "map %s has collections in the backup, but is now an AP map, which cannot hold "
+                           "them; restore it into a cluster where it is a CP map. Nothing was restored",
+                           tool->map);
+}
+
 int
 restore_check (tool_t *tool, restore_plan_t *plan)
 {
@@ -376,7 +389,10 @@ restore_check (tool_t *tool, restore_plan_t *plan)
                        tool->map);
         return EXIT_NO;
     }
+    if (contents.has_collections && !s_allows_collections (tool, plan))
+        return EXIT_REFUSED;
     s_capacity_t capacity = s_capacity (tool, plan->cluster);
+    plan->value_max = capacity.value_max;
     capacity.evicts = capacity.evicts || evicts;
     plan->evictions_before = capacity.evicted;
     return s_check_room (tool, plan, &contents, capacity) ? EXIT_DONE : EXIT_REFUSED;

@@ -7,6 +7,7 @@
 #include <time.h>
 
 #include "cluster/view.h"
+#include "collection/companion_name.h"
 #include "commit/intent.h"
 #include "lock/lock.h"
 #include "replication/snapshot_chunk.h"
@@ -42,7 +43,7 @@ typedef struct {
     zgrid_future_t *flights[WINDOW];
     size_t sizes[WINDOW], flying; // Their bytes
     unsigned next;                // The oldest
-    uint64_t entries, lasting;    // Sent; and those of them without a TTL, not in ap mode
+    uint64_t entries, lasting;    // Keys sent; CP entries without a TTL, including those of companions
     uint64_t bytes;               // Of complete files
     uint64_t last_token;          // The largest fencing token that the backup's cluster had granted
     unsigned level;               // The cluster's format level
@@ -179,7 +180,7 @@ s_add_entry (restore_t *self, const snapshot_chunk_entry_t *entry)
     if (batch->chunk.failed)
         return s_fail (self, ZGRID_NOMEM, NULL);
     self->waiting += batch->chunk.size - before;
-    self->entries++;
+    self->entries += !is_companion (self->map);
     self->lasting += entry->left == 0 && !self->ap;
     return self->waiting <= WAITING_BYTES || s_send_batches (self);
 }
@@ -318,7 +319,7 @@ s_load (restore_t *self)
 //  ----------------------------------------------------------------------------------------------
 //  The cluster
 
-//  The number of entries. False: reported.
+//  The number of entries, including those of companions. False: reported.
 static bool
 s_count (restore_t *self, uint64_t *entries)
 {
@@ -382,7 +383,10 @@ s_prepare (restore_t *self)
     if (!s_count (self, &entries) || !s_count_ap (self, &entries))
         return false;
     if (entries)
-        restore_refuse_used_cluster (self->tool, entries);
+        tool_complain (self->tool,
+                       "restore requires an empty cluster, but this one holds new entries, leased jobs, or "
+                       "deleted collections that are still being freed; stop the clients, destroy the maps "
+                       "that `zgrid map list` shows, and rerun this command");
     return entries == 0 && s_declare (self);
 }
 
@@ -420,12 +424,12 @@ s_restore (restore_t *self)
     restore_count_evictions (self->tool, &self->plan);
     if (there < self->lasting && !self->plan.evicted && !self->plan.idles) {
         tool_complain (self->tool,
-                       "only %" PRIu64 " of %" PRIu64
-                       " entries are in the cluster, and clients are still locked "
+                       "%" PRIu64
+                       " entries or parts of collections are missing, and clients are still locked "
                        "out; look for failed members with `zgrid check`, make sure that their memory limits "
                        "suffice, and rerun this command, or cancel with "
                        "zgrid restore --abort",
-                       there, self->lasting);
+                       self->lasting - there);
         return false;
     }
     return s_order (self, "end", NULL, &entry);

@@ -13,6 +13,7 @@ typedef struct {
     json_t *settings; // With --map, the settings that the map will have, or NULL for the defaults
     bytes_t order;    // With --map, the request that declares the map, if the cluster needs it
     bool idles;       // A map deletes idle entries, so entries may disappear during the restore
+    uint64_t value_max; // Of the cluster
     uint64_t evictions_before, evicted;
 } restore_plan_t;
 
@@ -22,9 +23,6 @@ int
 restore_check (tool_t *tool, restore_plan_t *plan);
 void
 restore_plan_clear (restore_plan_t *plan);
-
-void
-restore_refuse_used_cluster (const tool_t *tool, uint64_t entries);
 
 //  Says what has to change before a restore that failed with this status can succeed. The text is to be
 //  followed by "rerun this command".

@@ -115,7 +115,8 @@ libzgrid_core_la_SOURCES += src/core/archive/archive_file.c src/core/archive/arc
     src/core/replication/archive.c src/core/replication/archive.h src/core/storage/op_archive.c \
     src/core/replication/barrier.c src/core/replication/barrier.h \
     src/core/archive/archive_changes.c src/core/archive/archive_changes.h src/core/archive/archive_cut.c \
-    src/core/archive/archive_cut.h src/core/archive/archive_merge.c src/core/archive/archive_merge.h
+    src/core/archive/archive_cut.h src/core/archive/archive_merge.c src/core/archive/archive_merge.h \
+    src/core/archive/archive_collections.c src/core/archive/archive_collections.h
 libzgrid_core_la_SOURCES += src/core/replication/apply.c src/core/replication/backup.c \
     src/core/replication/change_feed.c src/core/replication/change_feed.h src/core/replication/dedup.c \
     src/core/replication/dedup.h src/core/replication/learner.c src/core/replication/leave.c \

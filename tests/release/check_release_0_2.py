@@ -9,6 +9,7 @@ import contextlib
 import json
 import os
 import random
+import shutil
 import subprocess
 import sys
 import tempfile
@@ -21,7 +22,7 @@ from cluster import BUILD, SOURCE, Cluster, check, main, say, wait, zgp
 OLD = build("0.2")
 sys.path[:0] = [os.path.join(OLD, "clients", "python"), os.path.join(SOURCE, "tests", "redis")]
 import zgrid as old_client  # noqa: E402
-from wire import Closed, Error, Wire  # noqa: E402
+from wire import Closed, Error, Wire, plain, request  # noqa: E402
 
 NAMES = ("n1", "n2", "n3")
 ENTRIES = 600
@@ -67,6 +68,32 @@ class Deployment(Cluster):
     def peer(self):
         return zgp.Peer(self.context, self.living[0].endpoint, 20)
 
+    def redis(self, node):
+        wire = Wire((node.host, node.client_port), 30)
+        wire.value("AUTH", self.user, self.secret)
+        return wire
+
+    def formats(self):
+        """The storage versions of the data directories."""
+        def version(name):
+            with open(os.path.join(self.scratch, name, "folder"), "rb") as file:
+                return int.from_bytes(file.read(12)[10:], "little")
+        return {version(node.name) for node in self.living}
+
+    def check_old_release_refuses(self, name):
+        """It must say why, and leave the directory as it is."""
+        def files():
+            return {one.name: (one.stat().st_size, one.stat().st_mtime_ns)
+                    for one in os.scandir(os.path.join(self.scratch, name)) if one.name != "lock"}
+        node = self.nodes[name]
+        node.kill()
+        before, node.program = files(), OLD
+        node.start("--path", os.path.join(self.scratch, name), *(("--set", "node.peer=") if self.size == 1 else ()))
+        check(not node.ready(20, wanted=False) and node.leave() != 0, "the old release has opened a newer directory")
+        with open(node.log, encoding="utf-8") as log:
+            check("written by a later release (format 4" in log.read(), "the old release does not say why it stops")
+        check(files() == before, "the old release has changed the directory")
+
 
 def fill(deployment):
     """Stores every kind of state, and returns what `contents` must report from then on."""
@@ -102,6 +129,24 @@ def compare(deployment, expected, when):
     say("%s, the data is unchanged" % when)
 
 
+def finish_standalone(deployment, scratch, expected):
+    """A standalone node also keeps its level, and can return to the old release, until the upgrade is finished."""
+    shutil.unpack_archive(os.path.join(SOURCE, "tests", "system", "backup-format-3.tar.gz"), scratch)
+    collections, node = os.path.join(scratch, "backup"), deployment.nodes["n1"]
+    for program, code, reason in (BUILD, 5, b"zgrid upgrade finish"), (OLD, 2, b"written by a later release"):
+        words = ["--map", "jobs"] if program == BUILD else []
+        done = subprocess.run([os.path.join(program, "zgrid"), "-s", node.endpoint, "--key", deployment.key, *words, "restore",
+                               collections], stderr=subprocess.PIPE, check=False)
+        check(done.returncode == code and reason in done.stderr, "restoring collections: %r" % (done,))
+    for program in OLD, BUILD:
+        deployment.crash_all()
+        deployment.launch(program, "n1")
+    compare(deployment, expected, "after a rollback")
+    deployment.tool(BUILD, "upgrade", "finish")
+    deployment.tool(BUILD, "--map", "jobs", "restore", collections)
+    deployment.check_old_release_refuses("n1")
+
+
 def try_files(scratch):
     """The data directories that crashed processes of the old release left behind, and its backup."""
     for names in NAMES[:1], NAMES:
@@ -114,6 +159,8 @@ def try_files(scratch):
                 deployment.crash_all()
                 deployment.launch(BUILD, *names)
                 compare(deployment, expected, "%d node(s) %s" % (len(names), when))
+            if len(names) == 1:
+                finish_standalone(deployment, scratch, expected)
     newer = os.path.join(scratch, "backup-new")
     for tool, source in (BUILD, backup), (OLD, backup), (OLD, newer):
         with Deployment(scratch, NAMES[:1]) as deployment:
@@ -130,10 +177,11 @@ class Worker(threading.Thread):
     def __init__(self, deployment):
         super().__init__(daemon=True)
         self.deployment, self.stopped, self.failure, self.done = deployment, threading.Event(), None, 0
+        self.pause = 0.02
 
     def run(self):
         try:
-            while not self.stopped.wait(0.02):
+            while not self.stopped.wait(self.pause):
                 self.step()
         except Exception as failure:
             self.failure = failure
@@ -188,10 +236,57 @@ class Transfers(Worker):
         self.done += bool(moved and balances)
 
 
+SCRIPT = "return redis.call('HINCRBY', KEYS[1], 'n', 1)"
+
+
+def increment_hash(wire, key, before):
+    """Adds 3 in one pipeline: directly, in a transaction across partitions, and in a script."""
+    commands = [("HINCRBY", key, "n", 1), ("HGET", key, "n"), ("MULTI",), ("HINCRBY", key, "n", 1), ("HEXISTS", "idle", "n"),
+                ("EXEC",), ("EVAL", SCRIPT, 1, key)]
+    wire.send(b"".join(request(*command) for command in commands))
+    replies = [plain(wire.reply()) for _ in commands]
+    check(replies == [before + 1, b"%d" % (before + 1), b"OK", b"QUEUED", b"QUEUED", [before + 2, 1], before + 3],
+          "%s was %d, and the replies are %r" % (key, before, replies))
+
+
+def use_small_hashes(cluster):
+    for node in cluster.living:
+        with cluster.redis(node) as wire:
+            increment_hash(wire, "shared", int(wire.value("HGET", "shared", "n")))
+            refused = wire.value("LPUSH", "list", "job")
+            check(isinstance(refused, Error) and (node.program == OLD or "zgrid upgrade finish" in refused), refused)
+
+
+class Hashes(Worker):
+    """Writes hashes through one member while the upgrade is finished. No command may fail."""
+
+    def __init__(self, deployment, node):
+        super().__init__(deployment)
+        self.key, self.wire, self.pause = "hash:" + node.name, deployment.redis(node), 0
+
+    def step(self):
+        increment_hash(self.wire, self.key, 3 * self.done)
+        check(isinstance(self.wire.value("HINCRBY", "contended", "n", 1), int), "a hash that others convert cannot be written")
+        self.done += 1
+
+
+def use_upgraded_hashes(cluster, workers):
+    with cluster.redis(cluster.living[0]) as wire, cluster.peer() as peer:
+        check(wire.value("HGET", "contended", "n") == b"%d" % sum(one.done for one in workers), "increments were lost")
+        check([wire.value("TYPE", "idle"), wire.value("HGETALL", "idle")] == [b"hash", [b"n", b"0", b"by", b"0.2"]],
+              "a hash of the old release cannot be read")
+        check(peer.ask("GET", "default", b"idle").status == zgp.OK, "reading has converted a hash")
+        check(wire.value("HSET", "idle", "large", "x" * 100000) == 1 and wire.value("HGET", "idle", "by") == b"0.2"
+              and peer.ask("GET", "default", b"idle").status == zgp.WRONGTYPE, "the first write has not converted a hash")
+        check(wire.value("LPUSH", "list", "job") == 1, "LPUSH fails after the upgrade")
+
+
 def try_rolling_upgrade(scratch):
     with Deployment(scratch, NAMES) as cluster:
         cluster.launch(OLD, *NAMES)
         expected = fill(cluster)
+        with cluster.redis(cluster.living[0]) as wire:
+            check([wire.value("HSET", key, "n", 0, "by", "0.2") for key in ("idle", "shared")] == [2, 2], "HSET fails")
         load, workers = cluster.load("--think", "20", key=cluster.key), [Counter(cluster), Transfers(cluster)]
         for worker in workers:
             worker.start()
@@ -210,19 +305,27 @@ def try_rolling_upgrade(scratch):
                 check(cluster.nodes[name].leave() == 0, "%s does not stop cleanly" % name)
             cluster.launch(program, name)
             say("%s runs the %s release" % (name, "old" if program == OLD else "new"))
+            use_small_hashes(cluster)
         check(cluster.newest()["level"] == 2, "the format level was raised without `zgrid upgrade finish`")
         refused = subprocess.run([os.path.join(BUILD, "zgrid"), "-s", cluster.endpoints, "--key", cluster.key, "--map", "plain",
                                   "load", "-"], input=b'{"key":"k0","type":"list","elements":["a"]}', capture_output=True,
                                  check=False)
         check(refused.returncode == 5 and b"zgrid upgrade finish" in refused.stderr, "a collection at level 2: %s" % refused)
+        check(cluster.formats() == {3}, "the storage version was raised without `zgrid upgrade finish`")
         wait("every member knows that the others are upgraded", lambda: all(
             [member.get("level_known") for member in (cluster.state(node) or {}).get("members", ())] == [current_level()] * 3
             for node in cluster.living), 20)
+        hashes = [Hashes(cluster, node) for node in cluster.living]
+        for worker in hashes:
+            worker.start()
+            worker.progress()
         cluster.tool(BUILD, "upgrade", "finish")
         wait("the new format level", lambda: cluster.newest()["level"] == current_level(), 20)
         cluster.wait_safe(3)
-        for worker in workers:
+        for worker in workers + hashes:
             worker.finish()
+        use_upgraded_hashes(cluster, hashes)
+        wait("every data directory has the new version", lambda: cluster.formats() == {4}, 20)
         workers[0].grid.close()
         load.finish(failures=0)
         compare(cluster, expected, "after the rolling upgrade")
@@ -233,6 +336,7 @@ def try_rolling_upgrade(scratch):
         check(not late.ready(20, wanted=False), "an old node has joined a cluster of a later format level")
         with open(late.log, encoding="utf-8") as log:
             check("format level %d" % current_level() in log.read(), "the old node does not say why it was rejected")
+        cluster.check_old_release_refuses("n3")
 
 
 def scenario():

@@ -94,7 +94,7 @@ CLUSTER_TESTS = tests/system/check_cluster_kill.py tests/system/check_cluster_ki
     tests/system/check_moves_odd.py tests/system/check_conformance.py tests/system/check_cluster_scan.py \
     tests/system/check_cluster_topics.py tests/system/check_cluster_near.py tests/system/check_cluster_watch.py \
     tests/system/check_cluster_sick.py tests/system/check_backup.py tests/system/check_backup_retention.py \
-    tests/system/check_backup_moment.py
+    tests/system/check_backup_moment.py tests/system/check_backup_collections.py
 CLUSTER_TESTS += tests/system/check_bank.py
 CLUSTER_TESTS += tests/system/check_operations.py tests/system/check_five_lines.py tests/system/check_kubernetes.py tests/system/check_confine.py
 dist_check_SCRIPTS += $(CLUSTER_TESTS) tests/system/check_clock.py tests/system/check_http.py \
@@ -123,7 +123,8 @@ dist_check_SCRIPTS += $(STORAGE_TESTS)
 TESTS += $(STORAGE_TESTS)
 EXTRA_DIST += tests/system/storage.py tests/system/storage-format-1.tar.gz \
     tests/system/storage-format-2.tar.gz tests/system/storage-format-3.tar.gz \
-    tests/system/backup-format-1.tar.gz tests/system/backup-format-2.tar.gz
+    tests/system/storage-format-4.tar.gz tests/system/sample_collections.py \
+    tests/system/backup-format-1.tar.gz tests/system/backup-format-2.tar.gz tests/system/backup-format-3.tar.gz
 
 #  The same in full, until SECONDS are over
 soak-live: all $(check_PROGRAMS)

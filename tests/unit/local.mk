@@ -1,6 +1,7 @@
 #  SPDX-License-Identifier: MPL-2.0
 #  One line for each program. tests/local.mk explains CORE_TESTS and LIBRARY_TESTS.
 
+CORE_TESTS += tests/unit/archive/check_archive_collections
 CORE_TESTS += tests/unit/archive/check_archive_cut
 CORE_TESTS += tests/unit/archive/check_archive_file
 
@@ -104,6 +105,7 @@ CORE_TESTS += tests/unit/redis/check_cmd_collection
 CORE_TESTS += tests/unit/redis/check_cmd_command
 CORE_TESTS += tests/unit/redis/check_cmd_connection
 CORE_TESTS += tests/unit/redis/check_cmd_generic
+CORE_TESTS += tests/unit/redis/check_cmd_hash
 CORE_TESTS += tests/unit/redis/check_cmd_latency
 CORE_TESTS += tests/unit/redis/check_cmd_many
 CORE_TESTS += tests/unit/redis/check_cmd_multi

@@ -8,6 +8,7 @@
 #ifndef ARCHIVE_CHANGES_H_INCLUDED
 #define ARCHIVE_CHANGES_H_INCLUDED
 
+#include "base/hash.h"
 #include "replication/log_entry.h"
 
 #define ARCHIVE_CHANGES_BYTES (256u << 10) // A reply ends with the log entry that reaches this size
@@ -26,5 +27,10 @@ archive_changes_add_time (buf_t *out, uint64_t time);
 //  Reads the next change. False at the end, or at a malformed item, in which case `rest` is not empty.
 bool
 archive_changes_next (archive_changes_t *self);
+
+//  Removes the writes to collections that a later change in the buffer overwrites. A busy queue rewrites the
+//  same few nodes all the time. If memory is short, they stay.
+void
+archive_changes_compact (buf_t *changes, const hash_secret_t *secret);
 
 #endif

@@ -6,6 +6,7 @@
 #include "base/hash.h"
 #include "base/hash_table.h"
 #include "base/mem.h"
+#include "collection/companion_name.h"
 #include "commit/intent.h"
 #include "replication/snapshot_chunk.h"
 
@@ -214,7 +215,7 @@ s_is_selected (const archive_cut_t *self, const change_t *change)
 {
     if (change->kind > CHANGE_DESTROY)
         return self->map.size == 0 && !self->finishing;
-    return self->map.size == 0 || bytes_equal (change->map, self->map)
+    return self->map.size == 0 || bytes_equal (companion_owner (change->map), self->map)
            || bytes_equal (change->map, intent_map ());
 }
 

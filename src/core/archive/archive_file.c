@@ -3,16 +3,18 @@
 #include "archive_file.h"
 
 #include "base/hash.h"
+#include "collection/companion_name.h"
 #include "replication/snapshot_chunk.h"
 #include "wire/wire.h"
 
 #define S_MANIFEST ((journal_kind_t) 16)
 #define S_FIELDS 5     // Of the manifest
 #define S_ROW_FIELDS 4 // Of a file in it
-//  Only the manifest of a one-map backup has version 2. Older releases reject it instead of mistaking it for
-//  the whole cluster, and can still read all other backups.
+//  Only the manifest has a version above 1, and only if older releases would misread the backup: they would
+//  take one map for the whole cluster, or collections for strings.
 #define S_VERSION_WHOLE 1
 #define S_VERSION_ONE_MAP 2
+#define S_VERSION_COLLECTIONS 3
 
 //  All formats have the same head, but versions of their own.
 static journal_state_t
@@ -40,22 +42,25 @@ archive_row (const archive_manifest_t *self, uint32_t at)
 static void
 s_add_tree (const archive_manifest_t *self, buf_t *out)
 {
-    wire_add_array (out, S_FIELDS + (self->map.size > 0) + (self->barrier > 0));
+    bool names_map = self->map.size || self->has_collections;
+    wire_add_array (out, S_FIELDS + names_map + (self->barrier > 0));
     wire_add_uint (out, self->partitions);
     wire_add_uint (out, self->epoch);
     wire_add_bytes (out, self->release);
     wire_add_array (out, archive_rows (self));
     for (uint32_t at = 0; at < archive_rows (self); at++) {
         archive_row_t row = archive_row (self, at);
-        wire_add_array (out, S_ROW_FIELDS);
+        wire_add_array (out, S_ROW_FIELDS + self->has_collections);
         wire_add_uint (out, row.partition);
         wire_add_uint (out, row.size);
         wire_add_uint (out, row.entries);
         wire_add_uint (out, row.sum);
+        if (self->has_collections)
+            wire_add_uint (out, row.hidden);
     }
     wire_add_array (out, self->orders_count);
     buf_add (out, self->orders.data, self->orders.size);
-    if (self->map.size)
+    if (names_map)
         wire_add_bytes (out, self->map);
     if (self->barrier)
         wire_add_uint (out, self->barrier);
@@ -68,7 +73,9 @@ archive_manifest_encode (const archive_manifest_t *self, buf_t *out)
     uint64_t size = 0;
     journal_head_t named = self->head;
     named.kind = S_MANIFEST;
-    named.version = self->map.size ? S_VERSION_ONE_MAP : S_VERSION_WHOLE;
+    named.version = self->has_collections ? S_VERSION_COLLECTIONS
+                    : self->map.size      ? S_VERSION_ONE_MAP
+                                          : S_VERSION_WHOLE;
     journal_head_encode (&named, head);
     buf_add (out, head, sizeof head);
     size_t begin = out->size;
@@ -94,16 +101,16 @@ s_skip (mp_reader_t *reader, uint32_t count)
 }
 
 static bool
-s_read_row (mp_reader_t *reader, archive_row_t *row)
+s_read_row (mp_reader_t *reader, bool has_collections, archive_row_t *row)
 {
-    uint32_t fields;
+    uint32_t fields, known = S_ROW_FIELDS + has_collections;
     uint64_t partition;
-    if (!mp_array (reader, &fields) || fields < S_ROW_FIELDS || !mp_uint (reader, &partition)
+    if (!mp_array (reader, &fields) || fields < known || !mp_uint (reader, &partition)
         || partition > ARCHIVE_AP || !mp_uint (reader, &row->size) || !mp_uint (reader, &row->entries)
-        || !mp_uint (reader, &row->sum))
+        || !mp_uint (reader, &row->sum) || (has_collections && !mp_uint (reader, &row->hidden)))
         return false;
     row->partition = (uint32_t) partition;
-    return s_skip (reader, fields - S_ROW_FIELDS);
+    return s_skip (reader, fields - known);
 }
 
 static bool
@@ -117,9 +124,10 @@ s_read_tree (archive_manifest_t *self, bytes_t tree)
         || !mp_array (&reader, &rows) || partitions > UINT16_MAX)
         return false;
     self->partitions = (uint32_t) partitions;
+    self->has_collections = self->head.version >= S_VERSION_COLLECTIONS;
     while (rows--) {
         archive_row_t row = { .size = 0 };
-        if (!s_read_row (&reader, &row))
+        if (!s_read_row (&reader, self->has_collections, &row))
             return false;
         buf_add (&self->rows, &row, sizeof row);
     }
@@ -129,13 +137,13 @@ s_read_tree (archive_manifest_t *self, bytes_t tree)
     if (!s_skip (&reader, self->orders_count))
         return false;
     buf_add (&self->orders, begin, (size_t) (reader.at - begin));
-    bool one_map = self->head.version >= S_VERSION_ONE_MAP;
-    if (one_map && (fields == S_FIELDS || !mp_bytes (&reader, &self->map)))
+    bool names_map = self->head.version >= S_VERSION_ONE_MAP;
+    if (names_map && (fields == S_FIELDS || !mp_bytes (&reader, &self->map)))
         return false;
     mp_reader_t extra = reader;
-    if (fields == (uint32_t) S_FIELDS + one_map || !mp_uint (&extra, &self->barrier))
+    if (fields == (uint32_t) S_FIELDS + names_map || !mp_uint (&extra, &self->barrier))
         self->barrier = 0;
-    return !self->rows.failed && !self->orders.failed && s_skip (&reader, fields - S_FIELDS - one_map);
+    return !self->rows.failed && !self->orders.failed && s_skip (&reader, fields - S_FIELDS - names_map);
 }
 
 journal_state_t
@@ -252,15 +260,19 @@ static bool
 s_count_entries (archive_part_t *self, bytes_t chunk)
 {
     const uint8_t *at = chunk.data, *end = chunk.data + chunk.size;
-    snapshot_chunk_map_t map;
-    snapshot_chunk_entry_t entry;
+    snapshot_chunk_map_t map = { .entries = 0 };
+    snapshot_chunk_entry_t entry = { .left = 0 };
     if (!snapshot_chunk_is_sound (chunk))
         return false;
     for (;;) {
         snapshot_chunk_item_t item = snapshot_chunk_next (&at, end, &map, &entry);
         if (item == SNAPSHOT_CHUNK_END)
             return true;
-        self->row.entries += item == SNAPSHOT_CHUNK_IS_ENTRY;
+        if (item != SNAPSHOT_CHUNK_IS_ENTRY)
+            continue;
+        self->row.entries++;
+        self->row.hidden += is_companion (map.name);
+        self->has_collections = self->has_collections || entry.is_collection || is_companion (map.name);
     }
 }
 

@@ -7,7 +7,7 @@
 
 #include "journal/journal_block.h"
 
-#define ARCHIVE_VERSION 2         // Of the format; older ones are read, later ones refused
+#define ARCHIVE_VERSION 3         // Of the format; older ones are read, later ones refused
 #define ARCHIVE_AP 0xffff         // The partition of the file with maps in ap mode
 #define ARCHIVE_BLOCK_MAX (1u << 30) // Larger blocks are damage
 
@@ -17,6 +17,7 @@ typedef struct {
     uint64_t size;    // Bytes
     uint64_t entries; // Number of them
     uint64_t sum;     // Of the heads of all blocks, which have the sums of the blocks
+    uint64_t hidden;  // How many of the entries belong to companions, which users do not see
 } archive_row_t;
 
 typedef struct {
@@ -29,7 +30,15 @@ typedef struct {
     uint32_t orders_count;
     bytes_t map; // The only map in the backup; empty in a backup of the whole cluster
     uint64_t barrier; // The Unix time in milliseconds that all partitions are as of; 0 if they differ
+    bool has_collections;
 } archive_manifest_t;
+
+//  The entries that users see.
+static inline uint64_t
+archive_row_keys (archive_row_t row)
+{
+    return row.entries - row.hidden;
+}
 
 static inline uint32_t
 archive_rows (const archive_manifest_t *self)
@@ -56,6 +65,7 @@ typedef struct {
     uint64_t number, moment; // Log entry and Unix time in milliseconds of the archive
     uint64_t epoch, bytes;   // Of the partition; bytes: estimated size
     bool begun, whole;
+    bool has_collections; // So far
     buf_t large; // Parts of what is continued in the next record
     bool joined; // They were returned as a whole
 } archive_part_t;

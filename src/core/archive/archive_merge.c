@@ -2,6 +2,7 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "archive_merge.h"
 
+#include "collection/companion_name.h"
 #include "commit/intent.h"
 #include "lock/lock.h"
 #include "replication/snapshot_chunk.h"
@@ -23,7 +24,8 @@ archive_merge_clear (archive_merge_t *self)
 static bool
 s_keeps_map (const archive_merge_t *self, bytes_t map)
 {
-    return self->map.size ? bytes_equal (map, self->map) : !bytes_equal (map, intent_map ());
+    return self->map.size ? bytes_equal (companion_owner (map), self->map)
+                          : !bytes_equal (map, intent_map ());
 }
 
 static bool
@@ -162,7 +164,8 @@ archive_merge_add_changed (archive_merge_t *self, size_t most, buf_t *out)
         uint64_t expiry = reader->time + change->left;
         snapshot_chunk_entry_t entry = { .key = change->key,
                                          .value = change->value,
-                                         .version = reader->number };
+                                         .version = reader->number,
+                                         .is_collection = change->type != 0 };
         if (change->left)
             entry.left = expiry > self->moment ? expiry - self->moment : 1;
         s_add_entry (change->map, &entry, &current, out);

@@ -34,10 +34,9 @@ lease_is_pop (unsigned command)
     return command == COLLECTION_LPOP || command == COLLECTION_RPOP || lease_has_score (command);
 }
 
-static bool
-s_decode (const entry_t *entry, job_lease_t *lease)
+bool
+lease_decode (bytes_t value, job_lease_t *lease)
 {
-    bytes_t value = entry_value (entry);
     uint32_t size;
     if (!bytes_take (&value, &lease->command, 1) || !bytes_take (&value, &lease->score, sizeof lease->score)
         || !bytes_take (&value, &size, sizeof size) || size > value.size)
@@ -75,7 +74,8 @@ lease_find (op_context_t *call, lease_address_t *address, uint64_t receipt, job_
     const request_t *queue = call->request;
     lease_address (address, queue, receipt);
     call_turn_to (call, &address->request);
-    return call->place.entry && s_decode (call->place.entry, lease) && bytes_equal (lease->queue, queue->key);
+    return call->place.entry && lease_decode (entry_value (call->place.entry), lease)
+           && bytes_equal (lease->queue, queue->key);
 }
 
 void
@@ -101,7 +101,7 @@ bool
 lease_identify (const entry_t *entry, bytes_t *queue_p, char receipt[LEASE_RECEIPT_DIGITS])
 {
     job_lease_t lease;
-    if (entry_key (entry).size != LEASE_KEY_SIZE || !s_decode (entry, &lease))
+    if (entry_key (entry).size != LEASE_KEY_SIZE || !lease_decode (entry_value (entry), &lease))
         return false;
     s_print_receipt (bytes_load8 (entry_key (entry).data + PAGES_TAG_SIZE), receipt);
     *queue_p = lease.queue;

@@ -33,6 +33,9 @@ lease_has_score (unsigned command);
 //  Replaces `out` by the lease's value up to its element.
 void
 lease_encode_head (const job_lease_t *lease, buf_t *out);
+//  Returns false if the value is malformed. The lease points into it.
+bool
+lease_decode (bytes_t value, job_lease_t *lease);
 
 //  The receipt for the TAKE with that version.
 uint64_t

@@ -200,13 +200,24 @@ op_barrier (op_context_t *call)
 //  ------------------------------------------------------------------------------------------------
 //  RESTORE
 
+//  Checks that the head of a collection, or an entry of a companion, can be stored. False: replied.
+static bool
+s_allows_collections (op_context_t *call, bytes_t map)
+{
+    const view_t *view = call->storage->cluster.view;
+    if (storage_level (call->storage) < COLLECTION_LEVEL)
+        return call_refuse (call, ZGRID_BADOP, COLLECTION_TOO_EARLY);
+    return !view || view_map (view, companion_owner (map))->mode != MAP_AP
+           || call_refuse (call, ZGRID_NOT_IN_AP_MODE, "an AP map cannot hold collections");
+}
+
 //  Checks the entries, and counts what they need. False: replied.
 static bool
 s_check_entries (op_context_t *call, bytes_t chunk, room_t *room)
 {
     const storage_config_t *config = &call->storage->config;
     const uint8_t *at = chunk.data, *end = chunk.data + chunk.size;
-    snapshot_chunk_map_t map;
+    snapshot_chunk_map_t map = { .entries = 0 };
     snapshot_chunk_entry_t entry = { .left = 0 };
     snapshot_chunk_item_t item;
     if (!snapshot_chunk_is_sound (chunk)) {
@@ -227,14 +238,18 @@ s_check_entries (op_context_t *call, bytes_t chunk, room_t *room)
         }
         if (item == SNAPSHOT_CHUNK_IS_MAP)
             continue;
-        if (entry.key.size > config->key_max || entry.value.size > config->value_max) {
+        bool of_collection = entry.is_collection || is_companion (map.name);
+        if (of_collection && !s_allows_collections (call, map.name))
+            return false;
+        if (entry.key.size > config->key_max
+            || entry.value.size > config->value_max + (of_collection ? DRAFT_LOG_SLACK : 0)) {
             bool key = entry.key.size > config->key_max;
             call_too_big (call, key ? "key" : "value", key ? entry.key.size : entry.value.size,
                           key ? "limits.key_max" : "limits.value_max",
                           key ? config->key_max : config->value_max);
             return false;
         }
-        room->entries++;
+        room->entries += !is_companion (map.name);
         room->bytes += slab_block_size (entry_size_for (entry.key.size, entry.value.size));
     }
     return true;
@@ -290,7 +305,17 @@ s_write_ap (op_context_t *call, bytes_t chunk, uint64_t passed)
         call_refuse (call, status, NULL);
 }
 
-//  Holds the entries' maps, or ends that. False: replied.
+static bool
+s_hold_map (op_context_t *call, bytes_t name, bool hold)
+{
+    map_t *map = hold ? NULL : map_find (call->storage, name);
+    if (map)
+        map->held = false;
+    return !hold || call_hold_map (call, name);
+}
+
+//  Holds the entries' maps, or ends that. The owner of a companion is created too, so that an aborted restore
+//  finds it in the list of maps. False: replied.
 static bool
 s_hold_maps (op_context_t *call, bytes_t chunk, bool hold)
 {
@@ -298,13 +323,10 @@ s_hold_maps (op_context_t *call, bytes_t chunk, bool hold)
     snapshot_chunk_map_t name;
     snapshot_chunk_entry_t entry;
     snapshot_chunk_item_t item;
-    while ((item = snapshot_chunk_next (&at, end, &name, &entry)) != SNAPSHOT_CHUNK_END) {
-        map_t *map = item == SNAPSHOT_CHUNK_IS_MAP && !hold ? map_find (call->storage, name.name) : NULL;
-        if (map)
-            map->held = false;
-        if (item == SNAPSHOT_CHUNK_IS_MAP && hold && !call_hold_map (call, name.name))
+    while ((item = snapshot_chunk_next (&at, end, &name, &entry)) != SNAPSHOT_CHUNK_END)
+        if (item == SNAPSHOT_CHUNK_IS_MAP
+            && (!s_hold_map (call, companion_owner (name.name), hold) || !s_hold_map (call, name.name, hold)))
             return false;
-    }
     return true;
 }
 

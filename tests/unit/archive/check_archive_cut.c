@@ -117,6 +117,20 @@ s_selected_keys (void)
 
 TEST_CASE ("archive_cut", .setup = s_set_up, .teardown = s_tear_down, .timeout = TEST_TIMEOUT);
 
+TEST (only_the_last_write_to_each_node_is_kept)
+{
+    static const hash_secret_t secret = { { 1, 2, 3 } };
+    static const char *const nodes[] = { "a", "b", "a", "c", "a" };
+    for (uint64_t at = 0; at < 5; at++) {
+        s_log_change (0, at + 1, CHANGE_PUT, bytes_str ("\xffm"), nodes[at], bytes_str ("node"));
+        s_put (0, at + 1, "k");
+    }
+    s_log_change (0, 6, CHANGE_REMOVE, bytes_str ("\xffm"), "b", bytes_str (""));
+    s_fetch (6);
+    archive_changes_compact (&s_selected[0], &secret);
+    ck_assert_str_eq (s_selected_keys (), "k k k c k a k b ");
+}
+
 TEST (an_undecided_transaction_is_left_out)
 {
     s_log_transaction ();

@@ -56,9 +56,9 @@ s_write (uint32_t partition, buf_t *file)
     s_add_block (&part, file, &records);
     snapshot_chunk_add_map (&chunk, &(snapshot_chunk_map_t) { bytes_str ("m"), 0 });
     snapshot_chunk_add_entry (&chunk,
-                              &(snapshot_chunk_entry_t) { bytes_str ("a"), bytes_str ("1"), 7, 0, 0 });
-    snapshot_chunk_add_entry (&chunk,
-                              &(snapshot_chunk_entry_t) { bytes_str ("b"), bytes_str ("2"), 8, 50, 0 });
+                              &(snapshot_chunk_entry_t) { bytes_str ("a"), bytes_str ("1"), 7, 0, 0, false });
+    snapshot_chunk_add_entry (
+        &chunk, &(snapshot_chunk_entry_t) { bytes_str ("b"), bytes_str ("2"), 8, 50, 0, false });
     s_add_record (&records, partition, JOURNAL_ITEMS, 0, buf_bytes (&chunk));
     s_add_record (&records, partition, JOURNAL_ITEMS, CHUNK_MORE, bytes_of (chunk.data, 20));
     s_add_block (&part, file, &records);
@@ -148,7 +148,7 @@ s_write_manifest (buf_t *file)
         .head = s_head, .partitions = 2, .epoch = 9, .release = bytes_str ("1.2")
     };
     for (uint32_t at = 0; at < 2; at++) {
-        archive_row_t row = { at, 1000 + at, 10 * at, 77 };
+        archive_row_t row = { at, 1000 + at, 10 * at, 77, 0 };
         buf_add (&manifest.rows, &row, sizeof row);
     }
     static const uint8_t order[] = { 0x91, 0xa1, 'x' };
@@ -174,6 +174,25 @@ TEST (a_manifest_is_read_as_it_was_written)
     ck_assert_uint_eq (manifest.orders_count, 1);
     ck_assert_uint_eq (manifest.orders.size, 3);
     archive_manifest_clear (&manifest);
+    buf_clear (&file);
+}
+
+TEST_LOOP (only_a_manifest_with_collections_has_version_3, 0, 4)
+{
+    archive_manifest_t written = { .head = s_head,
+                                   .map = bytes_str (_i & 1 ? "jobs" : ""),
+                                   .barrier = 1234,
+                                   .has_collections = _i & 2 },
+                       read;
+    buf_t file = BUF_INIT;
+    buf_add (&written.rows, &(archive_row_t) { .entries = 10, .hidden = _i & 2 }, sizeof (archive_row_t));
+    archive_manifest_encode (&written, &file);
+    ck_assert_int_eq (archive_manifest_decode (&read, buf_bytes (&file)), JOURNAL_SOUND);
+    ck_assert_uint_eq (read.head.version, _i & 2 ? 3 : 1 + _i);
+    ck_assert (bytes_equal (read.map, written.map) && read.barrier == 1234);
+    ck_assert_uint_eq (archive_row_keys (archive_row (&read, 0)), 10 - (_i & 2));
+    archive_manifest_clear (&written);
+    archive_manifest_clear (&read);
     buf_clear (&file);
 }
 

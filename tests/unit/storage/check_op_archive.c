@@ -5,6 +5,7 @@
 
 #include "archive/archive_file.h"
 #include "archive/archive_merge.h"
+#include "collection/pages.h"
 #include "lib/copies.h"
 #include "lib/dice.h"
 #include "lib/rig.h"
@@ -395,7 +396,7 @@ s_add (buf_t *chunk, const char *key, const char *value, uint64_t version, uint6
     if (chunk->size == 0)
         snapshot_chunk_add_map (chunk, &(snapshot_chunk_map_t) { bytes_str ("map"), 0 });
     snapshot_chunk_add_entry (
-        chunk, &(snapshot_chunk_entry_t) { bytes_str (key), bytes_str (value), version, left, 0 });
+        chunk, &(snapshot_chunk_entry_t) { bytes_str (key), bytes_str (value), version, left, 0, false });
 }
 
 TEST (what_is_restored_is_the_same_on_all_copies_and_keeps_its_version)
@@ -435,6 +436,45 @@ TEST (what_is_restored_is_the_same_on_all_copies_and_keeps_its_version)
                == storage_partition_digest (s_copies.storage[1], 0));
     copies_close (&s_copies);
     buf_clear (&chunk);
+}
+
+static unsigned
+s_restore_head (uint64_t id)
+{
+    const uint8_t head[HEAD_SIZE] = { [HEAD_TYPE] = COLLECTION_LIST, [HEAD_NEXT] = 1 };
+    buf_t chunk = BUF_INIT;
+    snapshot_chunk_add_map (&chunk, &(snapshot_chunk_map_t) { bytes_str ("map"), 0 });
+    snapshot_chunk_add_entry (&chunk, &(snapshot_chunk_entry_t) {
+                                          bytes_str ("list"), bytes_of (head, sizeof head), 77, 1, 0, true });
+    copies_ask (&s_copies, 0,
+                &(copies_ask_t) { .op = OP_RESTORE, .id = id, .key = "any", .entries = buf_bytes (&chunk) });
+    buf_clear (&chunk);
+    return s_status (id);
+}
+
+static void
+s_sweep (void)
+{
+    for (int round = 0; round < 100; round++) {
+        copies_run (&s_copies, 20);
+        storage_tick (s_copies.storage[0], s_copies.now);
+    }
+}
+
+TEST (an_expired_head_stays_until_its_nodes_have_been_restored)
+{
+    s_begin_restore ();
+    ck_assert_uint_eq (s_restore_head (2), ZGRID_BADOP);
+    s_copies.view->level = 3;
+    copies_publish (&s_copies, -1);
+    ck_assert_uint_eq (s_restore_head (3), ZGRID_OK);
+    s_sweep ();
+    ck_assert_uint_eq (storage_stats (s_copies.storage[0])->entries, 1);
+    s_copies.view->restoring = 0;
+    copies_publish (&s_copies, -1);
+    s_sweep ();
+    ck_assert_uint_eq (storage_stats (s_copies.storage[0])->entries, 0);
+    copies_close (&s_copies);
 }
 
 //  As the log is read back from a disk, when the time to live that the backup had is long over.
