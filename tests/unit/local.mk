@@ -128,6 +128,7 @@ CORE_TESTS += tests/unit/redis/check_subscriptions
 CORE_TESTS += tests/unit/redis/check_tracking
 CORE_TESTS += tests/unit/redis/check_trial
 
+CORE_TESTS += tests/unit/replication/check_apply
 CORE_TESTS += tests/unit/replication/check_barrier
 CORE_TESTS += tests/unit/replication/check_change_feed
 CORE_TESTS += tests/unit/replication/check_dedup

@@ -1,5 +1,6 @@
 //  apply: applies log entries to the tables, with the same result on every copy.
 //  SPDX-License-Identifier: MPL-2.0
+#include "collection/companion_name.h"
 #include "collection/pages.h"
 #include "snapshot_chunk.h"
 #include "storage/map.h"
@@ -59,6 +60,19 @@ s_is_before (const entry_t *entry, uint64_t seq)
     return entry_version (entry) < seq || (entry_version (entry) == seq && !LEFT_OUT (exec_order));
 }
 
+//  A learner needs a tombstone while an older version of the key may still arrive in a chunk. A busy queue
+//  removes companion entries all the time, so those get their tombstone at their first change, and none if
+//  they were created after the snapshot began (replication 18).
+static bool
+s_needs_tombstone (const partition_t *part, const change_t *change, const entry_t *entry)
+{
+    if (!part->follower.receiver)
+        return false;
+    if (!is_companion (change->map))
+        return change->kind == CHANGE_REMOVE;
+    return change->cause != LOG_CAUSE_CREATED && !replica_learn_is_recent (&part->follower, entry);
+}
+
 static bool
 s_put (storage_t *self, partition_t *part, map_t *map, const change_t *change, uint64_t seq, uint64_t now)
 {
@@ -68,6 +82,9 @@ s_put (storage_t *self, partition_t *part, map_t *map, const change_t *change, u
     lookup_t place = store_find (store, hash_key (&self->secret, change->key), change->key);
     if (place.entry && entry_version (place.entry) > seq) // A learner may have a newer one from a chunk
         return true;
+    if (s_needs_tombstone (part, change, place.entry)
+        && !replica_learn_removed (self, part, map, place.hash, change->key, seq))
+        return false;
     uint64_t deadline = replica_deadline (now, change->left);
     return store_set_typed (store, &place, change->value, change->type, seq, deadline,
                             storage_access_clock (self));
@@ -87,6 +104,19 @@ s_patch_fits (const entry_t *entry, uint64_t seq, bytes_t *patch)
            && (hash_bytes (entry_value (entry)) == checksum || LEFT_OUT (patch_checksum));
 }
 
+//  Outside replay, an in-sync replica has exactly what the primary had, so a patch that does not fit proves
+//  that they differ. The backup keeps its data until it has left the in-sync set, in case it is the last
+//  replica.
+static void
+s_note_misfit (storage_t *self, partition_t *part, uint64_t seq)
+{
+    if (!self->cluster.joined || !replica_is_in_sync (part) || seq <= part->recovery.replayed)
+        return;
+    self->stats.damaged++;
+    if (part->role == ROLE_BACKUP)
+        replica_state_set (&part->state, REPLICA_BROKEN);
+}
+
 static bool
 s_patch (storage_t *self, partition_t *part, map_t *map, const change_t *change, uint64_t seq, uint64_t now)
 {
@@ -98,8 +128,10 @@ s_patch (storage_t *self, partition_t *part, map_t *map, const change_t *change,
     if (store)
         place = store_find (store, hash_key (&self->secret, change->key), change->key);
     if (!place.entry || !s_patch_fits (place.entry, seq, &patch)
-        || !page_apply_patch (entry_value (place.entry), patch, value, &size))
+        || !page_apply_patch (entry_value (place.entry), patch, value, &size)) {
+        s_note_misfit (self, part, seq);
         return true;
+    }
     return store_set_typed (store, &place, bytes_of (value, size), change->type, seq,
                             replica_deadline (now, change->left), storage_access_clock (self));
 }
@@ -108,13 +140,13 @@ static bool
 s_remove (storage_t *self, partition_t *part, map_t *map, const change_t *change, uint64_t seq)
 {
     uint64_t hash = hash_key (&self->secret, change->key);
-    //  An older version of the key may still arrive at a learner in a chunk
-    if (part->follower.receiver && !replica_learn_removed (self, part, map, hash, change->key, seq))
-        return false;
     store_t *store = map_store (map, s_local (self, part));
     lookup_t place = { .entry = NULL };
     if (store)
         place = store_find (store, hash, change->key);
+    if (s_needs_tombstone (part, change, place.entry)
+        && !replica_learn_removed (self, part, map, hash, change->key, seq))
+        return false;
     if (place.entry && s_is_before (place.entry, seq)) {
         read_guard_remove (part->shared, seq);
         store_remove (store, &place);

@@ -27,8 +27,11 @@ replica_apply (storage_t *self, partition_t *part, uint64_t upto, uint64_t now)
     while (part->commit < upto) {
         uint64_t seq = part->commit + 1;
         bytes_t entry = seq > part->log.base ? oplog_entry (&part->log, seq) : bytes_of (NULL, 0);
-        if (entry.size && !replica_apply_entry (self, part, entry, seq, now))
+        if (entry.size && !replica_apply_entry (self, part, entry, seq, now)) {
+            //  The next attempt repeats the changes that have succeeded.
+            part->recovery.replayed = seq > part->recovery.replayed ? seq : part->recovery.replayed;
             break;
+        }
         part->commit = seq;
         s_drop (self, part);
     }
@@ -80,10 +83,10 @@ s_doubt (partition_t *part, uint64_t commit, bool tenure)
 void
 replica_new_epoch (storage_t *self, partition_t *part, const new_epoch_msg_t *message, uint64_t now)
 {
-    bool missing = replica_is (part, REPLICA_MISSING);
-    if (missing)
+    bool unusable = replica_is (part, REPLICA_MISSING) || replica_is (part, REPLICA_BROKEN);
+    if (unusable)
         replica_decline (self, part, ZGRID_UNAVAILABLE);
-    if (missing || !replica_is (part, REPLICA_VERIFIED))
+    if (unusable || !replica_is (part, REPLICA_VERIFIED))
         return;
     //  Replication 7: truncate once per tenure, to the tenure's start
     bool first = part->follower.tenure < message->tenure;

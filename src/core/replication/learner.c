@@ -32,6 +32,7 @@ typedef struct {
 
 struct receiver {
     uint64_t id;
+    uint64_t base;     // Chunks have no newer versions
     uint64_t accepted; // Last accepted chunk
     uint64_t accepted_at;
     bool complete;
@@ -58,6 +59,12 @@ bool
 replica_learn_newer (const replica_follower_t *follower, uint64_t seq)
 {
     return follower->receiver && follower->receiver->newest > seq;
+}
+
+bool
+replica_learn_is_recent (const replica_follower_t *follower, const entry_t *entry)
+{
+    return entry && entry_version (entry) > follower->receiver->base;
 }
 
 bool
@@ -284,6 +291,7 @@ s_begin (storage_t *self, partition_t *part, const snap_begin_msg_t *begin, uint
     if (!receiver)
         return;
     receiver->id = begin->snapshot;
+    receiver->base = base;
     receiver->accepted_at = now;
     if (s_goes_on (part, begin->first, base)) {
         base = part->sequence = part->follower.matched = part->commit;
@@ -598,10 +606,10 @@ s_complete (storage_t *self, partition_t *part)
 }
 
 bool
-replica_learn_expect (replica_follower_t *follower)
+replica_learn_expect (replica_follower_t *follower, uint64_t base)
 {
-    if (!follower->receiver)
-        follower->receiver = mem_alloc_zero (1, sizeof (receiver_t));
+    if (!follower->receiver && (follower->receiver = mem_alloc_zero (1, sizeof (receiver_t))))
+        follower->receiver->base = base;
     return follower->receiver != NULL;
 }
 
@@ -616,7 +624,7 @@ s_restore_ahead (storage_t *self, partition_t *part, bytes_t numbers)
     s_keep_entries (self, part, bytes_load8 (numbers.data + 8));
     part->recovery.learned = part->commit;
     part->follower.tenure = 0;
-    return replica_learn_expect (&part->follower) && same;
+    return replica_learn_expect (&part->follower, part->commit) && same;
 }
 
 bool
@@ -626,7 +634,8 @@ replica_learn_stored (storage_t *self, partition_t *part, uint64_t flags, bytes_
         return s_restore_ahead (self, part, entries);
     if (flags == CHUNK_REMOVAL)
         return range_sums_remove (self, part, entries);
-    if (!replica_learn_expect (&part->follower) || !s_is_sound (part->follower.receiver, flags, entries))
+    if (!replica_learn_expect (&part->follower, UINT64_MAX)
+        || !s_is_sound (part->follower.receiver, flags, entries))
         return false;
     if (s_apply_sound (self, part, flags, entries, now) != S_TAKEN)
         return false;

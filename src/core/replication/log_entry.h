@@ -9,8 +9,8 @@
 //
 //  Numbers are little endian, as on x86 and ARM. left: TTL in milliseconds from now, 0: none. reason: of a
 //  removal (removal_t); the collection_type_t if a PUT or PATCH stores a head; else 0. cause: for events
-//  only; 0: unknown, as from release 0.1. From format level 3, LOG_ENTRY_WATCHED is added to the kind of a
-//  change that belongs in its map's history.
+//  and tombstones; 0: unknown, as from release 0.1. From format level 3, LOG_ENTRY_WATCHED is added to the
+//  kind of a change that belongs in its map's history.
 //
 //  The value of a PATCH is the version that it applies to (u64), followed by splices (collection/pages.h). If
 //  an earlier change in the same log entry made that version, it is 0 and a checksum of the old value (u64)
@@ -85,6 +85,7 @@ log_entry_change (buf_t *out, change_kind_t kind, bytes_t map, bytes_t key, byte
 //  The cause of a change: an operation, and whether the request gave a TTL.
 #define LOG_CAUSE_TTL 0x80u
 #define LOG_CAUSE_COLLECTION 64 // Instead of an operation: this plus a collection_command_id_t
+#define LOG_CAUSE_CREATED 127   // Instead of an operation: the PUT creates an entry of a companion
 //  Sets it, for the change that begins at that offset of out.
 void
 log_entry_cause (buf_t *out, size_t at, uint8_t cause);

@@ -287,9 +287,9 @@ bool
 replica_learn_stored (storage_t *self, partition_t *part, uint64_t flags, bytes_t entries, uint64_t now);
 bool
 replica_learn_complete (const replica_follower_t *follower);
-//  Pieces from the disk follow. False: out of memory.
+//  Pieces from the disk follow, with versions up to `base`. False: out of memory.
 bool
-replica_learn_expect (replica_follower_t *follower);
+replica_learn_expect (replica_follower_t *follower, uint64_t base);
 //  The disk has to keep the log from the snapshot's beginning on. If no chunk has come for long, because
 //  migrations are paused, tells the primary to give the copy up.
 void
@@ -302,6 +302,9 @@ replica_learn_id (const replica_follower_t *follower); // 0: none
 //  True if a chunk contained an entry newer than this log entry.
 bool
 replica_learn_newer (const replica_follower_t *follower, uint64_t seq);
+//  True if a learner's entry, which may be NULL, was written after the snapshot began.
+bool
+replica_learn_is_recent (const replica_follower_t *follower, const entry_t *entry);
 //  Records a removal, so that an older entry in a later chunk does not undo it. False: out of memory.
 bool
 replica_learn_removed (storage_t *self, partition_t *part, struct map *map, uint64_t hash, bytes_t key,

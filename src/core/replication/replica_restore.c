@@ -69,7 +69,7 @@ s_restore_begin (storage_t *self, partition_t *part, const journal_record_t *rec
     if (record->count != JOURNAL_BEGINS_GONE)
         replica_state_set (&part->state, REPLICA_LOADED);
     part->recovery.learned = record->count == JOURNAL_BEGINS_LEARNER ? record->number : 0;
-    return record->count != JOURNAL_BEGINS_LEARNER || replica_learn_expect (&part->follower);
+    return record->count != JOURNAL_BEGINS_LEARNER || replica_learn_expect (&part->follower, record->number);
 }
 
 //  number: of a snapshot; 0: a learner's piece in the log.
@@ -241,6 +241,7 @@ storage_restored (storage_t *self)
         part->removed = part->journal.written = part->journal.synced = part->sequence;
         part->follower.commit = part->follower.matched = part->journal.commit = part->commit;
         part->journal.tenure = part->follower.tenure;
+        part->recovery.replayed = part->sequence;
         read = read && (!whole || !part->recovery.unreadable || holes);
     }
     return read;

@@ -380,7 +380,7 @@ replica_apply_row (storage_t *self, partition_t *part, const part_t *row, uint64
         s_become_backup (self, part, row, now);
     else {
         s_settle (self, part);
-        if (s_has_data (part))
+        if (s_has_data (part) && !replica_is (part, REPLICA_BROKEN))
             s_set_aside (self, part, row, !verified || replica_is (part, REPLICA_LOADED), now);
         if (!replica_state_is_leftover (part->state))
             replica_begin (self, part, 0, JOURNAL_BEGINS_GONE);

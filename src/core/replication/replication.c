@@ -176,6 +176,7 @@ static bool
 s_answers (const storage_t *self, const partition_t *part, uint64_t now)
 {
     return self->cluster.halt < HALT_FULL && replica_is (part, REPLICA_VERIFIED)
+           && !replica_is (part, REPLICA_BROKEN)
            && (part->follower.ack_due || replica_kept (self, part) == part->follower.matched
                || now - part->follower.acked_at >= self->config.resend);
 }
@@ -209,7 +210,7 @@ storage_flush (storage_t *self, uint64_t now)
         else if (part->role != ROLE_NONE && s_answers (self, part, now)) {
             replica_learn_synced (self, part, cluster->synced);
             replica_send_ack (self, part);
-        } else if (cluster->halt >= HALT_FULL)
+        } else if (cluster->halt >= HALT_FULL || replica_is (part, REPLICA_BROKEN))
             replica_decline (self, part, ZGRID_UNAVAILABLE);
     }
     for (uint32_t at = 0; at < cluster->outbox_count; at++)

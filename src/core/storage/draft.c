@@ -240,8 +240,12 @@ s_log (tree_draft_t *self, const tree_page_t *page, bytes_t key, uint64_t versio
         return;
     if (!page->freed)
         draft_describe (self, page, version, &logged);
-    log_entry_change (oplog_bytes (&self->part->log), logged.is_patch ? CHANGE_PATCH : change.kind,
-                      change.map, key, logged.first, logged.second, change.left);
+    buf_t *out = oplog_bytes (&self->part->log);
+    size_t at = out->size;
+    log_entry_change (out, logged.is_patch ? CHANGE_PATCH : change.kind, change.map, key, logged.first,
+                      logged.second, change.left);
+    if (!page->freed && !page->view.stored)
+        log_entry_cause (out, at, LOG_CAUSE_CREATED);
 }
 
 void

@@ -51,9 +51,11 @@ s_store_lease (op_context_t *call, const lease_address_t *address, const job_lea
     //  There is also room to remove the lease again, in case the pop cannot be stored.
     size_t change = LOG_ENTRY_CHANGE_HEAD + address->request.map.size + LEASE_KEY_SIZE;
     call_turn_to (call, &address->request);
+    call->command = LOG_CAUSE_CREATED;
     bool stored = call_open_group (call, 2 * change + head->size + lease->element.size)
                   && call_put (call, &(call_value_t) { buf_bytes (head), .second = lease->element }, deadline,
                                &version);
+    call->command = 0;
     call_turn_to (call, queue);
     return stored;
 }
