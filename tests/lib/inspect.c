@@ -69,7 +69,8 @@ s_digest_one (void *arg, slot_t *slot, entry_t *entry, uint64_t hash)
     s_digest_t *digest = arg;
     (void) slot;
     uint64_t own = hash_mix (hash ^ digest->map) + hash_key (digest->secret, entry_value (entry));
-    own = hash_mix (own + entry_version (entry) * 2 + (entry_deadline (entry) != 0));
+    own = hash_mix (own + entry_version (entry) * 4 + entry_is_collection (entry) * 2
+                    + (entry_deadline (entry) != 0));
     digest->sum += own;
 }
 

@@ -28,7 +28,7 @@ uint64_t
 storage_ap_digest (storage_t *self, uint32_t partition);
 
 //  A digest of what all copies of a partition must have in common: entries (key, value, version, whether
-//  there is a deadline) and sessions. Independent of their order.
+//  there is a deadline, whether it is a collection) and sessions. Independent of their order.
 uint64_t
 storage_partition_digest (storage_t *self, uint32_t partition);
 

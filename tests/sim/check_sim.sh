@@ -40,9 +40,12 @@ for copies in 2 3; do
     "$sim" --first 1 --count $few --copies $copies --jobs "$jobs" --watches --calls || exit 1
     "$sim" --first 1 --count $few --copies $copies --jobs "$jobs" --watches --disks || exit 1
     "$sim" --first 1 --count $few --copies $copies --jobs "$jobs" --watches --mishaps || exit 1
+    "$sim" --first 1 --count $few --copies $copies --jobs "$jobs" --collections --disks || exit 1
 done
 "$sim" --first 1 --count $((count / 50 + 100)) --jobs "$jobs" --need --watches || exit 1
 "$sim" --first 1 --count $((count / 50 + 40)) --jobs "$jobs" --need --mishaps --backup --locks --ap || exit 1
+"$sim" --first 1 --count $few --jobs "$jobs" --collections || exit 1
+"$sim" --first 1 --count $((count / 50 + 40)) --jobs "$jobs" --need --collections --mishaps --backup || exit 1
 #  A late repetition of the first request of a backup
 "$sim" --first 10727 --count 1 --copies 2 --mishaps --backup || exit 1
 "$sim" --first 1 --count $((count / 20 + 20)) --jobs "$jobs" --mishaps --exec --commits || exit 1

@@ -2,7 +2,8 @@
 #  Whole clusters of the cores on one thread: see tests/sim/README.md
 SIM_SOURCES = tests/sim/sim.h tests/sim/sim_actor.c tests/sim/sim_ap.c tests/sim/sim_check.c \
     tests/sim/sim_backup.c tests/sim/sim_mishap.c tests/sim/sim_scenario_disk.c \
-    tests/sim/sim_scenario_recover.c \
+    tests/sim/sim_scenario_recover.c tests/sim/sim_collection.c tests/sim/sim_collection_nodes.c \
+    tests/sim/sim_collection_model.c tests/sim/sim_collection_model.h \
     tests/sim/sim_client.c tests/sim/sim_commit.c tests/sim/sim_disk.c tests/sim/sim_exec.c tests/sim/sim_exec.h \
     tests/sim/sim_mixed.c tests/sim/sim_mixed.h tests/lib/serial.c tests/lib/serial.h $(INSPECT) \
     tests/sim/sim_head_start.c tests/sim/sim_kernel.c tests/sim/sim_large.c tests/sim/sim_large.h \
@@ -31,8 +32,9 @@ EXTRA_DIST += tests/sim/seeds.txt tests/sim/mutants.txt tests/sim/mutants.sh
 #  make soak-sim SECONDS=n: schedules that nobody has tried yet
 soak-sim: tests/sim/sim
 	seconds=$(or $(SECONDS),600); first=$$(date +%s)00000; for kind in 2 3 '2 --ap' '3 --ap' '2 --locks' '3 --locks' '2 --exec' '3 --exec' '2 --commits' '3 --commits' \
-	    '2 --watches --disks' '2 --mishaps' '3 --mishaps' '2 --backup --locks --ap' '2 --partial' '3 --partial'; do \
-	    tests/sim/sim --first $$first --copies $$kind --seconds $$((seconds / 16)) --jobs 2 || exit 1; done
+	    '2 --watches --disks' '2 --mishaps' '3 --mishaps' '2 --backup --locks --ap' '2 --partial' '3 --partial' \
+	    '2 --collections --mishaps' '3 --collections --backup'; do \
+	    tests/sim/sim --first $$first --copies $$kind --seconds $$((seconds / 18)) --jobs 2 || exit 1; done
 
 #  make soak SECONDS=n: so, and with real processes
 soak: soak-sim soak-live

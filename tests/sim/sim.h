@@ -28,6 +28,7 @@
 #define SIM_BACKUP_CLIENT 101 // Who makes backups, and restores one
 #define SIM_QUIET_CLIENT 102 // Who writes in scenarios, and gets no replies
 #define SIM_TRANSACT_CLIENT 150 // The clients that send TRANSACT, from there on
+#define SIM_COLLECTION_CLIENT 170 // The clients that use collections, from there on
 #define SIM_LOCK_CLIENT 200 // Who asks for locks, from there on
 #define SIM_COMMIT_CLIENT 300 // Who changes keys of several partitions together, from there on
 #define SIM_WATCH_CLIENT 1000 // The watchers and their writer, from there on
@@ -580,6 +581,37 @@ bool
     transact_side_settled (sim_t *sim, char *why, size_t size);
 
 //  ------------------------------------------------------------------------------------------------
+//  Collections and queues (sim_collection.c, sim_collection_nodes.c), if the plan has them
+
+typedef struct collection_side collection_side_t;
+struct collection_model;
+
+//  Takes ownership of `restored`, which is what a backup will bring. NULL: the cluster starts empty.
+void
+    collection_side_start (sim_t *sim, struct collection_model *restored);
+//  Starts the clients.
+void
+    collection_side_begin (sim_t *sim);
+void
+    collection_side_destroy (sim_t *sim);
+event_fn collection_side_on_reply;
+//  Call it when a log entry is committed for the first time.
+void
+    collection_side_committed (sim_t *sim, uint32_t partition, uint64_t seq, bytes_t entry);
+//  True if the clients have read every key, all leases have ended, and all garbage is freed.
+bool
+    collection_side_settled (sim_t *sim, char *why, size_t size);
+//  Returns what a backup up to these log entries must contain. The caller frees it.
+struct collection_model *
+    collection_side_save (const sim_t *sim, const uint64_t upto[SIM_PARTITIONS_MAX]);
+//  Fails if the primary lacks a node. Returns how many entries of the companion belong to no collection.
+uint64_t
+    collection_check_nodes (sim_t *sim, uint32_t partition);
+//  Fails if a command or a patch has found damage.
+void
+    collection_check_actor (const actor_t *actor);
+
+//  ------------------------------------------------------------------------------------------------
 //  Backups, and their restoring into another cluster (sim_backup.c), if the plan has them
 
 typedef struct backup_side backup_side_t;
@@ -589,6 +621,9 @@ void
     backup_side_start (sim_t *sim);
 bool
     backup_side_restores (const sim_t *sim);
+//  True if the backup contains that key.
+bool
+    backup_side_has (const sim_t *sim, const char *map, bytes_t key);
 void
     backup_side_destroy (backup_side_t **self_p);
 event_fn backup_side_on_reply;
@@ -714,6 +749,8 @@ const view_t *
     TOTAL (commits) TOTAL (commits_changed) TOTAL (commits_refused) TOTAL (commits_lost) \
     TOTAL (commits_resolved) TOTAL (commits_mixed) TOTAL (commits_undecided) \
     TOTAL (transacts) TOTAL (transacts_repeated) \
+    TOTAL (collection_requests) TOTAL (collection_retries) TOTAL (collections_expired) TOTAL (leases_ended) \
+    TOTAL (garbage_steps) TOTAL (inner_nodes) TOTAL (blobs) TOTAL (restored_nodes) \
     TOTAL (syncs) TOTAL (snapshots) TOTAL (torn) TOTAL (restarts) TOTAL (blackouts) TOTAL (full_disks) \
     TOTAL (recovered) TOTAL (cut_off) TOTAL (ranges_equal) TOTAL (ranges_replaced) \
     TOTAL (lost_disks) TOTAL (damages) TOTAL (moved_disks) TOTAL (outdated_disks) TOTAL (accepted_losses) \
@@ -765,6 +802,8 @@ struct plan {
     bool commits;   // Some change keys of several partitions together
     bool levels;    // Members of two releases: every other one of the first processes is old
     bool transacts; // Some clients send TRANSACT
+    bool collections;       // Some clients use collections and queues
+    bool large_collections; // One of them has inner nodes, and some elements exceed SESSION_RESULT_MAX
     bool calls;     // Routers execute some requests themselves
     bool disks;     // Members keep their data; and on these machines they do not
     uint64_t without_disk;
@@ -810,6 +849,7 @@ struct sim {
     ap_side_t *ap;      // NULL: no map in ap mode
     lock_side_t *locks; // NULL: no locks
     transact_side_t *transacts; // NULL: no client sends TRANSACT
+    collection_side_t *collections; // NULL: no collections
     commit_side_t *commits; // NULL: no transactions over several partitions
     backup_side_t *backup;  // NULL: no backups
     watch_side_t *watches;  // NULL: no watches
@@ -839,6 +879,7 @@ struct sim {
 #define SIDE_PARTIAL 4096u // One member is sick in some way, and then dies
 #define SIDE_ZONES 65536u // Members are in zones of unequal size
 #define SIDE_WATCHES 131072u // Watchers rebuild a map
+#define SIDE_COLLECTIONS 524288u // Clients use collections and queues
 
 //  Runs one schedule. why: at least 400 bytes.
 verdict_t
@@ -860,6 +901,8 @@ void
     plan_make (plan_t *plan, chance_t *chance, uint32_t copies);
 void
     plan_disks (plan_t *plan, chance_t *chance);
+void
+    plan_collections (plan_t *plan, chance_t *chance);
 void
     plan_mishaps (plan_t *plan, chance_t *chance);
 

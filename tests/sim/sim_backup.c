@@ -10,12 +10,14 @@
 #include <stdlib.h>
 
 #include "archive/archive_file.h"
+#include "collection/companion_name.h"
 #include "journal/journal_block.h"
 #include "lock/lock.h"
 #include "replication/archive.h"
 #include "replication/log_entry.h"
 #include "replication/snapshot_chunk.h"
 #include "sim.h"
+#include "sim_collection_model.h"
 #include "wire/slot.h"
 #include "wire/status.h"
 
@@ -24,10 +26,13 @@
 #define S_PREFIX "restored " // Of restored maps: the clients of the second cluster know nothing of them
 #define S_NAME 48
 #define S_LOCKS_MAX 8
+#define S_SLICES 3 // Requests that restore a partition, so that heads and their nodes arrive apart
 
 typedef struct {
     char map[S_NAME], key[S_NAME];
+    size_t key_size; // The keys of nodes are binary
     uint64_t version, left;
+    bool is_collection;
     buf_t value;
 } s_item_t;
 
@@ -57,8 +62,10 @@ struct backup_side {
     saved_ap_t ap[SIM_AP_KEYS];
     saved_lock_t locks[S_LOCKS_MAX]; // Of all partitions, while they are restored
     uint32_t locks_count;
-    uint32_t step;    // Of restoring: the partitions, then the keys in ap mode, then the locks
-    uint64_t sent_at; // The last request
+    uint32_t step;                   // Of restoring: the partitions, then the keys in ap mode, then the locks
+    uint32_t slice;                  // Of the partition of that step
+    collection_model_t *collections; // What the backup has of them, until the next cluster starts
+    uint64_t sent_at;                // The last request
     s_image_t saved[SIM_PARTITIONS_MAX], reading;
     uint32_t partitions; // Of the first cluster
     uint32_t partition;  // That is read, or restored
@@ -96,7 +103,10 @@ s_add_items (s_image_t *self, bytes_t chunk)
         self->items = realloc (self->items, (self->count + 1) * sizeof *self->items);
         assert (self->items && map.name.size + sizeof S_PREFIX <= 2 * S_NAME && entry.key.size < S_NAME);
         s_item_t *item = &self->items[self->count++];
-        *item = (s_item_t) { .version = entry.version, .left = entry.left };
+        *item = (s_item_t) { .key_size = entry.key.size,
+                             .version = entry.version,
+                             .left = entry.left,
+                             .is_collection = entry.is_collection };
         snprintf (item->map, S_NAME, "%.*s", (int) map.name.size, (const char *) map.name.data);
         memcpy (item->key, entry.key.data, entry.key.size);
         buf_add (&item->value, entry.value.data, entry.value.size);
@@ -203,12 +213,19 @@ s_replay (sim_t *sim, uint32_t partition, uint64_t upto)
     return image;
 }
 
+static bytes_t
+s_key (const s_item_t *item)
+{
+    return bytes_of (item->key, item->key_size);
+}
+
 static bool
 s_has (const s_image_t *self, const s_item_t *wanted)
 {
     for (const s_item_t *item = self->items; self->count && item < self->items + self->count; item++)
-        if (strcmp (item->map, wanted->map) == 0 && strcmp (item->key, wanted->key) == 0)
+        if (strcmp (item->map, wanted->map) == 0 && bytes_equal (s_key (item), s_key (wanted)))
             return item->version == wanted->version && !item->left == !wanted->left
+                   && item->is_collection == wanted->is_collection
                    && bytes_equal (buf_bytes (&item->value), buf_bytes (&wanted->value));
     return false;
 }
@@ -441,27 +458,42 @@ backup_side_committed (sim_t *sim, uint32_t partition, uint64_t seq, bytes_t ent
 //  ------------------------------------------------------------------------------------------------
 //  Restore
 
-//  What the backup has for a partition of this cluster.
-static s_image_t
-s_share (const sim_t *sim, uint32_t partition, buf_t *chunk)
+//  Encodes one of `slices` parts of what the backup has for a partition of this cluster. Collections keep
+//  their map, so that their clients can still use them.
+static void
+s_add_share (const sim_t *sim, uint32_t partition, uint32_t slice, uint32_t slices, buf_t *chunk)
 {
-    s_image_t share = { .count = 0 };
     for (const s_image_t *image = sim->backup->saved; image < sim->backup->saved + SIM_PARTITIONS_MAX;
          image++)
         for (uint32_t at = 0; at < image->count; at++) {
             const s_item_t *item = &image->items[at];
             char map[2 * S_NAME];
-            if (s_partition_of (sim, item->key) != partition)
+            if (at % slices != slice
+                || slot_partition (slot_of_key (s_key (item)), sim->plan.partitions) != partition)
                 continue;
-            snprintf (map, sizeof map, S_PREFIX "%s", item->map);
+            bool keeps_map = bytes_is (companion_owner (bytes_str (item->map)), MODEL_MAP);
+            snprintf (map, sizeof map, "%s%s", keeps_map ? "" : S_PREFIX, item->map);
             snapshot_chunk_add_map (chunk, &(snapshot_chunk_map_t) { bytes_str (map), 0 });
-            snapshot_chunk_add_entry (chunk, &(snapshot_chunk_entry_t) { bytes_str (item->key),
-                                                                         buf_bytes (&item->value),
-                                                                         item->version, item->left, 0 });
+            snapshot_chunk_add_entry (
+                chunk, &(snapshot_chunk_entry_t) { s_key (item), buf_bytes (&item->value), item->version,
+                                                   item->left, 0, item->is_collection });
         }
-    if (chunk->size)
-        s_add_items (&share, buf_bytes (chunk));
-    return share;
+}
+
+bool
+backup_side_has (const sim_t *sim, const char *map, bytes_t key)
+{
+    const s_image_t *image = &sim->backup->saved[slot_partition (slot_of_key (key), sim->backup->partitions)];
+    for (uint32_t at = 0; at < image->count; at++)
+        if (strcmp (image->items[at].map, map) == 0 && bytes_equal (s_key (&image->items[at]), key))
+            return true;
+    return false;
+}
+
+static uint32_t
+s_slices (const sim_t *sim)
+{
+    return sim->plan.collections ? S_SLICES : 1;
 }
 
 static void
@@ -519,11 +551,9 @@ s_store (sim_t *sim)
         snapshot_chunk_add_map (&chunk, &(snapshot_chunk_map_t) { bytes_str (SIM_AP_MAP), 0 });
         snapshot_chunk_add_entry (
             &chunk,
-            &(snapshot_chunk_entry_t) { bytes_str (ap->key), bytes_str (ap->value), ap->version, 0, 0 });
-    } else {
-        s_image_t share = s_share (sim, self->partition, &chunk);
-        s_clear (&share);
-    }
+            &(snapshot_chunk_entry_t) { bytes_str (ap->key), bytes_str (ap->value), .version = ap->version });
+    } else
+        s_add_share (sim, self->partition, self->slice, s_slices (sim), &chunk);
     s_send (sim, OP_RESTORE, NULL, chunk.size ? value_bytes (buf_bytes (&chunk)) : value_nil (),
             (options_t) { .given = 0 });
     buf_clear (&chunk);
@@ -535,6 +565,9 @@ s_stored (sim_t *sim, uint32_t slot)
 {
     backup_side_t *self = sim->backup;
     const process_t *process = process_at (sim, slot);
+    if (self->step < sim->plan.partitions && ++self->slice < s_slices (sim))
+        return;
+    self->slice = 0;
     if (s_step_lock (sim))
         lock_side_restored (sim, s_step_lock (sim));
     if (s_step_ap (sim) && process && process->started < self->sent_at)
@@ -565,6 +598,7 @@ s_restore (sim_t *sim)
         if (!self->restored) {
             clients_start (sim);
             lock_side_begin (sim);
+            collection_side_begin (sim);
         }
         self->restored = true;
     } else if (view->restoring & VIEW_EMPTIED)
@@ -573,24 +607,37 @@ s_restore (sim_t *sim)
         s_order (sim, view->restoring ? "empty" : "begin", view->restoring ? epoch : 2);
 }
 
+//  Returns the part of an image that no client has touched since it was restored. Reorders the image.
+static s_image_t
+s_untouched (const s_image_t *all)
+{
+    s_image_t part = *all;
+    part.count = 0;
+    for (uint32_t at = 0; at < all->count; at++) {
+        s_item_t item = all->items[at];
+        if (strncmp (item.map, S_PREFIX, strlen (S_PREFIX)) != 0)
+            continue;
+        all->items[at] = all->items[part.count];
+        all->items[part.count++] = item;
+    }
+    return part;
+}
+
 static void
 s_check_restored (sim_t *sim, uint32_t partition)
 {
     process_t *owner = process_of (sim, check_newest (sim)->parts[partition].primary);
     actor_t *actor = &owner->actors[partition % owner->actors_count];
     buf_t chunk = BUF_INIT;
-    s_image_t wanted = s_share (sim, partition, &chunk);
+    s_image_t share = { .count = 0 };
+    s_add_share (sim, partition, 0, 1, &chunk);
+    if (chunk.size)
+        s_add_items (&share, buf_bytes (&chunk));
     s_image_t all = s_image_of (sim, actor->storage, partition, partition / owner->actors_count,
                                 actor_moment (actor));
-    s_image_t found = all;
-    found.count = 0;
-    for (uint32_t at = 0; at < all.count; at++) { // Those of the clients go to the end
-        s_item_t item = all.items[at];
-        if (strncmp (item.map, S_PREFIX, strlen (S_PREFIX)) != 0)
-            continue;
-        all.items[at] = all.items[found.count];
-        all.items[found.count++] = item;
-    }
+    s_image_t found = s_untouched (&all), wanted = s_untouched (&share);
+    for (uint32_t at = 0; at < share.count; at++)
+        sim->totals.restored_nodes += is_companion (bytes_str (share.items[at].map));
     s_compare (sim, "restore", &found, &wanted);
     for (uint32_t at = 0; at < wanted.count; at++)
         if (wanted.items[at].version > sim->check.base[partition])
@@ -602,7 +649,7 @@ s_check_restored (sim_t *sim, uint32_t partition)
             sim_fail (sim, "restore: %s takes writes with smaller tokens than before", lock->key);
     sim->totals.restored_entries += found.count;
     s_clear (&all);
-    s_clear (&wanted);
+    s_clear (&share);
     buf_clear (&chunk);
 }
 
@@ -670,9 +717,11 @@ backup_side_start (sim_t *sim)
 {
     if (!sim->plan.backup)
         return;
-    if (sim->backup)
+    if (sim->backup) {
         s_begin_restoring (sim->backup);
-    else {
+        collection_side_start (sim, sim->backup->collections);
+        sim->backup->collections = NULL;
+    } else {
         sim->backup = calloc (1, sizeof *sim->backup);
         assert (sim->backup);
         sim->backup->partitions = sim->plan.partitions;
@@ -697,8 +746,13 @@ backup_side_settled (sim_t *sim, char *why, size_t size)
 void
 backup_side_check (sim_t *sim)
 {
-    if (sim->backup && !sim->backup->restores)
+    if (sim->backup && !sim->backup->restores) {
+        uint64_t upto[SIM_PARTITIONS_MAX];
+        for (uint32_t at = 0; at < SIM_PARTITIONS_MAX; at++)
+            upto[at] = sim->backup->saved[at].file.number;
+        sim->backup->collections = collection_side_save (sim, upto);
         ap_side_save (sim, sim->backup->ap);
+    }
     if (!backup_side_restores (sim))
         return;
     for (uint32_t at = 0; at < sim->plan.partitions; at++)
@@ -717,6 +771,7 @@ backup_side_destroy (backup_side_t **self_p)
         s_clear (&self->saved[at]);
     }
     s_clear (&self->reading);
+    free (self->collections);
     free (self);
     *self_p = NULL;
 }

@@ -327,6 +327,7 @@ check_committed (void *arg, uint32_t partition, uint64_t epoch, uint64_t seq, by
         *place = (committed_t) { content, epoch, sim->now };
         watch_side_committed (sim, partition, seq | base, entry);
         lock_side_committed (sim, partition, seq | base, entry);
+        collection_side_committed (sim, partition, seq | base, entry);
         backup_side_committed (sim, partition, seq | base, entry);
     }
     if (seq > check->last[partition])
@@ -407,6 +408,7 @@ void
 check_actor (actor_t *actor)
 {
     uint32_t step = actor->process->actors_count;
+    collection_check_actor (actor);
     for (uint32_t partition = actor->index; partition < actor->process->sim->plan.partitions;
          partition += step) {
         partition_state_t now = storage_partition_state (actor->storage, partition);

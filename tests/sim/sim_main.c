@@ -20,6 +20,7 @@
 //    sim --partial              instead of the usual faults: one member is sick in some way, and then dies
 //    sim --zones                and members are in zones, which the voters must follow
 //    sim --watches              and watchers rebuild a map
+//    sim --collections          and clients use collections and queues
 //    sim --need                 fails if no failover, join… happened in any of them
 //    sim --stop N               stops at the Nth schedule that is wrong (8 without it)
 //  With the rules of fault_rule.def compiled in as mutants (sim-mutants):
@@ -77,20 +78,21 @@ s_report (const s_options_t *options, uint64_t seed, const char *why)
     if (options->quiet)
         return;
     fprintf (stderr, "seed %" PRIu64 " copies %" PRIu32 "%s: %s\n", seed, options->copies,
-             options->sides & SIDE_PARTIAL    ? " partial"
-             : options->sides & SIDE_WATCHES  ? " watches"
-             : options->sides & SIDE_LOCKS    ? " locks"
-             : options->sides & SIDE_EXEC     ? " exec"
-             : options->sides & SIDE_AP       ? " ap"
-             : options->sides & SIDE_LEVELS   ? " levels"
-             : options->sides & SIDE_CALLS    ? " calls"
-             : options->sides & SIDE_COMMITS  ? " commits"
-             : options->sides & SIDE_TRANSACT ? " transact"
-             : options->sides & SIDE_DISKS    ? " disks"
-             : options->sides & SIDE_MISHAPS  ? " mishaps"
-             : options->sides & SIDE_BACKUP   ? " backup"
-             : options->sides & SIDE_ZONES    ? " zones"
-                                              : "",
+             options->sides & SIDE_PARTIAL       ? " partial"
+             : options->sides & SIDE_COLLECTIONS ? " collections"
+             : options->sides & SIDE_WATCHES     ? " watches"
+             : options->sides & SIDE_LOCKS       ? " locks"
+             : options->sides & SIDE_EXEC        ? " exec"
+             : options->sides & SIDE_AP          ? " ap"
+             : options->sides & SIDE_LEVELS      ? " levels"
+             : options->sides & SIDE_CALLS       ? " calls"
+             : options->sides & SIDE_COMMITS     ? " commits"
+             : options->sides & SIDE_TRANSACT    ? " transact"
+             : options->sides & SIDE_DISKS       ? " disks"
+             : options->sides & SIDE_MISHAPS     ? " mishaps"
+             : options->sides & SIDE_BACKUP      ? " backup"
+             : options->sides & SIDE_ZONES       ? " zones"
+                                                 : "",
              why);
 }
 
@@ -295,6 +297,21 @@ s_locks_missing (const totals_t *sum)
     return missing;
 }
 
+static bool
+s_collections_missing (const s_options_t *options, const totals_t *sum)
+{
+    bool missing = false;
+    S_NEED (collection_retries)
+    S_NEED (collections_expired)
+    S_NEED (leases_ended)
+    S_NEED (garbage_steps)
+    S_NEED (inner_nodes)
+    S_NEED (blobs)
+    if (options->sides & SIDE_BACKUP)
+        S_NEED (restored_nodes)
+    return missing;
+}
+
 //  Nothing that has not happened has been tested.
 static bool
 s_missing (const s_options_t *options, const totals_t *sum)
@@ -355,6 +372,8 @@ s_missing (const s_options_t *options, const totals_t *sum)
         S_NEED (restored_ap)
     if (options->sides & SIDE_LOCKS)
         missing = s_locks_missing (sum) || missing;
+    if (options->sides & SIDE_COLLECTIONS)
+        missing = s_collections_missing (options, sum) || missing;
 #undef S_NEED
     if (s_shared->right >= S_ENOUGH)
         missing = s_moves_missing (sum) || missing;
@@ -395,21 +414,23 @@ s_open (const char *name)
 static unsigned
 s_sides (const char *word)
 {
-    return strcmp (word, "ap") == 0         ? SIDE_AP
-           : strcmp (word, "locks") == 0    ? SIDE_LOCKS
-           : strcmp (word, "exec") == 0     ? SIDE_EXEC
-           : strcmp (word, "levels") == 0   ? SIDE_LEVELS
-           : strcmp (word, "calls") == 0    ? SIDE_CALLS
-           : strcmp (word, "commits") == 0  ? SIDE_COMMITS
-           : strcmp (word, "transact") == 0 ? SIDE_TRANSACT
-           : strcmp (word, "outage") == 0   ? SIDE_COMMITS | SIDE_DISKS
-           : strcmp (word, "disks") == 0    ? SIDE_DISKS
-           : strcmp (word, "mishaps") == 0  ? SIDE_MISHAPS
-           : strcmp (word, "backup") == 0   ? SIDE_BACKUP
-           : strcmp (word, "partial") == 0  ? SIDE_PARTIAL
-           : strcmp (word, "watches") == 0  ? SIDE_WATCHES
-           : strcmp (word, "zones") == 0    ? SIDE_ZONES
-                                            : 0;
+    return strcmp (word, "ap") == 0            ? SIDE_AP
+           : strcmp (word, "locks") == 0       ? SIDE_LOCKS
+           : strcmp (word, "exec") == 0        ? SIDE_EXEC
+           : strcmp (word, "levels") == 0      ? SIDE_LEVELS
+           : strcmp (word, "calls") == 0       ? SIDE_CALLS
+           : strcmp (word, "commits") == 0     ? SIDE_COMMITS
+           : strcmp (word, "transact") == 0    ? SIDE_TRANSACT
+           : strcmp (word, "outage") == 0      ? SIDE_COMMITS | SIDE_DISKS
+           : strcmp (word, "disks") == 0       ? SIDE_DISKS
+           : strcmp (word, "mishaps") == 0     ? SIDE_MISHAPS
+           : strcmp (word, "backup") == 0      ? SIDE_BACKUP
+           : strcmp (word, "partial") == 0     ? SIDE_PARTIAL
+           : strcmp (word, "watches") == 0     ? SIDE_WATCHES
+           : strcmp (word, "collections") == 0 ? SIDE_COLLECTIONS | SIDE_DISKS
+           : strcmp (word, "restores") == 0    ? SIDE_COLLECTIONS | SIDE_BACKUP
+           : strcmp (word, "zones") == 0       ? SIDE_ZONES
+                                               : 0;
 }
 
 static bool
@@ -611,16 +632,16 @@ static bool
 s_parse (s_options_t *options, int argc, char **argv)
 {
     static const struct option s_long[] = {
-        { "first", 1, NULL, 'f' },   { "count", 1, NULL, 'n' },     { "copies", 1, NULL, 'c' },
-        { "jobs", 1, NULL, 'j' },    { "trace", 0, NULL, 't' },     { "seeds", 1, NULL, 's' },
-        { "scale", 0, NULL, 'S' },   { "seconds", 1, NULL, 'T' },   { "need", 0, NULL, 'N' },
-        { "stop", 1, NULL, 'x' },    { "scenarios", 0, NULL, 'C' }, { "mutant", 1, NULL, 'm' },
-        { "mutants", 1, NULL, 'M' }, { "list", 0, NULL, 'l' },      { "ap", 0, NULL, 'A' },
-        { "locks", 0, NULL, 'L' },   { "exec", 0, NULL, 'X' },      { "levels", 0, NULL, 'V' },
-        { "calls", 0, NULL, 'B' },   { "commits", 0, NULL, 'P' },   { "disks", 0, NULL, 'D' },
-        { "mishaps", 0, NULL, 'H' }, { "backup", 0, NULL, 'K' },    { "zones", 0, NULL, 'Z' },
-        { "partial", 0, NULL, 'I' }, { "transact", 0, NULL, 'R' },  { "watches", 0, NULL, 'W' },
-        { NULL, 0, NULL, 0 }
+        { "first", 1, NULL, 'f' },       { "count", 1, NULL, 'n' },     { "copies", 1, NULL, 'c' },
+        { "jobs", 1, NULL, 'j' },        { "trace", 0, NULL, 't' },     { "seeds", 1, NULL, 's' },
+        { "scale", 0, NULL, 'S' },       { "seconds", 1, NULL, 'T' },   { "need", 0, NULL, 'N' },
+        { "stop", 1, NULL, 'x' },        { "scenarios", 0, NULL, 'C' }, { "mutant", 1, NULL, 'm' },
+        { "mutants", 1, NULL, 'M' },     { "list", 0, NULL, 'l' },      { "ap", 0, NULL, 'A' },
+        { "locks", 0, NULL, 'L' },       { "exec", 0, NULL, 'X' },      { "levels", 0, NULL, 'V' },
+        { "calls", 0, NULL, 'B' },       { "commits", 0, NULL, 'P' },   { "disks", 0, NULL, 'D' },
+        { "mishaps", 0, NULL, 'H' },     { "backup", 0, NULL, 'K' },    { "zones", 0, NULL, 'Z' },
+        { "partial", 0, NULL, 'I' },     { "transact", 0, NULL, 'R' },  { "watches", 0, NULL, 'W' },
+        { "collections", 0, NULL, 'O' }, { NULL, 0, NULL, 0 }
     };
     for (int option; (option = getopt_long (argc, argv, "", s_long, NULL)) != -1;) {
         uint64_t number = optarg ? strtoull (optarg, NULL, 10) : 0;
@@ -634,6 +655,8 @@ s_parse (s_options_t *options, int argc, char **argv)
             options->jobs = (uint32_t) number;
         else if (option == 'x')
             options->stop = number;
+        else if (option == 'O')
+            options->sides |= SIDE_COLLECTIONS;
         else if (option == 'T') {
             options->seconds = number;
             options->count = UINT64_MAX;

@@ -64,3 +64,15 @@ plan_mishaps (plan_t *plan, chance_t *chance)
     plan->reckless = chance_of (chance, 0.4);
     plan->return_wait = chance_of (chance, 0.3) ? 0 : chance_between (chance, 500, 5000);
 }
+
+//  Chunks stay small enough for writes to overtake them, but a migration must not take a minute.
+void
+plan_collections (plan_t *plan, chance_t *chance)
+{
+    plan->collections = true;
+    plan->large_collections = chance_of (chance, 0.2);
+    plan->memory_limit = 0;
+    uint64_t chunks = plan->pace / (plan->move_bytes ? plan->move_bytes : 20000);
+    plan->move_bytes = chance_between (chance, 1000, 4000) * (plan->large_collections ? 16 : 1);
+    plan->pace = chunks * plan->move_bytes;
+}

@@ -123,11 +123,12 @@ s_reply (void *arg, bytes_t route, const bytes_t *envelope, size_t envelope_coun
     uint32_t client;
     assert (route.size == sizeof client);
     memcpy (&client, route.data, sizeof client);
-    event_t *event = event_new (client >= SIM_WATCH_CLIENT      ? watch_side_on_reply
-                                : client >= SIM_COMMIT_CLIENT   ? commit_side_on_reply
-                                : client >= SIM_LOCK_CLIENT     ? lock_side_on_reply
-                                : client >= SIM_TRANSACT_CLIENT ? transact_side_on_reply
-                                                                : client_on_reply,
+    event_t *event = event_new (client >= SIM_WATCH_CLIENT        ? watch_side_on_reply
+                                : client >= SIM_COMMIT_CLIENT     ? commit_side_on_reply
+                                : client >= SIM_LOCK_CLIENT       ? lock_side_on_reply
+                                : client >= SIM_COLLECTION_CLIENT ? collection_side_on_reply
+                                : client >= SIM_TRANSACT_CLIENT   ? transact_side_on_reply
+                                                                  : client_on_reply,
                                 body);
     event->number = client;
     event->process = SIM_NOBODY;

@@ -98,6 +98,7 @@ s_on_look (sim_t *sim, event_t *event)
                      && lock_side_settled (sim, run->missing, sizeof run->missing)
                      && commit_side_settled (sim, run->missing, sizeof run->missing)
                      && watch_side_settled (sim, run->missing, sizeof run->missing)
+                     && collection_side_settled (sim, run->missing, sizeof run->missing)
                      && backup_side_settled (sim, run->missing, sizeof run->missing)) {
                 if (run->phase == PHASE_HEAL)
                     clients_judge (sim);
@@ -157,8 +158,11 @@ s_set_up (sim_t *sim)
     mishap_start (sim);
     ap_side_start (sim);
     lock_side_start (sim);
-    if (!restores)
+    if (!restores) {
         lock_side_begin (sim);
+        collection_side_start (sim, NULL);
+        collection_side_begin (sim);
+    }
     transact_side_start (sim);
     commit_side_start (sim);
     watch_side_start (sim);
@@ -187,6 +191,7 @@ s_tear_down (sim_t *sim)
     transact_side_destroy (sim);
     commit_side_destroy (sim);
     watch_side_destroy (sim);
+    collection_side_destroy (sim);
     check_destroy (sim);
     free (sim->network);
 }
@@ -200,6 +205,8 @@ s_plan (sim_t *sim, uint32_t copies, unsigned sides)
         sim->plan.zones = chance_next (&sim->chance) | UINT64_C (1) << 63;
         sim->plan.voters_max = chance_of (&sim->chance, 0.5) ? 3 : 5;
     }
+    if (sides & SIDE_COLLECTIONS)
+        plan_collections (&sim->plan, &sim->chance);
     sim->plan.backup = sides & SIDE_BACKUP;
     if (sim->plan.backup)
         sim->plan.memory_limit = 0;
@@ -285,9 +292,9 @@ sim_run (uint64_t seed, uint32_t copies, unsigned sides, unsigned trace, totals_
 {
     backup_side_t *backup = NULL;
     verdict_t verdict = s_live (seed, copies, sides, trace, totals, why, &backup);
+    sides &= SIDE_BACKUP | SIDE_MISHAPS | SIDE_LOCKS | SIDE_AP | SIDE_COLLECTIONS;
     if (backup && verdict == VERDICT_RIGHT)
-        verdict = s_live (seed, copies, sides & (SIDE_BACKUP | SIDE_MISHAPS | SIDE_LOCKS | SIDE_AP), trace,
-                          totals, why, &backup);
+        verdict = s_live (seed, copies, sides, trace, totals, why, &backup);
     backup_side_destroy (&backup);
     return verdict;
 }
