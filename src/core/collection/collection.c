@@ -5,8 +5,9 @@
 #include "redis/small_hash.h"
 
 #define S_FREED_AT_ONCE 8 // Nodes that a command frees itself
-#define S_SAMPLES 16      // Elements from which USAGE estimates
-#define S_ENTRY_BYTES 40  // Overhead of an entry and its slot in the index
+#define S_NAME_MAX 16
+#define S_SAMPLES 16     // Elements from which USAGE estimates
+#define S_ENTRY_BYTES 40 // Overhead of an entry and its slot in the index
 
 const collection_command_t collection_commands[COLLECTION_COMMANDS] = {
 #define COLLECTION_COMMAND(name, function, variant, type, arity, access, shape, event)                       \
@@ -16,14 +17,31 @@ const collection_command_t collection_commands[COLLECTION_COMMANDS] = {
 #undef COLLECTION_COMMAND
 };
 
+static bool
+s_has_name (const collection_command_t *command, bytes_t name)
+{
+    return command->size == name.size
+           && (memcmp (command->name, name.data, name.size) == 0 || word_is (name, command->name));
+}
+
+//  Each request looks its command up several times, so a table remembers where a name was found. Its entries
+//  are only guesses, which any thread may overwrite.
 const collection_command_t *
 collection_find (bytes_t name)
 {
-    const collection_command_t *end = collection_commands + COLLECTION_COMMANDS;
-    int initial = name.size ? name.data[0] & ~0x20 : 0;
-    for (const collection_command_t *command = collection_commands; command < end; command++)
-        if (command->size == name.size && command->name[0] == initial && word_is (name, command->name))
-            return command;
+    static uint8_t s_guesses[1024];
+    size_t hash = 0;
+    for (size_t at = 0; at < name.size && at < S_NAME_MAX; at++)
+        hash = hash * 31 + (name.data[at] & ~0x20u);
+    uint8_t *guess = &s_guesses[hash % sizeof s_guesses];
+    const collection_command_t *command = &collection_commands[__atomic_load_n (guess, __ATOMIC_RELAXED)];
+    if (s_has_name (command, name))
+        return command;
+    for (unsigned at = 0; at < COLLECTION_COMMANDS; at++)
+        if (s_has_name (&collection_commands[at], name)) {
+            __atomic_store_n (guess, (uint8_t) at, __ATOMIC_RELAXED);
+            return &collection_commands[at];
+        }
     return NULL;
 }
 

@@ -44,8 +44,10 @@ static bool
 s_read_index (tree_cursor_t *cursor, uint64_t index_key, uint64_t *key_p)
 {
     tree_item_t item;
-    return tree_read (cursor, &item) && item.key == index_key
-           && (bytes_take (&item.payload, key_p, sizeof *key_p) || pages_fail (cursor->pages, PAGES_DAMAGED));
+    if (!tree_read (cursor, &item) || item.key != index_key)
+        return false;
+    return (bytes_take (&item.payload, key_p, sizeof *key_p) && item.payload.size == 0)
+           || pages_fail (cursor->pages, PAGES_DAMAGED);
 }
 
 static bool
@@ -82,12 +84,11 @@ s_add (pages_t *pages, s_place_t *place, uint64_t key, bytes_t member)
            && s_insert_member (pages, key, member);
 }
 
+//  The index item keeps its size, so the member's cursor stays valid.
 static bool
 s_rescore (pages_t *pages, s_place_t *place, uint64_t key, bytes_t member)
 {
-    bool found;
     return tree_replace (&place->index, &(bytes_t) { (uint8_t *) &key, sizeof key }, 1)
-           && tree_seek_item (&place->member, pages, (tree_item_t) { place->key, member }, &found)
            && tree_remove (&place->member) && s_insert_member (pages, key, member);
 }
 

@@ -2,6 +2,9 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "tree.h"
 
+#define S_CACHE_LINE 64
+#define S_TIES_SCANNED 6 // Items with an equal sort key that are compared one by one
+
 static bool
 s_damaged (pages_t *pages)
 {
@@ -20,6 +23,32 @@ s_item_size (const pages_t *pages, const tree_level_t *leaf, size_t at)
     return tree_item_size (pages->width, leaf->node.data + at, leaf->node.data + leaf->node.size);
 }
 
+//  Skips up to *most_p items of a leaf, and subtracts them. Stops before an item whose sort key is at least
+//  *key, unless `key` is NULL. Returns NULL at a malformed item.
+//
+//  Neighbors often have the same size. The inner loop bets on that, so that the processor need not wait for
+//  each item's size before it can load the next.
+static inline const uint8_t *
+s_skip_items (size_t width, const uint8_t *item, const uint8_t *end, const uint64_t *key, uint32_t *most_p)
+{
+    uint32_t most = *most_p;
+    while (most && item < end) {
+        size_t size = tree_item_size (width, item, end);
+        if (size == 0)
+            return NULL;
+        if (key && bytes_load8 (item) >= *key)
+            break;
+        const uint8_t first = item[width], *last = end - size;
+        do {
+            item += size;
+            most--;
+        } while (most && item <= last && item[width] == first && first < 0x80
+                 && (!key || bytes_load8 (item) < *key));
+    }
+    *most_p = most;
+    return item;
+}
+
 bool
 tree_read_child (pages_t *pages, const uint8_t *link, bool is_leaf, page_view_t *child)
 {
@@ -35,8 +64,12 @@ s_descend (tree_cursor_t *self, int depth)
     const tree_level_t *parent = &self->levels[depth];
     tree_level_t *child = &self->levels[depth + 1];
     child->start = child->at = 0;
-    return tree_read_child (self->pages, parent->node.data + parent->at, depth + 1 == self->leaf,
-                            &child->node);
+    if (!tree_read_child (self->pages, parent->node.data + parent->at, depth + 1 == self->leaf, &child->node))
+        return false;
+    //  The lower nodes of a large tree are rarely cached, and their cache misses should overlap.
+    for (size_t at = S_CACHE_LINE; depth > 0 && at < child->node.size; at += S_CACHE_LINE)
+        __builtin_prefetch (child->node.data + at);
+    return true;
 }
 
 static bool
@@ -96,14 +129,11 @@ tree_seek_rank (tree_cursor_t *self, pages_t *pages, uint32_t rank, uint64_t key
             return false;
     }
     tree_level_t *leaf = &self->levels[self->leaf];
-    size_t at = rank == total ? leaf->node.size : leaf->start;
-    for (uint32_t left = rank == total ? 0 : rank; left; left--) {
-        size_t size = s_item_size (pages, leaf, at);
-        if (size == 0)
-            return s_damaged (pages);
-        at += size;
-    }
-    leaf->at = at;
+    const uint8_t *end = leaf->node.data + leaf->node.size, *item = end;
+    if (rank != total
+        && (!(item = s_skip_items (pages->width, leaf->node.data + leaf->start, end, NULL, &rank)) || rank))
+        return s_damaged (pages);
+    leaf->at = (size_t) (item - leaf->node.data);
     return true;
 }
 
@@ -124,33 +154,42 @@ tree_seek_key (tree_cursor_t *self, pages_t *pages, uint64_t key)
             return false;
     }
     tree_level_t *leaf = &self->levels[self->leaf];
-    const uint8_t *item = leaf->node.data + leaf->start, *end = leaf->node.data + leaf->node.size;
-    for (size_t size; item < end; item += size) {
-        if ((size = tree_item_size (sizeof key, item, end)) == 0)
-            return s_damaged (pages);
-        if (bytes_load8 (item) >= key)
-            break;
-    }
+    const uint8_t *item = s_skip_items (sizeof key, leaf->node.data + leaf->start,
+                                        leaf->node.data + leaf->node.size, &key, &(uint32_t) { UINT32_MAX });
+    if (!item)
+        return s_damaged (pages);
     leaf->at = (size_t) (item - leaf->node.data);
     return true;
 }
 
-//  Payloads are never separators in inner nodes, so items with equal sort keys are bisected by rank.
+//  Compares the item at the cursor with `item`. The end of the tree comes after everything.
+static int
+s_compare_next (const tree_cursor_t *self, tree_item_t item)
+{
+    tree_cursor_t probe;
+    tree_item_t there = { .key = 0 };
+    tree_copy_cursor (&probe, self);
+    bool has_key = tree_peek (&probe, &there.key) && there.key == item.key && tree_read (&probe, &there);
+    return has_key ? bytes_compare (there.payload, item.payload) : 1;
+}
+
+//  Payloads are never separators in inner nodes, so a long run of equal sort keys is bisected by rank.
 bool
 tree_seek_item (tree_cursor_t *self, pages_t *pages, tree_item_t item, bool *found_p)
 {
-    tree_cursor_t probe;
     tree_item_t there;
     *found_p = false;
     if (!tree_seek_key (self, pages, item.key))
         return false;
-    tree_copy_cursor (&probe, self);
-    if (!tree_peek (&probe, &there.key) || there.key != item.key || !tree_read (&probe, &there))
-        return pages->status == PAGES_OK;
-    int order = bytes_compare (there.payload, item.payload);
+    int order = s_compare_next (self, item);
+    const tree_level_t *leaf = &self->levels[self->leaf];
+    for (int step = 0; order < 0 && step < S_TIES_SCANNED && leaf->at < leaf->node.size; step++) {
+        tree_skip (self);
+        order = s_compare_next (self, item);
+    }
     *found_p = order == 0;
     if (order >= 0)
-        return true;
+        return pages->status == PAGES_OK;
     uint32_t low = tree_rank (self) + 1;
     uint32_t high = item.key == UINT64_MAX ? tree_count (pages) : tree_rank_of_key (pages, item.key + 1);
     while (low < high) {
@@ -174,8 +213,11 @@ tree_count_part (pages_t *pages, bytes_t part, bool is_leaf)
     uint32_t count = 0;
     for (size_t step = tree_link_size (pages); !is_leaf && (size_t) (end - item) >= step; item += step)
         count += bytes_load4 (item + TREE_LINK_COUNT);
-    for (size_t size; is_leaf && (size = tree_item_size (pages->width, item, end)); item += size)
-        count++;
+    if (is_leaf) {
+        uint32_t left = UINT32_MAX;
+        item = s_skip_items (pages->width, item, end, NULL, &left);
+        count = UINT32_MAX - left;
+    }
     if (item != end)
         s_damaged (pages);
     return count;

@@ -19,7 +19,8 @@ s_head (resp_writer_t writer, char kind, uint64_t number, bool minus)
     while (number /= 10);
     if (minus)
         text[--at] = '-';
-    text[--at] = kind;
+    if (kind)
+        text[--at] = kind;
     buf_add (writer.out, text + at, sizeof text - at);
 }
 
@@ -118,10 +119,18 @@ void
 resp_write_double (resp_writer_t writer, double number)
 {
     char text[40];
+    //  Most scores are whole numbers, for which snprintf is much slower.
+    if (number >= 1 && number < 1e17 && !islessgreater (number, (double) (int64_t) number)) {
+        uint64_t whole = (uint64_t) number, digits = 0;
+        for (uint64_t rest = whole; rest; rest /= 10)
+            digits++;
+        s_head (writer, writer.protocol < 3 ? '$' : ',', writer.protocol < 3 ? digits : whole, false);
+        if (writer.protocol < 3)
+            s_head (writer, 0, whole, false);
+        return;
+    }
     if (isinf (number))
         snprintf (text, sizeof text, "%s", number < 0 ? "-inf" : "inf");
-    else if (fabs (number) < 1e15 && fabs (number) >= 1 && !islessgreater (number, (double) (int64_t) number))
-        snprintf (text, sizeof text, "%lld", (long long) number); // Much faster, and most scores are whole
     else
         snprintf (text, sizeof text, "%.17g", number);
     if (writer.protocol < 3)

@@ -700,7 +700,7 @@ s_announce (op_context_t *call, bool is_new, uint32_t before)
                         call->place.entry, call->place.hash);
     CALL_COUNT (call, puts);
     size_t size = call->place.key.size + entry_value (call->place.entry).size;
-    if (self->op_stats && big_entries_wants (&self->op_stats->big, size))
+    if (self->op_stats && !call->type && big_entries_wants (&self->op_stats->big, size))
         big_entries_add (&self->op_stats->big, call->map->number, call->store->partition, call->place.hash,
                          call->place.key, size);
     if (self->feeding)
