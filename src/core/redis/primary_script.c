@@ -312,6 +312,17 @@ s_new (const gateway_config_t *config, const storage_t *storage)
     return NULL;
 }
 
+//  Any client can send a RUN, and only its own map has been checked against the user's permissions. Besides,
+//  the sandbox calls that map database 0, so COPY with DB would confuse it with the real one.
+static bool
+s_stays_in_map (const script_job_t *job)
+{
+    for (const script_step_t *step = job->steps; step < job->steps + job->count; step++)
+        if (!step->is_script && !rehearsal_is_for_scripts (step->args, step->count))
+            return false;
+    return true;
+}
+
 static void
 s_run (op_context_t *call, const void *config, void **state_p)
 {
@@ -324,7 +335,7 @@ s_run (op_context_t *call, const void *config, void **state_p)
         call_malformed (call, "RUN is internal; send scripts with the Redis protocol");
     else if (status != ZGRID_OK)
         call_answer (call, status, value_nil (), 0);
-    else if (memchr (map.data, 0, map.size) || bytes_is (map, WIRE_INTENT_MAP)
+    else if (memchr (map.data, 0, map.size) || bytes_is (map, WIRE_INTENT_MAP) || !s_stays_in_map (&self->job)
              || (self->job.scripts && !((const gateway_config_t *) config)->interpreter))
         s_decline (call, PRIMARY_SCRIPT_DECLINED);
     else

@@ -402,17 +402,29 @@ s_is_possible (const command_t *command, uint32_t count)
     return false;
 }
 
+static const command_t *
+s_look_up (const bytes_t *args, uint32_t count)
+{
+    const command_t *command = command_find (args[0]);
+    if (command && command->state == COMMAND_CONTAINER && count > 1)
+        command = command_find_sub (command, args[1]);
+    return command && command->state != COMMAND_ABSENT ? command : NULL;
+}
+
+bool
+rehearsal_is_for_scripts (const bytes_t *args, uint32_t count)
+{
+    const command_t *command = s_look_up (args, count);
+    return command && s_is_possible (command, count);
+}
+
 //  The command, or an error text.
 static const command_t *
 s_find (const rehearsal_t *self, const bytes_t *args, uint32_t count, const char **why)
 {
-    const command_t *command = command_find (args[0]);
+    const command_t *command = s_look_up (args, count);
     *why = s_unknown;
-    if (!command || command->state == COMMAND_ABSENT)
-        return NULL;
-    if (command->state == COMMAND_CONTAINER && count > 1)
-        command = command_find_sub (command, args[1]);
-    if (!command || command->state == COMMAND_ABSENT)
+    if (!command)
         return NULL;
     *why = "ERR Wrong number of args calling Redis command from script";
     if (!command_has_arity (command, count))

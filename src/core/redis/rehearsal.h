@@ -61,6 +61,9 @@ rehearsal_enter (rehearsal_t *self, const rehearsal_caller_t *caller);
 void
 rehearsal_end (rehearsal_t *self);
 
+//  True if a script may call this command. Such commands touch only their keys in the current database.
+bool
+rehearsal_is_for_scripts (const bytes_t *args, uint32_t count);
 //  Executes a command. *reply: in RESP, with a zero behind it, valid until the next call. False: there is no
 //  memory, too many keys are missing, or a page of a listing is.
 bool

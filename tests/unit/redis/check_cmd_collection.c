@@ -2,10 +2,12 @@
 //  conversion of small hashes.
 //  SPDX-License-Identifier: MPL-2.0
 #include <stdio.h>
+#include <zgrid_error.h>
 
 #include "collection/collection.h"
 #include "lib/redis_rig.h"
 #include "lib/test.h"
+#include "redis/primary_script.h"
 
 #define S_WRONG_TYPE "-WRONGTYPE Operation against a key holding the wrong kind of value"
 
@@ -131,4 +133,36 @@ TEST (a_watched_collection_aborts_a_transaction)
     s_do ("WATCH a");
     redis_rig_send (&s_rig, 1, bytes_str ("LSET a 150 x\r\n"));
     redis_rig_says (&s_rig, "MULTI\r\nLPOP a\r\nEXEC\r\n", "+OK\r\n+QUEUED\r\n*-1\r\n");
+}
+
+TEST (a_transaction_at_the_primary_copies_into_the_right_database)
+{
+    s_do ("SELECT 3");
+    s_do ("RPUSH {t}a x y");
+    s_do ("MULTI\r\nCOPY {t}a {t}b DB 0\r\nLMOVE {t}a {t}c LEFT LEFT\r\nEXEC");
+    redis_rig_words (&s_rig, "EXISTS {t}b", ":0");
+    s_do ("SELECT 0");
+    redis_rig_words (&s_rig, "LLEN {t}b", ":2");
+}
+
+TEST (a_run_from_a_client_cannot_write_to_another_map)
+{
+    const bytes_t args[] = { bytes_str ("DM.PUT"), bytes_str ("other"), bytes_str ("k"), bytes_str ("v") };
+    script_step_t step = { .args = args, .count = 4 };
+    buf_t job = BUF_INIT, body = BUF_INIT, out = BUF_INIT;
+    primary_script_encode (&(script_job_t) { .steps = &step, .count = 1 }, NULL, false, &job);
+    wire_begin (&body);
+    wire_request (&body, 1, OP_RUN, bytes_str ("mine"), &args[2],
+                  &(value_t) { .kind = VALUE_TREE, .bytes = buf_bytes (&job) }, NULL);
+    request_batch_t batch = { .moment = s_rig.moment };
+    ck_assert (wire_open (buf_bytes (&body), &batch.reader));
+    reply_t reply;
+    storage_batch (s_rig.storage, &batch, &out, SIZE_MAX);
+    mp_reader_t replies = mp_of (buf_bytes (&out));
+    ck_assert (wire_next_reply (&replies, &reply) == WIRE_RECORD);
+    ck_assert_uint_eq (reply.status, ZGRID_MISMATCH);
+    ck_assert_uint_eq (storage_stats (s_rig.storage)->entries, 0);
+    buf_clear (&job);
+    buf_clear (&body);
+    buf_clear (&out);
 }
