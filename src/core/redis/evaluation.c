@@ -527,9 +527,11 @@ s_primary_replied (redis_request_t *request, const reply_t *reply, uint64_t mark
     gateway_t *gateway = request->gateway;
     int64_t reason = reply->value.kind == VALUE_INT ? reply->value.integer : PRIMARY_SCRIPT_DECLINED;
     uint64_t hash = s_script_hash (self);
+    char error[WIRE_ERROR_MAX];
+    wire_reply_text (reply, error);
     if (reply->status == ZGRID_NOTFOUND && !mark)
         s_offer (self, true);
-    else if (reply->status == ZGRID_MISMATCH) {
+    else if (reply->status == ZGRID_MISMATCH && !error[0]) {
         if (reason == PRIMARY_SCRIPT_SPANS && self->job.steps[0].is_script) {
             gateway->scripting->spanning[hash % S_SPANNING].hash = hash;
             gateway->scripting->spanning[hash % S_SPANNING].until = gateway->moment.now + S_SPANNING_MS;

@@ -7,8 +7,9 @@
 //      reply   = [lines logged, log, (reply, messages)…]
 //
 //  A key count of 0 stands for a command of a transaction. A script is given by its SHA-1 in hexadecimal
-//  digits, or by an array that holds its text. NOTFOUND asks for the text. MISMATCH means that nothing was
-//  done and the gateway has to run the job itself; its value is a primary_script_reason_t.
+//  digits, or by an array that holds its text. NOTFOUND asks for the text. MISMATCH without an error text
+//  means that nothing was done and the gateway has to run the job itself; its value is a
+//  primary_script_reason_t.
 //  SPDX-License-Identifier: MPL-2.0
 #ifndef PRIMARY_SCRIPT_H_INCLUDED
 #define PRIMARY_SCRIPT_H_INCLUDED

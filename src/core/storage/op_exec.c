@@ -510,7 +510,8 @@ s_reply (op_context_t *call, uint32_t count, const buf_t *replies)
     wire_reply (call->out, call->request->id, ZGRID_OK, value_nil (), call->partition->sequence, &meta);
 }
 
-//  The records have succeeded in the script's sandbox, so one can only fail here for lack of memory or space.
+//  The records have succeeded in the script's sandbox. One can still fail here for lack of memory or space,
+//  or because the map has a default TTL. The refusal always has a text, unlike a RUN that was declined.
 static void
 s_answer_script (s_exec_t *self, const buf_t *replies)
 {
@@ -519,13 +520,15 @@ s_answer_script (s_exec_t *self, const buf_t *replies)
     reply_t reply = { .status = ZGRID_OK };
     char text[WIRE_ERROR_MAX];
     while (self->failed && reply.status == ZGRID_OK && wire_next_reply (&reader, &reply) == WIRE_RECORD)
-        ;
+        if (reply.status == ZGRID_NOTFOUND) // That is no failure, and would ask for the script's text
+            reply.status = ZGRID_OK;
     if (!self->failed) {
         call_answer (call, ZGRID_OK, *self->answer, call->group_version);
         return;
     }
     wire_reply_text (&reply, text);
-    call_refuse (call, reply.status == ZGRID_OK ? ZGRID_NOMEM : reply.status, text);
+    call_refuse (call, reply.status == ZGRID_OK ? ZGRID_NOMEM : reply.status,
+                 text[0] ? text : "one of the script's changes failed; the others were made");
     if (call->partition->sequence != call->before) // It must not run again, so the reply has to be recorded
         call->status = ZGRID_OK;
 }

@@ -8,6 +8,7 @@
 #include "lib/redis_rig.h"
 #include "lib/test.h"
 #include "redis/primary_script.h"
+#include "storage/map.h"
 
 #define S_WRONG_TYPE "-WRONGTYPE Operation against a key holding the wrong kind of value"
 
@@ -165,4 +166,16 @@ TEST (a_run_from_a_client_cannot_write_to_another_map)
     buf_clear (&job);
     buf_clear (&body);
     buf_clear (&out);
+}
+
+//  The sandbox does not know the map's default TTL, so EXPIRE NX succeeds there and fails at the primary.
+TEST_LOOP (a_job_whose_change_fails_at_the_primary_does_not_run_again, 0, 2)
+{
+    s_do ("RPUSH {t}a x y z");
+    map_find (s_rig.storage, bytes_str (s_rig.config.map))->ttl = 100000;
+    s_do ("MULTI");
+    if (_i) // A copy to another slot of the partition first removes its destination, which is absent
+        s_do ("COPY {t}a n2");
+    s_do ("LMOVE {t}a {t}b LEFT LEFT\r\nEXPIRE {t}b 10 NX\r\nEXEC");
+    redis_rig_words (&s_rig, "LLEN {t}b", ":1");
 }
