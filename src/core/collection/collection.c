@@ -65,6 +65,23 @@ collection_command_of (value_t words)
     return s_read_command (words, &reader, &count);
 }
 
+//  ZADD with INCR is ZINCRBY. Its options come before the first score.
+bool
+collection_reveals (value_t words)
+{
+    mp_reader_t reader;
+    uint32_t count;
+    bytes_t word;
+    const collection_command_t *command = s_read_command (words, &reader, &count);
+    if (command != &collection_commands[COLLECTION_ZADD])
+        return command && command->access & ACCESS_REVEALS;
+    while (count-- && mp_bytes (&reader, &word))
+        if (!word_is (word, "NX") && !word_is (word, "XX") && !word_is (word, "GT") && !word_is (word, "LT")
+            && !word_is (word, "CH"))
+            return word_is (word, "INCR");
+    return false;
+}
+
 bool
 collection_decode (collection_op_t *op, value_t words, buf_t *scratch)
 {

@@ -63,6 +63,9 @@ collection_find (bytes_t name);
 //  Finds the command of the value of a QUERY or UPDATE. NULL: it is malformed or unknown.
 const collection_command_t *
 collection_command_of (value_t words);
+//  True if the value of an UPDATE asks for stored data, and so needs the permission to read.
+bool
+collection_reveals (value_t words);
 //  Its name for the TYPE command.
 const char *
 collection_type_name (collection_type_t type);

@@ -174,9 +174,7 @@ permission_check_options (const user_t *user, const request_t *request, const op
     uint32_t rights = op_info (request->op)->rights;
     if (options->given & OPT_get)
         rights |= RIGHT_READ;
-    const collection_command_t *command = request->op == OP_UPDATE ? collection_command_of (request->value)
-                                                                   : NULL;
-    if (command && command->access & ACCESS_REVEALS)
+    if (request->op == OP_UPDATE && collection_reveals (request->value))
         rights |= RIGHT_READ;
     if (options->given & OPT_locks)
         rights |= RIGHT_LOCK;

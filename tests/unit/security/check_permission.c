@@ -78,6 +78,28 @@ TEST (every_operation_needs_its_rights)
     }
 }
 
+TEST (an_update_that_returns_stored_data_needs_the_right_to_read)
+{
+    static const struct {
+        uint32_t rights;
+        const char *words[6];
+    } cases[] = { { RIGHT_WRITE, { "RPUSH", "a" } },
+                  { RIGHT_BOTH, { "LPOP" } },
+                  { RIGHT_WRITE, { "ZADD", "XX", "1", "INCR" } },
+                  { RIGHT_BOTH, { "ZADD", "XX", "incr", "0", "member" } } };
+    for (size_t at = 0; at < sizeof cases / sizeof cases[0]; at++) {
+        uint32_t count = 0;
+        while (cases[at].words[count])
+            count++;
+        buf_reset (&s_value);
+        wire_add_array (&s_value, count);
+        for (uint32_t word = 0; word < count; word++)
+            wire_add_text (&s_value, cases[at].words[word]);
+        s_needs (cases[at].rights, OP_UPDATE,
+                 &(value_t) { .kind = VALUE_TREE, .bytes = buf_bytes (&s_value) }, NULL);
+    }
+}
+
 TEST (nobody_may_do_anything)
 {
     for (unsigned op = 1; op < OP_LIMIT; op++) {
