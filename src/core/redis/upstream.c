@@ -497,8 +497,9 @@ s_detach (upstream_t *self, s_slot_t *it)
     const redis_connection_t *connection = it->request->connection;
     mp_reader_t reader = mp_of (s_record_of (it));
     request_t lock;
-    if (it->detached || (connection && !connection->finished) || s_is_queued (it)
-        || wire_next_request (&reader, &lock) != WIRE_RECORD || lock.op != OP_LOCK)
+    //  s_is_queued walks the whole queue, so it must not be called for each of many WAIT records.
+    if (it->detached || (connection && !connection->finished)
+        || wire_next_request (&reader, &lock) != WIRE_RECORD || lock.op != OP_LOCK || s_is_queued (it))
         return;
     buf_t record = BUF_INIT;
     wire_request (&record, lock.id, OP_LOCK, lock.map, &lock.key, NULL, &detach);
