@@ -7,7 +7,8 @@
 #define S_KEEP (256u << 10) // Buffer size that is kept between commands
 #define S_REPLY_SLACK 65536 // A reply may exceed limits.value_max by this much, so that any element fits
 #define S_RADIUS_MAX 4096
-#define S_PREFETCH (48u << 10) // Bytes of nodes that a script gets before it asks for any
+#define S_NEIGHBORS_MAX (1u << 18) // Lookups within all radii of one request; the radius is only a hint
+#define S_PREFETCH (48u << 10)     // Bytes of nodes that a script gets before it asks for any
 
 static void
 s_prepare (op_context_t *call, collection_op_t *op)
@@ -213,14 +214,19 @@ s_trace_wanted (op_context_t *call, collection_op_t *op)
     mp_reader_t wanted = mp_of (call->request->value.bytes);
     value_t words = { .kind = VALUE_TREE };
     uint32_t count;
-    uint64_t number, radius;
+    uint64_t number, radius, neighbors = S_NEIGHBORS_MAX, last_number = 0, last_radius = 0;
     page_view_t node;
     if (call->request->value.kind != VALUE_TREE || !mp_array (&wanted, &count))
         return;
-    while (!mp_at_end (&wanted) && mp_uint (&wanted, &number) && mp_uint (&wanted, &radius)
-           && mp_raw (&wanted, &words.bytes)) {
+    while (!call->storage->draft.trace->is_incomplete && !mp_at_end (&wanted) && mp_uint (&wanted, &number)
+           && mp_uint (&wanted, &radius) && mp_raw (&wanted, &words.bytes)) {
         bool opened = pages_open (op->pages, op->key, &op->stored.value, COLLECTION_NONE);
-        radius = sooner (radius, S_RADIUS_MAX);
+        //  A script that pops in a loop asks for the same node once for each pop.
+        bool is_repeated = number == last_number && radius == last_radius;
+        last_number = number;
+        last_radius = radius;
+        radius = is_repeated ? 0 : sooner (sooner (radius, S_RADIUS_MAX), neighbors / 2);
+        neighbors -= 2 * radius;
         for (uint64_t at = 0; opened && at <= 2 * radius; at++)
             pages_find (op->pages, (number - radius + at) % (UINT64_C (1) << 8 * PAGES_NUMBER_SIZE), &node);
         if (collection_decode (op, words, &call->storage->arguments))

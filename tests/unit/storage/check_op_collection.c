@@ -182,3 +182,26 @@ TEST (too_many_removals_at_once_are_refused)
     ck_assert_uint_eq (rig_command (&s_rig, "LTRIM k 0 4").status, ZGRID_OK);
     RIG_EXPECT (&s_rig, "5", "LREM k 0 a");
 }
+
+//  The nodes of the list are within the last radius, but the earlier ones have used up the lookups.
+TEST (a_request_for_nodes_does_a_limited_number_of_lookups)
+{
+    buf_t wanted = BUF_INIT;
+    s_fill ("k", 1000);
+    for (unsigned far = 0; far <= 100; far += 100) {
+        buf_reset (&wanted);
+        wire_add_array (&wanted, 3 * (far + 1));
+        for (unsigned at = 0; at <= far; at++) {
+            wire_add_uint (&wanted, at < far ? 100000 + at : 1);
+            wire_add_uint (&wanted, 4096);
+            wire_add_nil (&wanted);
+        }
+        rig_request_t request = rig_words (OP_GET, "k", NULL, "");
+        request.options.given |= OPT_nodes;
+        request.value = (value_t) { .kind = VALUE_TREE, .bytes = buf_bytes (&wanted) };
+        answer_t answer = rig_ask (&s_rig, &request);
+        ck_assert_uint_eq (answer.status, ZGRID_OK);
+        ck_assert (far ? answer.value.bytes.size < 20000 : answer.value.bytes.size > 100000);
+    }
+    buf_clear (&wanted);
+}
