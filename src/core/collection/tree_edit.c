@@ -243,10 +243,12 @@ tree_replace (tree_cursor_t *self, const bytes_t *parts, size_t count)
     if (size == 0)
         return false;
     const tree_level_t *leaf = &self->levels[self->leaf];
-    //  The inner nodes change only if the leaf has to be split.
+    //  The inner nodes change only if the leaf has to be split. The head gets a new version all the same, and
+    //  an empty splice keeps it from being logged whole.
     if (leaf->node.size - removed + size <= PAGE_SIZE_MAX) {
         tree_page_t *node = pages_edit (pages, &leaf->node);
-        return node && pages_splice (pages, node, leaf->at, removed, bytes_of (item, size));
+        return node && pages_splice (pages, node, leaf->at, removed, bytes_of (item, size))
+               && (pages->head->patch_size || pages_splice (pages, pages->head, 0, 0, s_nothing));
     }
     return s_edit_path (&path, self, 0, removed)
            && pages_splice (pages, path.nodes[path.leaf], leaf->at, removed, bytes_of (item, size))

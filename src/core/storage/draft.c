@@ -155,14 +155,27 @@ draft_describe (const tree_draft_t *self, const tree_page_t *page, uint64_t vers
     change->first = bytes_of (change->header, is_repeated ? sizeof change->header : sizeof change->header[0]);
 }
 
+static size_t
+s_logged_size (const tree_draft_t *self, const tree_page_t *page, uint64_t version)
+{
+    size_t patch = s_patch (self, page, version).size;
+    return patch ? 2 * sizeof (uint64_t) + patch : page->view.size;
+}
+
+size_t
+draft_head_log_size (const tree_draft_t *self, uint64_t version)
+{
+    return LOG_ENTRY_CHANGE_HEAD + self->map.size + self->pages.key.size
+           + s_logged_size (self, self->pages.head, version);
+}
+
 size_t
 draft_log_size (const tree_draft_t *self, uint64_t version)
 {
     size_t size = 0;
     for (const tree_page_t *page = self->pages.first; page; page = page->next) {
-        size_t patch = page->freed ? 0 : s_patch (self, page, version).size;
         size += LOG_ENTRY_CHANGE_HEAD + 1 + self->map.size + PAGES_KEY_SIZE;
-        size += page->freed ? 0 : patch ? 2 * sizeof (uint64_t) + patch : page->view.size;
+        size += page->freed ? 0 : s_logged_size (self, page, version);
     }
     return size;
 }

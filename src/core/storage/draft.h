@@ -57,6 +57,10 @@ draft_growth (const tree_draft_t *self);
 size_t
 draft_log_size (const tree_draft_t *self, uint64_t version);
 
+//  The same for the head.
+size_t
+draft_head_log_size (const tree_draft_t *self, uint64_t version);
+
 //  A page as it is logged: either a patch with its header, or whole.
 typedef struct {
     bool is_patch;

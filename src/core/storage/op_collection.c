@@ -79,7 +79,7 @@ call_commit_command (op_context_t *call, const collection_op_t *op, uint64_t dea
     draft_change_t logged;
     draft_describe (draft, head, version, &logged);
     uint64_t bytes = (call->grouped ? call->group_bytes : 0) + draft_log_size (draft, version)
-                     + (logged.is_patch ? logged.second.size : page_patch (head).size);
+                     + draft_head_log_size (draft, version);
     uint64_t most = call->storage->config.value_max;
     if (bytes > most + DRAFT_LOG_SLACK)
         return call_too_big (call, "change", bytes, "limits.value_max", most);

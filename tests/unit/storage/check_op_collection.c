@@ -205,3 +205,47 @@ TEST (a_request_for_nodes_does_a_limited_number_of_lookups)
     }
     buf_clear (&wanted);
 }
+
+//  Sends an EXEC with 1,000 records "HSET key f0 value", and returns the status of the last one.
+static unsigned
+s_set_fields (bool has_new_keys, bytes_t value)
+{
+    buf_t words = BUF_INIT, records = BUF_INIT;
+    wire_add_array (&words, 3);
+    wire_add_text (&words, "HSET");
+    wire_add_text (&words, "f0");
+    wire_add_bytes (&words, value);
+    wire_add_array (&records, 2);
+    wire_add_array (&records, 0);
+    wire_add_array (&records, 1000);
+    for (uint64_t id = 1; id <= 1000; id++) {
+        bytes_t key = has_new_keys ? bytes_of (&id, sizeof id) : bytes_str ("k");
+        wire_request (&records, id, OP_UPDATE, bytes_str ("m"), &key,
+                      &(value_t) { .kind = VALUE_TREE, .bytes = buf_bytes (&words) }, NULL);
+    }
+    rig_request_t request = rig_words (OP_EXEC, "k", NULL, "");
+    request.value = (value_t) { .kind = VALUE_TREE, .bytes = buf_bytes (&records) };
+    mp_reader_t replies = mp_of (rig_ask (&s_rig, &request).value.bytes);
+    reply_t reply = { .status = ZGRID_MAYBE };
+    uint32_t count;
+    ck_assert (mp_array (&replies, &count));
+    while (count--)
+        ck_assert (wire_next_reply (&replies, &reply) == WIRE_RECORD);
+    buf_clear (&words);
+    buf_clear (&records);
+    return reply.status;
+}
+
+//  Replicas refuse a log entry that is much larger than limits.value_max.
+TEST (heads_count_toward_the_size_of_a_log_entry)
+{
+    static const uint8_t large[500];
+    storage_config_t config = rig_config (1, 1);
+    config.value_max = 16000;
+    rig_close (&s_rig);
+    ck_assert (rig_open_with (&s_rig, &config, NULL));
+    for (unsigned at = 0; at < 200; at++)
+        RIG_EXPECT (&s_rig, "1", "HSET k f%u v*400", at);
+    ck_assert_uint_eq (s_set_fields (false, bytes_str ("a patch is enough")), ZGRID_OK);
+    ck_assert_uint_eq (s_set_fields (true, bytes_of (large, sizeof large)), ZGRID_TOOBIG);
+}
