@@ -372,11 +372,14 @@ s_make_room (storage_t *self, const s_limit_t *limit, const entry_t *keep, s_usa
         left = s_evict (self, limit->eviction, keep, now);
         after = s_usage (self, limit->eviction);
     }
+    //  A collection grows in small steps and is spared while it does, so it could overdraw without end.
+    bool outgrows = keep && entry_is_collection (keep) && limit->bytes->share
+                    && after.bytes + more.bytes > portion_most (limit->bytes);
     //  A table that grew, or a limit that shrank, may exceed what one write can evict: then the size must
     //  only not grow
     return s_fits (limit, after, more)
            || (after.entries + more.entries <= before.entries && after.bytes + more.bytes <= before.bytes)
-           || (!left && s_overdraw (self, limit, after, more));
+           || (!left && !outgrows && s_overdraw (self, limit, after, more));
 }
 
 //  Of all actors, if the limit is shared.

@@ -5,7 +5,7 @@
 
 #include <stdio.h>
 
-#include "lib/rig.h"
+#include "lib/command_rig.h"
 #include "lib/test.h"
 #include "wire/slot.h"
 #include "storage/storage_limits.h"
@@ -280,4 +280,14 @@ TEST (what_the_process_takes_makes_the_limit_smaller)
     ck_assert_int_eq (budgets_process (s_budgets, 99 * MB, 2300), PRESSURE_OVER); // Not yet
     ck_assert_int_eq (budgets_process (s_budgets, 50 * MB, 2400), PRESSURE_NONE);
     portion_set (&portion, NULL, 0);
+}
+
+TEST (one_collection_cannot_outgrow_the_limit)
+{
+    unsigned pushed = 0;
+    s_open (0, 2000000, MAP_POLICY_LRU);
+    while (rig_command (&s_rig, "RPUSH k v*20000").status == ZGRID_OK)
+        ck_assert_uint_lt (++pushed, 100);
+    ck_assert_uint_gt (pushed, 50);
+    ck_assert_int_eq (rig_command (&s_rig, "LLEN k").value.integer, pushed);
 }
