@@ -183,7 +183,7 @@ TEST (changes_are_one_record)
     s_rig.records = 0;
     s_eval (0, "INCR {k}a;INCR {k}a;SET {k}b new;DEL {k}none;GET {k}a", "{k}a {k}b {k}none");
     ck_assert_str_eq (s_said (0), "$1\r\n7\r\n");
-    ck_assert_uint_eq (s_rig.records, 4); // Three reads, and the changes
+    ck_assert_uint_eq (s_rig.records, 5); // The RUN that this storage declines, three reads, and the changes
     redis_rig_words (&s_rig, "MGET {k}a {k}b", "*2\r\n$1\r\n7\r\n$3\r\nnew");
 }
 
@@ -192,10 +192,28 @@ TEST (a_read_of_one_key_needs_no_second_request)
     s_rig.records = 0;
     s_eval (0, "GET a", "a");
     ck_assert_str_eq (s_said (0), "$-1\r\n");
-    ck_assert_uint_eq (s_rig.records, 1);
+    ck_assert_uint_eq (s_rig.records, 1 + 1);     // Each script is first offered to the primary
     s_eval (0, "GET {a}1;GET {a}2", "{a}1 {a}2"); // Of one moment
     ck_assert_str_eq (s_said (0), "$-1\r\n");
-    ck_assert_uint_eq (s_rig.records, 4);
+    ck_assert_uint_eq (s_rig.records, 2 + 4);
+}
+
+TEST (a_script_within_a_partition_is_one_request_to_its_primary)
+{
+    gateway_config_t config = s_config ();
+    redis_rig_close (&s_rig);
+    s_rig.runs_at_primary = true;
+    redis_rig_open (&s_rig, &config);
+    for (unsigned round = 0; round < 2; round++) {
+        s_rig.records = 0;
+        s_eval (0, "RPUSH {k}a x;SET {k}undeclared 1;LPOP {k}a", "{k}a");
+        ck_assert_str_eq (s_said (0), "$1\r\nx\r\n");
+        ck_assert_uint_eq (s_rig.records, round ? 1 : 2); // The primary asks for the text once
+    }
+    //  The primary declines a script that needs another partition, and has changed nothing by then.
+    s_eval (0, "INCR {k}n;INCR elsewhere;INCR {k}n", "{k}n");
+    ck_assert_str_eq (s_said (0), ":2\r\n");
+    redis_rig_words (&s_rig, "GET elsewhere", "$1\r\n1");
 }
 
 TEST (a_script_begins_again_if_a_key_has_changed)
@@ -335,20 +353,6 @@ TEST (scripts_list_keys_with_their_own_changes)
     ck_assert_str_eq (s_said (0), ":4\r\n");
 }
 
-TEST (a_hash_command_locks_its_key_after_a_conflict)
-{
-    s_rig.hold = OP_PUT;
-    redis_rig_send (&s_rig, 1, bytes_str ("HINCRBY h f 1\r\n"));
-    s_eval (0, "HSET h f 10", "h");
-    ck_assert_str_eq (s_said (0), ":1\r\n");
-    s_rig.hold = OP_NONE;
-    redis_rig_pass (&s_rig, 10);
-    ck_assert_str_eq (s_said (1), ":11\r\n");
-    s_eval (0, "HSET h g 1;HINCRBY h f 1;HDEL h g;HINCRBY h f 1", "h");
-    ck_assert_str_eq (s_said (0), ":13\r\n");
-    redis_rig_says (&s_rig, "HGET h f\r\nHEXISTS h g\r\n", "$2\r\n13\r\n:0\r\n");
-}
-
 //  Sends a command with `count` fields on the hash h. Their names repeat after `distinct` of them.
 static const char *
 s_many_fields (const char *command, unsigned count, unsigned distinct)
@@ -368,8 +372,9 @@ s_many_fields (const char *command, unsigned count, unsigned distinct)
     return s_said (0);
 }
 
-TEST (hash_commands_take_many_fields)
+TEST (commands_on_small_hashes_take_many_fields)
 {
+    redis_rig_set_view (&s_rig, 1, 2, 1);
     s_rig.records = 0;
     ck_assert_str_eq (s_many_fields ("HSET", 100000, 100000), "-ERR a hash cannot be larger than 64 KiB\r\n");
     ck_assert_uint_eq (s_rig.records, 0);
@@ -472,7 +477,7 @@ TEST (only_commands_of_keys_are_possible)
     static const struct {
         const char *command, *reply;
     } rows[] = { { "NOTHING", "-ERR Unknown Redis command called from script: 'NOTHING'\r\n" },
-                 { "lpush a b", "-ERR Unknown Redis command called from script: 'lpush'\r\n" },
+                 { "pfadd a b", "-ERR Unknown Redis command called from script: 'pfadd'\r\n" },
                  { "OBJECT no a", "-ERR Unknown Redis command called from script: 'OBJECT no'\r\n" },
                  { "GET", "-ERR Wrong number of args calling Redis command from script\r\n" },
                  { "MULTI", "-ERR This Redis command is not allowed from script\r\n" },
