@@ -6,6 +6,7 @@ const { Queue, Worker } = require('bullmq');
 
 const IN_FLIGHT = 50; // Jobs that have been added or are being added, and have not completed
 const WARM_UP_MS = 1000; // For the JIT compiler, and to load the scripts
+const TIMEOUT_MS = 60000;
 
 function fail(error) {
   console.error(error);
@@ -26,10 +27,19 @@ async function main(port, prefix, seconds) {
       add();
     });
   await Promise.all(Array.from({ length: IN_FLIGHT }, add));
-  await sleep(WARM_UP_MS);
+  // On a slow server, a period is extended until enough jobs have completed to give a rate
+  const run = async (milliseconds) => {
+    const enough = completed + IN_FLIGHT;
+    await sleep(milliseconds);
+    for (let waited = 0; completed < enough; waited += 10) {
+      if (waited > TIMEOUT_MS) fail(`fewer than ${IN_FLIGHT} jobs completed in ${TIMEOUT_MS} ms`);
+      await sleep(10);
+    }
+  };
+  await run(WARM_UP_MS);
   const before = completed;
   const start = performance.now();
-  await sleep(seconds * 1000);
+  await run(seconds * 1000);
   console.log(JSON.stringify({ per_second: (completed - before) * 1000 / (performance.now() - start) }));
   process.exit(0);
 }

@@ -163,12 +163,13 @@ def play(site, libraries, jobs, victims, thorough):
     """Kills the victims one after another, spread over at least this many jobs per library. Returns the reports."""
     site.serve()
     share = jobs // (len(victims) + 1)
+    seconds = 200 + share  # For one share of the jobs, on a very busy machine
     with contextlib.ExitStack() as stack:
         queues = [stack.enter_context(Traffic(library, site, backlog=share // 4)) for library in libraries]
         for turn, victim in enumerate(victims, 1):
             #  The workers must be running jobs again before the next kill
             goals = [(queue, len(queue.runs) + share // 4) for queue in queues]
-            wait("jobs run", lambda: all([queue.is_flowing(turn * share, runs) for queue, runs in goals]), 300)
+            wait("jobs run", lambda: all([queue.is_flowing(turn * share, runs) for queue, runs in goals]), seconds)
             for queue in queues:
                 say("%s: kill -9 %s; job %d has run, and job %d is acknowledged" % (
                     queue.library.name, victim, queue.newest_run, queue.acknowledged[-1]))
@@ -177,5 +178,5 @@ def play(site, libraries, jobs, victims, thorough):
                 queue.poll()
         for queue in queues:
             queue.target = max(jobs, len(queue.acknowledged) + share // 4)
-        wait("the last jobs", lambda: all([queue.is_finished(thorough) for queue in queues]), 600)
+        wait("the last jobs", lambda: all([queue.is_finished(thorough) for queue in queues]), seconds)
         return [queue.report() for queue in queues]
