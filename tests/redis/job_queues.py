@@ -77,7 +77,7 @@ NATIVE = python("native", os.path.join(os.path.abspath(servers.cluster.SOURCE), 
 
 
 class Program:
-    """A worker or a client. It has a process group of its own, so that its children end with it."""
+    """A worker or a client. It runs in a separate process group, so that its children end with it."""
 
     def __init__(self, library, command, url, log, piped=False, **environment):
         self.log, self.ended = log, False
