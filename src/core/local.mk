@@ -188,7 +188,7 @@ libzgrid_core_la_SOURCES += src/core/collection/collection.c src/core/collection
     src/core/collection/collection_args.c src/core/collection/collection_command.def \
     src/core/collection/collection_impl.h src/core/collection/companion_name.h src/core/collection/garbage.c \
     src/core/collection/garbage.h src/core/collection/hashes.c src/core/collection/list.c src/core/collection/pages.c \
-    src/core/collection/pages.h src/core/collection/sorted_set.c src/core/collection/stream.c src/core/collection/tree.c \
+    src/core/collection/pages.h src/core/collection/sorted_set.c src/core/collection/stream.c src/core/collection/tree_seek.c \
     src/core/collection/tree.h src/core/collection/tree_edit.c
 libzgrid_core_la_SOURCES += src/core/storage/companion_sweep.c src/core/storage/companion_sweep.h src/core/storage/draft.c \
     src/core/storage/draft.h src/core/storage/key_waiters.c src/core/storage/key_waiters.h src/core/storage/op_collection.c \

@@ -241,7 +241,8 @@ def follows_changes(grid):
             arrives("changes that were not reported arrive", "live", {"a": ("1", False)})
 
             servers.cluster.stand_still(tool.process.pid)
-            expected = {**fill(source, 5000, "last"), "a": ("1", False), "set": (("set", sorted(map(str, range(900))), None), False)}
+            expected = {**fill(source, 5000, "last"), "a": ("1", False),
+                        "set": (("set", sorted(map(str, range(900))), None), False)}
             source.value("SADD", "set", *range(900))
             tool.process.send_signal(signal.SIGTERM)
             tool.process.send_signal(signal.SIGCONT)

@@ -62,7 +62,7 @@ tests_unit_cluster_check_rules_CPPFLAGS = $(UNIT_CPPFLAGS) -DMUTANTS
 
 CORE_TESTS += tests/unit/collection/check_collection
 CORE_TESTS += tests/unit/collection/check_pages
-CORE_TESTS += tests/unit/collection/check_tree
+CORE_TESTS += tests/unit/collection/check_tree_edit
 
 CORE_TESTS += tests/unit/commit/check_commit
 

@@ -64,7 +64,7 @@ tree_link_size (const pages_t *pages)
 }
 
 //  ------------------------------------------------------------------------------------------------
-//  tree.c: seeking and reading
+//  tree_seek.c: seeking and reading
 
 //  Moves before the item of that rank, which may equal the count. Where two leaves meet, `key` chooses the
 //  one in which a new item with that sort key belongs.

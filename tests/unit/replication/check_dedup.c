@@ -237,8 +237,11 @@ TEST (a_removal_says_why)
         ck_assert (log_entry_open (buf_bytes (&out), &effect));
         ck_assert (log_entry_next (&effect, &change) && log_entry_next (&effect, &change));
         ck_assert (change.kind == CHANGE_REMOVE && change.reason == REMOVAL_DELETED);
-        out.data[LOG_ENTRY_HEAD + 2] = (uint8_t) reason; // A put has no reason
-        ck_assert (log_entry_open (buf_bytes (&out), &effect) == (reason == 0));
+        out.data[LOG_ENTRY_HEAD + 2] = (uint8_t) reason; // In a put, this byte is the type of a collection
+        ck_assert (log_entry_open (buf_bytes (&out), &effect) && log_entry_next (&effect, &change));
+        ck_assert (change.type == reason && change.reason == REMOVAL_DELETED);
+        out.data[LOG_ENTRY_HEAD + 2] = 100;
+        ck_assert (!log_entry_open (buf_bytes (&out), &effect));
         buf_clear (&out);
     }
 }

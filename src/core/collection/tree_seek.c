@@ -1,4 +1,4 @@
-//  tree: seeking and reading; see tree.h.
+//  tree_seek: seeking and reading; see tree.h.
 //  SPDX-License-Identifier: MPL-2.0
 #include "tree.h"
 

@@ -1,5 +1,5 @@
-//  check_tree: random changes of a tree agree with a plain array. The nodes are kept as a replica would keep
-//  them, by applying patches, and none may be left when the tree has been freed.
+//  check_tree_edit: random changes of a tree agree with a plain array. The nodes are kept as a replica would
+//  keep them, by applying patches, and none may be left when the tree has been freed.
 //  SPDX-License-Identifier: MPL-2.0
 #include "collection/garbage.h"
 #include "collection/tree.h"
