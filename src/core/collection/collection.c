@@ -137,7 +137,7 @@ collection_count (bytes_t head)
 //  ------------------------------------------------------------------------------------------------
 //  Executing
 
-//  Converts a small hash of release 0.2. It is stored only if the command goes on to change it.
+//  Converts a small hash of release 0.2. It is stored only if the command then changes it.
 static bool
 s_open_small_hash (collection_op_t *op)
 {

@@ -179,7 +179,7 @@ s_sleep (s_blocked_t *self, s_state_t state, uint64_t until)
     timer_heap_set (&s_of (self->request)->timers, &self->timer, sooner (until, self->until));
 }
 
-//  After a failure the clients make attempts of their own, which either report the error or retry.
+//  After a failure each client makes another attempt, which either reports the error or retries.
 static void
 s_hinted (redis_request_t *asker, const reply_t *reply, uint64_t mark)
 {

@@ -140,7 +140,7 @@ struct gateway {
     deliveries_t deliveries; // In the order in which they are due
     buf_t words;             // The value of a QUERY or UPDATE that is being sent
     uint64_t upgrading_until; // Until then, other members may still be below the level of collections
-    bool lacks_collections;  // Set in a sandbox, which has no view of its own
+    bool lacks_collections;  // Set in a sandbox, which has no view
     hash_secret_t secret;    // For tables of keys that clients choose
     pause_t pause;
     char **tuned; // Values that CONFIG SET has stored, by setting; NULL: none

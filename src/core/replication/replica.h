@@ -86,7 +86,7 @@ replica_request (storage_t *self, partition_t *part, peer_type_t what, node_id_t
 //  Removes an entry without a request, and counts the reason. False: it must stay for now.
 bool
 replica_remove (storage_t *self, store_t *store, lookup_t *place, removal_t reason, uint64_t now);
-//  Writes the nodes of a draft in a log entry of their own. False: out of memory.
+//  Writes the nodes of a draft in a separate log entry. False: out of memory.
 bool
 replica_write_draft (storage_t *self, tree_draft_t *draft, uint64_t now);
 

@@ -5,7 +5,7 @@
 
 #include "storage_impl.h"
 
-//  Frees some garbage, in a log entry of its own. Returns false if it could not free any.
+//  Frees some garbage, in a separate log entry. Returns false if it could not free any.
 bool
 companion_free_garbage (storage_t *storage, uint64_t now);
 //  Frees as much garbage as one tick should. Returns true if there is more.
