@@ -75,21 +75,21 @@ s_print (mp_reader_t *reader, FILE *out)
     else if (token.kind == MP_UINT || token.kind == MP_INT)
         fprintf (out, "%lld", (long long) token.integer);
     else
-        fwrite (token.bytes.data, 1, token.bytes.size, out);
+        (void) fwrite (token.bytes.data, 1, token.bytes.size, out);
 }
 
 const char *
 answer_text (answer_t answer)
 {
     if (answer.status != ZGRID_OK)
-        return status_name (answer.status);
+        return status_name ((int) answer.status);
     s_text[0] = 0;
     FILE *out = fmemopen (s_text, sizeof s_text, "w");
     mp_reader_t reader = mp_of (answer.value.bytes);
     if (answer.value.kind == VALUE_INT)
         fprintf (out, "%lld", (long long) answer.value.integer);
     else if (answer.value.kind == VALUE_BYTES)
-        fwrite (answer.value.bytes.data, 1, answer.value.bytes.size, out);
+        (void) fwrite (answer.value.bytes.data, 1, answer.value.bytes.size, out);
     else if (answer.value.kind == VALUE_REAL)
         fprintf (out, "%g", answer.value.real);
     else if (answer.value.kind == VALUE_TREE)

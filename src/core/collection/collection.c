@@ -204,7 +204,7 @@ collection_pin (value_t words, value_t result, buf_t *pinned)
         return false;
     collection_op_t op = { .count = 0 };
     buf_t scratch = BUF_INIT;
-    pinned->failed = !collection_decode (&op, words, &scratch);
+    pinned->failed = !collection_decode (&op, words, &scratch) || !op.args;
     uint32_t id = pinned->failed ? 0 : stream_id_position (op.args, op.count);
     wire_add_array (pinned, 1 + op.count);
     wire_add_text (pinned, "XADD");

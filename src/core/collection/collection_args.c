@@ -160,7 +160,9 @@ bool
 op_sample (collection_op_t *op, uint32_t count, buf_t *ranks)
 {
     uint32_t length = op_length (op), have = 0;
-    if (!buf_reserve (ranks, count * sizeof (uint64_t)))
+    if (count == 0)
+        return true;
+    if (!buf_reserve (ranks, count * sizeof (uint64_t)) || !ranks->data)
         return pages_fail (op->pages, PAGES_NO_MEMORY);
     uint64_t *chosen = (uint64_t *) (void *) ranks->data;
     //  A large sample decides for each rank in turn. A small one draws ranks until enough are distinct.

@@ -178,13 +178,11 @@ s_read_search (collection_op_t *op, s_search_t *search)
 {
     *search = (s_search_t) { .rank = 1, .count = -1 };
     for (uint32_t at = 1; at < op->count && op->status == ZGRID_OK; at += 2)
-        if (at + 1 == op->count)
-            op_reject (op, COLLECTION_SYNTAX);
-        else if (word_is (op->args[at], "COUNT"))
+        if (at + 1 < op->count && word_is (op->args[at], "COUNT"))
             op_count (op, at + 1, "COUNT can't be negative", &search->count);
-        else if (word_is (op->args[at], "MAXLEN"))
+        else if (at + 1 < op->count && word_is (op->args[at], "MAXLEN"))
             op_count (op, at + 1, "MAXLEN can't be negative", &search->length);
-        else if (!word_is (op->args[at], "RANK"))
+        else if (at + 1 == op->count || !word_is (op->args[at], "RANK"))
             op_reject (op, COLLECTION_SYNTAX);
         else if (op_int (op, at + 1, &search->rank) && search->rank == 0)
             op_reject (op,

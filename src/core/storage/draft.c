@@ -149,7 +149,7 @@ draft_describe (const tree_draft_t *self, const tree_page_t *page, uint64_t vers
     change->second = patch;
     if (!change->is_patch)
         return;
-    bool is_repeated = page->view.version == version;
+    bool is_repeated = page->view.stored && page->view.version == version;
     change->header[0] = is_repeated ? 0 : page->view.version;
     change->header[1] = is_repeated ? hash_bytes (entry_value (page->view.stored)) : 0;
     change->first = bytes_of (change->header, is_repeated ? sizeof change->header : sizeof change->header[0]);

@@ -240,6 +240,8 @@ call_export_collection (op_context_t *call, const meta_t *meta)
     storage_t *storage = call->storage;
     draft_trace_t trace = { .seen.secret = &storage->secret, .bytes_max = S_PREFETCH };
     buf_t *tree = &storage->result;
+    const bytes_t head = entry_value (call->place.entry);
+    const uint64_t version = entry_version (call->place.entry);
     collection_op_t op;
     s_prepare (call, &op);
     storage->draft.trace = &trace;
@@ -250,7 +252,7 @@ call_export_collection (op_context_t *call, const meta_t *meta)
     s_trace_wanted (call, &op);
     buf_reset (tree);
     wire_add_array (tree, 1 + 2 * trace.count);
-    wire_add_bytes (tree, entry_value (call->place.entry));
+    wire_add_bytes (tree, head);
     buf_add (tree, trace.nodes.data, trace.nodes.size);
     if (tree->failed || trace.nodes.failed)
         call_refuse_no_memory (call);
@@ -259,8 +261,7 @@ call_export_collection (op_context_t *call, const meta_t *meta)
     else {
         call->status = ZGRID_OK;
         wire_reply (call->out, call->request->id, ZGRID_OK,
-                    (value_t) { .kind = VALUE_TREE, .bytes = buf_bytes (tree) },
-                    entry_version (call->place.entry), meta);
+                    (value_t) { .kind = VALUE_TREE, .bytes = buf_bytes (tree) }, version, meta);
     }
     storage->draft.trace = NULL;
     pages_close (op.pages);
