@@ -97,6 +97,8 @@ def check_join_and_leave(grid):
     with connect(grid, "n2") as evicted:
         evicted.send(request("BLPOP", "never", 0))
         wait("a client to block", lambda: blocked_clients(grid, "n2") == 1, 20)
+        with connect(grid, "n2") as admin:
+            check(admin.value("CLIENT", "LIST").count(b" flags=b ") == 1, "CLIENT LIST does not show the blocked client")
         check(grid.nodes["n2"].leave() == 0, "a member with a blocked client does not stop")
         check(evicted.is_closed() == b"", "the client of a member that stops gets a reply")
     grid.wait_safe(3)

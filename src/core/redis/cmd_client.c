@@ -73,6 +73,8 @@ s_flags (const redis_connection_t *connection, char *flags)
         *end++ = 'P';
     if (connection->multi.open || connection->multi.transaction)
         *end++ = 'x';
+    if (connection->blocked)
+        *end++ = 'b';
     if (tracker)
         *end++ = 't';
     if (tracker && tracker_is_broken (tracker))
