@@ -224,21 +224,24 @@ collection_length (collection_op_t *op)
         wire_add_uint (op->reply, op_length (op));
 }
 
-void
-collection_usage (collection_op_t *op)
+uint64_t
+collection_estimate_bytes (pages_t *pages)
 {
     tree_cursor_t cursor;
     tree_item_t item;
-    if (!op_open (op))
-        return;
-    pages_t *pages = op->pages;
     uint64_t count = tree_count (pages), samples = count < S_SAMPLES ? count : S_SAMPLES, bytes = 0;
     for (uint64_t at = 0; at < samples; at++)
         if (tree_read_rank (&cursor, pages, (uint32_t) ((2 * at + 1) * count / (2 * samples)), &item))
             bytes += pages->width + 1 + item.payload.size;
     bytes = samples ? bytes / samples * count : 0;
-    wire_add_uint (op->reply,
-                   op->key.size + pages->root + bytes + (1 + bytes / PAGE_SIZE_MAX) * S_ENTRY_BYTES);
+    return pages->key.size + pages->root + bytes + (1 + bytes / PAGE_SIZE_MAX) * S_ENTRY_BYTES;
+}
+
+void
+collection_usage (collection_op_t *op)
+{
+    if (op_open (op))
+        wire_add_uint (op->reply, collection_estimate_bytes (op->pages));
 }
 
 //  The packed form is the head without its root, and then each item's sort key u64, size u32 and payload.

@@ -82,6 +82,9 @@ collection_type_of (bytes_t value, bool is_collection);
 //  The number of elements, given a head.
 uint32_t
 collection_count (bytes_t head);
+//  Estimates the memory of an open collection from a few of its elements.
+uint64_t
+collection_estimate_bytes (pages_t *pages);
 
 struct collection_op {
     //  Set by the caller

@@ -2,6 +2,7 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "draft.h"
 
+#include "collection/collection.h"
 #include "collection/garbage.h"
 #include "replication/archive.h"
 #include "replication/replica.h"
@@ -118,6 +119,41 @@ draft_free_nodes (tree_draft_t *self, entry_t *head)
 
 //  ------------------------------------------------------------------------------------------------
 //  Sizes and patches
+
+static bool
+s_has_nodes (const entry_t *entry)
+{
+    return entry_is_collection (entry) && head_may_have_nodes (entry_value (entry));
+}
+
+//  The head only knows how many nodes were ever created, which in a queue is far more than still exist.
+uint64_t
+draft_guess_size (const entry_t *entry)
+{
+    bytes_t value = entry_value (entry);
+    uint64_t size = entry_key (entry).size + value.size;
+    if (!s_has_nodes (entry))
+        return size;
+    uint64_t created = pages_load6 (value.data + HEAD_NEXT), elements = collection_count (value);
+    return size + (created < elements ? created : elements) * PAGE_SIZE_MAX;
+}
+
+uint64_t
+draft_measure_size (storage_t *storage, partition_t *part, bytes_t map, entry_t *entry)
+{
+    uint64_t size = draft_guess_size (entry);
+    if (!s_has_nodes (entry))
+        return size;
+    tree_draft_t draft = { 0 };
+    page_view_t head = draft_view (entry);
+    draft_begin (&draft, storage, part, map, 0);
+    if (pages_open (&draft.pages, entry_key (entry), &head, COLLECTION_NONE)) {
+        uint64_t measured = collection_estimate_bytes (&draft.pages);
+        size = draft.pages.status == PAGES_OK ? measured : size;
+    }
+    pages_clear (&draft.pages);
+    return size;
+}
 
 size_t
 draft_growth (const tree_draft_t *self)

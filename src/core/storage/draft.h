@@ -37,6 +37,12 @@ typedef struct draft {
 void
 draft_begin (tree_draft_t *self, struct storage *storage, struct partition *part, bytes_t map,
              uint64_t version);
+//  Guesses the bytes of an entry, including a collection's nodes, without reading them.
+uint64_t
+draft_guess_size (const entry_t *entry);
+//  The same, but samples a collection's elements as MEMORY USAGE does.
+uint64_t
+draft_measure_size (struct storage *storage, struct partition *part, bytes_t map, entry_t *entry);
 //  A head as pages_open needs it.
 page_view_t
 draft_view (entry_t *head);

@@ -688,6 +688,16 @@ s_elements (const entry_t *entry)
     return !entry ? 0 : entry_is_collection (entry) ? collection_count (entry_value (entry)) : 1;
 }
 
+//  Updating the list of the largest entries with every push would be too slow, so a collection is reported
+//  only when its length reaches a power of two. Returns 0 otherwise.
+static uint64_t
+s_size_if_doubled (const entry_t *head, uint32_t before)
+{
+    uint32_t after = s_elements (head);
+    bool has_doubled = after > before && (after ^ before) > before;
+    return has_doubled && head_may_have_nodes (entry_value (head)) ? draft_guess_size (head) : 0;
+}
+
 //  Tells everyone who follows the key at the call's place that it was stored. `before` is from s_elements.
 static void
 s_announce (op_context_t *call, bool is_new, uint32_t before)
@@ -699,8 +709,9 @@ s_announce (op_context_t *call, bool is_new, uint32_t before)
         eviction_added (self, call->map->eviction ? call->map->eviction : &self->eviction, call->store,
                         call->place.entry, call->place.hash);
     CALL_COUNT (call, puts);
-    size_t size = call->place.key.size + entry_value (call->place.entry).size;
-    if (self->op_stats && !call->type && big_entries_wants (&self->op_stats->big, size))
+    uint64_t size = call->type ? s_size_if_doubled (call->place.entry, before)
+                               : call->place.key.size + entry_value (call->place.entry).size;
+    if (self->op_stats && big_entries_wants (&self->op_stats->big, size))
         big_entries_add (&self->op_stats->big, call->map->number, call->store->partition, call->place.hash,
                          call->place.key, size);
     if (self->feeding)

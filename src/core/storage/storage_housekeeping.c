@@ -149,12 +149,10 @@ static void
 s_check_size (void *arg, slot_t *slot, entry_t *entry, uint64_t hash)
 {
     s_search_t *search = arg;
-    bytes_t key, value;
+    uint64_t size = draft_guess_size (entry);
     (void) slot;
-    entry_parts (entry, &key, &value);
-    if (big_entries_wants (search->big, key.size + value.size))
-        big_entries_add (search->big, search->map, search->store->partition, hash, key,
-                         key.size + value.size);
+    if (big_entries_wants (search->big, size))
+        big_entries_add (search->big, search->map, search->store->partition, hash, entry_key (entry), size);
 }
 
 //  Examines a few buckets per tick to find large entries.

@@ -324,7 +324,7 @@ s_hot (storage_t *self, stats_table_t *table, uint64_t now)
 //  Finds an entry by its hash in the index.
 typedef struct {
     uint64_t hash, key_size;
-    const entry_t *entry;
+    entry_t *entry;
 } s_search_t;
 
 static void
@@ -336,7 +336,7 @@ s_search_one (void *arg, slot_t *slot, entry_t *entry, uint64_t hash)
         search->entry = entry;
 }
 
-static const entry_t *
+static entry_t *
 s_find_big (storage_t *self, const big_entries_key_t *key, map_t **map)
 {
     s_search_t search = { key->hash, key->key_size, NULL };
@@ -355,13 +355,13 @@ s_big (storage_t *self, stats_table_t *table, uint64_t now)
     for (uint32_t at = 0; at < big->count;) {
         big_entries_key_t *key = &big->keys[at];
         map_t *map;
-        const entry_t *entry = s_find_big (self, key, &map);
+        entry_t *entry = s_find_big (self, key, &map);
         if (!entry || entry_expired (entry, now)) {
             big_entries_drop (big, at);
             continue;
         }
         at++;
-        key->bytes = entry_key (entry).size + entry_value (entry).size;
+        key->bytes = draft_measure_size (self, &self->partitions[key->partition], map_name (map), entry);
         if (self->partitions[key->partition].role != ROLE_PRIMARY)
             continue;
         uint64_t deadline = entry_deadline (entry);

@@ -2,7 +2,7 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include <stdio.h>
 
-#include "lib/rig.h"
+#include "lib/command_rig.h"
 #include "lib/test.h"
 #include "base/mem.h"
 #include "wire/slot.h"
@@ -481,6 +481,31 @@ TEST (the_largest_entries_are_told_as_they_are_now)
     s_assert_big (1, "large", 4005);
     s_assert_big (2, "shrunk", 7);
     s_assert_big (3, "small", 6);
+}
+
+TEST_LOOP (a_collection_is_ranked_by_all_of_its_elements, 0, 2)
+{
+    static char value[5001];
+    s_open (1, 7);
+    memset (value, 'x', 5000);
+    for (int at = 0; at < BIG_ENTRIES_ROOM; at++) {
+        char key[16];
+        snprintf (key, sizeof key, "k%d", at);
+        s_put ("m", key, value);
+    }
+    for (int at = 0; at < 1000; at++)
+        ck_assert_uint_eq (rig_command (&s_rig, "RPUSH jobs v*100").status, ZGRID_OK);
+    if (_i == 1) { // The background scan finds it too
+        storage_census (s_rig.storage[0])->big = (big_entries_t) { 0 };
+        rig_pass (&s_rig, 100000);
+    }
+
+    ck_assert_uint_gt (s_report ("big"), 0);
+
+    const cell_t *cells = stats_table_row (s_sheet, 0);
+    ck_assert (bytes_is (cells[CELL_big_key].bytes, "jobs"));
+    ck_assert_uint_gt (cells[CELL_big_bytes].number, 100000);
+    ck_assert_uint_lt (cells[CELL_big_bytes].number, 110000);
 }
 
 //  Entries that no write of this actor has made are found by its walk, in time.
