@@ -204,12 +204,14 @@ collection_pin (value_t words, value_t result, buf_t *pinned)
         return false;
     collection_op_t op = { .count = 0 };
     buf_t scratch = BUF_INIT;
-    pinned->failed = !collection_decode (&op, words, &scratch) || !op.args;
-    uint32_t id = pinned->failed ? 0 : stream_id_position (op.args, op.count);
-    wire_add_array (pinned, 1 + op.count);
-    wire_add_text (pinned, "XADD");
-    for (uint32_t at = 0; at < op.count && !pinned->failed; at++)
-        wire_add_bytes (pinned, at == id ? result.bytes : op.args[at]);
+    if (collection_decode (&op, words, &scratch) && op.args) {
+        uint32_t id = stream_id_position (op.args, op.count);
+        wire_add_array (pinned, 1 + op.count);
+        wire_add_text (pinned, "XADD");
+        for (uint32_t at = 0; at < op.count; at++)
+            wire_add_bytes (pinned, at == id ? result.bytes : op.args[at]);
+    } else
+        pinned->failed = true;
     buf_clear (&scratch);
     return true;
 }

@@ -177,7 +177,7 @@ s_compare_next (const tree_cursor_t *self, tree_item_t item)
 bool
 tree_seek_item (tree_cursor_t *self, pages_t *pages, tree_item_t item, bool *found_p)
 {
-    tree_item_t there;
+    tree_item_t there = { .key = 0 };
     *found_p = false;
     if (!tree_seek_key (self, pages, item.key))
         return false;
