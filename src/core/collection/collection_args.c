@@ -212,7 +212,7 @@ op_reply_random (collection_op_t *op, const char *with, op_item_fn *reply_item)
     for (uint32_t at = 0; sound && at < count; at++) {
         tree_cursor_t cursor;
         tree_item_t item;
-        uint64_t rank = asked < 0 ? s_random (op, length) : bytes_load8 (ranks.data + at * sizeof rank);
+        uint64_t rank = !ranks.data ? s_random (op, length) : bytes_load8 (ranks.data + at * sizeof rank);
         sound = tree_read_rank (&cursor, op->pages, (uint32_t) rank, &item)
                 && reply_item (op, &item, op->count == 2);
     }
