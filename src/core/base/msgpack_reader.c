@@ -186,6 +186,10 @@ mp_skip (mp_reader_t *self)
             walk.at += 1 + (*walk.at & 0x1f); // A short string, such as the name of an option
             continue;
         }
+        if (walk.end - walk.at >= 2 && *walk.at == 0xc4 && walk.at[1] <= walk.end - walk.at - 2) {
+            walk.at += 2 + walk.at[1]; // A short binary value, such as the argument of a command
+            continue;
+        }
         mp_token_t token;
         if (!mp_next (&walk, &token))
             return false;

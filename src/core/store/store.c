@@ -311,7 +311,7 @@ store_overwrite (store_t *self, lookup_t *place, entry_t *spare, bytes_t value, 
     entry_t *old = place->entry, *entry = spare ? spare : old;
     bytes_t key = entry_key (old);
     uint64_t deadline = entry_deadline (old);
-    s_account (self, old, false);
+    size_t old_size = entry_value (old).size, old_block = slab_block_size (entry_size (old));
     uint8_t *at = entry_lay_out (entry, key.size, value.size);
     memcpy (at + key.size, value.data, value.size);
     atomic_store_explicit (&entry->version, version, memory_order_relaxed);
@@ -322,7 +322,7 @@ store_overwrite (store_t *self, lookup_t *place, entry_t *spare, bytes_t value, 
         slab_free (self->pool->heap, old, entry_size (old));
     }
     place->entry = entry;
-    s_account (self, entry, true);
+    s_add_up (self, value.size - old_size, spare ? slab_block_size (entry_size (entry)) - old_block : 0, 0);
 }
 
 bool

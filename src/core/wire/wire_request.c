@@ -118,7 +118,11 @@ s_plain_request (mp_reader_t *reader, request_t *request)
     request->value.bytes = bytes_of (NULL, 0); // Callers may make a reader of it before they check the kind
     if (elements > 4 && s_short_bytes (&walk, &request->value.bytes))
         request->value.kind = VALUE_BYTES;
-    else if (elements > 4 && (mp_at_end (&walk) || *walk.at++ != 0xc0))
+    else if (elements > 4 && !mp_at_end (&walk) && (*walk.at & 0xf0) == 0x90) { // A short array
+        request->value.kind = VALUE_TREE;
+        if (!mp_raw (&walk, &request->value.bytes))
+            return false;
+    } else if (elements > 4 && (mp_at_end (&walk) || *walk.at++ != 0xc0))
         return false;
     request->options = bytes_of (NULL, 0);
     if (elements > 5
@@ -574,6 +578,10 @@ op_find (bytes_t name)
         return OP_PUT;
     if (name.size == 4 && memcmp (name.data, "WITH", 4) == 0)
         return OP_WITH;
+    if (name.size == 6 && memcmp (name.data, "UPDATE", 6) == 0)
+        return OP_UPDATE;
+    if (name.size == 5 && memcmp (name.data, "QUERY", 5) == 0)
+        return OP_QUERY;
     for (unsigned op = 1; op < OP_LIMIT; op++) {
         const op_info_t *known = &op_infos[op];
         if (known->name_size == name.size && name.size && known->name[0] == (char) name.data[0]
