@@ -47,7 +47,8 @@ s_unknown (redis_request_t *request)
 static bool
 s_is_for_collections (const command_t *command)
 {
-    return strstr ("list sorted-set stream geo", command->group) || strncmp (command->name, "SORT", 4) == 0;
+    return strstr ("hash list sorted-set stream geo", command->group)
+           || strncmp (command->name, "SORT", 4) == 0;
 }
 
 //  It starts like the error for an unknown command, because clients look for that before they try an older

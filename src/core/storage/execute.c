@@ -320,7 +320,7 @@ s_sample (storage_t *self, const s_item_t *item, uint64_t now)
 {
     const request_t *request = &item->request;
     if (request->faulty || item->status == ZGRID_MALFORMED || !request->has_key
-        || op_info (request->op)->routing != ROUTING_KEY)
+        || op_info (request->op)->routing != ROUTING_KEY || op_is_archive (request->op))
         return;
     uint64_t hash = hash_key (&self->secret, request->key), map = hash_key (&self->secret, request->map);
     hot_keys_add (self->op_stats->hot, request->map, request->key, hash ^ map * 0x9e3779b97f4a7c15,

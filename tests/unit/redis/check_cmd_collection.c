@@ -128,6 +128,18 @@ TEST (a_small_hash_is_converted_by_its_first_write)
     REDIS_PLAY (&s_rig, after);
 }
 
+TEST (commands_that_are_left_out_say_so)
+{
+    static const redis_line_t lines[] = {
+        { "XGROUP CREATE s g $", "-ERR unknown command 'XGROUP': zgrid does not support this Redis command" },
+        { "hexpire h 1 FIELDS 1 f",
+          "-ERR unknown command 'HEXPIRE': zgrid does not support this Redis command" },
+        { "SORT l", "-ERR unknown command 'SORT': zgrid does not support this Redis command" },
+        { "XINFO STREAM s FULL", "-ERR zgrid does not support XINFO STREAM with FULL" },
+    };
+    REDIS_PLAY (&s_rig, lines);
+}
+
 TEST (a_watched_collection_aborts_a_transaction)
 {
     s_fill ("a", 300);

@@ -41,7 +41,7 @@ TEST (facts_of_commands_are_those_of_redis)
         { "COMMAND INFO COMMAND|COUNT",
           "*1\r\n*10\r\n$13\r\ncommand|count\r\n:2\r\n*2\r\n+loading\r\n+stale\r\n:0"
           "\r\n:0\r\n:0\r\n*2\r\n+@slow\r\n+@connection\r\n*0\r\n*0\r\n*0" },
-        { "COMMAND INFO lpush", "*1\r\n$-1" }, // Absent
+        { "COMMAND INFO pfadd", "*1\r\n$-1" }, // Absent
         { "COMMAND INFO command|lpush", "*1\r\n$-1" },
         { "COMMAND INFO |", "*1\r\n$-1" },
         { "COMMAND DOCS nosuch", "*0" },
@@ -70,13 +70,16 @@ TEST (keys_are_found_among_words)
         { "COMMAND GETKEYSANDFLAGS INCR a", "*1\r\n*2\r\n$1\r\na\r\n*3\r\n+RW\r\n+access\r\n+update" },
     };
     REDIS_PLAY (&s_rig, lines);
-    command_t eval = { .name = "EVAL", .flags = COMMAND_MOVABLEKEYS };
+    const command_t *eval = command_find (bytes_str ("EVAL"));
+    bytes_t args[] = { bytes_str ("EVAL"), bytes_str ("x"), bytes_str ("2"), bytes_str ("a"),
+                       bytes_str ("b") };
     command_keys_t keys;
-    command_keys (&eval, 5, bytes_str ("2"), &keys);
+    command_keys (eval, args, 5, &keys);
     ck_assert (keys.first == 3 && keys.step == 1 && keys.count == 2);
     static const char *const none[] = { "3", "0", "-1", "x", "99999999999999999999" };
     for (size_t at = 0; at < sizeof none / sizeof none[0]; at++) {
-        command_keys (&eval, 5, bytes_str (none[at]), &keys);
+        args[2] = bytes_str (none[at]);
+        command_keys (eval, args, 5, &keys);
         ck_assert_uint_eq (keys.count, 0);
     }
 }
@@ -88,7 +91,7 @@ TEST (lists_of_names_can_be_narrowed)
         { "COMMAND LIST FILTERBY ACLCAT nosuch", "*0" },
         { "COMMAND LIST FILTERBY PATTERN gets*", "*1\r\n$6\r\ngetset" },
         { "COMMAND LIST FILTERBY PATTERN command|c*", "*1\r\n$13\r\ncommand|count" },
-        { "COMMAND LIST FILTERBY PATTERN lpush", "*0" },
+        { "COMMAND LIST FILTERBY PATTERN pfadd", "*0" },
         { "COMMAND LIST x", "-ERR syntax error" },
         { "COMMAND LIST FILTERBY x y", "-ERR syntax error" },
         { "COMMAND LIST FILTERBY PATTERN", "-ERR syntax error" },
