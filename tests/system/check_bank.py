@@ -119,7 +119,10 @@ class RedisTeller(Teller):
 
 
 def total_of(peer):
-    return sum(int(peer.ask("GET", "accounts", name).value) for name in ACCOUNTS)
+    replies = {name: peer.ask("GET", "accounts", name) for name in ACCOUNTS}
+    for name, reply in replies.items():
+        check(reply.value is not None, "GET %s has status %d, %s" % (name, reply.status, reply.meta))
+    return sum(int(reply.value) for reply in replies.values())
 
 
 def check_backup(path):

@@ -17,8 +17,8 @@ TEST (items_of_a_chunk_are_read_as_they_were_written)
 {
     buf_t out = BUF_INIT;
     snapshot_chunk_map_t map = { bytes_str ("map"), 7 };
-    snapshot_chunk_entry_t entries[] = { { bytes_str ("key"), bytes_str ("value"), 5, 0, 9 },
-                                         { bytes_str (""), bytes_str (""), 6, 77, 0 } };
+    snapshot_chunk_entry_t entries[] = { { bytes_str ("key"), bytes_str ("value"), 5, 0, 9, false },
+                                         { bytes_str (""), bytes_str (""), 6, 77, 0, false } };
     snapshot_chunk_add_map (&out, &map);
     for (size_t at = 0; at < 2; at++) {
         size_t before = out.size;
@@ -353,12 +353,13 @@ TEST (what_is_no_batch_changes_nothing)
     ck_assert_int_eq (copies.move.state, MOVE_SNAPSHOT);
     buf_t chunk = BUF_INIT, huge = BUF_INIT;
     snapshot_chunk_add_map (&chunk, &(snapshot_chunk_map_t) { bytes_str ("map"), 1 });
-    snapshot_chunk_add_entry (&chunk,
-                              &(snapshot_chunk_entry_t) { bytes_str ("evil"), bytes_str ("v"), 1, 0, 0 });
+    snapshot_chunk_add_entry (
+        &chunk, &(snapshot_chunk_entry_t) { bytes_str ("evil"), bytes_str ("v"), 1, 0, 0, false });
     buf_add (&huge, chunk.data, chunk.size);
     while (huge.size <= REPLICA_CHUNK_MAX)
         snapshot_chunk_add_entry (
-            &huge, &(snapshot_chunk_entry_t) { bytes_str ("evil"), bytes_str ("vvvvvvvvvvvvvvvv"), 1, 0, 0 });
+            &huge,
+            &(snapshot_chunk_entry_t) { bytes_str ("evil"), bytes_str ("vvvvvvvvvvvvvvvv"), 1, 0, 0, false });
     bytes_t whole = buf_bytes (&chunk);
     s_batch_t good = { 0, 2, 1, 1, 0, 1, whole };
     s_batch_t bad[] = { { 0, 2, 1, 2, 0, 1, whole }, // Out of order
