@@ -408,6 +408,16 @@ s_begin (restore_t *self)
     return false;
 }
 
+//  The storage actors learn of the end a moment after the coordinator has replied, and refuse clients until
+//  then. The client library repeats a refused read, so this returns when every partition serves again.
+static void
+s_wait_until_served (restore_t *self)
+{
+    int status = ZGRID_OK;
+    for (uint32_t at = 0; at < self->partitions && (status == ZGRID_OK || status == ZGRID_NOTFOUND); at++)
+        status = zgrid_client_exists (self->tool->client, "restore", zgrid_str (self->keys[at]));
+}
+
 static bool
 s_restore (restore_t *self)
 {
@@ -432,7 +442,10 @@ s_restore (restore_t *self)
                        self->lasting - there);
         return false;
     }
-    return s_order (self, "end", NULL, &entry);
+    if (!s_order (self, "end", NULL, &entry))
+        return false;
+    s_wait_until_served (self);
+    return true;
 }
 
 static void
