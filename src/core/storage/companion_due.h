@@ -20,6 +20,7 @@ typedef struct {
 
 typedef struct {
     buf_t leases, garbage; // Of companion_item_t
+    uint64_t tidy_at;      // While there is garbage: when the other background work is due
 } companion_due_t;
 
 void

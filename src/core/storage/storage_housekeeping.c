@@ -211,10 +211,10 @@ s_sweep_companions (storage_t *self, uint64_t now)
     return companion_collect (self, now) || self->due.leases.size;
 }
 
-uint64_t
-storage_tick (storage_t *self, uint64_t now)
+//  Returns the milliseconds until the next call.
+static uint64_t
+s_tidy (storage_t *self, uint64_t now)
 {
-    storage_turn (self, now);
     reclaim_tick (self->pool.reclaim);
     size_t trimmed = slab_trim (self->pool.heap, S_TRIM_PER_TICK);
     trimmed += slab_trim (self->pool.tables, S_TRIM_PER_TICK);
@@ -226,7 +226,7 @@ storage_tick (storage_t *self, uint64_t now)
     if (self->op_stats)
         s_find_large_entries (self);
     size_t idle = storage_sweep_idle (self, S_EXPIRED_PER_TICK, now);
-    bool compacting = s_is_fragmented (self);
+    bool compacting = !self->due.garbage.size && s_is_fragmented (self); // Garbage is not worth moving
     if (compacting)
         s_compact (self, steps);
     if (self->limits_due)
@@ -236,7 +236,7 @@ storage_tick (storage_t *self, uint64_t now)
     log_tail_tick (self, now);
     bool shrinking = storage_shrink (self, now);
     bool freeing = lazy_work (&self->pool.lazy, S_FREED_PER_TICK);
-    if (s_sweep_companions (self, now) || shrinking || freeing)
+    if (shrinking || freeing)
         return 1;
     if (behind || idle >= S_EXPIRED_PER_TICK)
         return S_EXPIRED_PAUSE_MS; // Many entries expire at once: continue soon
@@ -244,4 +244,18 @@ storage_tick (storage_t *self, uint64_t now)
     if (sweeping || self->moving || compacting || trimmed || reclaim_waiting (self->pool.reclaim))
         return S_TICK_MS;
     return self->pool.entries || self->pool.index_bytes ? S_ROUND_MS / 4 : UINT64_MAX;
+}
+
+//  Garbage is freed every millisecond. The other work takes larger steps, so it must keep its slower pace.
+uint64_t
+storage_tick (storage_t *self, uint64_t now)
+{
+    storage_turn (self, now);
+    uint64_t wait = 1;
+    if (!self->due.garbage.size || now >= self->due.tidy_at) {
+        wait = s_tidy (self, now);
+        self->due.tidy_at = now + sooner (wait, S_TICK_MS);
+    }
+    bool had_work = self->due.garbage.size || self->due.leases.size;
+    return s_sweep_companions (self, now) || had_work ? 1 : wait;
 }
