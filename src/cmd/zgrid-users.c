@@ -8,6 +8,7 @@
 #include "zgrid-all-stats.h"
 #include "zgrid-cluster.h"
 
+#define S_RELOAD_TIMEOUT_MS 10000
 #define S_REPLACED 3 // Seconds
 
 int
@@ -133,6 +134,9 @@ command_reload (tool_t *self)
     int code = EXIT_DONE;
     if (!all_stats_begin (&all, self, &code))
         return code;
+    //  A busy member can take longer to read its files than the second that it gets to report statistics.
+    for (size_t at = 0; at < all_stats_count (&all) && !self->timeout_ms; at++)
+        zgrid_client_set_timeout (all_stats_client (&all, at), S_RELOAD_TIMEOUT_MS);
     json_t *changes = json_object ();
     bool configured = true, keys = false;
     for (size_t at = 0; at < all_stats_count (&all); at++)
