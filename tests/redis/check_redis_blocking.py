@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/python3 -B
 """check_redis_blocking: blocked clients and contended scripts on a cluster whose members join, leave and die.
 
 SPDX-License-Identifier: MPL-2.0

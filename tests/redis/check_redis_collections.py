@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/python3 -B
 """check_redis_collections: seeded random commands on all five types give the same replies as redis-server, in RESP2 and
 RESP3, alone, in transactions and in scripts, with keys in one partition and in several.
 
