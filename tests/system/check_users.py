@@ -17,7 +17,8 @@ import time
 
 BUILD = os.environ.get("ZGRID_BUILD", ".")
 QUICK = "$argon2id$v=19$m=8,t=1,p=1$%s$%s" % ("A" * 22, "A" * 43)  # Of no password
-IDLE = (b"bitfield", b"bitfield_ro", b"getex", b"setnx", b"msetnx")  # They change nothing here, and a script is refused for what it changes
+#  They change nothing here, and a script is refused for what it changes
+IDLE = (b"bitfield", b"bitfield_ro", b"getex", b"setnx", b"msetnx")
 WRONG = b"-WRONGPASS invalid username-password pair or user is disabled.\r\n"
 
 

@@ -119,7 +119,7 @@ s_plain_request (mp_reader_t *reader, request_t *request)
     if (elements > 4 && s_short_bytes (&walk, &request->value.bytes))
         request->value.kind = VALUE_BYTES;
     else if (elements > 4 && !mp_at_end (&walk) && (*walk.at & 0xf0) == 0x90) { // A short array
-        request->value.kind = VALUE_TREE;
+        request->value = (value_t) { .kind = VALUE_TREE };
         if (!mp_raw (&walk, &request->value.bytes))
             return false;
     } else if (elements > 4 && (mp_at_end (&walk) || *walk.at++ != 0xc0))
