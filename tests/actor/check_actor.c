@@ -5,6 +5,7 @@
 #include <linux/sched.h>
 #include <sched.h>
 #include <stdatomic.h>
+#include <sys/syscall.h>
 
 #include "actors/runtime/multipart.h"
 #include "host/context.h"
@@ -22,7 +23,7 @@ typedef struct {
 static const char *const s_endpoints[] = { "inproc://check-actor-first", "inproc://check-actor-second" };
 static atomic_bool s_at_it, s_lies_there, s_refuses;
 static atomic_uint s_turns;
-static atomic_int s_policy; // The scheduling policy of the actor's thread in its last turn
+static atomic_int s_thread; // The ID of the actor's thread
 
 static void
 s_destroy (void **self_p)
@@ -30,7 +31,7 @@ s_destroy (void **self_p)
     s_two_t *self = *self_p;
     multipart_close (&self->frames);
     for (size_t at = 0; at < 2; at++)
-        sock_close (&self->sockets[at]);
+        sock_close_bound (&self->sockets[at]); // The next test binds the same names
     free (self);
     *self_p = NULL;
 }
@@ -42,6 +43,7 @@ s_create (const void *args, buf_t *why)
     (void) why;
     s_two_t *self = calloc (1, sizeof *self);
     ck_assert_ptr_nonnull (self);
+    s_thread = (int) syscall (SYS_gettid);
     for (size_t at = 0; at < 2; at++) {
         self->sockets[at] = sock_new (ZMQ_PAIR);
         ck_assert_int_eq (sock_bind (self->sockets[at], s_endpoints[at]), 0);
@@ -84,7 +86,6 @@ s_turn (void *arg, const timestamps_t *moment)
     (void) arg;
     (void) moment;
     s_turns++;
-    s_policy = sched_getscheduler (0);
     return UINT64_MAX;
 }
 
@@ -191,20 +192,29 @@ TEST (an_actor_is_scheduled_in_batches_only_while_it_is_loaded)
     buf_t why = BUF_INIT;
     int original = sched_getscheduler (0), loaded = original == SCHED_OTHER ? SCHED_BATCH : original;
     actor_t *actor = actor_new (&s_spec, NULL, &why);
-    zsock_t *second = zsock_new_pair (s_endpoints[1]);
-    ck_assert (actor && second);
+    zsock_t *first = zsock_new_pair (s_endpoints[0]), *second = zsock_new_pair (s_endpoints[1]);
+    ck_assert (actor && first && second);
     zsock_set_rcvtimeo (second, S_PATIENCE);
     do {
+        //  The actor is held until the messages are queued, because it might otherwise keep up with them
+        atomic_store (&s_lies_there, false);
+        zstr_send (first, "1");
+        while (!atomic_load (&s_at_it))
+            sched_yield ();
         for (int count = 0; count < 500; count++)
-            zstr_send (second, "1");
+            zstr_send (second, "2");
+        atomic_store (&s_lies_there, true);
+        s_hears (second, "a1");
         for (int count = 0; count < 500; count++)
-            s_hears (second, "b1");
-    } while (s_policy != loaded);
+            s_hears (second, "b2");
+    } while (sched_getscheduler (s_thread) != loaded);
 
-    while (s_policy != original) {
-        zstr_send (second, "2");
-        s_hears (second, "b2");
+    //  Nothing is sent now: on one core, even a single request at a time can look like a backlog
+    for (int64_t deadline = zclock_mono () + S_PATIENCE; sched_getscheduler (s_thread) != original;) {
+        ck_assert_msg (zclock_mono () < deadline, "the idle actor still uses SCHED_BATCH");
+        zclock_sleep (1);
     }
     actor_destroy (&actor, 1000);
+    zsock_destroy (&first);
     zsock_destroy (&second);
 }
