@@ -35,7 +35,8 @@ zgrid_push (zgrid_client_t *client, const char *map, zgrid_bytes_t key, const zg
 
 //  Takes the job at the front of a queue, with a lease of lease_ms (0: 30,000). While the queue is empty or
 //  the cluster is unavailable, it waits up to wait_ms, or without a limit if that is -1. During an outage,
-//  the last request can add the client's timeout to this. The client's futures make progress meanwhile.
+//  the last request can add the client's timeout to this. The client's futures make progress meanwhile, but
+//  their callbacks can be up to 2 s late. A signal ends the wait only for a client from zgrid_czmq.h.
 //  Returns ZGRID_OK; ZGRID_NOTFOUND if the queue stayed empty; or the last error if the wait ended during an
 //  outage. After ZGRID_MAYBE a job may have been taken, and it returns to the queue when its lease ends.
 ZGRID_EXPORT ZGRID_CHECKED int

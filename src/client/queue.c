@@ -6,7 +6,7 @@
 #include "client_impl.h"
 
 #define S_LEASE_MS 30000u
-#define S_PUSH_MAX 100000u // The servers' limit for the elements that one command changes
+#define S_PUSH_MAX 100000u
 
 static int
 s_enter (zgrid_client_t *client, op_t op, bytes_t map)
@@ -137,6 +137,9 @@ static int
 s_take (zgrid_client_t *client, bytes_t map, bytes_t key, uint32_t lease_ms, uint64_t until, zgrid_job_t *job)
 {
     for (;;) {
+        //  An interrupted call would not wait for the reply, and the job would stay leased to nobody.
+        if (wait_is_over (client, TIME_NEVER))
+            return client_fail (client, ZGRID_TIMEOUT, "TAKE", map, "the call was interrupted");
         zgrid_entry_t entry;
         int status = s_call (client, (record_t) { OP_TAKE, map, &key, NULL, NULL }, s_lease (lease_ms),
                              &entry);

@@ -156,7 +156,9 @@ TEST (a_wait_is_not_resent_and_does_not_hold_back_the_ack)
         zgrid_future_t *future = zgrid_client_call_future (client, "WAIT", "m", &key, NULL, NULL);
         zgrid_future_destroy (&future);
         ck_assert_int_eq (zgrid_client_put_str (client, "other", "k", "v"), ZGRID_OK);
-        while (learn_busy (client))
+        //  On a busy machine the client may also be looking for another router.
+        while (client->scouting.wanted || client->pending.used > client->pending.waiting
+               || learn_busy (client))
             one_node_turn (client);
         wait = s_find_wait (client);
     }
@@ -184,6 +186,23 @@ TEST_LOOP (futures_make_progress_during_a_take, 0, 2)
     zgrid_client_t *client = one_node_clients[_i];
     zgrid_future_then (future_timer (client, 20), s_push_while_waiting, client);
     s_take (client, S_LONG_MS, "x");
+}
+
+TEST (an_interrupted_client_takes_no_job)
+{
+    zgrid_client_options_t options = ZGRID_CLIENT_OPTIONS_INIT;
+    options.endpoints = zgrid_node_endpoint (one_node);
+    options.timeout_ms = ONE_NODE_WAIT_MS;
+    zgrid_client_t *client;
+    ck_assert_int_eq (zgrid_czmq_client_new (&client, &options, NULL), ZGRID_OK);
+    s_push (client, "a");
+    zgrid_job_t job;
+    __atomic_store_n (&zsys_interrupted, 1, __ATOMIC_RELAXED);
+    int status = zgrid_take (client, "m", S_KEY, S_LONG_MS, -1, &job);
+    __atomic_store_n (&zsys_interrupted, 0, __ATOMIC_RELAXED);
+    ck_assert_int_eq (status, ZGRID_TIMEOUT);
+    ck_assert_uint_eq (s_length (client), 1);
+    zgrid_client_destroy (&client);
 }
 
 TEST_LOOP (the_key_of_a_take_may_be_an_earlier_result, 0, 2)
