@@ -292,6 +292,8 @@ def check_queue(grid):
     same((seen, job.release(), len(jobs)), ([{"to": "ann"}, None], False, 0))
     with raises(zgrid.Closed, "queue"):
         jobs.take()
+    with raises(TypeError, "LPOS"):
+        "job" in jobs
 
 
 def check_leases(grid):
@@ -495,11 +497,11 @@ def check_failover(grid):
     async def work_aio(keys):
         async with zgrid.aio.connect(URL) as other:
             machines.append(other._streams.machine)
-            jobs = await asyncio.gather(*[other.map("failover").queue(key).take() for key in keys])
+            jobs = await asyncio.gather(*[other.map("failover").queue(key).take(lease=600) for key in keys])
             return [(job.value, await job.ack()) for job in jobs]
 
     def work(key):
-        job = counters.queue(key).take()
+        job = counters.queue(key).take(lease=600)
         return [(job.value, job.ack())]
 
     #  The queues are spread over the partitions, so some of them lose their primary.

@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING, Any, Dict, Generator, Iterable, Optional, Type
 
 from ._elections import Leader, ObserverState
 from ._plans import Key, Plans
-from ._queues import JobState, QueueState
+from ._queues import JobBase, QueueState
 from ._transactions import Attempt
 from ._watches import Change, WatchState
 from .codecs import Codec
@@ -89,23 +89,10 @@ class Observer:
         await self.close()
 
 
-class Job:
+class Job(JobBase):
     """A job that was taken from a queue. It returns to the queue unless it is acknowledged before its lease ends.
 
     `async with job:` acknowledges it at the end of the block, or releases it if the block raises."""
-
-    def __init__(self, state: JobState) -> None:
-        self._state = state
-
-    @property
-    def value(self) -> Any:
-        """Raises CodecError if the job cannot be decoded. It can still be acknowledged."""
-        return self._state.value
-
-    @property
-    def receipt(self) -> str:
-        """Identifies this delivery. Any client can pass it to Queue.ack, Queue.extend or Queue.release."""
-        return self._state.receipt
 
     async def ack(self) -> bool:
         """Removes the job permanently. Returns False if its lease had already ended."""

@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING, Any, Dict, Iterable, NoReturn, Optional, Type,
 
 from ._elections import Leader, ObserverState
 from ._plans import MISSING, Key, Plans
-from ._queues import JobState, QueueState
+from ._queues import JobBase, QueueState
 from ._runtime import complete
 from ._transactions import Attempt
 from ._watches import Change, WatchState
@@ -83,23 +83,10 @@ class Observer:
         self.close()
 
 
-class Job:
+class Job(JobBase):
     """A job that was taken from a queue. It returns to the queue unless it is acknowledged before its lease ends.
 
     `with job:` acknowledges it at the end of the block, or releases it if the block raises."""
-
-    def __init__(self, state: JobState) -> None:
-        self._state = state
-
-    @property
-    def value(self) -> Any:
-        """Raises CodecError if the job cannot be decoded. It can still be acknowledged."""
-        return self._state.value
-
-    @property
-    def receipt(self) -> str:
-        """Identifies this delivery. Any client can pass it to Queue.ack, Queue.extend or Queue.release."""
-        return self._state.receipt
 
     def ack(self) -> bool:
         """Removes the job permanently. Returns False if its lease had already ended."""
@@ -171,6 +158,10 @@ class Queue:
 
     def __bool__(self) -> bool:
         return True
+
+    def __contains__(self, value: object) -> NoReturn:
+        """Without this method, `in` would iterate, which leases every job and then waits forever."""
+        raise TypeError("a queue does not support `in`; to search it, send QUERY with LPOS through Grid.request")
 
 
 class Transaction:

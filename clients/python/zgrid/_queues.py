@@ -125,3 +125,20 @@ class JobState:
         elif not await self.settle():
             logging.getLogger("zgrid").warning("a job of the queue %r outlasted its lease and will run again; use a longer "
                                                "lease or call extend", P.text_of(self.queue.key))
+
+
+class JobBase:
+    """The part of a Job that is the same in both clients, because it sends no requests."""
+
+    def __init__(self, state: JobState) -> None:
+        self._state = state
+
+    @property
+    def value(self) -> Any:
+        """Raises CodecError if the job cannot be decoded. It can still be acknowledged."""
+        return self._state.value
+
+    @property
+    def receipt(self) -> str:
+        """Identifies this delivery. Any client can pass it to Queue.ack, Queue.extend or Queue.release."""
+        return self._state.receipt
