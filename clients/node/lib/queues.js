@@ -2,6 +2,7 @@
 //  SPDX-License-Identifier: MPL-2.0
 'use strict';
 
+const { Buffer } = require('node:buffer');
 const { bytesOf, check, milliseconds, only } = require('./calls.js');
 const { encodeWith } = require('./codecs.js');
 const { POLLS, READ, Request, WRITE } = require('./core.js');
@@ -54,7 +55,7 @@ class Queue {
   constructor(map, key, lease = 30) {
     milliseconds(lease, 'lease');
     this.#map = map;
-    this.#key = bytesOf(key);
+    this.#key = Buffer.from(bytesOf(key)); // A copy, because the program may reuse its buffer.
     this.#lease = lease;
   }
 

@@ -229,6 +229,10 @@ const checks = {
     }
     same([seen, await jobs.size()], [[{ to: 'ann' }, null], 0]);
     await rejects(jobs.take(), 'Closed', /queue/);
+    const key = Buffer.from('js emails');
+    const named = grid.queue(key);
+    key.fill(0); // The program reuses its buffer.
+    same([await named.push(1), await jobs.size()], [1, 1]);
   },
 
   async leases(grid) {
