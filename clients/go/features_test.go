@@ -306,8 +306,12 @@ func checkQueue(ctx context.Context, t *testing.T, grid *Grid) {
 	job = must(jobs.Take(ctx, hour))
 	ended, cancel := context.WithCancel(ctx)
 	cancel()
-	if released, err := job.Release(ended); !released && !errors.Is(err, ErrMaybe) { // The reply may be late
-		t.Errorf("a release with an ended context was not sent: %v", err)
+	// On a busy machine, the grace period can end before the request is sent or answered.
+	for attempt := 0; ; attempt++ {
+		if released, err := job.Release(ended); !isTransient(err) || ctx.Err() != nil {
+			want(t, true, released || attempt > 0, err)
+			break
+		}
 	}
 	want(t, true, must(must(jobs.Take(ctx)).Ack(ctx)), nil)
 

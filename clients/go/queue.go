@@ -71,7 +71,8 @@ func (q *Queue[V]) call(ctx context.Context, kind kind, op string, value any, op
 	return r, check(r, op, q.source.name, q.key)
 }
 
-// Push appends up to 100,000 values, atomically and exactly once, and returns the new length.
+// Push appends values, atomically and exactly once, and returns the new length. Together they must fit within the
+// setting limits.value_max.
 func (q *Queue[V]) Push(ctx context.Context, values ...V) (int64, error) {
 	if len(values) == 0 {
 		return q.Len(ctx)
@@ -102,7 +103,8 @@ func (q *Queue[V]) Len(ctx context.Context) (int64, error) {
 
 // Take waits for the next job and leases it, for 30 seconds unless Lease says otherwise. It keeps retrying while the
 // cluster is unreachable. If the context ends first, it returns the context's error. If the time of the option Wait passes
-// first, it returns ErrEmpty, or the last failure if the cluster is still unreachable.
+// first, it returns ErrEmpty, or the last failure if the cluster is still unreachable. That failure comes up to two client
+// timeouts later, or at the context's deadline if it has one, because a deadline replaces the timeout.
 //
 // With ErrCodec it also returns the job, without a value, so that the caller can remove it with Ack.
 func (q *Queue[V]) Take(ctx context.Context, options ...TakeOption) (*Job[V], error) {

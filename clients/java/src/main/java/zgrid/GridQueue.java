@@ -69,7 +69,10 @@ public final class GridQueue<V> implements Iterable<Job<V>> {
         return pushAll(Collections.singleton(value));
     }
 
-    /** Appends up to 100,000 values, atomically and exactly once, and returns the new length. */
+    /**
+     * Appends values, atomically and exactly once, and returns the new length. Together they must fit within the
+     * setting limits.value_max.
+     */
     public long pushAll(Collection<? extends V> values) {
         return pushing(values).get(sockets);
     }
@@ -101,7 +104,7 @@ public final class GridQueue<V> implements Iterable<Job<V>> {
 
     /**
      * The next job, or null if none arrives in time. It retries while the cluster is unreachable, and throws the last
-     * failure if that is still so when the time is up.
+     * failure if that is still so when the time is up, which can take two client timeouts longer.
      */
     public Job<V> poll(Duration wait) throws InterruptedException {
         if (Thread.interrupted()) throw new InterruptedException();
