@@ -27,12 +27,15 @@ from_pypi ()
         --target . "$@"
 }
 
-#  Debian 12 has only Sidekiq 6. These packages are pure Ruby, and are unpacked rather than installed.
-from_debian_13 ()
+#  from_debian RELEASE PACKAGE...: Debian 12 has only Sidekiq 6. These packages are pure Ruby, and are
+#  unpacked rather than installed.
+from_debian ()
 {
+    release=$1
+    shift
     mkdir -p apt/lists/partial
     keyring=/usr/share/keyrings/debian-archive-keyring.gpg
-    echo "deb [signed-by=$keyring] http://deb.debian.org/debian trixie main" > apt/sources.list
+    echo "deb [signed-by=$keyring] http://deb.debian.org/debian $release main" > apt/sources.list
     cat > apt/apt.conf <<END
 Dir::Etc::SourceList "$PWD/apt/sources.list";
 Dir::Etc::SourceParts "-";
@@ -56,7 +59,15 @@ install python from_pypi rq==3.1.0 dramatiq==2.2.1 huey==3.5.5 channels==4.3.2 c
 #  Flask-Limiter does not accept redis-py 8 yet
 install limiter from_pypi flask-limiter==4.1.1 limits==5.8.0 redis==7.4.1
 if [ -x "$(command -v ruby)" ] && [ -x "$(command -v apt-get)" ]; then
-    install ruby from_debian_13 ruby-sidekiq ruby-redis-client ruby-connection-pool ruby-rack ruby-concurrent
+    gems='ruby-sidekiq ruby-redis-client ruby-connection-pool ruby-rack'
+    if ruby -e 'exit Gem.ruby_version >= Gem::Version.new("3.2")'; then
+        # shellcheck disable=SC2086
+        install ruby from_debian forky $gems
+    else
+        echo "Sidekiq 7 is installed, because Sidekiq 8 needs Ruby 3.2 or later"
+        # shellcheck disable=SC2086
+        install ruby from_debian trixie $gems ruby-concurrent
+    fi
 else
     echo "Sidekiq is not installed, because that needs Ruby 2.7 or later and apt-get"
 fi
