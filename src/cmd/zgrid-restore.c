@@ -390,6 +390,16 @@ s_prepare (restore_t *self)
     return entries == 0 && s_declare (self);
 }
 
+//  The storage actors learn of the end a moment after the coordinator has replied, and refuse clients until
+//  then. The client library repeats a refused read, so this returns when every partition serves again.
+static void
+s_wait_until_served (restore_t *self)
+{
+    int status = ZGRID_OK;
+    for (uint32_t at = 0; at < self->partitions && (status == ZGRID_OK || status == ZGRID_NOTFOUND); at++)
+        status = zgrid_client_exists (self->tool->client, "restore", zgrid_str (self->keys[at]));
+}
+
 //  After a failure the cluster serves as before.
 static bool
 s_begin (restore_t *self)
@@ -404,18 +414,9 @@ s_begin (restore_t *self)
     snprintf (number, sizeof number, "%" PRIu64, self->manifest.epoch);
     if (s_prepare (self) && s_order (self, "empty", number, &entry))
         return true;
-    s_order (self, "abort", NULL, &entry);
+    if (s_order (self, "abort", NULL, &entry))
+        s_wait_until_served (self);
     return false;
-}
-
-//  The storage actors learn of the end a moment after the coordinator has replied, and refuse clients until
-//  then. The client library repeats a refused read, so this returns when every partition serves again.
-static void
-s_wait_until_served (restore_t *self)
-{
-    int status = ZGRID_OK;
-    for (uint32_t at = 0; at < self->partitions && (status == ZGRID_OK || status == ZGRID_NOTFOUND); at++)
-        status = zgrid_client_exists (self->tool->client, "restore", zgrid_str (self->keys[at]));
 }
 
 static bool
@@ -550,9 +551,11 @@ command_restore (tool_t *tool)
                        "a partly restored map, use zgrid --map MAP destroy --yes");
     else if (tool->merge && !tool->map_explicit)
         tool_complain (tool, "--merge requires --map");
-    else if (tool->abort)
-        code = s_abort (self);
-    else {
+    else if (tool->abort) {
+        code = EXIT_REFUSED;
+        if (s_look (self, &code) && (code = s_abort (self)) == EXIT_DONE)
+            s_wait_until_served (self);
+    } else {
         self->folder = tool->operands[0];
         if (archive_open (tool, self->folder, &self->manifest, &file) && s_check_scope (self))
             code = s_check_and_restore (self);

@@ -312,6 +312,16 @@ def locks_come_last(folder):
         check(stats["entries"] > STILL / 2 and stats["locks"] == 0, "%(locks)d locks beside %(entries)d entries" % stats)
 
 
+def abort_and_wait(cluster, partitions):
+    """Partitions refuse clients for a moment after the end of a restore, so the tool must read from each before it exits."""
+    def requests():
+        return wait("statistics", lambda: cluster.living[0].ask(10, "STATS"), 20).value["records"]
+
+    before = requests()
+    tool(cluster, "restore", "--abort")
+    check(requests() - before >= partitions, "--abort has not waited for the partitions")
+
+
 def interrupted(folder):
     """A restore that was killed keeps clients out until it is repeated, or given up."""
     with Cluster(copies=1, partitions=8) as cluster:
@@ -320,7 +330,7 @@ def interrupted(folder):
             peer.ask("PUT", "own", b"1", b"1")
             check("no backup is being restored" in tool(cluster, "restore", "--abort", wanted=5), "nothing to abort")
             cluster.admin("restore", "begin", "4")
-            tool(cluster, "restore", "--abort")
+            abort_and_wait(cluster, 8)
             check(peer.ask("GET", "own", b"1").value == b"1", "the cluster's own entries are gone")
             peer.ask("DEL", "own", b"1")
         for abort in (True, False):
@@ -333,7 +343,7 @@ def interrupted(folder):
                 check(answer.status in (zgp.UNAVAILABLE, zgp.TIMEOUT), "clients are not kept out: %r" % (answer,))
                 check(any(one["name"] == "restoring" for one in cluster.state(cluster.living[0])["findings"]), "a finding")
                 if abort:
-                    tool(cluster, "restore", "--abort")
+                    abort_and_wait(cluster, 8)
                     check(peer.ask("GET", "still", b"1").status == zgp.NOTFOUND, "clients are still kept out")
         cluster.admin("restore", "end")
         process = subprocess.Popen([os.path.join(BUILD, "zgrid"), "--server", cluster.living[0].endpoint, "restore",
