@@ -236,11 +236,12 @@ s_copy (s_restore_t *self, const restore_plan_t *plan)
     progress_begin (&self->progress, "restored", total, self->tool->json);
     bool good = true;
     for (uint32_t at = 0; good && at < files; at++) {
+        //  Strings come first, so that a leased job cannot recreate a queue that a string has replaced.
         good = archive_read_file (self->tool, plan->directory, plan->manifest, at, s_add_chunk, self)
-               && s_write_collections (self);
+               && s_flush (self) && s_write_collections (self);
         self->bytes += archive_row (plan->manifest, at).size;
     }
-    return good && s_flush (self);
+    return good;
 }
 
 static int

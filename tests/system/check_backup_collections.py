@@ -74,6 +74,16 @@ def restore_map(cluster, peer, directory):
            ask(peer, "QUERY", b"list", "LLEN"), peer.ask("SIZE", MAP).value] == [b"newer", b"newer", 1001, KEYS + 1], "--merge")
 
 
+def restore_replaced_queue(cluster, peer, directory):
+    """A leased job must not return to a queue that has been replaced by a string."""
+    peer.batch([("UPDATE", "replaced", b"key", ["RPUSH", "job"]), ("TAKE", "replaced", b"key", None, {"px": HOUR_MS}),
+                ("PUT", "replaced", b"key", b"text")])
+    tool(cluster, "--map", "replaced", "backup", directory, "--fast")
+    peer.ask("DESTROY", "replaced")
+    tool(cluster, "--map", "replaced", "restore", directory)
+    check(peer.ask("GET", "replaced", b"key").value == b"text", "a leased job has displaced a string")
+
+
 def back_up(whole, one_map):
     with Cluster(copies=2, partitions=12) as cluster:
         cluster.up(3)
@@ -94,6 +104,7 @@ def back_up(whole, one_map):
             cluster.admin("map", MAP, "ttl", str(2 * HOUR_MS))  # Restored collections must not get it
             for directory in whole, one_map:
                 restore_map(cluster, peer, directory)
+            restore_replaced_queue(cluster, peer, one_map + "-replaced")
         return receipt
 
 
