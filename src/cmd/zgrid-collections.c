@@ -97,8 +97,8 @@ collections_read (zgrid_client_t *client, const char *map, const copy_batch_t *k
 //  ------------------------------------------------------------------------------------------------
 //  Encoding an EXEC
 
-//  The ID of a record says whether its key must exist.
-enum { ID_OPTIONAL = 1, ID_REQUIRED };
+//  The ID of a record says whether its key must exist, or that its reply is the map's default TTL.
+enum { ID_OPTIONAL = 1, ID_REQUIRED, ID_DEFAULT_TTL };
 
 static void
 s_add_record (collections_writer_t *self, op_t op, bytes_t key, value_t value, uint64_t id)
@@ -224,7 +224,8 @@ s_leading_elements (const collections_writer_t *self, const copy_entry_t *page, 
 bool
 collections_is_small (const collections_writer_t *self, const copy_entry_t *entry)
 {
-    return !entry->continued && !entry->more
+    //  If the server refused an oversized element, the EXEC would already have deleted the old value.
+    return !entry->continued && !entry->more && entry->value.size <= self->value_max
            && s_leading_elements (self, entry, entry->value).size == entry->value.size;
 }
 
@@ -237,7 +238,8 @@ collections_queue (collections_writer_t *self, zgrid_pipeline_t *pipeline, const
     snprintf (self->map, sizeof self->map, "%s", map);
     s_add_record (self, OP_DEL, entry->key, value_nil (), ID_OPTIONAL);
     s_add_elements (self, entry->type, entry->key, entry->value, false);
-    s_add_expiry (self, entry->key, entry->expires_at, ID_OPTIONAL);
+    if (entry->expires_at || !self->uses_default_ttl)
+        s_add_expiry (self, entry->key, entry->expires_at, ID_OPTIONAL);
     return s_end_request (self, &entry->key, &value)
                ? zgrid_pipeline_call (pipeline, "EXEC", map, &key, &value, NULL)
                : -1;
@@ -266,6 +268,8 @@ collections_status (collections_writer_t *self, const zgrid_entry_t *reply)
     mp_reader_t reader = mp_of (bytes_of (reply->value.data, reply->value.size));
     for (bool valid = mp_array (&reader, &count);
          valid && wire_next_reply (&reader, &record) == WIRE_RECORD;) {
+        if (record.status == ZGRID_OK && record.id == ID_DEFAULT_TTL)
+            self->default_ttl_ms = record.value.integer;
         if (record.status == ZGRID_NOTFOUND && record.id == ID_REQUIRED)
             return s_fail (self, ZGRID_MISMATCH,
                            bytes_str ("an unfinished collection has expired, or was evicted or deleted"));
@@ -301,6 +305,7 @@ collections_write (collections_writer_t *self, const char *map, const copy_entry
         randombytes_buf (&random, sizeof random);
         copy_temporary_key (self->temporary, page->key, random);
         snprintf (self->map, sizeof self->map, "%s", map);
+        self->default_ttl_ms = -1;
     }
     bytes_t temporary = bytes_str (self->temporary);
     int status = ZGRID_OK;
@@ -311,12 +316,16 @@ collections_write (collections_writer_t *self, const char *map, const copy_entry
         if (exists)
             s_add_record (self, OP_PEXPIRE, temporary, value_int (TEMPORARY_TTL_MS), ID_REQUIRED);
         s_add_elements (self, page->type, temporary, leading, exists);
+        //  The new key has the map's default TTL until the next record replaces it.
+        if (!exists && self->uses_default_ttl)
+            s_add_record (self, OP_TTL, temporary, value_nil (), ID_DEFAULT_TTL);
         if (!exists)
             s_add_record (self, OP_PEXPIRE, temporary, value_int (TEMPORARY_TTL_MS), ID_REQUIRED);
         status = s_execute (self, NULL);
     }
     if (status == ZGRID_OK && !page->more) {
-        s_add_expiry (self, temporary, page->expires_at, ID_REQUIRED);
+        uint64_t by_default = copy_expiry (self->default_ttl_ms, clocks_ms (CLOCK_MONOTONIC));
+        s_add_expiry (self, temporary, page->expires_at ? page->expires_at : by_default, ID_REQUIRED);
         s_add_record (self, OP_RENAME, temporary, value_bytes (page->key), ID_REQUIRED);
         status = s_execute (self, &page->key);
         if (status == ZGRID_OK)

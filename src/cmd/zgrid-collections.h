@@ -20,12 +20,14 @@ typedef struct {
     zgrid_client_t *client;
     uint64_t value_max;
     bool if_absent;   // An existing key is not replaced; the status is then ZGRID_EXISTS
+    bool uses_default_ttl; // A collection without a TTL gets the map's default TTL, instead of none
     char detail[512]; // The reason for the last failure
     buf_t records, words, request;
     uint32_t record_count;
     //  The collection that is being built
     char map[WIRE_MAP_NAME_MAX + 1];
     char temporary[COPY_TEMPORARY_KEY_MAX]; // Empty if there is none
+    int64_t default_ttl_ms; // The TTL that it gets unless it has its own, or -1
 } collections_writer_t;
 
 //  Returns true if the entry is a whole collection that collections_queue accepts.

@@ -206,6 +206,7 @@ s_store_collection (load_t *self, const input_entry_t *entry)
         return;
     if (!target->client) {
         self->stopped = !target_open (target, self->tool->client, &self->error);
+        target->collections.uses_default_ttl = true;
         self->refusal = self->stopped ? self->error.text
                                       : target_collection_refusal (target, self->tool->map);
     }

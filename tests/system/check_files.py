@@ -5,6 +5,7 @@ loaded as the clean one is, or refused with the cause and the line; nothing of i
 SPDX-License-Identifier: MPL-2.0
 """
 import base64
+import contextlib
 import csv
 import io
 import itertools
@@ -14,6 +15,7 @@ import re
 import subprocess
 import sys
 import tempfile
+import time
 
 BUILD = os.environ.get("ZGRID_BUILD", ".")
 TABLE = "name\tAnna\ncity\tK\u00f6ln\n"
@@ -84,6 +86,17 @@ TOLD = [
     (b'{"key":"name","value":"Anna"},\n{"key":"city","value":"x"}\n', 1, "without commas"),
     (TABLE.encode() + b'{"key":"name","value":"Eve"}\n', 3, "--format jsonl"),
 ]
+
+
+@contextlib.contextmanager
+def server(*flags):
+    """Runs a standalone node, and yields its endpoint."""
+    with subprocess.Popen([BUILD + "/zgridd", "--client", "tcp://127.0.0.1:0", *flags], stdout=subprocess.PIPE,
+                          stderr=subprocess.DEVNULL, text=True) as process:
+        try:
+            yield process.stdout.readline().split()[1].split("=", 1)[1]
+        finally:
+            process.kill()
 
 
 def tool(endpoint, *words, data=b""):
@@ -253,6 +266,28 @@ def check_bad_collections(endpoint):
         assert tool(endpoint, "--map", "bad", "scan", "--values").stdout == b"name\tAnna\n", lines
 
 
+def check_default_ttl(endpoint):
+    """Like a string, a collection without a TTL gets that of the map, whether it is written at once or in pages."""
+    assert tool(endpoint, "map", "set", "cache", "ttl", "5h").returncode == 0
+    lines = [{"key": "%s%d" % (name, count), "type": "list", "elements": ["x" * 1000] * count, **ttl}
+             for name, ttl in (("default", {}), ("own", {"ttl_ms": 3600000})) for count in (1, 200)]
+    deadline, hours = time.monotonic() + 60, None
+    while hours != {"default1": 5, "default200": 5, "own1": 1, "own200": 1}:  # The setting takes effect a moment later
+        assert time.monotonic() < deadline, hours
+        assert tool(endpoint, "--map", "cache", "load", "-", data=json_lines(*lines)).returncode == 0
+        hours = {line["key"]: round(line.get("ttl_ms", 0) / 3600000) for line in dumped(endpoint, "cache")}
+
+
+def check_oversized_element():
+    """The server refuses the element, and the key keeps its old value."""
+    with server("--set", "limits.value_max=1000") as endpoint:
+        for kind, element in ("list", "x" * 1001), ("hash", ["a", "x" * 1001]), ("stream", ["1-0", "a", "x" * 1001]):
+            done = tool(endpoint, "load", "-", data=json_lines({"key": "name", "value": "Anna"},
+                                                               {"key": "name", "type": kind, "elements": [element]}))
+            assert done.returncode == 6 and b"limits.value_max" in done.stderr, done
+            assert tool(endpoint, "scan", "--values").stdout == b"name\tAnna\n", kind
+
+
 def check_unused_options(endpoint):
     """An option without effect is reported, and the command still works."""
     with tempfile.TemporaryDirectory() as directory:
@@ -310,24 +345,21 @@ def check_messages(endpoint):
 
 
 def main():
-    with subprocess.Popen([BUILD + "/zgridd", "--client", "tcp://127.0.0.1:0"], stdout=subprocess.PIPE,
-                          stderr=subprocess.DEVNULL, text=True) as server:
-        try:
-            endpoint = server.stdout.readline().split()[1].split("=", 1)[1]
-            check_same(endpoint)
-            check_told(endpoint)
-            check_headers(endpoint)
-            check_columns(endpoint)
-            check_json_values(endpoint)
-            check_csv_dump(endpoint)
-            check_collections(endpoint)
-            check_bad_collections(endpoint)
-            check_unused_options(endpoint)
-            check_bytes(endpoint)
-            check_messages(endpoint)
-            check_no_files(endpoint)
-        finally:
-            server.kill()
+    with server() as endpoint:
+        check_same(endpoint)
+        check_told(endpoint)
+        check_headers(endpoint)
+        check_columns(endpoint)
+        check_json_values(endpoint)
+        check_csv_dump(endpoint)
+        check_collections(endpoint)
+        check_bad_collections(endpoint)
+        check_default_ttl(endpoint)
+        check_unused_options(endpoint)
+        check_bytes(endpoint)
+        check_messages(endpoint)
+        check_no_files(endpoint)
+    check_oversized_element()
 
 
 if __name__ == "__main__":
