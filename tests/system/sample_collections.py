@@ -61,7 +61,8 @@ def verify(peer):
 def remove(peer, endpoint, *more):
     """Deletes the samples and some more keys, and checks that nothing is left of the map."""
     def used():
-        maps = json.loads(subprocess.check_output([os.path.join(BUILD, "zgrid"), "-s", endpoint, "--json", "map", "list"]))
+        maps = json.loads(subprocess.check_output([os.path.join(BUILD, "zgrid"), "-s", endpoint, "--timeout", "20s", "--json",
+                                                   "map", "list"]))
         return sum(one["bytes"] for one in maps if one["name"] == MAP)
 
     check(used() > 300000, "the size of the map does not include its nodes")

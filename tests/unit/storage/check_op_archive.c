@@ -207,6 +207,7 @@ static uint64_t
 s_fetch_snapshot (buf_t *snapshot)
 {
     archive_part_t part;
+    memset (s_found, 0, sizeof s_found);
     archive_part_begin (&part, 1, 0);
     ck_assert_uint_eq (s_follow (ID, "follow").status, ZGRID_OK);
     for (int64_t piece = 0; !part.whole; piece++) {
