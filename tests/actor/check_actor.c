@@ -212,7 +212,7 @@ TEST (an_actor_is_scheduled_in_batches_only_while_it_is_loaded)
     //  Nothing is sent now: on one core, even a single request at a time can look like a backlog
     for (int64_t deadline = zclock_mono () + S_PATIENCE; sched_getscheduler (s_thread) != original;) {
         ck_assert_msg (zclock_mono () < deadline, "the idle actor still uses SCHED_BATCH");
-        zclock_sleep (1);
+        zmq_poll (NULL, 0, 1);
     }
     actor_destroy (&actor, 1000);
     zsock_destroy (&first);
