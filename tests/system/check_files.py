@@ -278,6 +278,15 @@ def check_default_ttl(endpoint):
         hours = {line["key"]: round(line.get("ttl_ms", 0) / 3600000) for line in dumped(endpoint, "cache")}
 
 
+def check_entry_limit(endpoint):
+    """A stream counts as one entry, although each of its elements is added by a record of its own."""
+    assert tool(endpoint, "map", "set", "few", "max_entries", "100", "policy", "none").returncode == 0
+    assert tool(endpoint, "--map", "few", "put", "name", "Anna").returncode == 0
+    line = {"key": "log", "type": "stream", "elements": [["%d-0" % number, "a", "b"] for number in range(1, 200)]}
+    done = tool(endpoint, "--map", "few", "load", "-", data=json_lines(line))
+    assert done.returncode == 0, done.stderr
+
+
 def check_oversized_element():
     """The server refuses the element, and the key keeps its old value."""
     with server("--set", "limits.value_max=1000") as endpoint:
@@ -355,6 +364,7 @@ def main():
         check_collections(endpoint)
         check_bad_collections(endpoint)
         check_default_ttl(endpoint)
+        check_entry_limit(endpoint)
         check_unused_options(endpoint)
         check_bytes(endpoint)
         check_messages(endpoint)

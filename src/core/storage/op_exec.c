@@ -350,9 +350,16 @@ s_make_room (s_exec_t *self)
             break;
         }
         room_t room = { 0, 0 };
+        const request_t *creator = NULL; // The last UPDATE that creates its key
         for (uint32_t at = first; at < records; at++)
             if (bytes_equal (items[at].request.map, name)) {
-                room_t more = s_room_of (call, &items[at].request);
+                const request_t *request = &items[at].request;
+                room_t more = s_room_of (call, request);
+                //  Successive additions to a new collection create only one entry.
+                if (request->op == OP_UPDATE && more.entries) {
+                    more.entries = !creator || !bytes_equal (creator->key, request->key);
+                    creator = request;
+                }
                 room = (room_t) { room.entries + more.entries, room.bytes + more.bytes };
             }
         sum = (room_t) { sum.entries + room.entries, sum.bytes + room.bytes };
