@@ -69,6 +69,21 @@ def check_tagged_scripts_never_conflict(grid):
     append_concurrently(grid, "counter", "log")
 
 
+def check_scripts_override_the_default_ttl(grid):
+    """A script's copies of its keys have no default TTL, so its EXPIRE NX succeeds there. The commit must agree."""
+    script = "redis.call('INCR', KEYS[1]) redis.call('INCR', KEYS[2]) return redis.call('EXPIRE', KEYS[1], 9000, 'NX')"
+    grid.admin("map", "default:1", "ttl", "3600000")
+    with connect(grid, "n1") as wire:
+        wire.value("SELECT", 1)
+        for limited, other in (("{tag}limited", "{tag}other"), ("limited", "other")):
+            for key in (limited, other):
+                wait("the default TTL applies", lambda key=key: wire.value("SET", key, 0) and wire.value("TTL", key) > 0, 20)
+                wire.value("DEL", key)
+            reply = wire.value("EVAL", script, 2, limited, other)
+            check(reply == 1, "the script returned %r" % reply)
+            check(0 < wire.value("TTL", other) <= 3600 < wire.value("TTL", limited), "a TTL of %s is wrong" % limited)
+
+
 def check_producers_do_not_starve_moves(grid):
     """Every push changes the list's version, on which a move across partitions depends."""
     stop = threading.Event()
@@ -124,6 +139,7 @@ def scenario():
     with Grid(shared=True) as grid:
         grid.up(3)
         check_tagged_scripts_never_conflict(grid)
+        check_scripts_override_the_default_ttl(grid)
         check_producers_do_not_starve_moves(grid)
         check_join_and_leave(grid)
         check_failover(grid)

@@ -579,6 +579,24 @@ s_add_change (rehearsal_t *self, const request_t *record)
     exec_value_repeat (changes, record);
 }
 
+//  An EXPIRE is repeated without its condition. The condition held for the copy, but might not for the real
+//  key, which can have its map's default TTL. Returns false if the record is not a conditional EXPIRE.
+static bool
+s_repeat_expire (rehearsal_t *self, const request_t *request)
+{
+    const uint64_t conditions = OPT_nx | OPT_xx | OPT_gt | OPT_lt;
+    op_t op = request->op;
+    options_t options;
+    const char *why;
+    if ((op != OP_EXPIRE && op != OP_PEXPIRE && op != OP_EXPIREAT && op != OP_PEXPIREAT)
+        || !options_decode (request->options, &options, &why) || !(options.given & conditions))
+        return false;
+    options.given &= ~conditions;
+    const grid_request_t record = { op, request->map, request->key, true, request->value, &options };
+    exec_value_record (self->script->changes, &record);
+    return true;
+}
+
 //  Adds a record to the changes, or those within EXEC, whose conditions held.
 static void
 s_repeat (rehearsal_t *self, const request_t *request)
@@ -586,6 +604,8 @@ s_repeat (rehearsal_t *self, const request_t *request)
     mp_reader_t reader = mp_of (request->value.bytes);
     request_t record;
     uint32_t parts;
+    if (s_repeat_expire (self, request))
+        return;
     if ((request->op == OP_RENAME || request->op == OP_COPY)
         && slot_of_key (request->key) != slot_of_key (request->value.bytes))
         s_repeat_move (self, request);

@@ -517,8 +517,8 @@ s_reply (op_context_t *call, uint32_t count, const buf_t *replies)
     wire_reply (call->out, call->request->id, ZGRID_OK, value_nil (), call->partition->sequence, &meta);
 }
 
-//  The records have succeeded in the script's sandbox. One can still fail here for lack of memory or space,
-//  or because the map has a default TTL. The refusal always has a text, unlike a RUN that was declined.
+//  The records have succeeded in the script's sandbox. One can still fail here for lack of memory or space.
+//  The refusal always has a text, unlike a RUN that was declined.
 static void
 s_answer_script (s_exec_t *self, const buf_t *replies)
 {
