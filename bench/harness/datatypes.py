@@ -165,13 +165,15 @@ def removal (bench: Bench) -> list [Line]:
         empty = server.used_memory ()
         server.fill (add, 'key', size)
         nearly_empty = empty + (server.used_memory () - empty) / 20
+        time.sleep (SETTLE_SECONDS)
         during = [_p99 (server, command)]
         while server.used_memory () > nearly_empty:
             if len (during) == WINDOWS_MAX:
                 raise processes.Failed (f'the memory is not back {WINDOWS_MAX * WINDOW_SECONDS} s after {command [0]}')
             during.append (_p99 (server))
         time.sleep (SETTLE_SECONDS)
-        later = [_p99 (server) for _ in during]
+        #  Starting redis-cli takes a core from the other clients, so the baseline has to start it too
+        later = [_p99 (server, ('PING',)), *(_p99 (server) for _ in during [1:])]
         processes.stop (server.process)
         return max (during), max (later)
 
