@@ -279,7 +279,7 @@ def check_default_ttl(endpoint):
 
 
 def check_entry_limit(endpoint):
-    """A stream counts as one entry, although each of its elements is added by a record of its own."""
+    """A stream counts as one entry, although each of its elements is added by a separate record."""
     assert tool(endpoint, "map", "set", "few", "max_entries", "100", "policy", "none").returncode == 0
     assert tool(endpoint, "--map", "few", "put", "name", "Anna").returncode == 0
     line = {"key": "log", "type": "stream", "elements": [["%d-0" % number, "a", "b"] for number in range(1, 200)]}
