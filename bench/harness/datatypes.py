@@ -14,7 +14,8 @@ from .load import Shape, Target
 SMALL, MEDIUM, LARGE, HUGE = 100, 10000, 1000000, 10000000
 SETTLE_SECONDS = 2  # Until freed memory has been given back to the system
 WINDOW_SECONDS = 2  # The period over which one p99 is taken
-WINDOWS_MAX = 30
+WINDOWS_MAX = 90
+SLACK_BYTES = 16 << 20  # For the sessions and buffers of the other clients
 DELAY_SECONDS = 0.3  # From the start of the first window to the removal
 
 #  The commands that add one element. `bench-load` explains the placeholders; values have 100 bytes and names 16.
@@ -155,22 +156,24 @@ def _p99 (server: Server, command: tuple [str, ...] = ()) -> float:
 
 
 def removal (bench: Bench) -> list [Line]:
-    """The worst p99 of the windows that pass until a huge collection is freed, against that of as many windows later."""
+    """The worst p99 of the windows that pass until the system has a huge collection's memory back. The baseline is
+    the worst of as many windows with the collection in place, because a machine may stall more when it holds more."""
     size = bench.size (HUGE)
 
     @bench.once_per_round
     def p99s (add: str, command: tuple [str, ...]) -> tuple [float, float]:
         server = Server (bench, True)
         bench.load (server.endpoint, keys=load.KEYS)
-        empty = server.used_memory ()
+        empty = processes.resident_bytes (server.process)
         server.fill (add, 'key', size)
-        nearly_empty = empty + (server.used_memory () - empty) / 20
+        nearly_empty = empty + (processes.resident_bytes (server.process) - empty) / 10 + SLACK_BYTES
         time.sleep (SETTLE_SECONDS)
         during = [_p99 (server, command)]
-        while server.used_memory () > nearly_empty:
+        while processes.resident_bytes (server.process) > nearly_empty:
             if len (during) == WINDOWS_MAX:
                 raise processes.Failed (f'the memory is not back {WINDOWS_MAX * WINDOW_SECONDS} s after {command [0]}')
             during.append (_p99 (server))
+        server.fill (add, 'key', size)
         time.sleep (SETTLE_SECONDS)
         #  Starting redis-cli takes a core from the other clients, so the baseline has to start it too
         later = [_p99 (server, ('PING',)), *(_p99 (server) for _ in during [1:])]
@@ -181,5 +184,5 @@ def removal (bench: Bench) -> list [Line]:
     adds = {'list': 'RPUSH key' + ' %k' * 100, 'sorted set': 'ZADD key' + ' %r %k' * 100}
     return [Line (f'{kind.capitalize ()} of {size:,} elements, {how}: p99 of 20,000 other requests per second',
                   WHOLE_MICROSECONDS, field (partial (p99s, add, command), 0),
-                  {'the same afterwards': field (partial (p99s, add, command), 1)}, 2)
+                  {'without the removal': field (partial (p99s, add, command), 1)}, 2)
             for kind, add in adds.items () for how, command in (('DEL', ('DEL', 'key')), ('expiry', ('PEXPIRE', 'key', '100')))]

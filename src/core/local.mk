@@ -170,7 +170,7 @@ libzgrid_core_la_SOURCES += src/core/store/access_clock.c src/core/store/access_
     src/core/store/fifo.h src/core/store/ghost.c src/core/store/ghost.h src/core/store/index.c \
     src/core/store/index.h src/core/store/index_impl.h src/core/store/page_runs.c \
     src/core/store/page_runs.h src/core/store/reclaim.c src/core/store/reclaim.h src/core/store/reclaim_impl.h \
-    src/core/store/slab.c \
+    src/core/store/memory_release.c src/core/store/memory_release.h src/core/store/slab.c \
     src/core/store/slab.h src/core/store/store.c src/core/store/store.h
 libzgrid_core_la_SOURCES += src/core/watch/map_history.c src/core/watch/map_history.h src/core/watch/history_chunk.c \
     src/core/watch/history_chunk.h src/core/watch/parked_polls.c src/core/watch/parked_polls.h \

@@ -15,7 +15,6 @@
 #define S_EXPIRED_PAUSE_MS 4 // Lets requests and replication run between two such ticks
 #define S_LEASES_PER_TICK 64
 #define S_STORES_PER_TICK 64
-#define S_TRIM_PER_TICK 1024     // Pages of each slab allocator
 #define S_MOVED_PER_TICK 512     // Buckets of tables that are being resized
 #define S_COMPACTED_PER_TICK 512 // Buckets
 #define S_FREED_PER_TICK 2048    // Steps of lazy_free.h, every millisecond while there is something to free
@@ -216,8 +215,7 @@ static uint64_t
 s_tidy (storage_t *self, uint64_t now)
 {
     reclaim_tick (self->pool.reclaim);
-    size_t trimmed = slab_trim (self->pool.heap, S_TRIM_PER_TICK);
-    trimmed += slab_trim (self->pool.tables, S_TRIM_PER_TICK);
+    bool releasing = memory_release_tick (&self->release, &self->pool, limits_spare_bytes (self), now);
     directory_t *directory = map_directory (self);
     uint32_t stores = directory ? directory->room * self->local_partitions : 0;
     uint32_t steps = S_STORES_PER_TICK + stores / (S_ROUND_MS / S_TICK_MS);
@@ -241,7 +239,7 @@ s_tidy (storage_t *self, uint64_t now)
     if (behind || idle >= S_EXPIRED_PER_TICK)
         return S_EXPIRED_PAUSE_MS; // Many entries expire at once: continue soon
     bool sweeping = self->pool.expiring || (self->idle.shortest && self->pool.entries);
-    if (sweeping || self->moving || compacting || trimmed || reclaim_waiting (self->pool.reclaim))
+    if (sweeping || self->moving || compacting || releasing || reclaim_waiting (self->pool.reclaim))
         return S_TICK_MS;
     return self->pool.entries || self->pool.index_bytes ? S_ROUND_MS / 4 : UINT64_MAX;
 }

@@ -6,6 +6,7 @@
 #include "replication/barrier.h"
 #include "replication/read_guard.h"
 #include "replication/replication.h"
+#include "store/memory_release.h"
 #include "watch/parked_polls.h"
 #include "alarm.h"
 #include "companion_due.h"
@@ -26,6 +27,7 @@ struct storage {
     epochs_t *epochs; // For local readers; may be NULL
     hash_secret_t secret;
     pool_t pool;
+    memory_release_t release;
     _Atomic (struct directory *) directory;
     uint32_t local_partitions;
     struct partition *partitions; // By local partition

@@ -274,6 +274,13 @@ s_usage (const storage_t *self, const eviction_t *eviction)
     return usage;
 }
 
+uint64_t
+limits_spare_bytes (const storage_t *self)
+{
+    uint64_t room = portion_room (&self->bytes, s_usage (self, NULL).bytes);
+    return self->bytes.budget ? room / self->config.actors : room;
+}
+
 static bool
 s_fits (const s_limit_t *limit, s_usage_t usage, s_usage_t more)
 {

@@ -31,6 +31,10 @@ void
 bool
     storage_shrink (storage_t *self, uint64_t now);
 
+//  This actor's share of the memory that the node's limit leaves unused. It is huge if there is no limit.
+uint64_t
+    limits_spare_bytes (const storage_t *self);
+
 //  Creates and destroys the eviction state of maps.
 void
     limits_open (storage_t *self);

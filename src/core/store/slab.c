@@ -19,6 +19,7 @@
 #define S_RUN_MAX (PAGE_RUNS_MOST * (size_t) PAGE_RUNS_PAGE) // Larger blocks are mapped individually
 #define S_SPARES 4                                           // Number of free mapped blocks that are kept,
 #define S_SPARE_MAX (4u << 20)                               // and their maximum size, until slab_trim
+#define S_CHUNK_PAGES 64 // What unmapping a chunk counts as in slab_trim, because it is a single system call
 
 typedef struct {
     uint32_t page_size;
@@ -47,7 +48,7 @@ typedef struct page {
 } page_t;
 
 typedef struct chunk {
-    LIST_ENTRY (chunk) open; // With an unused page, by kind
+    TAILQ_ENTRY (chunk) open; // With an unused page, by kind. Completely unused chunks come last
     uint16_t kind;
     uint16_t first;  // Pages before this one contain the header
     uint16_t count;  // Number of pages
@@ -68,9 +69,11 @@ struct slab {
     spare_t spares[S_SPARES];
     unsigned oldest; // Of the spares, if all are in use
     LIST_HEAD (, page) partial[S_CLASSES];
-    LIST_HEAD (, chunk) open[S_KINDS];
+    TAILQ_HEAD (chunk_list, chunk) open[S_KINDS];
     size_t used;
     size_t reserved;
+    size_t dirty_bytes;          // Of the dirty pages in all chunks
+    size_t keep;                 // See slab_keep
     size_t large;                // Number of blocks
     size_t idle_chunks[S_KINDS]; // Number of unused chunks that are kept
     page_runs_t runs;
@@ -156,7 +159,7 @@ s_new_chunk (slab_t *self, unsigned kind)
     chunk->free = chunk->first;
     for (unsigned at = chunk->first; at < count; at++)
         chunk->pages[at].next_unused = at + 1 < count ? (uint16_t) (at + 1) : S_NONE;
-    LIST_INSERT_HEAD (&self->open[chunk->kind], chunk, open);
+    TAILQ_INSERT_TAIL (&self->open[kind], chunk, open);
     self->idle_chunks[kind]++;
     return chunk;
 }
@@ -167,11 +170,45 @@ s_is_idle (const chunk_t *chunk)
     return chunk->unused == chunk->count - chunk->first;
 }
 
+//  The number of free pages of 4,096 bytes that should go back to the system.
+static size_t
+s_excess_pages (const slab_t *self)
+{
+    size_t resident = self->reserved + self->dirty_bytes + self->runs.dirty_pages * PAGE_RUNS_PAGE;
+    return resident > self->keep ? s_large_size (resident - self->keep) / PAGE_RUNS_PAGE : 0;
+}
+
+static void
+s_mark_clean (slab_t *self, chunk_t *chunk, page_t *page)
+{
+    if (!page->dirty)
+        return;
+    page->dirty = false;
+    chunk->dirty--;
+    self->dirty_bytes -= page->held;
+}
+
+//  Unmaps an unused chunk if there is too much free memory. One of each kind stays, to save system calls if a
+//  page comes and goes.
+static bool
+s_unmap_idle_chunk (slab_t *self, unsigned kind)
+{
+    if (self->idle_chunks[kind] < 2 || !s_excess_pages (self))
+        return false;
+    chunk_t *chunk = TAILQ_LAST (&self->open[kind], chunk_list);
+    for (unsigned at = chunk->first; at < chunk->count; at++)
+        s_mark_clean (self, chunk, &chunk->pages[at]);
+    TAILQ_REMOVE (&self->open[kind], chunk, open);
+    self->idle_chunks[kind]--;
+    mem_unmap (chunk, s_kinds[kind].chunk_size);
+    return true;
+}
+
 static page_t *
 s_new_page (slab_t *self, unsigned class)
 {
     unsigned kind = s_kind_of (class);
-    chunk_t *chunk = LIST_FIRST (&self->open[kind]);
+    chunk_t *chunk = TAILQ_FIRST (&self->open[kind]);
     if (!chunk && !(chunk = s_new_chunk (self, kind)))
         return NULL;
     if (s_is_idle (chunk))
@@ -179,15 +216,12 @@ s_new_page (slab_t *self, unsigned class)
     page_t *page = &chunk->pages[chunk->free];
     chunk->free = page->next_unused;
     if (--chunk->unused == 0)
-        LIST_REMOVE (chunk, open);
+        TAILQ_REMOVE (&self->open[kind], chunk, open);
     if (s_kinds[kind].page_size <= 65536)
         page->held = s_kinds[kind].page_size;
     else if (!page->dirty)
         page->held = 0;
-    if (page->dirty) {
-        page->dirty = false;
-        chunk->dirty--;
-    }
+    s_mark_clean (self, chunk, page);
     page->used = 0;
     page->room = (uint16_t) (s_kinds[kind].page_size / s_class_size (class));
     page->fresh = 0;
@@ -210,17 +244,16 @@ s_drop_page (slab_t *self, page_t *page, unsigned kind)
     page->next_unused = chunk->free;
     chunk->free = (uint16_t) (page - chunk->pages);
     if (chunk->unused++ == 0)
-        LIST_INSERT_HEAD (&self->open[chunk->kind], chunk, open);
+        TAILQ_INSERT_HEAD (&self->open[kind], chunk, open);
     self->reserved -= page->held;
+    self->dirty_bytes += page->held;
     MEM_UNPOISON (s_page_start (page, kind), s_kinds[kind].page_size);
     if (!s_is_idle (chunk))
         return;
-    //  Keep one unused chunk of each kind, to save system calls if a page comes and goes
-    if (self->idle_chunks[kind] > 0) {
-        LIST_REMOVE (chunk, open);
-        mem_unmap (chunk, s_kinds[kind].chunk_size);
-    } else
-        self->idle_chunks[kind]++;
+    TAILQ_REMOVE (&self->open[kind], chunk, open);
+    TAILQ_INSERT_TAIL (&self->open[kind], chunk, open);
+    self->idle_chunks[kind]++;
+    s_unmap_idle_chunk (self, kind);
 }
 
 //  ------------------------------------------------------------------------------------------------
@@ -229,7 +262,10 @@ s_drop_page (slab_t *self, page_t *page, unsigned kind)
 slab_t *
 slab_new (void)
 {
-    return mem_alloc_zero (1, sizeof (slab_t));
+    slab_t *self = mem_alloc_zero (1, sizeof (slab_t));
+    for (unsigned kind = 0; self && kind < S_KINDS; kind++)
+        TAILQ_INIT (&self->open[kind]);
+    return self;
 }
 
 static void
@@ -254,9 +290,9 @@ slab_destroy (slab_t **self_p)
     for (unsigned at = 0; at < S_SPARES; at++)
         s_unmap_spare (&self->spares[at]);
     for (unsigned kind = 0; kind < S_KINDS; kind++)
-        while (!LIST_EMPTY (&self->open[kind])) {
-            chunk_t *chunk = LIST_FIRST (&self->open[kind]);
-            LIST_REMOVE (chunk, open);
+        while (!TAILQ_EMPTY (&self->open[kind])) {
+            chunk_t *chunk = TAILQ_FIRST (&self->open[kind]);
+            TAILQ_REMOVE (&self->open[kind], chunk, open);
             mem_unmap (chunk, s_kinds[kind].chunk_size);
         }
     page_runs_close (&self->runs);
@@ -426,15 +462,14 @@ slab_is_sparse (const slab_t *self, const void *block, size_t size)
 
 //  Returns adjacent unused pages with one system call.
 static size_t
-s_trim_chunk (chunk_t *chunk, size_t pages)
+s_trim_chunk (slab_t *self, chunk_t *chunk, size_t pages)
 {
     size_t page_size = s_kinds[chunk->kind].page_size;
     size_t given = 0;
     for (unsigned at = chunk->first; at < chunk->count && given < pages && chunk->dirty; at++) {
         unsigned end = at;
         while (end < chunk->count && chunk->pages[end].dirty && given < pages) {
-            chunk->pages[end++].dirty = false;
-            chunk->dirty--;
+            s_mark_clean (self, chunk, &chunk->pages[end++]);
             given += page_size / PAGE_RUNS_PAGE;
         }
         if (end > at) {
@@ -443,6 +478,12 @@ s_trim_chunk (chunk_t *chunk, size_t pages)
         }
     }
     return given;
+}
+
+void
+slab_keep (slab_t *self, size_t bytes)
+{
+    self->keep = bytes;
 }
 
 size_t
@@ -457,9 +498,14 @@ slab_trim (slab_t *self, size_t pages)
             given++;
         }
     for (unsigned kind = 0; kind < S_KINDS; kind++)
-        for (chunk_t *chunk = LIST_FIRST (&self->open[kind]); chunk && given < pages;
-             chunk = LIST_NEXT (chunk, open))
+        while (given < pages && s_unmap_idle_chunk (self, kind))
+            given += S_CHUNK_PAGES;
+    size_t excess = s_excess_pages (self);
+    pages = given + excess < pages ? given + excess : pages;
+    for (unsigned kind = 0; kind < S_KINDS && self->dirty_bytes; kind++)
+        for (chunk_t *chunk = TAILQ_FIRST (&self->open[kind]); chunk && given < pages;
+             chunk = TAILQ_NEXT (chunk, open))
             if (chunk->dirty)
-                given += s_trim_chunk (chunk, pages - given);
+                given += s_trim_chunk (self, chunk, pages - given);
     return given + (given < pages ? page_runs_trim (&self->runs, pages - given) : 0);
 }

@@ -53,6 +53,11 @@ size_t
 bool
     slab_is_sparse (const slab_t *self, const void *block, size_t size);
 
+//  Keeps free memory for reuse as long as it totals at most `bytes` together with the reserved memory. The
+//  initial value is 0.
+void
+    slab_keep (slab_t *self, size_t bytes);
+
 //  Returns about `pages` unused pages of 4,096 bytes to the system, including large blocks that have been
 //  free since the previous call. Returns their number; 0: no more.
 size_t

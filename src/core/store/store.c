@@ -152,6 +152,7 @@ s_add_up (store_t *self, size_t data, size_t used, uint64_t expiring)
     self->expiring += expiring;
     self->pool->data_bytes += data;
     self->pool->used_bytes += used;
+    self->pool->hidden_growth += self->hidden ? used : 0;
     self->pool->expiring += expiring;
     if (self->pool->tallies) {
         store_tally_t *tally = &self->pool->tallies[self->partition];

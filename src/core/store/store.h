@@ -28,6 +28,7 @@ typedef struct {
     uint64_t expiring;      // Entries with a TTL
     size_t data_bytes;      // Size of keys and values
     size_t used_bytes;      // Memory of the entries
+    size_t hidden_growth;   // Bytes written to hidden stores minus those removed one by one; wraps around
     size_t index_bytes;     // Memory of the index tables
     uint64_t rehashes;      // Number of resizes of all tables so far
     lazy_queue_t lazy;      // Destroyed stores and other data to be freed in steps

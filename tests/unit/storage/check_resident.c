@@ -5,11 +5,14 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "storage/memory_limits.h"
+#include "lib/command_rig.h"
 #include "lib/dice.h"
 #include "lib/rig.h"
 #include "lib/test.h"
 
 #define S_SLACK ((TEST_SANITIZED ? 16u : 4u) << 20) // A sanitizer keeps what was freed for a while
+#define S_LIST_BYTES (UINT64_C (64) << 20)
 
 static rig_t s_rig;
 static dice_t s_dice;
@@ -128,4 +131,49 @@ TEST_LOOP (memory_follows_what_is_reserved_after_any_history, 0, SIZES)
     }
     s_check ("  and DESTROY");
     ck_assert_uint_le (rig_stats (&s_rig).reserved_bytes, 1 << 20);
+}
+
+//  Stores a list, and deletes it again. Returns the resident memory before the deletion.
+static uint64_t
+s_fill_and_delete_list (uint64_t memory_limit)
+{
+    storage_config_t config = rig_config (1, 7);
+    config.memory_limit = memory_limit;
+    rig_close (&s_rig);
+    ck_assert (rig_open_with (&s_rig, &config, NULL));
+    while (rig_stats (&s_rig).used_bytes < S_LIST_BYTES)
+        for (unsigned count = 0; count < 100; count++)
+            ck_assert_uint_eq (rig_command (&s_rig, "RPUSH list v*200 v*200 v*200 v*200").status, ZGRID_OK);
+    rig_pass (&s_rig, 1000);
+    uint64_t resident = s_resident ();
+    ck_assert_uint_eq (rig_do (&s_rig, OP_DEL, "list", NULL, "").status, ZGRID_OK);
+    while (rig_stats (&s_rig).used_bytes > 0)
+        rig_pass (&s_rig, 20);
+    return resident;
+}
+
+TEST (the_memory_of_a_collection_is_returned_gradually)
+{
+    uint64_t full = s_fill_and_delete_list (0);
+    rig_pass (&s_rig, 1000);
+    ck_assert_uint_gt (s_resident (), full - S_LIST_BYTES / 2);
+    rig_pass (&s_rig, 10000);
+    ck_assert_uint_lt (s_resident (), full - S_LIST_BYTES / 2);
+}
+
+TEST (new_entries_of_another_size_displace_the_memory_of_a_collection)
+{
+    uint64_t full = s_fill_and_delete_list (0);
+    for (unsigned number = 0; number < S_LIST_BYTES / 100000; number++)
+        s_do (OP_PUT, number, 100000);
+    rig_pass (&s_rig, 200);
+    ck_assert_uint_lt (s_resident (), full + S_LIST_BYTES / 2);
+}
+
+TEST (free_memory_is_not_kept_beyond_the_memory_limit)
+{
+    uint64_t full = s_fill_and_delete_list (2 * S_LIST_BYTES);
+    storage_set_limits (s_rig.storage[0], &(memory_limits_t) { .bytes = 1 << 20 });
+    rig_pass (&s_rig, 200);
+    ck_assert_uint_lt (s_resident (), full - S_LIST_BYTES / 2);
 }

@@ -141,6 +141,29 @@ TEST (unused_pages_are_given_back_once)
     ck_assert_uint_eq (slab_reserved (s_heap), 0);
 }
 
+TEST (free_memory_is_kept_up_to_the_given_total)
+{
+    enum { COUNT = 20000 };
+    static void *blocks[COUNT];
+    for (int at = 0; at < COUNT; at++)
+        blocks[at] = slab_alloc (s_heap, 512);
+    slab_keep (s_heap, slab_reserved (s_heap));
+    for (int at = 0; at < COUNT; at++)
+        slab_free (s_heap, blocks[at], 512);
+    ck_assert_uint_eq (slab_reserved (s_heap), 0);
+    ck_assert_uint_eq (slab_trim (s_heap, 1000), 0);
+
+    mem_fail_at (1); // No new chunk is needed
+    for (int at = 0; at < COUNT; at++)
+        ck_assert_ptr_nonnull (blocks[at] = slab_alloc (s_heap, 512));
+    for (int at = 0; at < COUNT; at++)
+        slab_free (s_heap, blocks[at], 512);
+
+    slab_keep (s_heap, 0);
+    ck_assert_uint_gt (slab_trim (s_heap, 10000), 0);
+    ck_assert_uint_eq (slab_trim (s_heap, 10000), 0);
+}
+
 TEST (a_block_is_sparse_when_its_page_has_much_room_and_is_not_next)
 {
     enum { COUNT = 2 * 64 }; // Blocks of 64 bytes in two pages of 4,096
