@@ -66,6 +66,7 @@ def forged(state, node_id, dice):
             say_as(sender, [RECONF, partition, wrong, node_id], [JOIN, partition, wrong, sender])
             say_as(sender, [HANDOVER, partition, wrong, sender], [DROP_LEARNER, partition, wrong, sender])
             say_as(sender, [SNAP_BEGIN, partition, wrong, 7, 0, wrong], [CONFIRM_ACK, partition, wrong, 1])
+        say_as(sender, [NEW_EPOCH, partition, epoch, epoch + 1, 0, 0])  # A tenure that has not begun
         #  This epoch, but no copy is being made: chunks of nothing, which skip
         for index in (1, 5, 1 << 31):
             say_as(sender, [SNAP_CHUNK, partition, epoch, 99, index, True, 0, b""], [SNAP_ACK, partition, epoch, 99, index, 0])
@@ -85,9 +86,10 @@ def forged(state, node_id, dice):
     found.append(body(cluster + 1, sender, node_id, [HB, 1, 1, 1], [PUBLISH, version + 100, b""]))
     found.append(body(cluster, sender, node_id ^ 1, [REFUSED, "go away"], [NEW_EPOCH, 0, 1 << 40, 1 << 40, 0, 0]))
     found.append(body(cluster + 1, 77, 0, [MEET, 7, b"", 0, 0]))
-    #  Every type with fields that are too few, too many, and of the wrong kind
+    #  Every type with fields that are too few, too many, and of the wrong kind. Surplus fields are valid, because
+    #  later releases may add some, so those messages have an epoch of 0, which is never the current one.
     for kind in TYPES + [0, 99, 1 << 40]:
-        for fields in ([], [None], ["x", {}], [-1] * 3, [[[[]]]] * 4, [1 << 63] * 9, list(range(40))):
+        for fields in ([], [None], ["x", {}], [-1] * 3, [[[[]]]] * 4, [1 << 63] * 9, [0, 0, *range(2, 40)]):
             found.append(body(cluster, sender, node_id, [kind, *fields]))
     say_as(sender, {"a": 1}, "text", 5, [])
     found.append(body(cluster, sender, node_id) + b"\xdd\xff\xff\xff\xff")

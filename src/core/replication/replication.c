@@ -28,7 +28,11 @@ s_from_primary (storage_t *self, partition_t *part, const peer_message_t *messag
         part->follower.heard_at = now;
     switch (message->type) {
         case PEER_NEW_EPOCH:
-            if (current && part->role == ROLE_BACKUP)
+            //  A tenure is named after its first epoch. Believing in a later one would make this backup forget
+            //  entries that it has acknowledged, and the primary would never send them again.
+            if (message->new_epoch.tenure > epoch)
+                self->stats.peer_refused++;
+            else if (current && part->role == ROLE_BACKUP)
                 replica_new_epoch (self, part, &message->new_epoch, now);
             return;
         case PEER_REPL:
@@ -139,7 +143,7 @@ s_receive (storage_t *self, bytes_t body, bytes_t *relayed, uint64_t now)
     }
     if (count)
         return s_refuse (self, "truncated or invalid message");
-    return self->stats.peer_refused == refused ? NULL : "invalid log entry";
+    return self->stats.peer_refused == refused ? NULL : "invalid log entry or tenure";
 }
 
 const char *

@@ -659,3 +659,29 @@ TEST (forged_and_old_messages_change_nothing)
     free (copy);
     copies_close (&copies);
 }
+
+TEST (a_tenure_that_is_later_than_its_epoch_is_refused)
+{
+    copies_t copies;
+    storage_config_t config = s_config ();
+    copies_open (&copies, 2, 2, &config);
+    copies_run (&copies, 50);
+    s_put (&copies, 0, 1, "key", "first");
+    copies_run (&copies, 200);
+    s_put (&copies, 0, 2, "key", "second");
+    copies_pump (&copies); // The backup has acknowledged this entry, but does not know that it is committed
+
+    uint64_t epoch = copies_part (&copies)->epoch;
+    buf_t body = { 0 };
+    peer_begin (&body, &(peer_head_t) { .cluster = copies.view->cluster, .from = 1, .to = 2 });
+    peer_encode (&body, PEER_MESSAGE (NEW_EPOCH, .epoch = epoch, .tenure = epoch + 1));
+    const char *refusal = storage_peer (copies.storage[1], buf_bytes (&body), copies.now);
+    buf_clear (&body);
+
+    s_put (&copies, 0, 3, "key", "third");
+    copies_run (&copies, 200);
+    ck_assert_uint_eq (s_status (&copies, 3), ZGRID_OK);
+    ck_assert_pstr_eq (refusal, "invalid log entry or tenure");
+    s_check_equal (&copies, 0, 1);
+    copies_close (&copies);
+}
