@@ -1,6 +1,7 @@
 #  watch: what watchers cost the writers of three synced members, and how soon they get a change.
 #  SPDX-License-Identifier: MPL-2.0
 import json
+import os
 from functools import cache, partial
 
 from . import load, processes, servers
@@ -14,8 +15,8 @@ IDLE_WATCHERS = 1000
 
 
 def watch (bench: Bench) -> list [Line]:
-    """A map keeps its history once it has been watched, so the baseline has a cluster of its own. To compare that with
-    an older build, use --against with --only 'never watched'."""
+    """A map keeps its history once it has been watched, so the baseline has a cluster of its own. With --against
+    and --only PUT, the baseline can also be a build that has no watches."""
     @cache
     def cluster (watched: bool) -> servers.Zgrid:
         return servers.Zgrid (bench, members=3, synced=True)
@@ -25,6 +26,8 @@ def watch (bench: Bench) -> list [Line]:
         return load.run (bench, cluster (False).target ('zgrid'), shape) ['per_second']
 
     def watched (shape: Shape, *mode: str) -> float:
+        if not os.path.exists (os.path.join (bench.build, 'bench-watch')) and bench.build != bench.options.build:
+            return unwatched (shape)
         watcher, _ = processes.start_server ([bench.program ('bench-watch'), cluster (True).endpoint, *mode])
         figures = load.run (bench, cluster (True).target ('zgrid'), shape)
         watcher.terminate ()
