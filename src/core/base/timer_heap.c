@@ -2,9 +2,18 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "timer_heap.h"
 
+#include <string.h>
+
 #include "mem.h"
 
 #define S_ROOM_FIRST 8
+
+//  A copy of each timer's time follows the pointers, so that comparisons need not visit the timers.
+static uint64_t *
+s_times (const timer_heap_t *self)
+{
+    return (uint64_t *) (void *) (self->timers + self->room);
+}
 
 bool
 timer_heap_reserve (timer_heap_t *self, uint32_t timers)
@@ -14,46 +23,49 @@ timer_heap_reserve (timer_heap_t *self, uint32_t timers)
     uint32_t room = self->room ? self->room : S_ROOM_FIRST;
     while (room < timers)
         room *= 2;
-    heap_timer_t **more = mem_resize (self->timers, room * sizeof *more);
+    heap_timer_t **more = mem_resize (self->timers, room * (sizeof *more + sizeof (uint64_t)));
     if (!more)
         return false;
+    memcpy (more + room, more + self->room, self->count * sizeof (uint64_t));
     self->timers = more;
     self->room = room;
     return true;
 }
 
 static void
-s_put (timer_heap_t *self, uint32_t place, heap_timer_t *timer)
+s_put (timer_heap_t *self, uint32_t place, heap_timer_t *timer, uint64_t at)
 {
     self->timers[place - 1] = timer;
+    s_times (self)[place - 1] = at;
     timer->place = place;
 }
 
 //  Moves a timer from a free place to where it belongs.
 static void
-s_sift (timer_heap_t *self, uint32_t place, heap_timer_t *timer)
+s_sift (timer_heap_t *self, uint32_t place, heap_timer_t *timer, uint64_t at)
 {
-    while (place > 1 && self->timers[place / 2 - 1]->at > timer->at) {
-        s_put (self, place, self->timers[place / 2 - 1]);
+    const uint64_t *times = s_times (self);
+    while (place > 1 && times[place / 2 - 1] > at) {
+        s_put (self, place, self->timers[place / 2 - 1], times[place / 2 - 1]);
         place /= 2;
     }
     for (;;) {
         uint32_t child = place * 2;
-        if (child < self->count && self->timers[child]->at < self->timers[child - 1]->at)
+        if (child < self->count && times[child] < times[child - 1])
             child++;
-        if (child > self->count || self->timers[child - 1]->at >= timer->at)
+        if (child > self->count || times[child - 1] >= at)
             break;
-        s_put (self, place, self->timers[child - 1]);
+        s_put (self, place, self->timers[child - 1], times[child - 1]);
         place = child;
     }
-    s_put (self, place, timer);
+    s_put (self, place, timer, at);
 }
 
 void
 timer_heap_set (timer_heap_t *self, heap_timer_t *timer, uint64_t at)
 {
     timer->at = at;
-    s_sift (self, timer->place ? timer->place : ++self->count, timer);
+    s_sift (self, timer->place ? timer->place : ++self->count, timer, at);
 }
 
 void
@@ -65,5 +77,5 @@ timer_heap_unset (timer_heap_t *self, heap_timer_t *timer)
     timer->place = 0;
     heap_timer_t *last = self->timers[--self->count];
     if (last != timer)
-        s_sift (self, place, last);
+        s_sift (self, place, last, s_times (self)[self->count]);
 }

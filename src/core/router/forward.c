@@ -22,8 +22,10 @@ forward_t *
 forward_new (const forward_config_t *config, const forward_port_t *port)
 {
     forward_t *self = mem_alloc_zero (1, sizeof (forward_t));
-    if (!self)
+    if (!self || !(self->slab = slab_new ())) {
+        mem_free (self);
         return NULL;
+    }
     self->config = *config;
     self->port = *port;
     TAILQ_INIT (&self->due);
@@ -71,6 +73,7 @@ forward_destroy (forward_t **self_p)
     buf_clear (&self->body);
     buf_clear (&self->step);
     view_destroy (&self->view);
+    slab_destroy (&self->slab);
     mem_free (self);
     *self_p = NULL;
 }
@@ -314,7 +317,7 @@ s_fan_out (forward_t *self, group_t *group, const request_t *request, const opti
             record->sum = sum;
         }
         if (!record || !record_place (self, record)) {
-            mem_free (record);
+            record_free (self, record);
             sum_answer (sum, partition, NULL);
         }
     }
@@ -380,17 +383,16 @@ forward_record (forward_t *self, group_t *group, const request_t *request, const
         return;
     else
         s_busy (self, group, request->id);
-    mem_free (record);
+    record_free (self, record);
 }
 
 //  Adds a copy of a record that is answered through forward_give. Returns its number, or 0 after replying.
 static uint64_t
 s_place_outside (forward_t *self, const forward_record_t *model)
 {
-    forward_record_t *record = mem_alloc (sizeof *record);
+    forward_record_t *record = record_copy (self, model, 0);
     if (record) {
         uint64_t number = ++self->last_number;
-        *record = *model;
         record->state = RECORD_OUTSIDE;
         record->unknown = record->write;
         record->mark = record->wire_id = number;
@@ -399,7 +401,7 @@ s_place_outside (forward_t *self, const forward_record_t *model)
             hash_table_add (&self->sent, &record->link);
             return number;
         }
-        mem_free (record);
+        record_free (self, record);
     }
     s_busy (self, model->group, model->client_id);
     return 0;

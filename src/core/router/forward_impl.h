@@ -10,6 +10,7 @@
 #include "base/timer_heap.h"
 #include "forward.h"
 #include "lock/lock.h"
+#include "store/slab.h"
 #include "wire/status.h"
 
 static inline uint64_t
@@ -153,6 +154,7 @@ struct forward_record {
     unsigned last_status; // Of the last refusal
     char *why;            // Its text; NULL: none
     uint8_t elements;     // After the id: op, map, key, value
+    uint16_t slab_size;   // 0: it is not from the slab allocator
     uint32_t pair_count;
     size_t elements_size, pairs_size;
     uint8_t data[]; // elements, pairs of the options
@@ -207,6 +209,7 @@ struct forward {
     uint32_t silences; // Number of targets with silent_until
     owned_t *owned;    // By partition
     hash_table_t clients, orders, sent;
+    slab_t *slab; // For records and their queues: malloc is slow when thousands of them come and go
     timer_heap_t wakes;
     forward_records_t due;
     TAILQ_HEAD (, group) replying;
@@ -246,7 +249,13 @@ groups_turn (forward_t *self, uint64_t now);
 void
 sum_answer (fanout_t *sum, uint32_t partition, const reply_t *reply);
 
-//  forward_record.c: creates a record, not yet in the table. NULL without memory.
+//  forward_record.c: allocates a copy of a record's fields, with room for its data. NULL without memory.
+forward_record_t *
+record_copy (forward_t *self, const forward_record_t *model, size_t data_size);
+//  Frees a record that is not in the table. Accepts NULL.
+void
+record_free (forward_t *self, forward_record_t *record);
+//  Creates a record, not yet in the table. NULL without memory.
 forward_record_t *
 record_new (forward_t *self, group_t *group, const request_t *request, const options_t *options,
             const bytes_t *attachments, size_t attachment_count, uint64_t now);

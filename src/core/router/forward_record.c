@@ -5,8 +5,31 @@
 #include "commit/intent.h"
 #include "wire/slot.h"
 
+#define S_SMALL_MAX 2048 // Larger records use malloc, because nothing trims the router's slab allocator
+
 //  ------------------------------------------------------------------------------------------------
 //  Storing a request
+
+forward_record_t *
+record_copy (forward_t *self, const forward_record_t *model, size_t data_size)
+{
+    size_t size = sizeof *model + data_size;
+    forward_record_t *record = size <= S_SMALL_MAX ? slab_alloc (self->slab, size) : mem_alloc (size);
+    if (record) {
+        *record = *model;
+        record->slab_size = size <= S_SMALL_MAX ? (uint16_t) size : 0;
+    }
+    return record;
+}
+
+void
+record_free (forward_t *self, forward_record_t *record)
+{
+    if (record && record->slab_size)
+        slab_free (self->slab, record, record->slab_size);
+    else
+        mem_free (record);
+}
 
 //  Options that the router sets itself, or handles itself. attach: replies are joined, so numbers of
 //  attachments would collide.
@@ -143,12 +166,9 @@ record_new (forward_t *self, group_t *group, const request_t *request, const opt
     made.elements_size = elements.size + rest->size;
     made.pair_count = s_copy_pairs (request->options, &made, rest);
     made.pairs_size = elements.size + rest->size - made.elements_size;
-    forward_record_t *record = rest->failed
-                                   ? NULL
-                                   : mem_alloc (sizeof (forward_record_t) + elements.size + rest->size);
+    forward_record_t *record = rest->failed ? NULL : record_copy (self, &made, elements.size + rest->size);
     if (!record)
         return NULL;
-    *record = made;
     memcpy (record->data, elements.data, elements.size);
     if (rest->size)
         memcpy (record->data + elements.size, rest->data, rest->size);
@@ -173,28 +193,28 @@ record_send_poll (forward_t *self, const poll_request_t *request, uint64_t now)
     wire_add_bytes (data, request->value);
     size_t elements_size = data->size;
     wire_add_named_uint (data, "count", request->count);
-    forward_record_t *record = data->failed ? NULL : mem_alloc (sizeof *record + data->size);
+    const forward_record_t model = { .done = request->done,
+                                     .owner = request->owner,
+                                     .mark = request->wait ? FORWARD_PARKED : 0,
+                                     .deadline = now + request->timeout,
+                                     .wait_until = now + request->wait,
+                                     .partition = request->partition,
+                                     .op = OP_POLL,
+                                     .waits = request->wait != 0,
+                                     .apart = true,
+                                     .slow = request->slow,
+                                     .by_partition = true,
+                                     .elements = 4,
+                                     .pair_count = 1,
+                                     .elements_size = elements_size,
+                                     .pairs_size = data->size - elements_size };
+    forward_record_t *record = data->failed ? NULL : record_copy (self, &model, data->size);
     if (!record)
         return NULL;
-    *record = (forward_record_t) { .done = request->done,
-                                   .owner = request->owner,
-                                   .mark = request->wait ? FORWARD_PARKED : 0,
-                                   .deadline = now + request->timeout,
-                                   .wait_until = now + request->wait,
-                                   .partition = request->partition,
-                                   .op = OP_POLL,
-                                   .waits = request->wait != 0,
-                                   .apart = true,
-                                   .slow = request->slow,
-                                   .by_partition = true,
-                                   .elements = 4,
-                                   .pair_count = 1,
-                                   .elements_size = elements_size,
-                                   .pairs_size = data->size - elements_size };
     memcpy (record->data, data->data, data->size);
     if (record_place (self, record))
         return record;
-    mem_free (record);
+    record_free (self, record);
     return NULL;
 }
 
@@ -227,7 +247,7 @@ s_order (forward_t *self, const forward_record_t *record, uint32_t partition)
             return order;
     }
     partition_queue_t *order = hash_table_reserve (&self->orders)
-                                   ? mem_alloc_zero (1, sizeof (partition_queue_t))
+                                   ? slab_alloc_zero (self->slab, sizeof *order)
                                    : NULL;
     if (!order)
         return NULL;
@@ -286,7 +306,7 @@ s_activate (forward_t *self, partition_queue_t *order)
     if (!TAILQ_EMPTY (&order->records))
         return;
     hash_table_remove (&self->orders, &order->link);
-    mem_free (order);
+    slab_free (self->slab, order, sizeof *order);
 }
 
 static void
@@ -432,7 +452,7 @@ record_end (forward_t *self, forward_record_t *record, uint64_t now)
         s_leave (self, record->order, record);
     s_count (self, record, false);
     mem_free (record->why);
-    mem_free (record);
+    record_free (self, record);
     if (group)
         group_settle (self, group, now);
 }
