@@ -15,7 +15,6 @@
 
 //  Records are allocated in blocks, because they come and go in order. They follow this header.
 typedef struct history_block {
-    uint32_t size, used;
     uint64_t records; // Those that have not been removed
 } history_block_t;
 
@@ -103,18 +102,20 @@ s_allocate (map_history_t *history, size_t size)
 {
     history_block_t *block = history->block;
     size = (size + 7) & ~(size_t) 7;
-    if (!block || block->size - block->used < size) {
+    if (!block || history->block_size - history->block_used < size) {
         size_t room = size * (history->count / S_BLOCK_SHARE + 1);
         room = room <= S_BLOCK_MAX ? room : size > S_BLOCK_MAX ? size : S_BLOCK_MAX / size * size;
         block = mem_alloc (sizeof *block + room);
         if (!block)
             return NULL;
-        *block = (history_block_t) { .size = (uint32_t) (sizeof *block + room), .used = sizeof *block };
+        block->records = 0;
         history->block = block;
+        history->block_size = (uint32_t) (sizeof *block + room);
+        history->block_used = sizeof *block;
     }
-    history_record_t *record = (history_record_t *) (void *) ((uint8_t *) block + block->used);
-    record->offset = (uint16_t) block->used;
-    block->used += (uint32_t) size;
+    history_record_t *record = (history_record_t *) (void *) ((uint8_t *) block + history->block_used);
+    record->offset = (uint16_t) history->block_used;
+    history->block_used += (uint32_t) size;
     block->records++;
     return record;
 }
@@ -248,11 +249,13 @@ s_next_position (const map_history_t *history, uint64_t seq)
 void
 histories_append (histories_t *self, map_history_t *history, uint64_t seq, const history_change_t *change)
 {
-    history_record_t *record = s_new_record (history, s_next_position (history, seq), change);
+    history_position_t position = s_next_position (history, seq);
+    history_record_t *record = s_new_record (history, position, change);
     if (!record) {
         histories_skip (self, history, seq);
         return;
     }
+    history->last = position;
     history->ring[(history->first + history->count++) & (history->room - 1)] = record;
     self->records++;
     s_account (self, history, s_weight (record));
@@ -273,7 +276,8 @@ histories_prepend (histories_t *self, map_history_t *history, const history_chan
         return;
     history->first = (history->first - 1) & (history->room - 1);
     history->ring[history->first] = record;
-    history->count++;
+    if (history->count++ == 0)
+        history->last = history->floor;
     history->floor = previous;
     self->records++;
     s_account (self, history, s_weight (record));
@@ -302,8 +306,8 @@ s_count_upto (const map_history_t *self, history_position_t position)
     uint32_t low = 0, high = self->count;
     for (uint64_t step = 1; low < high; step = step < high ? 2 * step : step) {
         uint32_t half = (high - low + 1) / 2, probe = high - (step < half ? (uint32_t) step : half);
-        const history_record_t *record = history_record (self, probe);
-        if (record->seq < position.seq || (record->seq == position.seq && record->index <= position.index))
+        history_position_t found = history_position (self, probe + 1);
+        if (found.seq < position.seq || (found.seq == position.seq && found.index <= position.index))
             low = probe + 1;
         else
             high = probe;

@@ -63,7 +63,9 @@ typedef struct map_history {
     uint64_t polled_at; // When a watcher last read it
     //  The position before the first record. It is 0 while a learner waits for the older records.
     history_position_t floor;
+    history_position_t last;     // Of the last record, if there is one. Reading that would be a cache miss
     struct history_block *block; // The one that new records go into; NULL: none
+    uint32_t block_size, block_used;
     history_record_t **ring;
     uint32_t room, first, count; // room is a power of two
 } map_history_t;
@@ -142,8 +144,10 @@ history_record (const map_history_t *self, uint32_t number)
 static inline history_position_t
 history_position (const map_history_t *self, uint32_t count)
 {
-    const history_record_t *record = count ? history_record (self, count - 1) : NULL;
-    return record ? (history_position_t) { record->seq, record->index } : self->floor;
+    if (count == 0 || count == self->count)
+        return count ? self->last : self->floor;
+    const history_record_t *record = history_record (self, count - 1);
+    return (history_position_t) { record->seq, record->index };
 }
 
 //  The number of records up to and including log entry `seq`.
