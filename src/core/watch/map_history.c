@@ -9,13 +9,17 @@
 #define S_RECORDS_MAX (1u << 30)         // Of one history, so that the ring's size fits 32 bits
 #define S_TIME_BIAS (UINT64_C (1) << 62) // Makes negative times sort before the others
 #define S_BLOCK_MAX 16384
-#define S_BLOCK_SHARE 16  // A block holds this share of a history's records, so little space is unused
+#define S_BLOCK_SHARE 16  // A block holds this share of a map's history, so little space is unused
 #define S_SLACK_SHARE 256 // Trimming in batches may go this share below the limit
 #define S_BATCH_SHARE 64  // One batch spans at most this share of the history's age
+#define S_DROP_AHEAD 8    // Records that are prefetched while older ones are removed
 
-//  Records are allocated in blocks, because they come and go in order. They follow this header.
+//  Records are allocated in blocks, because they come and go in order. They follow this header. All
+//  partitions of a map append to the same block, since a block for each would cost a cache miss per write.
 typedef struct history_block {
-    uint64_t records; // Those that have not been removed
+    uint32_t size, used;
+    uint32_t records;   // Those that have not been removed
+    uint32_t discarded; // The weight of records that were removed early; it counts until the block is freed
 } history_block_t;
 
 typedef struct watched_map {
@@ -24,6 +28,7 @@ typedef struct watched_map {
     uint64_t bytes;
     timer_heap_t by_oldest; // Its histories that have records
     uint32_t count;
+    history_block_t *block; // The one that appended records go into; NULL: none
     bytes_t name;
     map_history_t *histories[]; // By partition; the name follows
 } watched_map_t;
@@ -97,38 +102,47 @@ s_account (histories_t *self, const map_history_t *history, uint64_t bytes)
     timer_heap_set (&self->by_size, &map->size, UINT64_MAX - map->bytes);
 }
 
+//  Allocates from *block_p, or from a new block that suits a history of that many bytes.
 static history_record_t *
-s_allocate (map_history_t *history, size_t size)
+s_allocate (history_block_t **block_p, size_t size, uint64_t history_bytes)
 {
-    history_block_t *block = history->block;
+    history_block_t *block = *block_p;
     size = (size + 7) & ~(size_t) 7;
-    if (!block || history->block_size - history->block_used < size) {
-        size_t room = size * (history->count / S_BLOCK_SHARE + 1);
-        room = room <= S_BLOCK_MAX ? room : size > S_BLOCK_MAX ? size : S_BLOCK_MAX / size * size;
-        block = mem_alloc (sizeof *block + room);
+    if (!block || block->size - block->used < size) {
+        uint64_t wanted = history_bytes / S_BLOCK_SHARE;
+        size_t records = (size_t) (wanted < S_BLOCK_MAX ? wanted : S_BLOCK_MAX) / size;
+        size_t block_size = sizeof *block + size * (records ? records : 1);
+        block = mem_alloc (block_size);
         if (!block)
             return NULL;
-        block->records = 0;
-        history->block = block;
-        history->block_size = (uint32_t) (sizeof *block + room);
-        history->block_used = sizeof *block;
+        *block = (history_block_t) { .size = (uint32_t) block_size, .used = sizeof *block };
+        *block_p = block;
     }
-    history_record_t *record = (history_record_t *) (void *) ((uint8_t *) block + history->block_used);
-    record->offset = (uint16_t) history->block_used;
-    history->block_used += (uint32_t) size;
+    history_record_t *record = (history_record_t *) (void *) ((uint8_t *) block + block->used);
+    record->offset = (uint16_t) block->used;
+    block->used += (uint32_t) size;
     block->records++;
     return record;
 }
 
-static void
-s_free (map_history_t *history, history_record_t *record)
+//  Returns the bytes that no longer count toward the limit. A record that goes `early`, before the records
+//  of other partitions around it, frees no memory yet.
+static uint64_t
+s_free (map_history_t *history, history_record_t *record, bool early)
 {
     history_block_t *block = (history_block_t *) (void *) ((uint8_t *) record - record->offset);
-    if (--block->records)
-        return;
-    if (history->block == block)
-        history->block = NULL;
+    uint64_t weight = s_weight (record);
+    if (--block->records) {
+        block->discarded += early ? (uint32_t) weight : 0;
+        return early ? 0 : weight;
+    }
+    if (history->map->block == block)
+        history->map->block = NULL;
+    if (history->prepend_block == block)
+        history->prepend_block = NULL;
+    weight += block->discarded;
     mem_free (block);
+    return weight;
 }
 
 static void
@@ -158,13 +172,16 @@ s_resize_ring (map_history_t *history, uint32_t room)
 
 //  Also makes room for the record in the ring. NULL: out of memory.
 static history_record_t *
-s_new_record (map_history_t *history, history_position_t position, const history_change_t *change)
+s_new_record (map_history_t *history, bool appends, history_position_t position,
+              const history_change_t *change)
 {
     if (history->count == history->room
         && (history->count == S_RECORDS_MAX
             || !s_resize_ring (history, history->room ? 2 * history->room : S_RING_MIN)))
         return NULL;
-    history_record_t *record = s_allocate (history, sizeof *record + change->key.size + change->value.size);
+    size_t size = sizeof (history_record_t) + change->key.size + change->value.size;
+    history_record_t *record = appends ? s_allocate (&history->map->block, size, history->map->bytes)
+                                       : s_allocate (&history->prepend_block, size, history->count * size);
     if (!record)
         return NULL;
     *record = (history_record_t) { .offset = record->offset,
@@ -183,18 +200,20 @@ s_new_record (map_history_t *history, history_position_t position, const history
 }
 
 //  Removes the oldest record, and further ones up to a time while they total less than `most` bytes.
+//  With UINT64_MAX as the time, it discards the whole history.
 static void
 s_drop_oldest (histories_t *self, map_history_t *history, uint64_t until, uint64_t most)
 {
     uint64_t bytes = 0;
     do {
         history_record_t *record = history->ring[history->first];
+        if (history->count > S_DROP_AHEAD)
+            __builtin_prefetch (history_record (history, S_DROP_AHEAD));
         history->floor = (history_position_t) { record->seq, record->index };
         history->first = (history->first + 1) & (history->room - 1);
         history->count--;
         self->records--;
-        bytes += s_weight (record);
-        s_free (history, record);
+        bytes += s_free (history, record, until == UINT64_MAX);
     } while (history->count && history_record (history, 0)->time + S_TIME_BIAS <= until
              && bytes + s_weight (history_record (history, 0)) < most);
     s_account (self, history, 0 - bytes);
@@ -250,7 +269,7 @@ void
 histories_append (histories_t *self, map_history_t *history, uint64_t seq, const history_change_t *change)
 {
     history_position_t position = s_next_position (history, seq);
-    history_record_t *record = s_new_record (history, position, change);
+    history_record_t *record = s_new_record (history, true, position, change);
     if (!record) {
         histories_skip (self, history, seq);
         return;
@@ -271,7 +290,7 @@ void
 histories_prepend (histories_t *self, map_history_t *history, const history_change_t *change,
                    history_position_t previous)
 {
-    history_record_t *record = s_new_record (history, history->floor, change);
+    history_record_t *record = s_new_record (history, false, history->floor, change);
     if (!record)
         return;
     history->first = (history->first - 1) & (history->room - 1);

@@ -56,18 +56,19 @@ typedef struct {
 
 typedef struct map_history {
     heap_timer_t oldest; // Orders a map's histories by their first record. Must be first
+    //  Every write uses the next fields, so they are adjacent.
     struct watched_map *map;
-    uint32_t local; // The partition's index in the storage actor
+    history_position_t last; // Of the last record, if there is one. Reading that would be a cache miss
+    history_record_t **ring;
+    uint32_t room, first, count; // room is a power of two
+    uint32_t local;              // The partition's index in the storage actor
+
     TAILQ_ENTRY (map_history) by_age, by_change;
     uint64_t serial;    // Increases along by_age
     uint64_t polled_at; // When a watcher last read it
     //  The position before the first record. It is 0 while a learner waits for the older records.
     history_position_t floor;
-    history_position_t last;     // Of the last record, if there is one. Reading that would be a cache miss
-    struct history_block *block; // The one that new records go into; NULL: none
-    uint32_t block_size, block_used;
-    history_record_t **ring;
-    uint32_t room, first, count; // room is a power of two
+    struct history_block *prepend_block; // The one that prepended records go into; NULL: none
 } map_history_t;
 
 typedef struct {

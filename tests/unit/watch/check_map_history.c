@@ -146,3 +146,17 @@ TEST (trimming_in_batches_spares_the_recent_changes_of_a_cold_partition)
     for (uint64_t seq = hot->floor.seq; seq <= 30000; seq++)
         ck_assert_uint_eq (history_count_upto (hot, seq), seq - hot->floor.seq);
 }
+
+TEST (the_changes_of_a_removed_partition_count_until_their_memory_is_freed)
+{
+    s_all.limit = 10000 * S_SMALL;
+    map_history_t *stays = s_start ("m", 0), *leaves = s_start ("m", 1);
+    for (uint64_t seq = 2; seq < 10002; seq++)
+        s_add (&s_all, seq % 10 ? leaves : stays, seq, seq, 35);
+    histories_remove (&s_all, leaves);
+    ck_assert (s_all.records == 1000 && s_all.bytes > 9000 * S_SMALL);
+    s_add (&s_all, stays, 20000, 31000, 35);
+    ck_assert (s_all.records > 9950 && s_all.bytes == s_all.records * S_SMALL);
+    histories_remove (&s_all, stays);
+    ck_assert_uint_eq (s_all.bytes, 0);
+}
