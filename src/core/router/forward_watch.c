@@ -20,8 +20,10 @@
 #define S_POLL_BYTES_MIN (32u << 10)
 #define S_RETRY_MOST_MS 64
 #define S_PROGRESS_MS 200 // A snapshot that finds no keys reports its progress after this time
-#define S_GATHER_MS 4     // Changes that come in quick succession are gathered for this long
-#define S_GATHER_FROM 3   // That is, after a reply with this many
+#define S_GATHER_FROM 3   // After a reply with this many changes, the next ones are gathered
+#define S_GATHER_MIN_MS 4
+#define S_GATHER_MAX_MS 16
+#define S_GATHER_PER_MS 16 // Changes in a reply that add a millisecond
 
 //  The state of a partition in a watcher.
 enum {
@@ -485,6 +487,14 @@ s_summarize (const watcher_t *watcher)
     return summary;
 }
 
+//  Every poll takes CPU time from the writers, so the busier a watch is, the less often it polls.
+static uint64_t
+s_gather_ms (uint32_t changes)
+{
+    uint64_t ms = S_GATHER_MIN_MS + changes / S_GATHER_PER_MS;
+    return ms < S_GATHER_MAX_MS ? ms : S_GATHER_MAX_MS;
+}
+
 static void
 s_reply (forward_t *self, watcher_t *watcher, uint64_t now)
 {
@@ -515,7 +525,8 @@ s_reply (forward_t *self, watcher_t *watcher, uint64_t now)
     s_add_code (out, S_NIL);
     buf_trim (changes, 2 * WATCH_REPLY_BYTES);
     self->stats.changes += count;
-    watcher->gather_at = count >= S_GATHER_FROM && !more && !watcher->in_snapshot ? now + S_GATHER_MS : 0;
+    bool gathers = count >= S_GATHER_FROM && !more && !watcher->in_snapshot;
+    watcher->gather_at = gathers ? now + s_gather_ms (count) : 0;
     watcher->opening = false;
     watcher->in_snapshot = summary.in_snapshot;
     s_end_request (self, watcher, true, now);
