@@ -8,6 +8,7 @@ libzgrid_core_la_SOURCES += src/core/base/buf.c src/core/base/buf.h src/core/bas
     src/core/base/hash.h src/core/base/hash_table.c src/core/base/hash_table.h src/core/base/key_index.c src/core/base/key_index.h \
     src/core/base/histogram.c src/core/base/histogram.h src/core/base/json.c \
     src/core/base/json.h src/core/base/lazy_free.c src/core/base/lazy_free.h src/core/base/mem.c \
+    src/core/base/prefetch.h \
     src/core/base/mem.h src/core/base/msgpack_reader.c src/core/base/msgpack_reader.h \
     src/core/base/quantity.c src/core/base/quantity.h src/core/base/sha1.c src/core/base/sha1.h \
     src/core/base/shared_buffer.c src/core/base/shared_buffer.h src/core/base/text.c src/core/base/text.h \

@@ -5,6 +5,7 @@
 #define OPLOG_H_INCLUDED
 
 #include "base/buf.h"
+#include "base/prefetch.h"
 
 #define OPLOG_AHEAD 256 // Bytes: an entry with a small value
 
@@ -38,7 +39,7 @@ oplog_size (const oplog_t *self)
 }
 
 //  Prefetches the memory of the next entry: with many logs it is not in the cache.
-static inline void
+PREFETCH_INLINE void
 oplog_prefetch (const oplog_t *self)
 {
     if (!self->ends || !self->bytes.data)

@@ -4,6 +4,7 @@
 #ifndef REPLICA_HISTORY_H_INCLUDED
 #define REPLICA_HISTORY_H_INCLUDED
 
+#include "base/prefetch.h"
 #include "storage/storage_impl.h"
 #include "log_entry.h"
 #include "partition.h"
@@ -15,6 +16,15 @@ replica_history (storage_t *self, const partition_t *part, bytes_t map)
     return self->histories.maps.count
                ? histories_find (&self->histories, map, (uint32_t) (part - self->partitions))
                : NULL;
+}
+
+//  Call this some time before a write to the map, so that recording it does not wait for memory.
+PREFETCH_INLINE void
+replica_prefetch_history (storage_t *self, const partition_t *part, bytes_t map)
+{
+    const map_history_t *history = replica_history (self, part, map);
+    if (history && history->room)
+        __builtin_prefetch (&history->ring[(history->first + history->count) & (history->room - 1)], 1);
 }
 
 //  The last log entry that a primary may show to watchers.

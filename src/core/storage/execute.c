@@ -87,16 +87,19 @@ s_prepare (storage_t *self, s_item_t *item)
         index_prefetch_bucket (&item->store->index, item->hash, &item->hint);
 }
 
-//  The second step, when the buckets have arrived: entries, and the logs of writes.
+//  The second step, when the buckets have arrived: entries, and the logs and histories of writes.
 static inline void
-s_prefetch (const storage_t *self, s_item_t *items, unsigned count)
+s_prefetch (storage_t *self, s_item_t *items, unsigned count)
 {
     for (unsigned at = 0; at < count; at++)
         if (items[at].store)
             index_prefetch_entry (&items[at].store->index, items[at].hash, &items[at].hint);
     for (unsigned at = 0; count > 1 && self->cluster.flushes && at < count; at++)
-        if (items[at].store && op_info (items[at].request.op)->writes)
-            oplog_prefetch (&self->partitions[items[at].store->partition].log);
+        if (items[at].store && op_info (items[at].request.op)->writes) {
+            const partition_t *part = &self->partitions[items[at].store->partition];
+            oplog_prefetch (&part->log);
+            replica_prefetch_history (self, part, items[at].request.map);
+        }
 }
 
 static bool

@@ -4,6 +4,7 @@
 
 #include "base/hash.h"
 #include "base/mem.h"
+#include "base/prefetch.h"
 
 #define S_RING_MIN 8
 #define S_RECORDS_MAX (1u << 30)         // Of one history, so that the ring's size fits 32 bits
@@ -12,6 +13,9 @@
 #define S_BLOCK_SHARE 16  // A block holds this share of a map's history, so little space is unused
 #define S_SLACK_SHARE 256 // Trimming in batches may go this share below the limit
 #define S_BATCH_SHARE 64  // One batch spans at most this share of the history's age
+#define S_CACHE_LINE 64
+#define S_WRITE_AHEAD 384 // Bytes that are prefetched after a new record
+#define S_READ_AHEAD 32   // Records that are prefetched for a reader
 #define S_DROP_AHEAD 8    // Records that are prefetched while older ones are removed
 
 //  Records are allocated in blocks, because they come and go in order. They follow this header. All
@@ -122,6 +126,9 @@ s_allocate (history_block_t **block_p, size_t size, uint64_t history_bytes)
     record->offset = (uint16_t) block->used;
     block->used += (uint32_t) size;
     block->records++;
+    //  The next records go into memory that was last used a whole history ago
+    for (uint32_t at = block->used; at < block->used + S_WRITE_AHEAD && at < block->size; at += S_CACHE_LINE)
+        __builtin_prefetch ((uint8_t *) block + at, 1);
     return record;
 }
 
@@ -199,16 +206,27 @@ s_new_record (map_history_t *history, bool appends, history_position_t position,
     return record;
 }
 
+//  Prefetches the fields of a record, if there is one with that number. They may span two cache lines.
+PREFETCH_INLINE void
+s_prefetch_record (const map_history_t *history, uint32_t number)
+{
+    if (number >= history->count)
+        return;
+    __builtin_prefetch (history_record (history, number));
+    __builtin_prefetch (&history_record (history, number)->kind);
+}
+
 //  Removes the oldest record, and further ones up to a time while they total less than `most` bytes.
 //  With UINT64_MAX as the time, it discards the whole history.
 static void
 s_drop_oldest (histories_t *self, map_history_t *history, uint64_t until, uint64_t most)
 {
     uint64_t bytes = 0;
+    for (uint32_t number = 1; number < S_DROP_AHEAD; number++)
+        s_prefetch_record (history, number);
     do {
         history_record_t *record = history->ring[history->first];
-        if (history->count > S_DROP_AHEAD)
-            __builtin_prefetch (history_record (history, S_DROP_AHEAD));
+        s_prefetch_record (history, S_DROP_AHEAD);
         history->floor = (history_position_t) { record->seq, record->index };
         history->first = (history->first + 1) & (history->room - 1);
         history->count--;
@@ -277,7 +295,8 @@ histories_append (histories_t *self, map_history_t *history, uint64_t seq, const
     history->last = position;
     history->ring[(history->first + history->count++) & (history->room - 1)] = record;
     self->records++;
-    s_account (self, history, s_weight (record));
+    //  Reading the sizes from the record would wait until it has been written
+    s_account (self, history, (uint64_t) HISTORY_RECORD_OVERHEAD + change->key.size + change->value.size);
     if (history->count == 1)
         s_note_oldest (history);
     s_note_change (self, history);
@@ -343,6 +362,10 @@ history_count_upto (const map_history_t *self, uint64_t seq)
 bool
 history_seek (const map_history_t *self, history_position_t position, uint32_t *next)
 {
+    //  A reader that keeps up needs about one record per log entry. Prefetching overlaps those cache misses
+    uint64_t behind = self->last.seq - position.seq;
+    for (uint32_t back = 0; behind && behind < S_READ_AHEAD && back <= behind && back < self->count; back++)
+        s_prefetch_record (self, self->count - 1 - back);
     *next = s_count_upto (self, position);
     return position.seq && history_position_equal (history_position (self, *next), position);
 }
