@@ -15,21 +15,22 @@ IDLE_WATCHERS = 1000
 
 
 def watch (bench: Bench) -> list [Line]:
-    """A map keeps its history once it has been watched, so the baseline has a cluster of its own. With --against
-    and --only PUT, the baseline can also be a build that has no watches."""
+    """A map keeps its history once it has been watched, and the polls of stopped watchers stay for some seconds.
+    So each kind of watcher has a cluster of its own. With --against and --only PUT, the baseline can also be a build
+    that has no watches."""
     @cache
-    def cluster (watched: bool) -> servers.Zgrid:
+    def cluster (watchers: str) -> servers.Zgrid:
         return servers.Zgrid (bench, members=3, synced=True)
 
     @bench.once_per_round
     def unwatched (shape: Shape) -> float:
-        return load.run (bench, cluster (False).target ('zgrid'), shape) ['per_second']
+        return load.run (bench, cluster ('none').target ('zgrid'), shape) ['per_second']
 
     def watched (shape: Shape, *mode: str) -> float:
         if not os.path.exists (os.path.join (bench.build, 'bench-watch')) and bench.build != bench.options.build:
             return unwatched (shape)
-        watcher, _ = processes.start_server ([bench.program ('bench-watch'), cluster (True).endpoint, *mode])
-        figures = load.run (bench, cluster (True).target ('zgrid'), shape)
+        watcher, _ = processes.start_server ([bench.program ('bench-watch'), cluster (mode [0]).endpoint, *mode])
+        figures = load.run (bench, cluster (mode [0]).target ('zgrid'), shape)
         watcher.terminate ()
         changes = json.loads (processes.printed (watcher) or '{}').get ('changes')
         #  A watcher that falls far behind would cost less than one that works
@@ -39,7 +40,7 @@ def watch (bench: Bench) -> list [Line]:
 
     @bench.once_per_round
     def latency () -> dict [str, float]:
-        return dict (bench.run ('bench-watch', cluster (True).endpoint, 'latency', bench.options.seconds))
+        return dict (bench.run ('bench-watch', cluster ('follow').endpoint, 'latency', bench.options.seconds))
 
     lines = []
     for shape in (Shape ('put', 50), Shape ('put', 50, 64)):
