@@ -23,7 +23,7 @@
 #define S_GATHER_FROM 3   // After a reply with this many changes, the next ones are gathered
 #define S_GATHER_MIN_MS 4
 #define S_GATHER_MAX_MS 16
-#define S_GATHER_PER_MS 16 // Changes in a reply that add a millisecond
+#define S_GATHER_PER_MS 4 // Changes in a reply that add a millisecond
 
 //  The state of a partition in a watcher.
 enum {
