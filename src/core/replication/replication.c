@@ -28,8 +28,8 @@ s_from_primary (storage_t *self, partition_t *part, const peer_message_t *messag
         part->follower.heard_at = now;
     switch (message->type) {
         case PEER_NEW_EPOCH:
-            //  A tenure is named after its first epoch. Believing in a later one would make this backup forget
-            //  entries that it has acknowledged, and the primary would never send them again.
+            //  A tenure is named after its first epoch. A later one would make this backup forget entries
+            //  that it has acknowledged, and the primary would never send them again.
             if (message->new_epoch.tenure > epoch)
                 self->stats.peer_refused++;
             else if (current && part->role == ROLE_BACKUP)
