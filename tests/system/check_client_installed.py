@@ -73,7 +73,7 @@ class Program {
 def run(*command, **options):
     """What it prints."""
     done = subprocess.run(command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
-                          timeout=60 * PATIENCE, check=False, **options)
+                          timeout=240 * PATIENCE, check=False, **options)
     check(done.returncode == 0, "%s: exit code %d\n%s" % (" ".join(command), done.returncode, done.stdout[-3000:]))
     return done.stdout
 
@@ -209,4 +209,5 @@ def scenario():
     return "installed and used: " + ", ".join(stored)
 
 
-main("the clients as packages", scenario, 120)
+#  The package tools need half a minute of CPU time, and share the processors with other tests
+main("the clients as packages", scenario, 480)
