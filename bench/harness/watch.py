@@ -2,6 +2,7 @@
 #  SPDX-License-Identifier: MPL-2.0
 import json
 import os
+import time
 from functools import cache, partial
 
 from . import load, processes, servers
@@ -12,6 +13,14 @@ from .load import Shape
 
 SETUP = '3 members synced'
 IDLE_WATCHERS = 1000
+SETTLE_SECONDS = 1
+
+
+def _run (bench: Bench, cluster: servers.Zgrid, shape: Shape) -> load.Figures:
+    """Waits first, because the cluster that was measured before may still be writing a snapshot."""
+    time.sleep (SETTLE_SECONDS)
+    os.sync ()
+    return load.run (bench, cluster.target ('zgrid'), shape)
 
 
 def watch (bench: Bench) -> list [Line]:
@@ -24,13 +33,13 @@ def watch (bench: Bench) -> list [Line]:
 
     @bench.once_per_round
     def unwatched (shape: Shape) -> float:
-        return load.run (bench, cluster ('none').target ('zgrid'), shape) ['per_second']
+        return _run (bench, cluster ('none'), shape) ['per_second']
 
     def watched (shape: Shape, *mode: str) -> float:
         if not os.path.exists (os.path.join (bench.build, 'bench-watch')) and bench.build != bench.options.build:
             return unwatched (shape)
         watcher, _ = processes.start_server ([bench.program ('bench-watch'), cluster (mode [0]).endpoint, *mode])
-        figures = load.run (bench, cluster (mode [0]).target ('zgrid'), shape)
+        figures = _run (bench, cluster (mode [0]), shape)
         watcher.terminate ()
         changes = json.loads (processes.printed (watcher) or '{}').get ('changes')
         #  A watcher that falls far behind would cost less than one that works
