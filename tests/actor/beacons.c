@@ -168,6 +168,14 @@ s_play (const beacons_node_t *node)
 }
 
 static void
+s_confirm (zsock_t *socket, uint32_t index, const view_t *view)
+{
+    beacon_link_t link = { .socket = zsock_resolve (socket), .index = index };
+    beacon_link_confirm_view (&link, view->version);
+    ck_assert (!link.view_lost);
+}
+
+static void
 s_read_storage (beacons_node_t *node)
 {
     node_msg_t message;
@@ -182,6 +190,7 @@ s_read_storage (beacons_node_t *node)
             ck_assert (!node->view || view->version > node->view->version);
             view_destroy (&node->view);
             node->view = view;
+            s_confirm (node->storage, 0, view);
         } else if (message.kind == NODE_MSG_HAND_OVER)
             s_ask (node, PEER_HANDOVER, message.partition, message.epoch, message.node);
         multipart_close (&s_frames);
@@ -193,7 +202,14 @@ s_read_router (beacons_node_t *node)
 {
     node_msg_t message;
     while (node_msg_receive (zsock_resolve (node->router), &s_frames, false, &message)) {
-        if (message.kind == NODE_MSG_ANSWER) {
+        if (message.kind == NODE_MSG_VIEW) {
+            const char *why;
+            view_t *view = view_decode (message.view, &why);
+            ck_assert_msg (view != NULL, "%s", why);
+            s_confirm (node->router, NODE_MSG_ROUTER, view);
+            node->router_copies = view->copies;
+            view_destroy (&view);
+        } else if (message.kind == NODE_MSG_ANSWER) {
             node->answers++;
             ck_assert_uint_eq (message.number, 77);
             buf_reset (&node->answer);
@@ -223,7 +239,8 @@ beacons_until (beacons_done_fn *done)
         for (size_t at = 0; at < BEACONS_COUNT; at++) {
             if (!beacons[at].beacon)
                 continue;
-            s_read_storage (&beacons[at]);
+            if (!beacons[at].storage_paused)
+                s_read_storage (&beacons[at]);
             s_read_router (&beacons[at]);
         }
         if (s_now () >= play) {

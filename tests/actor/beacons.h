@@ -19,6 +19,8 @@ typedef struct {
     char inproc[64];
     zsock_t *storage, *router;
     view_t *view; // The newest that its storage actor was sent
+    bool storage_paused;    // Its storage actor reads no messages
+    uint32_t router_copies; // The number of replicas in the newest view of its router
     uint64_t answers;
     buf_t answer;   // The last one that its router got
     buf_t events;   // All that its router was told, one behind the other

@@ -128,8 +128,8 @@ TEST (another_number_of_partitions_is_refused)
 //  ------------------------------------------------------------------------------------------------
 //  Requests
 
-static reply_t
-s_request (op_t op, const value_t *value)
+static void
+s_send_request (op_t op, const value_t *value)
 {
     buf_t body = BUF_INIT;
     wire_request (&body, 5, op, bytes_of (NULL, 0), NULL, value, NULL);
@@ -139,6 +139,12 @@ s_request (op_t op, const value_t *value)
     };
     assert (node_msg_send (zsock_resolve (beacons[0].router), NULL, &record));
     buf_clear (&body);
+}
+
+static reply_t
+s_request (op_t op, const value_t *value)
+{
+    s_send_request (op, value);
     ck_assert (beacons_until (s_answered));
     mp_reader_t reader = mp_of (buf_bytes (&beacons[0].answer));
     reply_t reply;
@@ -177,6 +183,39 @@ TEST (operators_are_answered)
     ck_assert_uint_eq (reply.status, ZGRID_OK);
     ck_assert_int_eq (reply.value.kind, VALUE_TREE);
     ck_assert_uint_eq (beacons[0].view->copies, 3);
+    beacons_end ();
+}
+
+static bool
+s_router_has_three_copies (void)
+{
+    return beacons[0].router_copies == 3;
+}
+
+static bool
+s_answered_twice (void)
+{
+    return beacons[0].answers == 2;
+}
+
+TEST (a_change_is_acknowledged_after_the_storage_actors_have_applied_it)
+{
+    beacons_start (&beacons[0], &(beacons_plan_t) { 0 });
+    ck_assert (beacons_until (beacons_all_serve));
+    beacons[0].storage_paused = true;
+    buf_t words = BUF_INIT;
+    wire_add_array (&words, 3);
+    wire_add_text (&words, "set");
+    wire_add_named_text (&words, "copies", "3");
+    s_send_request (OP_ADMIN, &(value_t) { .kind = VALUE_TREE, .bytes = buf_bytes (&words) });
+    ck_assert (beacons_until (s_router_has_three_copies));
+    ck_assert_uint_eq (beacons[0].answers, 0);
+    //  A refusal does not wait, so a premature acknowledgement would arrive before it.
+    ck_assert_uint_ne (s_admin ("nonsense", NULL, NULL).status, ZGRID_OK);
+    ck_assert_uint_eq (beacons[0].answers, 1);
+    beacons[0].storage_paused = false;
+    ck_assert (beacons_until (s_answered_twice));
+    buf_clear (&words);
     beacons_end ();
 }
 

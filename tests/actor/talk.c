@@ -22,8 +22,10 @@ talk_heard (zsock_t *beacon, multipart_t *frames)
     node_msg_t message = { .kind = 0 };
     zpoller_t *poller = zpoller_new (beacon, NULL);
     multipart_close (frames);
-    while (!node_msg_receive (zsock_resolve (beacon), frames, true, &message))
-        ck_assert_ptr_nonnull (zpoller_wait (poller, TALK_PATIENCE));
+    do {
+        while (!node_msg_receive (zsock_resolve (beacon), frames, true, &message))
+            ck_assert_ptr_nonnull (zpoller_wait (poller, TALK_PATIENCE));
+    } while (message.kind == NODE_MSG_APPLIED);
     zpoller_destroy (&poller);
     return message;
 }

@@ -125,7 +125,10 @@ def contents(deployment):
 
 def compare(deployment, expected, when):
     found = contents(deployment)
-    check(found == expected, "%s, these differ: %s" % (when, [name for name in found if found[name] != expected[name]]))
+    for name, wanted in expected.items():
+        pairs = zip(found[name], wanted) if isinstance(wanted, list) else [(found[name], wanted)]
+        differences = ["%.80r instead of %.80r" % pair for pair in pairs if pair[0] != pair[1]]
+        check(found[name] == wanted, "%s, '%s' has %d differences: %s" % (when, name, len(differences), differences[:3]))
     say("%s, the data is unchanged" % when)
 
 

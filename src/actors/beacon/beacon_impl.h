@@ -20,6 +20,7 @@ typedef struct {
     uint8_t route[BEACON_ROUTE_MAX];
     size_t route_size; // 0: not connected yet
     uint64_t version;  // Of the last view sent to it
+    uint64_t applied;  // Of the last view that it has confirmed
 } beacon_inner_t;
 
 //  A pending request of an operator.
@@ -27,6 +28,10 @@ typedef struct {
     uint64_t number; // From cluster_admin; 0: unused
     uint64_t asked;  // The router's number times NODE_ROUTERS_MAX, plus the router's index
     uint64_t id;     // Of the record
+    bool decided;    // The following fields are set
+    unsigned status;
+    char text[CLUSTER_TEXT_MAX];
+    uint64_t version; // The reply waits until this view is in effect
 } beacon_admin_t;
 
 //  A CLUSTER record that waits for members' replies.

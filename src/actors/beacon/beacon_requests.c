@@ -214,27 +214,46 @@ s_begin_admin (beacon_t *self, uint64_t asked, const request_t *request)
         s_refuse (self, asked, request->id, ZGRID_BUSY, "too many ADMIN requests are pending");
         return;
     }
-    *place = (beacon_admin_t) { number, asked, request->id };
+    *place = (beacon_admin_t) { .number = number, .asked = asked, .id = request->id };
     self->admins_open++;
+}
+
+//  A client's next request can overtake a view that is still in an actor's queue, so a change is acknowledged
+//  only when all storage actors and routers have applied it. They receive a view after it is on disk.
+static bool
+s_is_applied (const beacon_t *self, uint64_t version)
+{
+    for (uint32_t at = 0; at < self->actors + self->routers; at++)
+        if (self->inners[at].applied < version)
+            return false;
+    return true;
+}
+
+static bool
+s_is_decided (beacon_t *self, beacon_admin_t *admin)
+{
+    const char *text = NULL;
+    if (!admin->decided && cluster_answer (self->cluster, admin->number, &admin->status, &text, self->now)) {
+        const view_t *view = cluster_view (self->cluster);
+        admin->decided = true;
+        admin->version = admin->status == ZGRID_OK && view && self->view ? view->version : 0;
+        snprintf (admin->text, sizeof admin->text, "%s", text ? text : "");
+    }
+    return admin->decided;
 }
 
 void
 beacon_end_admins (beacon_t *self)
 {
-    const view_t *newest = cluster_view (self->cluster);
-    if (newest && self->view && newest->version > self->view->version)
-        return; // The change is not on disk yet, so it must not be acknowledged
     for (size_t at = 0; self->admins_open && at < BEACON_ADMIN_MAX; at++) {
         beacon_admin_t *admin = &self->admins[at];
-        unsigned status = ZGRID_OK;
-        const char *text = NULL;
-        if (!admin->number || !cluster_answer (self->cluster, admin->number, &status, &text, self->now))
+        if (!admin->number || !s_is_decided (self, admin) || !s_is_applied (self, admin->version))
             continue;
         buf_t reply = BUF_INIT;
-        if (status == ZGRID_OK)
-            wire_reply (&reply, admin->id, status, value_bytes (bytes_str (text ? text : "")), 0, NULL);
+        if (admin->status == ZGRID_OK)
+            wire_reply (&reply, admin->id, ZGRID_OK, value_bytes (bytes_str (admin->text)), 0, NULL);
         else
-            wire_reply_error (&reply, admin->id, status, text);
+            wire_reply_error (&reply, admin->id, admin->status, admin->text);
         s_answer (self, admin->asked, &reply);
         admin->number = 0;
         self->admins_open--;
@@ -258,8 +277,9 @@ s_record (beacon_t *self, const node_msg_t *message)
 }
 
 static void
-s_here (beacon_t *self, bytes_t route, uint32_t index)
+s_update_actor (beacon_t *self, bytes_t route, const node_msg_t *message)
 {
+    uint32_t index = message->index;
     uint32_t at = index - NODE_MSG_ROUTER < self->routers ? self->actors + index - NODE_MSG_ROUTER
                   : index == NODE_MSG_REBALANCER          ? self->rebalancer
                   : index == NODE_MSG_PUBSUB              ? self->pubsub
@@ -268,6 +288,10 @@ s_here (beacon_t *self, bytes_t route, uint32_t index)
     if (at >= self->inners_count || route.size > BEACON_ROUTE_MAX)
         return;
     beacon_inner_t *inner = &self->inners[at];
+    if (message->kind == NODE_MSG_APPLIED) {
+        inner->applied = message->number;
+        return;
+    }
     memcpy (inner->route, route.data, route.size);
     inner->route_size = route.size;
     inner->version = 0;
@@ -281,7 +305,8 @@ beacon_receive_inner (beacon_t *self)
         return false;
     switch (message.kind) {
         case NODE_MSG_HERE:
-            s_here (self, self->frames.frames[0], message.index);
+        case NODE_MSG_APPLIED:
+            s_update_actor (self, self->frames.frames[0], &message);
             break;
         case NODE_MSG_ASK:
             cluster_request (self->cluster, message.what, message.partition, message.epoch, message.node,

@@ -94,6 +94,13 @@ beacon_link_decode_view (beacon_link_t *self, bytes_t encoded)
     return view;
 }
 
+void
+beacon_link_confirm_view (beacon_link_t *self, uint64_t version)
+{
+    node_msg_t applied = { .kind = NODE_MSG_APPLIED, .index = self->index, .number = version };
+    self->view_lost |= !node_msg_send (self->socket, NULL, &applied);
+}
+
 uint64_t
 beacon_link_turn (beacon_link_t *self, uint64_t now)
 {

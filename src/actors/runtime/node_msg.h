@@ -20,6 +20,7 @@ typedef enum {
     NODE_MSG_EVENTS,    // To the router and the pubsub actor: events
     NODE_MSG_ALARMS,    // From a storage actor: its alarms (alarms_encode), in `record`
     NODE_MSG_OFFER,     // To a storage actor: storage_offer
+    NODE_MSG_APPLIED,   // From a storage actor or router: it has applied the view with version `number`
     NODE_MSG_LIMIT
 } node_msg_kind_t;
 
@@ -31,7 +32,7 @@ typedef enum {
 //  Unused fields are 0. Bytes point into the received frames.
 typedef struct {
     node_msg_kind_t kind;
-    uint32_t index;       // HERE, RECORD: of the storage actor, or NODE_MSG_ROUTER…
+    uint32_t index;       // HERE, RECORD, APPLIED: of the storage actor, or NODE_MSG_ROUTER…
     peer_type_t what;     // ASK
     uint32_t partition;   // ASK, HAND_OVER, OFFER, MOVED
     uint64_t epoch;       // ASK, HAND_OVER, OFFER, MOVED
@@ -75,6 +76,10 @@ bool
 //  Decodes the view of a NODE_MSG_VIEW; the caller owns it. On failure, returns NULL and sets view_lost.
 view_t *
     beacon_link_decode_view (beacon_link_t *self, bytes_t encoded);
+
+//  Tells the beacon that a view is in effect. If the queue is full, it requests the view again.
+void
+    beacon_link_confirm_view (beacon_link_t *self, uint64_t version);
 
 //  Returns the milliseconds until the next call is due, or UINT64_MAX if no view is missing.
 uint64_t

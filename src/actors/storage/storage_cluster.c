@@ -15,6 +15,7 @@ s_adopt_view (storage_actor_t *self)
     migration_channel_heals (self->stream, migration_heals (view, self->node));
     push_publish_view (self->push, view);
     self->serving = self->serving || view_member (view, self->node) != NULL;
+    beacon_link_confirm_view (cluster_link_beacon (self->cluster_link), view->version);
 }
 
 static void

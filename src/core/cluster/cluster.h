@@ -132,6 +132,7 @@ uint64_t
 
 //  True once the request was done or refused; status is a ZGRID_… number, text the reason (valid until the
 //  next call of any function). Each number is answered once. After 5 s without an answer: TIMEOUT.
+#define CLUSTER_TEXT_MAX 200 // Bytes of the text
 bool
     cluster_answer (cluster_t *self, uint64_t number, unsigned *status, const char **text, uint64_t now);
 

@@ -27,7 +27,6 @@
 #define CLUSTER_ADMIN_MAX 32   // Open operators' requests: of this node, and at the coordinator
 #define CLUSTER_WORDS_MAX 24   // All settings of a map fit in one request
 #define CLUSTER_WORD_MAX 255   // Bytes
-#define CLUSTER_TEXT_MAX 200   // Of an answer
 #define CLUSTER_ADMIN_MS 5000
 #define CLUSTER_PLEAS_MAX 64   // Handovers requested at the same time
 #define CLUSTER_LINKS_MAX 256  // Failed links that the coordinator remembers
