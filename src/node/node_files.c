@@ -36,11 +36,11 @@ node_has_means (zgrid_node_t *self)
 bool
 node_start_limiter (zgrid_node_t *self)
 {
-    limiter_args_t args = { .alone = !node_has_peers (self), .logger = node_log_fn (self) };
+    log_fn_t logger = node_log_fn (self);
     if (!node_listens (self))
         return true;
     buf_t why = BUF_INIT;
-    self->limiter = actor_new (&limiter_spec, &args, &why);
+    self->limiter = actor_new (&limiter_spec, &logger, &why);
     if (!self->limiter)
         node_fail (self, "limiter: %.*s", (int) why.size, (const char *) why.data);
     buf_clear (&why);

@@ -189,8 +189,7 @@ node_end_reload (void *arg);
 bool
 node_has_means (zgrid_node_t *self);
 
-//  Reserves descriptors for connections between members and for the data directory. Call it again when more
-//  ports are open: it then replaces the running limiter.
+//  Starts the limiter (limiter.h) if the node has a port.
 bool
 node_start_limiter (zgrid_node_t *self);
 

@@ -12,13 +12,12 @@
 #include "base/mem.h"
 
 #define S_LOOK_MS 100   // Interval of checks without refusals
-#define S_ALONE_MS 1000 // The same if there are no ports for members, and half of the descriptors are free
+#define S_AMPLE_MS 1000 // The same while half of the descriptors are free
 #define S_AGAIN_MS 10   // The same after one
 #define S_SAY_MS 10000  // Interval of log lines
 #define S_HELD 8        // Descriptors that are freed if there are no others
 
 typedef struct {
-    bool alone;
     log_fn_t logger;
     int idle, hand;    // Descriptors: one unused, and one for a connection while it is closed
     int held[S_HELD];  // In the reserve: connections accepted after they were freed get these numbers. -1:
@@ -64,14 +63,12 @@ s_destroy (void **self_p)
 static void *
 s_create (const void *args, buf_t *why)
 {
-    const limiter_args_t *given = args;
     s_limiter_t *self = mem_alloc_zero (1, sizeof *self);
     if (!self) {
         buf_add_text (why, "out of memory");
         return NULL;
     }
-    self->logger = given->logger;
-    self->alone = given->alone;
+    self->logger = *(const log_fn_t *) args;
     for (size_t at = 0; at < S_HELD; at++)
         self->held[at] = -1;
     self->idle = eventfd (0, EFD_CLOEXEC);
@@ -142,7 +139,7 @@ s_turn (void *arg, const timestamps_t *moment)
     s_log (self, moment->now);
     if (refused || self->held[0] < 0)
         return S_AGAIN_MS;
-    return self->alone && next < files_reserve_begin () / 2 ? S_ALONE_MS : S_LOOK_MS;
+    return next < files_reserve_begin () / 2 ? S_AMPLE_MS : S_LOOK_MS;
 }
 
 const actor_spec_t limiter_spec = {

@@ -8,11 +8,7 @@
 #include "actor.h"
 #include "log_fn.h"
 
-typedef struct {
-    bool alone; // No other member can connect
-    log_fn_t logger;
-} limiter_args_t;
-
+//  Its argument is a log_fn_t.
 extern const actor_spec_t limiter_spec;
 
 #endif
