@@ -17,6 +17,7 @@
 #include "host/context.h"
 #include "base/hash_table.h"
 #include "base/mem.h"
+#include "base/timer_heap.h"
 #include "zmtp_client.h"
 
 #define S_OPENING_MS 1000          // Longest wait of messages for a new link
@@ -420,8 +421,8 @@ peer_links_turn (peer_links_t *self, uint64_t now)
         else if (look && !link->client) // A full queue for an old address would stop all further messages
             s_renew_socket (self, link, now);
     }
-    if (look)
-        self->look_at = now + (self->config.idle < 4000 ? self->config.idle / 4 + 1 : 1000);
+    if (look) // Only PUSH sockets have to notice a new address here
+        self->look_at = now + sooner (self->config.idle / 4 + 1, self->config.pushes ? 1000 : UINT64_MAX);
     return self->opening ? 1 : self->links.count ? self->look_at - now : UINT64_MAX;
 }
 

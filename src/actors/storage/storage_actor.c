@@ -5,6 +5,8 @@
 #include "host/context.h"
 #include "base/mem.h"
 
+#define S_TICK_SLACK_MS 125 // How long a tick may be postponed if it has no work in progress
+
 //  ------------------------------------------------------------------------------------------------
 //  Functions for the storage (storage_port_t)
 
@@ -249,9 +251,13 @@ uint64_t
 storage_actor_finish_round (storage_actor_t *self)
 {
     uint64_t now = self->now;
-    uint64_t next = self->idle ? UINT64_MAX : self->tick_at > now ? self->tick_at - now : 0;
     self->flush_due = false;
-    next = sooner (next, storage_actor_turn_cluster (self, now));
+    uint64_t next = storage_actor_turn_cluster (self, now), shared = storage_replicates_at (self->storage);
+    //  Waking up costs more than an idle tick, so the tick waits a little for the replication timer.
+    if (self->tick_at > now && self->tick_at < shared && shared <= self->tick_latest)
+        self->tick_at = shared;
+    if (!self->idle)
+        next = sooner (next, self->tick_at > now ? self->tick_at - now : 0);
     if (self->journal)
         next = sooner (next, journal_link_flush (self->journal, self->storage, now));
     next = sooner (next, storage_actor_notify (self));
@@ -271,6 +277,7 @@ s_turn (void *arg, const timestamps_t *moment)
     if (now >= self->tick_at) {
         uint64_t next = storage_tick (self->storage, now);
         self->tick_at = next == UINT64_MAX ? now + 1000 : now + next;
+        self->tick_latest = self->tick_at + (next > S_TICK_SLACK_MS ? S_TICK_SLACK_MS : 0);
         self->idle = next == UINT64_MAX;
     }
     uint64_t next = sooner (storage_actor_finish_round (self), pressure_turn (&self->pressure, now));

@@ -47,7 +47,7 @@ typedef struct {
     buf_t info_copies; // Memory of the info
     uint64_t reply_max;
     uint64_t now; // The latest time used so far: it never goes back
-    uint64_t tick_at;
+    uint64_t tick_at, tick_latest;
     bool idle;      // No housekeeping is due
     storage_output_t output;
     cluster_link_t *cluster_link;
