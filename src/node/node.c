@@ -136,14 +136,11 @@ s_start_storage (zgrid_node_t *self, uint32_t index, const char *endpoint, const
                                   .waiting_max = settings_uint (self->settings,
                                                                 SETTING_limits_waiting_bytes) };
     args.client_socket.redis = index == 0 && node_sends_redis_to_storage (self) ? &self->redis_clients : NULL;
-    buf_t why = BUF_INIT;
-    self->storage_actors[index] = actor_new (&storage_actor_spec, &args, &why);
-    if (!self->storage_actors[index]) {
-        node_fail (self, "storage actor %u: %.*s", index, (int) why.size, (const char *) why.data);
-        buf_clear (&why);
+    char subject[32];
+    snprintf (subject, sizeof subject, "storage actor %u", index);
+    self->storage_actors[index] = node_start_actor (self, subject, &storage_actor_spec, &args);
+    if (!self->storage_actors[index])
         return false;
-    }
-    buf_clear (&why);
     self->directory.storages[index] = borrow ? self->storage_actors[index] : NULL;
     self->endpoints[index] = node_bound (self, self->storage_actors[index], "ENDPOINT");
     self->forward_endpoints[index] = node_bound (self, self->storage_actors[index], "FORWARD");
@@ -203,7 +200,7 @@ s_start_router (zgrid_node_t *self, uint32_t index)
     args.client_socket.lane = index;
     buf_t why = BUF_INIT;
     self->directory.routers[index].actor = self->routers[index] = actor_new (&router_actor_spec, &args, &why);
-    bool has_subject = why.size > strlen (S_GATEWAY) && memcmp (why.data, S_GATEWAY, strlen (S_GATEWAY)) == 0;
+    bool has_subject = bytes_has_prefix (buf_bytes (&why), S_GATEWAY);
     if (!self->routers[index])
         node_fail (self, "%s%.*s", has_subject ? "" : "router: ", (int) why.size, (const char *) why.data);
     buf_clear (&why);

@@ -187,17 +187,13 @@ node_start_beacon (zgrid_node_t *self)
         .discover_port = (uint16_t) settings_uint (self->settings, SETTING_discover_port)
     };
     s_fill_cluster (self, &args.cluster, seeds, count);
-    buf_t why = BUF_INIT;
     bool random = getrandom (args.cluster.random, sizeof args.cluster.random, 0)
                   == (ssize_t) sizeof args.cluster.random;
     if (!random)
         node_fail (self, "no random bytes from the system");
     else
-        self->beacon = actor_new (&beacon_actor_spec, &args, &why);
+        self->beacon = node_start_actor (self, "beacon", &beacon_actor_spec, &args);
     free (text);
-    if (random && !self->beacon)
-        node_fail (self, "beacon: %.*s", (int) why.size, (const char *) why.data);
-    buf_clear (&why);
     if (!self->beacon)
         return false;
     char *bound = actor_command (self->beacon, "ENDPOINT");

@@ -39,10 +39,6 @@ node_start_limiter (zgrid_node_t *self)
     log_fn_t logger = node_log_fn (self);
     if (!node_listens (self))
         return true;
-    buf_t why = BUF_INIT;
-    self->limiter = actor_new (&limiter_spec, &logger, &why);
-    if (!self->limiter)
-        node_fail (self, "limiter: %.*s", (int) why.size, (const char *) why.data);
-    buf_clear (&why);
+    self->limiter = node_start_actor (self, "limiter", &limiter_spec, &logger);
     return self->limiter != NULL;
 }

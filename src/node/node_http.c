@@ -20,11 +20,7 @@ node_start_http (zgrid_node_t *self)
                                .keyring = node_keyring (self),
                                .password_inproc = node_passwords (self),
                                .status = &self->http_status };
-    buf_t why = BUF_INIT;
-    self->http = actor_new (&http_actor_spec, &args, &why);
-    if (!self->http)
-        node_fail (self, "http.endpoint: %.*s", (int) why.size, (const char *) why.data);
-    buf_clear (&why);
+    self->http = node_start_actor (self, "http.endpoint", &http_actor_spec, &args);
     if (!self->http)
         return false;
     self->http_endpoint = args.listens ? actor_command (self->http, "ENDPOINT") : strdup (self->endpoint);

@@ -120,6 +120,9 @@ struct zgrid_node {
 //  Returns false.
 bool
 node_fail (zgrid_node_t *self, const char *format, ...) __attribute__ ((format (printf, 2, 3)));
+//  On failure, returns NULL and sets an error text that starts with the subject.
+actor_t *
+node_start_actor (zgrid_node_t *self, const char *subject, const actor_spec_t *spec, const void *args);
 
 //  The text of a setting.
 const char *

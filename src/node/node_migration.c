@@ -31,11 +31,7 @@ node_start_rebalancer (zgrid_node_t *self)
                                      .compress = s_squeeze (self),
                                      .status = &self->moves,
                                      .logger = node_log_fn (self) };
-    buf_t why = BUF_INIT;
-    self->rebalancer = actor_new (&rebalancer_actor_spec, &args, &why);
-    if (!self->rebalancer)
-        node_fail (self, "rebalancer: %.*s", (int) why.size, (const char *) why.data);
-    buf_clear (&why);
+    self->rebalancer = node_start_actor (self, "rebalancer", &rebalancer_actor_spec, &args);
     free (endpoint);
     if (self->rebalancer)
         self->move_endpoint = node_bound (self, self->rebalancer, "ENDPOINT");

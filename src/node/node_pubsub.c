@@ -45,11 +45,7 @@ s_start (zgrid_node_t *self, const char *endpoint, const char *mesh_endpoint)
     };
     if (getrandom (args.seed, sizeof args.seed, 0) != (ssize_t) sizeof args.seed)
         return node_fail (self, "cannot get random bytes from the operating system");
-    buf_t why = BUF_INIT;
-    self->pubsub = actor_new (&pubsub_actor_spec, &args, &why);
-    if (!self->pubsub)
-        node_fail (self, "pubsub: %.*s", (int) why.size, (const char *) why.data);
-    buf_clear (&why);
+    self->pubsub = node_start_actor (self, "pubsub", &pubsub_actor_spec, &args);
     return self->pubsub != NULL;
 }
 

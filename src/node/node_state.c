@@ -21,6 +21,17 @@ node_fail (zgrid_node_t *self, const char *format, ...)
     return false;
 }
 
+actor_t *
+node_start_actor (zgrid_node_t *self, const char *subject, const actor_spec_t *spec, const void *args)
+{
+    buf_t why = BUF_INIT;
+    actor_t *actor = actor_new (spec, args, &why);
+    if (!actor)
+        node_fail (self, "%s: %.*s", subject, (int) why.size, (const char *) why.data);
+    buf_clear (&why);
+    return actor;
+}
+
 const char *
 node_text (const zgrid_node_t *self, setting_t id)
 {

@@ -116,6 +116,12 @@ bytes_strip_prefix (bytes_t *bytes, const char *prefix)
     return true;
 }
 
+static inline bool
+bytes_has_prefix (bytes_t bytes, const char *prefix)
+{
+    return bytes_strip_prefix (&bytes, prefix);
+}
+
 //  Returns the part before the first separator, or everything, and removes that part and the separator.
 static inline bytes_t
 bytes_cut (bytes_t *bytes, int separator)

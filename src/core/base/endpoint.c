@@ -16,13 +16,6 @@
 static const char s_scheme[] = "must start with tcp://, ipc:// or inproc://";
 static const char s_form[] = "is not a valid address: expected tcp://HOST:PORT";
 
-static bool
-s_begins (bytes_t text, const char *with)
-{
-    size_t size = strlen (with);
-    return text.size >= size && memcmp (text.data, with, size) == 0;
-}
-
 //  ------------------------------------------------------------------------------------------------
 //  Addresses
 
@@ -87,10 +80,10 @@ s_read_ipv6 (bytes_t text, uint8_t address[16])
     uint8_t after[16] = { 0 };
     size_t at = 0;
     memset (address, 0, 16);
-    unsigned before = s_begins (text, "::") ? 0 : s_read_groups (text, &at, address);
+    unsigned before = bytes_has_prefix (text, "::") ? 0 : s_read_groups (text, &at, address);
     if (at == text.size)
         return text.size && before == S_GROUPS;
-    if (before >= S_GROUPS || !s_begins (bytes_after (text, at), "::"))
+    if (before >= S_GROUPS || !bytes_has_prefix (bytes_after (text, at), "::"))
         return false;
     at += 2;
     unsigned count = s_read_groups (text, &at, after);
@@ -201,9 +194,9 @@ endpoint_read (bytes_t text, endpoint_t *self)
     *self = (endpoint_t) { .kind = ENDPOINT_INSIDE };
     if (text.size && memchr (text.data, 0, text.size))
         return s_form;
-    if (s_begins (text, "ipc://") || s_begins (text, "inproc://"))
+    if (bytes_has_prefix (text, "ipc://") || bytes_has_prefix (text, "inproc://"))
         return text.data[text.size - 1] == '/' ? "has no name after ://" : NULL;
-    if (!s_begins (text, S_SCHEME))
+    if (!bytes_has_prefix (text, S_SCHEME))
         return s_explain_scheme (text);
     bytes_t rest = bytes_after (text, sizeof S_SCHEME - 1);
     size_t colon = rest.size;

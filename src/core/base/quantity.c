@@ -87,23 +87,6 @@ s_factor (const kind_t *kind, bytes_t word)
     return 0;
 }
 
-//  A script that was saved on Windows leaves a carriage return at the end of its lines.
-static bool
-s_is_space (uint8_t byte)
-{
-    return byte == ' ' || byte == '\t' || byte == '\r';
-}
-
-static bytes_t
-s_skip_spaces (bytes_t text)
-{
-    while (text.size && s_is_space (text.data[0]))
-        text = bytes_of (text.data + 1, text.size - 1);
-    while (text.size && s_is_space (text.data[text.size - 1]))
-        text.size--;
-    return text;
-}
-
 static bool
 s_is_digit (bytes_t text, size_t at)
 {
@@ -131,7 +114,7 @@ s_fraction (bytes_t text, size_t *at, uint64_t *part, uint64_t *whole)
 quantity_status_t
 quantity_read (bytes_t text, quantity_kind_t kind, uint64_t *value)
 {
-    text = s_skip_spaces (text);
+    text = text_trim (text);
     size_t at = 0;
     uint64_t number = 0, part, whole, rest;
     bool too_large = false;
@@ -140,7 +123,7 @@ quantity_read (bytes_t text, quantity_kind_t kind, uint64_t *value)
                      || __builtin_add_overflow (number, (uint64_t) (text.data[at] - '0'), &number);
     if (at == 0 || !s_fraction (text, &at, &part, &whole))
         return QUANTITY_NO_NUMBER;
-    bytes_t unit = s_skip_spaces (bytes_of (text.data + at, text.size - at));
+    bytes_t unit = text_trim (bytes_of (text.data + at, text.size - at));
     for (size_t letter = 0; letter < unit.size; letter++)
         if (text_lower (unit.data[letter]) < 'a' || text_lower (unit.data[letter]) > 'z')
             return QUANTITY_NO_NUMBER;

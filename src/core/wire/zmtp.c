@@ -172,12 +172,6 @@ s_small_frame (bytes_t input, bytes_t *body, bool command, const char **fault)
     return frame.header + frame.size;
 }
 
-static bool
-s_begins (bytes_t command, const char *name, size_t size)
-{
-    return command.size >= size && memcmp (command.data, name, size) == 0;
-}
-
 static uint32_t
 s_long (const uint8_t *data)
 {
@@ -241,8 +235,8 @@ s_serve_plain (zmtp_t *self, bytes_t command, buf_t *out)
     curve_t *curve = self->curve;
     if (curve->state == CURVE_NEW) {
         bytes_t rest = bytes_of (command.data + 6, command.size < 6 ? 0 : command.size - 6), name, secret;
-        if (!s_begins (command, "\5HELLO", 6) || !s_read_text (&rest, &name) || !s_read_text (&rest, &secret)
-            || rest.size)
+        if (!bytes_has_prefix (command, "\5HELLO") || !s_read_text (&rest, &name)
+            || !s_read_text (&rest, &secret) || rest.size)
             return "invalid PLAIN handshake";
         if (!curve->config->admits (curve->config->arg, name, secret, curve->peer)) {
             s_write_refusal (out);
@@ -252,7 +246,7 @@ s_serve_plain (zmtp_t *self, bytes_t command, buf_t *out)
         s_write_command (out, "\7WELCOME", 8);
         return NULL;
     }
-    if (!s_begins (command, "\10INITIATE", 9))
+    if (!bytes_has_prefix (command, "\10INITIATE"))
         return "invalid PLAIN handshake";
     if (!s_suits (self, bytes_of (command.data + 9, command.size - 9)))
         return "the socket type is not REQ, DEALER or ROUTER";
@@ -299,9 +293,9 @@ zmtp_read_server_key (bytes_t input, uint8_t key[CURVE_KEY], const char **fault)
             memcpy (key, command.data + head, CURVE_KEY);
             return true;
         }
-        if (s_begins (command, "\5ERROR", 6))
+        if (bytes_has_prefix (command, "\5ERROR"))
             *fault = "the server rejects this user name or secret";
-        else if (!s_begins (command, "\7WELCOME", 8))
+        else if (!bytes_has_prefix (command, "\7WELCOME"))
             *fault = "the server is older than release 0.3; use a key file instead of a secret in the URL";
     }
     if (!*fault && input.size >= ZMTP_HANDSHAKE_MAX)
@@ -344,7 +338,7 @@ s_begin_curve (zmtp_t *self, bytes_t command, buf_t *out)
     uint8_t answer[CURVE_INITIATE], properties[CURVE_METADATA_MAX];
     curve_t *curve = self->curve;
     bytes_t theirs, ours = bytes_of (s_dealer + S_READY, sizeof s_dealer - 1 - S_READY);
-    if (s_begins (command, "\5ERROR", 6))
+    if (bytes_has_prefix (command, "\5ERROR"))
         return ZMTP_REFUSED_KEY;
     if (curve->state == CURVE_GREETED) {
         size_t size = curve_initiate (curve, command, ours, answer);
@@ -368,7 +362,7 @@ s_read_ready (zmtp_t *self, bytes_t input, buf_t *out, const char **fault)
         *fault = s_serve_plain (self, command, out);
     else if (self->sealed)
         *fault = self->server ? s_serve_curve (self, command, out) : s_begin_curve (self, command, out);
-    else if (!s_begins (command, "\5READY", S_READY))
+    else if (!bytes_has_prefix (command, "\5READY"))
         *fault = "rejected by the peer";
     else if (!s_suits (self, bytes_of (command.data + S_READY, command.size - S_READY)))
         *fault = "the socket type is not REQ, DEALER or ROUTER";
@@ -453,7 +447,7 @@ s_write_seal (zmtp_t *self, buf_t *out, unsigned flags, bytes_t content)
 bool
 zmtp_command (zmtp_t *self, bytes_t command, buf_t *out)
 {
-    if (out && s_begins (command, "\4PING", 5) && command.size >= 7) {
+    if (out && bytes_has_prefix (command, "\4PING") && command.size >= 7) {
         uint8_t pong[5 + 16] = "\4PONG";
         size_t context = command.size - 7 < 16 ? command.size - 7 : 16; // Behind its time to live
         memcpy (pong + 5, command.data + 7, context);
@@ -462,7 +456,7 @@ zmtp_command (zmtp_t *self, bytes_t command, buf_t *out)
         else
             s_write_command (out, pong, 5 + context);
     }
-    return !s_begins (command, "\5ERROR", 6);
+    return !bytes_has_prefix (command, "\5ERROR");
 }
 
 bool
