@@ -327,7 +327,6 @@ beacon_receive_inner (beacon_t *self)
         case NODE_MSG_OFFER:
         case NODE_MSG_ANSWER:
         case NODE_MSG_EVENTS:
-        case NODE_MSG_LIMIT:
         default: // Not for the beacon
             break;
     }
