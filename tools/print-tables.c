@@ -98,6 +98,12 @@ s_options (void)
     }
 }
 
+static const char *const s_advice[ZGRID_STATUS_LIMIT] = {
+#define STATUS(name, number, text, advice) [number] = (advice),
+#include <zgrid_status.def>
+#undef STATUS
+};
+
 static void
 s_statuses (void)
 {
@@ -106,7 +112,7 @@ s_statuses (void)
         printf ("| %d |", status);
         s_cell (status_name (status));
         s_cell (status_text (status));
-        s_cell (status_advice (status));
+        s_cell (s_advice[status]);
         printf ("\n");
     }
 }

@@ -40,6 +40,424 @@ s_wait_is_over (const zgrid_topic_t *self, uint64_t until)
 }
 
 //  ------------------------------------------------------------------------------------------------
+//  Subscriptions and the last message numbers.
+
+client_subscription_t *
+topic_find (const zgrid_topic_t *self, bytes_t frame)
+{
+    hash_link_t *item = hash_table_find (&self->subscriptions, hash_bytes (frame));
+    for (; item; item = hash_table_next (item)) {
+        client_subscription_t *found = (client_subscription_t *) item;
+        if (bytes_equal (bytes_of (found->frame, found->size), frame))
+            return found;
+    }
+    return NULL;
+}
+
+client_subscription_t *
+topic_add (zgrid_topic_t *self, bytes_t frame)
+{
+    client_subscription_t *added = mem_alloc_zero (1, sizeof *added + frame.size);
+    if (!added || !hash_table_reserve (&self->subscriptions)) {
+        mem_free (added);
+        return NULL;
+    }
+    added->item.hash = hash_bytes (frame);
+    added->size = (uint16_t) frame.size;
+    added->link = self->sub ? self->link : self->link + 1;
+    memcpy (added->frame, frame.data, frame.size);
+    hash_table_add (&self->subscriptions, &added->item);
+    return added;
+}
+
+static void
+s_free_subscription (void *held)
+{
+    client_subscription_t *subscription = held;
+    mem_free (subscription->marks);
+    mem_free (subscription);
+}
+
+void
+topic_remove (zgrid_topic_t *self, client_subscription_t **subscription_p)
+{
+    client_subscription_t *removed = *subscription_p;
+    hash_table_remove (&self->subscriptions, &removed->item);
+    if (self->of == removed)
+        self->of = NULL;
+    s_free_subscription (removed);
+    *subscription_p = NULL;
+}
+
+void
+topic_clear (zgrid_topic_t *self)
+{
+    self->of = NULL;
+    hash_table_clear (&self->subscriptions, s_free_subscription);
+}
+
+//  Calls fn for each subscription.
+static void
+topic_each (zgrid_topic_t *self, void (*fn) (zgrid_topic_t *self, client_subscription_t *subscription))
+{
+    size_t place = 0;
+    for (hash_link_t *item = NULL; (item = hash_table_each (&self->subscriptions, &place, item));)
+        fn (self, (client_subscription_t *) item);
+}
+
+//  The state of a publisher. NULL: it is new, and there is no space.
+static topic_mark_t *
+s_mark (client_subscription_t *self, uint64_t publisher)
+{
+    for (uint32_t at = 0; at < self->marks_count; at++)
+        if (self->marks[at].publisher == publisher)
+            return &self->marks[at];
+    if (self->marks_count == TOPIC_PUBLISHERS_MAX
+        || !mem_reserve (&self->marks, &self->marks_room, self->marks_count, sizeof (topic_mark_t)))
+        return NULL;
+    self->marks[self->marks_count] = (topic_mark_t) { .publisher = publisher };
+    return &self->marks[self->marks_count++];
+}
+
+uint64_t
+topic_lost (client_subscription_t *self, uint64_t link, uint64_t publisher, uint64_t number, bool *gap)
+{
+    *gap = link != self->link;
+    if (*gap)
+        self->marks_count = 0;
+    self->link = link;
+    topic_mark_t *mark = s_mark (self, publisher);
+    uint64_t lost = 0;
+    if (!mark) {
+        //  Drops the numbers of another publisher
+        self->marks_count = 0;
+        *gap = true;
+        return 0;
+    }
+    if (mark->number && number > mark->number)
+        lost = number - mark->number - 1;
+    //  It has restarted its count
+    *gap = *gap || (mark->number && number <= mark->number);
+    mark->number = number;
+    return lost;
+}
+
+//  ------------------------------------------------------------------------------------------------
+//  The connection to a member. One that breaks is replaced by a new socket, so that every gap within one
+//  socket can be detected.
+
+#define S_EVENTS (ZMQ_EVENT_HANDSHAKE_SUCCEEDED | ZMQ_EVENT_DISCONNECTED | ZMQ_EVENT_CLOSED)
+
+//  ------------------------------------------------------------------------------------------------
+//  The socket
+
+static void
+s_watch (const zgrid_topic_t *self, void *socket)
+{
+    struct epoll_event event = { .events = EPOLLIN };
+    int fd = -1;
+    size_t size = sizeof fd;
+    if (self->epoll != -1 && zmq_getsockopt (socket, ZMQ_FD, &fd, &size) == 0)
+        epoll_ctl (self->epoll, EPOLL_CTL_ADD, fd, &event);
+}
+
+//  Adds its descriptors to the epoll set.
+static void
+topic_observe (zgrid_topic_t *self)
+{
+    struct epoll_event event = { .events = EPOLLIN };
+    if (self->control)
+        epoll_ctl (self->epoll, EPOLL_CTL_ADD, zgrid_client_fd (self->control), &event);
+    if (self->sub)
+        s_watch (self, self->sub);
+    if (self->monitor)
+        s_watch (self, self->monitor);
+}
+
+static void
+s_link_subscribe (zgrid_topic_t *self, client_subscription_t *subscription)
+{
+    zmq_setsockopt (self->sub, ZMQ_SUBSCRIBE, subscription->frame, subscription->size);
+}
+
+//  Events of the connection arrive through another socket.
+static bool
+s_observe (zgrid_topic_t *self)
+{
+    static _Atomic uint64_t s_number;
+    char name[64];
+    snprintf (name, sizeof name, "inproc://zgrid-topic-%" PRIu64, ++s_number);
+    if (zmq_socket_monitor (self->sub, name, S_EVENTS) != 0)
+        return false;
+    self->monitor = context_socket (self->context, ZMQ_PAIR);
+    return self->monitor && sock_connect (self->monitor, name) == 0;
+}
+
+//  Receives a message of two frames, topic and body. False: there is none.
+static bool
+s_receive_message (zgrid_topic_t *self)
+{
+    if (!self->sub || !sock_receive (self->sub, &self->topic))
+        return false;
+    self->joined = true; // The monitor may report it later
+    bool two = zmq_msg_more (&self->topic);
+    bool more = two && sock_receive (self->sub, &self->body) && zmq_msg_more (&self->body);
+    if (!two)
+        zmq_msg_init_size (&self->body, 0);
+    zmq_msg_t rest;
+    zmq_msg_init (&rest);
+    while (more && sock_receive (self->sub, &rest))
+        more = zmq_msg_more (&rest);
+    zmq_msg_close (&rest);
+    return true;
+}
+
+//  The reply that topic_request waits for.
+static bool
+s_is_answer (zgrid_topic_t *self)
+{
+    bytes_t name;
+    bytes_t frame = bytes_of (zmq_msg_data (&self->topic), zmq_msg_size (&self->topic));
+    if (topic_read (frame, &name) != TOPIC_SYNC)
+        return false;
+    if (*self->token && bytes_equal (name, bytes_str (self->token))) {
+        self->answered = true;
+        zmq_setsockopt (self->sub, ZMQ_UNSUBSCRIBE, frame.data, frame.size);
+        *self->token = 0;
+    }
+    return true;
+}
+
+//  Stores messages that arrive while waiting for a reply. Without space they are lost, which their numbers
+//  show.
+static void
+s_keep (zgrid_topic_t *self)
+{
+    topic_kept_t *kept = self->kept_count < (size_t) self->queue ? mem_alloc_zero (1, sizeof *kept) : NULL;
+    if (!kept)
+        return;
+    kept->link = self->link;
+    zmq_msg_init (&kept->topic);
+    zmq_msg_init (&kept->body);
+    zmq_msg_move (&kept->topic, &self->topic);
+    zmq_msg_move (&kept->body, &self->body);
+    *self->kept_tail = kept;
+    self->kept_tail = &kept->next;
+    self->kept_count++;
+}
+
+//  Stores messages that have arrived; `answer`: until the reply is there.
+static void
+topic_gather (zgrid_topic_t *self, bool answer)
+{
+    //  The rest of the present body stays valid
+    zmq_msg_t topic, body;
+    zmq_msg_init (&topic);
+    zmq_msg_init (&body);
+    zmq_msg_move (&topic, &self->topic);
+    zmq_msg_move (&body, &self->body);
+    while (!(answer && self->answered) && s_receive_message (self))
+        if (!s_is_answer (self))
+            s_keep (self);
+    zmq_msg_move (&self->topic, &topic);
+    zmq_msg_move (&self->body, &body);
+    zmq_msg_close (&topic);
+    zmq_msg_close (&body);
+}
+
+static void
+topic_disconnect (zgrid_topic_t *self)
+{
+    if (!self->sub)
+        return;
+    if (self->monitor) {
+        zmq_socket_monitor (self->sub, NULL, 0);
+        zmq_close (self->monitor);
+        self->monitor = NULL;
+    }
+    topic_gather (self, false);
+    zmq_close (self->sub);
+    self->sub = NULL;
+    self->joined = false;
+    *self->endpoint = *self->node = 0;
+}
+
+//  Requests a reply for when all members know the subscriptions.
+static void
+topic_request (zgrid_topic_t *self)
+{
+    char frame[sizeof self->token + 2];
+    if (*self->token && self->sub) {
+        int size = snprintf (frame, sizeof frame, "%c%s", TOPIC_SYNC, self->token);
+        zmq_setsockopt (self->sub, ZMQ_UNSUBSCRIBE, frame, (size_t) size + 1);
+    }
+    snprintf (self->token, sizeof self->token, "%016" PRIx64, self->secret + self->tokens++);
+    self->answered = false;
+    int size = snprintf (frame, sizeof frame, "%c%s", TOPIC_SYNC, self->token);
+    if (self->sub)
+        zmq_setsockopt (self->sub, ZMQ_SUBSCRIBE, frame, (size_t) size + 1);
+}
+
+//  Connects to this endpoint, with all subscriptions. False: not possible.
+static bool
+topic_connect (zgrid_topic_t *self, const char *endpoint)
+{
+    int none = 0, never = -1;
+    int64_t largest = CLIENT_FRAME_MAX;
+    char resolved[CONNECT_ENDPOINT_MAX];
+    if (!connect_resolve (endpoint, self->failures / 2, RESOLVER_RETRY_MS, resolved))
+        return false;
+    self->sub = files_allow (S_FILES) ? context_socket (self->context, ZMQ_SUB) : NULL;
+    if (!self->sub)
+        return false;
+    zmq_setsockopt (self->sub, ZMQ_SNDHWM, &none, sizeof none); // The number of subscriptions is limited here
+    zmq_setsockopt (self->sub, ZMQ_RCVHWM, &self->queue, sizeof self->queue);
+    zmq_setsockopt (self->sub, ZMQ_MAXMSGSIZE, &largest, sizeof largest);
+    zmq_setsockopt (self->sub, ZMQ_RECONNECT_IVL, &never, sizeof never);
+    keepalive_set_zmq (self->sub, KEEPALIVE_CLIENT);
+    self->joined = !self->control; // Inproc connections do not break
+    const curve_config_t *keys = self->control ? self->control->keys : NULL;
+    bool made = (self->joined || s_observe (self)) && (!keys || sock_seal_client (self->sub, keys) == 0)
+                && connect_endpoint (self->sub, resolved) == 0;
+    if (!made) {
+        topic_disconnect (self);
+        return false;
+    }
+    self->link++;
+    self->poked = true;
+    snprintf (self->endpoint, sizeof self->endpoint, "%s", endpoint);
+    self->join_until = wait_clock () + TOPIC_JOIN_MS;
+    topic_each (self, s_link_subscribe);
+    s_watch (self, self->sub);
+    if (self->monitor)
+        s_watch (self, self->monitor);
+    if (*self->token)
+        topic_request (self);
+    return true;
+}
+
+//  The first frame of a monitor's message is the event, 16 bits in native byte order.
+static bool
+s_broken (zgrid_topic_t *self)
+{
+    zmq_msg_t message;
+    bool broken = false;
+    zmq_msg_init (&message);
+    while (self->monitor && sock_receive (self->monitor, &message)) {
+        uint16_t event = 0;
+        if (zmq_msg_more (&message) && zmq_msg_size (&message) >= sizeof event) {
+            memcpy (&event, zmq_msg_data (&message), sizeof event);
+            self->joined = self->joined || event == ZMQ_EVENT_HANDSHAKE_SUCCEEDED;
+            broken = broken || event != ZMQ_EVENT_HANDSHAKE_SUCCEEDED;
+        }
+    }
+    zmq_msg_close (&message);
+    return broken || (!self->joined && wait_clock () >= self->join_until);
+}
+
+//  ------------------------------------------------------------------------------------------------
+//  Choosing the member
+
+//  The router has replied with its identity.
+static void
+s_follow (zgrid_topic_t *self, bytes_t tree)
+{
+    char endpoint[TOPIC_ENDPOINT_MAX], node[TOPIC_ENDPOINT_MAX];
+    hello_t hello;
+    if (!hello_read (tree, &hello) || !routes_usable (hello.pubsub) || hello.pubsub.size >= sizeof endpoint
+        || hello.node.size >= sizeof node) {
+        snprintf (self->error, sizeof self->error, "%s has no pub/sub port",
+                  self->control->connections[0]->endpoint);
+        return;
+    }
+    snprintf (endpoint, sizeof endpoint, "%.*s", (int) hello.pubsub.size, (const char *) hello.pubsub.data);
+    //  A firewall or a port mapping may expose only the client port, which also accepts subscribers (ADR 38)
+    if (self->failures % 2)
+        snprintf (endpoint, sizeof endpoint, "%s", self->control->connections[0]->endpoint);
+    snprintf (node, sizeof node, "%.*s", (int) hello.node.size, (const char *) hello.node.data);
+    if (self->sub && strcmp (endpoint, self->endpoint) == 0 && strcmp (node, self->node) == 0)
+        return;
+    topic_disconnect (self);
+    if (topic_connect (self, endpoint)) {
+        snprintf (self->node, sizeof self->node, "%s", node);
+        snprintf (self->server, sizeof self->server, "%s", self->control->connections[0]->endpoint);
+    }
+}
+
+static void
+s_request_router (zgrid_topic_t *self, uint64_t now)
+{
+    if (self->hello && zgrid_future_done (self->hello)) {
+        const zgrid_entry_t *entry = zgrid_future_entry (self->hello);
+        if (entry->status == ZGRID_OK)
+            s_follow (self, request_bytes (entry->value));
+        zgrid_future_destroy (&self->hello);
+        self->ask_at = now + (self->sub ? TOPIC_ASK_MS : TOPIC_AGAIN_MS);
+    }
+    if (!self->hello && now >= self->ask_at) {
+        self->hello = zgrid_client_call_future (self->control, "HELLO", NULL, NULL, NULL, NULL);
+        zgrid_client_flush (self->control);
+    }
+}
+
+//  Maintains the connection.
+static void
+topic_chores (zgrid_topic_t *self)
+{
+    if (!self->control)
+        return;
+    uint64_t now = wait_clock ();
+    if (self->sub && s_broken (self)) {
+        self->failures += !self->joined;
+        topic_disconnect (self);
+        self->ask_at = now;
+    }
+    zgrid_client_process (self->control);
+    s_request_router (self, now);
+}
+
+//  ------------------------------------------------------------------------------------------------
+//  Waiting
+
+//  Milliseconds until topic_chores must be called.
+static uint64_t
+topic_next (const zgrid_topic_t *self)
+{
+    uint64_t now = wait_clock (), next = TOPIC_ASK_MS;
+    if (!self->control)
+        return next;
+    int control = zgrid_client_timeout (self->control);
+    if (control >= 0 && (uint64_t) control < next)
+        next = (uint64_t) control;
+    if (!self->hello && self->ask_at < now + next)
+        next = self->ask_at > now ? self->ask_at - now : 0;
+    if (self->sub && !self->joined && self->join_until < now + next)
+        next = self->join_until > now ? self->join_until - now : 0;
+    return next;
+}
+
+//  Waits for an event, until `until` at most.
+static void
+topic_wait (zgrid_topic_t *self, uint64_t until)
+{
+    zmq_pollitem_t items[3];
+    int count = 0;
+    uint64_t now = wait_clock (), next = topic_next (self);
+    if (until < now + next)
+        next = until > now ? until - now : 0;
+    if (self->interruptible && next > CZMQ_INTERRUPT_MS)
+        next = CZMQ_INTERRUPT_MS;
+    if (self->control)
+        items[count++] = (zmq_pollitem_t) { NULL, zgrid_client_fd (self->control), ZMQ_POLLIN, 0 };
+    if (self->monitor)
+        items[count++] = (zmq_pollitem_t) { self->monitor, 0, ZMQ_POLLIN, 0 };
+    if (self->sub)
+        items[count++] = (zmq_pollitem_t) { self->sub, 0, ZMQ_POLLIN, 0 };
+    if (next)
+        zmq_poll (items, count, (long) next);
+}
+
+//  ------------------------------------------------------------------------------------------------
 //  Creation and destruction
 
 //  Takes over the context.
@@ -177,59 +595,6 @@ zgrid_topic_destroy (zgrid_topic_t **self_p)
 //  ------------------------------------------------------------------------------------------------
 //  Receiving
 
-//  Receives a message of two frames, topic and body. False: there is none.
-static bool
-s_receive_message (zgrid_topic_t *self)
-{
-    if (!self->sub || !sock_receive (self->sub, &self->topic))
-        return false;
-    self->joined = true; // The monitor may report it later
-    bool two = zmq_msg_more (&self->topic);
-    bool more = two && sock_receive (self->sub, &self->body) && zmq_msg_more (&self->body);
-    if (!two)
-        zmq_msg_init_size (&self->body, 0);
-    zmq_msg_t rest;
-    zmq_msg_init (&rest);
-    while (more && sock_receive (self->sub, &rest))
-        more = zmq_msg_more (&rest);
-    zmq_msg_close (&rest);
-    return true;
-}
-
-//  The reply that topic_request waits for.
-static bool
-s_is_answer (zgrid_topic_t *self)
-{
-    bytes_t name;
-    bytes_t frame = bytes_of (zmq_msg_data (&self->topic), zmq_msg_size (&self->topic));
-    if (topic_read (frame, &name) != TOPIC_SYNC)
-        return false;
-    if (*self->token && bytes_equal (name, bytes_str (self->token))) {
-        self->answered = true;
-        zmq_setsockopt (self->sub, ZMQ_UNSUBSCRIBE, frame.data, frame.size);
-        *self->token = 0;
-    }
-    return true;
-}
-
-//  Stores messages that arrive while waiting for a reply. Without space they are lost, which their numbers
-//  show.
-static void
-s_keep (zgrid_topic_t *self)
-{
-    topic_kept_t *kept = self->kept_count < (size_t) self->queue ? mem_alloc_zero (1, sizeof *kept) : NULL;
-    if (!kept)
-        return;
-    kept->link = self->link;
-    zmq_msg_init (&kept->topic);
-    zmq_msg_init (&kept->body);
-    zmq_msg_move (&kept->topic, &self->topic);
-    zmq_msg_move (&kept->body, &self->body);
-    *self->kept_tail = kept;
-    self->kept_tail = &kept->next;
-    self->kept_count++;
-}
-
 //  Parses topic and body. False: the handle has no such subscription.
 static bool
 s_open (zgrid_topic_t *self)
@@ -310,25 +675,6 @@ zgrid_topic_receive (zgrid_topic_t *self, zgrid_message_t *message, int timeout_
 
 //  ------------------------------------------------------------------------------------------------
 //  Subscribing
-
-//  Stores messages that have arrived; `answer`: until the reply is there.
-static void
-topic_gather (zgrid_topic_t *self, bool answer)
-{
-    //  The rest of the present body stays valid
-    zmq_msg_t topic, body;
-    zmq_msg_init (&topic);
-    zmq_msg_init (&body);
-    zmq_msg_move (&topic, &self->topic);
-    zmq_msg_move (&body, &self->body);
-    while (!(answer && self->answered) && s_receive_message (self))
-        if (!s_is_answer (self))
-            s_keep (self);
-    zmq_msg_move (&self->topic, &topic);
-    zmq_msg_move (&self->body, &body);
-    zmq_msg_close (&topic);
-    zmq_msg_close (&body);
-}
 
 //  Waits until all members know the subscriptions; stores messages that arrive meanwhile.
 static int
@@ -453,343 +799,4 @@ int
 zgrid_topic_timeout (const zgrid_topic_t *self)
 {
     return self->kept || self->of || self->poked ? 0 : (int) topic_next (self);
-}
-
-//  ------------------------------------------------------------------------------------------------
-//  The connection to a member. One that breaks is replaced by a new socket, so that every gap within one
-//  socket can be detected.
-
-#define S_EVENTS (ZMQ_EVENT_HANDSHAKE_SUCCEEDED | ZMQ_EVENT_DISCONNECTED | ZMQ_EVENT_CLOSED)
-
-//  ------------------------------------------------------------------------------------------------
-//  The socket
-
-static void
-s_watch (const zgrid_topic_t *self, void *socket)
-{
-    struct epoll_event event = { .events = EPOLLIN };
-    int fd = -1;
-    size_t size = sizeof fd;
-    if (self->epoll != -1 && zmq_getsockopt (socket, ZMQ_FD, &fd, &size) == 0)
-        epoll_ctl (self->epoll, EPOLL_CTL_ADD, fd, &event);
-}
-
-void
-topic_observe (zgrid_topic_t *self)
-{
-    struct epoll_event event = { .events = EPOLLIN };
-    if (self->control)
-        epoll_ctl (self->epoll, EPOLL_CTL_ADD, zgrid_client_fd (self->control), &event);
-    if (self->sub)
-        s_watch (self, self->sub);
-    if (self->monitor)
-        s_watch (self, self->monitor);
-}
-
-static void
-s_link_subscribe (zgrid_topic_t *self, client_subscription_t *subscription)
-{
-    zmq_setsockopt (self->sub, ZMQ_SUBSCRIBE, subscription->frame, subscription->size);
-}
-
-//  Events of the connection arrive through another socket.
-static bool
-s_observe (zgrid_topic_t *self)
-{
-    static _Atomic uint64_t s_number;
-    char name[64];
-    snprintf (name, sizeof name, "inproc://zgrid-topic-%" PRIu64, ++s_number);
-    if (zmq_socket_monitor (self->sub, name, S_EVENTS) != 0)
-        return false;
-    self->monitor = context_socket (self->context, ZMQ_PAIR);
-    return self->monitor && sock_connect (self->monitor, name) == 0;
-}
-
-bool
-topic_connect (zgrid_topic_t *self, const char *endpoint)
-{
-    int none = 0, never = -1;
-    int64_t largest = CLIENT_FRAME_MAX;
-    char resolved[CONNECT_ENDPOINT_MAX];
-    if (!connect_resolve (endpoint, self->failures / 2, RESOLVER_RETRY_MS, resolved))
-        return false;
-    self->sub = files_allow (S_FILES) ? context_socket (self->context, ZMQ_SUB) : NULL;
-    if (!self->sub)
-        return false;
-    zmq_setsockopt (self->sub, ZMQ_SNDHWM, &none, sizeof none); // The number of subscriptions is limited here
-    zmq_setsockopt (self->sub, ZMQ_RCVHWM, &self->queue, sizeof self->queue);
-    zmq_setsockopt (self->sub, ZMQ_MAXMSGSIZE, &largest, sizeof largest);
-    zmq_setsockopt (self->sub, ZMQ_RECONNECT_IVL, &never, sizeof never);
-    keepalive_set_zmq (self->sub, KEEPALIVE_CLIENT);
-    self->joined = !self->control; // Inproc connections do not break
-    const curve_config_t *keys = self->control ? self->control->keys : NULL;
-    bool made = (self->joined || s_observe (self)) && (!keys || sock_seal_client (self->sub, keys) == 0)
-                && connect_endpoint (self->sub, resolved) == 0;
-    if (!made) {
-        topic_disconnect (self);
-        return false;
-    }
-    self->link++;
-    self->poked = true;
-    snprintf (self->endpoint, sizeof self->endpoint, "%s", endpoint);
-    self->join_until = wait_clock () + TOPIC_JOIN_MS;
-    topic_each (self, s_link_subscribe);
-    s_watch (self, self->sub);
-    if (self->monitor)
-        s_watch (self, self->monitor);
-    if (*self->token)
-        topic_request (self);
-    return true;
-}
-
-void
-topic_disconnect (zgrid_topic_t *self)
-{
-    if (!self->sub)
-        return;
-    if (self->monitor) {
-        zmq_socket_monitor (self->sub, NULL, 0);
-        zmq_close (self->monitor);
-        self->monitor = NULL;
-    }
-    topic_gather (self, false);
-    zmq_close (self->sub);
-    self->sub = NULL;
-    self->joined = false;
-    *self->endpoint = *self->node = 0;
-}
-
-void
-topic_request (zgrid_topic_t *self)
-{
-    char frame[sizeof self->token + 2];
-    if (*self->token && self->sub) {
-        int size = snprintf (frame, sizeof frame, "%c%s", TOPIC_SYNC, self->token);
-        zmq_setsockopt (self->sub, ZMQ_UNSUBSCRIBE, frame, (size_t) size + 1);
-    }
-    snprintf (self->token, sizeof self->token, "%016" PRIx64, self->secret + self->tokens++);
-    self->answered = false;
-    int size = snprintf (frame, sizeof frame, "%c%s", TOPIC_SYNC, self->token);
-    if (self->sub)
-        zmq_setsockopt (self->sub, ZMQ_SUBSCRIBE, frame, (size_t) size + 1);
-}
-
-//  The first frame of a monitor's message is the event, 16 bits in native byte order.
-static bool
-s_broken (zgrid_topic_t *self)
-{
-    zmq_msg_t message;
-    bool broken = false;
-    zmq_msg_init (&message);
-    while (self->monitor && sock_receive (self->monitor, &message)) {
-        uint16_t event = 0;
-        if (zmq_msg_more (&message) && zmq_msg_size (&message) >= sizeof event) {
-            memcpy (&event, zmq_msg_data (&message), sizeof event);
-            self->joined = self->joined || event == ZMQ_EVENT_HANDSHAKE_SUCCEEDED;
-            broken = broken || event != ZMQ_EVENT_HANDSHAKE_SUCCEEDED;
-        }
-    }
-    zmq_msg_close (&message);
-    return broken || (!self->joined && wait_clock () >= self->join_until);
-}
-
-//  ------------------------------------------------------------------------------------------------
-//  Choosing the member
-
-//  The router has replied with its identity.
-static void
-s_follow (zgrid_topic_t *self, bytes_t tree)
-{
-    char endpoint[TOPIC_ENDPOINT_MAX], node[TOPIC_ENDPOINT_MAX];
-    hello_t hello;
-    if (!hello_read (tree, &hello) || !routes_usable (hello.pubsub) || hello.pubsub.size >= sizeof endpoint
-        || hello.node.size >= sizeof node) {
-        snprintf (self->error, sizeof self->error, "%s has no pub/sub port",
-                  self->control->connections[0]->endpoint);
-        return;
-    }
-    snprintf (endpoint, sizeof endpoint, "%.*s", (int) hello.pubsub.size, (const char *) hello.pubsub.data);
-    //  A firewall or a port mapping may expose only the client port, which also accepts subscribers (ADR 38)
-    if (self->failures % 2)
-        snprintf (endpoint, sizeof endpoint, "%s", self->control->connections[0]->endpoint);
-    snprintf (node, sizeof node, "%.*s", (int) hello.node.size, (const char *) hello.node.data);
-    if (self->sub && strcmp (endpoint, self->endpoint) == 0 && strcmp (node, self->node) == 0)
-        return;
-    topic_disconnect (self);
-    if (topic_connect (self, endpoint)) {
-        snprintf (self->node, sizeof self->node, "%s", node);
-        snprintf (self->server, sizeof self->server, "%s", self->control->connections[0]->endpoint);
-    }
-}
-
-static void
-s_request_router (zgrid_topic_t *self, uint64_t now)
-{
-    if (self->hello && zgrid_future_done (self->hello)) {
-        const zgrid_entry_t *entry = zgrid_future_entry (self->hello);
-        if (entry->status == ZGRID_OK)
-            s_follow (self, request_bytes (entry->value));
-        zgrid_future_destroy (&self->hello);
-        self->ask_at = now + (self->sub ? TOPIC_ASK_MS : TOPIC_AGAIN_MS);
-    }
-    if (!self->hello && now >= self->ask_at) {
-        self->hello = zgrid_client_call_future (self->control, "HELLO", NULL, NULL, NULL, NULL);
-        zgrid_client_flush (self->control);
-    }
-}
-
-void
-topic_chores (zgrid_topic_t *self)
-{
-    if (!self->control)
-        return;
-    uint64_t now = wait_clock ();
-    if (self->sub && s_broken (self)) {
-        self->failures += !self->joined;
-        topic_disconnect (self);
-        self->ask_at = now;
-    }
-    zgrid_client_process (self->control);
-    s_request_router (self, now);
-}
-
-//  ------------------------------------------------------------------------------------------------
-//  Waiting
-
-uint64_t
-topic_next (const zgrid_topic_t *self)
-{
-    uint64_t now = wait_clock (), next = TOPIC_ASK_MS;
-    if (!self->control)
-        return next;
-    int control = zgrid_client_timeout (self->control);
-    if (control >= 0 && (uint64_t) control < next)
-        next = (uint64_t) control;
-    if (!self->hello && self->ask_at < now + next)
-        next = self->ask_at > now ? self->ask_at - now : 0;
-    if (self->sub && !self->joined && self->join_until < now + next)
-        next = self->join_until > now ? self->join_until - now : 0;
-    return next;
-}
-
-void
-topic_wait (zgrid_topic_t *self, uint64_t until)
-{
-    zmq_pollitem_t items[3];
-    int count = 0;
-    uint64_t now = wait_clock (), next = topic_next (self);
-    if (until < now + next)
-        next = until > now ? until - now : 0;
-    if (self->interruptible && next > CZMQ_INTERRUPT_MS)
-        next = CZMQ_INTERRUPT_MS;
-    if (self->control)
-        items[count++] = (zmq_pollitem_t) { NULL, zgrid_client_fd (self->control), ZMQ_POLLIN, 0 };
-    if (self->monitor)
-        items[count++] = (zmq_pollitem_t) { self->monitor, 0, ZMQ_POLLIN, 0 };
-    if (self->sub)
-        items[count++] = (zmq_pollitem_t) { self->sub, 0, ZMQ_POLLIN, 0 };
-    if (next)
-        zmq_poll (items, count, (long) next);
-}
-
-//  ------------------------------------------------------------------------------------------------
-//  Subscriptions and the last message numbers.
-
-client_subscription_t *
-topic_find (const zgrid_topic_t *self, bytes_t frame)
-{
-    hash_link_t *item = hash_table_find (&self->subscriptions, hash_bytes (frame));
-    for (; item; item = hash_table_next (item)) {
-        client_subscription_t *found = (client_subscription_t *) item;
-        if (bytes_equal (bytes_of (found->frame, found->size), frame))
-            return found;
-    }
-    return NULL;
-}
-
-client_subscription_t *
-topic_add (zgrid_topic_t *self, bytes_t frame)
-{
-    client_subscription_t *added = mem_alloc_zero (1, sizeof *added + frame.size);
-    if (!added || !hash_table_reserve (&self->subscriptions)) {
-        mem_free (added);
-        return NULL;
-    }
-    added->item.hash = hash_bytes (frame);
-    added->size = (uint16_t) frame.size;
-    added->link = self->sub ? self->link : self->link + 1;
-    memcpy (added->frame, frame.data, frame.size);
-    hash_table_add (&self->subscriptions, &added->item);
-    return added;
-}
-
-static void
-s_free_subscription (void *held)
-{
-    client_subscription_t *subscription = held;
-    mem_free (subscription->marks);
-    mem_free (subscription);
-}
-
-void
-topic_remove (zgrid_topic_t *self, client_subscription_t **subscription_p)
-{
-    client_subscription_t *removed = *subscription_p;
-    hash_table_remove (&self->subscriptions, &removed->item);
-    if (self->of == removed)
-        self->of = NULL;
-    s_free_subscription (removed);
-    *subscription_p = NULL;
-}
-
-void
-topic_clear (zgrid_topic_t *self)
-{
-    self->of = NULL;
-    hash_table_clear (&self->subscriptions, s_free_subscription);
-}
-
-void
-topic_each (zgrid_topic_t *self, void (*fn) (zgrid_topic_t *self, client_subscription_t *subscription))
-{
-    size_t place = 0;
-    for (hash_link_t *item = NULL; (item = hash_table_each (&self->subscriptions, &place, item));)
-        fn (self, (client_subscription_t *) item);
-}
-
-//  The state of a publisher. NULL: it is new, and there is no space.
-static topic_mark_t *
-s_mark (client_subscription_t *self, uint64_t publisher)
-{
-    for (uint32_t at = 0; at < self->marks_count; at++)
-        if (self->marks[at].publisher == publisher)
-            return &self->marks[at];
-    if (self->marks_count == TOPIC_PUBLISHERS_MAX
-        || !mem_reserve (&self->marks, &self->marks_room, self->marks_count, sizeof (topic_mark_t)))
-        return NULL;
-    self->marks[self->marks_count] = (topic_mark_t) { .publisher = publisher };
-    return &self->marks[self->marks_count++];
-}
-
-uint64_t
-topic_lost (client_subscription_t *self, uint64_t link, uint64_t publisher, uint64_t number, bool *gap)
-{
-    *gap = link != self->link;
-    if (*gap)
-        self->marks_count = 0;
-    self->link = link;
-    topic_mark_t *mark = s_mark (self, publisher);
-    uint64_t lost = 0;
-    if (!mark) {
-        //  Drops the numbers of another publisher
-        self->marks_count = 0;
-        *gap = true;
-        return 0;
-    }
-    if (mark->number && number > mark->number)
-        lost = number - mark->number - 1;
-    //  It has restarted its count
-    *gap = *gap || (mark->number && number <= mark->number);
-    mark->number = number;
-    return lost;
 }

@@ -94,35 +94,8 @@ void
     topic_remove (zgrid_topic_t *self, client_subscription_t **subscription_p);
 void
     topic_clear (zgrid_topic_t *self);
-//  Calls fn for each subscription.
-void
-    topic_each (zgrid_topic_t *self, void (*fn) (zgrid_topic_t *self, client_subscription_t *subscription));
 //  Number of messages lost before this one. link: its connection. *gap: the number is unknown.
 uint64_t
     topic_lost (client_subscription_t *self, uint64_t link, uint64_t publisher, uint64_t number, bool *gap);
-
-//  ------------------------------------------------------------------------------------------------
-//  subscriber.c
-
-//  Adds its descriptors to the epoll set.
-void
-    topic_observe (zgrid_topic_t *self);
-//  Connects to this endpoint, with all subscriptions. False: not possible.
-bool
-    topic_connect (zgrid_topic_t *self, const char *endpoint);
-void
-    topic_disconnect (zgrid_topic_t *self);
-//  Maintains the connection.
-void
-    topic_chores (zgrid_topic_t *self);
-//  Waits for an event, until `until` at most.
-void
-    topic_wait (zgrid_topic_t *self, uint64_t until);
-//  Milliseconds until topic_chores must be called.
-uint64_t
-    topic_next (const zgrid_topic_t *self);
-//  Requests a reply for when all members know the subscriptions.
-void
-    topic_request (zgrid_topic_t *self);
 
 #endif

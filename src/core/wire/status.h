@@ -10,7 +10,5 @@ const char *
     status_name (int status);
 const char *
     status_text (int status);
-const char *
-    status_advice (int status);
 
 #endif

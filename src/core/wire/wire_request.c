@@ -592,11 +592,11 @@ op_find (bytes_t name)
 }
 
 typedef struct {
-    const char *name, *text, *advice;
+    const char *name, *text;
 } s_status_t;
 
 static const s_status_t s_status[ZGRID_STATUS_LIMIT] = {
-#define STATUS(name, number, text, advice) [number] = { #name, text, advice },
+#define STATUS(name, number, text, advice) [number] = { #name, text },
 #include <zgrid_status.def>
 #undef STATUS
 };
@@ -611,10 +611,4 @@ const char *
 status_text (int status)
 {
     return status >= 0 && status < ZGRID_STATUS_LIMIT ? s_status[status].text : "Unknown status";
-}
-
-const char *
-status_advice (int status)
-{
-    return status >= 0 && status < ZGRID_STATUS_LIMIT ? s_status[status].advice : "";
 }

@@ -144,14 +144,15 @@ TEST (every_status_has_a_name_a_sentence_and_advice)
     for (int status = 0; status < ZGRID_STATUS_LIMIT; status++) {
         ck_assert_uint_gt (strlen (status_name (status)), 0);
         ck_assert_uint_gt (strlen (status_text (status)), 0);
-        ck_assert_uint_gt (strlen (status_advice (status)), 0);
     }
     ck_assert_str_eq (status_name (ZGRID_MALFORMED), "MALFORMED");
     ck_assert_int_eq (ZGRID_MALFORMED, 19);
     ck_assert_str_eq (status_name (-1), "UNKNOWN");
     ck_assert_str_eq (status_name (ZGRID_STATUS_LIMIT), "UNKNOWN");
     ck_assert_str_eq (status_text (1 << 30), "Unknown status");
-    ck_assert_str_eq (status_advice (-1), "");
+#define STATUS(name, number, text, advice) ck_assert_str_ne (advice, "");
+#include <zgrid_status.def>
+#undef STATUS
 }
 
 //  ------------------------------------------------------------------------------------------------
