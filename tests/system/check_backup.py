@@ -66,11 +66,14 @@ def entries(peer, name):
     return found
 
 
-def same(one, other, what, versions=True):
+def same(one, other, what, versions=True, transit=0):
+    """`transit` is the most seconds that an entry can have spent on its way to a disk or a replica. Those receive the
+    remaining TTL, so the entry may expire that much later, but never earlier."""
     check(one.keys() == other.keys(), "%s: %d entries, not %d" % (what, len(other), len(one)))
     for key, (value, version, at) in one.items():
         found = other[key]
-        check(found[0] == value and (found[1] == version or not versions) and abs(found[2] - at) <= CLOCKS_MS,
+        check(found[0] == value and (found[1] == version or not versions)
+              and -CLOCKS_MS <= found[2] - at <= CLOCKS_MS + 1000 * transit,
               "%s: %r is %r, not %r" % (what, key, (found[0][:50], found[1:]), (value[:50], version, at)))
 
 
@@ -173,12 +176,14 @@ def on_disk(folder, wanted):
     """A node with storage.path has what was restored after a crash, with the same times to live."""
     with Disk() as disk:
         disk.begin()
+        began = time.monotonic()
         tool(disk, "restore", folder)
+        transit = time.monotonic() - began
         for _ in range(2):
             disk.node.kill()
             disk.begin()
             with zgp.Peer(disk.context, disk.node.endpoint, 20) as peer:
-                same(wanted[0], entries(peer, "still"), "after a crash")
+                same(wanted[0], entries(peer, "still"), "after a crash", transit=transit)
 
 
 def on_disks(folder, wanted):
@@ -199,13 +204,15 @@ def on_disks(folder, wanted):
                 check(peer.ask("PUT", "old", b"%d" % number, b"x").status == zgp.OK, "PUT")
             check(peer.ask("DESTROY", "old").status == zgp.OK, "DESTROY")
         cluster.nodes["n3"].kill()
+        began = time.monotonic()
         tool(cluster, "restore", folder)
         start("n3")
+        transit = time.monotonic() - began
         for name in names:
             cluster.nodes[name].kill()
         start(*names)
         with zgp.Peer(cluster.context, cluster.nodes["n3"].endpoint, 20) as peer:
-            same(wanted[0], entries(peer, "still"), "after a crash of all members")
+            same(wanted[0], entries(peer, "still"), "after a crash of all members", transit=transit)
             check(peer.ask("SIZE", "old").value == 0, "old entries are back")
 
 
