@@ -225,8 +225,10 @@ s_serve (look_t *self, server_t *server)
         self->good = true;
     else if (size == 1 && (first == '+' || first == '-'))
         s_fail (self, server, "this port speaks only the Redis protocol; %s", self->wanted);
-    else if (size >= 0 || (errno != EAGAIN && errno != EINTR))
+    else if (size == 1)
         s_fail (self, server, "the service on this port is not a zgrid server");
+    else if (size == 0 || (errno != EAGAIN && errno != EINTR))
+        s_fail (self, server, "the server closed the connection; check the port and the server's log");
 }
 
 static void

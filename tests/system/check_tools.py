@@ -10,11 +10,13 @@ import os
 import pty
 import signal
 import socket
+import socketserver
 import struct
 import subprocess
 import sys
 import tempfile
 import termios
+import threading
 import time
 
 BUILD = os.environ.get("ZGRID_BUILD", ".")
@@ -42,7 +44,17 @@ def closed_port():
         return one.getsockname()[1]
 
 
+def check_rejected_connection():
+    """A server without free file descriptors closes new connections, which does not make it another service."""
+    with socketserver.TCPServer(("127.0.0.1", 0), lambda connection, *_: connection.recv(100)) as server:
+        threading.Thread(target=server.serve_forever, daemon=True).start()
+        code, said = tool("-s", "tcp://%s:%d" % server.server_address, "get", "a")
+        server.shutdown()
+    assert code == 3 and "the server closed the connection" in said, (code, said)
+
+
 def check_addresses(endpoint, redis):
+    check_rejected_connection()
     refused = "tcp://127.0.0.1:%d" % closed_port()
     cases = [(refused[len("tcp://"):], 3, "Connection refused"),
              ("::1", 2, "tcp://[::1]:3320"),
