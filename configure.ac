@@ -1,6 +1,6 @@
 #  SPDX-License-Identifier: MPL-2.0
 AC_PREREQ([2.69])
-AC_INIT([zgrid], [0.3.0], [], [zgrid])
+AC_INIT([zgrid], [0.4.0], [], [zgrid])
 #  -O3 is a tenth faster than -O2 where records are many. With a sanitizer it takes several times as long to
 #  build, finds no more, and gcc warns of more that is none
 AS_CASE([${enable_sanitizer-no}], [no], [: ${CFLAGS="-g -O3"}], [: ${CFLAGS="-g1 -O1"}])
@@ -20,7 +20,7 @@ PKG_PROG_PKG_CONFIG
 PKG_INSTALLDIR
 
 AC_SUBST([ZGRID_VERSION_MAJOR], [0])
-AC_SUBST([ZGRID_VERSION_MINOR], [3])
+AC_SUBST([ZGRID_VERSION_MINOR], [4])
 AC_SUBST([ZGRID_VERSION_PATCH], [0])
 
 PKG_CHECK_MODULES([ZMQ], [libzmq >= 4.3])

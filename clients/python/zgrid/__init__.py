@@ -17,7 +17,7 @@ from .codecs import Codec
 from .errors import (Cancelled, Closed, CodecError, Conflict, CursorExpired, Error, Fenced, Full, InvalidCursor, Locked,
                      LockLost, Maybe, Refused, Timeout, Unavailable)
 
-__version__ = "0.3.0"
+__version__ = "0.4.0"
 __all__ = ["Cancelled", "Change", "Closed", "Codec", "CodecError", "Conflict", "CursorExpired", "Election", "Entry", "Error",
            "Fenced", "Full", "Grid", "InvalidCursor", "Job", "Leader", "Lock", "LockLost", "Locked", "Map", "Maybe",
            "Observer", "Queue", "Refused", "Reply", "Subscription", "Timeout", "Transaction", "TransactionMap", "Unavailable",

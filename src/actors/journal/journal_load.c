@@ -638,7 +638,7 @@ journal_load_vote (journal_load_t *self, const cluster_vote_t *vote, uint64_t cl
                                 .committed = vote->committed,
                                 .view = vote->encoded };
     //  This comes first, because an older release would take a view that it cannot read for damage.
-    if (vote->level >= JOURNAL_VERSION_LEVEL && !folder_raise_version (&self->folder, JOURNAL_VERSION))
+    if (!folder_raise_version (&self->folder, journal_version_of_level (vote->level)))
         return false;
     if (!s_write_register (self, &next, cluster) || !s_write_register (self, &next, cluster))
         return false;

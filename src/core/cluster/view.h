@@ -14,8 +14,8 @@
 typedef uint64_t node_id_t;
 
 //  The format level of a cluster determines the fields that its nodes send each other (doc/dev/formats.md).
-//  Release 0.1 uses level 1, and release 0.2 level 2. Both are frozen.
-#define VIEW_LEVEL 3 // The newest that this release supports
+//  Releases 0.1, 0.2 and 0.3 use levels 1, 2 and 3, which are frozen.
+#define VIEW_LEVEL 4 // The newest that this release supports
 
 //  From this level on, a replica is removed only on evidence from a second member (ADR 44).
 #define VIEW_LEVEL_QUARANTINE 3

@@ -6,11 +6,18 @@
 
 #include "base/buf.h"
 
-#define JOURNAL_VERSION 4       // The newest; older ones are read, later ones refused
-#define JOURNAL_VERSION_LEVEL 3 // From this format level on, the file `folder` has the newest version
+#define JOURNAL_VERSION 5 // The newest; older ones are read, later ones refused
 #define JOURNAL_VERSION_MEMBER 3 // Of all other files of a cluster member
 #define JOURNAL_VERSION_ALONE 1 // What a node alone writes: it needs nothing newer
 #define JOURNAL_HEAD 64   // Bytes
+
+//  The lowest version that the file `folder` may have at a format level. It keeps out the releases that do
+//  not support that level.
+static inline uint16_t
+journal_version_of_level (unsigned level)
+{
+    return level >= 4 ? 5 : level == 3 ? 4 : JOURNAL_VERSION_ALONE;
+}
 
 typedef enum {
     JOURNAL_FOLDER = 1, // The folder's identity
