@@ -59,7 +59,7 @@ dist_check_SCRIPTS += $(CHECKS)
 TESTS += $(CHECKS)
 EXTRA_DIST += tools/named-tests.mk tools/lint-exempt.txt tools/circles.txt tools/size-debt.txt tools/promises-0.1.txt tools/promises-0.2.txt \
     tools/test-groups.mk tools/long-tests.txt tools/run-test.sh tools/list-api.py tools/unit-pairs.txt tools/steps.sh tools/check-install.sh \
-    tools/test-defaults.mk $(FOLDER_READMES) $(DOCUMENTS)
+    tools/test-defaults.mk tools/lint.sh $(FOLDER_READMES) $(DOCUMENTS)
 FOLDER_READMES = $(wildcard $(srcdir)/src/*/README.md $(srcdir)/src/*/*/README.md $(srcdir)/tests/*/README.md) \
     src/README.md include/README.md tests/README.md tools/README.md examples/README.md packaging/README.md clients/README.md
 
@@ -116,8 +116,11 @@ quick-distcheck:
 format:
 	$(SHELL) $(srcdir)/tools/check-format.sh --fix
 
+lint:
+	@srcdir='$(abs_top_srcdir)' BASE='$(BASE)' CC='$(CC)' CXX='$(CXX)' $(SHELL) $(srcdir)/tools/lint.sh
+
 .PHONY: check-release check-unit check-actor check-system check-interop check-regress check-fuzz check-conformance check-tools \
-    check-threads check-quick check-slow smoke quick-distcheck format
+    check-threads check-quick check-slow smoke quick-distcheck format lint
 
 #  `make check TESTS="tests/unit/wire/check_slot"` builds what it names and not all test programs; scripts may need
 #  any of them

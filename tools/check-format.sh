@@ -1,6 +1,6 @@
 #!/bin/sh
-#  check-format.sh: .c files are as clang-format 14 lays them out; `make format` does it. Headers are
-#  not looked at: their declarations are indented by hand, which clang-format does not know.
+#  check-format.sh [--fix] [FILE.c...]: the given .c files, or all of them, are formatted as clang-format 14
+#  would format them. `make format` fixes them. Headers are skipped, because they are indented by hand.
 #  SPDX-License-Identifier: MPL-2.0
 srcdir=${srcdir:-.}
 tool=${CLANG_FORMAT:-clang-format-14}
@@ -10,14 +10,18 @@ if ! "$tool" --version 2>/dev/null | grep -q 'version 14\.'; then
     exit 77
 fi
 cd "$srcdir" || exit 1
-files=$(find src tests examples bench -type f -name '*.c')
-if [ "$(echo "$files" | wc -l)" -lt 20 ]; then
-    echo "nothing to look at"
-    exit 1
+mode="--dry-run -Werror"
+if [ "$1" = --fix ]; then
+    mode=-i
+    shift
+fi
+files=$*
+if [ $# -eq 0 ]; then
+    files=$(find src tests examples bench -type f -name '*.c')
+    if [ "$(echo "$files" | wc -l)" -lt 20 ]; then
+        echo "nothing to look at"
+        exit 1
+    fi
 fi
 #  shellcheck disable=SC2086
-if [ "$1" = --fix ]; then
-    exec "$tool" --style=file -i $files
-else
-    exec "$tool" --style=file --dry-run -Werror $files
-fi
+exec "$tool" --style=file $mode $files
