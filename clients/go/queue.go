@@ -85,7 +85,7 @@ func (q *Queue[V]) Push(ctx context.Context, values ...V) (int64, error) {
 		}
 		words = append(words, data)
 	}
-	r, err := q.call(ctx, write, "UPDATE", words)
+	r, err := q.call(ctx, write, "UPDATE", words, pair{"queue", true})
 	if err != nil {
 		return 0, err
 	}

@@ -12,7 +12,7 @@
 #define S_OPTIONS                                                                                            \
     (OPT_nx | OPT_xx | OPT_ex | OPT_px | OPT_exat | OPT_pxat | OPT_keepttl | OPT_ifversion | OPT_ifeq        \
      | OPT_get | OPT_gt | OPT_lt | OPT_initial | OPT_deadline | OPT_read | OPT_wait | OPT_fence | OPT_offset \
-     | OPT_into | OPT_watch | OPT_newttl | OPT_release)
+     | OPT_into | OPT_watch | OPT_newttl | OPT_release | OPT_queue)
 
 typedef struct {
     zsock_t *pipe; // NULL after $TERM

@@ -54,7 +54,8 @@ s_run_command (zgrid_client_t *client, op_t op, const char *map, bytes_t key, co
     record_t record = { op, bytes_str (map), &key, &value, NULL };
     zgrid_entry_t entry = entry_of (ZGRID_NOMEM);
     int status = words.failed ? client_fail (client, ZGRID_NOMEM, op_info (op)->name, record.map, NULL)
-                              : s_call (client, record, (options_t) { .given = 0 }, &entry);
+                              : s_call (client, record,
+                                        (options_t) { .given = op == OP_UPDATE ? OPT_queue : 0 }, &entry);
     buf_clear (&words);
     if (length)
         *length = (uint64_t) entry.integer;

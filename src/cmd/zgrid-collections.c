@@ -103,7 +103,9 @@ enum { ID_OPTIONAL = 1, ID_REQUIRED, ID_DEFAULT_TTL };
 static void
 s_add_record (collections_writer_t *self, op_t op, bytes_t key, value_t value, uint64_t id)
 {
-    wire_request (&self->records, id, op, bytes_str (self->map), &key, &value, NULL);
+    static const options_t queue = { .given = OPT_queue };
+    wire_request (&self->records, id, op, bytes_str (self->map), &key, &value,
+                  op == OP_UPDATE && self->is_queue ? &queue : NULL);
     self->record_count++;
 }
 
@@ -236,6 +238,7 @@ collections_queue (collections_writer_t *self, zgrid_pipeline_t *pipeline, const
     zgrid_bytes_t key = s_public (entry->key), value;
     collections_abandon (self);
     snprintf (self->map, sizeof self->map, "%s", map);
+    self->is_queue = entry->is_queue;
     s_add_record (self, OP_DEL, entry->key, value_nil (), ID_OPTIONAL);
     s_add_elements (self, entry->type, entry->key, entry->value, false);
     if (entry->expires_at || !self->uses_default_ttl)
@@ -307,6 +310,7 @@ collections_write (collections_writer_t *self, const char *map, const copy_entry
         snprintf (self->map, sizeof self->map, "%s", map);
         self->default_ttl_ms = -1;
     }
+    self->is_queue = page->is_queue;
     bytes_t temporary = bytes_str (self->temporary);
     int status = ZGRID_OK;
     for (bytes_t rest = page->value; status == ZGRID_OK && rest.size; exists = true) {

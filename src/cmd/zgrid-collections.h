@@ -24,6 +24,7 @@ typedef struct {
     char detail[512]; // The reason for the last failure
     buf_t records, words, request;
     uint32_t record_count;
+    bool is_queue; // The list that is being written is a native queue
     //  The collection that is being built
     char map[WIRE_MAP_NAME_MAX + 1];
     char temporary[COPY_TEMPORARY_KEY_MAX]; // Empty if there is none

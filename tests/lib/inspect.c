@@ -116,11 +116,17 @@ s_verify_limits (storage_t *self)
             tally.used_bytes += store && store->tally ? store->used_bytes : 0;
         }
         assert (tally.entries == map->tally.entries && tally.used_bytes == map->tally.used_bytes);
-        const eviction_t *eviction = map->eviction ? map->eviction : &self->eviction;
+        //  A companion's bytes count toward the limits of its map.
+        companion_name_t name;
+        bool is_hidden = is_companion (map_name (map));
+        const map_t *owner = is_hidden ? map_find (self, companion_owner (map_name (map))) : map;
+        const eviction_t *eviction = owner && owner->eviction ? owner->eviction : &self->eviction;
         assert (map->tally.all == &eviction->all);
-        if (map->eviction)
+        if (map->eviction) {
+            const map_t *companion = map_find (self, companion_name (map_name (map), &name));
+            tally.used_bytes += companion ? companion->tally.used_bytes : 0;
             assert (eviction->all.entries == tally.entries && eviction->all.used_bytes == tally.used_bytes);
-        else {
+        } else if (eviction == &self->eviction) {
             rest.entries -= tally.entries;
             rest.used_bytes -= tally.used_bytes;
         }

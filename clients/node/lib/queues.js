@@ -67,7 +67,7 @@ class Queue {
     if (!values.length) return this.size();
     const elements = values.map((value) => encodeWith(this.#map.codec, value))
       .map((data) => (typeof data === 'number' ? String(data) : data));
-    return check(await this.#map.write('UPDATE', this.#key, ['RPUSH', ...elements])).value;
+    return check(await this.#map.write('UPDATE', this.#key, ['RPUSH', ...elements], { queue: true })).value;
   }
 
   async size(options) {

@@ -360,7 +360,8 @@ class Plans:
         return [Request(("SCAN", self.name, None, None, options))], result
 
     def push(self, key: bytes, values: Iterable[Any]) -> Plan[int]:
-        return [self._write("UPDATE", key, ["RPUSH", *(encode(self.codec, value) for value in values)])], first
+        words = ["RPUSH", *(encode(self.codec, value) for value in values)]
+        return [self._write("UPDATE", key, words, queue=True)], first
 
     def length(self, key: bytes) -> Plan[int]:
         return [Request(("QUERY", self.name, key, ["LLEN"]), slot_of(key))], first

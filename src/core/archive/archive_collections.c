@@ -193,6 +193,9 @@ s_visit_page (void *arg, const copy_entry_t *page, const char *unsupported)
     result.expires_at = self->head.left;
     size_t count, first = key_index_find (&self->queues, 0, page->key), end = first;
     s_job_t *jobs = s_jobs (self, &count);
+    result.is_queue = page->type == COPY_LIST
+                      && (head_is_queue (self->head.value)
+                          || (first != KEY_INDEX_NONE && jobs[first].lease.is_queue));
     if (first == KEY_INDEX_NONE || (page->continued && page->more))
         return self->visit (self->arg, &result, unsupported);
     buf_reset (&self->elements);
@@ -231,7 +234,7 @@ s_read_remaining_jobs (s_reader_t *self)
 {
     size_t count;
     const s_job_t *jobs = s_jobs (self, &count);
-    self->head.left = 0;
+    self->head = (snapshot_chunk_entry_t) { .left = 0 };
     for (size_t at = 0; at < count; at++) {
         const copy_entry_t page = { .key = jobs[at].lease.queue,
                                     .present = true,

@@ -33,10 +33,13 @@ enum {
     HEAD_NEXT = 7,
     HEAD_ID = 13,
     HEAD_SEED = 24,
+    HEAD_JOB_SIZE = 24, // Lists need no seed, so a queue keeps the typical size of its jobs there, as a u32
     HEAD_SIZE = 32,
     HEAD_STREAM_SIZE = 72
 };
-#define HEAD_SORTED 1u // Set once a hash or set has given up the order of insertion
+#define HEAD_SORTED 1u       // Set once a hash or set has given up the order of insertion
+#define HEAD_QUEUE 2u        // The list is a native queue (storage/queue_mark.h)
+#define HEAD_EXPLICIT_TTL 4u // The list's TTL, if it has one, is not its map's default
 
 #define PAGES_ID_SIZE 11
 #define PAGES_NUMBER_SIZE 6
@@ -183,6 +186,29 @@ head_type (bytes_t head)
 {
     bool valid = head.size >= HEAD_SIZE && head.data[HEAD_TYPE] <= COLLECTION_STREAM;
     return valid ? (collection_type_t) head.data[HEAD_TYPE] : COLLECTION_NONE;
+}
+
+//  Returns 0 for other types.
+static inline unsigned
+head_list_flags (bytes_t head)
+{
+    return head_type (head) == COLLECTION_LIST ? head.data[HEAD_FLAGS] : 0;
+}
+
+static inline bool
+head_is_queue (bytes_t head)
+{
+    return head_list_flags (head) & HEAD_QUEUE;
+}
+
+//  Estimates the memory of a queue and its nodes without reading them. Returns 0 for other collections.
+static inline size_t
+head_queue_bytes (bytes_t head)
+{
+    if (!head_is_queue (head))
+        return 0;
+    size_t jobs = bytes_load4 (head.data + HEAD_COUNT);
+    return head.size + jobs * bytes_load4 (head.data + HEAD_JOB_SIZE);
 }
 
 //  False if the head is the whole collection, and always has been.

@@ -24,6 +24,7 @@ typedef struct {
     bool more;        // Further pages follow. The TTL is that of the last one
     bool changed;     // The collection has been written since its first page was read
     bool has_groups;  // A stream has consumer groups. Only its last page says so
+    bool is_queue;    // The list is a native queue. Only backups record that
     uint64_t version; // Of the collection when its first page was read, or 0 if that is unknown
 } copy_entry_t;
 

@@ -163,7 +163,7 @@ s_record (redis_request_t *request, collection_command_id_t pop, bytes_t key, bo
           options_t *options)
 {
     const bytes_t one = bytes_str ("1");
-    *options = (options_t) { .given = OPT_px, .time = request->gateway->config.pop_lease };
+    *options = (options_t) { .given = OPT_px | OPT_plain, .time = request->gateway->config.pop_lease };
     if (options->time == 0)
         return collection_record (request, pop, key, &one, !has_score, request_scratch (request));
     return (grid_request_t) {

@@ -61,6 +61,7 @@ typedef struct {
     uint64_t move_at;      // When its state last changed
     uint64_t requested_at; // When it last sent a request to the coordinator
     uint64_t since;        // When it became the primary; another member recorded the earlier accesses
+    uint64_t outage_at, outage_sequence, below_min_sync_at; // When it last rejected ACKs (job_grace.c)
     uint64_t drain_until;  // A DESTROY waits for intents: no new one is prepared before this time
     uint64_t reported, maybe_reported; // The previous primary published changes this far: certainly, possibly
     barrier_position_t barrier;

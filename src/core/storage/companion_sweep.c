@@ -4,7 +4,7 @@
 
 #include "collection/garbage.h"
 #include "replication/replica.h"
-#include "map.h"
+#include "job_lease.h"
 
 #define S_NODES_PER_STEP 32  // Takes about as long as a request, so that no client notices
 #define S_BACKLOG_PER_STEP 4 // A tick takes one more step for this many waiting collections
@@ -31,7 +31,10 @@ companion_free_garbage (storage_t *storage, uint64_t now)
     tree_draft_t *draft = &storage->cleanup;
     const map_t *map;
     companion_item_t due;
-    if (storage->due.garbage.size == 0 || !s_pop (storage, &storage->due.garbage, &due, &map))
+    const entry_t *entry = storage->due.garbage.size ? s_pop (storage, &storage->due.garbage, &due, &map)
+                                                     : NULL;
+    //  A TAKE may have renewed a placeholder since the sweep found it.
+    if (!entry || (lease_is_placeholder_key (entry_key (entry)) && !entry_expired (entry, now)))
         return false;
     partition_t *part = &storage->partitions[due.local];
     bytes_t key = bytes_of (due.key, due.key_size);

@@ -125,6 +125,12 @@ s_consider (storage_t *storage, eviction_t *self, const candidate_t *candidate)
         self->pool[youngest] = *candidate;
 }
 
+static bool
+s_is_exempt (const storage_t *storage, const store_t *store, const entry_t *entry)
+{
+    return entry_is_cache_exempt (&storage->partitions[store->partition], map_name (store->map), entry);
+}
+
 static void
 s_sample (storage_t *storage, eviction_t *self, const entry_t *keep, uint64_t now)
 {
@@ -134,7 +140,8 @@ s_sample (storage_t *storage, eviction_t *self, const entry_t *keep, uint64_t no
         entry_t *entry = sample.items[at].entry;
         store_t *store = sample.items[at].store;
         bool expired = entry_expired (entry, now);
-        if (entry == keep || (!expired && s_is_fresh (storage, self, entry)))
+        if (entry == keep
+            || (!expired && (s_is_fresh (storage, self, entry) || s_is_exempt (storage, store, entry))))
             continue;
         candidate_t candidate = { .slot = sample.items[at].slot,
                                   .entry = entry,
@@ -175,7 +182,8 @@ static bool
 s_remove (storage_t *storage, eviction_t *self, store_t *store, lookup_t *place, uint64_t now)
 {
     removal_t reason = entry_expired (place->entry, now) ? REMOVAL_EXPIRED : REMOVAL_EVICTED;
-    if (!replica_remove (storage, store, place, reason, now))
+    if ((reason == REMOVAL_EVICTED && s_is_exempt (storage, store, place->entry))
+        || !replica_remove (storage, store, place, reason, now))
         return false;
     uint64_t part = storage->pool.entries / S_CLOCKS;
     access_clock_evicted (&storage->ages, self->all.entries > part ? self->all.entries : part);

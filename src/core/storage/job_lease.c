@@ -41,6 +41,7 @@ lease_decode (bytes_t value, job_lease_t *lease)
     if (!bytes_take (&value, &lease->command, 1) || !bytes_take (&value, &lease->score, sizeof lease->score)
         || !bytes_take (&value, &size, sizeof size) || size > value.size)
         return false;
+    lease->is_queue = !lease_has_score (lease->command) && lease->score > 0;
     lease->queue = bytes_of (value.data, size);
     lease->element = bytes_after (value, size);
     return lease_is_pop (lease->command);
@@ -78,6 +79,23 @@ lease_find (op_context_t *call, lease_address_t *address, uint64_t receipt, job_
            && bytes_equal (lease->queue, queue->key);
 }
 
+//  The ID of a collection starts with a version, which is never all ones. The hash has no secret, because it
+//  must be the same in the cluster that a backup is restored to. The last byte keeps the node number above 0.
+void
+lease_placeholder_key (bytes_t queue, uint8_t key[PAGES_KEY_SIZE])
+{
+    uint64_t hash = hash_bytes (queue);
+    memset (key, 0xff, PAGES_KEY_SIZE);
+    pages_slot_tag (queue, key);
+    memcpy (key + PAGES_TAG_SIZE + sizeof (uint64_t), &hash, sizeof hash);
+}
+
+bool
+lease_is_placeholder_key (bytes_t key)
+{
+    return key.size == PAGES_KEY_SIZE && bytes_load8 (key.data + PAGES_TAG_SIZE) == UINT64_MAX;
+}
+
 void
 lease_answer (op_context_t *call, value_t value, uint64_t version, uint64_t deadline)
 {
@@ -92,7 +110,7 @@ lease_encode_head (const job_lease_t *lease, buf_t *out)
 {
     buf_reset (out);
     buf_add (out, &lease->command, 1);
-    buf_add (out, &lease->score, sizeof lease->score);
+    buf_add (out, lease->is_queue ? &(double) { 1 } : &lease->score, sizeof lease->score);
     buf_add (out, &(uint32_t) { (uint32_t) lease->queue.size }, sizeof (uint32_t));
     buf_add (out, lease->queue.data, lease->queue.size);
 }

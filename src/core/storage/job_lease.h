@@ -3,6 +3,8 @@
 //
 //      key   = the hash tag of the queue's slot, receipt u64
 //      value = the command that popped it u8, score f64, key size u32, the queue's key, element
+//
+//  An element of a list has no score, so there the field is 1 if the list is a queue, and otherwise 0.
 //  SPDX-License-Identifier: MPL-2.0
 #ifndef JOB_LEASE_H_INCLUDED
 #define JOB_LEASE_H_INCLUDED
@@ -14,6 +16,7 @@
 
 typedef struct {
     uint8_t command; // collection_command_id_t
+    bool is_queue;   // The list is a native queue (queue_mark.h)
     double score;
     bytes_t queue, element;
 } job_lease_t;
@@ -50,6 +53,12 @@ lease_find (op_context_t *call, lease_address_t *address, uint64_t receipt, job_
 //  Reads what an ACK of a stored lease needs. Returns false if the entry is not a lease.
 bool
 lease_identify (const entry_t *entry, bytes_t *queue_p, char receipt[LEASE_RECEIPT_DIGITS]);
+
+//  Writes the key of the entry that stands in for a queue while its jobs are leased (queue_mark.h).
+void
+lease_placeholder_key (bytes_t queue, uint8_t key[PAGES_KEY_SIZE]);
+bool
+lease_is_placeholder_key (bytes_t key);
 
 //  Replies OK with the time that is left until `deadline`.
 void

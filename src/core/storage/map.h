@@ -4,6 +4,7 @@
 #define MAP_H_INCLUDED
 
 #include "replication/partition.h"
+#include "cache_exemption.h"
 #include "storage_impl.h"
 
 struct map {
@@ -124,7 +125,8 @@ entry_is_idle (const storage_t *self, const map_t *map, const partition_t *part,
     if (!ticks || age < ticks)
         return false;
     uint32_t most = (clock - storage_access_before (self, (uint64_t) ticks << 8)) & ENTRY_ACCESS_MASK;
-    return age >= most && now >= part->primary.since + ((uint64_t) ticks << 8);
+    return age >= most && now >= part->primary.since + ((uint64_t) ticks << 8)
+           && !entry_is_cache_exempt (part, map_name (map), entry);
 }
 
 //  Milliseconds since the entry was last used, as seen by this primary: up to two ticks of the access clock

@@ -3,6 +3,7 @@
 #include "op_collection.h"
 
 #include "collection/tree.h"
+#include "queue_mark.h"
 
 #define S_KEEP (256u << 10) // Buffer size that is kept between commands
 #define S_REPLY_SLACK 65536 // A reply may exceed limits.value_max by this much, so that any element fits
@@ -121,6 +122,8 @@ s_begin (op_context_t *call, collection_op_t *op, bool writes)
     if (writes != (op->command->access != ACCESS_READS))
         return call_malformed (call, writes ? "this command only reads; send it with QUERY"
                                             : "this command writes; send it with UPDATE");
+    if (call->options.given & OPT_queue && (!writes || op->command->type != COLLECTION_LIST))
+        return call_malformed (call, "the option queue needs a command that changes a list, such as RPUSH");
     if (call->options.given & OPT_ifversion && call->options.ifversion != version) {
         call_answer (call, ZGRID_MISMATCH, value_nil (), version);
         return false;
@@ -178,9 +181,11 @@ op_update (op_context_t *call)
     uint64_t version = 0;
     if (!s_begin (call, &op, true) || !s_make_room (call, &op))
         return;
+    uint64_t deadline = queue_mark_apply (call, &op,
+                                          call->options.given & OPT_queue && queue_mark_request (call));
     call->keeps_result = call->keeps_result || op.command->access & ACCESS_REVEALS;
     call->command = (uint8_t) (LOG_CAUSE_COLLECTION + (op.command - collection_commands));
-    bool stored = call_commit_command (call, &op, call_kept_deadline (call), &version);
+    bool stored = call_commit_command (call, &op, deadline, &version);
     call->command = 0;
     if (stored)
         s_answer (call, &op, version);

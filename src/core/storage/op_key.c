@@ -1,6 +1,7 @@
 //  op_key: reading, storing and removing one entry.
 //  SPDX-License-Identifier: MPL-2.0
 #include "op_collection.h"
+#include "queue_mark.h"
 
 //  Remaining milliseconds, -1 without a TTL. A key that an intent has locked may outlive its deadline.
 static int64_t
@@ -413,6 +414,15 @@ s_expire_time (op_context_t *call, bool *past)
     return true;
 }
 
+static bool
+s_set_explicit_deadline (op_context_t *call, uint64_t deadline)
+{
+    collection_op_t op;
+    uint64_t version;
+    return queue_mark_explicit_ttl (call, &op) ? call_commit_command (call, &op, deadline, &version)
+                                               : call_set_deadline (call, deadline);
+}
+
 void
 op_expire (op_context_t *call)
 {
@@ -442,6 +452,6 @@ op_expire (op_context_t *call)
         call_answer (call, ZGRID_OK, value_nil (), version);
         return;
     }
-    if (call_set_deadline (call, deadline))
+    if (s_set_explicit_deadline (call, deadline))
         call_answer (call, ZGRID_OK, value_nil (), s_version (call));
 }

@@ -4,6 +4,7 @@
 
 #include "job_lease.h"
 #include "op_collection.h"
+#include "queue_mark.h"
 
 #define S_LEASE_MS 30000
 #define S_RECORDED_MAX 128 // A larger element is not logged again as the result, because the lease has it
@@ -70,10 +71,11 @@ s_take (op_context_t *call, const collection_op_t *op, const job_lease_t *lease,
     call->grouped = call->frees = true;
     call->group_version = call->group_bytes = 0;
     call->forgets_result = lease->element.size > S_RECORDED_MAX;
-    if (!s_store_lease (call, &address, lease, deadline))
+    if ((lease->is_queue && !queue_mark_keep (call, asked, deadline))
+        || !s_store_lease (call, &address, lease, deadline))
         return;
     call->command = (uint8_t) (LOG_CAUSE_COLLECTION + lease->command);
-    if (call_commit_command (call, op, call_kept_deadline (call), &version))
+    if (call_commit_command (call, op, queue_mark_apply (call, op, lease->is_queue), &version))
         lease_answer_taken (call, lease, version, deadline);
     else {
         call_turn_to (call, &address.request);
@@ -99,6 +101,8 @@ op_take (op_context_t *call)
     }
     if (!call_has_collections (call) || !s_read_deadline (call, &deadline) || !call_run_command (call, &op))
         return;
+    bool is_native = !(call->options.given & OPT_plain) && !lease_has_score (lease.command);
+    lease.is_queue = (is_native && queue_mark_request (call)) || entry_is_queue (call->place.entry);
     if (op.changed && s_read_popped (&op, &lease))
         s_take (call, &op, &lease, deadline);
     else
@@ -132,7 +136,7 @@ s_put_back (op_context_t *call, const job_lease_t *lease)
     if (op.status != ZGRID_OK)
         return call_refuse (call, op.status, op.error);
     call->command = (uint8_t) (LOG_CAUSE_COLLECTION + command);
-    return call_commit_command (call, &op, call_kept_deadline (call), &version);
+    return call_commit_command (call, &op, queue_mark_apply (call, &op, lease->is_queue), &version);
 }
 
 //  If the lease cannot be removed after the element is back, the element is delivered twice.
@@ -151,6 +155,19 @@ s_release (op_context_t *call, const request_t *queue, const lease_address_t *ad
         return;
     call->storage->stats.requeued++;
     call_answer (call, ZGRID_OK, value_nil (), version);
+}
+
+static void
+s_extend (op_context_t *call, const request_t *queue, const lease_address_t *address, bool is_queue,
+          uint64_t deadline)
+{
+    call->grouped = true;
+    call->group_version = call->group_bytes = 0;
+    if (is_queue && !queue_mark_keep (call, queue, deadline))
+        return;
+    call_turn_to (call, &address->request);
+    if (call_set_deadline (call, deadline))
+        lease_answer (call, value_nil (), call->partition->sequence, deadline);
 }
 
 void
@@ -174,11 +191,9 @@ op_ack (op_context_t *call)
         call_answer (call, ZGRID_NOTFOUND, value_nil (), 0);
     else if (releases)
         s_release (call, asked, &address, &lease);
-    else if (extends ? call_set_deadline (call, deadline) : call_erase (call, NULL, &version)) {
-        if (extends)
-            lease_answer (call, value_nil (), call->partition->sequence, deadline);
-        else
-            call_answer (call, ZGRID_OK, value_nil (), version);
-    }
+    else if (extends)
+        s_extend (call, asked, &address, lease.is_queue, deadline);
+    else if (call_erase (call, NULL, &version))
+        call_answer (call, ZGRID_OK, value_nil (), version);
     call->request = asked;
 }

@@ -8,6 +8,7 @@
 #include "eventual/ap.h"
 #include "replication/archive.h"
 #include "replication/replica.h"
+#include "job_grace.h"
 #include "storage_limits.h"
 #include "map.h"
 
@@ -17,7 +18,8 @@ s_expire (void *arg, store_t *store, lookup_t *place, uint64_t now)
 {
     if (!store->hidden)
         return replica_remove (arg, store, place, REMOVAL_EXPIRED, now);
-    companion_note_due (arg, store, entry_key (place->entry));
+    if (!job_grace_holds (arg, store, place->entry, now))
+        companion_note_due (arg, store, entry_key (place->entry));
     return false;
 }
 
@@ -68,6 +70,7 @@ storage_new (const storage_config_t *config, epochs_t *epochs)
     self->cluster.alone = true;
     self->pool.expire = s_expire;
     self->pool.expire_arg = self;
+    self->pool.queue_bytes = head_queue_bytes;
     self->epochs = epochs;
     self->random = 0x9e3779b97f4a7c15 ^ config->index;
     self->local_partitions = (config->partitions - config->index + config->actors - 1) / config->actors;

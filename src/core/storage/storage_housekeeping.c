@@ -3,7 +3,9 @@
 #include "replication/archive.h"
 #include "replication/log_tail.h"
 #include "companion_sweep.h"
+#include "job_grace.h"
 #include "job_lease.h"
+#include "queue_mark.h"
 #include "storage_limits.h"
 #include "map.h"
 
@@ -219,6 +221,7 @@ s_tidy (storage_t *self, uint64_t now)
     directory_t *directory = map_directory (self);
     uint32_t stores = directory ? directory->room * self->local_partitions : 0;
     uint32_t steps = S_STORES_PER_TICK + stores / (S_ROUND_MS / S_TICK_MS);
+    job_grace_tick (self, now);
     bool behind = s_sweep (self, now, steps) >= s_expiry_limit (self);
     self->expired_ticks = behind ? self->expired_ticks + 1 : 0;
     if (self->op_stats)
@@ -230,6 +233,7 @@ s_tidy (storage_t *self, uint64_t now)
     if (self->limits_due)
         limits_refresh (self);
     storage_review_alarms (self);
+    queue_mark_review_alarm (self);
     archive_tick (self, now);
     log_tail_tick (self, now);
     bool shrinking = storage_shrink (self, now);

@@ -172,6 +172,8 @@ s_account (store_t *self, const entry_t *entry, bool add)
     size_t sign = add ? 1 : (size_t) -1;
     s_add_up (self, sign * (key.size + value.size), sign * slab_block_size (entry_size (entry)),
               sign * (entry_deadline (entry) != 0));
+    if (entry_is_collection (entry) && self->pool->queue_bytes)
+        self->queue_bytes += sign * self->pool->queue_bytes (value);
 }
 
 //  Replaces the value in place if it fits into the entry's block and no reader can be using it.

@@ -38,6 +38,7 @@ typedef struct {
     //  remove.
     bool (*expire) (void *arg, struct store *store, struct place *place, uint64_t now);
     void *expire_arg;
+    size_t (*queue_bytes) (bytes_t head); // For store_t.queue_bytes; may be NULL
 } pool_t;
 
 //  Totals of some stores: of the part of a map that this actor is primary of, or of all such parts that share
@@ -64,6 +65,7 @@ typedef struct store {
     uint64_t expiring;
     size_t data_bytes;
     size_t used_bytes;
+    size_t queue_bytes;    // Estimated memory of its queues, including their nodes in the companion
     uint64_t sweep_place;  // Position of the sweep for expired entries (index_sweep)
     uint64_t sweep_tick;   // Deadlines up to this tick were handled by the last complete round
     uint64_t sweep_next;   // Tick at which the current round began

@@ -52,7 +52,7 @@ TEST (an_acknowledged_element_is_gone)
     ck_assert_uint_eq (s_ack ("other", receipt, ""), ZGRID_NOTFOUND);
     ck_assert_uint_eq (s_ack ("q", receipt, ""), ZGRID_OK);
     ck_assert_uint_eq (s_ack ("q", receipt, ""), ZGRID_NOTFOUND);
-    rig_pass (&s_rig, 5000);
+    rig_pass (&s_rig, 10000); // Until the queue's placeholder has expired too
     RIG_EXPECT (&s_rig, "[b c]", "LRANGE q 0 -1");
     ck_assert_uint_eq (rig_companion_entries (&s_rig), 0);
 }
@@ -94,7 +94,7 @@ TEST (a_lease_is_dropped_if_its_key_has_another_type)
 {
     s_take ("q", NULL, "a]");
     rig_do (&s_rig, OP_PUT, "q", "string", "");
-    rig_pass (&s_rig, 2100);
+    rig_pass (&s_rig, 10000);
     ck_assert_str_eq (answer_text (rig_do (&s_rig, OP_GET, "q", NULL, "")), "string");
     ck_assert_uint_eq (rig_companion_entries (&s_rig), 0);
 }

@@ -50,18 +50,18 @@ public final class GridQueue<V> implements Iterable<Job<V>> {
         return request(Kind.WRITE, "TAKE", null, Map.of("px", lease));
     }
 
-    private Call<Long> command(Kind kind, String op, Object[] words) {
-        return new Call<>(request(kind, op, words, Map.of()), reply -> (Long) Call.check(reply).value);
+    private Call<Long> command(Kind kind, String op, Object[] words, Map<String, Object> options) {
+        return new Call<>(request(kind, op, words, options), reply -> (Long) Call.check(reply).value);
     }
 
     private Call<Long> counting() {
-        return command(Kind.READ, "QUERY", new Object[] {"LLEN"});
+        return command(Kind.READ, "QUERY", new Object[] {"LLEN"}, Map.of());
     }
 
     private Call<Long> pushing(Collection<? extends V> values) {
         List<Object> words = new ArrayList<>(List.of("RPUSH"));
         for (V value : values) words.add(Operations.encode(operations.values(), value));
-        return words.size() == 1 ? counting() : command(Kind.WRITE, "UPDATE", words.toArray());
+        return words.size() == 1 ? counting() : command(Kind.WRITE, "UPDATE", words.toArray(), Map.of("queue", true));
     }
 
     /** Appends a value exactly once, and returns the new length. */

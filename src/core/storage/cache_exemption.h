@@ -1,0 +1,24 @@
+//  cache_exemption: recognizes the entries that are not cached data, and that must therefore never be evicted
+//  or removed for being idle: native queues, and the records that name the leader of an election. Job leases
+//  and locks need no exemption, because they are not entries of the map itself.
+//  SPDX-License-Identifier: MPL-2.0
+#ifndef CACHE_EXEMPTION_H_INCLUDED
+#define CACHE_EXEMPTION_H_INCLUDED
+
+#include "collection/pages.h"
+#include "store/entry.h"
+
+struct partition;
+
+//  The entry may be NULL.
+static inline bool
+entry_is_queue (const entry_t *entry)
+{
+    return entry && entry_is_collection (entry) && head_is_queue (entry_value (entry));
+}
+
+//  An exempt entry still expires if it has a TTL.
+bool
+entry_is_cache_exempt (const struct partition *part, bytes_t map, const entry_t *entry);
+
+#endif
