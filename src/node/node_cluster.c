@@ -47,7 +47,7 @@ node_begin_life (zgrid_node_t *self)
         .era = S_ERA_MS,
         .meet = S_MEET_MS,
     };
-    lease_set (&self->lease, 0, 0);
+    lease_init (&self->lease);
     self->maps_compared = false;
     atomic_store (&self->status.state, CLUSTER_MEETING);
     atomic_store (&self->status.serving, false);

@@ -35,6 +35,7 @@ CORE_TESTS += tests/unit/cluster/check_about
 CORE_TESTS += tests/unit/cluster/check_bootstrap
 CORE_TESTS += tests/unit/cluster/check_clock
 CORE_TESTS += tests/unit/cluster/check_consensus
+CORE_TESTS += tests/unit/cluster/check_isolation
 CORE_TESTS += tests/unit/cluster/check_coordinator
 CORE_TESTS += tests/unit/cluster/check_deltas
 CORE_TESTS += tests/unit/cluster/check_drain

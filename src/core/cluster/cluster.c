@@ -58,7 +58,7 @@ cluster_new (const cluster_config_t *config, const cluster_port_t *port, lease_t
     self->met_at = self->majority_at = CLUSTER_NEVER;
     self->heartbeat_at = self->swim_at = now;
     memcpy (&self->random, config->random + 24, sizeof self->random);
-    lease_set (lease, 0, 0);
+    lease_init (lease);
     self->listed = !port->keep;
     self->cluster = config->before ? config->before->cluster : 0; // It joins no other one
     self->admin_number = config->self.generation;                 // Other numbers than before

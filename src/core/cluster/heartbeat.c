@@ -59,6 +59,8 @@ s_renew (cluster_t *self)
     }
     self->leased_until = until;
     lease_set (self->lease, until, member ? member->generation : 0);
+    if (self->listed)
+        lease_postpone_isolation (self->lease, until, self->config.timing.lease, self->now);
 }
 
 //  ------------------------------------------------------------------------------------------------

@@ -3,6 +3,8 @@
 //  The beacon renews it; storage actors and local readers compare it with the boot clock. The word also holds
 //  the member's generation: a lease renewed in a generation newer than the reader's view does not cover that
 //  view.
+//
+//  A member that has had no lease for a few seconds is *isolated*, and sends its clients elsewhere.
 //  SPDX-License-Identifier: MPL-2.0
 #ifndef LEASE_H_INCLUDED
 #define LEASE_H_INCLUDED
@@ -17,10 +19,21 @@
 //  Written by one thread, read by many.
 typedef struct {
     _Atomic uint64_t word; // until (milliseconds of the boot clock) << 20 | generation
+    _Atomic uint64_t isolated_at; // When the member becomes isolated unless the lease is renewed; 0: never
 } lease_t;
 
 //  For lease_valid: a node alone in its cluster always has a lease.
 #define LEASE_FOREVER (UINT64_MAX >> LEASE_GENERATION_BITS)
+
+#define LEASE_ISOLATION_MS 3000     // The shortest time without a lease that counts as isolation
+#define LEASE_ISOLATION_POLL_MS 100 // How often the actors of an isolated member check for a new lease
+
+static inline void
+lease_init (lease_t *self)
+{
+    atomic_store (&self->word, 0);
+    atomic_store (&self->isolated_at, 0);
+}
 
 static inline void
 lease_set (lease_t *self, uint64_t until, uint64_t generation)
@@ -60,6 +73,42 @@ lease_is_forever (const lease_t *self, uint64_t generation)
 {
     uint64_t word = atomic_load_explicit (&((lease_t *) (uintptr_t) self)->word, memory_order_acquire);
     return word == (LEASE_FOREVER << LEASE_GENERATION_BITS | (generation & LEASE_GENERATION_MASK));
+}
+
+//  Postpones isolation after a renewal. `until` is the end of the lease, or 0 if there is none, and `length`
+//  is the full lease time. A member without any lease so far counts from the first call.
+//
+//  Voters renew leases, so a failover normally interrupts none. The exception is a coordinator that dies
+//  during a change of voters, and two more lease times cover the election of its successor.
+static inline void
+lease_postpone_isolation (lease_t *self, uint64_t until, uint64_t length, uint64_t now)
+{
+    uint64_t grace = 2 * length > LEASE_ISOLATION_MS ? 2 * length : LEASE_ISOLATION_MS;
+    uint64_t current = atomic_load (&self->isolated_at);
+    if (until == LEASE_FOREVER)
+        atomic_store (&self->isolated_at, 0);
+    else if (current == 0)
+        atomic_store (&self->isolated_at, (until > now ? until : now) + grace);
+    else if (until + grace > current && until > now)
+        atomic_store (&self->isolated_at, until + grace);
+}
+
+//  True if the member has had no quorum for a few seconds. It is false on a standalone node, on a member that
+//  has not joined yet, and again as soon as the lease is renewed.
+static inline bool
+lease_is_isolated (const lease_t *self, uint64_t now)
+{
+    uint64_t at = atomic_load_explicit (&((lease_t *) (uintptr_t) self)->isolated_at, memory_order_relaxed);
+    return at && now >= at;
+}
+
+//  Returns the milliseconds after which lease_is_isolated should be asked again, because no message announces
+//  a change. UINT64_MAX means not before the next view.
+static inline uint64_t
+lease_isolation_wait (const lease_t *self, uint64_t now)
+{
+    uint64_t at = atomic_load_explicit (&((lease_t *) (uintptr_t) self)->isolated_at, memory_order_relaxed);
+    return !at ? UINT64_MAX : now >= at ? LEASE_ISOLATION_POLL_MS : at - now;
 }
 
 #endif
