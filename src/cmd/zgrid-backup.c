@@ -97,6 +97,25 @@ s_report_no_memory (const backup_t *self)
     return false;
 }
 
+//  Members without persistence come back as a new, empty cluster, and the client follows them there. The
+//  partitions that were read after such a restart would be saved as empty.
+static bool
+s_is_same_cluster (const backup_t *self, json_t *tree)
+{
+    zgrid_entry_t reply;
+    int status = zgrid_client_call (self->tool->client, "HELLO", self->tool->map, NULL, NULL, NULL, &reply);
+    if (status != ZGRID_OK) {
+        tool_fail_client (self->tool, status);
+        return false;
+    }
+    json_t *hello = tree_to_json (reply.value);
+    bool same = strcmp (cluster_text (hello, "cluster"), cluster_text (tree, "cluster")) == 0;
+    json_decref (hello);
+    return same
+           || tool_reject (self->tool, "the backup is incomplete, because the servers restarted as a new "
+                                       "cluster while it ran; restore an earlier backup if they lost data");
+}
+
 //  Counts what is in the records. False: the server has sent something else, and that is reported.
 static bool
 s_count (backup_t *self, bytes_t records)
@@ -582,7 +601,7 @@ s_ap_map (backup_t *self, const char *map)
 
 //  All of them are in one file.
 static bool
-s_ap_maps (backup_t *self, json_t *maps)
+s_ap_maps (backup_t *self, json_t *maps, json_t *tree)
 {
     size_t index, count = 0;
     json_t *map;
@@ -601,7 +620,8 @@ s_ap_maps (backup_t *self, json_t *maps)
         if (good && strcmp (cluster_text (map, "mode"), "ap") == 0)
             good = s_ap_map (self, cluster_text (map, "name"));
     }
-    return good && s_write_number (self, JOURNAL_WHOLE, self->part.row.entries) && s_end_file (self);
+    return good && s_is_same_cluster (self, tree)
+           && s_write_number (self, JOURNAL_WHOLE, self->part.row.entries) && s_end_file (self);
 }
 
 //  ----------------------------------------------------------------------------------------------
@@ -697,7 +717,8 @@ s_check (const backup_t *self, json_t *tree, bool declared)
                        "some partitions are lost, so the backup would be incomplete; see `zgrid check`");
         return EXIT_REFUSED;
     }
-    json_t *all = map_list (tool, tree), *maps = s_covered (self, all), *map;
+    bool sizes_known;
+    json_t *all = map_list (tool, tree, &sizes_known), *maps = s_covered (self, all), *map;
     size_t index;
     json_array_foreach (maps, index, map)
     {
@@ -707,7 +728,7 @@ s_check (const backup_t *self, json_t *tree, bool declared)
     json_decref (maps);
     json_decref (all);
     //  A map without entries still has bytes if jobs of its queues are leased.
-    if (self->manifest.map.size && !declared && bytes == 0
+    if (self->manifest.map.size && !declared && sizes_known && bytes == 0
         && zgrid_client_size (tool->client, tool->map, &entries) == ZGRID_OK && entries == 0) {
         tool_complain (tool, "map %s has no entries and no settings; check its name with `zgrid map list`",
                        tool->map);
@@ -746,15 +767,14 @@ s_write_files (backup_t *self, json_t *tree)
 {
     int status;
     json_t *latest = cluster_fetch (self->tool->client, self->tool->map, NULL, &status);
-    json_t *maps = s_covered (self,
-                              json_object_get (json_object_get (latest, "maps") ? latest : tree, "maps"));
+    json_t *maps = s_covered (self, json_object_get (latest ? latest : tree, "maps"));
     bool good = true;
     s_add_orders (&self->manifest, maps);
     self->entries = self->done = 0;
     progress_begin (&self->progress, "backed up", self->manifest.partitions * SHARE, self->tool->json);
     for (uint32_t partition = 0; good && !self->only_ap && partition < self->manifest.partitions; partition++)
         good = s_merge_partition (self, partition);
-    good = good && s_ap_maps (self, maps);
+    good = good && s_ap_maps (self, maps, tree);
     json_decref (maps);
     json_decref (latest);
     return good;
@@ -766,7 +786,7 @@ s_back_up (backup_t *self, json_t *tree, const char *folder)
     if (!s_prepare (self, tree))
         return false;
     progress_begin (&self->progress, "read", self->manifest.partitions * SHARE, self->tool->json);
-    bool good = self->only_ap || s_read_partitions (self);
+    bool good = self->only_ap || (s_read_partitions (self) && s_is_same_cluster (self, tree));
     double seconds = progress_end (&self->progress);
     good = good && s_write_files (self, tree);
     seconds += progress_end (&self->progress);

@@ -153,7 +153,7 @@ command_check (tool_t *self)
 {
     int code = EXIT_DONE;
     double begin = progress_now ();
-    json_t *tree = cluster_read (self, &code);
+    json_t *tree = cluster_read_findings (self, &code);
     if (!tree)
         return code;
     double took_ms = (progress_now () - begin) * 1000;
@@ -189,7 +189,7 @@ int
 command_ready (tool_t *self)
 {
     int code = EXIT_DONE;
-    json_t *tree = cluster_read (self, &code);
+    json_t *tree = cluster_read_findings (self, &code);
     if (!tree)
         return code;
     bool yes = cluster_flag (tree, "ready");
@@ -216,7 +216,7 @@ int
 command_safe (tool_t *self)
 {
     int code = EXIT_DONE;
-    json_t *tree = cluster_read (self, &code);
+    json_t *tree = cluster_read_findings (self, &code);
     if (!tree)
         return code;
     //  Releases up to 0.2 have no "safe_orderly": their "safe" has that meaning

@@ -5,8 +5,12 @@
 #include <stdio.h>
 #include <string.h>
 
-json_t *
-cluster_fetch (zgrid_client_t *client, const char *map, const char *part, int *status)
+#include "wire/slot.h"
+
+#define TRIES 3 // A member can restart again between two requests
+
+static json_t *
+s_request (zgrid_client_t *client, const char *map, const char *part, int *status)
 {
     zgrid_entry_t entry;
     zgrid_bytes_t value = zgrid_str (part ? part : "");
@@ -19,15 +23,61 @@ cluster_fetch (zgrid_client_t *client, const char *map, const char *part, int *s
     return NULL;
 }
 
+//  True if the reply has the fields that every release sends once it knows its cluster.
+static bool
+s_describes_cluster (json_t *tree, const char *part)
+{
+    json_int_t partitions = cluster_number (tree, "partitions");
+    bool brief = part && strcmp (part, "moves") == 0;
+    return partitions >= 1 && partitions <= (json_int_t) SLOT_COUNT && json_is_object (cluster_health (tree))
+           && json_array_size (json_object_get (tree, "members")) > 0
+           && (brief
+               || (json_is_array (json_object_get (tree, "table"))
+                   && json_is_array (json_object_get (tree, "maps"))));
+}
+
+json_t *
+cluster_fetch (zgrid_client_t *client, const char *map, const char *part, int *status)
+{
+    for (unsigned tries = 0; tries < TRIES; tries++) {
+        json_t *tree = s_request (client, map, part, status);
+        if (!tree || s_describes_cluster (tree, part))
+            return tree;
+        json_decref (tree);
+        //  A starting member refuses HELLO. The client retries it until its timeout, and records the reason.
+        *status = zgrid_client_call (client, "HELLO", map, NULL, NULL, NULL, NULL);
+        if (*status != ZGRID_OK)
+            return NULL;
+    }
+    *status = ZGRID_WRONGTYPE;
+    return NULL;
+}
+
+static int
+s_fail (const tool_t *self, int status)
+{
+    if (status == ZGRID_WRONGTYPE)
+        return tool_report (self, status, "invalid reply to CLUSTER: it does not describe a cluster");
+    return tool_fail_client (self, status);
+}
+
 json_t *
 cluster_read (tool_t *self, int *code)
 {
     int status;
     json_t *tree = cluster_fetch (self->client, self->map, NULL, &status);
     if (!tree)
-        *code = tool_fail (self, status,
-                           status == ZGRID_WRONGTYPE ? "invalid reply to CLUSTER: expected a map"
-                                                     : zgrid_client_error (self->client));
+        *code = s_fail (self, status);
+    return tree;
+}
+
+json_t *
+cluster_read_findings (tool_t *self, int *code)
+{
+    int status;
+    json_t *tree = s_request (self->client, self->map, NULL, &status);
+    if (!tree)
+        *code = s_fail (self, status);
     return tree;
 }
 

@@ -6,19 +6,26 @@
 #include "zgrid-tool.h"
 
 //  Requests the cluster's state: a map; doc/reference/protocol.md has the names. NULL: reported, and *code is
-//  the exit code. The caller owns it.
+//  the exit code. The caller owns it. A starting member does not know its cluster yet, so this waits for it
+//  up to the client's timeout.
 json_t *
     cluster_read (tool_t *self, int *code);
 
-//  The same with another client, for a part of it ("moves", "plan"; NULL: all). NULL, and the status, without
-//  a reply; prints nothing.
+//  Like cluster_read, but also accepts the reply of a starting member, which has no members, partitions or
+//  health, but only `ready`, `safe` and `findings`.
+json_t *
+    cluster_read_findings (tool_t *self, int *code);
+
+//  Like cluster_read with another client, for a part of it ("moves", "plan"; NULL: all). NULL, and the
+//  status, without a reply; prints nothing.
 json_t *
     cluster_fetch (zgrid_client_t *client, const char *map, const char *part, int *status);
 
 //  zgrid-map.c: all maps of a reply to CLUSTER, declared or not: their names, settings and sizes. The caller
-//  owns it.
+//  owns it. If a member did not answer, sizes are left out, undeclared maps may be missing, and *complete
+//  (which may be NULL) is false.
 json_t *
-    map_list (const tool_t *tool, json_t *tree);
+    map_list (const tool_t *tool, json_t *tree, bool *complete);
 
 //  A setting of a map in that reply, by its number in map_setting.def.
 uint64_t

@@ -69,7 +69,7 @@ s_offer_names (s_line_t *self, bool maps)
     json_t *tree = s_cluster (self), *list = NULL, *one;
     size_t index;
     if (tree)
-        list = maps ? map_list (&self->tool, tree) : json_incref (json_object_get (tree, "members"));
+        list = maps ? map_list (&self->tool, tree, NULL) : json_incref (json_object_get (tree, "members"));
     json_array_foreach (list, index, one)
         s_offer (self, zgrid_str (cluster_text (one, "name")), maps ? "map" : cluster_text (one, "status"));
     json_decref (list);

@@ -113,17 +113,30 @@ s_add_sizes (stats_table_t *sum, zgrid_client_t *client)
     return good;
 }
 
-//  Entries and bytes of all maps, including undeclared ones. Unknown if a member does not answer.
-static void
+//  Returns false unless every member answered. Suspect members do not count, because others have taken over.
+static bool
+s_ask_members (const tool_t *tool, json_t *tree, stats_table_t *sum)
+{
+    json_t *members = json_object_get (tree, "members"), *member;
+    if (json_array_size (members) == 1)
+        return s_add_sizes (sum, tool->client);
+    member_clients_t clients = { .timeout_ms = tool->timeout_ms };
+    size_t index, expected = 0, answered = 0;
+    json_array_foreach (members, index, member)
+        expected += strcmp (cluster_text (member, "status"), "SUSPECT") != 0;
+    member_clients_follow (&clients, tree);
+    for (size_t at = 0; at < clients.count; at++)
+        answered += s_add_sizes (sum, clients.ships[at].client);
+    member_clients_end (&clients);
+    return answered > 0 && answered == expected;
+}
+
+//  Adds the entries and bytes of all maps, including undeclared ones. Returns false if they are unknown.
+static bool
 s_add_known (const tool_t *tool, json_t *tree, json_t *list)
 {
-    member_clients_t clients = { .timeout_ms = tool->timeout_ms };
     stats_table_t *sum = stats_table_new (TABLE_maps, UINT32_MAX);
-    member_clients_follow (&clients, tree);
-    bool whole = sum && clients.count > 0;
-    for (size_t at = 0; sum && at < clients.count; at++)
-        whole = s_add_sizes (sum, clients.ships[at].client) && whole;
-    member_clients_end (&clients);
+    bool whole = sum && s_ask_members (tool, tree, sum);
     uint32_t rows = sum ? stats_table_settle (sum) : 0;
     size_t index, declared = json_array_size (list);
     json_t *map;
@@ -150,15 +163,18 @@ s_add_known (const tool_t *tool, json_t *tree, json_t *list)
                                                     (json_int_t) cells[CELL_maps_data_bytes].number));
     }
     stats_table_destroy (&sum);
+    return whole;
 }
 
 json_t *
-map_list (const tool_t *tool, json_t *tree)
+map_list (const tool_t *tool, json_t *tree, bool *complete)
 {
     json_t *list = json_array (), *map;
     size_t index;
     json_array_foreach (json_object_get (tree, "maps"), index, map) json_array_append (list, map);
-    s_add_known (tool, tree, list);
+    bool whole = s_add_known (tool, tree, list);
+    if (complete)
+        *complete = whole;
     return list;
 }
 
@@ -170,8 +186,11 @@ s_show (tool_t *self, const char *name)
     json_t *tree = cluster_read (self, &code), *map;
     if (!tree)
         return code;
-    json_t *list = name ? json_pack ("[o]", s_declared (tree, name)) : map_list (self, tree);
+    bool complete = true;
+    json_t *list = name ? json_pack ("[o]", s_declared (tree, name)) : map_list (self, tree, &complete);
     json_decref (tree);
+    if (!complete)
+        tool_warn (self, "a member did not answer, so sizes are unknown and maps may be missing");
     size_t index;
     if (self->json) {
         json_t *answer = json_array ();

@@ -77,7 +77,7 @@ s_discover_maps (mirror_t *self, bool first)
                    "cannot list the source's maps: %s; name the maps after the target, or grant this "
                    "user the monitor permission",
                    zgrid_client_error (self->tool->client));
-    json_t *list = map_list (self->tool, tree);
+    json_t *list = map_list (self->tool, tree, NULL);
     bool good = true;
     json_array_foreach (list, index, map)
     {

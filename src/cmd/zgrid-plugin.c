@@ -13,7 +13,7 @@
 
 typedef struct {
     const char *name, *unit;
-    double value;
+    double value;                                 // NAN if it is unknown
     char warning[RANGE_MAX], critical[RANGE_MAX]; // As given; empty: none
 } s_figure_t;
 
@@ -93,7 +93,7 @@ s_read_limits (const tool_t *self, s_figure_t *figures, const char *text, bool c
 //  ------------------------------------------------------------------------------------------------
 //  Figures
 
-//  The resident memory of the largest member that answers.
+//  The resident memory of the largest member that answers, or NAN if none does.
 static double
 s_memory (const tool_t *tool, json_t *tree)
 {
@@ -111,7 +111,7 @@ s_memory (const tool_t *tool, json_t *tree)
         json_decref (process);
     }
     member_clients_end (&clients);
-    return (double) most;
+    return most ? (double) most : NAN;
 }
 
 static double
@@ -121,7 +121,25 @@ s_members (json_t *tree)
     json_t *member;
     json_array_foreach (json_object_get (tree, "members"), index, member)
         up += strcmp (cluster_text (member, "status"), "UP") == 0;
-    return (double) up;
+    return json_object_get (tree, "members") ? (double) up : NAN;
+}
+
+static double
+s_number (json_t *map, const char *name)
+{
+    return json_object_get (map, name) ? (double) cluster_number (map, name) : NAN;
+}
+
+//  The guidelines write an unknown value as U.
+static void
+s_print_figure (const s_figure_t *figure, int decimals)
+{
+    printf (" %s=", figure->name);
+    if (isnan (figure->value))
+        putchar ('U');
+    else
+        printf ("%.*f%s", decimals, figure->value, figure->unit);
+    printf (";%s;%s", figure->warning, figure->critical);
 }
 
 //  Requests fail now, or would after the next step: somebody has to get up.
@@ -164,19 +182,20 @@ plugin_judge (tool_t *self, json_t *tree, double took_ms, const json_t *faults)
         return PLUGIN_UNKNOWN;
     json_t *health = cluster_health (tree);
     figures[S_MEMBERS].value = s_members (tree);
-    figures[S_SHORT].value = (double) cluster_number (health, "under_replicated");
-    figures[S_LOST].value = (double) cluster_number (health, "lost");
+    figures[S_SHORT].value = s_number (health, "under_replicated");
+    figures[S_LOST].value = s_number (health, "lost");
     figures[S_MEMORY].value = s_memory (self, tree);
     figures[S_ANSWER].value = took_ms;
     int state = s_is_grave (tree) ? PLUGIN_CRITICAL : json_array_size (faults) ? PLUGIN_WARNING : PLUGIN_OK;
-    const char *past[S_FIGURES];
+    const s_figure_t *past[S_FIGURES];
     size_t count = 0, index;
     for (int at = 0; at < S_FIGURES; at++) {
         const s_figure_t *figure = &figures[at];
-        bool critical = s_is_past (figure->critical, figure->value);
-        if (!critical && !s_is_past (figure->warning, figure->value))
+        bool unchecked = isnan (figure->value) && (*figure->warning || *figure->critical);
+        bool critical = !unchecked && s_is_past (figure->critical, figure->value);
+        if (!unchecked && !critical && !s_is_past (figure->warning, figure->value))
             continue;
-        past[count++] = figure->name;
+        past[count++] = figure;
         state = critical ? PLUGIN_CRITICAL : state == PLUGIN_OK ? PLUGIN_WARNING : state;
     }
     printf ("ZGRID %s - ", (const char *[]) { "OK", "WARNING", "CRITICAL" }[state]);
@@ -188,11 +207,11 @@ plugin_judge (tool_t *self, json_t *tree, double took_ms, const json_t *faults)
         s_print_text (json_string_value (fault));
     }
     for (size_t at = 0; at < count; at++)
-        printf ("%s%s is outside its threshold", at || json_array_size (faults) ? "; " : "", past[at]);
+        printf ("%s%s is %s", at || json_array_size (faults) ? "; " : "", past[at]->name,
+                isnan (past[at]->value) ? "unknown" : "outside its threshold");
     fputs (state == PLUGIN_OK ? "healthy |" : " |", stdout);
     for (int at = 0; at < S_FIGURES; at++)
-        printf (" %s=%.*f%s;%s;%s", figures[at].name, at == S_ANSWER ? 1 : 0, figures[at].value,
-                figures[at].unit, figures[at].warning, figures[at].critical);
+        s_print_figure (&figures[at], at == S_ANSWER ? 1 : 0);
     putchar ('\n');
     return state;
 }

@@ -29,6 +29,7 @@ typedef struct {
     uint64_t bytes, entries, key_max, value_max;
     uint64_t used_bytes, used_entries, evicted;
     bool evicts;
+    bool unanswered; // A member's statistics are missing from the sums
 } s_capacity_t;
 
 //  ------------------------------------------------------------------------------------------------
@@ -192,6 +193,7 @@ s_add_member (s_capacity_t *self, zgrid_client_t *client)
     self->used_entries += (uint64_t) cluster_number (stats, "entries");
     self->evicted += (uint64_t) cluster_number (stats, "evicted");
     self->evicts = self->evicts || cluster_number (stats, "evicting");
+    self->unanswered = self->unanswered || !stats;
     json_decref (stats);
     json_decref (hello);
 }
@@ -245,7 +247,7 @@ s_check_permission (const tool_t *tool)
 static bool
 s_is_cluster_empty (const tool_t *tool, json_t *cluster)
 {
-    json_t *maps = map_list (tool, cluster), *map;
+    json_t *maps = map_list (tool, cluster, NULL), *map;
     uint64_t sum = 0;
     size_t index;
     json_array_foreach (maps, index, map)
@@ -395,6 +397,7 @@ restore_check (tool_t *tool, restore_plan_t *plan)
     plan->value_max = capacity.value_max;
     capacity.evicts = capacity.evicts || evicts;
     plan->evictions_before = capacity.evicted;
+    plan->evictions_unknown = capacity.unanswered;
     return s_check_room (tool, plan, &contents, capacity) ? EXIT_DONE : EXIT_REFUSED;
 }
 
@@ -426,7 +429,11 @@ restore_remedy (int status)
 void
 restore_count_evictions (tool_t *tool, restore_plan_t *plan)
 {
-    plan->evicted = s_left (s_capacity (tool, plan->cluster).evicted, plan->evictions_before);
+    s_capacity_t capacity = s_capacity (tool, plan->cluster);
+    if (plan->evictions_unknown || capacity.unanswered)
+        tool_warn (tool, "cannot tell whether entries were evicted, because a member sent no statistics");
+    else
+        plan->evicted = s_left (capacity.evicted, plan->evictions_before);
 }
 
 int

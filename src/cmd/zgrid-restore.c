@@ -468,12 +468,11 @@ static bool
 s_look (restore_t *self, int *code)
 {
     json_t *tree = cluster_read (self->tool, code);
-    json_int_t partitions = tree ? cluster_number (tree, "partitions") : 0;
-    self->level = tree ? (unsigned) cluster_number (tree, "level") : 0;
-    json_decref (tree);
-    if (partitions < 1 || partitions > SLOT_COUNT)
+    if (!tree)
         return false;
-    self->partitions = (uint32_t) partitions;
+    self->partitions = (uint32_t) cluster_number (tree, "partitions");
+    self->level = (unsigned) cluster_number (tree, "level");
+    json_decref (tree);
     self->keys = archive_keys (self->partitions);
     self->batches = calloc (self->partitions, sizeof *self->batches);
     return (self->keys && self->batches) || s_fail (self, ZGRID_NOMEM, NULL);
@@ -492,8 +491,14 @@ s_abort (restore_t *self)
         return code;
     if (entry.value.size == 0)
         return EXIT_DONE;
-    json_t *tree = cluster_read (self->tool, &code), *list = tree ? map_list (self->tool, tree) : NULL, *map;
+    json_t *tree = cluster_read (self->tool, &code), *map;
+    if (!tree)
+        return code;
+    bool complete;
+    json_t *list = map_list (self->tool, tree, &complete);
     json_decref (tree);
+    if (!list)
+        return tool_fail (self->tool, ZGRID_NOMEM, NULL);
     size_t index;
     json_array_foreach (list, index, map)
     {
@@ -502,7 +507,11 @@ s_abort (restore_t *self)
             s_fail (self, status, NULL);
     }
     json_decref (list);
-    return list && !self->failed && s_order (self, "end", NULL, &entry) ? EXIT_DONE : code;
+    uint64_t left = 0;
+    if (!complete && !self->failed && s_count (self, &left) && left)
+        tool_complain (self->tool, "restored entries are left, because a member did not list its maps; fix "
+                                   "what `zgrid check` reports, and rerun this command");
+    return !self->failed && !left && s_order (self, "end", NULL, &entry) ? EXIT_DONE : code;
 }
 
 //  A backup of one map must be restored as such, or it would pass for the whole cluster.
@@ -515,6 +524,17 @@ s_check_scope (const restore_t *self)
         return true;
     return tool_reject (tool, "%s contains only the map %.*s; restore it with --map %.*s", self->folder,
                         (int) map.size, (const char *) map.data, (int) map.size, (const char *) map.data);
+}
+
+//  Earlier releases wrote a backup without partitions if the member that they asked was starting.
+static bool
+s_has_partitions (const restore_t *self)
+{
+    return self->manifest.partitions > 0
+           || tool_reject (self->tool,
+                           "%s holds no data, because it was made while the cluster was starting; restore "
+                           "another backup",
+                           self->folder);
 }
 
 //  Nothing is changed before the whole backup has been read and compared with the cluster.
@@ -557,7 +577,8 @@ command_restore (tool_t *tool)
             s_wait_until_served (self);
     } else {
         self->folder = tool->operands[0];
-        if (archive_open (tool, self->folder, &self->manifest, &file) && s_check_scope (self))
+        if (archive_open (tool, self->folder, &self->manifest, &file) && s_has_partitions (self)
+            && s_check_scope (self))
             code = s_check_and_restore (self);
     }
     s_clear (self);

@@ -15,6 +15,7 @@ typedef struct {
     bool idles;       // A map deletes idle entries, so entries may disappear during the restore
     uint64_t value_max; // Of the cluster
     uint64_t evictions_before, evicted;
+    bool evictions_unknown; // A member is missing from evictions_before
 } restore_plan_t;
 
 //  zgrid-restore-plan.c: verifies the backup, and checks that the cluster can take it. It changes nothing,

@@ -55,7 +55,9 @@ target_open (copy_target_t *self, zgrid_client_t *client, copy_error_t *error)
     self->value_max = (uint64_t) cluster_number (hello, "value_max");
     self->collections = (collections_writer_t) { .client = client, .value_max = self->value_max };
     json_decref (hello);
-    return true;
+    return (self->key_max && self->value_max)
+           || copy_fail (error, ZGRID_WRONGTYPE,
+                         "the target's reply to HELLO does not state its size limits");
 }
 
 void

@@ -44,6 +44,8 @@ s_request (zgrid_client_t *client, s_moment_t *moment)
     moment->at = progress_now ();
     json_t *process = all_stats_request (client, "process", &entry) == ZGRID_OK ? tree_to_json (entry.value)
                                                                                 : NULL;
+    if (!process)
+        return false;
     moment->cpu_ms = (uint64_t) (cluster_number (process, "cpu_user_ms")
                                  + cluster_number (process, "cpu_system_ms"));
     moment->rss_bytes = (uint64_t) cluster_number (process, "rss_bytes");

@@ -19,6 +19,10 @@ command_whoami (tool_t *self)
     if (status != ZGRID_OK)
         return tool_fail_client (self, status);
     json_t *tree = entry.has_value ? tree_to_json (entry.value) : NULL;
+    if (!json_is_object (tree)) {
+        json_decref (tree);
+        return tool_report (self, ZGRID_WRONGTYPE, "invalid reply to HELLO: expected a map");
+    }
     const char *user = json_string_value (json_object_get (tree, "user"));
     const char *rights = json_string_value (json_object_get (tree, "rights"));
     const char *name = cluster_text (tree, "name");

@@ -372,10 +372,12 @@ s_watch (s_watcher_t *self)
                   && (!tool->values || tool->operand_count);
     //  Scripts rely on the fields and the filter of published events, which a watch does not have. A user who
     //  may not read the cluster's state gets a watch.
-    int status;
+    int status = ZGRID_OK;
     if (self->plain && !tool->operand_count
         && s_publishes_events (tool, cluster_fetch (tool->client, tool->map, NULL, &status)))
         return s_follow_events (tool);
+    if (tool_exit_code (status) == EXIT_UNREACHABLE)
+        return tool_fail_client (tool, status);
     status = zgrid_watch_new (&self->watch, tool->client, tool->map, &self->options);
     if (self->plain && (status == ZGRID_BADOP || status == ZGRID_NOT_IN_AP_MODE))
         return s_fall_back (tool);
