@@ -229,7 +229,8 @@ node_prepare_gateway (zgrid_node_t *self, uint32_t index, gateway_host_args_t *a
         .denials = node_denials (self),
         .password_inproc = node_passwords (self),
         .status = &self->gateway_status[index],
-        .waiting = &self->waiting
+        .waiting = &self->waiting,
+        .lease = &self->lease
     };
     if (*endpoint && index > 0)
         args->config.port = endpoint_port (self->gateway_endpoint);

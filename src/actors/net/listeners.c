@@ -28,13 +28,19 @@ listeners_open (listeners_t *self, poll_source_t *source)
 }
 
 void
-listeners_close (listeners_t *self)
+listeners_drop_sockets (listeners_t *self)
 {
-    poll_watch_remove (self->watches);
     for (; self->count; self->count--) {
         poll_watch_remove (&self->watches[self->count]);
         local_socket_close (self->watches[self->count].fd);
     }
+}
+
+void
+listeners_close (listeners_t *self)
+{
+    poll_watch_remove (self->watches);
+    listeners_drop_sockets (self);
     if (self->spare >= 0)
         close (self->spare);
     self->spare = -1;

@@ -33,6 +33,10 @@ listeners_open (listeners_t *self, poll_source_t *source);
 void
 listeners_close (listeners_t *self);
 
+//  Closes the listening sockets. Connections still arrive through the queue.
+void
+listeners_drop_sockets (listeners_t *self);
+
 //  Takes over a listening socket. False: it has been closed, see why.
 bool
 listeners_adopt (listeners_t *self, int fd, const char **why);

@@ -16,20 +16,32 @@
 #include "host/files.h"
 #include "host/resolver.h"
 
+//  Closes the socket without changing errno, and returns -1.
 static int
-s_bind (const struct sockaddr *address, socklen_t size, int backlog)
+s_fail (int fd)
+{
+    int error = errno;
+    close (fd);
+    errno = error;
+    return -1;
+}
+
+int
+tcp_bind (const struct sockaddr *address, socklen_t size)
 {
     int on = 1;
     int fd = socket (address->sa_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
     if (fd < 0)
         return -1;
     setsockopt (fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on);
-    if (bind (fd, address, size) == 0 && listen (fd, backlog) == 0)
-        return fd;
-    int error = errno;
-    close (fd);
-    errno = error;
-    return -1;
+    return bind (fd, address, size) == 0 ? fd : s_fail (fd);
+}
+
+static int
+s_bind (const struct sockaddr *address, socklen_t size, int backlog)
+{
+    int fd = tcp_bind (address, size);
+    return fd < 0 || listen (fd, backlog) == 0 ? fd : s_fail (fd);
 }
 
 //  At the first address of a network interface, IPv4 before IPv6.

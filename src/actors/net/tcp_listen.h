@@ -3,6 +3,8 @@
 #ifndef TCP_LISTEN_H_INCLUDED
 #define TCP_LISTEN_H_INCLUDED
 
+#include <sys/socket.h>
+
 #include "base/endpoint.h"
 
 #define TCP_NAME_MAX (ENDPOINT_HOST_MAX + 16)
@@ -11,6 +13,11 @@
 //  interface. -1: failed, see `why`.
 int
     tcp_listen (const char *endpoint, int backlog, const char **why);
+
+//  Binds a non-blocking socket without listening, so the port refuses connections. Returns -1 and sets errno
+//  on failure.
+int
+    tcp_bind (const struct sockaddr *address, socklen_t size);
 
 //  "address:port" of either end of a connection, or of a listener.
 void

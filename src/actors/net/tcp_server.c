@@ -3,9 +3,11 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "tcp_server.h"
 
+#include <errno.h>
 #include <net/if.h>
 #include <stdio.h>
 #include <sys/socket.h>
+#include <unistd.h>
 
 #include "host/files.h"
 #include "base/mem.h"
@@ -40,6 +42,10 @@ struct tcp_server {
     LIST_HEAD (, conn) all, paused;
     char endpoint[TCP_NAME_MAX + 8];
     uint16_t port;
+    struct sockaddr_storage address; // Of the endpoint
+    socklen_t address_size;          // 0: there is no endpoint, or the server is closed
+    int backlog;
+    int reserved; // Holds the port while the server does not listen; -1: none
 };
 
 //  ------------------------------------------------------------------------------------------------
@@ -67,6 +73,10 @@ s_bind (tcp_server_t *self, const char *endpoint, int backlog, buf_t *why)
     if (fd < 0 || !listeners_adopt (&self->base.listeners, fd, &fault))
         return text_fail (why, "%s: %s", endpoint, fault);
     self->port = files_port (fd);
+    self->backlog = backlog;
+    self->address_size = sizeof self->address;
+    if (getsockname (fd, (struct sockaddr *) &self->address, &self->address_size) != 0)
+        return text_fail (why, "%s: %s", endpoint, strerror (errno));
     snprintf (self->endpoint, sizeof self->endpoint, "%.*s:%u", (int) (strrchr (endpoint, ':') - endpoint),
               endpoint, (unsigned) self->port);
     return true;
@@ -128,6 +138,8 @@ tcp_server_destroy (tcp_server_t **self_p)
     while (!LIST_EMPTY (&self->all))
         s_end (self, LIST_FIRST (&self->all));
     server_close (&self->base);
+    if (self->reserved >= 0)
+        close (self->reserved);
     mem_free (self);
     *self_p = NULL;
 }
@@ -178,6 +190,27 @@ tcp_server_open (tcp_server_t *self, void *service)
     listeners_pause (&self->base.listeners, false);
 }
 
+//  A socket that is bound but does not listen makes the kernel refuse connections, and keeps it from giving
+//  the port to an outgoing one.
+const char *
+tcp_server_listen (tcp_server_t *self, bool listens)
+{
+    listeners_t *listeners = &self->base.listeners;
+    if (!self->address_size || listens == (listeners->count > 0))
+        return NULL;
+    listeners_drop_sockets (listeners);
+    if (self->reserved < 0)
+        self->reserved = tcp_bind ((const struct sockaddr *) &self->address, self->address_size);
+    if (!listens)
+        return NULL;
+    if (self->reserved < 0 || listen (self->reserved, self->backlog) != 0)
+        return strerror (errno);
+    const char *why = NULL;
+    listeners_adopt (listeners, self->reserved, &why);
+    self->reserved = -1;
+    return why;
+}
+
 static void
 s_wait_for (tcp_server_t *self, tcp_conn_t *conn, uint32_t events)
 {
@@ -192,6 +225,7 @@ void
 tcp_server_close (tcp_server_t *self)
 {
     listeners_close (&self->base.listeners);
+    self->address_size = 0;
     for (tcp_conn_t *conn = LIST_FIRST (&self->all); conn; conn = LIST_NEXT (conn, all)) {
         conn->ended = true;
         s_wait_for (self, conn, conn->base.watch.wanted & EPOLLOUT);
@@ -275,6 +309,7 @@ tcp_server_new (const tcp_protocol_t *protocol, const tcp_server_config_t *confi
         return NULL;
     }
     self->protocol = protocol;
+    self->reserved = -1;
     self->shared = config->shared;
     self->clients = config->clients ? config->clients : &self->own_clients;
     self->most = s_most (config->clients_max);

@@ -36,7 +36,7 @@ typedef struct {
     bytes_t (*output) (const void *connection);
     void (*wrote) (void *connection, size_t size);
     tcp_end_t (*end) (const void *connection);
-    //  True if it ends because of invalid input, more of which may be arriving.
+    //  True if it ends after an error, while more input may be arriving.
     bool (*refused) (const void *connection);
     //  False: stop reading from all connections for now.
     bool (*has_room) (const void *service);
@@ -92,6 +92,10 @@ poll_source_t *
 //  Starts accepting connections for that service, which must outlive the server.
 void
     tcp_server_open (tcp_server_t *self, void *service);
+//  Makes the endpoint of an open server refuse new connections, or accept them again. Existing connections
+//  and those that the router passes on are not affected. Returns NULL, or the reason why it cannot listen yet.
+const char *
+    tcp_server_listen (tcp_server_t *self, bool listens);
 //  Stops accepting and reading.
 void
     tcp_server_close (tcp_server_t *self);

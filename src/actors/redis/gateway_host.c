@@ -39,6 +39,8 @@ struct gateway_host {
     char reason[WAIT_TEXT_MAX];
     uint64_t grace_until;
     char host[VIEW_HOST_MAX + 1];
+    const lease_t *lease;
+    bool cannot_listen; // That has been logged
     bool open;
     bool stopping;
 };
@@ -188,6 +190,22 @@ gateway_host_set_view (gateway_host_t *self, view_t **view_p)
     self->open = true;
 }
 
+//  Sends clients elsewhere while the member has no quorum. Returns the milliseconds until the next call.
+static uint64_t
+s_follow_lease (gateway_host_t *self, uint64_t now)
+{
+    if (!self->lease || self->waiting || !self->open)
+        return UINT64_MAX;
+    gateway_set_isolated (self->gateway, lease_is_isolated (self->lease, now));
+    const char *why = tcp_server_listen (self->server, gateway_wants_clients (self->gateway));
+    if (why && !self->cannot_listen && self->logger.line) {
+        const char *const pairs[] = { "endpoint", tcp_server_endpoint (self->server), "why", why, NULL };
+        self->logger.line (self->logger.arg, LOG_FN_ERROR, "cannot reopen the Redis port; retrying", pairs);
+    }
+    self->cannot_listen = why != NULL;
+    return why ? LEASE_ISOLATION_POLL_MS : lease_isolation_wait (self->lease, now);
+}
+
 static bool
 s_receive_script (gateway_host_t *self)
 {
@@ -218,6 +236,7 @@ gateway_host_receive (gateway_host_t *self, size_t which, uint64_t now)
     }
     if (self->users) // The users may have been reloaded through another router
         proofs_turn (self->users);
+    (void) s_follow_lease (self, now); // The quorum may have returned since the last turn
     tcp_server_read (self->server, now);
     return false;
 }
@@ -296,6 +315,7 @@ gateway_host_new (const gateway_host_args_t *given, const gateway_host_port_t *r
         self->audit = given->audit;
         self->denials = given->denials;
         self->waiting = given->waiting;
+        self->lease = given->lease;
         self->grace_until = actor_boot () + S_GRACE_MS;
         if (!s_make (self, given, why))
             gateway_host_destroy (&self);
@@ -375,7 +395,7 @@ gateway_host_turn (gateway_host_t *self, uint64_t now)
 {
     if (self->users)
         proofs_turn (self->users);
-    uint64_t grace = s_report_waiting (self, now), next = UINT64_MAX;
+    uint64_t grace = sooner (s_report_waiting (self, now), s_follow_lease (self, now)), next = UINT64_MAX;
     bool told = true;
     for (int round = 0; round < S_ROUNDS && told; round++) {
         for (int step = 0; step < S_STEPS && told; step++) {

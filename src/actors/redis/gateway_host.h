@@ -10,6 +10,7 @@
 #include "actors/runtime/log_fn.h"
 #include "actors/net/tcp_server.h"
 #include "actors/runtime/wait_reason.h"
+#include "cluster/lease.h"
 #include "host/keyring.h"
 #include "redis/gateway.h"
 
@@ -33,6 +34,7 @@ typedef struct {
     const char *script_inproc; // script_actor.h; NULL: there is none. Must be bound before the start
     gateway_status_t *status;  // Must outlive the actor
     wait_reason_t *waiting; // Why the node does not serve yet; NULL: clients wait for the first view
+    const lease_t *lease; // Must outlive the actor; NULL: the member is never isolated
     audit_log_t *audit; // NULL: actions are not logged
 } gateway_host_args_t;
 

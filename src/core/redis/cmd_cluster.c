@@ -312,6 +312,7 @@ cmd_cluster_info (redis_request_t *request)
         size += view->members[at].actors > 0;
     if (!view)
         assigned = SLOT_COUNT;
+    bool is_ok = assigned == SLOT_COUNT && !gateway->isolated;
     char text[600];
     unsigned long long epoch = view ? view->version : 0;
     int length = snprintf (text, sizeof text,
@@ -320,7 +321,7 @@ cmd_cluster_info (redis_request_t *request)
                            "cluster_size:%u\r\ncluster_current_epoch:%llu\r\ncluster_my_epoch:%llu\r\n"
                            "cluster_stats_messages_sent:0\r\ncluster_stats_messages_received:0\r\n"
                            "total_cluster_links_buffer_limit_exceeded:0\r\n",
-                           assigned == SLOT_COUNT ? "ok" : "fail", assigned, assigned - suspect, suspect,
+                           is_ok ? "ok" : "fail", assigned, assigned - suspect, suspect,
                            SLOT_COUNT - assigned, known, size, epoch, epoch);
     resp_write_verbatim (request_writer (request), "txt", bytes_of (text, (size_t) length));
     request_done (request);

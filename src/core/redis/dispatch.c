@@ -5,6 +5,7 @@
 
 #include "cluster_redirect.h"
 #include "gateway_impl.h"
+#include "isolation.h"
 #include "transaction.h"
 #include "base/endpoint.h"
 #include "base/mem.h"
@@ -252,7 +253,8 @@ s_may (redis_request_t *request, const command_t *command, const command_t *inne
     else if (s_has_long (request))
         request_fail_long (request);
     else
-        return s_is_allowed (request) && cluster_check (request);
+        return s_is_allowed (request) && (!request->gateway->isolated || isolation_check (request))
+               && cluster_check (request);
     return false;
 }
 

@@ -4,6 +4,7 @@
 
 #include "base/mem.h"
 #include "gateway_impl.h"
+#include "isolation.h"
 
 #define S_SAMPLE_MS 1000    // For the instantaneous rates in INFO
 #define S_MEMORY_STEPS 1024 // A gateway reports its memory when that changes by this fraction of the limit
@@ -211,6 +212,20 @@ void
 gateway_set_waiting (gateway_t *self, const char *reason)
 {
     self->waiting = reason;
+}
+
+void
+gateway_set_isolated (gateway_t *self, bool isolated)
+{
+    if (isolated && !self->isolated)
+        isolation_begin (self);
+    self->isolated = isolated;
+}
+
+bool
+gateway_wants_clients (const gateway_t *self)
+{
+    return !self->isolated || isolation_has_ap_maps (self);
 }
 
 void

@@ -142,6 +142,14 @@ gateway_set_view (gateway_t *self, view_t **view_p);
 void
 gateway_set_waiting (gateway_t *self, const char *reason);
 
+//  While the member has no quorum (lease_is_isolated), the gateway sends its clients elsewhere.
+void
+gateway_set_isolated (gateway_t *self, bool isolated);
+
+//  False if a new client could do nothing here, because the member is isolated and there are no AP maps.
+bool
+gateway_wants_clients (const gateway_t *self);
+
 //  Replaces endpoint_host, port and cluster_port of gateway_config_t, which are known only when the storage
 //  actors have started. The host is not copied.
 void

@@ -115,6 +115,7 @@ struct gateway {
     timestamps_t moment;
     view_t *view;
     const char *waiting; // See gateway_set_waiting
+    bool isolated;       // See gateway_set_isolated
     upstream_t *upstream;
     commits_t *commits;
     subscriptions_t *subscriptions;
@@ -160,7 +161,7 @@ typedef enum {
     CONNECTION_BEHIND,  // The next command waits until all earlier ones are answered
     CONNECTION_PAUSED,  // The next command waits for the end of CLIENT PAUSE
     CONNECTION_CLOSING, // To be closed when all replies are written
-    CONNECTION_REFUSED, // The same, because of invalid input, more of which may be arriving
+    CONNECTION_REFUSED, // The same after an error, while more input may be arriving
     CONNECTION_DEAD     // To be closed at once
 } redis_connection_state_t;
 
@@ -274,6 +275,9 @@ request_free_spares (gateway_t *gateway);
 //  Executes the queued reads.
 void
 request_flush_reads (gateway_t *gateway);
+//  Sends an error and then closes the connection, without executing any later command.
+void
+request_fail_and_close (redis_request_t *request, const char *text);
 //  Sends the error for a command that the user may not execute.
 void
 request_refuse (redis_request_t *request, acl_verdict_t verdict);

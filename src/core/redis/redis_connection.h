@@ -61,7 +61,7 @@ typedef enum { REDIS_CONNECTION_OPEN, REDIS_CONNECTION_LAST, REDIS_CONNECTION_DE
 //  REDIS_CONNECTION_LAST: close it when all output is written. REDIS_CONNECTION_DEAD: close it now.
 redis_connection_end_t
     redis_connection_end (const redis_connection_t *self);
-//  True if it ends because of invalid input, more of which may be arriving.
+//  True if it ends after an error, while more input may be arriving.
 bool
     redis_connection_refused (const redis_connection_t *self);
 

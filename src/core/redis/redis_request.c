@@ -7,6 +7,7 @@
 #include "transaction.h"
 #include "far_expiry.h"
 #include "gateway_impl.h"
+#include "isolation.h"
 
 #define S_COPY_MAX (8u << 20) // Estimated bytes of values read at a time
 #define S_SHOWN 128           // Bytes of an argument quoted in an error
@@ -378,6 +379,13 @@ request_fail (redis_request_t *request, const char *text)
     return false;
 }
 
+void
+request_fail_and_close (redis_request_t *request, const char *text)
+{
+    redis_connection_close (request->connection, CONNECTION_REFUSED);
+    request_fail (request, text);
+}
+
 bool
 request_fail_syntax (redis_request_t *request)
 {
@@ -453,6 +461,11 @@ request_fail_status (redis_request_t *request, const reply_t *reply)
     char text[WIRE_ERROR_MAX];
     if (reply_found_collection (reply)) {
         request_fail (request, REDIS_WRONG_TYPE);
+        return;
+    }
+    //  The command began before the member counted as isolated. After MAYBE, the next one is refused.
+    if (request->gateway->isolated && reply->status == ZGRID_TIMEOUT) {
+        isolation_refuse (request);
         return;
     }
     wire_reply_text (reply, text);

@@ -1,0 +1,85 @@
+//  isolation: see isolation.h.
+//  SPDX-License-Identifier: MPL-2.0
+#include "isolation.h"
+
+#include "gateway_impl.h"
+
+#define S_ERROR "CLUSTERDOWN This member cannot reach a quorum; connect to another member"
+
+static bool
+s_is (const command_t *command, const char *name)
+{
+    return strcmp (command->name, name) == 0;
+}
+
+static bool
+s_is_waiting (const redis_connection_t *connection)
+{
+    for (const redis_request_t *request = connection->first; request; request = request->next)
+        if (request->command && s_is (request->command, "DM.LOCK") && !request_is_done (request))
+            return true;
+    return connection->blocked || redis_connection_is_subscribed (connection);
+}
+
+//  These connections get no error reply, because some workers exit on one instead of reconnecting.
+void
+isolation_begin (gateway_t *gateway)
+{
+    redis_connection_t *connection;
+    TAILQ_FOREACH (connection, &gateway->connections, list)
+        if (s_is_waiting (connection))
+            redis_connection_close (connection, CONNECTION_DEAD);
+}
+
+bool
+isolation_has_ap_maps (const gateway_t *gateway)
+{
+    for (uint32_t at = 0; gateway->view && at < gateway->view->maps_count; at++)
+        if (gateway->view->maps[at].mode == MAP_AP)
+            return true;
+    return false;
+}
+
+//  Olric's commands name their map in an argument.
+static bool
+s_uses_cp_map (const redis_request_t *request)
+{
+    const command_t *command = request->command;
+    const view_t *view = request->gateway->view;
+    bytes_t map = strcmp (command->group, "olric") != 0 ? request_map (request)
+                                                        : request->args[s_is (command, "DM.SCAN") ? 2 : 1];
+    return !view || view_map (view, map)->mode == MAP_CP;
+}
+
+static bool
+s_needs_quorum (const redis_request_t *request)
+{
+    const command_t *command = request->command;
+    //  Messages would reach, and come from, only the clients of this member.
+    if (command->rights & (RIGHT_SUBSCRIBE | RIGHT_PUBLISH))
+        return true;
+    //  A cluster client that gets this member's outdated topology does not ask any other member.
+    if (s_is (command, "CLUSTER|SLOTS") || s_is (command, "CLUSTER|SHARDS"))
+        return !isolation_has_ap_maps (request->gateway);
+    bool uses_map = command->rights & (RIGHT_READ | RIGHT_WRITE | RIGHT_LOCK)
+                    || command->flags & COMMAND_MOVABLEKEYS || s_is (command, "EXEC");
+    return uses_map && s_uses_cp_map (request);
+}
+
+bool
+isolation_check (redis_request_t *request)
+{
+    //  Load balancers and connection pools use PING as their health check.
+    if (s_is (request->command, "PING") && !isolation_has_ap_maps (request->gateway))
+        return request_fail (request, S_ERROR);
+    if (!s_needs_quorum (request))
+        return true;
+    isolation_refuse (request);
+    return false;
+}
+
+void
+isolation_refuse (redis_request_t *request)
+{
+    request_fail_and_close (request, S_ERROR);
+}
