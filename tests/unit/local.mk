@@ -122,6 +122,7 @@ CORE_TESTS += tests/unit/redis/check_keyspace_event
 CORE_TESTS += tests/unit/redis/check_pause
 CORE_TESTS += tests/unit/redis/check_prefix_table
 CORE_TESTS += tests/unit/redis/check_redis_connection
+CORE_TESTS += tests/unit/redis/check_refusals
 CORE_TESTS += tests/unit/redis/check_resp_parser
 CORE_TESTS += tests/unit/redis/check_resp_writer
 CORE_TESTS += tests/unit/redis/check_script_text

@@ -93,7 +93,7 @@ poll_source_t *
 void
     tcp_server_open (tcp_server_t *self, void *service);
 //  Makes the endpoint of an open server refuse new connections, or accept them again. Existing connections
-//  and those that the router passes on are not affected. Returns NULL, or the reason why it cannot listen yet.
+//  and those that the router passes on are not affected. Returns NULL, or why it cannot listen yet.
 const char *
     tcp_server_listen (tcp_server_t *self, bool listens);
 //  Stops accepting and reading.

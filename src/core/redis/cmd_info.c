@@ -237,7 +237,8 @@ s_send (redis_request_t *request, const s_info_t *info)
     record.value = value_bytes (bytes_str ("storage"));
     if (info->sections & 1u << INFO_persistence && !request_send (request, &record, s_reply, S_DISK))
         return false;
-    return !(info->sections & 1u << INFO_keyspace)
+    //  Counting keys needs the other members.
+    return !(info->sections & 1u << INFO_keyspace) || request_gateway (request)->isolated
            || s_request_sizes (request, s_databases (request_gateway (request), request_count (request) > 1),
                                0);
 }

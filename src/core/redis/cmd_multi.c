@@ -48,6 +48,9 @@ cmd_exec (redis_request_t *request)
     else if (multi->broken) {
         multi_clear (multi);
         request_fail (request, "EXECABORT Transaction discarded because of previous errors.");
+    } else if (multi->unguarded) {
+        multi_clear (multi);
+        request_fail (request, "EXECABORT Transaction discarded because of: WATCH had failed");
     } else if ((fault = multi_plan (multi, &culprit))) {
         multi_clear (multi);
         snprintf (text, sizeof text, "EXECABORT Transaction discarded because of: %s %s", culprit->name,
@@ -66,6 +69,7 @@ s_version_read (redis_request_t *request, const reply_t *reply, uint64_t mark)
 {
     multi_t *multi = &request_connection (request)->multi;
     if (reply->status != ZGRID_OK && reply->status != ZGRID_NOTFOUND) {
+        multi_note_failed_watch (multi, buf_bytes (&multi->watched[mark].key));
         multi_unwatch_unknown (multi);
         request_fail_status (request, reply);
         return;
@@ -90,6 +94,7 @@ cmd_watch (redis_request_t *request)
     const char *why = multi_watch (multi, connection->database, request->args + 1, count, &limits);
     if (why) {
         request_gateway (request)->stats.transactions_refused++;
+        multi_note_failed_watch (multi, request_arg (request, 1));
         request_fail (request, why);
         return;
     }
@@ -102,6 +107,7 @@ cmd_watch (redis_request_t *request)
                                   .has_key = true,
                                   .options = &options };
         if (!request_send (request, &record, s_version_read, at)) {
+            multi_note_failed_watch (multi, record.key);
             multi_unwatch_unknown (multi);
             return;
         }

@@ -30,10 +30,13 @@ s_confirm (redis_request_t *request, uint32_t database, bool fresh)
 static void
 s_on_reply (redis_request_t *request, const reply_t *reply, uint64_t database)
 {
-    if (reply->status == ZGRID_OK)
+    if (reply->status == ZGRID_OK) {
         s_confirm (request, (uint32_t) database, true);
-    else
-        request_fail_status (request, reply);
+        return;
+    }
+    //  The SELECT or CLIENT TRACKING has taken effect, but its client is told that it has failed.
+    redis_connection_close (request_connection (request), CONNECTION_REFUSED);
+    request_fail_status (request, reply);
 }
 
 //  Has the map of the database tell of its changes, and replies OK. Permission to read the map is enough. A

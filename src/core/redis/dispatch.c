@@ -203,10 +203,11 @@ s_is_allowed (redis_request_t *request)
 }
 
 //  Of the commands that Redis allows while it loads, these would need the storage actors or other members.
+//  MULTI must succeed, or else the commands after it would run one by one once the member is ready.
 static bool
 s_needs_cluster (const command_t *command)
 {
-    static const char *const s_prefixes[] = { "MULTI",    "WATCH",    "CLIENT|TRACKING", "CONFIG|SET",
+    static const char *const s_prefixes[] = { "EXEC",     "WATCH",    "CLIENT|TRACKING", "CONFIG|SET",
                                               "SLOWLOG|", "LATENCY|", "ACL|LOAD" };
     for (size_t at = 0; at < sizeof s_prefixes / sizeof *s_prefixes; at++)
         if (strncmp (command->name, s_prefixes[at], strlen (s_prefixes[at])) == 0)
@@ -219,8 +220,17 @@ static void
 s_fail_waiting (redis_request_t *request)
 {
     char text[1024];
-    snprintf (text, sizeof text, "LOADING %s", request_gateway (request)->waiting);
-    request_fail (request, text);
+    multi_t *multi = &request_connection (request)->multi;
+    bool aborts = multi->open && s_is_exec (request->command);
+    snprintf (text, sizeof text, "%sLOADING %s", aborts ? "EXECABORT Transaction discarded because of: " : "",
+              request_gateway (request)->waiting);
+    if (aborts)
+        multi_clear (multi);
+    //  The client would cache the results of later reads, and never get an invalidation for them.
+    if (strcmp (request->command->name, "CLIENT|TRACKING") == 0)
+        request_fail_and_close (request, text);
+    else
+        request_fail (request, text);
 }
 
 //  Checks whether the connection may run it. `inner`: command, subcommand or NULL. False: an error was sent.
@@ -258,6 +268,16 @@ s_may (redis_request_t *request, const command_t *command, const command_t *inne
     return false;
 }
 
+//  A transaction must not commit without one of its commands, or without the guard of its WATCH.
+static void
+s_note_refusal (redis_connection_t *self, const command_t *command, const bytes_t *args, uint32_t count)
+{
+    self->multi.broken = self->multi.open;
+    if (!self->multi.open && count > 1 && command && strcmp (command->name, "WATCH") == 0)
+        multi_note_failed_watch (&self->multi, args[1]);
+    tracker_refused (self);
+}
+
 //  Starts a command. Returns RUNNING, or BEHIND or PAUSED if it must wait.
 static redis_connection_state_t
 s_execute (redis_connection_t *self, const bytes_t *args, uint32_t count)
@@ -282,10 +302,9 @@ s_execute (redis_connection_t *self, const bytes_t *args, uint32_t count)
     self->last_command = request->command;
     self->last_command_at = self->gateway->moment.wall;
     request_begin (request);
-    if (!s_may (request, command, inner)) {
-        self->multi.broken = self->multi.open;
-        tracker_refused (self);
-    } else {
+    if (!s_may (request, command, inner))
+        s_note_refusal (self, inner, args, count);
+    else {
         if (self->tracker)
             tracker_begin (request, queues);
         if (queues)

@@ -246,6 +246,17 @@ s_is_same (const user_t *a, const user_t *b)
            && memcmp (&a->key, &b->key, sizeof a->key) == 0;
 }
 
+//  If an unauthenticated connection has sent commands, a MULTI or SELECT among them was refused. The commands
+//  after them must not start to succeed because the default user has lost its password.
+static void
+s_apply_default_user (redis_connection_t *connection)
+{
+    bool was_refused = !connection->authenticated && connection->commands;
+    redis_connection_forget_user (connection);
+    if (was_refused && connection->authenticated)
+        redis_connection_close (connection, CONNECTION_DEAD);
+}
+
 void
 gateway_set_users (gateway_t *self, const users_t *users)
 {
@@ -258,7 +269,7 @@ gateway_set_users (gateway_t *self, const users_t *users)
                              : before == &user_member ? users_guest (users)
                                                       : users_find (users, bytes_str (before->name));
         if (!before)
-            redis_connection_forget_user (connection);
+            s_apply_default_user (connection);
         else if (user && s_is_same (user, before))
             connection->user = user;
         else {

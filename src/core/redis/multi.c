@@ -226,6 +226,19 @@ s_watch (multi_t *self, uint32_t database, bytes_t key)
     return true;
 }
 
+static uint64_t
+s_guard_hash (bytes_t key)
+{
+    return hash_bytes (key) | 1;
+}
+
+void
+multi_note_failed_watch (multi_t *self, bytes_t key)
+{
+    if (!self->unguarded)
+        self->unguarded = s_guard_hash (key);
+}
+
 const char *
 multi_watch (multi_t *self, uint32_t database, const bytes_t *keys, uint32_t count,
              const multi_limits_t *limits)
@@ -248,6 +261,9 @@ multi_watch (multi_t *self, uint32_t database, const bytes_t *keys, uint32_t cou
             multi_unwatch_unknown (self);
             return REDIS_OOM;
         }
+    for (uint32_t at = 0; self->unguarded && at < count; at++)
+        if (s_guard_hash (keys[at]) == self->unguarded)
+            self->unguarded = 0;
     self->slot = slot;
     return NULL;
 }
@@ -285,6 +301,7 @@ multi_unwatch (multi_t *self)
     key_index_clear (&self->watched_index);
     self->watched = NULL;
     self->watched_room = 0;
+    self->unguarded = 0;
 }
 
 void

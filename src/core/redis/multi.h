@@ -42,6 +42,7 @@ typedef struct {
     watched_t *watched;
     uint32_t watched_count, watched_room;
     key_index_t watched_index;
+    uint64_t unguarded;            // Hash of a key whose WATCH has failed, so EXEC must fail too; 0: none
     transaction_t *transaction;    // EXEC is in progress
     struct evaluation *evaluation; // Its sandbox run, if it has one
 } multi_t;
@@ -64,6 +65,10 @@ multi_queue (multi_t *self, const command_t *command, const bytes_t *args, uint3
 const char *
 multi_watch (multi_t *self, uint32_t database, const bytes_t *keys, uint32_t count,
              const multi_limits_t *limits);
+//  Records that a WATCH of this key has failed, which a client that pipelines does not know when it sends
+//  EXEC. A client that watches the same key again is retrying, so multi_watch then forgets the failure.
+void
+multi_note_failed_watch (multi_t *self, bytes_t key);
 //  Removes the keys whose versions did not become known.
 void
 multi_unwatch_unknown (multi_t *self);

@@ -10,6 +10,15 @@ typedef struct {
     uint64_t changes; // users_changes of the gateway
 } s_proof_t;
 
+//  The client has no reason to expect this failure, so later commands may already be on their way. If the
+//  connection is authenticated, they would run as its previous user.
+static void
+s_close_if_authenticated (const redis_request_t *request)
+{
+    if (request->connection->authenticated)
+        redis_connection_close (request->connection, CONNECTION_REFUSED);
+}
+
 //  A redis_reply_fn: the password was checked. The user's line may have changed meanwhile.
 static void
 s_proven (redis_request_t *request, const reply_t *reply, uint64_t mark)
@@ -20,6 +29,8 @@ s_proven (redis_request_t *request, const reply_t *reply, uint64_t mark)
     const user_t *user = reply->status == ZGRID_OK && proof->changes == gateway->users_changes
                              ? users_find (gateway->users, bytes_str (proof->name))
                              : NULL;
+    if (reply->status == ZGRID_OK && !user)
+        s_close_if_authenticated (request);
     proof->then (request, user && user->password ? user : NULL);
 }
 
@@ -53,6 +64,7 @@ proof_check (redis_request_t *request, bytes_t name, bytes_t password, proof_fn 
             then (request, user);
             break;
         case USER_PROOF_BUSY:
+            s_close_if_authenticated (request);
             request_fail (request, "ERR too many password checks are in progress; try again");
             break;
     }

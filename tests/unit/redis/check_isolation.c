@@ -90,7 +90,8 @@ TEST (diagnosis_works_and_service_returns_with_the_quorum)
     s_isolate ();
     ck_assert (!gateway_wants_clients (s_rig.gateway));
     redis_rig_words (&s_rig, "PING", S_DOWN);
-    redis_rig_send (&s_rig, 0, bytes_str ("CLUSTER INFO\r\nINFO server\r\n"));
+    s_rig.hold = OP_SIZE;
+    redis_rig_send (&s_rig, 0, bytes_str ("CLUSTER INFO\r\nINFO keyspace\r\nINFO server\r\n"));
     ck_assert (s_has_said (0, "cluster_state:fail") && s_has_said (0, "redis_version"));
     buf_reset (&s_rig.said[0]);
     gateway_set_isolated (s_rig.gateway, false);
