@@ -136,7 +136,7 @@ def check_failover(grid):
 
 
 def scenario():
-    with Grid(shared=True) as grid:
+    with Grid(shared=True, profile="lan") as grid:
         grid.up(3)
         check_tagged_scripts_never_conflict(grid)
         check_scripts_override_the_default_ttl(grid)

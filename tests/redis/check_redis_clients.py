@@ -53,7 +53,7 @@ def one():
 
 
 def three():
-    with Grid(copies=2) as grid:
+    with Grid(copies=2, profile="lan") as grid:
         grid.up(3)
         grid.wait_safe(3)
         names = sorted(grid.addresses)

@@ -116,7 +116,7 @@ def scenario():
         for _ in range(cluster.rounds(2)):
             power_cut([disk.node], lambda: (disk.node.kill(), power and disk.power.cut()), disk.begin)
     say("a standalone node is right")
-    with storage.Site(power=power, sets=sets) as site:
+    with storage.Site(power=power, sets=sets, profile="lan") as site:
         site.begin_all()
         site.wait_safe(3)
         nodes = list(site.nodes.values())

@@ -112,7 +112,7 @@ def play(languages):
         grid.up()
         with running(grid, languages, ["one"]):
             pass
-    with Grid(copies=2, shared=True) as grid:
+    with Grid(copies=2, shared=True, profile="lan") as grid:
         grid.up(3)
         grid.wait_safe(3)
         with running(grid, languages, ["one", "cluster"]) as programs:

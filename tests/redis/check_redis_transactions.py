@@ -162,7 +162,7 @@ def scenario():
     with servers.one_node() as grid:
         grid.up()
         say(end(grid, begin(grid)))
-    with Grid(copies=2) as grid:
+    with Grid(copies=2, profile="lan") as grid:
         grid.up(3)
         grid.wait_safe(3)
         workers = begin(grid)

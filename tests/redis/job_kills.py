@@ -25,6 +25,9 @@ JOBS_PER_SECOND = 250  # The most that the workers of a queue can do
 
 
 class Zgrid(JobSite):
+    def __init__(self, sets=()):
+        super().__init__(sets, profile="lan")
+
     def crash_and_recover(self, victim):
         """One member stays down until the others have taken over its partitions."""
         self.end(*(self.names if victim == ALL else [victim]))

@@ -118,8 +118,8 @@ def redis_url(address, login=""):
 class JobSite(SecuredSite):
     """Three members with persistence and authentication, and a user who may also use pub/sub and INFO, as queues do."""
 
-    def __init__(self, sets=()):
-        super().__init__(sets)
+    def __init__(self, sets=(), **options):
+        super().__init__(sets, **options)
         key = self.path("jobs.key")
         tool("keys", "user", "jobs", "read,write,publish,subscribe:*", "monitor", "--folder", self.keys, "--members", HOSTS,
              "--key", key)

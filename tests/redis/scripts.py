@@ -38,7 +38,7 @@ class Script:
     def three(self, meanwhile=True):
         """One address of three nodes, and a client of the cluster; then one of the nodes is killed under load.
         meanwhile: the client goes on before the node is back."""
-        with Grid(copies=2) as grid:
+        with Grid(copies=2, profile="lan") as grid:
             grid.up(3)
             first, *others = [grid.addresses[name] for name in sorted(grid.addresses)]
             self.run("one", [others[1], first, others[0]])

@@ -28,7 +28,7 @@ def replace(cluster, name, program, disks):
 
 def try_cluster(disks):
     """Forwards and back, then for good."""
-    with Cluster() as cluster:
+    with Cluster(profile="lan") as cluster:
         cluster.add("n1", "n2", "n3")
         for name, node in cluster.nodes.items():
             node.program = OLD

@@ -40,7 +40,7 @@ class Deployment(Cluster):
             fields = dict(line.split() for line in file)
         self.user, self.secret = fields["user"], fields["secret"]
         super().__init__(copies=min(2, len(names)), partitions=16, sets={"node.keys": self.keys, **dict(sets)},
-                         context=context_of(self.key))
+                         context=context_of(self.key), profile="lan")
         self.size = len(names)
         self.add(*names)
 

@@ -189,7 +189,7 @@ def on_disk(folder, wanted):
 def on_disks(folder, wanted):
     """The same for members: one has old entries, and is away while all partitions begin anew."""
     names = ("n1", "n2", "n3")
-    with tempfile.TemporaryDirectory(prefix="zgrid-storage-") as disks, Cluster(copies=2, partitions=32) as cluster:
+    with tempfile.TemporaryDirectory(prefix="zgrid-storage-") as disks, Cluster(copies=2, profile="lan") as cluster:
         def start(*some):
             for name in some:
                 cluster.start(name, "--set", "cluster.expect=3", "--path", os.path.join(disks, name))

@@ -163,7 +163,7 @@ def faults(site):
 
 
 def scenario():
-    with SecuredSite(sets={"gateway.map": "accounts"}) as site:
+    with SecuredSite(sets={"gateway.map": "accounts"}, profile="lan") as site:
         os.mkdir(site.path("programs"))
         commands = list(native_commands(site.path("programs")))
         site.serve()

@@ -242,7 +242,7 @@ def failover(site):
 
 
 def scenario():
-    with SecuredSite() as site:
+    with SecuredSite(profile="lan") as site:
         site.serve()
         commands(site, examples(site))
         say("the examples and commands work")

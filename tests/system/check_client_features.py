@@ -46,7 +46,7 @@ def scenario():
         installed = list(commands(stack.enter_context(tempfile.TemporaryDirectory())))
         if not installed:
             sys.exit(77)
-        site = stack.enter_context(SecuredSite())
+        site = stack.enter_context(SecuredSite(profile="lan"))
         site.serve()
         site.admin("map", "loose", "mode", "ap")
         victim, other = site.nodes["n1"], stack.enter_context(sealed())

@@ -125,7 +125,7 @@ def copies_and_drain(cluster):
 
 def scenario():
     for _ in range(rounds(1)):
-        with Cluster(copies=2, partitions=16) as cluster:
+        with Cluster(copies=2, partitions=16, profile="lan") as cluster:
             victim, survivor = with_witness(cluster)
             settings(cluster)
             min_sync(cluster, victim, survivor)

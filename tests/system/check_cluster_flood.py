@@ -26,7 +26,7 @@ def sums(cluster):
 
 
 def scenario():
-    with Cluster(copies=2) as cluster:
+    with Cluster(copies=2, profile="lan") as cluster:
         cluster.up(3)
         for number in range(rounds(1)):
             before = sums(cluster)

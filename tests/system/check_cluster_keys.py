@@ -375,7 +375,7 @@ def main():
         tool("keys", "new", keys, "--members", "127.0.0.1", "--key", admin)
         tool("keys", "user", "reader", "read:*", "--folder", keys, "--members", "127.0.0.1", "--key", reader)
         lacking = make_lacking(folder, keys)
-        with Cluster(copies=2, sets={"node.keys": keys}, context=context_of(admin)) as cluster:
+        with Cluster(copies=2, sets={"node.keys": keys}, context=context_of(admin), profile="lan") as cluster:
             cluster.add("n1", "n2", "n3")
             cluster.start("n1", "--set", "cluster.expect=3")
             #  Longer than a port may take to answer: those of storage actors do so when there is a cluster

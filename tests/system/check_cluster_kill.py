@@ -12,7 +12,7 @@ from cluster import Cluster, main, rounds, say
 def scenario():
     count = rounds(3)
     dice = random.Random()
-    with Cluster(copies=2) as cluster:
+    with Cluster(copies=2, profile="lan") as cluster:
         cluster.up(5)
         load = cluster.load()
         for number in range(count):

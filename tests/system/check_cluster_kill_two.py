@@ -12,7 +12,7 @@ from cluster import Cluster, main, rounds, say
 def scenario():
     count = rounds(2)
     dice = random.Random()
-    with Cluster(copies=3) as cluster:
+    with Cluster(copies=3, profile="lan") as cluster:
         cluster.up(5)
         load = cluster.load()
         for number in range(count):

@@ -23,7 +23,7 @@ def pause(cluster, victim, seconds):
 
 
 def scenario():
-    with Cluster(copies=2, partitions=64) as cluster:
+    with Cluster(copies=2, partitions=64, profile="lan") as cluster:
         cluster.up(3)
         command = [os.path.join(BUILD, "tests", "system", "near"), "-s", cluster.endpoints]
         with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as near:

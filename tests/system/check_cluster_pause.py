@@ -22,7 +22,7 @@ def pause(cluster, victim, seconds):
 
 def scenario():
     count = rounds(2)
-    with Cluster(copies=2) as cluster:
+    with Cluster(copies=2, profile="lan") as cluster:
         cluster.up(5)
         load = cluster.load()
         for number in range(count):

@@ -136,7 +136,7 @@ def refounded(cluster):
 
 def scenario():
     for _ in range(rounds(1)):
-        with Cluster(copies=2, partitions=16) as cluster:
+        with Cluster(copies=2, partitions=16, profile="lan") as cluster:
             cluster.up(5)
             refused_and_recovered(cluster)
             wiped(cluster)

@@ -13,7 +13,7 @@ ENTRIES = int(os.environ.get("ENTRIES", "0")) or (5000 if SANITIZED else 20000)
 
 
 def scenario():
-    with Cluster(copies=2, partitions=64) as cluster:
+    with Cluster(copies=2, partitions=64, profile="lan") as cluster:
         cluster.up(3)
         entries = cluster.entries("--entries", str(ENTRIES), "--rate", "50", "--page", "50", "--parallel", "4")
         last = entries.report()["scans"]

@@ -41,7 +41,7 @@ class Script:
 
 
 def scenario():
-    with Cluster(copies=2) as cluster:
+    with Cluster(copies=2, profile="lan") as cluster:
         cluster.up(5)
         script = Script(cluster.nodes["n1"].endpoint)
         try:

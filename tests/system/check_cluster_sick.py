@@ -180,7 +180,7 @@ def scenario():
         subprocess.run([os.path.join(BUILD, "zgrid"), "keys", "new", keys, "--members", "127.0.0.1", "--key", admin],
                        env=dict(os.environ, XDG_CONFIG_HOME=directory), stdout=subprocess.DEVNULL, check=True)
         with AuthenticatedNet() as network, Cluster(partitions=PARTITIONS, sets={"node.keys": keys}, net=network,
-                                                    context=client_context(admin)) as cluster:
+                                                    context=client_context(admin), profile="lan") as cluster:
             def start(name):
                 shutil.rmtree(os.path.join(directory, name), ignore_errors=True)
                 return cluster.start(name, "--set", "cluster.expect=3", "--path", os.path.join(directory, name))

@@ -68,7 +68,7 @@ def heavier(cluster):
 
 
 def scenario():
-    with Cluster(copies=2) as cluster:
+    with Cluster(copies=2, profile="lan") as cluster:
         cluster.up(5)
         clusters = {cluster.state(node)["cluster"] for node in cluster.living}
         check(len(clusters) == 1, "there are several clusters: %s" % clusters)

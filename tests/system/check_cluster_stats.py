@@ -145,7 +145,7 @@ def without_one(cluster):
 
 def scenario():
     for _ in range(rounds(1)):
-        with Cluster(copies=2, partitions=16, sets={"stats.sampling": 1, "stats.slow": 1}) as cluster:
+        with Cluster(copies=2, partitions=16, sets={"stats.sampling": 1, "stats.slow": 1}, profile="lan") as cluster:
             cluster.up(3)
             fill(cluster)
             maps(cluster)

@@ -133,7 +133,7 @@ def flood(cluster, node):
 
 
 def scenario():
-    with Cluster(copies=2, sets={"pubsub.queue_bytes": QUEUE}) as cluster:
+    with Cluster(copies=2, sets={"pubsub.queue_bytes": QUEUE}, profile="lan") as cluster:
         cluster.up(3)
         members = list(cluster.nodes.values())
         listener = Listener(cluster, members[0].endpoint, "listener", "news")

@@ -23,7 +23,7 @@ def up(node):
 
 def scenario():
     for _ in range(rounds(1)):
-        with Cluster(copies=2) as cluster:
+        with Cluster(copies=2, profile="lan") as cluster:
             cluster.add("a", "b", "c")
             a, b, c = (cluster.nodes[name] for name in "abc")
             #  Founders that know each other found one cluster: these do not

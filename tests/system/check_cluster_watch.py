@@ -128,7 +128,7 @@ def catch_up(site, context, cursor):
 
 
 def scenario():
-    with SecuredSite() as site:
+    with SecuredSite(profile="lan") as site:
         key = site.path("reader.key")
         tool("keys", "user", "reader", "read:" + MAP, "--folder", site.keys, "--members", HOSTS, "--key", key)
         site.begin_all()

@@ -58,7 +58,7 @@ def come_and_go(cluster, joins, leaves):
 
 def scenario():
     turns = 0
-    with Cluster(copies=2, partitions=64, sets={"cluster.move_rate": 0}) as cluster:
+    with Cluster(copies=2, partitions=64, sets={"cluster.move_rate": 0}, profile="lan") as cluster:
         cluster.up(3)
         cluster.add("n4")
         lines = Lines(cluster)

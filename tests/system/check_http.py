@@ -246,7 +246,7 @@ def alerts(directory):
 
 
 def play():
-    with Cluster() as cluster:
+    with Cluster(profile="lan") as cluster:
         names = ("n1", "n2", "n3")
         cluster.add(*names)
         addresses = {}

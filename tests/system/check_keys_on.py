@@ -199,7 +199,7 @@ def scenario():
         keys, admin = (os.path.join(folder, name) for name in ("keys", "admin.key"))
         os.environ["XDG_CONFIG_HOME"] = os.path.join(folder, "config")
         tool("keys", "new", keys, "--members", "127.0.0.1", "--key", admin)
-        with Cluster(copies=2) as cluster:
+        with Cluster(copies=2, profile="lan") as cluster:
             cluster.up(3)
             turn_on(cluster, keys, admin)
             say("keys are on")

@@ -26,7 +26,7 @@ def victim_of(cluster, role):
 def scenario():
     count = rounds(1 if SANITIZED else 3)
     first = random.randrange(3)
-    with Cluster(copies=2, partitions=64, sets={"cluster.move_rate": 300000}) as cluster:
+    with Cluster(copies=2, partitions=64, sets={"cluster.move_rate": 300000}, profile="lan") as cluster:
         cluster.up(4)
         cluster.add("n5")
         entries = cluster.entries("--entries", str(ENTRIES), "--rate", "200")

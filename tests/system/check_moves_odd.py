@@ -22,7 +22,7 @@ def resident(node):
 
 def slow_receiver():
     """It runs for a tenth of the time, then not at all. The senders keep no more than before, others go on."""
-    with Cluster(copies=2, partitions=64) as cluster:
+    with Cluster(copies=2, partitions=64, profile="lan") as cluster:
         cluster.up(3)
         entries = cluster.entries("--entries", str(20000 if SANITIZED else 200000), "--rate", "100")
         before = {node.name: resident(node) for node in cluster.living}

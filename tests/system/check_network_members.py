@@ -149,7 +149,7 @@ def forget_connections(site, nodes):
 
 
 def scenario():
-    with Site() as site:
+    with Site(profile="lan") as site:
         nodes = list(site.nodes.values())
         mesh_port = free_ports(nodes[0].host, 1)[0]
         for node in nodes:

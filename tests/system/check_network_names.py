@@ -66,7 +66,7 @@ def check_tool_timeout(grid):
 
 
 def scenario():
-    with Site(sets={"storage.actors": 1}) as site:
+    with Site(sets={"storage.actors": 1}, profile="lan") as site:
         grid = Grid(site)
         for node in grid.nodes:
             grid.start(node)

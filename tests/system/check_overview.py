@@ -214,7 +214,7 @@ def page_is_full(page, members):
 
 
 def play():
-    with Cluster(partitions=271) as cluster, Browser(60 * PATIENCE) as browser:
+    with Cluster(partitions=271, profile="lan") as cluster, Browser(60 * PATIENCE) as browser:
         cluster.add("n1", "n2", "n3")
         addresses = {}
         for name, node in cluster.nodes.items():

@@ -124,7 +124,7 @@ def waits_for_a_cluster():
 
 def waits_for_a_quorum():
     """With one replica of each partition, those of the last member are unavailable until it returns."""
-    with Site(copies=1) as site:
+    with Site(copies=1, profile="lan") as site:
         site.begin_all()
         site.wait_safe(3)
         site.end(*site.names)
@@ -144,7 +144,7 @@ def waits_for_a_quorum():
 
 def keeps_details_from_anonymous_clients():
     """With authentication, only users learn the names and addresses of the missing voters."""
-    with Site() as site:
+    with Site(profile="lan") as site:
         keys, admin = site.path("keys"), site.path("admin.key")
         subprocess.run([os.path.join(BUILD, "zgrid"), "keys", "new", keys, "--members", "127.0.0.1", "--key", admin],
                        capture_output=True, timeout=60, check=True)

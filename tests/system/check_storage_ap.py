@@ -46,7 +46,7 @@ def found(cluster, number):
 def scenario():
     disks = tempfile.mkdtemp(prefix="zgrid-storage-")
     try:
-        with Cluster(copies=2, sets={"storage.log_bytes": "1MiB"}) as cluster:
+        with Cluster(copies=2, sets={"storage.log_bytes": "1MiB"}, profile="lan") as cluster:
             cluster.add(*NAMES)
             start(cluster, disks)
             cluster.admin("map", "near", "mode", "ap", "min_sync", "1")

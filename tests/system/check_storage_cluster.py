@@ -48,7 +48,7 @@ def copied_folders(site):
 def scenario():
     told = []
     for members, copies in shapes((3, 2)):
-        with Site(members, copies) as site:
+        with Site(members, copies, profile="lan") as site:
             report = site.play(rounds(3))
             stop_in_order(site)
             copied_folders(site)

@@ -164,7 +164,7 @@ def another_cluster(site):
 
 
 def scenario():
-    with Site() as site:
+    with Site(profile="lan") as site:
         site.begin_all()
         site.wait_safe(3)
         fetches(site, flip, "log-", r" is damaged at byte \d+")
@@ -172,7 +172,7 @@ def scenario():
         fetches(site, flip, "part-", r" is damaged at byte \d+")
         is_whole_again(site, fetches(site, remove, "part-", " is missing"))
     #  Without snapshots: a partition that has one from after the damage is sound
-    with Site(sets={"storage.log_bytes": "64MiB"}) as site:
+    with Site(sets={"storage.log_bytes": "64MiB"}, profile="lan") as site:
         site.begin_all()
         site.wait_safe(3)
         last_copies(site)

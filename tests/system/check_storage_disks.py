@@ -87,9 +87,9 @@ def last_copy(site):
 
 def scenario():
     need_power()
-    with Site(1, 1, power=True) as site:
+    with Site(1, 1, power=True, profile="lan") as site:
         last_copy(site)
-    with Site(power=True) as site:
+    with Site(power=True, profile="lan") as site:
         return play(site)
 
 

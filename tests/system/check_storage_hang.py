@@ -138,7 +138,7 @@ def member_hang(site, number):
 
 def slow_voter():
     """The only voter is elected although its votes take longer than the beacon waits for them."""
-    with Site(1, 1, power=True) as site:
+    with Site(1, 1, power=True, profile="lan") as site:
         site.begin_all()
         site.nodes["n1"].kill()
         site.powers["n1"].fault("crawling")
@@ -149,7 +149,7 @@ def slow_voter():
 
 def scenario():
     need_power()
-    with concurrent.futures.ThreadPoolExecutor() as pool, Site(power=True) as site:
+    with concurrent.futures.ThreadPoolExecutor() as pool, Site(power=True, profile="lan") as site:
         others = [pool.submit(part) for part in (standalone_hang, standalone, slow_voter)]  # They mostly wait
         site.begin_all()
         site.wait_safe(3)

@@ -12,7 +12,7 @@ def scenario():
     need_power()
     told = []
     for members, copies in shapes((5, 3)):
-        with Site(members, copies, power=True) as site:
+        with Site(members, copies, power=True, profile="lan") as site:
             report = site.play(rounds(2))
         told.append("%d members, %d copies: %d operations" % (members, copies, report["operations"]))
     return "; ".join(told)

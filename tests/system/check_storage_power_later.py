@@ -133,7 +133,7 @@ def scenario():
     need_power()
     folder = tempfile.mkdtemp(prefix="zgrid-storage-")
     try:
-        with Cluster(copies=2, sets={"storage.log_bytes": "1MiB"}) as cluster:
+        with Cluster(copies=2, sets={"storage.log_bytes": "1MiB"}, profile="lan") as cluster:
             site = Site(cluster, folder)
             site.start(*NAMES)
             for _ in range(rounds(2)):

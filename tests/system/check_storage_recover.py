@@ -88,9 +88,9 @@ def joins_with_a_copy(site):
 
 
 def scenario():
-    with Site(3, 2) as site:
+    with Site(3, 2, profile="lan") as site:
         recovers(site)
-    with Site(2, 3) as site:
+    with Site(2, 3, profile="lan") as site:
         return "a new member with a copy has received %d bytes of %d" % (joins_with_a_copy(site), KEYS * VALUE)
 
 

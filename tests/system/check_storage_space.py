@@ -97,7 +97,7 @@ def shrinks(how):
 
 
 def members_shrink():
-    with Site(sets={"storage.log_bytes": "4MiB"}) as site:
+    with Site(sets={"storage.log_bytes": "4MiB"}, profile="lan") as site:
         site.begin_all()
         site.wait_safe(3)
         empty = max(used(site.path(name)) for name in site.names)
@@ -115,7 +115,7 @@ def members_shrink():
 
 def empties_full_cluster():
     """Members with disks of the same size fill up at about the same time."""
-    with Site(power=True, sets={"storage.log_bytes": "2MiB"}) as site:
+    with Site(power=True, sets={"storage.log_bytes": "2MiB"}, profile="lan") as site:
         for power in site.powers.values():
             power.fault("room %d" % (16 * MIB))
         site.begin_all()

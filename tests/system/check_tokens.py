@@ -47,7 +47,7 @@ def in_memory(tokens):
             node.ready()
             tokens.grow(node, "after a restart without a disk")
             node.kill()
-    with Cluster() as cluster:
+    with Cluster(profile="lan") as cluster:
         cluster.up(3)
         tokens.grow(cluster.nodes["n1"], "in a new cluster")
         primary = cluster.newest()["table"][zgp.partition_of(b"nightly", cluster.partitions)][2]

@@ -131,7 +131,7 @@ def scenario():
         disk.node.kill()
         disk.begin()
 
-    with Site(sets=NO_GATEWAY) as site:
+    with Site(sets=NO_GATEWAY, profile="lan") as site:
         site.begin_all()
         site.wait_safe(3)
         check_key_events(site)

@@ -30,7 +30,7 @@ def join(cluster, name, zone, *flags):
 
 
 def scenario():
-    with Cluster(voters=3, partitions=8) as cluster:
+    with Cluster(voters=3, partitions=8, profile="lan") as cluster:
         cluster.add("e1", "e2", "e3", "w1", "tiebreaker")
         join(cluster, "e1", "east", "--bootstrap")
         join(cluster, "e2", "east")

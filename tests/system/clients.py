@@ -285,7 +285,7 @@ def play(cases, server, kill, history, env=None):
         refuses(history, server_with_keys.url, env)
         hears(history, server_with_keys, env)
         presents_certificate(history, server_with_keys, env)
-    with Cluster(copies=2) as cluster:
+    with Cluster(copies=2, profile="lan") as cluster:
         cluster.up(3)
         run([*server, cluster.nodes["n2"].endpoint], env)
         judged, load = History([*history, cluster.endpoints], env), Load([*kill, cluster.endpoints], env)

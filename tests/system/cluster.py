@@ -33,6 +33,7 @@ SANITIZED = os.environ.get("ZG_SANITIZER", "no") not in ("", "no")
 #  Sanitized processes are slow, and there are many of them on few cores
 PATIENCE = 4 if SANITIZED else 1
 LEASE_MS = 5000 if SANITIZED else 1000
+PROFILE_LEASES_MS = {"fast": 500, "lan": 1000, "wan": 5000}
 
 
 class Failed(Exception):
@@ -213,9 +214,12 @@ class Node:
 
 
 class Cluster:
-    """Several nodes, and what tests ask of all of them."""
+    """Several nodes, and what tests ask of all of them.
 
-    def __init__(self, *, copies=2, partitions=32, voters=5, profile="lan", sets=(), context=None, net=None):
+    The default profile has a lease of 5 s, so that a busy machine does not cause failovers. A test that makes a member
+    fail, and waits for the others to notice, passes profile="lan" to get the product's default of 1 s."""
+
+    def __init__(self, *, copies=2, partitions=32, voters=5, profile="wan", sets=(), context=None, net=None):
         self.context = context or zmq.Context()
         self.folder = tempfile.mkdtemp(prefix="zgrid-cluster-")
         self.net = net
@@ -228,7 +232,7 @@ class Cluster:
             settings.update({"cluster.lease": LEASE_MS, "cluster.detection": LEASE_MS})
         settings.update(sets)
         self.partitions = partitions
-        self.lease = {"lan": 1.0, "fast": 0.5, "wan": 5.0}[profile] if not SANITIZED else LEASE_MS / 1000
+        self.lease = int(settings.get("cluster.lease") or PROFILE_LEASES_MS[settings["cluster.profile"]]) / 1000
         self.flags = []
         if net:
             net.ids = self.ids
@@ -292,13 +296,13 @@ class Cluster:
         return node.start(*self.seeds(node), *flags)
 
     def up(self, count=5):
-        """count members, started at once; returns when the cluster is safe."""
+        """count members, started at once; returns when the cluster has settled."""
         self.add(*["n%d" % number for number in range(1, count + 1)])
         for name in self.nodes:
             self.start(name, "--set", "cluster.expect=%d" % count)
         for node in self.nodes.values():
             node.ready()
-        self.wait_safe(count)
+        self.wait_settled(count)
         return self
 
     @property
@@ -320,9 +324,9 @@ class Cluster:
         return max(states, key=lambda state: state["version"]) if states else None
 
     def settled(self, members, among, safe):
-        """The state, if every living node (of those) says that so many members are up, that all copies are there and
-        nothing moves; with safe: and that the voters are complete."""
-        found = None
+        """Returns the state if all living nodes (or those in `among`) have the same view, in which that many members are
+        up, no replica is missing and nothing is migrating. With `safe`, the voters must be complete as well."""
+        found, versions = None, set()
         for node in among or self.living:
             found = self.state(node)
             if not found or not found["ready"] or found["coordinator"] is None:
@@ -338,7 +342,8 @@ class Cluster:
                 return None
             if any(found["health"][name] for name in ("under_replicated", "lost", "moving")):
                 return None
-        return found
+            versions.add(found["version"])
+        return found if len(versions) == 1 else None
 
     def wait_safe(self, members, seconds=60, among=None, safe=True):
         try:
@@ -346,6 +351,13 @@ class Cluster:
                         lambda: self.settled(members, among, safe), seconds)
         except Failed as failure:
             raise Failed("%s; %s" % (failure, self.describe()))
+
+    def wait_settled(self, members, seconds=60):
+        """Like wait_safe, but also waits for planned migrations, so that the view stays as it is."""
+        def balanced():
+            state = self.wait_safe(members, seconds)
+            return state if state["moves"]["paused"] or not state["moves"]["left"] else None
+        return wait("a balanced cluster", balanced, seconds)
 
     def wait_healed(self, members, seconds=60, among=None):
         """As wait_safe, but a voter may be missing: with all members voting, there is none to take its place."""

@@ -14,8 +14,8 @@ HOSTS = ",".join("127.0.3.%d" % number for number in range(1, 6))
 class SecuredSite(Site):
     """Three members, and certificates for two more. `admin_key` and `app_key` are the key files of its two users."""
 
-    def __init__(self, sets=()):
-        super().__init__(sets=sets)
+    def __init__(self, sets=(), **options):
+        super().__init__(sets=sets, **options)
         self.keys, self.admin_key, self.app_key = map(self.path, ("keys", "admin.key", "app.key"))
         os.environ["XDG_CONFIG_HOME"] = self.path("config")
         tool("keys", "new", self.keys, "--members", HOSTS, "--key", self.admin_key)
@@ -25,12 +25,12 @@ class SecuredSite(Site):
         self.context = context_of(self.admin_key)
 
     def serve(self):
-        """Starts the members and waits until the cluster is safe. Only the C client can log in without TLS."""
+        """Starts the members and waits until the cluster has settled. Only the C client can log in without TLS."""
         if not os.path.exists(os.path.join(self.keys, "tls.crt")):
             print("zgrid was built without TLS")
             sys.exit(77)
         self.begin_all()
-        self.wait_safe(len(self.names))
+        self.wait_settled(len(self.names))
 
     def url(self, *names, options=""):
         """The URL with which the user `app` reaches these members, or all."""

@@ -145,9 +145,9 @@ def shapes(*few):
 class Site(Cluster):
     """Members with a folder each. power: record what syncs cover, and let the disks fail."""
 
-    def __init__(self, members=3, copies=2, *, power=False, sets=()):
+    def __init__(self, members=3, copies=2, *, power=False, sets=(), profile="wan"):
         #  A small log: partitions are written anew all the time
-        super().__init__(copies=copies, sets=dict({"storage.log_bytes": "1MiB"}, **dict(sets)))
+        super().__init__(copies=copies, profile=profile, sets=dict({"storage.log_bytes": "1MiB"}, **dict(sets)))
         self.names = ["n%d" % number for number in range(1, members + 1)]
         self.disks, self.dice = tempfile.mkdtemp(prefix="zgrid-storage-"), random.Random()
         self.powers = {name: Power(self.path(name)) for name in self.names if power}
