@@ -18,6 +18,7 @@ import threading
 from releases import build, current_level, run, try_programs
 from check_cluster_keys import context_of
 from cluster import BUILD, SOURCE, Cluster, check, main, say, wait, zgp
+from storage import STORAGE_VERSION
 
 OLD = build("0.2")
 sys.path[:0] = [os.path.join(OLD, "clients", "python"), os.path.join(SOURCE, "tests", "redis")]
@@ -91,7 +92,8 @@ class Deployment(Cluster):
         node.start("--path", os.path.join(self.scratch, name), *(("--set", "node.peer=") if self.size == 1 else ()))
         check(not node.ready(20, wanted=False) and node.leave() != 0, "the old release has opened a newer directory")
         with open(node.log, encoding="utf-8") as log:
-            check("written by a later release (format 4" in log.read(), "the old release does not say why it stops")
+            check("written by a later release (format %d" % STORAGE_VERSION in log.read(),
+                  "the old release does not say why it stops")
         check(files() == before, "the old release has changed the directory")
 
 
@@ -328,7 +330,7 @@ def try_rolling_upgrade(scratch):
         for worker in workers + hashes:
             worker.finish()
         use_upgraded_hashes(cluster, hashes)
-        wait("every data directory has the new version", lambda: cluster.formats() == {4}, 20)
+        wait("every data directory has the new version", lambda: cluster.formats() == {STORAGE_VERSION}, 20)
         workers[0].grid.close()
         load.finish(failures=0)
         compare(cluster, expected, "after the rolling upgrade")

@@ -13,7 +13,7 @@ import struct
 import subprocess
 
 from cluster import BUILD, SANITIZED, check, main, wait, zgp
-from storage import Disk, from_the_future
+from storage import STORAGE_VERSION, Disk, from_the_future
 
 
 def peer(disk):
@@ -129,7 +129,7 @@ def keeps_ap_maps(disk):
 def tells_its_disk(disk):
     about = row(disk)
     check(about["path"] == disk.data and about["state"] == "ok" and about["sync"] == "always", "%r" % about)
-    check(about["unsynced_bytes"] == 0 and about["halts"] == 0 and about["format"] == 4, "%r" % about)
+    check(about["unsynced_bytes"] == 0 and about["halts"] == 0 and about["format"] == STORAGE_VERSION, "%r" % about)
     logs = sum(os.path.getsize(os.path.join(disk.data, name)) for name in os.listdir(disk.data) if name.startswith("log-"))
     check(about["log_bytes"] == logs, "the log has %d bytes: %r" % (logs, about))
     check(0 < about["sync_ns"] and 0 < about["slowest_ns"] and 0 < about["free_bytes"], "%r" % about)
@@ -152,9 +152,9 @@ def refuses_files(disk, copy, logs):
         os.rename(one + "x", other)
 
     parts = sorted(os.path.join(copy, name) for name in os.listdir(copy) if name.startswith("part-"))
-    later = r"was written by a later release \(format 5; this one reads up to 4\)"
+    later = r"was written by a later release \(format %d; this one reads up to %d\)" % (STORAGE_VERSION + 1, STORAGE_VERSION)
     for name in (os.path.join(copy, "folder"), logs[-1], parts[0]):
-        changed(later, lambda name: from_the_future(name, 5), name)
+        changed(later, lambda name: from_the_future(name, STORAGE_VERSION + 1), name)
     changed("log-\\w+ belongs to another data directory or was renamed", swap, *logs[-2:])
     changed(r"part-\S+ is damaged at byte 0: ", swap, *parts[:2])
     changed(r"part-\S+ is missing: ", os.remove, parts[0])
