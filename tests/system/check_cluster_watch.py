@@ -98,17 +98,20 @@ def play_faults(site, watcher):
     site.start("n4", "--path", site.path("n4")).ready()
     site.wait_safe(4)
     watcher.progresses("a join")
-    site.tool("drain", "n2")
-    with zgp.Peer(site.context, site.nodes["n2"].endpoint, 30) as drained:
+    #  The coordinator is the hardest member to drain, because it is stopped before a successor can remove it
+    coordinator = wait("a coordinator", site.coordinator, 20)
+    site.tool("drain", coordinator.name)
+    with zgp.Peer(site.context, coordinator.endpoint, 30) as drained:
         reply = drained.ask("CHANGES", MAP)
         check(reply.status != zgp.BADOP, "a drained member refuses watches: %r" % (reply,))
-    site.nodes["n2"].leave()
-    site.wait_safe(3)
+    coordinator.leave()
+    site.wait_safe(3, 30)
     watcher.progresses("a drain")
-    site.end("n1", "n3", "n4")
-    for name in ("n1", "n3", "n4"):
+    remaining = [node.name for node in site.living]
+    site.end(*remaining)
+    for name in remaining:
         site.begin(name)
-    for name in ("n1", "n3", "n4"):
+    for name in remaining:
         site.nodes[name].ready()
     watcher.progresses("a restart of all members")
     site.wait_healed(3)

@@ -187,19 +187,37 @@ s_replaced (const view_t *view, const member_t *member)
     return false;
 }
 
-//  SUSPECT for long, known to have ended, or leaving; and nothing depends on it (replication 2). Until then
-//  nothing is moved for balance, as it may come back.
+//  Removes leaving members that have handed everything over. This must come before failure detection, because
+//  such a member may be stopped at any moment. A drained coordinator is usually silent by the time that its
+//  successor gets here, and would otherwise stay in the view as SUSPECT.
+static void
+s_remove_drained (draft_t *draft)
+{
+    for (uint32_t index = draft->view->members_count; index-- > 0;) {
+        node_id_t id = draft->view->members[index].id;
+        if (draft->view->members[index].status != MEMBER_LEAVING)
+            continue;
+        draft->cluster->coord.restless = true;
+        if (id != draft->cluster->id && !s_used (draft->view, id)) {
+            view_remove_member (draft->view, id);
+            draft->changed = true;
+        }
+    }
+}
+
+//  SUSPECT for long or known to have ended, and nothing depends on it (replication 2). Until then nothing is
+//  moved for balance, as it may come back.
 static bool
 s_forgettable (const draft_t *draft, const member_t *member)
 {
     const cluster_t *self = draft->cluster;
     const peer_t *peer = peer_find (self, member->id);
-    if (member->id == self->id || !peer || member->status == MEMBER_UP)
+    if (member->id == self->id || !peer || member->status != MEMBER_SUSPECT)
         return false;
     //  A quarantined member stays for as long as it lives, so that it can return when its links are repaired.
     if (member->quarantined && !s_replaced (draft->view, member))
         return false;
-    if (member->status == MEMBER_SUSPECT && !s_replaced (draft->view, member)
+    if (!s_replaced (draft->view, member)
         && (peer->suspect_at == 0 || self->now - peer->suspect_at <= self->config.timing.forget))
         return false;
     return !s_used (draft->view, member->id) && !s_used (draft->base, member->id);
@@ -217,13 +235,13 @@ coordinator_members (draft_t *draft)
         s_list (draft, own, &self->config.self);
     else if (own && own->status == MEMBER_SUSPECT)
         s_come_back (draft, own);
+    s_remove_drained (draft);
     for (uint32_t index = 0; index < draft->view->members_count; index++)
         if (draft->view->members[index].id != self->id)
             s_look_at (draft, &draft->view->members[index]);
     quarantine_decide (draft);
     for (uint32_t index = draft->view->members_count; index-- > 0;) {
         const member_t *member = &draft->view->members[index];
-        coord->restless |= member->status == MEMBER_LEAVING;
         if (s_forgettable (draft, member)) {
             view_remove_member (draft->view, member->id);
             draft->changed = true;

@@ -137,6 +137,27 @@ TEST (a_member_that_falls_silent_while_it_is_drained_leaves_when_it_is_back)
     ck_assert_int_eq (cluster_state (s_grid.nodes[s_victim].cluster), CLUSTER_LEFT);
 }
 
+//  The condition on which `zgrid drain` returns.
+static bool
+s_may_be_stopped (grid_t *grid)
+{
+    return s_held (s_victim) == 0 && !view_is_voter (grid_view (grid), grid_id (grid, s_victim));
+}
+
+//  A drained coordinator cannot remove itself, and its successor is elected only after it has gone silent.
+TEST_LOOP (a_drained_coordinator_that_is_stopped_immediately_is_removed, 0, 4)
+{
+    s_grid.disks = _i % 2;
+    unsigned members = _i < 2 ? 4 : 5;
+    s_victim = grid_begin (&s_grid, members);
+    ck_assert_uint_eq (s_ask ((s_victim + 1) % members, "drain n%u", s_victim, NULL), ZGRID_OK);
+    grid_until (&s_grid, 20000, s_may_be_stopped);
+    grid_kill (&s_grid, s_victim);
+
+    grid_until (&s_grid, 3000, s_gone);
+    grid_until (&s_grid, 3000, grid_healthy);
+}
+
 //  What leaves still holds most of the data: those that stay must not be the only ones that can decide.
 TEST (two_of_three_may_leave_while_the_third_dies)
 {
