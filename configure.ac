@@ -14,6 +14,14 @@ AC_CANONICAL_HOST
 AS_CASE([$host_os], [linux*], [],
   [AC_MSG_ERROR([zgrid runs on Linux: it uses epoll, getrandom and CLOCK_BOOTTIME])])
 AC_PROG_CC
+AC_MSG_CHECKING([for a 64-bit, little-endian target])
+AC_COMPILE_IFELSE([AC_LANG_SOURCE([[
+#if __SIZEOF_POINTER__ != 8 || __SIZEOF_LONG__ != 8 || __BYTE_ORDER__ != __ORDER_LITTLE_ENDIAN__
+#error unsupported target
+#endif
+int supported;
+]])], [AC_MSG_RESULT([yes])], [AC_MSG_RESULT([no])
+  AC_MSG_ERROR([zgrid needs a 64-bit, little-endian processor; build it for x86-64 or ARM64])])
 AM_PROG_AR
 LT_INIT
 PKG_PROG_PKG_CONFIG

@@ -7,6 +7,7 @@ core=.libs/libzgrid-core.a
 shared=.libs/libzgrid.so
 allowed='mem(cpy|move|set|cmp|chr|rchr|mem)|str(len|nlen|n?cmp|n?casecmp|chr|rchr|str|c?spn)'
 allowed="$allowed|__mem(cpy|move|set)_chk|malloc|calloc|realloc|free|mmap|munmap|madvise|qsort"
+allowed="$allowed|getpagesize"
 allowed="$allowed|__assert_fail|abort|__stack_chk_fail|_GLOBAL_OFFSET_TABLE_|__popcountdi2"
 allowed="$allowed|v?snprintf|__v?snprintf_chk|__tls_get_addr"
 allowed="$allowed|(__isoc23_)?strto(l|ul|ll|ull|d|ld)|__errno_location|__ctype_b_loc"

@@ -202,6 +202,7 @@ CORE_TESTS += tests/unit/store/check_access_clock
 CORE_TESTS += tests/unit/store/check_fifo
 CORE_TESTS += tests/unit/store/check_ghost
 CORE_TESTS += tests/unit/store/check_index
+CORE_TESTS += tests/unit/store/check_large_pages
 CORE_TESTS += tests/unit/store/check_page_runs
 CORE_TESTS += tests/unit/store/check_reclaim
 CORE_TESTS += tests/unit/store/check_slab

@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
+#include <unistd.h>
 
 static _Atomic uint64_t s_fail_at; // 0: never
 static _Atomic uint64_t s_count;   // Counts only while the hook is set
@@ -92,7 +93,21 @@ mem_map_lazily (size_t size)
 void
 mem_release (void *start, size_t size)
 {
-    madvise (start, size, MADV_DONTNEED);
+    mem_release_within (start, size, start, size);
+}
+
+void
+mem_release_within (void *start, size_t size, const void *unused, size_t unused_size)
+{
+    //  The kernel rounds a length up to whole pages, so it must never be given a partial one.
+    uintptr_t mask = (uintptr_t) getpagesize () - 1;
+    uintptr_t first = (uintptr_t) start & ~mask, end = ((uintptr_t) start + size + mask) & ~mask;
+    if (first < (uintptr_t) unused)
+        first += mask + 1;
+    if (end > (uintptr_t) unused + unused_size)
+        end -= mask + 1;
+    if (first < end)
+        madvise ((void *) first, end - first, MADV_DONTNEED);
 }
 
 void *

@@ -60,9 +60,16 @@ void *
 void *
     mem_map_lazily (size_t size);
 
-//  Returns the memory of whole pages to the system but keeps the addresses; the content becomes zero.
+//  Returns the pages that lie entirely within the range to the system, but keeps their addresses. Their
+//  content becomes zero. The page size is the kernel's, which is up to MEM_PAGE_MAX.
+#define MEM_PAGE_MAX 65536u
 void
     mem_release (void *start, size_t size);
+
+//  Like mem_release, for a range inside a larger unused one. It also returns the pages that the range covers
+//  only in part, if the rest of them is unused too.
+void
+    mem_release_within (void *start, size_t size, const void *unused, size_t unused_size);
 
 //  Frees memory of mem_map or mem_map_aligned. Accepts NULL.
 void

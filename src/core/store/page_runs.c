@@ -162,19 +162,35 @@ page_runs_free (page_runs_t *self, void *block, unsigned pages)
         self->idle = chunk; // Keep one, to save system calls if a block comes and goes
 }
 
+//  Releases the dirty pages of the free run from `first` to `limit`, and returns their number. A kernel page
+//  that the run shares with a block is released later, when that block is freed and merged with the run.
+static size_t
+s_trim_run (page_runs_t *self, page_chunk_t *chunk, size_t first, size_t limit, size_t pages)
+{
+    uint8_t *base = (uint8_t *) chunk;
+    size_t returned = 0;
+    for (size_t at = first, end; at < limit && returned < pages && chunk->dirty; at = end + 1) {
+        for (end = at; end < limit && (chunk->dirt[end / 64] >> end % 64 & 1); end++)
+            ;
+        if (end == at)
+            continue;
+        mem_release_within (base + at * PAGE_RUNS_PAGE, (end - at) * PAGE_RUNS_PAGE,
+                            base + first * PAGE_RUNS_PAGE, (limit - first) * PAGE_RUNS_PAGE);
+        s_mark (self, chunk, (unsigned) at, (unsigned) end, false);
+        returned += end - at;
+    }
+    return returned;
+}
+
 //  Returns the number of pages returned to the system.
 static size_t
 s_trim_chunk (page_runs_t *self, page_chunk_t *chunk, size_t pages)
 {
     size_t returned = 0;
-    for (unsigned at = S_FIRST, end; at < S_PAGES && returned < pages && chunk->dirty; at = end + 1) {
-        for (end = at; end < S_PAGES && (chunk->dirt[end / 64] >> end % 64 & 1); end++)
-            ;
-        if (end == at)
-            continue;
-        mem_release ((uint8_t *) chunk + (size_t) at * PAGE_RUNS_PAGE, (size_t) (end - at) * PAGE_RUNS_PAGE);
-        s_mark (self, chunk, at, end, false);
-        returned += end - at;
+    for (size_t at = S_FIRST, end; at < S_PAGES && returned < pages && chunk->dirty; at = end) {
+        end = at + (chunk->tags[at] & S_LENGTH);
+        if (chunk->tags[at] & S_FREE)
+            returned += s_trim_run (self, chunk, at, end, pages - returned);
     }
     return returned;
 }

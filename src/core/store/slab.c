@@ -4,7 +4,7 @@
 //  aligned to its size, and divided into pages of one kind. Its header describes each page, so that the page
 //  of a block is found from the block's address and size by masking. The free blocks of a page form a list
 //  through their first two bytes. Larger blocks consist of whole pages (page_runs.h), or are mapped
-//  individually.
+//  individually. The size of these pages does not depend on the kernel's page size.
 //  SPDX-License-Identifier: MPL-2.0
 #include "slab.h"
 
@@ -460,6 +460,22 @@ slab_is_sparse (const slab_t *self, const void *block, size_t size)
     return page->used * 8u < page->room * 7u && page != LIST_FIRST (&self->partial[class]);
 }
 
+//  Releases the unused pages from `at` to `end`. They may share a kernel page with their neighbors, which is
+//  released together with the last of its parts that becomes unused.
+static void
+s_release_pages (chunk_t *chunk, size_t at, size_t end)
+{
+    size_t page_size = s_kinds[chunk->kind].page_size, reach = MEM_PAGE_MAX / page_size;
+    size_t low = at, high = end;
+    while (low > chunk->first && at - low < reach && chunk->pages[low - 1].room == 0)
+        low--;
+    while (high < chunk->count && high - end < reach && chunk->pages[high].room == 0)
+        high++;
+    uint8_t *base = (uint8_t *) chunk;
+    mem_release_within (base + at * page_size, (end - at) * page_size, base + low * page_size,
+                        (high - low) * page_size);
+}
+
 //  Returns adjacent unused pages with one system call.
 static size_t
 s_trim_chunk (slab_t *self, chunk_t *chunk, size_t pages)
@@ -473,7 +489,7 @@ s_trim_chunk (slab_t *self, chunk_t *chunk, size_t pages)
             given += page_size / PAGE_RUNS_PAGE;
         }
         if (end > at) {
-            mem_release ((uint8_t *) chunk + at * page_size, (end - at) * page_size);
+            s_release_pages (chunk, at, end);
             at = end;
         }
     }

@@ -7,6 +7,7 @@
 #include "store/page_runs.h"
 
 #include <sys/mman.h>
+#include <unistd.h>
 
 static page_runs_t s_runs;
 
@@ -71,6 +72,8 @@ TEST (holes_between_blocks_give_their_memory_back)
 {
     enum { COUNT = 200, PAGES = 16 };
     static s_block_t blocks[COUNT];
+    if (getpagesize () != PAGE_RUNS_PAGE)
+        return; // mincore reports kernel pages. check_large_pages covers the larger sizes.
     for (int at = 0; at < COUNT; at++)
         s_fill (&blocks[at], PAGES, 7);
     for (int at = 0; at < COUNT; at += 2)
