@@ -94,17 +94,65 @@ command_set (tool_t *self)
     return code;
 }
 
+//  The number of partitions without a usable replica, or -1 after an error that has set *code.
+static json_int_t
+s_count_lost (tool_t *self, int *code)
+{
+    json_t *tree = cluster_read (self, code);
+    if (!tree)
+        return -1;
+    json_t *lost = json_object_get (cluster_health (tree), "lost");
+    json_int_t count = json_is_integer (lost) ? json_integer_value (lost) : -1;
+    json_decref (tree);
+    if (count < 0)
+        *code = tool_report (self, ZGRID_UNAVAILABLE,
+                             "this server has not joined a cluster yet; see `zgrid check`");
+    return count;
+}
+
+//  The coordinator works on one request for a few seconds at most, so it is repeated while it makes progress.
+static int
+s_recover_all (tool_t *self)
+{
+    int code = EXIT_DONE;
+    json_int_t total = s_count_lost (self, &code), left = total;
+    while (left > 0) {
+        zgrid_entry_t entry;
+        json_int_t before = left;
+        int status = cluster_order (self, (const char *[]) { "recover", "all", "accept-data-loss" }, 3,
+                                    &entry);
+        if (status == ZGRID_NOTFOUND)
+            return tool_report (
+                self, status,
+                "the coordinator's release is too old for --all; recover each partition by number");
+        if (status != ZGRID_OK)
+            return cluster_refused (self, status, &entry);
+        left = s_count_lost (self, &code);
+        if (left >= before)
+            return tool_report (self, ZGRID_TRYAGAIN,
+                                "some partitions are still unavailable; see `zgrid check`, and try again");
+    }
+    if (left < 0)
+        return code;
+    if (self->json)
+        return tool_print_json (json_pack ("{s:s, s:I}", "status", "OK", "recovered", total));
+    printf ("recovered %lld partition%s\n", (long long) total, total == 1 ? "" : "s");
+    return EXIT_DONE;
+}
+
 int
 command_recover (tool_t *self)
 {
-    if (self->refound == (self->operand_count == 1))
-        return tool_complain (self, "recover requires either a partition number or --force-quorum");
+    if (self->refound + self->all + (self->operand_count == 1) != 1)
+        return tool_complain (self, "recover requires one of a partition number, --all and --force-quorum");
     if (!self->accept_data_loss)
         return tool_complain (
             self,
             "this permanently discards the lost replicas' data; rerun with --accept-data-loss to confirm");
     if (self->refound)
         return cluster_carry_out (self, (const char *[]) { "refound", "accept-data-loss" }, 2);
+    if (self->all)
+        return s_recover_all (self);
     int64_t number;
     if (!tool_integer (self->operands[0], 0, 16383, &number))
         return tool_complain (self, "invalid partition number: %s", self->operands[0]);

@@ -206,6 +206,25 @@ command_members (tool_t *self)
     return EXIT_DONE;
 }
 
+static bool
+s_is_unavailable (json_t *tree, json_t *row)
+{
+    size_t index;
+    json_t *partition;
+    json_array_foreach (json_object_get (tree, "unavailable"), index, partition)
+    {
+        if (json_equal (partition, json_array_get (row, 0)))
+            return true;
+    }
+    return false;
+}
+
+static size_t
+s_state_width (json_t *tree)
+{
+    return strlen (json_array_size (json_object_get (tree, "unavailable")) ? "unavailable" : "moving");
+}
+
 //  The problem of a partition in the table, or "ok".
 static const char *
 s_row_state (json_t *tree, json_t *row)
@@ -219,6 +238,8 @@ s_row_state (json_t *tree, json_t *row)
     }
     if (alive == 0)
         return "lost";
+    if (s_is_unavailable (tree, row))
+        return "unavailable";
     json_int_t wanted = cluster_number (tree, "copies_now"), copies = (json_int_t) json_array_size (reps);
     if ((json_int_t) alive < wanted) // Silent members do not count
         return "short";
@@ -246,7 +267,7 @@ s_print_row (json_t *tree, json_t *row, size_t names)
 {
     printf ("%9lld  %5lld  ", (long long) json_integer_value (json_array_get (row, 0)),
             (long long) json_integer_value (json_array_get (row, 1)));
-    cluster_column (s_row_state (tree, row), 6);
+    cluster_column (s_row_state (tree, row), s_state_width (tree));
     cluster_column (s_name_or_none (json_array_get (row, 2)), names);
     cluster_column (s_name_or_none (json_array_get (row, 4)), names);
     s_print_names (json_array_get (row, 3));
@@ -275,7 +296,8 @@ command_partitions (tool_t *self)
     json_t *table = json_object_get (tree, "table"), *list = self->json ? json_array () : NULL;
     size_t names = s_width (json_object_get (tree, "members"), "name", 7), index;
     if (!self->json) {
-        printf ("PARTITION  EPOCH  STATE   ");
+        printf ("PARTITION  EPOCH  ");
+        cluster_column ("STATE", s_state_width (tree));
         cluster_column ("PRIMARY", names);
         cluster_column ("LEARNER", names);
         puts ("COPIES");
@@ -321,7 +343,7 @@ command_owner (tool_t *self)
         s_print_names (json_array_get (row, 3));
         putchar ('\n');
     }
-    if (code == EXIT_DONE && strcmp (state, "lost") == 0)
+    if (code == EXIT_DONE && (strcmp (state, "lost") == 0 || strcmp (state, "unavailable") == 0))
         code = EXIT_NO;
     json_decref (tree);
     return code;
@@ -382,6 +404,9 @@ s_print_status (json_t *tree)
             (long long) cluster_number (tree, "partitions"),
             (long long) cluster_number (health, "under_replicated"),
             (long long) cluster_number (health, "lost"), (long long) cluster_number (health, "moving"));
+    if (cluster_number (health, "unavailable"))
+        printf ("unavailable  %lld partitions do not answer; see `zgrid check`\n",
+                (long long) cluster_number (health, "unavailable"));
     s_print_moves (json_object_get (tree, "moves"));
     printf ("ready        %s\nsafe         %s\n", cluster_flag (tree, "ready") ? "yes" : "no",
             cluster_flag (tree, "safe") ? "yes" : "no");
@@ -401,6 +426,7 @@ command_status (tool_t *self)
     if (self->json) {
         //  Longer lists have their own commands
         json_object_del (tree, "table");
+        json_object_del (tree, "unavailable");
         return tool_print_json (tree);
     }
     s_print_status (tree);

@@ -148,7 +148,8 @@ s_is_grave (json_t *tree)
 {
     static const char *const names[] = { "gone",         "no coordinator", "lost",      "no lease",
                                          "memory.limit", "memory.entries", "no memory", "map full",
-                                         "limits.maps",  "min_sync",       "disk",      "unavailable" };
+                                         "limits.maps",  "min_sync",       "disk",      "unavailable",
+                                         "unusable" };
     size_t index;
     json_t *finding;
     json_array_foreach (json_object_get (tree, "findings"), index, finding)

@@ -334,6 +334,16 @@ s_table (const view_t *view, buf_t *out)
 }
 
 static void
+s_unavailable (const view_t *view, buf_t *out)
+{
+    wire_add_text (out, "unavailable");
+    wire_add_array (out, health_count_unavailable (view));
+    for (uint32_t partition = 0; partition < view->partitions; partition++)
+        if (!health_is_serving (view, &view->parts[partition]))
+            wire_add_uint (out, partition);
+}
+
+static void
 s_maps (const view_t *view, buf_t *out)
 {
     wire_add_text (out, "maps");
@@ -358,7 +368,8 @@ static void
 s_health (const view_t *view, const view_health_t *health, buf_t *out)
 {
     wire_add_text (out, "health");
-    wire_add_map (out, 8);
+    wire_add_map (out, 9);
+    wire_add_named_uint (out, "unavailable", health_count_unavailable (view));
     wire_add_named_uint (out, "last_backup", view->last_backup);
     wire_add_named_uint (out, "under_replicated", health->under_replicated);
     wire_add_named_uint (out, "copies_missing", health->copies_missing);
@@ -594,7 +605,7 @@ node_describe_cluster (void *arg, const beacon_question_t *question, buf_t *out)
         s_counters (self, question->cluster, question->links, out);
         return;
     }
-    wire_add_map (out, question->brief ? 14 : question->plan ? 32 : 31);
+    wire_add_map (out, question->brief ? 14 : question->plan ? 33 : 32);
     s_who (self, question, out);
     s_summary (self, question, out);
     if (question->brief)
@@ -608,5 +619,6 @@ node_describe_cluster (void *arg, const beacon_question_t *question, buf_t *out)
     s_voters (question, out);
     wire_add_named_uint (out, "lease_ms", s_lease_left (self, question->now));
     s_table (view, out);
+    s_unavailable (view, out);
     s_maps (view, out);
 }

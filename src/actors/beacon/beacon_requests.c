@@ -2,7 +2,6 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "beacon_impl.h"
 
-#include "cluster/health.h"
 #include "base/mem.h"
 
 #define S_RELOAD_MS 10
@@ -28,25 +27,12 @@ s_refuse (beacon_t *self, uint64_t asked, uint64_t id, unsigned status, const ch
     s_answer (self, asked, &reply);
 }
 
-typedef struct {
-    const cluster_t *cluster;
-    uint64_t survey;
-} s_survey_t;
-
-static bool
-s_answers (const void *arg, node_id_t node)
-{
-    const s_survey_t *survey = arg;
-    return cluster_answers (survey->cluster, survey->survey, node);
-}
-
 static void
 s_answer_cluster (beacon_t *self, const beacon_ask_t *ask)
 {
     buf_t tree = BUF_INIT, reply = BUF_INIT;
-    s_survey_t survey = { self->cluster, ask->survey };
     const view_t *view = cluster_view (self->cluster);
-    view_t *observed = view ? health_observe (view, s_answers, &survey) : NULL;
+    view_t *observed = cluster_observe (self->cluster, ask->survey);
     beacon_found_t *found = beacon_find_alarms (self, view, ask->survey);
     bool known = (!view || observed) && found;
     beacon_question_t question = { .cluster = self->cluster,

@@ -423,6 +423,10 @@ s_learn (draft_t *draft, order_t *request, const bytes_t *words)
 static void
 s_recover (draft_t *draft, order_t *request, const bytes_t *words)
 {
+    if (bytes_is (words[1], "all")) {
+        recovery_decide_all (draft, request);
+        return;
+    }
     const part_t *part = s_part (draft, request, words[1]);
     if (!part)
         return;

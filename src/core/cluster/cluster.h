@@ -125,7 +125,7 @@ void
 //    "drain" MEMBER | "drain" MEMBER "cancel" | "handover" P MEMBER | "learner" P MEMBER
 //    "rebalance" | "rebalance" "pause"|"resume" | "rebalance" "rate" BYTES_A_SECOND: the text of the answer
 //    says how many moves are planned
-//    "recover" P "accept-data-loss" | "refound" "accept-data-loss" (this node alone)
+//    "recover" P|"all" "accept-data-loss" | "refound" "accept-data-loss" (this node alone)
 //  Returns a number that cluster_answer is asked for; 0: refused at once (too many are open).
 uint64_t
     cluster_admin (cluster_t *self, const bytes_t *words, size_t count, uint64_t now);
@@ -145,6 +145,11 @@ bool
     cluster_surveyed (const cluster_t *self, uint64_t survey);
 bool
     cluster_answers (const cluster_t *self, uint64_t survey, node_id_t node);
+
+//  The view with what a finished survey has shown (health_observe), including which members have no lease and
+//  which replicas may not serve. NULL without a view or without memory. The caller owns it.
+view_t *
+    cluster_observe (cluster_t *self, uint64_t survey);
 
 //  This node's reply when another one asks for a report. Copied.
 void

@@ -104,6 +104,7 @@ typedef struct {
     uint64_t wall_at; // …as received at that time; 0: never
     uint64_t asked, surveyed; // The last survey in which it was asked, and in which it answered
     uint64_t reported; // The last survey in which it sent a report; 0: none
+    bool unleased;     // According to that report
     doubts_t doubts;
     uint32_t offered; // Coordinator: a bit for each operator's request for which it has sent OFFER
     unsigned unreported; // Consecutive requests for a report without one
@@ -503,6 +504,9 @@ void
 //  Carries out an operator's request, refuses it, or lets it wait for offers.
 void
     recovery_decide (draft_t *draft, order_t *request, uint32_t partition);
+//  The same for all lost partitions.
+void
+    recovery_decide_all (draft_t *draft, order_t *request);
 void
     recovery_accept (cluster_t *self, const coordinator_request_t *offer);
 cluster_handler_fn recovery_on_request; // PEER_OFFER_PLEASE
@@ -521,6 +525,9 @@ bool
 //  The copy cannot serve: it is damaged, or in doubt beside others.
 bool
     doubts_bar (const draft_t *draft, uint32_t partition, node_id_t id);
+//  True if an in-sync replica is on a member that is not SUSPECT, and can serve.
+bool
+    doubts_leave_replica (const draft_t *draft, uint32_t partition);
 //  The field of a heartbeat; false: malformed.
 void
     doubts_write (const cluster_t *self, buf_t *groups);

@@ -57,19 +57,6 @@ s_set_reps (part_t *part, node_id_t without, node_id_t primary)
     part->learner = 0;
 }
 
-static bool
-s_live (const draft_t *draft, uint32_t partition)
-{
-    const view_t *view = draft->view;
-    const part_t *part = &view->parts[partition];
-    for (unsigned index = 0; index < part->reps_count; index++) {
-        const member_t *member = view_member (view, part->reps[index]);
-        if (member && member->status != MEMBER_SUSPECT && !doubts_bar (draft, partition, member->id))
-            return true;
-    }
-    return false;
-}
-
 //  A copy may still come back from a member's disk (durability 20).
 static bool
 s_may_return (const draft_t *draft, const part_t *part)
@@ -164,7 +151,7 @@ s_fail_over (draft_t *draft, uint32_t partition, uint32_t *primaries)
     if (!node) {
         if (standby_may_lead (draft, partition))
             standby_request_offer (self, part->standby, partition, part->epoch);
-        if (!s_live (draft, partition) && !s_awaits_standby (draft, partition))
+        if (!doubts_leave_replica (draft, partition) && !s_awaits_standby (draft, partition))
             s_lost (draft, partition);
         return;
     }
@@ -212,11 +199,11 @@ coordinator_parts (draft_t *draft)
             continue;
         if (member_is (view, part->primary, MEMBER_SUSPECT))
             s_fail_over (draft, index, tally);
-        else if (!s_live (draft, index)) // Its primary may lack what others have
+        else if (!doubts_leave_replica (draft, index)) // Its primary may lack what others have
             s_lost (draft, index);
         else if (LEFT_OUT (primary_removes))
             s_remove_suspects (draft, index);
-        if (self->coord.lost[index] && s_live (draft, index)) {
+        if (self->coord.lost[index] && doubts_leave_replica (draft, index)) {
             self->coord.lost[index] = 0;
             if (part->epoch == draft->base->parts[index].epoch)
                 cluster_event (self, EVENT_PARTITION_BACK, index, part->primary, NULL);

@@ -86,6 +86,19 @@ doubts_bar (const draft_t *draft, uint32_t partition, node_id_t id)
 }
 
 bool
+doubts_leave_replica (const draft_t *draft, uint32_t partition)
+{
+    const view_t *view = draft->view;
+    const part_t *part = &view->parts[partition];
+    for (unsigned index = 0; index < part->reps_count; index++) {
+        const member_t *member = view_member (view, part->reps[index]);
+        if (member && member->status != MEMBER_SUSPECT && !doubts_bar (draft, partition, member->id))
+            return true;
+    }
+    return false;
+}
+
+bool
 cluster_doubts (const cluster_t *self)
 {
     const peer_t *peer = peer_find (self, self->id);

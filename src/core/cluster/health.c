@@ -198,26 +198,6 @@ s_fewer (const view_t *view, uint32_t least)
     return count;
 }
 
-//  Members with folders may bring lost copies back (durability 20). One partition stands for all.
-static void
-s_find_awaited (const view_t *view, const s_reporter_t *reporter)
-{
-    char names[VIEW_REPS_MAX * (VIEW_NAME_MAX + 4) + 1] = "";
-    size_t size = 0;
-    for (uint32_t partition = 0; partition < view->partitions && size == 0; partition++) {
-        const part_t *part = &view->parts[partition];
-        for (unsigned rep = 0; rep < part->reps_count && view_live (view, part) == 0; rep++) {
-            const member_t *member = view_member (view, part->reps[rep]);
-            if (member && member_starts (member))
-                size += (size_t) snprintf (names + size, sizeof names - size, "%s%s", size ? " or " : "",
-                                           member->name);
-        }
-        if (size)
-            reporter->report (reporter->arg,
-                              &(finding_t) { .kind = FINDING_AWAITED, .number = partition, .map = names });
-    }
-}
-
 static bool
 s_has_folder (const view_t *view, node_id_t node)
 {
@@ -234,16 +214,89 @@ health_is_on_disk (const view_t *view, const part_t *part)
     return false;
 }
 
-//  Partitions without a reachable replica whose data is still on some member's disk.
-static uint32_t
-s_count_awaiting_disk (const view_t *view)
+bool
+health_is_serving (const view_t *view, const part_t *part)
+{
+    const member_t *primary = view_member (view, part->primary);
+    if (!primary || primary->status == MEMBER_SUSPECT || primary->unleased)
+        return false;
+    for (unsigned rep = 0; rep < part->reps_count; rep++)
+        if (part->reps[rep] == part->primary && part->unusable >> rep & 1)
+            return false;
+    return true;
+}
+
+uint32_t
+health_count_unavailable (const view_t *view)
 {
     uint32_t count = 0;
-    for (uint32_t partition = 0; partition < view->partitions; partition++) {
-        const part_t *part = &view->parts[partition];
-        count += view_live (view, part) == 0 && health_is_on_disk (view, part);
+    for (uint32_t partition = 0; partition < view->partitions; partition++)
+        count += !health_is_serving (view, &view->parts[partition]);
+    return count;
+}
+
+//  The members whose return would bring a partition back. A replica that may be incomplete waits for all the
+//  others, including those without persistence, because they may still be running.
+static unsigned
+s_list_awaited (const view_t *view, const part_t *part, const member_t *awaited[VIEW_REPS_MAX])
+{
+    unsigned count = 0;
+    for (unsigned rep = 0; rep < part->reps_count; rep++) {
+        const member_t *member = view_member (view, part->reps[rep]);
+        if (member && member->status == MEMBER_SUSPECT && (member_starts (member) || part->unusable))
+            awaited[count++] = member;
     }
     return count;
+}
+
+//  Names each awaited member once, with the first partition that waits for it (durability 20).
+static void
+s_find_awaited (const view_t *view, const s_reporter_t *reporter)
+{
+    bool named[VIEW_MEMBERS_MAX] = { false };
+    for (uint32_t partition = 0; partition < view->partitions; partition++) {
+        const part_t *part = &view->parts[partition];
+        const member_t *awaited[VIEW_REPS_MAX];
+        unsigned count = view_live (view, part) == 0 ? s_list_awaited (view, part, awaited) : 0;
+        char names[VIEW_REPS_MAX * (VIEW_NAME_MAX + 4) + 1] = "";
+        size_t size = 0;
+        bool is_new = false;
+        for (unsigned at = 0; at < count; at++) {
+            size += (size_t) snprintf (names + size, sizeof names - size, "%s%s", size ? " or " : "",
+                                       awaited[at]->name);
+            is_new = is_new || !named[awaited[at] - view->members];
+            named[awaited[at] - view->members] = true;
+        }
+        if (is_new)
+            reporter->report (reporter->arg,
+                              &(finding_t) { .kind = FINDING_AWAITED, .number = partition, .map = names });
+    }
+}
+
+//  Reports each partition that does not answer under one of four causes. Without a quorum no member has a
+//  lease, which has its own finding.
+static void
+s_find_unavailable (const health_t *self, const s_reporter_t *reporter)
+{
+    const view_t *view = self->view;
+    uint32_t lost = 0, waiting = 0, unusable = 0, leaderless = 0;
+    for (uint32_t partition = 0; partition < view->partitions; partition++) {
+        const part_t *part = &view->parts[partition];
+        const member_t *awaited[VIEW_REPS_MAX];
+        if (view_live (view, part) > 0)
+            leaderless += self->coordinator && !health_is_serving (view, part);
+        else if (s_list_awaited (view, part, awaited))
+            waiting++;
+        else if (part->unusable)
+            unusable++;
+        else
+            lost++;
+    }
+    s_report (reporter, FINDING_LOST, lost, 0);
+    s_report (reporter, FINDING_UNAVAILABLE, waiting, 0);
+    s_find_awaited (view, reporter);
+    s_report (reporter, FINDING_UNUSABLE, unusable, 0);
+    s_report (reporter, FINDING_NO_PRIMARY, leaderless, 0);
 }
 
 //  Who has a folder relies on it when all members stop. Clusters without any are meant to be in memory.
@@ -296,10 +349,7 @@ health_find (const health_t *self, health_fn *report, void *arg)
         return;
     s_report (&reporter, FINDING_NO_COORDINATOR, self->coordinator == 0, 0);
     s_find_members (view, &reporter);
-    uint32_t on_disk = s_count_awaiting_disk (view);
-    s_report (&reporter, FINDING_LOST, health.lost - on_disk, 0);
-    s_report (&reporter, FINDING_UNAVAILABLE, on_disk, 0);
-    s_find_awaited (view, &reporter);
+    s_find_unavailable (self, &reporter);
     s_report (&reporter, FINDING_SHORT, health.under_replicated, copies);
     s_report (&reporter, FINDING_MOVING, health.moving, 0);
     if (copies < view->copies)

@@ -73,4 +73,12 @@ bool
 bool
     health_is_on_disk (const view_t *view, const part_t *part);
 
+//  True if the partition answers requests: its primary is reachable, has a lease, and may use its replica.
+bool
+    health_is_serving (const view_t *view, const part_t *part);
+
+//  The number of partitions that do not answer requests.
+uint32_t
+    health_count_unavailable (const view_t *view);
+
 #endif

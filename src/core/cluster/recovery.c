@@ -54,11 +54,13 @@ s_begin (draft_t *draft, order_t *request, uint32_t partition)
     cluster_t *self = draft->cluster;
     uint64_t epoch = draft->view->parts[partition].epoch;
     node_id_t best = request->recovery.best;
-    if (request->recovery.epoch == epoch
+    if (request->recovery.partition == partition && request->recovery.epoch == epoch
         && (!best
             || (view_member (draft->view, best) && !member_is (draft->view, best, MEMBER_SUSPECT)
                 && coordinator_is_responsive (self, best))))
         return;
+    if (request->recovery.partition != partition)
+        request->asked_at = 0;
     request->recovery.partition = partition;
     request->recovery.epoch = epoch;
     request->recovery.best = request->recovery.offer = 0;
@@ -110,5 +112,34 @@ recovery_decide (draft_t *draft, order_t *request, uint32_t partition)
     else if (best || !coordinator_wipe (draft, partition)) {
         request->status = ZGRID_UNAVAILABLE;
         snprintf (request->text, sizeof request->text, "no member can take over the partition");
+    }
+}
+
+//  A request collects offers for one partition at a time. Partitions that need none share one view.
+void
+recovery_decide_all (draft_t *draft, order_t *request)
+{
+    cluster_t *self = draft->cluster;
+    bool collecting = false, pending = false;
+    for (uint32_t partition = 0; partition < draft->view->partitions; partition++) {
+        if (doubts_leave_replica (draft, partition))
+            continue;
+        //  It counts as lost only when the lease of its primary has certainly expired.
+        if (!self->coord.lost[partition]
+            || draft->view->parts[partition].epoch != draft->base->parts[partition].epoch)
+            pending = true;
+        else if (!doubts_accept (draft, partition) && !collecting) {
+            recovery_decide (draft, request, partition);
+            collecting = request->waits;
+        }
+        if (request->status != ZGRID_OK)
+            return;
+    }
+    request->text[0] = 0;
+    request->waits = (collecting || pending) && self->now - request->at <= S_PATIENCE_MS;
+    if (pending && !request->waits) {
+        request->status = ZGRID_TRYAGAIN;
+        snprintf (request->text, sizeof request->text,
+                  "the leases of the unreachable primaries have not expired yet; try again in a few seconds");
     }
 }

@@ -3,6 +3,7 @@
 //  a report.
 //  SPDX-License-Identifier: MPL-2.0
 #include "cluster_impl.h"
+#include "health.h"
 
 #define S_PATIENCE_MIN 200
 #define S_PATIENCE_MAX 800 // Clients try another member after 2 s, and may have waited for a previous survey
@@ -153,8 +154,28 @@ cluster_set_report (cluster_t *self, bytes_t report)
 bool
 survey_on_report_please (cluster_t *self, node_id_t from, const peer_message_t *message)
 {
-    cluster_send (self, from, PEER_MESSAGE (REPORT, .alarms = buf_bytes (&self->survey.report)));
+    const member_t *own = self->listed ? heartbeat_self (self) : NULL;
+    buf_reset (&self->list);
+    if (cluster_doubts (self))
+        doubts_write (self, &self->list);
+    cluster_send (self, from,
+                  PEER_MESSAGE (REPORT, .alarms = buf_bytes (&self->survey.report),
+                                .has_state = !self->list.failed, .leased = self->leased_until > self->now,
+                                .generation = own ? own->generation : 0,
+                                .known_version = own ? self->known->view->version : 0,
+                                .doubts = buf_bytes (&self->list)));
     return true;
+}
+
+//  Only voters receive heartbeats, so the report repeats the part of them that a health check needs.
+static bool
+s_read_state (cluster_t *self, peer_t *peer, const report_msg_t *report)
+{
+    const hb_msg_t hb = { .generation = report->generation,
+                          .known_version = report->known_version,
+                          .doubts = report->doubts };
+    peer->unleased = report->has_state && !report->leased;
+    return !report->has_state || doubts_read (self, peer, &hb);
 }
 
 bool
@@ -167,6 +188,8 @@ survey_on_report (cluster_t *self, node_id_t from, const peer_message_t *message
         return false;
     if (!peer || peer->reported == peer->asked)
         return true;
+    if (!s_read_state (self, peer, &message->report))
+        return false;
     peer->unreported = 0;
     peer->reported = peer->asked;
     if (!survey->open || peer->asked != survey->number || report.size == 0)
@@ -197,6 +220,39 @@ cluster_report (const cluster_t *self, uint64_t number, node_id_t node)
         if (from == node)
             return report;
     return none;
+}
+
+typedef struct {
+    const cluster_t *cluster;
+    uint64_t number;
+} s_survey_t;
+
+static bool
+s_answers (const void *arg, node_id_t node)
+{
+    const s_survey_t *survey = arg;
+    return cluster_answers (survey->cluster, survey->number, node);
+}
+
+view_t *
+cluster_observe (cluster_t *self, uint64_t survey)
+{
+    const view_t *agreed = cluster_view (self);
+    view_t *view = agreed ? health_observe (agreed, s_answers, &(s_survey_t) { self, survey }) : NULL;
+    if (!view)
+        return NULL;
+    for (uint32_t at = 0; at < view->members_count; at++) {
+        member_t *member = &view->members[at];
+        const peer_t *peer = peer_find (self, member->id);
+        member->unleased = member->id == self->id ? self->leased_until <= self->now : peer && peer->unleased;
+    }
+    const draft_t draft = { .cluster = self, .base = agreed, .view = view };
+    for (uint32_t partition = 0; partition < view->partitions; partition++) {
+        part_t *part = &view->parts[partition];
+        for (unsigned rep = 0; rep < part->reps_count; rep++)
+            part->unusable |= (uint8_t) (doubts_bar (&draft, partition, part->reps[rep]) << rep);
+    }
+    return view;
 }
 
 void

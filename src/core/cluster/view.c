@@ -193,7 +193,7 @@ view_live (const view_t *self, const part_t *part)
     uint32_t live = 0;
     for (unsigned rep = 0; rep < part->reps_count; rep++) {
         const member_t *member = view_member (self, part->reps[rep]);
-        live += member && member->status != MEMBER_SUSPECT;
+        live += member && member->status != MEMBER_SUSPECT && !(part->unusable >> rep & 1);
     }
     return live;
 }

@@ -66,6 +66,7 @@ typedef struct {
     char release[VIEW_RELEASE_MAX + 1]; // "": not known
     uint8_t keys;                       // member_keys_t; level 1 does not know it
     uint8_t quarantined; // link_kind_t: it is SUSPECT because these connections to it fail
+    bool unleased;       // Only in an observed view (health.h): it reports that it has no lease
 } member_t;
 
 //  The upper half of a generation counts the starts of the member's folder, so that a view tells which of
@@ -102,6 +103,7 @@ typedef struct {
     //  The replica whose removal left the primary alone. It keeps its data until another one is in sync.
     node_id_t standby; // 0: none
     bool electable;    // Nothing was committed without the standby, so it may become the primary
+    uint8_t unusable;  // Only in an observed view (health.h): a bit for each of `reps` that may not serve
 } part_t;
 
 typedef enum { MAP_CP, MAP_AP } map_mode_t;
@@ -236,7 +238,7 @@ void
 uint32_t
     view_copies (const view_t *self);
 
-//  Copies in sync on members that are not SUSPECT.
+//  Usable in-sync replicas on members that are not SUSPECT.
 uint32_t
     view_live (const view_t *self, const part_t *part);
 

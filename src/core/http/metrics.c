@@ -447,8 +447,10 @@ s_cluster (s_writer_t *self, bytes_t tree)
            tree_number (health, "copies_missing"));
     s_one (self, "zgrid_partitions_short", "Under-replicated partitions",
            tree_number (health, "under_replicated"));
-    s_one (self, "zgrid_partitions_lost", "Partitions without a reachable in-sync replica",
+    s_one (self, "zgrid_partitions_lost", "Partitions without a usable in-sync replica",
            tree_number (health, "lost"));
+    s_one (self, "zgrid_partitions_unavailable", "Partitions that do not answer requests",
+           tree_number (health, "unavailable"));
     s_one (self, "zgrid_partitions_moving", "Partitions being migrated", tree_number (health, "moving"));
     s_one (self, "zgrid_moves_left", "Migrations remaining in the current rebalance",
            tree_number (moves, "left"));

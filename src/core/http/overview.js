@@ -8,10 +8,12 @@
  *   release: string, voter: boolean, witness: boolean}} Member
  * @typedef {{partition: number, to: string, state: string, bytes: number, total: number}} Move
  * @typedef {{name: string, state: string, cluster: string, version: number, partitions: number, safe: boolean,
- *   ready: boolean, findings: Finding[], members: Member[], health?: {under_replicated: number, lost: number},
+ *   ready: boolean, findings: Finding[], members: Member[],
+ *   health?: {under_replicated: number, lost: number, unavailable?: number},
  *   moves: {total: number, left: number, paused: boolean, active: Move[]}}} State
  * @typedef {[number, number, string | null, string[], string | null]} Row partition, epoch, primary, copies, learner
- * @typedef {{version: number, copies_now: number, coordinator: string | null, cluster_name: string, table: Row[]}} Table
+ * @typedef {{version: number, copies_now: number, coordinator: string | null, cluster_name: string, table: Row[],
+ *   unavailable?: number[]}} Table
  * @typedef {string | {base64: string}} Stored
  * @typedef {{event?: string, at: number, node: string, partition?: number, member?: string, text?: string, state?: string,
  *   lost?: number}} Happening
@@ -32,6 +34,8 @@ const ROWS = 20; // Keys that are listed
 let state = null;
 /** @type {Table | null} */
 let table = null;
+/** @type {Set<number>} */
+let unavailable = new Set();
 /** @type {Past | null} */
 let past = null;
 /** @type {string | null} */
@@ -182,10 +186,12 @@ function showState(now) {
   const fault = now.findings.some((finding) => finding.level === 'fault');
   let text = 'Safe: any one member can stop without data loss';
   if (!now.ready) text = `${now.name} is not serving requests`;
+  else if (now.health?.unavailable) text = `Unavailable: no answer from ${many(now.health.unavailable, 'partition')}`;
   else if (!now.safe) text = `Not safe: ${unsafe ? 'losing a member could lose data' : 'the cluster state is unknown'}`;
   else if (fault) text = 'Safe, but a problem needs attention';
   say($('verdict'), text);
-  $('verdict').dataset.state = !now.ready || now.health?.lost ? 'bad' : now.safe && !fault ? 'good' : 'warn';
+  $('verdict').dataset.state = !now.ready || now.health?.unavailable ? 'bad'
+    : now.safe && !fault ? 'good' : 'warn';
   document.title = `${now.ready && now.safe ? '' : '⚠ '}${table?.cluster_name || 'zgrid'}: ${text.split(':')[0]}`;
   for (const element of document.querySelectorAll('.here')) say(element, visible(now.name));
   const words = /** @type {Record<string, string>} */ ({ fault: 'Problem', hint: 'Hint', quiet: 'Note' });
@@ -296,7 +302,7 @@ function drawMap() {
     const x = (at % columns) * pitch;
     const y = Math.floor(at / columns) * pitch;
     const tone = (/** @type {string} */ name) => (chosen && chosen !== name ? tones.idle : own.get(name) ?? tones.idle);
-    if (primary === null) {
+    if (primary === null || unavailable.has(at)) {
       pen.fillStyle = tones.bad;
       pen.fillRect(x, y, side, side);
       if (large) pen.clearRect(x + 3, y + 3, side - 6, side - 6);
@@ -338,19 +344,19 @@ function explain(large, coloured) {
       + `A hollow replica is still being copied, and a gap is a missing replica.${choice}`;
   if (chosen) return `Each square is a partition. ${visible(chosen)} is the primary of dark ones and a replica of pale ones.`;
   return `Each square is a partition${coloured ? ' in the colour of its primary' : ''}.${choice} `
-    + 'Brown ones are under-replicated, red ones are lost, and a dark corner marks a migration.';
+    + 'Brown ones are under-replicated, red ones are unavailable, and a dark corner marks a migration.';
 }
 
 /** @param {Table} now */
 function showTable(now) {
   table = now;
   lookup.max = String(now.table.length - 1);
-  const short = now.table.filter((row) => row[2] !== null && row[3].length < now.copies_now).length;
-  const lost = now.table.filter((row) => row[2] === null).length;
+  unavailable = new Set(now.unavailable);
+  const short = now.table.filter((row) => !unavailable.has(row[0]) && row[3].length < now.copies_now).length;
   const made = now.table.filter((row) => row[4] !== null).length;
   say($('partitions-sum'), [`${many(now.table.length, 'partition')} with ${many(now.copies_now, 'replica')} each`,
-    lost && `${count(lost)} lost`, short && `${count(short)} under-replicated`, made && `${count(made)} migrating`,
-    lost + short + made === 0 && 'all in sync'].filter(Boolean).join('; '));
+    unavailable.size && `${count(unavailable.size)} unavailable`, short && `${count(short)} under-replicated`,
+    made && `${count(made)} migrating`, unavailable.size + short + made === 0 && 'all in sync'].filter(Boolean).join('; '));
   drawMap();
   showPartition();
 }
@@ -364,7 +370,7 @@ function showPartition() {
   const others = row[3].filter((name) => name !== row[2]).map((name) => visible(name));
   const copies = `${others.length > 1 ? 'replicas' : 'replica'}: ${others.join(', ')}`;
   say($('partition-text'), [`Primary: ${visible(row[2])}`, others.length ? copies : 'no other replica',
-    row[4] !== null && `migrating to ${visible(row[4])}`].filter(Boolean).join('; '));
+    row[4] !== null && `migrating to ${visible(row[4])}`, unavailable.has(row[0]) && 'unavailable'].filter(Boolean).join('; '));
 }
 
 function showMoves() {
@@ -601,7 +607,8 @@ function keyOf(row) {
 
 //  The table grows with the cluster: it is read when it has changed, and a tenth of the time at most.
 async function readTable() {
-  if (!state || Date.now() < tableDue || (table && table.version === state.version)) return;
+  if (!state || Date.now() < tableDue) return;
+  if (table && table.version === state.version && unavailable.size === (state.health?.unavailable ?? 0)) return;
   const begun = Date.now();
   const said = await ask('/api/cluster');
   tableDue = Date.now() + 9 * (Date.now() - begun);

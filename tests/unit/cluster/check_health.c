@@ -151,6 +151,47 @@ TEST (who_may_bring_lost_copies_back_is_named)
     s_end ();
 }
 
+TEST (a_partition_without_a_serving_primary_is_unavailable)
+{
+    s_begin (3, 2);
+    view_member (s_view, 1)->unleased = true;
+    ck_assert (!s_look (true, false));
+    ck_assert_uint_eq (s_last[FINDING_NO_PRIMARY].number, 2);
+    ck_assert_uint_eq (health_count_unavailable (s_view), 2);
+    ck_assert_uint_eq (s_found[FINDING_LOST] + s_found[FINDING_UNAVAILABLE], 0);
+    s_end ();
+}
+
+TEST (a_replica_that_may_not_serve_does_not_count)
+{
+    s_begin (3, 2);
+    s_view->parts[0].unusable = 1; // On n1, and the other replica is on n2
+    s_silent = 2;
+    ck_assert (!s_look (true, false));
+    ck_assert_uint_eq (s_last[FINDING_UNAVAILABLE].number, 1);
+    ck_assert_uint_eq (s_found[FINDING_AWAITED], 1);
+
+    s_view->parts[0].unusable = 3;
+    s_silent = 0;
+    ck_assert (!s_look (true, false));
+    ck_assert_uint_eq (s_last[FINDING_UNUSABLE].number, 1);
+    ck_assert_uint_eq (s_found[FINDING_AWAITED], 0);
+    s_end ();
+}
+
+TEST (every_awaited_member_is_named_once)
+{
+    s_begin (3, 1);
+    for (node_id_t id = 1; id <= 2; id++) {
+        view_member (s_view, id)->generation = UINT64_C (1) << MEMBER_STARTS_SHIFT;
+        view_member (s_view, id)->status = MEMBER_SUSPECT;
+    }
+    ck_assert (!s_look (true, false));
+    ck_assert_uint_eq (s_last[FINDING_UNAVAILABLE].number, 3);
+    ck_assert_uint_eq (s_found[FINDING_AWAITED], 2);
+    s_end ();
+}
+
 TEST (what_is_only_in_memory_is_told_where_others_have_folders)
 {
     const uint64_t folder = UINT64_C (1) << MEMBER_STARTS_SHIFT;

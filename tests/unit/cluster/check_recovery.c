@@ -101,6 +101,51 @@ TEST (an_offer_of_another_epoch_is_no_answer)
     ck_assert_uint_eq (s_part ()->epoch, epoch);
 }
 
+static uint64_t
+s_recover_all (void)
+{
+    const bytes_t words[] = { bytes_str ("recover"), bytes_str ("all"), bytes_str ("accept-data-loss") };
+    return cluster_admin (s_grid.nodes[s_living[0]].cluster, words, 3, s_grid.now);
+}
+
+//  With persistence, a different member offers an older replica of each partition.
+TEST_LOOP (all_lost_partitions_are_recovered_with_one_request, 0, 2)
+{
+    grid_init (&s_grid, 23);
+    s_grid.disks = _i;
+    s_grid.config.voters_max = 5;
+    s_grid.config.copies = 1;
+    grid_begin (&s_grid, 5);
+    for (unsigned node = 0; node < 5; node++)
+        if (node < 3)
+            s_living[node] = node;
+        else
+            grid_kill (&s_grid, node);
+    grid_run (&s_grid, 5000);
+    view_t *before = view_copy (grid_view (&s_grid));
+    ck_assert_uint_ge (view_health (before).lost, 2);
+
+    uint64_t number = s_recover_all ();
+    for (unsigned round = 0; round < 20; round++) {
+        grid_run (&s_grid, 50);
+        for (uint32_t partition = 0; partition < before->partitions; partition++)
+            for (unsigned node = 0; node < 3; node++)
+                cluster_request (s_grid.nodes[node].cluster, PEER_OFFER, partition,
+                                 before->parts[partition].epoch, node == partition % 3 ? 7 : 0, s_grid.now);
+    }
+    s_answer (number, ZGRID_OK);
+    const view_t *after = grid_view (&s_grid);
+    ck_assert_uint_eq (view_health (after).lost, 0);
+    for (uint32_t partition = 0; partition < before->partitions; partition++) {
+        node_id_t primary = after->parts[partition].primary;
+        if (view_live (before, &before->parts[partition]))
+            ck_assert_uint_eq (primary, before->parts[partition].primary);
+        else if (s_grid.disks)
+            ck_assert_uint_eq (primary, grid_id (&s_grid, partition % 3));
+    }
+    view_destroy (&before);
+}
+
 //  Those of release 0.1 would refuse the message.
 TEST (members_without_a_folder_are_not_asked)
 {
