@@ -195,6 +195,7 @@ libzgrid_core_la_SOURCES += src/core/storage/companion_sweep.c src/core/storage/
     src/core/storage/draft.h src/core/storage/key_waiters.c src/core/storage/key_waiters.h src/core/storage/op_collection.c \
     src/core/storage/op_collection.h src/core/storage/op_queue.c src/core/storage/companion_due.c \
     src/core/storage/cache_exemption.c src/core/storage/cache_exemption.h src/core/storage/job_grace.c \
+    src/core/storage/parked_requests.c src/core/storage/parked_requests.h src/core/router/forward_permission.c \
     src/core/storage/job_grace.h src/core/storage/queue_mark.c src/core/storage/queue_mark.h \
     src/core/storage/companion_due.h src/core/storage/job_lease.c src/core/storage/job_lease.h
 libzgrid_core_la_SOURCES += src/core/redis/blocking.c src/core/redis/blocking.h src/core/redis/cmd_blocking.c \

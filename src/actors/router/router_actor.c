@@ -208,6 +208,8 @@ s_turn (void *arg, const timestamps_t *moment)
     router_t *self = arg;
     s_set_time (self, moment);
     uint64_t now = self->now, next = UINT64_MAX;
+    if (client_socket_has_new_users (self->clients))
+        forward_check_permissions (self->forward, client_socket_permits, self->clients, now);
     if (self->maintenance_due || now >= self->maintain_at) {
         self->maintenance_due = false;
         uint64_t delay = sooner (router_finish_stats (self), router_maintain (self));

@@ -33,6 +33,7 @@ struct client_socket {
     keyring_t *keyring;           // NULL: no keys
     const keyring_state_t *users; // Of it, and its version
     uint64_t users_version;
+    uint64_t reported_version; // See client_socket_has_new_users
     denial_log_t *denials;
     audit_log_t *audit;
     //  The sender of the last message; "": unauthenticated. It is a copy, because a reload frees the users
@@ -332,6 +333,25 @@ client_socket_may (client_socket_t *self, bytes_t route, uint32_t rights, bytes_
         return true;
     s_look_up_users (self);
     return users_may (s_sender (self, route), rights, name);
+}
+
+bool
+client_socket_has_new_users (client_socket_t *self)
+{
+    uint64_t reported = self->reported_version;
+    self->reported_version = client_socket_users_version (self);
+    return self->reported_version != reported;
+}
+
+bool
+client_socket_permits (void *arg, bytes_t route, uint32_t rights, bytes_t name, denial_t *denial)
+{
+    client_socket_t *self = arg;
+    if (!self->keyring || route.size != ZMTP_SERVER_ROUTE || !zmtp_server_is_connected (self->server, route)
+        || permission_has (s_sender (self, route), rights, name, denial))
+        return true;
+    self->counters->denied++;
+    return false;
 }
 
 //  Replaces the records that their user may not send by refusals, which are answered in their places.

@@ -14,6 +14,7 @@
 #include "multipart.h"
 #include "poller.h"
 #include "clients/client_stats.h"
+#include "security/permission.h"
 #include "stats/stats_table.h"
 #include "host/keyring.h"
 #include "host/tls.h"
@@ -118,6 +119,16 @@ bool
 //  Changes whenever the users have been reloaded.
 uint64_t
     client_socket_users_version (client_socket_t *self);
+
+//  True if the users have been reloaded since the last call. It must not be called while a message is being
+//  handled, because that refers to its user.
+bool
+client_socket_has_new_users (client_socket_t *self);
+
+//  A permission_fn whose arg is the client socket. Requests of closed connections are allowed, because they
+//  end in another way.
+bool
+client_socket_permits (void *arg, bytes_t route, uint32_t rights, bytes_t name, denial_t *denial);
 
 //  For statistics: the number of records in the last message.
 void

@@ -21,6 +21,7 @@
 #include "cluster/view.h"
 #include "commit/commit.h"
 #include "replication/dedup.h"
+#include "security/permission.h"
 #include "wire/wire.h"
 
 typedef struct forward forward_t;
@@ -191,6 +192,10 @@ forward_dismiss (forward_t *self, uint64_t now);
 typedef bool (forward_connected_fn) (void *arg, bytes_t route);
 void
 forward_abandon_waits (forward_t *self, forward_connected_fn *is_connected, void *arg, uint64_t now);
+
+//  Ends the watches, waits and unsent requests that `may` rejects, with DENIED (forward_permission.c).
+void
+forward_check_permissions (forward_t *self, permission_fn *may, void *arg, uint64_t now);
 
 //  True if this client's next records pass through: the node has no other members, and none of the client's
 //  earlier records may have to be sent again.

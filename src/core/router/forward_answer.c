@@ -128,7 +128,10 @@ s_finish (forward_t *self, forward_record_t *record, const reply_t *reply, bytes
     else if (record->by_cursor) {
         if (!s_page (self, record, reply, now))
             return;
-    } else
+    } else if (record->denied && reply->status == ZGRID_LOCKED)
+        group_reply_error (record->group, record->client_id, ZGRID_DENIED,
+                           "the user lost the lock permission while the request was waiting");
+    else
         group_reply_raw (self, record->group, record->client_id, raw, !record->write);
     record_end (self, record, now);
 }

@@ -140,6 +140,7 @@ struct forward_record {
     bool write;
     bool waits;  // LOCK or POLL: the reply may come much later; later records do not wait for it
     bool detach; // Of such a LOCK: its client has disconnected, and may come back with its session
+    bool denied; // Of such a LOCK: it is being withdrawn, because its user has lost the permission
     bool apart;  // Of a transaction, which keeps the order itself, and for which others may wait
     bool passes; // It passes through (forward.h)
     bool slow;   // Its execution may take long
@@ -342,6 +343,9 @@ forward_watch_turn (forward_t *self, uint64_t now);
 //  Ends the watchers whose clients have disconnected, or all if `is_connected` is NULL.
 void
 forward_watch_end (forward_t *self, forward_connected_fn *is_connected, void *arg, uint64_t now);
+//  The part of forward_check_permissions that concerns watchers.
+void
+forward_watch_check (forward_t *self, permission_fn *may, void *arg, uint64_t now);
 void
 forward_watch_clear (forward_t *self);
 

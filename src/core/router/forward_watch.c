@@ -610,6 +610,24 @@ forward_watch_end (forward_t *self, forward_connected_fn *is_connected, void *ar
     forward_watch_turn (self, now);
 }
 
+//  An idle watcher needs no check, because the request that continues it is checked when it arrives.
+void
+forward_watch_check (forward_t *self, permission_fn *may, void *arg, uint64_t now)
+{
+    watchers_t *all = &self->watchers;
+    denial_t denial;
+    for (uint32_t at = 0; at < all->timers.count; at++) {
+        watcher_t *watcher = s_watcher_at (self, at);
+        const forward_client_t *client = watcher->group ? watcher->group->client : NULL;
+        if (!client
+            || may (arg, bytes_of (client->route, client->route_size), RIGHT_READ, watcher->map, &denial))
+            continue;
+        s_fail (watcher, denial.status, denial.text);
+        timer_heap_set (&all->timers, &watcher->timer, 0); // It moves among those that were examined
+    }
+    forward_watch_turn (self, now);
+}
+
 void
 forward_watch_clear (forward_t *self)
 {

@@ -29,6 +29,10 @@ bool
 bool
     permission_has (const user_t *user, uint32_t rights, bytes_t name, denial_t *denial);
 
+//  The same for the current user of the connection with this routing ID. It checks waiting requests again
+//  after a reload.
+typedef bool (permission_fn) (void *arg, bytes_t route, uint32_t rights, bytes_t name, denial_t *denial);
+
 //  The same for a subscription to a channel, or to all that a pattern matches. Changes of a map's keys are
 //  published on a channel too, which needs RIGHT_READ over the map.
 bool

@@ -227,6 +227,24 @@ s_answer (storage_t *storage, s_waiter_t *waiter, uint64_t now)
     s_remove (self, waiter);
 }
 
+//  Removing a timer moves others in the heap, so a pass can miss some. The next waiter of a key checks for an
+//  element, in case the dropped one had been woken for it.
+void
+key_waiters_drop (key_waiters_t *self, key_waiters_fn *answers, void *arg)
+{
+    for (bool has_dropped = true; has_dropped;) {
+        has_dropped = false;
+        for (uint32_t at = self->timers.count; at-- > 0;) {
+            s_waiter_t *waiter = (s_waiter_t *) self->timers.timers[at];
+            if (!answers (arg, waiter->envelope, waiter->map))
+                continue;
+            s_recheck (self, s_leave_queue (self, waiter), 0);
+            s_remove (self, waiter);
+            has_dropped = true;
+        }
+    }
+}
+
 //  Moving a timer to the front only moves those before it, which have been checked already.
 static void
 s_wake_moved (key_waiters_t *self)

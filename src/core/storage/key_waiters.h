@@ -27,6 +27,10 @@ key_waiters_wake (struct op_context *call, uint32_t added);
 //  Answers the waiters that were woken or have timed out. Returns the milliseconds until the next call.
 uint64_t
 key_waiters_answer (struct storage *storage, uint64_t now);
+//  Forgets the waiters that `answers` has answered, which it reports by returning true.
+typedef bool (key_waiters_fn) (void *arg, const lock_waiter_t *envelope, bytes_t map);
+void
+key_waiters_drop (key_waiters_t *self, key_waiters_fn *answers, void *arg);
 
 static inline bool
 key_waiters_are_due (const key_waiters_t *self)
