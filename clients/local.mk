@@ -3,7 +3,8 @@
 CLIENT_TESTS = tests/system/check_client_python.py tests/system/check_client_node.py \
     tests/system/check_client_java.py tests/system/check_client_go.py tests/system/check_client_caches.py \
     tests/system/check_client_installed.py tests/system/check_client_readmes.py \
-    tests/system/check_client_features.py tests/system/check_client_sources.sh
+    tests/system/check_client_features.py tests/system/check_client_sources.sh tests/system/check_client_outage.py \
+    tests/system/check_native_waits.py
 dist_check_SCRIPTS += $(CLIENT_TESTS)
 TESTS += $(CLIENT_TESTS)
 PYTHON_CLIENT = __init__.py _caches.py _core.py _grid.py _locks.py _near.py _network.py _plans.py _safety.py _search.py \
@@ -12,21 +13,21 @@ PYTHON_CLIENT = __init__.py _caches.py _core.py _grid.py _locks.py _near.py _net
     _transactions.py _watches.py _queues.py
 PYTHON_CLIENT_TESTS = cachelib cases django features frameworks history kill server settings
 EXTRA_DIST += clients/cases.json clients/packages.sh clients/python/README.md clients/python/pyproject.toml \
-    clients/python/tests/bank.py \
+    clients/python/tests/bank.py clients/python/tests/worker.py \
     $(PYTHON_CLIENT:%=clients/python/zgrid/%) $(PYTHON_CLIENT_TESTS:%=clients/python/tests/check_%.py)
 NODE_CLIENT = README.md eslint.config.js index.cjs index.d.cts index.d.ts index.js keyv.cjs keyv.d.cts keyv.d.ts keyv.js \
     package.json lib/codecs.js lib/core.js lib/dial.js lib/errors.js lib/grid.js lib/keyv.js lib/msgpack.js lib/near.js \
     lib/package.json lib/resolver.js lib/safety.js lib/search.js lib/settings.js lib/sockets.js lib/topics.js lib/url.js \
     lib/wire.js test/cases.js test/history.js test/keyv.test.js test/kill.js test/server.js test/settings.js \
     test/types.ts lib/calls.js lib/elections.js lib/loading.js lib/locks.js lib/renewal.js lib/timing.js \
-    lib/transactions.js lib/watch.js test/bank.js test/features.js lib/queues.js
+    lib/transactions.js lib/watch.js test/bank.js test/features.js lib/queues.js test/worker.js
 EXTRA_DIST += $(NODE_CLIENT:%=clients/node/%)
 JAVA_CLIENT = AsyncMap Call Callbacks Change Codec ConnectOptions Connection ConnectionState ElectionOptions Feed Grid \
     GridLock GridMap GridQueue Job Json Leader LeaderObserver LeaderRecord Leadership Link Loader Machine Message Near \
     Operations Pack Pem PollingIterator Renewal Request Resolver Safety Scan Sealed Search Session Settings Sockets \
     StateFeed Status Step Subscriber Subscription Take Transaction TransactionMap Url Versioned Views Watch \
     WatchBuilder Wire Workers ZgridException
-JAVA_CLIENT_TESTS = Bank CasesTest FeatureCases Features History Kill Server
+JAVA_CLIENT_TESTS = Bank CasesTest FeatureCases Features History Kill Server Worker
 EXTRA_DIST += clients/java/README.md clients/java/checkstyle.xml clients/java/pom.xml \
     $(JAVA_CLIENT:%=clients/java/src/main/java/zgrid/%.java) \
     $(JAVA_CLIENT_TESTS:%=clients/java/src/test/java/zgrid/%.java)
@@ -35,5 +36,5 @@ GO_CLIENT = README.md bank_test.go cases_test.go codec.go commit.go contracts_te
     map.go msgpack.go near.go near_test.go options.go pause.go queue.go quick_linux.go quick_other.go race.go \
     renewal.go resolver.go retry.go routes.go safety.go search.go server_test.go settings.go socket_other.go \
     socket_unix.go sockets.go state.go subscriber.go timeout_linux.go timeout_other.go topics.go transaction.go url.go \
-    watch.go wire.go
+    watch.go wire.go worker_test.go
 EXTRA_DIST += $(GO_CLIENT:%=clients/go/%)

@@ -139,7 +139,7 @@ zgrid_client_set_timeout (zgrid_client_t *self, uint32_t timeout_ms);
 
 typedef enum {
     ZGRID_STATE_CONNECTED = 0,    // A member of the cluster answers
-    ZGRID_STATE_DISCONNECTED = 1, // No member answers, and the client keeps trying
+    ZGRID_STATE_DISCONNECTED = 1, // No member with a quorum answers, and the client keeps trying
     ZGRID_STATE_CLOSED = 2        // The client is being destroyed
 } zgrid_state_t;
 

@@ -45,10 +45,11 @@ zgrid_take (zgrid_client_t *client, const char *map, zgrid_bytes_t key, uint32_t
 
 //  Acknowledges a job, which removes it. Returns ZGRID_OK; ZGRID_NOTFOUND if the lease has ended or
 //  the receipt is unknown, in which case the job may run again; ZGRID_MALFORMED if the receipt is garbled.
+//  During an outage it keeps trying for 30 s, or for the client's timeout if that is longer.
 ZGRID_EXPORT int
 zgrid_ack (zgrid_client_t *client, const char *map, zgrid_bytes_t key, const char *receipt);
 
-//  Changes a job's lease to end lease_ms (0: 30,000) from now. Returns the same as zgrid_ack.
+//  Changes a job's lease to end lease_ms (0: 30,000) from now. Retries and returns as zgrid_ack does.
 ZGRID_EXPORT int
 zgrid_extend (zgrid_client_t *client, const char *map, zgrid_bytes_t key, const char *receipt,
               uint32_t lease_ms);

@@ -43,59 +43,61 @@ const (
 )
 
 const (
-	never        = int64(math.MaxInt64 / 4)
-	silence      = 500  // Without a reply for so long, a request is lost; then twice as long, up to eight times
-	connectMin   = 5000 // A connection attempt gets the timeout, but at least this long
-	learnSilence = 250
-	learnPause   = 100   // Between two questions for routes
-	learnAgain   = 10000 // While in use
-	shunned      = 2000  // An owner that was silent is avoided for so long
-	batchMost    = 256   // Requests in a message: more gain nothing
-	bodyMost     = 1 << 20
-	charge       = 48    // Bytes of a WITH record
-	retryMost    = 60000 // No server asks for a longer pause
-	headMost     = 10    // Bytes of a record in front of its body
+	never         = int64(math.MaxInt64 / 4)
+	silence       = 500  // Without a reply for so long, a request is lost; then twice as long, up to eight times
+	learnIsolated = 1000 // While the router has no quorum
+	connectMin    = 5000 // A connection attempt gets the timeout, but at least this long
+	learnSilence  = 250
+	learnPause    = 100   // Between two questions for routes
+	learnAgain    = 10000 // While in use
+	shunned       = 2000  // An owner that was silent is avoided for so long
+	batchMost     = 256   // Requests in a message: more gain nothing
+	bodyMost      = 1 << 20
+	charge        = 48    // Bytes of a WITH record
+	retryMost     = 60000 // No server asks for a longer pause
+	headMost      = 10    // Bytes of a record in front of its body
 )
 
 // request is one record and its state.
 type request struct {
-	op       string
-	table    string // "": none
-	key      string
-	body     []byte // The elements behind the id
-	count    int    // How many those are
-	slot     int    // -1: no key
-	kind     kind
-	wait     int64     // Milliseconds that a LOCK, CHANGES or WAIT may take
-	poll     bool      // It is a CHANGES or a WAIT
-	keys     []nearKey // Those of a TRANSACT's records
-	options  int       // Where the options start in body, or 0 if there are none
-	id       uint64
-	state    state
-	link     *link
-	guard    string // The session that it was sent under
-	deadline int64
-	sentAt   int64
-	losses   int
-	moves    int
-	refusals int
-	doubt    bool                              // An attempt without an answer may have been executed
-	forsaken bool                              // A LOCK that nobody waits for any more
-	renew    bool                              // It needs another id, under another session
-	refused  Status                            // The last refusal,
-	cause    string                            // and its text
-	then     func(from *link, answer *request) // Of the client's own questions
-	done     chan struct{}                     // The front end's: told once
-	status   Status
-	value    any
-	version  uint64
-	meta     map[string]any
-	ended    error  // Of the context that ended it
-	tells    bool   // Its server says when the key changes
-	source   *link  // The link that answered it
-	stamp    uint64 // Of the copy that is made of its reply; 0: none
-	before   *request
-	behind   *request
+	op         string
+	table      string // "": none
+	key        string
+	body       []byte // The elements behind the id
+	count      int    // How many those are
+	slot       int    // -1: no key
+	kind       kind
+	wait       int64     // Milliseconds that a LOCK, CHANGES or WAIT may take
+	poll       bool      // It is a CHANGES or a WAIT
+	keys       []nearKey // Those of a TRANSACT's records
+	options    int       // Where the options start in body, or 0 if there are none
+	minTimeout int64     // It replaces a shorter client timeout, but not the deadline of a context
+	id         uint64
+	state      state
+	link       *link
+	guard      string // The session that it was sent under
+	deadline   int64
+	sentAt     int64
+	losses     int
+	moves      int
+	refusals   int
+	doubt      bool                              // An attempt without an answer may have been executed
+	forsaken   bool                              // A LOCK that nobody waits for any more
+	renew      bool                              // It needs another id, under another session
+	refused    Status                            // The last refusal,
+	cause      string                            // and its text
+	then       func(from *link, answer *request) // Of the client's own questions
+	done       chan struct{}                     // The front end's: told once
+	status     Status
+	value      any
+	version    uint64
+	meta       map[string]any
+	ended      error  // Of the context that ended it
+	tells      bool   // Its server says when the key changes
+	source     *link  // The link that answered it
+	stamp      uint64 // Of the copy that is made of its reply; 0: none
+	before     *request
+	behind     *request
 }
 
 func newRequest(kind kind, slot int, elements ...any) (*request, error) {
@@ -271,6 +273,7 @@ type machine struct {
 	askedAt      int64 // When the router was asked for routes, until it answers
 	refusedFrom  int64 // Since when the router only refuses
 	refusedFor   int64
+	isolated     bool    // The router has no quorum
 	busy         []*link // Have something to send
 	picked       []*request
 	connects     []*link
@@ -298,7 +301,7 @@ func newMachine(endpoints []string, timeout int64) *machine {
 func (m *machine) ask(r *request, now int64) {
 	m.now = now
 	if r.deadline == 0 {
-		r.deadline = now + m.timeout + r.wait
+		r.deadline = now + max(m.timeout, r.minTimeout) + r.wait
 	}
 	m.lookAt = min(m.lookAt, r.deadline)
 	m.lastID++
@@ -397,7 +400,7 @@ func (m *machine) tick(now int64) {
 
 // connected reports whether a public endpoint is usable. A silent one counts until a search has found no other.
 func (m *machine) connected() bool {
-	return m.router != nil && !(m.search.silent && m.search.cycle > 0)
+	return m.router != nil && !m.isolated && !(m.search.silent && m.search.cycle > 0)
 }
 
 // nextAt is when tick has something to do next.

@@ -14,7 +14,8 @@ import (
 const (
 	defaultMap   = "default" // It holds Redis database 0
 	jobLease     = 30 * time.Second
-	queueWaitMax = 2 * time.Second // Servers hold a WAIT no longer than this
+	ackTimeout   = 30 * time.Second // An ACK that fails makes its job run again, so it is retried through a slow failover
+	queueWaitMax = 2 * time.Second  // Servers hold a WAIT no longer than this
 )
 
 // TakeOption is Lease or Wait.
@@ -64,6 +65,8 @@ func (q *Queue[V]) call(ctx context.Context, kind kind, op string, value any, op
 	}
 	if op == "WAIT" {
 		r.wait = numberOf(options[0].value)
+	} else if op == "ACK" && (len(options) == 0 || options[0].name != "release") {
+		r.minTimeout = ackTimeout.Milliseconds()
 	}
 	if err := q.source.run(ctx, r); err != nil {
 		return nil, err
@@ -181,6 +184,7 @@ func (q *Queue[V]) Job(receipt string) *Job[V] {
 // Ack removes the job permanently. It returns false if the lease is gone: either it has expired and the job will be
 // delivered again, or the job was already acknowledged or released.
 //
+// During an outage it keeps trying until the context's deadline, and without one for at least 30 seconds.
 // It is sent even if the context has already ended, as it has when a worker shuts down, and then waits at most 250 ms.
 func (j *Job[V]) Ack(ctx context.Context) (bool, error) {
 	return j.finish(ctx)

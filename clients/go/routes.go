@@ -20,6 +20,7 @@ type hello struct {
 	windowBytes int
 	batch       int
 	frame       int
+	isolated    bool // The member has had no quorum for a while
 }
 
 // helloOf reads the answer to a HELLO. nil: it was refused, or makes no sense.
@@ -32,7 +33,7 @@ func helloOf(answer *request) *hello {
 	return &hello{cluster: textOf(value["cluster"]), epoch: uint64(numberOf(value["epoch"])),
 		era: numberOf(value["era"]), session: textOf(value["session"]), window: int(numberOf(window[0])),
 		windowBytes: int(numberOf(window[1])), batch: max(1, int(numberOf(value["batch"]))),
-		frame: int(numberOf(value["frame"]))}
+		frame: int(numberOf(value["frame"])), isolated: numberOf(value["isolated"]) != 0}
 }
 
 // link is the one to an endpoint. nil: it cannot be reached from here.
@@ -88,6 +89,10 @@ func (m *machine) learn() {
 
 // takeHello takes limits and session from the router's HELLO: each has another one. The second is for locks.
 func (m *machine) takeHello(hello *hello) {
+	if m.isolated = hello.isolated; m.isolated {
+		m.search.begin(false)
+		m.learnAt = min(m.learnAt, m.now+learnIsolated)
+	}
 	m.window, m.windowBytes = hello.window, hello.windowBytes
 	m.batch = min(hello.batch, batchMost)
 	m.frameMax = hello.frame

@@ -142,6 +142,9 @@ func (s *search) answer(from *link, answer *request) {
 		s.take(one, false)
 	} else if hello.cluster == s.cluster {
 		s.ours = true
+		if hello.isolated && !s.silent {
+			return // A member without a quorum is no better than the present one
+		}
 		if s.silent && hello.epoch >= s.machine.epoch {
 			s.take(one, false)
 		} else if s.spare == nil || s.spare.hello.epoch < hello.epoch {

@@ -8,6 +8,7 @@ typedef struct {
     bytes_t session, cluster; // Empty: none
     bytes_t node, pubsub;     // The same; pubsub: endpoint for subscribers
     uint64_t era, epoch;
+    uint64_t isolated; // 1 if the member has had no quorum for a while
 } hello_t;
 
 //  The search for another router. It proceeds in rounds of a few candidates; a cycle has asked all of them.

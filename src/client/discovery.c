@@ -106,8 +106,9 @@ hello_read (bytes_t tree, hello_t *hello)
                      : bytes_equal (name, bytes_str ("node"))    ? mp_bytes (&reader, &hello->node)
                      : bytes_equal (name, bytes_str ("pubsub"))  ? mp_bytes (&reader, &hello->pubsub)
                      : bytes_equal (name, bytes_str ("epoch"))   ? mp_uint (&reader, &hello->epoch)
-                     : bytes_equal (name, bytes_str ("era"))     ? mp_uint (&reader, &hello->era)
-                                                                 : mp_skip (&reader);
+                     : bytes_equal (name, bytes_str ("isolated")) ? mp_uint (&reader, &hello->isolated)
+                     : bytes_equal (name, bytes_str ("era"))      ? mp_uint (&reader, &hello->era)
+                                                                  : mp_skip (&reader);
         if (!taken)
             return false;
     }
@@ -410,7 +411,10 @@ learn_hello (zgrid_client_t *client, connection_t *connection, bytes_t tree)
     if (connection == client->connections[0]) {
         client->router_epoch = hello.epoch;
         scout_ours (client);
-        client_set_state (client, ZGRID_STATE_CONNECTED);
+        //  A client that only asks this member about itself, as `zgrid status` does, must stay with it.
+        if (hello.isolated && learn_is_vigilant (client))
+            scout_begin (client, false);
+        client_set_state (client, hello.isolated ? ZGRID_STATE_DISCONNECTED : ZGRID_STATE_CONNECTED);
     }
 }
 
@@ -657,7 +661,7 @@ scout_answered (zgrid_client_t *client, const client_request_t *item, int status
         bool ours = hello_ours (client, &hello, item->connection);
         if (ours)
             scout_ours (client);
-        if (ours && (!self->best || hello.epoch > self->best_epoch)) {
+        if (ours && (self->silent || !hello.isolated) && (!self->best || hello.epoch > self->best_epoch)) {
             self->best = item->connection;
             self->best_epoch = hello.epoch;
         }

@@ -6,6 +6,7 @@
 #include "client_impl.h"
 
 #define S_LEASE_MS 30000u
+#define S_ACK_MS 30000u // An ACK that fails makes its job run again, so it is retried through a slow failover
 #define S_PUSH_MAX 100000u
 
 static int
@@ -17,7 +18,7 @@ s_enter (zgrid_client_t *client, op_t op, bytes_t map)
                : client_fail (client, status, op_info (op)->name, map, "cannot block in a callback");
 }
 
-//  Sends a record with the client's timeout, and waits for the reply.
+//  Sends a record, and waits for the reply.
 static int
 s_call (zgrid_client_t *client, record_t record, options_t options, zgrid_entry_t *entry)
 {
@@ -26,7 +27,8 @@ s_call (zgrid_client_t *client, record_t record, options_t options, zgrid_entry_
         *entry = entry_of (status);
         return status;
     }
-    uint32_t timeout_ms = client->timeout_ms;
+    bool persists = record.op == OP_ACK && !(options.given & OPT_release);
+    uint32_t timeout_ms = MAX (client->timeout_ms, persists ? S_ACK_MS : 0);
     options.given |= OPT_deadline;
     options.deadline = timeout_ms;
     request_wait (client, record.op, &options, &timeout_ms);

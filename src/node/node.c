@@ -184,6 +184,7 @@ s_start_router (zgrid_node_t *self, uint32_t index)
         .resolves = first && !has_gateway && (node_has_peers (self) || node_has_disk (self)),
         .queue_max = S_QUEUE_MAX,
         .node = self->id,
+        .lease = &self->lease,
         .pubsub_inproc = self->pubsub_inproc,
         .beacon_inproc = self->beacon_inproc,
         .reach = &self->reach,

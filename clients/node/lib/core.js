@@ -25,6 +25,7 @@ const CONNECT_MIN = 5000; // A connection attempt gets the timeout, but at least
 const LEARN_SILENCE = 250;
 const LEARN_PAUSE = 100; // Between two questions for routes
 const LEARN_AGAIN = 10000; // While in use
+const LEARN_ISOLATED = 1000; // While the router has no quorum
 const SHUN = 2000; // An owner that was silent is avoided for so long
 const BATCH = 256; // Requests in a message: more gain nothing
 const BODY = 1 << 20; // Bytes in a message, unless a single request is larger
@@ -709,7 +710,11 @@ class Machine {
 
   //  Takes limits and session from the router's HELLO: each has another one. The second is for locks.
   takeHello(hello) {
-    this.onConnected(true);
+    this.onConnected(!hello.isolated);
+    if (hello.isolated) {
+      this.search.begin(false);
+      this.learnAt = Math.min(this.learnAt, this.now + LEARN_ISOLATED);
+    }
     [this.window, this.windowBytes] = hello.window;
     this.batch = Math.min(hello.batch, BATCH);
     this.frameMax = hello.frame;

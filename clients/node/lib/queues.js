@@ -12,6 +12,7 @@ const { slotOf } = require('./wire.js');
 
 const QUEUE_WAIT = 2000; // The longest time in milliseconds for which a server holds a WAIT
 const OVERRUN = 1000; // Milliseconds by which a WAIT may exceed the timeout of `take` while it waits for the reply
+const ACK_TIMEOUT = 30000; // An ACK that fails makes its job run again, so it is retried through a slow failover.
 
 class Job {
   #queue;
@@ -121,7 +122,10 @@ class Queue {
 
   async #ack(receipt, options) {
     if (typeof receipt !== 'string') throw new TypeError(`expected the string in job.receipt, not ${typeof receipt}`);
-    return check(await this.#map.write('ACK', this.#key, receipt, options), S.NOTFOUND).status === S.OK;
+    const request = this.#request('ACK', WRITE, receipt, options);
+    //  A map's own timeout replaces this one.
+    if (!options?.release) request.setTimeout(Math.max(this.#map.grid.timeout, ACK_TIMEOUT));
+    return check(await this.#map.run(request), S.NOTFOUND).status === S.OK;
   }
 
   ack(receipt) {

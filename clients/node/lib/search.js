@@ -95,6 +95,7 @@ class Search {
     if (!this.cluster) this.take({ link, hello }, false);
     else if (hello.cluster === this.cluster) {
       this.ours = true;
+      if (hello.isolated && !this.silent) return; // A member without a quorum is no better than the present one.
       if (this.silent && hello.epoch >= this.machine.epoch) this.take({ link, hello }, false);
       else if (!this.spare || this.spare.hello.epoch < hello.epoch) this.spare = { link, hello };
     } else if (this.configured.includes(link.endpoint)) {

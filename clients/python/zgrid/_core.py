@@ -26,6 +26,7 @@ CONNECT_MIN = 5.0   # A connection attempt gets the timeout, but at least this l
 LEARN_SILENCE = 0.25
 LEARN_PAUSE = 0.1   # Between two questions for routes
 LEARN_AGAIN = 10.0  # While in use
+LEARN_ISOLATED = 1.0  # While the router has no quorum
 SHUN = 2.0          # An owner that was silent is avoided for so long
 BATCH = 256         # Requests in a message: more gain nothing
 BODY = 1 << 20      # Bytes in a message, unless a single request is larger
@@ -859,7 +860,10 @@ class Machine:
 
     def greeted(self, hello: Dict[str, Any]) -> None:
         """Takes limits and session from the router's HELLO: each has another one. The second is for locks."""
-        self.on_connected(True)
+        self.on_connected(not hello.get("isolated"))
+        if hello.get("isolated"):
+            self.search.begin(False)
+            self.learn_at = min(self.learn_at, self.now + LEARN_ISOLATED)
         self.window, self.window_bytes = hello["window"]
         self.batch, self.frame_max = min(hello["batch"], BATCH), hello["frame"]
         era, session = hello.get("era", 0), hello["session"]

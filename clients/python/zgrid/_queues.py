@@ -16,6 +16,8 @@ from ._plans import Key, Plan, Plans
 from ._runtime import OVERRUN, RETRY_PAUSE, TRANSIENT, Runtime
 from .codecs import decode
 
+ACK_TIMEOUT = 30.0  # An ACK that fails makes its job run again, so it is retried through a slow failover.
+
 
 class QueueState:
     def __init__(self, runtime: Runtime, run: Callable[[Plan[Any]], Awaitable[Any]], plans: Plans, key: Key,
@@ -85,7 +87,10 @@ class QueueState:
             return None
 
     async def ack(self, receipt: str, **options: Any) -> bool:
-        leased: bool = await self.run(self.plans.ack(self.key, receipt, options))
+        plan = self.plans.ack(self.key, receipt, options)
+        if "release" not in options:
+            P.with_timeout(plan, max(self.runtime.timeout, ACK_TIMEOUT))  # A map's own timeout replaces it.
+        leased: bool = await self.run(plan)
         return leased
 
     async def extend(self, receipt: str, lease: Optional[float]) -> bool:

@@ -100,6 +100,8 @@ class Search:
             self._take((link, hello), False)
         elif hello["cluster"] == self.cluster:
             self.ours = True
+            if hello.get("isolated") and not self.silent:
+                return  # A member without a quorum is no better than the present one.
             if self.silent and hello["epoch"] >= self.machine.epoch:
                 self._take((link, hello), False)
             elif self.spare is None or self.spare[1]["epoch"] < hello["epoch"]:

@@ -27,6 +27,7 @@ typedef struct {
     bool resolves; // It looks for abandoned transactions when the members change, because no gateway does
     uint32_t queue_max; // Most messages queued for one storage actor, or for the pubsub actor
     node_id_t node; // This member
+    const lease_t *lease; // Its lease; NULL: it is never isolated
     const char *pubsub_inproc; // The pubsub actor's `inproc`; NULL: there is none
     const char *beacon_inproc; // The beacon's ROUTER "inner"; may be bound later
     reach_t *reach;            // Updated by the first router; NULL: not needed

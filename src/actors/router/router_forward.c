@@ -185,11 +185,22 @@ s_push_event (void *arg, bytes_t route, const bytes_t *frames, size_t count)
                : BACKPRESSURE_GONE;
 }
 
+static uint64_t
+s_follow_isolation (router_t *self)
+{
+    if (!self->lease)
+        return UINT64_MAX;
+    self->info.is_isolated = lease_is_isolated (self->lease, self->now);
+    forward_set_isolated (self->forward, self->info.is_isolated, self->now);
+    return lease_isolation_wait (self->lease, self->now);
+}
+
 uint64_t
 router_maintain (router_t *self)
 {
     uint64_t next = beacon_link_turn (&self->beacon, self->now);
     next = sooner (next, push_turn (self->push, client_socket_push, self->clients, self->now));
+    next = sooner (next, s_follow_isolation (self));
     next = sooner (next, router_reach (self));
     next = sooner (next, reject_log_turn (&self->reject_log, &self->logger, "router", self->now));
     return sooner (next, push_turn (self->listeners, s_push_event, self->clients, self->now));
@@ -239,6 +250,7 @@ router_join (router_t *self, const router_actor_args_t *given, buf_t *why)
                                           .ready = s_ready,
                                           .ready_arg = self };
     self->node = given->node;
+    self->lease = given->lease;
     self->reach = given->reach;
     self->waiting = given->waiting;
     self->describe_replay = given->describe_replay;

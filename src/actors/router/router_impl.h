@@ -79,6 +79,7 @@ typedef struct router {
     forward_t *forward;
     transact_t *transact;
     owner_connections_t *owners;
+    const lease_t *lease;
     reach_t *reach;
     uint64_t reach_at; // Time of the next check of a member
     uint32_t reach_next;

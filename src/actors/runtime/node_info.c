@@ -65,9 +65,11 @@ node_info_hello (const node_info_t *info, const request_t *request, const uint8_
                  const user_t *user, buf_t *out)
 {
     buf_t tree = BUF_INIT, rights = BUF_INIT;
-    wire_add_map (&tree, info->pairs + 1 + (session ? 1 : 0) + (user ? 2 : 0));
+    wire_add_map (&tree, info->pairs + 1 + (session ? 1 : 0) + (user ? 2 : 0) + info->is_isolated);
     buf_add (&tree, info->hello.data, info->hello.size);
     wire_add_named_uint (&tree, "era", info->era);
+    if (info->is_isolated)
+        wire_add_named_uint (&tree, "isolated", 1);
     if (session) {
         wire_add_text (&tree, "session");
         wire_add_bytes (&tree, bytes_of (session, SESSION_SIZE));

@@ -14,6 +14,7 @@ typedef struct {
     bytes_t routes;        // Encoded value of a ROUTES reply
     uint64_t view_version; // 0: none yet
     uint32_t era;
+    bool is_isolated; // A router's member has had no quorum for a while (cluster/lease.h)
     const char *name;
     const char *version;
     uint64_t started; // Start time, in milliseconds of the boot clock

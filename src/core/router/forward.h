@@ -82,6 +82,11 @@ forward_destroy (forward_t **self_p);
 void
 forward_set_view (forward_t *self, view_t **view_p);
 
+//  Says whether this member is isolated (cluster/lease.h). While it is, a watch fails quickly unless all its
+//  primaries answer, instead of waiting for changes that cannot arrive.
+void
+forward_set_isolated (forward_t *self, bool is_isolated, uint64_t now);
+
 //  NULL before the first one.
 const view_t *
 forward_view (const forward_t *self);

@@ -194,6 +194,7 @@ typedef struct {
     hash_table_t by_cursor; // Those without a request,
     TAILQ_HEAD (, watcher) idle; // and the same, the oldest first
     uint64_t bytes;
+    bool is_isolated; // See forward_set_isolated
     uint32_t polls;  // In flight; they have a separate limit, so that they cannot displace requests
     uint16_t *spans; // Scratch space: two for each partition
     buf_t scratch;

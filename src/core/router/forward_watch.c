@@ -17,6 +17,7 @@
 #define S_IDLE_MS 5000       // How long a watcher is kept for the client's next request
 #define S_PARK_MS 4000       // Less than a client's usual wait, so that its next cursor is a fresh one
 #define S_PARK_SLACK_MS 1000 // A parked poll whose reply is this late counts as lost
+#define S_CONFIRM_MS 500     // On an isolated member, how long the primaries have to answer
 #define S_POLL_BYTES_MIN (32u << 10)
 #define S_RETRY_MOST_MS 64
 #define S_PROGRESS_MS 200 // A snapshot that finds no keys reports its progress after this time
@@ -63,6 +64,7 @@ struct watcher {
     //  The client's request
     group_t *group; // NULL: it is idle
     uint64_t id, since, until, deadline;
+    uint64_t confirm_by; // The request fails unless all primaries have answered by then; UINT64_MAX: no limit
     uint32_t most;
     bool has_progress;
     bytes_t map;
@@ -552,7 +554,9 @@ static void
 s_advance (forward_t *self, watcher_t *watcher, uint64_t now)
 {
     bool is_immediate = watcher->until == watcher->since;
-    uint64_t next = now < watcher->until ? watcher->until : watcher->deadline;
+    if (watcher->confirm_by != UINT64_MAX && s_summarize (watcher).checked)
+        watcher->confirm_by = UINT64_MAX;
+    uint64_t next = sooner (now < watcher->until ? watcher->until : watcher->deadline, watcher->confirm_by);
     if (watcher->is_fatal) {
         s_reply_error (self, watcher, watcher->failure, watcher->why, now);
         return;
@@ -568,6 +572,8 @@ s_advance (forward_t *self, watcher_t *watcher, uint64_t now)
         s_retry_later (watcher, now);
     if (replies)
         s_reply (self, watcher, now);
+    else if (now >= watcher->confirm_by)
+        s_reply_error (self, watcher, ZGRID_UNAVAILABLE, STATUS_NO_QUORUM, now);
     else if (now >= watcher->deadline)
         s_reply_error (self, watcher, watcher->failure ? watcher->failure : ZGRID_TIMEOUT,
                        watcher->failure ? watcher->why : "timed out waiting for the map's primaries", now);
@@ -592,6 +598,32 @@ forward_watch_turn (forward_t *self, uint64_t now)
     if (self->watchers.bytes >= S_BYTES_MAX)
         s_make_room (self, now);
     self->stats.watchers = timers->count;
+}
+
+//  Forgets which primaries have answered, and makes the watcher ask them all again.
+static void
+s_poll_again (forward_t *self, watcher_t *watcher, uint64_t now)
+{
+    s_free_polls (self, &watcher->sent, now);
+    for (uint32_t at = 0; at < watcher->cursor->count; at++)
+        watcher->states[at] &= (uint8_t) ~S_CHECKED;
+    if (self->watchers.is_isolated)
+        watcher->confirm_by = now + S_CONFIRM_MS;
+}
+
+void
+forward_set_isolated (forward_t *self, bool is_isolated, uint64_t now)
+{
+    watchers_t *all = &self->watchers;
+    bool begins = is_isolated && !all->is_isolated;
+    all->is_isolated = is_isolated;
+    for (uint32_t at = 0; begins && at < all->timers.count; at++) {
+        watcher_t *watcher = s_watcher_at (self, at);
+        if (!watcher->group)
+            continue;
+        s_poll_again (self, watcher, now);
+        timer_heap_set (&all->timers, &watcher->timer, 0); // It moves among those that were examined
+    }
 }
 
 void
@@ -776,10 +808,9 @@ forward_watch_request (forward_t *self, group_t *group, const request_t *request
     group->pending++;
     self->count++;
     self->waiting++;
-    if (wait == 0) { // Only new polls show that every earlier write has been delivered
-        s_free_polls (self, &watcher->sent, now);
-        for (uint32_t at = 0; at < watcher->cursor->count; at++)
-            watcher->states[at] &= (uint8_t) ~S_CHECKED;
-    }
+    watcher->confirm_by = UINT64_MAX;
+    if (wait == 0
+        || self->watchers.is_isolated) // Only new polls show that every earlier write has been delivered
+        s_poll_again (self, watcher, now);
     timer_heap_set (&self->watchers.timers, &watcher->timer, now);
 }

@@ -7,6 +7,7 @@
 #include "replication/archive.h"
 #include "replication/replica.h"
 #include "replication/session_id.h"
+#include "wire/status.h"
 #include "job_lease.h"
 #include "storage_limits.h"
 
@@ -63,7 +64,9 @@ s_may_serve (op_context_t *call)
     if (primary_is_sealed (&part->primary))
         return call_again (call, 5);
     if (!replica_lease (self, self->cluster.now))
-        return call_again (call, 50);
+        return lease_is_isolated (self->lease, self->cluster.now)
+                   ? call_refuse (call, ZGRID_UNAVAILABLE, STATUS_NO_QUORUM)
+                   : call_again (call, 50);
     if ((writes || s_option_is (call, "confirm")) && replica_full (self, part)) {
         self->stats.busy++;
         return call_refuse (call, ZGRID_BUSY, "the partition's other copies are behind");

@@ -5,6 +5,8 @@
 
 #include <zgrid_error.h>
 
+#define STATUS_NO_QUORUM "this member has no quorum; use another member, or run `zgrid check`"
+
 //  Never NULL; see zgrid_status_name and zgrid_status_text.
 const char *
     status_name (int status);

@@ -6,6 +6,8 @@
 #include "lib/rig.h"
 #include "lib/test.h"
 #include "router/forward.h"
+#include "storage/parked_requests.h"
+#include "storage/storage_impl.h"
 
 #define S_PARTITIONS 8
 
@@ -520,4 +522,50 @@ TEST (a_restore_wakes_and_expires_a_waiting_watcher)
     s_publish_view ();
     s_run (0);
     ck_assert_uint_eq (s_got.status, ZGRID_CURSOR_EXPIRED);
+}
+
+//  ------------------------------------------------------------------------------------------------
+//  Lost permissions and lost quorums
+
+//  A permission_fn that rejects the map named by `arg`.
+static bool
+s_may (void *arg, bytes_t route, uint32_t rights, bytes_t name, denial_t *denial)
+{
+    (void) route, (void) rights;
+    *denial = (denial_t) { .status = ZGRID_DENIED, .text = "no longer" };
+    return !bytes_is (name, arg);
+}
+
+TEST_LOOP (a_waiting_watch_ends_with_its_permission_at_the_router_and_at_the_storage, 0, 2)
+{
+    char other[] = "other", watched[] = "m";
+    s_open (NULL, 0);
+    ck_assert_int_eq (s_next (60000, 100), -1);
+    for (int round = 0; round < 2; round++) {
+        ck_assert_uint_eq (s_got.count, 0);
+        if (_i)
+            parked_requests_check (s_rig.storage[0], s_may, round ? watched : other, s_rig.moment.now);
+        else
+            forward_check_permissions (s_forward, s_may, round ? watched : other, s_rig.moment.now);
+        s_run (100);
+    }
+    ck_assert_uint_eq (s_got.status, ZGRID_DENIED);
+}
+
+TEST (an_isolated_member_soon_fails_a_watch_that_cannot_reach_its_primaries)
+{
+    s_open (NULL, 0);
+    ck_assert_int_eq (s_next (60000, 100), -1);
+    forward_set_isolated (s_forward, true, s_rig.moment.now);
+    s_run (2000);
+    s_put ("a", "1");
+    s_run (50);
+    ck_assert_str_eq (s_got.changes, "put a=1");
+    forward_set_isolated (s_forward, false, s_rig.moment.now);
+    ck_assert_int_eq (s_next (60000, 100), -1);
+    s_rig.storage[0]->cluster.alone = false;
+    lease_set (&s_lease, 0, 0);
+    forward_set_isolated (s_forward, true, s_rig.moment.now);
+    s_run (600);
+    ck_assert_uint_eq (s_got.status, ZGRID_UNAVAILABLE);
 }

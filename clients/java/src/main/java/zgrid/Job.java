@@ -17,6 +17,9 @@ import zgrid.Request.Kind;
  * @param <V> the value
  */
 public final class Job<V> implements AutoCloseable {
+    //  An ACK that fails makes its job run again, so it is retried through a slow failover
+    private static final long ACK_TIMEOUT = 30_000;
+
     private final GridQueue<V> queue;
     private final String receipt;
     private final byte[] data;
@@ -42,8 +45,10 @@ public final class Job<V> implements AutoCloseable {
     }
 
     private Call<Boolean> call(Map<String, Object> options) {
-        return new Call<>(queue.request(Kind.WRITE, "ACK", receipt, options),
-            reply -> Call.check(reply, Status.NOTFOUND).status == Status.OK);
+        Request request = queue.request(Kind.WRITE, "ACK", receipt, options);
+        if (request.timeout == 0 && !options.containsKey("release"))
+            request.timeout = Math.max(queue.sockets.machine.timeout, ACK_TIMEOUT);
+        return new Call<>(request, reply -> Call.check(reply, Status.NOTFOUND).status == Status.OK);
     }
 
     private Call<Boolean> finishing(boolean release) {

@@ -28,6 +28,7 @@ import zgrid.Request.State;
 final class Machine {
     static final long NEVER = Long.MAX_VALUE / 4;
     private static final int SILENCE = 500; // Without a reply for so long, a request is lost; then 2, 4, 8 times
+    static final int LEARN_ISOLATED = 1000; // While the router has no quorum
     static final int CONNECT_MIN = 5000; // A connection attempt gets the timeout, but at least this long
     private static final int LEARN_SILENCE = 250;
     private static final int LEARN_PAUSE = 100; // Between two questions for routes
@@ -60,7 +61,8 @@ final class Machine {
     long refusedFrom = NEVER; // Since when the router only refuses
     long refusedFor = 1000;
 
-    private final long timeout;
+    final long timeout;
+    private boolean isolated; // The router has no quorum
     private final Safety safety;
     private final Search search;
     private final Map<Long, Request> questions = new LinkedHashMap<>(); // The client's own
@@ -180,7 +182,7 @@ final class Machine {
 
     /** Whether a public endpoint is usable. A silent one counts until a search has found no other. */
     boolean isConnected() {
-        return router != null && !search.hasFoundNobody();
+        return router != null && !isolated && !search.hasFoundNobody();
     }
 
     /** When tick has something to do next. */
@@ -670,6 +672,11 @@ final class Machine {
 
     /** Takes limits and session from the router's HELLO: each has another one. The second is for locks. */
     private void takeHello(Map<?, ?> hello) {
+        isolated = hello.containsKey("isolated");
+        if (isolated) {
+            search.begin(false);
+            learnAt = Math.min(learnAt, now + LEARN_ISOLATED);
+        }
         Object[] limits = (Object[]) hello.get("window");
         window = (Long) limits[0];
         windowBytes = (Long) limits[1];

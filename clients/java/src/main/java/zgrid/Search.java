@@ -128,6 +128,8 @@ final class Search {
         if (cluster == null) take(found, false);
         else if (Objects.equals(found.hello.get("cluster"), cluster)) {
             ours = true;
+            //  A member without a quorum is no better than the present one
+            if (found.hello.containsKey("isolated") && !silent) return;
             if (silent && found.epoch() >= machine.epoch) take(found, false);
             else if (spare == null || spare.epoch() < found.epoch()) spare = found;
         } else if (configured.contains(link.endpoint)) {

@@ -1,0 +1,85 @@
+//  check_parked_requests: a parked LOCK or WAIT ends when its user's permission or its member's lease does.
+//  SPDX-License-Identifier: MPL-2.0
+#include "lib/copies.h"
+#include "lib/rig.h"
+#include "lib/test.h"
+#include "storage/parked_requests.h"
+
+static copies_t s_copies;
+
+static void
+s_set_up (void)
+{
+    const storage_config_t config = rig_config (1, 1);
+    copies_open (&s_copies, 2, 2, &config);
+    s_copies.view->level = VIEW_LEVEL;
+    copies_publish (&s_copies, -1);
+    copies_run (&s_copies, 100);
+}
+
+static void
+s_tear_down (void)
+{
+    copies_close (&s_copies);
+}
+
+static void
+s_ask (copies_ask_t ask)
+{
+    ask.key = "k";
+    copies_ask (&s_copies, 0, &ask);
+    copies_run (&s_copies, 20);
+}
+
+//  Returns -1 if the request is still waiting.
+static int
+s_status (uint64_t id)
+{
+    storage_answer_polls (s_copies.storage[0], s_copies.now);
+    copies_run (&s_copies, 20);
+    const copies_reply_t *reply = copies_reply (&s_copies, id);
+    return reply ? (int) reply->status : -1;
+}
+
+static bool
+s_rejects_secret (void *arg, bytes_t route, uint32_t rights, bytes_t name, denial_t *denial)
+{
+    (void) arg, (void) route, (void) rights;
+    *denial = (denial_t) { .status = ZGRID_DENIED, .text = "no longer" };
+    return !bytes_is (name, "secret");
+}
+
+TEST_CASE ("parked_requests", .setup = s_set_up, .teardown = s_tear_down);
+
+TEST (only_the_waits_that_lost_their_permission_end)
+{
+    for (uint64_t id = 1; id <= 20; id++)
+        s_ask ((copies_ask_t) { .op = OP_WAIT, .id = id, .map = id % 3 ? "secret" : "open" });
+    parked_requests_check (s_copies.storage[0], s_rejects_secret, NULL, s_copies.now);
+    for (uint64_t id = 1; id <= 20; id++)
+        ck_assert_int_eq (s_status (id), id % 3 ? ZGRID_DENIED : -1);
+}
+
+TEST (a_denied_waiter_never_gets_the_lock)
+{
+    s_ask ((copies_ask_t) { .op = OP_LOCK, .id = 1, .map = "secret", .px = 500 });
+    s_ask (
+        (copies_ask_t) { .op = OP_LOCK, .id = 2, .map = "secret", .px = 9000, .wait = 9000, .session = 1 });
+    parked_requests_check (s_copies.storage[0], s_rejects_secret, NULL, s_copies.now);
+    ck_assert_int_eq (s_status (2), ZGRID_DENIED);
+    copies_run (&s_copies, 600);
+    s_ask ((copies_ask_t) { .op = OP_TRYLOCK, .id = 3, .map = "secret", .px = 500 });
+    ck_assert_int_eq (s_status (3), ZGRID_OK);
+}
+
+TEST (a_member_without_a_lease_never_reports_an_empty_queue)
+{
+    s_ask ((copies_ask_t) { .op = OP_WAIT, .id = 1 });
+    lease_set (&s_copies.lease[0], 0, 1);
+    copies_run (&s_copies, WIRE_WAIT_MAX);
+    ck_assert_int_eq (s_status (1), ZGRID_TRYAGAIN);
+    lease_postpone_isolation (&s_copies.lease[0], 0, 1000, s_copies.now);
+    copies_run (&s_copies, LEASE_ISOLATION_MS);
+    s_ask ((copies_ask_t) { .op = OP_TAKE, .id = 2 });
+    ck_assert_int_eq (s_status (2), ZGRID_UNAVAILABLE);
+}
