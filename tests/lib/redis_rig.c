@@ -137,6 +137,20 @@ s_read (void *arg, bytes_t map, const bytes_t *keys, size_t count, buf_t *copy, 
     buf_clear (&out);
 }
 
+static uint64_t
+s_in_transit (void *arg, const redis_connection_t *connection)
+{
+    (void) connection;
+    return ((const redis_rig_t *) arg)->in_transit;
+}
+
+static void
+s_reset (void *arg, const redis_connection_t *connection)
+{
+    (void) connection;
+    ((redis_rig_t *) arg)->resets++;
+}
+
 static void
 s_random (void *arg, uint8_t *bytes, size_t size)
 {
@@ -225,6 +239,8 @@ s_open (redis_rig_t *self, const gateway_config_t *config, gateway_group_t *grou
     gateway_port_t port = {
         .arg = self, .read = s_read, .random = s_random, .log = s_log, .setting = s_setting, .prove = s_prove
     };
+    port.in_transit = s_in_transit;
+    port.reset = s_reset;
     port.evaluate = threads ? s_evaluate : NULL;
     *self = (redis_rig_t) { .moment = { 1000000, UINT64_C (1700000000000) } };
     port.group = group;

@@ -3,16 +3,19 @@
 #include "server.h"
 
 #include <errno.h>
+#include <linux/sockios.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
+#include <sys/ioctl.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
 #include "base/mem.h"
 #include "host/keepalive.h"
 
-#define S_HANDSHAKES 4 // Steps per turn
-#define S_DISCARDS 64  // Reads per call of server_discard
+#define S_HANDSHAKES 4         // Steps per turn
+#define S_DISCARDS 64          // Reads per call of server_discard
+#define S_TLS_RECORD_MAX 16384 // Bytes of plaintext
 
 bool
 server_open (server_base_t *self)
@@ -112,6 +115,8 @@ server_read (const server_base_t *self, server_conn_t *conn, void *data, size_t 
 {
     ssize_t size = conn->tls ? tls_recv (conn->tls, conn->watch.fd, data, capacity, false)
                              : recv (conn->watch.fd, data, capacity, MSG_DONTWAIT);
+    if (size < 0 && errno == ECONNRESET)
+        conn->was_reset = true;
     if (size <= 0)
         return s_result (size);
     conn_entry_set (&conn->entry.last, self->now);
@@ -125,9 +130,44 @@ server_write (const server_base_t *self, server_conn_t *conn, bytes_t data)
 {
     ssize_t size = conn->tls ? tls_send (conn->tls, conn->watch.fd, data.data, data.size)
                              : send (conn->watch.fd, data.data, data.size, MSG_NOSIGNAL | MSG_DONTWAIT);
+    if (size < 0 && errno == ECONNRESET)
+        conn->was_reset = true;
     if (size > 0 && self->counts)
         conn_entry_add (&conn->entry.bytes_out, (uint64_t) size);
     return s_result (size);
+}
+
+static int
+s_socket_option (int fd, int option)
+{
+    int value = 0;
+    socklen_t size = sizeof value;
+    return getsockopt (fd, SOL_SOCKET, option, &value, &size) == 0 ? value : 0;
+}
+
+uint64_t
+server_in_transit (server_conn_t *conn)
+{
+    int fd = conn->watch.fd, unacknowledged = 0;
+    if (!conn->family)
+        conn->family = s_socket_option (fd, SO_DOMAIN);
+    //  A Unix socket writes directly into the client's receive queue, and reports a reset if the client closes
+    //  its socket with unread input.
+    if (conn->family == AF_UNIX) {
+        conn->was_reset = conn->was_reset || s_socket_option (fd, SO_ERROR) == ECONNRESET;
+        return conn->was_reset ? UINT64_MAX : 0;
+    }
+    if (ioctl (fd, SIOCOUTQ, &unacknowledged) != 0)
+        return UINT64_MAX;
+    //  The client cannot decrypt the beginning of a TLS record until it has the end.
+    return (uint64_t) unacknowledged + (conn->tls && unacknowledged ? S_TLS_RECORD_MAX : 0);
+}
+
+void
+server_reset (const server_conn_t *conn)
+{
+    const struct linger abort = { .l_onoff = 1, .l_linger = 0 };
+    setsockopt (conn->watch.fd, SOL_SOCKET, SO_LINGER, &abort, sizeof abort);
 }
 
 void

@@ -13,6 +13,8 @@
 typedef struct {
     poll_watch_t watch;
     tls_t *tls; // NULL: not encrypted by TLS
+    bool was_reset; // The client has reset the connection
+    int family;     // Of the socket; 0: not needed so far
     heap_timer_t deadline;
     conn_entry_t entry;
 } server_conn_t;
@@ -70,6 +72,15 @@ server_read (const server_base_t *self, server_conn_t *conn, void *data, size_t 
 //  After a result of 0, the next call must begin with the same bytes.
 ssize_t
 server_write (const server_base_t *self, server_conn_t *conn, bytes_t data);
+
+//  Returns an upper bound for the written bytes that the client cannot read yet, or never will. Over TCP these
+//  are the bytes that its machine has not acknowledged.
+uint64_t
+server_in_transit (server_conn_t *conn);
+
+//  Makes closing the connection reset it, which discards the bytes in transit.
+void
+server_reset (const server_conn_t *conn);
 
 //  Closing a socket with unread input resets the connection, and the client loses the last replies. So a
 //  lingering close first shuts down the output, and then discards input until the client has closed too.

@@ -174,6 +174,18 @@ tcp_server_source (tcp_server_t *self)
     return &self->base.source;
 }
 
+uint64_t
+tcp_server_in_transit (void *owner)
+{
+    return server_in_transit (&((tcp_conn_t *) owner)->base);
+}
+
+void
+tcp_server_reset (void *owner)
+{
+    server_reset (&((tcp_conn_t *) owner)->base);
+}
+
 bool
 tcp_server_idle (const tcp_server_t *self)
 {

@@ -10,6 +10,7 @@
 #include "host/context.h"
 #include "host/guests.h"
 #include "base/mem.h"
+#include "redis/redis_connection.h"
 #include "redis_tcp.h"
 #include "script_actor.h"
 
@@ -81,6 +82,20 @@ s_follow (void *arg, bytes_t topic, bool on)
 {
     gateway_host_t *self = arg;
     redis_subscriber_follow (self->xpub, topic, on);
+}
+
+static uint64_t
+s_in_transit (void *arg, const redis_connection_t *connection)
+{
+    (void) arg;
+    return tcp_server_in_transit (redis_connection_owner (connection));
+}
+
+static void
+s_reset (void *arg, const redis_connection_t *connection)
+{
+    (void) arg;
+    tcp_server_reset (redis_connection_owner (connection));
 }
 
 static void
@@ -287,6 +302,8 @@ s_make (gateway_host_t *self, const gateway_host_args_t *given, buf_t *why)
                             .read = given->port.read ? s_read : NULL,
                             .exec = given->port.exec ? s_exec : NULL,
                             .follow = self->xpub ? s_follow : NULL,
+                            .in_transit = s_in_transit,
+                            .reset = s_reset,
                             .random = s_random,
                             .setting = s_setting,
                             .log = given->logger.line ? s_log : NULL,

@@ -10,85 +10,228 @@
 
 #define S_RECEIPT_MAX 32
 #define S_ACK_LANE (1u << 30) // A connection's next TAKE need not wait for its last ACK
+#define S_POLL_MS 10          // Between checks of a connection that is closing
+#define S_PATIENCE_MS 1000    // The shortest time without progress after which a client counts as dead
+#define S_RETRY_MS 250        // Between the failure of an ACK and the next attempt
+#define S_GIVE_UP_MS 3600000  // After that, the lease is left to expire
 
-//  It outlives its connection, so that an element that arrives too late can be released.
+//  It outlives its connection, so that its ACK can be retried and an element that arrives too late can be
+//  released.
 typedef struct delivery {
-    redis_request_t asker; // Receives the reply to TAKE
-    TAILQ_ENTRY (delivery) by_time, by_connection;
+    heap_timer_t timer;    // Must be first
+    redis_request_t asker; // Receives the replies to TAKE and to the final ACK
+    TAILQ_ENTRY (delivery) link;
     uint64_t connection_id;
     bool has_score;
-    uint64_t end; // Position after the reply in the connection's output
-    uint64_t due;
+    uint64_t end;                   // Position after the reply in the connection's output
+    uint64_t progress, progress_at; // How much of that output had arrived at the last check, and since when
+    uint64_t renew_at;
+    uint64_t decided_at; // When it was decided to acknowledge or release the lease
+    bool is_decided, releases;
     bytes_t map, key, receipt;
     uint8_t receipt_bytes[S_RECEIPT_MAX];
 } s_delivery_t;
 
 static void
-s_ignore (redis_request_t *asker, const reply_t *reply, uint64_t mark)
+s_set_timer (s_delivery_t *self, uint64_t at)
 {
-    (void) reply;
-    (void) mark;
-    mem_free (asker);
+    timer_heap_set (&self->asker.gateway->deliveries.timers, &self->timer, at);
 }
 
-//  If it is lost, the lease ends and the element is delivered again.
 static void
-s_send_ack (const s_delivery_t *self, uint64_t flags)
+s_free (s_delivery_t *self)
+{
+    deliveries_t *all = &self->asker.gateway->deliveries;
+    timer_heap_unset (&all->timers, &self->timer);
+    all->count--;
+    mem_free (self);
+}
+
+//  ------------------------------------------------------------------------------------------------
+//  Leases
+
+//  Returns false if there is no memory.
+static bool
+s_send_ack (const s_delivery_t *self, redis_request_t *asker, uint64_t flags, redis_reply_fn *then)
 {
     gateway_t *gateway = self->asker.gateway;
     const options_t options = { .given = flags, .time = gateway->config.pop_lease };
     const grid_request_t ack = {
         OP_ACK, self->map, self->key, true, value_bytes (self->receipt), flags ? &options : NULL
     };
-    redis_request_t *asker = gateway->upstream ? mem_alloc (sizeof *asker) : NULL;
+    return upstream_add (gateway->upstream, asker, &ack, NULL, then, 0, gateway->moment.now);
+}
+
+static void
+s_extended (redis_request_t *asker, const reply_t *reply, uint64_t mark)
+{
+    (void) reply;
+    (void) mark;
+    mem_free (asker);
+}
+
+//  It is not retried, because the next extension follows after half a lease.
+static void
+s_extend (const s_delivery_t *self)
+{
+    redis_request_t *asker = mem_alloc (sizeof *asker);
     if (asker)
-        *asker = (redis_request_t) { .system = true, .lane = self->asker.lane ^ S_ACK_LANE };
-    if (asker && !upstream_add (gateway->upstream, asker, &ack, NULL, s_ignore, 0, gateway->moment.now))
+        *asker = (redis_request_t) { .system = true, .lane = self->asker.lane };
+    if (asker && !s_send_ack (self, asker, OPT_px, s_extended))
         mem_free (asker);
 }
 
 static void
-s_end (s_delivery_t *self, redis_connection_t *connection)
+s_retry_later (s_delivery_t *self)
 {
-    s_send_ack (self, connection->sent >= self->end ? 0 : OPT_release);
-    TAILQ_REMOVE (&connection->gateway->deliveries, self, by_time);
-    TAILQ_REMOVE (&connection->deliveries, self, by_connection);
-    mem_free (self);
+    uint64_t now = self->asker.gateway->moment.now;
+    if (now - self->decided_at < S_GIVE_UP_MS)
+        s_set_timer (self, now + S_RETRY_MS);
+    else
+        s_free (self);
 }
 
-void
-delivery_settle (redis_connection_t *connection, bool is_closing)
+//  An ACK can safely be repeated, because a receipt is never reused. NOTFOUND means that an earlier attempt
+//  has succeeded, or that the lease has expired.
+static void
+s_acknowledged (redis_request_t *asker, const reply_t *reply, uint64_t mark)
 {
+    (void) mark;
+    if (reply->status == ZGRID_OK || reply->status == ZGRID_NOTFOUND)
+        s_free (asker->memory);
+    else
+        s_retry_later (asker->memory);
+}
+
+static void
+s_send_decision (s_delivery_t *self)
+{
+    timer_heap_unset (&self->asker.gateway->deliveries.timers, &self->timer);
+    if (!s_send_ack (self, &self->asker, self->releases ? OPT_release : 0, s_acknowledged))
+        s_retry_later (self);
+}
+
+static void
+s_decide (s_delivery_t *self, bool releases)
+{
+    self->is_decided = true;
+    self->releases = releases;
+    self->decided_at = self->asker.gateway->moment.now;
+    s_send_decision (self);
+}
+
+//  ------------------------------------------------------------------------------------------------
+//  Replies in transit
+
+//  Acknowledges the elements whose replies have arrived completely.
+static void
+s_acknowledge_arrived (redis_connection_t *connection)
+{
+    const gateway_port_t *port = &connection->gateway->port;
+    uint64_t in_transit = port->in_transit ? port->in_transit (port->arg, connection) : 0;
+    if (in_transit < connection->sent - connection->arrived)
+        connection->arrived = connection->sent - in_transit;
     for (s_delivery_t *self = TAILQ_FIRST (&connection->deliveries), *next;
-         self && (is_closing || connection->sent >= self->end); self = next) {
-        next = TAILQ_NEXT (self, by_connection);
-        s_end (self, connection);
+         self && self->end <= connection->arrived; self = next) {
+        next = TAILQ_NEXT (self, link);
+        TAILQ_REMOVE (&connection->deliveries, self, link);
+        s_decide (self, false);
     }
 }
 
 static void
-s_schedule (s_delivery_t *self)
+s_schedule (s_delivery_t *self, const redis_connection_t *connection)
 {
-    gateway_t *gateway = self->asker.gateway;
-    self->due = gateway->moment.now + (gateway->config.pop_lease + 1) / 2;
-    TAILQ_INSERT_TAIL (&gateway->deliveries, self, by_time);
+    const gateway_t *gateway = connection->gateway;
+    bool is_ending = connection->state >= CONNECTION_CLOSING || gateway->blocking.stopped;
+    uint64_t at = is_ending ? sooner (self->renew_at, gateway->moment.now + S_POLL_MS) : self->renew_at;
+    if (!self->timer.place || at < self->timer.at)
+        s_set_timer (self, at);
+}
+
+void
+delivery_settle (redis_connection_t *connection)
+{
+    if (TAILQ_EMPTY (&connection->deliveries))
+        return;
+    s_acknowledge_arrived (connection);
+    s_delivery_t *self;
+    TAILQ_FOREACH (self, &connection->deliveries, link)
+        s_schedule (self, connection);
+    if (connection->state >= CONNECTION_CLOSING)
+        redis_connection_touch (connection); // It may have stayed open only for these replies
+}
+
+void
+delivery_close (redis_connection_t *connection)
+{
+    const gateway_port_t *port = &connection->gateway->port;
+    if (!TAILQ_EMPTY (&connection->deliveries))
+        s_acknowledge_arrived (connection);
+    //  Otherwise the kernel would go on sending the replies, and the jobs could run twice.
+    if (!TAILQ_EMPTY (&connection->deliveries) && port->reset)
+        port->reset (port->arg, connection);
+    //  The last element goes back first, which restores their order.
+    for (s_delivery_t *self = TAILQ_LAST (&connection->deliveries, delivery_list), *previous; self;
+         self = previous) {
+        previous = TAILQ_PREV (self, delivery_list, link);
+        TAILQ_REMOVE (&connection->deliveries, self, link);
+        s_decide (self, true);
+    }
+}
+
+static uint64_t
+s_next_renewal (const gateway_t *gateway)
+{
+    return gateway->moment.now + (gateway->config.pop_lease + 1) / 2;
+}
+
+//  The reply has not arrived yet. The lease is kept while the client makes progress.
+static void
+s_keep_waiting (s_delivery_t *self, redis_connection_t *connection)
+{
+    const gateway_t *gateway = connection->gateway;
+    uint64_t now = gateway->moment.now, lease = gateway->config.pop_lease;
+    uint64_t patience = gateway->blocking.stopped || lease < S_PATIENCE_MS ? S_PATIENCE_MS : lease;
+    if (connection->arrived != self->progress) {
+        self->progress = connection->arrived;
+        self->progress_at = now;
+    }
+    if (now - self->progress_at >= patience)
+        redis_connection_close (connection, CONNECTION_DEAD);
+    else if (now >= self->renew_at)
+        s_extend (self);
+    if (now >= self->renew_at)
+        self->renew_at = s_next_renewal (gateway);
+    timer_heap_unset (&self->asker.gateway->deliveries.timers, &self->timer);
+    s_schedule (self, connection);
 }
 
 uint64_t
 delivery_turn (gateway_t *gateway)
 {
-    s_delivery_t *self = TAILQ_FIRST (&gateway->deliveries);
-    if (!self || self->due > gateway->moment.now)
-        return self ? self->due - gateway->moment.now : UINT64_MAX;
-    redis_connection_t *connection = gateway_connection (gateway, self->connection_id);
-    if (connection->sent >= self->end)
-        s_end (self, connection);
-    else { // The client is slow to read
-        s_send_ack (self, OPT_px);
-        TAILQ_REMOVE (&gateway->deliveries, self, by_time);
-        s_schedule (self);
+    const timer_heap_t *timers = &gateway->deliveries.timers;
+    s_delivery_t *self = timers->count ? (s_delivery_t *) timers->timers[0] : NULL;
+    if (!self || self->timer.at > gateway->moment.now)
+        return self ? self->timer.at - gateway->moment.now : UINT64_MAX;
+    if (self->is_decided) {
+        s_send_decision (self);
+        return 0;
     }
+    redis_connection_t *connection = gateway_connection (gateway, self->connection_id);
+    uint64_t end = self->end;
+    delivery_settle (connection);
+    if (end > connection->arrived)
+        s_keep_waiting (self, connection);
     return 0;
+}
+
+void
+delivery_clear (deliveries_t *self)
+{
+    while (self->timers.count)
+        s_free ((s_delivery_t *) self->timers.timers[0]);
+    mem_free (self->timers.timers);
 }
 
 //  ------------------------------------------------------------------------------------------------
@@ -139,10 +282,12 @@ s_taken (redis_request_t *asker, const reply_t *reply, uint64_t mark)
     mp_reader_t result;
     bool found = s_open_result (self, reply, &result);
     (void) mark;
+    self->asker.lane ^= S_ACK_LANE;
     if (!found || !request || (self->receipt.size && blocking_is_abandoned (request))) {
         if (self->receipt.size)
-            s_send_ack (self, OPT_release);
-        mem_free (self);
+            s_decide (self, true);
+        else
+            s_free (self);
         if (request)
             s_found_nothing (request, found ? (reply_t) { .status = ZGRID_NOTFOUND } : *reply);
         return;
@@ -150,10 +295,13 @@ s_taken (redis_request_t *asker, const reply_t *reply, uint64_t mark)
     delivery_write (request_writer (request), self->key, result, self->has_score);
     self->end = connection->sent + redis_connection_output (connection).size;
     if (self->receipt.size) {
-        TAILQ_INSERT_TAIL (&connection->deliveries, self, by_connection);
-        s_schedule (self);
+        self->progress = connection->sent;
+        self->progress_at = asker->gateway->moment.now;
+        self->renew_at = s_next_renewal (asker->gateway);
+        TAILQ_INSERT_TAIL (&connection->deliveries, self, link);
+        s_schedule (self, connection);
     } else
-        mem_free (self);
+        s_free (self);
     request_done (request);
 }
 
@@ -185,7 +333,9 @@ delivery_take (redis_request_t *request, collection_command_id_t pop, bytes_t ke
         request_refuse (request, verdict);
         return;
     }
-    s_delivery_t *self = mem_alloc_zero (1, sizeof *self + record.map.size + key.size);
+    s_delivery_t *self = timer_heap_reserve (&gateway->deliveries.timers, gateway->deliveries.count + 1)
+                             ? mem_alloc_zero (1, sizeof *self + record.map.size + key.size)
+                             : NULL;
     if (self) {
         uint8_t *names = (uint8_t *) (self + 1);
         self->asker = (redis_request_t) {
@@ -200,5 +350,6 @@ delivery_take (redis_request_t *request, collection_command_id_t pop, bytes_t ke
         || !upstream_add (gateway->upstream, &self->asker, &record, NULL, s_taken, 0, gateway->moment.now)) {
         mem_free (self);
         request_fail (request, REDIS_OOM);
-    }
+    } else
+        gateway->deliveries.count++;
 }

@@ -419,6 +419,8 @@ redis_connection_run (redis_connection_t *self)
     redis_connection_set_state (self, next);
     if (ends)
         redis_connection_close (self, CONNECTION_CLOSING);
+    if (self->state >= CONNECTION_CLOSING)
+        delivery_settle (self);
     redis_connection_count (self);
 }
 
@@ -428,7 +430,7 @@ redis_connection_read (redis_connection_t *self, size_t size)
     self->input.size += size;
     self->gateway->stats.bytes_in += size;
     if (!TAILQ_EMPTY (&self->deliveries))
-        delivery_settle (self, false);
+        delivery_settle (self);
     redis_connection_run (self);
 }
 
@@ -485,7 +487,7 @@ redis_connection_destroy (redis_connection_t **self_p)
     gateway_t *gateway = self->gateway;
     upstream_note_disconnect (gateway->upstream, self);
     request_orphan_all (self);
-    delivery_settle (self, true);
+    delivery_close (self);
     multi_clear (&self->multi);
     if (self->is_ready)
         LIST_REMOVE (self, ready);

@@ -89,7 +89,6 @@ gateway_new (const gateway_config_t *config, const gateway_port_t *port)
         return NULL;
     TAILQ_INIT (&self->connections);
     TAILQ_INIT (&self->deferred);
-    TAILQ_INIT (&self->deliveries);
     hash_secret (&self->secret, config->seed);
     self->config = *config;
     self->port = *port;
@@ -135,6 +134,7 @@ gateway_destroy (gateway_t **self_p)
     if (self->upstream)
         upstream_end (self->upstream, request_reply);
     blocking_clear (&self->blocking);
+    delivery_clear (&self->deliveries);
     buf_clear (&self->words);
     if (self->player)
         self->player->end (self);
@@ -347,14 +347,14 @@ gateway_stop (gateway_t *self)
     redis_connection_t *connection;
     blocking_stop (self);
     TAILQ_FOREACH (connection, &self->connections, list)
-        delivery_settle (connection, false);
+        delivery_settle (connection);
 }
 
 bool
 gateway_is_idle (const gateway_t *self)
 {
     return upstream_count (self->upstream) == self->blocking.waits && LIST_EMPTY (&self->ready)
-           && LIST_EMPTY (&self->resuming) && TAILQ_EMPTY (&self->deferred)
+           && LIST_EMPTY (&self->resuming) && TAILQ_EMPTY (&self->deferred) && self->deliveries.count == 0
            && (!self->player || self->player->is_idle (self));
 }
 

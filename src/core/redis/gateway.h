@@ -99,6 +99,10 @@ typedef struct {
     //  Adds or removes a ZeroMQ subscription at the node's pubsub actor (subscriptions.h). NULL: there is
     //  none.
     void (*follow) (void *arg, bytes_t topic, bool on);
+    //  Returns an upper bound for the written bytes that have not reached the client. NULL: all have.
+    uint64_t (*in_transit) (void *arg, const redis_connection_t *connection);
+    //  Discards those bytes when the connection is closed. May be NULL.
+    void (*reset) (void *arg, const redis_connection_t *connection);
     //  Random bytes.
     void (*random) (void *arg, uint8_t *bytes, size_t size);
     //  Writes a line of a script to the node's log. level: 2: a notice, 3: a warning. NULL: there is no log.
@@ -206,7 +210,7 @@ gateway_turn (gateway_t *self);
 void
 gateway_stop (gateway_t *self);
 
-//  True: no request to the grid and no notification is pending.
+//  True: no request to the grid, no notification and no popped element is pending.
 bool
 gateway_is_idle (const gateway_t *self);
 

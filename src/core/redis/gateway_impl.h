@@ -138,7 +138,7 @@ struct gateway {
     hash_table_t queues;           // Of optimistic commands that take turns (optimistic.c)
     TAILQ_HEAD (, deferred) deferred;
     blocking_t blocking;
-    deliveries_t deliveries; // In the order in which they are due
+    deliveries_t deliveries;
     buf_t words;             // The value of a QUERY or UPDATE that is being sent
     uint64_t upgrading_until; // Until then, other members may still be below the level of collections
     bool lacks_collections;  // Set in a sandbox, which has no view
@@ -181,9 +181,10 @@ struct connection {
     buf_t input, output;
     size_t read, written;                  // Bytes of input and output already processed
     uint64_t sent;                         // All bytes ever written
+    uint64_t arrived;                      // Those known to have reached the client (delivery.c)
     struct blocked *blocked;               // Its first command is a blocking one; may be NULL
     const blocking_hooks_t *blocked_hooks; // Valid while `blocked` is set
-    deliveries_t deliveries;               // Elements that have not been acknowledged yet
+    delivery_list_t deliveries;            // Elements that are not known to have arrived
     shared_buffer_t *shared_input;         // Keeps the input buffer alive; NULL: no part of it is shared
     redis_request_t *first, *last;         // Commands that are not fully answered
     uint32_t requests;

@@ -210,7 +210,9 @@ redis_connection_end (const redis_connection_t *self)
 {
     if (self->state == CONNECTION_DEAD)
         return REDIS_CONNECTION_DEAD;
-    return self->state < CONNECTION_CLOSING || self->first ? REDIS_CONNECTION_OPEN : REDIS_CONNECTION_LAST;
+    //  Only an open socket can tell whether a popped element has arrived.
+    bool is_busy = self->first || !TAILQ_EMPTY (&self->deliveries);
+    return self->state < CONNECTION_CLOSING || is_busy ? REDIS_CONNECTION_OPEN : REDIS_CONNECTION_LAST;
 }
 
 bool

@@ -130,6 +130,77 @@ TEST (an_element_is_delivered_again_if_its_acknowledgement_is_lost)
     s_expect (2, S_POPPED ("a"));
 }
 
+TEST (an_acknowledgement_is_retried_after_its_deadline)
+{
+    redis_rig_words (&s_rig, "RPUSH q a", ":1");
+    s_send (1, "BLPOP q 0");
+    s_rig.hold = OP_ACK;
+    s_send (1, "PING");
+    s_pass (s_rig.config.deadline + 2000);
+    s_rig.hold = 0;
+    s_pass (2 * S_LEASE);
+    redis_rig_words (&s_rig, "LLEN q", ":0");
+    ck_assert (gateway_is_idle (s_rig.gateway));
+}
+
+//  Only the last byte of the reply is missing. Another command from the client proves nothing.
+TEST_LOOP (an_element_returns_if_its_reply_never_arrives, 0, 2)
+{
+    redis_rig_words (&s_rig, "RPUSH q a", ":1");
+    s_rig.in_transit = 1;
+    s_send (1, "BLPOP q 0");
+    if (_i)
+        s_send (1, "BLPOP other 0");
+    s_pass (S_LEASE + 100);
+    redis_rig_words (&s_rig, "LLEN q", ":0");
+    s_pass (S_LEASE / 2);
+    ck_assert (!s_rig.talks[1] && s_rig.resets == 1);
+    redis_rig_words (&s_rig, "LLEN q", ":1");
+}
+
+TEST (a_broken_connection_returns_only_what_has_not_arrived_and_in_order)
+{
+    redis_rig_words (&s_rig, "RPUSH q a b c", ":3");
+    s_rig.in_transit = strlen (S_POPPED ("b")) + 1;
+    s_send (1, "BLPOP q 0\r\nBLPOP q 0\r\nBLPOP q 0");
+    redis_connection_destroy (&s_rig.talks[1]);
+    s_pass (1);
+    redis_rig_words (&s_rig, "LRANGE q 0 -1", "*2\r\n$1\r\nb\r\n$1\r\nc");
+    ck_assert_uint_eq (s_leases (), 0);
+}
+
+TEST (a_slow_client_keeps_its_element_while_it_makes_progress)
+{
+    redis_rig_words (&s_rig, "RPUSH q a", ":1");
+    s_rig.in_transit = 8;
+    s_send (1, "BLPOP q 0");
+    for (; s_rig.in_transit; s_rig.in_transit--) {
+        s_pass (S_LEASE / 2);
+        ck_assert_uint_eq (s_leases (), 1);
+    }
+    s_pass (2 * S_LEASE);
+    redis_rig_words (&s_rig, "LLEN q", ":0");
+    ck_assert (s_rig.talks[1] && s_leases () == 0);
+}
+
+//  The client quits, the client shuts down its output, or the member stops.
+TEST_LOOP (a_connection_that_is_ending_waits_until_its_reply_has_arrived, 0, 3)
+{
+    redis_rig_words (&s_rig, "RPUSH q a", ":1");
+    s_rig.in_transit = 100;
+    s_send (1, _i == 0 ? "BLPOP q 0\r\nQUIT" : "BLPOP q 0");
+    if (_i == 1)
+        redis_connection_finish (s_rig.talks[1]);
+    else if (_i == 2)
+        gateway_stop (s_rig.gateway);
+    s_pass (200);
+    ck_assert (s_rig.talks[1] && s_leases () == 1 && !gateway_is_idle (s_rig.gateway));
+    s_rig.in_transit = 0;
+    s_pass (40);
+    ck_assert ((_i == 2 || !s_rig.talks[1]) && s_leases () == 0 && gateway_is_idle (s_rig.gateway));
+    redis_rig_words (&s_rig, "LLEN q", ":0");
+}
+
 TEST (an_element_for_a_client_that_has_gone_is_put_back)
 {
     redis_rig_words (&s_rig, "RPUSH q a", ":1");
