@@ -151,8 +151,8 @@ server_in_transit (server_conn_t *conn)
     int fd = conn->watch.fd, unacknowledged = 0;
     if (!conn->family)
         conn->family = s_socket_option (fd, SO_DOMAIN);
-    //  A Unix socket writes directly into the client's receive queue, and reports a reset if the client closes
-    //  its socket with unread input.
+    //  A Unix socket writes directly into the client's receive queue, and reports a reset if the client
+    //  closes its socket with unread input.
     if (conn->family == AF_UNIX) {
         conn->was_reset = conn->was_reset || s_socket_option (fd, SO_ERROR) == ECONNRESET;
         return conn->was_reset ? UINT64_MAX : 0;

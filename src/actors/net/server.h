@@ -73,8 +73,8 @@ server_read (const server_base_t *self, server_conn_t *conn, void *data, size_t 
 ssize_t
 server_write (const server_base_t *self, server_conn_t *conn, bytes_t data);
 
-//  Returns an upper bound for the written bytes that the client cannot read yet, or never will. Over TCP these
-//  are the bytes that its machine has not acknowledged.
+//  Returns an upper bound for the written bytes that the client cannot read yet, or never will. Over TCP
+//  these are the bytes that its machine has not acknowledged.
 uint64_t
 server_in_transit (server_conn_t *conn);
 

@@ -113,8 +113,8 @@ bool
 uint64_t
     tcp_server_resume (tcp_server_t *self, uint64_t now);
 
-//  As server_in_transit and server_reset, for the `owner` that tcp_protocol_t.open was given. They may still be
-//  called during tcp_protocol_t.close.
+//  As server_in_transit and server_reset, for the `owner` that tcp_protocol_t.open was given. They may
+//  still be called during tcp_protocol_t.close.
 uint64_t
     tcp_server_in_transit (void *owner);
 void
