@@ -11,7 +11,7 @@ zgrid_CPPFLAGS = $(USER_CPPFLAGS) -I$(top_srcdir)/src/core $(MSGPACK_CFLAGS) $(J
 zgrid_LDADD = libzgrid-core.la libzgrid.la $(MSGPACK_LIBS) $(JANSSON_LIBS) $(SODIUM_LIBS) $(OPENSSL_LIBS) \
     $(EDIT_LIBS) $(ZMQ_LIBS) $(HIREDIS_LIBS) -lm
 zgrid_SOURCES = \
-    src/cmd/zgrid.c src/cmd/zgrid-tool.c src/cmd/zgrid-tool.h \
+    src/cmd/zgrid.c src/cmd/zgrid-tool.c src/cmd/zgrid-tool.h src/cmd/zgrid-terminal.c src/cmd/zgrid-terminal.h \
     src/cmd/zgrid-commands.c src/cmd/zgrid-commands.h src/cmd/command.def src/cmd/option.def \
     src/cmd/zgrid-complete.c src/cmd/zgrid-unused-options.c \
     src/cmd/zgrid-shell.c src/cmd/zgrid-shell.h src/cmd/zgrid-words.c src/cmd/zgrid-words.h \

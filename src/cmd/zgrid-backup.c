@@ -682,8 +682,9 @@ s_record_time (const backup_t *self, json_t *tree)
         return;
     snprintf (seconds, sizeof seconds, "%" PRIu64, (uint64_t) self->manifest.head.wall / 1000);
     if (cluster_order (self->tool, (const char *[]) { "backup", "done", seconds }, 3, &entry) != ZGRID_OK)
-        fprintf (stderr, "zgrid: the backup is complete, but the cluster did not record its time: %s\n",
-                 zgrid_client_error (self->tool->client));
+        terminal_printf (stderr,
+                         "zgrid: the backup is complete, but the cluster did not record its time: %s\n",
+                         zgrid_client_error (self->tool->client));
 }
 
 //  Returns those of the maps that the backup covers. The caller owns the array.
@@ -804,11 +805,11 @@ s_back_up (backup_t *self, json_t *tree, const char *folder)
     if (self->tool->json)
         tool_print_json (summary);
     else if (self->manifest.map.size)
-        fprintf (stderr, "zgrid: %" PRIu64 " entries of map %s only, %.1f MB in %.2f s: %s\n", self->entries,
-                 self->tool->map, (double) self->bytes / 1e6, seconds, folder);
+        terminal_printf (stderr, "zgrid: %" PRIu64 " entries of map %s only, %.1f MB in %.2f s: %s\n",
+                         self->entries, self->tool->map, (double) self->bytes / 1e6, seconds, folder);
     else
-        fprintf (stderr, "zgrid: %" PRIu64 " entries, %.1f MB in %.2f s: %s\n", self->entries,
-                 (double) self->bytes / 1e6, seconds, folder);
+        terminal_printf (stderr, "zgrid: %" PRIu64 " entries, %.1f MB in %.2f s: %s\n", self->entries,
+                         (double) self->bytes / 1e6, seconds, folder);
     return true;
 }
 

@@ -5,6 +5,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/printable.h"
+#include "base/utf8.h"
 #include "cluster/map_settings_text.h"
 #include "zgrid-cluster.h"
 #include "zgrid-commands.h"
@@ -33,10 +35,11 @@ s_offer (const s_line_t *self, zgrid_bytes_t word, const char *about)
     size_t typed = strlen (self->typed);
     if (word.size < typed || memcmp (word.data, self->typed, typed) != 0)
         return;
-    //  Words that a shell would have to quote are left out
-    for (size_t at = 0; at < word.size; at++) {
-        unsigned char letter = ((const unsigned char *) word.data)[at];
-        if (letter < 0x80 && !isalnum (letter) && !strchr ("_-.:/@%+,=", letter))
+    //  Words that a shell would have to quote, or that are not safe to show on its terminal, are left out
+    for (size_t at = 0, size; at < word.size; at += size) {
+        const uint8_t *letter = (const uint8_t *) word.data + at;
+        size = utf8_sequence (letter, word.size - at);
+        if (!printable (letter, size) || (size == 1 && !isalnum (*letter) && !strchr ("_-.:/@%+,=", *letter)))
             return;
     }
     printf ("%.*s%.*s\t%s\n", self->before_size, self->before, (int) word.size, (const char *) word.data,

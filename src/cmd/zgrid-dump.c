@@ -89,7 +89,7 @@ s_print_csv (dump_t *self, bytes_t key, bytes_t value, int64_t ttl_ms)
         s_add_base64_cell (self, value);
     text_printf (row, "\r\n");
     if (!row->failed)
-        return fwrite (row->data, 1, row->size, stdout) == row->size;
+        return terminal_write (stdout, (zgrid_bytes_t) { row->data, row->size });
     s_fail (self, ZGRID_NOMEM, NULL);
     return true;
 }

@@ -69,7 +69,7 @@ command_get (tool_t *self)
     if (status != ZGRID_OK)
         return s_fail_on_key (self, status);
     if (!self->json) {
-        fwrite (entry.value.data, 1, entry.value.size, stdout);
+        terminal_write (stdout, entry.value);
         if (!self->raw)
             putchar ('\n');
         return EXIT_DONE;

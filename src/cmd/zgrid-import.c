@@ -26,7 +26,7 @@ s_say (import_t *self, const char *stage, const char *text)
         tool_print_json (json_pack ("{s:s}", "stage", stage));
         fflush (stdout);
     } else
-        fprintf (stderr, "zgrid: %s\n", text);
+        terminal_printf (stderr, "zgrid: %s\n", text);
 }
 
 static void

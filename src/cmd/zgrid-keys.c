@@ -650,10 +650,10 @@ s_show_key (const tool_t *self, const client_key_t *key, const public_key_t *hal
     if (self->json)
         return tool_print_json (json_pack ("{s:s, s:s, s:o, s:s}", "user", key->user, "key", hex, "server",
                                            servers, "endpoints", key->endpoints));
-    printf ("user       %s\nkey        %s\n", key->user, hex);
+    terminal_printf (stdout, "user       %s\nkey        %s\n", key->user, hex);
     for (size_t at = 0; at < json_array_size (servers); at++)
         printf ("server     %s\n", json_string_value (json_array_get (servers, at)));
-    printf ("endpoints  %s\n", key->endpoints);
+    terminal_printf (stdout, "endpoints  %s\n", key->endpoints);
     json_decref (servers);
     return EXIT_DONE;
 }

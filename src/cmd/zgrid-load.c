@@ -66,7 +66,7 @@ s_report (load_t *self, uint64_t number, int status, const char *detail)
     if (self->tool->json)
         tool_fail (self->tool, status, text);
     else
-        fprintf (stderr, "%s\n", text); // File and line first, as editors expect
+        terminal_printf (stderr, "%s\n", text); // File and line first, as editors expect
 }
 
 static void
@@ -112,7 +112,7 @@ s_note (const load_t *self, uint64_t line, const char *format, ...)
     if (self->tool->json)
         tool_warn (self->tool, "%s:%" PRIu64 ": %s", self->file, line, text);
     else
-        fprintf (stderr, "%s:%" PRIu64 ": %s\n", self->file, line, text);
+        terminal_printf (stderr, "%s:%" PRIu64 ": %s\n", self->file, line, text);
 }
 
 //  ------------------------------------------------------------------------------------------------

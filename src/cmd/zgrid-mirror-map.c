@@ -523,7 +523,7 @@ s_run (void *arg)
         self->error.status = ZGRID_OK;
         bool good = s_begin_session (self);
         if (good && reported != ZGRID_OK && !self->config->tool->json)
-            fprintf (stderr, "zgrid: resumed mirroring map %s\n", self->name);
+            terminal_printf (stderr, "zgrid: resumed mirroring map %s\n", self->name);
         reported = good ? ZGRID_OK : reported;
         while (good && !self->stopping)
             good = s_apply_next_batch (self)

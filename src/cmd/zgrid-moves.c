@@ -26,12 +26,12 @@ static int
 s_print_result (const tool_t *self, int code, const char *text)
 {
     if (!self->json)
-        fprintf (code == EXIT_DONE ? stdout : stderr, code == EXIT_DONE ? "%s\n" : "zgrid: %s\n", text);
+        terminal_printf (code == EXIT_DONE ? stdout : stderr, code == EXIT_DONE ? "%s\n" : "zgrid: %s\n",
+                         text);
     else if (code != EXIT_DONE) {
         json_t *error = json_pack ("{s:s, s:s}", "error", text, "status",
                                    code == EXIT_UNREACHABLE ? "TIMEOUT" : "UNAVAILABLE");
-        json_dumpf (error, stderr, JSON_COMPACT);
-        fputc ('\n', stderr);
+        terminal_write_json (stderr, error);
         json_decref (error);
     }
     return code;

@@ -166,8 +166,17 @@ s_is_grave (json_t *tree)
 static void
 s_print_text (const char *text)
 {
-    for (; *text; text++)
-        putchar (*text == '|' || (unsigned char) *text < ' ' ? ' ' : *text);
+    while (*text) {
+        size_t size = 0;
+        while (text[size] != '|' && (unsigned char) text[size] >= ' ')
+            size++;
+        terminal_write (stdout, (zgrid_bytes_t) { text, size });
+        text += size;
+        if (*text) {
+            putchar (' ');
+            text++;
+        }
+    }
 }
 
 int

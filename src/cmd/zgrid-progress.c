@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "../host/clocks.h"
+#include "zgrid-terminal.h"
 
 #define BAR_WIDTH 30
 #define BAR_WIDTH_MIN 5
@@ -53,7 +54,8 @@ s_draw (FILE *out, double share, const char *text)
             fputc (at < (size_t) (share * (double) width) ? '#' : '.', out);
         fputs ("] ", out);
     }
-    fprintf (out, "%.*s\033[K", (int) progress_cut (text, strlen (text), columns), text);
+    terminal_write (out, (zgrid_bytes_t) { text, progress_cut (text, strlen (text), columns) });
+    fputs ("\033[K", out);
 }
 
 void
@@ -62,7 +64,7 @@ progress_line (FILE *out, bool terminal, double share, const char *text)
     if (terminal)
         s_draw (out, share, text);
     else
-        fprintf (out, "zgrid: %s\n", text);
+        terminal_printf (out, "zgrid: %s\n", text);
     fflush (out);
 }
 

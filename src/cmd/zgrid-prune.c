@@ -130,7 +130,7 @@ s_delete_expired (const tool_t *tool, s_candidate_t *candidates, size_t count, i
         else if (tool->json)
             json_array_append_new (deleted, json_string (candidate->path));
         else
-            printf ("%s %s\n", tool->dry_run ? "would delete" : "deleted", candidate->path);
+            terminal_printf (stdout, "%s %s\n", tool->dry_run ? "would delete" : "deleted", candidate->path);
     }
     if (tool->json)
         ok = tool_print_json (json_pack ("{s:O, s:b}", "deleted", deleted, "dry_run", tool->dry_run))

@@ -147,7 +147,7 @@ s_take (const tool_t *self)
         return tool_fail_client (self, status);
     if (!self->json) {
         puts (job.receipt);
-        (void) fwrite (job.value.data, 1, job.value.size, stdout);
+        terminal_write (stdout, job.value);
         if (!self->raw)
             putchar ('\n');
         return EXIT_DONE;

@@ -455,8 +455,8 @@ restore_sum_up (const tool_t *tool, const restore_plan_t *plan, uint64_t entries
                                     json_pack ("{s:s, s:I}", "map", tool->map, "kept", (json_int_t) kept));
         return tool_print_json (summary);
     }
-    fprintf (stderr, "zgrid: restored %" PRIu64 " entries%s%s in %.2f s", entries,
-             tool->map_explicit ? " of map " : "", tool->map_explicit ? tool->map : "", seconds);
+    terminal_printf (stderr, "zgrid: restored %" PRIu64 " entries%s%s in %.2f s", entries,
+                     tool->map_explicit ? " of map " : "", tool->map_explicit ? tool->map : "", seconds);
     if (kept)
         fprintf (stderr, "; %" PRIu64 " keys already existed and were not changed", kept);
     fputc ('\n', stderr);

@@ -15,6 +15,7 @@
 
 #include "../host/clocks.h"
 #include "zgrid-progress.h"
+#include "zgrid-terminal.h"
 
 #define ENTER "\033[?1049h\033[?25l" // The alternate screen, without a cursor (xterm's control sequences)
 #define LEAVE "\033[?25h\033[?1049l"
@@ -106,7 +107,8 @@ s_draw (const screen_t *self)
     for (size_t row = 0; row < rows && *line; row++) {
         size_t size = strcspn (line, "\n");
         //  Clears each line before writing it, because the last one has no line break
-        printf ("%s\033[K%.*s", row ? "\n" : "", (int) progress_cut (line, size, columns), line);
+        printf ("%s\033[K", row ? "\n" : "");
+        terminal_write (stdout, (zgrid_bytes_t) { line, progress_cut (line, size, columns) });
         line += size + (line[size] == '\n');
     }
     fputs ("\033[J", stdout);

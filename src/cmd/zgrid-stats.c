@@ -184,7 +184,7 @@ s_merge_member (tool_t *tool, s_table_t *table, zgrid_client_t *client, const ch
         s_json_rows (table->rows, merged, name);
     else if (s_is_own (table->which)) {
         if (several && name)
-            printf ("%s:\n", name);
+            terminal_printf (stdout, "%s:\n", name);
         s_print (merged);
     } else {
         bool added = true;

@@ -10,8 +10,10 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/printable.h"
 #include "base/quantity.h"
 #include "base/url.h"
+#include "base/utf8.h"
 
 #define VALUE_MAX ((size_t) 1 << 30) // More than any server accepts
 
@@ -54,12 +56,12 @@ s_print_status (const tool_t *self, const char *status, const char *text, const 
 {
     const char *between = detail && *detail ? ": " : "", *more = detail ? detail : "";
     if (self->nagios) {
-        printf ("ZGRID %s - %s%s%s\n", strcmp (status, "USAGE") == 0 ? "UNKNOWN" : "CRITICAL", text, between,
-                more);
+        terminal_printf (stdout, "ZGRID %s - %s%s%s\n",
+                         strcmp (status, "USAGE") == 0 ? "UNKNOWN" : "CRITICAL", text, between, more);
         return;
     }
     if (!self->json) {
-        fprintf (stderr, "zgrid: %s%s%s\n", text, between, more);
+        terminal_printf (stderr, "zgrid: %s%s%s\n", text, between, more);
         return;
     }
     size_t size = strlen (text) + strlen (between) + strlen (more) + 1;
@@ -69,8 +71,7 @@ s_print_status (const tool_t *self, const char *status, const char *text, const 
         snprintf (sentence, size, "%s%s%s", text, between, more);
         json_object_set_new (error, "error", s_text (sentence));
         json_object_set_new (error, "status", json_string (status));
-        json_dumpf (error, stderr, JSON_COMPACT);
-        fputc ('\n', stderr);
+        terminal_write_json (stderr, error);
     }
     json_decref (error);
     free (sentence);
@@ -119,24 +120,20 @@ tool_warn (const tool_t *self, const char *format, ...)
     vsnprintf (text, sizeof text, format, arguments);
     va_end (arguments);
     if (!self->json) {
-        fprintf (stderr, "zgrid: warning: %s\n", text);
+        terminal_printf (stderr, "zgrid: warning: %s\n", text);
         return;
     }
     json_t *warning = json_pack ("{s:o}", "warning", s_text (text));
-    json_dumpf (warning, stderr, JSON_COMPACT);
-    fputc ('\n', stderr);
+    terminal_write_json (stderr, warning);
     json_decref (warning);
 }
 
 int
 tool_print_json (json_t *value)
 {
-    int rc = value ? json_dumpf (value, stdout, JSON_COMPACT | JSON_ENCODE_ANY | JSON_REAL_PRECISION (6))
-                   : -1;
+    bool printed = terminal_write_json (stdout, value);
     json_decref (value);
-    if (rc || putchar ('\n') == EOF)
-        return EXIT_PARTLY;
-    return EXIT_DONE;
+    return printed ? EXIT_DONE : EXIT_PARTLY;
 }
 
 int
@@ -253,20 +250,19 @@ tool_value (const tool_t *self, const char *operand, zgrid_bytes_t *value, char 
 void
 tool_write_escaped (FILE *out, zgrid_bytes_t text)
 {
-    const unsigned char *bytes = text.data;
-    json_t *whole = json_stringn (text.data ? text.data : "", text.size); // NULL: not UTF-8
-    for (size_t at = 0; at < text.size; at++) {
-        bool escape = bytes[at] < 0x20 || bytes[at] == 0x7f || bytes[at] == '\\'
-                      || (bytes[at] >= 0x80 && !whole);
-        //  U+0080 to U+009f are control characters too
-        escape |= whole && bytes[at] == 0xc2 && bytes[at + 1] < 0xa0;
-        escape |= whole && at && bytes[at - 1] == 0xc2 && bytes[at] >= 0x80 && bytes[at] < 0xa0;
-        if (escape)
-            fprintf (out, "\\x%02x", bytes[at]);
-        else
-            putc (bytes[at], out);
+    const uint8_t *bytes = text.data;
+    bool is_utf8 = utf8_is_valid (bytes_of (bytes, text.size)), terminal = terminal_is_attached (out);
+    for (size_t at = 0; at < text.size;) {
+        size_t size = is_utf8 ? utf8_sequence (bytes + at, text.size - at) : 1;
+        uint32_t point = printable_code_point (bytes + at, size);
+        bool control = point < 0x20 || (point >= 0x7f && (point < 0xa0 || !is_utf8));
+        bool escape = control || point == '\\' || (terminal && !printable (bytes + at, size));
+        for (size_t end = at + size; at < end; at++)
+            if (escape)
+                fprintf (out, "\\x%02x", bytes[at]);
+            else
+                putc (bytes[at], out);
     }
-    json_decref (whole);
 }
 
 void

@@ -8,6 +8,8 @@
 #include <stdio.h>
 #include <zgrid.h>
 
+#include "zgrid-terminal.h"
+
 //  4 is unused
 enum {
     EXIT_DONE = 0,
@@ -140,7 +142,8 @@ bool
 bool
     tool_value (const tool_t *self, const char *operand, zgrid_bytes_t *value, char **own);
 
-//  Prints data as text: control characters, backslashes and what is not UTF-8 as \xNN.
+//  Prints data as text: control characters, backslashes and what is not UTF-8 as \xNN. On a terminal, so are
+//  direction marks and invisible characters.
 void
     tool_write_escaped (FILE *out, zgrid_bytes_t text);
 //  To stdout.

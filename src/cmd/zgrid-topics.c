@@ -118,7 +118,7 @@ s_subscribe (const tool_t *self, zgrid_topic_t *topic, const char *const *names,
         if (status != ZGRID_OK)
             return tool_fail (self, status, zgrid_topic_error (topic));
     }
-    fprintf (stderr, "zgrid: listening at %s\n", zgrid_topic_server (topic));
+    terminal_printf (stderr, "zgrid: listening at %s\n", zgrid_topic_server (topic));
     return EXIT_DONE;
 }
 
@@ -131,7 +131,7 @@ s_follow (const zgrid_topic_t *topic, bool *connected)
         return;
     *connected = *server;
     if (*server)
-        fprintf (stderr, "zgrid: listening at %s\n", server);
+        terminal_printf (stderr, "zgrid: listening at %s\n", server);
     else
         fputs ("zgrid: the server is not responding; trying another one\n", stderr);
 }

@@ -31,9 +31,11 @@ command_whoami (tool_t *self)
         code = tool_print_json (
             json_pack ("{s:s?, s:s, s:s?}", "user", user, "member", name, "rights", rights));
     else if (user)
-        printf ("%s on %s, permissions: %s\n", user, name, rights && *rights ? rights : "nothing");
+        terminal_printf (stdout, "%s on %s, permissions: %s\n", user, name,
+                         rights && *rights ? rights : "nothing");
     else
-        printf ("anonymous on %s: authentication is off, so every client has full access\n", name);
+        terminal_printf (stdout, "anonymous on %s: authentication is off, so every client has full access\n",
+                         name);
     json_decref (tree);
     return code;
 }
@@ -100,7 +102,7 @@ s_print_changes (const char *member, json_t *settings)
             if (strcmp (text, outcomes[at].word) == 0)
                 text = outcomes[at].text;
         cluster_column (member, 16);
-        printf ("%s: %s\n", name, text);
+        terminal_printf (stdout, "%s: %s\n", name, text);
     }
 }
 
@@ -165,7 +167,7 @@ command_reload (tool_t *self)
         json_object_foreach (members, name, digest)
         {
             cluster_column (name, 16);
-            printf ("%s\n", json_string_value (digest));
+            terminal_printf (stdout, "%s\n", json_string_value (digest));
         }
     json_decref (members);
     json_decref (changes);

@@ -11,9 +11,9 @@ TOOL_TESTS = tests/system/check_zgridd.sh tests/system/check_zgrid.sh tests/syst
 dist_check_SCRIPTS += $(TOOL_TESTS)
 TESTS += $(TOOL_TESTS)
 EXTRA_DIST += tests/system/zgridd.sh
-#  The tool against members that start or stop
-dist_check_SCRIPTS += tests/system/check_tools_in_between.py
-TESTS += tests/system/check_tools_in_between.py
+#  The tool against members that start or stop, and on a terminal
+dist_check_SCRIPTS += tests/system/check_tools_in_between.py tests/system/check_terminal_output.py
+TESTS += tests/system/check_tools_in_between.py tests/system/check_terminal_output.py
 EXTRA_DIST += tests/system/switchboard.py
 #  Nodes that find each other
 dist_check_SCRIPTS += tests/system/check_discover.sh
