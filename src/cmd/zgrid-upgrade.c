@@ -2,8 +2,46 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include <stdio.h>
 #include <string.h>
+#include <time.h>
 
 #include "zgrid-cluster.h"
+#include "zgrid-member-clients.h"
+#include "zgrid-progress.h"
+
+#define WAIT_MS 15000 // For the report of a member that has just restarted, unless --timeout is given
+#define PAUSE_NS 200000000
+
+//  Reads the cluster's state, and adds what each member says about itself, because the others learn the
+//  release of a restarted member only a little later. Those that answered are marked as "confirmed".
+static json_t *
+s_read (tool_t *self, int *code)
+{
+    json_t *tree = cluster_read (self, code), *member;
+    member_clients_t clients = { .timeout_ms = self->timeout_ms };
+    member_clients_follow (&clients, tree);
+    for (size_t at = 0; at < clients.count; at++) {
+        int status;
+        zgrid_client_t *client = clients.ships[at].client;
+        json_t *own = client ? cluster_fetch (client, self->map, "moves", &status) : NULL, *report = NULL;
+        size_t index;
+        json_array_foreach (json_object_get (own, "members"), index, member)
+        {
+            if (json_equal (json_object_get (member, "id"), json_object_get (own, "node")))
+                report = member;
+        }
+        json_array_foreach (json_object_get (tree, "members"), index, member)
+        {
+            if (json_equal (json_object_get (member, "id"), json_object_get (report, "id")))
+                json_object_update_new (member,
+                                        json_pack ("{s:b, s:I, s:s}", "confirmed", true, "level_known",
+                                                   cluster_number (report, "level_known"), "release",
+                                                   cluster_text (report, "release")));
+        }
+        json_decref (own);
+    }
+    member_clients_end (&clients);
+    return tree;
+}
 
 //  The newest format level that all members support, if it is above the cluster's; otherwise 0.
 static json_int_t
@@ -46,8 +84,10 @@ s_print (json_t *tree)
         json_int_t least = cluster_number (member, "level_known");
         if (least)
             printf ("supports level %lld\n", (long long) least);
-        else
+        else if (cluster_flag (member, "confirmed"))
             puts ("has not reported its supported levels (release 0.1 never does)");
+        else
+            puts ("does not answer");
     }
     if (upgrade_level (tree))
         puts ("every member supports a newer level: run `zgrid upgrade finish` to enable it (this "
@@ -58,36 +98,89 @@ s_print (json_t *tree)
         puts ("nothing to do");
 }
 
+typedef struct {
+    json_int_t level;
+    bool upgrading;   // A member supports a higher level than the cluster's
+    char behind[256]; // The members that confirm that they do not
+    char silent[256]; // The members that are not known to support it, and did not answer
+} s_survey_t;
+
+static s_survey_t
+s_survey (json_t *tree)
+{
+    s_survey_t survey = { .level = cluster_number (tree, "level") };
+    size_t index;
+    json_t *member;
+    json_array_foreach (json_object_get (tree, "members"), index, member)
+    {
+        char *names = cluster_flag (member, "confirmed") ? survey.behind : survey.silent;
+        size_t used = strlen (names);
+        if (cluster_number (member, "level_known") > survey.level)
+            survey.upgrading = true;
+        else
+            snprintf (names + used, sizeof survey.behind - used, "%s%s", used ? ", " : "",
+                      cluster_text (member, "name"));
+    }
+    return survey;
+}
+
+static int
+s_refuse (const tool_t *self, const s_survey_t *survey)
+{
+    char text[sizeof survey->behind + 160];
+    if (*survey->behind)
+        snprintf (
+            text, sizeof text,
+            "cannot finish the upgrade: first upgrade the members that do not support format level %lld: %s",
+            (long long) survey->level + 1, survey->behind);
+    else
+        snprintf (text, sizeof text,
+                  "cannot finish the upgrade, because these members do not answer: %s; start or remove them, "
+                  "and rerun this command",
+                  survey->silent);
+    return tool_report (self, ZGRID_MISMATCH, text);
+}
+
+static int
+s_print_done (const tool_t *self, const zgrid_entry_t *reply)
+{
+    if (self->json)
+        return tool_print_json (
+            json_pack ("{s:s, s:o}", "status", "OK", "text", json_of_bytes (reply->value)));
+    tool_print_escaped (reply->value);
+    putchar ('\n');
+    return EXIT_DONE;
+}
+
 //  A coordinator of release 0.2 knows no level above its own, so it would report success in the middle of an
 //  upgrade. The tool therefore looks for members that were left behind before it sends the request.
 static int
 s_finish (tool_t *self)
 {
-    int code = EXIT_DONE;
-    json_t *tree = cluster_read (self, &code), *member;
-    if (!tree)
-        return code;
-    json_int_t level = cluster_number (tree, "level");
-    bool upgrading = false;
-    char behind[256] = "";
-    size_t index, used = 0;
-    json_array_foreach (json_object_get (tree, "members"), index, member)
-    {
-        if (cluster_number (member, "level_known") > level)
-            upgrading = true;
-        else if (used < sizeof behind)
-            used += (size_t) snprintf (behind + used, sizeof behind - used, "%s%s", used ? ", " : "",
-                                       cluster_text (member, "name"));
+    const char *const words[] = { "upgrade", "finish" };
+    double until = progress_now () + (self->timeout_ms ? self->timeout_ms : WAIT_MS) / 1000.0;
+    for (;; nanosleep (&(struct timespec) { .tv_nsec = PAUSE_NS }, NULL)) {
+        int code = EXIT_DONE;
+        json_t *tree = s_read (self, &code);
+        if (!tree)
+            return code;
+        s_survey_t survey = s_survey (tree);
+        json_decref (tree);
+        bool late = progress_now () >= until;
+        if (!survey.upgrading || (survey.level < 2 && *survey.behind))
+            return cluster_carry_out (self, words, 2);
+        if (*survey.behind || (*survey.silent && late))
+            return s_refuse (self, &survey);
+        if (*survey.silent)
+            continue;
+        //  Every member is upgraded, so a refusal only means that the coordinator does not know that yet.
+        zgrid_entry_t reply;
+        int status = cluster_order (self, words, 2, &reply);
+        if (status == ZGRID_OK)
+            return s_print_done (self, &reply);
+        if (status != ZGRID_MISMATCH || late)
+            return cluster_refused (self, status, &reply);
     }
-    json_decref (tree);
-    if (level < 2 || !upgrading || !used)
-        return cluster_carry_out (self, (const char *[]) { "upgrade", "finish" }, 2);
-    char text[sizeof behind + 128];
-    snprintf (text, sizeof text,
-              "cannot finish the upgrade: first upgrade the members that have not reported "
-              "format level %lld: %s",
-              (long long) level + 1, behind);
-    return tool_report (self, ZGRID_MISMATCH, text);
 }
 
 int
@@ -100,7 +193,7 @@ command_upgrade (tool_t *self)
         return s_finish (self);
     }
     int code = EXIT_DONE;
-    json_t *tree = cluster_read (self, &code), *list = json_array (), *member;
+    json_t *tree = s_read (self, &code), *list = json_array (), *member;
     if (tree && self->json) {
         size_t index;
         json_array_foreach (json_object_get (tree, "members"), index, member)

@@ -117,6 +117,26 @@ def try_restart_during_backup(first, second, scratch):
     check(status and not os.path.exists(scratch + "/torn/manifest"), "a backup of two clusters: %s" % output)
 
 
+def try_upgrade_after_restart(serving):
+    """The member that answers knows nothing about n2 yet, and still has the report of n3's previous release. The
+    coordinator refuses once for the same reason."""
+    refusals = [[zgp.MISMATCH, None, 0, {"error": "no known support: n3"}]]
+
+    def outdate(record):
+        value = record[2] if len(record) > 2 else None
+        if isinstance(value, dict) and "level" in value and "members" in value:
+            value["level"] -= 1
+            for member in value["members"]:
+                member["level_known"] = {"n2": 0, "n3": value["level"]}.get(member["name"], member["level_known"])
+        elif "already uses" in str(value) and refusals:
+            record[1:] = refusals.pop()
+
+    with Switchboard(lambda _: serving, outdate) as relay:
+        check(json.loads(zgrid(relay.endpoint, "--timeout", "30s", "--json", "upgrade")[1])["can_finish"], "members seem old")
+        status, output = zgrid(relay.endpoint, "--timeout", "30s", "upgrade", "finish")
+    check(status == 0 and not refusals, "upgrade finish exits with %d: %s" % (status, output))
+
+
 def try_restart_during_drain(cluster, starting):
     """Migrations are slow, so the member still has its data when the tool loses sight of it."""
     with restart_after("ADMIN", cluster.nodes["n1"].endpoint, starting) as relay:
@@ -167,6 +187,7 @@ def scenario():
         serving = cluster.nodes["n1"].endpoint
         try_starting(serving, starting, scratch, standalone.endpoint)
         try_restart_during_backup(serving, standalone.endpoint, scratch)
+        try_upgrade_after_restart(serving)
         try_restart_during_drain(cluster, starting)
         try_stopping(cluster, scratch, standalone.endpoint)
 

@@ -69,12 +69,17 @@ about_tick (cluster_t *self)
     }
 }
 
-//  Resets the pause to its first value.
+//  Resets the pause to its first value. Members that reported at most `level` are asked again, because they
+//  may have restarted with a newer release since, and their new report may have been lost.
 static void
-s_request_again (cluster_t *self)
+s_request_again (cluster_t *self, uint8_t level)
 {
-    for (uint32_t index = 0; index < self->peers_count; index++)
-        self->peers[index].about_at = self->peers[index].about_pause = 0;
+    for (uint32_t index = 0; index < self->peers_count; index++) {
+        peer_t *peer = &self->peers[index];
+        peer->about_at = peer->about_pause = 0;
+        if (peer->id != self->id && peer->about.level && peer->about.level <= level)
+            cluster_send (self, peer->id, PEER_MESSAGE (ABOUT, .asks = 1, .identity = about_identity (self)));
+    }
 }
 
 bool
@@ -120,6 +125,6 @@ about_level (cluster_t *self, const view_t *view, char text[CLUSTER_TEXT_MAX])
     if (more)
         snprintf (text + used, room - used, " and %u more", more);
     if (least <= view->level)
-        s_request_again (self);
+        s_request_again (self, view->level);
     return least;
 }

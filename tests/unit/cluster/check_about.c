@@ -124,6 +124,34 @@ TEST (what_members_say_of_themselves_is_known_everywhere_and_old_ones_are_left_i
     ck_assert_uint_lt (cluster_stats (s_grid.nodes[0].cluster)->refused - refused, 15);
 }
 
+static bool
+s_is_between_0_and_2 (const grid_t *grid, unsigned from, unsigned to)
+{
+    (void) grid;
+    return from + to == 2 && from != to;
+}
+
+TEST (a_refused_upgrade_asks_again_for_a_report_that_was_lost)
+{
+    const char *text;
+    s_grid.disks = true;
+    s_grid.config.level = VIEW_LEVEL - 1;
+    grid_begin (&s_grid, 3);
+    s_grid.config.level = VIEW_LEVEL;
+    for (unsigned node = 0; node < 3; node++) {
+        grid_kill (&s_grid, node);
+        s_grid.cut = node == 2 ? s_is_between_0_and_2 : NULL;
+        grid_return (&s_grid, node);
+        grid_run (&s_grid, 20000);
+    }
+    s_grid.cut = NULL;
+    grid_until (&s_grid, 5000, grid_healthy);
+    ck_assert_uint_eq (grid_admin (&s_grid, 0, "upgrade finish", &text), ZGRID_MISMATCH);
+    grid_run (&s_grid, 100);
+    ck_assert_msg (grid_admin (&s_grid, 0, "upgrade finish", &text) == ZGRID_OK, "%s", text);
+    ck_assert_uint_eq (grid_view (&s_grid)->level, VIEW_LEVEL);
+}
+
 TEST (what_an_old_coordinator_does_not_know_is_told_as_that)
 {
     const char *text;
