@@ -445,15 +445,13 @@ s_stop_all (zgrid_node_t *self)
     self->running = false;
 }
 
-//  The configured name, or one made of host and process, which is then stored in the setting.
+//  The configured name, or the default one, which is then stored in the setting.
 static void
 s_name (zgrid_node_t *self)
 {
     if (!*node_text (self, SETTING_node_name)) {
         char text[65];
-        char host[256] = "node";
-        gethostname (host, sizeof host - 1);
-        snprintf (text, sizeof text, "%.48s-%d", host, (int) getpid ());
+        settings_default_name (self->settings, self->own_host, text, sizeof text);
         buf_reset (&self->why);
         if (settings_set (self->settings, "node.name", text, &self->why) != ZGRID_OK)
             settings_set (self->settings, "node.name", "node", &self->why);

@@ -4,9 +4,13 @@
 #include "settings_impl.h"
 
 #include <assert.h>
+#include <stdio.h>
 #include <stdlib.h>
+#include <unistd.h>
 #include <zgrid_error.h>
 
+#include "base/endpoint.h"
+#include "base/hash.h"
 #include "base/mem.h"
 #include "base/text.h"
 
@@ -234,4 +238,23 @@ settings_text (const settings_t *self, setting_t id)
 {
     assert (self && id < SETTING_LIMIT && self->texts[id]);
     return self->texts[id];
+}
+
+void
+settings_default_name (const settings_t *self, const char *own_host, char *name, size_t room)
+{
+    char host[256] = "node";
+    gethostname (host, sizeof host - 1);
+    const char *endpoint = settings_text (self, SETTING_node_peer);
+    if (endpoint_port (endpoint) == 0)
+        endpoint = settings_text (self, SETTING_node_client);
+    if (endpoint_port (endpoint) == 0) {
+        snprintf (name, room, "%.48s-%d", host, (int) getpid ());
+        return;
+    }
+    const bytes_t address[] = { bytes_str (settings_text (self, SETTING_node_advertise)),
+                                bytes_str (own_host), bytes_str (endpoint),
+                                bytes_str (settings_text (self, SETTING_node_advertise_ports)) };
+    uint64_t hash = hash_sum (0, address, sizeof address / sizeof *address);
+    snprintf (name, room, "%.48s-%06x", host, (unsigned) (hash & 0xffffff));
 }

@@ -69,6 +69,12 @@ bool
 void
     settings_forget_assigned (settings_t *self);
 
+//  Writes the name of a node that has no node.name: the host name and a suffix. The suffix is derived from
+//  the node's address, so it survives a restart, and differs even between machines with the same name.
+//  Without a fixed port it is the process ID. own_host: the address that was found for a wildcard, or "".
+void
+    settings_default_name (const settings_t *self, const char *own_host, char *name, size_t room);
+
 //  "section.name".
 const char *
     settings_name (setting_t id);

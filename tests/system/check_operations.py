@@ -4,6 +4,7 @@ cluster of three machines with persistence and authentication, and on a spare ma
 
 SPDX-License-Identifier: MPL-2.0
 """
+import json
 import os
 import re
 import shutil
@@ -26,6 +27,15 @@ def check_ports(machine):
     known |= {int(row.split()[0]) + more for row in rows if "and up" in row for more in range(64)}
     open_ports = {int(port) for port in re.findall(r"LISTEN +\d+ +\d+ +(?!127\.)\S+:(\d+) ", machine.run("ss -ltn"))}
     check(open_ports and open_ports <= known, "ports that the guide does not list: %s" % (open_ports - known))
+
+
+def check_names(machine):
+    """A member keeps its name when it restarts."""
+    def names():
+        return sorted(member["name"] for member in json.loads(machine.run("ssh 10.77.1.2 zgrid --json members")))
+    before = names()
+    machine.run("systemctl restart zgridd\nuntil ssh 10.77.1.2 zgrid safe; do sleep 0.2; done")
+    check(names() == before and len(set(before)) == 3, "members were named %s, and are now %s" % (before, names()))
 
 
 def check_key_modes(machine):
@@ -91,6 +101,7 @@ def play(machines, _):
             else:
                 play_block(machines, block)
         if page == "doc/deploying.md":
+            check_names(machines[2])
             first.run("zgrid --map orders put 1 apple\nzgrid --map orders put 2 pear --ttl 1h\n")
     check({"Replacing a machine", "Restore", "Recovering from a power failure"} <= prepared, "a section was renamed")
     check_orders(first)

@@ -65,6 +65,28 @@ s_expect_mistake (const char *text, const char *said)
 
 TEST_CASE ("settings", .setup = s_setup, .teardown = s_teardown, .timeout = TEST_TIMEOUT);
 
+TEST (the_default_name_depends_only_on_the_host_and_the_address)
+{
+    char first[65], other[65], process[16];
+    snprintf (process, sizeof process, "-%d", (int) getpid ());
+    s_set ("node.peer", "tcp://*:3330");
+    settings_default_name (s_settings, "10.0.0.1", first, sizeof first);
+    ck_assert_str_ne (strrchr (first, '-'), process);
+    s_set ("node.client", "tcp://*:4320");
+    settings_default_name (s_settings, "10.0.0.1", other, sizeof other);
+    ck_assert_str_eq (first, other);
+    settings_default_name (s_settings, "10.0.0.2", other, sizeof other);
+    ck_assert_str_ne (first, other);
+    s_set ("node.peer", "tcp://*:4330");
+    settings_default_name (s_settings, "10.0.0.1", other, sizeof other);
+    ck_assert_str_ne (first, other);
+
+    s_set ("node.peer", "tcp://127.0.0.1:*");
+    s_set ("node.client", "tcp://127.0.0.1:*");
+    settings_default_name (s_settings, "", other, sizeof other);
+    ck_assert_str_eq (strrchr (other, '-'), process);
+}
+
 TEST (every_setting_has_its_default_and_takes_its_own_value)
 {
     for (int id = 0; id < SETTING_LIMIT; id++) {
