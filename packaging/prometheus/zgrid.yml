@@ -72,13 +72,23 @@ groups:
           summary: "A member rejects writes because its disk is full, hung or broken"
           manual: doc/troubleshooting.md#zgriddiskfailed
       - alert: ZgridBackupOld
-        #  One day between backups, and two hours to make one. The metric is absent until the first backup
+        #  One day between backups, and two hours to make one. ZgridBackupMissing covers the time before the first one
         expr: time() - max by (job) (zgrid_last_backup_timestamp_seconds) > 26 * 3600
         for: 15m
         labels: {severity: warning}
         annotations:
           summary: "The last backup is {{ $value | humanizeDuration }} old"
           manual: doc/troubleshooting.md#zgridbackupold
+      - alert: ZgridBackupMissing
+        #  A job that cannot even log in leaves no trace in the cluster, so this expects a backup of every cluster
+        expr: >-
+          max by (job) (zgrid_partitions) and on (job) max_over_time(zgrid_partitions[1d] offset 26h)
+          unless on (job) last_over_time(zgrid_last_backup_timestamp_seconds[26h])
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "The cluster has run for over a day, and no backup has succeeded"
+          manual: doc/troubleshooting.md#zgridbackupmissing
       - alert: ZgridCertificateExpiring
         expr: zgrid_tls_certificate_expiry_timestamp_seconds - time() < 30 * 24 * 3600 > 0
         for: 15m

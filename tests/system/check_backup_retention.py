@@ -8,13 +8,13 @@ import fcntl
 import json
 import os
 import re
-import shlex
 import shutil
 import subprocess
 import tempfile
 import time
 
 from cluster import BUILD, Cluster, check, main
+from services import run_oneshot
 
 ZGRID = os.path.join(os.path.abspath(BUILD), "zgrid")
 
@@ -51,12 +51,9 @@ class Backups:
 
 def run_unit(backups, endpoint):
     """Runs the commands of zgrid-backup.service as systemd would, with our directory and program."""
-    with open(os.path.join(BUILD, "packaging", "zgrid-backup.service"), encoding="utf-8") as unit:
-        text = re.sub(r"exec \S+/zgrid ", "exec %s " % ZGRID, unit.read())
-    text = text.replace("$$", "$").replace("%%", "%").replace("/var/backups/zgrid", backups.path)
-    variables = dict(word.split("=", 1) for word in re.search("^Environment=(.*)", text, re.M)[1].split())
-    for line in re.findall(r"^ExecStart\w*=(.*)", text, re.M):
-        subprocess.run(shlex.split(line), env={**os.environ, **variables, "ZGRID_SERVER": endpoint}, timeout=120, check=True)
+    def relocate(text):
+        return re.sub(r"exec \S+/zgrid ", "exec %s " % ZGRID, text).replace("/var/backups/zgrid", backups.path)
+    run_oneshot(os.path.join(BUILD, "packaging", "zgrid-backup.service"), backups.path, {"ZGRID_SERVER": endpoint}, relocate)
 
 
 def check_unit(scratch, empty_cluster):

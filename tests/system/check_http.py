@@ -216,11 +216,11 @@ def alerts(directory):
         findings = re.findall(r'^FINDING \(\w+, "([^"]+)", (\w+), (\w+),', file.read(), re.M)
     check(len(findings) > 40, "findings: %s" % findings)
 
-    def case(series, *expected):
+    def case(series, *expected, at="2h"):
         return {"interval": "5m",
                 "input_series": [{"series": name, "values": values} for name, values in series.items()],
                 "promql_expr_test": [{
-                    "expr": 'group by (alertname) (ALERTS{alertstate="firing"})', "eval_time": "2h",
+                    "expr": 'group by (alertname) (ALERTS{alertstate="firing"})', "eval_time": at,
                     "exp_samples": [{"labels": '{alertname="%s"}' % name, "value": 1} for name in expected]}]}
 
     cases = [case({'zgrid_findings{name="%s"}' % name: "1x24"}, "ZgridNotSafe" if unsafe == "true" else "ZgridFault")
@@ -237,7 +237,10 @@ def alerts(directory):
               case({EXPIRY: "3600x24"}, "ZgridCertificateExpired"),
               case({EXPIRY: "3600x11", "up": "1x11 0x12"}, "ZgridCertificateExpired"),
               case({"zgrid_last_backup_timestamp_seconds": "-80000x24"}),
-              case({"zgrid_last_backup_timestamp_seconds": "-100000x24"}, "ZgridBackupOld")]
+              case({"zgrid_last_backup_timestamp_seconds": "-100000x24"}, "ZgridBackupOld"),
+              case({"zgrid_partitions": "32x400"}, at="25h"),
+              case({"zgrid_partitions": "32x400"}, "ZgridBackupMissing", at="27h"),
+              case({"zgrid_partitions": "32x400", "zgrid_last_backup_timestamp_seconds": "_x319 96000x80"}, at="27h")]
     with open(os.path.join(directory, "alerts.yml"), "w", encoding="utf-8") as file:
         json.dump({"rule_files": ["zgrid.yml"], "evaluation_interval": "5m", "tests": cases}, file)
     done = subprocess.run(["promtool", "test", "rules", file.name], text=True, stdout=subprocess.PIPE,

@@ -29,10 +29,11 @@ class Machine:
         for name in ("systemctl", "journalctl"):
             os.symlink(os.path.abspath(os.path.join(SOURCE, "tests", "system", "services.py")),
                        os.path.join(programs, name))
-        shutil.copy(os.path.join(BUILD, "packaging", "zgridd.service"), self.folder)
+        for name in ("zgridd.service", "zgrid-backup.service"):
+            shutil.copy(os.path.join(BUILD, "packaging", name), self.folder)
         os.makedirs(os.path.join(self.folder, "lib", "zgrid"))  # The unit's StateDirectory
         self.holder = subprocess.Popen(["unshare", "-m", "-u", "sh", "-c", 'cp -a /etc "$0" && mount --bind "$0/etc" /etc && '
-                                        'mount --bind "$0/lib" /var/lib && '
+                                        'mount --bind "$0/lib" /var/lib && mount -t tmpfs backups /var/backups && '
                                         'hostname "$1" && echo ready && exec cat', self.folder, self.name],
                                        stdin=subprocess.PIPE, stdout=subprocess.PIPE)
         check(self.holder.stdout.readline() == b"ready\n", "no namespace for a machine")

@@ -29,6 +29,24 @@ def unit(name):
                 yield [shutil.which(os.path.basename(program))] + words
 
 
+def run_oneshot(path, home, overrides=(), replace=lambda text: text):
+    """Runs the commands of a unit in the environment that systemd gives a system service, which has no HOME."""
+    with open(path, encoding="utf-8") as file:
+        text = replace(file.read()).replace("\\\n", " ")
+    text = re.sub(r"%h|%%|\$\$", lambda found: home if found[0] == "%h" else found[0][0], text)
+    variables = dict(word.split("=", 1) for line in re.findall(r"^Environment=(.*)", text, re.M) for word in shlex.split(line))
+    for line in re.findall(r"^ExecStart\w*=(.*)", text, re.M):
+        subprocess.run(shlex.split(line), env={"PATH": os.environ["PATH"], **variables, **dict(overrides)},
+                       timeout=120, check=True)
+
+
+def backup(verb, name):
+    """Enabling the timer has no immediate effect."""
+    if (verb, name) == ("start", "zgrid-backup"):
+        run_oneshot(os.path.join(FOLDER, "zgrid-backup.service"), os.environ["HOME"],
+                    replace=lambda text: re.sub(r"exec \S+/zgrid ", "exec zgrid ", text))
+
+
 def running():
     """The process, or None."""
     try:
@@ -97,6 +115,9 @@ def main():
     if "--now" in words:
         words = ["stop" if "disable" in words else "start", words[-1]]
     verb, name = words
+    if name in ("zgrid-backup", "zgrid-backup.timer"):
+        backup(verb, name)
+        return
     if name != "zgridd":
         sys.exit("no unit " + name)
     if verb in ("stop", "restart"):
