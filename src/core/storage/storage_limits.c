@@ -361,6 +361,22 @@ s_overdraw (const storage_t *self, const s_limit_t *limit, s_usage_t usage, s_us
     return true;
 }
 
+static bool
+s_is_in_debt (const portion_t *portion, uint64_t tolerance)
+{
+    int64_t left = portion->budget && portion->share ? atomic_load (&portion->budget->left) : 0;
+    return left < 0 && (uint64_t) -left >= portion_most (portion) / S_EVICT_LATER + tolerance;
+}
+
+//  For an actor that cannot evict anything. If it holds queues, the other actors may hold only queues too,
+//  and then nobody would ever repay what it overdraws.
+static bool
+s_is_full_of_queues (const storage_t *self, const s_limit_t *limit, const entry_t *keep)
+{
+    return limit->eviction && limit->eviction->all.entries > (keep && !entry_is_queue (keep))
+           && (s_is_in_debt (limit->entries, self->config.actors) || s_is_in_debt (limit->bytes, 1));
+}
+
 //  largest: size of the largest new entry in bytes.
 static bool
 s_make_room (storage_t *self, const s_limit_t *limit, const entry_t *keep, s_usage_t more, size_t largest,
@@ -382,6 +398,7 @@ s_make_room (storage_t *self, const s_limit_t *limit, const entry_t *keep, s_usa
     //  A collection grows in small steps and is spared while it does, so it could overdraw without end.
     bool outgrows = keep && entry_is_collection (keep) && limit->bytes->share
                     && after.bytes + more.bytes > portion_most (limit->bytes);
+    outgrows = outgrows || (!left && s_is_full_of_queues (self, limit, keep));
     //  A table that grew, or a limit that shrank, may exceed what one write can evict: then the size must
     //  only not grow
     return s_fits (limit, after, more)

@@ -291,3 +291,19 @@ TEST (one_collection_cannot_outgrow_the_limit)
     ck_assert_uint_gt (pushed, 50);
     ck_assert_int_eq (rig_command (&s_rig, "LLEN k").value.integer, pushed);
 }
+
+TEST (queues_cannot_outgrow_the_limit_of_a_map_that_evicts)
+{
+    s_open (0, 0, MAP_POLICY_NONE);
+    s_limit_map (100, MAP_POLICY_LRU);
+    for (unsigned number = 0; number < 1000; number++) {
+        char key[16];
+        snprintf (key, sizeof key, "queue%u", number);
+        rig_request_t push = rig_words (OP_UPDATE, key, NULL, "queue");
+        push.value = (value_t) { .kind = VALUE_TREE, .bytes = bytes_str ("\x92\xa5RPUSH\xa3job") };
+        unsigned status = rig_ask (&s_rig, &push).status;
+        ck_assert (status == ZGRID_OK || (number >= 100 && status == ZGRID_NOMEM));
+        rig_pass (&s_rig, 20);
+    }
+    ck_assert_uint_le (s_entries (), 100 + 2 * ACTORS);
+}
