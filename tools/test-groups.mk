@@ -5,13 +5,16 @@
 #  Unit tests that use threads or real clocks
 TIMED_UNITS = $(THREADED_UNITS) tests/unit/host/check_guests tests/unit/host/check_secret_file
 
-#  The next three groups contain every test exactly once.
+#  Tests that only `./runtests all` runs
+ONLY_IN_ALL = tests/system/check_progress_all.py
+
+#  The next three groups contain every other test exactly once.
 #  Batch tests only compute, and pass however long they wait for a processor.
 GROUP_BATCH = $(filter-out $(TIMED_UNITS),$(filter tools/% tests/unit/% tests/fuzz/% tests/regress/% tests/sim/%,$(TESTS)))
 #  System tests start real servers and mostly wait.
-GROUP_SYSTEM = $(filter tests/system/% tests/redis/% tests/interop/% tests/conformance/% examples/%,$(TESTS))
+GROUP_SYSTEM = $(filter tests/system/% tests/redis/% tests/interop/% tests/conformance/% examples/%,$(filter-out $(ONLY_IN_ALL),$(TESTS)))
 #  The rest also depends on timing, but needs more to be built first: actor, embedding and release tests.
-GROUP_TIMED = $(filter-out $(GROUP_BATCH) $(GROUP_SYSTEM),$(TESTS))
+GROUP_TIMED = $(filter-out $(GROUP_BATCH) $(GROUP_SYSTEM) $(ONLY_IN_ALL),$(TESTS))
 
 #  What the default run repeats under AddressSanitizer and UndefinedBehaviorSanitizer
 GROUP_ASAN_BATCH = $(filter tests/unit/% tests/fuzz/%,$(GROUP_BATCH))

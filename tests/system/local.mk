@@ -132,7 +132,14 @@ EXTRA_DIST += tests/system/storage.py tests/system/storage-format-1.tar.gz \
     tests/system/storage-format-4.tar.gz tests/system/sample_collections.py \
     tests/system/backup-format-1.tar.gz tests/system/backup-format-2.tar.gz tests/system/backup-format-3.tar.gz
 
-#  The same in full, until SECONDS are over
+#  Whether work continues under ordinary troubles
+PROGRESS_TESTS = tests/system/check_progress.py tests/system/check_progress_all.py
+dist_check_SCRIPTS += $(PROGRESS_TESTS)
+TESTS += $(PROGRESS_TESTS)
+EXTRA_DIST += tests/system/progress.py tests/system/progress_clients.py tests/system/progress_conditions.py \
+    tests/system/progress_remote.py tests/system/progress_workload.py
+
+#  Cluster and storage tests in full, until SECONDS are over
 soak-live: all $(check_PROGRAMS)
 	ZGRID_BUILD='$(abs_top_builddir)' ZGRID_SOURCE='$(abs_top_srcdir)' ZG_SANITIZER='$(ZG_SANITIZER)' \
 	    $(SHELL) $(srcdir)/tests/system/soak-live.sh $(or $(SECONDS),3600)

@@ -87,7 +87,9 @@ class Net:
         return self
 
     def __exit__(self, *_):
-        for holder in self.holders.values():
+        self.heal()
+        for number, holder in enumerate(self.holders.values(), 1):
+            _run("ip", "link", "delete", "m%d" % number)  # The kernel would do it too late for the next Net
             holder.stdin.close()
             holder.wait()
 

@@ -18,8 +18,9 @@ class SecuredSite(Site):
         super().__init__(sets=sets, **options)
         self.keys, self.admin_key, self.app_key = map(self.path, ("keys", "admin.key", "app.key"))
         os.environ["XDG_CONFIG_HOME"] = self.path("config")
-        tool("keys", "new", self.keys, "--members", HOSTS, "--key", self.admin_key)
-        tool("keys", "user", "app", "read,write,lock:*", "--folder", self.keys, "--members", HOSTS, "--key", self.app_key)
+        hosts = ",".join(node.host for node in self.nodes.values()) if self.net else HOSTS
+        tool("keys", "new", self.keys, "--members", hosts, "--key", self.admin_key)
+        tool("keys", "user", "app", "read,write,lock:*", "--folder", self.keys, "--members", hosts, "--key", self.app_key)
         self.flags += ["--set", "node.keys=" + self.keys]
         self.context.destroy()
         self.context = context_of(self.admin_key)

@@ -146,15 +146,15 @@ def shapes(*few):
 class Site(Cluster):
     """Members with a folder each. power: record what syncs cover, and let the disks fail."""
 
-    def __init__(self, members=3, copies=2, *, power=False, sets=(), profile="wan"):
+    def __init__(self, members=3, copies=2, *, power=False, sets=(), profile="wan", net=None):
         #  A small log: partitions are written anew all the time
-        super().__init__(copies=copies, profile=profile, sets=dict({"storage.log_bytes": "1MiB"}, **dict(sets)))
+        super().__init__(copies=copies, profile=profile, net=net, sets=dict({"storage.log_bytes": "1MiB"}, **dict(sets)))
         self.names = ["n%d" % number for number in range(1, members + 1)]
         self.disks, self.dice = tempfile.mkdtemp(prefix="zgrid-storage-"), random.Random()
         self.powers = {name: Power(self.path(name)) for name in self.names if power}
         self.add(*self.names)
         for name, disk in self.powers.items():
-            self.nodes[name].where = disk.words
+            self.nodes[name].where += disk.words
 
     def __exit__(self, kind, fault, trace):
         try:

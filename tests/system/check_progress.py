@@ -1,0 +1,8 @@
+#!/usr/bin/python3 -B
+"""check_progress: the short form of the progress test (progress.py). Arguments select other scenarios.
+
+SPDX-License-Identifier: MPL-2.0
+"""
+from progress import progress_main
+
+progress_main(["full", "cut-off", "silent-client+kill", "restarting+kill", "loading"])
