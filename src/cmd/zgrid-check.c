@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cluster/sizes.h"
 #include "zgrid-cluster.h"
 #include "zgrid-plugin.h"
 #include "zgrid-progress.h"
@@ -167,7 +168,7 @@ command_check (tool_t *self)
     return code;
 }
 
-//  Prints yes or no, and releases the reasons for a no, which may be NULL.
+//  Prints yes or no, and releases the reasons, which may be NULL. With a yes they are warnings.
 static int
 s_answer (const tool_t *self, const char *name, bool yes, json_t *reasons)
 {
@@ -175,11 +176,11 @@ s_answer (const tool_t *self, const char *name, bool yes, json_t *reasons)
     if (self->json) {
         json_t *answer = json_pack ("{s:b}", name, yes);
         if (json_array_size (reasons))
-            json_object_set (answer, "why", reasons);
+            json_object_set (answer, yes ? "warnings" : "why", reasons);
         code = tool_print_json (answer);
     } else {
         puts (yes ? "yes" : "no");
-        s_print (stderr, "", reasons);
+        s_print (stderr, yes ? "warning: " : "", reasons);
     }
     json_decref (reasons);
     return code == EXIT_DONE && !yes ? EXIT_NO : code;
@@ -212,6 +213,23 @@ s_unsafe_findings (json_t *tree, bool orderly)
     return said;
 }
 
+//  Adds the reasons why the members might not have the memory to rebuild the replicas of a failed one.
+static void
+s_find_capacity (json_t *reasons, json_t *tree, bool required)
+{
+    size_t index;
+    json_t *finding;
+    json_array_foreach (json_object_get (tree, "findings"), index, finding)
+    {
+        const char *name = cluster_text (finding, "name");
+        if (strcmp (name, "capacity") == 0 || strcmp (name, "memory missing") == 0
+            || (required && strcmp (name, "capacity unknown") == 0))
+            s_find (reasons, "%s", cluster_text (finding, "text"));
+    }
+    if (required && json_object_get (tree, "members") && cluster_number (tree, "level") < SIZES_LEVEL)
+        s_find (reasons, "checking the capacity needs format level 4; see `zgrid upgrade`");
+}
+
 int
 command_safe (tool_t *self)
 {
@@ -221,8 +239,12 @@ command_safe (tool_t *self)
         return code;
     //  Releases up to 0.2 have no "safe_orderly": their "safe" has that meaning
     bool yes = cluster_flag (tree, "safe") || (self->orderly && cluster_flag (tree, "safe_orderly"));
-    json_t *reasons = yes ? NULL : s_unsafe_findings (tree, self->orderly);
+    json_t *reasons = yes ? json_array () : s_unsafe_findings (tree, self->orderly);
+    s_find_capacity (reasons, tree, self->capacity);
     json_decref (tree);
+    if (!reasons)
+        return tool_fail (self, ZGRID_NOMEM, NULL);
+    yes = yes && !(self->capacity && json_array_size (reasons));
     return s_answer (self, "safe", yes, reasons);
 }
 

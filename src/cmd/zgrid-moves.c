@@ -1,10 +1,12 @@
-//  zgrid-moves: commands that cause migrations, and wait for them: drain, rebalance; and status --watch.
+//  zgrid-moves: commands that cause migrations, and wait for them: drain, rebalance, move; and status
+//  --watch.
 //  SPDX-License-Identifier: MPL-2.0
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "cluster/view.h"
 #include "zgrid-cluster.h"
 #include "zgrid-progress.h"
 #include "zgrid-migration-progress.h"
@@ -373,6 +375,82 @@ command_rebalance (tool_t *self)
         return EXIT_DONE;
     }
     progress_wait_t wait = { self, s_judge_rebalance, &rebalance };
+    return s_wait (&wait, stderr);
+}
+
+//  ----------------------------------------------------------------------------------------------
+//  move
+
+typedef struct {
+    tool_t *tool;
+    int64_t partition;
+    char from[VIEW_NAME_MAX + 1], to[VIEW_NAME_MAX + 1];
+    bool begun; // The server has been seen to know of it
+    double since;
+} move_t;
+
+static bool
+s_holds (json_t *row, const char *name)
+{
+    size_t index;
+    json_t *holder;
+    json_array_foreach (json_array_get (row, 3), index, holder)
+    {
+        if (json_is_string (holder) && strcmp (json_string_value (holder), name) == 0)
+            return true;
+    }
+    return false;
+}
+
+//  The brief state that s_wait fetches has no partition table, so this asks for the whole one.
+static int
+s_judge_move (void *arg, json_t *brief, migration_progress_sample_t *sample, char *why, size_t room)
+{
+    move_t *self = arg;
+    int status;
+    (void) brief;
+    json_t *tree = cluster_fetch (self->tool->client, self->tool->map, NULL, &status);
+    json_t *row = json_array_get (json_object_get (tree, "table"), (size_t) self->partition);
+    bool arrived = s_holds (row, self->to), done = arrived && !s_holds (row, self->from);
+    bool running = arrived || strcmp (s_text_of (row, 4), self->to) == 0;
+    bool failed = row && !running && (self->begun || progress_now () - self->since >= SETTLE);
+    json_decref (tree);
+    self->begun |= running;
+    sample->total = 1;
+    sample->left = !done;
+    if (done)
+        snprintf (why, room, "moved partition %" PRId64 " and pinned it", self->partition);
+    else if (failed)
+        snprintf (why, room, "the move of partition %" PRId64 " has failed; see `zgrid check`",
+                  self->partition);
+    return done ? EXIT_DONE : failed ? EXIT_NO : -1;
+}
+
+int
+command_move (tool_t *self)
+{
+    move_t move = { .tool = self, .since = progress_now () };
+    if (!tool_integer (self->operands[0], 0, INT32_MAX, &move.partition))
+        return tool_complain (self, "the partition must be a number; `zgrid owner KEY` shows that of a key");
+    if (self->unpin ? self->operand_count != 1 || self->no_wait || self->wait_ms : self->operand_count != 3)
+        return tool_complain (self, "expected move PARTITION FROM TO, or move PARTITION --unpin");
+    if (self->unpin)
+        return cluster_carry_out (self, (const char *[]) { "unpin", self->operands[0] }, 2);
+    const char *words[] = { "move", self->operands[0], self->operands[1], self->operands[2] };
+    if (self->no_wait)
+        return cluster_carry_out (self, words, 4);
+    int code = EXIT_DONE;
+    json_t *tree = cluster_read (self, &code);
+    if (!tree)
+        return code;
+    snprintf (move.from, sizeof move.from, "%s", cluster_text (s_find (tree, words[2]), "name"));
+    snprintf (move.to, sizeof move.to, "%s", cluster_text (s_find (tree, words[3]), "name"));
+    json_decref (tree);
+    zgrid_entry_t entry;
+    int status = cluster_order (self, words, 4, &entry);
+    if (status != ZGRID_OK)
+        return cluster_refused (self, status, &entry);
+    progress_wait_t wait = { self, s_judge_move, &move };
     return s_wait (&wait, stderr);
 }
 

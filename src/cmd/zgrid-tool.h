@@ -77,7 +77,8 @@ typedef struct {
     const char *warning, *critical; // check: limits; NULL: not given
     bool verify, fast;              // backup
     const char *keep, *keep_days;   // prune; NULL: not given
-    bool orderly;                   // safe
+    bool orderly, capacity;         // safe
+    bool unpin;                     // move
     bool abort, merge;              // restore
     const char **operands;
     int operand_count;

@@ -37,6 +37,9 @@ libzgrid_core_la_SOURCES += src/core/cluster/about.c src/core/cluster/admin.c sr
     src/core/cluster/map_settings_text.h src/core/cluster/peer.c src/core/cluster/peer.def \
     src/core/cluster/peer.h src/core/cluster/placement.c src/core/cluster/placement.h \
     src/core/cluster/placement_flow.c src/core/cluster/placement_impl.h src/core/cluster/plan.c \
+    src/core/cluster/byte_balance.c src/core/cluster/byte_balance.h src/core/cluster/capacity.c \
+    src/core/cluster/capacity.h src/core/cluster/cluster_sizes.c src/core/cluster/coordinator_bytes.c \
+    src/core/cluster/loads.c src/core/cluster/loads.h src/core/cluster/sizes.c src/core/cluster/sizes.h \
     src/core/cluster/plan.h src/core/cluster/returning.c src/core/cluster/survey.c \
     src/core/cluster/swim.c src/core/cluster/swim.h \
     src/core/cluster/view.c src/core/cluster/view.h \
@@ -156,6 +159,8 @@ libzgrid_core_la_SOURCES += src/core/stats/big_entries.c src/core/stats/big_entr
     src/core/stats/stats_table.c src/core/stats/stats_table.def src/core/stats/stats_table.h
 libzgrid_core_la_SOURCES += src/core/storage/alarm.c src/core/storage/alarm.h src/core/storage/budget.c \
     src/core/storage/budget.h src/core/storage/memory_limits.h src/core/storage/call.c src/core/storage/execute.c src/core/storage/intents.c \
+    src/core/storage/footprint.c src/core/storage/footprint.h \
+    src/core/replication/replica_room.c src/core/replication/replica_room.h \
     src/core/storage/eviction.c src/core/storage/eviction.h src/core/storage/intents.h \
     src/core/storage/op_context.h src/core/storage/storage_limits.h src/core/storage/map.h \
     src/core/storage/missing_keys.c src/core/storage/missing_keys.h src/core/replication/replica_intents.c \

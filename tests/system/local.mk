@@ -15,6 +15,9 @@ EXTRA_DIST += tests/system/zgridd.sh
 dist_check_SCRIPTS += tests/system/check_tools_in_between.py tests/system/check_terminal_output.py
 TESTS += tests/system/check_tools_in_between.py tests/system/check_terminal_output.py
 EXTRA_DIST += tests/system/switchboard.py
+#  Members at their memory limits
+dist_check_SCRIPTS += tests/system/check_cluster_memory.py
+TESTS += tests/system/check_cluster_memory.py
 #  Nodes that find each other
 dist_check_SCRIPTS += tests/system/check_discover.sh
 TESTS += tests/system/check_discover.sh

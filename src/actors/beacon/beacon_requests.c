@@ -28,6 +28,14 @@ s_refuse (beacon_t *self, uint64_t asked, uint64_t id, unsigned status, const ch
 }
 
 static void
+s_add_found (void *arg, const finding_t *finding)
+{
+    beacon_found_t *found = arg;
+    if (found->count < BEACON_FOUND_MAX)
+        found->list[found->count++] = *finding;
+}
+
+static void
 s_answer_cluster (beacon_t *self, const beacon_ask_t *ask)
 {
     buf_t tree = BUF_INIT, reply = BUF_INIT;
@@ -35,6 +43,8 @@ s_answer_cluster (beacon_t *self, const beacon_ask_t *ask)
     view_t *observed = cluster_observe (self->cluster, ask->survey);
     beacon_found_t *found = beacon_find_alarms (self, view, ask->survey);
     bool known = (!view || observed) && found;
+    if (observed && found)
+        cluster_find_capacity (self->cluster, observed, s_add_found, found);
     beacon_question_t question = { .cluster = self->cluster,
                                    .view = observed,
                                    .links = peer_links_stats (self->links),
@@ -304,6 +314,9 @@ beacon_receive_inner (beacon_t *self)
             break;
         case NODE_MSG_ALARMS:
             beacon_receive_alarms (self, message.index, message.record);
+            break;
+        case NODE_MSG_SIZES:
+            cluster_set_sizes (self->cluster, message.index, message.record);
             break;
         case NODE_MSG_MOVED:
             beacon_moved (self, &message);

@@ -21,6 +21,7 @@ typedef enum {
     NODE_MSG_ALARMS,    // From a storage actor: its alarms (alarms_encode), in `record`
     NODE_MSG_OFFER,     // To a storage actor: storage_offer
     NODE_MSG_APPLIED,   // From a storage actor or router: it has applied the view with version `number`
+    NODE_MSG_SIZES,     // From a storage actor: storage_encode_sizes, in `record`
 } node_msg_kind_t;
 
 #define NODE_ROUTERS_MAX 16

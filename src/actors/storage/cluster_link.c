@@ -15,6 +15,7 @@
 #define S_MOVES_MAX 64            // Most migrations that are reported
 #define S_TELL_MS 500
 #define S_ALARMS_MS 200
+#define S_SIZES_MS 500
 
 struct cluster_link {
     uint32_t index;
@@ -29,7 +30,8 @@ struct cluster_link {
     view_t *view;
     uint64_t tell_at; // Time of the next report about migrations
     uint64_t alarms_at;
-    bool telling; // The last report had some
+    uint64_t sizes_at, sizes_digest; // When sizes are measured next, and the last report that was sent
+    bool telling;                    // The last report had some
     log_fn_t logger;
     reject_log_t reject_log;
 };
@@ -228,6 +230,21 @@ cluster_link_report_alarms (cluster_link_t *self, alarms_t *alarms, uint64_t now
     buf_clear (&encoded);
     self->alarms_at = now + S_ALARMS_MS;
     return alarms->changed ? S_ALARMS_MS : UINT64_MAX;
+}
+
+void
+cluster_link_report_sizes (cluster_link_t *self, storage_t *storage, uint64_t now)
+{
+    if (now < self->sizes_at || !self->view || self->view->members_count < 2)
+        return;
+    buf_t report = BUF_INIT;
+    storage_encode_sizes (storage, now, &report);
+    node_msg_t message = { .kind = NODE_MSG_SIZES, .index = self->index, .record = buf_bytes (&report) };
+    uint64_t digest = hash_bytes (message.record);
+    if (!report.failed && digest != self->sizes_digest && node_msg_send (self->beacon.socket, NULL, &message))
+        self->sizes_digest = digest;
+    buf_clear (&report);
+    self->sizes_at = now + S_SIZES_MS;
 }
 
 uint64_t

@@ -45,6 +45,11 @@ struct alarms;
 uint64_t
     cluster_link_report_alarms (cluster_link_t *self, struct alarms *alarms, uint64_t now);
 
+//  Reports the sizes of the replicas to the beacon when they have changed. It needs no timer, because
+//  replication wakes the actor several times per second.
+void
+    cluster_link_report_sizes (cluster_link_t *self, storage_t *storage, uint64_t now);
+
 //  Receives a message of the beacon without blocking. False: there is none. Its pointers are valid until the
 //  next call of this function or the next one.
 bool

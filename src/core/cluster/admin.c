@@ -420,6 +420,27 @@ s_learn (draft_t *draft, order_t *request, const bytes_t *words)
         part->learner = member->id;
 }
 
+//  "move" P FROM TO, or "unpin" P.
+static void
+s_move (draft_t *draft, order_t *request, const bytes_t *words, size_t count)
+{
+    if (draft->view->level < VIEW_LEVEL_MOVES) {
+        s_refuse (request, ZGRID_MISMATCH, "moving a partition needs format level 4; see `zgrid upgrade`");
+        return;
+    }
+    part_t *part = s_part (draft, request, words[1]);
+    if (part && count == 2) {
+        draft->changed |= part->pinned;
+        part->pinned = false;
+        return;
+    }
+    const member_t *from = part ? s_member (draft->view, request, words[2]) : NULL;
+    const member_t *to = from ? s_member (draft->view, request, words[3]) : NULL;
+    if (to)
+        coordinator_move (draft, request,
+                          &(byte_move_t) { (uint32_t) (part - draft->view->parts), from, to });
+}
+
 static void
 s_recover (draft_t *draft, order_t *request, const bytes_t *words)
 {
@@ -466,6 +487,7 @@ s_rebalance (draft_t *draft, order_t *request, const bytes_t *words, size_t coun
         //  Retry at once, even what failed a short while ago
         memset (coord->blocked, 0, sizeof coord->blocked);
         coord->even_version = 0;
+        coordinator_hurry (draft->cluster);
     } else if (!pause && !(count == 2 && bytes_is (words[1], "resume"))
                && !(count == 3 && bytes_is (words[1], "rate") && s_rate (words[2], &rate))) {
         s_refuse (request, ZGRID_MALFORMED,
@@ -606,6 +628,8 @@ s_words (draft_t *draft, order_t *request)
         s_hand_over (draft, request, words);
     else if (count == 3 && bytes_is (words[0], "learner"))
         s_learn (draft, request, words);
+    else if ((count == 4 && bytes_is (words[0], "move")) || (count == 2 && bytes_is (words[0], "unpin")))
+        s_move (draft, request, words, count);
     else if (count == 3 && bytes_is (words[0], "recover") && bytes_is (words[2], "accept-data-loss"))
         s_recover (draft, request, words);
     else if (count == 2 && bytes_is (words[0], "upgrade") && bytes_is (words[1], "finish")

@@ -83,6 +83,7 @@ cluster_destroy (cluster_t **self_p)
     coordinator_free (self);
     admin_free (self);
     survey_free (self);
+    cluster_sizes_free (self);
     deltas_forget (self);
     edition_drop (&self->known);
     edition_drop (&self->reg.accepted);

@@ -6,6 +6,7 @@
 #define CLUSTER_H_INCLUDED
 
 #include "event.h"
+#include "health.h"
 #include "lease.h"
 #include "peer.h"
 
@@ -123,6 +124,7 @@ void
 //    "set" "copies" N | "set" "on_lost" "refuse"|"wipe" | "set" "voters" N
 //    "map" NAME SETTING VALUE… (map_setting.def) | "map" NAME "reset": takes all of them back but the mode
 //    "drain" MEMBER | "drain" MEMBER "cancel" | "handover" P MEMBER | "learner" P MEMBER
+//    "move" P MEMBER MEMBER | "unpin" P
 //    "rebalance" | "rebalance" "pause"|"resume" | "rebalance" "rate" BYTES_A_SECOND: the text of the answer
 //    says how many moves are planned
 //    "recover" P|"all" "accept-data-loss" | "refound" "accept-data-loss" (this node alone)
@@ -157,6 +159,13 @@ void
 //  A member's report in a finished survey; empty: none. Valid until the next call of any function.
 bytes_t
     cluster_report (const cluster_t *self, uint64_t survey, node_id_t node);
+
+//  The latest storage_encode_sizes of one of this node's storage actors. Copied.
+void
+    cluster_set_sizes (cluster_t *self, uint32_t actor, bytes_t report);
+//  Reports the findings of capacity.h for a view from health_observe. A survey brings the sizes up to date.
+void
+    cluster_find_capacity (cluster_t *self, const view_t *observed, health_fn *report, void *arg);
 
 //  Both clocks, whenever they are read: `now` in milliseconds, and milliseconds since 1970.
 void

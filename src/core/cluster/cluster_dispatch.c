@@ -49,6 +49,7 @@ static cluster_handler_fn *const s_handlers[PEER_LIMIT] = {
     [PEER_ADMIN_ANSWER] = admin_on_answer,
     [PEER_REPORT_PLEASE] = survey_on_report_please,
     [PEER_REPORT] = survey_on_report,
+    [PEER_SIZES] = cluster_sizes_on_report,
     [PEER_SWIM_PING] = s_on_gossip,
     [PEER_SWIM_ACK] = s_on_gossip,
     [PEER_SWIM_PING_REQ] = s_on_gossip,

@@ -9,8 +9,8 @@
 
 #include "base/fault_rules.h"
 #include "wire/wire.h"
+#include "byte_balance.h"
 #include "cluster.h"
-#include "placement.h"
 #include "swim.h"
 
 #define CLUSTER_NEVER UINT64_MAX
@@ -106,6 +106,8 @@ typedef struct {
     uint64_t reported; // The last survey in which it sent a report; 0: none
     bool unleased;     // According to that report
     doubts_t doubts;
+    bool has_sizes;        // It has sent a report (sizes.h)
+    uint64_t memory_limit; // As in that report
     uint32_t offered; // Coordinator: a bit for each operator's request for which it has sent OFFER
     unsigned unreported; // Consecutive requests for a report without one
     char endpoint[CLUSTER_ENDPOINT_MAX];
@@ -234,6 +236,9 @@ typedef struct {
     uint64_t even_version; // Primaries and copies are balanced in this version
     uint64_t moves_left_version; // The last proposal, whose plan had moves_left moves
     uint32_t moves_left;
+    bool move_waits;            // A move for balancing bytes is due, but has not begun
+    uint64_t strain_changed_at; // Since when the other way of balancing would be right; 0: it would not
+    uint64_t hurry_until;       // An operator is waiting, so until then such a change takes effect at once
     uint32_t cursor;       // The partition to start with next time
     plea_t pleas[CLUSTER_PLEAS_MAX];
     node_id_t target[VIEW_VOTERS_MAX]; // The voters there should be, and since when
@@ -262,6 +267,17 @@ typedef struct {
     buf_t reports, reports_before; // Of others, in this survey and in the previous one: [node, report]…
     uint64_t mark;                 // Added to make the number of a ping: those of SWIM start elsewhere
 } survey_t;
+
+//  The sizes of partitions (cluster_sizes.c).
+typedef struct {
+    partition_size_t *parts;    // By partition; NULL before the first report
+    buf_t own[VIEW_ACTORS_MAX]; // The latest report of each storage actor
+    bool unsent;                // One of those is newer than what the coordinator has
+    node_id_t sent_to;
+    uint64_t sent_at;
+    bool changed; // Since the coordinator last reviewed them
+    uint64_t review_at;
+} cluster_sizes_t;
 
 struct cluster {
     cluster_config_t config;
@@ -325,6 +341,7 @@ struct cluster {
 
     buf_t body, list; // The message being sent, and its LIST field
     survey_t survey;
+    cluster_sizes_t sizes;
     int64_t wall_offset; // The wall clock of this node less `now`
     bool has_wall;
     cluster_stats_t stats;
@@ -610,6 +627,44 @@ uint64_t
 void
     survey_free (cluster_t *self);
 cluster_handler_fn survey_on_report_please, survey_on_report;
+
+//  ------------------------------------------------------------------------------------------------
+//  cluster_sizes.c
+
+cluster_handler_fn cluster_sizes_on_report;
+//  Sends this member's report, if it has one. `to` may be this member itself.
+void
+    cluster_sizes_send (cluster_t *self, node_id_t to);
+//  Called with each heartbeat.
+void
+    cluster_sizes_tick (cluster_t *self);
+//  The loads under that view, which the caller owns. Returns NULL if no sizes are known, or without memory.
+loads_t *
+    cluster_sizes_loads (const cluster_t *self, const view_t *view);
+void
+    cluster_sizes_free (cluster_t *self);
+
+//  ------------------------------------------------------------------------------------------------
+//  coordinator_bytes.c
+
+//  An operator has asked for rebalancing, and should not have to wait for the sizes to prove steady.
+void
+    coordinator_hurry (cluster_t *self);
+//  Sets the view's `by_bytes` according to the target that counting would lead to. Returns false while a
+//  change is waiting to prove steady.
+bool
+    coordinator_choose_balance (draft_t *draft, loads_t *loads, const placement_t *by_count);
+//  The member for a missing replica: the planned one unless its memory is tight. Returns 0 if it fits
+//  nowhere.
+node_id_t
+    coordinator_fit (loads_t *loads, uint32_t partition, node_id_t planned, placement_barred_fn *barred,
+                     const void *arg);
+//  Returns false if the partition cannot be changed in this draft.
+bool
+    coordinator_begin_move (draft_t *draft, const byte_move_t *move);
+//  Begins an operator's move and pins the partition, or refuses the request.
+void
+    coordinator_move (draft_t *draft, order_t *request, const byte_move_t *move);
 
 //  ------------------------------------------------------------------------------------------------
 //  cluster_deltas.c

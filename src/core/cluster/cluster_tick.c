@@ -81,6 +81,7 @@ cluster_tick (cluster_t *self, uint64_t now)
         second_opinion_tick (self);
         bootstrap_query_members (self);
         about_tick (self);
+        cluster_sizes_tick (self);
         admin_tick (self);
     }
     if (self->state == CLUSTER_MEMBER && self->now >= self->swim_at)

@@ -36,7 +36,8 @@ s_on_elected (cluster_t *self)
 {
     coordinator_t *coord = &self->coord;
     s_on_deposed (self);
-    coord->even_version = coord->moves_left_version = 0;
+    coord->even_version = coord->moves_left_version = coord->strain_changed_at = 0;
+    coord->move_waits = self->known && self->known->view->by_bytes && self->known->view->moves_total;
     memset (coord->pleas, 0, sizeof coord->pleas);
     memset (coord->lost, 0, self->config.partitions);
     memset (coord->former, 0, self->config.partitions * sizeof *coord->former);

@@ -6,16 +6,19 @@
 #include "plan.h"
 
 #define S_BLOCKED_ENOUGH 8
+#define S_BYTE_MOVES 8      // Moves for balancing bytes that one draft begins, because each takes a search
 #define S_RETURNED_MOVES 32 // Copies that a returned member brings up to date at the same time
 
 //  Copies and handovers in progress, while a draft is made.
 typedef struct {
     draft_t *draft;
     placement_t *placement;           // The target
+    loads_t *loads;                   // NULL: no sizes are known
     uint32_t *feeds, *learns, *hands; // By index in the view's members: how many of each are in progress
     uint32_t copies;                  // Wanted
     uint32_t returning;               // Members that may soon be back with their copies
     bool missing;                     // Some are missing: no moves for balance
+    bool undecided;                   // The way of balancing may be about to change
     bool waits;                       // More is to do than the limits allow now
 } moving_t;
 
@@ -200,7 +203,7 @@ s_instead_of_standby (const moving_t *moving, uint32_t partition)
 //  Adds the planned learner of a partition if source and target are below their limits. Those for a returned
 //  copy are higher: little is sent, and most of its time is spent waiting for views.
 static void
-s_learn (moving_t *moving, uint32_t partition)
+s_learn (moving_t *moving, uint32_t partition, bool is_missing)
 {
     draft_t *draft = moving->draft;
     part_t *part = &draft->view->parts[partition];
@@ -214,9 +217,11 @@ s_learn (moving_t *moving, uint32_t partition)
         most = most > S_RETURNED_MOVES ? most : S_RETURNED_MOVES;
     } else if (node == part->standby)
         node = s_instead_of_standby (moving, partition);
+    if (!returned && is_missing && moving->loads)
+        node = coordinator_fit (moving->loads, partition, node, s_barred, draft->cluster);
     uint32_t *feeds = s_counter (moving, moving->feeds, part->primary),
              *learns = s_counter (moving, moving->learns, node);
-    if (*feeds >= most || *learns >= most || s_barred (draft->cluster, partition, node)
+    if (!node || *feeds >= most || *learns >= most || s_barred (draft->cluster, partition, node)
         || s_accepts_nothing (draft->cluster, node) || !part_raise (draft, partition)) {
         moving->waits = true;
         return;
@@ -224,6 +229,8 @@ s_learn (moving_t *moving, uint32_t partition)
     part->learner = node;
     ++*feeds;
     ++*learns;
+    if (moving->loads)
+        loads_add (moving->loads, partition, view_member (draft->view, node));
 }
 
 //  Requests the planned handover of a partition, once until it is done or has failed.
@@ -259,8 +266,32 @@ s_even (moving_t *moving, uint32_t partition)
     if (moving->draft->view->moves_paused)
         return;
     s_hand_over (moving, partition);
-    if (!placement_primary (moving->placement, partition))
-        s_learn (moving, partition);
+    if (!placement_primary (moving->placement, partition) && !moving->undecided)
+        s_learn (moving, partition, false);
+}
+
+//  Returns true if a further move is due.
+static bool
+s_even_bytes (moving_t *moving)
+{
+    draft_t *draft = moving->draft;
+    byte_move_t move;
+    if (!draft->view->by_bytes || draft->view->moves_paused || moving->missing || !moving->loads
+        || !moving->loads->complete)
+        return false;
+    loads_count (moving->loads, NULL);
+    for (unsigned begun = 0; byte_balance_next (moving->loads, s_barred, draft->cluster, &move); begun++) {
+        uint32_t *feeds = s_counter (moving, moving->feeds, draft->view->parts[move.partition].primary),
+                 *learns = s_counter (moving, moving->learns, move.to->id);
+        if (begun == S_BYTE_MOVES || *feeds >= s_moves_max (moving) || *learns >= s_moves_max (moving)
+            || !coordinator_begin_move (draft, &move))
+            return true;
+        ++*feeds;
+        ++*learns;
+        loads_remove (moving->loads, move.partition, move.from);
+        loads_add (moving->loads, move.partition, move.to);
+    }
+    return false;
 }
 
 //  Such a member may still acknowledge the log. Its replicas are replaced first, and removed afterwards.
@@ -336,7 +367,7 @@ s_heal (moving_t *moving, uint32_t partition)
     if (lasting && lasting < moving->copies && lasting + moving->returning >= moving->copies)
         moving->waits = true;
     else if (lasting < moving->copies)
-        s_learn (moving, partition);
+        s_learn (moving, partition, true);
     else if (part->reps_count > moving->copies)
         s_drop_surplus (moving, partition);
     else if (!moving->missing)
@@ -391,6 +422,10 @@ s_look (moving_t *moving)
         part_t *part = &draft->view->parts[partition];
         if (part->learner && !member_is (view, part->learner, MEMBER_UP) && part_raise (draft, partition))
             part->learner = 0;
+        if (part->replaced && part->reps_count + (part->learner ? 1U : 0U) <= moving->copies) {
+            part->replaced = 0; // The move has failed, or the replica is needed after all
+            draft->changed = true;
+        }
         bool missing = s_lasting (view, part) < moving->copies;
         s_note_former (draft, partition, missing);
         moving->missing |= missing;
@@ -404,6 +439,25 @@ s_look (moving_t *moving)
     return needs;
 }
 
+//  The way of balancing depends on where counting would put the replicas, so that target is computed first.
+static placement_t *
+s_choose_placement (moving_t *moving)
+{
+    draft_t *draft = moving->draft;
+    view_t *view = draft->view;
+    if (!moving->loads || !moving->loads->complete || moving->missing)
+        return s_placement (draft);
+    uint8_t by_bytes = view->by_bytes;
+    view->by_bytes = 0;
+    placement_t *by_count = s_placement (draft);
+    view->by_bytes = by_bytes;
+    moving->undecided = by_count && !coordinator_choose_balance (draft, moving->loads, by_count);
+    if (!view->by_bytes)
+        return by_count;
+    placement_destroy (&by_count);
+    return s_placement (draft);
+}
+
 void
 coordinator_copies (draft_t *draft)
 {
@@ -415,12 +469,17 @@ coordinator_copies (draft_t *draft)
         return;
     size_t counters = view->members_count + 1;
     moving.feeds = mem_alloc_zero (counters, 3 * sizeof *moving.feeds);
-    moving.placement = moving.feeds ? s_placement (draft) : NULL;
+    moving.loads = cluster_sizes_loads (draft->cluster, view);
+    moving.placement = moving.feeds ? s_choose_placement (&moving) : NULL;
     if (moving.placement) {
         moving.learns = moving.feeds + counters;
         moving.hands = moving.learns + counters;
         s_count_moves (&moving);
         s_step_all (&moving);
+        bool move_waits = s_even_bytes (&moving);
+        draft->changed |= move_waits != coord->move_waits; // The view's total of moves depends on it
+        coord->move_waits = move_waits;
+        moving.waits |= move_waits || moving.undecided;
     }
     //  A member that is barred for now gets its share when the bar has ended
     if (!moving.placement || needs || moving.waits || s_any_barred (draft->cluster))
@@ -428,6 +487,7 @@ coordinator_copies (draft_t *draft)
     else if (!draft->changed)
         coord->even_version = draft->base->version;
     placement_destroy (&moving.placement);
+    loads_destroy (&moving.loads);
     mem_free (moving.feeds);
 }
 
@@ -467,11 +527,11 @@ coordinator_total (draft_t *draft)
     if (left == UINT32_MAX)
         return;
     if (total == 0)
-        total = left ? left + s_learners (view) : 0;
+        total = left || coord->move_waits ? left + coord->move_waits + s_learners (view) : 0;
     else {
         if (before != UINT32_MAX && left > before)
             total += left - before;
-        if (left == 0 && view_health (view).moving == 0)
+        if (left == 0 && !coord->move_waits && view_health (view).moving == 0)
             total = 0;
     }
     view->moves_total = total;

@@ -337,6 +337,17 @@ s_find_min_sync (const view_t *view, const s_reporter_t *reporter)
     }
 }
 
+//  One partition stands for all.
+static void
+s_find_pinned (const view_t *view, const s_reporter_t *reporter)
+{
+    uint32_t count = 0, first = 0;
+    for (uint32_t partition = 0; partition < view->partitions; partition++)
+        if (view->parts[partition].pinned && count++ == 0)
+            first = partition;
+    s_report (reporter, FINDING_PINNED, count, first);
+}
+
 void
 health_find (const health_t *self, health_fn *report, void *arg)
 {
@@ -360,6 +371,7 @@ health_find (const health_t *self, health_fn *report, void *arg)
     for (uint32_t at = 0; at < self->alarms_count; at++)
         report (arg, &self->alarms[at]);
     s_report (&reporter, FINDING_PAUSED, view->moves_paused, 0);
+    s_find_pinned (view, &reporter);
     s_report (&reporter, FINDING_RESTORING, view->restoring != 0, 0);
     s_find_single_voter (view, &reporter);
     s_find_zones (view, &reporter);

@@ -105,7 +105,8 @@ s_look_at_part (placement_t *self, uint32_t partition)
             continue;
         uint32_t place = (uint32_t) (member - view->members);
         placement_flip (self->had, self, place, partition);
-        if ((member->status == MEMBER_LEAVING || member->quarantined) && !self->idle)
+        if ((member->status == MEMBER_LEAVING || member->quarantined || member->id == part->replaced)
+            && !self->idle)
             continue;
         placement_add (self, partition, place);
         if (part->primary == member->id)
@@ -174,6 +175,15 @@ static const member_t *
 s_primary (const placement_t *self, uint32_t partition)
 {
     return view_member (self->view, self->view->parts[partition].primary);
+}
+
+unsigned
+placement_target (const placement_t *self, uint32_t partition, node_id_t holders[VIEW_REPS_MAX + 1])
+{
+    const placement_row_t *row = &self->rows[partition];
+    for (unsigned at = 0; at < row->count; at++)
+        holders[at] = placement_id (self, row->places[at]);
+    return row->count;
 }
 
 node_id_t

@@ -20,7 +20,8 @@ bool
 //  * no copy could move to another member so that the larger of both loads, for the weight, becomes smaller,
 //    within the limits of zones and distinct members (D'Hondt's rule); the same for primaries among the
 //    members that have the copies.
-//  While a data member is SUSPECT nothing is balanced: only missing copies are replaced.
+//  While a data member is SUSPECT nothing is balanced: only missing copies are replaced. Pinned partitions
+//  are not moved for balance. If the view has `by_bytes`, none are, and only primaries are balanced.
 //
 //  Time: at first members * words of a bitmap of partitions, then for each copy that moves about
 //  members + partitions / 64 + 1,000 steps: 271 partitions of 64 members take less than a millisecond,
@@ -40,6 +41,10 @@ placement_t *
 //  Accepts NULL.
 void
     placement_destroy (placement_t **self_p);
+
+//  Lists the members that should hold a partition, and returns their number.
+unsigned
+    placement_target (const placement_t *self, uint32_t partition, node_id_t holders[VIEW_REPS_MAX + 1]);
 
 //  The next learner of a partition: neither in sync there nor learning. 0: none needed, or there is one
 //  already.

@@ -402,7 +402,7 @@ s_best (const placement_t *self, uint32_t from, uint32_t to, int32_t *cost, uint
         for (uint64_t bits = mine[word] & ~its[word]; bits && seen < ENOUGH; bits &= bits - 1) {
             uint32_t partition = word * 64 + (uint32_t) __builtin_ctzll (bits);
             const placement_row_t *row = &self->rows[partition];
-            if (!s_may_go (self, row, from, to))
+            if (self->view->parts[partition].pinned || !s_may_go (self, row, from, to))
                 continue;
             int price = s_new_at (self, partition, to) - s_new_at (self, partition, from);
             uint32_t rank = (uint32_t) (price + 1) << 24;
@@ -650,6 +650,13 @@ s_place_instead (placement_t *self, uint32_t partition)
     return NOBODY;
 }
 
+//  Whether replicas may move to even out the members' counts.
+static bool
+s_balances (const placement_t *self)
+{
+    return !self->frozen && !self->view->by_bytes;
+}
+
 static void
 s_fill (placement_t *self, path_t *path, uint32_t partition)
 {
@@ -657,7 +664,7 @@ s_fill (placement_t *self, path_t *path, uint32_t partition)
         uint32_t place = self->frozen ? NOBODY : s_place (self, partition, true, true);
         if (place == NOBODY && !self->frozen)
             place = s_place_instead (self, partition);
-        if (place == NOBODY && !self->frozen && s_place_by_path (self, path, partition))
+        if (place == NOBODY && s_balances (self) && s_place_by_path (self, path, partition))
             continue;
         if (place == NOBODY)
             place = s_place (self, partition, false, !self->frozen);
@@ -753,7 +760,7 @@ placement_make_even (placement_t *self)
         s_fill (self, path, partition);
     bool tried[VIEW_MEMBERS_MAX] = { false };
     uint32_t from;
-    while (!self->frozen && (from = s_richest (self, tried)) != NOBODY)
+    while (s_balances (self) && (from = s_richest (self, tried)) != NOBODY)
         tried[from] = !s_give (self, path, from);
     mem_free (path);
     return true;

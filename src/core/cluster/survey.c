@@ -154,6 +154,7 @@ cluster_set_report (cluster_t *self, bytes_t report)
 bool
 survey_on_report_please (cluster_t *self, node_id_t from, const peer_message_t *message)
 {
+    cluster_sizes_send (self, from);
     const member_t *own = self->listed ? heartbeat_self (self) : NULL;
     buf_reset (&self->list);
     if (cluster_doubts (self))

@@ -159,6 +159,8 @@ part_has (const part_t *self, node_id_t id)
 void
 part_remove (part_t *self, node_id_t id)
 {
+    if (self->replaced == id)
+        self->replaced = 0;
     unsigned kept = 0;
     for (unsigned index = 0; index < self->reps_count; index++)
         if (self->reps[index] != id)

@@ -20,6 +20,9 @@ typedef uint64_t node_id_t;
 //  From this level on, a replica is removed only on evidence from a second member (ADR 44).
 #define VIEW_LEVEL_QUARANTINE 3
 
+//  From this level on, a row can name the replica that a move replaces, and can be pinned (ADR 68).
+#define VIEW_LEVEL_MOVES 4
+
 #define VIEW_MEMBERS_MAX 1024
 #define VIEW_VOTERS_MAX 5
 #define VIEW_COPIES_MAX 7
@@ -104,6 +107,9 @@ typedef struct {
     node_id_t standby; // 0: none
     bool electable;    // Nothing was committed without the standby, so it may become the primary
     uint8_t unusable;  // Only in an observed view (health.h): a bit for each of `reps` that may not serve
+    //  From level 4 on
+    node_id_t replaced; // The replica that is removed once the learner is in sync; 0: placement decides
+    bool pinned;        // An operator has placed its replicas, so balancing leaves them alone
 } part_t;
 
 typedef enum { MAP_CP, MAP_AP } map_mode_t;
@@ -154,6 +160,7 @@ typedef struct view {
     uint32_t restored;            // All partitions began anew in that epoch, for a backup (replica_view.c)
     uint64_t restoring;           // A backup is being restored: its id, and VIEW_EMPTIED; 0: none is
     uint64_t last_backup;         // When the last complete backup began, in Unix seconds; 0: unknown
+    uint8_t by_bytes;             // 1: replicas are balanced by byte_balance.h instead of placement.h
 } view_t;
 
 //  `restoring`: the partitions have begun anew. Without an id: what was restored is being removed

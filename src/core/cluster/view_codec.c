@@ -85,16 +85,18 @@ s_member_place (const view_t *self, node_id_t id)
 static uint32_t
 s_part_fields (const view_t *self)
 {
-    return PART_FIELDS + (self->level >= VIEW_LEVEL_QUARANTINE);
+    return PART_FIELDS + (self->level >= VIEW_LEVEL_QUARANTINE) + (self->level >= VIEW_LEVEL_MOVES);
 }
 
 void
 part_encode (const view_t *self, const part_t *part, buf_t *out)
 {
     uint32_t primary = part->primary || part->reps_count ? NOWHERE : 0;
-    for (unsigned rep = 0; rep < part->reps_count; rep++)
-        if (part->reps[rep] == part->primary)
-            primary = rep;
+    uint64_t replaced = 0;
+    for (unsigned rep = 0; rep < part->reps_count; rep++) {
+        primary = part->reps[rep] == part->primary ? rep : primary;
+        replaced = part->reps[rep] == part->replaced ? rep + 1 : replaced;
+    }
     wire_add_array (out, s_part_fields (self) + part->reps_count);
     wire_add_uint (out, part->epoch);
     wire_add_uint (out, primary);
@@ -103,6 +105,8 @@ part_encode (const view_t *self, const part_t *part, buf_t *out)
         uint64_t standby = part->standby ? (uint64_t) s_member_place (self, part->standby) + 1 : 0;
         wire_add_uint (out, standby << 1 | part->electable);
     }
+    if (self->level >= VIEW_LEVEL_MOVES)
+        wire_add_uint (out, replaced << 1 | part->pinned);
     for (unsigned rep = 0; rep < part->reps_count; rep++)
         wire_add_uint (out, s_member_place (self, part->reps[rep]));
 }
@@ -344,10 +348,11 @@ part_decode (const view_t *self, part_t *part, mp_reader_t *reader)
 {
     memset (part, 0, sizeof *part);
     uint32_t fields, head = s_part_fields (self);
-    uint64_t primary, learner, rep, standby = 0;
+    uint64_t primary, learner, rep, standby = 0, move = 0;
     if (!mp_array (reader, &fields) || fields < head || fields > head + VIEW_REPS_MAX
         || !s_number (reader, 0, VIEW_EPOCH_MAX, &part->epoch) || !mp_uint (reader, &primary)
-        || !mp_uint (reader, &learner) || (head > PART_FIELDS && !mp_uint (reader, &standby)))
+        || !mp_uint (reader, &learner) || (head > PART_FIELDS && !mp_uint (reader, &standby))
+        || (self->level >= VIEW_LEVEL_MOVES && !mp_uint (reader, &move)))
         return false;
     part->reps_count = (uint8_t) (fields - head);
     for (unsigned index = 0; index < part->reps_count; index++) {
@@ -357,6 +362,10 @@ part_decode (const view_t *self, part_t *part, mp_reader_t *reader)
             if (part->reps[before] == part->reps[index])
                 return false;
     }
+    if (move >> 1 > part->reps_count)
+        return false;
+    part->replaced = move >> 1 ? part->reps[(move >> 1) - 1] : 0;
+    part->pinned = move & 1;
     if (standby) {
         part->standby = s_holder (self, (standby >> 1) - 1);
         part->electable = standby & 1;

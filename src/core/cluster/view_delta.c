@@ -99,7 +99,8 @@ s_same_part (const part_t *one, const part_t *other)
 {
     if (one->epoch != other->epoch || one->primary != other->primary || one->learner != other->learner
         || one->reps_count != other->reps_count || one->standby != other->standby
-        || one->electable != other->electable)
+        || one->electable != other->electable || one->replaced != other->replaced
+        || one->pinned != other->pinned)
         return false;
     for (unsigned rep = 0; rep < one->reps_count; rep++)
         if (one->reps[rep] != other->reps[rep])

@@ -153,6 +153,16 @@ ap_pool (const ap_t *self)
     return &self->pool;
 }
 
+uint64_t
+ap_partition_bytes (const ap_t *self, uint32_t local)
+{
+    uint64_t bytes = 0;
+    for (uint32_t at = 0; at < self->maps_count; at++)
+        if (self->maps[at]->shares[local])
+            bytes += self->maps[at]->shares[local]->store->used_bytes;
+    return bytes;
+}
+
 ap_stats_t
 ap_stats (ap_t *self)
 {

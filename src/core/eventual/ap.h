@@ -108,6 +108,10 @@ bool
 uint64_t
     ap_tick (ap_t *self, uint64_t now);
 
+//  The memory of the entries of a local partition.
+uint64_t
+    ap_partition_bytes (const ap_t *self, uint32_t local);
+
 //  The memory pool of its entries.
 const pool_t *
     ap_pool (const ap_t *self);

@@ -9,10 +9,12 @@
 #include "storage/storage_limits.h"
 #include "watch/history_chunk.h"
 #include "replica.h"
+#include "replica_room.h"
 
 #define S_TOMBS_MAX (64u << 20) // Bytes of tombstones
 #define S_LATE_MAX (16u << 20)  // Bytes of lock changes that wait for the locks
 #define S_LEARNING 4            // Learners of a storage actor that get their full credit; more share it
+#define S_GROWTH 8              // A resync may grow a replica by this fraction before it needs room
 #define S_LARGE (CHUNK_MORE | CHUNK_LOCKS | CHUNK_HISTORY) // Chunks that are collected before use
 #define S_FREED 16                                         // Steps of lazy_free.h per removal
 
@@ -36,8 +38,9 @@ struct receiver {
     uint64_t accepted; // Last accepted chunk
     uint64_t accepted_at;
     bool complete;
-    bool counted;    // In replication_t.learning
-    uint64_t wanted; // It has a head start, and asks for so many ranges; 0: it began empty
+    bool counted;     // In replication_t.learning
+    uint64_t wanted;  // It has a head start, and asks for so many ranges; 0: it began empty
+    uint64_t brought; // The memory of the entries that it has kept for an incremental resync
     range_sums_t ranges;
     bool reports;           // Which ranges differ: the last accepted chunk had the last sums
     uint64_t from;          // It needs the log from that entry on, and no chunks; 0: it needs them
@@ -112,6 +115,7 @@ s_end_chunks (storage_t *self, partition_t *part)
     range_sums_end (&part->follower.receiver->ranges);
     self->cluster.learning -= part->follower.receiver->counted;
     part->follower.receiver->counted = false;
+    part->follower.no_room_since = 0;
 }
 
 void
@@ -207,18 +211,11 @@ replica_learn_destroyed (storage_t *self, partition_t *part, map_t *map, uint64_
 //  ------------------------------------------------------------------------------------------------
 //  Acknowledgements
 
-static uint64_t
-s_room (const storage_t *self)
-{
-    const pool_t *pool = &self->pool;
-    return portion_room (&self->bytes, pool->used_bytes + pool->index_bytes);
-}
-
 //  Number of bytes that may be in flight to it.
 static uint64_t
 s_credit (const storage_t *self)
 {
-    uint64_t most = REPLICA_CHUNKS * self->config.move_bytes, room = s_room (self);
+    uint64_t most = REPLICA_CHUNKS * self->config.move_bytes, room = replica_room_intake (self);
     if (self->cluster.halt) // The disk is behind
         return 0;
     if (self->cluster.learning > S_LEARNING)
@@ -275,6 +272,7 @@ s_begin_ahead (storage_t *self, partition_t *part, uint64_t base)
         return false;
     part->follower.receiver->ranges.since = part->commit;
     part->follower.receiver->wanted = range_sums_wanted (self, part);
+    part->follower.receiver->brought = self->tallies[part - self->partitions].used_bytes;
     s_keep_entries (self, part, base);
     replica_void (self, part, 0);
     part->journal.written = part->journal.synced = part->journal.commit = base;
@@ -433,7 +431,8 @@ s_apply_map (s_apply_t *apply, const snapshot_chunk_map_t *item)
     const s_removals_t *removals = receiver->removals;
     apply->tombs = removals && map->number < removals->room ? &removals->maps[map->number] : NULL;
     //  Entries arrive sorted by hash, so the table needs its final size at once
-    if (item->entries > store->index.expected && item->entries < s_room (self) / SNAPSHOT_CHUNK_ENTRY_HEAD)
+    uint64_t room = self->bytes.share ? portion_most (&self->bytes) : UINT64_MAX;
+    if (item->entries > store->index.expected && item->entries < room / SNAPSHOT_CHUNK_ENTRY_HEAD)
         index_expect (&store->index, item->entries);
     return true;
 }
@@ -487,7 +486,7 @@ s_is_small (const storage_t *self, const receiver_t *receiver, uint64_t flags, b
            && (!large || receiver->large.size + entries.size <= large_max);
 }
 
-typedef enum { S_TAKEN, S_NO_ROOM, S_BROKEN } s_applied_t;
+typedef enum { S_TAKEN, S_NOT_YET, S_NO_ROOM, S_BROKEN } s_applied_t;
 
 //  Loads the locks, then applies the queued changes.
 static s_applied_t
@@ -581,14 +580,28 @@ s_apply_sound (storage_t *self, partition_t *part, uint64_t flags, bytes_t entri
     return s_apply_entries (self, part, entries, now) ? S_TAKEN : S_NO_ROOM;
 }
 
+//  Only entries count toward the limit. In an incremental resync they mostly replace ones that are here
+//  already, so a member that was over its limit before a restart still gets its replicas back.
+static bool
+s_needs_room (const storage_t *self, const partition_t *part, uint64_t flags, bytes_t entries)
+{
+    uint64_t brought = part->follower.receiver->brought;
+    if (flags & (CHUNK_HISTORY | CHUNK_SESSIONS | CHUNK_LOCKS) || entries.size == 0)
+        return false;
+    return !brought || self->tallies[part - self->partitions].used_bytes > brought + brought / S_GROWTH;
+}
+
 static s_applied_t
 s_apply (storage_t *self, partition_t *part, uint64_t flags, bytes_t entries, uint64_t now)
 {
     const receiver_t *receiver = part->follower.receiver;
     if (!s_is_small (self, receiver, flags, entries) || !s_is_sound (receiver, flags, entries))
         return S_BROKEN;
-    if (!(flags & CHUNK_HISTORY) && s_room (self) < entries.size + receiver->large.size)
-        return S_NO_ROOM;
+    room_verdict_t room = s_needs_room (self, part, flags, entries)
+                              ? replica_room_admit (self, part, entries.size + receiver->large.size, now)
+                              : ROOM_READY;
+    if (room != ROOM_READY)
+        return room == ROOM_LATER ? S_NOT_YET : S_NO_ROOM;
     return s_apply_sound (self, part, flags, entries, now);
 }
 
@@ -699,6 +712,10 @@ replica_learn_chunk (storage_t *self, partition_t *part, const snap_chunk_msg_t 
                                        : s_apply (self, part, chunk->flags, chunk->entries, now);
         if (applied == S_BROKEN) {
             self->stats.peer_refused++;
+            return;
+        }
+        if (applied == S_NOT_YET) { // The primary sends the chunk again
+            s_send_ack (self, part, ZGRID_OK);
             return;
         }
         if (applied == S_NO_ROOM) {

@@ -8,6 +8,7 @@
 #include "base/fault_rules.h"
 #include "cluster/view.h"
 #include "lock/lock.h"
+#include "storage/footprint.h"
 #include "dedup.h"
 #include "migration.h"
 #include "oplog.h"
@@ -65,6 +66,8 @@ typedef struct {
     uint64_t drain_until;  // A DESTROY waits for intents: no new one is prepared before this time
     uint64_t reported, maybe_reported; // The previous primary published changes this far: certainly, possibly
     barrier_position_t barrier;
+    bool is_shrinking;  // Another member has asked it to evict (replica_room.h)
+    uint64_t shrink_to; // The memory of its entries at which that ends
 } replica_primary_t;
 
 //  What a backup or a learner needs to follow the primary's log.
@@ -79,6 +82,7 @@ typedef struct {
     receiver_t *receiver;   // Learner: receives the snapshot
     buf_t partial;          // A large entry that is arriving in parts
     uint64_t partial_seq, partial_size;
+    uint64_t no_room_since; // Learner: since when it has waited for evictions; 0: it does not
 } replica_follower_t;
 
 typedef enum {
@@ -134,6 +138,7 @@ typedef struct partition {
     replica_follower_t follower;
     replica_journal_t journal;
     replica_recovery_t recovery;
+    room_t evictable; // As of the last footprint_measure
 } partition_t;
 
 //  The deadline of an entry with `left` milliseconds to live at `now`; 0: none. What was read from the disk

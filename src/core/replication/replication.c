@@ -3,6 +3,7 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "eventual/ap.h"
 #include "replica.h"
+#include "replica_room.h"
 #include "wire/status.h"
 
 //  ------------------------------------------------------------------------------------------------
@@ -71,6 +72,8 @@ s_from_copy (storage_t *self, partition_t *part, node_id_t from, const peer_mess
         replica_new_epoch_ack (self, part, copy, message->new_epoch_ack.last, now);
     else if (message->type == PEER_DECLINE)
         copy->declined = true;
+    else if (message->type == PEER_EVICT)
+        replica_room_on_request (self, part, message->evict.keep);
     else if (message->type == PEER_SNAP_BEGIN_ACK)
         replica_snapshot_begun (self, part, from, &message->snap_begin_ack, now);
     else
@@ -81,7 +84,7 @@ static bool
 s_is_answer (peer_type_t type)
 {
     return type == PEER_NEW_EPOCH_ACK || type == PEER_REPL_ACK || type == PEER_SNAP_BEGIN_ACK
-           || type == PEER_SNAP_ACK || type == PEER_DECLINE;
+           || type == PEER_SNAP_ACK || type == PEER_DECLINE || type == PEER_EVICT;
 }
 
 static const char *
@@ -116,7 +119,7 @@ s_receive (storage_t *self, bytes_t body, bytes_t *relayed, uint64_t now)
     uint32_t count;
     peer_type_t type;
     while ((type = peer_next (&reader, &count)) != PEER_NONE) {
-        bool replicates = type >= PEER_NEW_EPOCH && type <= PEER_DECLINE;
+        bool replicates = (type >= PEER_NEW_EPOCH && type <= PEER_DECLINE) || type == PEER_EVICT;
         if (!replicates && ap_handles (type) && cluster->ap) {
             if (ap_peer (cluster->ap, head.from, type, &reader, count, now))
                 continue;

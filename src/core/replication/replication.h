@@ -54,6 +54,9 @@ typedef struct {
     uint64_t floor_at;                    // When old sessions were last dropped
     uint64_t snapshots;                   // Counter for snapshot ids
     uint32_t learning;                    // Learners that wait for chunks
+    bool is_short;                        // It is asking other members to evict (replica_room.h)
+    bool is_shrinking;                    // Some partition is evicting for another member
+    uint64_t ask_at;                      // When it next checks whether it has to ask
     uint32_t stream_first;                // Partition that may send first when the channel accepts more
     struct ap *ap;                        // NULL until a map in ap mode is declared, or read back
     timestamps_t returned;                // storage_return

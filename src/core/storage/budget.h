@@ -14,6 +14,8 @@ typedef struct {
     _Atomic uint64_t limit;  // 0: none
     _Atomic int64_t claimed; // Overdrawn, and claimed by the actors that will free it
     _Atomic bool wanted;     // An actor with less than half of its share found nothing left
+    //  What eviction could free, according to the actors' last measurements (footprint.h)
+    _Atomic uint64_t evictable;
 } budget_t;
 
 //  Several users may set the same limit.

@@ -475,3 +475,58 @@ eviction_draw (storage_t *storage, eviction_t *self)
     }
     return NULL;
 }
+
+//  ------------------------------------------------------------------------------------------------
+//  Eviction from one partition, for a member that has a replica of it
+
+static eviction_t *
+s_eviction_of (storage_t *storage, const map_t *map)
+{
+    return map->eviction ? map->eviction : &storage->eviction;
+}
+
+store_t *
+eviction_draw_in_partition (storage_t *storage, uint32_t local)
+{
+    store_t *chosen = NULL;
+    uint64_t sum = 0;
+    map_t *map;
+    for (uint32_t number = 0; (map = map_numbered (storage, number)); number++) {
+        store_t *store = s_usable (storage, map, local);
+        if (!store || store->hidden || s_eviction_of (storage, map)->policy == MAP_POLICY_NONE)
+            continue;
+        sum += store_entries (store);
+        if (eviction_random (storage) % sum < store_entries (store))
+            chosen = store;
+    }
+    return chosen;
+}
+
+//  S3-FIFO records hits instead of access times, so entries without hits go first.
+static uint64_t
+s_disuse (const storage_t *storage, const eviction_t *self, const entry_t *entry, uint64_t now)
+{
+    if (entry_expired (entry, now))
+        return UINT64_MAX;
+    uint64_t misses = self->policy == MAP_POLICY_S3FIFO ? ENTRY_HITS - (entry_marks (entry) & ENTRY_HITS) : 0;
+    return misses << 32 | s_age (storage, entry_access (entry));
+}
+
+bool
+eviction_evict_from (storage_t *storage, store_t *store, uint64_t now)
+{
+    eviction_t *self = s_eviction_of (storage, store->map);
+    s_sample_t sample = { .store = store };
+    uint64_t buckets = index_buckets (&store->index), first = eviction_random (storage);
+    for (uint64_t step = 0; step < buckets && step < S_STALE && sample.count < S_SAMPLE; step++)
+        index_each (&store->index, (first + step) % buckets, 1, s_collect_one, &sample);
+    lookup_t place = { .entry = NULL };
+    for (unsigned at = 0; at < sample.count; at++) {
+        entry_t *entry = sample.items[at].entry;
+        if (!s_is_exempt (storage, store, entry)
+            && (!place.entry
+                || s_disuse (storage, self, entry, now) > s_disuse (storage, self, place.entry, now)))
+            place = (lookup_t) { .slot = sample.items[at].slot, .entry = entry };
+    }
+    return place.entry && s_remove (storage, self, store, &place, now);
+}

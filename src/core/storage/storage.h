@@ -456,6 +456,10 @@ storage_tick (storage_t *self, uint64_t now);
 const stats_t *
 storage_stats (storage_t *self);
 
+//  Adds this actor's report for cluster_set_sizes (cluster/sizes.h).
+void
+storage_encode_sizes (storage_t *self, uint64_t now, buf_t *out);
+
 //  Conditions that block writes and copies here (alarm.h).
 struct alarms;
 struct alarms *

@@ -2,6 +2,7 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "replication/archive.h"
 #include "replication/log_tail.h"
+#include "replication/replica_room.h"
 #include "companion_sweep.h"
 #include "job_grace.h"
 #include "job_lease.h"
@@ -237,13 +238,15 @@ s_tidy (storage_t *self, uint64_t now)
     archive_tick (self, now);
     log_tail_tick (self, now);
     bool shrinking = storage_shrink (self, now);
+    shrinking = replica_room_evict (self, now) || shrinking;
+    bool asking = replica_room_tick (self, now);
     bool freeing = lazy_work (&self->pool.lazy, S_FREED_PER_TICK);
     if (shrinking || freeing)
         return 1;
     if (behind || idle >= S_EXPIRED_PER_TICK)
         return S_EXPIRED_PAUSE_MS; // Many entries expire at once: continue soon
     bool sweeping = self->pool.expiring || (self->idle.shortest && self->pool.entries);
-    if (sweeping || self->moving || compacting || releasing || reclaim_waiting (self->pool.reclaim))
+    if (sweeping || self->moving || compacting || releasing || asking || reclaim_waiting (self->pool.reclaim))
         return S_TICK_MS;
     return self->pool.entries || self->pool.index_bytes ? S_ROUND_MS / 4 : UINT64_MAX;
 }

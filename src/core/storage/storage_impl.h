@@ -12,6 +12,7 @@
 #include "companion_due.h"
 #include "draft.h"
 #include "eviction.h"
+#include "footprint.h"
 #include "key_waiters.h"
 #include "missing_keys.h"
 #include "scan_filter.h"
@@ -50,6 +51,8 @@ struct storage {
     uint32_t follow;          // Next map whose portions are adjusted
     bool maps_declared;       // In the last view
     bool limits_due;          // Out of memory: call limits_refresh again
+    bool cannot_evict;        // A limit of the node needed an eviction, and none was possible here
+    footprint_t footprint;
     //  For local readers
     _Atomic uint32_t clock;   // The access clock
     _Atomic bool ap_declared; // There is a map in ap mode, whose entries only the actor reads

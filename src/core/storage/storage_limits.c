@@ -236,6 +236,7 @@ storage_set_limits (storage_t *self, const memory_limits_t *limits)
 #define S_EVICT_TICK 512  // Evictions per step when a limit has become smaller
 #define S_FREE_STEPS 64   // Steps of lazy_free.h between two checks of the limit
 #define S_FREE_SLICES 256 // Most such rounds for one write
+#define S_BORROW 16       // Borrowing stops when the limit is exceeded by this fraction of it
 #define S_FOLLOW_MAX 8    // Maps with limits whose portions are adjusted in one turn
 
 typedef struct {
@@ -279,6 +280,25 @@ limits_spare_bytes (const storage_t *self)
 {
     uint64_t room = portion_room (&self->bytes, s_usage (self, NULL).bytes);
     return self->bytes.budget ? room / self->config.actors : room;
+}
+
+static int64_t
+s_left (const portion_t *portion, uint64_t used)
+{
+    int64_t unassigned = portion->budget ? atomic_load (&portion->budget->left) : 0;
+    return portion->share ? (int64_t) (portion->held - used) + unassigned : INT64_MAX;
+}
+
+int64_t
+limits_bytes_left (const storage_t *self)
+{
+    return s_left (&self->bytes, s_usage (self, NULL).bytes);
+}
+
+int64_t
+limits_entries_left (const storage_t *self)
+{
+    return s_left (&self->entries, s_usage (self, NULL).entries);
 }
 
 static bool
@@ -329,7 +349,48 @@ s_evict (storage_t *self, eviction_t *eviction, const entry_t *keep, uint64_t no
 {
     if (companion_free_garbage (self, now))
         return true;
-    return eviction ? eviction_evict (self, eviction, keep, now) : s_evict_any (self, keep, now);
+    if (eviction)
+        return eviction_evict (self, eviction, keep, now);
+    bool evicted = s_evict_any (self, keep, now);
+    self->cannot_evict |= !evicted;
+    return evicted;
+}
+
+static uint64_t
+s_missing (const storage_t *self, uint64_t bytes)
+{
+    int64_t left = limits_bytes_left (self);
+    return left < (int64_t) bytes ? (uint64_t) ((int64_t) bytes - left) : 0;
+}
+
+//  It frees no more than the new data needs. An excess from before is left to the ticks of all actors.
+uint64_t
+limits_evict_for (storage_t *self, uint64_t bytes, uint64_t now)
+{
+    uint64_t before = s_usage (self, NULL).bytes;
+    for (unsigned count = 0; count < S_EVICT_MOST && s_missing (self, bytes); count++)
+        if (s_usage (self, NULL).bytes + bytes <= before || !s_evict (self, NULL, NULL, now))
+            break;
+    return s_missing (self, bytes);
+}
+
+static bool
+s_is_far_over (const storage_t *self)
+{
+    return s_missing (self, 0) > portion_most (&self->bytes) / S_BORROW;
+}
+
+static bool
+s_is_evictable (storage_t *self, uint64_t bytes, uint64_t now)
+{
+    footprint_measure (self, now);
+    return s_missing (self, bytes) <= footprint_node_evictable (self);
+}
+
+bool
+limits_can_borrow (storage_t *self, uint64_t bytes, uint64_t now)
+{
+    return !s_is_far_over (self) && s_is_evictable (self, bytes, now);
 }
 
 //  ------------------------------------------------------------------------------------------------
@@ -347,12 +408,24 @@ s_goes_on_later (const s_limit_t *limit, s_usage_t after, s_usage_t more)
     return true;
 }
 
+//  Measurements lag behind a burst of writes, so a node that evicts by default needs them only to go far
+//  beyond its limit. That happens when queues or maps without a policy have taken all the memory.
+static bool
+s_others_will_evict (storage_t *self, const s_limit_t *limit, s_usage_t usage, s_usage_t more, uint64_t now)
+{
+    if (limit->eviction)
+        return limit->eviction->policy != MAP_POLICY_NONE;
+    if (self->eviction.policy != MAP_POLICY_NONE)
+        return !s_is_far_over (self) || s_is_evictable (self, more.bytes, now);
+    return portion_covers (limit->entries, usage.entries + more.entries) && s_missing (self, more.bytes)
+           && limits_can_borrow (self, more.bytes, now);
+}
+
 //  This actor has nothing to evict, but others have, and will.
 static bool
-s_overdraw (const storage_t *self, const s_limit_t *limit, s_usage_t usage, s_usage_t more)
+s_overdraw (storage_t *self, const s_limit_t *limit, s_usage_t usage, s_usage_t more, uint64_t now)
 {
-    const eviction_t *eviction = limit->eviction ? limit->eviction : &self->eviction;
-    if (eviction->policy == MAP_POLICY_NONE || !limit->bytes->budget)
+    if (!limit->bytes->budget || !s_others_will_evict (self, limit, usage, more, now))
         return false;
     if (limit->entries->share)
         portion_overdraw (limit->entries, usage.entries + more.entries);
@@ -403,7 +476,7 @@ s_make_room (storage_t *self, const s_limit_t *limit, const entry_t *keep, s_usa
     //  only not grow
     return s_fits (limit, after, more)
            || (after.entries + more.entries <= before.entries && after.bytes + more.bytes <= before.bytes)
-           || (!left && !outgrows && s_overdraw (self, limit, after, more));
+           || (!left && !outgrows && s_overdraw (self, limit, after, more, now));
 }
 
 //  Of all actors, if the limit is shared.
@@ -521,7 +594,7 @@ storage_review_alarms (storage_t *self)
     s_usage_t usage = s_usage (self, NULL);
     bool evicts = s_evicts (self);
     alarms_stand (&self->alarms, FINDING_COPY_REFUSED,
-                  s_is_full (&self->bytes, usage.bytes, self->bytes.share / S_COPY_ROOM));
+                  s_missing (self, self->bytes.share / S_COPY_ROOM) > footprint_node_evictable (self));
     alarms_stand (&self->alarms, FINDING_MEMORY,
                   !evicts && s_is_full (&self->bytes, usage.bytes, self->alarm_bytes));
     alarms_stand (&self->alarms, FINDING_ENTRIES, !evicts && s_is_full (&self->entries, usage.entries, 1));

@@ -11,9 +11,6 @@ const char *
     storage_make_room (storage_t *self, const map_t *map, const entry_t *keep, size_t needed, uint64_t now);
 //  The same for several entries at once, by their total growth: one function for the map's limits, one for
 //  the node's.
-typedef struct {
-    uint64_t entries, bytes;
-} room_t;
 const char *
     storage_make_room_of_map (storage_t *self, const map_t *map, room_t room, uint64_t now);
 const char *
@@ -30,6 +27,20 @@ void
 //  Evicts what exceeds limits that became smaller, or what other actors are due. True: there is more to do.
 bool
     storage_shrink (storage_t *self, uint64_t now);
+
+//  What the node's limits leave for this actor: negative if they are exceeded, and INT64_MAX without a limit.
+int64_t
+    limits_bytes_left (const storage_t *self);
+int64_t
+    limits_entries_left (const storage_t *self);
+//  Evicts from this actor's own partitions for data that another member has sent. Returns the number of bytes
+//  that are still missing.
+uint64_t
+    limits_evict_for (storage_t *self, uint64_t bytes, uint64_t now);
+//  True if this many bytes may be stored without room, because other actors or members can evict as much and
+//  are not far behind in doing so.
+bool
+    limits_can_borrow (storage_t *self, uint64_t bytes, uint64_t now);
 
 //  This actor's share of the memory that the node's limit leaves unused. It is huge if there is no limit.
 uint64_t

@@ -69,6 +69,8 @@ static const sample_t s_samples[] = {
     SAMPLE (SWIM_NACK, "\x93\x21\1\x90", .number = 1, .updates = RAW ("\x90")),
     SAMPLE (SWIM_PING_REQ, "\x94\x20\1\2\x90", .number = 1, .target = 2, .updates = RAW ("\x90")),
     SAMPLE (REPORT_PLEASE, "\x91\x26", .has_more = false),
+    SAMPLE (SIZES, "\x92\x1d\xc4\1x", .report = RAW ("x")),
+    SAMPLE (EVICT, "\x94\x3a\1\2\3", .partition = 1, .epoch = 2, .keep = 3),
     SAMPLE (REPORT, "\x92\x27\xc4\1x", .alarms = RAW ("x")),
     SAMPLE (REPORT, "\x96\x27\xc4\1x\1\2\3\xc4\1y", .alarms = RAW ("x"), .has_state = true, .leased = 1,
             .generation = 2, .known_version = 3, .doubts = RAW ("y")),
