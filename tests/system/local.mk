@@ -86,10 +86,10 @@ TESTS += $(NETWORK_TESTS)
 EXTRA_DIST += tests/system/sandbox.py tests/system/secured.py
 
 #  Earlier releases, from the repository's history
-RELEASE_TESTS = tests/release/check_release.py tests/release/check_release_0_2.py
+RELEASE_TESTS = tests/release/check_release.py tests/release/check_release_0_2.py tests/release/check_release_0_3.py
 dist_check_SCRIPTS += $(RELEASE_TESTS)
 TESTS += $(RELEASE_TESTS)
-EXTRA_DIST += tests/release/releases.py tests/release/build.sh tests/release/packages.sh
+EXTRA_DIST += tests/release/releases.py tests/release/deployment.py tests/release/build.sh tests/release/packages.sh
 
 #  Clusters of real processes; each is a row of the table in doc/consistency.md
 CLUSTER_TESTS = tests/system/check_cluster_kill.py tests/system/check_cluster_kill_two.py \
