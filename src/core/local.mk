@@ -29,6 +29,8 @@ libzgrid_core_la_SOURCES += src/core/cluster/about.c src/core/cluster/admin.c sr
     src/core/cluster/coordinator_failover.c src/core/cluster/coordinator_members.c \
     src/core/cluster/coordinator_voters.c src/core/cluster/recovery.c \
     src/core/cluster/quarantine.c src/core/cluster/second_opinion.c src/core/cluster/standby.c \
+    src/core/cluster/slow_members.c src/core/cluster/wait_window.c src/core/cluster/wait_window.h \
+    src/core/replication/commit_waits.c \
     src/core/cluster/doubts.c src/core/cluster/event.c src/core/cluster/event.def \
     src/core/cluster/sound_to.h src/core/cluster/voters.c src/core/cluster/voters.h \
     src/core/cluster/event.h src/core/cluster/finding.def src/core/cluster/health.c \

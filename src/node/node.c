@@ -75,6 +75,7 @@ s_make_storage (zgrid_node_t *self, uint32_t index, const uint8_t *seed)
                                 .value_max = settings_uint (settings, SETTING_limits_value_max),
                                 .batch_max = settings_uint (settings, SETTING_limits_batch_records),
                                 .silence = self->timing.detection,
+                                .slow_wait = settings_uint (settings, SETTING_cluster_slow_wait),
                                 .ap_grace = settings_uint (settings, SETTING_storage_ap_grace),
                                 .ap_round = settings_uint (settings, SETTING_storage_ap_round) };
     op_stats_config_t op_stats = { .clock = actor_nanoseconds,

@@ -32,9 +32,9 @@ EXTRA_DIST += tests/sim/seeds.txt tests/sim/mutants.txt tests/sim/mutants.sh
 #  make soak-sim SECONDS=n: schedules that nobody has tried yet
 soak-sim: tests/sim/sim
 	seconds=$(or $(SECONDS),600); first=$$(date +%s)00000; for kind in 2 3 '2 --ap' '3 --ap' '2 --locks' '3 --locks' '2 --exec' '3 --exec' '2 --commits' '3 --commits' \
-	    '2 --watches --disks' '2 --mishaps' '3 --mishaps' '2 --backup --locks --ap' '2 --partial' '3 --partial' \
+	    '2 --watches --disks' '2 --mishaps' '3 --mishaps' '2 --backup --locks --ap' '2 --partial' '3 --partial' '2 --slow' \
 	    '2 --collections --mishaps' '3 --collections --backup'; do \
-	    tests/sim/sim --first $$first --copies $$kind --seconds $$((seconds / 18)) --jobs 2 || exit 1; done
+	    tests/sim/sim --first $$first --copies $$kind --seconds $$((seconds / 19)) --jobs 2 || exit 1; done
 
 #  make soak SECONDS=n: so, and with real processes
 soak: soak-sim soak-live

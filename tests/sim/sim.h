@@ -167,7 +167,7 @@ bool
 
 //  What a storage actor receives.
 typedef enum { ITEM_PEER, ITEM_CLIENT, ITEM_VIEW, ITEM_HAND_OVER, ITEM_SESSION, ITEM_WAKE,
-               ITEM_STREAM, ITEM_SYNCED, ITEM_CUT, ITEM_HALT, ITEM_OFFER } item_t;
+               ITEM_STREAM, ITEM_SYNCED, ITEM_CUT, ITEM_HALT, ITEM_OFFER, ITEM_PROBED } item_t;
 
 //  A client's body between its execution and its settling.
 typedef struct {
@@ -298,6 +298,12 @@ bool
 //  While it hangs no sync returns, and no vote is stored. After five seconds the member notices.
 void
     disk_hang (process_t *process, bool hangs);
+//  From now on each sync takes that many microseconds; 0: the disk is fast again.
+void
+    disk_slow_down (process_t *process, uint64_t sync_time);
+//  Tests the disk if the storage asks for that.
+void
+    disk_probe (actor_t *actor);
 //  Takes what an actor's storage has given to the disk.
 void
     disk_take (actor_t *actor);
@@ -652,7 +658,7 @@ void
 //  One sick member instead of the faults below (sim_partial.c), if the plan has one
 
 void
-    partial_plan (plan_t *plan, chance_t *chance);
+    partial_plan (plan_t *plan, bool slow, chance_t *chance);
 void
     partial_start (sim_t *sim);
 //  Scenarios for the rules of standbys. False: there is none of that name.
@@ -755,6 +761,7 @@ const view_t *
     TOTAL (recovered) TOTAL (cut_off) TOTAL (ranges_equal) TOTAL (ranges_replaced) \
     TOTAL (lost_disks) TOTAL (damages) TOTAL (moved_disks) TOTAL (outdated_disks) TOTAL (accepted_losses) \
     TOTAL (renewed_disks) TOTAL (quarantines) TOTAL (bad_links) TOTAL (slow_members) TOTAL (hung_disks) \
+    TOTAL (slow_disks) \
     TOTAL (barriers) \
     TOTAL (saved_partitions) TOTAL (restored_entries) TOTAL (restored_locks) TOTAL (restored_ap) \
     TOTAL (watch_changes) TOTAL (watch_resumed) TOTAL (watch_expired) \
@@ -816,6 +823,7 @@ struct plan {
     bool backup;        // Backups are made, or one is restored
     uint64_t zones;     // Four bits for each slot, which choose its zone; 0: there are no zones
     bool on_time;   // No faults, no drift: for figures
+    uint64_t slow_wait; // As in cluster_config_t
     bool partial;   // One member is sick, and nothing else goes wrong
 };
 
@@ -879,6 +887,7 @@ struct sim {
 #define SIDE_PARTIAL 4096u // One member is sick in some way, and then dies
 #define SIDE_ZONES 65536u // Members are in zones of unequal size
 #define SIDE_WATCHES 131072u // Watchers rebuild a map
+#define SIDE_SLOW 1048576u // With SIDE_PARTIAL: slow members are quarantined, and the sick one is mostly slow
 #define SIDE_COLLECTIONS 524288u // Clients use collections and queues
 
 //  Runs one schedule. why: at least 400 bytes.

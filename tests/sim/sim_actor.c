@@ -262,6 +262,9 @@ s_take (actor_t *self, const event_t *item)
         case ITEM_HALT:
             storage_halt (self->storage, (halt_t) item->a, local);
             break;
+        case ITEM_PROBED:
+            storage_end_disk_probe (self->storage, local);
+            break;
         case ITEM_CUT:
             disk_cut (self, (uint32_t) item->a);
             break;
@@ -313,6 +316,7 @@ s_end_turn (actor_t *self)
     uint64_t polls = storage_answer_polls (self->storage, local);
     next = polls < next ? polls : next;
     disk_take (self);
+    disk_probe (self);
     if (next == 0 || disk_cut_on (self))
         next = 1;
     s_wake_at (self, next < self->tick_at - local ? local + next : self->tick_at);
@@ -516,6 +520,7 @@ actor_start (actor_t *self, process_t *process, uint32_t index, bool returns, co
                                 .log_bytes = plan->log_bytes,
                                 .resend = 40,
                                 .silence = plan->partial ? plan->timing.detection : 450,
+                                .slow_wait = plan->slow_wait,
                                 .move_bytes = plan->move_bytes,
                                 .history_bytes = plan->history_bytes,
                                 .ap_grace = 3600000,

@@ -53,7 +53,10 @@ struct disk {
     bool cutting;
     bool halted, full;    // Actors refuse writes; not even the space that was held back takes any
     uint64_t hangs_since; // 0: it does not hang
-    uint64_t sync_at;     // Its next sync, if it acknowledges before; 0: none is due
+    uint64_t sync_time;   // Of a slow disk; 0: it is fast
+    uint64_t vote_at,
+        vote_key;     // A slow disk has the vote with that key at this time; 0: none is being written
+    uint64_t sync_at; // Its next sync, if it acknowledges before; 0: none is due
     enum { S_OPEN, S_SETTLED, S_SYNCING } settled[SIM_PARTITIONS_MAX]; // See storage_settled
 };
 
@@ -131,7 +134,7 @@ s_sync (process_t *process)
     event_t *event = event_new (s_on_synced, bytes_of (NULL, 0));
     event->process = process->index;
     uint64_t most = sim->faults_on && chance_of (&sim->chance, 0.03) ? sim->plan.slow_sync : 3000;
-    sim_at (sim, sim->now + chance_between (&sim->chance, 50, most), event);
+    sim_at (sim, sim->now + self->sync_time + chance_between (&sim->chance, 50, most), event);
 }
 
 static void
@@ -295,6 +298,53 @@ disk_hang (process_t *process, bool hangs)
     sim_at (sim, sim->now + 5 * SIM_SECOND, event);
 }
 
+void
+disk_slow_down (process_t *process, uint64_t sync_time)
+{
+    process->disk->sync_time = sync_time;
+    process->disk->vote_at = 0;
+}
+
+static void
+s_on_probed (sim_t *sim, event_t *event)
+{
+    process_t *process = sim->processes[event->process];
+    if (process->alive && process->disk->hangs_since) {
+        sim_at (sim, sim->now + SIM_SECOND / 10, event);
+        return;
+    }
+    if (process->alive)
+        s_tell (process, ITEM_PROBED, 0, 0);
+    event_free (event);
+}
+
+void
+disk_probe (actor_t *actor)
+{
+    process_t *process = actor->process;
+    if (!process->disk || !storage_begin_disk_probe (actor->storage, process_local (process)))
+        return;
+    event_t *event = event_new (s_on_probed, bytes_of (NULL, 0));
+    event->process = process->index;
+    sim_at (process->sim, process->sim->now + process->disk->sync_time + 1000, event);
+}
+
+//  A vote takes two syncs. As in journal_votes.c, a newer one has to wait for the one that is being written.
+static bool
+s_is_writing_vote (const sim_t *sim, disk_t *self, const cluster_vote_t *vote)
+{
+    uint64_t key = vote->view->version << 32 ^ vote->promised[0] << 16 ^ vote->accepted[0];
+    if (!self->sync_time || (self->vote_at && sim->now >= self->vote_at && key == self->vote_key)) {
+        self->vote_at = 0;
+        return false;
+    }
+    if (sim->now >= self->vote_at) {
+        self->vote_at = sim->now + 2 * self->sync_time;
+        self->vote_key = key;
+    }
+    return true;
+}
+
 static bool
 s_take_settled (actor_t *actor)
 {
@@ -329,7 +379,8 @@ disk_keep (void *arg, const cluster_vote_t *vote)
 {
     process_t *process = arg;
     disk_t *self = process->disk;
-    if (self->hangs_since || (process->sim->faults_on && chance_of (&process->sim->chance, 0.01)))
+    if (self->hangs_since || s_is_writing_vote (process->sim, self, vote)
+        || (process->sim->faults_on && chance_of (&process->sim->chance, 0.01)))
         return false;
     if (LEFT_OUT (vote_synced) && self->voted && chance_of (&process->sim->chance, 0.7))
         return true; // Lost with the process

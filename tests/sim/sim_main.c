@@ -18,6 +18,7 @@
 //    sim --mishaps              and disks are lost, damaged and copied
 //    sim --backup               and backups are made; the last one is restored into another cluster
 //    sim --partial              instead of the usual faults: one member is sick in some way, and then dies
+//    sim --slow                 the same with slow disks and CPUs, for which members are quarantined
 //    sim --zones                and members are in zones, which the voters must follow
 //    sim --watches              and watchers rebuild a map
 //    sim --collections          and clients use collections and queues
@@ -78,7 +79,8 @@ s_report (const s_options_t *options, uint64_t seed, const char *why)
     if (options->quiet)
         return;
     fprintf (stderr, "seed %" PRIu64 " copies %" PRIu32 "%s: %s\n", seed, options->copies,
-             options->sides & SIDE_PARTIAL       ? " partial"
+             options->sides & SIDE_SLOW          ? " slow"
+             : options->sides & SIDE_PARTIAL     ? " partial"
              : options->sides & SIDE_COLLECTIONS ? " collections"
              : options->sides & SIDE_WATCHES     ? " watches"
              : options->sides & SIDE_LOCKS       ? " locks"
@@ -345,6 +347,8 @@ s_missing (const s_options_t *options, const totals_t *sum)
     if (options->sides & SIDE_PARTIAL) {
         S_NEED (quarantines) S_NEED (bad_links) S_NEED (slow_members) S_NEED (hung_disks)
     }
+    if (options->sides & SIDE_SLOW)
+        S_NEED (slow_disks)
     if (options->sides & SIDE_LEVELS)
         S_NEED (upgrades)
     if (options->sides & SIDE_CALLS) {
@@ -426,6 +430,7 @@ s_sides (const char *word)
            : strcmp (word, "mishaps") == 0     ? SIDE_MISHAPS
            : strcmp (word, "backup") == 0      ? SIDE_BACKUP
            : strcmp (word, "partial") == 0     ? SIDE_PARTIAL
+           : strcmp (word, "slow") == 0        ? SIDE_PARTIAL | SIDE_SLOW
            : strcmp (word, "watches") == 0     ? SIDE_WATCHES
            : strcmp (word, "collections") == 0 ? SIDE_COLLECTIONS | SIDE_DISKS
            : strcmp (word, "restores") == 0    ? SIDE_COLLECTIONS | SIDE_BACKUP
@@ -609,7 +614,8 @@ s_set (s_options_t *options, int option)
             options->sides |= SIDE_BACKUP;
             return true;
         case 'I':
-            options->sides |= SIDE_PARTIAL;
+        case 'w':
+            options->sides |= SIDE_PARTIAL | (option == 'w' ? SIDE_SLOW : 0);
             return true;
         case 'Z':
             options->sides |= SIDE_ZONES;
@@ -641,7 +647,7 @@ s_parse (s_options_t *options, int argc, char **argv)
         { "calls", 0, NULL, 'B' },       { "commits", 0, NULL, 'P' },   { "disks", 0, NULL, 'D' },
         { "mishaps", 0, NULL, 'H' },     { "backup", 0, NULL, 'K' },    { "zones", 0, NULL, 'Z' },
         { "partial", 0, NULL, 'I' },     { "transact", 0, NULL, 'R' },  { "watches", 0, NULL, 'W' },
-        { "collections", 0, NULL, 'O' }, { NULL, 0, NULL, 0 }
+        { "collections", 0, NULL, 'O' }, { "slow", 0, NULL, 'w' },      { NULL, 0, NULL, 0 }
     };
     for (int option; (option = getopt_long (argc, argv, "", s_long, NULL)) != -1;) {
         uint64_t number = optarg ? strtoull (optarg, NULL, 10) : 0;

@@ -14,7 +14,16 @@
 #define S_ROUTER_NOTICES (3 * SIM_SECOND) // As in actors/router/router_reach.c
 #define S_AFTERMATH (4 * SIM_SECOND)      // How long writes go on after the end of the sickness
 
-typedef enum { SICK_NETWORK, SICK_ONE_LINK, SICK_SLOW, SICK_DISK } sickness_t;
+typedef enum {
+    SICK_NETWORK,
+    SICK_ONE_LINK,
+    SICK_SLOW,
+    SICK_DISK,
+    //  The following need plan_t.slow_wait
+    SICK_SLOW_DISK,
+    SICK_STARVED,  // It gets the CPU for a moment every second or two
+    SICK_ALL_DISKS // All disks become slow within two seconds, so nobody is to blame
+} sickness_t;
 
 //  Schedules run one after the other, so one state is enough.
 static struct {
@@ -22,11 +31,12 @@ static struct {
     sickness_t sickness;
     uint64_t began, ends;
     bool dies, over;
-    uint64_t written; // A bit for each partition that gets writes all the time
+    uint64_t sync_time; // Of slow disks
+    uint64_t written;   // A bit for each partition that gets writes all the time
 } s_state;
 
 void
-partial_plan (plan_t *plan, chance_t *chance)
+partial_plan (plan_t *plan, bool slow, chance_t *chance)
 {
     plan->partial = plan->expect = true;
     plan->slots = plan->slots_max = chance_of (chance, 0.6) ? 3 : 4 + chance_below (chance, 2);
@@ -44,6 +54,8 @@ partial_plan (plan_t *plan, chance_t *chance)
     plan->disks = chance_of (chance, 0.5);
     plan->later = plan->disks && chance_of (chance, 0.3) ? UINT64_MAX : 0;
     plan->return_wait = plan->disks && chance_of (chance, 0.5) ? 8000 : 0;
+    plan->slow_wait = slow ? 1000 : 0;
+    plan->disks = plan->disks || slow;
 }
 
 //  ------------------------------------------------------------------------------------------------
@@ -92,6 +104,37 @@ s_impair (sim_t *sim, uint64_t peers)
     sim->totals.bad_links++;
 }
 
+//  A quarter of the schedules keep another sickness, to show that the rules do not disturb each other.
+static void
+s_choose_slowness (sim_t *sim)
+{
+    chance_t *chance = &sim->chance;
+    uint32_t kind = chance_below (chance, 8);
+    if (kind < 2 || !s_state.victim->actors_count)
+        return;
+    s_state.sickness = kind < 4 || !s_state.victim->disk ? SICK_STARVED
+                       : kind < 7                        ? SICK_SLOW_DISK
+                                                         : SICK_ALL_DISKS;
+    s_state.ends = sim->now + chance_between (chance, 4 * SIM_SECOND, 40 * SIM_SECOND);
+    s_state.written = UINT64_MAX;
+    s_state.sync_time = chance_between (chance, 1200000, 4500000);
+    s_state.dies = s_state.sickness != SICK_ALL_DISKS && chance_of (chance, 0.5);
+    if (s_state.sickness != SICK_STARVED) {
+        disk_slow_down (s_state.victim, s_state.sync_time);
+        sim->totals.slow_disks++;
+    }
+}
+
+static void
+s_slow_down_disks (sim_t *sim, uint64_t sync_time)
+{
+    for (uint32_t slot = 0; slot < sim->plan.slots; slot++) {
+        process_t *process = process_at (sim, slot);
+        if (process && process->disk)
+            disk_slow_down (process, sync_time);
+    }
+}
+
 static void
 s_fall_sick (sim_t *sim)
 {
@@ -110,6 +153,8 @@ s_fall_sick (sim_t *sim)
                    + chance_between (chance, S_STEP, (chance_of (chance, 0.5) ? 6 : 18) * SIM_SECOND);
     s_state.dies = chance_of (chance, 0.8);
     s_state.written = chance_of (chance, 0.6) ? UINT64_MAX : chance_next (chance);
+    if (sim->plan.slow_wait)
+        s_choose_slowness (sim);
     TRACE (sim, "n%" PRIu32 " falls sick (%d) until %.3f", victim->slot, s_state.sickness,
            (double) s_state.ends / 1e6);
     if (s_state.sickness == SICK_NETWORK)
@@ -136,6 +181,18 @@ s_slow_down (sim_t *sim)
         victim->paused_until = until;
 }
 
+static void
+s_stay_sick (sim_t *sim)
+{
+    process_t *victim = s_state.victim;
+    if (s_state.sickness == SICK_SLOW)
+        s_slow_down (sim);
+    else if (s_state.sickness == SICK_STARVED && victim->paused_until + S_STEP / 5 < sim->now)
+        victim->paused_until = sim->now + chance_between (&sim->chance, 600000, 2200000);
+    else if (s_state.sickness == SICK_ALL_DISKS && sim->now - s_state.began == 2 * SIM_SECOND)
+        s_slow_down_disks (sim, s_state.sync_time);
+}
+
 //  Routers probe the members to which they forward requests. That code is in an actor, so it is imitated
 //  here.
 static void
@@ -159,6 +216,7 @@ s_end_sickness (sim_t *sim)
     TRACE (sim, "n%" PRIu32 " %s", victim->slot, s_state.dies ? "dies" : "recovers");
     s_state.over = true;
     sim->network->impaired = false;
+    s_slow_down_disks (sim, 0);
     if (victim->alive && s_state.sickness == SICK_DISK)
         disk_hang (victim, false);
     if (!s_state.dies || !victim->alive)
@@ -202,9 +260,26 @@ s_check_writable (sim_t *sim, uint32_t partition)
     const check_t *check = &sim->check;
     uint64_t last = check->last[partition] ? check->log[partition][check->last[partition]].at : 0;
     uint64_t since = last > s_state.began ? last : s_state.began;
-    if (sim->now - since > (s_state.sickness == SICK_DISK ? S_WRITABLE_HUNG : S_WRITABLE))
+    if (sim->now - since > (s_state.sickness >= SICK_DISK ? S_WRITABLE_HUNG : S_WRITABLE))
         sim_fail (sim, "I10: p%" PRIu32 " has committed no write since %.3f", partition,
                   (double) since / 1e6);
+}
+
+//  A member that holds up commits must be out after 15 seconds, and stay out for as long as it is slow.
+static void
+s_check_slow_member (sim_t *sim, const view_t *view)
+{
+    const process_t *victim = s_state.victim;
+    const member_t *member = view_member (view, victim->id);
+    bool holds_up = s_state.sickness == SICK_STARVED
+                    || (s_state.sickness == SICK_SLOW_DISK && !disk_is_later (sim, victim->slot));
+    if (s_state.sickness == SICK_ALL_DISKS && member_is_slow (member))
+        sim_fail (sim, "I10: n%" PRIu32 " is quarantined, although all disks are slow", victim->slot);
+    if (!holds_up || s_state.over || sim->now - s_state.began < S_WRITABLE_HUNG)
+        return;
+    for (uint32_t partition = 0; partition < view->partitions; partition++)
+        if (part_has (&view->parts[partition], victim->id))
+            sim_fail (sim, "I10: the slow member is in the in-sync set of p%" PRIu32, partition);
 }
 
 static void
@@ -232,10 +307,11 @@ s_on_step (sim_t *sim, event_t *event)
     if (s_state.victim && view) {
         if (!s_state.over && (sim->now >= s_state.ends || !s_state.victim->alive))
             s_end_sickness (sim);
-        if (!s_state.over && s_state.sickness == SICK_SLOW)
-            s_slow_down (sim);
+        if (!s_state.over)
+            s_stay_sick (sim);
         s_report_requests (sim);
         s_check_view (sim, view);
+        s_check_slow_member (sim, view);
         for (uint32_t partition = 0; partition < view->partitions; partition++)
             if (s_state.written >> partition & 1) {
                 s_write (sim, view, partition);

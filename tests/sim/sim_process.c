@@ -287,6 +287,7 @@ s_start_beacon (process_t *self, bool first, const cluster_vote_t *vote, const u
                                 .seeds_count = plan->slots,
                                 .moves_max = 2,
                                 .return_wait = plan->return_wait,
+                                .slow_wait = plan->slow_wait,
                                 .vote = vote,
                                 .sound_to = sound_to,
                                 .timing = plan->timing };

@@ -234,7 +234,7 @@ s_plan (sim_t *sim, uint32_t copies, unsigned sides)
         sim->plan.reckless = false;
     }
     if (sides & SIDE_PARTIAL)
-        partial_plan (&sim->plan, &sim->chance);
+        partial_plan (&sim->plan, sides & SIDE_SLOW, &sim->chance);
     sim->plan.watches = (sides & SIDE_WATCHES) && !sim->plan.memory_limit;
     if (sim->plan.watches && chance_of (&sim->chance, 0.2))
         sim->plan.history_bytes = chance_between (&sim->chance, 500, 5000);

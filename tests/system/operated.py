@@ -18,10 +18,12 @@ class OperatedSite(Site):
                         "--key", self.key], capture_output=True, timeout=60, check=True)
         self.flags += ["--set", "node.keys=" + self.path("keys")]
 
+    def command(self, name, program, *words):
+        return ["env", "ZGRID_KEY=" + self.key, os.path.join(BUILD, program), "-s", self.nodes[name].endpoint, *words]
+
     def tool(self, name, *words):
         """Runs the tool against one member. Returns the exit status and everything that it printed."""
-        run = subprocess.run([os.path.join(BUILD, "zgrid"), "-s", self.nodes[name].endpoint, "--key", self.key, *words],
-                             capture_output=True, text=True, timeout=60, check=False)
+        run = subprocess.run(self.command(name, "zgrid", *words), capture_output=True, text=True, timeout=60, check=False)
         return run.returncode, run.stdout + run.stderr
 
     def query(self, name, *words):

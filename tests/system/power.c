@@ -4,8 +4,8 @@
 //
 //  POWER_LOG names the record. Lines: "w OFFSET SIZE FILE" before something is written, "b NUMBER FILE" when
 //  a sync begins, "s NUMBER FILE" when it has ended. POWER_FAULT names a file with the state of the disk:
-//  "full", "broken", "slow" (100 ms for a sync), "crawling" (400 ms) or "hung"; or "room BYTES" for its size,
-//  of which the files of a folder take their part.
+//  "full", "broken", "slow" (100 ms for a sync), "crawling" (400 ms), "throttled" (2.5 s) or "hung"; or
+//  "room BYTES" for its size, of which the files of a folder take their part.
 //  SPDX-License-Identifier: MPL-2.0
 #include <dirent.h>
 #include <dlfcn.h>
@@ -172,6 +172,8 @@ s_sync (int file, const char *name)
     }
     while (s_is ("hung"))
         poll (NULL, 0, 50);
+    if (s_is ("throttled"))
+        poll (NULL, 0, 2500);
     if (s_is ("crawling"))
         poll (NULL, 0, 400);
     if (s_is ("slow"))

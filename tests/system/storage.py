@@ -51,7 +51,7 @@ class Power:
         self.words = ["env", "LD_PRELOAD=" + POWER, "POWER_LOG=" + self.record, "POWER_FAULT=" + self.faults]
 
     def fault(self, what):
-        """The disk is slow, crawling, hung, full, broken, of a size ("room BYTES"), or sound ("")."""
+        """The disk is slow, crawling, throttled, hung, full, broken, of a size ("room BYTES"), or sound ("")."""
         with open(self.faults + ".new", "w", encoding="ascii") as file:
             file.write(what)
         os.rename(self.faults + ".new", self.faults)

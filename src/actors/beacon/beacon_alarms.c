@@ -178,6 +178,9 @@ s_wording (finding_kind_t kind)
     if (kind == FINDING_LINK)
         return (s_wording_t) { "the replication link to a member fails", "no replication link fails any more",
                                "member" };
+    if (kind == FINDING_SLOW_DISK)
+        return (s_wording_t) { "the disk of storage.path is slow", "the disk of storage.path is fast again",
+                               "detail" };
     if (kind == FINDING_CLOCK)
         return (s_wording_t) { "the clock is wrong", "the clock is correct again", "how" };
     if (kind == FINDING_CERTIFICATE_INVALID)
@@ -287,11 +290,15 @@ s_collect_from (const beacon_t *self, node_id_t node, bytes_t report, beacon_fou
 }
 
 beacon_found_t *
-beacon_find_alarms (const beacon_t *self, const view_t *view, uint64_t survey)
+beacon_find_alarms (const beacon_t *self, view_t *view, uint64_t survey)
 {
     beacon_found_t *found = mem_alloc_zero (1, sizeof *found);
     for (uint32_t at = 0; found && view && at < view->members_count; at++) {
         node_id_t node = view->members[at].id;
+        if (found->count < BEACON_FOUND_MAX)
+            found->count += cluster_find_slowness (self->cluster, view, &view->members[at],
+                                                   &found->list[found->count], found->maps[found->count],
+                                                   sizeof *found->maps);
         s_collect_from (self, node, cluster_report (self->cluster, survey, node), found);
     }
     return found;

@@ -169,9 +169,10 @@ uint64_t
 //  Reports changes. Returns the milliseconds until the next report; UINT64_MAX: none.
 uint64_t
     beacon_alarms_turn (beacon_t *self);
-//  Alarms reported by members in a survey. NULL without memory. The caller frees it (mem_free).
+//  Alarms and slow members that a survey has found, for the view from cluster_observe. NULL without memory.
+//  The caller frees it (mem_free).
 beacon_found_t *
-    beacon_find_alarms (const beacon_t *self, const view_t *view, uint64_t survey);
+    beacon_find_alarms (const beacon_t *self, view_t *view, uint64_t survey);
 
 //  beacon_view.c
 

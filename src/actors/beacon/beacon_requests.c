@@ -41,7 +41,7 @@ s_answer_cluster (beacon_t *self, const beacon_ask_t *ask)
     buf_t tree = BUF_INIT, reply = BUF_INIT;
     const view_t *view = cluster_view (self->cluster);
     view_t *observed = cluster_observe (self->cluster, ask->survey);
-    beacon_found_t *found = beacon_find_alarms (self, view, ask->survey);
+    beacon_found_t *found = beacon_find_alarms (self, observed, ask->survey);
     bool known = (!view || observed) && found;
     if (observed && found)
         cluster_find_capacity (self->cluster, observed, s_add_found, found);

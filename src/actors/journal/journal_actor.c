@@ -56,6 +56,7 @@ typedef struct {
     size_t count, bytes;
     bool dirty, marked; // Something was not synced; the log's end says that all of it was
     uint64_t sync_at;
+    bool probing; // The first storage actor waits for JOURNAL_MSG_PROBE
     //  The snapshot being written
     uint32_t partitions, cut_actor;
     bool cutting, begun; // It was requested; the storage actor has begun
@@ -340,6 +341,18 @@ s_commit (s_journal_t *self, uint64_t now)
     return self->dirty && self->sync == JOURNAL_SECOND ? self->sync_at - now : UINT64_MAX;
 }
 
+static void
+s_probe (s_journal_t *self, uint64_t now)
+{
+    if (!self->probing || self->halt != HALT_NONE || self->stuck
+        || !s_check (self, journal_writer_write (self->writer, NULL, 0), now))
+        return;
+    self->dirty = true;
+    self->probing = !s_sync (self, now);
+    if (!self->probing)
+        s_notify (self, 0, (journal_msg_t) { .kind = JOURNAL_MSG_PROBE });
+}
+
 //  ------------------------------------------------------------------------------------------------
 //  Snapshots
 
@@ -531,6 +544,8 @@ s_receive (void *arg, size_t which, const timestamps_t *moment)
         s_accept_batch (self, &head, &body);
     else if (head.kind == JOURNAL_MSG_HERE)
         s_receive_here (self, head.actor, &route);
+    else if (head.kind == JOURNAL_MSG_PROBE)
+        self->probing = true;
     else if (head.kind == JOURNAL_MSG_SETTLED)
         s_receive_settled (self, bytes);
     else if (head.kind == JOURNAL_MSG_PIECE && head.number == JOURNAL_PIECE_VOID)
@@ -589,6 +604,7 @@ s_turn (void *arg, const timestamps_t *moment)
         s_follow_clock (self, moment);
         s_finish_cut (self, moment->now);
         next = s_commit (self, moment->now);
+        s_probe (self, moment->now);
         s_look_for_room (self, moment->now);
         s_go_on (self, moment->now);
     }

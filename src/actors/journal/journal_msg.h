@@ -13,6 +13,7 @@ typedef enum {
     JOURNAL_MSG_BEGUN,    // A snapshot of partition `number` has begun: earlier batches are in it
     JOURNAL_MSG_PIECE,    // Its next records; number: JOURNAL_PIECE_…
     JOURNAL_MSG_SETTLED,  // Partitions as in storage_settled; earlier batches have what came of them
+    JOURNAL_MSG_PROBE,    // Test the disk by syncing an empty block. The journal then sends this back
     //  To a storage actor
     JOURNAL_MSG_DONE, // All batches up to `number`, of `bytes`, are written; and on disk if replies wait
     JOURNAL_MSG_HALT, // number: halt_t

@@ -151,6 +151,15 @@ s_watch_disk (journal_link_t *self, uint64_t now)
 }
 
 static void
+s_probe_disk (journal_link_t *self, storage_t *storage, uint64_t now)
+{
+    journal_msg_t head = { .kind = JOURNAL_MSG_PROBE, .actor = self->index };
+    if (storage_begin_disk_probe (storage, now)
+        && !inner_msg_send (self->socket, NULL, bytes_of (&head, sizeof head), NULL))
+        storage_end_disk_probe (storage, now);
+}
+
+static void
 s_begin_cut (journal_link_t *self, storage_t *storage, uint64_t partition, uint64_t now)
 {
     storage_flush (storage, now);
@@ -193,6 +202,9 @@ journal_link_receive (journal_link_t *self, storage_t *storage, uint64_t now)
         case JOURNAL_MSG_CUT:
             self->cut = head.cut;
             s_begin_cut (self, storage, head.number, now);
+            break;
+        case JOURNAL_MSG_PROBE:
+            storage_end_disk_probe (storage, now);
             break;
         case JOURNAL_MSG_MORE:
             self->piece = true;
@@ -250,6 +262,7 @@ journal_link_turn (journal_link_t *self, storage_t *storage, uint64_t now)
     bool hung = self->hung;
     if (now >= self->watch_at) {
         s_watch_disk (self, now);
+        s_probe_disk (self, storage, now);
         self->status->live_bytes[self->index] = storage_live_bytes (storage);
     }
     storage_halt (storage, s_halt (self), now);

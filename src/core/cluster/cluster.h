@@ -51,6 +51,7 @@ typedef struct {
     uint32_t moves_max; // Learners that a member may have, and may feed, at the same time
     uint64_t move_rate; // Bytes a second; used when this node founds the cluster
     uint64_t return_wait; // Milliseconds for which missing copies wait for a member with a folder
+    uint64_t slow_wait;   // A member for which commits keep waiting longer is slow; 0: none is
     const view_t
         *before; // Of a node alone that has its data from the disk: the view that it had; NULL: none.
                  // Must live as long
@@ -114,7 +115,8 @@ void
 //  From a storage actor of this node, the partition's primary: PEER_RECONF, PEER_DROP_REPLICA,
 //  PEER_COMMIT_ALONE, PEER_JOIN, PEER_HANDOVER or PEER_DROP_LEARNER. The caller repeats it until the epoch
 //  changes. Or PEER_OFFER, once, with the offer as `node`. Or PEER_LINK_DOWN, with a link_kind_t as `epoch`,
-//  four times in each `detection` for as long as `node` does not answer.
+//  four times in each `detection` for as long as `node` does not answer. Or PEER_WAITS, with
+//  wait_summary_pack as `epoch`, every WAIT_REPORT_MS for as long as commits wait long for `node`.
 void
     cluster_request (cluster_t *self, peer_type_t what, uint32_t partition, uint64_t epoch, node_id_t node,
                  uint64_t now);
@@ -152,6 +154,11 @@ bool
 //  which replicas may not serve. NULL without a view or without memory. The caller owns it.
 view_t *
     cluster_observe (cluster_t *self, uint64_t survey);
+
+//  True if a member of such a view is slow but not quarantined. Then *finding says so, and points to `text`.
+bool
+    cluster_find_slowness (cluster_t *self, view_t *view, const member_t *member, finding_t *finding,
+                           char *text, size_t room);
 
 //  This node's reply when another one asks for a report. Copied.
 void

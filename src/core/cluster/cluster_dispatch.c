@@ -43,6 +43,7 @@ static cluster_handler_fn *const s_handlers[PEER_LIMIT] = {
     [PEER_HB] = heartbeat_on_hb,
     [PEER_HB_ACK] = heartbeat_on_hb_ack,
     [PEER_MISSING] = second_opinion_on_missing,
+    [PEER_WAITS] = slow_members_on_waits,
     [PEER_OFFER_PLEASE] = recovery_on_request,
     [PEER_HANDOVER_PLEASE] = s_on_hand_over,
     [PEER_ADMIN] = admin_on_request,
@@ -124,6 +125,12 @@ cluster_request (cluster_t *self, peer_type_t what, uint32_t partition, uint64_t
     cluster_set_now (self, now);
     if (self->state != CLUSTER_MEMBER || partition >= self->config.partitions)
         return;
+    if (what == PEER_WAITS) {
+        unsigned cause;
+        wait_summary_t summary = wait_summary_unpack (epoch, &cause);
+        slow_members_report (self, node, (link_kind_t) cause, summary);
+        return;
+    }
     if (consensus_coordinates (self)) {
         coordinator_request_t ask = { what, partition, epoch, self->id, node };
         coordinator_accept (self, &ask);

@@ -12,6 +12,7 @@
 #include "byte_balance.h"
 #include "cluster.h"
 #include "swim.h"
+#include "wait_window.h"
 
 #define CLUSTER_NEVER UINT64_MAX
 #define CLUSTER_ENDPOINT_MAX (VIEW_HOST_MAX + 16)
@@ -72,6 +73,27 @@ typedef struct {
     buf_t sound_to;  // As in cluster_config_t; empty: there are none
 } doubts_t;
 
+typedef struct {
+    node_id_t from;
+    uint64_t at;
+    wait_summary_t summary;
+} wait_report_t;
+
+//  How long commits wait for a member (slow_members.c).
+typedef struct {
+    wait_report_t disk, cpu;   // According to itself
+    wait_report_t acks[2];     // According to two members
+    uint64_t hold, held_until; // Coordinator: the least length of its last quarantine, and when that ends
+} slowness_t;
+
+//  How long this node waits for the CPU (slow_members.c).
+typedef struct {
+    uint64_t due_at;     // When the next tick is due; 0: its delay has been recorded
+    uint64_t blocked_at; // When it last began to wait for its disk
+    uint64_t report_at;
+    wait_window_t window;
+} cpu_waits_t;
+
 //  What this node knows of a member, itself included. By id, ascending.
 typedef struct {
     node_id_t id;
@@ -108,6 +130,7 @@ typedef struct {
     doubts_t doubts;
     bool has_sizes;        // It has sent a report (sizes.h)
     uint64_t memory_limit; // As in that report
+    slowness_t slowness;
     uint32_t offered; // Coordinator: a bit for each operator's request for which it has sent OFFER
     unsigned unreported; // Consecutive requests for a report without one
     char endpoint[CLUSTER_ENDPOINT_MAX];
@@ -230,7 +253,7 @@ typedef struct {
     uint64_t check_at;  // No member can reach the silence limit before that
     uint64_t since;     // When its first state was committed
     uint64_t era_at;
-    bool resigns;  // Its own links fail, and only another coordinator can quarantine it
+    bool resigns;  // It is slow or its links fail, and only another coordinator can quarantine it
     bool restless; // A decision depends on time: decide again at…
     uint64_t restless_at;
     uint64_t even_version; // Primaries and copies are balanced in this version
@@ -342,6 +365,7 @@ struct cluster {
     buf_t body, list; // The message being sent, and its LIST field
     survey_t survey;
     cluster_sizes_t sizes;
+    cpu_waits_t cpu_waits;
     int64_t wall_offset; // The wall clock of this node less `now`
     bool has_wall;
     cluster_stats_t stats;
@@ -583,12 +607,33 @@ void
 //  Makes the member at fault SUSPECT, if the reports identify one.
 void
     quarantine_decide (draft_t *draft);
-//  True while a quarantined member's links still fail.
+//  True while a quarantined member's links still fail, or it is still slow.
 bool
     quarantine_lasts (const cluster_t *self, node_id_t id);
 //  True if the member has the only usable replica of a partition. Such a member serves, however badly.
 bool
     quarantine_exempts (const view_t *view, node_id_t id);
+
+//  ------------------------------------------------------------------------------------------------
+//  slow_members.c: the coordinator quarantines a member that holds up the others
+
+cluster_handler_fn slow_members_on_waits;
+//  This node waits long for that member, which may be itself.
+void
+    slow_members_report (cluster_t *self, node_id_t node, link_kind_t cause, wait_summary_t summary);
+//  Sends this node's current reports to a member that checks the cluster's health.
+void
+    slow_members_repeat (cluster_t *self, node_id_t to);
+//  Call it whenever the time advances, and slow_members_tick with each heartbeat.
+void
+    slow_members_note_time (cluster_t *self);
+void
+    slow_members_tick (cluster_t *self);
+void
+    slow_members_decide (draft_t *draft);
+//  True while a member that was quarantined for being slow must stay out.
+bool
+    slow_members_holds (const cluster_t *self, node_id_t id);
 
 //  ------------------------------------------------------------------------------------------------
 //  standby.c: the replica whose removal has left a primary alone

@@ -33,6 +33,7 @@ cluster_set_now (cluster_t *self, uint64_t now)
 {
     if (now > self->now)
         self->now = now;
+    slow_members_note_time (self);
     s_forgive_pause (self);
 }
 
@@ -77,6 +78,7 @@ cluster_tick (cluster_t *self, uint64_t now)
         if (!self->listed)
             bootstrap_return (self);
         consensus_heartbeat (self);
+        slow_members_tick (self);
         heartbeat_tick (self);
         second_opinion_tick (self);
         bootstrap_query_members (self);
@@ -92,7 +94,8 @@ cluster_tick (cluster_t *self, uint64_t now)
     next = sooner (next, bootstrap_next (self));
     if (self->state == CLUSTER_MEMBER)
         next = sooner (next, self->swim_at);
-    return self->state > CLUSTER_MEMBER ? CLUSTER_NEVER : next > self->now ? next : self->now + 1;
+    self->cpu_waits.due_at = next > self->now ? next : self->now + 1;
+    return self->state > CLUSTER_MEMBER ? CLUSTER_NEVER : self->cpu_waits.due_at;
 }
 
 void

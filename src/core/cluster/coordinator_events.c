@@ -9,7 +9,8 @@ static void
 s_member (cluster_t *self, const member_t *before, const member_t *after)
 {
     cluster_event_t event;
-    if (before && before->status == after->status && before->generation == after->generation)
+    if (before && before->status == after->status && before->generation == after->generation
+        && (before->quarantined || !after->quarantined))
         return;
     if (!before)
         event = EVENT_MEMBER_ADDED;

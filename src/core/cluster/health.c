@@ -39,6 +39,14 @@ s_word (const finding_t *self, const view_t *view, bytes_t word, char text[S_NUM
     return self->map ? self->map : "?";
 }
 
+const char *
+health_slow_part (link_kind_t cause)
+{
+    return cause == LINK_SLOW_DISK  ? "disk"
+           : cause == LINK_SLOW_CPU ? "CPU limit and load"
+                                    : "network and load";
+}
+
 void
 finding_describe (const finding_t *self, const view_t *view, buf_t *out)
 {
@@ -118,7 +126,10 @@ s_find_members (const view_t *view, const s_reporter_t *reporter)
             continue;
         if (member->status == MEMBER_LEAVING)
             finding.kind = FINDING_LEAVING;
-        else if (member->quarantined) {
+        else if (member_is_slow (member)) {
+            finding.kind = FINDING_SLOW_QUARANTINED;
+            finding.map = health_slow_part ((link_kind_t) member->quarantined);
+        } else if (member->quarantined) {
             finding.kind = FINDING_QUARANTINED;
             finding.map = member->quarantined == LINK_REQUESTS ? "connections for forwarded requests"
                                                                : "replication links";

@@ -35,6 +35,10 @@ const finding_info_t *
 void
     finding_describe (const finding_t *self, const view_t *view, buf_t *out);
 
+//  What an operator should check on a member that is slow for that reason.
+const char *
+    health_slow_part (link_kind_t cause);
+
 //  The view with this member's own observations: members that do not answer are SUSPECT even if not yet by
 //  agreement; and a process whose name another one has taken is called NAME#ID. NULL without memory. The
 //  caller owns it.
@@ -50,7 +54,7 @@ typedef struct {
     bool solitary;           // It was started alone, and there was never another member
     const char *foreign;     // Address of another cluster that answers; "" or NULL: none
     uint32_t level_known;    // By all members
-    const finding_t *alarms; // Of all members
+    const finding_t *alarms; // Of all members, and those of cluster_find_slowness
     uint32_t alarms_count;
 } health_t;
 

@@ -116,6 +116,8 @@ quarantine_lasts (const cluster_t *self, node_id_t id)
     //  A new coordinator has not received the reports yet.
     if (self->now - self->coord.since <= s_lifetime (self))
         return true;
+    if (member_is_slow (view_member (self->known->view, id)) && slow_members_holds (self, id))
+        return true;
     for (uint32_t index = 0; index < self->coord.links_count; index++) {
         const failed_link_t *link = &self->coord.links[index];
         if (self->now - link->at <= s_lifetime (self) && s_other_end (self, self->known->view, link, id))
@@ -155,4 +157,5 @@ quarantine_decide (draft_t *draft)
         s_judge (draft, coord->links[index].to);
         s_judge (draft, coord->links[index].from);
     }
+    slow_members_decide (draft);
 }

@@ -74,6 +74,7 @@ returning_keep (cluster_t *self)
                             .encoded = buf_bytes (&edition->bytes) };
     if (self->known && self->known->view->level > vote.level)
         vote.level = self->known->view->level;
+    self->cpu_waits.blocked_at = self->now;
     reg->unkept = !self->port.keep (self->port.arg, &vote);
     if (!reg->unkept)
         reg->dirty_since = 0;

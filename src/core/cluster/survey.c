@@ -3,7 +3,6 @@
 //  a report.
 //  SPDX-License-Identifier: MPL-2.0
 #include "cluster_impl.h"
-#include "health.h"
 
 #define S_PATIENCE_MIN 200
 #define S_PATIENCE_MAX 800 // Clients try another member after 2 s, and may have waited for a previous survey
@@ -156,6 +155,7 @@ survey_on_report_please (cluster_t *self, node_id_t from, const peer_message_t *
 {
     cluster_sizes_send (self, from);
     const member_t *own = self->listed ? heartbeat_self (self) : NULL;
+    slow_members_repeat (self, from);
     buf_reset (&self->list);
     if (cluster_doubts (self))
         doubts_write (self, &self->list);

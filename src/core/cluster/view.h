@@ -23,6 +23,9 @@ typedef uint64_t node_id_t;
 //  From this level on, a row can name the replica that a move replaces, and can be pinned (ADR 68).
 #define VIEW_LEVEL_MOVES 4
 
+//  From this level on, a member that holds up the others is quarantined (ADR 66).
+#define VIEW_LEVEL_SLOW 4
+
 #define VIEW_MEMBERS_MAX 1024
 #define VIEW_VOTERS_MAX 5
 #define VIEW_COPIES_MAX 7
@@ -44,8 +47,16 @@ typedef enum { MEMBER_UP, MEMBER_SUSPECT, MEMBER_LEAVING } member_status_t;
 //  Whether a member's ports serve those who show a key (node.keys), and others (node.keys_optional).
 typedef enum { MEMBER_KEYS_NONE, MEMBER_KEYS_OPTIONAL, MEMBER_KEYS_ONLY } member_keys_t;
 
-//  The connections between members that can fail while heartbeats still pass.
-typedef enum { LINK_NONE, LINK_REPLICATION, LINK_REQUESTS } link_kind_t;
+//  The connections between members that can fail while heartbeats still pass, and the ways in which a member
+//  can be slow.
+typedef enum {
+    LINK_NONE,
+    LINK_REPLICATION,
+    LINK_REQUESTS,
+    LINK_SLOW_DISK,
+    LINK_SLOW_CPU,
+    LINK_SLOW_ACKS // Other members wait for its acknowledgements
+} link_kind_t;
 
 typedef struct {
     node_id_t id;
@@ -68,7 +79,7 @@ typedef struct {
     //  Of view_field.def
     char release[VIEW_RELEASE_MAX + 1]; // "": not known
     uint8_t keys;                       // member_keys_t; level 1 does not know it
-    uint8_t quarantined; // link_kind_t: it is SUSPECT because these connections to it fail
+    uint8_t quarantined; // link_kind_t: it is SUSPECT because these connections to it fail, or it is slow
     bool unleased;       // Only in an observed view (health.h): it reports that it has no lease
 } member_t;
 
@@ -79,6 +90,13 @@ static inline uint64_t
 member_starts (const member_t *self)
 {
     return self->generation >> MEMBER_STARTS_SHIFT;
+}
+
+//  True if the member is quarantined for being slow. Accepts NULL.
+static inline bool
+member_is_slow (const member_t *self)
+{
+    return self && self->quarantined >= LINK_SLOW_DISK;
 }
 
 //  The lower half, for people.

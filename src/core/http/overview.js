@@ -499,7 +499,7 @@ function sentence(what, where) {
     'member added': `${member} joined the cluster`,
     'member suspect': `${member} became unreachable`,
     'member back': `${member} is reachable again`,
-    'member quarantined': `${member} was quarantined because its connections to other members fail`,
+    'member quarantined': `${member} was quarantined because it is slow or its connections to other members fail`,
     'member leaving': `${member} is leaving the cluster`,
     'member forgotten': `${member} was removed from the cluster`,
     failover: `${member} took over ${where} in a failover`,

@@ -257,6 +257,7 @@ static void
 s_on_answer (storage_t *self, node_id_t from, uint32_t actor, uint64_t sent_at)
 {
     replication_t *cluster = &self->cluster;
+    commit_waits_note_round_trip (self, sent_at);
     for (uint32_t index = 0; index < cluster->outbox_count; index++) {
         outbox_t *outbox = &cluster->outboxes[index];
         if (outbox->node == from && outbox->actor == actor && outbox->link.failing_since

@@ -208,7 +208,10 @@ s_check_copy (storage_t *self, partition_t *part, const copy_t *copy, uint64_t n
     if (copy->up && (gone || now - copy->progress_at > silence / 2))
         link_monitor_doubt (self, copy->id, copy->actor);
     bool declined = copy->declined && self->cluster.view->level >= VIEW_LEVEL_QUARANTINE;
-    if ((stuck || gone) && replica_lease (self, now))
+    //  A slow backup still makes progress. It stays in sync until it is replaced or holds up a commit.
+    bool slow = !copy->up && part->commit < part->sequence
+                && member_is_slow (view_member (self->cluster.view, copy->id));
+    if ((stuck || gone || slow) && replica_lease (self, now))
         replica_request (self, part, declined ? PEER_DROP_REPLICA : PEER_RECONF, copy->id, now);
 }
 

@@ -130,6 +130,14 @@ link_monitor_receive (storage_t *self, node_id_t from, const peer_message_t *mes
 void
 link_monitor_tick (storage_t *self, bool paused);
 
+//  commit_waits.c: measures how long commits wait for each member ----------------------------------
+//  paused: as for link_monitor_tick. Returns true if it is watching an entry on its way to the disk.
+bool
+commit_waits_tick (storage_t *self, bool paused);
+//  A probe of a link that was sent at that time has been answered.
+void
+commit_waits_note_round_trip (storage_t *self, uint64_t sent_at);
+
 //  primary.c --------------------------------------------------
 void
 replica_send (storage_t *self, partition_t *part, uint64_t now);

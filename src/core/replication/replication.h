@@ -3,6 +3,7 @@
 #ifndef REPLICATION_H_INCLUDED
 #define REPLICATION_H_INCLUDED
 
+#include "cluster/wait_window.h"
 #include "lock/lock_waiters.h"
 #include "storage/storage.h"
 #include "pending_replies.h"
@@ -16,12 +17,30 @@ typedef struct {
     bool relays; // Messages pass through a third member
 } link_t;
 
+//  How long commits wait for a backup or for the disk (commit_waits.c).
+typedef struct {
+    uint64_t since; // When it began to watch entry `seq` of partition `local`; 0: it watches none
+    uint64_t epoch, seq;
+    uint32_t local;
+    wait_window_t window;
+} wait_meter_t;
+
+typedef struct {
+    wait_meter_t disk;
+    wait_window_t round_trips; // Of probes, while this member is quarantined for being slow
+    uint64_t sample_at, report_at;
+    uint64_t probe_at; // When the running test of the disk began, or when the next one may
+    bool probing;
+    bool slow_disk; // The alarm stands
+} commit_waits_t;
+
 //  Outgoing messages for one storage actor of one member.
 typedef struct {
     node_id_t node;
     uint32_t actor;
     buf_t body;
     link_t link;
+    wait_meter_t meter;
 } outbox_t;
 
 //  The replication state of a storage.
@@ -79,6 +98,7 @@ typedef struct {
     uint64_t cut_upto; // The last log entry that it may have seen
     storage_commit_fn *watch;
     void *watch_arg;
+    commit_waits_t commit_waits;
 } replication_t;
 
 #endif

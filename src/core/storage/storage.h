@@ -74,6 +74,7 @@ typedef struct {
     uint64_t log_bytes;      // Their bytes; 0: 4 MiB
     uint64_t resend;         // Milliseconds until unacknowledged entries are sent again; 0: 40
     uint64_t silence;        // Milliseconds without progress after which a backup is removed; 0: 1,000
+    uint64_t slow_wait;      // As in cluster_config_t; 0: waits for commits are not measured
     uint64_t move_bytes;     // Bytes of one migration batch; 0: 256 KiB, which is also the maximum
     uint64_t history_bytes;  // For the changes of watched maps; 0: 64 MiB
     uint64_t ap_grace;       // Milliseconds that ap maps keep tombstones; 0: an hour
@@ -348,6 +349,13 @@ storage_replicates_at (const storage_t *self);
 //  This batch, and all before it, are on disk: replies that waited for them are released.
 void
 storage_synced (storage_t *self, uint64_t batch, uint64_t now);
+
+//  True if the caller must now write and sync something, and then call storage_end_disk_probe. This is how a
+//  member that is quarantined for being slow learns that its disk has recovered.
+bool
+storage_begin_disk_probe (storage_t *self, uint64_t now);
+void
+storage_end_disk_probe (storage_t *self, uint64_t now);
 
 //  Partitions, as uint32_t, of which it has become known which copy counts (storage_config_t.sound_to). To be
 //  taken out, and told to the journal behind what it was given before.

@@ -74,6 +74,7 @@ static const sample_t s_samples[] = {
     SAMPLE (REPORT, "\x92\x27\xc4\1x", .alarms = RAW ("x")),
     SAMPLE (REPORT, "\x96\x27\xc4\1x\1\2\3\xc4\1y", .alarms = RAW ("x"), .has_state = true, .leased = 1,
             .generation = 2, .known_version = 3, .doubts = RAW ("y")),
+    SAMPLE (WAITS, "\x95\x35\1\2\3\4", .node = 1, .cause = 2, .usual = 3, .peak = 4),
     SAMPLE (NEW_EPOCH, "\x96\x28\1\2\3\4\5", ROW, .tenure = 3, .tenure_start = 4, .commit = 5),
     SAMPLE (NEW_EPOCH_ACK, "\x94\x29\1\2\3", ROW, .last = 3),
     SAMPLE (REPL, "\x98\x2a\1\2\3\4\5\6\xc4\1x", ROW, .snapshot = 3, .first = 4, .count = 5, .commit = 6,
