@@ -6,14 +6,22 @@
 start=$(date +%s%3N)
 timeout --foreground -k 30 "${TEST_SECONDS:?}" "$@"
 status=$?
+[ $status -ne 124 ] || echo "the test was stopped after $TEST_SECONDS s"
+name=${1#"$ZGRID_SOURCE"/}
+name=$(echo "$name" | sed 's|^\(\.\.*/\)*||')
+
+#  Other builds skip some tests by design, but every test must run in the plain one. SKIP_EXCUSES is a pattern
+#  for the acceptable reasons, and allows every skip if it is empty.
+if [ $status -eq 77 ] && [ "${ZGRID_BUILD##*/}" = plain ] && [ -n "$SKIP_EXCUSES" ] \
+    && ! grep -qE "$SKIP_EXCUSES" "$ZGRID_BUILD/$name.log"; then
+    echo "the test was skipped, which counts as a failure; install what it needs, or set ALLOW_SKIPS=yes"
+    status=1
+fi
 case $status in
 0) result=PASS ;;
 77) result=SKIP ;;
 *) result=FAIL ;;
 esac
-[ $status -ne 124 ] || echo "the test was stopped after $TEST_SECONDS s"
-name=${1#"$ZGRID_SOURCE"/}
-name=$(echo "$name" | sed 's|^\(\.\.*/\)*||')
 
 #  The second line of `times` has the user and system time of finished children, as in "1m2.5s 0m0.3s". It
 #  must run in this shell, because a subshell has no children yet.

@@ -9,28 +9,53 @@ TIMED_UNITS = $(THREADED_UNITS) tests/unit/host/check_guests tests/unit/host/che
 ONLY_IN_ALL = tests/system/check_progress_all.py
 
 #  The next three groups contain every other test exactly once.
+#  Slow tests that only `./runtests all` runs. Each is a variant of a test that the default run has, or tests the
+#  tests or the packaging.
+ONLY_IN_ALL = \
+    tests/release/check_release.py \
+    tests/release/check_release_0_2.py \
+    tests/sim/check_mutants.sh \
+    tests/system/check_client_installed.py \
+    tests/system/check_cluster_kill_two.py \
+    tests/system/check_keys_on.py \
+    tests/system/check_moves_odd.py \
+    tests/system/check_storage_power_later.py
+
+#  System tests that the default run has only under the sanitizers, because the plain build would add little
+ONLY_IN_ASAN = \
+    tests/conformance/conformance \
+    tests/redis/check_redis_collections.py \
+    tests/redis/check_redis_import.py \
+    tests/redis/check_redis_lines.py \
+    tests/system/check_backup_collections.py \
+    tests/system/check_backup_retention.py \
+    tests/system/check_bad_input.sh \
+    tests/system/check_one_port.py \
+    tests/system/check_tls.py \
+    tests/system/check_zgrid.sh
+
+#  The next three groups contain each of the other tests exactly once.
+GROUP_PLAIN = $(filter-out $(ONLY_IN_ALL) $(ONLY_IN_ASAN),$(TESTS))
 #  Batch tests only compute, and pass however long they wait for a processor.
-GROUP_BATCH = $(filter-out $(TIMED_UNITS),$(filter tools/% tests/unit/% tests/fuzz/% tests/regress/% tests/sim/%,$(TESTS)))
+GROUP_BATCH = $(filter-out $(TIMED_UNITS),$(filter tools/% tests/unit/% tests/fuzz/% tests/regress/% tests/sim/%,$(GROUP_PLAIN)))
 #  System tests start real servers and mostly wait.
 GROUP_SYSTEM = $(filter tests/system/% tests/redis/% tests/interop/% tests/conformance/% examples/%,$(filter-out $(ONLY_IN_ALL),$(TESTS)))
 #  The rest also depends on timing, but needs more to be built first: actor, embedding and release tests.
 GROUP_TIMED = $(filter-out $(GROUP_BATCH) $(GROUP_SYSTEM) $(ONLY_IN_ALL),$(TESTS))
+GROUP_SYSTEM = $(filter tests/system/% tests/redis/% tests/interop/% tests/conformance/% examples/%,$(GROUP_PLAIN))
+#  The rest also depends on timing, but needs more to be built first: actor, embedding and release tests.
+GROUP_TIMED = $(filter-out $(GROUP_BATCH) $(GROUP_SYSTEM),$(GROUP_PLAIN))
 
-#  What the default run repeats under AddressSanitizer and UndefinedBehaviorSanitizer
+#  What the default run has under AddressSanitizer and UndefinedBehaviorSanitizer
 GROUP_ASAN_BATCH = $(filter tests/unit/% tests/fuzz/%,$(GROUP_BATCH))
-GROUP_ASAN_TIMED = $(TIMED_UNITS) \
-    tests/conformance/conformance \
-    tests/redis/check_redis_lines.py \
+GROUP_ASAN_TIMED = $(TIMED_UNITS) $(ONLY_IN_ASAN) \
+    tests/redis/check_redis_blocking.py \
     tests/redis/check_redis_transactions.py \
-    tests/system/check_backup_retention.py \
-    tests/system/check_bad_input.sh \
     tests/system/check_cluster_kill.py \
+    tests/system/check_cluster_watch.py \
     tests/system/check_http.py \
     tests/system/check_moves_kill.py \
-    tests/system/check_one_port.py \
-    tests/system/check_storage_cluster.py \
-    tests/system/check_tls.py \
-    tests/system/check_zgrid.sh
+    tests/system/check_storage_cluster.py
 
 #  What runs under ThreadSanitizer
 GROUP_THREADS = $(filter $(THREADED_UNITS) tests/actor/%,$(TESTS))
@@ -39,6 +64,9 @@ GROUP_THREADS = $(filter $(THREADED_UNITS) tests/actor/%,$(TESTS))
 GROUP_QUICK = $(filter-out $(SLOW_TESTS),$(TESTS))
 GROUP_SLOW = $(filter $(SLOW_TESTS),$(TESTS))
 GROUP_ASAN_QUICK = $(filter-out $(CHECKS),$(GROUP_QUICK))
+GROUP_UNSIGNED_CHAR = $(GROUP_ASAN_QUICK) tests/conformance/conformance tests/redis/check_redis_lines.py \
+    tests/system/check_zgrid.sh
+GROUP_MINIMAL = $(SMOKE_TESTS) tests/system/check_zgridd.sh tests/system/check_cluster_start.py
 
 #  Programs and libraries that the groups need
 BUILD_ALL = $(check_PROGRAMS) $(check_LTLIBRARIES)

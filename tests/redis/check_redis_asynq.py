@@ -46,6 +46,6 @@ def scenario():
 
 
 if not os.path.exists(PROGRAM):
-    print("asynq is not installed; `make interop` builds it if Go is")
+    print("asynq is not installed; tests/redis/recipes/install.sh builds it, and needs Go")
     sys.exit(77)
 servers.cluster.main("asynq", scenario)

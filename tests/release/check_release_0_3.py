@@ -84,7 +84,7 @@ class Watcher(Worker):
     def step(self):
         change = self.watch.poll(0.2)
         if change:
-            check(change.value == self.done + 1, "the watch went from %d to %r" % (self.done, change.value))
+            check(int(change.value) == self.done + 1, "the watch went from %d to %r" % (self.done, change.value))
             self.done += 1
 
 

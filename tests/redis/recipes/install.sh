@@ -1,6 +1,6 @@
 #!/bin/sh
 #  install.sh FOLDER [all]: the clients that the recipes use, from their registries, into FOLDER: those of
-#  Python and Node.js; with "all" those of Go, Java and Rust as well, as far as their compilers are here.
+#  Python and Node.js, and asynq; with "all" also the others of Go, Java and Rust, if their compilers exist.
 #  The job queues go into FOLDER/queues. Nothing is fetched if it is there.
 #  SPDX-License-Identifier: MPL-2.0
 set -e
@@ -19,12 +19,14 @@ if [ "$(cat "$folder/python.installed" 2>/dev/null)" != "$python" ]; then
 fi
 sh "$here/../node/install.sh" "$folder/node" "$here/node"
 sh "$here/../queues/install.sh" "$folder/queues" "$2"
+export GOFLAGS=-mod=readonly GOTOOLCHAIN=local
+if [ -x "$(command -v go)" ]; then
+    (cd "$here/asynq" && go build -buildvcs=false -o "$folder/asynq_recipes" .)
+fi
 [ "$2" = all ] || exit 0
 
 if [ -x "$(command -v go)" ]; then
-    export GOFLAGS=-mod=readonly GOTOOLCHAIN=local
     (cd "$here/go" && go build -buildvcs=false -o "$folder/go_recipes" .)
-    (cd "$here/asynq" && go build -buildvcs=false -o "$folder/asynq_recipes" .)
     (cd "$here/olric" && go build -buildvcs=false -o "$folder/olric_recipes" .)
     (cd "$here/olric" && go build -buildvcs=false -o "$folder/olric_server" \
         github.com/olric-data/olric/cmd/olric-server)
