@@ -93,6 +93,7 @@ libzgrid_core_la_SOURCES += src/core/redis/acl.c src/core/redis/acl.h src/core/r
     src/core/redis/cmd_config.c src/core/redis/cmd_connection.c \
     src/core/redis/cmd_expire.c src/core/redis/cmd_generic.c src/core/redis/cmd_hash.c src/core/redis/cmd_info.c \
     src/core/redis/cmd_bitfield.c src/core/redis/isolation.c src/core/redis/isolation.h \
+    src/core/redis/tracking_feed.c src/core/redis/tracking_feed.h \
     src/core/redis/cmd_latency.c src/core/redis/cmd_lcs.c src/core/redis/cmd_many.c src/core/redis/cmd_multi.c \
     src/core/redis/cmd_olric.c src/core/redis/cmd_pubsub.c src/core/redis/cmd_scan.c \
     src/core/redis/cmd_script.c src/core/redis/cmd_server.c src/core/redis/cmd_string.c src/core/redis/cmd_tracking.c \

@@ -7,7 +7,7 @@ import time
 
 import servers
 from servers import Grid, check, wait
-from wire import Error, Wire
+from wire import Error, Wire, plain
 
 
 def told(reader):
@@ -71,6 +71,23 @@ def scripts(addresses):
             check(told(holder) == [key.encode()], "another key is told")
 
 
+def notifications(addresses):
+    """Tracking changes neither the setting nor what subscribers receive, on any member."""
+    with Wire(addresses[0]) as operator, Wire(addresses[-1]) as subscriber:
+        operator.ask("CONFIG", "SET", "notify-keyspace-events", "Ex")
+        wait("the setting spreads", lambda: b"x" in subscriber.value("CONFIG", "GET", "notify-keyspace-events")[1], 20)
+        subscriber.ask("PSUBSCRIBE", "__keyevent@0__:*")
+        subscriber.ask("PSUBSCRIBE", "zgrid.t*")
+        with begin(addresses[-1]) as reader:
+            wait("keys that are kept", lambda: is_kept(reader, "cart"), 20)
+            operator.ask("SET", "cart", 1, "PX", 200)
+            check(told(reader) == [b"cart"], "the change was not reported")
+            message = plain(subscriber.reply())
+            check(message[2:] == [b"__keyevent@0__:expired", b"cart"], "an unwanted message: %r" % message)
+        check(operator.value("CONFIG", "GET", "notify-keyspace-events")[1] == b"xE", "tracking has changed the setting")
+        operator.ask("CONFIG", "SET", "notify-keyspace-events", "")
+
+
 def scenario():
     with servers.one_node() as grid:
         grid.up()
@@ -79,6 +96,7 @@ def scenario():
     with Grid(copies=2) as grid:
         grid.up(3)
         grid.wait_safe(3)
+        notifications([grid.addresses[name] for name in sorted(grid.addresses)])
         changes([grid.addresses[name] for name in sorted(grid.addresses)])
         scripts([grid.addresses[name] for name in sorted(grid.addresses)])
     return "told at every member"

@@ -69,13 +69,13 @@ s_report_dropped (storage_actor_t *self)
 
 //  Subscribers see losses by the numbers.
 static void
-s_send_event (storage_actor_t *self, const change_feed_change_t *change)
+s_send_event (storage_actor_t *self, const char *prefix, const change_feed_change_t *change)
 {
     char channel[KEY_EVENT_CHANNEL_MAX];
     size_t size;
     if (self->events_wanted && !*self->events_wanted)
         return;
-    if (!self->events || !key_event_channel (change->map, channel, &size)) {
+    if (!self->events || !key_event_channel_with (prefix, change->map, channel, &size)) {
         self->counters->events_lost++;
         return;
     }
@@ -122,7 +122,10 @@ storage_actor_read_feed (storage_actor_t *self)
         if (self->tracking)
             invalidation_change (self->track, &change, storage_hash (self->storage, change.key));
         if (change.number)
-            s_send_event (self, &change);
+            s_send_event (self, KEY_EVENT_CHANNEL, &change);
+        change.number = change.tracking_number;
+        if (change.number)
+            s_send_event (self, KEY_EVENT_TRACKING_CHANNEL, &change);
     }
     uint64_t lost = change_feed_take_lost (self->feed);
     self->counters->feed_lost += lost;

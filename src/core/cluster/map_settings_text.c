@@ -7,6 +7,8 @@
 #include "base/quantity.h"
 #include "wire/status.h"
 
+#define MAP_SETTINGS_FOR_OPERATORS
+
 const map_setting_t map_settings_list[MAP_SETTINGS] = {
 #define MAP_SETTING(type, name, level, kind, least, most, usual, purpose)                                    \
     { #name, level, MAP_KIND_##kind, least, most, usual, purpose },
@@ -55,7 +57,7 @@ map_settings_later (const map_settings_t *self, unsigned level)
         if (map_settings_list[number].level > level
             && map_settings_get (self, number) != map_settings_list[number].usual)
             return map_settings_list[number].name;
-    return NULL;
+    return self->tracking && level < MAP_TRACKING_LEVEL ? MAP_TRACKING_NAME : NULL;
 }
 
 bool
@@ -254,6 +256,10 @@ map_settings_change (map_settings_t *self, uint8_t copies, const bytes_t *words,
     for (size_t at = 0; at < count; at += 2) {
         unsigned number = map_settings_find (words[at]);
         uint64_t value;
+        if (at + 1 < count && bytes_is (words[at], MAP_TRACKING_NAME) && bytes_is (words[at + 1], "on")) {
+            self->tracking = 1;
+            continue;
+        }
         if (number == MAP_SETTINGS) {
             map_settings_unknown (words[at], why);
             return ZGRID_MALFORMED;
@@ -288,6 +294,7 @@ map_settings_change (map_settings_t *self, uint8_t copies, const bytes_t *words,
 void
 map_settings_reset (map_settings_t *self)
 {
+    self->tracking = 0; // A gateway that still needs it turns it on again
     for (unsigned number = 0; number < MAP_SETTINGS; number++)
         if (number != MAP_SETTING_mode)
             map_settings_put (self, number, map_settings_list[number].usual);

@@ -10,10 +10,16 @@ typedef enum {
     MAP_KIND_MODE, MAP_KIND_COUNT, MAP_KIND_TIME, MAP_KIND_SIZE, MAP_KIND_POLICY, MAP_KIND_EVENTS
 } map_kind_t;
 
+//  The switch of CLIENT TRACKING, which gateways turn on with the words "tracking" "on".
+#define MAP_TRACKING_NAME "tracking"
+#define MAP_TRACKING_LEVEL 4
+
 enum {
+#define MAP_SETTINGS_FOR_OPERATORS
 #define MAP_SETTING(type, name, level, kind, least, most, usual, purpose) MAP_SETTING_##name,
 #include "map_setting.def"
 #undef MAP_SETTING
+#undef MAP_SETTINGS_FOR_OPERATORS
     MAP_SETTINGS
 };
 

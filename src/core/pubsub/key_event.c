@@ -100,13 +100,19 @@ key_event_encode (const change_feed_change_t *change, const key_event_source_t *
 }
 
 bool
+key_event_channel_with (const char *prefix, bytes_t map, char channel[KEY_EVENT_CHANNEL_MAX], size_t *size)
+{
+    bytes_t head = bytes_str (prefix);
+    if (map.size > KEY_EVENT_CHANNEL_MAX - head.size || memchr (map.data, 0, map.size))
+        return false;
+    memcpy (channel, head.data, head.size);
+    memcpy (channel + head.size, map.data, map.size);
+    *size = head.size + map.size;
+    return true;
+}
+
+bool
 key_event_channel (bytes_t map, char channel[KEY_EVENT_CHANNEL_MAX], size_t *size)
 {
-    size_t prefix = sizeof KEY_EVENT_CHANNEL - 1;
-    if (map.size > KEY_EVENT_CHANNEL_MAX - prefix || memchr (map.data, 0, map.size))
-        return false;
-    memcpy (channel, KEY_EVENT_CHANNEL, prefix);
-    memcpy (channel + prefix, map.data, map.size);
-    *size = prefix + map.size;
-    return true;
+    return key_event_channel_with (KEY_EVENT_CHANNEL, map, channel, size);
 }

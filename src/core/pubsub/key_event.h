@@ -8,6 +8,7 @@
 #include "replication/change_feed.h"
 
 #define KEY_EVENT_CHANNEL "zgrid.events."
+#define KEY_EVENT_TRACKING_CHANNEL "zgrid.track." // All changes of a map, for the gateways' CLIENT TRACKING
 #define KEY_EVENT_CHANNEL_MAX 255 // Bytes
 
 //  Source and time of an event.
@@ -28,5 +29,16 @@ void
 //  The channel of a map's events. False: the name is too long or contains a zero byte; there are no events.
 bool
     key_event_channel (bytes_t map, char channel[KEY_EVENT_CHANNEL_MAX], size_t *size);
+//  The same with another prefix than KEY_EVENT_CHANNEL.
+bool
+    key_event_channel_with (const char *prefix, bytes_t map, char channel[KEY_EVENT_CHANNEL_MAX],
+                            size_t *size);
+
+//  True if the channel begins with KEY_EVENT_TRACKING_CHANNEL.
+static inline bool
+key_event_is_for_tracking (bytes_t channel)
+{
+    return bytes_strip_prefix (&channel, KEY_EVENT_TRACKING_CHANNEL);
+}
 
 #endif

@@ -167,6 +167,8 @@ pubsub_publish (pubsub_t *self, bytes_t channel, bytes_t message, bool own)
     topic_t *topic = topics_find (self->topics, TOPIC_CHANNEL, channel);
     if (topic)
         count += s_distribute (self, topic, channel, message, own);
+    if (key_event_is_for_tracking (channel)) // Tracking must not add to what patterns receive
+        return count;
     size_t matches = topics_match (self->topics, channel, &patterns, &failed);
     self->stats.dropped += failed;
     for (size_t at = 0; at < matches; at++)
@@ -253,6 +255,17 @@ pubsub_events_lost (pubsub_t *self)
     self->losses++;
 }
 
+//  Returns the prefix of the channel whose messages these heartbeats count, or NULL if they are none.
+static const char *
+s_counted_prefix (bytes_t channel, bytes_t *map)
+{
+    if (event_heartbeat_map_of (channel, EVENT_HEARTBEAT_CHANNEL, map))
+        return KEY_EVENT_CHANNEL;
+    return event_heartbeat_map_of (channel, EVENT_HEARTBEAT_TRACKING_CHANNEL, map)
+               ? KEY_EVENT_TRACKING_CHANNEL
+               : NULL;
+}
+
 //  Events of a topic without subscribers are not always numbered, so a later subscriber gets a new stream.
 static void
 s_update_heartbeats (pubsub_t *self, topic_t *topic)
@@ -261,7 +274,7 @@ s_update_heartbeats (pubsub_t *self, topic_t *topic)
     if (!topic_wanted (topic))
         topic->stream = 0;
     bool beats = topic_wanted (topic) && topic->kind == TOPIC_CHANNEL
-                 && event_heartbeat_map_of (topic_name (topic), EVENT_HEARTBEAT_CHANNEL, &map);
+                 && s_counted_prefix (topic_name (topic), &map);
     if (beats && !topic->beats)
         LIST_INSERT_HEAD (&self->heartbeats, topic, heartbeats);
     else if (!beats && topic->beats)
@@ -277,8 +290,8 @@ s_send_heartbeat (pubsub_t *self, topic_t *topic)
     char channel[KEY_EVENT_CHANNEL_MAX];
     size_t size;
     bytes_t map;
-    if (!event_heartbeat_map_of (topic_name (topic), EVENT_HEARTBEAT_CHANNEL, &map)
-        || !key_event_channel (map, channel, &size))
+    const char *prefix = s_counted_prefix (topic_name (topic), &map);
+    if (!prefix || !key_event_channel_with (prefix, map, channel, &size))
         return;
     topic_t *events = topics_find (self->topics, TOPIC_CHANNEL, bytes_of (channel, size));
     if (!events || !topic_wanted (events))

@@ -112,6 +112,8 @@ s_matches_events (topic_kind_t kind, bytes_t name)
 {
     static const char channel[] = KEY_EVENT_CHANNEL;
     size_t at = 0;
+    if (kind == TOPIC_CHANNEL && key_event_is_for_tracking (name))
+        return true;
     while (at < name.size && channel[at] && name.data[at] == (uint8_t) channel[at])
         at++;
     return !channel[at] || (kind == TOPIC_PATTERN && at < name.size && strchr ("*?[\\", name.data[at]));

@@ -87,7 +87,8 @@ s_events (const gateway_t *gateway)
     return gateway->view ? view_map (gateway->view, bytes_str (gateway->config.map))->events : 0;
 }
 
-//  What the map of a database has to publish for these classes: caches in clients need everything.
+//  What the map of a database has to publish for these classes. Below format level 4, tracking needs
+//  all of its events.
 static unsigned
 s_needed (const gateway_t *gateway, uint32_t database, uint32_t classes)
 {
@@ -98,7 +99,8 @@ void
 gateway_check_notify (gateway_t *self)
 {
     notify_t *notify = &self->notify;
-    bool same = s_events (self) == s_needed (self, 0, notify->classes);
+    bool same = s_events (self) == s_needed (self, 0, notify->classes)
+                || (s_events (self) == MAP_EVENT_ALL && self->group->has_widened_events);
     if (!notify->set || same) {
         notify->seen = same;
         return;
@@ -345,6 +347,7 @@ s_notify (redis_request_t *request, size_t place, uint32_t classes)
         good = request_send (request, &record, s_notified, place);
     }
     buf_clear (&name);
+    gateway->group->has_widened_events = gateway->group->watchers[0] > 0;
     gateway_visit (gateway, s_set_classes, &classes);
     return good;
 }

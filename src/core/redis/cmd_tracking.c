@@ -6,7 +6,7 @@
 #include "args.h"
 #include "commands.h"
 #include "gateway_impl.h"
-#include "keyspace_event.h"
+#include "tracking_feed.h"
 
 //  ------------------------------------------------------------------------------------------------
 //  The events that tracking needs
@@ -28,15 +28,19 @@ s_confirm (redis_request_t *request, uint32_t database, bool fresh)
 }
 
 static void
-s_on_reply (redis_request_t *request, const reply_t *reply, uint64_t database)
+s_watch (redis_request_t *request);
+
+static void
+s_on_reply (redis_request_t *request, const reply_t *reply, uint64_t was_shared)
 {
-    if (reply->status == ZGRID_OK) {
-        s_confirm (request, (uint32_t) database, true);
-        return;
-    }
-    //  The SELECT or CLIENT TRACKING has taken effect, but its client is told that it has failed.
-    redis_connection_close (request_connection (request), CONNECTION_REFUSED);
-    request_fail_status (request, reply);
+    if (reply->status != ZGRID_OK) {
+        //  The SELECT or CLIENT TRACKING has taken effect, but its client is told that it has failed.
+        redis_connection_close (request_connection (request), CONNECTION_REFUSED);
+        request_fail_status (request, reply);
+    } else if (was_shared != tracking_feed_current (request_gateway (request))->is_shared)
+        s_watch (request); // The format level has changed in the meantime
+    else
+        s_confirm (request, request_connection (request)->database, true);
 }
 
 //  Has the map of the database tell of its changes, and replies OK. Permission to read the map is enough. A
@@ -44,7 +48,7 @@ s_on_reply (redis_request_t *request, const reply_t *reply, uint64_t database)
 static void
 s_watch (redis_request_t *request)
 {
-    const gateway_t *gateway = request_gateway (request);
+    gateway_t *gateway = request_gateway (request);
     const map_settings_t *settings = gateway->view ? view_map (gateway->view, request_map (request)) : NULL;
     const redis_connection_t *connection = request_connection (request);
     if (tracking_watches (gateway, connection->database)
@@ -56,14 +60,13 @@ s_watch (redis_request_t *request)
         request_fail (request, "ERR NOT_IN_AP_MODE client tracking is not supported on AP maps");
         return;
     }
-    if (settings && settings->events == MAP_EVENT_ALL) {
+    if (settings && tracking_feed_is_on (gateway, settings)) {
         s_confirm (request, connection->database, false);
         return;
     }
-    grid_request_t record = { .op = OP_ADMIN,
-                              .value = keyspace_event_order (request_map (request), MAP_EVENT_ALL,
-                                                             request_scratch (request)) };
-    request_send_as_server (request, &record, s_on_reply, connection->database);
+    grid_request_t record = tracking_feed_request (gateway, connection->database, request_map (request),
+                                                   request_scratch (request));
+    request_send_as_server (request, &record, s_on_reply, tracking_feed_current (gateway)->is_shared);
 }
 
 void

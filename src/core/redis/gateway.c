@@ -69,15 +69,6 @@ s_settled (void *arg, void *owner, void *waiter)
     request_done (request);
 }
 
-//  Clients that cache may have read the key.
-static void
-s_event (void *arg, uint32_t database, bytes_t json)
-{
-    const gateway_t *self = arg;
-    if (self->tracking)
-        tracking_event (self->tracking, database, json);
-}
-
 //  ------------------------------------------------------------------------------------------------
 //  The gateway
 
@@ -102,7 +93,7 @@ gateway_new (const gateway_config_t *config, const gateway_port_t *port)
                                       .databases = config->databases,
                                       .totals = &self->group->subscriptions,
                                       .index = port->index };
-    subscriptions_port_t functions = { self, port->follow ? s_follow : NULL, s_message, s_settled, s_event };
+    subscriptions_port_t functions = { self, port->follow ? s_follow : NULL, s_message, s_settled };
     memcpy (wanted.seed, config->seed, sizeof wanted.seed);
     self->subscriptions = subscriptions_new (&wanted, &functions);
     if (!self->commits || !self->subscriptions)

@@ -35,7 +35,8 @@ typedef struct {
     _Atomic uint64_t start;                     // See intent_name_t; 0 before the first gateway exists
     _Atomic uint32_t long_scripts;              // On the script thread, or waiting for it
     _Atomic uint64_t log_second, log_lines;     // Lines of redis.log in that second
-    _Atomic uint32_t watchers[64];              // For each database, the gateways that track its keys
+    _Atomic uint32_t watchers[64];              // By database, the gateways whose tracking uses its events
+    _Atomic bool has_widened_events;            // Tracking has turned on all events of database 0
     committer_locks_t locks;
     subscriptions_totals_t subscriptions;
     gateway_inbox_t inboxes[GATEWAY_GROUP_MAX];

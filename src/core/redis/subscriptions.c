@@ -596,8 +596,6 @@ subscriptions_receive (subscriptions_t *self, bytes_t topic, bytes_t body)
         if (entry
             && (kind != SUBSCRIPTION_PATTERN || subscriptions_pattern_may_match (name, message.channel)))
             s_deliver (self, entry, &message);
-        if (event_patterns && self->port.event)
-            self->port.event (self->port.arg, database, message.message);
         if (event_patterns)
             s_deliver_events (self, database, message.message);
     }

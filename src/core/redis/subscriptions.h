@@ -47,9 +47,6 @@ typedef struct {
     void (*message) (void *arg, void *owner, const received_message_t *message);
     //  All members know the subscriptions that this connection had when it called subscriber_wait.
     void (*settled) (void *arg, void *owner, void *waiter);
-    //  An event of the map of a database that is watched, as key_event_encode writes it. NULL: nobody
-    //  watches.
-    void (*event) (void *arg, uint32_t database, bytes_t json);
 } subscriptions_port_t;
 
 //  What the limits apply to, summed over the gateways of a node.

@@ -24,6 +24,7 @@
 #include "pubsub/key_event.h"
 #include "pubsub/message.h"
 #include "subscriptions_impl.h"
+#include "tracking_feed.h"
 
 #define S_RECENT 65536 // Places of the table of hashes
 #define S_OWN 64       // Own changes that a connection remembers
@@ -70,14 +71,15 @@ struct tracking {
     LIST_HEAD (, tracker) trackers;
     uint64_t trackers_count;
     prefix_table_t prefixes;
-    uint64_t left_at;      // When there was a tracker last
-    uint64_t watched;      // Databases, as a bit mask
-    uint64_t asked;        // Those whose maps are asked to publish all events again
-    redis_request_t asker; // Receives the replies
-    uint64_t fresh_until;  // Boot clock
-    uint64_t events;       // So far
-    s_change_t present;    // The event that is being told
-    tracker_t *writer;     // Has made it with NOLOOP, and tracks the key
+    uint64_t left_at;            // When there was a tracker last
+    uint64_t watched;            // Databases, as a bit mask
+    const tracking_feed_t *feed; // Of those databases
+    uint64_t asked;              // Those whose maps are asked to publish their changes again
+    redis_request_t asker;       // Receives the replies
+    uint64_t fresh_until;        // Boot clock
+    uint64_t events;             // So far
+    s_change_t present;          // The event that is being told
+    tracker_t *writer;           // Has made it with NOLOOP, and tracks the key
     bool lost;
     s_watch_t watches[64];
     event_heartbeat_monitor_t heartbeats;
@@ -516,24 +518,13 @@ static void
 s_follow (tracking_t *self, uint32_t database, bool on)
 {
     gateway_t *gateway = self->gateway;
-    subscriptions_t *subscriptions = gateway->subscriptions;
-    buf_t map = BUF_INIT, channel = BUF_INIT;
-    uint8_t topic[TOPIC_SIZE_MAX];
-    subscriptions_watch (subscriptions, database, on);
-    gateway->group->watchers[database] += on ? 1 : UINT32_MAX;
-    bool named = gateway_map (gateway, database, &map);
-    buf_add_text (&channel, EVENT_HEARTBEAT_CHANNEL);
-    buf_add (&channel, map.data, map.size);
+    buf_t map = BUF_INIT;
+    gateway_map (gateway, database, &map);
     self->watches[database] = (s_watch_t) { .map_hash = hash_bytes (buf_bytes (&map)),
                                             .began_at = gateway->moment.now,
-                                            .barrier = subscriptions->sent + 1 };
-    if (named && !channel.failed && topic_name_valid (buf_bytes (&channel)) && subscriptions->port.follow) {
-        size_t size = topic_write (TOPIC_CHANNEL, buf_bytes (&channel), topic);
-        //  A change in the count prompts the first heartbeat, even if another gateway has subscribed already
-        subscriptions_report (subscriptions, bytes_of (topic, size), !on, on);
-    }
+                                            .barrier = gateway->subscriptions->sent + 1 };
+    tracking_feed_follow (self->feed, gateway, database, map.failed ? bytes_str ("") : buf_bytes (&map), on);
     buf_clear (&map);
-    buf_clear (&channel);
 }
 
 void
@@ -547,6 +538,8 @@ tracking_watch (gateway_t *gateway, uint32_t database, bool fresh)
         self->fresh_until = until;
     if (!begins)
         return;
+    if (!self->watched)
+        self->feed = tracking_feed_current (gateway);
     self->watched |= UINT64_C (1) << database;
     s_follow (self, database, true);
 }
@@ -759,13 +752,11 @@ s_broadcast (void *arg, void *owner)
         s_invalidate_key (tracker, change->key);
 }
 
-void
-tracking_event (tracking_t *self, uint32_t database, bytes_t json)
+static void
+s_apply_change (tracking_t *self, uint32_t database, bytes_t json)
 {
     keyspace_event_t change;
     buf_t map = BUF_INIT;
-    if (!tracking_watches (self->gateway, database))
-        return;
     if (!s_is_next (self, database, json) || !keyspace_event_read (json, &self->key, &change)
         || !gateway_map (self->gateway, database, &map)) {
         self->lost = true; // Or the map was emptied
@@ -822,16 +813,18 @@ tracking_message (tracking_t *self, bytes_t topic, bytes_t body)
     message_t message;
     uint32_t database;
     bool broken;
-    if (topic_read (topic, &channel) != TOPIC_CHANNEL || !message_open (body, &reader))
+    if (!self->watched || topic_read (topic, &channel) != TOPIC_CHANNEL || !message_open (body, &reader))
         return;
-    bool heartbeats = s_database_of (self, channel, EVENT_HEARTBEAT_CHANNEL, &database);
-    if (!heartbeats && !s_database_of (self, channel, KEY_EVENT_CHANNEL, &database))
+    bool heartbeats = s_database_of (self, channel, self->feed->heartbeats, &database);
+    if (!heartbeats && !s_database_of (self, channel, self->feed->changes, &database))
         return;
     while (message_next (&reader, &message, &broken)) {
         event_heartbeat_source_t source = { message.publisher, database };
         if (heartbeats ? !s_check_heartbeat (self, source, message.message)
                        : !event_heartbeat_monitor_count (&self->heartbeats, source, message.number))
             self->lost = true;
+        if (!heartbeats)
+            s_apply_change (self, database, message.message);
     }
 }
 
@@ -890,7 +883,7 @@ tracking_lost (tracking_t *self)
         self->lost = true;
 }
 
-//  A redis_reply_fn: a map publishes all events again, or it does not.
+//  A redis_reply_fn: a map publishes its changes again, or it does not.
 static void
 s_requested_again (redis_request_t *asker, const reply_t *reply, uint64_t database)
 {
@@ -901,6 +894,20 @@ s_requested_again (redis_request_t *asker, const reply_t *reply, uint64_t databa
         self->fresh_until = self->gateway->moment.now + S_FRESH_MS;
     else
         s_unwatch (self, UINT64_C (1) << database);
+}
+
+//  Moves to the feed of a new format level. Changes can be lost in between.
+static void
+s_change_feed (tracking_t *self)
+{
+    uint64_t databases = self->watched;
+    self->asked = 0; // Those requests are for the old feed
+    s_unwatch (self, databases);
+    for (uint32_t database = 0; database < 64; database++)
+        if (databases >> database & 1)
+            tracking_watch (self->gateway, database, true);
+    self->gateway->subscriptions->wanted = self->gateway->subscriptions->sent + 1;
+    self->lost = true;
 }
 
 void
@@ -914,13 +921,14 @@ tracking_set_view (tracking_t *self)
         self->restoring = view->restoring;
         self->lost = true; // A restore replaces entries without events
     }
+    if (self->watched && self->feed != tracking_feed_current (gateway))
+        s_change_feed (self);
     for (uint32_t database = 0; gateway->view && database < 64; database++) {
         uint64_t bit = UINT64_C (1) << database;
         if (!(self->watched & ~self->asked & bit) || !gateway_map (gateway, database, &map)
-            || view_map (gateway->view, buf_bytes (&map))->events == MAP_EVENT_ALL)
+            || tracking_feed_is_on (gateway, view_map (gateway->view, buf_bytes (&map))))
             continue;
-        grid_request_t record = { .op = OP_ADMIN,
-                                  .value = keyspace_event_order (buf_bytes (&map), MAP_EVENT_ALL, &tree) };
+        grid_request_t record = tracking_feed_request (gateway, database, buf_bytes (&map), &tree);
         self->lost = true;
         if (upstream_add (gateway->upstream, &self->asker, &record, NULL, s_requested_again, database,
                           gateway->moment.now))

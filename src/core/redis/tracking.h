@@ -1,5 +1,5 @@
 //  tracking: tells connections that keys which they have read were changed, for caches in clients (CLIENT
-//  TRACKING). It learns of changes by the events of maps (pubsub/key_event.h), a moment later. Where events
+//  TRACKING). It learns of changes from a feed of events (tracking_feed.h), a moment later. Where events
 //  may be missing, clients are told to forget all.
 //  SPDX-License-Identifier: MPL-2.0
 #ifndef TRACKING_H_INCLUDED
@@ -105,10 +105,8 @@ void
 //  A script of the connection has given a key this version.
 void
     tracker_note_write (tracker_t *self, bytes_t key, uint64_t version);
-//  An event, as key_event_encode writes it.
-void
-    tracking_event (tracking_t *self, uint32_t database, bytes_t json);
-//  A body from the pubsub actor. Checks message numbers and heartbeats for lost events.
+//  A body from the pubsub actor. Invalidates the changed keys, and checks message numbers and heartbeats for
+//  lost changes.
 void
     tracking_message (tracking_t *self, bytes_t topic, bytes_t body);
 //  Delivers the invalidations that other gateways have redirected to connections of this one.

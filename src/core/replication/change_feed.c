@@ -15,9 +15,8 @@ struct change_feed {
 };
 
 typedef struct {
-    uint64_t version, number;
-    uint32_t partition, map_size;
-    size_t key_size;
+    uint64_t version, number, tracking_number;
+    uint32_t partition, map_size, key_size;
     uint8_t kind, reason, cause;
     bool repeat;
 } s_head_t;
@@ -58,9 +57,10 @@ change_feed_add (change_feed_t *self, const change_feed_change_t *change)
 {
     s_head_t head = { .version = change->version,
                       .number = change->number,
+                      .tracking_number = change->tracking_number,
                       .partition = change->partition,
                       .map_size = (uint32_t) change->map.size,
-                      .key_size = change->key.size,
+                      .key_size = (uint32_t) change->key.size,
                       .kind = change->kind,
                       .reason = change->reason,
                       .cause = change->cause,
@@ -101,6 +101,7 @@ change_feed_next (change_feed_t *self, change_feed_change_t *change)
                                        .partition = head.partition,
                                        .version = head.version,
                                        .number = head.number,
+                                       .tracking_number = head.tracking_number,
                                        .map = bytes_of (at, head.map_size),
                                        .key = bytes_of (at + head.map_size, head.key_size) };
     self->at += sizeof head + head.map_size + head.key_size;

@@ -21,6 +21,7 @@ typedef struct {
     uint32_t partition;
     uint64_t version; // Of the change: grows within the partition, whoever owns it
     uint64_t number;  // Counts this storage's events of the map from 1; 0: no subscriber for the event
+    uint64_t tracking_number; // The same for the changes that CLIENT TRACKING gets
     bytes_t map, key;
 } change_feed_change_t;
 

@@ -12,12 +12,16 @@ replica_feed (storage_t *self, const partition_t *part, change_feed_change_t cha
     const view_t *view = self->cluster.view;
     if (is_companion (change.map))
         return;
-    bool event = view && view->maps_count && (view_map (view, change.map)->events & key_event_mask (&change));
-    if (!event && !self->feed_all)
+    const map_settings_t *settings = view && view->maps_count ? view_map (view, change.map) : NULL;
+    bool event = settings && (settings->events & key_event_mask (&change));
+    bool tracked = settings && settings->tracking;
+    if (!event && !tracked && !self->feed_all)
         return;
-    map_t *map = event ? map_find (self, change.map) : NULL;
-    if (map)
+    map_t *map = event || tracked ? map_find (self, change.map) : NULL;
+    if (map && event)
         change.number = ++map->told;
+    if (map && tracked)
+        change.tracking_number = ++map->tracked;
     change.partition = part->id;
     change_feed_add (self->feed, &change);
 }
@@ -64,7 +68,7 @@ replica_feed_view (storage_t *self)
     const view_t *view = self->cluster.view;
     bool wanted = self->feed_all;
     for (uint32_t at = 0; view && at < view->maps_count; at++)
-        wanted = wanted || view->maps[at].events;
+        wanted = wanted || view->maps[at].events || view->maps[at].tracking;
     //  Changes that are being gathered for the journal came before that
     for (uint32_t at = 0; !self->feeding && self->cluster.gather_until && at < self->cluster.dirty_count;
          at++) {

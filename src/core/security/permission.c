@@ -101,6 +101,10 @@ permission_subscribe (const user_t *user, bytes_t name, bool pattern, denial_t *
     bytes_t counted;
     if (!pattern && event_heartbeat_map_of (name, EVENT_HEARTBEAT_CHANNEL, &counted))
         return permission_has (user, RIGHT_READ, counted, denial); // Heartbeats count the map's changes
+    if (!pattern
+        && (event_heartbeat_map_of (name, KEY_EVENT_TRACKING_CHANNEL, &counted)
+            || event_heartbeat_map_of (name, EVENT_HEARTBEAT_TRACKING_CHANNEL, &counted)))
+        return permission_has (user, RIGHT_READ, counted, denial);
     bool alike = memcmp (name.data, events, literal < prefix ? literal : prefix) == 0;
     if (alike && literal >= prefix) {
         bytes_t map = bytes_of (name.data + prefix, name.size - prefix);

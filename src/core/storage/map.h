@@ -16,6 +16,7 @@ struct map {
     uint64_t ttl;                 // From the view, in milliseconds; 0: none
     _Atomic uint32_t idle;        // Limit in ticks of the access clock for entries without access; 0: none
     uint64_t told;                // Number of events sent
+    uint64_t tracked;             // Number of changes sent for CLIENT TRACKING
     map_counts_t *counts;         // Separate, because local readers use the cache lines here
     usage_t tally;                // Of the partitions whose primary is here
     eviction_t *eviction;         // NULL: the node's policy applies

@@ -340,6 +340,7 @@ TEST (a_change_of_any_setting_of_a_map_is_a_change)
     const char *why = NULL;
     map_settings_t *map = &copy->maps[0];
     ck_assert (view && copy && view_equal (view, copy));
+    view->level = copy->level = VIEW_LEVEL;
 #define MAP_SETTING(type, name, level, kind, least, most, usual, purpose)                                    \
     map->name--;                                                                                             \
     ck_assert_msg (!view_equal (view, copy), #name);                                                         \
