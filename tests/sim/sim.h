@@ -145,6 +145,9 @@ typedef struct {
 //  Sends an event from one machine to another (SIM_NOBODY: the clients). It is consumed.
 void
     network_send (sim_t *self, uint32_t from, uint32_t to, event_t *event);
+//  Sends a request to the partition's primary, and ignores the reply.
+void
+    network_send_quietly (sim_t *sim, const view_t *view, uint32_t partition, bytes_t body);
 //  To be called when an event that was sent arrives.
 void
     network_arrived (sim_t *self, const event_t *event);
@@ -465,6 +468,17 @@ void
     script_begin (sim_t *sim, sim_client_t *client);
 
 //  ------------------------------------------------------------------------------------------------
+//  A cache at the members' limits (sim_full.c), if the plan has one
+
+//  The memory limit of each of the process's storage actors.
+uint64_t
+    full_side_limit (const process_t *process);
+void
+    full_side_start (sim_t *sim);
+bool
+    full_side_settled (sim_t *sim, char *why, size_t size);
+
+//  ------------------------------------------------------------------------------------------------
 //  A map in ap mode (sim_ap.c), if the plan has one
 
 typedef struct ap_side ap_side_t;
@@ -762,6 +776,7 @@ const view_t *
     TOTAL (lost_disks) TOTAL (damages) TOTAL (moved_disks) TOTAL (outdated_disks) TOTAL (accepted_losses) \
     TOTAL (renewed_disks) TOTAL (quarantines) TOTAL (bad_links) TOTAL (slow_members) TOTAL (hung_disks) \
     TOTAL (slow_disks) \
+    TOTAL (evictions) \
     TOTAL (barriers) \
     TOTAL (saved_partitions) TOTAL (restored_entries) TOTAL (restored_locks) TOTAL (restored_ap) \
     TOTAL (watch_changes) TOTAL (watch_resumed) TOTAL (watch_expired) \
@@ -823,6 +838,7 @@ struct plan {
     bool backup;        // Backups are made, or one is restored
     uint64_t zones;     // Four bits for each slot, which choose its zone; 0: there are no zones
     bool on_time;   // No faults, no drift: for figures
+    bool full;          // A cache keeps the members at their memory limits
     uint64_t slow_wait; // As in cluster_config_t
     bool partial;   // One member is sick, and nothing else goes wrong
 };
@@ -887,6 +903,7 @@ struct sim {
 #define SIDE_PARTIAL 4096u // One member is sick in some way, and then dies
 #define SIDE_ZONES 65536u // Members are in zones of unequal size
 #define SIDE_WATCHES 131072u // Watchers rebuild a map
+#define SIDE_FULL 2097152u // A cache keeps the members at their memory limits
 #define SIDE_SLOW 1048576u // With SIDE_PARTIAL: slow members are quarantined, and the sick one is mostly slow
 #define SIDE_COLLECTIONS 524288u // Clients use collections and queues
 

@@ -514,7 +514,7 @@ actor_start (actor_t *self, process_t *process, uint32_t index, bool returns, co
                                 .maps_max = 64,
                                 .key_max = 1000,
                                 .value_max = 1000000,
-                                .memory_limit = plan->memory_limit,
+                                .memory_limit = plan->full ? full_side_limit (process) : plan->memory_limit,
                                 .batch_max = 1000,
                                 .log_records = plan->log_records,
                                 .log_bytes = plan->log_bytes,

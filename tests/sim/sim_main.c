@@ -18,6 +18,7 @@
 //    sim --mishaps              and disks are lost, damaged and copied
 //    sim --backup               and backups are made; the last one is restored into another cluster
 //    sim --partial              instead of the usual faults: one member is sick in some way, and then dies
+//    sim --full                 with a cache that keeps the members at their memory limits
 //    sim --slow                 the same with slow disks and CPUs, for which members are quarantined
 //    sim --zones                and members are in zones, which the voters must follow
 //    sim --watches              and watchers rebuild a map
@@ -79,7 +80,8 @@ s_report (const s_options_t *options, uint64_t seed, const char *why)
     if (options->quiet)
         return;
     fprintf (stderr, "seed %" PRIu64 " copies %" PRIu32 "%s: %s\n", seed, options->copies,
-             options->sides & SIDE_SLOW          ? " slow"
+             options->sides & SIDE_FULL          ? " full"
+             : options->sides & SIDE_SLOW        ? " slow"
              : options->sides & SIDE_PARTIAL     ? " partial"
              : options->sides & SIDE_COLLECTIONS ? " collections"
              : options->sides & SIDE_WATCHES     ? " watches"
@@ -347,6 +349,8 @@ s_missing (const s_options_t *options, const totals_t *sum)
     if (options->sides & SIDE_PARTIAL) {
         S_NEED (quarantines) S_NEED (bad_links) S_NEED (slow_members) S_NEED (hung_disks)
     }
+    if (options->sides & SIDE_FULL)
+        S_NEED (evictions)
     if (options->sides & SIDE_SLOW)
         S_NEED (slow_disks)
     if (options->sides & SIDE_LEVELS)
@@ -430,6 +434,7 @@ s_sides (const char *word)
            : strcmp (word, "mishaps") == 0     ? SIDE_MISHAPS
            : strcmp (word, "backup") == 0      ? SIDE_BACKUP
            : strcmp (word, "partial") == 0     ? SIDE_PARTIAL
+           : strcmp (word, "full") == 0        ? SIDE_FULL
            : strcmp (word, "slow") == 0        ? SIDE_PARTIAL | SIDE_SLOW
            : strcmp (word, "watches") == 0     ? SIDE_WATCHES
            : strcmp (word, "collections") == 0 ? SIDE_COLLECTIONS | SIDE_DISKS
@@ -572,10 +577,8 @@ s_set (s_options_t *options, int option)
             options->seeds = optarg;
             return true;
         case 'm':
-            options->mutant = optarg;
-            return true;
         case 'M':
-            options->mutants = optarg;
+            *(option == 'm' ? &options->mutant : &options->mutants) = optarg;
             return true;
         case 'S':
             options->scale = true;
@@ -617,17 +620,16 @@ s_set (s_options_t *options, int option)
         case 'w':
             options->sides |= SIDE_PARTIAL | (option == 'w' ? SIDE_SLOW : 0);
             return true;
+        case 'u':
         case 'Z':
-            options->sides |= SIDE_ZONES;
+            options->sides |= option == 'u' ? SIDE_FULL : SIDE_ZONES;
             return true;
         case 'W':
             options->sides |= SIDE_WATCHES;
             return true;
         case 'N':
-            options->need = true;
-            return true;
         case 'l':
-            options->list = true;
+            *(option == 'N' ? &options->need : &options->list) = true;
             return true;
         default:
             return false;
@@ -637,18 +639,22 @@ s_set (s_options_t *options, int option)
 static bool
 s_parse (s_options_t *options, int argc, char **argv)
 {
-    static const struct option s_long[] = {
-        { "first", 1, NULL, 'f' },       { "count", 1, NULL, 'n' },     { "copies", 1, NULL, 'c' },
-        { "jobs", 1, NULL, 'j' },        { "trace", 0, NULL, 't' },     { "seeds", 1, NULL, 's' },
-        { "scale", 0, NULL, 'S' },       { "seconds", 1, NULL, 'T' },   { "need", 0, NULL, 'N' },
-        { "stop", 1, NULL, 'x' },        { "scenarios", 0, NULL, 'C' }, { "mutant", 1, NULL, 'm' },
-        { "mutants", 1, NULL, 'M' },     { "list", 0, NULL, 'l' },      { "ap", 0, NULL, 'A' },
-        { "locks", 0, NULL, 'L' },       { "exec", 0, NULL, 'X' },      { "levels", 0, NULL, 'V' },
-        { "calls", 0, NULL, 'B' },       { "commits", 0, NULL, 'P' },   { "disks", 0, NULL, 'D' },
-        { "mishaps", 0, NULL, 'H' },     { "backup", 0, NULL, 'K' },    { "zones", 0, NULL, 'Z' },
-        { "partial", 0, NULL, 'I' },     { "transact", 0, NULL, 'R' },  { "watches", 0, NULL, 'W' },
-        { "collections", 0, NULL, 'O' }, { "slow", 0, NULL, 'w' },      { NULL, 0, NULL, 0 }
-    };
+    static const struct option s_long[] = { { "first", 1, NULL, 'f' },     { "count", 1, NULL, 'n' },
+                                            { "copies", 1, NULL, 'c' },    { "jobs", 1, NULL, 'j' },
+                                            { "trace", 0, NULL, 't' },     { "seeds", 1, NULL, 's' },
+                                            { "scale", 0, NULL, 'S' },     { "seconds", 1, NULL, 'T' },
+                                            { "need", 0, NULL, 'N' },      { "stop", 1, NULL, 'x' },
+                                            { "scenarios", 0, NULL, 'C' }, { "mutant", 1, NULL, 'm' },
+                                            { "mutants", 1, NULL, 'M' },   { "list", 0, NULL, 'l' },
+                                            { "ap", 0, NULL, 'A' },        { "locks", 0, NULL, 'L' },
+                                            { "exec", 0, NULL, 'X' },      { "levels", 0, NULL, 'V' },
+                                            { "calls", 0, NULL, 'B' },     { "commits", 0, NULL, 'P' },
+                                            { "disks", 0, NULL, 'D' },     { "mishaps", 0, NULL, 'H' },
+                                            { "backup", 0, NULL, 'K' },    { "zones", 0, NULL, 'Z' },
+                                            { "partial", 0, NULL, 'I' },   { "transact", 0, NULL, 'R' },
+                                            { "watches", 0, NULL, 'W' },   { "collections", 0, NULL, 'O' },
+                                            { "slow", 0, NULL, 'w' },      { "full", 0, NULL, 'u' },
+                                            { NULL, 0, NULL, 0 } };
     for (int option; (option = getopt_long (argc, argv, "", s_long, NULL)) != -1;) {
         uint64_t number = optarg ? strtoull (optarg, NULL, 10) : 0;
         if (option == 'f')

@@ -176,3 +176,16 @@ network_address (bytes_t endpoint, uint32_t *slot, uint32_t *port)
     *port = (uint32_t) strtoul (end + 1, &end, 10);
     return *end == 0 && *slot < SIM_SLOTS_MAX;
 }
+
+void
+network_send_quietly (sim_t *sim, const view_t *view, uint32_t partition, bytes_t body)
+{
+    const member_t *primary = view_member (view, view->parts[partition].primary);
+    event_t *event = event_new (actor_on_item, body);
+    event->kind = ITEM_CLIENT;
+    event->process = SIM_NOBODY;
+    event->actor = partition % primary->actors;
+    event->port = primary->client_ports[event->actor];
+    event->route = (route_t) { .client = SIM_QUIET_CLIENT, .via = SIM_NOBODY };
+    network_send (sim, SIM_NOBODY, process_of (sim, primary->id)->slot, event);
+}

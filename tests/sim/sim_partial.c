@@ -233,7 +233,6 @@ s_end_sickness (sim_t *sim)
 static void
 s_write (sim_t *sim, const view_t *view, uint32_t partition)
 {
-    const member_t *primary = view_member (view, view->parts[partition].primary);
     const value_t one = value_int (1);
     char name[24];
     unsigned number = 0;
@@ -244,13 +243,7 @@ s_write (sim_t *sim, const view_t *view, uint32_t partition)
     buf_t body = BUF_INIT;
     wire_begin (&body);
     wire_request (&body, 1, OP_INCR, bytes_str ("ticks"), &key, &one, NULL);
-    event_t *event = event_new (actor_on_item, buf_bytes (&body));
-    event->kind = ITEM_CLIENT;
-    event->process = SIM_NOBODY;
-    event->actor = partition % primary->actors;
-    event->port = primary->client_ports[event->actor];
-    event->route = (route_t) { .client = SIM_QUIET_CLIENT, .via = SIM_NOBODY };
-    network_send (sim, SIM_NOBODY, process_of (sim, primary->id)->slot, event);
+    network_send_quietly (sim, view, partition, buf_bytes (&body));
     buf_clear (&body);
 }
 

@@ -93,6 +93,7 @@ s_on_look (sim_t *sim, event_t *event)
             if (!clients_done (sim))
                 snprintf (run->missing, sizeof run->missing, "clients wait for answers");
             else if (check_settled (sim, run->missing, sizeof run->missing)
+                     && full_side_settled (sim, run->missing, sizeof run->missing)
                      && ap_side_settled (sim, run->missing, sizeof run->missing)
                      && transact_side_settled (sim, run->missing, sizeof run->missing)
                      && lock_side_settled (sim, run->missing, sizeof run->missing)
@@ -157,6 +158,7 @@ s_set_up (sim_t *sim)
     backup_side_start (sim);
     mishap_start (sim);
     ap_side_start (sim);
+    full_side_start (sim);
     lock_side_start (sim);
     if (!restores) {
         lock_side_begin (sim);
@@ -208,8 +210,14 @@ s_plan (sim_t *sim, uint32_t copies, unsigned sides)
     if (sides & SIDE_COLLECTIONS)
         plan_collections (&sim->plan, &sim->chance);
     sim->plan.backup = sides & SIDE_BACKUP;
-    if (sim->plan.backup)
+    sim->plan.full = sides & SIDE_FULL;
+    if (sim->plan.backup || sim->plan.full)
         sim->plan.memory_limit = 0;
+    //  Batches must be much smaller than the limits, but not so small that a move takes minutes.
+    if (sim->plan.full) {
+        sim->plan.move_bytes = 8000;
+        sim->plan.pace = 0;
+    }
     //  Copies without memory for it cannot become equal
     sim->plan.ap = (sides & SIDE_AP) && !sim->plan.memory_limit;
     sim->plan.exec = sides & SIDE_EXEC;

@@ -104,7 +104,8 @@ s_next_own (sim_t *sim, sim_client_t *client, pending_t *pending)
     pending->value = (int64_t) pending->id;
     pending->partition = client->own.partition;
     //  Some values are large; now and then one is larger than a message may be
-    if (pending->wire == OP_PUT && chance_of (&sim->chance, sim->plan.memory_limit ? 0.7 : 0.02))
+    if (pending->wire == OP_PUT && !sim->plan.full
+        && chance_of (&sim->chance, sim->plan.memory_limit ? 0.7 : 0.02))
         pending->padding = chance_of (&sim->chance, 0.1) ? 300000 : chance_below (&sim->chance, 60000);
     //  Not so large that moves with tiny batches take a minute
     if (sim->plan.move_bytes && pending->padding > S_BATCHES * sim->plan.move_bytes)
@@ -383,7 +384,7 @@ script_answer (sim_t *sim, sim_client_t *client, pending_t *pending, const reply
 {
     if (pending->confirm)
         sim->totals.confirmed++;
-    if (reply->status == ZGRID_NOMEM && sim->plan.memory_limit)
+    if (reply->status == ZGRID_NOMEM && (sim->plan.memory_limit || sim->plan.full))
         return; // Nothing happened
     if (pending->exec)
         exec_answer (sim, client, pending, reply);
