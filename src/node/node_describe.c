@@ -439,23 +439,33 @@ s_settings (const zgrid_node_t *self, const beacon_question_t *question, buf_t *
     wire_add_named_uint (out, "voters_max", view->voters_max);
 }
 
-//  The coordinator, if it answers; 0: none.
-static node_id_t
-s_coordinator (const beacon_question_t *question)
+static bool
+s_is_reachable (const void *view, node_id_t node)
 {
+    const member_t *member = view_member (view, node);
+    return member && member->status != MEMBER_SUSPECT;
+}
+
+//  The coordinator, if it answers and has a quorum; 0: none. Without its lease, a member cannot tell whether
+//  SUSPECT voters still vote, so then they do not count.
+static node_id_t
+s_coordinator (const zgrid_node_t *self, const beacon_question_t *question)
+{
+    if (!lease_is_current (&self->lease, question->now)
+        && !view_quorum (question->view, s_is_reachable, question->view))
+        return 0;
     node_id_t node = cluster_coordinator (question->cluster);
-    const member_t *member = view_member (question->view, node);
-    return member && member->status != MEMBER_SUSPECT ? node : 0;
+    return s_is_reachable (question->view, node) ? node : 0;
 }
 
 static void
-s_voters (const beacon_question_t *question, buf_t *out)
+s_voters (const zgrid_node_t *self, const beacon_question_t *question, buf_t *out)
 {
     const view_t *view = question->view;
     s_names (view, "voters", view->voters, view->voters_count, out);
     s_names (view, "voters_new", view->voters_new, view->voters_new_count, out);
     wire_add_text (out, "coordinator");
-    s_name (view, s_coordinator (question), out);
+    s_name (view, s_coordinator (self, question), out);
 }
 
 //  Members to which this one cannot forward requests.
@@ -543,7 +553,7 @@ s_summary (zgrid_node_t *self, const beacon_question_t *question, buf_t *out)
     const health_t seen = {
         .view = view,
         .gone = cluster_state (question->cluster) > CLUSTER_MEMBER,
-        .coordinator = s_coordinator (question),
+        .coordinator = s_coordinator (self, question),
         .leased = own && own->status == MEMBER_UP
                   && lease_valid (&self->lease, own->generation, question->now),
         .alarms = question->alarms,
@@ -616,7 +626,7 @@ node_describe_cluster (void *arg, const beacon_question_t *question, buf_t *out)
     wire_add_named_uint (out, "cfg", view->cfg);
     wire_add_named_uint (out, "era", view->era);
     s_settings (self, question, out);
-    s_voters (question, out);
+    s_voters (self, question, out);
     wire_add_named_uint (out, "lease_ms", s_lease_left (self, question->now));
     s_table (view, out);
     s_unavailable (view, out);
