@@ -238,7 +238,7 @@ s_answers (const void *arg, node_id_t node)
 view_t *
 cluster_observe (cluster_t *self, uint64_t survey)
 {
-    const view_t *agreed = cluster_view (self);
+    const view_t *agreed = self->known && self->listed ? self->known->view : NULL;
     view_t *view = agreed ? health_observe (agreed, s_answers, &(s_survey_t) { self, survey }) : NULL;
     if (!view)
         return NULL;

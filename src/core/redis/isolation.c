@@ -4,8 +4,6 @@
 
 #include "gateway_impl.h"
 
-#define S_ERROR "CLUSTERDOWN This member cannot reach a quorum; connect to another member"
-
 static bool
 s_is (const command_t *command, const char *name)
 {
@@ -71,15 +69,9 @@ isolation_check (redis_request_t *request)
 {
     //  Load balancers and connection pools use PING as their health check.
     if (s_is (request->command, "PING") && !isolation_has_ap_maps (request->gateway))
-        return request_fail (request, S_ERROR);
+        return request_fail (request, ISOLATION_ERROR);
     if (!s_needs_quorum (request))
         return true;
-    isolation_refuse (request);
+    request_fail_and_close (request, ISOLATION_ERROR);
     return false;
-}
-
-void
-isolation_refuse (redis_request_t *request)
-{
-    request_fail_and_close (request, S_ERROR);
 }

@@ -6,6 +6,8 @@
 
 #include "redis_request.h"
 
+#define ISOLATION_ERROR "CLUSTERDOWN This member cannot reach a quorum; connect to another member"
+
 //  Closes the connections that would otherwise wait for the cluster indefinitely: blocked and subscribed
 //  ones.
 void
@@ -15,10 +17,6 @@ isolation_begin (gateway_t *gateway);
 //  which case an error was sent.
 bool
 isolation_check (redis_request_t *request);
-
-//  Fails the request with CLUSTERDOWN, and closes its connection after that reply.
-void
-isolation_refuse (redis_request_t *request);
 
 //  True if the cluster has a map that an isolated member can still serve.
 bool

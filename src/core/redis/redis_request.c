@@ -465,7 +465,7 @@ request_fail_status (redis_request_t *request, const reply_t *reply)
     }
     //  The command began before the member counted as isolated. After MAYBE, the next one is refused.
     if (request->gateway->isolated && reply->status == ZGRID_TIMEOUT) {
-        isolation_refuse (request);
+        request_fail_and_close (request, ISOLATION_ERROR);
         return;
     }
     wire_reply_text (reply, text);

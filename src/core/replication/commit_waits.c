@@ -174,15 +174,7 @@ commit_waits_tick (storage_t *self, bool paused)
 }
 
 //  ------------------------------------------------------------------------------------------------
-//  No commit waits for a quarantined member, so it tests its disk and links to learn when it has recovered
-
-void
-commit_waits_note_round_trip (storage_t *self, uint64_t sent_at)
-{
-    uint64_t now = self->cluster.now;
-    if (sent_at <= now && s_is_quarantined (self))
-        wait_window_note (&self->cluster.commit_waits.round_trips, now - sent_at, now);
-}
+//  No commit waits for a quarantined member, so it tests its disk to learn when it has recovered
 
 bool
 storage_begin_disk_probe (storage_t *self, uint64_t now)

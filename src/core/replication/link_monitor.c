@@ -257,7 +257,9 @@ static void
 s_on_answer (storage_t *self, node_id_t from, uint32_t actor, uint64_t sent_at)
 {
     replication_t *cluster = &self->cluster;
-    commit_waits_note_round_trip (self, sent_at);
+    //  No commit waits for a quarantined member, so its probes show when it is fast again (commit_waits.c).
+    if (sent_at <= cluster->now && member_is_slow (view_member (cluster->view, cluster->self)))
+        wait_window_note (&cluster->commit_waits.round_trips, cluster->now - sent_at, cluster->now);
     for (uint32_t index = 0; index < cluster->outbox_count; index++) {
         outbox_t *outbox = &cluster->outboxes[index];
         if (outbox->node == from && outbox->actor == actor && outbox->link.failing_since

@@ -134,9 +134,6 @@ link_monitor_tick (storage_t *self, bool paused);
 //  paused: as for link_monitor_tick. Returns true if it is watching an entry on its way to the disk.
 bool
 commit_waits_tick (storage_t *self, bool paused);
-//  A probe of a link that was sent at that time has been answered.
-void
-commit_waits_note_round_trip (storage_t *self, uint64_t sent_at);
 
 //  primary.c --------------------------------------------------
 void
