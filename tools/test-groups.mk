@@ -5,10 +5,6 @@
 #  Unit tests that use threads or real clocks
 TIMED_UNITS = $(THREADED_UNITS) tests/unit/host/check_guests tests/unit/host/check_secret_file
 
-#  Tests that only `./runtests all` runs
-ONLY_IN_ALL = tests/system/check_progress_all.py
-
-#  The next three groups contain every other test exactly once.
 #  Slow tests that only `./runtests all` runs. Each is a variant of a test that the default run has, or tests the
 #  tests or the packaging.
 ONLY_IN_ALL = \
@@ -19,6 +15,7 @@ ONLY_IN_ALL = \
     tests/system/check_cluster_kill_two.py \
     tests/system/check_keys_on.py \
     tests/system/check_moves_odd.py \
+    tests/system/check_progress_all.py \
     tests/system/check_storage_power_later.py
 
 #  System tests that the default run has only under the sanitizers, because the plain build would add little
@@ -39,9 +36,6 @@ GROUP_PLAIN = $(filter-out $(ONLY_IN_ALL) $(ONLY_IN_ASAN),$(TESTS))
 #  Batch tests only compute, and pass however long they wait for a processor.
 GROUP_BATCH = $(filter-out $(TIMED_UNITS),$(filter tools/% tests/unit/% tests/fuzz/% tests/regress/% tests/sim/%,$(GROUP_PLAIN)))
 #  System tests start real servers and mostly wait.
-GROUP_SYSTEM = $(filter tests/system/% tests/redis/% tests/interop/% tests/conformance/% examples/%,$(filter-out $(ONLY_IN_ALL),$(TESTS)))
-#  The rest also depends on timing, but needs more to be built first: actor, embedding and release tests.
-GROUP_TIMED = $(filter-out $(GROUP_BATCH) $(GROUP_SYSTEM) $(ONLY_IN_ALL),$(TESTS))
 GROUP_SYSTEM = $(filter tests/system/% tests/redis/% tests/interop/% tests/conformance/% examples/%,$(GROUP_PLAIN))
 #  The rest also depends on timing, but needs more to be built first: actor, embedding and release tests.
 GROUP_TIMED = $(filter-out $(GROUP_BATCH) $(GROUP_SYSTEM),$(GROUP_PLAIN))

@@ -20,7 +20,7 @@ fi
 sh "$here/../node/install.sh" "$folder/node" "$here/node"
 sh "$here/../queues/install.sh" "$folder/queues" "$2"
 export GOFLAGS=-mod=readonly GOTOOLCHAIN=local
-if [ -x "$(command -v go)" ]; then
+if [ -x "$(command -v go)" ] && [ "$(go env GOVERSION | cut -d. -f2)" -ge 23 ]; then
     (cd "$here/asynq" && go build -buildvcs=false -o "$folder/asynq_recipes" .)
 fi
 [ "$2" = all ] || exit 0
