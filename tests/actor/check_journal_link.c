@@ -97,6 +97,7 @@ TEST (an_actor_that_ends_sends_what_is_left)
     config.member = true;
     config.durable = DURABLE_ALWAYS;
     lease_t lease;
+    lease_init (&lease);
     lease_set (&lease, LEASE_FOREVER, 0);
     void *journal = sock_new (ZMQ_ROUTER);
     ck_assert_int_eq (sock_bind (journal, INPROC "-2"), 0);

@@ -133,7 +133,10 @@ stage_tear_down (void)
 node_msg_t
 stage_heard (void)
 {
-    node_msg_t message = talk_heard (stage.beacon, &stage.frames);
+    node_msg_t message;
+    do
+        message = talk_heard (stage.beacon, &stage.frames);
+    while (message.kind == NODE_MSG_SIZES); // These reports can come at any time
     bytes_t route = stage.frames.frames[0];
     assert (route.size <= sizeof stage.route);
     memcpy (stage.route, route.data, route.size);

@@ -31,6 +31,7 @@ def answer(op, value):
         state = json.load(file)
     admin, plan = state.pop("admin", None), state.pop("plan", None)
     if op == "CLUSTER":
+        state.setdefault("maps", [])
         for name, steps in state.pop("steps", {}).items():
             if answer.steps != steps:
                 answer.steps, answer.asked = steps, 0

@@ -55,7 +55,8 @@ static void
 s_ask (void *arg, peer_type_t what, uint32_t partition, uint64_t epoch, node_id_t node)
 {
     copies_end_t *end = arg;
-    assert (partition == 0 && epoch <= copies_part (end->copies)->epoch);
+    //  PEER_WAITS carries a measurement in place of the epoch.
+    assert (partition == 0 && (what == PEER_WAITS || epoch <= copies_part (end->copies)->epoch));
     end->copies->asked[what]++;
     end->copies->asked_node = node;
 }

@@ -125,6 +125,7 @@ def check_failover(grid):
     """The member that dies is the primary of some waiters' keys, and has delivered a job that nobody has confirmed."""
     waiters = Waiters(grid, "n1", "failed")
     with connect(grid, "n3") as worker, connect(grid, "n4") as other:
+        other.value("PING")  # The shared port closes a connection that stays silent from the start
         worker.value("LPUSH", "jobs", "first")
         check(worker.value("BRPOP", "jobs", 0) == [b"jobs", b"first"], "the job is not delivered")
         grid.nodes["n3"].kill()

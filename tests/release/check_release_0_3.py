@@ -58,9 +58,10 @@ class Jobs(Worker):
 
     def step(self):
         queue = self.queues[self.done % self.QUEUES]
-        queue.push(self.done)
+        value = b"%d" % self.done
+        queue.push(value)
         job = queue.take(timeout=30)
-        check(job and job.value == self.done, "expected job %d, but got %r" % (self.done, job and job.value))
+        check(job and job.value == value, "expected job %d, but got %r" % (self.done, job and job.value))
         self.held.append(job)
         if len(self.held) > self.HELD:
             self.acknowledge()

@@ -107,7 +107,7 @@ def smaller_targets(directory):
     """A backup that cannot fit is refused before it is copied, and a cache keeps what fits."""
     for sets, wanted, text in (({"limits.value_max": 1000}, 5, "limits.value_max is 1000"),
                                ({"memory.entries": 2000, "memory.policy": "lru"}, 0, "were evicted")):
-        with Cluster(copies=1, partitions=8, sets=sets) as cluster:
+        with Cluster(copies=1, profile="lan", partitions=8, sets=sets) as cluster:
             cluster.up(1)
             said = tool(cluster, "restore", directory, wanted=wanted)
             check(text in said, said)
@@ -234,7 +234,7 @@ def earlier_formats():
 
 def bad_folders(folder):
     """What is no good backup is refused with its own message, and changes nothing."""
-    with Cluster(copies=1, partitions=8) as cluster:
+    with Cluster(copies=1, profile="lan", partitions=8) as cluster:
         cluster.up(1)
 
         def refuses(change, text):
@@ -307,7 +307,7 @@ def shows_progress(folder):
 
 def locks_come_last(folder):
     """No lease runs while entries are stored: here the last of them find no room."""
-    with Cluster(copies=1, partitions=8, sets={"memory.entries": STILL}) as cluster:
+    with Cluster(copies=1, profile="lan", partitions=8, sets={"memory.entries": STILL}) as cluster:
         cluster.up(1)
         refused = tool(cluster, "restore", folder, wanted=5)
         check("memory.entries" in refused and "Nothing was restored" in refused, refused)
@@ -331,7 +331,7 @@ def abort_and_wait(cluster, partitions):
 
 def interrupted(folder):
     """A restore that was killed keeps clients out until it is repeated, or given up."""
-    with Cluster(copies=1, partitions=8) as cluster:
+    with Cluster(copies=1, profile="lan", partitions=8) as cluster:
         cluster.up(1)
         with zgp.Peer(cluster.context, cluster.living[0].endpoint, 20) as peer:
             peer.ask("PUT", "own", b"1", b"1")

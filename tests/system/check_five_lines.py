@@ -170,7 +170,7 @@ def check_stranger(machines, network, members):
     answers = [line for line in said.splitlines() if line.startswith("zmtp") and "None" not in line]
     check(not any("ZG" in line for line in answers), "somebody without a key is answered: %s" % answers)
     check(said.count("NOAUTH") >= 3, "Redis clients are not told that they need a password:\n" + said)
-    names = set(re.findall(r"\bn[123]-\d+", members))
+    names = set(re.findall(r"\bn[123]-[0-9a-f]+", members))
     check(len(names) == 3, members)
     for word in (*SECRETS, *names, *(machine.address for machine in machines), "python", "tool", "admin"):
         check(word not in said, "a machine without a key learns %s:\n%s" % (word, said))

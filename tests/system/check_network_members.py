@@ -15,7 +15,7 @@ from cluster import BUILD, PATIENCE, SOURCE, check, free_ports, main, rounds, sa
 from storage import Site
 
 sys.path.insert(0, os.path.join(SOURCE, "tests", "redis"))
-from wire import Wire, plain, request  # noqa: E402
+from wire import Closed, Wire, plain, request  # noqa: E402
 
 KEYS = ["key%d" % number for number in range(24)]  # Every storage actor owns some
 OUTAGE = 7  # Seconds. TCP's own next retransmission would come more than 5 s after its end
@@ -71,7 +71,7 @@ def messages_flow(nodes):
             with redis(node) as publisher:
                 publisher.ask("PUBLISH", "channel", "text")
         return all(subscriber.reply() for subscriber in subscribers for _ in nodes)
-    except OSError:
+    except (OSError, Closed):  # A member without a quorum disconnects its clients
         return False
     finally:
         for subscriber in subscribers:

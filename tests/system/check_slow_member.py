@@ -18,7 +18,8 @@ KEYS = ["invoice:%d" % number for number in range(8)]
 @contextlib.contextmanager
 def steady_writes(site, name):
     writer = subprocess.Popen(site.command(name, "zgrid-bench", "--mix", "put=1", "--rate", "50", "--keys", "200",
-                                           "--window", "8", "--seconds", "300"), stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
+                                           "--window", "8", "--seconds", "300"),
+                              stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
     try:
         yield
     finally:
@@ -40,9 +41,11 @@ def scenario():
             site.powers[slow].fault("throttled")
             began = time.monotonic()
             wait("check names the slow member",
-                 lambda: "member %s is quarantined because it is slow; check its disk" % slow in site.tool(healthy, "check")[1], 40)
+                 lambda: "member %s is quarantined because it is slow; check its disk" % slow
+                 in site.tool(healthy, "check")[1], 40)
             took = time.monotonic() - began
-            wait("no commit waits for it", lambda: all(slow not in row["copies"] for row in site.query(healthy, "partitions")), 40)
+            wait("no commit waits for it",
+                 lambda: all(slow not in row["copies"] for row in site.query(healthy, "partitions")), 40)
         for key in KEYS:
             check(site.tool(healthy, "get", key) == (0, "open\n"), key + " is gone")
             check(site.tool(healthy, "put", key, "paid")[0] == 0, "cannot write " + key)

@@ -90,9 +90,13 @@ matches "status as JSON has no table" '.*"version":7.*' "$(tool status --json)"
 is "status as JSON has no table" "" "$(tool status --json | grep '"table"')"
 figures='   entries       bytes  name'
 unknown='         ?           ?'
-does 0 "mode      min_sync  ttl       idle      max_entries  max_bytes  policy    events    $figures
+run tool map list
+is "map list: exit status" 0 "$code"
+matches "map list warns that sizes are unknown" '.*sizes are unknown.*' "$(err)"
+is "map list: stdout" \
+    "mode      min_sync  ttl       idle      max_entries  max_bytes  policy    events    $figures
 ap        1         90s       -         -            1025       lru       put,evict  $unknown  near" \
-    map list
+    "$(out)"
 usual='"ttl":0,"idle":0,"max_entries":0,"max_bytes":0,"policy":"node","events":"none"'
 does 0 "[{\"name\":\"far\",\"mode\":\"cp\",\"min_sync\":1,$usual}]" map show far --json
 does 0 'mode         ap
@@ -156,7 +160,7 @@ does 1 no safe
 run tool owner a
 is "no table: exit status" 5 "$code"
 run tool partitions
-is "odd rows: exit status" 0 "$code"
+is "odd rows: exit status" 5 "$code"
 run tool check
 is "nothing known: exit status" 1 "$code"
 

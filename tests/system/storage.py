@@ -96,7 +96,8 @@ class Disk(Cluster):
     """A node alone with its folder. power: record what syncs cover, and let the disk fail."""
 
     def __init__(self, *, sync="always", power=False, sets=()):
-        super().__init__(copies=1, partitions=32, sets=dict(sets, **{"storage.sync": sync}))
+        #  A single node cannot lose its lease, and it restarts faster with a short one
+        super().__init__(copies=1, partitions=32, profile="lan", sets=dict(sets, **{"storage.sync": sync}))
         #  Beside the logs, whose folder is looked through
         self.disk = tempfile.mkdtemp(prefix="zgrid-storage-")
         self.data = os.path.join(self.disk, "data")

@@ -162,6 +162,8 @@ async function server(redis) {
   equal((await redis.time()).length, 2);
   equal((await redis.role())[0], 'master');
   assert.ok((await redis.memory('USAGE', '{k}n')) > 0);
+  // Earlier commands may have been slow on a busy machine.
+  await redis.slowlog('RESET');
   equal(await redis.slowlog('LEN'), 0);
 }
 

@@ -435,6 +435,7 @@ TEST (a_control_plane_without_memory_is_none)
     config.self = s_grid.nodes[0].member;
     cluster_port_t port = { .send = s_ignore_send, .event = s_ignore_event };
     lease_t lease;
+    lease_init (&lease);
     cluster_t *cluster = NULL;
     uint64_t countdown = 0;
     while (!cluster) {

@@ -457,6 +457,7 @@ TEST (a_storage_serves_both_kinds)
                                 .batch_max = 100 };
     storage_port_t port = { .send = s_nobody_send, .ask = s_nobody_ask };
     lease_t lease;
+    lease_init (&lease);
     lease_set (&lease, 0, 0); // None: a cp map is not served here
     storage_t *storage = storage_new (&config, NULL);
     assert (storage);
@@ -497,6 +498,7 @@ TEST (whole_maps_of_a_member_that_is_alone)
                                 .batch_max = 100 };
     storage_port_t port = { .send = s_nobody_send, .ask = s_nobody_ask };
     lease_t lease;
+    lease_init (&lease);
     lease_set (&lease, UINT64_MAX, 0);
     storage_t *storage = storage_new (&config, NULL);
     storage_join (storage, 1, &lease, &port);

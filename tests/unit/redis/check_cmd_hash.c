@@ -59,7 +59,7 @@ TEST_LOOP (a_command_waits_for_a_primary_that_is_still_at_level_2, 0, CASES)
 static void
 s_convert (void)
 {
-    redis_rig_t other;
+    redis_rig_t other = { .threads = false };
     redis_rig_open (&other, NULL);
     storage_t *own = other.storage;
     other.storage = s_rig.storage;
