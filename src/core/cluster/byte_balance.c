@@ -13,7 +13,7 @@
 #define S_EXCESS_BYTES (16.0 * 1024 * 1024) // A smaller excess is not worth a migration
 
 #define S_NEGLIGIBLE 20 // Moving all partitions of a negligible size would relieve a member by less than 1/20
-#define S_TARGETS 4     // Only so many of the emptiest members are tried, for each reason
+#define S_TARGETS 4     // Only this many of the emptiest members are tried, for each reason
 
 //  The reasons for a move, the most urgent first
 typedef enum { S_FOR_MEMORY, S_FOR_BYTES, S_FOR_COUNT, S_REASONS } s_reason_t;
