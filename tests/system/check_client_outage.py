@@ -73,9 +73,10 @@ def is_isolated(node):
 
 
 def acknowledge_without_quorum(workers, healthy, paused):
-    """The outage lasts longer than the clients' timeouts, and longer than the lease of the test's own job."""
+    """The outage lasts longer than the clients' timeouts, and longer than the lease of the test's own job. That lease must
+    outlast the members' leases, because only then does the primary know that there is an outage."""
     write(healthy, "UPDATE", "default", "own", ["RPUSH", "job"])
-    receipt = write(healthy, "TAKE", "default", "own", None, {"px": 3000 * PATIENCE})[0]
+    receipt = write(healthy, "TAKE", "default", "own", None, {"px": int(1800 * healthy.cluster.lease)})[0]
     paused.pause()
     for worker in workers.values():
         print("acknowledge", file=worker.stdin, flush=True)
