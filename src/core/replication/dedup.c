@@ -7,7 +7,6 @@
 #include "base/mem.h"
 #include "base/hash.h"
 
-#define S_INLINE 24 // Results up to this size are stored inline: all except values
 #define S_ROOM 4
 
 typedef struct {
@@ -15,7 +14,7 @@ typedef struct {
     uint64_t seq;
     uint32_t size; // Of the result; 0: not stored
     union {
-        uint8_t bytes[S_INLINE];
+        uint8_t bytes[SESSION_RESULT_INLINE];
         uint8_t *block;
     } result;
 } s_done_t;
@@ -50,14 +49,15 @@ s_hash (const uint8_t *id)
 static bytes_t
 s_result (const s_done_t *done)
 {
-    return bytes_of (done->size > S_INLINE ? done->result.block : done->result.bytes, done->size);
+    return bytes_of (done->size > SESSION_RESULT_INLINE ? done->result.block : done->result.bytes,
+                     done->size);
 }
 
 static void
 s_free_result (dedup_t *self, session_t *session, s_done_t *done)
 {
     session->results -= done->size;
-    if (done->size > S_INLINE) {
+    if (done->size > SESSION_RESULT_INLINE) {
         self->bytes -= done->size;
         session->blocks -= done->size;
         mem_free (done->result.block);
@@ -72,7 +72,7 @@ s_free_some (lazy_t *item, uint32_t *steps)
     session_t *session = (session_t *) item;
     for (; session->count && *steps; session->count--, lazy_spend (steps, 1)) {
         s_done_t *done = &session->done[session->first + session->count - 1];
-        if (done->size > S_INLINE)
+        if (done->size > SESSION_RESULT_INLINE)
             mem_free (done->result.block);
     }
     if (session->count)
@@ -254,7 +254,15 @@ s_acknowledge (dedup_t *self, session_t *session, uint64_t ack)
 static bool
 s_is_within_limits (size_t others, size_t size)
 {
-    return size <= S_INLINE || (size <= SESSION_RESULT_MAX && others + size <= SESSION_RESULTS_MAX);
+    return size <= SESSION_RESULT_INLINE
+           || (size <= SESSION_RESULT_MAX && others + size <= SESSION_RESULTS_MAX);
+}
+
+bool
+dedup_has_room (const dedup_t *self, const request_key_t *request, size_t size)
+{
+    const session_t *session = s_find (self, request->session);
+    return s_is_within_limits (session ? session->results : 0, size);
 }
 
 static void
@@ -265,7 +273,7 @@ s_keep_result (dedup_t *self, session_t *session, s_done_t *done, bytes_t result
         && !(whole && session->results + result.size <= SESSION_WHOLE_MAX))
         return;
     uint8_t *to = done->result.bytes;
-    if (result.size > S_INLINE) {
+    if (result.size > SESSION_RESULT_INLINE) {
         to = mem_alloc (result.size);
         if (!to)
             return;

@@ -14,6 +14,7 @@
 #endif
 #define SESSION_WINDOW 65536           // Unacknowledged requests per session and partition
 #define DEDUP_MAX 65536                // Sessions of one partition
+#define SESSION_RESULT_INLINE 24       // Results up to this size are always stored
 #define SESSION_RESULT_MAX 65536       // Larger results are not stored
 #define SESSION_RESULTS_MAX (1u << 20) // Of all results of one session
 #define SESSION_WHOLE_MAX (128u << 20) // The same for results that are kept whatever their size
@@ -59,6 +60,10 @@ dedup_find (const dedup_t *self, const request_key_t *request, request_done_t *d
 //  Reserves memory, so that dedup_record of this request can fail for its result only. False: out of memory.
 bool
 dedup_reserve (dedup_t *self, const request_key_t *request);
+
+//  True if the limits allow dedup_record to store a result of this size.
+bool
+dedup_has_room (const dedup_t *self, const request_key_t *request, size_t size);
 
 //  Records that a request was executed as log entry seq, and drops requests below its ack. The result is not
 //  stored if it is too large or memory is short. No effect if the request is known or its session expired.

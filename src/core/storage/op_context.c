@@ -102,6 +102,29 @@ s_accept_session (op_context_t *call)
     return true;
 }
 
+//  These refusals depend on the stored data, so a later duplicate of the request might succeed. Clients do
+//  not retry them, unlike BUSY or UNAVAILABLE.
+static bool
+s_is_final_refusal (unsigned status)
+{
+    return status == ZGRID_NOMEM || status == ZGRID_TOOBIG;
+}
+
+//  A final refusal is recorded without its message. Returns false if the result is something else.
+static bool
+s_replay_refusal (op_context_t *call, bytes_t result)
+{
+    mp_reader_t reader = mp_of (result);
+    reply_t reply;
+    if (result.size > SESSION_RESULT_INLINE || wire_next_reply (&reader, &reply) != WIRE_RECORD
+        || !s_is_final_refusal (reply.status))
+        return false;
+    wire_reply_error (call->out, call->request->id, reply.status,
+                      reply.status == ZGRID_NOMEM ? "memory was full when the request was first sent"
+                                                  : "the request exceeded a limit when it was first sent");
+    return true;
+}
+
 //  Repeats the recorded result; like the first reply, it is sent after the commit.
 static void
 s_replay (op_context_t *call, const request_done_t *done)
@@ -110,7 +133,8 @@ s_replay (op_context_t *call, const request_done_t *done)
     call->saw = done->seq;
     call->settled = true;
     if (done->result.size) {
-        buf_add (call->out, done->result.data, done->result.size);
+        if (!s_replay_refusal (call, done->result))
+            buf_add (call->out, done->result.data, done->result.size);
         return;
     }
     if (call->request->op == OP_LOCK || call->request->op == OP_TRYLOCK) {
@@ -509,7 +533,19 @@ s_is_decided (unsigned status)
 {
     return status == ZGRID_OK || status == ZGRID_NOTFOUND || status == ZGRID_EXISTS
            || status == ZGRID_MISMATCH || status == ZGRID_WRONGTYPE || status == ZGRID_OVERFLOW
-           || status == ZGRID_LOCKED || status == ZGRID_NOSUCHLOCK || status == ZGRID_FENCED;
+           || status == ZGRID_LOCKED || status == ZGRID_NOSUCHLOCK || status == ZGRID_FENCED
+           || s_is_final_refusal (status);
+}
+
+//  A result that is missing from the session is replayed as OK. So a failure whose result might not be kept
+//  is recorded as its status alone, which takes at most 23 bytes and is kept even when memory is full.
+static bytes_t
+s_status_only (const op_context_t *call, uint8_t room[SESSION_RESULT_INLINE])
+{
+    buf_t result = { .data = room, .room = SESSION_RESULT_INLINE };
+    wire_reply (&result, call->request->id, call->status, value_nil (), 0,
+                &(meta_t) { .given = META_dropped });
+    return buf_bytes (&result);
 }
 
 //  Replication 5, rule 3: failed conditions are recorded as well, or a late duplicate might succeed.
@@ -517,6 +553,9 @@ static void
 s_record (op_context_t *call)
 {
     partition_t *part = call->partition;
+    //  Evictions in search of room have advanced the sequence, but with log entries of their own.
+    if (s_is_final_refusal (call->status) && !call->open)
+        call->before = part->sequence;
     bool changed = part->sequence != call->before;
     if (!changed && LEFT_OUT (record_failures))
         return;
@@ -538,6 +577,12 @@ s_record (op_context_t *call)
         call->result_room = result.size;
     if (!fits || (call->open && result.size > call->result_room))
         result = bytes_of (NULL, 0);
+    uint8_t room[SESSION_RESULT_INLINE];
+    if (call->status != ZGRID_OK
+        && (s_is_final_refusal (call->status) || !result.size
+            || !dedup_has_room (&part->sessions, &call->request_key, result.size))
+        && (!call->open || oplog_extend (&part->log, LOG_ENTRY_SESSION_HEAD + sizeof room)))
+        result = s_status_only (call, room);
     if (call->open) {
         log_entry_session (log, call->entry_at, &call->request_key, result);
         if (whole)

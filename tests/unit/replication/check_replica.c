@@ -265,6 +265,82 @@ TEST (a_request_of_a_session_runs_once_whoever_is_asked)
 }
 
 //  Its port had another cluster's member once, whose client comes back to it.
+//  Sends the request to member 0 and, after `remedy` and a failover, once more to member 1.
+static void
+s_expect_final_failure (copies_t *copies, const copies_ask_t *ask, const copies_ask_t *remedy,
+                        unsigned status)
+{
+    copies_ask (copies, 0, ask);
+    copies_run (copies, 100);
+    ck_assert_uint_eq (s_status (copies, ask->id), status);
+    copies_ask (copies, 0, remedy);
+    copies_run (copies, 100);
+    ck_assert_uint_eq (s_status (copies, remedy->id), ZGRID_OK);
+    s_check_equal (copies, 0, 1);
+    s_fail_over (copies);
+    copies_run (copies, 100);
+    copies->reply_count = 0;
+    copies_ask (copies, 1, ask);
+    copies_run (copies, 100);
+    ck_assert_uint_eq (s_status (copies, ask->id), status);
+    copies_close (copies);
+}
+
+static const char *
+s_long_value (size_t size)
+{
+    static char value[300001];
+    memset (value, 'v', size);
+    value[size] = 0;
+    return value;
+}
+
+//  With a policy, the write evicts other entries before it is refused.
+TEST_LOOP (a_write_that_found_no_memory_never_runs_later, MAP_POLICY_NONE, MAP_POLICY_LRU + 1)
+{
+    copies_t copies;
+    storage_config_t config = s_config ();
+    config.memory_limit = 500000;
+    config.policy = (map_policy_t) _i;
+    copies_open (&copies, 3, 3, &config);
+    map_settings_t kept = { .name = "kept", .min_sync = 1, .policy = MAP_POLICY_NONE };
+    ck_assert (view_set_map (copies.view, &kept));
+    copies_publish (&copies, -1);
+    copies_ask_t put = { .op = OP_PUT, .id = 1, .map = "kept", .key = "a", .value = s_long_value (300000) };
+    copies_ask (&copies, 0, &put);
+    s_put (&copies, 0, 2, "cached", "x");
+    copies_run (&copies, 100);
+    put = (copies_ask_t) {
+        .op = OP_PUT, .id = 3, .map = "kept", .key = "b", .value = put.value, .session = 1
+    };
+    s_expect_final_failure (
+        &copies, &put, &(copies_ask_t) { .op = OP_DEL, .id = 4, .map = "kept", .key = "a" }, ZGRID_NOMEM);
+}
+
+TEST (a_write_that_exceeded_a_limit_never_runs_later)
+{
+    copies_t copies;
+    storage_config_t config = s_config ();
+    config.value_max = 1000;
+    copies_open (&copies, 3, 3, &config);
+    s_put (&copies, 0, 1, "a", s_long_value (1000));
+    s_expect_final_failure (
+        &copies, &(copies_ask_t) { .op = OP_APPEND, .id = 2, .key = "a", .value = "x", .session = 1 },
+        &(copies_ask_t) { .op = OP_DEL, .id = 3, .key = "a" }, ZGRID_TOOBIG);
+}
+
+//  Its reply holds the current value, which is too large to be recorded.
+TEST (a_failed_cas_on_a_large_value_is_not_repeated_as_a_success)
+{
+    copies_t copies;
+    storage_config_t config = s_config ();
+    copies_open (&copies, 3, 3, &config);
+    s_put (&copies, 0, 1, "a", s_long_value (100000));
+    copies_ask_t cas = { .op = OP_CAS, .id = 2, .key = "a", .ifeq = "x", .value = "y", .session = 1 };
+    s_expect_final_failure (&copies, &cas, &(copies_ask_t) { .op = OP_DEL, .id = 3, .key = "a" },
+                            ZGRID_MISMATCH);
+}
+
 TEST (nothing_is_executed_under_the_session_of_another_cluster)
 {
     copies_t copies;
