@@ -206,17 +206,20 @@ command_members (tool_t *self)
     return EXIT_DONE;
 }
 
+//  The list is sorted, and can have thousands of partitions.
 static bool
 s_is_unavailable (json_t *tree, json_t *row)
 {
-    size_t index;
-    json_t *partition;
-    json_array_foreach (json_object_get (tree, "unavailable"), index, partition)
-    {
-        if (json_equal (partition, json_array_get (row, 0)))
-            return true;
+    json_t *list = json_object_get (tree, "unavailable"), *partition = json_array_get (row, 0);
+    size_t low = 0, high = json_array_size (list);
+    while (low < high) {
+        size_t middle = low + (high - low) / 2;
+        if (json_integer_value (json_array_get (list, middle)) < json_integer_value (partition))
+            low = middle + 1;
+        else
+            high = middle;
     }
-    return false;
+    return json_equal (json_array_get (list, low), partition);
 }
 
 static size_t
