@@ -5,4 +5,4 @@ SPDX-License-Identifier: MPL-2.0
 """
 from progress import progress_main
 
-progress_main(["full", "cut-off", "silent-client+kill", "restarting+kill", "loading"])
+progress_main(["full+kill", "slow", "cut-off", "silent-client+kill", "restarting+kill", "loading"])
