@@ -423,3 +423,14 @@ redis_rig_play (redis_rig_t *self, const redis_line_t *lines, size_t count)
     for (size_t at = 0; at < count; at++)
         redis_rig_words (self, lines[at].words, lines[at].reply);
 }
+
+void
+redis_rig_set_users (redis_rig_t *self, users_t **users_p, const char *text)
+{
+    users_t *before = *users_p;
+    *users_p = users_read ("users", bytes_str (text), NULL);
+    ck_assert_ptr_nonnull (*users_p);
+    gateway_set_users (self->gateway, *users_p);
+    redis_rig_turn (self);
+    users_destroy (&before);
+}

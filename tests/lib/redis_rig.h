@@ -32,7 +32,7 @@ typedef struct {
     unsigned visits, wakes;  // Visits that it has made; times that it was woken
     bool parks;              // Requests may wait at the storage, as WAIT does
     buf_t released;          // Their replies, which the gateway has not received yet
-    uint64_t in_transit;     // So many of the last bytes written to each client have not arrived
+    uint64_t in_transit;     // This many of the last bytes written to each client have not arrived
     unsigned resets;         // Connections that were reset
     gateway_config_t config;
     bytes_t rows; // Of every table of STATS, encoded
@@ -54,6 +54,10 @@ redis_rig_close (redis_rig_t *self);
 //  Gives the gateway a view with the members 1, 2 and so on.
 void
 redis_rig_set_view (redis_rig_t *self, uint64_t version, uint8_t level, uint32_t members);
+
+//  Gives the gateway the users in this text, which replace *users_p. The caller destroys the last ones.
+void
+redis_rig_set_users (redis_rig_t *self, users_t **users_p, const char *text);
 
 //  Bytes of a client; then turns until nothing happens any more.
 void

@@ -106,9 +106,9 @@ acl_check (const gateway_t *gateway, const user_t *user, const command_t *comman
         if (rights & right && !users_may_some (user, right))
             return ACL_COMMAND;
     if (rights & S_OVER_MAP) {
-        bool named = strcmp (command->group, "olric") == 0; // The map is an argument
-        *which = command->first ? (uint32_t) command->first : count - 1;
-        return users_may (user, rights, named ? args[1] : map)
+        uint32_t named = command_map_position (command);
+        *which = command->first ? (uint32_t) command->first : named ? named : count - 1;
+        return users_may (user, rights, named ? args[named] : map)
                        && (strcmp (command->name, "FLUSHALL") != 0 || s_may_flush (gateway, user))
                    ? ACL_ALLOWED
                    : ACL_KEY;

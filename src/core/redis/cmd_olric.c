@@ -332,6 +332,10 @@ s_locked (redis_request_t *request, const reply_t *reply, uint64_t mark)
 {
     char text[24];
     (void) mark;
+    if (reply->status == ZGRID_DENIED) {
+        request_refuse (request, ACL_KEY);
+        return;
+    }
     if (reply->status != ZGRID_OK) {
         s_fail (request, reply);
         return;

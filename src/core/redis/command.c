@@ -197,3 +197,11 @@ command_key_flags (const command_t *command, int which)
         return NULL;
     return command->flags & COMMAND_READONLY ? "RO access" : "RW access update";
 }
+
+uint32_t
+command_map_position (const command_t *command)
+{
+    if (strncmp (command->name, "DM.", 3) != 0)
+        return 0;
+    return strcmp (command->name, "DM.SCAN") == 0 ? 2 : 1;
+}

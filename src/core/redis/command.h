@@ -103,4 +103,8 @@ command_keys (const command_t *command, const bytes_t *args, uint32_t count, com
 const char *
 command_key_flags (const command_t *command, int which);
 
+//  Returns the index of the argument that names the map, or 0 if the command uses the selected database.
+uint32_t
+command_map_position (const command_t *command);
+
 #endif

@@ -42,10 +42,9 @@ isolation_has_ap_maps (const gateway_t *gateway)
 static bool
 s_uses_cp_map (const redis_request_t *request)
 {
-    const command_t *command = request->command;
     const view_t *view = request->gateway->view;
-    bytes_t map = strcmp (command->group, "olric") != 0 ? request_map (request)
-                                                        : request->args[s_is (command, "DM.SCAN") ? 2 : 1];
+    uint32_t named = command_map_position (request->command);
+    bytes_t map = named ? request->args[named] : request_map (request);
     return !view || view_map (view, map)->mode == MAP_CP;
 }
 

@@ -47,6 +47,7 @@ typedef struct {
     uint16_t generation;   // Distinguishes successive records in this slot
     bool writes;
     bool detached; // A LOCK whose wait has been ended
+    bool denied;   // That was because its user has lost the permission
 } s_slot_t;
 
 struct upstream {
@@ -66,7 +67,7 @@ struct upstream {
     uint64_t bytes;
     uint64_t last_check;
     bool has_waits;    // A LOCK may be waiting
-    bool disconnected; // Its client may have disconnected since the last check
+    bool must_recheck; // Its client may have disconnected or lost the permission since the last check
 };
 
 #define S_SLOT_BITS 21
@@ -456,6 +457,8 @@ upstream_receive (upstream_t *self, bytes_t body, upstream_reply_fn *fn, uint64_
             }
             if (s_is_upgrade_pending (&reply))
                 reply.status = ZGRID_TRYAGAIN;
+            if (it->denied && reply.status == ZGRID_LOCKED)
+                reply.status = ZGRID_DENIED;
             if ((reply.status == ZGRID_BUSY || reply.status == ZGRID_TRYAGAIN) && now < it->until)
                 s_wait (self, slot, &reply, now);
             else {
@@ -489,7 +492,8 @@ s_is_queued (const s_slot_t *it)
     return body != NULL;
 }
 
-//  Tells the router that the client of a waiting LOCK has disconnected. The LOCK is then answered.
+//  Ends the wait of a LOCK whose client has disconnected, or whose user has lost the permission. The router
+//  then answers the LOCK, with its token if it has been granted already.
 static void
 s_detach (upstream_t *self, s_slot_t *it)
 {
@@ -497,9 +501,13 @@ s_detach (upstream_t *self, s_slot_t *it)
     const redis_connection_t *connection = it->request->connection;
     mp_reader_t reader = mp_of (s_record_of (it));
     request_t lock;
-    //  s_is_queued walks the whole queue, so it must not be called for each of many WAIT records.
-    if (it->detached || (connection && !connection->finished)
-        || wire_next_request (&reader, &lock) != WIRE_RECORD || lock.op != OP_LOCK || s_is_queued (it))
+    if (it->detached || wire_next_request (&reader, &lock) != WIRE_RECORD || lock.op != OP_LOCK)
+        return;
+    bool is_connected = connection && !connection->finished;
+    it->denied = is_connected && connection->gateway->users
+                 && !(connection->user && users_may (connection->user, RIGHT_LOCK, lock.map));
+    //  s_is_queued walks the whole queue, so it must not be called for each of many waiting records.
+    if ((is_connected && !it->denied) || s_is_queued (it))
         return;
     buf_t record = BUF_INIT;
     wire_request (&record, lock.id, OP_LOCK, lock.map, &lock.key, NULL, &detach);
@@ -510,15 +518,21 @@ s_detach (upstream_t *self, s_slot_t *it)
 void
 upstream_note_disconnect (upstream_t *self, const redis_connection_t *connection)
 {
-    self->disconnected = self->disconnected || (self->has_waits && connection->writes);
+    self->must_recheck = self->must_recheck || (self->has_waits && connection->writes);
 }
 
-//  Fails sent records that got no reply in time, and ends the lock waits of clients that have disconnected.
+void
+upstream_note_new_users (upstream_t *self)
+{
+    self->must_recheck = self->has_waits;
+}
+
+//  Fails sent records that got no reply in time, and ends the lock waits that must not continue.
 static void
 s_find_lost (upstream_t *self, upstream_reply_fn *fn, uint64_t now)
 {
     self->last_check = now;
-    self->disconnected = self->has_waits = false;
+    self->must_recheck = self->has_waits = false;
     for (uint32_t slot = 1; slot < self->used && self->count; slot++) {
         s_slot_t *it = &self->slots[slot];
         bool waits = it->request && it->body->waits;
@@ -556,7 +570,7 @@ upstream_turn (upstream_t *self, upstream_reply_fn *fn, uint64_t now)
     }
     if (self->count == 0)
         return next;
-    if (self->disconnected || now - self->last_check >= S_LOOK_MS)
+    if (self->must_recheck || now - self->last_check >= S_LOOK_MS)
         s_find_lost (self, fn, now);
     return next < S_LOOK_MS ? next : S_LOOK_MS;
 }

@@ -56,6 +56,10 @@ upstream_turn (upstream_t *self, upstream_reply_fn *reply, uint64_t now);
 void
 upstream_note_disconnect (upstream_t *self, const redis_connection_t *connection);
 
+//  The users have been reloaded. The next turn ends the lock waits that are no longer permitted.
+void
+upstream_note_new_users (upstream_t *self);
+
 //  Fails all records as lost. Destroy it afterwards.
 void
 upstream_end (upstream_t *self, upstream_reply_fn *reply);

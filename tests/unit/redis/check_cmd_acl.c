@@ -2,6 +2,7 @@
 //  who is who. The texts are those of redis-server 7.0.
 //  SPDX-License-Identifier: MPL-2.0
 #include <stdio.h>
+#include <stdlib.h>
 
 #include "lib/redis_rig.h"
 #include "lib/test.h"
@@ -25,12 +26,7 @@ static users_t *s_users;
 static void
 s_set (const char *text)
 {
-    users_t *before = s_users;
-    s_users = users_read ("users", bytes_str (text), NULL);
-    ck_assert_ptr_nonnull (s_users);
-    gateway_set_users (s_rig.gateway, s_users);
-    redis_rig_turn (&s_rig);
-    users_destroy (&before);
+    redis_rig_set_users (&s_rig, &s_users, text);
 }
 
 static void
@@ -402,4 +398,48 @@ TEST (connections_belong_to_users)
     ck_assert_ptr_nonnull (s_rig.talks[1]);
     redis_rig_words (&s_rig, "CLIENT KILL USER app", ":1");
     ck_assert_ptr_null (s_rig.talks[1]);
+}
+
+TEST (every_olric_command_is_checked_against_the_map_that_it_names)
+{
+    for (uint32_t at = 0; at < commands_count; at++) {
+        const command_t *command = &commands[at];
+        if (strncmp (command->name, "DM.", 3) != 0)
+            continue;
+        char words[100];
+        int size = snprintf (words, sizeof words, "ACL DRYRUN app %s %s", command->name,
+                             strcmp (command->name, "DM.SCAN") == 0 ? "0 orders 0" : "orders");
+        for (int count = 2; command->first && count < abs (command->arity); count++)
+            size += snprintf (words + size, sizeof words - (size_t) size, " 0");
+        s_set ("default nopass admin\napp nopass read,write,lock:orders");
+        redis_rig_words (&s_rig, words, "+OK");
+        s_set ("default nopass admin\napp nopass read,write,lock:0");
+        redis_rig_words (&s_rig, words,
+                         command->first ? "$50\r\nThis user has no permissions to access the '0' key"
+                                        : "$55\r\nThis user has no permissions to access the 'orders' key");
+    }
+    s_set ("default nopass read:orders");
+    redis_rig_words (&s_rig, "DM.SCAN 0 orders 0", "*2\r\n$1\r\n0\r\n*0");
+    redis_rig_words (&s_rig, "DM.SCAN 0 users 0", NO_KEY);
+}
+
+static const struct {
+    const char *before, *waits, *wakes;
+} s_waits[] = { { "", "BLPOP k 0\r\n", "RPUSH k secret\r\n" },
+                { "", "BLMOVE k {k}to LEFT LEFT 0\r\n", "RPUSH k secret\r\n" },
+                { "", "BRPOPLPUSH k elsewhere 0\r\n", "RPUSH k secret\r\n" },
+                { "", "BZPOPMIN k 0\r\n", "ZADD k 1 secret\r\n" },
+                { "", "XREAD BLOCK 0 STREAMS k $\r\n", "XADD k * field secret\r\n" },
+                { "CLIENT PAUSE 9000 WRITE\r\n", "GETDEL k\r\n", "CLIENT UNPAUSE\r\n" } };
+
+TEST_LOOP (a_waiting_command_loses_a_permission_that_a_reload_removes, 0, sizeof s_waits / sizeof *s_waits)
+{
+    s_rig.parks = true;
+    s_set ("default nopass admin\napp nopass read,write:*");
+    redis_rig_words (&s_rig, "AUTH app x", "+OK");
+    redis_rig_send (&s_rig, 1, bytes_str (s_waits[_i].before));
+    redis_rig_says (&s_rig, s_waits[_i].waits, "");
+    s_set ("default nopass admin\napp nopass read,write:other");
+    redis_rig_send (&s_rig, 1, bytes_str (s_waits[_i].wakes));
+    redis_rig_says (&s_rig, "", NO_KEY "\r\n");
 }

@@ -66,12 +66,7 @@ s_line (const command_t *command, char line[S_LINE_MAX])
 static void
 s_set_users (const char *text)
 {
-    users_t *before = s_users;
-    s_users = users_read ("users", bytes_str (text), NULL);
-    ck_assert_ptr_nonnull (s_users);
-    gateway_set_users (s_rig.gateway, s_users);
-    redis_rig_turn (&s_rig);
-    users_destroy (&before);
+    redis_rig_set_users (&s_rig, &s_users, text);
 }
 
 TEST_CASE ("refusals", .setup = s_set_up, .teardown = s_tear_down, .timeout = TEST_TIMEOUT);
