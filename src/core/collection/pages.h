@@ -40,6 +40,7 @@ enum {
 #define HEAD_SORTED 1u       // Set once a hash or set has given up the order of insertion
 #define HEAD_QUEUE 2u        // The list is a native queue (storage/queue_mark.h)
 #define HEAD_EXPLICIT_TTL 4u // The list's TTL, if it has one, is not its map's default
+#define HEAD_DEFAULT_TTL 8u  // The list was created with its map's default TTL
 
 #define PAGES_ID_SIZE 11
 #define PAGES_NUMBER_SIZE 6

@@ -10,6 +10,8 @@
 #define S_MARGIN_MS 2000
 #define S_AHEAD_MS 5000
 
+#define S_TTL_DRIFT_MS 60000 // How much a TTL may have grown through replication, restarts and clock changes
+
 //  ------------------------------------------------------------------------------------------------
 //  The warning for clusters that cannot store the mark yet
 
@@ -126,10 +128,19 @@ s_sample_job_size (pages_t *pages, uint32_t before)
         pages_set (pages, HEAD_JOB_SIZE, &size, sizeof size);
 }
 
+//  Older format levels and scripts set neither flag. Such a TTL counts as explicit if the map's default is
+//  too short to explain it.
 static bool
-s_has_explicit_ttl (const entry_t *entry)
+s_has_explicit_ttl (const op_context_t *call)
 {
-    return entry && entry_is_collection (entry) && head_list_flags (entry_value (entry)) & HEAD_EXPLICIT_TTL;
+    const entry_t *entry = call->place.entry;
+    if (!entry || !entry_is_collection (entry))
+        return false;
+    unsigned flags = head_list_flags (entry_value (entry));
+    if (flags & (HEAD_EXPLICIT_TTL | HEAD_DEFAULT_TTL))
+        return flags & HEAD_EXPLICIT_TTL;
+    uint64_t by_default = call_usual_deadline (call);
+    return !by_default || entry_deadline (entry) > by_default + S_TTL_DRIFT_MS;
 }
 
 uint64_t
@@ -137,14 +148,19 @@ queue_mark_apply (op_context_t *call, const collection_op_t *op, bool marks)
 {
     const entry_t *entry = call->place.entry;
     pages_t *pages = op->pages;
+    uint64_t deadline = call_kept_deadline (call);
     if (!op->changed || op->emptied || pages_type (pages) != COLLECTION_LIST
-        || call->storage->sandbox.read_node || storage_level (call->storage) < QUEUE_MARK_LEVEL
-        || !(marks || pages_head (pages)[HEAD_FLAGS] & HEAD_QUEUE || (!entry && s_has_placeholder (call))))
-        return call_kept_deadline (call);
+        || call->storage->sandbox.read_node || storage_level (call->storage) < QUEUE_MARK_LEVEL)
+        return deadline;
+    if (!(marks || pages_head (pages)[HEAD_FLAGS] & HEAD_QUEUE || (!entry && s_has_placeholder (call)))) {
+        if (!entry && deadline)
+            s_add_flag (pages, HEAD_DEFAULT_TTL);
+        return deadline;
+    }
     bool was_queue = entry_is_queue (entry);
     s_add_flag (pages, HEAD_QUEUE);
     s_sample_job_size (pages, was_queue ? collection_count (entry_value (entry)) : 0);
-    return was_queue || s_has_explicit_ttl (entry) ? entry_deadline (entry) : 0;
+    return was_queue || s_has_explicit_ttl (call) ? deadline : 0;
 }
 
 bool

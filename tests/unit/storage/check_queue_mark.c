@@ -236,3 +236,31 @@ TEST (below_level_4_an_alarm_replaces_the_mark)
     s_push ("q", "b");
     ck_assert_int_eq (s_ttl ("q"), -1);
 }
+
+TEST (a_ttl_from_below_level_4_is_kept_unless_it_could_be_the_default)
+{
+    s_configure ((map_settings_t) { .ttl = S_TTL }, 3);
+    RIG_EXPECT (&s_rig, "2", "RPUSH default a b");
+    RIG_EXPECT (&s_rig, "2", "RPUSH longer a b");
+    RIG_EXPECT (&s_rig, "2", "RPUSH shorter a b");
+    rig_do (&s_rig, OP_PEXPIRE, "longer", "600000", "");
+    rig_do (&s_rig, OP_PEXPIRE, "shorter", "700", "");
+    s_configure ((map_settings_t) { .ttl = S_TTL }, 4);
+    s_take ("default", "");
+    s_take ("longer", "");
+    s_push ("longer", "c");
+    ck_assert_int_eq (s_ttl ("default"), -1);
+    ck_assert_int_eq (s_ttl ("longer"), 600000);
+    s_configure ((map_settings_t) { .ttl = 0 }, 4);
+    s_push ("shorter", "c");
+    ck_assert_int_eq (s_ttl ("shorter"), 700);
+}
+
+TEST (a_default_ttl_is_dropped_even_if_the_map_no_longer_has_it)
+{
+    s_configure ((map_settings_t) { .ttl = S_TTL }, 4);
+    RIG_EXPECT (&s_rig, "2", "RPUSH q a b");
+    s_configure ((map_settings_t) { .ttl = 0 }, 4);
+    s_take ("q", "");
+    ck_assert_int_eq (s_ttl ("q"), -1);
+}
