@@ -171,10 +171,26 @@ s_report (const tool_t *self, int status)
     return self->json ? tool_print_json (json_pack ("{s:s}", "status", "OK")) : EXIT_DONE;
 }
 
+//  Acknowledges the job, or extends its lease if lease_ms is not 0. The library's functions keep trying for
+//  30 s during an outage, so they cannot be used if the user has chosen a timeout.
+static int
+s_send_receipt (const tool_t *self, uint32_t lease_ms)
+{
+    const char *receipt = self->operands[2];
+    zgrid_bytes_t key = s_key (self), value = zgrid_str (receipt);
+    if (!self->timeout_ms)
+        return lease_ms ? zgrid_extend (self->client, self->map, key, receipt, lease_ms)
+                        : zgrid_ack (self->client, self->map, key, receipt);
+    zgrid_options_t options = ZGRID_OPTIONS_INIT;
+    zgrid_entry_t reply;
+    options.ttl_ms = lease_ms;
+    return zgrid_client_call (self->client, "ACK", self->map, &key, &value, &options, &reply);
+}
+
 static int
 s_ack (const tool_t *self)
 {
-    return s_report (self, zgrid_ack (self->client, self->map, s_key (self), self->operands[2]));
+    return s_report (self, s_send_receipt (self, 0));
 }
 
 static int
@@ -190,8 +206,7 @@ s_extend (const tool_t *self)
     if (!tool_time (self->operands[3], 1, UINT32_MAX, &lease_ms))
         return tool_complain (self, "invalid lease, expected 1 ms to 49 days (such as 30s, 500ms or 500): %s",
                               self->operands[3]);
-    return s_report (
-        self, zgrid_extend (self->client, self->map, s_key (self), self->operands[2], (uint32_t) lease_ms));
+    return s_report (self, s_send_receipt (self, (uint32_t) lease_ms));
 }
 
 static int

@@ -1,14 +1,18 @@
 #!/usr/bin/python3 -B
 """check_native_waits: on three members with persistence and authentication, a reload ends the watches and lock waits of a
-user who has lost the permission, and queues stay exempt from a map's TTL through restarts and restores.
+user who has lost the permission, queues stay exempt from a map's TTL through restarts and restores, and `zgrid queue` obeys
+--timeout during an outage.
 
 SPDX-License-Identifier: MPL-2.0
 """
 import contextlib
 import os
+import socket
+import subprocess
+import time
 
 from check_cluster_keys import context_of, tool
-from cluster import PATIENCE, check, main, say, wait, zgp
+from cluster import BUILD, PATIENCE, check, main, say, wait, zgp
 from secured import SecuredSite
 
 
@@ -22,6 +26,17 @@ def park(peer, *request):
     record = peer.request(*request)
     peer.send(zgp.body(record))
     return peer, record[0]
+
+
+def park_redis_lock(site, node, stack):
+    """Returns the stream on which the reply to DM.LOCK arrives."""
+    with open(site.app_key, encoding="ascii") as file:
+        login = dict(line.split(None, 1) for line in file)
+    client = stack.enter_context(socket.create_connection((node.host, node.client_port), 20 * PATIENCE))
+    replies = stack.enter_context(client.makefile("rb"))
+    client.sendall(b"AUTH app %s\r\nDM.LOCK orders door 60\r\n" % login["secret"].strip().encode())
+    check(replies.readline() == b"+OK\r\n", "the Redis client cannot log in")
+    return replies
 
 
 def storage_endpoint(peer, key):
@@ -43,8 +58,10 @@ def revoke_while_waiting(site, admin):
             cursor = value_of(peer, "CHANGES", "orders")[0]
             parked.append(park(peer, "CHANGES", "orders", None, cursor, {"wait": 60000}))
         allowed = park(peers[0], "CHANGES", "news", None, value_of(peers[0], "CHANGES", "news")[0], {"wait": 60000})
+        redis_waiters = [park_redis_lock(site, node, stack) for node in site.living]
+        waiters = len(peers) + len(redis_waiters)
         primary = site.primary(b"door")
-        wait("all lock requests are queued", lambda: primary.ask(5, "STATS").value["lock_waiters"] == len(peers), 20)
+        wait("all lock requests are queued", lambda: primary.ask(5, "STATS").value["lock_waiters"] == waiters, 20)
 
         users = os.path.join(site.keys, "users")
         with open(users, encoding="ascii") as file:
@@ -56,6 +73,9 @@ def revoke_while_waiting(site, admin):
         for peer, number in parked:
             reply = peer.wait([number])[0]
             check(reply.status == zgp.DENIED, "a waiting request ends with %r" % (reply,))
+        for replies in redis_waiters:
+            line = replies.readline()
+            check(line.startswith(b"-NOPERM"), "a waiting DM.LOCK ends with %r" % line)
         value_of(admin, "UNLOCK", "orders", b"door", token)
         value_of(admin, "LOCK", "orders", b"door", None, {"wait": 10000})
         value_of(admin, "PUT", "news", b"today", b"rain")
@@ -101,6 +121,24 @@ def keep_queues(site):
         check(is_idle_proof(site, peer), "restoring one map has turned a queue into an ordinary list")
 
 
+def give_up_in_time(site):
+    def ask(*words, code=0):
+        return site.tool("--timeout", "20s", "queue", *words, code=code)
+
+    ask("push", "jobs", "a", "b")
+    done, stuck = (ask("take", "jobs").split()[0] for _ in range(2))
+    ask("extend", "jobs", done, "10m")
+    ask("ack", "jobs", done)
+    ask("ack", "jobs", done, code=1)
+    primary = site.primary(b"jobs")
+    site.end(*(name for name, node in site.nodes.items() if node is not primary))
+    for words in ("ack", "jobs", stuck), ("extend", "jobs", stuck, "1m"):
+        began = time.monotonic()
+        finished = subprocess.run([os.path.join(BUILD, "zgrid"), "--server", primary.endpoint, "--key", site.admin_key,
+                                   "--timeout", "1s", "queue", *words], check=False)
+        check(finished.returncode and time.monotonic() - began < 20, "queue %s ignores --timeout" % words[0])
+
+
 def scenario():
     with SecuredSite() as site:
         site.serve()
@@ -108,6 +146,7 @@ def scenario():
         say("the queues are still queues")
         with connect(site) as admin:
             revoke_while_waiting(site, admin)
+        give_up_in_time(site)
 
 
 main("native queues and waiting requests", scenario, 120)
