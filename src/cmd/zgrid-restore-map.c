@@ -255,7 +255,7 @@ s_declare (const tool_t *tool, bytes_t order)
     int code = tool_fail (tool, status, entry.error);
     tool_complain (tool,
                    "cannot apply the settings of map %s; create it with `zgrid map create %s` to restore it "
-                   "without them. Nothing was restored",
+                   "without them, and give it any setting if clients track it. Nothing was restored",
                    tool->map, tool->map);
     return code;
 }

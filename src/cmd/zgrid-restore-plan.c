@@ -97,7 +97,17 @@ s_evicts (json_t *settings)
            || s_setting (settings, "policy") == MAP_POLICY_S3FIFO;
 }
 
-//  A map that the cluster has already declared keeps its settings.
+//  CLIENT TRACKING declares its map without giving it any settings.
+static bool
+s_is_only_tracked (json_t *map)
+{
+    for (unsigned number = 0; number < MAP_SETTINGS; number++)
+        if (map_setting_value (map, number) != map_settings_list[number].usual)
+            return false;
+    return json_object_get (map, MAP_TRACKING_NAME) != NULL;
+}
+
+//  A map that an operator has already declared keeps its settings, and no declared map can change its mode.
 static void
 s_choose_settings (const tool_t *tool, restore_plan_t *plan, json_t *saved, bytes_t order, uint64_t entries)
 {
@@ -105,7 +115,7 @@ s_choose_settings (const tool_t *tool, restore_plan_t *plan, json_t *saved, byte
     json_t *map;
     json_array_foreach (json_object_get (plan->cluster, "maps"), index, map)
     {
-        if (s_is_named (map, tool->map))
+        if (s_is_named (map, tool->map) && !(s_is_only_tracked (map) && s_setting (saved, "mode") == MAP_CP))
             plan->settings = json_incref (map);
     }
     if (!plan->settings && saved && entries == 0) {

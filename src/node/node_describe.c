@@ -350,8 +350,10 @@ s_maps (const view_t *view, buf_t *out)
     wire_add_array (out, view->maps_count);
     for (uint32_t at = 0; at < view->maps_count; at++) {
         const map_settings_t *map = &view->maps[at];
-        wire_add_map (out, 1 + MAP_SETTINGS);
+        wire_add_map (out, 1 + MAP_SETTINGS + (map->tracking != 0));
         wire_add_named_text (out, "name", map->name);
+        if (map->tracking)
+            wire_add_named_uint (out, MAP_TRACKING_NAME, 1);
         for (unsigned number = 0; number < MAP_SETTINGS; number++) {
             uint64_t value = map_settings_get (map, number);
             char text[MAP_WORD_MAX];
