@@ -73,16 +73,17 @@ groups:
           manual: doc/troubleshooting.md#zgriddiskfailed
       - alert: ZgridBackupOld
         #  One day between backups, and two hours to make one. ZgridBackupMissing covers the time before the first one
-        expr: time() - max by (job) (zgrid_last_backup_timestamp_seconds) > 26 * 3600
+        expr: time() - max by (job) (zgrid_last_backup_timestamp_seconds{backup!="none"}) > 26 * 3600
         for: 15m
         labels: {severity: warning}
         annotations:
           summary: "The last backup is {{ $value | humanizeDuration }} old"
           manual: doc/troubleshooting.md#zgridbackupold
       - alert: ZgridBackupMissing
-        #  A job that cannot even log in leaves no trace in the cluster, so this expects a backup of every cluster
+        #  A job that cannot even log in leaves no trace in the cluster, so this expects a backup of every cluster.
+        #  Give the targets of a cluster that needs none the label backup="none"
         expr: >-
-          max by (job) (zgrid_partitions) and on (job) max_over_time(zgrid_partitions[1d] offset 26h)
+          max by (job) (zgrid_partitions{backup!="none"}) and on (job) max_over_time(zgrid_partitions[1d] offset 26h)
           unless on (job) last_over_time(zgrid_last_backup_timestamp_seconds[26h])
         for: 15m
         labels: {severity: warning}

@@ -240,6 +240,8 @@ def alerts(directory):
               case({"zgrid_last_backup_timestamp_seconds": "-100000x24"}, "ZgridBackupOld"),
               case({"zgrid_partitions": "32x400"}, at="25h"),
               case({"zgrid_partitions": "32x400"}, "ZgridBackupMissing", at="27h"),
+              case({'zgrid_partitions{backup="none"}': "32x400"}, at="27h"),
+              case({'zgrid_last_backup_timestamp_seconds{backup="none"}': "-100000x24"}),
               case({"zgrid_partitions": "32x400", "zgrid_last_backup_timestamp_seconds": "_x319 96000x80"}, at="27h")]
     with open(os.path.join(directory, "alerts.yml"), "w", encoding="utf-8") as file:
         json.dump({"rule_files": ["zgrid.yml"], "evaluation_interval": "5m", "tests": cases}, file)
