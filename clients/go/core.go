@@ -55,7 +55,7 @@ const (
 	bodyMost      = 1 << 20
 	charge        = 48    // Bytes of a WITH record
 	retryMost     = 60000 // No server asks for a longer pause
-	headMost      = 10    // Bytes of a record in front of its body
+	headMost      = 10    // Bytes of a record before its body
 )
 
 // request is one record and its state.
@@ -559,7 +559,7 @@ func (m *machine) appendMessage(out []byte, picked []*request, guard string) []b
 	return out
 }
 
-// recordHead is how many bytes are in front of the body.
+// recordHead is how many bytes come before the body.
 func recordHead(r *request) int {
 	var space [headMost]byte
 	return 1 + len(appendUint(space[:0], r.id))

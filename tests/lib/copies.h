@@ -64,6 +64,9 @@ typedef struct copies {
 //  Members 0 … reps - 1 are in sync, 0 is primary; all have a lease.
 void
     copies_open (copies_t *self, int count, int reps, const storage_config_t *config);
+//  The same at the newest format level, and running until the members have settled.
+void
+    copies_open_settled (copies_t *self, int count, int reps, const storage_config_t *config);
 void
     copies_open_each (copies_t *self, int count, int reps, const storage_config_t *const *configs);
 //  One member, with a storage that has been made, and maybe filled from the disk; takes it over.

@@ -125,12 +125,7 @@ def try_rolling_upgrade(scratch):
                 check(finish.returncode and b"n3" in finish.stderr, "an old member must block the upgrade: %s" % finish.stderr)
                 mixed = json.loads(cluster.tool(BUILD, "--json", "backup", os.path.join(scratch, "mixed"), "--fast", "--verify"))
                 check(not mixed["consistent"] and "not one moment" in mixed["warning"], "a backup at level 2: %r" % mixed)
-            if name == "n2":
-                cluster.nodes[name].kill()
-            else:
-                check(cluster.nodes[name].leave() == 0, "%s does not stop cleanly" % name)
-            cluster.launch(program, name)
-            say("%s runs the %s release" % (name, "old" if program == OLD else "new"))
+            cluster.relaunch(program, name, crash=name == "n2")
             use_small_hashes(cluster)
         check(cluster.newest()["level"] == 2, "the format level was raised without `zgrid upgrade finish`")
         refused = subprocess.run([os.path.join(BUILD, "zgrid"), "-s", cluster.endpoints, "--key", cluster.key, "--map", "plain",

@@ -131,12 +131,7 @@ def try_standalone(scratch):
 def replace_members(cluster, workers):
     """Upgrades all members, one of them after a crash, and then takes one back to the old release for a while."""
     for name, program in ("n1", BUILD), ("n2", BUILD), ("n3", BUILD), ("n1", OLD), ("n1", BUILD):
-        if name == "n2":
-            cluster.nodes[name].kill()
-        else:
-            check(cluster.nodes[name].leave() == 0, "%s does not stop cleanly" % name)
-        cluster.launch(program, name)
-        say("%s runs the %s release" % (name, "old" if program == OLD else "new"))
+        cluster.relaunch(program, name, crash=name == "n2")
         for worker in workers:
             worker.progress()
         if program == OLD:

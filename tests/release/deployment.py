@@ -41,6 +41,15 @@ class Deployment(Cluster):
         self.size = len(names)
         self.add(*names)
 
+    def relaunch(self, program, name, *, crash):
+        """Stops or kills a member, and starts it with the programs of a release."""
+        if crash:
+            self.nodes[name].kill()
+        else:
+            check(self.nodes[name].leave() == 0, "%s does not stop cleanly" % name)
+        self.launch(program, name)
+        say("%s runs the %s release" % (name, "old" if program == self.old else "new"))
+
     def launch(self, program, *names):
         """Starts members with the programs of a release. A single node runs standalone."""
         for name in names:

@@ -5,7 +5,7 @@
 //  POWER_LOG names the record. Lines: "w OFFSET SIZE FILE" before something is written, "b NUMBER FILE" when
 //  a sync begins, "s NUMBER FILE" when it has ended. POWER_FAULT names a file with the state of the disk:
 //  "full", "broken", "slow" (100 ms for a sync), "crawling" (400 ms), "throttled" (2.5 s) or "hung"; or
-//  "room BYTES" for its size, of which the files of a folder take their part.
+//  "room BYTES" for its size, of which the files in the directory use a part.
 //  SPDX-License-Identifier: MPL-2.0
 #include <dirent.h>
 #include <dlfcn.h>

@@ -20,10 +20,7 @@ s_open (bool disks)
                                       .silence = 20000,
                                       .member = disks,
                                       .durable = disks ? DURABLE_ALWAYS : DURABLE_NOT };
-    copies_open (&s_copies, 3, 2, &config);
-    s_copies.view->level = VIEW_LEVEL;
-    copies_publish (&s_copies, -1);
-    copies_run (&s_copies, 100);
+    copies_open_settled (&s_copies, 3, 2, &config);
 }
 
 static void

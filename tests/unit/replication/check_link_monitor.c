@@ -14,10 +14,7 @@ s_set_up (void)
     const storage_config_t config = {
         .actors = 1, .partitions = 1, .maps_max = 8, .key_max = 100, .value_max = 1000, .batch_max = 100
     };
-    copies_open (&s_copies, 3, 2, &config);
-    s_copies.view->level = VIEW_LEVEL;
-    copies_publish (&s_copies, -1);
-    copies_run (&s_copies, 100);
+    copies_open_settled (&s_copies, 3, 2, &config);
 }
 
 static void

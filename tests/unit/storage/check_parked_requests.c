@@ -11,10 +11,7 @@ static void
 s_set_up (void)
 {
     const storage_config_t config = rig_config (1, 1);
-    copies_open (&s_copies, 2, 2, &config);
-    s_copies.view->level = VIEW_LEVEL;
-    copies_publish (&s_copies, -1);
-    copies_run (&s_copies, 100);
+    copies_open_settled (&s_copies, 2, 2, &config);
 }
 
 static void
