@@ -71,6 +71,9 @@ s_receive (void *arg, const char *command, copy_reply_t *reply)
     if (status == ZGRID_WRONGTYPE || status == ZGRID_MISMATCH
         || (status == ZGRID_OK && is_query && entry->version == 0))
         status = ZGRID_NOTFOUND;
+    //  Release 0.3 does not know this command, and has no queue marks.
+    if (status == ZGRID_MALFORMED && strcmp (command, "ISQUEUE") == 0)
+        status = ZGRID_NOTFOUND;
     *reply = (copy_reply_t) { status, bytes_of (entry->value.data, entry->value.size), entry->integer,
                               entry->version, self->sent_at };
     return status == ZGRID_OK || status == ZGRID_NOTFOUND || status == ZGRID_TOOBIG
@@ -85,10 +88,10 @@ collections_read (zgrid_client_t *client, const char *map, const copy_batch_t *k
     if (keys->count == 0)
         return true;
     s_connection_t self = { .pipeline = zgrid_pipeline_new (client), .map = map, .error = error };
+    const copy_read_options_t options = { .finds_queues = true, .element_max = element_max };
     bool good = (self.pipeline || copy_out_of_memory (error))
-                && copy_read_collections (&(copy_connection_t) { s_send, s_receive, &self }, keys,
-                                          &(copy_read_options_t) { .element_max = element_max }, visit, arg,
-                                          error);
+                && copy_read_collections (&(copy_connection_t) { s_send, s_receive, &self }, keys, &options,
+                                          visit, arg, error);
     zgrid_pipeline_destroy (&self.pipeline);
     buf_clear (&self.words);
     return good;
@@ -328,7 +331,9 @@ collections_write (collections_writer_t *self, const char *map, const copy_entry
         status = s_execute (self, NULL);
     }
     if (status == ZGRID_OK && !page->more) {
-        uint64_t by_default = copy_expiry (self->default_ttl_ms, clocks_ms (CLOCK_MONOTONIC));
+        uint64_t by_default = page->is_queue
+                                  ? 0
+                                  : copy_expiry (self->default_ttl_ms, clocks_ms (CLOCK_MONOTONIC));
         s_add_expiry (self, temporary, page->expires_at ? page->expires_at : by_default, ID_REQUIRED);
         s_add_record (self, OP_RENAME, temporary, value_bytes (page->key), ID_REQUIRED);
         status = s_execute (self, &page->key);

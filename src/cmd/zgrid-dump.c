@@ -31,6 +31,7 @@ typedef struct {
     copy_batch_t collections; // The keys of the batch that are not strings
     uint32_t part;            // The number of lines of the current collection
     uint64_t incomplete;      // Collections that were left out or may be inconsistent
+    bool has_unmarked_queues; // A queue was printed as an ordinary list
 } dump_t;
 
 static void
@@ -162,9 +163,13 @@ s_print_page (void *arg, const copy_entry_t *page, const char *unsupported)
     if (!page->present && !page->continued)
         return true;
     self->part = page->continued && page->present ? self->part + 1 : page->more;
+    //  The field is optional because the loader of release 0.3 rejects lines with unknown fields.
+    bool marks = page->is_queue && self->tool->mark_queues;
+    self->has_unmarked_queues |= page->is_queue && !marks;
     json_t *line = json_object ();
     bool good = line && json_set_bytes (line, "key", (zgrid_bytes_t) { page->key.data, page->key.size })
                 && json_object_set_new (line, "type", json_string (copy_types[page->type].name)) == 0
+                && (!marks || json_object_set_new (line, "queue", json_true ()) == 0)
                 && (!self->part || json_object_set_new (line, "part", json_integer (self->part)) == 0)
                 && (!page->more || json_object_set_new (line, "more", json_true ()) == 0)
                 && s_set_elements (line, page);
@@ -289,6 +294,10 @@ command_dump (tool_t *tool)
     if (self->iterator && self->pipeline) {
         s_dump (self);
         progress_end (&self->progress);
+        if (self->has_unmarked_queues)
+            tool_warn (tool,
+                       "native queues were dumped as ordinary lists, which a default TTL or eviction can "
+                       "delete after loading; use --mark-queues to prevent that");
         if (self->failed)
             code = self->dumped ? EXIT_PARTLY : tool_exit_code (self->first_status);
         else if (self->incomplete)

@@ -96,8 +96,9 @@ input_entry_read_collection (input_entry_t *self, size_t *fields)
 {
     const json_t *part = json_object_get (self->json, "part"), *more = json_object_get (self->json, "more");
     const json_t *last_id = json_object_get (self->json, "last_id");
+    const json_t *queue = json_object_get (self->json, "queue");
     double number = json_number_value (part);
-    *fields += 2u + (part != NULL) + (more != NULL) + (last_id != NULL);
+    *fields += 2u + (part != NULL) + (more != NULL) + (last_id != NULL) + (queue != NULL);
     self->type = copy_type_find (s_text (json_object_get (self->json, "type")));
     if (self->type == COPY_STRING)
         return "type must be hash, list, set, zset or stream";
@@ -105,6 +106,9 @@ input_entry_read_collection (input_entry_t *self, size_t *fields)
         return "part must be a whole number, starting at 1";
     if (more && (!json_is_boolean (more) || !part))
         return "more must be true or false, and needs the field part";
+    if (queue && (!json_is_boolean (queue) || self->type != COPY_LIST))
+        return "queue must be true or false, and needs the type list";
+    self->is_queue = json_is_true (queue);
     self->part = (uint32_t) number;
     self->more = json_is_true (more);
     const char *error = s_read_elements (self, json_object_get (self->json, "elements"), last_id);

@@ -19,6 +19,7 @@ typedef struct {
     copy_type_t type;
     uint32_t part; // From 1 if the collection spans several lines, and otherwise 0
     bool more;     // Another part follows
+    bool is_queue; // The list is a native queue
     //  The memory that the key and the value may point into
     json_t *json;
     void *own_key, *own_value;

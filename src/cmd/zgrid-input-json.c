@@ -141,9 +141,10 @@ s_read_fields (input_entry_t *self, const table_options_t *options, bytes_t line
                            : input_entry_set_ttl (self, s_field_text (self->json, line, ttl));
     //  A misspelled field would otherwise be lost silently
     if (!error && !value && json_object_size (self->json) != fields)
-        error = is_collection
-                    ? "unknown field; expected key, key64, type, elements, part, more, last_id or ttl_ms"
-                    : "unknown field; expected key, key64, value, value64 or ttl_ms";
+        error =
+            is_collection
+                ? "unknown field; expected key, key64, type, queue, elements, part, more, last_id or ttl_ms"
+                : "unknown field; expected key, key64, value, value64 or ttl_ms";
     return error;
 }
 

@@ -128,6 +128,7 @@ s_page (const input_entry_t *entry)
                             .present = true,
                             .expires_at = expires_at,
                             .type = entry->type,
+                            .is_queue = entry->is_queue,
                             .continued = entry->part > 1,
                             .more = entry->more };
 }

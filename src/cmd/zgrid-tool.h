@@ -66,6 +66,7 @@ typedef struct {
     format_t format;                // load; subscribe
     quotes_t quotes;                // load
     const char *key_column, *value_column, *header, *separator, *encoding; // load; NULL: not given
+    bool mark_queues;               // dump
     bool follow, replace;           // import, mirror
     const char *metrics;            // mirror; NULL: not given
     bool pattern;                   // subscribe: operands are patterns

@@ -3,7 +3,8 @@
 format N: with snapshots, a log of several files, and an end that no process has closed. That of format 2 is the only
 member's of a cluster, and has a map in ap mode. So is that of format 3, whose member came back after the second
 values were written, and was sent only what differed. Format 4 has the collections of sample_collections.py, and a lease
-and a list that have since expired.
+and a list that have since expired. Format 5 has those collections and a lease too, a map that clients track, and lists in
+a map with a default TTL of 50 years: three queues, one list with that TTL, and one with an explicit TTL.
 
 SPDX-License-Identifier: MPL-2.0
 """
@@ -45,22 +46,36 @@ def opens(number):
             begin(disk, number)
 
 
-def opens_collections():
+def verify_queue_marks(peer):
+    for key, mark in (b"early", 1), (b"large", 1), (b"late", 1), (b"plain", 0), (b"timed", 0):
+        found = peer.ask("QUERY", "cache", key, ["ISQUEUE"]).value, peer.ask("TTL", "cache", key).value == -1
+        check(found == (mark, mark), "%r: its mark and lack of a TTL are %r" % (key, found))
+    for key in b"plain", b"timed":
+        peer.ask("UPDATE", "cache", key, ["RPUSH", "job"], {"queue": True})
+    check(peer.ask("TTL", "cache", b"plain").value == -1, "a new queue keeps the default TTL")
+    check(peer.ask("TTL", "cache", b"timed").value > 0, "a new queue loses its explicit TTL")
+    check(any(one.get("tracking") for one in peer.ask("CLUSTER").value["maps"]), "no map is tracked")
+
+
+def opens_collections(number):
     with Disk() as disk:
-        adopt(disk, 4)
+        adopt(disk, number)
         with zgp.Peer(disk.context, disk.node.endpoint, 10) as one:
             sample_collections.verify(one)
         disk.node.kill()
-        begin(disk, 4)
+        begin(disk, number)
         with zgp.Peer(disk.context, disk.node.endpoint, 10) as one:
             sample_collections.verify(one)
+            if number == 5:
+                verify_queue_marks(one)
             sample_collections.remove(one, disk.node.endpoint)
 
 
 def scenario():
     for number in (1, 2, 3):
         opens(number)
-    opens_collections()
+    for number in (4, 5):
+        opens_collections(number)
 
 
 main("folders of earlier releases", scenario)

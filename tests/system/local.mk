@@ -15,6 +15,9 @@ EXTRA_DIST += tests/system/zgridd.sh
 dist_check_SCRIPTS += tests/system/check_tools_in_between.py tests/system/check_terminal_output.py
 TESTS += tests/system/check_tools_in_between.py tests/system/check_terminal_output.py
 EXTRA_DIST += tests/system/switchboard.py
+#  Queue marks and map settings in dumps, mirrors and restores
+dist_check_SCRIPTS += tests/system/check_copied_maps.py
+TESTS += tests/system/check_copied_maps.py
 #  Members at their memory limits
 dist_check_SCRIPTS += tests/system/check_cluster_memory.py
 TESTS += tests/system/check_cluster_memory.py
@@ -132,7 +135,8 @@ dist_check_SCRIPTS += $(STORAGE_TESTS)
 TESTS += $(STORAGE_TESTS)
 EXTRA_DIST += tests/system/storage.py tests/system/storage-format-1.tar.gz \
     tests/system/storage-format-2.tar.gz tests/system/storage-format-3.tar.gz \
-    tests/system/storage-format-4.tar.gz tests/system/sample_collections.py \
+    tests/system/storage-format-4.tar.gz tests/system/storage-format-5.tar.gz \
+    tests/system/sample_collections.py \
     tests/system/backup-format-1.tar.gz tests/system/backup-format-2.tar.gz tests/system/backup-format-3.tar.gz
 
 #  Whether work continues under ordinary troubles

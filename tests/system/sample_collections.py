@@ -1,5 +1,5 @@
 """sample_collections: collections of all five types, with inner nodes and large elements, for the tests of stored formats.
-The archives of storage version 4 and backup version 3 contain them, so they must not change.
+The archives of storage versions 4 and 5 and of backup version 3 contain them, so they must not change.
 
 SPDX-License-Identifier: MPL-2.0
 """

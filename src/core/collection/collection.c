@@ -246,6 +246,13 @@ collection_usage (collection_op_t *op)
         wire_add_uint (op->reply, collection_estimate_bytes (op->pages));
 }
 
+void
+collection_is_queue (collection_op_t *op)
+{
+    if (op_open (op))
+        wire_add_uint (op->reply, (pages_head (op->pages)[HEAD_FLAGS] & HEAD_QUEUE) != 0);
+}
+
 //  The packed form is the head without its root, and then each item's sort key u64, size u32 and payload.
 void
 collection_pack (collection_op_t *op)

@@ -1,7 +1,7 @@
 //  collection: executes one Redis command on the pages of a collection, and writes its result as MessagePack.
 //
-//  Four commands are zgrid's own. PACK and UNPACK copy a whole collection, USAGE estimates its memory, and
-//  XAFTER is XREAD for one stream.
+//  Five commands are zgrid's own. PACK and UNPACK copy a whole collection, USAGE estimates its memory,
+//  ISQUEUE tells whether a list is a native queue, and XAFTER is XREAD for one stream.
 //  SPDX-License-Identifier: MPL-2.0
 #ifndef COLLECTION_H_INCLUDED
 #define COLLECTION_H_INCLUDED

@@ -23,7 +23,7 @@ enum {
 #define COLLECTION_SYNTAX "syntax error"
 #define COLLECTION_NOT_POSITIVE "value is out of range, must be positive"
 
-collection_fn collection_length, collection_pack, collection_unpack, collection_usage;
+collection_fn collection_length, collection_pack, collection_unpack, collection_usage, collection_is_queue;
 collection_fn hash_set, hash_set_new, hash_remove, hash_increment, hash_increment_float, hash_get,
     hash_contains, hash_value_size, hash_list, hash_random_fields, hash_scan, set_add, set_pop;
 collection_fn list_push, list_pop, list_set, list_insert, list_remove, list_trim, list_range, list_get,

@@ -8,7 +8,7 @@
 struct copy_item {
     size_t offset, key_size, value_size;
     uint64_t expires_at;
-    bool present;
+    bool present, is_queue;
     copy_type_t type;
 };
 
@@ -21,7 +21,8 @@ copy_batch_add (copy_batch_t *self, const copy_entry_t *entry)
         || !buf_reserve (&self->data, entry->key.size + value_size + 1))
         return false;
     self->items[self->count++] = (struct copy_item) { self->data.size,   entry->key.size, value_size,
-                                                      entry->expires_at, entry->present,  entry->type };
+                                                      entry->expires_at, entry->present,  entry->is_queue,
+                                                      entry->type };
     buf_add (&self->data, entry->key.data, entry->key.size);
     buf_add (&self->data, entry->value.data, value_size);
     return true;
@@ -36,7 +37,8 @@ copy_batch_get (const copy_batch_t *self, uint32_t position)
                             .value = bytes_of (key + item->key_size, item->value_size),
                             .present = item->present,
                             .expires_at = item->expires_at,
-                            .type = item->type };
+                            .type = item->type,
+                            .is_queue = item->is_queue };
 }
 
 bool

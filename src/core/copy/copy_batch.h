@@ -19,12 +19,12 @@ typedef struct {
     //  the entry has no TTL.
     uint64_t expires_at;
     copy_type_t type;
+    bool is_queue; // The list is a native queue
     //  A batch does not keep the following fields
     bool continued;   // Earlier pages precede this one
     bool more;        // Further pages follow. The TTL is that of the last one
     bool changed;     // The collection has been written since its first page was read
     bool has_groups;  // A stream has consumer groups. Only its last page says so
-    bool is_queue;    // The list is a native queue. Only backups record that
     uint64_t version; // Of the collection when its first page was read, or 0 if that is unknown
 } copy_entry_t;
 

@@ -158,6 +158,12 @@ s_parse_stream_info (s_reader_t *self, s_cursor_t *cursor, bytes_t value)
 //  ------------------------------------------------------------------------------------------------
 //  Pages
 
+static bool
+s_may_be_queue (const s_reader_t *self, const copy_entry_t *page)
+{
+    return page->type == COPY_LIST && self->options->finds_queues;
+}
+
 static void
 s_request_page (s_reader_t *self, const s_cursor_t *cursor)
 {
@@ -178,6 +184,8 @@ s_request_page (s_reader_t *self, const s_cursor_t *cursor)
         s_send (self, page->key, command, from, "+", "COUNT", count);
         s_send (self, page->key, "XINFO", "STREAM");
     }
+    if (s_may_be_queue (self, page))
+        s_send (self, page->key, "ISQUEUE");
     s_send (self, page->key, "PTTL");
 }
 
@@ -203,6 +211,11 @@ s_receive_page (s_reader_t *self, s_cursor_t *cursor, int *status)
         *status = *status == ZGRID_OK ? reply.status : *status;
         if (*status == ZGRID_OK && !page->more && !s_parse_stream_info (self, cursor, reply.value))
             return s_fail_reply (self, "XINFO");
+    }
+    if (s_may_be_queue (self, page)) {
+        if (!s_receive (self, "ISQUEUE", &reply))
+            return false;
+        page->is_queue = reply.status == ZGRID_OK && reply.integer == 1;
     }
     if (!s_receive (self, "PTTL", &reply))
         return false;

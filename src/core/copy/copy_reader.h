@@ -31,6 +31,7 @@ typedef bool (copy_entry_fn) (void *arg, const copy_entry_t *entry, const char *
 
 typedef struct {
     bool keys_only;         // Collections are reported without their elements and TTLs
+    bool finds_queues;      // The connection supports zgrid's ISQUEUE
     uint64_t element_max;   // A collection with a larger element is unsupported; 0 for no limit
     copy_batch_t *deferred; // If set, it receives the keys of large collections, which are not read
 } copy_read_options_t;
