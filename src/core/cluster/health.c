@@ -284,18 +284,50 @@ s_find_awaited (const view_t *view, const s_reporter_t *reporter)
     }
 }
 
+static bool
+s_votes_promptly (const void *view, node_id_t node)
+{
+    const member_t *member = view_member (view, node);
+    return member
+           && (member->quarantined ? member->quarantined != LINK_SLOW_DISK
+                                   : member->status != MEMBER_SUSPECT);
+}
+
+static bool
+s_votes (const void *view, node_id_t node)
+{
+    const member_t *member = view_member (view, node);
+    return member && (member->quarantined || member->status != MEMBER_SUSPECT);
+}
+
+//  A vote counts only once it is on disk, which can take longer than an election may. Returns a voter with a
+//  slow disk if there is no quorum without such voters, and otherwise 0.
+static node_id_t
+s_needed_slow_voter (const view_t *view)
+{
+    if (view_quorum (view, s_votes_promptly, view) || !view_quorum (view, s_votes, view))
+        return 0;
+    for (uint32_t at = 0; at < view->members_count; at++)
+        if (view->members[at].quarantined == LINK_SLOW_DISK && view_is_voter (view, view->members[at].id))
+            return view->members[at].id;
+    return 0;
+}
+
 //  Reports each partition that does not answer under one of four causes. Without a quorum no member has a
-//  lease, which has its own finding.
+//  lease, and with a slow one no failover may succeed. Both have their own findings.
 static void
 s_find_unavailable (const health_t *self, const s_reporter_t *reporter)
 {
     const view_t *view = self->view;
     uint32_t lost = 0, waiting = 0, unusable = 0, leaderless = 0;
+    node_id_t slow_voter = s_needed_slow_voter (view);
+    if (slow_voter)
+        reporter->report (reporter->arg, &(finding_t) { .kind = FINDING_SLOW_QUORUM, .node = slow_voter });
     for (uint32_t partition = 0; partition < view->partitions; partition++) {
         const part_t *part = &view->parts[partition];
         const member_t *awaited[VIEW_REPS_MAX];
         if (view_live (view, part) > 0)
-            leaderless += self->coordinator && !health_is_serving (view, part);
+            leaderless += self->coordinator && !slow_voter && !health_is_serving (view, part);
         else if (s_list_awaited (view, part, awaited))
             waiting++;
         else if (part->unusable)

@@ -162,6 +162,20 @@ TEST (a_partition_without_a_serving_primary_is_unavailable)
     s_end ();
 }
 
+TEST (a_failover_that_needs_a_slow_disk_is_not_called_automatic)
+{
+    s_begin (3, 3);
+    view_member (s_view, 2)->status = MEMBER_SUSPECT;
+    view_member (s_view, 2)->quarantined = LINK_SLOW_DISK;
+    s_look (true, false);
+    ck_assert_uint_eq (s_found[FINDING_SLOW_QUORUM], 0);
+    s_silent = 3;
+    ck_assert (!s_look (true, false));
+    ck_assert_uint_eq (s_last[FINDING_SLOW_QUORUM].node, 2);
+    ck_assert_uint_eq (s_found[FINDING_NO_PRIMARY], 0);
+    s_end ();
+}
+
 TEST (a_replica_that_may_not_serve_does_not_count)
 {
     s_begin (3, 2);
