@@ -718,6 +718,8 @@ s_check (const backup_t *self, json_t *tree, bool declared)
                        "some partitions are lost, so the backup would be incomplete; see `zgrid check`");
         return EXIT_REFUSED;
     }
+    if (cluster_has_finding (tree, "unavailable") && !self->only_ap)
+        tool_warn (tool, "some partitions are unavailable, so the backup waits for them; see `zgrid check`");
     bool sizes_known;
     json_t *all = map_list (tool, tree, &sizes_known), *maps = s_covered (self, all), *map;
     size_t index;

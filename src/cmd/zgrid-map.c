@@ -113,7 +113,8 @@ s_add_sizes (stats_table_t *sum, zgrid_client_t *client)
     return good;
 }
 
-//  Returns false unless every member answered. Suspect members do not count, because others have taken over.
+//  Returns false unless every member answered. Suspect members do not count if others have taken over all
+//  their partitions.
 static bool
 s_ask_members (const tool_t *tool, json_t *tree, stats_table_t *sum)
 {
@@ -128,7 +129,7 @@ s_ask_members (const tool_t *tool, json_t *tree, stats_table_t *sum)
     for (size_t at = 0; at < clients.count; at++)
         answered += s_add_sizes (sum, clients.ships[at].client);
     member_clients_end (&clients);
-    return answered > 0 && answered == expected;
+    return answered > 0 && answered == expected && cluster_number (cluster_health (tree), "unavailable") == 0;
 }
 
 //  Adds the entries and bytes of all maps, including undeclared ones. Returns false if they are unknown.
