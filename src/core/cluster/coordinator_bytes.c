@@ -98,7 +98,7 @@ coordinator_move (draft_t *draft, order_t *request, const byte_move_t *move)
         request->status = ZGRID_MISMATCH;
         snprintf (request->text, sizeof request->text, "%s", obstacle);
     } else if (lack) {
-        request->status = ZGRID_NOMEM;
+        request->status = ZGRID_MISMATCH;
         snprintf (request->text, sizeof request->text,
                   "the target lacks %" PRIu64
                   " bytes for that partition; raise its memory.limit or choose another",

@@ -317,7 +317,7 @@ TEST (impossible_moves_are_refused)
     s_limits[other] = S_MB;
     s_sizes[5] = (partition_size_t) { 2 * S_MB, 2 * S_MB };
     s_run (2);
-    ck_assert_uint_eq (s_move (5, holder, other), ZGRID_NOMEM);
+    ck_assert_uint_eq (s_move (5, holder, other), ZGRID_MISMATCH);
 }
 
 TEST (a_failed_move_keeps_the_replica)
