@@ -27,7 +27,8 @@ libraries=$(sed -nE 's/^(CZMQ|ZMQ|MSGPACK|LUA|LZ4|PCRE2|OPENSSL|EDIT|HIREDIS)_CF
     "$build/Makefile" | sed 's/-I/-isystem /g')
 flags="-std=gnu11 -D_GNU_SOURCE -Isrc -Isrc/core -Iinclude -Itests $libraries
     -I$build/include -I$build/src/core"
-[ -z "$ZGRID_ANALYZER_NODES" ] || flags="$flags -Xclang -analyzer-config -Xclang max-nodes=$ZGRID_ANALYZER_NODES"
+[ -z "$ZGRID_ANALYZER_NODES" ] \
+    || flags="$flags -Xclang -analyzer-config -Xclang max-nodes=$ZGRID_ANALYZER_NODES"
 headers=$(new_files '*.h' | sed 's|.*/||; s|\.|\\.|g' | paste -sd '|')
 
 #  Checks the files named on standard input, each in its own process: clang-tidy 14 reports false va_list

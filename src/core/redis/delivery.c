@@ -168,7 +168,7 @@ delivery_close (redis_connection_t *connection)
     const gateway_port_t *port = &connection->gateway->port;
     if (!TAILQ_EMPTY (&connection->deliveries))
         s_acknowledge_arrived (connection);
-    //  Otherwise the kernel would go on sending the replies, and the jobs could run twice.
+    //  Otherwise the kernel would keep sending the replies, and the jobs could run twice.
     if (!TAILQ_EMPTY (&connection->deliveries) && port->reset)
         port->reset (port->arg, connection);
     //  The last element goes back first, which restores their order.
