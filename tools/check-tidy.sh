@@ -2,7 +2,7 @@
 #  check-tidy.sh [FILE.c...]: clang-tidy, configured by .clang-tidy, finds nothing in the given files. Without
 #  arguments it checks every C file that lint-exempt.txt does not list, tests included. New headers are
 #  checked through the files that include them. ZGRID_BUILD is a build directory, for the generated headers.
-#  ZGRID_ANALYZER_NODES limits the paths that the static analyzer follows in one function.
+#  ANALYZER_NODES limits the paths that the static analyzer follows in one function.
 #  SPDX-License-Identifier: MPL-2.0
 tool=${CLANG_TIDY:-clang-tidy}
 if ! command -v "$tool" >/dev/null 2>&1; then
@@ -27,8 +27,8 @@ libraries=$(sed -nE 's/^(CZMQ|ZMQ|MSGPACK|LUA|LZ4|PCRE2|OPENSSL|EDIT|HIREDIS)_CF
     "$build/Makefile" | sed 's/-I/-isystem /g')
 flags="-std=gnu11 -D_GNU_SOURCE -Isrc -Isrc/core -Iinclude -Itests $libraries
     -I$build/include -I$build/src/core"
-[ -z "$ZGRID_ANALYZER_NODES" ] \
-    || flags="$flags -Xclang -analyzer-config -Xclang max-nodes=$ZGRID_ANALYZER_NODES"
+[ -z "$ANALYZER_NODES" ] \
+    || flags="$flags -Xclang -analyzer-config -Xclang max-nodes=$ANALYZER_NODES"
 headers=$(new_files '*.h' | sed 's|.*/||; s|\.|\\.|g' | paste -sd '|')
 
 #  Checks the files named on standard input, each in its own process: clang-tidy 14 reports false va_list
