@@ -31,7 +31,7 @@ echo ready
 job=$($z queue take "$3" --lease 120s --wait 120s) || exit 1
 echo "$job" | tail -n 1
 read -r _
-$z --timeout 2s queue ack "$3" "$(echo "$job" | head -n 1)" && echo acknowledged
+$z queue ack "$3" "$(echo "$job" | head -n 1)" && echo acknowledged
 wait && grep -o rain "$4"
 """
 
