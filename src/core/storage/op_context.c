@@ -553,7 +553,7 @@ static void
 s_record (op_context_t *call)
 {
     partition_t *part = call->partition;
-    //  Evictions in search of room have advanced the sequence, but with log entries of their own.
+    //  Evictions in search of room have advanced the sequence, but in separate log entries.
     if (s_is_final_refusal (call->status) && !call->open)
         call->before = part->sequence;
     bool changed = part->sequence != call->before;
