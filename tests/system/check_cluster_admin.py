@@ -13,8 +13,8 @@ from cluster import BUILD, Cluster, check, main, rounds, say, wait, zgp
 
 def tool(node, *words):
     command = [os.path.join(BUILD, "zgrid"), "-s", node.endpoint, "--timeout", "8000", "--json", *words]
-    done = subprocess.run(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
-    return done.returncode, done.stdout.strip()
+    done = subprocess.run(command, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
+    return done.returncode, (done.stdout + (done.stderr if done.returncode else "")).strip()
 
 
 def answer(node, *words):
@@ -34,6 +34,8 @@ USUAL = {"mode": "cp", "min_sync": 1, "ttl": 0, "idle": 0, "max_entries": 0, "ma
 def settings(cluster):
     """Each member shows what was set through another one; nothing of a wrong request is left."""
     nodes = cluster.living
+    #  Until the failover has reached every partition, `map list` warns and leaves out the sizes.
+    wait("all partitions answer", lambda: not any(cluster.state(node)["unavailable"] for node in nodes), 20)
     answer(nodes[0], "map", "set", "cache", "ttl", "10s", "max_bytes", "64M", "policy", "lru")
     wanted = dict(USUAL, name="cache", ttl=10000, max_bytes=64 << 20, policy="lru")
     for node in nodes:
