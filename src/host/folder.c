@@ -447,14 +447,15 @@ s_lock (folder_t *self, buf_t *why)
         if (errno != EWOULDBLOCK)
             return folder_fail (self, "lock", NULL, why);
         ssize_t size = pread (self->lock, text, sizeof text - 1, 0);
-        text[size > 0 ? size : 0] = 0;
+        if (size <= 0)
+            return text_fail (why, "%s is in use by another process", self->path);
         return text_fail (why, "%s is in use by process %ld", self->path, strtol (text, NULL, 10));
     }
     int size = snprintf (text, sizeof text, "%ld\n", (long) getpid ());
-    if (!folder_truncate (self->lock, 0)
-        || !folder_write_bytes (self->lock, bytes_of (text, (size_t) size), 0))
-        return folder_fail (self, "write to", NULL, why);
-    return true;
+    if (folder_truncate (self->lock, 0) && folder_write_bytes (self->lock, bytes_of (text, (size_t) size), 0))
+        return true;
+    //  The process ID only improves an error message, so a full disk must not prevent the start.
+    return errno == ENOSPC || errno == EDQUOT || folder_fail (self, "write to", NULL, why);
 }
 
 static void

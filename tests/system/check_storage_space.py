@@ -129,6 +129,20 @@ def empties_full_cluster():
         check(redis(node, "DBSIZE") == ":0" and redis(node, "SET key value") == "+OK", "the cluster was not emptied")
 
 
+def starts_on_full_disk(sync):
+    """Another program has taken all free space while the member was down. Its new process ID is longer than the old one."""
+    with Site(1, 1, power=True, sets={"storage.sync": sync}, profile="lan") as site:
+        site.begin_all()
+        node, path = site.nodes["n1"], site.path("n1")
+        check(redis(node, "SET key value") == "+OK" and node.leave() == 0, "cannot write and stop")
+        with open(os.path.join(path, "lock"), "w", encoding="ascii") as lock:
+            lock.write("1\n")
+        site.powers["n1"].fault("room %d" % used(path))
+        site.begin_all()
+        wait("the key can be read", lambda: redis(node, "STRLEN key") == ":5", 20)
+        check(redis(node, "DEL key") == ":1", "the key cannot be deleted")
+
+
 def peak(node):
     with open("/proc/%d/status" % node.process.pid, encoding="ascii") as status:
         return next(int(line.split()[1]) << 10 for line in status if line.startswith("VmHWM"))
@@ -156,6 +170,7 @@ def scenario():
         parts = [pool.submit(shrinks, how) for how in ("restart", "destroy", "expiry")]
         parts += [pool.submit(members_shrink), pool.submit(empties_full_cluster)]
         parts += [pool.submit(empties_full_disk, how) for how in ("flush", "delete", "ap")]
+        parts += [pool.submit(starts_on_full_disk, sync) for sync in ("always", "second")]
         for part in parts:
             part.result()
 

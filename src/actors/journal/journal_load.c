@@ -584,13 +584,24 @@ s_remove_part (void *arg, const char *name)
         (void) folder_remove (&self->folder, name); // If it stays, it only takes space
 }
 
+//  On a full disk this uses the reserve, which the writer creates again if there is room.
+static bool
+s_record_unsynced (const journal_load_t *self, bool later)
+{
+    bytes_t sound_to = buf_bytes (&self->sound_to);
+    if (journal_sound_write (&self->folder, later, sound_to))
+        return true;
+    return journal_outcome_of_errno () == JOURNAL_FULL && folder_remove (&self->folder, JOURNAL_RESERVE)
+           && journal_sound_write (&self->folder, later, sound_to);
+}
+
 bool
 journal_load_begin (journal_load_t *self, const journal_load_config_t *config, buf_t *why)
 {
     journal_state_at_start_t *state = &self->state;
     char name[JOURNAL_NAME];
     //  First, because the next start no longer finds the damage
-    if (config->member && !journal_sound_write (&self->folder, config->later, buf_bytes (&self->sound_to)))
+    if (config->member && !s_record_unsynced (self, config->later))
         return folder_fail (&self->folder, "write", "unsynced", why);
     for (uint32_t at = 0; at < state->files_count; at++) {
         journal_span_t *span = &state->files[at];

@@ -20,7 +20,6 @@
 #define S_STEP_MS 500     // Smaller steps of the wall clock are not recorded until they add up
 #define S_MINUTE_MS 60000
 #define S_SPARE "spare" // A file of the log that is no longer needed
-#define S_RESERVE "reserve"
 #define S_RESERVE_MIN (4u << 20)
 #define S_CHECKED_MIN 32 // Files that journal_writer_check looks at in one call, at least
 #define S_CHECK_CALLS 8  // Calls in which it looks at all of them
@@ -564,7 +563,7 @@ void
 journal_writer_release (journal_writer_t *self)
 {
     journal_files_wait (self->background);
-    (void) folder_remove (self->folder, S_RESERVE); // If they stay, the disk remains full
+    (void) folder_remove (self->folder, JOURNAL_RESERVE); // If they stay, the disk remains full
     (void) folder_remove (self->folder, S_SPARE);
     self->spare = false;
     self->short_of_room = true;
@@ -592,7 +591,7 @@ s_removal_bytes (const journal_writer_t *self)
 static journal_outcome_t
 s_hold_back (journal_writer_t *self)
 {
-    int file = folder_create (self->folder, S_RESERVE, s_reserve_bytes (self));
+    int file = folder_create (self->folder, JOURNAL_RESERVE, s_reserve_bytes (self));
     if (file < 0)
         return journal_outcome_of_errno ();
     close (file);
@@ -809,15 +808,15 @@ s_begin_log (journal_writer_t *self)
 {
     if (!folder_remove (self->folder, S_SPARE)) // It may have another size
         return false;
-    journal_outcome_t outcome = s_next_file (self, 0);
+    //  The reserve comes first, or a log file of full size could take the space that snapshots need.
+    journal_outcome_t outcome = s_hold_back (self);
+    if (outcome == JOURNAL_WRITTEN)
+        outcome = s_next_file (self, 0);
     if (outcome == JOURNAL_FULL) {
         journal_writer_release (self);
-        return s_next_file (self, 0) == JOURNAL_WRITTEN;
+        outcome = s_next_file (self, 0);
     }
-    if (outcome == JOURNAL_WRITTEN)
-        outcome = s_hold_back (self);
-    self->short_of_room = outcome == JOURNAL_FULL;
-    return outcome == JOURNAL_WRITTEN || outcome == JOURNAL_FULL;
+    return outcome == JOURNAL_WRITTEN;
 }
 
 journal_writer_t *

@@ -114,6 +114,8 @@ uint64_t
 //  A full disk (durability 25). A file holds space back: for the entries that are under way then, for
 //  removals, and for snapshots that make files of the log dispensable.
 
+#define JOURNAL_RESERVE "reserve"
+
 //  Releases that space. From now on files of the log are small, and all but the last are due for snapshots.
 void
     journal_writer_release (journal_writer_t *self);
