@@ -41,7 +41,21 @@ s_find_members (json_t *findings, json_t *tree)
     }
 }
 
-//  Members that cannot reach each other cannot forward requests, even if both are UP.
+static bool
+s_is_suspect (json_t *tree, const char *name)
+{
+    size_t index;
+    json_t *member;
+    json_array_foreach (json_object_get (tree, "members"), index, member)
+    {
+        if (strcmp (cluster_text (member, "name"), name) == 0)
+            return strcmp (cluster_text (member, "status"), "SUSPECT") == 0;
+    }
+    return false;
+}
+
+//  Members that cannot reach each other cannot forward requests, even if both are UP. A suspect member has
+//  its own finding, and opening ports would not bring it back.
 static void
 s_find_unreached (json_t *findings, json_t *tree)
 {
@@ -49,7 +63,7 @@ s_find_unreached (json_t *findings, json_t *tree)
     json_t *name;
     json_array_foreach (json_object_get (tree, "unreached"), index, name)
     {
-        if (json_is_string (name))
+        if (json_is_string (name) && !s_is_suspect (tree, json_string_value (name)))
             s_find (
                 findings,
                 "this member cannot forward requests to member %s; open the ports of its storage actors "

@@ -114,7 +114,7 @@ ill_rows='[0,5,"n2",["n2"],null],[1,6,"n1",["n1"],"n3"],[2,6,"n1",["n1","n3"],nu
 ill_rows=$ill_rows'[3,5,"n1",["n1","n3","n2"],null]'
 three="$(member n1 UP true false 2 4),$(member n2 SUSPECT false false 2 4)"
 three="$three,$(member n3 LEAVING false true 0 0)"
-cluster false false "$ill" "$three" "$ill_rows" ""
+cluster false false "$ill" "$three" "$ill_rows" ',"unreached":["n2"]'
 does 1 no safe
 does 1 no ready
 does 1 '{"ready":false}' ready --json

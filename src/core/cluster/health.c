@@ -337,7 +337,9 @@ s_find_unavailable (const health_t *self, const s_reporter_t *reporter)
     }
     s_report (reporter, FINDING_LOST, lost, 0);
     s_report (reporter, FINDING_UNAVAILABLE, waiting, 0);
-    s_find_awaited (view, reporter);
+    //  This advises `zgrid recover`, which needs a quorum. The other members may also be serving the data.
+    if (self->coordinator)
+        s_find_awaited (view, reporter);
     s_report (reporter, FINDING_UNUSABLE, unusable, 0);
     s_report (reporter, FINDING_NO_PRIMARY, leaderless, 0);
 }
@@ -391,6 +393,14 @@ s_find_pinned (const view_t *view, const s_reporter_t *reporter)
     s_report (reporter, FINDING_PINNED, count, first);
 }
 
+//  A link to a member that is down says nothing about the network, and that member has its own finding.
+static bool
+s_is_link_to_absent_member (const view_t *view, const finding_t *alarm)
+{
+    const member_t *peer = alarm->kind == FINDING_LINK ? s_named (view, alarm->map) : NULL;
+    return peer && peer->status == MEMBER_SUSPECT && !peer->quarantined;
+}
+
 void
 health_find (const health_t *self, health_fn *report, void *arg)
 {
@@ -412,7 +422,8 @@ health_find (const health_t *self, health_fn *report, void *arg)
     if (self->foreign && *self->foreign)
         report (arg, &(finding_t) { .kind = FINDING_FOREIGN, .map = self->foreign });
     for (uint32_t at = 0; at < self->alarms_count; at++)
-        report (arg, &self->alarms[at]);
+        if (!s_is_link_to_absent_member (view, &self->alarms[at]))
+            report (arg, &self->alarms[at]);
     s_report (&reporter, FINDING_PAUSED, view->moves_paused, 0);
     s_find_pinned (view, &reporter);
     s_report (&reporter, FINDING_RESTORING, view->restoring != 0, 0);

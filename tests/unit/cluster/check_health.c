@@ -206,6 +206,43 @@ TEST (every_awaited_member_is_named_once)
     s_end ();
 }
 
+static void
+s_find (const health_t *health)
+{
+    memset (s_found, 0, sizeof s_found);
+    health_find (health, s_note, NULL);
+}
+
+TEST (a_member_without_a_quorum_does_not_advise_giving_up_data_on_disk)
+{
+    s_begin (3, 2);
+    for (node_id_t id = 2; id <= 3; id++) {
+        view_member (s_view, id)->generation = UINT64_C (1) << MEMBER_STARTS_SHIFT;
+        view_member (s_view, id)->status = MEMBER_SUSPECT;
+    }
+    s_find (&(health_t) { .view = s_view });
+    ck_assert (s_found[FINDING_NO_COORDINATOR] && s_found[FINDING_UNAVAILABLE]);
+    ck_assert_uint_eq (s_found[FINDING_SILENT_VOTER], 2);
+    ck_assert_uint_eq (s_found[FINDING_AWAITED], 0);
+    s_end ();
+}
+
+TEST (the_firewall_is_not_blamed_for_a_member_that_is_down)
+{
+    s_begin (3, 2);
+    const finding_t alarm = { .kind = FINDING_LINK, .node = 1, .map = "n3" };
+    const health_t health = { .view = s_view, .coordinator = 1, .alarms = &alarm, .alarms_count = 1 };
+    s_find (&health);
+    ck_assert_uint_eq (s_found[FINDING_LINK], 1);
+    view_member (s_view, 3)->status = MEMBER_SUSPECT;
+    s_find (&health);
+    ck_assert_uint_eq (s_found[FINDING_LINK], 0);
+    view_member (s_view, 3)->quarantined = LINK_REPLICATION;
+    s_find (&health);
+    ck_assert_uint_eq (s_found[FINDING_LINK], 1);
+    s_end ();
+}
+
 TEST (what_is_only_in_memory_is_told_where_others_have_folders)
 {
     const uint64_t folder = UINT64_C (1) << MEMBER_STARTS_SHIFT;
