@@ -54,9 +54,9 @@ struct disk {
     bool halted, full;    // Actors refuse writes; not even the space that was held back takes any
     uint64_t hangs_since; // 0: it does not hang
     uint64_t sync_time;   // Of a slow disk; 0: it is fast
-    uint64_t vote_at,
-        vote_key;     // A slow disk has the vote with that key at this time; 0: none is being written
-    uint64_t sync_at; // Its next sync, if it acknowledges before; 0: none is due
+    uint64_t vote_at;     // When a slow disk will have stored the vote; 0: none is being written
+    uint64_t vote_key;    // Identifies that vote
+    uint64_t sync_at;     // Its next sync, if it acknowledges before; 0: none is due
     enum { S_OPEN, S_SETTLED, S_SYNCING } settled[SIM_PARTITIONS_MAX]; // See storage_settled
 };
 

@@ -18,8 +18,8 @@
 //    sim --mishaps              and disks are lost, damaged and copied
 //    sim --backup               and backups are made; the last one is restored into another cluster
 //    sim --partial              instead of the usual faults: one member is sick in some way, and then dies
-//    sim --full                 with a cache that keeps the members at their memory limits
 //    sim --slow                 the same with slow disks and CPUs, for which members are quarantined
+//    sim --full                 with a cache that keeps the members at their memory limits
 //    sim --zones                and members are in zones, which the voters must follow
 //    sim --watches              and watchers rebuild a map
 //    sim --collections          and clients use collections and queues

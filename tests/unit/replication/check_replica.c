@@ -264,7 +264,6 @@ TEST (a_request_of_a_session_runs_once_whoever_is_asked)
     copies_close (&copies);
 }
 
-//  Its port had another cluster's member once, whose client comes back to it.
 //  Sends the request to member 0 and, after `remedy` and a failover, once more to member 1.
 static void
 s_expect_final_failure (copies_t *copies, const copies_ask_t *ask, const copies_ask_t *remedy,
@@ -341,6 +340,7 @@ TEST (a_failed_cas_on_a_large_value_is_not_repeated_as_a_success)
                             ZGRID_MISMATCH);
 }
 
+//  Its port had another cluster's member once, whose client comes back to it.
 TEST (nothing_is_executed_under_the_session_of_another_cluster)
 {
     copies_t copies;
