@@ -1,7 +1,8 @@
 #  SPDX-License-Identifier: MPL-2.0
 #  Pages with generated tables. `make doc` updates them, and tests/system/check_docs.sh checks that they are current.
 DOC_TABLES = doc/reference/protocol.md doc/reference/protocol-admin.md doc/reference/redis.md \
-    doc/reference/redis-scripts.md doc/reference/settings.md doc/reference/statistics.md packaging/prometheus/zgrid.yml
+    doc/reference/redis-scripts.md doc/reference/settings.md doc/reference/statistics.md \
+    doc/dev/protocol-internals.md packaging/prometheus/zgrid.yml
 
 check_PROGRAMS += tools/print-tables
 tools_print_tables_CPPFLAGS = $(CORE_CPPFLAGS)

@@ -12,6 +12,7 @@
 
 #include "cluster/health.h"
 #include "cluster/map_settings_text.h"
+#include "collection/collection.h"
 #include "replication/migration.h"
 #include "print-commands.h"
 #include "stats/stats_table.h"
@@ -46,31 +47,129 @@ s_code_cell (const char *text)
 //  ------------------------------------------------------------------------------------------------
 //  Lists
 
-static void
-s_operations (void)
+//  Who sends an operation, which determines the page that lists it.
+typedef enum { FOR_CLIENTS, FOR_OPERATORS, FOR_MEMBERS } audience_t;
+
+static audience_t
+s_audience (unsigned op)
 {
-    static const char *const s_names[] = { "map, key", "map", "nothing" };
-    printf ("| Operation | Effect | Requires | Value and options | Reply value |"
-            " Statuses | Repeatable |\n");
-    printf ("|---|---|---|---|---|---|---|\n");
+    if (op == OP_POLL || op == OP_RUN)
+        return FOR_MEMBERS;
+    if (op == OP_STATS || op == OP_CLUSTER || op == OP_ADMIN || op_is_archive (op))
+        return FOR_OPERATORS;
+    return FOR_CLIENTS;
+}
+
+//  CHANGES is answered by any node, but reads one map.
+static bool
+s_needs_only_map (unsigned op)
+{
+    return op_info (op)->routing == ROUTING_PART || op == OP_CHANGES;
+}
+
+static bool
+s_needs_no_map (unsigned op)
+{
+    return op_info (op)->routing == ROUTING_NODE && !s_needs_only_map (op);
+}
+
+static bool
+s_is_not_repeatable (unsigned op)
+{
+    return !op_info (op)->repeatable;
+}
+
+//  Prints a list item with the operations that have a property, or nothing if there are none.
+static void
+s_operations_with (audience_t audience, const char *label, bool (*has) (unsigned op))
+{
+    bool found = false;
+    for (unsigned op = 1; op < OP_LIMIT; op++)
+        if (op_info (op)->name && s_audience (op) == audience && has (op)) {
+            printf ("%s `%s`", found ? "," : label, op_info (op)->name);
+            found = true;
+        }
+    if (found)
+        printf (".\n");
+}
+
+static void
+s_operations (audience_t audience)
+{
+    printf ("| Operation | Effect | Value and options | Reply value | Statuses besides OK |\n");
+    printf ("|---|---|---|---|---|\n");
     for (unsigned op = 1; op < OP_LIMIT; op++) {
         const op_info_t *info = op_info (op);
-        if (!info->name)
+        if (!info->name || s_audience (op) != audience)
             continue;
+        assert (strncmp (info->statuses, "OK", 2) == 0);
+        const char *others = info->statuses + 2;
         printf ("|");
         s_code_cell (info->name);
         s_cell (info->purpose);
-        s_cell (s_names[info->routing]);
         s_cell (info->arguments);
         s_cell (info->reply);
-        s_cell (info->statuses);
-        s_cell (info->repeatable ? "yes" : "no");
+        s_cell (others + strspn (others, " "));
+        printf ("\n");
+    }
+    printf ("\n* A map and a key are required, except as follows.\n");
+    s_operations_with (audience, "  * Only a map:", s_needs_only_map);
+    s_operations_with (audience, "  * No map, and a key only where the table shows one:", s_needs_no_map);
+    s_operations_with (audience, "* Not repeatable:", s_is_not_repeatable);
+}
+
+static void
+s_public_operations (void)
+{
+    s_operations (FOR_CLIENTS);
+}
+
+static void
+s_admin_operations (void)
+{
+    s_operations (FOR_OPERATORS);
+}
+
+static void
+s_internal_operations (void)
+{
+    s_operations (FOR_MEMBERS);
+}
+
+static void
+s_collection_commands_cell (collection_type_t type, bool reads)
+{
+    for (size_t at = 0; at < COLLECTION_COMMANDS; at++) {
+        const collection_command_t *command = &collection_commands[at];
+        if (command->type == type && (command->access == ACCESS_READS) == reads)
+            printf (" `%s`", command->name);
+    }
+    printf (" |");
+}
+
+//  The commands of QUERY and UPDATE. Those without a type are internal.
+static void
+s_collection_commands (void)
+{
+    static const collection_type_t s_types[] = { COLLECTION_HASH, COLLECTION_LIST, COLLECTION_SET,
+                                                 COLLECTION_ZSET, COLLECTION_STREAM };
+    printf ("| Type | `QUERY` | `UPDATE` |\n|---|---|---|\n");
+    for (size_t at = 0; at < sizeof s_types / sizeof s_types[0]; at++) {
+        printf ("|");
+        s_code_cell (collection_type_name (s_types[at]));
+        s_collection_commands_cell (s_types[at], true);
+        s_collection_commands_cell (s_types[at], false);
         printf ("\n");
     }
 }
 
+//  The options that only routers and gateways send.
+#define INTERNAL_OPTIONS                                                                                     \
+    (OPT_fwd | OPT_epoch | OPT_relayed | OPT_detach | OPT_far | OPT_split | OPT_result | OPT_nodes           \
+     | OPT_plain)
+
 static void
-s_options (void)
+s_options (bool internal)
 {
     enum { FLAG, UINT, BYTES, VALUE, NUMBER, LIST };
     static const char *const s_types[] = { [FLAG] = "flag",
@@ -82,20 +181,35 @@ s_options (void)
     static const struct {
         const char *name;
         int type;
+        bool internal;
         const char *purpose;
     } s_list[] = {
-#define OPTION(name, bit, type, purpose) { #name, type, purpose },
+#define OPTION(name, bit, type, purpose) { #name, type, (OPT_##name & INTERNAL_OPTIONS) != 0, purpose },
 #include "wire/option.def"
 #undef OPTION
     };
     printf ("| Option | Type | Meaning |\n|---|---|---|\n");
     for (size_t at = 0; at < sizeof s_list / sizeof s_list[0]; at++) {
+        if (s_list[at].internal != internal)
+            continue;
         printf ("|");
         s_code_cell (s_list[at].name);
         s_cell (s_types[s_list[at].type]);
         s_cell (s_list[at].purpose);
         printf ("\n");
     }
+}
+
+static void
+s_public_options (void)
+{
+    s_options (false);
+}
+
+static void
+s_internal_options (void)
+{
+    s_options (true);
 }
 
 static const char *const s_advice[ZGRID_STATUS_LIMIT] = {
@@ -536,8 +650,12 @@ static const struct {
     const char *name;
     void (*print) (void);
 } s_tables[] = {
-    { "operations", s_operations },
-    { "options", s_options },
+    { "operations", s_public_operations },
+    { "adminoperations", s_admin_operations },
+    { "internaloperations", s_internal_operations },
+    { "collectioncommands", s_collection_commands },
+    { "options", s_public_options },
+    { "internaloptions", s_internal_options },
     { "statuses", s_statuses },
     { "settings", s_settings },
     { "statistics", s_statistics },

@@ -1,6 +1,6 @@
 #!/usr/bin/python3
-"""conformance: checks a running server against the numbered rules of doc/reference/protocol.md and
-doc/reference/protocol-admin.md.
+"""conformance: checks a running server against the numbered rules of doc/reference/protocol.md,
+doc/reference/protocol-admin.md and doc/dev/protocol-internals.md.
 
     conformance.py [options] ENDPOINT
 
@@ -36,8 +36,13 @@ from zgp import Failure, Peer
 HERE = os.path.dirname(os.path.abspath(__file__))
 #  The rules, and the table of statistics that one of them is about
 DOCUMENTS = [
-    os.path.join(HERE, "..", "..", "doc", "reference", name)
-    for name in ("protocol.md", "protocol-admin.md", "statistics.md")
+    os.path.join(HERE, "..", "..", "doc", name)
+    for name in (
+        "reference/protocol.md",
+        "reference/protocol-admin.md",
+        "reference/statistics.md",
+        "dev/protocol-internals.md",
+    )
 ]
 
 

@@ -18,7 +18,7 @@ def hex_of(document, begin, end):
     return bytes.fromhex("".join(re.findall(r"^((?:[0-9a-f]{2} )+)", part, re.M)))
 
 
-@rule(1, "the exchange of section 5")
+@rule(1, "the exchange in the test vectors")
 def exchange(server):
     request = hex_of(server.document, "\nrequest, ", "\nreply, ")
     wanted = records_of(hex_of(server.document, "\nreply, ", "\n```"))

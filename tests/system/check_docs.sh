@@ -25,13 +25,16 @@ for file in protocol protocol-admin redis redis-scripts settings statistics; do
 done
 
 rules=packaging/prometheus/zgrid.yml
-"$print" "$top/$rules" | diff -u "$top/$rules" - || fail "$rules is out of date: run make doc"
+internals=doc/dev/protocol-internals.md
+for file in $rules $internals; do
+    "$print" "$top/$file" | diff -u "$top/$file" - || fail "$file is out of date: run make doc"
+done
 
 count=0
 for table in $("$print" --list); do
     count=$((count + 1))
     grep -qx "[ #]*<!-- table $table -->" "$work/protocol.md" "$work/protocol-admin.md" "$work/redis.md" \
-        "$work/redis-scripts.md" "$work/settings.md" "$work/statistics.md" "$top/$rules" \
+        "$work/redis-scripts.md" "$work/settings.md" "$work/statistics.md" "$top/$rules" "$top/$internals" \
         || fail "no document has the table $table"
 done
 [ "$count" -ge 7 ] || fail "print-tables --list names $count tables only"

@@ -1,6 +1,6 @@
 #!/bin/sh
-#  check_example_python: the client in Python, written from the protocol document alone, and the one in that
-#  document.
+#  check_example_python: the client in Python, written from the protocol document alone, and the programs
+#  in the protocol tutorial and in doc/dev/client-design.md.
 #  SPDX-License-Identifier: MPL-2.0
 . "${ZGRID_SOURCE:-.}/tests/system/zgridd.sh"
 python=/usr/bin/python3
@@ -44,10 +44,24 @@ exec 4>&-
 wait "$program"
 is "the program ends" 0 $?
 
-#  The program that doc/reference/protocol.md builds step by step, and its session after a restart
+#  program_of PAGE: prints the Python blocks of a page, with the endpoint of the running server
+program_of () {
+    awk '/^```python$/ { inside = 1; next } /^```/ { inside = 0 } inside' "$ZGRID_SOURCE/doc/$1" \
+        | sed "s|tcp://127.0.0.1:3320|$endpoint|"
+}
+
+#  The tutorial asserts its own results. The added line shows that its last block has run
 {
-    awk '/^## 1\. / { exit } /^```python$/ { inside = 1; next } /^```/ { inside = 0 } inside' \
-        "$ZGRID_SOURCE/doc/reference/protocol.md" | sed "s|tcp://127.0.0.1:3320|$endpoint|"
+    program_of reference/protocol-tutorial.md
+    echo 'print(done, call("DESTROY", "fruit")[1])'
+} > "$folder/tutorial.py"
+run $python -B "$folder/tutorial.py"
+is "the tutorial succeeds" 0 "$code"
+is "the tutorial runs to its end" "[b'ann', b'bob'] 2" "$(out)"
+
+#  The retrying client, and its session after a restart
+{
+    program_of dev/client-design.md
     echo 'input()'
     echo 'print(client.request("INCR", "fruit", "count"), flush=True)'
 } > "$folder/steps.py"
@@ -55,11 +69,9 @@ $python -B "$folder/steps.py" < "$folder/in" > "$folder/said" &
 program=$!
 exec 4> "$folder/in" 5< "$folder/said"
 read -r said <&5
-matches "step 1" '\[1, 0, None, [0-9]+, None\]' "$said"
+is "a write with a session" "(0, 1)" "$said"
 read -r said <&5
-is "step 3" "(0, 1)" "$said"
-read -r said <&5
-is "step 5" "b'red'" "$said"
+is "a routed read" "b'1'" "$said"
 stop
 start --client "$endpoint" --set storage.actors=3 4>&- 5<&-
 echo >&4
