@@ -113,8 +113,10 @@ zgrid_czmq_topic_new (zgrid_topic_t **self_p, const zgrid_topic_options_t *optio
 //    zstr_sendx (client, "GET", "2", "sessions", "ann", NULL);
 //    zstr_recvx (client, &tag, &status, &value, NULL);
 //
-//  Operations and options have their names from doc/reference/protocol.md, and numbers are decimal text. An
-//  option other than a flag is followed by its value; `deadline` is the request's timeout in milliseconds.
+//  Operations have their names from doc/reference/protocol.md, and numbers are decimal text. The actor
+//  accepts these of the protocol's options: nx, xx, ex, px, exat, pxat, keepttl, newttl, ifversion, ifeq,
+//  get, gt, lt, initial, deadline, read, wait, fence, offset, into, watch, release and queue. An option
+//  other than a flag is followed by its value; `deadline` is the request's timeout in milliseconds.
 //  Leave a frame empty if the operation does not use it, or omit it at the end. PUBLISH takes the channel as
 //  its key. Use a zgrid_iterator_t instead of SCAN, and zgrid_czmq_watch_actor instead of CHANGES. Arrays,
 //  such as the value of QUERY and UPDATE and the reply to TAKE, are encoded in MessagePack.

@@ -52,7 +52,7 @@ func (m *Map[V]) Queue(key string) *Queue[V] {
 	q := &Queue[V]{source: m, key: key}
 	if m.options.fence != 0 {
 		q.err = &Error{Op: "Queue", Map: m.name, Key: key, Status: StatusMalformed, kind: ErrRefused,
-			Detail: "a queue cannot carry a fencing token; use the map without WithFence"}
+			Detail: "this client does not fence queues; use the map without WithFence"}
 	}
 	return q
 }

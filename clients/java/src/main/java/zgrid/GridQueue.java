@@ -30,7 +30,7 @@ public final class GridQueue<V> implements Iterable<Job<V>> {
     GridQueue(Operations<?, V> operations, byte[] key, long lease) {
         if (operations.fence() != null)
             throw ZgridException.of(Status.MALFORMED, "queue",
-                "a queue cannot carry a fencing token; use the map without withFence");
+                "this client does not fence queues; use the map without withFence");
         this.operations = operations;
         this.key = key;
         this.lease = lease;
