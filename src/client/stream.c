@@ -505,7 +505,7 @@ stream_settle (stream_t *self, int wait_ms)
     uint64_t until = wait_clock () + (uint64_t) wait_ms;
     while (self->queued.size || zmtp_conn_unsent (&self->conn)) {
         uint64_t now = wait_clock ();
-        if (now >= until)
+        if (now >= until || (self->state == S_WAITS && self->again >= until))
             return;
         int left = (int) (until - now);
         struct pollfd item = { self->socket.number, stream_events (self), 0 };
