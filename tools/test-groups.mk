@@ -65,6 +65,7 @@ GROUP_MINIMAL = $(SMOKE_TESTS) tests/system/check_zgridd.sh tests/system/check_c
 #  Programs and libraries that the groups need
 BUILD_ALL = $(check_PROGRAMS) $(check_LTLIBRARIES)
 BUILD_SYSTEM = $(filter-out tests/unit/% tests/actor/% tests/embed/% tests/fuzz/% tests/regress/% tests/sim/%,$(BUILD_ALL))
+BUILD_MINIMAL = tests/system/histories
 BUILD_ASAN = $(BUILD_SYSTEM) $(filter tests/unit/% tests/fuzz/%,$(BUILD_ALL))
 
 print-%:
