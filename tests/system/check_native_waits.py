@@ -82,6 +82,32 @@ def revoke_while_waiting(site, admin):
         check(b"rain" in allowed[0].wait([allowed[1]])[0].value[1][0], "the permitted watch has ended too")
 
 
+def remove_user_while_waiting(site, admin):
+    """Without a reply, a client would take the closed connection for an outage, and wait for its end."""
+    value_of(admin, "LOCK", "news", b"door", None, {"ex": 600})
+    context = context_of(site.app_key)
+    with contextlib.ExitStack() as stack:
+        stack.callback(context.destroy)
+
+        def as_app(endpoint):
+            return stack.enter_context(zgp.Peer(context, endpoint, 20 * PATIENCE))
+        routers = [node.endpoint for node in site.living]
+        cursor = value_of(admin, "CHANGES", "news")[0]
+        parked = [park(as_app(endpoint), "CHANGES", "news", None, cursor, {"wait": 60000}) for endpoint in routers]
+        parked.append(park(as_app(storage_endpoint(admin, b"door")), "LOCK", "news", b"door", None, {"wait": 60000}))
+        for peer, _ in parked:
+            value_of(peer, "PING")
+        users = os.path.join(site.keys, "users")
+        with open(users, encoding="ascii") as file:
+            others = [line for line in file if not line.startswith("app ")]
+        with open(users, "w", encoding="ascii") as file:
+            file.writelines(others)
+        site.tool("reload")
+        for peer, number in parked:
+            reply = peer.wait([number])[0]
+            check(reply.status == zgp.DENIED and "revoked" in repr(reply), "a removed user gets %r" % (reply,))
+
+
 def check_marks(peer, when):
     """The queue `leased` has no waiting job, so a plain push shows whether its key is still a queue."""
     value_of(peer, "UPDATE", "cache", b"leased", ["RPUSH", "late"])
@@ -146,6 +172,7 @@ def scenario():
         say("the queues are still queues")
         with connect(site) as admin:
             revoke_while_waiting(site, admin)
+            remove_user_while_waiting(site, admin)
         give_up_in_time(site)
 
 

@@ -13,6 +13,7 @@
 #define S_HEADERS 65536 // Of a message's frames, and its envelope
 #define S_DRAIN_MS 2000 // After an oversized frame, how long a connection stays open for outstanding replies
 #define S_DRAINING_MAX 16 // Such connections at a time; further ones are closed immediately
+#define S_REVOKED_MS 250  // How long the connections of a removed user stay open to receive DENIED
 
 typedef struct {
     uint8_t route[ZMTP_SERVER_ROUTE];
@@ -34,6 +35,8 @@ struct client_socket {
     const keyring_state_t *users; // Of it, and its version
     uint64_t users_version;
     uint64_t reported_version; // See client_socket_has_new_users
+    bool has_reloaded;         // Connections with revoked keys have yet to be closed,
+    uint64_t close_revoked_at; // at this time; 0 until the next turn
     denial_log_t *denials;
     audit_log_t *audit;
     //  The sender of the last message; "": unauthenticated. It is a copy, because a reload frees the users
@@ -62,16 +65,50 @@ s_bind (client_socket_t *self, size_t which, const char *endpoint, buf_t *why)
     return self->bound[which] != NULL;
 }
 
-//  After a change of keys or users: disconnects clients whose key is no longer valid.
+typedef struct {
+    const keyring_state_t *before, *after;
+} s_reload_t;
+
+//  A member whose old key was removed must reconnect with its new one immediately, or the requests that it
+//  forwards would be denied.
+static bool
+s_may_stay (void *arg, const uint8_t *key)
+{
+    const s_reload_t *reload = arg;
+    return !key || keyring_find (reload->after, key) || keyring_find (reload->before, key) != &user_member;
+}
+
+//  Applies a change of keys or users. From here on, every request with a revoked key is denied.
 static void
 s_look_up_users (client_socket_t *self)
 {
     if (!self->keyring || keyring_version (self->keyring) == self->users_version)
         return;
-    keyring_release (self->keyring, self->users);
+    const keyring_state_t *before = self->users;
     self->users = keyring_acquire (self->keyring, &self->users_version);
     zmtp_server_set_certificate (self->server, &self->users->certificate);
+    if (!before)
+        return;
+    zmtp_server_review (self->server, s_may_stay, &(s_reload_t) { before, self->users });
+    keyring_release (self->keyring, before);
+    self->has_reloaded = true;
+}
+
+//  A client that waits for a job or a change takes a closed connection for an outage, and keeps waiting. It
+//  is therefore disconnected only after its requests have been denied. Returns the time until that is due.
+static uint64_t
+s_close_revoked (client_socket_t *self, uint64_t now)
+{
+    if (!self->has_reloaded)
+        return UINT64_MAX;
+    if (!self->close_revoked_at)
+        self->close_revoked_at = now + S_REVOKED_MS;
+    if (now < self->close_revoked_at)
+        return self->close_revoked_at - now;
     zmtp_server_check_users (self->server);
+    self->has_reloaded = false;
+    self->close_revoked_at = 0;
+    return UINT64_MAX;
 }
 
 //  Without statistics per client there is no count of requests in flight, so there may be some.
@@ -525,7 +562,7 @@ client_socket_turn (client_socket_t *self, uint64_t now)
     if (backpressure_next (self->flow) != UINT64_MAX)
         backpressure_retry (self->flow, s_send, self, now);
     s_look_up_users (self);
-    uint64_t next = s_close_drained (self, now);
+    uint64_t next = sooner (s_close_drained (self, now), s_close_revoked (self, now));
     next = sooner (next, zmtp_server_turn (self->server, now));
     return sooner (next, backpressure_next (self->flow));
 }

@@ -69,9 +69,18 @@ s_explain (const user_t *user, uint32_t right, bytes_t name, denial_t *denial)
                       s_rights[at].verb, s_rights[at].named ? " " : "", s_rights[at].named ? shown : "");
 }
 
+static bool
+s_deny_revoked (denial_t *denial)
+{
+    *denial = (denial_t) { .status = ZGRID_DENIED, .text = "this key has been revoked" };
+    return false;
+}
+
 bool
 permission_has (const user_t *user, uint32_t rights, bytes_t name, denial_t *denial)
 {
+    if (!user)
+        return s_deny_revoked (denial);
     if (users_may (user, rights, name))
         return true;
     for (uint32_t right = 1; right <= rights; right <<= 1)
@@ -171,10 +180,8 @@ bool
 permission_check_options (const user_t *user, const request_t *request, const options_t *options,
                           denial_t *denial)
 {
-    if (!user) {
-        *denial = (denial_t) { .status = ZGRID_DENIED, .text = "this key has been revoked" };
-        return false;
-    }
+    if (!user)
+        return s_deny_revoked (denial);
     uint32_t rights = op_info (request->op)->rights;
     if (options->given & OPT_get)
         rights |= RIGHT_READ;
