@@ -51,8 +51,11 @@ s_list (draft_t *draft, member_t *member, const member_t *now)
             part->learner = 0;
     }
     peer_t *peer = peer_find (draft->cluster, member->id);
-    if (peer)
+    if (peer) {
         peer->listed_at = draft->cluster->now;
+        //  These reports describe its last run, and the restart may have been the repair.
+        peer->slowness.disk = peer->slowness.cpu = (wait_report_t) { 0 };
+    }
     //  Its heartbeats begin when it has this view: the silence so far was that of its earlier start
     if (peer && !coordinator_is_responsive (draft->cluster, member->id)) {
         peer->heard_at = draft->cluster->now;

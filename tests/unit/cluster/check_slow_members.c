@@ -106,6 +106,20 @@ TEST (a_relapse_doubles_the_quarantine)
     ck_assert_uint_gt (grid_until (&s_grid, 45000, grid_healthy), 35000);
 }
 
+TEST (a_member_that_restarts_is_not_judged_by_the_reports_of_its_last_run)
+{
+    grid_init (&s_grid, 11);
+    s_grid.config.slow_wait = 1000;
+    s_grid.disks = true;
+    unsigned slow = (grid_begin (&s_grid, 3) + 1) % 3;
+    s_slow_disk_for (3000, slow, 4000);
+    grid_kill (&s_grid, slow);
+    grid_return (&s_grid, slow);
+    grid_run (&s_grid, 5000);
+    ck_assert_uint_eq (s_count_quarantines (), 1);
+    ck_assert_uint_eq (s_quarantine (slow), LINK_NONE);
+}
+
 TEST (slow_acknowledgements_need_two_witnesses)
 {
     s_begin (3, VIEW_LEVEL);
