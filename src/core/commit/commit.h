@@ -13,7 +13,7 @@
 //  Keys in a single partition need no intent: one EXEC checks the conditions and executes the records.
 //
 //  A client with a session may send the same transaction to several members, so several attempts may run at
-//  once. The home records the first outcome under that session, and every attempt reports it (ADR 53).
+//  once. The home records the first outcome under that session, and every attempt reports it (ADR 33).
 //  SPDX-License-Identifier: MPL-2.0
 #ifndef COMMIT_H_INCLUDED
 #define COMMIT_H_INCLUDED

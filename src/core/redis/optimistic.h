@@ -3,7 +3,7 @@
 //  all work this way. The caller supplies the computation, and this module owns the reads, the retries and
 //  the deadline.
 //
-//  Two rules give every command its turn on a contended key (ADR 50):
+//  Two rules give every command its turn on a contended key (ADR 32):
 //  - Commands of this gateway that have the same queue number run one at a time, in order of arrival.
 //  - After a conflict, the next attempt locks its keys before it reads them (reservation.h).
 //  SPDX-License-Identifier: MPL-2.0

@@ -1,4 +1,4 @@
-//  primary_script: the operation RUN, which executes a script at the primary of its keys (ADR 58). The
+//  primary_script: the operation RUN, which executes a script at the primary of its keys (ADR 32). The
 //  storage actor runs it in a sandbox, as a gateway would, and applies its changes before any other request,
 //  so nothing can conflict. The reply is recorded like that of any write, so a retry does not run the script
 //  again.
