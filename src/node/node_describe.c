@@ -554,6 +554,7 @@ s_summary (zgrid_node_t *self, const beacon_question_t *question, buf_t *out)
     view_health_t health = view_health (view);
     const health_t seen = {
         .view = view,
+        .node = self->id,
         .gone = cluster_state (question->cluster) > CLUSTER_MEMBER,
         .coordinator = s_coordinator (self, question),
         .leased = own && own->status == MEMBER_UP

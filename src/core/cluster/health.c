@@ -401,6 +401,17 @@ s_is_link_to_absent_member (const view_t *view, const finding_t *alarm)
     return peer && peer->status == MEMBER_SUSPECT && !peer->quarantined;
 }
 
+static const char *
+s_why_not_ready (const health_t *self)
+{
+    const member_t *own = self->coordinator ? view_member (self->view, self->node) : NULL;
+    if (own && own->quarantined)
+        return "is quarantined";
+    if (own && own->status == MEMBER_LEAVING)
+        return "is leaving the cluster";
+    return "is not serving requests and may be the one that is cut off";
+}
+
 void
 health_find (const health_t *self, health_fn *report, void *arg)
 {
@@ -436,7 +447,8 @@ health_find (const health_t *self, health_fn *report, void *arg)
     if (view->voters_count < voters)
         s_report (&reporter, FINDING_FEW_VOTERS, view->voters_count, voters);
     s_report (&reporter, FINDING_ONE_COPY, s_fewer (view, 2), 0);
-    s_report (&reporter, FINDING_NO_LEASE, !self->leased, 0);
+    if (!self->leased)
+        report (arg, &(finding_t) { .kind = FINDING_NO_LEASE, .number = 1, .map = s_why_not_ready (self) });
 }
 
 typedef struct {

@@ -48,6 +48,7 @@ view_t *
 
 typedef struct {
     const view_t *view;      // As observed
+    node_id_t node;          // This member
     node_id_t coordinator;   // 0: not known
     bool gone;               // This node is no longer a member: the view is the last one it knew
     bool leased;             // This member has a lease

@@ -3,7 +3,7 @@
 'use strict';
 
 /**
- * @typedef {{name: string, level: string, unsafe: boolean, text: string}} Finding
+ * @typedef {{name: string, level: string, unsafe: boolean, member: string, text: string}} Finding
  * @typedef {{id: string, name: string, status: string, primaries: number, copies: number, zone: string,
  *   release: string, voter: boolean, witness: boolean}} Member
  * @typedef {{partition: number, to: string, state: string, bytes: number, total: number}} Move
@@ -187,7 +187,7 @@ function showState(now) {
   let text = 'Safe: any one member can stop without data loss';
   if (!now.ready) text = `${now.name} is not serving requests`;
   else if (now.health?.unavailable) text = `Unavailable: no answer from ${many(now.health.unavailable, 'partition')}`;
-  else if (!now.safe) text = `Not safe: ${unsafe ? 'losing a member could lose data' : 'the cluster state is unknown'}`;
+  else if (!now.safe) text = `Not safe: ${unsafe ? 'losing a member could lose data or the quorum' : 'the cluster state is unknown'}`;
   else if (fault) text = 'Safe, but a problem needs attention';
   say($('verdict'), text);
   $('verdict').dataset.state = !now.ready || now.health?.unavailable ? 'bad'
@@ -204,7 +204,7 @@ function showState(now) {
     say(item.children[0], `${words[finding.level] ?? finding.level}: `);
     say(item.children[1], visible(finding.text));
   });
-  showMembers(now.members);
+  showMembers(now);
 }
 
 /** @param {string} a @param {string} b */
@@ -227,13 +227,14 @@ function paint(members) {
 /** @param {string} name */
 function choose(name) {
   chosen = chosen === name ? null : name;
-  if (state) showMembers(state.members);
+  if (state) showMembers(state);
   drawMap();
 }
 
-/** @param {Member[]} members */
-function showMembers(members) {
+/** @param {State} now */
+function showMembers({ members, findings }) {
   paint(members);
+  const quarantined = findings.filter(({ name }) => name.startsWith('quarantined')).map(({ member }) => member);
   const words = /** @type {Record<string, string>} */ ({ UP: 'Up', SUSPECT: 'Unreachable', LEAVING: 'Leaving' });
   const sorted = [...members].sort((a, b) => inOrder(a.name, b.name));
   keep($('members-rows'), sorted, (member) => member.id, () => {
@@ -250,12 +251,13 @@ function showMembers(members) {
     const button = /** @type {HTMLElement} */ (row.children[0].firstChild);
     const own = paints.get(member.name);
     const role = member.name === table?.coordinator ? ', coordinator' : '';
+    const status = quarantined.includes(member.name) ? 'Quarantined' : words[member.status] ?? member.status;
     row.className = member.status;
     button.dataset.name = member.name;
     button.setAttribute('aria-pressed', String(chosen === member.name));
     if (own !== undefined) button.style.setProperty('--own', `var(--m${own})`);
     else button.style.removeProperty('--own');
-    [visible(member.name), (words[member.status] ?? member.status) + role, count(member.primaries), count(member.copies),
+    [visible(member.name), status + role, count(member.primaries), count(member.copies),
       visible(member.zone ?? ''), visible(member.release ?? '')]
       .forEach((text, column) => say(column ? row.children[column] : button, text));
   });

@@ -243,6 +243,22 @@ TEST (the_firewall_is_not_blamed_for_a_member_that_is_down)
     s_end ();
 }
 
+TEST (a_member_that_is_not_ready_says_why)
+{
+    s_begin (3, 2);
+    const health_t health = { .view = s_view, .node = 2, .coordinator = 1 };
+    s_find (&health);
+    ck_assert_ptr_nonnull (strstr (s_last[FINDING_NO_LEASE].map, "cut off"));
+    view_member (s_view, 2)->status = MEMBER_LEAVING;
+    s_find (&health);
+    ck_assert_str_eq (s_last[FINDING_NO_LEASE].map, "is leaving the cluster");
+    view_member (s_view, 2)->status = MEMBER_SUSPECT;
+    view_member (s_view, 2)->quarantined = LINK_SLOW_DISK;
+    s_find (&health);
+    ck_assert_str_eq (s_last[FINDING_NO_LEASE].map, "is quarantined");
+    s_end ();
+}
+
 TEST (what_is_only_in_memory_is_told_where_others_have_folders)
 {
     const uint64_t folder = UINT64_C (1) << MEMBER_STARTS_SHIFT;
