@@ -116,8 +116,9 @@ static void
 s_count_moves (moving_t *moving)
 {
     const view_t *view = moving->draft->view;
+    //  A migration from a member that is down may never end, so it must not keep its learner from others.
     for (uint32_t index = 0; index < view->partitions; index++)
-        if (view->parts[index].learner) {
+        if (view->parts[index].learner && !member_is (view, view->parts[index].primary, MEMBER_SUSPECT)) {
             ++*s_counter (moving, moving->feeds, view->parts[index].primary);
             ++*s_counter (moving, moving->learns, view->parts[index].learner);
         }

@@ -101,6 +101,32 @@ TEST (an_offer_of_another_epoch_is_no_answer)
     ck_assert_uint_eq (s_part ()->epoch, epoch);
 }
 
+//  A second member dies while it rebuilds a replica of the first.
+TEST (a_rebuild_whose_source_has_died_does_not_block_the_others)
+{
+    grid_init (&s_grid, 23);
+    s_grid.config.voters_max = 5;
+    s_grid.config.partitions = 60;
+    s_grid.config.moves_max = 1;
+    grid_begin (&s_grid, 5);
+    grid_run (&s_grid, 20000);
+    grid_kill (&s_grid, 4);
+    node_id_t source = 0;
+    while (!source) {
+        grid_run (&s_grid, 1);
+        for (uint32_t partition = 0; partition < s_grid.config.partitions; partition++)
+            if (grid_view (&s_grid)->parts[partition].learner)
+                source = grid_view (&s_grid)->parts[partition].primary;
+    }
+    grid_kill (&s_grid, grid_number (&s_grid, source));
+    grid_run (&s_grid, 20000);
+
+    const view_t *view = grid_view (&s_grid);
+    ck_assert_uint_gt (view_health (view).lost, 0);
+    for (uint32_t partition = 0; partition < view->partitions; partition++)
+        ck_assert_uint_ne (view_live (view, &view->parts[partition]), 1);
+}
+
 static uint64_t
 s_recover_all (void)
 {
