@@ -8,11 +8,13 @@
 #define S_AGAIN_MS 100    // Retry interval for a server that is not ready
 //  The same for one that is silent: the request may have been lost with a closed connection
 #define S_SILENCE_MS 300
+#define S_ISOLATED_MS 1000 // How long to wait for another member after one without a quorum has answered
 
 typedef struct {
     connection_t *connection;
-    bool again; // It is not ready yet
-    bool full;  // It accepts no more clients
+    bool again;    // It is not ready yet
+    bool full;     // It accepts no more clients
+    bool isolated; // It has answered, but has no quorum
 } s_probe_t;
 
 //  What a starting server is waiting for, from this thread's last hello_find; empty if none has said so.
@@ -135,11 +137,12 @@ hello_ours (zgrid_client_t *self, const hello_t *hello, connection_t *connection
 
 //  Handles the first reply: cluster, session and view.
 static bool
-s_accept_first (zgrid_client_t *self, connection_t *connection, bytes_t tree)
+s_accept_first (zgrid_client_t *self, s_probe_t *probe, bytes_t tree)
 {
     hello_t hello;
-    if (!hello_read (tree, &hello) || !hello_ours (self, &hello, connection))
+    if (!hello_read (tree, &hello) || !hello_ours (self, &hello, probe->connection))
         return false;
+    probe->isolated = hello.isolated;
     session_accept (self, hello.session, hello.era);
     self->router_epoch = hello.epoch;
     return true;
@@ -192,7 +195,7 @@ s_answered (zgrid_client_t *self, s_probe_t *probe)
         && wire_next_reply (&reader, &reply) == WIRE_RECORD && reply.id == 1) {
         if (reply.status == ZGRID_OK && reply.value.kind == VALUE_TREE)
             found = s_receive_hello (self, reply.value.bytes)
-                    && s_accept_first (self, probe->connection, reply.value.bytes);
+                    && s_accept_first (self, probe, reply.value.bytes);
         probe->again = reply.status == ZGRID_TRYAGAIN;
         probe->full = reply.status == ZGRID_BUSY;
         s_note_waiting (probe->connection, &reply);
@@ -211,22 +214,24 @@ s_full (const s_probe_t *probes, size_t count)
     return full;
 }
 
-static size_t
-s_denied (const s_probe_t *probes, size_t count)
+//  True if some server has neither refused the client nor reported that it has no quorum.
+static bool
+s_may_improve (const s_probe_t *probes, size_t count)
 {
-    size_t denied = 0;
     for (size_t at = 0; at < count; at++)
-        denied += connection_denial (probes[at].connection) != NULL;
-    return denied;
+        if (!probes[at].full && !probes[at].isolated && !connection_denial (probes[at].connection))
+            return true;
+    return false;
 }
 
-//  Index of the first probe that was answered; -1: none, at once if all refuse.
+//  Returns the index of the first probe that a member with a quorum answers, or else of one that was answered
+//  at all. Returns -1 if there is none, and does so immediately if all refuse.
 static int
 s_wait (zgrid_client_t *self, s_probe_t *probes, size_t count)
 {
     uint64_t now = wait_clock (), until = now + self->timeout_ms, silence = S_SILENCE_MS, ask = now + silence;
-    for (; !wait_is_over (self, until) && s_full (probes, count) + s_denied (probes, count) < count;
-         now = wait_clock ()) {
+    int fallback = -1;
+    for (; !wait_is_over (self, until) && s_may_improve (probes, count); now = wait_clock ()) {
         zmq_pollitem_t items[S_ENDPOINTS_MAX];
         int wait_ms = until - now < S_AGAIN_MS ? (int) (until - now) : S_AGAIN_MS;
         bool all = now >= ask;
@@ -240,11 +245,16 @@ s_wait (zgrid_client_t *self, s_probe_t *probes, size_t count)
             wait_ms = connection_wait_limit (probes[at].connection, wait_ms);
         }
         zmq_poll (items, (int) count, wait_ms);
-        for (size_t at = 0; at < count; at++)
-            if (s_answered (self, &probes[at]))
+        for (size_t at = 0; at < count; at++) {
+            if (!s_answered (self, &probes[at]))
+                continue;
+            if (!probes[at].isolated)
                 return (int) at;
+            fallback = (int) at;
+            until = until < now + S_ISOLATED_MS ? until : now + S_ISOLATED_MS;
+        }
     }
-    return -1;
+    return fallback;
 }
 
 //  Creates a probe for each endpoint of the list. Returns their number, or minus a status.

@@ -72,6 +72,16 @@ def is_isolated(node):
     return reply and reply.value.get("isolated")
 
 
+def check_first_choice(cut, healthy):
+    """The tool prefers a member with a quorum, but settles for one without. Nothing listens at the last address."""
+    def is_ready(*endpoints):
+        return subprocess.run([os.path.join(BUILD, "zgrid"), "-s", ",".join(endpoints), "ready"], stdout=subprocess.PIPE,
+                              text=True, timeout=60, check=False).stdout.strip()
+    answers = [is_ready(cut.endpoint, healthy.endpoint) for _ in range(10)]
+    check(set(answers) == {"yes"}, "the tool chooses the member that is cut off: %s" % answers)
+    check(is_ready(cut.endpoint, "tcp://%s:1" % cut.host) == "no", "the tool does not use the only member that answers")
+
+
 def acknowledge_without_quorum(workers, healthy, paused):
     """The outage lasts longer than the clients' timeouts, and longer than the lease of the test's own job. That lease must
     outlast the members' leases, because only then does the primary know that there is an outage."""
@@ -109,6 +119,7 @@ def scenario():
             write(healthy, "UPDATE", "default", key, ["RPUSH", "job"])
         expect(workers, "job")
         check(is_isolated(cut) and not is_isolated(healthy), "HELLO does not say which member is isolated")
+        check_first_choice(cut, healthy)
         acknowledge_without_quorum(workers, healthy, paused)
         write(healthy, "PUT", "news", "today", "rain")
         expect(workers, "rain")
