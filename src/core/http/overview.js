@@ -187,7 +187,8 @@ function showState(now) {
   let text = 'Safe: any one member can stop without data loss';
   if (!now.ready) text = `${now.name} is not serving requests`;
   else if (now.health?.unavailable) text = `Unavailable: no answer from ${many(now.health.unavailable, 'partition')}`;
-  else if (!now.safe) text = `Not safe: ${unsafe ? 'losing a member could lose data or the quorum' : 'the cluster state is unknown'}`;
+  else if (!now.safe && unsafe) text = 'Not safe: losing a member could lose data or the quorum';
+  else if (!now.safe) text = 'Not safe: the cluster state is unknown';
   else if (fault) text = 'Safe, but a problem needs attention';
   say($('verdict'), text);
   $('verdict').dataset.state = !now.ready || now.health?.unavailable ? 'bad'
