@@ -92,6 +92,7 @@ s_look_up_users (client_socket_t *self)
     zmtp_server_review (self->server, s_may_stay, &(s_reload_t) { before, self->users });
     keyring_release (self->keyring, before);
     self->has_reloaded = true;
+    self->close_revoked_at = 0;
 }
 
 //  A client that waits for a job or a change takes a closed connection for an outage, and keeps waiting. It
@@ -107,7 +108,6 @@ s_close_revoked (client_socket_t *self, uint64_t now)
         return self->close_revoked_at - now;
     zmtp_server_check_users (self->server);
     self->has_reloaded = false;
-    self->close_revoked_at = 0;
     return UINT64_MAX;
 }
 
