@@ -61,7 +61,8 @@ EXTRA_DIST += tools/named-tests.mk tools/lint-exempt.txt tools/circles.txt tools
     tools/promises-0.3.txt \
     tools/test-groups.mk tools/long-tests.txt tools/run-test.sh tools/list-api.py tools/unit-pairs.txt tools/steps.sh tools/check-install.sh \
     tools/test-defaults.mk tools/lint.sh $(FOLDER_READMES) $(DOCUMENTS)
-FOLDER_READMES = $(wildcard $(srcdir)/src/*/README.md $(srcdir)/src/*/*/README.md $(srcdir)/tests/*/README.md) \
+FOLDER_READMES = $(wildcard $(srcdir)/src/*/README.md $(srcdir)/src/*/*/README.md $(srcdir)/src/*/*/*/README.md \
+    $(srcdir)/tests/*/README.md) \
     src/README.md include/README.md tests/README.md tools/README.md examples/README.md packaging/README.md clients/README.md
 
 DOCUMENTS = $(wildcard $(srcdir)/doc/*.md $(srcdir)/doc/*.png $(srcdir)/doc/*/*.md)

@@ -6,12 +6,13 @@ srcdir=${srcdir:-.}
 cd "$srcdir" || exit 1
 failed=0
 modules=0
-for file in src/core/*/*.c; do
+for file in $(find src -name '*.c' | grep -E '^src/(core|cmd/transfer)/.*/' | sort); do
     name=${file##*/}
     name=${name%.c}
     directory=${file#src/core/}
+    directory=${directory#src/cmd/transfer/}
     modules=$((modules + 1))
-    own=tests/unit/${directory%/*}/check_$name.c
+    own=tests/unit/${directory%%/*}/check_$name.c
     pair=$(awk -v name="$name" '$1 == name { print $2 }' tools/unit-pairs.txt)
     if [ -z "$pair" ] && [ ! -f "$own" ]; then
         echo "$file: no $own"
@@ -31,7 +32,7 @@ for test in $(find tests/unit tests/actor -name 'check_*.c' | sort); do
     fi
 done
 folders=0
-for folder in src/ src/*/ src/core/*/ src/actors/*/ tests/ tests/*/ \
+for folder in $(find src -type d ! -name '.*' | sed 's|$|/|') tests/ tests/*/ \
     include/ tools/ examples/ packaging/ clients/; do
     folders=$((folders + 1))
     if [ ! -f "${folder}README.md" ]; then

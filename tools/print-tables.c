@@ -13,7 +13,7 @@
 #include "cluster/health.h"
 #include "cluster/map_settings_text.h"
 #include "collection/collection.h"
-#include "replication/migration.h"
+#include "cluster/migration.h"
 #include "print-commands.h"
 #include "stats/stats_table.h"
 #include "wire/slot.h"
@@ -407,7 +407,7 @@ s_states (void)
         const char *name, *purpose;
     } s_list[] = {
 #define MOVE_STATE(NAME, name, next, text) { name, text },
-#include "replication/migration_state.def"
+#include "cluster/migration_state.def"
 #undef MOVE_STATE
     };
     printf ("| `state` | Meaning | Next |\n|---|---|---|\n");

@@ -5,7 +5,7 @@
 
 #include "base/mem.h"
 #include "client_impl.h"
-#include "redis/args.h"
+#include "base/args.h"
 
 #define S_TURN_REQUESTS 256 // Requests that are read before the actor looks for replies again
 //  The other options belong to sessions, routing and caches, which the client manages itself

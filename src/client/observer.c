@@ -2,7 +2,7 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "base/mem.h"
 #include "client_impl.h"
-#include "redis/args.h"
+#include "base/args.h"
 
 struct zgrid_observer {
     zgrid_client_t *client;

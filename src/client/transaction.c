@@ -6,7 +6,7 @@
 #include "base/hash_table.h"
 #include "base/mem.h"
 #include "client_impl.h"
-#include "redis/args.h"
+#include "base/args.h"
 
 #define S_TIMEOUT_MS 30000u
 #define S_PAUSE_MAX_MS 50u

@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <time.h>
 
-#include "archive/archive_changes.h"
+#include "replication/archive_changes.h"
 #include "base/msgpack_reader.h"
 
 #define WINDOW 128       // Requests for changes in flight, which bounds the memory for their replies

@@ -1,53 +1,10 @@
 #  SPDX-License-Identifier: MPL-2.0
 libzgrid_core_la_SOURCES += src/core/setting.def
-libzgrid_core_la_SOURCES += src/core/base/buf.c src/core/base/buf.h src/core/base/bytes.h \
-    src/core/base/url.c src/core/base/url.h \
-    src/core/base/port_map.c src/core/base/port_map.h \
-    src/core/base/endpoint.c src/core/base/endpoint.h src/core/base/fault_rule.def \
-    src/core/base/fault_rules.h src/core/base/glob.c src/core/base/glob.h src/core/base/hash.c \
-    src/core/base/hash.h src/core/base/hash_table.c src/core/base/hash_table.h src/core/base/key_index.c src/core/base/key_index.h \
-    src/core/base/histogram.c src/core/base/histogram.h src/core/base/json.c \
-    src/core/base/json.h src/core/base/lazy_free.c src/core/base/lazy_free.h src/core/base/mem.c \
-    src/core/base/prefetch.h \
-    src/core/base/mem.h src/core/base/msgpack_reader.c src/core/base/msgpack_reader.h \
-    src/core/base/quantity.c src/core/base/quantity.h src/core/base/sha1.c src/core/base/sha1.h \
-    src/core/base/shared_buffer.c src/core/base/shared_buffer.h src/core/base/text.c src/core/base/text.h \
-    src/core/base/text_input.c src/core/base/text_input.h \
-    src/core/base/text_lines.c src/core/base/text_lines.h src/core/base/timer_heap.c src/core/base/timer_heap.h src/core/base/token_bucket.c src/core/base/token_bucket.h \
-    src/core/base/printable.h src/core/base/tsan_annotate.h src/core/base/utf8.h
 libzgrid_core_la_SOURCES += src/core/clients/backpressure.c src/core/clients/backpressure.h \
     src/core/clients/cache.c src/core/clients/cache.h src/core/clients/client_stats.c \
     src/core/clients/client_stats.h src/core/clients/event_log.c src/core/clients/event_log.h \
     src/core/clients/invalidation.c src/core/clients/invalidation.h src/core/clients/push.c \
     src/core/clients/push.h
-libzgrid_core_la_SOURCES += src/core/cluster/about.c src/core/cluster/admin.c src/core/cluster/bootstrap.c \
-    src/core/cluster/clock.c src/core/cluster/cluster.c src/core/cluster/cluster.h \
-    src/core/cluster/cluster_dispatch.c src/core/cluster/cluster_tick.c \
-    src/core/cluster/cluster_deltas.c src/core/cluster/cluster_impl.h src/core/cluster/cluster_peers.c \
-    src/core/cluster/cluster_send.c src/core/cluster/cluster_state.c src/core/cluster/consensus.c src/core/cluster/coordinator.c \
-    src/core/cluster/coordinator_copies.c src/core/cluster/coordinator_events.c \
-    src/core/cluster/coordinator_failover.c src/core/cluster/coordinator_members.c \
-    src/core/cluster/coordinator_voters.c src/core/cluster/recovery.c \
-    src/core/cluster/quarantine.c src/core/cluster/second_opinion.c src/core/cluster/standby.c \
-    src/core/cluster/slow_members.c src/core/cluster/wait_window.c src/core/cluster/wait_window.h \
-    src/core/replication/commit_waits.c \
-    src/core/cluster/doubts.c src/core/cluster/event.c src/core/cluster/event.def \
-    src/core/cluster/sound_to.h src/core/cluster/voters.c src/core/cluster/voters.h \
-    src/core/cluster/event.h src/core/cluster/finding.def src/core/cluster/health.c \
-    src/core/cluster/health.h src/core/cluster/heartbeat.c src/core/cluster/lease.h \
-    src/core/cluster/map_setting.def src/core/cluster/map_settings_text.c \
-    src/core/cluster/map_settings_text.h src/core/cluster/peer.c src/core/cluster/peer.def \
-    src/core/cluster/peer.h src/core/cluster/placement.c src/core/cluster/placement.h \
-    src/core/cluster/placement_flow.c src/core/cluster/placement_impl.h src/core/cluster/plan.c \
-    src/core/cluster/byte_balance.c src/core/cluster/byte_balance.h src/core/cluster/capacity.c \
-    src/core/cluster/capacity.h src/core/cluster/cluster_sizes.c src/core/cluster/coordinator_bytes.c \
-    src/core/cluster/loads.c src/core/cluster/loads.h src/core/cluster/sizes.c src/core/cluster/sizes.h \
-    src/core/cluster/plan.h src/core/cluster/returning.c src/core/cluster/survey.c \
-    src/core/cluster/swim.c src/core/cluster/swim.h \
-    src/core/cluster/view.c src/core/cluster/view.h \
-    src/core/cluster/view_codec.c src/core/cluster/view_codec.h src/core/cluster/view_delta.c \
-    src/core/cluster/view_delta.h src/core/cluster/view_field.c src/core/cluster/view_field.def \
-    src/core/cluster/view_field.h
 libzgrid_core_la_SOURCES += src/core/commit/commit.c src/core/commit/commit.h src/core/commit/intent.c \
     src/core/commit/committer.c src/core/commit/committer.h \
     src/core/commit/intent.h src/core/commit/resolver.c src/core/commit/resolver.h
@@ -87,64 +44,42 @@ libzgrid_core_la_SOURCES += src/core/pubsub/event_heartbeat.c src/core/pubsub/ev
     src/core/pubsub/pubsub_impl.h src/core/pubsub/pubsub_query.c src/core/pubsub/subscribers.c \
     src/core/pubsub/subscribers.h src/core/pubsub/topic.c src/core/pubsub/topic.h src/core/pubsub/topics.c \
     src/core/pubsub/topics.h
-libzgrid_core_la_SOURCES += src/core/redis/acl.c src/core/redis/acl.h src/core/redis/args.h src/core/redis/client_info.c \
+libzgrid_core_la_SOURCES += src/core/redis/acl.c src/core/redis/acl.h src/core/redis/client_info.c \
     src/core/redis/client_info.h src/core/redis/cluster_redirect.c src/core/redis/cluster_redirect.h \
     src/core/redis/cmd_acl.c src/core/redis/cmd_client.c src/core/redis/cmd_cluster.c src/core/redis/cmd_command.c \
-    src/core/redis/cmd_config.c src/core/redis/cmd_connection.c \
-    src/core/redis/cmd_expire.c src/core/redis/cmd_generic.c src/core/redis/cmd_hash.c src/core/redis/cmd_info.c \
-    src/core/redis/cmd_bitfield.c src/core/redis/isolation.c src/core/redis/isolation.h \
-    src/core/redis/tracking_feed.c src/core/redis/tracking_feed.h \
-    src/core/redis/cmd_latency.c src/core/redis/cmd_lcs.c src/core/redis/cmd_many.c src/core/redis/cmd_multi.c \
-    src/core/redis/cmd_olric.c src/core/redis/cmd_pubsub.c src/core/redis/cmd_scan.c \
+    src/core/redis/cmd_config.c src/core/redis/cmd_connection.c src/core/redis/cmd_expire.c \
+    src/core/redis/cmd_generic.c src/core/redis/cmd_hash.c src/core/redis/cmd_info.c src/core/redis/cmd_bitfield.c \
+    src/core/redis/isolation.c src/core/redis/isolation.h src/core/redis/tracking_feed.c \
+    src/core/redis/tracking_feed.h src/core/redis/cmd_latency.c src/core/redis/cmd_lcs.c src/core/redis/cmd_many.c \
+    src/core/redis/cmd_multi.c src/core/redis/cmd_olric.c src/core/redis/cmd_pubsub.c src/core/redis/cmd_scan.c \
     src/core/redis/cmd_script.c src/core/redis/cmd_server.c src/core/redis/cmd_string.c src/core/redis/cmd_tracking.c \
-    src/core/redis/command.c src/core/redis/commits.c src/core/redis/commits.h src/core/redis/command.def src/core/redis/command.h src/core/redis/commands.c src/core/redis/commands.h \
-    src/core/redis/config.def src/core/redis/dispatch.c src/core/redis/exec_value.c \
-    src/core/redis/evaluation.c src/core/redis/evaluation.h src/core/redis/exec_value.h src/core/redis/gateway.c src/core/redis/gateway.h \
-    src/core/redis/gateway_impl.h src/core/redis/gateway_stat.def src/core/redis/info.c src/core/redis/info.h src/core/redis/info_section.def \
-    src/core/redis/cmd_olric_stats.c src/core/redis/prefix_table.c src/core/redis/prefix_table.h src/core/redis/far_expiry.c src/core/redis/far_expiry.h \
-    src/core/redis/keyspace_event.c src/core/redis/keyspace_event.h src/core/redis/multi.c src/core/redis/multi.h src/core/redis/proof.c src/core/redis/proof.h src/core/redis/redis_connection.c src/core/redis/redis_connection.h src/core/redis/redis_request.c src/core/redis/redis_request.h src/core/redis/resp_parser.c \
+    src/core/redis/command.c src/core/redis/commits.c src/core/redis/commits.h src/core/redis/command.def \
+    src/core/redis/command.h src/core/redis/commands.c src/core/redis/commands.h src/core/redis/config.def \
+    src/core/redis/dispatch.c src/core/redis/exec_value.c src/core/redis/evaluation.c src/core/redis/evaluation.h \
+    src/core/redis/exec_value.h src/core/redis/gateway.c src/core/redis/gateway.h src/core/redis/gateway_impl.h \
+    src/core/redis/gateway_stat.def src/core/redis/info.c src/core/redis/info.h src/core/redis/info_section.def \
+    src/core/redis/cmd_olric_stats.c src/core/redis/prefix_table.c src/core/redis/prefix_table.h \
+    src/core/redis/far_expiry.c src/core/redis/far_expiry.h src/core/redis/keyspace_event.c \
+    src/core/redis/keyspace_event.h src/core/redis/multi.c src/core/redis/multi.h src/core/redis/proof.c \
+    src/core/redis/proof.h src/core/redis/redis_connection.c src/core/redis/redis_connection.h \
+    src/core/redis/redis_request.c src/core/redis/redis_request.h src/core/redis/resp_parser.c \
     src/core/redis/resp_parser.h src/core/redis/resp_writer.c src/core/redis/resp_writer.h \
-    src/core/redis/interpreter.h src/core/redis/rehearsal.c src/core/redis/rehearsal.h \
-    src/core/redis/script_runner.c src/core/redis/script_runner.h src/core/redis/script_text.c \
-    src/core/redis/script_text.h src/core/redis/listing.c src/core/redis/listing.h \
-    src/core/redis/optimistic.c src/core/redis/optimistic.h src/core/redis/read_set.c src/core/redis/read_set.h \
-    src/core/redis/reservation.c src/core/redis/reservation.h \
-    src/core/redis/script.c src/core/redis/script.def src/core/redis/script.h src/core/redis/slots.c src/core/redis/small_hash.h \
-    src/core/redis/slots.h src/core/redis/subscriptions.c src/core/redis/subscriptions.h \
-    src/core/redis/subscriptions_impl.h src/core/redis/transaction.c src/core/redis/transaction.h \
-    src/core/redis/gateway_group.c src/core/redis/gateway_group.h \
-    src/core/redis/tracking.c src/core/redis/tracking.h src/core/redis/trial.c src/core/redis/trial.h \
-    src/core/redis/upstream.c src/core/redis/upstream.h
+    src/core/redis/interpreter.h src/core/redis/rehearsal.c src/core/redis/rehearsal.h src/core/redis/script_runner.c \
+    src/core/redis/script_runner.h src/core/redis/script_text.c src/core/redis/script_text.h src/core/redis/listing.c \
+    src/core/redis/listing.h src/core/redis/optimistic.c src/core/redis/optimistic.h src/core/redis/read_set.c \
+    src/core/redis/read_set.h src/core/redis/reservation.c src/core/redis/reservation.h src/core/redis/script.c \
+    src/core/redis/script.def src/core/redis/script.h src/core/redis/slots.c src/core/redis/slots.h \
+    src/core/redis/subscriptions.c src/core/redis/subscriptions.h src/core/redis/subscriptions_impl.h \
+    src/core/redis/transaction.c src/core/redis/transaction.h src/core/redis/gateway_group.c \
+    src/core/redis/gateway_group.h src/core/redis/tracking.c src/core/redis/tracking.h src/core/redis/trial.c \
+    src/core/redis/trial.h src/core/redis/upstream.c src/core/redis/upstream.h
 libzgrid_core_la_SOURCES += src/core/table/csv.c src/core/table/csv.h src/core/table/table_columns.c \
     src/core/table/table_columns.h src/core/table/table_header.c src/core/table/table_header.h \
     src/core/table/table_layout.c src/core/table/table_layout.h
 libzgrid_core_la_SOURCES += src/core/archive/archive_file.c src/core/archive/archive_file.h \
-    src/core/replication/archive.c src/core/replication/archive.h src/core/storage/op_archive.c \
-    src/core/replication/barrier.c src/core/replication/barrier.h \
-    src/core/archive/archive_changes.c src/core/archive/archive_changes.h src/core/archive/archive_cut.c \
-    src/core/archive/archive_cut.h src/core/archive/archive_merge.c src/core/archive/archive_merge.h \
-    src/core/archive/archive_collections.c src/core/archive/archive_collections.h
-libzgrid_core_la_SOURCES += src/core/replication/apply.c src/core/replication/backup.c \
-    src/core/replication/change_feed.c src/core/replication/change_feed.h src/core/replication/dedup.c \
-    src/core/replication/dedup.h src/core/replication/learner.c src/core/replication/leave.c \
-    src/core/replication/leave.h src/core/replication/log_entry.c src/core/replication/log_entry.h \
-    src/core/replication/log_times.c src/core/replication/range_sums.c src/core/replication/range_sums.h \
-    src/core/replication/migration.c src/core/replication/migration.h \
-    src/core/replication/migration_frame.c src/core/replication/migration_frame.h \
-    src/core/replication/migration_state.def src/core/replication/oplog.c src/core/replication/oplog.h \
-    src/core/replication/link_monitor.c src/core/replication/outbox.c src/core/replication/pace.c src/core/replication/pace.h \
-    src/core/replication/pending_replies.c src/core/replication/pending_replies.h \
-    src/core/replication/primary.c src/core/replication/read_guard.h src/core/replication/replica.c \
-    src/core/replication/replica_state.c src/core/replication/replica_state.def \
-    src/core/replication/replica_state.h src/core/replication/partition.h src/core/replication/replication.h \
-    src/core/replication/replica.h src/core/replication/replica_feed.c src/core/replication/replica_lock.c \
-    src/core/replication/replica_ap.c src/core/replication/replica_journal.c \
-    src/core/replication/replica_migration.c \
-    src/core/replication/replica_restore.c src/core/replication/replica_view.c \
-    src/core/replication/replication.c src/core/replication/session_id.c \
-    src/core/replication/session_id.h src/core/replication/snapshot_chunk.c \
-    src/core/replication/snapshot_chunk.h src/core/replication/snapshot_reader.c \
-    src/core/replication/snapshot_reader.h src/core/replication/snapshot_sender.c
+    src/core/storage/op_archive.c src/core/archive/archive_cut.c src/core/archive/archive_cut.h \
+    src/core/archive/archive_merge.c src/core/archive/archive_merge.h src/core/archive/archive_collections.c \
+    src/core/archive/archive_collections.h
 libzgrid_core_la_SOURCES += src/core/router/fan_in.c src/core/router/fan_in.h src/core/router/forward.c \
     src/core/router/forward.h src/core/router/forward_answer.c src/core/router/forward_group.c \
     src/core/router/forward_impl.h src/core/router/forward_record.c src/core/router/forward_send.c \
@@ -161,19 +96,17 @@ libzgrid_core_la_SOURCES += src/core/stats/big_entries.c src/core/stats/big_entr
     src/core/stats/stats.c src/core/stats/stats_request.c src/core/stats/stats_request.h \
     src/core/stats/stats_table.c src/core/stats/stats_table.def src/core/stats/stats_table.h
 libzgrid_core_la_SOURCES += src/core/storage/alarm.c src/core/storage/alarm.h src/core/storage/budget.c \
-    src/core/storage/budget.h src/core/storage/memory_limits.h src/core/storage/call.c src/core/storage/execute.c src/core/storage/intents.c \
-    src/core/storage/footprint.c src/core/storage/footprint.h \
-    src/core/replication/replica_room.c src/core/replication/replica_room.h \
-    src/core/storage/eviction.c src/core/storage/eviction.h src/core/storage/intents.h \
-    src/core/storage/op_context.h src/core/storage/storage_limits.h src/core/storage/map.h \
-    src/core/storage/missing_keys.c src/core/storage/missing_keys.h src/core/replication/replica_intents.c \
-    src/core/storage/op_context.c src/core/storage/op_copy.c src/core/storage/op_exec.c \
-    src/core/storage/op_key.c src/core/storage/op_lock.c src/core/storage/op_number.c \
+    src/core/storage/budget.h src/core/storage/memory_limits.h src/core/storage/call.c src/core/storage/execute.c \
+    src/core/storage/intents.c src/core/storage/footprint.c src/core/storage/footprint.h src/core/storage/eviction.c \
+    src/core/storage/eviction.h src/core/storage/intents.h src/core/storage/op_context.h \
+    src/core/storage/storage_limits.h src/core/storage/map.h src/core/storage/missing_keys.c \
+    src/core/storage/missing_keys.h src/core/storage/op_context.c src/core/storage/op_copy.c \
+    src/core/storage/op_exec.c src/core/storage/op_key.c src/core/storage/op_lock.c src/core/storage/op_number.c \
     src/core/storage/op_scan.c src/core/storage/scan_filter.c src/core/storage/scan_filter.h \
     src/core/storage/scan_page.c src/core/storage/scan_page.h src/core/storage/storage.c \
-    src/core/storage/storage_housekeeping.c src/core/storage/storage_stats.c \
-    src/core/storage/storage.h src/core/storage/storage_impl.h src/core/storage/storage_limits.c \
-    src/core/storage/storage_maps.c src/core/storage/storage_reader.c src/core/storage/storage_reader.h
+    src/core/storage/storage_housekeeping.c src/core/storage/storage_stats.c src/core/storage/storage.h \
+    src/core/storage/storage_impl.h src/core/storage/storage_limits.c src/core/storage/storage_maps.c \
+    src/core/storage/storage_reader.c src/core/storage/storage_reader.h
 libzgrid_core_la_SOURCES += src/core/store/access_clock.c src/core/store/access_clock.h \
     src/core/store/entry.h src/core/store/fifo.c \
     src/core/store/fifo.h src/core/store/ghost.c src/core/store/ghost.h src/core/store/index.c \
@@ -184,21 +117,13 @@ libzgrid_core_la_SOURCES += src/core/store/access_clock.c src/core/store/access_
 libzgrid_core_la_SOURCES += src/core/watch/map_history.c src/core/watch/map_history.h src/core/watch/history_chunk.c \
     src/core/watch/history_chunk.h src/core/watch/parked_polls.c src/core/watch/parked_polls.h \
     src/core/watch/watch_cursor.c src/core/watch/watch_cursor.h src/core/watch/watch_poll.c \
-    src/core/watch/watch_poll.h src/core/replication/log_tail.c src/core/replication/log_tail.h \
-    src/core/replication/replica_history.c src/core/replication/replica_history.h src/core/router/forward_watch.c src/core/storage/op_poll.c
+    src/core/watch/watch_poll.h src/core/router/forward_watch.c src/core/storage/op_poll.c
 libzgrid_core_la_SOURCES += src/core/wire/curve.c src/core/wire/curve.h \
     src/core/wire/op.def src/core/wire/option.def src/core/wire/slot.c \
     src/core/wire/slot.h src/core/wire/status.h src/core/wire/wire.h src/core/wire/wire_impl.h \
     src/core/wire/wire_reply.c src/core/wire/wire_request.c src/core/wire/zap.c \
     src/core/wire/zap.h src/core/wire/first_line.c src/core/wire/first_line.h src/core/wire/zmtp.c src/core/wire/zmtp.h \
     src/core/wire/zmtp_conn.c src/core/wire/zmtp_conn.h
-libzgrid_core_la_SOURCES += src/core/base/decimal.c src/core/base/decimal.h
-libzgrid_core_la_SOURCES += src/core/collection/collection.c src/core/collection/collection.h \
-    src/core/collection/collection_args.c src/core/collection/collection_command.def \
-    src/core/collection/collection_impl.h src/core/collection/companion_name.h src/core/collection/garbage.c \
-    src/core/collection/garbage.h src/core/collection/hashes.c src/core/collection/list.c src/core/collection/pages.c \
-    src/core/collection/pages.h src/core/collection/sorted_set.c src/core/collection/stream.c src/core/collection/tree_seek.c \
-    src/core/collection/tree.h src/core/collection/tree_edit.c
 libzgrid_core_la_SOURCES += src/core/storage/companion_sweep.c src/core/storage/companion_sweep.h src/core/storage/draft.c \
     src/core/storage/draft.h src/core/storage/key_waiters.c src/core/storage/key_waiters.h src/core/storage/op_collection.c \
     src/core/storage/op_collection.h src/core/storage/op_queue.c src/core/storage/companion_due.c \
@@ -210,3 +135,69 @@ libzgrid_core_la_SOURCES += src/core/redis/blocking.c src/core/redis/blocking.h 
     src/core/redis/cmd_collection.c src/core/redis/cmd_xread.c src/core/redis/collection_reply.c \
     src/core/redis/collection_reply.h src/core/redis/combined.c src/core/redis/combined.h src/core/redis/delivery.c \
     src/core/redis/delivery.h src/core/redis/primary_script.c src/core/redis/primary_script.h
+libzgrid_core_la_SOURCES += src/core/base/args.h src/core/base/buf.c src/core/base/buf.h src/core/base/bytes.h \
+    src/core/base/decimal.c src/core/base/decimal.h src/core/base/endpoint.c src/core/base/endpoint.h \
+    src/core/base/fault_rule.def src/core/base/fault_rules.h src/core/base/glob.c src/core/base/glob.h \
+    src/core/base/hash.c src/core/base/hash.h src/core/base/hash_table.c src/core/base/hash_table.h \
+    src/core/base/histogram.c src/core/base/histogram.h src/core/base/json.c src/core/base/json.h \
+    src/core/base/key_index.c src/core/base/key_index.h src/core/base/lazy_free.c src/core/base/lazy_free.h \
+    src/core/base/mem.c src/core/base/mem.h src/core/base/msgpack_reader.c src/core/base/msgpack_reader.h \
+    src/core/base/port_map.c src/core/base/port_map.h src/core/base/prefetch.h src/core/base/printable.h \
+    src/core/base/quantity.c src/core/base/quantity.h src/core/base/sha1.c src/core/base/sha1.h \
+    src/core/base/shared_buffer.c src/core/base/shared_buffer.h src/core/base/text.c src/core/base/text.h \
+    src/core/base/text_input.c src/core/base/text_input.h src/core/base/text_lines.c src/core/base/text_lines.h \
+    src/core/base/timer_heap.c src/core/base/timer_heap.h src/core/base/token_bucket.c src/core/base/token_bucket.h \
+    src/core/base/tsan_annotate.h src/core/base/url.c src/core/base/url.h src/core/base/utf8.h
+libzgrid_core_la_SOURCES += src/core/collection/collection.c src/core/collection/collection.h \
+    src/core/collection/collection_args.c src/core/collection/collection_command.def \
+    src/core/collection/collection_impl.h src/core/collection/companion_name.h src/core/collection/garbage.c \
+    src/core/collection/garbage.h src/core/collection/hashes.c src/core/collection/list.c src/core/collection/pages.c \
+    src/core/collection/pages.h src/core/collection/small_hash.h src/core/collection/sorted_set.c \
+    src/core/collection/stream.c src/core/collection/tree.h src/core/collection/tree_edit.c \
+    src/core/collection/tree_seek.c
+libzgrid_core_la_SOURCES += src/core/cluster/about.c src/core/cluster/admin.c src/core/cluster/bootstrap.c \
+    src/core/cluster/byte_balance.c src/core/cluster/byte_balance.h src/core/cluster/capacity.c \
+    src/core/cluster/capacity.h src/core/cluster/clock.c src/core/cluster/cluster.c src/core/cluster/cluster.h \
+    src/core/cluster/cluster_deltas.c src/core/cluster/cluster_dispatch.c src/core/cluster/cluster_impl.h \
+    src/core/cluster/cluster_peers.c src/core/cluster/cluster_send.c src/core/cluster/cluster_sizes.c \
+    src/core/cluster/cluster_state.c src/core/cluster/cluster_tick.c src/core/cluster/consensus.c \
+    src/core/cluster/coordinator.c src/core/cluster/coordinator_bytes.c src/core/cluster/coordinator_copies.c \
+    src/core/cluster/coordinator_events.c src/core/cluster/coordinator_failover.c \
+    src/core/cluster/coordinator_members.c src/core/cluster/coordinator_voters.c src/core/cluster/doubts.c \
+    src/core/cluster/event.c src/core/cluster/event.def src/core/cluster/event.h src/core/cluster/finding.def \
+    src/core/cluster/health.c src/core/cluster/health.h src/core/cluster/heartbeat.c src/core/cluster/lease.h \
+    src/core/cluster/loads.c src/core/cluster/loads.h src/core/cluster/map_setting.def \
+    src/core/cluster/map_settings_text.c src/core/cluster/map_settings_text.h src/core/cluster/migration.c \
+    src/core/cluster/migration.h src/core/cluster/migration_state.def src/core/cluster/peer.c \
+    src/core/cluster/peer.def src/core/cluster/peer.h src/core/cluster/placement.c src/core/cluster/placement.h \
+    src/core/cluster/placement_flow.c src/core/cluster/placement_impl.h src/core/cluster/plan.c \
+    src/core/cluster/plan.h src/core/cluster/quarantine.c src/core/cluster/recovery.c src/core/cluster/returning.c \
+    src/core/cluster/second_opinion.c src/core/cluster/sizes.c src/core/cluster/sizes.h \
+    src/core/cluster/slow_members.c src/core/cluster/sound_to.h src/core/cluster/standby.c src/core/cluster/survey.c \
+    src/core/cluster/swim.c src/core/cluster/swim.h src/core/cluster/view.c src/core/cluster/view.h \
+    src/core/cluster/view_codec.c src/core/cluster/view_codec.h src/core/cluster/view_delta.c \
+    src/core/cluster/view_delta.h src/core/cluster/view_field.c src/core/cluster/view_field.def \
+    src/core/cluster/view_field.h src/core/cluster/voters.c src/core/cluster/voters.h src/core/cluster/wait_window.c \
+    src/core/cluster/wait_window.h
+libzgrid_core_la_SOURCES += src/core/replication/apply.c src/core/replication/archive.c src/core/replication/archive.h \
+    src/core/replication/archive_changes.c src/core/replication/archive_changes.h src/core/replication/backup.c \
+    src/core/replication/barrier.c src/core/replication/barrier.h src/core/replication/change_feed.c \
+    src/core/replication/change_feed.h src/core/replication/commit_waits.c src/core/replication/dedup.c \
+    src/core/replication/dedup.h src/core/replication/learner.c src/core/replication/leave.c \
+    src/core/replication/leave.h src/core/replication/link_monitor.c src/core/replication/log_entry.c \
+    src/core/replication/log_entry.h src/core/replication/log_tail.c src/core/replication/log_tail.h \
+    src/core/replication/log_times.c src/core/replication/migration_frame.c src/core/replication/migration_frame.h \
+    src/core/replication/oplog.c src/core/replication/oplog.h src/core/replication/outbox.c \
+    src/core/replication/pace.c src/core/replication/pace.h src/core/replication/partition.h \
+    src/core/replication/pending_replies.c src/core/replication/pending_replies.h src/core/replication/primary.c \
+    src/core/replication/range_sums.c src/core/replication/range_sums.h src/core/replication/read_guard.h \
+    src/core/replication/replica.c src/core/replication/replica.h src/core/replication/replica_ap.c \
+    src/core/replication/replica_feed.c src/core/replication/replica_history.c src/core/replication/replica_history.h \
+    src/core/replication/replica_intents.c src/core/replication/replica_journal.c src/core/replication/replica_lock.c \
+    src/core/replication/replica_migration.c src/core/replication/replica_restore.c \
+    src/core/replication/replica_room.c src/core/replication/replica_room.h src/core/replication/replica_state.c \
+    src/core/replication/replica_state.def src/core/replication/replica_state.h src/core/replication/replica_view.c \
+    src/core/replication/replication.c src/core/replication/replication.h src/core/replication/session_id.c \
+    src/core/replication/session_id.h src/core/replication/snapshot_chunk.c src/core/replication/snapshot_chunk.h \
+    src/core/replication/snapshot_reader.c src/core/replication/snapshot_reader.h \
+    src/core/replication/snapshot_sender.c

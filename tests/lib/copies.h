@@ -4,7 +4,7 @@
 #ifndef COPIES_H_INCLUDED
 #define COPIES_H_INCLUDED
 
-#include "replication/migration.h"
+#include "cluster/migration.h"
 #include "wire/status.h"
 #include "inspect.h"
 

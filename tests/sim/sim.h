@@ -10,7 +10,7 @@
 #include "cluster/cluster.h"
 #include "router/transact.h"
 #include "lib/linear.h"
-#include "replication/migration.h"
+#include "cluster/migration.h"
 #include "replication/session_id.h"
 #include "lib/inspect.h"
 

@@ -10,7 +10,7 @@
 #include "host/keyring.h"
 #include "actors/runtime/node_msg.h"
 #include "actors/net/peer_links.h"
-#include "replication/migration.h"
+#include "cluster/migration.h"
 #include "actors/reach.h"
 
 //  What a CLUSTER record requests.

@@ -2,7 +2,7 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "archive_cut.h"
 
-#include "archive_changes.h"
+#include "replication/archive_changes.h"
 #include "base/hash.h"
 #include "base/hash_table.h"
 #include "base/mem.h"

@@ -6,7 +6,7 @@
 #include <stdio.h>
 
 #include "base/json.h"
-#include "replication/migration.h"
+#include "migration.h"
 
 static const char *const s_names[EVENT_LIMIT] = {
 #define EVENT(NAME, name, fields, purpose) name,

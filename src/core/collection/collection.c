@@ -2,7 +2,7 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "collection_impl.h"
 #include "garbage.h"
-#include "redis/small_hash.h"
+#include "small_hash.h"
 
 #define S_FREED_AT_ONCE 8 // Nodes that a command frees itself
 #define S_NAME_MAX 16

@@ -6,7 +6,7 @@
 #include <zgrid_error.h>
 
 #include "collection.h"
-#include "redis/args.h"
+#include "base/args.h"
 #include "tree.h"
 
 enum {

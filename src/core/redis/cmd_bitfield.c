@@ -4,7 +4,7 @@
 #include <assert.h>
 #include <zgrid_error.h>
 
-#include "args.h"
+#include "base/args.h"
 #include "commands.h"
 #include "optimistic.h"
 

@@ -5,7 +5,7 @@
 #include "client_info.h"
 #include "commands.h"
 #include "gateway_impl.h"
-#include "args.h"
+#include "base/args.h"
 
 #define S_IDS_MAX 1000 // Ids accepted by CLIENT LIST ID
 

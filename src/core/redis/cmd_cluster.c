@@ -11,7 +11,7 @@
 #include "gateway_impl.h"
 #include "slots.h"
 #include "base/msgpack_reader.h"
-#include "args.h"
+#include "base/args.h"
 
 //  All ranges of slots, in order.
 typedef struct {

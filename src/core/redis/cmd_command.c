@@ -4,7 +4,7 @@
 #include "base/glob.h"
 #include "commands.h"
 #include "gateway_impl.h"
-#include "args.h"
+#include "base/args.h"
 
 #define S_TEXTS_MAX 16
 

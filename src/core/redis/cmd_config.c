@@ -3,7 +3,7 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include <stdio.h>
 
-#include "args.h"
+#include "base/args.h"
 #include "base/glob.h"
 #include "base/mem.h"
 #include "base/text.h"

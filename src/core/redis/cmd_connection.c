@@ -5,7 +5,7 @@
 #include "gateway_impl.h"
 #include "info.h"
 #include "proof.h"
-#include "args.h"
+#include "base/args.h"
 
 void
 cmd_ping (redis_request_t *request)

@@ -5,7 +5,7 @@
 
 #include "commands.h"
 #include "gateway_impl.h"
-#include "args.h"
+#include "base/args.h"
 
 //  ------------------------------------------------------------------------------------------------
 //  EXPIRE, PEXPIRE, EXPIREAT, PEXPIREAT

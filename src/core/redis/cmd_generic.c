@@ -10,7 +10,7 @@
 #include "evaluation.h"
 #include "optimistic.h"
 #include "far_expiry.h"
-#include "args.h"
+#include "base/args.h"
 
 #define S_TRIES 1000
 

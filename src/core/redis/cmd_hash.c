@@ -7,10 +7,10 @@
 
 #include <zgrid_error.h>
 
-#include "args.h"
+#include "base/args.h"
 #include "commands.h"
 #include "optimistic.h"
-#include "small_hash.h"
+#include "collection/small_hash.h"
 
 static const char s_too_large[] = "ERR a hash cannot be larger than 64 KiB";
 

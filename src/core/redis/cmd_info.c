@@ -7,7 +7,7 @@
 #include "gateway_impl.h"
 #include "http/tree.h"
 #include "info.h"
-#include "args.h"
+#include "base/args.h"
 #include "read_set.h"
 #include "subscriptions_impl.h"
 

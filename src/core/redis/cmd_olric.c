@@ -10,7 +10,7 @@
 #include "cluster_redirect.h"
 #include "commands.h"
 #include "gateway_impl.h"
-#include "args.h"
+#include "base/args.h"
 
 #define S_HOUR_MS 3600000u // The longest lease
 #define S_WAIT_MAX 60000u  // The longest wait for a lock

@@ -6,7 +6,7 @@
 
 #include <zgrid_version.h>
 
-#include "args.h"
+#include "base/args.h"
 #include "base/json.h"
 #include "base/text.h"
 #include "cluster_redirect.h"

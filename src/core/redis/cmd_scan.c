@@ -10,7 +10,7 @@
 #include "cluster_redirect.h"
 #include "commands.h"
 #include "gateway_impl.h"
-#include "args.h"
+#include "base/args.h"
 
 #define S_COUNT_MAX 10000u // Entries examined by one SCAN record
 //  A cursor holds a partition and a position in it: (partition + 1) << 33 | position (index.h)

@@ -9,9 +9,9 @@
 #include "commands.h"
 #include "exec_value.h"
 #include "gateway_impl.h"
-#include "small_hash.h"
+#include "collection/small_hash.h"
 #include "far_expiry.h"
-#include "args.h"
+#include "base/args.h"
 
 //  ------------------------------------------------------------------------------------------------
 //  Replies

@@ -3,7 +3,7 @@
 
 #include <zgrid_error.h>
 
-#include "args.h"
+#include "base/args.h"
 #include "commands.h"
 #include "gateway_impl.h"
 #include "tracking_feed.h"

@@ -2,7 +2,7 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include <zgrid_error.h>
 
-#include "args.h"
+#include "base/args.h"
 #include "base/mem.h"
 #include "collection_reply.h"
 #include "commands.h"

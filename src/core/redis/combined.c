@@ -5,7 +5,7 @@
 #include <stdio.h>
 #include <zgrid_error.h>
 
-#include "args.h"
+#include "base/args.h"
 #include "base/key_index.h"
 #include "commands.h"
 #include "evaluation.h"

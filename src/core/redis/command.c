@@ -2,7 +2,7 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "command.h"
 
-#include "args.h"
+#include "base/args.h"
 #include "base/text.h"
 
 #define S_NAME_MAX 64 // Bytes; names are shorter

@@ -2,7 +2,7 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "multi.h"
 
-#include "args.h"
+#include "base/args.h"
 #include "base/mem.h"
 #include "commit/intent.h"
 #include "resp_writer.h"

@@ -7,7 +7,7 @@
 #include <zgrid_error.h>
 
 #include "acl.h"
-#include "args.h"
+#include "base/args.h"
 #include "base/mem.h"
 #include "collection/collection.h"
 #include "far_expiry.h"

@@ -10,7 +10,7 @@
 #include "lock/lock.h"
 #include "storage/footprint.h"
 #include "dedup.h"
-#include "migration.h"
+#include "cluster/migration.h"
 #include "oplog.h"
 #include "pending_replies.h"
 #include "read_guard.h"

@@ -1,6 +1,6 @@
 //  op_archive: BACKUP and BARRIER, which serve `zgrid backup`, and RESTORE, which stores a backup again.
 //  SPDX-License-Identifier: MPL-2.0
-#include "archive/archive_changes.h"
+#include "replication/archive_changes.h"
 #include "base/utf8.h"
 #include "eventual/ap.h"
 #include "replication/snapshot_chunk.h"

@@ -2,7 +2,7 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include <stdio.h>
 
-#include "archive/archive_changes.h"
+#include "replication/archive_changes.h"
 #include "archive/archive_cut.h"
 #include "commit/intent.h"
 #include "lib/test.h"

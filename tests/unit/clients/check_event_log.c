@@ -6,7 +6,7 @@
 #include "cluster/event.h"
 #include "lib/test.h"
 #include "base/mem.h"
-#include "replication/migration.h"
+#include "cluster/migration.h"
 #include "clients/event_log.h"
 #include "clients/push.h"
 #include "wire/wire.h"

@@ -1,7 +1,7 @@
 //  move: its states follow each other as the table says.
 //  SPDX-License-Identifier: MPL-2.0
 #include "lib/test.h"
-#include "replication/migration.h"
+#include "cluster/migration.h"
 
 TEST_CASE ("all");
 

@@ -5,7 +5,7 @@
 #ifndef MIGRATION_H_INCLUDED
 #define MIGRATION_H_INCLUDED
 
-#include "cluster/view.h"
+#include "view.h"
 
 typedef enum {
     MIGRATION_NONE,

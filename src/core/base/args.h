@@ -3,7 +3,7 @@
 #ifndef ARGS_H_INCLUDED
 #define ARGS_H_INCLUDED
 
-#include "base/bytes.h"
+#include "bytes.h"
 
 //  True if the argument is this keyword, ignoring case; name is in upper case.
 static inline bool

@@ -9,7 +9,7 @@
 #define ARCHIVE_CHANGES_H_INCLUDED
 
 #include "base/hash.h"
-#include "replication/log_entry.h"
+#include "log_entry.h"
 
 #define ARCHIVE_CHANGES_BYTES (256u << 10) // A reply ends with the log entry that reaches this size
 
