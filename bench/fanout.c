@@ -14,7 +14,7 @@
 #include <stdatomic.h>
 #include <unistd.h>
 
-#include "actors/runtime/multipart.h"
+#include "actors/base/multipart.h"
 #include "pubsub/message.h"
 #include "pubsub/topic.h"
 #include "wire/wire.h"

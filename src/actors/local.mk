@@ -44,20 +44,14 @@ libzgrid_inner_la_SOURCES += src/actors/runtime/actor.c src/actors/runtime/actor
     src/actors/runtime/actor_directory.h src/actors/runtime/actor_pipe.c src/actors/runtime/actor_pipe.h \
     src/actors/runtime/answerer.c src/actors/runtime/answerer.h src/actors/runtime/audit_log.c \
     src/actors/runtime/audit_log.h src/actors/runtime/bind.c src/actors/runtime/bind.h \
-    src/actors/runtime/client_socket.c src/actors/runtime/client_socket.h src/actors/runtime/denial_log.c \
-    src/actors/runtime/denial_log.h src/actors/runtime/inflight_bytes.c src/actors/runtime/inflight_bytes.h \
-    src/actors/runtime/inflight_replies.c src/actors/runtime/inflight_replies.h src/actors/runtime/inner_msg.c \
-    src/actors/runtime/inner_msg.h src/actors/runtime/limiter.c src/actors/runtime/limiter.h \
-    src/actors/runtime/log_fn.h src/actors/runtime/migration_msg.h \
-    src/actors/runtime/multipart.c src/actors/runtime/multipart.h src/actors/runtime/node_info.c \
+    src/actors/runtime/client_socket.c src/actors/runtime/client_socket.h src/actors/runtime/limiter.c \
+    src/actors/runtime/limiter.h src/actors/runtime/migration_msg.h src/actors/runtime/node_info.c \
     src/actors/runtime/node_info.h src/actors/runtime/node_msg.c src/actors/runtime/node_msg.h \
-    src/actors/runtime/password_actor.c src/actors/runtime/password_actor.h src/actors/runtime/poll_hint.c \
-    src/actors/runtime/poll_hint.h src/actors/runtime/poller.c src/actors/runtime/poller.h \
-    src/actors/runtime/pressure.c src/actors/runtime/pressure.h src/actors/runtime/process_info.c \
-    src/actors/runtime/process_info.h src/actors/runtime/proofs.c src/actors/runtime/proofs.h \
-    src/actors/runtime/reject_log.c src/actors/runtime/reject_log.h src/actors/runtime/storage_msg.h \
-    src/actors/runtime/wait_reason.c src/actors/runtime/wait_reason.h src/actors/runtime/zap_actor.c \
-    src/actors/runtime/zap_actor.h
+    src/actors/runtime/password_actor.c src/actors/runtime/password_actor.h src/actors/runtime/pressure.c \
+    src/actors/runtime/pressure.h src/actors/runtime/process_info.c src/actors/runtime/process_info.h \
+    src/actors/runtime/proofs.c src/actors/runtime/proofs.h src/actors/runtime/reject_log.c \
+    src/actors/runtime/reject_log.h src/actors/runtime/storage_msg.h src/actors/runtime/wait_reason.c \
+    src/actors/runtime/wait_reason.h src/actors/runtime/zap_actor.c src/actors/runtime/zap_actor.h
 libzgrid_inner_la_SOURCES += src/actors/storage/cluster_link.c src/actors/storage/cluster_link.h \
     src/actors/storage/journal_link.c src/actors/storage/journal_link.h \
     src/actors/storage/migration_channel.c src/actors/storage/migration_channel.h \
@@ -67,3 +61,8 @@ libzgrid_inner_la_SOURCES += src/actors/storage/cluster_link.c src/actors/storag
     src/actors/storage/storage_actor.h src/actors/storage/storage_actor_impl.h \
     src/actors/storage/storage_command.c \
     src/actors/storage/storage_notify.c
+libzgrid_inner_la_SOURCES += src/actors/base/denial_log.c src/actors/base/denial_log.h \
+    src/actors/base/inflight_bytes.c src/actors/base/inflight_bytes.h src/actors/base/inflight_replies.c \
+    src/actors/base/inflight_replies.h src/actors/base/inner_msg.c src/actors/base/inner_msg.h \
+    src/actors/base/log_fn.h src/actors/base/multipart.c src/actors/base/multipart.h src/actors/base/poll_hint.c \
+    src/actors/base/poll_hint.h src/actors/base/poller.c src/actors/base/poller.h

@@ -7,7 +7,7 @@
 #include <stdatomic.h>
 #include <sys/syscall.h>
 
-#include "actors/runtime/multipart.h"
+#include "actors/base/multipart.h"
 #include "host/context.h"
 #include "lib/test.h"
 

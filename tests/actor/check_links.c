@@ -5,7 +5,7 @@
 #include <unistd.h>
 
 #include "actors/net/peer_links.h"
-#include "actors/runtime/poller.h"
+#include "actors/base/poller.h"
 #include "actors/beacon/probe.h"
 #include "lib/test.h"
 

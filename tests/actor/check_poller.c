@@ -3,7 +3,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "actors/runtime/poller.h"
+#include "actors/base/poller.h"
 #include "lib/test.h"
 
 static poller_t *s_poller;

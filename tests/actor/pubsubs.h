@@ -4,7 +4,7 @@
 #ifndef PUBSUBS_H_INCLUDED
 #define PUBSUBS_H_INCLUDED
 
-#include "actors/runtime/multipart.h"
+#include "actors/base/multipart.h"
 #include "actors/pubsub/pubsub_actor.h"
 #include "pubsub/message.h"
 #include "pubsub/topic.h"

@@ -2,7 +2,7 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "http_actor.h"
 
-#include "actors/runtime/multipart.h"
+#include "actors/base/multipart.h"
 #include "actors/runtime/proofs.h"
 #include "actors/net/tcp_server.h"
 #include "base/endpoint.h"

@@ -7,7 +7,7 @@
 #include "actors/runtime/actor.h"
 #include "actors/net/conn_queue.h"
 #include "actors/net/conn_table.h"
-#include "actors/runtime/denial_log.h"
+#include "actors/base/denial_log.h"
 #include "host/keyring.h"
 #include "http/site.h"
 

@@ -4,7 +4,7 @@
 #define JOURNAL_ACTOR_H_INCLUDED
 
 #include "actors/runtime/actor_directory.h"
-#include "actors/runtime/log_fn.h"
+#include "actors/base/log_fn.h"
 #include "journal_msg.h"
 #include "journal_writer.h"
 

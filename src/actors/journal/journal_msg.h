@@ -4,7 +4,7 @@
 #ifndef JOURNAL_MSG_H_INCLUDED
 #define JOURNAL_MSG_H_INCLUDED
 
-#include "actors/runtime/inner_msg.h"
+#include "actors/base/inner_msg.h"
 
 typedef enum {
     //  To the journal

@@ -4,7 +4,7 @@
 #ifndef LISTENERS_H_INCLUDED
 #define LISTENERS_H_INCLUDED
 
-#include "actors/runtime/poller.h"
+#include "actors/base/poller.h"
 #include "conn_queue.h"
 
 #define LISTENERS_MAX 4

@@ -5,7 +5,7 @@
 #define OWNER_CONNECTIONS_H_INCLUDED
 
 #include "cluster/view.h"
-#include "actors/runtime/poller.h"
+#include "actors/base/poller.h"
 
 //  Called by owner_connections_receive when a storage actor has answered a PING.
 typedef void (owner_connections_ready_fn) (void *arg, node_id_t node, uint32_t actor);

@@ -9,8 +9,8 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "peer_links.h"
 
-#include "actors/runtime/inflight_bytes.h"
-#include "actors/runtime/inner_msg.h"
+#include "actors/base/inflight_bytes.h"
+#include "actors/base/inner_msg.h"
 #include "host/connect.h"
 #include "host/keepalive.h"
 #include "host/resolver.h"

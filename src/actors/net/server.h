@@ -4,7 +4,7 @@
 #ifndef SERVER_H_INCLUDED
 #define SERVER_H_INCLUDED
 
-#include "actors/runtime/denial_log.h"
+#include "actors/base/denial_log.h"
 #include "base/timer_heap.h"
 #include "conn_table.h"
 #include "listeners.h"

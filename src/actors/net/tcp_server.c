@@ -11,7 +11,7 @@
 
 #include "host/files.h"
 #include "base/mem.h"
-#include "actors/runtime/inflight_replies.h"
+#include "actors/base/inflight_replies.h"
 #include "server.h"
 #include "base/text.h"
 

@@ -8,8 +8,8 @@
 #include "base/buf.h"
 #include "conn_queue.h"
 #include "conn_table.h"
-#include "actors/runtime/denial_log.h"
-#include "actors/runtime/poller.h"
+#include "actors/base/denial_log.h"
+#include "actors/base/poller.h"
 #include "tcp_listen.h"
 
 //  TCP_LAST: close the connection when all output is written. TCP_DEAD: close it now.

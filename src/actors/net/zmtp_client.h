@@ -7,7 +7,7 @@
 #define ZMTP_CLIENT_H_INCLUDED
 
 #include "base/endpoint.h"
-#include "actors/runtime/poller.h"
+#include "actors/base/poller.h"
 #include "wire/zmtp_conn.h"
 
 typedef struct zmtp_client zmtp_client_t;

@@ -9,10 +9,10 @@
 #include "clients/backpressure.h"
 #include "conn_queue.h"
 #include "conn_table.h"
-#include "actors/runtime/denial_log.h"
+#include "actors/base/denial_log.h"
 #include "host/tls.h"
-#include "actors/runtime/multipart.h"
-#include "actors/runtime/poller.h"
+#include "actors/base/multipart.h"
+#include "actors/base/poller.h"
 #include "wire/curve.h"
 
 typedef struct {

@@ -9,7 +9,7 @@
 #include "host/keepalive.h"
 #include "host/resolver.h"
 #include "base/mem.h"
-#include "actors/runtime/poll_hint.h"
+#include "actors/base/poll_hint.h"
 
 #define S_HANDSHAKE_MS 3000
 #define S_RECONNECT_MS 50

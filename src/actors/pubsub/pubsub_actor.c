@@ -2,7 +2,7 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "pubsub_actor.h"
 
-#include "actors/runtime/multipart.h"
+#include "actors/base/multipart.h"
 #include "actors/runtime/node_msg.h"
 #include "actors/runtime/reject_log.h"
 #include "base/mem.h"

@@ -19,7 +19,7 @@
 #include "actors/runtime/actor.h"
 #include "actors/net/conn_queue.h"
 #include "actors/net/conn_table.h"
-#include "actors/runtime/log_fn.h"
+#include "actors/base/log_fn.h"
 #include "host/keyring.h"
 
 #define PUBSUB_MARK_MAX 64

@@ -3,7 +3,7 @@
 #include "sub_server.h"
 
 #include "actors/runtime/bind.h"
-#include "actors/runtime/inflight_replies.h"
+#include "actors/base/inflight_replies.h"
 #include "actors/net/zmtp_server.h"
 #include "base/mem.h"
 #include "sub_rights.h"

@@ -7,7 +7,7 @@
 #define SUB_SERVER_H_INCLUDED
 
 #include "actors/net/conn_queue.h"
-#include "actors/runtime/poller.h"
+#include "actors/base/poller.h"
 #include "actors/net/conn_table.h"
 #include "host/keyring.h"
 #include "pubsub/subscribers.h"

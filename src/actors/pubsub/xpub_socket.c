@@ -12,7 +12,7 @@
 #include "host/context.h"
 #include "base/mem.h"
 #include "base/endpoint.h"
-#include "actors/runtime/poll_hint.h"
+#include "actors/base/poll_hint.h"
 #include "sub_rights.h"
 
 #define S_HANDSHAKE_MS 3000

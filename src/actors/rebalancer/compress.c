@@ -2,7 +2,7 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "compress.h"
 
-#include "actors/runtime/inflight_bytes.h"
+#include "actors/base/inflight_bytes.h"
 
 #ifdef HAVE_LZ4
 #    include <limits.h>

@@ -3,8 +3,8 @@
 #include "rebalancer_actor.h"
 
 #include "actors/runtime/bind.h"
-#include "actors/runtime/inflight_bytes.h"
-#include "actors/runtime/inner_msg.h"
+#include "actors/base/inflight_bytes.h"
+#include "actors/base/inner_msg.h"
 #include "actors/runtime/migration_msg.h"
 #include "actors/runtime/node_msg.h"
 #include "actors/net/peer_links.h"

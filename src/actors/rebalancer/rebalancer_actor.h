@@ -5,7 +5,7 @@
 #define REBALANCER_ACTOR_H_INCLUDED
 
 #include "actors/runtime/actor.h"
-#include "actors/runtime/log_fn.h"
+#include "actors/base/log_fn.h"
 
 typedef enum { SQUEEZE_AUTO, SQUEEZE_NEVER, SQUEEZE_ALWAYS } rebalancer_squeeze_t;
 

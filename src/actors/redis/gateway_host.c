@@ -4,7 +4,7 @@
 
 #include <sys/random.h>
 
-#include "actors/runtime/multipart.h"
+#include "actors/base/multipart.h"
 #include "actors/runtime/proofs.h"
 #include "redis_subscriber.h"
 #include "host/context.h"

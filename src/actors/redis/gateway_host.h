@@ -6,8 +6,8 @@
 
 #include "actors/runtime/actor.h"
 #include "actors/runtime/audit_log.h"
-#include "actors/runtime/denial_log.h"
-#include "actors/runtime/log_fn.h"
+#include "actors/base/denial_log.h"
+#include "actors/base/log_fn.h"
 #include "actors/net/tcp_server.h"
 #include "actors/runtime/wait_reason.h"
 #include "cluster/lease.h"

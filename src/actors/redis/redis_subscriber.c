@@ -2,10 +2,10 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "redis_subscriber.h"
 
-#include "actors/runtime/inner_msg.h"
+#include "actors/base/inner_msg.h"
 #include "host/context.h"
 #include "base/mem.h"
-#include "actors/runtime/poll_hint.h"
+#include "actors/base/poll_hint.h"
 
 #define S_HWM 1000 // Receive queue; further bodies wait at the pubsub actor, as for any subscriber
 

@@ -9,7 +9,7 @@
 #include "actors/runtime/actor_directory.h"
 #include "actors/runtime/client_socket.h"
 #include "actors/runtime/node_info.h"
-#include "actors/runtime/log_fn.h"
+#include "actors/base/log_fn.h"
 #include "actors/runtime/wait_reason.h"
 #include "actors/reach.h"
 

@@ -8,8 +8,8 @@
 
 #include "base/buf.h"
 #include "base/timer_heap.h"
-#include "poll_hint.h"
-#include "poller.h"
+#include "actors/base/poll_hint.h"
+#include "actors/base/poller.h"
 #include "storage/storage.h"
 
 typedef struct actor actor_t;

@@ -5,7 +5,7 @@
 #define ANSWERER_H_INCLUDED
 
 #include "actor.h"
-#include "multipart.h"
+#include "actors/base/multipart.h"
 
 typedef struct {
     void *socket;

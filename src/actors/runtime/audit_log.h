@@ -3,7 +3,7 @@
 #ifndef AUDIT_LOG_H_INCLUDED
 #define AUDIT_LOG_H_INCLUDED
 
-#include "log_fn.h"
+#include "actors/base/log_fn.h"
 #include "security/audit.h"
 
 typedef struct audit_log audit_log_t;

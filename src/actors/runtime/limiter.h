@@ -6,7 +6,7 @@
 #define LIMITER_H_INCLUDED
 
 #include "actor.h"
-#include "log_fn.h"
+#include "actors/base/log_fn.h"
 
 //  Its argument is a log_fn_t.
 extern const actor_spec_t limiter_spec;

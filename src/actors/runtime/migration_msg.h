@@ -6,7 +6,7 @@
 #define MIGRATION_MSG_H_INCLUDED
 
 #include "cluster/view.h"
-#include "inner_msg.h"
+#include "actors/base/inner_msg.h"
 
 typedef enum {
     MIGRATION_MSG_HERE = 1, // To the rebalancer, once: the index of this storage actor

@@ -5,7 +5,7 @@
 #ifndef NODE_MSG_H_INCLUDED
 #define NODE_MSG_H_INCLUDED
 
-#include "multipart.h"
+#include "actors/base/multipart.h"
 #include "cluster/cluster.h"
 
 typedef enum {

@@ -6,7 +6,7 @@
 #include <stdio.h>
 #include <unistd.h>
 
-#include "inflight_replies.h"
+#include "actors/base/inflight_replies.h"
 
 #define S_LOOK_MS 100
 

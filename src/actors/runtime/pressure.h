@@ -5,7 +5,7 @@
 #define PRESSURE_H_INCLUDED
 
 #include "storage/budget.h"
-#include "log_fn.h"
+#include "actors/base/log_fn.h"
 
 typedef struct {
     budgets_t *budgets; // NULL: not this actor

@@ -7,7 +7,7 @@
 #include <string.h>
 
 #include "actors/runtime/actor.h"
-#include "actors/runtime/multipart.h"
+#include "actors/base/multipart.h"
 #include "base/mem.h"
 #include "host/context.h"
 #include "security/password_queue.h"

@@ -5,7 +5,7 @@
 #define REJECT_LOG_H_INCLUDED
 
 #include "cluster/view.h"
-#include "log_fn.h"
+#include "actors/base/log_fn.h"
 
 #define REJECT_LOG_MS 10000
 #define REFUSED_FOREIGN "not a valid peer message"

@@ -2,7 +2,7 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "journal_link.h"
 
-#include "actors/runtime/inflight_bytes.h"
+#include "actors/base/inflight_bytes.h"
 #include "base/mem.h"
 #include "host/context.h"
 

@@ -2,7 +2,7 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "migration_channel.h"
 
-#include "actors/runtime/inflight_bytes.h"
+#include "actors/base/inflight_bytes.h"
 #include "host/context.h"
 #include "base/mem.h"
 

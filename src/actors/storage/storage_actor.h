@@ -7,7 +7,7 @@
 #include "actors/runtime/actor_directory.h"
 #include "actors/runtime/client_socket.h"
 #include "actors/runtime/node_info.h"
-#include "actors/runtime/log_fn.h"
+#include "actors/base/log_fn.h"
 #include "actors/runtime/storage_msg.h"
 #include "actors/http/http_actor.h"
 #include "actors/journal/journal_actor.h"

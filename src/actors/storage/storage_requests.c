@@ -2,8 +2,8 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "storage_actor_impl.h"
 
-#include "actors/runtime/inflight_bytes.h"
-#include "actors/runtime/inner_msg.h"
+#include "actors/base/inflight_bytes.h"
+#include "actors/base/inner_msg.h"
 #include "replication/pending_replies.h"
 
 #define S_HELD_MAX (256u << 20)    // Bytes of replies that wait for a commit; above it, requests are refused

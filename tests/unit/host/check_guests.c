@@ -9,7 +9,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "actors/runtime/denial_log.h"
+#include "actors/base/denial_log.h"
 #include "actors/net/relay.h"
 #include "actors/net/tcp_listen.h"
 #include "host/files.h"
