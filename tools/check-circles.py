@@ -1,6 +1,6 @@
 #!/usr/bin/python3 -B
 #  check-circles.py: files whose functions or tables need each other in a ring can only be understood
-#  together. Those that do stand in circles.txt with the reason; none of them may reach into a second folder.
+#  together, and the same goes for directories. circles.txt lists those that do, with the reason.
 #  SPDX-License-Identifier: MPL-2.0
 import collections
 import os
@@ -40,21 +40,37 @@ for module, source in text.items ():
             needs[module][home[name]].add (name)
 
 
-def reached (module):
-    found, rest = set (), [module]
+def reached (graph, start):
+    found, rest = set (), [start]
     while rest:
-        new = needs[rest.pop ()].keys () - found
+        new = set (graph.get (rest.pop (), ())) - found
         found |= new
         rest += new
     return found
 
 
-reach = {module: reached (module) for module in text}
-circles = {" ".join (sorted (other for other in reach[module] if module in reach[other]))
-           for module in text if module in reach[module]}
+def includes_of (path):
+    names = re.findall (r'^#\s*include "(.*)"', path.read_text (encoding="utf-8"), re.M)
+    bases = path.parent, pathlib.Path ("src/core"), pathlib.Path ("src")
+    return {base / name for name in names for base in bases if (base / name).exists ()}
+
+
+#  A local variable can have the name of a function elsewhere, so a directory counts only if one of its
+#  headers is included.
+includes = {path: includes_of (path) for path in pathlib.Path ("src").rglob ("*.[ch]")}
+for module in text:
+    own = os.path.dirname (module) + "/"
+    visible = {f"{path.parent}/" for path in reached (includes, pathlib.Path (f"src/{module}.c"))}
+    for other, names in needs[module].items ():
+        directory = os.path.dirname (other) + "/"
+        if directory != own and "src/" + directory in visible:
+            needs.setdefault (own, collections.defaultdict (set))[directory] |= names
+
+reach = {one: reached (needs, one) for one in needs}
+circles = {" ".join (sorted (other for other in reach[one] if one in reach.get (other, ())))
+           for one in needs if one in reach[one]}
 with open ("tools/circles.txt", encoding="utf-8") as listed:
-    accepted = {line.strip () for line in listed
-                if line[0] != "#" and len ({os.path.dirname (path) for path in line.split ()}) == 1}
+    accepted = {line.strip () for line in listed if line.strip () and line[0] != "#"}
 for circle in sorted (circles - accepted):
     print ("a new circle:", circle)
     for one in circle.split ():

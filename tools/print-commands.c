@@ -5,7 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "redis/command.h"
+#include "redis/commands/command.h"
 
 //  A subcommand is written as it is sent: "CLIENT ID".
 static void
@@ -74,6 +74,6 @@ print_scripts (void)
 {
     printf ("| Script | Text |\n|---|---|\n");
 #define SCRIPT(name, check, change, answer, text) printf ("| %s | `%s` |\n", name, text);
-#include "redis/script.def"
+#include "redis/scripting/script.def"
 #undef SCRIPT
 }

@@ -44,35 +44,6 @@ libzgrid_core_la_SOURCES += src/core/pubsub/event_heartbeat.c src/core/pubsub/ev
     src/core/pubsub/pubsub_impl.h src/core/pubsub/pubsub_query.c src/core/pubsub/subscribers.c \
     src/core/pubsub/subscribers.h src/core/pubsub/topic.c src/core/pubsub/topic.h src/core/pubsub/topics.c \
     src/core/pubsub/topics.h
-libzgrid_core_la_SOURCES += src/core/redis/acl.c src/core/redis/acl.h src/core/redis/client_info.c \
-    src/core/redis/client_info.h src/core/redis/cluster_redirect.c src/core/redis/cluster_redirect.h \
-    src/core/redis/cmd_acl.c src/core/redis/cmd_client.c src/core/redis/cmd_cluster.c src/core/redis/cmd_command.c \
-    src/core/redis/cmd_config.c src/core/redis/cmd_connection.c src/core/redis/cmd_expire.c \
-    src/core/redis/cmd_generic.c src/core/redis/cmd_hash.c src/core/redis/cmd_info.c src/core/redis/cmd_bitfield.c \
-    src/core/redis/isolation.c src/core/redis/isolation.h src/core/redis/tracking_feed.c \
-    src/core/redis/tracking_feed.h src/core/redis/cmd_latency.c src/core/redis/cmd_lcs.c src/core/redis/cmd_many.c \
-    src/core/redis/cmd_multi.c src/core/redis/cmd_olric.c src/core/redis/cmd_pubsub.c src/core/redis/cmd_scan.c \
-    src/core/redis/cmd_script.c src/core/redis/cmd_server.c src/core/redis/cmd_string.c src/core/redis/cmd_tracking.c \
-    src/core/redis/command.c src/core/redis/commits.c src/core/redis/commits.h src/core/redis/command.def \
-    src/core/redis/command.h src/core/redis/commands.c src/core/redis/commands.h src/core/redis/config.def \
-    src/core/redis/dispatch.c src/core/redis/exec_value.c src/core/redis/evaluation.c src/core/redis/evaluation.h \
-    src/core/redis/exec_value.h src/core/redis/gateway.c src/core/redis/gateway.h src/core/redis/gateway_impl.h \
-    src/core/redis/gateway_stat.def src/core/redis/info.c src/core/redis/info.h src/core/redis/info_section.def \
-    src/core/redis/cmd_olric_stats.c src/core/redis/prefix_table.c src/core/redis/prefix_table.h \
-    src/core/redis/far_expiry.c src/core/redis/far_expiry.h src/core/redis/keyspace_event.c \
-    src/core/redis/keyspace_event.h src/core/redis/multi.c src/core/redis/multi.h src/core/redis/proof.c \
-    src/core/redis/proof.h src/core/redis/redis_connection.c src/core/redis/redis_connection.h \
-    src/core/redis/redis_request.c src/core/redis/redis_request.h src/core/redis/resp_parser.c \
-    src/core/redis/resp_parser.h src/core/redis/resp_writer.c src/core/redis/resp_writer.h \
-    src/core/redis/interpreter.h src/core/redis/rehearsal.c src/core/redis/rehearsal.h src/core/redis/script_runner.c \
-    src/core/redis/script_runner.h src/core/redis/script_text.c src/core/redis/script_text.h src/core/redis/listing.c \
-    src/core/redis/listing.h src/core/redis/optimistic.c src/core/redis/optimistic.h src/core/redis/read_set.c \
-    src/core/redis/read_set.h src/core/redis/reservation.c src/core/redis/reservation.h src/core/redis/script.c \
-    src/core/redis/script.def src/core/redis/script.h src/core/redis/slots.c src/core/redis/slots.h \
-    src/core/redis/subscriptions.c src/core/redis/subscriptions.h src/core/redis/subscriptions_impl.h \
-    src/core/redis/transaction.c src/core/redis/transaction.h src/core/redis/gateway_group.c \
-    src/core/redis/gateway_group.h src/core/redis/tracking.c src/core/redis/tracking.h src/core/redis/trial.c \
-    src/core/redis/trial.h src/core/redis/upstream.c src/core/redis/upstream.h
 libzgrid_core_la_SOURCES += src/core/table/csv.c src/core/table/csv.h src/core/table/table_columns.c \
     src/core/table/table_columns.h src/core/table/table_header.c src/core/table/table_header.h \
     src/core/table/table_layout.c src/core/table/table_layout.h
@@ -131,10 +102,6 @@ libzgrid_core_la_SOURCES += src/core/storage/companion_sweep.c src/core/storage/
     src/core/storage/parked_requests.c src/core/storage/parked_requests.h src/core/router/forward_permission.c \
     src/core/storage/job_grace.h src/core/storage/queue_mark.c src/core/storage/queue_mark.h \
     src/core/storage/companion_due.h src/core/storage/job_lease.c src/core/storage/job_lease.h
-libzgrid_core_la_SOURCES += src/core/redis/blocking.c src/core/redis/blocking.h src/core/redis/cmd_blocking.c \
-    src/core/redis/cmd_collection.c src/core/redis/cmd_xread.c src/core/redis/collection_reply.c \
-    src/core/redis/collection_reply.h src/core/redis/combined.c src/core/redis/combined.h src/core/redis/delivery.c \
-    src/core/redis/delivery.h src/core/redis/primary_script.c src/core/redis/primary_script.h
 libzgrid_core_la_SOURCES += src/core/base/args.h src/core/base/buf.c src/core/base/buf.h src/core/base/bytes.h \
     src/core/base/decimal.c src/core/base/decimal.h src/core/base/endpoint.c src/core/base/endpoint.h \
     src/core/base/fault_rule.def src/core/base/fault_rules.h src/core/base/glob.c src/core/base/glob.h \
@@ -201,3 +168,53 @@ libzgrid_core_la_SOURCES += src/core/replication/apply.c src/core/replication/ar
     src/core/replication/session_id.h src/core/replication/snapshot_chunk.c src/core/replication/snapshot_chunk.h \
     src/core/replication/snapshot_reader.c src/core/replication/snapshot_reader.h \
     src/core/replication/snapshot_sender.c
+libzgrid_core_la_SOURCES += src/core/redis/commands/cmd_acl.c src/core/redis/commands/cmd_bitfield.c \
+    src/core/redis/commands/cmd_blocking.c src/core/redis/commands/cmd_client.c src/core/redis/commands/cmd_cluster.c \
+    src/core/redis/commands/cmd_collection.c src/core/redis/commands/cmd_command.c \
+    src/core/redis/commands/cmd_config.c src/core/redis/commands/cmd_connection.c src/core/redis/commands/cmd_expire.c \
+    src/core/redis/commands/cmd_generic.c src/core/redis/commands/cmd_info.c src/core/redis/commands/cmd_latency.c \
+    src/core/redis/commands/cmd_lcs.c src/core/redis/commands/cmd_many.c src/core/redis/commands/cmd_multi.c \
+    src/core/redis/commands/cmd_olric.c src/core/redis/commands/cmd_olric_stats.c src/core/redis/commands/cmd_pubsub.c \
+    src/core/redis/commands/cmd_scan.c src/core/redis/commands/cmd_script.c src/core/redis/commands/cmd_server.c \
+    src/core/redis/commands/cmd_string.c src/core/redis/commands/cmd_tracking.c src/core/redis/commands/cmd_xread.c \
+    src/core/redis/commands/collection_reply.c src/core/redis/commands/collection_reply.h \
+    src/core/redis/commands/combined.c src/core/redis/commands/combined.h src/core/redis/commands/command.c \
+    src/core/redis/commands/command.def src/core/redis/commands/command.h src/core/redis/commands/commands.c \
+    src/core/redis/commands/commands.h src/core/redis/commands/config.def src/core/redis/commands/info.c \
+    src/core/redis/commands/info.h src/core/redis/commands/info_section.def
+libzgrid_core_la_SOURCES += src/core/redis/compat/cmd_hash.c
+libzgrid_core_la_SOURCES += src/core/redis/connection/acl.c src/core/redis/connection/acl.h \
+    src/core/redis/connection/blocking.c src/core/redis/connection/blocking.h src/core/redis/connection/client_info.c \
+    src/core/redis/connection/client_info.h src/core/redis/connection/cluster_redirect.c \
+    src/core/redis/connection/cluster_redirect.h src/core/redis/connection/delivery.c \
+    src/core/redis/connection/delivery.h src/core/redis/connection/dispatch.c src/core/redis/connection/far_expiry.c \
+    src/core/redis/connection/far_expiry.h src/core/redis/connection/gateway.c src/core/redis/connection/gateway.h \
+    src/core/redis/connection/gateway_group.c src/core/redis/connection/gateway_group.h \
+    src/core/redis/connection/gateway_impl.h src/core/redis/connection/gateway_stat.def \
+    src/core/redis/connection/isolation.c src/core/redis/connection/isolation.h src/core/redis/connection/proof.c \
+    src/core/redis/connection/proof.h src/core/redis/connection/redis_connection.c \
+    src/core/redis/connection/redis_connection.h src/core/redis/connection/redis_request.c \
+    src/core/redis/connection/redis_request.h src/core/redis/connection/resp_parser.c \
+    src/core/redis/connection/resp_parser.h src/core/redis/connection/resp_writer.c \
+    src/core/redis/connection/resp_writer.h src/core/redis/connection/slots.c src/core/redis/connection/slots.h \
+    src/core/redis/connection/upstream.c src/core/redis/connection/upstream.h
+libzgrid_core_la_SOURCES += src/core/redis/notifications/keyspace_event.c \
+    src/core/redis/notifications/keyspace_event.h src/core/redis/notifications/prefix_table.c \
+    src/core/redis/notifications/prefix_table.h src/core/redis/notifications/subscriptions.c \
+    src/core/redis/notifications/subscriptions.h src/core/redis/notifications/subscriptions_impl.h \
+    src/core/redis/notifications/tracking.c src/core/redis/notifications/tracking.h \
+    src/core/redis/notifications/tracking_feed.c src/core/redis/notifications/tracking_feed.h
+libzgrid_core_la_SOURCES += src/core/redis/scripting/evaluation.c src/core/redis/scripting/evaluation.h \
+    src/core/redis/scripting/interpreter.h src/core/redis/scripting/listing.c src/core/redis/scripting/listing.h \
+    src/core/redis/scripting/primary_script.c src/core/redis/scripting/primary_script.h \
+    src/core/redis/scripting/rehearsal.c src/core/redis/scripting/rehearsal.h src/core/redis/scripting/script.c \
+    src/core/redis/scripting/script.def src/core/redis/scripting/script.h src/core/redis/scripting/script_runner.c \
+    src/core/redis/scripting/script_runner.h src/core/redis/scripting/script_text.c \
+    src/core/redis/scripting/script_text.h
+libzgrid_core_la_SOURCES += src/core/redis/transactions/commits.c src/core/redis/transactions/commits.h \
+    src/core/redis/transactions/exec_value.c src/core/redis/transactions/exec_value.h \
+    src/core/redis/transactions/multi.c src/core/redis/transactions/multi.h src/core/redis/transactions/optimistic.c \
+    src/core/redis/transactions/optimistic.h src/core/redis/transactions/read_set.c \
+    src/core/redis/transactions/read_set.h src/core/redis/transactions/reservation.c \
+    src/core/redis/transactions/reservation.h src/core/redis/transactions/transaction.c \
+    src/core/redis/transactions/transaction.h src/core/redis/transactions/trial.c src/core/redis/transactions/trial.h

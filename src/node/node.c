@@ -7,7 +7,7 @@
 #include <zgrid_czmq.h>
 
 #include "actors/storage/regex.h"
-#include "redis/primary_script.h"
+#include "redis/scripting/primary_script.h"
 #include "actors/router/router_actor.h"
 #include "actors/runtime/actor_pipe.h"
 #include "actors/storage/storage_actor.h"

@@ -9,7 +9,7 @@
 #include "node_impl.h"
 
 #include "cluster/plan.h"
-#include "redis/slots.h"
+#include "redis/connection/slots.h"
 #include "wire/wire.h"
 
 #define S_NOBODY 0xffff

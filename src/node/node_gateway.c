@@ -9,7 +9,7 @@
 #include "base/endpoint.h"
 #include "base/mem.h"
 #include "node_impl.h"
-#include "redis/commands.h"
+#include "redis/commands/commands.h"
 
 _Static_assert(GATEWAY_READS_MAX <= LOCAL_BATCH_MAX, "one read takes as many");
 

@@ -1,7 +1,7 @@
 //  check_pubsub_actor: publish and subscribe over real sockets, alone and between members.
 //  SPDX-License-Identifier: MPL-2.0
 #include "actors/redis/redis_subscriber.h"
-#include "redis/subscriptions.h"
+#include "redis/notifications/subscriptions.h"
 #include "lib/test.h"
 #include "pubsub/pubsub.h"
 #include "pubsubs.h"

@@ -3,8 +3,8 @@
 #include "redis_rig.h"
 
 #include "base/mem.h"
-#include "redis/commands.h"
-#include "redis/primary_script.h"
+#include "redis/commands/commands.h"
+#include "redis/scripting/primary_script.h"
 #include "storage/storage_impl.h"
 
 #include <stdio.h>

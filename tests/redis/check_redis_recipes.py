@@ -143,7 +143,7 @@ def count_keys(languages):
 
 def check_groups():
     """No group of commands is forgotten."""
-    with open(os.path.join(servers.cluster.SOURCE, "src", "core", "redis", "command.def"), encoding="utf-8") as file:
+    with open(os.path.join(servers.cluster.SOURCE, "src/core/redis/commands/command.def"), encoding="utf-8") as file:
         groups = set(re.findall(r'^COMMAND \(\w+, "[^"]+",[^"]+"([a-z-]+)"', file.read(), re.M))
     with open(COMMANDS, encoding="ascii") as file:
         listed = set(re.findall(r"^# ([a-z-]+)$", file.read(), re.M))

@@ -10,7 +10,7 @@
 #include "host/context.h"
 #include "host/guests.h"
 #include "base/mem.h"
-#include "redis/redis_connection.h"
+#include "redis/connection/redis_connection.h"
 #include "redis_tcp.h"
 #include "script_actor.h"
 
@@ -374,7 +374,7 @@ s_export_status (gateway_host_t *self)
     const gateway_stats_t *stats = gateway_stats (self->gateway);
 #define STAT(name, kind, unit, purpose)                                                                      \
     atomic_store_explicit (&self->status->name, stats->name, memory_order_relaxed);
-#include "redis/gateway_stat.def"
+#include "redis/connection/gateway_stat.def"
 #undef STAT
 }
 

@@ -1,5 +1,6 @@
 //  gateway_host: the part of a router that serves Redis clients: their TCP connections, and the gateway
-//  (core/redis/gateway.h) between them and the router, which executes or forwards the resulting requests.
+//  (core/redis/connection/gateway.h) between them and the router, which executes or forwards the resulting
+//  requests.
 //  SPDX-License-Identifier: MPL-2.0
 #ifndef GATEWAY_HOST_H_INCLUDED
 #define GATEWAY_HOST_H_INCLUDED
@@ -12,12 +13,12 @@
 #include "actors/runtime/wait_reason.h"
 #include "cluster/lease.h"
 #include "host/keyring.h"
-#include "redis/gateway.h"
+#include "redis/connection/gateway.h"
 
 //  Counters, readable by any thread; their names follow "gateway_" in stat.def.
 typedef struct {
 #define STAT(name, kind, unit, purpose) _Atomic uint64_t name;
-#include "redis/gateway_stat.def"
+#include "redis/connection/gateway_stat.def"
 #undef STAT
 } gateway_status_t;
 

@@ -8,7 +8,7 @@
 #include <lualib.h>
 #include <setjmp.h>
 
-#include "redis/interpreter.h"
+#include "redis/scripting/interpreter.h"
 
 #define MACHINE_LONG "ERR Script killed: it ran more instructions than gateway.script_steps allows"
 #define MACHINE_LARGE "ERR Script killed: it used more memory than gateway.script_bytes allows"

@@ -11,7 +11,7 @@
 
 #    include "base/mem.h"
 #    include "lua_impl.h"
-#    include "redis/resp_writer.h"
+#    include "redis/connection/resp_writer.h"
 
 #    define S_CHUNK "@user_script"
 #    define S_FUNCTIONS 256        // Compiled scripts that are kept

@@ -5,7 +5,7 @@
 #ifndef ZGRID_LUA_MACHINE_H_INCLUDED
 #define ZGRID_LUA_MACHINE_H_INCLUDED
 
-#include "redis/interpreter.h"
+#include "redis/scripting/interpreter.h"
 
 //  NULL: the program was built without it.
 const interpreter_port_t *

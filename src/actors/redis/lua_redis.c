@@ -12,8 +12,8 @@
 #    include "base/mem.h"
 #    include "base/sha1.h"
 #    include "lua_impl.h"
-#    include "redis/rehearsal.h"
-#    include "redis/resp_writer.h"
+#    include "redis/scripting/rehearsal.h"
+#    include "redis/connection/resp_writer.h"
 
 #    define S_DEPTH 1000 // Nested tables in a reply
 #    define S_REPL_ALL 3

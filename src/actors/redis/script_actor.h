@@ -5,7 +5,7 @@
 #define SCRIPT_ACTOR_H_INCLUDED
 
 #include "actors/runtime/actor.h"
-#include "redis/script_runner.h"
+#include "redis/scripting/script_runner.h"
 
 //  A message has one frame, and the answer is the same frame, when the job is done.
 typedef struct {

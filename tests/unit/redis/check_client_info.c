@@ -2,7 +2,7 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include <string.h>
 
-#include "redis/client_info.h"
+#include "redis/connection/client_info.h"
 #include "lib/test.h"
 #include "base/mem.h"
 

@@ -7,7 +7,7 @@
 #include "collection/collection.h"
 #include "lib/redis_rig.h"
 #include "lib/test.h"
-#include "redis/primary_script.h"
+#include "redis/scripting/primary_script.h"
 #include "storage/map.h"
 
 #define S_WRONG_TYPE "-WRONGTYPE Operation against a key holding the wrong kind of value"

@@ -4,8 +4,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "redis/commands.h"
-#include "redis/gateway_impl.h"
+#include "redis/commands/commands.h"
+#include "redis/connection/gateway_impl.h"
 #include "lib/test.h"
 #include "base/mem.h"
 #include "pubsub/pubsub.h"

@@ -2,8 +2,8 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include <stdio.h>
 
-#include "redis/script.h"
-#include "redis/script_text.h"
+#include "redis/scripting/script.h"
+#include "redis/scripting/script_text.h"
 #include "lib/redis_rig.h"
 #include "lib/test.h"
 #include "base/mem.h"

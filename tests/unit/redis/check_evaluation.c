@@ -6,7 +6,7 @@
 
 #include "lib/redis_rig.h"
 #include "lib/test.h"
-#include "redis/script_runner.h"
+#include "redis/scripting/script_runner.h"
 
 static redis_rig_t s_rig;
 static unsigned s_runs;

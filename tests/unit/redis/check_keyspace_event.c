@@ -1,6 +1,6 @@
 //  check_keyspace_event: notes of keys as Redis has them, from the events of maps.
 //  SPDX-License-Identifier: MPL-2.0
-#include "redis/keyspace_event.h"
+#include "redis/notifications/keyspace_event.h"
 
 #include "pubsub/key_event.h"
 #include "lib/test.h"

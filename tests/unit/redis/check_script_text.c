@@ -4,7 +4,7 @@
 #include <stdlib.h>
 
 #include "lib/test.h"
-#include "redis/script_text.h"
+#include "redis/scripting/script_text.h"
 
 static script_texts_t s_texts;
 

@@ -1,6 +1,6 @@
 //  check_slots: what cluster clients are told of the partition table.
 //  SPDX-License-Identifier: MPL-2.0
-#include "redis/slots.h"
+#include "redis/connection/slots.h"
 #include "lib/test.h"
 #include "wire/slot.h"
 

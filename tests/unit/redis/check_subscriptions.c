@@ -1,7 +1,7 @@
 //  check_subscriptions: who has subscribed to what, against a plain model, through to the counts of the
 //  pubsub actor; rounds; limits; every allocation failing.
 //  SPDX-License-Identifier: MPL-2.0
-#include "redis/subscriptions.h"
+#include "redis/notifications/subscriptions.h"
 
 #include <stdio.h>
 #include <string.h>

@@ -1,0 +1,248 @@
+//  cmd_many: commands with several keys: sends one record per key, and replies when all are answered.
+//  SPDX-License-Identifier: MPL-2.0
+
+#include <zgrid_error.h>
+
+#include "wire/slot.h"
+#include "redis/connection/cluster_redirect.h"
+#include "commands.h"
+#include "redis/transactions/transaction.h"
+#include "redis/connection/gateway_impl.h"
+
+//  ------------------------------------------------------------------------------------------------
+//  Commands that reply with a number of keys
+
+typedef struct {
+    int64_t found;
+    uint32_t left;
+} s_sum_t;
+
+static void
+s_one (redis_request_t *request, const reply_t *reply, uint64_t mark)
+{
+    s_sum_t *sum = request_state (request, sizeof (s_sum_t));
+    (void) mark;
+    if (request_command (request)->flags & COMMAND_READONLY)
+        request_count_lookup (request, reply);
+    if (reply->status != ZGRID_OK && reply->status != ZGRID_NOTFOUND) {
+        request_fail_status (request, reply);
+        return;
+    }
+    sum->found += reply->status == ZGRID_OK;
+    if (--sum->left)
+        return;
+    request_int (request, sum->found);
+}
+
+void
+many_count (redis_request_t *request, op_t op, bytes_t map, uint32_t first)
+{
+    uint32_t count = request_count (request);
+    s_sum_t *sum = request_state (request, sizeof (s_sum_t));
+    if (!sum)
+        return;
+    sum->left = count - first;
+    for (uint32_t at = first; at < count; at++) {
+        grid_request_t record = { op, map, request_arg (request, at), true, value_nil (), NULL };
+        if (!request_send (request, &record, s_one, 0))
+            return;
+    }
+}
+
+static void
+s_count (redis_request_t *request, op_t op)
+{
+    many_count (request, op, request_map (request), 1);
+}
+
+void
+cmd_del (redis_request_t *request)
+{
+    s_count (request, OP_DEL);
+}
+
+void
+cmd_unlink (redis_request_t *request)
+{
+    s_count (request, OP_DEL);
+}
+
+void
+cmd_exists (redis_request_t *request)
+{
+    s_count (request, OP_EXISTS);
+}
+
+void
+cmd_touch (redis_request_t *request)
+{
+    s_count (request, OP_TOUCH);
+}
+
+//  ------------------------------------------------------------------------------------------------
+//  MGET: values in the order of the keys, whatever the order of the replies
+
+typedef struct {
+    uint32_t left;
+    struct {
+        size_t offset, size;
+        bool found;
+    } values[];
+} s_values_t;
+
+static void
+s_write_values (redis_request_t *request, const s_values_t *values)
+{
+    const buf_t *bytes = request_scratch (request);
+    uint32_t count = request_count (request) - 1;
+    if (bytes->failed) {
+        request_fail (request, REDIS_OOM);
+        return;
+    }
+    resp_writer_t writer = request_writer (request);
+    resp_write_array (writer, count);
+    for (uint32_t at = 0; at < count; at++)
+        if (values->values[at].found)
+            resp_write_bulk (writer,
+                             bytes_of (bytes->data + values->values[at].offset, values->values[at].size));
+        else
+            resp_write_nil (writer);
+    request_done (request);
+}
+
+static void
+s_value (redis_request_t *request, const reply_t *reply, uint64_t mark)
+{
+    char number[24];
+    s_values_t *values = request_state (request, 0);
+    bytes_t value = request_value (&reply->value, number);
+    if (reply->status != ZGRID_OK && reply->status != ZGRID_NOTFOUND && !reply_found_collection (reply)) {
+        request_fail_status (request, reply);
+        return;
+    }
+    bool found = values->values[mark].found = reply->status == ZGRID_OK;
+    request_count_lookup (request, reply);
+    if (found) {
+        values->values[mark].offset = request_scratch (request)->size;
+        values->values[mark].size = value.size;
+        buf_add (request_scratch (request), value.data, value.size);
+    }
+    if (--values->left == 0)
+        s_write_values (request, values);
+}
+
+void
+cmd_mget (redis_request_t *request)
+{
+    uint32_t count = request_count (request) - 1;
+    s_values_t *values = request_state (request, sizeof (s_values_t) + count * sizeof (values->values[0]));
+    if (!values)
+        return;
+    values->left = count;
+    for (uint32_t at = 0; at < count && !request_is_done (request); at++)
+        if (!request_read (request, request_arg (request, at + 1), false, s_value, at))
+            return;
+}
+
+//  ------------------------------------------------------------------------------------------------
+//  MSET
+
+static void
+s_stored (redis_request_t *request, const reply_t *reply, uint64_t mark)
+{
+    s_sum_t *sum = request_state (request, sizeof (s_sum_t));
+    (void) mark;
+    if (reply->status != ZGRID_OK)
+        request_fail_status (request, reply);
+    else if (--sum->left == 0)
+        request_ok (request);
+}
+
+void
+cmd_mset (redis_request_t *request)
+{
+    uint32_t count = request_count (request);
+    s_sum_t *sum = count % 2 ? request_state (request, sizeof (s_sum_t)) : NULL;
+    if (count % 2 == 0)
+        request_fail_arity (request);
+    if (!sum)
+        return;
+    sum->left = count / 2;
+    for (uint32_t at = 1; at < count; at += 2) {
+        grid_request_t record = { OP_PUT,
+                                  request_map (request),
+                                  request_arg (request, at),
+                                  true,
+                                  value_bytes (request_arg (request, at + 1)),
+                                  NULL };
+        if (!request_send (request, &record, s_stored, 0))
+            return;
+    }
+}
+
+//  ------------------------------------------------------------------------------------------------
+//  MSETNX: atomic, all or nothing
+
+static void
+s_stored_new (redis_request_t *request, const reply_t *reply, uint64_t mark)
+{
+    mp_reader_t reader;
+    reply_t one = { .status = ZGRID_MAYBE };
+    uint32_t count = (uint32_t) mark;
+    if (reply->status == ZGRID_MISMATCH) {
+        request_int (request, 0);
+        return;
+    }
+    if (!exec_value_open (reply, count, &reader)) {
+        request_fail_status (request, reply->status == ZGRID_OK ? &one : reply);
+        return;
+    }
+    for (uint32_t at = 0; at < count; at++) {
+        exec_value_next (&reader, &one);
+        if (one.status != ZGRID_OK) {
+            request_fail_status (request, &one);
+            return;
+        }
+    }
+    request_int (request, 1);
+}
+
+static bool
+s_in_one_slot (const redis_request_t *request)
+{
+    for (uint32_t at = 3; at < request_count (request); at += 2)
+        if (slot_of_key (request_arg (request, at)) != slot_of_key (request_arg (request, 1)))
+            return false;
+    return true;
+}
+
+void
+cmd_msetnx (redis_request_t *request)
+{
+    uint32_t count = request_count (request);
+    exec_value_t value = { .partitions = request_gateway (request)->config.partitions };
+    if (count % 2 == 0) {
+        request_fail_arity (request);
+        return;
+    }
+    if (!cluster_spans (request) && !s_in_one_slot (request)) {
+        request_fail (request, "CROSSSLOT Keys in request don't hash to the same slot");
+        return;
+    }
+    if (count / 2 > gateway_keys_max (request_gateway (request))) {
+        request_fail (request, multi_too_many (gateway_keys_max (request_gateway (request))));
+        return;
+    }
+    for (uint32_t at = 1; at < count; at += 2) {
+        grid_request_t put = { OP_PUT,
+                               request_map (request),
+                               request_arg (request, at),
+                               true,
+                               value_bytes (request_arg (request, at + 1)),
+                               NULL };
+        exec_value_condition (&value, request_map (request), request_arg (request, at), 0);
+        exec_value_record (&value, &put);
+    }
+    transaction_send (request, &value, s_stored_new, count / 2);
+    exec_value_clear (&value);
+}

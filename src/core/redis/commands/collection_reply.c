@@ -1,0 +1,118 @@
+//  collection_reply: see collection_reply.h.
+//  SPDX-License-Identifier: MPL-2.0
+#include "collection_reply.h"
+
+#include <stdio.h>
+#include <zgrid_error.h>
+
+#include "redis/connection/gateway_impl.h"
+
+grid_request_t
+collection_record (const redis_request_t *request, collection_command_id_t command, bytes_t key,
+                   const bytes_t *args, uint32_t count, buf_t *words)
+{
+    const collection_command_t *found = &collection_commands[command];
+    buf_reset (words);
+    wire_add_array (words, 1 + count);
+    wire_add_bytes (words, bytes_of (found->name, found->size));
+    for (uint32_t at = 0; at < count; at++)
+        wire_add_bytes (words, args[at]);
+    //  Without memory the record has no value, so that it is refused instead of executed in part.
+    value_t value = words->failed ? value_nil ()
+                                  : (value_t) { .kind = VALUE_TREE, .bytes = buf_bytes (words) };
+    return (grid_request_t) {
+        found->access == ACCESS_READS ? OP_QUERY : OP_UPDATE, request_map (request), key, true, value, NULL
+    };
+}
+
+bool
+collection_is_available (redis_request_t *request)
+{
+    return gateway_has_collections (request->gateway) || request_fail (request, "ERR " COLLECTION_TOO_EARLY);
+}
+
+bool
+collection_has_result (redis_request_t *request, const reply_t *reply)
+{
+    char text[WIRE_ERROR_MAX], error[sizeof "ERR " + WIRE_ERROR_MAX];
+    meta_t meta;
+    if (reply->status == ZGRID_OK
+        && !(reply->meta.size && meta_decode (reply->meta, &meta) && meta.given & META_dropped))
+        return true;
+    if (reply->status == ZGRID_WRONGTYPE)
+        return request_fail (request, REDIS_WRONG_TYPE);
+    if (reply->status == ZGRID_MALFORMED || reply->status == ZGRID_MISMATCH
+        || reply->status == ZGRID_TOOBIG) {
+        wire_reply_text (reply, text);
+        snprintf (error, sizeof error, "ERR %s", text);
+        return request_fail (request, error);
+    }
+    request_fail_status (request, reply->status == ZGRID_OK ? &(reply_t) { .status = ZGRID_MAYBE } : reply);
+    return false;
+}
+
+static void
+s_write_values (resp_writer_t writer, mp_reader_t *result, uint64_t count)
+{
+    for (mp_token_t token; count; count--)
+        if (!mp_next (result, &token))
+            return;
+        else if (token.kind == MP_BYTES)
+            resp_write_bulk (writer, token.bytes);
+        else if (token.kind == MP_INT)
+            resp_write_int (writer, token.integer);
+        else if (token.kind == MP_REAL)
+            resp_write_double (writer, token.real);
+        else if (token.kind == MP_ARRAY || token.kind == MP_MAP) {
+            uint64_t elements = (uint64_t) token.integer << (token.kind == MP_MAP);
+            resp_write_array (writer, elements);
+            count += elements;
+        } else
+            resp_write_nil (writer);
+}
+
+void
+collection_write_next (resp_writer_t writer, mp_reader_t *result)
+{
+    s_write_values (writer, result, 1);
+}
+
+static void
+s_write_array (resp_writer_t writer, mp_reader_t result, collection_shape_t shape)
+{
+    uint32_t count = 0, pair;
+    (void) mp_array (&result, &count);
+    mp_reader_t first = result;
+    if (shape == SHAPE_PAIRS && writer.protocol < 3 && count && mp_array (&first, &pair)) {
+        resp_write_array (writer, 2 * (uint64_t) count);
+        while (count-- && mp_array (&result, &pair))
+            s_write_values (writer, &result, 2);
+        return;
+    }
+    if (shape == SHAPE_MAP)
+        resp_write_map (writer, count / 2);
+    else if (shape == SHAPE_SET)
+        resp_write_set (writer, count);
+    else
+        resp_write_array (writer, count);
+    s_write_values (writer, &result, count);
+}
+
+void
+collection_write (resp_writer_t writer, value_t result, collection_shape_t shape)
+{
+    if (shape == SHAPE_STATUS)
+        resp_write_status (writer, "OK");
+    else if (result.kind == VALUE_INT)
+        resp_write_int (writer, result.integer);
+    else if (result.kind == VALUE_BYTES)
+        resp_write_bulk (writer, result.bytes);
+    else if (result.kind == VALUE_REAL)
+        resp_write_double (writer, result.real);
+    else if (result.kind == VALUE_TREE)
+        s_write_array (writer, mp_of (result.bytes), shape);
+    else if (shape == SHAPE_COUNTED)
+        resp_write_nil_array (writer);
+    else
+        resp_write_nil (writer);
+}

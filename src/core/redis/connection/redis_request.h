@@ -1,0 +1,149 @@
+//  redis_request: one command in progress, as seen by command handlers (cmd_*.c). A handler replies at once,
+//  or sends requests to the grid and replies when these are answered. Each command gets exactly one reply,
+//  written through request_writer, and then request_done.
+//  SPDX-License-Identifier: MPL-2.0
+#ifndef REDIS_REQUEST_H_INCLUDED
+#define REDIS_REQUEST_H_INCLUDED
+
+#include <zgrid_error.h>
+
+#include "redis/commands/command.h"
+#include "resp_writer.h"
+#include "redis_connection.h"
+
+//  The arguments; args[0] is the command's name. Valid until the handler returns, or after request_keep until
+//  the request is done.
+uint32_t
+request_count (const redis_request_t *request);
+bytes_t
+request_arg (const redis_request_t *request, uint32_t index);
+//  False: out of memory; an error was sent and the request is done.
+bool
+request_keep (redis_request_t *request);
+
+const command_t *
+request_command (const redis_request_t *request);
+redis_connection_t *
+request_connection (const redis_request_t *request);
+gateway_t *
+request_gateway (const redis_request_t *request);
+//  The map of the connection's selected database.
+bytes_t
+request_map (const redis_request_t *request);
+timestamps_t
+request_moment (const redis_request_t *request);
+
+//  Writer for the reply.
+resp_writer_t
+request_writer (redis_request_t *request);
+//  The reply is complete.
+void
+request_done (redis_request_t *request);
+//  These reply and complete the request: OK, an integer, and the text in request_scratch.
+void
+request_ok (redis_request_t *request);
+void
+request_int (redis_request_t *request, int64_t number);
+void
+request_text (redis_request_t *request);
+//  Sends an error and completes the request. The following ones send common errors.
+//  They return false, so that a parser can fail and return in one statement.
+bool
+request_fail (redis_request_t *request, const char *text);
+bool
+request_fail_syntax (redis_request_t *request); // ERR syntax error
+bool
+request_fail_integer (redis_request_t *request); // ERR value is not an integer or out of range
+void
+//  ERR string exceeds maximum allowed size, with the setting that limits it
+request_fail_long (redis_request_t *request);
+void
+request_fail_arity (redis_request_t *request); // ERR wrong number of arguments for 'get' command
+//  Maps the grid's status to a Redis error (WRONGTYPE, OOM, CLUSTERDOWN…), by one table.
+void
+request_fail_status (redis_request_t *request, const reply_t *reply);
+//  True if an operation on strings has found a collection. The reply's value is then its type.
+static inline bool
+reply_found_collection (const reply_t *reply)
+{
+    return reply->status == ZGRID_WRONGTYPE && reply->value.kind == VALUE_BYTES;
+}
+//  Counts the reply to a read as a hit or a miss, for INFO.
+void
+request_count_lookup (redis_request_t *request, const reply_t *reply);
+//  A redis_reply_fn: answers with the grid's integer, or its error.
+void
+request_reply_int (redis_request_t *request, const reply_t *reply, uint64_t mark);
+
+//  Replies with a heading for the command, the given lines, and the lines about HELP itself.
+void
+request_help (redis_request_t *request, const char *command, const char *const *lines, size_t count);
+//  Replies with an error that quotes an argument, truncated if it is long.
+bool
+request_fail_word (redis_request_t *request, const char *before, bytes_t word, const char *behind);
+//  Replies with the error for a wrong number of arguments of a subcommand.
+void
+request_fail_sub (redis_request_t *request, const char *command);
+
+//  ------------------------------------------------------------------------------------------------
+//  Requests to the grid
+
+typedef struct grid_request {
+    op_t op;
+    bytes_t map, key;
+    bool has_key;
+    value_t value;
+    const options_t *options; // NULL: none
+} grid_request_t;
+
+//  Called with the reply; mark is the one given to request_send. BUSY and TRYAGAIN are retried and never
+//  arrive here. A command within EXEC must not call request_send from here (request_in_multi).
+typedef void (redis_reply_fn) (redis_request_t *request, const reply_t *reply, uint64_t mark);
+
+//  Sends a request; `then` is called once. False: out of memory; an error was sent and the request is done.
+bool
+request_send (redis_request_t *request, const grid_request_t *record, redis_reply_fn *then, uint64_t mark);
+
+//  The same without checking the user's permissions, for a request that the server needs for its own
+//  purposes.
+bool
+request_send_as_server (redis_request_t *request, const grid_request_t *record, redis_reply_fn *then,
+                        uint64_t mark);
+
+//  The same as request_send for an operation on the key args[1] in the selected database.
+void
+request_send_key (redis_request_t *request, op_t op, value_t value, const options_t *options,
+                  redis_reply_fn *then);
+
+//  Reads an entry, directly from memory if possible and if this connection has no write in flight, otherwise
+//  through the grid. `then` is called once with a reply of GET (with meta.ttl, and
+//  the option `nodes`, if withttl), maybe before this
+//  returns, maybe at the end of the turn.
+bool
+request_read (redis_request_t *request, bytes_t key, bool withttl, redis_reply_fn *then, uint64_t mark);
+
+//  True: answered; write and send nothing more for it.
+bool
+request_is_done (const redis_request_t *request);
+
+//  Number of requests to the grid without a reply.
+uint32_t
+request_pending (const redis_request_t *request);
+
+//  True for a command within EXEC; its first requests are then executed atomically with the others'.
+bool
+request_in_multi (const redis_request_t *request);
+
+//  A value as Redis has it: integers are texts, written into `room`. Nil: empty.
+bytes_t
+request_value (const value_t *value, char room[24]);
+
+//  Zeroed memory owned by the request; later calls return the same. NULL: out of memory; an error was sent
+//  and the request is done.
+void *
+request_state (redis_request_t *request, size_t size);
+//  A buffer owned by the request.
+buf_t *
+request_scratch (redis_request_t *request);
+
+#endif

@@ -1,0 +1,754 @@
+//  evaluation: see evaluation.h.
+//  SPDX-License-Identifier: MPL-2.0
+#include "evaluation.h"
+
+#include <stdio.h>
+#include <sys/queue.h>
+#include <zgrid_error.h>
+
+#include "base/mem.h"
+#include "redis/connection/cluster_redirect.h"
+#include "redis/transactions/optimistic.h"
+#include "primary_script.h"
+#include "wire/slot.h"
+
+#define S_SHORT_SCRIPTS 256 // Larger jobs start on the other thread, unless it is busy
+#define S_SHORT_LISTING (256u << 10)
+#define S_AWAY_MAX 16   // Scripts on the other thread, or waiting for it
+#define S_RUNAWAYS 1024 // Connections with the same remainder replace each other
+#define S_SPANNING 64   // Scripts that are remembered to need other partitions, and for how long
+#define S_SPANNING_MS 1000
+#define S_LINES_MAX 100 // Of redis.log that are written in a second
+#define S_NOTICE 2      // The least level that is written
+
+static const char s_busy[] =
+    "BUSY Redis is busy running a script. Too many slow scripts are running; try again.";
+
+struct evaluation {
+    optimistic_t attempt;
+    transaction_outcome_fn *then;       // NULL: a single script
+    evaluation_intercept_fn *intercept; // May be NULL
+    TAILQ_ENTRY (evaluation) list;      // While it is on the other thread
+    bool is_long;                       // An earlier run needed the other thread
+    uint32_t database;                  // Of the next step
+    script_job_t job;
+    read_set_t texts; // Of the scripts, by id. The cache may forget them meanwhile
+    listing_t listing;
+    uint32_t answered;   // Steps
+    uint32_t publishing; // Unanswered messages of the current step, plus 1 while more are sent
+};
+
+//  A script that has taken long and then failed. If its connection repeats it, it goes to the other thread at
+//  once: each attempt on this one would delay all clients by a millisecond. Other connections may give it
+//  better arguments, so they are not concerned.
+typedef struct {
+    uint64_t connection; // 0: none
+    char id[SCRIPT_ID_SIZE];
+} s_runaway_t;
+
+struct scripting {
+    script_runner_t *runner;
+    uint32_t seed; // Of the last script
+    TAILQ_HEAD (, evaluation) away;
+    s_runaway_t runaways[S_RUNAWAYS];
+    struct {
+        uint64_t hash, until; // Of the script's ID
+    } spanning[S_SPANNING];
+};
+
+//  ------------------------------------------------------------------------------------------------
+//  The gateway's part
+
+bool
+scripting_compile (redis_request_t *request, bytes_t text, const char *id)
+{
+    scripting_t *self = request->gateway->scripting;
+    buf_t *why = request_scratch (request);
+    bytes_t body;
+    bool reads;
+    buf_reset (why);
+    if (script_body (text, &body, &reads, why) && script_runner_compile (self->runner, body, id, why))
+        return true;
+    buf_add (why, "", 1);
+    return request_fail (request, why->failed ? REDIS_OOM : (const char *) why->data);
+}
+
+//  ------------------------------------------------------------------------------------------------
+//  Ending
+
+static evaluation_t *
+s_of (const redis_request_t *request)
+{
+    return request->in_multi ? request->connection->multi.evaluation : request->memory;
+}
+
+static void
+s_ignore (redis_request_t *request, const reply_t *reply, uint64_t mark)
+{
+    (void) request;
+    (void) reply;
+    (void) mark;
+}
+
+static void
+s_clear (optimistic_t *attempt)
+{
+    evaluation_t *self = (evaluation_t *) attempt;
+    for (uint32_t at = 0; self->then && at < self->job.count; at++) // See s_add_step
+        request_reply (self->job.steps[at].request, s_ignore, &(reply_t) { .status = ZGRID_OK }, 0);
+    script_job_clear (&self->job);
+    read_set_clear (&self->texts);
+    listing_clear (&self->listing);
+}
+
+//  Writes what the script has logged.
+static void
+s_write_log (const evaluation_t *self)
+{
+    gateway_t *gateway = self->attempt.request->gateway;
+    gateway_group_t *group = gateway->group;
+    const rehearsal_log_t *log = &self->job.log;
+    mp_reader_t reader = mp_of (buf_bytes (&log->lines));
+    uint64_t level, second = gateway->moment.now / 1000;
+    uint32_t parts;
+    bytes_t text;
+    if (second > group->log_second) {
+        group->log_second = second;
+        group->log_lines = 0;
+    }
+    if (log->count > REHEARSAL_LINES_MAX)
+        gateway->stats.scripts_unlogged += log->count - REHEARSAL_LINES_MAX;
+    while (!log->lines.failed && !mp_at_end (&reader) && mp_array (&reader, &parts)
+           && mp_uint (&reader, &level) && mp_bytes (&reader, &text)) {
+        char line[REHEARSAL_LINE_MAX + 1];
+        if (level < S_NOTICE || !gateway->port.log)
+            continue;
+        if (group->log_lines++ >= S_LINES_MAX) {
+            gateway->stats.scripts_unlogged++;
+            continue;
+        }
+        memcpy (line, text.data, text.size);
+        line[text.size] = 0;
+        gateway->port.log (gateway->port.arg, (unsigned) level, line);
+    }
+}
+
+static void
+s_published (redis_request_t *request, const reply_t *reply, uint64_t mark)
+{
+    evaluation_t *self = s_of (request);
+    (void) reply;
+    (void) mark;
+    if (--self->publishing)
+        return;
+    const script_step_t *step = &self->job.steps[self->answered - 1];
+    request->gateway->stats.scripts += step->is_script;
+    request->gateway->stats.errors += step->reply.size && *step->reply.data == '-';
+    buf_add (request_writer (request).out, step->reply.data, step->reply.size);
+    request_done (request);
+}
+
+void
+evaluation_answer (redis_request_t *command)
+{
+    evaluation_t *self = s_of (command);
+    mp_reader_t reader = mp_of (buf_bytes (&self->job.steps[self->answered++].messages));
+    request_t message;
+    self->publishing = 1;
+    while (wire_next_request (&reader, &message) == WIRE_RECORD) {
+        grid_request_t record = {
+            .op = OP_PUBLISH, .key = message.key, .has_key = true, .value = message.value
+        };
+        self->publishing++;
+        if (!request_send (command, &record, s_published, 0))
+            return;
+    }
+    s_published (command, NULL, 0);
+}
+
+//  This and the following functions complete the request, which may free `self`.
+static void
+s_finish (optimistic_t *attempt, const reply_t *outcome)
+{
+    evaluation_t *self = (evaluation_t *) attempt;
+    if (outcome->status == ZGRID_OK && self->job.log.count)
+        s_write_log (self);
+    if (self->intercept
+        && self->intercept (attempt->request, outcome,
+                            self->job.count ? buf_bytes (&self->job.steps[0].reply) : bytes_of (NULL, 0)))
+        return;
+    if (self->then)
+        self->then (attempt->request, outcome, NULL);
+    else if (outcome->status == ZGRID_OK)
+        evaluation_answer (attempt->request);
+    else
+        request_fail_status (attempt->request, outcome);
+}
+
+static void
+s_fail_status (evaluation_t *self, const reply_t *outcome)
+{
+    optimistic_end (&self->attempt);
+    s_finish (&self->attempt, outcome);
+}
+
+static void
+s_fail (evaluation_t *self, const char *text)
+{
+    optimistic_end (&self->attempt);
+    if (self->then)
+        self->then (self->attempt.request, NULL, text);
+    else
+        request_fail (self->attempt.request, text);
+}
+
+//  The run has exceeded a limit.
+static void
+s_fail_stopped (evaluation_t *self)
+{
+    gateway_stats_t *stats = &self->attempt.request->gateway->stats;
+    const buf_t *error = &self->job.error;
+    char text[512];
+    //  Without the minus sign and the line end
+    snprintf (text, sizeof text, "%.*s", (int) error->size - 3, (const char *) error->data + 1);
+    stats->scripts += self->job.scripts > 0;
+    stats->scripts_stopped += self->job.end != SCRIPT_ENDED;
+    s_write_log (self);
+    s_fail (self, text);
+}
+
+//  ------------------------------------------------------------------------------------------------
+//  Keys that are discovered by running
+
+//  Why a key cannot be added to the others. NULL: it can.
+static const char *
+s_key_fault (const evaluation_t *self, bytes_t name)
+{
+    const read_set_t *keys = &self->attempt.keys;
+    if (keys->count >= self->job.sandbox.keys_max)
+        return multi_too_many (self->job.sandbox.keys_max);
+    if (keys->count && !cluster_spans (self->attempt.request)
+        && slot_of_key (name) != slot_of_key (buf_bytes (&keys->keys[0].name)))
+        return "CROSSSLOT Keys in request don't hash to the same slot";
+    return NULL;
+}
+
+//  Reads an undeclared key from this node's memory, so that the run need not be repeated.
+static read_key_t *
+s_fetch (void *arg, uint32_t database, bytes_t name)
+{
+    evaluation_t *self = arg;
+    const redis_request_t *request = self->attempt.request;
+    gateway_t *gateway = request->gateway;
+    grid_request_t get = { .op = OP_GET, .map = request_map (request), .key = name };
+    gateway_found_t found;
+    buf_t copy = BUF_INIT;
+    if (!gateway->port.read || request->connection->writes || database != request->connection->database
+        || s_key_fault (self, name)
+        || (gateway->users && acl_check_record (request->connection->user, &get) != ACL_ALLOWED))
+        return NULL;
+    gateway->port.read (gateway->port.arg, get.map, &name, 1, &copy, &found);
+    bool there = found.status == ZGRID_OK;
+    read_key_t *key = there || found.status == ZGRID_NOTFOUND
+                          ? read_set_add (&self->attempt.keys, database, name)
+                          : NULL;
+    if (key) {
+        gateway->stats.local++;
+        (void) read_key_store (key,
+                               there ? bytes_of (copy.data + found.offset, found.size) : bytes_of (NULL, 0),
+                               there ? found.version : 0, there ? found.ttl : -1);
+    }
+    buf_clear (&copy);
+    return key && key->known ? key : NULL;
+}
+
+static void
+s_run_again (evaluation_t *self)
+{
+    const read_set_t *keys = &self->attempt.keys;
+    uint32_t progress = keys->count + self->listing.pages.count;
+    for (uint32_t at = 0; at < keys->count; at++)
+        progress += keys->keys[at].wanted_count;
+    optimistic_read (&self->attempt, progress);
+}
+
+static void
+s_page_fetched (redis_request_t *request, const reply_t *reply, uint64_t mark)
+{
+    evaluation_t *self = s_of (request);
+    reply_t outcome = *reply;
+    (void) mark;
+    outcome.status = listing_store (&self->listing, reply, request->gateway->config.memory_max / 4);
+    if (outcome.status == ZGRID_TOOBIG)
+        s_fail (self, "ERR too many keys to list in a script or transaction; use SCAN outside it");
+    else if (outcome.status != ZGRID_OK)
+        s_fail_status (self, &outcome);
+    else if (self->listing.query.size)
+        listing_fetch (&self->listing, request, s_page_fetched);
+    else
+        s_run_again (self);
+}
+
+static bool
+s_lacks_nodes (const read_set_t *keys)
+{
+    for (uint32_t at = 0; at < keys->count; at++)
+        if (keys->keys[at].wanted_count != keys->keys[at].fetched_count && !keys->keys[at].known)
+            return true;
+    return false;
+}
+
+//  The run continued without the first missing key, so the later ones are only guesses. Guesses of earlier
+//  runs that this one has not used are dropped, and therefore never count against the limit.
+static void
+s_fetch_missing (evaluation_t *self)
+{
+    mp_reader_t names = mp_of (buf_bytes (&self->job.missing));
+    read_set_t *keys = &self->attempt.keys;
+    const char *why = self->job.missing.size || self->listing.query.size || s_lacks_nodes (keys) ? NULL
+                                                                                                 : REDIS_OOM;
+    uint64_t database;
+    bytes_t name;
+    read_set_prune (keys);
+    for (bool first = true;
+         !why && !mp_at_end (&names) && mp_uint (&names, &database) && mp_bytes (&names, &name);
+         first = false) {
+        const char *fault = s_key_fault (self, name);
+        if (fault)
+            why = first ? fault : NULL;
+        else if (!read_set_add (keys, (uint32_t) database, name))
+            why = REDIS_OOM;
+    }
+    if (why)
+        s_fail (self, why);
+    else if (self->listing.query.size) {
+        optimistic_unlock (&self->attempt);
+        listing_fetch (&self->listing, self->attempt.request, s_page_fetched);
+    } else
+        s_run_again (self);
+}
+
+static void
+s_conflict (optimistic_t *attempt)
+{
+    evaluation_t *self = (evaluation_t *) attempt;
+    attempt->request->gateway->stats.scripts_again += self->job.scripts > 0;
+    listing_clear (&self->listing);
+}
+
+//  ------------------------------------------------------------------------------------------------
+//  Running
+
+static void
+s_after_run (evaluation_t *self)
+{
+    if (self->job.end == SCRIPT_LEFT)
+        s_fetch_missing (self);
+    else if (self->job.status != ZGRID_OK)
+        s_fail_status (self, &(reply_t) { .status = self->job.status });
+    else if (self->job.error.size)
+        s_fail_stopped (self);
+    else {
+        read_set_prune (&self->attempt.keys);
+        optimistic_commit (&self->attempt);
+    }
+}
+
+//  Gives the job to the other thread. False: that has too much to do, or there is none.
+static bool
+s_send_away (evaluation_t *self)
+{
+    gateway_t *gateway = self->attempt.request->gateway;
+    scripting_t *scripting = gateway->scripting;
+    self->job.sandbox.fetch = NULL;
+    //  The result if the other thread has no memory
+    self->job.end = SCRIPT_ENDED;
+    self->job.status = ZGRID_NOMEM;
+    if (gateway->group->long_scripts++ >= S_AWAY_MAX || !gateway->port.evaluate
+        || !script_job_keep_user (&self->job)
+        || !gateway->port.evaluate (gateway->port.arg, &self->job, self)) {
+        gateway->group->long_scripts--;
+        return false;
+    }
+    self->attempt.request->pending++;
+    TAILQ_INSERT_HEAD (&scripting->away, self, list);
+    gateway->stats.scripts_long++;
+    return true;
+}
+
+static s_runaway_t *
+s_runaway (const evaluation_t *self)
+{
+    const redis_request_t *request = self->attempt.request;
+    return &request->gateway->scripting->runaways[request->connection->id % S_RUNAWAYS];
+}
+
+static bool
+s_is_runaway (const evaluation_t *self)
+{
+    const s_runaway_t *runaway = s_runaway (self);
+    return self->job.count == 1 && runaway->connection == self->attempt.request->connection->id
+           && memcmp (runaway->id, self->job.steps[0].id, sizeof runaway->id) == 0;
+}
+
+static void
+s_mark_runaway (const evaluation_t *self)
+{
+    s_runaway_t *runaway = s_runaway (self);
+    if (self->job.count != 1)
+        return;
+    runaway->connection = self->attempt.request->connection->id;
+    memcpy (runaway->id, self->job.steps[0].id, sizeof runaway->id);
+}
+
+//  A redis_reply_fn.
+static void
+s_came_back (redis_request_t *request, const reply_t *reply, uint64_t mark)
+{
+    evaluation_t *self = s_of (request);
+    const buf_t *first = self->job.count ? &self->job.steps[0].reply : &self->job.error;
+    (void) reply;
+    (void) mark;
+    if (self->job.end != SCRIPT_LEFT && first->size && *first->data == '-')
+        s_mark_runaway (self);
+    else if (s_is_runaway (self))
+        s_runaway (self)->connection = 0;
+    s_after_run (self);
+}
+
+static void
+s_take_back (evaluation_t *self)
+{
+    gateway_t *gateway = self->attempt.request->gateway;
+    TAILQ_REMOVE (&gateway->scripting->away, self, list);
+    gateway->group->long_scripts--;
+    request_reply (self->attempt.request, s_came_back, &(reply_t) { .status = ZGRID_OK }, 0);
+}
+
+void
+gateway_evaluated (gateway_t *gateway, void *question)
+{
+    (void) gateway;
+    s_take_back (question);
+}
+
+static bool
+s_is_large (const evaluation_t *self)
+{
+    return self->job.scripts > S_SHORT_SCRIPTS || self->job.count > EXEC_RECORDS_SMALL
+           || self->attempt.keys.count > EXEC_RECORDS_SMALL || self->listing.bytes > S_SHORT_LISTING;
+}
+
+static void
+s_run (optimistic_t *attempt)
+{
+    evaluation_t *self = (evaluation_t *) attempt;
+    gateway_t *gateway = attempt->request->gateway;
+    script_job_t *job = &self->job;
+    job->sandbox.user = gateway->users ? attempt->request->connection->user : &user_member;
+    job->sandbox.moment = gateway->moment;
+    job->sandbox.has_collections = gateway_has_collections (gateway);
+    self->is_long = self->is_long || s_is_runaway (self);
+    if (!self->is_long) {
+        if (s_is_large (self) && s_send_away (self))
+            return;
+        job->sandbox.fetch = s_fetch;
+        script_runner_run (gateway->scripting->runner, job);
+        self->is_long = gateway->port.evaluate && (job->end == SCRIPT_LONG || job->end == SCRIPT_LARGE);
+    }
+    if (!self->is_long)
+        s_after_run (self);
+    else if (!s_send_away (self)) {
+        s_mark_runaway (self);
+        s_fail (self, s_busy);
+    }
+}
+
+//  ------------------------------------------------------------------------------------------------
+//  Running at the primary
+
+//  Scripts whose first keys share a hash tag tend to share undeclared keys too, so they take turns.
+static void
+s_run_here (evaluation_t *self)
+{
+    const read_set_t *keys = &self->attempt.keys;
+    optimistic_start (&self->attempt,
+                      keys->count ? slot_of_key (buf_bytes (&keys->keys[0].name)) + 1 : OPTIMISTIC_NO_QUEUE);
+}
+
+static uint64_t
+s_script_hash (const evaluation_t *self)
+{
+    return hash_bytes (bytes_str (self->job.steps[0].id));
+}
+
+//  The primary does not know the user, so a user who lacks a permission keeps the checks of the gateway. A
+//  job that cannot write stays too, because reading its keys is cheaper than the log entry that records a
+//  RUN.
+static bool
+s_suits_primary (const evaluation_t *self)
+{
+    const redis_request_t *request = self->attempt.request;
+    const gateway_t *gateway = request->gateway;
+    const read_set_t *keys = &self->attempt.keys;
+    const script_job_t *job = &self->job;
+    uint32_t partitions = gateway->config.partitions, database = request->connection->database;
+    if (keys->count == 0 || job->count == 0 || self->attempt.failure != ZGRID_OK
+        || !gateway_has_collections (gateway) || request->connection->tracker || s_is_large (self)
+        || s_is_runaway (self)
+        || (gateway->view && view_map (gateway->view, request_map (request))->mode == MAP_AP)
+        || (gateway->users && !users_may (request->connection->user, RIGHT_BOTH, request_map (request))))
+        return false;
+    uint32_t partition = slot_partition (slot_of_key (buf_bytes (&keys->keys[0].name)), partitions);
+    for (const read_key_t *key = keys->keys; key < keys->keys + keys->count; key++)
+        if (key->watched || key->database != database
+            || slot_partition (slot_of_key (buf_bytes (&key->name)), partitions) != partition)
+            return false;
+    bool writes = false;
+    for (const script_step_t *step = job->steps; step < job->steps + job->count; step++) {
+        if (step->database != database)
+            return false;
+        writes = writes || (step->is_script ? !step->reads : step->request->command->flags & COMMAND_WRITE);
+    }
+    uint64_t hash = s_script_hash (self);
+    return writes
+           && (gateway->scripting->spanning[hash % S_SPANNING].hash != hash
+               || gateway->moment.now >= gateway->scripting->spanning[hash % S_SPANNING].until);
+}
+
+static void
+s_offer (evaluation_t *self, bool with_texts);
+
+//  mark: the texts of the scripts were sent.
+static void
+s_primary_replied (redis_request_t *request, const reply_t *reply, uint64_t mark)
+{
+    evaluation_t *self = s_of (request);
+    gateway_t *gateway = request->gateway;
+    int64_t reason = reply->value.kind == VALUE_INT ? reply->value.integer : PRIMARY_SCRIPT_DECLINED;
+    uint64_t hash = s_script_hash (self);
+    char error[WIRE_ERROR_MAX];
+    wire_reply_text (reply, error);
+    if (reply->status == ZGRID_NOTFOUND && !mark)
+        s_offer (self, true);
+    else if (reply->status == ZGRID_MISMATCH && !error[0]) {
+        if (reason == PRIMARY_SCRIPT_SPANS && self->job.steps[0].is_script) {
+            gateway->scripting->spanning[hash % S_SPANNING].hash = hash;
+            gateway->scripting->spanning[hash % S_SPANNING].until = gateway->moment.now + S_SPANNING_MS;
+        }
+        self->is_long = reason == PRIMARY_SCRIPT_IS_LONG && gateway->port.evaluate;
+        s_run_here (self);
+    } else if (reply->status != ZGRID_OK)
+        s_finish (&self->attempt, reply);
+    else if (primary_script_decode (&self->job, reply->value)) {
+        gateway->stats.scripts_at_primary += self->job.scripts;
+        s_finish (&self->attempt, reply);
+    } else
+        s_finish (&self->attempt, &(reply_t) { .status = ZGRID_MAYBE });
+}
+
+static void
+s_offer (evaluation_t *self, bool with_texts)
+{
+    redis_request_t *request = self->attempt.request;
+    buf_t *value = request_scratch (request);
+    buf_reset (value);
+    primary_script_encode (&self->job, with_texts ? &self->texts : NULL, !cluster_spans (request), value);
+    const grid_request_t run = { OP_RUN,
+                                 request_map (request),
+                                 buf_bytes (&self->attempt.keys.keys[0].name),
+                                 true,
+                                 { .kind = VALUE_TREE, .bytes = buf_bytes (value) },
+                                 NULL };
+    if (value->failed || value->size > sooner (SCRIPT_SHORT_BYTES / 4, request->gateway->config.value_max))
+        s_run_here (self);
+    else
+        request_send (request, &run, s_primary_replied, with_texts);
+}
+
+//  ------------------------------------------------------------------------------------------------
+//  Creation
+
+//  All connections are gone, so nobody is answered.
+static void
+s_end (gateway_t *gateway)
+{
+    scripting_t *self = gateway->scripting;
+    while (!TAILQ_EMPTY (&self->away))
+        s_take_back (TAILQ_FIRST (&self->away));
+    script_runner_destroy (&self->runner);
+    mem_free (self);
+    gateway->scripting = NULL;
+    gateway->player = NULL;
+}
+
+static bool
+s_is_idle (const gateway_t *gateway)
+{
+    return TAILQ_EMPTY (&gateway->scripting->away);
+}
+
+static scripting_t *
+s_scripting (gateway_t *gateway)
+{
+    static const script_player_t player = { s_is_idle, s_end };
+    const gateway_config_t *config = &gateway->config;
+    if (gateway->scripting)
+        return gateway->scripting;
+    scripting_t *self = mem_alloc_zero (1, sizeof (scripting_t));
+    uint64_t steps = config->script_steps, bytes = config->script_bytes;
+    if (self && gateway->port.random)
+        gateway->port.random (gateway->port.arg, (uint8_t *) &self->seed, sizeof self->seed);
+    if (gateway->port.evaluate) {
+        steps = steps < SCRIPT_SHORT_STEPS ? steps : SCRIPT_SHORT_STEPS;
+        bytes = bytes < SCRIPT_SHORT_BYTES ? bytes : SCRIPT_SHORT_BYTES;
+    }
+    if (self && !(self->runner = script_runner_new (config, steps, bytes))) {
+        mem_free (self);
+        self = NULL;
+    }
+    if (self)
+        TAILQ_INIT (&self->away);
+    gateway->player = self ? &player : NULL;
+    return gateway->scripting = self;
+}
+
+scripting_t *
+scripting_of (gateway_t *gateway)
+{
+    return gateway->config.interpreter ? s_scripting (gateway) : NULL;
+}
+
+evaluation_t *
+evaluation_new (redis_request_t *exec, transaction_outcome_fn *then)
+{
+    static const optimistic_ops_t ops = { s_run, s_finish, s_conflict, s_clear };
+    gateway_t *gateway = exec->gateway;
+    evaluation_t *self = optimistic_new (exec, &ops, sizeof (evaluation_t));
+    if (!self)
+        return NULL;
+    self->then = then;
+    self->database = exec->connection->database;
+    self->texts.index.secret = self->listing.pages.index.secret = &gateway->secret;
+    self->job.protocol = exec->connection->protocol;
+    self->job.sandbox = (rehearsal_script_t) { .keys = &self->attempt.keys,
+                                               .listing = &self->listing,
+                                               .keys_max = gateway_keys_max (gateway),
+                                               .changes = &self->attempt.changes,
+                                               .arg = self };
+    if (s_scripting (gateway))
+        self->job.seed = ++gateway->scripting->seed * 2654435761u;
+    else
+        optimistic_fail_later (&self->attempt, ZGRID_NOMEM);
+    return self;
+}
+
+void
+evaluation_select (evaluation_t *self, uint32_t database)
+{
+    self->database = database;
+}
+
+//  Adds a step and declares its keys. Returns NULL if out of memory.
+static script_step_t *
+s_add_step (evaluation_t *self, redis_request_t *request)
+{
+    script_job_t *job = &self->job;
+    command_keys_t keys;
+    if (!request_keep (request)
+        || !mem_reserve (&job->steps, &job->capacity, job->count, sizeof *job->steps)) {
+        optimistic_fail_later (&self->attempt, ZGRID_NOMEM);
+        return NULL;
+    }
+    //  The other thread may still need the arguments after the connection has closed
+    request->pending += self->then != NULL;
+    job->steps[job->count] = (script_step_t) {
+        .request = request, .args = request->args, .count = request->count, .database = self->database
+    };
+    command_keys (request->command, request->args, request->count, &keys);
+    for (uint32_t at = 0; at < keys.count && self->attempt.keys.count <= job->sandbox.keys_max; at++)
+        optimistic_declare (&self->attempt, self->database, request->args[keys.first + at * keys.step]);
+    return &job->steps[job->count++];
+}
+
+void
+evaluation_add_command (evaluation_t *self, redis_request_t *command)
+{
+    (void) s_add_step (self, command);
+}
+
+static void
+s_add_script (evaluation_t *self, redis_request_t *request, const evaluation_script_t *script)
+{
+    script_step_t *step = s_add_step (self, request);
+    read_key_t *text = step ? read_set_add (&self->texts, 0, bytes_str (script->id)) : NULL;
+    buf_t why = BUF_INIT;
+    if (!text || (!text->known && !read_key_store (text, script->text, 1, -1))) {
+        optimistic_fail_later (&self->attempt, ZGRID_NOMEM);
+        return;
+    }
+    (void) script_body (buf_bytes (&text->value), &step->text, &step->reads,
+                        &why); // Checked when it was loaded
+    buf_clear (&why);
+    step->is_script = true;
+    step->reads = step->reads || script->reads;
+    step->keys_count = script->keys;
+    memcpy (step->id, script->id, sizeof step->id);
+    self->job.scripts++;
+}
+
+void
+evaluation_watch (evaluation_t *self, uint32_t database, bytes_t key, uint64_t version)
+{
+    read_key_t *watched = optimistic_declare (&self->attempt, database, key);
+    if (watched) {
+        watched->watched = true;
+        watched->watched_version = version;
+    }
+}
+
+void
+evaluation_start (evaluation_t *self)
+{
+    const redis_request_t *request = self->attempt.request;
+    const read_set_t *keys = &self->attempt.keys;
+    uint32_t slot = keys->count ? slot_of_key (buf_bytes (&keys->keys[0].name)) : 0;
+    const char *why = keys->count > self->job.sandbox.keys_max ? multi_too_many (self->job.sandbox.keys_max)
+                                                               : NULL;
+    for (uint32_t at = 1; !why && at < keys->count && !cluster_spans (request); at++)
+        if (slot_of_key (buf_bytes (&keys->keys[at].name)) != slot)
+            why = "CROSSSLOT Keys in request don't hash to the same slot";
+    if (self->job.scripts == 0)
+        self->attempt.bytes_max = request->gateway->config.value_max;
+    if (why)
+        s_fail (self, why);
+    else if (s_suits_primary (self))
+        s_offer (self, false);
+    else
+        s_run_here (self);
+}
+
+void
+evaluation_run (redis_request_t *request, const evaluation_script_t *script)
+{
+    if (request->in_multi) {
+        s_add_script (s_of (request), request, script);
+        return;
+    }
+    evaluation_t *self = evaluation_new (request, NULL);
+    if (!self)
+        return;
+    s_add_script (self, request, script);
+    evaluation_start (self);
+}
+
+void
+evaluation_run_command (redis_request_t *request, evaluation_intercept_fn *intercept)
+{
+    evaluation_t *self = evaluation_new (request, NULL);
+    if (!self)
+        return;
+    self->intercept = intercept;
+    evaluation_add_command (self, request);
+    evaluation_start (self);
+}

@@ -1,0 +1,740 @@
+//  rehearsal: see rehearsal.h.
+//  SPDX-License-Identifier: MPL-2.0
+#include "rehearsal.h"
+
+#include <stdio.h>
+
+#include <zgrid_error.h>
+
+#include "redis/connection/acl.h"
+#include "base/args.h"
+#include "base/mem.h"
+#include "collection/collection.h"
+#include "redis/connection/far_expiry.h"
+#include "redis/connection/gateway_impl.h"
+#include "wire/slot.h"
+
+#define S_MEMORY (1u << 30)      // Of the copies; what is in them came through limits.value_max
+#define S_KEEP_ROOM (256u << 10) // Of a buffer between two scripts
+#define S_TICK 64                // Scripts between two rounds of the storage's housekeeping
+#define S_NAME_MAX 64            // Bytes of a command's name that an error repeats
+#define S_NODE_MISSES 16         // A run continues until it lacks this many more nodes than it has asked for
+#define S_LISTED_MAX 20000000    // Keys that the listings of one run may examine
+
+static const char s_too_large[] = "ERR the changes and messages of a script are larger than limits.value_max";
+static const char s_unknown[] = "ERR Unknown Redis command called from script";
+static const char s_too_many_listed[] = "ERR a script or transaction lists too many keys; split it up";
+
+struct rehearsal {
+    gateway_t *gateway;
+    redis_connection_t *connection;
+    storage_t *storage;
+    const rehearsal_script_t *script; // NULL: none is running
+    rehearsal_caller_t caller;
+    redis_request_t *last;  // Holds the reply of the last command
+    buf_t request, replies; // Of the storage
+    buf_t missing;
+    uint32_t misses;
+    uint32_t node_misses;
+    read_key_t *lacking; // The collection whose node the current record lacks, and that node
+    uint64_t lacked;
+    size_t published; // Bytes of all messages
+    bool lacks_enough;
+    const char *fault; // See rehearsal_fault
+    buf_t plain;       // A reply of the rehearsal itself
+    buf_t moved;       // What RENAME or COPY has stored, or a page of a listing
+    buf_t map;
+    size_t last_hash; // Offset of the last change plus 1, if that change has stored a hash
+    uint32_t ended;   // Scripts
+};
+
+//  ------------------------------------------------------------------------------------------------
+//  The storage
+
+//  PUBLISH waits until the script's changes are made. Its subscribers are not counted.
+static void
+s_publish (void *arg, const request_t *request, buf_t *out)
+{
+    rehearsal_t *self = arg;
+    buf_t tree = BUF_INIT;
+    bytes_t name;
+    uint32_t count;
+    if (request->op == OP_PUBLISH) {
+        buf_add (self->caller.messages, request->raw.data, request->raw.size);
+        self->published += request->raw.size;
+        wire_reply (out, request->id, ZGRID_OK, value_int (0), 0, NULL);
+        return;
+    }
+    mp_reader_t names = mp_of (request->value.bytes); // NUMSUB of one channel
+    if (request->value.kind != VALUE_TREE || !mp_array (&names, &count) || !mp_bytes (&names, &name))
+        name = bytes_of (NULL, 0);
+    wire_add_array (&tree, 2);
+    wire_add_bytes (&tree, name);
+    wire_add_uint (&tree, 0);
+    wire_reply (out, request->id, ZGRID_OK, (value_t) { .kind = VALUE_TREE, .bytes = buf_bytes (&tree) }, 0,
+                NULL);
+    buf_clear (&tree);
+}
+
+//  A collection may have been renamed since it was copied, so it is found by the ID in the node's key.
+static read_key_t *
+s_owner_of (const rehearsal_t *self, bytes_t node_key)
+{
+    const read_set_t *keys = self->script->keys;
+    for (read_key_t *key = keys->keys; key < keys->keys + keys->count; key++)
+        if (key->is_collection && key->used && head_may_have_nodes (buf_bytes (&key->value))
+            && memcmp (key->value.data + HEAD_ID, node_key.data + PAGES_TAG_SIZE, PAGES_ID_SIZE) == 0
+            && slot_of_key (buf_bytes (&key->name)) == slot_of_key (node_key))
+            return key;
+    return NULL;
+}
+
+static node_answer_t
+s_read_node (void *arg, bytes_t map, bytes_t node_key, bytes_t *value)
+{
+    rehearsal_t *self = arg;
+    if (self->script->read_node)
+        return self->script->read_node (self->script->arg, map, node_key, value);
+    read_key_t *key = s_owner_of (self, node_key);
+    uint64_t number = pages_load6 (node_key.data + PAGES_TAG_SIZE + PAGES_ID_SIZE);
+    node_answer_t answer = key ? read_key_find_node (key, number, value) : NODE_ABSENT;
+    if (answer == NODE_UNKNOWN && !self->lacking) {
+        self->lacking = key;
+        self->lacked = number;
+    }
+    return answer;
+}
+
+//  Asks for the node that a body has lacked. Records other than QUERY and UPDATE read all nodes.
+static void
+s_want_node (rehearsal_t *self, bytes_t body)
+{
+    static const uint8_t pack[] = { 0x91, 0xa4, 'P', 'A', 'C', 'K' };
+    bytes_t command = bytes_of (pack, sizeof pack);
+    read_key_t *key = self->lacking;
+    mp_reader_t reader;
+    request_t request;
+    bool found = false;
+    for ((void) wire_open (body, &reader); !found && wire_next_request (&reader, &request) == WIRE_RECORD;)
+        if (request.op == OP_QUERY || request.op == OP_UPDATE) {
+            command = request.value.bytes;
+            found = bytes_equal (request.key, buf_bytes (&key->name));
+        }
+    read_key_want_node (key, self->lacked, command);
+    self->node_misses++;
+    self->lacks_enough = self->lacks_enough || key->wanted_count >= 2 * key->fetched_count + S_NODE_MISSES;
+    self->lacking = NULL;
+}
+
+//  Once the replies fill `room` bytes, the remaining records are refused: MGET may name one large value
+//  thousands of times.
+static void
+s_execute (rehearsal_t *self, bytes_t body, buf_t *replies, size_t room)
+{
+    request_batch_t batch = {
+        .moment = self->script->moment, .body_size = body.size, .node = s_publish, .node_arg = self
+    };
+    buf_reset (replies);
+    wire_begin (replies);
+    if (!wire_open (body, &batch.reader))
+        return;
+    if (storage_batch (self->storage, &batch, replies, room))
+        storage_refuse (self->storage, &batch, replies, ZGRID_TOOBIG,
+                        "the command reads more than gateway.script_bytes allows");
+    if (self->lacking)
+        s_want_node (self, body);
+}
+
+//  Executes one record, and leaves its reply in `replies`. Returns false if out of memory.
+static bool
+s_execute_one (rehearsal_t *self, const grid_request_t *record, buf_t *replies, reply_t *reply)
+{
+    mp_reader_t reader;
+    buf_reset (&self->request);
+    wire_begin (&self->request);
+    wire_request (&self->request, 1, record->op, record->map, &record->key, &record->value, record->options);
+    if (self->request.failed)
+        return false;
+    s_execute (self, buf_bytes (&self->request), replies, SIZE_MAX);
+    return wire_open (buf_bytes (replies), &reader) && wire_next_reply (&reader, reply) == WIRE_RECORD;
+}
+
+//  Applies PUT, DEL or EXISTS to the copy of a key. Returns true if the status is OK.
+static bool
+s_apply (rehearsal_t *self, op_t op, const read_key_t *key)
+{
+    options_t options = far_expiry_keep_ttl (key->ttl);
+    reply_t reply;
+    options.given |= key->is_collection ? OPT_nodes : 0;
+    if (!gateway_map (self->gateway, key->database, &self->map))
+        return false;
+    const grid_request_t record = { op,
+                                    buf_bytes (&self->map),
+                                    buf_bytes (&key->name),
+                                    true,
+                                    op == OP_PUT ? value_bytes (buf_bytes (&key->value)) : value_nil (),
+                                    op == OP_PUT && options.given ? &options : NULL };
+    return s_execute_one (self, &record, &self->replies, &reply) && reply.status == ZGRID_OK;
+}
+
+static bool
+s_note (rehearsal_t *self, bytes_t body);
+
+//  For gateway_port_t.call.
+static bool
+s_call (void *arg, const grid_request_t *record, reply_t *reply)
+{
+    rehearsal_t *self = arg;
+    return s_execute_one (self, record, &self->replies, reply) && s_note (self, buf_bytes (&self->request));
+}
+
+//  ------------------------------------------------------------------------------------------------
+//  Creation and destruction
+
+rehearsal_t *
+rehearsal_new (const gateway_config_t *config)
+{
+    rehearsal_t *self = mem_alloc_zero (1, sizeof (rehearsal_t));
+    gateway_config_t own = *config;
+    gateway_port_t port = { .arg = self, .call = s_call };
+    storage_config_t storage = { .actors = 1,
+                                 .partitions = 1,
+                                 .maps_max = 2 * (config->databases + 1), // With their companions
+                                 .key_max = UINT32_MAX,
+                                 .value_max = config->value_max,
+                                 .memory_limit = S_MEMORY,
+                                 .batch_max = UINT32_MAX };
+    if (!self)
+        return NULL;
+    own.partitions = 1;
+    own.password = "";
+    own.redirect = REDIRECT_NEVER;
+    own.interpreter = NULL; // A script that gets here is a built-in lock script
+    self->storage = storage_new (&storage, NULL);
+    if (self->storage)
+        storage_set_sandbox (self->storage, (storage_sandbox_t) { s_read_node, self });
+    self->gateway = gateway_new (&own, &port);
+    if (self->gateway)
+        self->connection = redis_connection_new (self->gateway, "script:0", "script:0", self);
+    if (!self->storage || !self->connection)
+        rehearsal_destroy (&self);
+    return self;
+}
+
+static void
+s_leave_last (rehearsal_t *self)
+{
+    if (self->last)
+        request_leave (self->last);
+    self->last = NULL;
+}
+
+void
+rehearsal_destroy (rehearsal_t **self_p)
+{
+    rehearsal_t *self = *self_p;
+    if (!self)
+        return;
+    s_leave_last (self);
+    redis_connection_destroy (&self->connection);
+    gateway_destroy (&self->gateway);
+    storage_destroy (&self->storage);
+    buf_clear (&self->request);
+    buf_clear (&self->replies);
+    buf_clear (&self->missing);
+    buf_clear (&self->plain);
+    buf_clear (&self->moved);
+    buf_clear (&self->map);
+    mem_free (self);
+    *self_p = NULL;
+}
+
+static void
+s_shrink (buf_t *buf)
+{
+    buf_trim (buf, S_KEEP_ROOM);
+    buf_reset (buf);
+}
+
+void
+rehearsal_begin (rehearsal_t *self, const rehearsal_script_t *script)
+{
+    self->script = script;
+    self->misses = self->node_misses = 0;
+    self->gateway->lacks_collections = !script->has_collections;
+    self->last_hash = self->published = 0;
+    self->lacks_enough = false;
+    self->fault = NULL;
+    script->listing->work = 0;
+    buf_reset (&script->listing->query);
+    gateway_clock (self->gateway, script->moment);
+}
+
+bool
+rehearsal_enter (rehearsal_t *self, const rehearsal_caller_t *caller)
+{
+    self->caller = *caller;
+    self->connection->protocol = 2;
+    return redis_connection_select (self->connection, caller->database);
+}
+
+void
+rehearsal_end (rehearsal_t *self)
+{
+    const read_set_t *keys = self->script->keys;
+    mp_reader_t names = mp_of (buf_bytes (&self->missing));
+    uint64_t database;
+    s_leave_last (self);
+    for (uint32_t at = 0; at < keys->count; at++)
+        if (keys->keys[at].used)
+            (void) s_apply (self, OP_DEL, &keys->keys[at]);
+    for (bytes_t name; !mp_at_end (&names) && mp_uint (&names, &database) && mp_bytes (&names, &name);) {
+        read_key_t key = { .name = { .data = (uint8_t *) (uintptr_t) name.data, .size = name.size },
+                           .database = (uint32_t) database };
+        (void) s_apply (self, OP_DEL, &key); // The script may have stored it
+    }
+    storage_drop_nodes (self->storage);
+    if (++self->ended % S_TICK == 0)
+        (void) storage_tick (self->storage, self->script->moment.now);
+    storage_turn (self->storage, self->script->moment.now);
+    self->script = NULL;
+    s_shrink (&self->request);
+    s_shrink (&self->replies);
+    s_shrink (&self->missing);
+    s_shrink (&self->moved);
+    s_shrink (&self->gateway->words);
+}
+
+void
+rehearsal_speak (rehearsal_t *self, unsigned protocol)
+{
+    self->connection->protocol = protocol;
+}
+
+//  The transaction would be refused in the end, but the script must not fill the memory until then.
+static bool
+s_is_too_large (const rehearsal_t *self)
+{
+    const rehearsal_script_t *script = self->script;
+    return script->memory
+           && script->changes->records.size + self->published
+                  > self->gateway->config.value_max + script->memory;
+}
+
+const char *
+rehearsal_fault (const rehearsal_t *self)
+{
+    return self->fault ? self->fault : s_is_too_large (self) ? s_too_large : NULL;
+}
+
+bool
+rehearsal_lacks (const rehearsal_t *self)
+{
+    return self->misses || self->node_misses || self->script->listing->query.size;
+}
+
+const bool *
+rehearsal_lacks_enough (const rehearsal_t *self)
+{
+    return &self->lacks_enough;
+}
+
+void
+rehearsal_log (rehearsal_t *self, unsigned level, bytes_t text)
+{
+    rehearsal_log_t *log = self->script->log;
+    if (!log || log->count++ >= REHEARSAL_LINES_MAX)
+        return;
+    wire_add_array (&log->lines, 2);
+    wire_add_uint (&log->lines, level);
+    wire_add_bytes (&log->lines,
+                    bytes_of (text.data, text.size < REHEARSAL_LINE_MAX ? text.size : REHEARSAL_LINE_MAX));
+}
+
+void
+rehearsal_list_missing (const rehearsal_t *self, buf_t *names)
+{
+    buf_add (names, self->missing.data, self->missing.size);
+}
+
+//  ------------------------------------------------------------------------------------------------
+//  Commands
+
+static bool
+s_answer (rehearsal_t *self, const char *text, bytes_t *reply)
+{
+    buf_reset (&self->plain);
+    resp_write_error ((resp_writer_t) { &self->plain, 2 }, text);
+    buf_add (&self->plain, "", 1);
+    *reply = bytes_of (self->plain.data, self->plain.size - 1);
+    return !self->plain.failed;
+}
+
+//  Names the command, because a library's script can use many, and its user does not know which one failed.
+static bool
+s_answer_unknown (rehearsal_t *self, const bytes_t *args, uint32_t count, bytes_t *reply)
+{
+    const command_t *command = command_find (args[0]);
+    bool two = command && command->state == COMMAND_CONTAINER && count > 1;
+    bytes_t name = args[0], sub = two ? args[1] : bytes_str ("");
+    char text[sizeof s_unknown + 2 * S_NAME_MAX + 8];
+    snprintf (text, sizeof text, "%s: '%.*s%s%.*s'", s_unknown,
+              (int) (name.size < S_NAME_MAX ? name.size : S_NAME_MAX), (const char *) name.data,
+              two ? " " : "", (int) (sub.size < S_NAME_MAX ? sub.size : S_NAME_MAX), (const char *) sub.data);
+    return s_answer (self, text, reply);
+}
+
+//  Commands that need nothing but the keys of the script, or nothing at all; PUBLISH; and listings.
+static bool
+s_is_possible (const command_t *command, uint32_t count)
+{
+    static const char *const plain[] = { "PING", "ECHO", "TIME" };
+    if (command->rights == RIGHT_PUBLISH || multi_lists_keys (command))
+        return true;
+    if (!command_has_handler (command) || command->flags & (COMMAND_NOSCRIPT | COMMAND_PUBSUB | COMMAND_ADMIN)
+        || strcmp (command->group, "olric") == 0)
+        return false;
+    if (multi_has_keys (command))
+        return count < 5 || strcmp (command->name, "COPY") != 0; // Without DB
+    for (size_t at = 0; at < sizeof plain / sizeof plain[0]; at++)
+        if (strcmp (command->name, plain[at]) == 0)
+            return true;
+    return false;
+}
+
+static const command_t *
+s_look_up (const bytes_t *args, uint32_t count)
+{
+    const command_t *command = command_find (args[0]);
+    if (command && command->state == COMMAND_CONTAINER && count > 1)
+        command = command_find_sub (command, args[1]);
+    return command && command->state != COMMAND_ABSENT ? command : NULL;
+}
+
+bool
+rehearsal_is_for_scripts (const bytes_t *args, uint32_t count)
+{
+    const command_t *command = s_look_up (args, count);
+    return command && s_is_possible (command, count);
+}
+
+//  The command, or an error text.
+static const command_t *
+s_find (const rehearsal_t *self, const bytes_t *args, uint32_t count, const char **why)
+{
+    const command_t *command = s_look_up (args, count);
+    *why = s_unknown;
+    if (!command)
+        return NULL;
+    *why = "ERR Wrong number of args calling Redis command from script";
+    if (!command_has_arity (command, count))
+        return NULL;
+    *why = "ERR This Redis command is not allowed from script";
+    if (self->caller.is_script && !s_is_possible (command, count))
+        return NULL;
+    *why = "ERR Write commands are not allowed from read-only scripts.";
+    return self->caller.reads && command->flags & COMMAND_WRITE ? NULL : command;
+}
+
+//  The database of the destination of COPY.
+static uint32_t
+s_destination (const rehearsal_t *self, const bytes_t *args, uint32_t count)
+{
+    uint32_t database = self->caller.database;
+    int64_t number;
+    for (uint32_t at = 3; at + 1 < count; at++)
+        if (word_is (args[at], "DB") && word_int (args[at + 1], &number) && number >= 0
+            && number < self->gateway->config.databases)
+            database = (uint32_t) number;
+    return database;
+}
+
+//  Copies the keys of a command that are not there yet, and notes those that are missing. False: no memory.
+static bool
+s_load (rehearsal_t *self, const command_t *command, const bytes_t *args, uint32_t count)
+{
+    command_keys_t keys = { .count = 0 };
+    if (!(command->flags & COMMAND_PUBSUB)) // Channels are no keys
+        command_keys (command, args, count, &keys);
+    for (uint32_t at = 0; at < keys.count; at++) {
+        bytes_t name = args[keys.first + at * keys.step];
+        bool is_destination = at == 1 && strcmp (command->name, "COPY") == 0;
+        uint32_t database = is_destination ? s_destination (self, args, count) : self->caller.database;
+        read_key_t *key = read_set_find (self->script->keys, database, name);
+        if (!key && self->script->fetch)
+            key = self->script->fetch (self->script->arg, database, name);
+        if (!key) {
+            self->lacks_enough = ++self->misses >= self->script->keys->count;
+            wire_add_uint (&self->missing, database);
+            wire_add_bytes (&self->missing, name);
+            continue;
+        }
+        if (!key->used && key->version && !s_apply (self, OP_PUT, key))
+            return false;
+        key->used = true;
+    }
+    return true;
+}
+
+//  Adds the changes that give a key the collection that its copy has.
+static bool
+s_repeat_collection (rehearsal_t *self, grid_request_t record, int64_t ttl)
+{
+    exec_value_t *changes = self->script->changes;
+    options_t options = far_expiry_keep_ttl (ttl);
+    const grid_request_t removal = { OP_DEL, record.map, record.key, true, value_nil (), NULL }, expiry = {
+        OP_PEXPIRE, record.map, record.key, true, value_int ((int64_t) options.time), &options
+    };
+    buf_t words = BUF_INIT;
+    reply_t reply;
+    wire_add_array (&words, 1);
+    wire_add_text (&words, "PACK");
+    record.op = OP_QUERY;
+    record.value = (value_t) { .kind = VALUE_TREE, .bytes = buf_bytes (&words) };
+    bool packed = !words.failed && s_execute_one (self, &record, &self->moved, &reply);
+    buf_reset (&words);
+    wire_add_array (&words, 2);
+    wire_add_text (&words, "UNPACK");
+    wire_add_bytes (&words, packed ? reply.value.bytes : bytes_of (NULL, 0));
+    record.op = OP_UPDATE;
+    record.value.bytes = buf_bytes (&words);
+    options.given &= OPT_far;
+    exec_value_record (changes, &removal);
+    exec_value_record (changes, &record);
+    if (ttl > 0)
+        exec_value_record (changes, &expiry);
+    if (packed && reply.status != ZGRID_OK)
+        self->fault = s_too_large;
+    packed = packed && !words.failed;
+    buf_clear (&words);
+    return packed;
+}
+
+//  Between slots, RENAME and COPY are no record: the other key gets what its copy has.
+static void
+s_repeat_move (rehearsal_t *self, const request_t *request)
+{
+    options_t asked = { .given = OPT_withttl | OPT_far | OPT_nodes }, given;
+    const char *why;
+    bool elsewhere = options_decode (request->options, &given, &why) && given.given & OPT_into;
+    grid_request_t record = {
+        OP_GET, elsewhere ? given.into : request->map, request->value.bytes, true, value_nil (), &asked
+    };
+    const grid_request_t removal = { OP_DEL, request->map, request->key, true, value_nil (), NULL };
+    exec_value_t *changes = self->script->changes;
+    reply_t reply;
+    meta_t meta;
+    if (!s_execute_one (self, &record, &self->moved, &reply)
+        || (reply.status != ZGRID_OK && !self->node_misses)) {
+        changes->records.failed = true;
+        return;
+    }
+    int64_t ttl = meta_decode (reply.meta, &meta) && meta.given & META_ttl && meta.ttl > 0 ? meta.ttl : -1;
+    options_t options = far_expiry_keep_ttl (ttl);
+    record.options = NULL;
+    if (reply.value.kind != VALUE_TREE)
+        exec_value_record (changes, &(grid_request_t) { OP_PUT, record.map, record.key, true, reply.value,
+                                                        options.given ? &options : NULL });
+    else if (!s_repeat_collection (self, record, ttl))
+        changes->records.failed = true;
+    if (request->op == OP_RENAME)
+        exec_value_record (changes, &removal);
+}
+
+//  Commands that depend on chance or on the clock are repeated in a form that gives the same result.
+static void
+s_repeat_update (rehearsal_t *self, const request_t *request, const reply_t *reply)
+{
+    buf_t *pinned = &self->moved;
+    buf_reset (pinned);
+    if (!collection_pin (request->value, reply->value, pinned)) {
+        exec_value_repeat (self->script->changes, request);
+        return;
+    }
+    const grid_request_t record = {
+        OP_UPDATE, request->map, request->key, true, { .kind = VALUE_TREE, .bytes = buf_bytes (pinned) }, NULL
+    };
+    exec_value_record (self->script->changes, &record);
+    self->script->changes->records.failed |= pinned->failed;
+}
+
+//  Each change of a hash stores the whole hash, so only the last of consecutive changes needs to be sent.
+static void
+s_add_change (rehearsal_t *self, const request_t *record)
+{
+    exec_value_t *changes = self->script->changes;
+    bool stores_hash = record->op == OP_PUT && strcmp (self->last->command->group, "hash") == 0;
+    request_t before;
+    if (stores_hash && self->last_hash && !changes->records.failed) {
+        size_t offset = self->last_hash - 1;
+        mp_reader_t reader = mp_of (
+            bytes_of (changes->records.data + offset, changes->records.size - offset));
+        if (wire_next_request (&reader, &before) == WIRE_RECORD && mp_at_end (&reader)
+            && bytes_equal (before.key, record->key) && bytes_equal (before.map, record->map)) {
+            changes->records.size = offset;
+            changes->records_count--;
+        }
+    }
+    self->last_hash = stores_hash ? changes->records.size + 1 : 0;
+    exec_value_repeat (changes, record);
+}
+
+//  An EXPIRE is repeated without its condition. The condition held for the copy, but might not for the real
+//  key, which can have its map's default TTL. Returns false if the record is not a conditional EXPIRE.
+static bool
+s_repeat_expire (rehearsal_t *self, const request_t *request)
+{
+    const uint64_t conditions = OPT_nx | OPT_xx | OPT_gt | OPT_lt;
+    op_t op = request->op;
+    options_t options;
+    const char *why;
+    if ((op != OP_EXPIRE && op != OP_PEXPIRE && op != OP_EXPIREAT && op != OP_PEXPIREAT)
+        || !options_decode (request->options, &options, &why) || !(options.given & conditions))
+        return false;
+    options.given &= ~conditions;
+    const grid_request_t record = { op, request->map, request->key, true, request->value, &options };
+    exec_value_record (self->script->changes, &record);
+    return true;
+}
+
+//  Adds a record to the changes, or those within EXEC, whose conditions held.
+static void
+s_repeat (rehearsal_t *self, const request_t *request)
+{
+    mp_reader_t reader = mp_of (request->value.bytes);
+    request_t record;
+    uint32_t parts;
+    if (s_repeat_expire (self, request))
+        return;
+    if ((request->op == OP_RENAME || request->op == OP_COPY)
+        && slot_of_key (request->key) != slot_of_key (request->value.bytes))
+        s_repeat_move (self, request);
+    else if (request->op != OP_EXEC)
+        s_add_change (self, request);
+    else if (mp_array (&reader, &parts) && mp_skip (&reader) && mp_array (&reader, &parts))
+        while (parts-- && wire_next_request (&reader, &record) == WIRE_RECORD)
+            s_add_change (self, &record);
+}
+
+//  Notes the records that have changed something. False: one cannot be part of a transaction.
+static bool
+s_note (rehearsal_t *self, bytes_t body)
+{
+    mp_reader_t requests, replies;
+    request_t request;
+    reply_t reply;
+    if (!wire_open (body, &requests) || !wire_open (buf_bytes (&self->replies), &replies))
+        return false;
+    while (wire_next_request (&requests, &request) == WIRE_RECORD) {
+        if (wire_next_reply (&replies, &reply) != WIRE_RECORD)
+            return false;
+        const op_info_t *info = op_info (request.op);
+        if (!info->writes || info->routing != ROUTING_KEY || reply.status != ZGRID_OK)
+            continue;
+        if (request.op != OP_UPDATE)
+            s_repeat (self, &request);
+        else if (reply.version) // Otherwise it has changed nothing
+            s_repeat_update (self, &request, &reply);
+    }
+    return !self->script->changes->records.failed;
+}
+
+static bool
+s_exists (void *arg, read_key_t *key)
+{
+    return s_apply (arg, OP_EXISTS, key);
+}
+
+//  Answers the only request of KEYS, SCAN or DBSIZE. False: the page is missing, or there is no memory.
+static bool
+s_list (rehearsal_t *self, bytes_t body)
+{
+    mp_reader_t reader;
+    request_t request;
+    listing_view_t view = { .keys = self->script->keys,
+                            .database = self->caller.database,
+                            .whole = strcmp (self->last->command->name, "KEYS") == 0,
+                            .exists = s_exists,
+                            .arg = self };
+    buf_reset (&self->moved);
+    wire_begin (&self->moved);
+    if (!wire_open (body, &reader) || wire_next_request (&reader, &request) != WIRE_RECORD)
+        return false;
+    bool answered = listing_answer (self->script->listing, &request, &view, &self->moved);
+    if (!answered) // The command still has to end
+        wire_reply_error (&self->moved, request.id, ZGRID_UNAVAILABLE, "");
+    if (self->script->listing->work > S_LISTED_MAX)
+        self->fault = s_too_many_listed;
+    gateway_receive (self->gateway, buf_bytes (&self->moved));
+    return answered;
+}
+
+static bool
+s_run (rehearsal_t *self, redis_request_t *request)
+{
+    gateway_body_t body;
+    size_t room = self->script->memory ? self->script->memory : SIZE_MAX;
+    if (!self->caller.is_script) // Its reply does not pass through the interpreter's memory
+        room = 2 * self->gateway->config.value_max;
+    request_begin (request);
+    self->gateway->config.execute (request);
+    request_release (request);
+    while (gateway_body (self->gateway, &body)) {
+        if (multi_lists_keys (request->command)) {
+            if (!s_list (self, body.body))
+                return false;
+            continue;
+        }
+        s_execute (self, body.body, &self->replies, room);
+        room -= self->replies.size < room ? self->replies.size : room;
+        if (!s_note (self, body.body))
+            return false;
+        gateway_receive (self->gateway, buf_bytes (&self->replies));
+    }
+    buf_add (&request->reply, "", 1);
+    return request_is_done (request) && !request->reply.failed;
+}
+
+bool
+rehearsal_call (rehearsal_t *self, const bytes_t *args, uint32_t count, bytes_t *reply)
+{
+    const char *why;
+    const command_t *command = s_find (self, args, count, &why);
+    command_keys_t keys = { .count = 0 };
+    s_leave_last (self);
+    if (self->misses >= self->script->keys_max || self->script->listing->query.size || self->missing.failed)
+        return false;
+    if (!command)
+        return why == s_unknown ? s_answer_unknown (self, args, count, reply) : s_answer (self, why, reply);
+    command_keys (command, args, count, &keys);
+    if (command->flags & COMMAND_WRITE
+        && self->script->changes->records_count + keys.count > self->script->keys_max)
+        self->fault = multi_too_many (self->script->keys_max);
+    if (rehearsal_fault (self))
+        return s_answer (self, rehearsal_fault (self), reply);
+    if (!s_load (self, command, args, count))
+        return false;
+    self->last = request_new_inner (self->connection, command, args, count);
+    if (!self->last || !s_run (self, self->last))
+        return false;
+    *reply = bytes_of (self->last->reply.data, self->last->reply.size - 1);
+    return true;
+}
+
+const char *
+rehearsal_permits (rehearsal_t *self, const bytes_t *args, uint32_t count, bool *allowed)
+{
+    self->misses += !self->script->user;
+    const command_t *command = command_find (args[0]);
+    uint32_t which;
+    if (command && command->state == COMMAND_CONTAINER && count > 1)
+        command = command_find_sub (command, args[1]);
+    if (!command || command->state == COMMAND_ABSENT)
+        return "Invalid command passed to redis.acl_check_cmd()";
+    if (!command_has_arity (command, count))
+        return "Wrong number of args for redis.acl_check_cmd()";
+    *allowed = acl_check (self->gateway, self->script->user, command, args, count,
+                          buf_bytes (&self->connection->map), &which)
+               == ACL_ALLOWED;
+    return NULL;
+}

@@ -1,0 +1,45 @@
+//  exec_value: the value of the grid's EXEC (op.def) and of its reply: sends conditions and records as one
+//  request, and reads the replies to the records out of the one that comes back.
+//  SPDX-License-Identifier: MPL-2.0
+#ifndef EXEC_VALUE_H_INCLUDED
+#define EXEC_VALUE_H_INCLUDED
+
+#include "commit/intent.h"
+#include "redis/connection/redis_request.h"
+
+//  Initialise with the number of partitions, and otherwise zeros.
+typedef struct {
+    uint32_t partitions;
+    uint32_t partition; // Of the keys, plus 1; 0: no keys so far
+    bool spread;        // They are in several partitions
+    buf_t conditions, records;
+    buf_t takeovers; // Records that remove reservations. They are the gateway's own, not the client's
+    uint32_t conditions_count, records_count, takeovers_count;
+} exec_value_t;
+
+//  The key must have this version; 0: the key must not exist.
+void
+    exec_value_condition (exec_value_t *self, bytes_t map, bytes_t key, uint64_t version);
+void
+    exec_value_record (exec_value_t *self, const grid_request_t *record);
+//  Adds a record that was sent elsewhere.
+void
+    exec_value_repeat (exec_value_t *self, const request_t *request);
+//  Takes over the locks of the reservation with that key.
+void
+    exec_value_take_over (exec_value_t *self, bytes_t key);
+//  Appends the encoded value to `out`, without the takeovers. False: out of memory, now or earlier.
+bool
+    exec_value_write (const exec_value_t *self, buf_t *out);
+void
+    exec_value_clear (exec_value_t *self);
+
+//  Positions reader at the first of at least `count` replies. False: the reply does not contain them,
+//  though the records may have been executed.
+bool
+    exec_value_open (const reply_t *reply, uint32_t count, mp_reader_t *reader);
+//  Reads the next reply; MAYBE if it cannot be decoded.
+void
+    exec_value_next (mp_reader_t *reader, reply_t *reply);
+
+#endif

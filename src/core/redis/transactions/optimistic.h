@@ -1,0 +1,99 @@
+//  optimistic: runs a command that reads keys, computes changes from them, and commits the changes if the
+//  keys still have the versions that were read. Scripts, transactions in a sandbox, hashes, RENAME and COPY
+//  all work this way. The caller supplies the computation, and this module owns the reads, the retries and
+//  the deadline.
+//
+//  Two rules give every command its turn on a contended key (ADR 32):
+//  - Commands of this gateway that have the same queue number run one at a time, in order of arrival.
+//  - After a conflict, the next attempt locks its keys before it reads them (reservation.h).
+//  SPDX-License-Identifier: MPL-2.0
+#ifndef OPTIMISTIC_H_INCLUDED
+#define OPTIMISTIC_H_INCLUDED
+
+#include "redis/connection/gateway_impl.h"
+#include "reservation.h"
+
+#define OPTIMISTIC_NO_QUEUE 0
+
+typedef struct optimistic optimistic_t;
+
+typedef struct {
+    //  Called when all keys are known, once for each attempt. It must lead to optimistic_commit,
+    //  optimistic_read or optimistic_end, at once or later.
+    void (*compute) (optimistic_t *self);
+    //  Receives the outcome, and answers the request. MISMATCH means that a watched key has changed.
+    void (*finish) (optimistic_t *self, const reply_t *outcome);
+    //  Called after a conflict, before the keys are read again. May be NULL.
+    void (*conflict) (optimistic_t *self);
+    //  Frees the caller's part of the state when the request ends. May be NULL.
+    void (*clear) (optimistic_t *self);
+} optimistic_ops_t;
+
+//  The first member of the caller's state. Callers use the first four fields.
+struct optimistic {
+    redis_request_t *request;
+    read_set_t keys;
+    exec_value_t changes; // Records only; empty when `compute` is called
+    uint64_t bytes_max;   // Limit for the values of all keys together
+
+    const optimistic_ops_t *ops;
+    struct optimistic_queue *queue; // Set while it is this command's turn
+    deferred_t waiting;
+    reservation_t *reservation;
+    uint64_t deadline;
+    uint64_t bytes;
+    uint32_t conflicts;
+    bool cannot_reserve;
+    uint32_t progress; // See optimistic_read
+    uint32_t reading;  // Unanswered reads
+    unsigned failure;  // The status of the first read that failed
+    buf_t failure_meta;
+};
+
+//  Creates the request's state, of `size` zeroed bytes. It replaces the state of an earlier call. Returns
+//  NULL if out of memory; then an error was sent and the request is done.
+void *
+    optimistic_new (redis_request_t *request, const optimistic_ops_t *ops, size_t size);
+
+//  Adds a key that every attempt reads, and marks it as used. Returns NULL if out of memory, which `finish`
+//  will be told.
+read_key_t *
+    optimistic_declare (optimistic_t *self, uint32_t database, bytes_t name);
+
+//  Makes the command fail with this status instead of computing anything.
+void
+    optimistic_fail_later (optimistic_t *self, unsigned status);
+
+//  The queue number for commands on that key.
+uint64_t
+    optimistic_queue_of (const optimistic_t *self, bytes_t name);
+
+//  Waits for the command's turn, and makes the first attempt.
+void
+    optimistic_start (optimistic_t *self, uint64_t queue);
+
+//  Reads the keys that `compute` has added, and calls it again. `progress` counts what the command has
+//  found so far. The deadline is renewed whenever that number has doubled, so that a large command is not
+//  mistaken for one that is stuck.
+void
+    optimistic_read (optimistic_t *self, uint32_t progress);
+
+//  Unlocks the keys, if they are locked. Required before sending any other request, which could otherwise
+//  be queued behind a request that is waiting for those locks.
+void
+    optimistic_unlock (optimistic_t *self);
+
+//  Commits `changes`, provided that the keys that are marked as used or watched are unchanged.
+void
+    optimistic_commit (optimistic_t *self);
+
+//  The same for a command that has read one key and changes it with one PUT or DEL, which then carries the
+//  condition itself. That takes half the work of an EXEC. `options` are the record's, and may be changed.
+void
+    optimistic_commit_record (optimistic_t *self, grid_request_t *record, options_t *options);
+
+//  Ends the command without changing anything. `finish` is not called.
+void
+    optimistic_end (optimistic_t *self);
+
+#endif
