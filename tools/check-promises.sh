@@ -50,7 +50,7 @@ list ()
         "./$program" --help | grep -oE -- '--[a-z][a-z0-9-]*' | sed "s/^/FLAG $program /"
     done
     #  The commands of the tool, and the flags that each of them accepts
-    for command in $(entries COMMAND "$srcdir/src/cmd/command.def" 1 | cut -d ' ' -f 2); do
+    for command in $(entries COMMAND "$srcdir/src/cmd/zgrid/command.def" 1 | cut -d ' ' -f 2); do
         echo "TOOL $command"
         ./zgrid "$command" --help | grep -oE '^ +--[a-z0-9-]+' | sed "s/^ */TOOL $command /"
     done

@@ -56,7 +56,7 @@ def zgrid(server, *words, before=()):
 
 
 def check_that_all_are_listed():
-    with open(os.path.join(SOURCE, "src", "cmd", "command.def"), encoding="utf-8") as file:
+    with open(os.path.join(SOURCE, "src", "cmd", "zgrid", "command.def"), encoding="utf-8") as file:
         needed = set(re.findall(r'^COMMAND \((\w+), "[^"]*", \d+, -?\d+, \d+, false', file.read(), re.M))
     listed = {re.sub(r"^--map \w+ ", "", line).split()[0] for line in COMMANDS}
     check(len(needed) > 40 and needed <= listed, "commands that this test does not run: %s" % (needed - listed))

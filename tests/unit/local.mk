@@ -240,7 +240,7 @@ tests_unit_actors_check_journal_faults_LDFLAGS = $(AM_LDFLAGS) \
     -Wl,--wrap=readdir,--wrap=fsync,--wrap=fdatasync,--wrap=posix_fadvise,--wrap=nanosleep
 
 CORE_TESTS += tests/unit/cmd/check_bench_keys
-tests_unit_cmd_check_bench_keys_SOURCES = tests/unit/cmd/check_bench_keys.c src/cmd/zgrid-bench-keys.c
+tests_unit_cmd_check_bench_keys_SOURCES = tests/unit/cmd/check_bench_keys.c src/cmd/bench/zgrid-bench-keys.c
 tests_unit_cmd_check_bench_keys_CPPFLAGS = $(UNIT_CPPFLAGS) -I$(top_srcdir)/src
 
 LIBRARY_TESTS += tests/unit/host/check_guests

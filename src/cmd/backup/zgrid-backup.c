@@ -1,0 +1,855 @@
+//  zgrid-backup: copies a running cluster into a directory (ADR 54). It reads a snapshot of each partition
+//  in turn into a temporary file, and meanwhile collects their changes up to a common barrier
+//  (zgrid-backup-follow.h). Then it merges the two into the final files. AP maps are read last, as by `dump`.
+//  SPDX-License-Identifier: MPL-2.0
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/mman.h>
+#include <sys/random.h>
+#include <time.h>
+#include <zgrid_version.h>
+
+#include "archive/archive_merge.h"
+#include "cluster/map_settings_text.h"
+#include "replication/snapshot_chunk.h"
+#include "wire/wire.h"
+#include "zgrid-backup-follow.h"
+#include "cmd/zgrid/zgrid-cluster.h"
+
+#define TRIES 100                // To read a partition, which fails when it moves or a map is destroyed
+#define PATIENCE_MS 15000        // Longer than ARCHIVE_IDLE: until a backup that has ended counts no more
+#define RESTS 9                  // After each partition it rests this many times as long as it has worked,
+#define REST_MAX 5               // but not longer than these seconds
+#define PAUSE_MS 100             // Between two tries
+#define QUEUE_SECONDS 3600       // How long it waits for another backup before it has started
+#define READS_MAX 10             // Of one partition whose changes keep getting lost
+#define BARRIER_SECONDS 60       // Total time for attempts at a barrier
+#define BARRIER_PAUSE 0.25       // Seconds between two attempts, so that writers are rarely paused
+#define BARRIER_LEVEL 3          // The format level from which all members support barriers
+#define WAKE_MS 20               // While it waits, it checks this often whether changes have to be fetched
+#define BLOCK_BYTES (256u << 10) // Of changed entries in one block
+#define BATCH_RECORDS 64         // Of maps in ap mode
+#define SHARE UINT64_C (1000)    // Of a partition in the progress
+
+typedef struct {
+    tool_t *tool;
+    archive_out_t out;
+    archive_manifest_t manifest;
+    archive_part_t part;   // The file being written
+    archive_part_t source; // The snapshot being read
+    uint64_t position;     // The last log entry in the file being written
+    archive_key_t *keys;
+    follower_t follower;
+    bool follows;  // Changes are being collected, so the backup can still become one moment
+    bool degraded; // The cluster supports that, but the attempt had to be given up
+    struct {
+        bool complete;  // Its snapshot has been read
+        unsigned reads; // How often
+    } * partitions;
+    hash_secret_t secret;
+    progress_t progress;
+    uint64_t entries, bytes; // Of complete snapshots, and later of complete files
+    uint32_t done;
+    bool only_ap; // --map names an AP map, so no partition has to be read
+} backup_t;
+
+static uint64_t
+s_random (void)
+{
+    uint64_t number = 0;
+    return getrandom (&number, sizeof number, 0) == (ssize_t) sizeof number && number ? number
+                                                                                      : archive_now ();
+}
+
+//  ----------------------------------------------------------------------------------------------
+//  Files
+
+static bool
+s_begin_file (backup_t *self, uint32_t partition)
+{
+    char name[32];
+    uint8_t head[JOURNAL_HEAD];
+    archive_part_end (&self->part);
+    archive_part_begin (&self->part, self->manifest.head.folder, partition);
+    archive_part_head (&self->part, &self->manifest.head, head);
+    return archive_out_create (&self->out, archive_name (partition, name))
+           && archive_out_write (&self->out, head, sizeof head);
+}
+
+static void
+s_begin_source (backup_t *self, uint32_t partition)
+{
+    archive_part_end (&self->source);
+    archive_part_begin (&self->source, self->manifest.head.folder, partition);
+}
+
+static bool
+s_report_corruption (const backup_t *self)
+{
+    return tool_reject (self->tool, "partition %u: the member sent corrupt data", self->source.row.partition);
+}
+
+static bool
+s_report_no_memory (const backup_t *self)
+{
+    tool_fail (self->tool, ZGRID_NOMEM, NULL);
+    return false;
+}
+
+//  Members without persistence come back as a new, empty cluster, and the client follows them there. The
+//  partitions that were read after such a restart would be saved as empty.
+static bool
+s_is_same_cluster (const backup_t *self, json_t *tree)
+{
+    zgrid_entry_t reply;
+    int status = zgrid_client_call (self->tool->client, "HELLO", self->tool->map, NULL, NULL, NULL, &reply);
+    if (status != ZGRID_OK) {
+        tool_fail_client (self->tool, status);
+        return false;
+    }
+    json_t *hello = tree_to_json (reply.value);
+    bool same = strcmp (cluster_text (hello, "cluster"), cluster_text (tree, "cluster")) == 0;
+    json_decref (hello);
+    return same
+           || tool_reject (self->tool, "the backup is incomplete, because the servers restarted as a new "
+                                       "cluster while it ran; restore an earlier backup if they lost data");
+}
+
+//  Counts what is in the records. False: the server has sent something else, and that is reported.
+static bool
+s_count (backup_t *self, bytes_t records)
+{
+    bytes_t what;
+    archive_what_t found;
+    while ((found = archive_part_read (&self->part, &records, &what)) != ARCHIVE_END)
+        if (found == ARCHIVE_DAMAGED)
+            return s_report_corruption (self);
+    return true;
+}
+
+static bool
+s_write (backup_t *self, bytes_t records)
+{
+    uint8_t head[JOURNAL_BLOCK];
+    if (records.size == 0)
+        return true;
+    archive_part_add (&self->part, records, head);
+    return archive_out_write (&self->out, head, sizeof head)
+           && archive_out_write (&self->out, records.data, records.size);
+}
+
+//  Starts a record that the tool composes itself. Returns its offset in `out`.
+static size_t
+s_begin_record (const backup_t *self, journal_what_t what, buf_t *out)
+{
+    journal_record_t record = { .partition = (uint16_t) self->part.row.partition,
+                                .what = (uint16_t) what,
+                                .number = self->position,
+                                .count = what == JOURNAL_STATE ? CHUNK_LOCKS : 0 };
+    if (what == JOURNAL_MOMENT) {
+        record.commit = self->source.begun ? self->source.moment : self->manifest.head.wall;
+        record.tenure = self->source.epoch;
+    }
+    return journal_record_begin (&record, out);
+}
+
+//  Ends and writes such a record, and frees its buffer.
+static bool
+s_write_record (backup_t *self, buf_t *out, size_t begin)
+{
+    journal_record_end (out, begin);
+    if (out->failed)
+        tool_fail (self->tool, ZGRID_NOMEM, NULL);
+    bool good = !out->failed && s_count (self, buf_bytes (out)) && s_write (self, buf_bytes (out));
+    buf_clear (out);
+    return good;
+}
+
+//  Writes a record whose body is a number.
+static bool
+s_write_number (backup_t *self, journal_what_t what, uint64_t number)
+{
+    buf_t out = BUF_INIT;
+    size_t begin = s_begin_record (self, what, &out);
+    buf_add (&out, &number, sizeof number);
+    return s_write_record (self, &out, begin);
+}
+
+static bool
+s_end_file (backup_t *self)
+{
+    if (!archive_out_close (&self->out))
+        return false;
+    buf_add (&self->manifest.rows, &self->part.row, sizeof self->part.row);
+    self->manifest.has_collections |= self->part.has_collections;
+    self->entries += archive_row_keys (self->part.row);
+    self->bytes += self->part.row.size;
+    self->done++;
+    if (self->part.epoch > self->manifest.epoch)
+        self->manifest.epoch = self->part.epoch;
+    return !self->manifest.rows.failed;
+}
+
+static void
+s_show (backup_t *self, uint64_t entries, uint64_t bytes, uint64_t expected)
+{
+    uint64_t share = expected ? bytes * SHARE / expected : 0;
+    progress_show (&self->progress, self->entries + entries,
+                   self->done * SHARE + (share < SHARE ? share : SHARE));
+}
+
+//  ----------------------------------------------------------------------------------------------
+//  Snapshots
+
+//  Ends the attempt to make the backup one moment. Each partition is still consistent in itself.
+static void
+s_degrade (backup_t *self, const char *why)
+{
+    tool_warn (self->tool, "cannot save all partitions as of one moment, because %s", why);
+    follower_stop (&self->follower);
+    self->follows = false;
+    self->degraded = true;
+}
+
+//  Fetches changes if that is due. False after an error, which has been reported.
+static bool
+s_poll (backup_t *self)
+{
+    if (self->follows)
+        follower_poll (&self->follower);
+    return !self->follower.failed;
+}
+
+static bool
+s_pause (backup_t *self, double seconds)
+{
+    double until = progress_now () + seconds;
+    while (s_poll (self)) {
+        double left = until - progress_now ();
+        if (left <= 0)
+            return true;
+        if (!self->follows || self->follower.due > progress_now ())
+            nanosleep (
+                &(struct timespec) { .tv_nsec = (long) (left * 1000 < WAKE_MS ? left * 1e9 : WAKE_MS * 1e6) },
+                NULL);
+    }
+    return false;
+}
+
+static zgrid_future_t *
+s_request (backup_t *self, uint64_t number)
+{
+    char text[24];
+    uint64_t id = self->manifest.head.folder;
+    snprintf (text, sizeof text, "%" PRIu64, number);
+    zgrid_bytes_t key = zgrid_str (self->keys[self->source.row.partition]), value = zgrid_str (text);
+    zgrid_options_t options = ZGRID_OPTIONS_INIT;
+    options.if_version = &id;
+    return zgrid_client_call_future (self->tool->client, "BACKUP", "backup", &key, &value, &options);
+}
+
+typedef enum { TRY_DONE, TRY_AGAIN, TRY_BUSY, TRY_FAILED } try_t;
+
+//  Reports a status that further tries will not change.
+static try_t
+s_judge (backup_t *self, int status, const char *why, bool last)
+{
+    if (!last && status == ZGRID_BUSY)
+        return TRY_BUSY;
+    if (!last
+        && (status == ZGRID_MISMATCH || status == ZGRID_TRYAGAIN || status == ZGRID_UNAVAILABLE
+            || status == ZGRID_TIMEOUT))
+        return TRY_AGAIN;
+    if (status == ZGRID_BADOP)
+        tool_complain (self->tool,
+                       "a member runs a release that does not support backups; see `zgrid upgrade`");
+    else
+        tool_fail (self->tool, status, why ? why : zgrid_client_error (self->tool->client));
+    return TRY_FAILED;
+}
+
+//  Checks a reply's records, and starts to follow the partition with the first ones.
+static bool
+s_inspect (backup_t *self, bytes_t records)
+{
+    archive_part_t *source = &self->source;
+    archive_cut_t *cut = self->follower.cut;
+    archive_what_t found;
+    do {
+        bytes_t chunk;
+        bool begun = source->begun;
+        found = archive_part_read (source, &records, &chunk);
+        if (found == ARCHIVE_DAMAGED)
+            return s_report_corruption (self);
+        if (!begun && source->begun)
+            archive_cut_begin (cut, source->row.partition, source->number, source->moment);
+        if (found == ARCHIVE_ENTRIES && archive_cut_follows (cut, source->row.partition)
+            && !archive_cut_scan (cut, source->row.partition, chunk))
+            return s_report_no_memory (self);
+    } while (found != ARCHIVE_END);
+    return true;
+}
+
+static try_t
+s_read_chunks (backup_t *self, uint32_t partition, bool last)
+{
+    uint64_t number = 0, bytes = 0;
+    zgrid_future_t *future = s_request (self, number);
+    try_t result = TRY_DONE;
+    while (result == TRY_DONE && !self->source.whole) {
+        if (!future) {
+            s_report_no_memory (self);
+            return TRY_FAILED;
+        }
+        while (!zgrid_future_wait (future, WAKE_MS))
+            s_poll (self);
+        const zgrid_entry_t *entry = zgrid_future_entry (future);
+        bytes_t records = bytes_of (entry->value.data, entry->value.size);
+        zgrid_future_t *next = NULL;
+        if (entry->status != ZGRID_OK)
+            result = s_judge (self, entry->status, entry->error, last);
+        else if (!archive_part_continues (&self->source, entry->version))
+            result = s_judge (self, ZGRID_MISMATCH, "the member restarted the partition's transfer", last);
+        else if (!s_inspect (self, records))
+            result = TRY_FAILED;
+        else {
+            next = self->source.whole ? NULL : s_request (self, ++number);
+            if (next)
+                zgrid_client_flush (self->tool->client); // The server reads on while this is written
+            if (!archive_spool_append (&self->out, partition, SPOOL_SNAPSHOT, records) || !s_poll (self))
+                result = TRY_FAILED;
+            bytes += records.size;
+        }
+        zgrid_future_destroy (&future);
+        future = next;
+        s_show (self, archive_row_keys (self->source.row), bytes, self->source.bytes);
+    }
+    zgrid_future_destroy (&future);
+    return result;
+}
+
+static void
+s_warn_about_release (backup_t *self)
+{
+    if (self->manifest.partitions > 1)
+        tool_warn (self->tool, "a consistent backup needs release 0.3 on all members and format level 3; see "
+                               "`zgrid upgrade`");
+    self->follows = false;
+}
+
+//  Reads the partition once, from its beginning.
+static try_t
+s_try (backup_t *self, uint32_t partition, bool last)
+{
+    archive_cut_t *cut = self->follower.cut;
+    archive_cut_drop (cut, partition);
+    s_begin_source (self, partition);
+    if (!archive_spool_remove (&self->out, partition))
+        return TRY_FAILED;
+    int status = self->follows ? follower_start (&self->follower, partition) : ZGRID_OK;
+    if (status == ZGRID_MALFORMED || status == ZGRID_BADOP)
+        s_warn_about_release (self);
+    else if (status != ZGRID_OK)
+        return s_judge (self, status, status == ZGRID_BUSY ? "another backup is in progress" : NULL, last);
+    try_t result = s_read_chunks (self, partition, last);
+    if (result != TRY_DONE || !archive_cut_follows (cut, partition))
+        return result;
+    bytes_t changes;
+    bool good = archive_spool_map (&self->out, partition, SPOOL_CHANGES, &changes)
+                && (archive_cut_replay (cut, partition, changes) || s_report_no_memory (self));
+    archive_spool_unmap (&changes);
+    return good ? TRY_DONE : TRY_FAILED;
+}
+
+static bool
+s_read_snapshot (backup_t *self, uint32_t partition)
+{
+    double since = progress_now (), start;
+    bool queued = false;
+    for (unsigned tries = 1;; tries++) {
+        start = progress_now ();
+        bool late = tries >= TRIES || (start - since) * 1000 > PATIENCE_MS;
+        try_t result = s_try (self, partition, late);
+        if (result == TRY_DONE)
+            break;
+        if (result == TRY_FAILED || !s_pause (self, PAUSE_MS / 1000.0))
+            return false;
+        //  A backup that has not started yet can wait for another one without getting in its way
+        if (result == TRY_BUSY && self->done == 0 && start - self->progress.start < QUEUE_SECONDS) {
+            if (!queued && !self->tool->json)
+                fputs ("zgrid: waiting for another backup to finish\n", stderr);
+            queued = true;
+            since = progress_now ();
+            tries = 0;
+        }
+    }
+    if (!self->partitions[partition].complete) {
+        self->entries += archive_row_keys (self->source.row);
+        self->done++;
+    }
+    self->partitions[partition].complete = true;
+    //  Pause, so that the members spend most of their time serving clients
+    double rest = self->tool->fast ? 0 : (progress_now () - start) * RESTS;
+    return s_pause (self, rest < REST_MAX ? rest : REST_MAX);
+}
+
+//  Reads the partitions that have no snapshot yet, or whose changes were lost, for example in a failover.
+static bool
+s_read_snapshots (backup_t *self)
+{
+    for (uint32_t partition = 0; partition < self->manifest.partitions; partition++) {
+        if (self->partitions[partition].complete
+            && (!self->follows || archive_cut_follows (self->follower.cut, partition)))
+            continue;
+        if (++self->partitions[partition].reads > READS_MAX)
+            s_degrade (self, "a partition kept moving, or changed faster than its changes could be read; try "
+                             "again with --fast, or from a machine closer to the cluster");
+        else if (!s_read_snapshot (self, partition))
+            return false;
+    }
+    return true;
+}
+
+static bool
+s_read_partitions (backup_t *self)
+{
+    double spent = 0;
+    bool good = s_read_snapshots (self);
+    while (good && self->follows) {
+        double start = progress_now ();
+        self->manifest.barrier = follower_try_barrier (&self->follower);
+        if (self->manifest.barrier)
+            break;
+        good = s_pause (self, BARRIER_PAUSE);
+        spent += progress_now () - start;
+        if (good && spent > BARRIER_SECONDS)
+            s_degrade (self, "some members did not answer in time, or a transaction did not finish; see "
+                             "`zgrid check`");
+        good = good && s_read_snapshots (self);
+    }
+    if (self->follows && self->done)
+        follower_stop (&self->follower);
+    return good;
+}
+
+//  ----------------------------------------------------------------------------------------------
+//  Merging
+
+//  Starts the file with the snapshot's time and locks. A backup of one map has no locks, because they cannot
+//  be restored into a cluster that is in use.
+static bool
+s_write_beginning (backup_t *self, archive_merge_t *merge, bytes_t snapshot)
+{
+    bytes_t locks;
+    uint64_t now;
+    if (archive_part_read (&self->source, &snapshot, &locks) != ARCHIVE_LOCKS)
+        return s_report_corruption (self);
+    merge->moment = self->source.moment;
+    self->position = archive_cut_position (self->follower.cut, self->part.row.partition, &now);
+    if (!s_write_number (self, JOURNAL_MOMENT, self->manifest.map.size ? 0 : self->source.bytes))
+        return false;
+    if (self->manifest.map.size)
+        return true;
+    buf_t out = BUF_INIT;
+    size_t begin = s_begin_record (self, JOURNAL_STATE, &out);
+    archive_merge_locks (merge, locks, self->position, now, &out);
+    return s_write_record (self, &out, begin);
+}
+
+static bool
+s_write_pass (backup_t *self, archive_merge_t *merge, const bytes_t snapshot)
+{
+    bytes_t records = snapshot, chunk;
+    bool good = true, more = true;
+    s_begin_source (self, self->part.row.partition);
+    while (good && more) {
+        archive_what_t found = archive_part_read (&self->source, &records, &chunk);
+        if (found == ARCHIVE_DAMAGED)
+            return s_report_corruption (self);
+        buf_t out = BUF_INIT;
+        size_t begin = s_begin_record (self, JOURNAL_ITEMS, &out), empty = out.size;
+        if (found == ARCHIVE_ENTRIES)
+            archive_merge_filter (merge, chunk, &out);
+        else if (found == ARCHIVE_END)
+            more = archive_merge_add_changed (merge, BLOCK_BYTES, &out);
+        good = (out.size == empty && !out.failed) || s_write_record (self, &out, begin);
+        buf_clear (&out);
+        //  The pages that were read would otherwise count as memory of this process
+        (void) madvise ((void *) (uintptr_t) snapshot.data, snapshot.size, MADV_DONTNEED);
+        s_show (self, archive_row_keys (self->part.row), self->part.row.size, snapshot.size);
+    }
+    return good;
+}
+
+static bool
+s_merge_partition (backup_t *self, uint32_t partition)
+{
+    bytes_t snapshot = { NULL, 0 };
+    archive_merge_t merge = { .map = self->manifest.map,
+                              .keys_max = ARCHIVE_MERGE_KEYS,
+                              .secret = &self->secret };
+    s_begin_source (self, partition);
+    bool good = archive_spool_map (&self->out, partition, SPOOL_SNAPSHOT, &snapshot)
+                && archive_spool_map (&self->out, partition, SPOOL_CHANGES, &merge.changes)
+                && s_begin_file (self, partition) && s_write_beginning (self, &merge, snapshot);
+    while (good && archive_merge_next_pass (&merge))
+        good = s_write_pass (self, &merge, snapshot);
+    if (good && merge.failed)
+        good = tool_reject (self->tool, "partition %u: out of memory, or its temporary files are corrupt",
+                            partition);
+    archive_merge_clear (&merge);
+    archive_spool_unmap (&merge.changes);
+    archive_spool_unmap (&snapshot);
+    return good && s_write_number (self, JOURNAL_WHOLE, self->part.row.entries) && s_end_file (self)
+           && archive_spool_remove (&self->out, partition);
+}
+
+//  ----------------------------------------------------------------------------------------------
+//  Maps in ap mode
+
+typedef struct {
+    backup_t *backup;
+    const char *map;
+    zgrid_pipeline_t *pipeline;
+    zgrid_bytes_t keys[BATCH_RECORDS]; // Own copies
+    size_t count;
+} ap_batch_t;
+
+//  Adds the answers of the pipeline. False: reported.
+static bool
+s_add_answers (ap_batch_t *batch, buf_t *out)
+{
+    backup_t *self = batch->backup;
+    uint64_t passed = archive_now () - self->manifest.head.wall;
+    snapshot_chunk_add_map (out, &(snapshot_chunk_map_t) { bytes_str (batch->map), 0 });
+    for (size_t at = 0; at < batch->count; at++) {
+        const zgrid_entry_t *entry = zgrid_pipeline_entry (batch->pipeline, at);
+        if (entry->status == ZGRID_NOTFOUND) // Removed since the scan
+            continue;
+        if (entry->status != ZGRID_OK) {
+            tool_fail (self->tool, entry->status, entry->error);
+            return false;
+        }
+        const snapshot_chunk_entry_t item = { .key = bytes_of (batch->keys[at].data, batch->keys[at].size),
+                                              .value = bytes_of (entry->value.data, entry->value.size),
+                                              .version = entry->version,
+                                              .left = entry->ttl_ms < 0 ? 0
+                                                                        : (uint64_t) entry->ttl_ms + passed };
+        snapshot_chunk_add_entry (out, &item);
+    }
+    return true;
+}
+
+static bool
+s_write_batch (ap_batch_t *batch)
+{
+    backup_t *self = batch->backup;
+    zgrid_options_t options = ZGRID_OPTIONS_INIT;
+    options.want_ttl = true;
+    bool good = true;
+    for (size_t at = 0; at < batch->count; at++)
+        good = zgrid_pipeline_get (batch->pipeline, batch->map, batch->keys[at], &options) == (int) at
+               && good;
+    if (good && batch->count)
+        (void) zgrid_pipeline_execute (batch->pipeline, 0); // Each record has its own status
+    buf_t out = BUF_INIT;
+    size_t begin = s_begin_record (self, JOURNAL_ITEMS, &out);
+    good = good && s_add_answers (batch, &out) && s_write_record (self, &out, begin);
+    buf_clear (&out);
+    zgrid_pipeline_reset (batch->pipeline);
+    while (batch->count)
+        free ((char *) (uintptr_t) batch->keys[--batch->count].data);
+    s_show (self, self->part.row.entries, 0, 0);
+    return good;
+}
+
+//  False: reported.
+static bool
+s_ap_map (backup_t *self, const char *map)
+{
+    ap_batch_t *batch = calloc (1, sizeof *batch);
+    zgrid_iterator_t *iterator = zgrid_iterator_new (self->tool->client, map, NULL, false, BATCH_RECORDS);
+    bool good = batch && iterator;
+    int status = ZGRID_OK;
+    if (batch)
+        *batch = (ap_batch_t) { .backup = self,
+                                .map = map,
+                                .pipeline = zgrid_pipeline_new (self->tool->client) };
+    while (good && status == ZGRID_OK) {
+        zgrid_bytes_t key, value;
+        status = zgrid_iterator_next (iterator, &key, &value);
+        char *copy = status == ZGRID_OK ? malloc (key.size + 1) : NULL;
+        if (copy) {
+            memcpy (copy, key.data, key.size);
+            batch->keys[batch->count++] = (zgrid_bytes_t) { copy, key.size };
+        } else if (status == ZGRID_OK)
+            status = ZGRID_NOMEM;
+        if (status == ZGRID_OK ? batch->count == BATCH_RECORDS : batch->count > 0)
+            good = s_write_batch (batch);
+    }
+    if (good && status != ZGRID_NOTFOUND) {
+        tool_fail (self->tool, status, zgrid_client_error (self->tool->client));
+        good = false;
+    }
+    zgrid_iterator_destroy (&iterator);
+    if (batch)
+        zgrid_pipeline_destroy (&batch->pipeline);
+    free (batch);
+    return good;
+}
+
+//  All of them are in one file.
+static bool
+s_ap_maps (backup_t *self, json_t *maps, json_t *tree)
+{
+    size_t index, count = 0;
+    json_t *map;
+    json_array_foreach (maps, index, map) count += strcmp (cluster_text (map, "mode"), "ap") == 0;
+    if (count == 0)
+        return true;
+    if (self->manifest.barrier && !self->tool->json)
+        fputs ("zgrid: note: AP maps are read entry by entry, after the moment at which the other maps were "
+               "saved\n",
+               stderr);
+    s_begin_source (self, ARCHIVE_AP);
+    self->position = 0;
+    bool good = s_begin_file (self, ARCHIVE_AP) && s_write_number (self, JOURNAL_MOMENT, 0);
+    json_array_foreach (maps, index, map)
+    {
+        if (good && strcmp (cluster_text (map, "mode"), "ap") == 0)
+            good = s_ap_map (self, cluster_text (map, "name"));
+    }
+    return good && s_is_same_cluster (self, tree)
+           && s_write_number (self, JOURNAL_WHOLE, self->part.row.entries) && s_end_file (self);
+}
+
+//  ----------------------------------------------------------------------------------------------
+
+//  Adds the requests that declare the maps again.
+static void
+s_add_orders (archive_manifest_t *manifest, json_t *maps)
+{
+    size_t index;
+    json_t *map;
+    json_array_foreach (maps, index, map)
+    {
+        wire_add_array (&manifest->orders, 2 + 2 * MAP_SETTINGS);
+        wire_add_named_text (&manifest->orders, "map", cluster_text (map, "name"));
+        for (unsigned number = 0; number < MAP_SETTINGS; number++) {
+            char text[MAP_WORD_MAX];
+            wire_add_text (&manifest->orders, map_settings_list[number].name);
+            wire_add_text (&manifest->orders,
+                           map_setting_print (number, map_setting_value (map, number), text));
+        }
+        manifest->orders_count++;
+    }
+}
+
+static bool
+s_write_manifest (backup_t *self)
+{
+    buf_t file = BUF_INIT;
+    self->manifest.head.wall = archive_now ();
+    archive_manifest_encode (&self->manifest, &file);
+    bool good = !file.failed && archive_out_create (&self->out, ARCHIVE_MANIFEST)
+                && archive_out_write (&self->out, file.data, file.size) && archive_out_close (&self->out);
+    buf_clear (&file);
+    return good;
+}
+
+//  Reads everything back.
+static bool
+s_verify (const backup_t *self)
+{
+    archive_manifest_t manifest;
+    buf_t file;
+    bool good = archive_open (self->tool, self->out.path, &manifest, &file)
+                && archive_check (self->tool, self->out.path, &manifest, NULL, NULL);
+    archive_manifest_clear (&manifest);
+    buf_clear (&file);
+    return good;
+}
+
+//  Tells the cluster about the backup, for the alert on old backups. The backup is good even if this fails.
+static void
+s_record_time (const backup_t *self, json_t *tree)
+{
+    char seconds[24];
+    zgrid_entry_t entry;
+    //  A backup of one map must not silence the alert
+    if (cluster_number (tree, "level") < 3 || self->manifest.map.size || self->degraded)
+        return;
+    snprintf (seconds, sizeof seconds, "%" PRIu64, (uint64_t) self->manifest.head.wall / 1000);
+    if (cluster_order (self->tool, (const char *[]) { "backup", "done", seconds }, 3, &entry) != ZGRID_OK)
+        terminal_printf (stderr,
+                         "zgrid: the backup is complete, but the cluster did not record its time: %s\n",
+                         zgrid_client_error (self->tool->client));
+}
+
+//  Returns those of the maps that the backup covers. The caller owns the array.
+static json_t *
+s_covered (const backup_t *self, json_t *maps)
+{
+    json_t *covered = json_array (), *map;
+    size_t index;
+    json_array_foreach (maps, index, map)
+    {
+        const char *name = json_string_value (json_object_get (map, "name"));
+        if (self->manifest.map.size == 0 || bytes_equal (self->manifest.map, bytes_str (name)))
+            json_array_append (covered, map);
+    }
+    return covered;
+}
+
+//  Finds what would make the backup fail after it has copied data. Returns an exit code.
+static int
+s_check (const backup_t *self, json_t *tree, bool declared)
+{
+    const tool_t *tool = self->tool;
+    uint64_t entries = 1, bytes = 0;
+    if (cluster_has_finding (tree, "restoring")) {
+        tool_complain (tool,
+                       "a restore is in progress; wait for it, or cancel it with `zgrid restore --abort`");
+        return EXIT_REFUSED;
+    }
+    if (cluster_has_finding (tree, "lost") && !self->only_ap) {
+        tool_complain (tool,
+                       "some partitions are lost, so the backup would be incomplete; see `zgrid check`");
+        return EXIT_REFUSED;
+    }
+    if (cluster_has_finding (tree, "unavailable") && !self->only_ap)
+        tool_warn (tool, "some partitions are unavailable, so the backup waits for them; see `zgrid check`");
+    bool sizes_known;
+    json_t *all = map_list (tool, tree, &sizes_known), *maps = s_covered (self, all), *map;
+    size_t index;
+    json_array_foreach (maps, index, map)
+    {
+        bytes += (uint64_t) (cluster_number (map, "bytes")
+                             + cluster_number (map, "entries") * SNAPSHOT_CHUNK_ENTRY_HEAD);
+    }
+    json_decref (maps);
+    json_decref (all);
+    //  A map without entries still has bytes if jobs of its queues are leased.
+    if (self->manifest.map.size && !declared && sizes_known && bytes == 0
+        && zgrid_client_size (tool->client, tool->map, &entries) == ZGRID_OK && entries == 0) {
+        tool_complain (tool, "map %s has no entries and no settings; check its name with `zgrid map list`",
+                       tool->map);
+        return EXIT_NO;
+    }
+    return archive_out_has_room (&self->out, bytes) ? EXIT_DONE : EXIT_REFUSED;
+}
+
+static bool
+s_prepare (backup_t *self, json_t *tree)
+{
+    const uint64_t seed[] = { s_random (), s_random () };
+    uint32_t partitions = (uint32_t) cluster_number (tree, "partitions");
+    hash_secret (&self->secret, (const uint8_t *) seed);
+    self->manifest.head.cluster = strtoull (cluster_text (tree, "cluster"), NULL, 16);
+    self->manifest.partitions = partitions;
+    self->keys = archive_keys (partitions);
+    self->partitions = calloc (partitions, sizeof *self->partitions);
+    self->follower = (follower_t) { .tool = self->tool,
+                                    .out = &self->out,
+                                    .keys = self->keys,
+                                    .partitions = partitions,
+                                    .id = self->manifest.head.folder,
+                                    .secret = &self->secret,
+                                    .cut = archive_cut_new (partitions, self->manifest.map) };
+    self->follows = !self->only_ap;
+    if (self->follows && cluster_number (tree, "level") < BARRIER_LEVEL)
+        s_warn_about_release (self);
+    return (self->keys && self->partitions && self->follower.cut) || s_report_no_memory (self);
+}
+
+//  Writes all files except the manifest. The map settings are read now, because maps may have been declared
+//  while the partitions were read. `tree` has the earlier ones, in case the cluster no longer answers.
+static bool
+s_write_files (backup_t *self, json_t *tree)
+{
+    int status;
+    json_t *latest = cluster_fetch (self->tool->client, self->tool->map, NULL, &status);
+    json_t *maps = s_covered (self, json_object_get (latest ? latest : tree, "maps"));
+    bool good = true;
+    s_add_orders (&self->manifest, maps);
+    self->entries = self->done = 0;
+    progress_begin (&self->progress, "backed up", self->manifest.partitions * SHARE, self->tool->json);
+    for (uint32_t partition = 0; good && !self->only_ap && partition < self->manifest.partitions; partition++)
+        good = s_merge_partition (self, partition);
+    good = good && s_ap_maps (self, maps, tree);
+    json_decref (maps);
+    json_decref (latest);
+    return good;
+}
+
+static bool
+s_back_up (backup_t *self, json_t *tree, const char *folder)
+{
+    if (!s_prepare (self, tree))
+        return false;
+    progress_begin (&self->progress, "read", self->manifest.partitions * SHARE, self->tool->json);
+    bool good = self->only_ap || (s_read_partitions (self) && s_is_same_cluster (self, tree));
+    double seconds = progress_end (&self->progress);
+    good = good && s_write_files (self, tree);
+    seconds += progress_end (&self->progress);
+    good = good && s_write_manifest (self) && (!self->tool->verify || s_verify (self))
+           && archive_out_publish (&self->out, folder);
+    if (!good)
+        return false;
+    s_record_time (self, tree);
+    json_t *summary = !self->tool->json ? NULL
+                                        : json_pack ("{s:I, s:I, s:f}", "entries", (json_int_t) self->entries,
+                                                     "bytes", (json_int_t) self->bytes, "seconds", seconds);
+    archive_warn_about_transactions (&self->manifest, summary);
+    if (summary && self->manifest.map.size)
+        json_object_set_new (summary, "map", json_string (self->tool->map));
+    if (self->tool->json)
+        tool_print_json (summary);
+    else if (self->manifest.map.size)
+        terminal_printf (stderr, "zgrid: %" PRIu64 " entries of map %s only, %.1f MB in %.2f s: %s\n",
+                         self->entries, self->tool->map, (double) self->bytes / 1e6, seconds, folder);
+    else
+        terminal_printf (stderr, "zgrid: %" PRIu64 " entries, %.1f MB in %.2f s: %s\n", self->entries,
+                         (double) self->bytes / 1e6, seconds, folder);
+    return true;
+}
+
+int
+command_backup (tool_t *tool)
+{
+    const char *folder = tool->operands[0];
+    backup_t *self = calloc (1, sizeof *self);
+    if (!self)
+        return tool_fail (tool, ZGRID_NOMEM, NULL);
+    *self = (backup_t) { .tool = tool,
+                         .manifest = { .head = { .folder = s_random (), .wall = archive_now () },
+                                       .release = bytes_str (ZGRID_VERSION) } };
+    if (tool->map_explicit)
+        self->manifest.map = bytes_str (tool->map);
+    int code = EXIT_USAGE;
+    if (archive_out_begin (&self->out, tool, folder)) {
+        json_t *tree = cluster_read (tool, &code), *maps = s_covered (self, json_object_get (tree, "maps"));
+        self->only_ap = tool->map_explicit
+                        && strcmp (cluster_text (json_array_get (maps, 0), "mode"), "ap") == 0;
+        if (tree)
+            code = s_check (self, tree, json_array_size (maps) > 0);
+        if (code != EXIT_DONE)
+            archive_out_cancel (&self->out);
+        else if (!s_back_up (self, tree, folder))
+            code = EXIT_REFUSED;
+        else if (self->degraded)
+            code = EXIT_PARTLY;
+        json_decref (maps);
+        json_decref (tree);
+    }
+    archive_out_end (&self->out);
+    archive_part_end (&self->part);
+    archive_part_end (&self->source);
+    archive_manifest_clear (&self->manifest);
+    archive_cut_destroy (&self->follower.cut);
+    free (self->partitions);
+    free (self->keys);
+    free (self);
+    return code;
+}

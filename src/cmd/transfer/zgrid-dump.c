@@ -1,0 +1,314 @@
+//  zgrid-dump: a map's entries as lines that load reads. Keys come from an iterator; values and TTLs
+//  are then asked for by pipeline, since a page of a scan has no TTLs.
+//  SPDX-License-Identifier: MPL-2.0
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "host/clocks.h"
+#include "base/json.h"
+#include "base/text.h"
+#include "table/table_columns.h"
+#include "zgrid-collections.h"
+#include "cmd/zgrid/zgrid-progress.h"
+#include "cmd/zgrid/zgrid-tool.h"
+
+#define BATCH_RECORDS 512
+#define TRIES 3 // Of one step of the iteration
+#define WARNINGS_MAX 20
+
+typedef struct {
+    tool_t *tool;
+    zgrid_iterator_t *iterator;
+    zgrid_pipeline_t *pipeline;
+    zgrid_bytes_t keys[BATCH_RECORDS]; // Own copies
+    size_t count;
+    uint64_t dumped, failed;
+    int first_status; // Of the first failure
+    progress_t progress;
+    buf_t row, base64;        // For CSV
+    copy_batch_t collections; // The keys of the batch that are not strings
+    uint32_t part;            // The number of lines of the current collection
+    uint64_t incomplete;      // Collections that were left out or may be inconsistent
+    bool has_unmarked_queues; // A queue was printed as an ordinary list
+} dump_t;
+
+static void
+s_fail (dump_t *self, int status, const char *detail)
+{
+    if (self->failed++ == 0) {
+        self->first_status = status;
+        tool_fail (self->tool, status, detail);
+    }
+}
+
+//  Keeps a key for the next batch. False without memory.
+static bool
+s_keep (dump_t *self, zgrid_bytes_t key)
+{
+    char *copy = malloc (key.size + 1);
+    if (!copy)
+        return false;
+    if (key.size)
+        memcpy (copy, key.data, key.size);
+    self->keys[self->count++] = (zgrid_bytes_t) { copy, key.size };
+    return true;
+}
+
+static void
+s_add_base64_cell (dump_t *self, bytes_t bytes)
+{
+    buf_reset (&self->base64);
+    json_base64 (&self->base64, bytes);
+    csv_write_cell (&self->row, buf_bytes (&self->base64));
+    self->row.failed |= self->base64.failed;
+}
+
+//  Prints the columns of TABLE_DUMP_HEADER. Returns false if stdout is broken.
+static bool
+s_print_csv (dump_t *self, bytes_t key, bytes_t value, int64_t ttl_ms)
+{
+    buf_t *row = &self->row;
+    bool key_is_text = csv_is_text (key), value_is_text = csv_is_text (value);
+    buf_reset (row);
+    if (key.size == 0) // A blank cell would be read as a missing key
+        text_printf (row, "'");
+    else if (key_is_text)
+        csv_write_cell (row, key);
+    text_printf (row, ",");
+    if (value_is_text)
+        csv_write_cell (row, value);
+    text_printf (row, ",");
+    if (ttl_ms >= 0)
+        text_printf (row, "%" PRId64, ttl_ms ? ttl_ms : 1);
+    text_printf (row, ",");
+    if (!key_is_text)
+        s_add_base64_cell (self, key);
+    text_printf (row, ",");
+    if (!value_is_text)
+        s_add_base64_cell (self, value);
+    text_printf (row, "\r\n");
+    if (!row->failed)
+        return terminal_write (stdout, (zgrid_bytes_t) { row->data, row->size });
+    s_fail (self, ZGRID_NOMEM, NULL);
+    return true;
+}
+
+static bool
+s_print (dump_t *self, zgrid_bytes_t key, const zgrid_entry_t *entry)
+{
+    if (self->tool->format == FORMAT_CSV)
+        return s_print_csv (self, bytes_of (key.data, key.size),
+                            bytes_of (entry->value.data, entry->value.size), entry->ttl_ms);
+    json_t *object = json_object ();
+    bool good = object && json_set_bytes (object, "key", key)
+                && json_set_bytes (object, "value", entry->value)
+                && (entry->ttl_ms < 0
+                    || json_object_set_new (object, "ttl_ms", json_integer (entry->ttl_ms)) == 0);
+    if (good)
+        return tool_print_json (object) == EXIT_DONE;
+    json_decref (object);
+    s_fail (self, ZGRID_NOMEM, NULL);
+    return true;
+}
+
+static void
+s_warn (dump_t *self, bytes_t key, const char *problem, const char *reason)
+{
+    if (self->incomplete++ >= WARNINGS_MAX)
+        return;
+    buf_t quoted = BUF_INIT;
+    text_quote (&quoted, key);
+    tool_warn (self->tool, "%.*s %s: %s%s", (int) quoted.size, quoted.size ? (const char *) quoted.data : "",
+               problem, reason, self->incomplete == WARNINGS_MAX ? " (further warnings are not shown)" : "");
+    buf_clear (&quoted);
+}
+
+//  Returns false if out of memory.
+static bool
+s_set_elements (json_t *line, const copy_entry_t *page)
+{
+    json_t *array = json_array ();
+    bool good = json_object_set_new (line, "elements", array) == 0;
+    bytes_t rest = page->present ? page->value : bytes_str ("");
+    for (copy_element_t element; good && copy_element_next (&rest, &element);) {
+        if (page->type == COPY_STREAM && element.count == 1) {
+            bytes_t id = copy_element_word (&element);
+            return json_set_bytes (line, "last_id", (zgrid_bytes_t) { id.data, id.size });
+        }
+        json_t *words = element.count == 1 ? array : json_array ();
+        good = words == array || json_array_append_new (array, words) == 0;
+        while (good && element.count--) {
+            bytes_t word = copy_element_word (&element);
+            good = json_array_append_new (words, json_of_bytes ((zgrid_bytes_t) { word.data, word.size }))
+                   == 0;
+        }
+    }
+    return good;
+}
+
+//  A collection that disappears after its first line is withdrawn by a line without elements.
+static bool
+s_print_page (void *arg, const copy_entry_t *page, const char *unsupported)
+{
+    dump_t *self = arg;
+    bool last = page->present && !page->more;
+    if (unsupported)
+        s_warn (self, page->key, "was left out", unsupported);
+    //  The pages of a list are ranges of indexes, which shift. The other types lose no unchanged element.
+    if (last && page->changed && page->type == COPY_LIST)
+        s_warn (self, page->key, "may have missing or repeated elements",
+                "the list was written during the dump; stop its writers, or use `zgrid backup`");
+    if (!page->present && !page->continued)
+        return true;
+    self->part = page->continued && page->present ? self->part + 1 : page->more;
+    //  The field is optional because the loader of release 0.3 rejects lines with unknown fields.
+    bool marks = page->is_queue && self->tool->mark_queues;
+    self->has_unmarked_queues |= page->is_queue && !marks;
+    json_t *line = json_object ();
+    bool good = line && json_set_bytes (line, "key", (zgrid_bytes_t) { page->key.data, page->key.size })
+                && json_object_set_new (line, "type", json_string (copy_types[page->type].name)) == 0
+                && (!marks || json_object_set_new (line, "queue", json_true ()) == 0)
+                && (!self->part || json_object_set_new (line, "part", json_integer (self->part)) == 0)
+                && (!page->more || json_object_set_new (line, "more", json_true ()) == 0)
+                && s_set_elements (line, page);
+    if (good && last && page->expires_at) {
+        json_int_t ttl_ms = (json_int_t) page->expires_at - (json_int_t) clocks_ms (CLOCK_MONOTONIC);
+        good = json_object_set_new (line, "ttl_ms", json_integer (ttl_ms > 0 ? ttl_ms : 1)) == 0;
+    }
+    self->dumped += good && last;
+    if (good)
+        return tool_print_json (line) == EXIT_DONE;
+    json_decref (line);
+    s_fail (self, ZGRID_NOMEM, NULL);
+    return false;
+}
+
+static bool
+s_print_collections (dump_t *self)
+{
+    copy_error_t error = { .status = ZGRID_OK };
+    bool good = collections_read (self->tool->client, self->tool->map, &self->collections, 0, s_print_page,
+                                  self, &error);
+    if (error.status != ZGRID_OK)
+        s_fail (self, error.status, error.text);
+    return good;
+}
+
+static void
+s_note_collection (dump_t *self, bytes_t key)
+{
+    if (copy_key_is_temporary (key))
+        return;
+    if (self->tool->format == FORMAT_CSV)
+        s_warn (self, key, "was left out",
+                "CSV cannot hold a hash, list, set, sorted set or stream; use --format jsonl");
+    else if (!copy_batch_add (&self->collections, &(copy_entry_t) { .key = key }))
+        s_fail (self, ZGRID_NOMEM, NULL);
+}
+
+//  Requests the entries of the stored keys, and prints those that still exist. False if stdout is broken, or
+//  no member answers.
+static bool
+s_batch (dump_t *self)
+{
+    zgrid_options_t options = ZGRID_OPTIONS_INIT;
+    options.want_ttl = true;
+    bool good = true;
+    size_t silent = 0;
+    for (size_t at = 0; at < self->count; at++)
+        if (zgrid_pipeline_get (self->pipeline, self->tool->map, self->keys[at], &options) != (int) at) {
+            s_fail (self, ZGRID_NOMEM, NULL);
+            good = false;
+            break;
+        }
+    size_t count = zgrid_pipeline_count (self->pipeline);
+    if (count)
+        (void) zgrid_pipeline_execute (self->pipeline, 0); // Each record has its own status
+    for (size_t at = 0; at < count && good; at++) {
+        const zgrid_entry_t *entry = zgrid_pipeline_entry (self->pipeline, at);
+        if (entry->status == ZGRID_OK) {
+            good = s_print (self, self->keys[at], entry);
+            self->dumped++;
+        } else if (entry->status == ZGRID_WRONGTYPE)
+            s_note_collection (self, bytes_of (self->keys[at].data, self->keys[at].size));
+        else if (entry->status != ZGRID_NOTFOUND) { // Removed since the scan
+            s_fail (self, entry->status, entry->error);
+            silent += tool_exit_code (entry->status) == EXIT_UNREACHABLE;
+        }
+    }
+    if (count && silent == count) {
+        tool_complain (self->tool, "stopped because no server is responding");
+        good = false;
+    }
+    zgrid_pipeline_reset (self->pipeline);
+    good = good && s_print_collections (self);
+    copy_batch_reset (&self->collections);
+    for (size_t at = 0; at < self->count; at++)
+        free ((char *) (uintptr_t) self->keys[at].data);
+    self->count = 0;
+    progress_show (&self->progress, self->dumped, 0);
+    return good;
+}
+
+static void
+s_dump (dump_t *self)
+{
+    int tries = 0;
+    //  Without the byte order mark, Excel would not read the file as UTF-8
+    if (self->tool->format == FORMAT_CSV)
+        fputs ("\xef\xbb\xbf" TABLE_DUMP_HEADER "\r\n", stdout);
+    for (bool good = true; good;) {
+        zgrid_bytes_t key, value;
+        int status = zgrid_iterator_next (self->iterator, &key, &value);
+        if (status == ZGRID_NOTFOUND)
+            break;
+        if (status != ZGRID_OK) {
+            if (++tries < TRIES)
+                continue;
+            s_fail (self, status, zgrid_client_error (self->tool->client));
+            break;
+        }
+        tries = 0;
+        good = s_keep (self, key);
+        if (!good)
+            s_fail (self, ZGRID_NOMEM, NULL);
+        else if (self->count == BATCH_RECORDS)
+            good = s_batch (self);
+    }
+    s_batch (self);
+}
+
+int
+command_dump (tool_t *tool)
+{
+    dump_t *self = calloc (1, sizeof *self);
+    if (!self)
+        return tool_fail (tool, ZGRID_NOMEM, NULL);
+    self->tool = tool;
+    self->iterator = zgrid_iterator_new (tool->client, tool->map, NULL, false, BATCH_RECORDS);
+    self->pipeline = zgrid_pipeline_new (tool->client);
+    progress_begin (&self->progress, "dumped", 0, tool->json);
+    int code = EXIT_DONE;
+    if (self->iterator && self->pipeline) {
+        s_dump (self);
+        progress_end (&self->progress);
+        if (self->has_unmarked_queues)
+            tool_warn (tool,
+                       "native queues were dumped as ordinary lists, which a default TTL or eviction can "
+                       "delete after loading; use --mark-queues to prevent that");
+        if (self->failed)
+            code = self->dumped ? EXIT_PARTLY : tool_exit_code (self->first_status);
+        else if (self->incomplete)
+            code = EXIT_PARTLY;
+    } else
+        code = tool_fail (tool, ZGRID_NOMEM, NULL);
+    zgrid_pipeline_destroy (&self->pipeline);
+    zgrid_iterator_destroy (&self->iterator);
+    copy_batch_clear (&self->collections);
+    buf_clear (&self->row);
+    buf_clear (&self->base64);
+    free (self);
+    return code;
+}

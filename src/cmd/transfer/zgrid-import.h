@@ -1,0 +1,66 @@
+//  zgrid-import.h: the state of `zgrid import`. zgrid-import.c decides what to do next, and
+//  zgrid-import-passes.c moves and compares the keys. A function that returns false has set `error`.
+//  SPDX-License-Identifier: MPL-2.0
+#ifndef ZGRID_IMPORT_H_INCLUDED
+#define ZGRID_IMPORT_H_INCLUDED
+
+#include "cmd/zgrid/zgrid-progress.h"
+#include "zgrid-source.h"
+#include "zgrid-target.h"
+#include "cmd/zgrid/zgrid-tool.h"
+
+//  The map that receives one of the source's keyspaces.
+typedef struct {
+    source_keyspace_t keyspace;
+    char name[TARGET_MAP_MAX];
+    bool exclusive; // It must end up with no other keys than the source's
+    bool needs_copy, needs_prune;
+    copy_digest_t digest; // Of what the last copy has written
+    bool has_collections; // The digest does not cover their elements
+    const char *refusal;  // Why the map cannot hold collections, or NULL
+    copy_batch_t deferred; // Large collections that have changed and must be copied again
+} import_map_t;
+
+typedef struct {
+    const tool_t *tool;
+    copy_error_t error;
+    source_t *source;
+    copy_target_t target;
+    import_map_t *maps; // In the order of the source's keyspaces
+    uint32_t map_count, map_room;
+    bool following; // The passes must take the source's changes as they go
+    source_changes_t changes;
+    progress_t progress;
+    uint64_t done; // Keys, for the progress display
+    uint64_t copied, changed, verified, skipped, different;
+    uint64_t warnings; // About keys that cannot be copied, while following
+} import_t;
+
+//  Copies all keys of a keyspace.
+bool
+    import_copy (import_t *self, import_map_t *map);
+
+//  Deletes the keys that the source does not have.
+bool
+    import_prune (import_t *self, import_map_t *map);
+
+//  Counts those keys, and changes nothing.
+bool
+    import_count_extra (import_t *self, import_map_t *map, uint64_t *count);
+
+//  Copies the keys that have changed, and waits up to wait_ms if there are none. Large collections are left
+//  for import_copy_deferred, so that one copy covers many changes.
+bool
+    import_copy_changes (import_t *self, int wait_ms);
+bool
+    import_copy_deferred (import_t *self);
+
+//  Compares the map with the source, key by key, and lists the differences.
+bool
+    import_compare (import_t *self, import_map_t *map);
+
+//  Sets *same if the map has exactly the entries that import_copy wrote. This does not read the source.
+bool
+    import_check_digest (import_t *self, import_map_t *map, bool *same);
+
+#endif

@@ -1,0 +1,317 @@
+//  zgrid-mirror: keeps the maps of a second cluster up to date. This file chooses the maps and reports on
+//  them; zgrid-mirror-map.c copies each one.
+//  SPDX-License-Identifier: MPL-2.0
+#include <inttypes.h>
+#include <poll.h>
+#include <stdatomic.h>
+#include <sys/resource.h>
+#include <unistd.h>
+
+#include "host/clocks.h"
+#include "base/endpoint.h"
+#include "base/url.h"
+#include "wire/wire.h"
+#include "cmd/zgrid/zgrid-cluster.h"
+#include "zgrid-metrics-server.h"
+#include "zgrid-mirror-map.h"
+#include "cmd/zgrid/zgrid-progress.h"
+#include "cmd/zgrid/zgrid-server.h"
+#include "zgrid-target.h"
+
+#define MAPS_MAX 1024 // The default of limits.maps
+#define TICK_MS 100
+#define DISCOVERY_INTERVAL 5.0 // Seconds
+#define LOG_INTERVAL 60.0      // Between progress lines that do not go to a terminal
+
+typedef struct {
+    tool_t *tool;
+    mirror_config_t config;
+    copy_error_t error;
+    bool all_maps;
+    json_t *seen; // An object whose keys are the maps that have been considered
+    mirror_map_t *maps[MAPS_MAX];
+    atomic_size_t count; // The metrics server reads it
+    size_t started;
+} mirror_t;
+
+//  ------------------------------------------------------------------------------------------------
+//  Choosing the maps
+
+static bool
+s_is_new (mirror_t *self, const char *name)
+{
+    if (json_object_get (self->seen, name))
+        return false;
+    json_object_set_new_nocheck (self->seen, name, json_true ());
+    return true;
+}
+
+static bool
+s_add_map (mirror_t *self, const char *name)
+{
+    if (!*name || strlen (name) >= TARGET_MAP_MAX || strcmp (name, MIRROR_STATE_MAP) == 0)
+        return copy_fail (&self->error, ZGRID_MALFORMED,
+                          "a map name must have 1 to 255 bytes, and cannot be " MIRROR_STATE_MAP);
+    if (self->count == MAPS_MAX)
+        return copy_fail (&self->error, ZGRID_TOOBIG,
+                          "one mirror can follow at most %d maps; divide them among several mirrors",
+                          MAPS_MAX);
+    self->maps[self->count] = mirror_map_new (&self->config, name);
+    if (!self->maps[self->count])
+        return copy_out_of_memory (&self->error);
+    self->count++;
+    return true;
+}
+
+//  Adds the source's maps. Only the first call fails if the source does not answer.
+static bool
+s_discover_maps (mirror_t *self, bool first)
+{
+    int status;
+    size_t index;
+    json_t *tree = cluster_fetch (self->tool->client, self->tool->map, NULL, &status), *map;
+    if (!tree)
+        return !first
+               || copy_fail (
+                   &self->error, status,
+                   "cannot list the source's maps: %s; name the maps after the target, or grant this "
+                   "user the monitor permission",
+                   zgrid_client_error (self->tool->client));
+    json_t *list = map_list (self->tool, tree, NULL);
+    bool good = true;
+    json_array_foreach (list, index, map)
+    {
+        const char *name = json_string_value (json_object_get (map, "name"));
+        if (!name || strcmp (name, MIRROR_STATE_MAP) == 0 || strcmp (name, WIRE_INTENT_MAP) == 0
+            || !s_is_new (self, name))
+            continue;
+        if (strcmp (cluster_text (map, "mode"), "ap") == 0)
+            tool_warn (self->tool, "map %s is not mirrored, because an AP map cannot be watched", name);
+        else
+            good = good && s_add_map (self, name);
+    }
+    json_decref (list);
+    json_decref (tree);
+    return good;
+}
+
+//  The source does not list a map that was emptied while no mirror was running, but its cursor remains.
+static bool
+s_add_maps_with_cursors (void *arg, const copy_batch_t *cursors)
+{
+    mirror_t *self = arg;
+    buf_t cursor = BUF_INIT;
+    bool good = true;
+    for (uint32_t at = 0; good && at < cursors->count; at++) {
+        copy_entry_t entry = copy_batch_get (cursors, at);
+        char name[TARGET_MAP_MAX];
+        zgrid_watch_t *watch;
+        snprintf (name, sizeof name, "%.*s", (int) entry.key.size, (const char *) entry.key.data);
+        if (json_object_get (self->seen, name))
+            continue;
+        buf_reset (&cursor);
+        buf_add (&cursor, entry.value.data, entry.value.size);
+        buf_add (&cursor, "", 1);
+        zgrid_watch_options_t options = ZGRID_WATCH_OPTIONS_INIT;
+        options.cursor = (const char *) cursor.data;
+        int status = cursor.failed ? ZGRID_NOMEM
+                                   : zgrid_watch_new (&watch, self->tool->client, name, &options);
+        if (status == ZGRID_OK)
+            zgrid_watch_destroy (&watch);
+        //  Other sources may be mirrored into the same target
+        if (status != ZGRID_CLUSTER_MISMATCH && status != ZGRID_MALFORMED && s_is_new (self, name))
+            good = s_add_map (self, name);
+    }
+    buf_clear (&cursor);
+    return good;
+}
+
+static bool
+s_choose_maps (mirror_t *self, copy_target_t *target)
+{
+    const tool_t *tool = self->tool;
+    self->all_maps = tool->operand_count == 1 && !tool->map_explicit;
+    if (self->all_maps)
+        return s_discover_maps (self, true)
+               && target_scan (target, MIRROR_STATE_MAP, true, s_add_maps_with_cursors, self);
+    for (int at = tool->map_explicit ? 0 : 1; at < tool->operand_count; at++) {
+        const char *name = at ? tool->operands[at] : tool->map;
+        if (s_is_new (self, name) && !s_add_map (self, name))
+            return false;
+    }
+    return true;
+}
+
+//  ------------------------------------------------------------------------------------------------
+//  Reporting
+
+static void
+s_write_metrics (void *arg, buf_t *out)
+{
+    mirror_t *self = arg;
+    mirror_status_t maps[MAPS_MAX];
+    size_t count = self->count;
+    for (size_t at = 0; at < count; at++)
+        maps[at] = mirror_map_status (self->maps[at]);
+    mirror_status_write_metrics (maps, count, clocks_ms (CLOCK_MONOTONIC), out);
+}
+
+//  Off a terminal, a line is printed when the state changes and once a minute, but at most once a second.
+static void
+s_show_progress (mirror_t *self, const char **shown, double *shown_at)
+{
+    uint64_t now = clocks_ms (CLOCK_MONOTONIC), lag = 0, changes = 0;
+    bool terminal = !self->tool->json && isatty (STDERR_FILENO), copying = false;
+    size_t count = self->count;
+    for (size_t at = 0; at < count; at++) {
+        mirror_status_t status = mirror_map_status (self->maps[at]);
+        uint64_t own_lag = mirror_status_lag (&status, now);
+        lag = own_lag > lag ? own_lag : lag;
+        changes += status.changes;
+        copying |= status.in_snapshot;
+    }
+    const char *state = copying ? "copying" : lag > MIRROR_HEARTBEAT_MS ? "behind" : "following";
+    double elapsed = progress_now () - *shown_at;
+    if (!terminal && elapsed < (strcmp (state, *shown) != 0 ? 1 : LOG_INTERVAL))
+        return;
+    *shown = state;
+    *shown_at = progress_now ();
+    if (self->tool->json) {
+        tool_print_json (json_pack ("{s:s, s:I, s:I, s:f}", "stage", state, "maps", (json_int_t) count,
+                                    "changes", (json_int_t) changes, "lag_seconds", (double) lag / 1000));
+        fflush (stdout);
+        return;
+    }
+    char text[128];
+    snprintf (text, sizeof text, "%s: %zu map%s, %" PRIu64 " change%s, lag %.1f s", state, count,
+              count == 1 ? "" : "s", changes, changes == 1 ? "" : "s", (double) lag / 1000);
+    progress_line (stderr, terminal, -1, text);
+}
+
+//  ------------------------------------------------------------------------------------------------
+//  The command
+
+static bool
+s_has_foreign_scheme (const char *url)
+{
+    static const char *const schemes[] = { "zgrid", "zgrids", "tcp", "ipc" };
+    bytes_t scheme = bytes_of (url, strspn (url, "abcdefghijklmnopqrstuvwxyz"));
+    for (size_t at = 0; at < sizeof schemes / sizeof *schemes; at++)
+        if (bytes_is (scheme, schemes[at]))
+            return false;
+    return strncmp (url + scheme.size, "://", 3) == 0;
+}
+
+static bool
+s_check_metrics_address (mirror_t *self)
+{
+    const char *address = self->tool->metrics;
+    char text[ENDPOINT_HOST_MAX + 32];
+    endpoint_t endpoint;
+    if (!address)
+        return true;
+    snprintf (text, sizeof text, "%s%s", strstr (address, "://") ? "" : "tcp://", address);
+    return !endpoint_read_tcp (bytes_str (text), &endpoint)
+           || copy_fail (&self->error, ZGRID_MALFORMED,
+                         "--metrics needs HOST:PORT, such as 127.0.0.1:9320, not %s", address);
+}
+
+static bool
+s_configure (mirror_t *self)
+{
+    const tool_t *tool = self->tool;
+    url_t url;
+    if (s_has_foreign_scheme (tool->operands[0]))
+        return copy_fail (&self->error, ZGRID_MALFORMED,
+                          "the target must be a zgrid cluster, with a URL that starts with zgrid:// or "
+                          "zgrids://; to copy from Redis or Olric, use `zgrid import`");
+    const char *invalid = url_parse (tool->operands[0], &url);
+    if (invalid)
+        return copy_fail (&self->error, ZGRID_MALFORMED, "invalid target: %s", invalid);
+    zgrid_client_options_t options = ZGRID_CLIENT_OPTIONS_INIT;
+    options.timeout_ms = tool->timeout_ms;
+    self->config = (mirror_config_t) { tool, options, options };
+    self->config.source.endpoints = server_is_in_key_file (tool->endpoint) ? NULL
+                                                                           : server_address (tool->endpoint);
+    self->config.source.key = server_key (NULL);
+    self->config.target.endpoints = tool->operands[0];
+    //  Each map has its own connections to the members of both clusters
+    struct rlimit files;
+    if (getrlimit (RLIMIT_NOFILE, &files) == 0) {
+        files.rlim_cur = files.rlim_max;
+        setrlimit (RLIMIT_NOFILE, &files);
+    }
+    self->seen = json_object ();
+    return self->seen || copy_out_of_memory (&self->error);
+}
+
+//  Checks everything that can be checked before the first write.
+static bool
+s_prepare (mirror_t *self)
+{
+    zgrid_client_t *client = NULL;
+    copy_target_t target = { .client = NULL };
+    char source_id[MIRROR_ID_MAX], target_id[MIRROR_ID_MAX];
+    bool good = mirror_connect (&client, &self->config.target, "target", &self->error)
+                && target_open (&target, client, &self->error)
+                && mirror_cluster_id (client, "target", target_id, &self->error)
+                && mirror_cluster_id (self->tool->client, "source", source_id, &self->error)
+                && (strcmp (source_id, target_id) != 0
+                    || copy_fail (&self->error, ZGRID_MALFORMED,
+                                  "the source and the target are the same cluster; name the source with "
+                                  "--server, and the target after `mirror`"))
+                && s_choose_maps (self, &target);
+    target_close (&target);
+    zgrid_client_destroy (&client);
+    for (size_t at = 0; good && at < self->count; at++)
+        good = mirror_map_check (self->maps[at], &self->error);
+    return good;
+}
+
+static bool
+s_supervise (mirror_t *self)
+{
+    const char *shown = "";
+    double shown_at = progress_now (), discovered_at = shown_at;
+    tool_catch_stop_signals ();
+    while (!tool_stop_requested ()) {
+        for (; self->started < self->count; self->started++)
+            if (!mirror_map_start (self->maps[self->started], &self->error))
+                return false;
+        poll (NULL, 0, TICK_MS);
+        for (size_t at = 0; at < self->count; at++)
+            if (mirror_map_failure (self->maps[at])) {
+                self->error = *mirror_map_failure (self->maps[at]);
+                return false;
+            }
+        s_show_progress (self, &shown, &shown_at);
+        if (self->all_maps && progress_now () - discovered_at >= DISCOVERY_INTERVAL) {
+            if (!s_discover_maps (self, false))
+                return false;
+            discovered_at = progress_now ();
+        }
+    }
+    return true;
+}
+
+int
+command_mirror (tool_t *tool)
+{
+    mirror_t self = { .tool = tool };
+    metrics_server_t *metrics = NULL;
+    bool good = s_check_metrics_address (&self) && s_configure (&self) && s_prepare (&self);
+    if (good && tool->metrics) {
+        metrics = metrics_server_new (tool->metrics, s_write_metrics, &self, &self.error);
+        good = metrics;
+    }
+    good = good && s_supervise (&self);
+    metrics_server_destroy (&metrics);
+    for (size_t at = 0; at < self.count; at++)
+        mirror_map_stop (self.maps[at]);
+    for (size_t at = 0; at < self.count; at++)
+        mirror_map_destroy (&self.maps[at]);
+    json_decref (self.seen);
+    if (self.started && !tool->json && isatty (STDERR_FILENO))
+        fputc ('\n', stderr);
+    return good ? EXIT_DONE : tool_report (tool, self.error.status, self.error.text);
+}

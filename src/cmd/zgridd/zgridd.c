@@ -1,0 +1,542 @@
+//  zgridd: the server program. It reads settings, starts a node, prints a line to stdout when it is ready,
+//  and waits for signals. All signals are blocked before the node creates its threads, and handled here one
+//  after the other; during the start another thread handles them.
+//  SPDX-License-Identifier: MPL-2.0
+#include <getopt.h>
+#include <grp.h>
+#include <pthread.h>
+#include <pwd.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/prctl.h>
+#include <sys/resource.h>
+#include <unistd.h>
+#include <zgrid_czmq.h>
+#include <zgrid_version.h>
+
+#ifdef __GLIBC__
+#    include <malloc.h>
+#endif
+
+#include "host/threads.h"
+#include "cmd/zgrid/zgrid-near.h"
+#include "zgrid-notify.h"
+
+//  A daemon's default endpoint; an embedded node has none
+#define CLIENT_STANDARD "tcp://127.0.0.1:3320"
+#define FLAGS_MAX 256
+
+#define MAPPED_MIN (32 << 20)   // Larger blocks are mapped by malloc individually
+#define KEPT_MAX (32 << 20)     // Unused memory that malloc keeps at the end of an arena
+#define TRIMMED_MIN (64u << 20) // Less free memory between blocks is not worth a search
+
+enum { EXIT_DONE = 0, EXIT_FAILED = 1, EXIT_USAGE = 2 };
+
+typedef struct {
+    const char *file;             // -c, or NULL
+    const char *flags[FLAGS_MAX]; // "section.name=value", in the order given
+    const char *names[FLAGS_MAX]; // NULL, or the setting's name: then the flag has only the value
+    int flag_count;
+    bool check, print;
+} start_plan_t;
+
+static const char s_help[] =
+    "usage: zgridd [-c FILE] [OPTION...]\n"
+    "Run a zgrid key-value server, standalone or as a cluster member. It accepts Redis clients and\n"
+    "native (ZeroMQ) clients on the same port.\n"
+    "\n"
+    "General:\n"
+    "  -c, --config FILE     Read settings from FILE; see zgrid.conf(5)\n"
+    "  --set SECTION.NAME=VALUE\n"
+    "                        Change any setting. Options override the environment\n"
+    "                        (ZGRID_SECTION_NAME), which overrides the file\n"
+    "  --name NAME           Name of this node\n"
+    "  --client ENDPOINT     Listen address for clients (default: " CLIENT_STANDARD ")\n"
+    "  --insecure            Allow non-loopback addresses without authentication or encryption\n"
+    "  --check-config        Validate the configuration and exit (0: valid, 2: invalid)\n"
+    "  --print-config        Print all settings as a configuration file and exit\n"
+    "  -V, --version         Show the version\n"
+    "  -h, --help            Show this help\n"
+    "\n"
+    "Persistence:\n"
+    "  --data-dir DIR        Persist data in DIR (default: memory only). Alias: --path\n"
+    "  --adopt               Start from a copied directory whose original will never be used again\n"
+    "  --new-member          Join as a new member using a copied directory. Alias: --new-folder\n"
+    "  --accept-data-loss    Start despite corrupt files, discarding what cannot be read\n"
+    "\n"
+    "Cluster:\n"
+    "  --peer ENDPOINT       Listen address for other members (default: run standalone)\n"
+    "  --seeds ENDPOINT,...  Peer addresses of members to join. Without --seeds or --expect,\n"
+    "                        the node bootstraps a one-member cluster\n"
+    "  --expect N            Bootstrap a cluster once N new nodes have found each other\n"
+    "  --bootstrap           Bootstrap a one-member cluster if no seed responds\n"
+    "  --discover INTERFACE  Find seeds by UDP broadcast on this network interface\n"
+    "  --zone ZONE           Failure domain; replicas are placed in different zones\n"
+    "  --weight WEIGHT       Relative share of the data, 1 to 1000 (default: 100)\n"
+    "  --witness             Vote in the quorum, but store no data\n"
+    "  --profile PROFILE     Failure detection time: lan (1 s, default), fast (0.3 s) or wan (5 s)\n"
+    "\n"
+    "When the server is ready, it prints one line to stdout:\n"
+    "ready client=ENDPOINT name=NAME pid=PID peer=ENDPOINT node=ID [redis=ENDPOINT] [http=ENDPOINT]\n"
+    "\n"
+    "SIGTERM or SIGINT stops the server. A cluster member without a data directory first moves its data\n"
+    "to other members; one with a data directory keeps its data for the next start. A second signal\n"
+    "exits immediately. SIGHUP reopens the log file and reloads keys, users and the configuration file.\n"
+    "Memory limits and the log level change at once; other settings need a restart.\n"
+    "\n"
+    "Exit status: 0 stopped by a signal, 1 failed to start or rejected by the cluster, 2 invalid usage\n"
+    "or configuration.\n";
+
+static int
+s_usage (const char *text, const char *what)
+{
+    if (text)
+        fprintf (stderr, "zgridd: %s%s\n", text, what);
+    fprintf (stderr, "Try zgridd --help\n");
+    return EXIT_USAGE;
+}
+
+static bool
+s_add_flag (start_plan_t *plan, const char *name, const char *value)
+{
+    if (plan->flag_count == FLAGS_MAX)
+        return false;
+    plan->names[plan->flag_count] = name;
+    plan->flags[plan->flag_count++] = value;
+    return true;
+}
+
+enum { CHECK = 256, PRINT, SHOW_VERSION, HELP, SET, SHORT };
+
+//  Flags for single settings; SHORT + index is their value for getopt.
+static const struct {
+    const char *flag, *setting;
+    const char *value; // NULL: it has a value
+} s_shorts[] = {
+    { "name", "node.name", NULL },
+    { "client", "node.client", NULL },
+    { "peer", "node.peer", NULL },
+    { "seeds", "cluster.seeds", NULL },
+    { "expect", "cluster.expect", NULL },
+    { "zone", "node.zone", NULL },
+    { "weight", "node.weight", NULL },
+    { "profile", "cluster.profile", NULL },
+    { "discover", "discover.interface", NULL },
+    { "insecure", "node.insecure", "true" },
+    { "bootstrap", "cluster.bootstrap", "true" },
+    { "witness", "node.witness", "true" },
+    { "path", "storage.path", NULL },
+    { "data-dir", "storage.path", NULL },
+    { "adopt", "storage.adopt", "true" },
+    { "new-folder", "storage.new_folder", "true" },
+    { "new-member", "storage.new_folder", "true" },
+    { "accept-data-loss", "storage.accept_loss", "true" },
+};
+#define SHORTS (sizeof s_shorts / sizeof s_shorts[0])
+
+static void
+s_options (struct option *options)
+{
+    static const struct option longs[] = {
+        { "config", required_argument, NULL, 'c' },
+        { "set", required_argument, NULL, SET },
+        { "check-config", no_argument, NULL, CHECK },
+        { "print-config", no_argument, NULL, PRINT },
+        { "version", no_argument, NULL, SHOW_VERSION },
+        { "help", no_argument, NULL, HELP },
+        { NULL, 0, NULL, 0 },
+    };
+    for (size_t at = 0; at < SHORTS; at++) {
+        //  An alias follows its flag and shares its value, so that getopt accepts their common prefixes
+        bool alias = at && strcmp (s_shorts[at].setting, s_shorts[at - 1].setting) == 0;
+        options[at] = (struct option) { s_shorts[at].flag,
+                                        s_shorts[at].value ? no_argument : required_argument, NULL,
+                                        alias ? options[at - 1].val : SHORT + (int) at };
+    }
+    memcpy (options + SHORTS, longs, sizeof longs);
+}
+
+//  -1: continue; else: the exit code.
+static int
+s_parse (start_plan_t *plan, int argc, char **argv)
+{
+    struct option options[SHORTS + 7];
+    s_options (options);
+    int option;
+    bool room = true;
+    while (room && (option = getopt_long (argc, argv, "c:hV", options, NULL)) != -1) {
+        if (option >= SHORT) {
+            size_t at = (size_t) (option - SHORT);
+            room = s_add_flag (plan, s_shorts[at].setting, s_shorts[at].value ? s_shorts[at].value : optarg);
+            continue;
+        }
+        switch (option) {
+            case 'c':
+                if (plan->file)
+                    return s_usage ("only one configuration file is allowed: ", optarg);
+                plan->file = optarg;
+                break;
+            case SET:
+                if (!strchr (optarg, '='))
+                    return s_usage ("--set requires SECTION.NAME=VALUE, not ", optarg);
+                room = s_add_flag (plan, NULL, optarg);
+                break;
+            case CHECK:
+                plan->check = true;
+                break;
+            case PRINT:
+                plan->print = true;
+                break;
+            case 'V':
+            case SHOW_VERSION:
+                puts ("zgridd " ZGRID_VERSION);
+                return EXIT_DONE;
+            case 'h':
+            case HELP:
+                fputs (s_help, stdout);
+                return EXIT_DONE;
+            default:
+                return s_usage (NULL, NULL);
+        }
+    }
+    if (!room)
+        return s_usage ("too many options", "");
+    if (optind < argc && near_has_dash (argv[optind]))
+        fprintf (stderr, "zgridd: %s: %s\n", argv[optind], NEAR_DASH);
+    return optind < argc ? s_usage ("unexpected argument: ", argv[optind]) : -1;
+}
+
+static int
+s_set (zgrid_node_t *node, const char *name, const char *flag)
+{
+    if (name)
+        return zgrid_node_set (node, name, flag);
+    const char *equals = strchr (flag, '=');
+    char *own = strndup (flag, (size_t) (equals - flag));
+    int status = own ? zgrid_node_set (node, own, equals + 1) : ZGRID_NOMEM;
+    free (own);
+    return status;
+}
+
+//  Others see the arguments of a process (ps).
+static void
+s_hide_password (const char *flag)
+{
+    static const char name[] = "gateway.password=";
+    if (strncmp (flag, name, sizeof name - 1) == 0)
+        for (char *at = (char *) (uintptr_t) flag + sizeof name - 1; *at; at++)
+            *at = '*';
+}
+
+//  Applies defaults, file, environment and flags in this order. Prints errors.
+static int
+s_settings (zgrid_node_t *node, const start_plan_t *plan)
+{
+    int status = zgrid_node_set (node, "node.client", CLIENT_STANDARD);
+    if (status == ZGRID_OK)
+        status = zgrid_node_set (node, "log.level", "info");
+    if (status == ZGRID_OK && plan->file) {
+        status = zgrid_node_load (node, plan->file);
+        if (status != ZGRID_OK) {
+            //  Each line begins with file and line, as editors expect
+            fprintf (stderr, "%s\n", zgrid_node_error (node));
+            return EXIT_USAGE;
+        }
+    }
+    if (status == ZGRID_OK)
+        status = zgrid_node_environment (node);
+    for (int at = 0; at < plan->flag_count && status == ZGRID_OK; at++)
+        status = s_set (node, plan->names[at], plan->flags[at]);
+    for (int at = 0; at < plan->flag_count; at++)
+        s_hide_password (plan->flags[at]);
+    if (status == ZGRID_OK)
+        status = zgrid_node_check (node);
+    //  Other errors are reported by the start
+    bool refused = status == ZGRID_DENIED || status == ZGRID_UNAVAILABLE;
+    if (status == ZGRID_OK || (refused && !plan->check))
+        return EXIT_DONE;
+    fprintf (stderr, "zgridd: %s\n", zgrid_node_error (node));
+    return EXIT_USAGE;
+}
+
+//  The unit of systemd runs the program as the user zgrid, if there is one: what he cannot read is told, too.
+static void
+s_become_service (void)
+{
+    const struct passwd *user = geteuid () == 0 ? getpwnam ("zgrid") : NULL;
+    if (user
+        && (initgroups (user->pw_name, user->pw_gid) != 0 || setgid (user->pw_gid) != 0
+            || setuid (user->pw_uid) != 0))
+        perror ("zgridd: cannot switch to user zgrid to check the configuration");
+}
+
+static int
+s_print (zgrid_node_t *node)
+{
+    char *text = zgrid_node_print_settings (node);
+    bool good = text && fputs (text, stdout) >= 0 && fflush (stdout) == 0;
+    free (text);
+    if (!good)
+        perror ("zgridd: cannot print the configuration");
+    return good ? EXIT_DONE : EXIT_FAILED;
+}
+
+static void
+s_at_once (int number)
+{
+    static const char text[] = "zgridd: received a second signal, exiting immediately\n";
+    if (write (STDERR_FILENO, text, sizeof text - 1) < 0)
+        _exit (EXIT_FAILED); // stderr is closed
+    _exit (EXIT_FAILED);
+}
+
+static void
+s_signals_of_interest (sigset_t *set)
+{
+    sigemptyset (set);
+    sigaddset (set, SIGTERM);
+    sigaddset (set, SIGINT);
+    sigaddset (set, SIGHUP);
+}
+
+//  After this call a signal ends the process at once.
+static void
+s_let_second_signal_kill (void)
+{
+    struct sigaction action = { .sa_handler = s_at_once };
+    sigemptyset (&action.sa_mask);
+    sigaction (SIGTERM, &action, NULL);
+    sigaction (SIGINT, &action, NULL);
+    sigset_t set;
+    sigemptyset (&set);
+    sigaddset (&set, SIGTERM);
+    sigaddset (&set, SIGINT);
+    pthread_sigmask (SIG_UNBLOCK, &set, NULL);
+}
+
+//  Returns malloc's unused memory between blocks to the system when it was not needed for some seconds,
+//  mainly after messages waited for slow clients. Called twice a second.
+static void
+s_give_back_memory (void)
+{
+#if defined(__GLIBC__) && (__GLIBC__ > 2 || __GLIBC_MINOR__ >= 33)
+    static unsigned turns;
+    static size_t before, given; // Free memory at the last check, and when it was last returned
+    if (++turns % 8)
+        return;
+    size_t now = mallinfo2 ().fordblks, least = now < before ? now : before;
+    before = now;
+    given = given < now ? given : now;
+    if (least < given + TRIMMED_MIN)
+        return;
+    malloc_trim (KEPT_MAX);
+    given = now;
+#endif
+}
+
+//  It will hold keys: no core dump, and no debugger of another process of the same user.
+static void
+s_hide_memory (void)
+{
+    const struct rlimit none = { 0, 0 };
+    setrlimit (RLIMIT_CORE, &none);
+    prctl (PR_SET_DUMPABLE, 0);
+}
+
+//  The steps are independent, so a broken configuration file cannot keep a user from being removed. The node
+//  logs the results of the last two itself.
+static void
+s_reload (zgrid_node_t *node)
+{
+    if (zgrid_node_reopen_log (node) != ZGRID_OK)
+        fprintf (stderr, "zgridd: %s\n", zgrid_node_error (node));
+    (void) !zgrid_node_reload_config (node);
+    (void) !zgrid_node_reload_keys (node);
+}
+
+//  Logs who sent a signal. Those from a terminal come from the kernel, and have no sender.
+static void
+s_audit_signal (zgrid_node_t *node, const siginfo_t *signal)
+{
+    char user[64] = "(kernel)", sender[32] = "terminal";
+    if (signal->si_code <= 0) {
+        const struct passwd *account = getpwuid (signal->si_uid);
+        if (account)
+            snprintf (user, sizeof user, "%s", account->pw_name);
+        else
+            snprintf (user, sizeof user, "uid %lu", (unsigned long) signal->si_uid);
+        snprintf (sender, sizeof sender, "pid %ld", (long) signal->si_pid);
+    }
+    int number = signal->si_signo;
+    zgrid_node_audit (node, user, sender,
+                      number == SIGHUP   ? "reload (SIGHUP)"
+                      : number == SIGINT ? "stop (SIGINT)"
+                                         : "stop (SIGTERM)");
+}
+
+//  Waits for a signal that ends the process, or until the node is no longer a member.
+static int
+s_wait (zgrid_node_t *node, const sigset_t *set)
+{
+    const struct timespec look = { .tv_nsec = 500000000 };
+    int told = ZGRID_OK;
+    notify ("READY=1\nSTATUS=Serving");
+    for (;;) {
+        siginfo_t received;
+        int number = sigtimedwait (set, &received, &look);
+        if (number > 0)
+            s_audit_signal (node, &received);
+        s_give_back_memory ();
+        if (number == SIGTERM || number == SIGINT)
+            return EXIT_DONE;
+        if (number == SIGHUP)
+            s_reload (node);
+        int state = zgrid_node_state (node);
+        if (state != told)
+            notify (state == ZGRID_OK ? "STATUS=Serving" : "STATUS=Not serving: no quorum");
+        told = state;
+        if (state == ZGRID_CLUSTER_MISMATCH) {
+            fprintf (stderr, "zgridd: %s\n", zgrid_node_error (node));
+            return EXIT_FAILED;
+        }
+    }
+}
+
+//  Handles signals while the node starts, which may include waiting for a cluster.
+typedef struct {
+    zgrid_node_t *node;
+    bool stopped; // Read after the thread has ended
+} watch_t;
+
+static void
+s_signals_of_watch (sigset_t *set)
+{
+    sigemptyset (set);
+    sigaddset (set, SIGTERM);
+    sigaddset (set, SIGINT);
+    sigaddset (set, SIGUSR1); // Sent by s_start to end the thread
+}
+
+static void *
+s_watch (void *arg)
+{
+    watch_t *self = arg;
+    sigset_t set;
+    int number = 0;
+    s_signals_of_watch (&set);
+    while (sigwait (&set, &number) || number != SIGUSR1) {
+        self->stopped = true;
+        zgrid_node_interrupt (self->node);
+    }
+    return NULL;
+}
+
+//  -1: the node serves; else the exit code.
+static int
+s_start (zgrid_node_t *node)
+{
+    watch_t watch = { node, false };
+    pthread_t thread;
+    sigset_t set;
+    s_signals_of_watch (&set);
+    pthread_sigmask (SIG_BLOCK, &set, NULL);
+    if (threads_start (&thread, s_watch, &watch)) {
+        fprintf (stderr, "zgridd: cannot create the signal handling thread\n");
+        return EXIT_FAILED;
+    }
+    if (*zgrid_node_setting (node, "node.keys"))
+        s_hide_memory ();
+    int status = zgrid_node_start_actors (node);
+    pthread_kill (thread, SIGUSR1);
+    pthread_join (thread, NULL);
+    if (watch.stopped) { // The process may be ended before the node serves
+        s_let_second_signal_kill ();
+        return EXIT_DONE;
+    }
+    if (status != ZGRID_OK)
+        fprintf (stderr, "zgridd: %s\n", zgrid_node_error (node));
+    return status == ZGRID_OK ? -1 : EXIT_FAILED;
+}
+
+static int
+s_serve (zgrid_node_t **node_p)
+{
+    zgrid_node_t *node = *node_p;
+    sigset_t set;
+    s_signals_of_interest (&set);
+    pthread_sigmask (SIG_BLOCK, &set, NULL);
+    signal (SIGPIPE, SIG_IGN);
+    notify ("STATUS=Joining the cluster");
+    int code = s_start (node);
+    if (code >= 0)
+        return code;
+    const char *endpoint = zgrid_node_endpoint (node), *peer = zgrid_node_peer (node);
+    const char *name = zgrid_node_setting (node, "node.name");
+    const char *redis = zgrid_node_redis (node);
+    if (strcmp (redis, zgrid_node_endpoint (node)) == 0)
+        redis = ""; // The same port
+    const char *http = zgrid_node_http (node);
+    printf ("ready client=%s name=%s pid=%ld peer=%s node=%s%s%s%s%s\n", *endpoint ? endpoint : "none",
+            name ? name : "", (long) getpid (), *peer ? peer : "none", zgrid_node_id (node),
+            *redis ? " redis=" : "", redis, *http ? " http=" : "", http);
+    fflush (stdout);
+    code = s_wait (node, &set);
+    s_let_second_signal_kill ();
+    notify_stopping ();
+    zgrid_node_destroy (node_p);
+    notify_stopped ();
+    return code;
+}
+
+//  Large messages are frequent, and mapping new memory costs more than copying them: so malloc keeps it, up
+//  to a limit for each arena.
+static void
+s_keep_memory (void)
+{
+#ifdef __GLIBC__
+    mallopt (M_MMAP_THRESHOLD, MAPPED_MIN);
+    mallopt (M_TRIM_THRESHOLD, KEPT_MAX);
+#endif
+}
+
+//  Each connection is an open file, and the default soft limit is for programs that cannot use more.
+static void
+s_raise_files (void)
+{
+    struct rlimit limit;
+    if (getrlimit (RLIMIT_NOFILE, &limit) == 0 && limit.rlim_cur < limit.rlim_max) {
+        limit.rlim_cur = limit.rlim_max;
+        setrlimit (RLIMIT_NOFILE, &limit);
+    }
+}
+
+int
+main (int argc, char **argv)
+{
+    static start_plan_t plan;
+    s_keep_memory ();
+    s_raise_files ();
+    threads_raise_default_stack ();
+    zsys_handler_set (NULL); // zgridd handles signals itself
+    int code = s_parse (&plan, argc, argv);
+    if (code >= 0)
+        return code;
+    zgrid_node_t *node = zgrid_node_new ();
+    if (!node) {
+        fprintf (stderr, "zgridd: out of memory\n");
+        return EXIT_FAILED;
+    }
+    if (plan.check)
+        s_become_service ();
+    code = s_settings (node, &plan);
+    if (code == EXIT_DONE && plan.print)
+        code = s_print (node);
+    else if (code == EXIT_DONE && plan.check)
+        fprintf (stderr, "zgridd: the configuration is valid\n");
+    else if (code == EXIT_DONE)
+        code = s_serve (&node);
+    zgrid_node_destroy (&node);
+    return code;
+}
