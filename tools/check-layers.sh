@@ -4,6 +4,7 @@
 #  SPDX-License-Identifier: MPL-2.0
 NM=${NM:-nm}
 core=.libs/libzgrid-core.a
+transfer=.libs/libzgrid-transfer.a
 shared=.libs/libzgrid.so
 allowed='mem(cpy|move|set|cmp|chr|rchr|mem)|str(len|nlen|n?cmp|n?casecmp|chr|rchr|str|c?spn)'
 allowed="$allowed|__mem(cpy|move|set)_chk|malloc|calloc|realloc|free|mmap|munmap|madvise|qsort"
@@ -27,8 +28,8 @@ if [ ! -f $core ]; then
     echo "nothing to look at: no $core"
     exit 1
 fi
-$NM -A --defined-only $core 2>/dev/null | awk '{ print $NF }' | sort -u > check-layers.defined
-$NM -A -u $core 2>/dev/null | awk '{ print $NF, $1 }' | sort -u > check-layers.used
+$NM -A --defined-only $core $transfer 2>/dev/null | awk '{ print $NF }' | sort -u > check-layers.defined
+$NM -A -u $core $transfer 2>/dev/null | awk '{ print $NF, $1 }' | sort -u > check-layers.used
 if [ "$(wc -l < check-layers.defined)" -lt 20 ] || [ "$(wc -l < check-layers.used)" -lt 5 ]; then
     echo "nothing to look at: $core holds next to no symbols"
     exit 1

@@ -9,3 +9,8 @@ $(CORE_TESTS): $(filter %.a %.la,$(UNIT_LIBS))
 $(LIBRARY_TESTS:=.o): AM_CPPFLAGS = $(ACTOR_CPPFLAGS)
 $(LIBRARY_TESTS): LDADD = $(ACTOR_LIBS)
 $(LIBRARY_TESTS): $(filter %.a %.la,$(ACTOR_LIBS))
+
+TRANSFER_TESTS = $(filter tests/unit/copy/% tests/unit/table/%,$(CORE_TESTS))
+$(TRANSFER_TESTS:=.o): AM_CPPFLAGS += -I$(top_srcdir)/src
+$(TRANSFER_TESTS): LDADD = libzgrid-transfer.la $(UNIT_LIBS)
+$(TRANSFER_TESTS): libzgrid-transfer.la

@@ -1,5 +1,17 @@
 #  SPDX-License-Identifier: MPL-2.0
 
+#  Logic without I/O that only the tool and its unit tests need
+noinst_LTLIBRARIES += libzgrid-transfer.la
+libzgrid_transfer_la_CPPFLAGS = -I$(top_srcdir)/src $(CORE_CPPFLAGS)
+libzgrid_transfer_la_SOURCES = src/cmd/transfer/copy/archive_collections.c src/cmd/transfer/copy/archive_collections.h \
+    src/cmd/transfer/copy/copy_batch.c src/cmd/transfer/copy/copy_batch.h src/cmd/transfer/copy/copy_elements.c \
+    src/cmd/transfer/copy/copy_elements.h src/cmd/transfer/copy/copy_error.h src/cmd/transfer/copy/copy_reader.c \
+    src/cmd/transfer/copy/copy_reader.h src/cmd/transfer/copy/mirror_status.c src/cmd/transfer/copy/mirror_status.h \
+    src/cmd/transfer/copy/source_format.c src/cmd/transfer/copy/source_format.h src/cmd/transfer/table/csv.c \
+    src/cmd/transfer/table/csv.h src/cmd/transfer/table/table_columns.c src/cmd/transfer/table/table_columns.h \
+    src/cmd/transfer/table/table_header.c src/cmd/transfer/table/table_header.h src/cmd/transfer/table/table_layout.c \
+    src/cmd/transfer/table/table_layout.h
+
 #  The daemon, and the command-line tool
 bin_PROGRAMS += zgridd zgrid
 zgridd_CPPFLAGS = $(USER_CPPFLAGS) -I$(top_srcdir)/src $(CZMQ_CFLAGS)
@@ -9,8 +21,8 @@ zgridd_SOURCES = src/cmd/zgridd/zgrid-notify.c src/cmd/zgridd/zgrid-notify.h src
 #  From the core: from a key to its partition
 zgrid_CPPFLAGS = $(USER_CPPFLAGS) -I$(top_srcdir)/src -I$(top_srcdir)/src/core $(MSGPACK_CFLAGS) $(JANSSON_CFLAGS) \
     $(SODIUM_CFLAGS) $(EDIT_CFLAGS) $(OPENSSL_CFLAGS) $(ZMQ_CFLAGS) $(HIREDIS_CFLAGS)
-zgrid_LDADD = libzgrid-core.la libzgrid.la $(MSGPACK_LIBS) $(JANSSON_LIBS) $(SODIUM_LIBS) $(OPENSSL_LIBS) \
-    $(EDIT_LIBS) $(ZMQ_LIBS) $(HIREDIS_LIBS) -lm
+zgrid_LDADD = libzgrid-transfer.la libzgrid-core.la libzgrid.la $(MSGPACK_LIBS) $(JANSSON_LIBS) $(SODIUM_LIBS) \
+    $(OPENSSL_LIBS) $(EDIT_LIBS) $(ZMQ_LIBS) $(HIREDIS_LIBS) -lm
 zgrid_SOURCES = src/host/certificate_make.c src/host/certificate_make.h src/host/key_pair.c src/host/key_pair.h \
     src/host/local_socket.c src/host/password.c src/host/password.h src/host/probe.c src/host/probe.h \
     src/host/resolver.c src/host/secret_file.c src/host/secret_file.h src/host/sync_name.c src/host/sync_name.h \

@@ -8,11 +8,6 @@ libzgrid_core_la_SOURCES += src/core/clients/backpressure.c src/core/clients/bac
 libzgrid_core_la_SOURCES += src/core/commit/commit.c src/core/commit/commit.h src/core/commit/intent.c \
     src/core/commit/committer.c src/core/commit/committer.h \
     src/core/commit/intent.h src/core/commit/resolver.c src/core/commit/resolver.h
-libzgrid_core_la_SOURCES += src/core/copy/copy_batch.c src/core/copy/copy_batch.h src/core/copy/copy_error.h \
-    src/core/copy/copy_elements.c src/core/copy/copy_elements.h src/core/copy/copy_reader.c \
-    src/core/copy/copy_reader.h \
-    src/core/copy/mirror_status.c src/core/copy/mirror_status.h src/core/copy/source_format.c \
-    src/core/copy/source_format.h
 libzgrid_core_la_SOURCES += src/core/eventual/ap.c src/core/eventual/ap.h src/core/eventual/ap_disk.c \
     src/core/eventual/ap_maps.c src/core/eventual/ap_sync.c src/core/eventual/ap_tombstones.c \
     src/core/eventual/ap_execute.c src/core/eventual/ap_impl.h src/core/eventual/ap_record.c src/core/eventual/hlc.h
@@ -44,13 +39,9 @@ libzgrid_core_la_SOURCES += src/core/pubsub/event_heartbeat.c src/core/pubsub/ev
     src/core/pubsub/pubsub_impl.h src/core/pubsub/pubsub_query.c src/core/pubsub/subscribers.c \
     src/core/pubsub/subscribers.h src/core/pubsub/topic.c src/core/pubsub/topic.h src/core/pubsub/topics.c \
     src/core/pubsub/topics.h
-libzgrid_core_la_SOURCES += src/core/table/csv.c src/core/table/csv.h src/core/table/table_columns.c \
-    src/core/table/table_columns.h src/core/table/table_header.c src/core/table/table_header.h \
-    src/core/table/table_layout.c src/core/table/table_layout.h
 libzgrid_core_la_SOURCES += src/core/archive/archive_file.c src/core/archive/archive_file.h \
     src/core/storage/op_archive.c src/core/archive/archive_cut.c src/core/archive/archive_cut.h \
-    src/core/archive/archive_merge.c src/core/archive/archive_merge.h src/core/archive/archive_collections.c \
-    src/core/archive/archive_collections.h
+    src/core/archive/archive_merge.c src/core/archive/archive_merge.h
 libzgrid_core_la_SOURCES += src/core/router/fan_in.c src/core/router/fan_in.h src/core/router/forward.c \
     src/core/router/forward.h src/core/router/forward_answer.c src/core/router/forward_group.c \
     src/core/router/forward_impl.h src/core/router/forward_record.c src/core/router/forward_send.c \

@@ -1,7 +1,6 @@
 #  SPDX-License-Identifier: MPL-2.0
 #  One line for each program. tests/local.mk explains CORE_TESTS and LIBRARY_TESTS.
 
-CORE_TESTS += tests/unit/archive/check_archive_collections
 CORE_TESTS += tests/unit/archive/check_archive_cut
 CORE_TESTS += tests/unit/archive/check_archive_file
 
@@ -71,6 +70,7 @@ CORE_TESTS += tests/unit/collection/check_tree_edit
 
 CORE_TESTS += tests/unit/commit/check_commit
 
+CORE_TESTS += tests/unit/copy/check_archive_collections
 CORE_TESTS += tests/unit/copy/check_copy_batch
 CORE_TESTS += tests/unit/copy/check_copy_elements
 CORE_TESTS += tests/unit/copy/check_copy_reader

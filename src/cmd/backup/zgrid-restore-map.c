@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "host/clocks.h"
-#include "archive/archive_collections.h"
+#include "cmd/transfer/copy/archive_collections.h"
 #include "cluster/map_settings_text.h"
 #include "collection/companion_name.h"
 #include "cmd/zgrid/zgrid-cluster.h"

@@ -7,7 +7,7 @@
 
 #include <zgrid.h>
 
-#include "copy/copy_reader.h"
+#include "cmd/transfer/copy/copy_reader.h"
 #include "wire/wire.h"
 
 //  Reads the keys from a map (copy_reader.h). The message of an error does not name the map.

@@ -9,7 +9,7 @@
 #include "host/clocks.h"
 #include "base/json.h"
 #include "base/text.h"
-#include "table/table_columns.h"
+#include "cmd/transfer/table/table_columns.h"
 #include "zgrid-collections.h"
 #include "cmd/zgrid/zgrid-progress.h"
 #include "cmd/zgrid/zgrid-tool.h"

@@ -3,8 +3,8 @@
 #ifndef ZGRID_INPUT_ENTRY_H_INCLUDED
 #define ZGRID_INPUT_ENTRY_H_INCLUDED
 
-#include "copy/copy_elements.h"
-#include "table/table_columns.h"
+#include "cmd/transfer/copy/copy_elements.h"
+#include "cmd/transfer/table/table_columns.h"
 #include "cmd/zgrid/zgrid-tool.h"
 
 #define INPUT_UNKNOWN_ENCODING                                                                               \

@@ -5,7 +5,7 @@
 #define ZGRID_METRICS_SERVER_H_INCLUDED
 
 #include "base/buf.h"
-#include "copy/copy_error.h"
+#include "cmd/transfer/copy/copy_error.h"
 
 typedef struct metrics_server metrics_server_t;
 

@@ -3,8 +3,8 @@
 #ifndef ZGRID_MIRROR_MAP_H_INCLUDED
 #define ZGRID_MIRROR_MAP_H_INCLUDED
 
-#include "copy/copy_error.h"
-#include "copy/mirror_status.h"
+#include "cmd/transfer/copy/copy_error.h"
+#include "cmd/transfer/copy/mirror_status.h"
 #include "cmd/zgrid/zgrid-tool.h"
 
 //  The map in the target that has a cursor and a lock for each mirrored map, under that map's name.

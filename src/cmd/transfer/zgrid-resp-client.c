@@ -15,7 +15,7 @@
 #include "host/clocks.h"
 #include "host/tls_client.h"
 #include "base/text.h"
-#include "copy/source_format.h"
+#include "cmd/transfer/copy/source_format.h"
 
 //  hiredis moves its unparsed input after every kilobyte of replies, so larger reads are slower.
 #define READ_BYTES 16384

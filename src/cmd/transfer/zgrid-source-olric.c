@@ -4,7 +4,7 @@
 #include <jansson.h>
 
 #include "host/clocks.h"
-#include "copy/source_format.h"
+#include "cmd/transfer/copy/source_format.h"
 #include "zgrid-source.h"
 
 typedef struct {

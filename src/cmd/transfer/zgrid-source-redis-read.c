@@ -4,7 +4,7 @@
 #include <stdlib.h>
 
 #include "host/clocks.h"
-#include "copy/source_format.h"
+#include "cmd/transfer/copy/source_format.h"
 #include "wire/wire.h"
 #include "zgrid-source.h"
 

@@ -1,6 +1,6 @@
 //  zgrid-source-redis: finds the primaries and the databases of a Redis source.
 //  SPDX-License-Identifier: MPL-2.0
-#include "copy/source_format.h"
+#include "cmd/transfer/copy/source_format.h"
 #include "zgrid-source.h"
 
 #define NO_OWNER UINT16_MAX

@@ -5,7 +5,7 @@
 #include <poll.h>
 
 #include "host/clocks.h"
-#include "copy/source_format.h"
+#include "cmd/transfer/copy/source_format.h"
 #include "zgrid-source.h"
 
 static bool

@@ -4,7 +4,7 @@
 #ifndef ZGRID_SOURCE_H_INCLUDED
 #define ZGRID_SOURCE_H_INCLUDED
 
-#include "copy/copy_reader.h"
+#include "cmd/transfer/copy/copy_reader.h"
 #include "wire/slot.h"
 #include "zgrid-resp-client.h"
 

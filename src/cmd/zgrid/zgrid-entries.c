@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "copy/copy_elements.h"
+#include "cmd/transfer/copy/copy_elements.h"
 #include "zgrid-tool.h"
 
 //  Reports a failed command on the key in the first operand. If it is a collection, says how to read it.

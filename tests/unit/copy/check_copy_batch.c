@@ -1,6 +1,6 @@
 //  check_copy_batch: batches of entries, and how they are compared with the target.
 //  SPDX-License-Identifier: MPL-2.0
-#include "copy/copy_batch.h"
+#include "cmd/transfer/copy/copy_batch.h"
 #include "lib/test.h"
 #include "wire/wire.h"
 

@@ -1,6 +1,6 @@
 //  check_copy_elements: scores, stream IDs, checksums and temporary keys.
 //  SPDX-License-Identifier: MPL-2.0
-#include "copy/copy_elements.h"
+#include "cmd/transfer/copy/copy_elements.h"
 #include "lib/test.h"
 #include "wire/slot.h"
 #include "wire/wire.h"

@@ -2,7 +2,7 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include <stdlib.h>
 
-#include "copy/copy_reader.h"
+#include "cmd/transfer/copy/copy_reader.h"
 #include "lib/test.h"
 #include "wire/wire.h"
 

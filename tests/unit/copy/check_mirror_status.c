@@ -1,6 +1,6 @@
 //  check_mirror_status: a mirror's lag and its metrics.
 //  SPDX-License-Identifier: MPL-2.0
-#include "copy/mirror_status.h"
+#include "cmd/transfer/copy/mirror_status.h"
 #include "lib/test.h"
 
 TEST (lag_grows_while_the_mirror_is_behind_or_the_source_is_silent)

@@ -3,7 +3,7 @@
 #include <zgrid_error.h>
 
 #include "base/url.h"
-#include "copy/source_format.h"
+#include "cmd/transfer/copy/source_format.h"
 #include "lib/test.h"
 
 TEST (a_source_url_has_credentials_a_server_and_a_path)

@@ -3,7 +3,7 @@
 #include <stdio.h>
 
 #include "lib/test.h"
-#include "table/table_columns.h"
+#include "cmd/transfer/table/table_columns.h"
 
 static const csv_dialect_t s_commas = { .separator = ',', .quotes = true };
 

@@ -5,7 +5,7 @@
 #ifndef ARCHIVE_COLLECTIONS_H_INCLUDED
 #define ARCHIVE_COLLECTIONS_H_INCLUDED
 
-#include "copy/copy_reader.h"
+#include "copy_reader.h"
 #include "replication/snapshot_chunk.h"
 
 //  Initialize with zeros.

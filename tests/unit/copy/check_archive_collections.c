@@ -1,6 +1,6 @@
 //  check_archive_collections: where leased jobs return to, and what a missing node does.
 //  SPDX-License-Identifier: MPL-2.0
-#include "archive/archive_collections.h"
+#include "cmd/transfer/copy/archive_collections.h"
 #include "lib/test.h"
 #include "storage/job_lease.h"
 
