@@ -195,13 +195,6 @@ libzgrid_core_la_SOURCES += src/core/redis/notifications/keyspace_event.c \
     src/core/redis/notifications/subscriptions.h src/core/redis/notifications/subscriptions_impl.h \
     src/core/redis/notifications/tracking.c src/core/redis/notifications/tracking.h \
     src/core/redis/notifications/tracking_feed.c src/core/redis/notifications/tracking_feed.h
-libzgrid_core_la_SOURCES += src/core/redis/scripting/evaluation.c src/core/redis/scripting/evaluation.h \
-    src/core/redis/scripting/interpreter.h src/core/redis/scripting/listing.c src/core/redis/scripting/listing.h \
-    src/core/redis/scripting/primary_script.c src/core/redis/scripting/primary_script.h \
-    src/core/redis/scripting/rehearsal.c src/core/redis/scripting/rehearsal.h src/core/redis/scripting/script.c \
-    src/core/redis/scripting/script.def src/core/redis/scripting/script.h src/core/redis/scripting/script_runner.c \
-    src/core/redis/scripting/script_runner.h src/core/redis/scripting/script_text.c \
-    src/core/redis/scripting/script_text.h
 libzgrid_core_la_SOURCES += src/core/redis/transactions/commits.c src/core/redis/transactions/commits.h \
     src/core/redis/transactions/exec_value.c src/core/redis/transactions/exec_value.h \
     src/core/redis/transactions/multi.c src/core/redis/transactions/multi.h src/core/redis/transactions/optimistic.c \
@@ -209,3 +202,11 @@ libzgrid_core_la_SOURCES += src/core/redis/transactions/commits.c src/core/redis
     src/core/redis/transactions/read_set.h src/core/redis/transactions/reservation.c \
     src/core/redis/transactions/reservation.h src/core/redis/transactions/transaction.c \
     src/core/redis/transactions/transaction.h src/core/redis/transactions/trial.c src/core/redis/transactions/trial.h
+libzgrid_core_la_SOURCES += src/core/redis/scripting/commit_size.c src/core/redis/scripting/commit_size.h \
+    src/core/redis/scripting/evaluation.c src/core/redis/scripting/evaluation.h src/core/redis/scripting/interpreter.h \
+    src/core/redis/scripting/listing.c src/core/redis/scripting/listing.h src/core/redis/scripting/primary_script.c \
+    src/core/redis/scripting/primary_script.h src/core/redis/scripting/rehearsal.c \
+    src/core/redis/scripting/rehearsal.h src/core/redis/scripting/script.c src/core/redis/scripting/script.def \
+    src/core/redis/scripting/script.h src/core/redis/scripting/script_runner.c \
+    src/core/redis/scripting/script_runner.h src/core/redis/scripting/script_text.c \
+    src/core/redis/scripting/script_text.h

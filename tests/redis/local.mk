@@ -28,6 +28,7 @@ EXTRA_DIST += tests/redis/queues/node/package.json tests/redis/queues/node/packa
 REDIS_TESTS += tests/redis/check_redis_queues.py tests/redis/check_redis_queue_kills.py
 REDIS_TESTS += tests/redis/check_redis_isolation.py
 REDIS_TESTS += tests/redis/check_redis_routers.py
+REDIS_TESTS += tests/redis/check_redis_routes.py
 REDIS_TESTS += tests/redis/check_redis_tls.py
 REDIS_TESTS += tests/redis/check_redis_blocking.py tests/redis/check_redis_delivery.py tests/redis/check_redis_outage.py
 REDIS_TESTS += tests/redis/check_redis_collections.py

@@ -118,6 +118,7 @@ CORE_TESTS += tests/unit/redis/check_cmd_olric
 CORE_TESTS += tests/unit/redis/check_cmd_pubsub
 CORE_TESTS += tests/unit/redis/check_cmd_script
 CORE_TESTS += tests/unit/redis/check_cmd_string
+CORE_TESTS += tests/unit/redis/check_commit_size
 CORE_TESTS += tests/unit/redis/check_evaluation
 CORE_TESTS += tests/unit/redis/check_info
 CORE_TESTS += tests/unit/redis/check_gateway_group

@@ -79,12 +79,9 @@ call_commit_command (op_context_t *call, const collection_op_t *op, uint64_t dea
     uint64_t version = call_next_version (call);
     draft_change_t logged;
     draft_describe (draft, head, version, &logged);
-    uint64_t bytes = (call->grouped ? call->group_bytes : 0) + draft_log_size (draft, version)
-                     + draft_head_log_size (draft, version);
-    uint64_t most = call->storage->config.value_max;
-    if (bytes > most + DRAFT_LOG_SLACK)
-        return call_too_big (call, "change", bytes, "limits.value_max", most);
-    call->group_bytes = bytes;
+    uint64_t bytes = draft_log_size (draft, version) + draft_head_log_size (draft, version);
+    if (!call_count_change (call, "change", bytes, DRAFT_LOG_SLACK))
+        return false;
     if (op->emptied)
         return call_erase (call, draft, version_p);
     const call_value_t value = { .first = bytes_of (head->view.data, head->view.size),

@@ -811,6 +811,19 @@ call_put (op_context_t *call, const call_value_t *value, uint64_t deadline, uint
 }
 
 bool
+call_count_change (op_context_t *call, const char *what, uint64_t bytes, uint64_t slack)
+{
+    const storage_t *self = call->storage;
+    uint64_t sum = (call->grouped ? call->group_bytes : 0) + bytes, limit = self->config.value_max + slack;
+    if (sum > limit)
+        return call_too_big (call, what, sum, "limits.value_max", self->config.value_max);
+    call->group_bytes = sum;
+    if (self->sandbox.count_change)
+        self->sandbox.count_change (self->sandbox.arg, call->request->key, bytes, limit);
+    return true;
+}
+
+bool
 call_store (op_context_t *call, bytes_t first, bytes_t second, uint64_t deadline, bool past,
             uint64_t *version_p)
 {
@@ -818,9 +831,8 @@ call_store (op_context_t *call, bytes_t first, bytes_t second, uint64_t deadline
     size_t size = first.size + second.size;
     if (size > self->config.value_max)
         return call_too_big (call, "value", size, "limits.value_max", self->config.value_max);
-    if (call->grouped && (call->group_bytes += size) > self->config.value_max)
-        return call_too_big (call, "all values together", call->group_bytes, "limits.value_max",
-                             self->config.value_max);
+    if (!call_count_change (call, "all values together", size, 0))
+        return false;
     if (past) // Expired when it is stored
         return call_remove (call, version_p);
     return call_make_store (call) && (call->grouped || call_make_room (call, size))

@@ -249,4 +249,9 @@ op_is_lock (unsigned op)
     return op >= OP_LOCK && op <= OP_LEASE;
 }
 
+//  Adds a change to the size of the log entry, which may exceed limits.value_max by `slack`. Returns false
+//  after replying that `what` is too large.
+bool
+call_count_change (op_context_t *call, const char *what, uint64_t bytes, uint64_t slack);
+
 #endif

@@ -13,6 +13,9 @@
 #include "base/utf8.h"
 
 #define S_ITEMS_MAX (EXEC_RECORDS_LARGE + 2) // Leaves room for the records on an intent and a reservation
+//  This much of a stored decision does not count against its transaction's size. Together with
+//  DRAFT_LOG_SLACK it stays below the 1 MiB by which replicas let a log entry exceed limits.value_max.
+#define S_DECISION_BYTES (256u << 10)
 
 typedef struct {
     request_t request; // Of a condition: its map and key
@@ -484,7 +487,10 @@ s_run (s_exec_t *self, buf_t *replies)
         const char *why;
         (void) options_decode (request->options, &call->options, &why); // Was checked before
         call->options.given &= ~(uint64_t) S_NOT_HERE;
+        const partition_t *previous = call->partition;
         call_turn_to (call, request);
+        if (call->partition != previous) // A standalone node must accept what separate primaries would
+            call->group_bytes = 0;
         if (replies->size > call->storage->config.value_max)
             s_refuse (call, ZGRID_TOOBIG, "the replies together are longer than limits.value_max");
         else
@@ -493,6 +499,8 @@ s_run (s_exec_t *self, buf_t *replies)
         //  The first record ends an intent: without that nothing else may happen
         if (at == 0 && self->records > 1 && self->ends && call->status != ZGRID_OK)
             break;
+        if (at == 0 && self->ends)
+            call->group_bytes -= sooner (call->group_bytes, S_DECISION_BYTES);
         if (LEFT_OUT (exec_whole))
             call_split_group (call);
     }

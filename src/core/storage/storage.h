@@ -227,6 +227,8 @@ typedef enum { NODE_FOUND, NODE_ABSENT, NODE_UNKNOWN } node_answer_t;
 typedef struct {
     node_answer_t (*read_node) (void *arg, bytes_t map, bytes_t key, bytes_t *value); // NULL: no sandbox
     void *arg;
+    //  Reports what a change would add to the log entry of an EXEC, and the limit for the sum. May be NULL.
+    void (*count_change) (void *arg, bytes_t key, uint64_t bytes, uint64_t limit);
 } storage_sandbox_t;
 void
 storage_set_sandbox (storage_t *self, storage_sandbox_t sandbox);

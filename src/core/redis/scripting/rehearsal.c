@@ -10,6 +10,7 @@
 #include "base/args.h"
 #include "base/mem.h"
 #include "collection/collection.h"
+#include "commit_size.h"
 #include "redis/connection/far_expiry.h"
 #include "redis/connection/gateway_impl.h"
 #include "wire/slot.h"
@@ -45,7 +46,11 @@ struct rehearsal {
     buf_t moved;       // What RENAME or COPY has stored, or a page of a listing
     buf_t map;
     size_t last_hash; // Offset of the last change plus 1, if that change has stored a hash
-    uint32_t ended;   // Scripts
+    commit_size_t *commit_size;
+    bool counts_changes;          // The storage is executing a command, and not copying a key
+    bool hit_limit;               // See rehearsal_hit_limit
+    char failure[WIRE_ERROR_MAX]; // The error of a command that has failed halfway
+    uint32_t ended;               // Scripts
 };
 
 //  ------------------------------------------------------------------------------------------------
@@ -103,6 +108,14 @@ s_read_node (void *arg, bytes_t map, bytes_t node_key, bytes_t *value)
         self->lacked = number;
     }
     return answer;
+}
+
+static void
+s_count_change (void *arg, bytes_t key, uint64_t bytes, uint64_t limit)
+{
+    rehearsal_t *self = arg;
+    if (self->counts_changes)
+        commit_size_add_change (self->commit_size, key, bytes, limit);
 }
 
 //  Asks for the node that a body has lacked. Records other than QUERY and UPDATE read all nodes.
@@ -212,11 +225,12 @@ rehearsal_new (const gateway_config_t *config)
     own.interpreter = NULL; // A script that gets here is a built-in lock script
     self->storage = storage_new (&storage, NULL);
     if (self->storage)
-        storage_set_sandbox (self->storage, (storage_sandbox_t) { s_read_node, self });
+        storage_set_sandbox (self->storage, (storage_sandbox_t) { s_read_node, self, s_count_change });
+    self->commit_size = commit_size_new (config->partitions, config->value_max);
     self->gateway = gateway_new (&own, &port);
     if (self->gateway)
         self->connection = redis_connection_new (self->gateway, "script:0", "script:0", self);
-    if (!self->storage || !self->connection)
+    if (!self->storage || !self->connection || !self->commit_size)
         rehearsal_destroy (&self);
     return self;
 }
@@ -239,6 +253,7 @@ rehearsal_destroy (rehearsal_t **self_p)
     redis_connection_destroy (&self->connection);
     gateway_destroy (&self->gateway);
     storage_destroy (&self->storage);
+    commit_size_destroy (&self->commit_size);
     buf_clear (&self->request);
     buf_clear (&self->replies);
     buf_clear (&self->missing);
@@ -265,6 +280,7 @@ rehearsal_begin (rehearsal_t *self, const rehearsal_script_t *script)
     self->last_hash = self->published = 0;
     self->lacks_enough = false;
     self->fault = NULL;
+    commit_size_reset (self->commit_size);
     script->listing->work = 0;
     buf_reset (&script->listing->query);
     gateway_clock (self->gateway, script->moment);
@@ -274,6 +290,7 @@ bool
 rehearsal_enter (rehearsal_t *self, const rehearsal_caller_t *caller)
 {
     self->caller = *caller;
+    self->hit_limit = false;
     self->connection->protocol = 2;
     return redis_connection_select (self->connection, caller->database);
 }
@@ -324,7 +341,15 @@ s_is_too_large (const rehearsal_t *self)
 const char *
 rehearsal_fault (const rehearsal_t *self)
 {
-    return self->fault ? self->fault : s_is_too_large (self) ? s_too_large : NULL;
+    if (self->fault)
+        return self->fault;
+    return s_is_too_large (self) || commit_size_is_exceeded (self->commit_size) ? s_too_large : NULL;
+}
+
+bool
+rehearsal_hit_limit (const rehearsal_t *self)
+{
+    return self->hit_limit;
 }
 
 bool
@@ -626,11 +651,14 @@ s_note (rehearsal_t *self, bytes_t body)
     if (!wire_open (body, &requests) || !wire_open (buf_bytes (&self->replies), &replies))
         return false;
     while (wire_next_request (&requests, &request) == WIRE_RECORD) {
+        const uint8_t *start = replies.at;
         if (wire_next_reply (&replies, &reply) != WIRE_RECORD)
             return false;
         const op_info_t *info = op_info (request.op);
+        self->hit_limit = self->hit_limit || reply.status == ZGRID_TOOBIG;
         if (!info->writes || info->routing != ROUTING_KEY || reply.status != ZGRID_OK)
             continue;
+        commit_size_add_reply (self->commit_size, request.key, (uint64_t) (replies.at - start));
         if (request.op != OP_UPDATE)
             s_repeat (self, &request);
         else if (reply.version) // Otherwise it has changed nothing
@@ -695,6 +723,28 @@ s_run (rehearsal_t *self, redis_request_t *request)
     return request_is_done (request) && !request->reply.failed;
 }
 
+//  A command such as SUNIONSTORE makes several changes. The copies cannot be rolled back, so if it fails
+//  after the first, nothing of the run may be committed.
+static bool
+s_run_whole (rehearsal_t *self, bytes_t *reply)
+{
+    const exec_value_t *changes = self->script->changes;
+    uint32_t before = changes->records_count;
+    //  Most changes of a small hash are never sent (s_add_change).
+    self->counts_changes = self->script->has_collections || strcmp (self->last->command->group, "hash") != 0;
+    bool has_run = s_run (self, self->last);
+    self->counts_changes = false;
+    if (!has_run)
+        return false;
+    *reply = bytes_of (self->last->reply.data, self->last->reply.size - 1);
+    const char *text = (const char *) reply->data;
+    if (text[0] == '-' && changes->records_count != before) {
+        snprintf (self->failure, sizeof self->failure, "%.*s", (int) strcspn (text + 1, "\r"), text + 1);
+        self->fault = self->failure;
+    }
+    return true;
+}
+
 bool
 rehearsal_call (rehearsal_t *self, const bytes_t *args, uint32_t count, bytes_t *reply)
 {
@@ -702,6 +752,7 @@ rehearsal_call (rehearsal_t *self, const bytes_t *args, uint32_t count, bytes_t 
     const command_t *command = s_find (self, args, count, &why);
     command_keys_t keys = { .count = 0 };
     s_leave_last (self);
+    self->hit_limit = false;
     if (self->misses >= self->script->keys_max || self->script->listing->query.size || self->missing.failed)
         return false;
     if (!command)
@@ -715,10 +766,7 @@ rehearsal_call (rehearsal_t *self, const bytes_t *args, uint32_t count, bytes_t 
     if (!s_load (self, command, args, count))
         return false;
     self->last = request_new_inner (self->connection, command, args, count);
-    if (!self->last || !s_run (self, self->last))
-        return false;
-    *reply = bytes_of (self->last->reply.data, self->last->reply.size - 1);
-    return true;
+    return self->last && s_run_whole (self, reply);
 }
 
 const char *

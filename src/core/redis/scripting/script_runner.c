@@ -149,6 +149,15 @@ s_run_command (script_runner_t *self, const script_job_t *job, script_step_t *st
     return SCRIPT_ENDED;
 }
 
+//  A script may catch the error of a command that is too large. If it ends with that error, the fault is not
+//  its own, so its earlier changes are discarded.
+static bool
+s_has_failed_at_limit (const script_runner_t *self, const script_step_t *step)
+{
+    return step->is_script && step->reply.size && step->reply.data[0] == '-'
+           && rehearsal_hit_limit (self->rehearsal);
+}
+
 //  Returns false if the job cannot continue.
 static bool
 s_run_step (script_runner_t *self, script_job_t *job, script_step_t *step)
@@ -162,7 +171,7 @@ s_run_step (script_runner_t *self, script_job_t *job, script_step_t *step)
         job->end = step->is_script ? s_run_script (self, job, step) : s_run_command (self, job, step);
     if (rehearsal_fault (self->rehearsal))
         resp_write_error ((resp_writer_t) { &job->error, job->protocol }, rehearsal_fault (self->rehearsal));
-    else if (job->end == SCRIPT_LONG || job->end == SCRIPT_LARGE)
+    else if (job->end == SCRIPT_LONG || job->end == SCRIPT_LARGE || s_has_failed_at_limit (self, step))
         buf_add (&job->error, step->reply.data, step->reply.size);
     if (step->reply.failed || step->messages.failed || job->error.failed)
         job->status = ZGRID_NOMEM;

@@ -1,0 +1,215 @@
+#!/usr/bin/python3 -B
+"""check_redis_routes: every writing command has the same reply and effect alone, in MULTI, and in a script at the primary or on
+a gateway, within one partition and across several. One that exceeds a limit changes nothing.
+
+SPDX-License-Identifier: MPL-2.0
+"""
+import collections
+import itertools
+import os
+import re
+
+import servers
+from servers import PATIENCE, Wire, check, say
+from cluster import zgp
+from secured import SecuredSite
+from wire import Error, plain, request
+
+VALUE_MAX = 65536
+#  A word that begins with $ is a key, which holds the data of that name and has a TTL. $new and $new2 do not exist.
+DATA = {"$text": "SET hello", "$number": "SET 10", "$hash": "HSET a 1 b 2", "$list": "RPUSH a b c", "$list2": "RPUSH x",
+        "$set": "SADD a b c", "$set2": "SADD c d", "$zset": "ZADD 1 a 2 b 3 c", "$names": "ZADD 0 a 0 b 0 c",
+        "$stream": "XADD 1-1 f v"}
+EXAMPLES = """
+    SET $text v; SET $text v KEEPTTL GET; SET $new v NX EX 50000; SET $list v; GETDEL $text; GETEX $text PERSIST
+    GETSET $text v; SETEX $new 50000 v; PSETEX $new 50000000 v; SETNX $new v; MSET $text a $new b; MSETNX $new a $new2 b
+    MSETNX $new a $text b; APPEND $text more; SETRANGE $text 2 xy; INCR $number; INCR $text; DECR $new; INCRBY $number 5
+    DECRBY $number 5; INCRBYFLOAT $number 0.5; BITFIELD $text INCRBY u8 0 1; DEL $text $list $new; UNLINK $set $hash
+    EXPIRE $text 50000 GT; PEXPIRE $list 50000000; EXPIREAT $text 1; PEXPIREAT $set 1; PERSIST $hash
+    RENAME $text $list; RENAME $list $text; RENAME $new $text; RENAMENX $set $new; COPY $text $new; COPY $zset $set REPLACE
+    HSET $hash c 3; HMSET $new a 1; HSETNX $hash c 3; HDEL $hash a; HINCRBY $hash a 2; HINCRBYFLOAT $hash a 0.5
+    LPUSH $list z; LPUSH $text z; RPUSH $new z; LPUSHX $list z; RPUSHX $new z; LPOP $list 2; RPOP $list2; LSET $list 1 z
+    LINSERT $list BEFORE b z; LREM $list 0 b; LTRIM $list 1 1; LMOVE $list $list2 LEFT RIGHT; LMOVE $list $text LEFT LEFT
+    RPOPLPUSH $list2 $new; BLPOP $new $list 1; BRPOP $list 1; BLMOVE $list $new LEFT LEFT 1; BRPOPLPUSH $list $list2 1
+    SADD $set z; SREM $set a; SPOP $set; SMOVE $set $set2 a; SUNIONSTORE $set $set $set2; SUNIONSTORE $set $set2 $text
+    SINTERSTORE $text $set $set2; SDIFFSTORE $set2 $set $set; ZADD $zset 4 d; ZINCRBY $zset 2 a; ZREM $zset a
+    ZREMRANGEBYRANK $zset 0 1; ZREMRANGEBYSCORE $zset 1 2; ZREMRANGEBYLEX $names - [b; ZPOPMIN $zset; ZPOPMAX $zset 2
+    BZPOPMIN $zset 1; BZPOPMAX $zset 1; ZRANGESTORE $names $zset 0 1; XADD $stream 2-* g w; XDEL $stream 1-1
+    XTRIM $stream MAXLEN 0; XSETID $stream 9-9
+"""
+COMMANDS = [line.split() for line in re.split(r"[;\n]", EXAMPLES.strip())]
+#  doc/reference/redis.md describes these differences.
+EVENTS_DEPEND_ON_ROUTE = {"SPOP", "RENAME", "RENAMENX", "COPY"}
+CHANGES_DEPEND_ON_ROUTE = {"RENAME", "RENAMENX", "COPY"}
+READERS = {b"none": "EXISTS", b"string": "GET", b"hash": "HGETALL", b"list": "LRANGE 0 -1", b"set": "SMEMBERS",
+           b"zset": "ZRANGE 0 -1 WITHSCORES", b"stream": "XRANGE - +"}
+CALL = "return redis.pcall(unpack(ARGV))"
+#  A script that declares no key runs on the gateway.
+Route = collections.namedtuple("Route", "form spread")
+ROUTES = [Route(form, spread) for form in ("alone", "MULTI", "script", "script without keys") for spread in (False, True)]
+SCRIPT_ROUTES = [route for route in ROUTES if route.form.startswith("script")]
+
+
+def pipeline(client, commands):
+    client.send(b"".join(request(*command) for command in commands))
+    return [plain(client.reply()) for _ in commands]
+
+
+def on_key(text, key):
+    name, *arguments = text.split()
+    return [name, key, *arguments]
+
+
+class Trial:
+    """One command with keys of its own. Transactions and scripts also write $other, so that they can span partitions."""
+    numbers = itertools.count()
+
+    def __init__(self, client, command, route):
+        self.client, self.command, self.route = client, command, route
+        names, number = dict.fromkeys([*(word for word in command if word[0] == "$"), "$other"]), next(self.numbers)
+        self.keys = {name: b"{%d}%d%s" % (at * route.spread, number, name.encode()) for at, name in enumerate(names)}
+        pipeline(client, [step for name, key in self.keys.items() if name in DATA
+                          for step in (on_key(DATA[name], key), ["EXPIRE", key, 30000])])
+
+    def run(self, prologue=""):
+        """`prologue` is Lua code that a script runs first."""
+        words, other = [self.keys.get(word, word) for word in self.command], self.keys["$other"]
+        if self.route.form == "alone":
+            return self.client.value(*words)
+        if self.route.form == "MULTI":
+            replies = pipeline(self.client, [["MULTI"], ["SET", other, ""], words, ["EXEC"]])[-1]
+            return replies if isinstance(replies, Error) else replies[1]
+        keys = self.keys.values() if self.route.form == "script" else []
+        script = "redis.call('SET', table.remove(ARGV), '') local padding = ARGV[2] .. '+' %s %s" % (prologue, CALL)
+        return self.client.value("EVAL", script, len(keys), *keys, *words, other)
+
+    def read(self, key):
+        kind, ttl = pipeline(self.client, [["TYPE", key], ["TTL", key]])
+        value = self.client.value(*on_key(READERS[kind], key))
+        if kind == b"set":
+            value = len(value) if self.command[0] == "SPOP" else sorted(value)
+        return kind, dict(zip(value[::2], value[1::2])) if kind == b"hash" else value, round(ttl, -4)
+
+    @property
+    def named_keys(self):
+        return list(self.keys.values())[:-1]
+
+    def state(self):
+        return [self.read(key) for key in self.named_keys]
+
+    def outcome(self):
+        reply = re.sub(r"\{\d\}\d+", "", repr(self.run()))
+        return len(reply) if self.command[0] == "SPOP" else reply, self.state()
+
+
+def check_that_all_are_listed():
+    with open(os.path.join(servers.cluster.SOURCE, "src/core/redis/commands/command.def"), encoding="utf-8") as file:
+        writers = set(re.findall(r'^COMMAND \(\w+, "([A-Z]+)", -?\d+, [^,]*COMMAND_WRITE', file.read(), re.M))
+    missing = writers - {command[0] for command in COMMANDS} - {"FLUSHDB", "FLUSHALL"}
+    check(len(writers) > 60 and not missing, "add examples of these commands: %s" % missing)
+
+
+def compare(what, trials, observe, exceptions=frozenset()):
+    differences = {}
+    for same_command in trials:
+        seen = {trial.route: observe(trial) for trial in same_command}
+        if different := {route: one for route, one in seen.items() if one != seen[ROUTES[0]]}:
+            differences[same_command[0].command[0]] = same_command[0].command, seen[ROUTES[0]], different
+    unexpected = [str(found) for name, found in differences.items() if name not in exceptions]
+    check(not unexpected, "%s depend on the route:\n%s" % (what, "\n".join(unexpected)))
+    check(exceptions <= set(differences), "%s now agree for %s" % (what, exceptions - set(differences)))
+
+
+def compare_routes(client, subscriber, watcher):
+    subscriber.ask("PSUBSCRIBE", "__keyspace@0__:*")
+    cursor = watcher.ask("CHANGES", "default").value[0]
+    trials = [[Trial(client, command, route) for route in ROUTES] for command in COMMANDS]
+    compare("replies, data and TTLs", trials, Trial.outcome)
+
+    #  Events and changes are ordered within a slot, so a last write to each slot marks their end.
+    ends = [b"{%d}end" % tag for tag in range(4)]
+    pipeline(client, [["SET", key, ""] for key in ends])
+    events, changes = collections.defaultdict(list), collections.defaultdict(list)
+    while not all(key in events for key in ends):
+        *_, channel, event = plain(subscriber.reply())
+        events[channel.partition(b":")[2]].append(event)
+    while not all(key in changes for key in ends):
+        cursor, page, _ = watcher.ask("CHANGES", "default", None, cursor, {"wait": 1000}).value
+        for kind, key, value, *_ in page:
+            changes[key].append((kind, value))
+    compare("events", trials, lambda trial: [events[key] for key in trial.named_keys], EVENTS_DEPEND_ON_ROUTE)
+    compare("watched changes", trials, lambda trial: [changes[key] for key in trial.named_keys], CHANGES_DEPEND_ON_ROUTE)
+
+
+def is_refused_whole(trial, prologue=""):
+    """Returns whether the trial has exceeded a limit, and then checks that it has changed nothing."""
+    before, reply = trial.state(), trial.run(prologue)
+    if not isinstance(reply, Error) or not re.search("limits.value_max|TOOBIG", reply):
+        return False
+    check(trial.state() == before and trial.client.value("EXISTS", trial.keys["$other"], trial.named_keys[0] + b"+") == 0,
+          "%s by %s after %r is applied in part: %s" % (trial.command, trial.route, prologue, reply))
+    return True
+
+
+def exceed_limits(client):
+    """The script first uses up most of the room in the partition's log entry."""
+    padding = "redis.call('SETRANGE', padding, %d, 'x')" % (VALUE_MAX - 1)
+    pushes = "for _ = 1, %d do redis.call('RPUSH', padding, string.rep('x', 30000)) end"
+    for route in SCRIPT_ROUTES:
+        refused = [is_refused_whole(Trial(client, command, route), padding) for command in COMMANDS]
+        check(10 < sum(refused) < len(refused), "%d commands are refused by %s" % (sum(refused), route))
+        refused = [is_refused_whole(Trial(client, ["LPOP", "$list"], route), pushes % count) for count in range(1, 25)]
+        check(not refused[0] and refused[-1], "pushes by %s are refused like this: %s" % (route, refused))
+        check(is_refused_whole(Trial(client, ["APPEND", "$text", "x" * VALUE_MAX], route)), "a value exceeds the limit")
+        pops = Trial(client, ["LLEN", "$list"], route)
+        pipeline(client, [["LPUSH", pops.keys["$list"], "x" * 20000]] * 5)
+        check(is_refused_whole(pops, "for _ = 1, 5 do redis.call('LPOP', ARGV[2]) end"), "the replies exceed the limit")
+
+
+def reach_limit(client):
+    """One of the partitions also stores the decision, which must not take room from the script."""
+    script = "for _, key in ipairs(KEYS) do redis.call('SETRANGE', key, ARGV[1], 'x') end"
+    keys = ["{%d}full" % tag for tag in range(4)]
+    reply = client.value("EVAL", script, len(keys), *keys, VALUE_MAX - 1)
+    sizes = pipeline(client, [["STRLEN", key] for key in keys])
+    check(reply is None and set(sizes) == {VALUE_MAX}, "a script within its limit stores %s bytes: %s" % (sizes, reply))
+
+
+def fail_to_store():
+    """The union can be read, but is too large to be stored."""
+    with servers.one_node(**{"limits.value_max": "2MiB"}) as grid, Wire(grid.up().address, 60) as client:
+        for route in ROUTES:
+            trial = Trial(client, ["SUNIONSTORE", "$text", "$set", "$set2"], route)
+            pipeline(client, [["SADD", trial.keys["$set"], *range(first, first + 5000)] for first in range(0, 200000, 5000)])
+            reply = trial.run()
+            check(isinstance(reply, Error) and client.value("GET", trial.keys["$text"]) == b"hello",
+                  "the destination is lost by %s: %s" % (route, reply))
+
+
+def log_in(site, node):
+    with open(site.admin_key, encoding="ascii") as file:
+        login = dict(line.split() for line in file)
+    client = Wire((node.host, node.client_port), 30 * PATIENCE)
+    check(client.value("AUTH", login["user"], login["secret"]) == b"OK", "cannot log in")
+    return client
+
+
+def scenario():
+    check_that_all_are_listed()
+    with SecuredSite(sets={"limits.value_max": VALUE_MAX, "storage.sync": "second", "storage.log_bytes": "64MiB"}) as site:
+        site.serve()
+        check(len({zgp.partition_of(b"%d" % tag, site.partitions) for tag in range(4)}) == 4, "the tags share a partition")
+        site.admin("map", "default", "events", "all")
+        site.wait_settled(3)
+        first, second, third = site.living
+        with log_in(site, first) as client:
+            with log_in(site, second) as subscriber, zgp.Peer(site.context, third.endpoint, 30) as watcher:
+                compare_routes(client, subscriber, watcher)
+            check(first.ask(30, "STATS").value["gateway_scripts_at_primary"] > len(COMMANDS) / 2, "no script runs at a primary")
+            say("the routes agree")
+            reach_limit(client)
+            exceed_limits(client)
+    fail_to_store()
+
+
+servers.cluster.main("commands by every route", scenario)
