@@ -188,7 +188,8 @@ libzgrid_core_la_SOURCES += src/core/redis/connection/acl.c src/core/redis/conne
     src/core/redis/connection/redis_request.h src/core/redis/connection/resp_parser.c \
     src/core/redis/connection/resp_parser.h src/core/redis/connection/resp_writer.c \
     src/core/redis/connection/resp_writer.h src/core/redis/connection/slots.c src/core/redis/connection/slots.h \
-    src/core/redis/connection/upstream.c src/core/redis/connection/upstream.h
+    src/core/redis/connection/upstream.c src/core/redis/connection/upstream.h \
+    src/core/redis/connection/request_context.c
 libzgrid_core_la_SOURCES += src/core/redis/notifications/keyspace_event.c \
     src/core/redis/notifications/keyspace_event.h src/core/redis/notifications/prefix_table.c \
     src/core/redis/notifications/prefix_table.h src/core/redis/notifications/subscriptions.c \

@@ -251,14 +251,14 @@ s_bitfield (redis_request_t *request, bool may_write)
             request_read (request, request_arg (request, 1), false, s_read, plan.replies);
     } else if (!may_write)
         request_fail (request, "ERR BITFIELD_RO only supports the GET subcommand");
-    else if (plan.size > request_gateway (request)->config.value_max)
+    else if (plan.size > request_config (request)->value_max)
         request_fail_long (request);
     else {
         s_update_t *self = optimistic_new (request, &ops, sizeof (s_update_t));
         if (!self)
             return;
         self->plan = plan;
-        optimistic_declare (&self->attempt, request->connection->database, request_arg (request, 1));
+        optimistic_declare (&self->attempt, request_database (request), request_arg (request, 1));
         optimistic_start (&self->attempt, optimistic_queue_of (&self->attempt, request_arg (request, 1)));
     }
 }

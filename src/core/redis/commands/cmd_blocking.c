@@ -7,8 +7,9 @@
 #include "base/decimal.h"
 #include "combined.h"
 #include "commands.h"
+#include "redis/connection/blocking.h"
+#include "redis/connection/delivery.h"
 #include "redis/scripting/evaluation.h"
-#include "redis/connection/gateway_impl.h"
 
 #define S_SECONDS_MAX 9e15L
 
@@ -17,7 +18,7 @@ static bool
 s_read_timeout (redis_request_t *request, uint64_t *timeout_p)
 {
     long double seconds;
-    if (!decimal_parse (request->args[request->count - 1], &seconds) || !isfinite (seconds))
+    if (!decimal_parse (request_arg (request, request_count (request) - 1), &seconds) || !isfinite (seconds))
         return request_fail (request, "ERR timeout is not a float or out of range");
     if (seconds < 0 || seconds > S_SECONDS_MAX)
         return request_fail (request,
@@ -33,7 +34,7 @@ s_read_timeout (redis_request_t *request, uint64_t *timeout_p)
 static collection_command_id_t
 s_pop_of (const redis_request_t *request)
 {
-    return (collection_command_id_t) (collection_find (bytes_str (request->command->name + 1))
+    return (collection_command_id_t) (collection_find (bytes_str (request_command (request)->name + 1))
                                       - collection_commands);
 }
 
@@ -47,7 +48,7 @@ typedef struct {
 static void
 s_probed (redis_request_t *request, const reply_t *reply, uint64_t mark)
 {
-    s_probe_t *probe = request->memory;
+    s_probe_t *probe = request_state (request, sizeof (s_probe_t));
     if (reply->status == ZGRID_OK && (probe->first == 0 || mark < probe->first))
         probe->first = (uint32_t) mark;
     else if (reply->status != ZGRID_OK && reply->status != ZGRID_NOTFOUND)
@@ -56,7 +57,7 @@ s_probed (redis_request_t *request, const reply_t *reply, uint64_t mark)
         return;
     const reply_t failure = { .status = probe->failure };
     if (probe->first)
-        delivery_take (request, s_pop_of (request), request->args[probe->first]);
+        delivery_take (request, s_pop_of (request), request_arg (request, probe->first));
     else if (failure.status == ZGRID_OK)
         blocking_wait (request, NULL);
     else if (!blocking_retry (request, &failure))
@@ -67,9 +68,9 @@ s_probed (redis_request_t *request, const reply_t *reply, uint64_t mark)
 static void
 s_attempt_pop (redis_request_t *request)
 {
-    uint32_t keys = request->count - 2;
+    uint32_t keys = request_count (request) - 2;
     if (keys == 1 && !blocking_is_behind (request)) {
-        delivery_take (request, s_pop_of (request), request->args[1]);
+        delivery_take (request, s_pop_of (request), request_arg (request, 1));
         return;
     }
     s_probe_t *probe = request_state (request, sizeof *probe);
@@ -77,7 +78,7 @@ s_attempt_pop (redis_request_t *request)
         return;
     *probe = (s_probe_t) { .left = keys };
     for (uint32_t at = 1; at <= keys; at++) {
-        grid_request_t exists = { OP_EXISTS, request_map (request), request->args[at],
+        grid_request_t exists = { OP_EXISTS, request_map (request), request_arg (request, at),
                                   true,      value_nil (),          NULL };
         if (!request_send (request, &exists, s_probed, at))
             return;
@@ -90,14 +91,14 @@ s_pop_in_sandbox (redis_request_t *request)
     collection_command_id_t pop = s_pop_of (request);
     bool has_score = collection_commands[pop].type == COLLECTION_ZSET;
     const bytes_t one = bytes_str ("1");
-    for (uint32_t at = 1; at + 1 < request->count; at++) {
+    for (uint32_t at = 1; at + 1 < request_count (request); at++) {
         value_t popped;
         uint32_t count;
-        if (!combined_call (request, pop, request->args[at], &one, !has_score, &popped))
+        if (!combined_call (request, pop, request_arg (request, at), &one, !has_score, &popped))
             return;
         mp_reader_t result = mp_of (popped.bytes);
         if (popped.kind == VALUE_TREE && mp_array (&result, &count) && count) {
-            delivery_write (request_writer (request), request->args[at], result, has_score);
+            delivery_write (request_writer (request), request_arg (request, at), result, has_score);
             request_done (request);
             return;
         }
@@ -112,8 +113,8 @@ cmd_blocking_pop (redis_request_t *request)
     uint64_t timeout = 0;
     if (!s_read_timeout (request, &timeout))
         return;
-    if (!request->in_multi)
-        blocking_begin (request, 1, request->count - 2, timeout, s_attempt_pop);
+    if (!request_in_multi (request))
+        blocking_begin (request, 1, request_count (request) - 2, timeout, s_attempt_pop);
     else if (combined_enter (request))
         s_pop_in_sandbox (request);
 }
@@ -144,7 +145,7 @@ s_move (redis_request_t *request, bool from_left, bool to_left)
     uint64_t timeout = 0;
     if (!s_read_timeout (request, &timeout))
         return;
-    if (!request->in_multi)
+    if (!request_in_multi (request))
         blocking_begin (request, 1, 1, timeout, s_attempt_move);
     else if (combined_enter (request))
         combined_move (request, from_left, to_left);

@@ -5,7 +5,6 @@
 
 #include "collection_reply.h"
 #include "commands.h"
-#include "redis/connection/gateway_impl.h"
 
 //  mark: the collection_shape_t.
 static void
@@ -13,8 +12,8 @@ s_replied (redis_request_t *request, const reply_t *reply, uint64_t mark)
 {
     if (!collection_has_result (request, reply))
         return;
-    if (request->command->flags & COMMAND_READONLY)
-        ++*(reply->version ? &request->gateway->stats.hits : &request->gateway->stats.misses);
+    if (request_command (request)->flags & COMMAND_READONLY)
+        request_count_lookup (request, &(reply_t) { .status = reply->version ? ZGRID_OK : ZGRID_NOTFOUND });
     collection_write (request_writer (request), reply->value, (collection_shape_t) mark);
     request_done (request);
 }
@@ -27,7 +26,7 @@ s_send (redis_request_t *request, const collection_command_t *command, bytes_t k
         return;
     grid_request_t record = collection_record (request,
                                                (collection_command_id_t) (command - collection_commands), key,
-                                               args, count, &request->gateway->words);
+                                               args, count, request_words (request));
     if (record.value.kind == VALUE_NIL)
         request_fail (request, REDIS_OOM);
     else
@@ -38,19 +37,21 @@ s_send (redis_request_t *request, const collection_command_t *command, bytes_t k
 void
 cmd_collection (redis_request_t *request)
 {
-    gateway_t *gateway = request->gateway;
-    s_send (request, collection_find (bytes_of (request->command->name, request->command->size)),
-            request->args[1], request->args + 2, request->count - 2);
-    buf_trim (&gateway->words, GATEWAY_OUTPUT_PAUSE);
+    buf_t *words = request_words (request);
+    s_send (request,
+            collection_find (bytes_of (request_command (request)->name, request_command (request)->size)),
+            request_arg (request, 1), request_args (request) + 2, request_count (request) - 2);
+    buf_trim (words, REQUEST_WORDS_KEEP);
 }
 
 void
 cmd_xinfo_stream (redis_request_t *request)
 {
-    if (request->count > 3)
+    if (request_count (request) > 3)
         request_fail (request, "ERR zgrid does not support XINFO STREAM with FULL");
     else
-        s_send (request, &collection_commands[COLLECTION_XINFO], request->args[2], request->args + 1, 1);
+        s_send (request, &collection_commands[COLLECTION_XINFO], request_arg (request, 2),
+                request_args (request) + 1, 1);
 }
 
 void

@@ -3,7 +3,6 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "base/glob.h"
 #include "commands.h"
-#include "redis/connection/gateway_impl.h"
 #include "base/args.h"
 
 #define S_TEXTS_MAX 16
@@ -469,7 +468,7 @@ s_named_command (redis_request_t *request, command_keys_t *keys)
     else if (!command_has_arity (command, count))
         request_fail (request, "ERR Invalid number of arguments specified for command");
     else {
-        command_keys (command, request->args + 2, count, keys);
+        command_keys (command, request_args (request) + 2, count, keys);
         return command;
     }
     return NULL;

@@ -4,7 +4,6 @@
 #include <zgrid_error.h>
 
 #include "commands.h"
-#include "redis/connection/gateway_impl.h"
 #include "base/args.h"
 
 //  ------------------------------------------------------------------------------------------------

@@ -98,7 +98,7 @@ s_got (redis_request_t *request, const reply_t *reply, uint64_t mark)
         request_fail_status (request, reply);
         return;
     }
-    if (!gateway_map (request_gateway (request), way->database, request_scratch (request))) {
+    if (!request_map_of (request, way->database, request_scratch (request))) {
         request_fail (request, REDIS_OOM);
         return;
     }
@@ -137,7 +137,7 @@ s_same (redis_request_t *request, const reply_t *reply, uint64_t mark)
 static bool
 s_same_partition (const redis_request_t *request)
 {
-    uint32_t partitions = request_gateway (request)->config.partitions;
+    uint32_t partitions = request_config (request)->partitions;
     return slot_partition (slot_of_key (request_arg (request, 1)), partitions)
            == slot_partition (slot_of_key (request_arg (request, 2)), partitions);
 }
@@ -162,8 +162,8 @@ s_move (redis_request_t *request)
 {
     const s_way_t *way = request_state (request, sizeof (s_way_t));
     options_t options = { .given = way->nx ? OPT_nx : 0 };
-    if (way->database != request_connection (request)->database) {
-        if (!gateway_map (request_gateway (request), way->database, request_scratch (request))) {
+    if (way->database != request_database (request)) {
+        if (!request_map_of (request, way->database, request_scratch (request))) {
             request_fail (request, REDIS_OOM);
             return;
         }
@@ -198,7 +198,7 @@ s_compute (optimistic_t *attempt)
     if (source->is_integer && word_int (value.bytes, &number))
         value = value_int (number);
     if (source->version && !(way->nx && attempt->keys.keys[1].version)) {
-        attempt->changes.records.failed = !gateway_map (request->gateway, way->database, map);
+        attempt->changes.records.failed = !request_map_of (request, way->database, map);
         grid_request_t put = { OP_PUT, buf_bytes (map), request_arg (request, 2), true, value, &options },
                        removal = { OP_DEL, request_map (request), request_arg (request, 1),
                                    true,   value_nil (),          NULL };
@@ -228,7 +228,7 @@ s_move_optimistically (redis_request_t *request)
         return;
     asked.attempt = way->attempt;
     *way = asked;
-    optimistic_declare (&way->attempt, request->connection->database, request_arg (request, 1));
+    optimistic_declare (&way->attempt, request_database (request), request_arg (request, 1));
     if (way->nx)
         optimistic_declare (&way->attempt, way->database, request_arg (request, 2));
     optimistic_start (&way->attempt, optimistic_queue_of (&way->attempt, request_arg (request, 1)));
@@ -254,7 +254,7 @@ s_rename (redis_request_t *request, bool nx)
     if (!way)
         return;
     way->nx = nx;
-    way->database = request_connection (request)->database;
+    way->database = request_database (request);
     if (bytes_equal (request_arg (request, 1), request_arg (request, 2))) {
         grid_request_t record = { OP_EXISTS, request_map (request), request_arg (request, 1),
                                   true,      value_nil (),          NULL };
@@ -283,7 +283,7 @@ cmd_copy (redis_request_t *request)
     if (!way)
         return;
     way->copies = way->nx = true;
-    way->database = request_connection (request)->database;
+    way->database = request_database (request);
     for (uint32_t at = 3; at < request_count (request); at++) {
         bytes_t word = request_arg (request, at);
         if (word_is (word, "REPLACE"))
@@ -293,7 +293,7 @@ cmd_copy (redis_request_t *request)
                 request_fail_integer (request);
                 return;
             }
-            if (database < 0 || database >= (int64_t) request_gateway (request)->config.databases) {
+            if (database < 0 || database >= (int64_t) request_config (request)->databases) {
                 request_fail (request, "ERR DB index is out of range");
                 return;
             }
@@ -303,7 +303,7 @@ cmd_copy (redis_request_t *request)
             return;
         }
     }
-    if (way->database == request_connection (request)->database
+    if (way->database == request_database (request)
         && bytes_equal (request_arg (request, 1), request_arg (request, 2)))
         request_fail (request, "ERR source and destination objects are the same");
     else
@@ -464,7 +464,7 @@ cmd_memory_help (redis_request_t *request)
 static int64_t
 s_replicas_in_sync (redis_request_t *request)
 {
-    const view_t *view = request_gateway (request)->view;
+    const view_t *view = request_view (request);
     if (!view)
         return 0;
     const map_settings_t *settings = view_map (view, request_map (request));

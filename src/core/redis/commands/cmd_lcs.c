@@ -6,7 +6,6 @@
 
 #include "base/mem.h"
 #include "commands.h"
-#include "redis/connection/gateway_impl.h"
 #include "base/args.h"
 
 #define S_CELLS_MAX (UINT64_C (1) << 24) // 64 MiB, and about 50 ms

@@ -7,7 +7,6 @@
 #include "redis/connection/cluster_redirect.h"
 #include "commands.h"
 #include "redis/transactions/transaction.h"
-#include "redis/connection/gateway_impl.h"
 
 //  ------------------------------------------------------------------------------------------------
 //  Commands that reply with a number of keys
@@ -220,7 +219,7 @@ void
 cmd_msetnx (redis_request_t *request)
 {
     uint32_t count = request_count (request);
-    exec_value_t value = { .partitions = request_gateway (request)->config.partitions };
+    exec_value_t value = { .partitions = request_config (request)->partitions };
     if (count % 2 == 0) {
         request_fail_arity (request);
         return;
@@ -229,8 +228,8 @@ cmd_msetnx (redis_request_t *request)
         request_fail (request, "CROSSSLOT Keys in request don't hash to the same slot");
         return;
     }
-    if (count / 2 > gateway_keys_max (request_gateway (request))) {
-        request_fail (request, multi_too_many (gateway_keys_max (request_gateway (request))));
+    if (count / 2 > request_keys_max (request)) {
+        request_fail (request, multi_too_many (request_keys_max (request)));
         return;
     }
     for (uint32_t at = 1; at < count; at += 2) {

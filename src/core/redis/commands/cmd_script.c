@@ -11,6 +11,7 @@
 #include "redis/transactions/optimistic.h"
 #include "redis/connection/far_expiry.h"
 #include "base/args.h"
+#include "redis/connection/gateway_impl.h"
 
 typedef struct {
     optimistic_t attempt;

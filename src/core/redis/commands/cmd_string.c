@@ -8,7 +8,6 @@
 
 #include "commands.h"
 #include "redis/transactions/exec_value.h"
-#include "redis/connection/gateway_impl.h"
 #include "collection/small_hash.h"
 #include "redis/connection/far_expiry.h"
 #include "base/args.h"
@@ -430,7 +429,7 @@ cmd_setrange (redis_request_t *request)
         request_fail (request, "ERR offset is out of range");
     else if (part.size && (uint64_t) offset + part.size > UINT64_C (512) << 20) // Redis's limit
         request_fail (request, "ERR string exceeds maximum allowed size (proto-max-bulk-len)");
-    else if (part.size && (uint64_t) offset + part.size > request_gateway (request)->config.value_max)
+    else if (part.size && (uint64_t) offset + part.size > request_config (request)->value_max)
         request_fail_long (request);
     else {
         options_t options = { .given = OPT_offset, .offset = (uint64_t) offset };

@@ -6,7 +6,7 @@
 #include "base/mem.h"
 #include "collection_reply.h"
 #include "commands.h"
-#include "redis/connection/gateway_impl.h"
+#include "redis/connection/blocking.h"
 
 #define S_ID_MAX 48
 
@@ -40,10 +40,10 @@ s_write_reply (redis_request_t *request, const s_read_t *self, uint32_t found)
         if (self->streams[at].size == 0)
             continue;
         mp_reader_t entries = mp_of (
-            bytes_of (request->scratch.data + self->streams[at].offset, self->streams[at].size));
+            bytes_of (request_scratch (request)->data + self->streams[at].offset, self->streams[at].size));
         if (writer.protocol < 3)
             resp_write_array (writer, 2);
-        resp_write_bulk (writer, request->args[self->first + at]);
+        resp_write_bulk (writer, request_arg (request, self->first + at));
         collection_write_next (writer, &entries);
     }
     request_done (request);
@@ -56,7 +56,7 @@ s_end_round (redis_request_t *request, const s_read_t *self)
     uint32_t found = 0;
     for (uint32_t at = 0; at < self->count; at++)
         found += self->streams[at].size != 0;
-    if (request->scratch.failed)
+    if (request_scratch (request)->failed)
         request_fail (request, REDIS_OOM);
     else if (failure.status != ZGRID_OK) {
         if (!self->blocks || !blocking_retry (request, &failure))
@@ -71,7 +71,7 @@ s_end_round (redis_request_t *request, const s_read_t *self)
 static void
 s_replied (redis_request_t *request, const reply_t *reply, uint64_t mark)
 {
-    s_read_t *self = request->memory;
+    s_read_t *self = request_state (request, sizeof (s_read_t));
     s_stream_t *stream = &self->streams[mark];
     mp_reader_t result = mp_of (reply->value.bytes);
     bytes_t id, entries;
@@ -86,11 +86,11 @@ s_replied (redis_request_t *request, const reply_t *reply, uint64_t mark)
         mp_reader_t header = mp_of (entries);
         memcpy (stream->id, id.data, stream->id_size = (uint8_t) id.size);
         self->versions[mark] = reply->version;
-        stream->offset = request->scratch.size;
+        stream->offset = request_scratch (request)->size;
         stream->size = mp_array (&header, &count) && count ? entries.size : 0;
-        buf_add (&request->scratch, entries.data, stream->size);
+        buf_add (request_scratch (request), entries.data, stream->size);
     }
-    if (request->scratch.size > 2 * request->gateway->config.value_max)
+    if (request_scratch (request)->size > 2 * request_config (request)->value_max)
         request_fail (request, "ERR the reply is too large; use COUNT");
     else if (--self->left == 0)
         s_end_round (request, self);
@@ -99,17 +99,18 @@ s_replied (redis_request_t *request, const reply_t *reply, uint64_t mark)
 static void
 s_attempt (redis_request_t *request)
 {
-    s_read_t *self = request->memory;
+    s_read_t *self = request_state (request, sizeof (s_read_t));
     self->left = self->count;
     self->failure = ZGRID_OK;
-    buf_reset (&request->scratch);
+    buf_reset (request_scratch (request));
     for (uint32_t at = 0, count = self->count; at < count; at++) {
         const s_stream_t *stream = &self->streams[at];
         const bytes_t args[] = { stream->id_size ? bytes_of (stream->id, stream->id_size)
-                                                 : request->args[self->first + count + at],
+                                                 : request_arg (request, self->first + count + at),
                                  self->most };
-        grid_request_t record = collection_record (
-            request, COLLECTION_XAFTER, request->args[self->first + at], args, 2, &request->gateway->words);
+        grid_request_t record = collection_record (request, COLLECTION_XAFTER,
+                                                   request_arg (request, self->first + at), args, 2,
+                                                   request_words (request));
         if (!request_send (request, &record, s_replied, at))
             return;
     }
@@ -119,11 +120,11 @@ s_attempt (redis_request_t *request)
 static uint32_t
 s_read_options (redis_request_t *request, bytes_t *most, int64_t *timeout_p)
 {
-    const bytes_t *args = request->args;
+    const bytes_t *args = request_args (request);
     int64_t count;
-    for (uint32_t at = 1; at + 1 < request->count; at += 2)
+    for (uint32_t at = 1; at + 1 < request_count (request); at += 2)
         if (word_is (args[at], "STREAMS"))
-            return (request->count - at) % 2
+            return (request_count (request) - at) % 2
                        ? at + 1
                        : request_fail (request, "ERR Unbalanced XREAD list of streams: for each stream "
                                                 "key an ID or '$' must be specified.");
@@ -147,7 +148,7 @@ cmd_xread (redis_request_t *request)
     uint32_t first = collection_is_available (request) && request_keep (request)
                          ? s_read_options (request, &most, &timeout)
                          : 0;
-    uint32_t count = (request->count - first) / 2;
+    uint32_t count = (request_count (request) - first) / 2;
     s_read_t *self = first ? request_state (request,
                                             sizeof *self + count * (sizeof (uint64_t) + sizeof (s_stream_t)))
                            : NULL;
@@ -156,7 +157,7 @@ cmd_xread (redis_request_t *request)
     self->first = first;
     self->count = count;
     self->most = most;
-    self->blocks = timeout >= 0 && !request->in_multi;
+    self->blocks = timeout >= 0 && !request_in_multi (request);
     self->streams = (s_stream_t *) (void *) (self->versions + count);
     if (self->blocks)
         blocking_begin (request, first, count, timeout ? (uint64_t) timeout : BLOCKING_FOREVER, s_attempt);

@@ -5,8 +5,6 @@
 #include <stdio.h>
 #include <zgrid_error.h>
 
-#include "redis/connection/gateway_impl.h"
-
 grid_request_t
 collection_record (const redis_request_t *request, collection_command_id_t command, bytes_t key,
                    const bytes_t *args, uint32_t count, buf_t *words)
@@ -28,7 +26,7 @@ collection_record (const redis_request_t *request, collection_command_id_t comma
 bool
 collection_is_available (redis_request_t *request)
 {
-    return gateway_has_collections (request->gateway) || request_fail (request, "ERR " COLLECTION_TOO_EARLY);
+    return request_has_collections (request) || request_fail (request, "ERR " COLLECTION_TOO_EARLY);
 }
 
 bool

@@ -9,30 +9,28 @@
 #include "base/key_index.h"
 #include "commands.h"
 #include "redis/scripting/evaluation.h"
-#include "redis/connection/gateway_impl.h"
 
 bool
 combined_enter (redis_request_t *request)
 {
     if (!collection_is_available (request))
         return false;
-    if (!request->gateway->port.call)
+    if (!request_in_sandbox (request))
         evaluation_run_command (request, NULL);
-    return request->gateway->port.call != NULL;
+    return request_in_sandbox (request);
 }
 
 static bool
 s_call (redis_request_t *request, const grid_request_t *record, reply_t *reply)
 {
-    const gateway_port_t *port = &request->gateway->port;
-    return port->call (port->arg, record, reply) || request_fail (request, REDIS_OOM);
+    return request_call (request, record, reply) || request_fail (request, REDIS_OOM);
 }
 
 bool
 combined_call (redis_request_t *request, collection_command_id_t command, bytes_t key, const bytes_t *args,
                uint32_t count, value_t *result)
 {
-    grid_request_t record = collection_record (request, command, key, args, count, &request->gateway->words);
+    grid_request_t record = collection_record (request, command, key, args, count, request_words (request));
     reply_t reply;
     if (!s_call (request, &record, &reply) || !collection_has_result (request, &reply))
         return false;
@@ -63,14 +61,16 @@ s_keep (redis_request_t *request, value_t *result, buf_t *copy)
 static void
 s_store (redis_request_t *request, collection_command_id_t command, const buf_t *args, uint32_t length)
 {
-    grid_request_t removal = { OP_DEL, request_map (request), request->args[1], true, value_nil (), NULL };
+    grid_request_t removal = { OP_DEL, request_map (request), request_arg (request, 1),
+                               true,   value_nil (),          NULL };
     reply_t reply;
     value_t result;
     if (args->failed)
         request_fail (request, REDIS_OOM);
     else if (s_call (request, &removal, &reply)
              && (length == 0
-                 || combined_call (request, command, request->args[1], (const bytes_t *) (void *) args->data,
+                 || combined_call (request, command, request_arg (request, 1),
+                                   (const bytes_t *) (void *) args->data,
                                    (uint32_t) (args->size / sizeof (bytes_t)), &result)))
         request_int (request, length);
 }
@@ -81,10 +81,10 @@ s_store (redis_request_t *request, collection_command_id_t command, const buf_t 
 bool
 combined_read_ends (redis_request_t *request, bool *from_left_p, bool *to_left_p)
 {
-    *from_left_p = word_is (request->args[3], "LEFT");
-    *to_left_p = word_is (request->args[4], "LEFT");
-    return ((*from_left_p || word_is (request->args[3], "RIGHT"))
-            && (*to_left_p || word_is (request->args[4], "RIGHT")))
+    *from_left_p = word_is (request_arg (request, 3), "LEFT");
+    *to_left_p = word_is (request_arg (request, 4), "LEFT");
+    return ((*from_left_p || word_is (request_arg (request, 3), "RIGHT"))
+            && (*to_left_p || word_is (request_arg (request, 4), "RIGHT")))
            || request_fail_syntax (request);
 }
 
@@ -92,14 +92,14 @@ combined_read_ends (redis_request_t *request, bool *from_left_p, bool *to_left_p
 void
 combined_move (redis_request_t *request, bool from_left, bool to_left)
 {
-    const bytes_t source = request->args[1], index = bytes_str (from_left ? "0" : "-1");
+    const bytes_t source = request_arg (request, 1), index = bytes_str (from_left ? "0" : "-1");
     value_t element, result;
     if (!combined_call (request, COLLECTION_LINDEX, source, &index, 1, &element))
         return;
     if (element.kind != VALUE_NIL
         && !(s_keep (request, &element, request_scratch (request))
-             && combined_call (request, to_left ? COLLECTION_LPUSH : COLLECTION_RPUSH, request->args[2],
-                               &element.bytes, 1, &result)
+             && combined_call (request, to_left ? COLLECTION_LPUSH : COLLECTION_RPUSH,
+                               request_arg (request, 2), &element.bytes, 1, &result)
              && combined_call (request, from_left ? COLLECTION_LPOP : COLLECTION_RPOP, source, NULL, 0,
                                &result)))
         return;
@@ -125,7 +125,7 @@ cmd_rpoplpush (redis_request_t *request)
 void
 cmd_smove (redis_request_t *request)
 {
-    const bytes_t *args = request->args;
+    const bytes_t *args = request_args (request);
     int64_t size, unused;
     value_t found, added;
     if (!combined_enter (request) || !s_count (request, COLLECTION_SCARD, args[1], &size)
@@ -164,13 +164,13 @@ static bool
 s_unite (s_result_t *self, const bytes_t *keys, uint32_t count)
 {
     buf_t *all = request_scratch (self->request);
-    key_index_t seen = { .secret = &self->request->gateway->secret };
+    key_index_t seen = { .secret = request_secret (self->request) };
     value_t result;
     buf_reset (all);
     for (uint32_t at = 0; at < count; at++) {
         if (!combined_call (self->request, COLLECTION_SMEMBERS, keys[at], NULL, 0, &result))
             return false;
-        if (all->size + result.bytes.size > self->request->gateway->config.value_max)
+        if (all->size + result.bytes.size > request_config (self->request)->value_max)
             return request_fail (self->request, "ERR the sets together are larger than limits.value_max");
         buf_add (all, result.bytes.data, result.bytes.size);
     }
@@ -234,7 +234,7 @@ s_combine_sets (redis_request_t *request, s_algebra_t algebra, bool stores)
     s_result_t result = { request, BUF_INIT };
     uint32_t first = stores ? 2 : 1;
     if (combined_enter (request)
-        && s_compute (&result, algebra, request->args + first, request->count - first)) {
+        && s_compute (&result, algebra, request_args (request) + first, request_count (request) - first)) {
         if (stores)
             s_store (request, COLLECTION_SADD, &result.members, s_length (&result));
         else {
@@ -250,12 +250,12 @@ s_combine_sets (redis_request_t *request, s_algebra_t algebra, bool stores)
 void
 cmd_set_algebra (redis_request_t *request)
 {
-    const char *name = request->command->name;
+    const char *name = request_command (request)->name;
     s_combine_sets (request,
                     name[1] == 'U'   ? S_UNION
                     : name[1] == 'I' ? S_INTERSECTION
                                      : S_DIFFERENCE,
-                    request->command->flags & COMMAND_WRITE);
+                    request_command (request)->flags & COMMAND_WRITE);
 }
 
 void
@@ -263,17 +263,17 @@ cmd_sintercard (redis_request_t *request)
 {
     s_result_t result = { request, BUF_INIT };
     int64_t keys = 0, limit = 0;
-    if (!word_int (request->args[1], &keys) || keys <= 0)
+    if (!word_int (request_arg (request, 1), &keys) || keys <= 0)
         request_fail (request, "ERR numkeys should be greater than 0");
-    else if (keys > request->count - 2)
+    else if (keys > request_count (request) - 2)
         request_fail (request, "ERR Number of keys can't be greater than number of args");
-    for (int64_t at = 2 + keys; !request_is_done (request) && at < request->count; at += 2)
-        if (at + 1 == request->count || !word_is (request->args[at], "LIMIT"))
+    for (int64_t at = 2 + keys; !request_is_done (request) && at < request_count (request); at += 2)
+        if (at + 1 == request_count (request) || !word_is (request_arg (request, at), "LIMIT"))
             request_fail_syntax (request);
-        else if (!word_int (request->args[at + 1], &limit) || limit < 0)
+        else if (!word_int (request_arg (request, at + 1), &limit) || limit < 0)
             request_fail (request, "ERR LIMIT can't be negative");
     if (!request_is_done (request) && combined_enter (request)
-        && s_compute (&result, S_INTERSECTION, request->args + 2, (uint32_t) keys))
+        && s_compute (&result, S_INTERSECTION, request_args (request) + 2, (uint32_t) keys))
         request_int (request, limit && limit < s_length (&result) ? limit : s_length (&result));
     buf_clear (&result.members);
 }
@@ -295,7 +295,7 @@ s_list_scored (redis_request_t *request, value_t members, buf_t *args, buf_t *sc
     for (bytes_t pair[2]; count-- && mp_bytes (&reader, &pair[1]); scores->size += S_SCORE_SIZE) {
         char *text = (char *) scores->data + scores->size;
         value_t score;
-        if (!combined_call (request, COLLECTION_ZSCORE, request->args[2], &pair[1], 1, &score))
+        if (!combined_call (request, COLLECTION_ZSCORE, request_arg (request, 2), &pair[1], 1, &score))
             return false;
         pair[0] = bytes_of (text, (size_t) snprintf (text, S_SCORE_SIZE, "%.17g", score.real));
         buf_add (args, pair, sizeof pair);
@@ -308,14 +308,14 @@ cmd_zrangestore (redis_request_t *request)
 {
     buf_t args = BUF_INIT, scores = BUF_INIT;
     value_t members;
-    for (uint32_t at = 5; at < request->count; at++)
-        if (word_is (request->args[at], "WITHSCORES")) {
+    for (uint32_t at = 5; at < request_count (request); at++)
+        if (word_is (request_arg (request, at), "WITHSCORES")) {
             request_fail_syntax (request);
             return;
         }
     if (combined_enter (request)
-        && combined_call (request, COLLECTION_ZRANGE, request->args[2], request->args + 3, request->count - 3,
-                          &members)
+        && combined_call (request, COLLECTION_ZRANGE, request_arg (request, 2), request_args (request) + 3,
+                          request_count (request) - 3, &members)
         && s_keep (request, &members, request_scratch (request))
         && s_list_scored (request, members, &args, &scores))
         s_store (request, COLLECTION_ZADD, &args, (uint32_t) (scores.size / S_SCORE_SIZE));

@@ -11,6 +11,7 @@
 #include "redis/commands/commands.h"
 #include "redis/transactions/optimistic.h"
 #include "collection/small_hash.h"
+#include "redis/connection/gateway_impl.h"
 
 static const char s_too_large[] = "ERR a hash cannot be larger than 64 KiB";
 

@@ -1,4 +1,5 @@
-//  gateway_impl: shared by the files of this folder; not for others.
+//  gateway_impl: the state of a gateway, its connections and its requests. Handlers of commands on data use
+//  redis_request.h instead.
 //  SPDX-License-Identifier: MPL-2.0
 #ifndef GATEWAY_IMPL_H_INCLUDED
 #define GATEWAY_IMPL_H_INCLUDED
@@ -91,13 +92,6 @@ typedef struct {
     void (*replied) (redis_request_t *request); // Its reply is in the output
     void (*wrote) (const redis_request_t *request, uint64_t version);
 } listener_t;
-
-//  A request that continues before the gateway's turn ends. It counts as pending until then.
-typedef struct deferred {
-    TAILQ_ENTRY (deferred) list;
-    redis_request_t *request;
-    redis_reply_fn *then;
-} deferred_t;
 
 //  Functions of scripts (evaluation.c) that the gateway calls.
 typedef struct {

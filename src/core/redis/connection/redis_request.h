@@ -5,6 +5,7 @@
 #ifndef REDIS_REQUEST_H_INCLUDED
 #define REDIS_REQUEST_H_INCLUDED
 
+#include <sys/queue.h>
 #include <zgrid_error.h>
 
 #include "redis/commands/command.h"
@@ -100,6 +101,13 @@ typedef struct grid_request {
 //  arrive here. A command within EXEC must not call request_send from here (request_in_multi).
 typedef void (redis_reply_fn) (redis_request_t *request, const reply_t *reply, uint64_t mark);
 
+//  A request that continues before the gateway's turn ends. It counts as pending until then.
+typedef struct deferred {
+    TAILQ_ENTRY (deferred) list;
+    redis_request_t *request;
+    redis_reply_fn *then;
+} deferred_t;
+
 //  Sends a request; `then` is called once. False: out of memory; an error was sent and the request is done.
 bool
 request_send (redis_request_t *request, const grid_request_t *record, redis_reply_fn *then, uint64_t mark);
@@ -145,5 +153,42 @@ request_state (redis_request_t *request, size_t size);
 //  A buffer owned by the request.
 buf_t *
 request_scratch (redis_request_t *request);
+
+//  ------------------------------------------------------------------------------------------------
+//  What a handler may know about its connection and gateway (request_context.c)
+
+//  All arguments, which are valid for as long as those of request_arg.
+const bytes_t *
+request_args (const redis_request_t *request);
+const gateway_config_t *
+request_config (const redis_request_t *request);
+//  Returns NULL in a sandbox, and until the node has a view.
+const view_t *
+request_view (const redis_request_t *request);
+//  The number of the connection's selected database.
+uint32_t
+request_database (const redis_request_t *request);
+//  Writes the name of a database's map into `name`. Returns false if out of memory.
+bool
+request_map_of (const redis_request_t *request, uint32_t database, buf_t *name);
+//  True if the format level allows collections.
+bool
+request_has_collections (const redis_request_t *request);
+//  The most keys that one atomic command may use.
+uint32_t
+request_keys_max (const redis_request_t *request);
+//  The seed for hash tables whose keys a client chooses.
+const hash_secret_t *
+request_secret (const redis_request_t *request);
+//  A buffer for encoding one QUERY or UPDATE. All requests share it, and it outlives them.
+buf_t *
+request_words (const redis_request_t *request);
+#define REQUEST_WORDS_KEEP (1u << 20) // Its size between commands
+//  True if the command runs on copies of its keys (scripting/rehearsal.h).
+bool
+request_in_sandbox (const redis_request_t *request);
+//  Executes a record immediately, which only a sandbox can do. Returns false if out of memory.
+bool
+request_call (const redis_request_t *request, const grid_request_t *record, reply_t *reply);
 
 #endif

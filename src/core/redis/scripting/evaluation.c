@@ -11,6 +11,7 @@
 #include "redis/transactions/optimistic.h"
 #include "primary_script.h"
 #include "wire/slot.h"
+#include "redis/connection/gateway_impl.h"
 
 #define S_SHORT_SCRIPTS 256 // Larger jobs start on the other thread, unless it is busy
 #define S_SHORT_LISTING (256u << 10)

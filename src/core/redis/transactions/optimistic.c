@@ -6,6 +6,7 @@
 
 #include "base/mem.h"
 #include "transaction.h"
+#include "redis/connection/gateway_impl.h"
 
 #define S_CONFLICTS_MAX 1000
 //  After a conflict, this many of the queued commands lock their keys at once. The next one tries without

@@ -10,7 +10,6 @@
 #ifndef OPTIMISTIC_H_INCLUDED
 #define OPTIMISTIC_H_INCLUDED
 
-#include "redis/connection/gateway_impl.h"
 #include "reservation.h"
 
 #define OPTIMISTIC_NO_QUEUE 0

@@ -1,0 +1,69 @@
+//  request_context: see the end of redis_request.h.
+//  SPDX-License-Identifier: MPL-2.0
+#include "gateway_impl.h"
+
+const bytes_t *
+request_args (const redis_request_t *request)
+{
+    return request->args;
+}
+
+const gateway_config_t *
+request_config (const redis_request_t *request)
+{
+    return &request->gateway->config;
+}
+
+const view_t *
+request_view (const redis_request_t *request)
+{
+    return request->gateway->view;
+}
+
+uint32_t
+request_database (const redis_request_t *request)
+{
+    return request->connection->database;
+}
+
+bool
+request_map_of (const redis_request_t *request, uint32_t database, buf_t *name)
+{
+    return gateway_map (request->gateway, database, name);
+}
+
+bool
+request_has_collections (const redis_request_t *request)
+{
+    return gateway_has_collections (request->gateway);
+}
+
+uint32_t
+request_keys_max (const redis_request_t *request)
+{
+    return gateway_keys_max (request->gateway);
+}
+
+const hash_secret_t *
+request_secret (const redis_request_t *request)
+{
+    return &request->gateway->secret;
+}
+
+buf_t *
+request_words (const redis_request_t *request)
+{
+    return &request->gateway->words;
+}
+
+bool
+request_in_sandbox (const redis_request_t *request)
+{
+    return request->gateway->port.call != NULL;
+}
+
+bool
+request_call (const redis_request_t *request, const grid_request_t *record, reply_t *reply)
+{
+    return request->gateway->port.call (request->gateway->port.arg, record, reply);
+}
