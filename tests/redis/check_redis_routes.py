@@ -61,7 +61,7 @@ def on_key(text, key):
 
 
 class Trial:
-    """One command with keys of its own. Transactions and scripts also write $other, so that they can span partitions."""
+    """One command on fresh keys. Transactions and scripts also write $other, so that they can span partitions."""
     numbers = itertools.count()
 
     def __init__(self, client, command, route):
@@ -161,9 +161,25 @@ def exceed_limits(client):
         refused = [is_refused_whole(Trial(client, ["LPOP", "$list"], route), pushes % count) for count in range(1, 25)]
         check(not refused[0] and refused[-1], "pushes by %s are refused like this: %s" % (route, refused))
         check(is_refused_whole(Trial(client, ["APPEND", "$text", "x" * VALUE_MAX], route)), "a value exceeds the limit")
+        check(is_refused_whole(Trial(client, ["SETRANGE", "$text", str(VALUE_MAX), "x"], route),
+                               "redis.call(unpack(ARGV))"), "an offset exceeds the limit")
         pops = Trial(client, ["LLEN", "$list"], route)
         pipeline(client, [["LPUSH", pops.keys["$list"], "x" * 20000]] * 5)
         check(is_refused_whole(pops, "for _ = 1, 5 do redis.call('LPOP', ARGV[2]) end"), "the replies exceed the limit")
+
+
+def stay_within_limits(client):
+    """Writes that change nothing and the members that SPOP returns take no room, and a script's own error keeps its writes."""
+    for route in SCRIPT_ROUTES:
+        trial = Trial(client, ["SADD", "$set", "z"], route)
+        check(trial.run("for _ = 1, 8000 do redis.call('SADD', ARGV[2], 'a') end") == 1, "idle writes count by %s" % (route,))
+        trial = Trial(client, ["SADD", "$new", "z"], route)
+        pipeline(client, [["SADD", trial.keys["$new"], "%05d" % number * 1000] for number in range(14)])
+        #  Across partitions, the members would also have to fit into an intent.
+        check(route.spread or trial.run("redis.call('SPOP', ARGV[2], 14)") == 1, "popped members count by %s" % (route,))
+        trial = Trial(client, ["APPEND", "$text", "x" * VALUE_MAX], route)
+        reply = trial.run("if redis.pcall(unpack(ARGV)).err then return redis.error_reply('OWN error') end")
+        check(reply == "OWN error" and client.value("EXISTS", trial.keys["$other"]), "a write is lost by %s" % (route,))
 
 
 def reach_limit(client):
@@ -182,7 +198,7 @@ def fail_to_store():
             trial = Trial(client, ["SUNIONSTORE", "$text", "$set", "$set2"], route)
             pipeline(client, [["SADD", trial.keys["$set"], *range(first, first + 5000)] for first in range(0, 200000, 5000)])
             reply = trial.run()
-            check(isinstance(reply, Error) and client.value("GET", trial.keys["$text"]) == b"hello",
+            check("limits.value_max" in str(reply) and client.value("GET", trial.keys["$text"]) == b"hello",
                   "the destination is lost by %s: %s" % (route, reply))
 
 
@@ -207,6 +223,7 @@ def scenario():
                 compare_routes(client, subscriber, watcher)
             check(first.ask(30, "STATS").value["gateway_scripts_at_primary"] > len(COMMANDS) / 2, "no script runs at a primary")
             say("the routes agree")
+            stay_within_limits(client)
             reach_limit(client)
             exceed_limits(client)
     fail_to_store()

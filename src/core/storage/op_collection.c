@@ -259,7 +259,8 @@ call_export_collection (op_context_t *call, const meta_t *meta)
     if (tree->failed || trace.nodes.failed)
         call_refuse_no_memory (call);
     else if (trace.is_incomplete)
-        call_refuse (call, ZGRID_TOOBIG, "a script or transaction reads too much of a collection");
+        call_refuse (call, ZGRID_TOOBIG,
+                     "a script or transaction reads too much of a collection; raise limits.value_max");
     else {
         call->status = ZGRID_OK;
         wire_reply (call->out, call->request->id, ZGRID_OK,

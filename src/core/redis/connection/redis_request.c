@@ -481,7 +481,7 @@ request_fail_status (redis_request_t *request, const reply_t *reply)
             request_fail (request, table[at].text);
             return;
         }
-    if (reply->status == ZGRID_TOOBIG && strstr (text, "limits.value_max")) {
+    if (reply->status == ZGRID_TOOBIG && strstr (text, "limits.value_max") && !strstr (text, "collection")) {
         request_fail_long (request);
         return;
     }

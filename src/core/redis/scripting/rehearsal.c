@@ -48,8 +48,8 @@ struct rehearsal {
     size_t last_hash; // Offset of the last change plus 1, if that change has stored a hash
     commit_size_t *commit_size;
     bool counts_changes;          // The storage is executing a command, and not copying a key
-    bool hit_limit;               // See rehearsal_hit_limit
     char failure[WIRE_ERROR_MAX]; // The error of a command that has failed halfway
+    bool was_too_big;             // The storage has refused a record of the last command for its size
     uint32_t ended;               // Scripts
 };
 
@@ -290,7 +290,6 @@ bool
 rehearsal_enter (rehearsal_t *self, const rehearsal_caller_t *caller)
 {
     self->caller = *caller;
-    self->hit_limit = false;
     self->connection->protocol = 2;
     return redis_connection_select (self->connection, caller->database);
 }
@@ -346,10 +345,21 @@ rehearsal_fault (const rehearsal_t *self)
     return s_is_too_large (self) || commit_size_is_exceeded (self->commit_size) ? s_too_large : NULL;
 }
 
-bool
-rehearsal_hit_limit (const rehearsal_t *self)
+static bool
+s_contains (bytes_t text, bytes_t part)
 {
-    return self->hit_limit;
+    return memmem (text.data, text.size, part.data, part.size) != NULL;
+}
+
+bool
+rehearsal_is_limit_error (const rehearsal_t *self, bytes_t reply)
+{
+    bytes_t error = self->last ? buf_bytes (&self->last->reply) : bytes_str ("");
+    if (!bytes_strip_prefix (&reply, "-") || !bytes_strip_prefix (&error, "-") || error.size < sizeof "\r\n")
+        return false;
+    error.size -= sizeof "\r\n"; // With the zero that s_run adds
+    return s_contains (reply, error)
+           && (s_contains (error, bytes_str ("limits.value_max")) || self->was_too_big);
 }
 
 bool
@@ -655,14 +665,20 @@ s_note (rehearsal_t *self, bytes_t body)
         if (wire_next_reply (&replies, &reply) != WIRE_RECORD)
             return false;
         const op_info_t *info = op_info (request.op);
-        self->hit_limit = self->hit_limit || reply.status == ZGRID_TOOBIG;
+        self->was_too_big = self->was_too_big || reply.status == ZGRID_TOOBIG;
         if (!info->writes || info->routing != ROUTING_KEY || reply.status != ZGRID_OK)
             continue;
-        commit_size_add_reply (self->commit_size, request.key, (uint64_t) (replies.at - start));
         if (request.op != OP_UPDATE)
             s_repeat (self, &request);
-        else if (reply.version) // Otherwise it has changed nothing
+        else if (reply.version)
             s_repeat_update (self, &request, &reply);
+        else // It has changed nothing
+            continue;
+        //  SPOP is repeated as SREM, whose reply does not list the members.
+        bool is_spop = request.op == OP_UPDATE
+                       && collection_command_of (request.value) == &collection_commands[COLLECTION_SPOP];
+        commit_size_add_reply (self->commit_size, request.key,
+                               (size_t) (replies.at - start) - (is_spop ? reply.value.bytes.size : 0));
     }
     return !self->script->changes->records.failed;
 }
@@ -732,6 +748,7 @@ s_run_whole (rehearsal_t *self, bytes_t *reply)
     uint32_t before = changes->records_count;
     //  Most changes of a small hash are never sent (s_add_change).
     self->counts_changes = self->script->has_collections || strcmp (self->last->command->group, "hash") != 0;
+    self->was_too_big = false;
     bool has_run = s_run (self, self->last);
     self->counts_changes = false;
     if (!has_run)
@@ -752,7 +769,6 @@ rehearsal_call (rehearsal_t *self, const bytes_t *args, uint32_t count, bytes_t 
     const command_t *command = s_find (self, args, count, &why);
     command_keys_t keys = { .count = 0 };
     s_leave_last (self);
-    self->hit_limit = false;
     if (self->misses >= self->script->keys_max || self->script->listing->query.size || self->missing.failed)
         return false;
     if (!command)

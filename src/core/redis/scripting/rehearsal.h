@@ -78,9 +78,9 @@ rehearsal_log (rehearsal_t *self, unsigned level, bytes_t text);
 //  What forbids that the changes are made, whatever the script has caught. NULL: nothing.
 const char *
 rehearsal_fault (const rehearsal_t *self);
-//  True if the storage has refused the last command as too large.
+//  True if the last command was refused as too large, and this reply of a script passes that error on.
 bool
-rehearsal_hit_limit (const rehearsal_t *self);
+rehearsal_is_limit_error (const rehearsal_t *self, bytes_t reply);
 
 //  True if a command has used a key that is not in the set, as if it did not exist, or a node that is not
 //  there. The run then has to be repeated with everything that is missing.

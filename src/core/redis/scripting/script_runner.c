@@ -154,8 +154,7 @@ s_run_command (script_runner_t *self, const script_job_t *job, script_step_t *st
 static bool
 s_has_failed_at_limit (const script_runner_t *self, const script_step_t *step)
 {
-    return step->is_script && step->reply.size && step->reply.data[0] == '-'
-           && rehearsal_hit_limit (self->rehearsal);
+    return step->is_script && rehearsal_is_limit_error (self->rehearsal, buf_bytes (&step->reply));
 }
 
 //  Returns false if the job cannot continue.
