@@ -225,8 +225,11 @@ TEST (a_slow_reader_is_bounded)
     s_send (other, value);
     s_send (other, "\r\n");
     s_hear (other, "+OK\r\n", false);
+    //  The requests go in one write, because the node may close the connection after the first few.
+    char *end = value;
     for (int count = 0; count < COUNT; count++)
-        s_send (slow, "GET a\r\n");
+        end = stpcpy (end, "GET a\r\n");
+    s_send (slow, value);
     size_t got = 0;
     s_send (other, "PING\r\nSTRLEN a\r\n");
     s_hear (other, "+PONG\r\n:1048576\r\n", false);
