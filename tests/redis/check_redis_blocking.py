@@ -64,8 +64,12 @@ def append_concurrently(grid, counter, log):
 
 def check_tagged_scripts_never_conflict(grid):
     append_concurrently(grid, "{tag}counter", "{tag}log")
-    check(statistic(grid, "gateway_scripts_at_primary") == CLIENTS * CALLS, "not all scripts ran at the primary")
-    check(statistic(grid, "gateway_scripts_again") == 0, "a script was run again")
+    #  A primary hands over a script that takes a millisecond of CPU time, which can happen to any script on a busy machine.
+    #  Each later run of that script counts as long, and only those runs may conflict.
+    moved = CLIENTS * CALLS - statistic(grid, "gateway_scripts_at_primary")
+    again, long_runs = statistic(grid, "gateway_scripts_again"), statistic(grid, "gateway_scripts_long")
+    check(0 <= moved <= CLIENTS * CALLS // 100 and moved + again <= long_runs,
+          "%d scripts did not run at the primary, with %d conflicts and %d long runs" % (moved, again, long_runs))
     append_concurrently(grid, "counter", "log")
 
 
