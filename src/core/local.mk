@@ -195,6 +195,7 @@ libzgrid_core_la_SOURCES += src/core/redis/notifications/keyspace_event.c \
     src/core/redis/notifications/prefix_table.h src/core/redis/notifications/subscriptions.c \
     src/core/redis/notifications/subscriptions.h src/core/redis/notifications/subscriptions_impl.h \
     src/core/redis/notifications/tracking.c src/core/redis/notifications/tracking.h \
+    src/core/redis/notifications/celery_results.c src/core/redis/notifications/celery_results.h \
     src/core/redis/notifications/tracking_feed.c src/core/redis/notifications/tracking_feed.h
 libzgrid_core_la_SOURCES += src/core/redis/transactions/commits.c src/core/redis/transactions/commits.h \
     src/core/redis/transactions/exec_value.c src/core/redis/transactions/exec_value.h \

@@ -31,6 +31,7 @@ REDIS_TESTS += tests/redis/check_redis_routers.py
 REDIS_TESTS += tests/redis/check_redis_routes.py
 REDIS_TESTS += tests/redis/check_redis_tls.py
 REDIS_TESTS += tests/redis/check_redis_blocking.py tests/redis/check_redis_delivery.py tests/redis/check_redis_outage.py
+REDIS_TESTS += tests/redis/check_redis_celery_results.py
 REDIS_TESTS += tests/redis/check_redis_collections.py
 EXTRA_DIST += tests/redis/random_commands.py
 EXTRA_DIST += tests/redis/go/tls.go tests/redis/node/tls_script.js

@@ -72,6 +72,8 @@ s_execute (bytes_t body)
     while (wire_next_request (&reader, &request) == WIRE_RECORD)
         if (request.op == OP_PUT)
             wire_reply (&s_later, request.id, ZGRID_OK, value_nil (), 1, NULL);
+        else if (request.op == OP_GET)
+            wire_reply (&s_later, request.id, ZGRID_OK, value_bytes (bytes_str ("stored")), 1, NULL);
         else
             pubsub_answer (s_pubsub, &request, &replies);
     gateway_receive (s_gateway, buf_bytes (&replies));
@@ -442,4 +444,15 @@ TEST (messages_that_cannot_be_told_are_lost_alone)
     s_pump ();
     bool dead = redis_connection_end (s_talks[0]) == REDIS_CONNECTION_DEAD;
     ck_assert (dead || strstr (s_heard (0), "$4|text|"));
+}
+
+TEST (a_stored_celery_result_precedes_newer_messages)
+{
+    ck_assert_str_eq (s_says (1, "SUBSCRIBE celery-task-meta-1"),
+                      ">3|$9|subscribe|$18|celery-task-meta-1|:1|");
+    ck_assert_str_eq (s_says (0, "PUBLISH celery-task-meta-1 newer"), ":1|");
+    gateway_receive (s_gateway, buf_bytes (&s_later));
+    s_pump ();
+    ck_assert_str_eq (s_heard (1), ">3|$7|message|$18|celery-task-meta-1|$6|stored|"
+                                   ">3|$7|message|$18|celery-task-meta-1|$5|newer|");
 }

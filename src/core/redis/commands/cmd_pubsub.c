@@ -4,6 +4,7 @@
 
 #include "commands.h"
 #include "base/glob.h"
+#include "redis/notifications/celery_results.h"
 
 //  ------------------------------------------------------------------------------------------------
 //  Subscribing
@@ -111,7 +112,9 @@ s_unsubscribe (redis_request_t *request, subscription_kind_t kind)
 void
 cmd_subscribe (redis_request_t *request)
 {
-    s_subscribe (request, SUBSCRIPTION_CHANNEL);
+    request->on_confirmed = celery_results_deliver;
+    if (request_keep (request))
+        s_subscribe (request, SUBSCRIPTION_CHANNEL);
 }
 
 void

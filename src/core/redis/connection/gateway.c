@@ -66,7 +66,10 @@ s_settled (void *arg, void *owner, void *waiter)
     redis_request_t *request = waiter;
     const buf_t *encoded = request_scratch (request);
     buf_add (request_writer (request).out, encoded->data, encoded->size);
-    request_done (request);
+    if (request->on_confirmed)
+        request->on_confirmed (request);
+    else
+        request_done (request);
 }
 
 //  ------------------------------------------------------------------------------------------------

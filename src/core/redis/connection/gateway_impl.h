@@ -62,6 +62,7 @@ struct request {
     bytes_t *kept_args;
     void *memory;                              // See request_state
     void (*forget) (redis_request_t *request); // Called when the request ends; NULL: nothing to do
+    command_fn *on_confirmed;                  // Completes it after subscriber_wait; NULL: request_done
 };
 
 //  A read that is queued to be executed together with others.

@@ -89,6 +89,7 @@ s_recycle (redis_request_t *self)
     if (self->forget)
         self->forget (self);
     self->forget = NULL;
+    self->on_confirmed = NULL;
     s_shrink (&self->reply);
     s_shrink (&self->scratch);
     s_shrink (&self->kept);

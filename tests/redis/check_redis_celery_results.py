@@ -1,0 +1,52 @@
+#!/usr/bin/python3 -B
+"""check_redis_celery_results: a client that subscribes as Celery does, without awaiting the reply, never misses a result.
+
+SPDX-License-Identifier: MPL-2.0
+"""
+from servers import PATIENCE, Grid, check, cluster
+from wire import Wire, plain, request
+
+
+def connect(grid, name):
+    wire = Wire(grid.addresses[name], 10 * PATIENCE)
+    wire.value("SELECT", 2)
+    return wire
+
+
+def check_results_arrive(grid):
+    with connect(grid, "n1") as subscriber, connect(grid, "n2") as client, connect(grid, "n3") as worker:
+        for task in range(100):
+            key = b"app:celery-task-meta-%d" % task
+            #  Celery unsubscribes from each result that the program drops, which delays its next subscription.
+            subscriber.send(request("UNSUBSCRIBE", "dropped") * (task % 20) + request("SUBSCRIBE", key))
+            check(client.value("GET", key) is None, "the result exists too early")
+            worker.value("SET", key, "done")
+            worker.value("PUBLISH", key, "done")
+            while plain(subscriber.reply())[:2] != [b"subscribe", key]:
+                pass
+            while (message := plain(subscriber.reply()))[1] != key:
+                pass
+            check(message == [b"message", key, b"done"], "got %r instead of the result" % message)
+
+
+def check_nothing_else_is_delivered(grid):
+    with connect(grid, "n1") as wire:
+        wire.value("MSET", "news", "stored", "celery-task-meta-stored", "stored")
+        wire.value("LPUSH", "celery-task-meta-list", "stored")
+        for command, name in (("SUBSCRIBE", "news"), ("SUBSCRIBE", "celery-task-meta-list"),
+                              ("SUBSCRIBE", "celery-task-meta-missing"), ("PSUBSCRIBE", "celery-task-meta-stored"),
+                              ("UNSUBSCRIBE", "celery-task-meta-stored")):
+            wire.value(command, name)
+            check(wire.value("PING") == [b"pong", b""], "%s %s delivered a message" % (command, name))
+
+
+def scenario():
+    with Grid(shared=True) as grid:
+        grid.up(3)
+        check_results_arrive(grid)
+        check_nothing_else_is_delivered(grid)
+    return "no result was missed"
+
+
+if __name__ == "__main__":
+    cluster.main("celery results", scenario)
