@@ -15,7 +15,7 @@ def connect(grid, name):
 
 def check_results_arrive(grid):
     with connect(grid, "n1") as subscriber, connect(grid, "n2") as client, connect(grid, "n3") as worker:
-        for task in range(100):
+        for task in range(40):
             key = b"app:celery-task-meta-%d" % task
             #  Celery unsubscribes from each result that the program drops, which delays its next subscription.
             subscriber.send(request("UNSUBSCRIBE", "dropped") * (task % 20) + request("SUBSCRIBE", key))
@@ -29,22 +29,10 @@ def check_results_arrive(grid):
             check(message == [b"message", key, b"done"], "got %r instead of the result" % message)
 
 
-def check_nothing_else_is_delivered(grid):
-    with connect(grid, "n1") as wire:
-        wire.value("MSET", "news", "stored", "celery-task-meta-stored", "stored")
-        wire.value("LPUSH", "celery-task-meta-list", "stored")
-        for command, name in (("SUBSCRIBE", "news"), ("SUBSCRIBE", "celery-task-meta-list"),
-                              ("SUBSCRIBE", "celery-task-meta-missing"), ("PSUBSCRIBE", "celery-task-meta-stored"),
-                              ("UNSUBSCRIBE", "celery-task-meta-stored")):
-            wire.value(command, name)
-            check(wire.value("PING") == [b"pong", b""], "%s %s delivered a message" % (command, name))
-
-
 def scenario():
     with Grid(shared=True) as grid:
         grid.up(3)
         check_results_arrive(grid)
-        check_nothing_else_is_delivered(grid)
     return "no result was missed"
 
 

@@ -446,13 +446,16 @@ TEST (messages_that_cannot_be_told_are_lost_alone)
     ck_assert (dead || strstr (s_heard (0), "$4|text|"));
 }
 
-TEST (a_stored_celery_result_precedes_newer_messages)
+TEST (a_stored_celery_result_reaches_only_silent_subscriptions)
 {
-    ck_assert_str_eq (s_says (1, "SUBSCRIBE celery-task-meta-1"),
-                      ">3|$9|subscribe|$18|celery-task-meta-1|:1|");
-    ck_assert_str_eq (s_says (0, "PUBLISH celery-task-meta-1 newer"), ":1|");
+    s_says (1, "SUBSCRIBE celery-task-meta-1 celery-task-meta-2 celery-task-meta-3 news");
+    s_says (1, "PSUBSCRIBE celery-task-meta-4");
+    s_says (1, "UNSUBSCRIBE celery-task-meta-2");
+    s_says (0, "PUBLISH celery-task-meta-3 published");
+    s_now += 1000;
+    s_pump ();
     gateway_receive (s_gateway, buf_bytes (&s_later));
     s_pump ();
-    ck_assert_str_eq (s_heard (1), ">3|$7|message|$18|celery-task-meta-1|$6|stored|"
-                                   ">3|$7|message|$18|celery-task-meta-1|$5|newer|");
+    ck_assert_str_eq (s_heard (1), ">3|$7|message|$18|celery-task-meta-3|$9|published|"
+                                   ">3|$7|message|$18|celery-task-meta-1|$6|stored|");
 }

@@ -112,7 +112,7 @@ s_unsubscribe (redis_request_t *request, subscription_kind_t kind)
 void
 cmd_subscribe (redis_request_t *request)
 {
-    request->on_confirmed = celery_results_deliver;
+    request->on_confirmed = celery_results_subscribed;
     if (request_keep (request))
         s_subscribe (request, SUBSCRIPTION_CHANNEL);
 }

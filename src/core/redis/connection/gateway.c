@@ -83,6 +83,7 @@ gateway_new (const gateway_config_t *config, const gateway_port_t *port)
         return NULL;
     TAILQ_INIT (&self->connections);
     TAILQ_INIT (&self->deferred);
+    TAILQ_INIT (&self->celery_results.waiting);
     hash_secret (&self->secret, config->seed);
     self->config = *config;
     self->port = *port;
@@ -127,6 +128,7 @@ gateway_destroy (gateway_t **self_p)
     commits_end (self->commits);
     if (self->upstream)
         upstream_end (self->upstream, request_reply);
+    celery_results_clear (&self->celery_results);
     blocking_clear (&self->blocking);
     delivery_clear (&self->deliveries);
     buf_clear (&self->words);
@@ -394,6 +396,7 @@ gateway_turn (gateway_t *self)
     uint64_t tracking = tracking_turn (self->tracking, self->moment.now);
     next = tracking < next ? tracking : next;
     next = sooner (next, sooner (blocking_turn (self), delivery_turn (self)));
+    next = sooner (next, celery_results_turn (self));
     uint64_t room = s_report_memory (self);
     next = room < next ? room : next;
     uint64_t pause = !until ? UINT64_MAX : until > self->moment.now ? until - self->moment.now : 0;

@@ -19,6 +19,8 @@
 #include "redis/scripting/script_text.h"
 #include "acl.h"
 #include "redis/notifications/tracking.h"
+#include "cluster/feature.h"
+#include "redis/notifications/celery_results.h"
 
 #define GATEWAY_OUTPUT_PAUSE (1u << 20) // Unsent bytes of replies above which no further command is executed
 #define GATEWAY_REPLY_LEAST 4096        // Assumed size of a small reply
@@ -133,6 +135,7 @@ struct gateway {
     hash_table_t queues;           // Of optimistic commands that take turns (optimistic.c)
     TAILQ_HEAD (, deferred) deferred;
     blocking_t blocking;
+    celery_results_t celery_results;
     deliveries_t deliveries;
     buf_t words;             // The value of a QUERY or UPDATE that is being sent
     uint64_t upgrading_until; // Until then, other members may still be below the level of collections

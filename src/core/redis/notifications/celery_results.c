@@ -2,43 +2,114 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "celery_results.h"
 
+#include "base/mem.h"
 #include "redis/connection/gateway_impl.h"
 
 //  Celery's option global_keyprefix puts arbitrary text in front of this.
 #define S_MARKER "celery-task-meta-"
+#define S_DELAY_MS 100
+#define S_CHECKS_MAX 100000
 
-static bool
-s_may_read (const redis_request_t *request, const grid_request_t *record)
+typedef struct celery_check {
+    redis_request_t reader; // Receives the reply, even if the connection has closed
+    TAILQ_ENTRY (celery_check) list;
+    uint64_t connection, due;
+    size_t size;
+    uint8_t channel[];
+} celery_check_t;
+
+static void
+s_schedule (celery_check_t *check)
 {
-    const user_t *user = request->connection->user;
-    return !request->gateway->users || (user && acl_check_record (user, record) == ACL_ALLOWED);
+    gateway_t *gateway = check->reader.gateway;
+    check->due = gateway->moment.now + S_DELAY_MS;
+    TAILQ_INSERT_TAIL (&gateway->celery_results.waiting, check, list);
 }
 
 static void
-s_on_read (redis_request_t *request, const reply_t *reply, uint64_t channel_index)
+s_free (celery_check_t *check)
 {
-    if (reply->status == ZGRID_OK && reply->value.kind == VALUE_BYTES) {
-        resp_writer_t writer = request_writer (request);
-        resp_write_push (writer, 3);
-        resp_write_text (writer, "message");
-        resp_write_bulk (writer, request_arg (request, (uint32_t) channel_index));
-        resp_write_bulk (writer, reply->value.bytes);
-    }
-    if (request_pending (request) == 0)
-        request_done (request);
+    check->reader.gateway->celery_results.count--;
+    mem_free (check);
 }
 
 void
-celery_results_deliver (redis_request_t *request)
+celery_results_subscribed (redis_request_t *request)
 {
-    for (uint32_t index = 1; index < request_count (request); index++) {
+    celery_results_t *self = &request->gateway->celery_results;
+    for (uint32_t index = 1; index < request_count (request) && self->count < S_CHECKS_MAX; index++) {
         bytes_t channel = request_arg (request, index);
-        grid_request_t get = { .op = OP_GET, .map = request_map (request), .key = channel, .has_key = true };
-        if (!memmem (channel.data, channel.size, S_MARKER, strlen (S_MARKER)) || !s_may_read (request, &get))
+        bool is_result = memmem (channel.data, channel.size, S_MARKER, strlen (S_MARKER));
+        celery_check_t *check = is_result ? mem_alloc_zero (1, sizeof *check + channel.size) : NULL;
+        if (!check)
             continue;
-        if (!request_send_as_server (request, &get, s_on_read, index))
-            return;
+        check->connection = request->connection->id;
+        check->reader = (redis_request_t) { .gateway = request->gateway,
+                                            .system = true,
+                                            .lane = (uint32_t) check->connection };
+        check->size = channel.size;
+        memcpy (check->channel, channel.data, channel.size);
+        self->count++;
+        s_schedule (check);
     }
-    if (request_pending (request) == 0)
-        request_done (request);
+    request_done (request);
+}
+
+//  Returns NULL if the client no longer waits for the result, or may not read it.
+static redis_connection_t *
+s_waiting_client (const celery_check_t *check)
+{
+    const gateway_t *gateway = check->reader.gateway;
+    redis_connection_t *connection = gateway_connection (gateway, check->connection);
+    if (!connection || !subscriber_is_silent (connection->subscriber, bytes_of (check->channel, check->size)))
+        return NULL;
+    bool may_read = !gateway->users
+                    || (connection->user
+                        && users_may (connection->user, RIGHT_READ, buf_bytes (&connection->map)));
+    return may_read ? connection : NULL;
+}
+
+static void
+s_on_read (redis_request_t *reader, const reply_t *reply, uint64_t mark)
+{
+    celery_check_t *check = (celery_check_t *) reader;
+    redis_connection_t *connection = s_waiting_client (check);
+    (void) mark;
+    if (connection && (reply->status == ZGRID_TIMEOUT || reply->status == ZGRID_UNAVAILABLE)) {
+        s_schedule (check);
+        return;
+    }
+    if (connection && reply->status == ZGRID_OK && reply->value.kind == VALUE_BYTES)
+        subscriber_deliver (connection->subscriber, bytes_of (check->channel, check->size),
+                            reply->value.bytes);
+    s_free (check);
+}
+
+uint64_t
+celery_results_turn (gateway_t *gateway)
+{
+    celery_results_t *self = &gateway->celery_results;
+    uint64_t now = gateway->moment.now;
+    for (celery_check_t *check = TAILQ_FIRST (&self->waiting), *next; check; check = next) {
+        if (check->due > now)
+            return check->due - now;
+        next = TAILQ_NEXT (check, list);
+        TAILQ_REMOVE (&self->waiting, check, list);
+        const redis_connection_t *connection = s_waiting_client (check);
+        grid_request_t get = { .op = OP_GET, .key = bytes_of (check->channel, check->size), .has_key = true };
+        if (connection)
+            get.map = buf_bytes (&connection->map);
+        if (!connection || !upstream_add (gateway->upstream, &check->reader, &get, NULL, s_on_read, 0, now))
+            s_free (check);
+    }
+    return UINT64_MAX;
+}
+
+void
+celery_results_clear (celery_results_t *self)
+{
+    for (celery_check_t *check = TAILQ_FIRST (&self->waiting), *next; check; check = next) {
+        next = TAILQ_NEXT (check, list);
+        s_free (check);
+    }
 }

@@ -312,11 +312,34 @@ subscriber_remove (subscriber_t *self, subscription_kind_t kind, bytes_t name)
     return subscription != NULL;
 }
 
+static subscription_t *
+s_subscription (const subscriber_t *self, subscription_kind_t kind, bytes_t name)
+{
+    const subscribed_name_t *entry = self ? subscriptions_find (self->subscriptions, kind, name) : NULL;
+    return entry ? s_find_pair (self->subscriptions, self, entry) : NULL;
+}
+
 bool
 subscriber_has (const subscriber_t *self, subscription_kind_t kind, bytes_t name)
 {
-    const subscribed_name_t *entry = self ? subscriptions_find (self->subscriptions, kind, name) : NULL;
-    return entry && s_find_pair (self->subscriptions, self, entry);
+    return s_subscription (self, kind, name) != NULL;
+}
+
+bool
+subscriber_is_silent (const subscriber_t *self, bytes_t channel)
+{
+    const subscription_t *subscription = s_subscription (self, SUBSCRIPTION_CHANNEL, channel);
+    return subscription && !subscription->has_received
+           && subscription->barrier <= self->subscriptions->answered;
+}
+
+void
+subscriber_deliver (subscriber_t *self, bytes_t channel, bytes_t message)
+{
+    const subscriptions_port_t *port = &self->subscriptions->port;
+    received_message_t received = { .kind = SUBSCRIPTION_CHANNEL, .channel = channel, .message = message };
+    s_subscription (self, SUBSCRIPTION_CHANNEL, channel)->has_received = true;
+    port->message (port->arg, self->owner, &received);
 }
 
 bool
@@ -490,12 +513,13 @@ s_deliver (subscriptions_t *self, const subscribed_name_t *entry, const message_
         received.pattern = subscriptions_name (entry);
     if (entry->kind == SUBSCRIPTION_SHARD)
         received.channel = subscriptions_name (entry);
-    const subscription_t *subscription;
+    subscription_t *subscription;
     LIST_FOREACH (subscription, &entry->subscriptions, siblings) {
         //  No messages before the subscription is confirmed
         if (self->port.follow && subscription->barrier > self->answered)
             continue;
         self->stats.delivered++;
+        subscription->has_received = true;
         self->port.message (self->port.arg, subscription->of->owner, &received);
         received.again = true;
     }

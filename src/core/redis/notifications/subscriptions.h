@@ -107,6 +107,13 @@ void
 bool
     subscriber_has (const subscriber_t *self, subscription_kind_t kind, bytes_t name);
 
+//  True if it has a confirmed subscription to the channel that has received nothing. Accepts NULL.
+bool
+    subscriber_is_silent (const subscriber_t *self, bytes_t channel);
+//  Delivers a message on such a channel to this subscriber only.
+void
+    subscriber_deliver (subscriber_t *self, bytes_t channel, bytes_t message);
+
 //  Returns true if the test accepts all of its subscriptions. Accepts NULL.
 bool
     subscriber_every (const subscriber_t *self,

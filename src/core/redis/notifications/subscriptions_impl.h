@@ -16,6 +16,7 @@ typedef struct subscription {
     subscriber_t *of;
     struct subscribed_name *entry;
     uint64_t barrier; // Messages are delivered only after this barrier is answered
+    bool has_received;
 } subscription_t;
 
 //  A channel or pattern with subscribers, or without any but still subscribed at the pubsub actor.
