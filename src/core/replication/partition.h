@@ -25,7 +25,7 @@ typedef struct {
     bool synced;              // Has answered NEW_EPOCH for this epoch; for a learner see `move`
     uint64_t ack;             // Last entry that it has acknowledged
     uint64_t sent;            // Last entry sent
-    uint64_t part, part_sent; // Bytes acknowledged and sent of entry ack + 1, if it is sent in parts
+    uint64_t part, part_sent; // For large entries: bytes acknowledged of ack + 1, and sent of sent + 1
     uint64_t commit_sent;     // Commit position sent to it, and the one it has applied
     uint64_t commit_has;
     uint64_t progress_at; // When ack last grew, or nothing was outstanding

@@ -26,10 +26,11 @@ s_send_entries (storage_t *self, partition_t *part, copy_t *copy, uint32_t count
 static bool
 s_send_parts (storage_t *self, partition_t *part, copy_t *copy, bytes_t entry)
 {
-    if (copy->part_sent < copy->part)
-        copy->part_sent = copy->part;
+    uint64_t acknowledged = copy->sent == copy->ack ? sooner (copy->part, entry.size) : 0;
+    if (copy->part_sent < acknowledged)
+        copy->part_sent = acknowledged;
     while (copy->part_sent < entry.size
-           && copy->part_sent - copy->part < REPLICA_PARTS * REPLICA_MESSAGE_MAX) {
+           && copy->part_sent - acknowledged < REPLICA_PARTS * REPLICA_MESSAGE_MAX) {
         size_t left = entry.size - copy->part_sent;
         size_t size = left < REPLICA_MESSAGE_MAX ? left : REPLICA_MESSAGE_MAX;
         uint64_t snapshot = s_is_learner (part, copy) ? replica_snapshot_id (&part->primary) : 0;
@@ -64,6 +65,7 @@ s_send_to (storage_t *self, partition_t *part, copy_t *copy, bool even_empty, ui
         } else
             s_send_entries (self, part, copy, count, slice);
         copy->sent += count;
+        copy->part_sent = 0;
     }
     if (!any && even_empty)
         s_send_entries (self, part, copy, 0, bytes_of (NULL, 0));
@@ -140,9 +142,10 @@ replica_ack (storage_t *self, partition_t *part, copy_t *copy, const repl_ack_ms
     }
     if (ack->last > copy->ack) {
         copy->ack = ack->last;
-        if (copy->sent < ack->last)
+        if (copy->sent < ack->last) {
             copy->sent = ack->last;
-        copy->part_sent = ack->bytes;
+            copy->part_sent = 0;
+        }
     }
     if (copy->sent < part->sequence)
         replica_touch (self, part);
@@ -187,7 +190,7 @@ s_tick_copy (storage_t *self, partition_t *part, copy_t *copy, uint64_t now)
         copy->progress_at = now;
     if (behind && now - copy->sent_at >= resend + s_patience (part)) {
         copy->sent = copy->ack;
-        copy->part_sent = copy->part;
+        copy->part_sent = 0;
         s_send_to (self, part, copy, false, now);
     } else if (copy->commit_sent < part->commit ? now - copy->sent_at >= resend / 2
                                                 : s_idle_due (self, part, copy, now))

@@ -426,3 +426,20 @@ TEST (a_table_without_anything_to_send_is_read_in_pieces)
     s_join (&copies);
     copies_close (&copies);
 }
+
+//  No time passes, so none of the parts may depend on being sent again.
+TEST (consecutive_large_entries_are_replicated_at_once)
+{
+    static char value[3 * REPLICA_MESSAGE_MAX];
+    storage_config_t config = rig_config (1, 1);
+    copies_t copies;
+    copies_open_settled (&copies, 2, 2, &config);
+    memset (value, 'x', sizeof value - 1);
+    for (uint64_t id = 1; id <= 4; id++)
+        copies_ask (&copies, 0,
+                    &(copies_ask_t) { .op = OP_PUT, .id = id, .map = "map", .key = "key", .value = value });
+    copies_pump (&copies);
+    for (uint64_t id = 1; id <= 4; id++)
+        ck_assert (copies_reply (&copies, id) && copies_reply (&copies, id)->status == ZGRID_OK);
+    copies_close (&copies);
+}
