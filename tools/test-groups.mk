@@ -21,6 +21,7 @@ ONLY_IN_ALL = \
 #  System tests that the default run has only under the sanitizers, because the plain build would add little
 ONLY_IN_ASAN = \
     tests/conformance/conformance \
+    tests/redis/check_redis_backlog.py \
     tests/redis/check_redis_collections.py \
     tests/redis/check_redis_import.py \
     tests/redis/check_redis_lines.py \

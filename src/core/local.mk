@@ -8,6 +8,9 @@ libzgrid_core_la_SOURCES += src/core/clients/backpressure.c src/core/clients/bac
 libzgrid_core_la_SOURCES += src/core/commit/commit.c src/core/commit/commit.h src/core/commit/intent.c \
     src/core/commit/committer.c src/core/commit/committer.h \
     src/core/commit/intent.h src/core/commit/resolver.c src/core/commit/resolver.h
+libzgrid_core_la_SOURCES += src/core/commit/contention.c src/core/commit/contention.h
+libzgrid_core_la_SOURCES += src/core/commit/commit_probes.c src/core/commit/commit_probes.h
+libzgrid_core_la_SOURCES += src/core/commit/commit_parts.c src/core/commit/commit_parts.h
 libzgrid_core_la_SOURCES += src/core/eventual/ap.c src/core/eventual/ap.h src/core/eventual/ap_disk.c \
     src/core/eventual/ap_maps.c src/core/eventual/ap_sync.c src/core/eventual/ap_tombstones.c \
     src/core/eventual/ap_execute.c src/core/eventual/ap_impl.h src/core/eventual/ap_record.c src/core/eventual/hlc.h
@@ -42,6 +45,7 @@ libzgrid_core_la_SOURCES += src/core/pubsub/event_heartbeat.c src/core/pubsub/ev
 libzgrid_core_la_SOURCES += src/core/archive/archive_file.c src/core/archive/archive_file.h \
     src/core/storage/op_archive.c src/core/archive/archive_cut.c src/core/archive/archive_cut.h \
     src/core/archive/archive_merge.c src/core/archive/archive_merge.h
+libzgrid_core_la_SOURCES += src/core/storage/lock_index.c src/core/storage/lock_index.h
 libzgrid_core_la_SOURCES += src/core/router/fan_in.c src/core/router/fan_in.h src/core/router/forward.c \
     src/core/router/forward.h src/core/router/forward_answer.c src/core/router/forward_group.c \
     src/core/router/forward_impl.h src/core/router/forward_record.c src/core/router/forward_send.c \
@@ -113,6 +117,7 @@ libzgrid_core_la_SOURCES += src/core/collection/collection.c src/core/collection
     src/core/collection/pages.h src/core/collection/small_hash.h src/core/collection/sorted_set.c \
     src/core/collection/stream.c src/core/collection/tree.h src/core/collection/tree_edit.c \
     src/core/collection/tree_seek.c
+libzgrid_core_la_SOURCES += src/core/collection/packed.c src/core/collection/packed.h
 libzgrid_core_la_SOURCES += src/core/cluster/about.c src/core/cluster/admin.c src/core/cluster/bootstrap.c \
     src/core/cluster/byte_balance.c src/core/cluster/byte_balance.h src/core/cluster/capacity.c \
     src/core/cluster/capacity.h src/core/cluster/clock.c src/core/cluster/cluster.c src/core/cluster/cluster.h \
@@ -174,6 +179,7 @@ libzgrid_core_la_SOURCES += src/core/redis/commands/cmd_acl.c src/core/redis/com
     src/core/redis/commands/command.def src/core/redis/commands/command.h src/core/redis/commands/commands.c \
     src/core/redis/commands/commands.h src/core/redis/commands/config.def src/core/redis/commands/info.c \
     src/core/redis/commands/info.h src/core/redis/commands/info_section.def
+libzgrid_core_la_SOURCES += src/core/redis/commands/replacement.c src/core/redis/commands/replacement.h
 libzgrid_core_la_SOURCES += src/core/redis/compat/cmd_hash.c
 libzgrid_core_la_SOURCES += src/core/redis/connection/acl.c src/core/redis/connection/acl.h \
     src/core/redis/connection/blocking.c src/core/redis/connection/blocking.h src/core/redis/connection/client_info.c \
@@ -205,6 +211,7 @@ libzgrid_core_la_SOURCES += src/core/redis/transactions/commits.c src/core/redis
     src/core/redis/transactions/read_set.h src/core/redis/transactions/reservation.c \
     src/core/redis/transactions/reservation.h src/core/redis/transactions/transaction.c \
     src/core/redis/transactions/transaction.h src/core/redis/transactions/trial.c src/core/redis/transactions/trial.h
+libzgrid_core_la_SOURCES += src/core/redis/transactions/node_cache.c src/core/redis/transactions/node_cache.h
 libzgrid_core_la_SOURCES += src/core/redis/scripting/commit_size.c src/core/redis/scripting/commit_size.h \
     src/core/redis/scripting/evaluation.c src/core/redis/scripting/evaluation.h src/core/redis/scripting/interpreter.h \
     src/core/redis/scripting/listing.c src/core/redis/scripting/listing.h src/core/redis/scripting/primary_script.c \

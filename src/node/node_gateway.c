@@ -27,7 +27,7 @@ struct node_gateway {
     gateway_group_t group;
     _Atomic uint32_t clients;
     char run_id[41];
-    actor_t *scripts; // NULL: there is no interpreter
+    actor_t *scripts; // Also runs large commands such as COPY
     char scripts_inproc[64];
 };
 
@@ -132,38 +132,44 @@ s_window (const zgrid_node_t *self)
 gateway_config_t
 node_gateway_config (const zgrid_node_t *self)
 {
-    return (gateway_config_t) { .limits = { .bulk_max = s_number (self, SETTING_gateway_request_bytes),
-                                            .request_max = s_number (self, SETTING_gateway_request_bytes),
-                                            .args_max = RESP_ARGS_MAX },
-                                .value_max = s_number (self, SETTING_limits_value_max),
-                                .map = node_text (self, SETTING_gateway_map),
-                                .partitions = (uint32_t) s_number (self, SETTING_cluster_partitions),
-                                .databases = (uint32_t) s_number (self, SETTING_gateway_databases),
-                                .password = node_text (self, SETTING_gateway_password),
-                                .redirect = s_redirect (node_text (self, SETTING_gateway_redirect)),
-                                .requests_max = (uint32_t) s_number (self, SETTING_gateway_pipeline),
-                                .input_max = s_number (self, SETTING_gateway_input_bytes),
-                                .output_hard = s_number (self, SETTING_gateway_output_hard),
-                                .output_soft = s_number (self, SETTING_gateway_output_soft),
-                                .output_soft_ms = s_number (self, SETTING_gateway_output_soft_time),
-                                .pubsub_hard = s_number (self, SETTING_gateway_pubsub_hard),
-                                .pubsub_soft = s_number (self, SETTING_gateway_pubsub_soft),
-                                .pubsub_soft_ms = s_number (self, SETTING_gateway_pubsub_soft_time),
-                                .memory_max = s_number (self, SETTING_gateway_memory),
-                                .window_records = s_window (self),
-                                .window_bytes = s_number (self, SETTING_limits_window_bytes),
-                                .deadline = s_number (self, SETTING_gateway_deadline),
-                                .pop_lease = s_number (self, SETTING_gateway_pop_lease),
-                                .execute = commands_execute,
-                                .interpreter = lua_interpreter (),
-                                .script_steps = s_number (self, SETTING_gateway_script_steps),
-                                .script_bytes = s_number (self, SETTING_gateway_script_bytes),
-                                .subscriptions_max = s_number (self, SETTING_pubsub_subscriptions),
-                                .names_max = s_number (self, SETTING_pubsub_names_bytes),
-                                .node = self->id,
-                                .run_id = self->gateway_own ? self->gateway_own->run_id : "",
-                                .endpoint_host = "", // Until node_attach_gateway
-                                .started = actor_moment ().wall };
+    return (gateway_config_t) {
+        .limits = { .bulk_max = s_number (self, SETTING_gateway_request_bytes),
+                    .request_max = s_number (self, SETTING_gateway_request_bytes),
+                    .args_max = RESP_ARGS_MAX },
+        .value_max = s_number (self, SETTING_limits_value_max),
+        .map = node_text (self, SETTING_gateway_map),
+        .partitions = (uint32_t) s_number (self, SETTING_cluster_partitions),
+        .databases = (uint32_t) s_number (self, SETTING_gateway_databases),
+        .password = node_text (self, SETTING_gateway_password),
+        .redirect = s_redirect (node_text (self, SETTING_gateway_redirect)),
+        .requests_max = (uint32_t) s_number (self, SETTING_gateway_pipeline),
+        .input_max = s_number (self, SETTING_gateway_input_bytes),
+        .output_hard = s_number (self, SETTING_gateway_output_hard),
+        .output_soft = s_number (self, SETTING_gateway_output_soft),
+        .output_soft_ms = s_number (self, SETTING_gateway_output_soft_time),
+        .pubsub_hard = s_number (self, SETTING_gateway_pubsub_hard),
+        .pubsub_soft = s_number (self, SETTING_gateway_pubsub_soft),
+        .pubsub_soft_ms = s_number (self, SETTING_gateway_pubsub_soft_time),
+        .memory_max = s_number (self, SETTING_gateway_memory),
+        .window_records = s_window (self),
+        .window_bytes = s_number (self, SETTING_limits_window_bytes),
+        .deadline = s_number (self, SETTING_gateway_deadline),
+        .pop_lease = s_number (self, SETTING_gateway_pop_lease),
+        .execute = commands_execute,
+        .interpreter = lua_interpreter (),
+        .script_steps = s_number (self, SETTING_gateway_script_steps),
+        .script_bytes = s_number (self, SETTING_gateway_script_bytes),
+        .script_steps_grow = settings_is_default (self->settings, SETTING_gateway_script_steps),
+        .script_bytes_grow = settings_is_default (self->settings, SETTING_gateway_script_bytes),
+        .script_time = s_number (self, SETTING_gateway_script_time),
+        .transaction_bytes = s_number (self, SETTING_gateway_transaction_bytes),
+        .subscriptions_max = s_number (self, SETTING_pubsub_subscriptions),
+        .names_max = s_number (self, SETTING_pubsub_names_bytes),
+        .node = self->id,
+        .run_id = self->gateway_own ? self->gateway_own->run_id : "",
+        .endpoint_host = "", // Until node_attach_gateway
+        .started = actor_moment ().wall
+    };
 }
 
 //  Prepares what the gateways share. False: node_fail was called.
@@ -191,7 +197,7 @@ s_start_scripts (zgrid_node_t *self, const gateway_config_t *config, buf_t *why)
 {
     node_gateway_t *own = self->gateway_own;
     script_actor_args_t args = { own->scripts_inproc, *config };
-    if (!config->interpreter || own->scripts)
+    if (own->scripts)
         return true;
     snprintf (own->scripts_inproc, sizeof own->scripts_inproc, "inproc://zgrid-%p-scripts", (void *) self);
     own->scripts = actor_new (&script_actor_spec, &args, why);
@@ -265,8 +271,11 @@ node_attach_gateway (zgrid_node_t *self)
 void
 node_stop_scripts (zgrid_node_t *self)
 {
-    if (self->gateway_own) // It uses memory of the gateway, and finishes what it was given
-        actor_destroy (&self->gateway_own->scripts, 0);
+    if (!self->gateway_own)
+        return;
+    //  The thread uses memory of the gateways, so it has to stop before them.
+    self->gateway_own->group.is_stopping = true;
+    actor_destroy (&self->gateway_own->scripts, 0);
 }
 
 void

@@ -208,15 +208,21 @@ settings_set (settings_t *self, const char *name, const char *value, buf_t *why)
     return ZGRID_MALFORMED;
 }
 
-//  The default grows with limits.value_max, so that raising that one setting is enough. Comparing with the
-//  default, instead of tracking whether it was set, also covers files made by --print-config.
+//  Comparing with the default, instead of tracking whether it was set, also covers files made by
+//  --print-config.
+bool
+settings_is_default (const settings_t *self, setting_t id)
+{
+    return self->numbers[id] == strtoull (settings_infos[id].standard, NULL, 10);
+}
+
+//  The default grows with limits.value_max, so that raising that one setting is enough.
 static uint64_t
 s_frame_max (const settings_t *self)
 {
     uint64_t frame = self->numbers[SETTING_limits_frame_max];
     uint64_t needed = self->numbers[SETTING_limits_value_max] + SETTINGS_FRAME_MARGIN;
-    bool is_default = frame == strtoull (settings_infos[SETTING_limits_frame_max].standard, NULL, 10);
-    return is_default && needed > frame ? needed : frame;
+    return settings_is_default (self, SETTING_limits_frame_max) && needed > frame ? needed : frame;
 }
 
 uint64_t

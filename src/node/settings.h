@@ -113,4 +113,8 @@ bool
 void
     settings_print (settings_t *self, buf_t *out);
 
+//  True if a numeric setting has its default value.
+bool
+settings_is_default (const settings_t *self, setting_t id);
+
 #endif

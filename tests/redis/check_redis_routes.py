@@ -39,7 +39,6 @@ EXAMPLES = """
 """
 COMMANDS = [line.split() for line in re.split(r"[;\n]", EXAMPLES.strip())]
 #  doc/reference/redis.md describes these differences.
-EVENTS_DEPEND_ON_ROUTE = {"SPOP", "RENAME", "RENAMENX", "COPY"}
 CHANGES_DEPEND_ON_ROUTE = {"RENAME", "RENAMENX", "COPY"}
 READERS = {b"none": "EXISTS", b"string": "GET", b"hash": "HGETALL", b"list": "LRANGE 0 -1", b"set": "SMEMBERS",
            b"zset": "ZRANGE 0 -1 WITHSCORES", b"stream": "XRANGE - +"}
@@ -97,8 +96,8 @@ class Trial:
     def state(self):
         return [self.read(key) for key in self.named_keys]
 
-    def outcome(self):
-        reply = re.sub(r"\{\d\}\d+", "", repr(self.run()))
+    def outcome(self, prologue=""):
+        reply = re.sub(r"\{\d\}\d+", "", repr(self.run(prologue)))
         return len(reply) if self.command[0] == "SPOP" else reply, self.state()
 
 
@@ -137,14 +136,14 @@ def compare_routes(client, subscriber, watcher):
         cursor, page, _ = watcher.ask("CHANGES", "default", None, cursor, {"wait": 1000}).value
         for kind, key, value, *_ in page:
             changes[key].append((kind, value))
-    compare("events", trials, lambda trial: [events[key] for key in trial.named_keys], EVENTS_DEPEND_ON_ROUTE)
+    compare("events", trials, lambda trial: [events[key] for key in trial.named_keys])
     compare("watched changes", trials, lambda trial: [changes[key] for key in trial.named_keys], CHANGES_DEPEND_ON_ROUTE)
 
 
 def is_refused_whole(trial, prologue=""):
     """Returns whether the trial has exceeded a limit, and then checks that it has changed nothing."""
     before, reply = trial.state(), trial.run(prologue)
-    if not isinstance(reply, Error) or not re.search("limits.value_max|TOOBIG", reply):
+    if not isinstance(reply, Error) or not re.search("limits.value_max|gateway.transaction_bytes|TOOBIG", reply):
         return False
     check(trial.state() == before and trial.client.value("EXISTS", trial.keys["$other"], trial.named_keys[0] + b"+") == 0,
           "%s by %s after %r is applied in part: %s" % (trial.command, trial.route, prologue, reply))
@@ -152,20 +151,22 @@ def is_refused_whole(trial, prologue=""):
 
 
 def exceed_limits(client):
-    """The script first uses up most of the room in the partition's log entry."""
+    """The script first uses up most of the room in one log entry, so its changes need several slices."""
     padding = "redis.call('SETRANGE', padding, %d, 'x')" % (VALUE_MAX - 1)
     pushes = "for _ = 1, %d do redis.call('RPUSH', padding, string.rep('x', 30000)) end"
     for route in SCRIPT_ROUTES:
-        refused = [is_refused_whole(Trial(client, command, route), padding) for command in COMMANDS]
-        check(10 < sum(refused) < len(refused), "%d commands are refused by %s" % (sum(refused), route))
-        refused = [is_refused_whole(Trial(client, ["LPOP", "$list"], route), pushes % count) for count in range(1, 25)]
-        check(not refused[0] and refused[-1], "pushes by %s are refused like this: %s" % (route, refused))
+        compare("sliced results", [[Trial(client, command, one) for one in (ROUTES[0], route)] for command in COMMANDS],
+                lambda trial: trial.outcome(padding))
+        for count in range(1, 25):
+            trial = Trial(client, ["LPOP", "$list"], route)
+            check(trial.run(pushes % count) == b"a" and client.value("LLEN", trial.keys["$list"] + b"+") == count,
+                  "%d pushes by %s fail" % (count, route))
         check(is_refused_whole(Trial(client, ["APPEND", "$text", "x" * VALUE_MAX], route)), "a value exceeds the limit")
         check(is_refused_whole(Trial(client, ["SETRANGE", "$text", str(VALUE_MAX), "x"], route),
                                "redis.call(unpack(ARGV))"), "an offset exceeds the limit")
         pops = Trial(client, ["LLEN", "$list"], route)
         pipeline(client, [["LPUSH", pops.keys["$list"], "x" * 20000]] * 5)
-        check(is_refused_whole(pops, "for _ = 1, 5 do redis.call('LPOP', ARGV[2]) end"), "the replies exceed the limit")
+        check(pops.run("for _ = 1, 5 do redis.call('LPOP', ARGV[2]) end") == 3 == len(pops.state()[0][1]), "large pops fail")
 
 
 def stay_within_limits(client):
@@ -192,14 +193,16 @@ def reach_limit(client):
 
 
 def fail_to_store():
-    """The union can be read, but is too large to be stored."""
-    with servers.one_node(**{"limits.value_max": "2MiB"}) as grid, Wire(grid.up().address, 60) as client:
+    """The source is larger than a command may read. Then a script stores more than it may change."""
+    with servers.one_node(**{"gateway.transaction_bytes": "64MiB"}) as grid, Wire(grid.up().address, 60) as client:
         for route in ROUTES:
             trial = Trial(client, ["SUNIONSTORE", "$text", "$set", "$set2"], route)
-            pipeline(client, [["SADD", trial.keys["$set"], *range(first, first + 5000)] for first in range(0, 200000, 5000)])
-            reply = trial.run()
-            check("limits.value_max" in str(reply) and client.value("GET", trial.keys["$text"]) == b"hello",
-                  "the destination is lost by %s: %s" % (route, reply))
+            for number in range(70):
+                client.value("SADD", trial.keys["$set"], "%04d" % number * 250000)
+            check(is_refused_whole(trial), "the union is stored by %s" % (route,))
+            client.value("DEL", trial.keys["$set"])
+            fill = "for i = 1, 70 do redis.call('SETRANGE', padding, 1e6, i) end"
+            check(route not in SCRIPT_ROUTES or is_refused_whole(trial, fill), "the script succeeds by %s" % (route,))
 
 
 def log_in(site, node):

@@ -13,7 +13,7 @@ for rule in $($sim --list); do
         exec*) side=--exec ;;
         watch_* | history_*) side=--watches ;;
         call*) side=--calls ;;
-        intent*synced) side='--commits --disks' ;;
+        intent*synced | read_validation) side='--commits --disks' ;;
         intent*) side=--commits ;;
         outcome*) side=--transact ;;
         vote_synced | ack_synced | start_* | learner_synced | cut_co* | doubts | ahead_*) side=--disks ;;

@@ -13,6 +13,7 @@
 #include "commit/resolver.h"
 #include "sim_mixed.h"
 #include "wire/status.h"
+#include "cluster/feature.h"
 
 #define S_GATEWAYS SERIAL_CLIENTS
 #define S_MIXED 4          // Gateways from this one on run the mixed workload
@@ -129,7 +130,13 @@ s_ask (s_gateway_t *self, const commit_ask_t *asked, uint32_t mark, s_asker_t as
     buf_add (&ask->value, asked->value.bytes.data, asked->value.bytes.size);
     if (asked->options)
         ask->options = *asked->options;
-    s_send (self, ask);
+    //  A late read leaves time for a whole transaction between the reads of two partitions.
+    chance_t *chance = &self->sim->commits->chance;
+    if (asker == S_FOR_COMMIT && intent_exec_only_reads (asked->value) && chance_of (chance, 0.1)) {
+        ask->id = ++self->sim->commits->last_id;
+        s_event_in (self->sim, s_on_again, self, ask, chance_between (chance, 1, SIM_SECOND / 4));
+    } else
+        s_send (self, ask);
     return true;
 }
 
@@ -219,6 +226,10 @@ s_commit (s_gateway_t *self, const intent_list_t *conditions, const intent_list_
     commit_request_t request = { .conditions = *conditions,
                                  .records = *records,
                                  .until = s_now (self) + 5000 };
+    unsigned level = self->process->view ? self->process->view->level : 0;
+    request.may_probe = level >= FEATURE_MISSING_KEY_VERSIONS;
+    request.slice_bytes = level >= FEATURE_SLICES
+                          && side->last_serial % 3 == 0; // One condition or record each
     self->commit = commit_new (&port, side->last_serial, &request, s_now (self));
     assert (self->commit);
 }

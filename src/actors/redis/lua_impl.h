@@ -9,6 +9,7 @@
 #include <setjmp.h>
 
 #include "redis/scripting/interpreter.h"
+#include "base/timer_heap.h"
 
 #define MACHINE_LONG "ERR Script killed: it ran more instructions than gateway.script_steps allows"
 #define MACHINE_LARGE "ERR Script killed: it used more memory than gateway.script_bytes allows"
@@ -19,6 +20,7 @@ typedef struct {
     lua_State *state;
     lua_State *running;          // The state or coroutine that executes the script; NULL between scripts
     uint64_t used, limit;        // Bytes
+    uint64_t base_limit;         // Before the script's commands have raised it
     uint64_t rest;               // Bytes in use after the last collection
     uint32_t blocks[32];         // Number of large memory blocks in each size class
     uint32_t block_classes;      // One bit for each class that has blocks
@@ -28,8 +30,11 @@ typedef struct {
     uint64_t extra_bytes;        // For which the deadline was extended
     uint64_t credit;             // Units of work until the next check
     script_end_t end;            // Other than ENDED: the script is being stopped
+    bool has_progressed;         // It has executed a command since its deadline was set
     bool dirty;                  // The next script needs a new state
     jmp_buf panic;               // Where errors go that Lua cannot catch
+    const script_allowance_t *allowance; // May be NULL
+    const char *stop_reason;             // The error for SCRIPT_LONG
     const script_run_t *run;
     uint64_t runs;     // Number of scripts so far
     unsigned protocol; // Chosen with redis.setresp
@@ -55,6 +60,9 @@ machine_start (machine_t *self, uint64_t steps);
 //  Allows extra time for copying data that the script receives, up to the size of its memory.
 void
 machine_allow_bytes (machine_t *self, uint64_t bytes);
+//  Extends the limits of a long script after a command whose reply has that size.
+void
+machine_note_progress (machine_t *self, uint64_t reply_bytes);
 //  False if the script has been stopped or its time is up. Raises no error.
 bool
 machine_may_continue (machine_t *self);

@@ -19,8 +19,9 @@
 #    define S_STEPS_MAX (UINT64_C (1) << 50)
 #    define S_INTERVAL_MAX 1000 // Instructions between two checks
 #    define S_CREDIT_MAX 32     // Units of work in C between two checks
-#    define S_STEP_BYTES 8 // The slowest instructions process this much in the time of a few ordinary ones
-#    define S_CLASS_MIN 12 // Blocks under 4 KiB are not counted
+#    define S_STEP_BYTES 8    // The slowest instructions process this much in the time of a few ordinary ones
+#    define S_REPLY_GROWTH 16 // Short strings in a table take this many times the size of their reply
+#    define S_CLASS_MIN 12    // Blocks under 4 KiB are not counted
 
 machine_t *
 machine_of (lua_State *lua)
@@ -37,7 +38,7 @@ void
 machine_push_stop (lua_State *lua, script_end_t end)
 {
     lua_createtable (lua, 0, 3);
-    lua_pushstring (lua, end == SCRIPT_LARGE ? MACHINE_LARGE : MACHINE_LONG);
+    lua_pushstring (lua, end == SCRIPT_LARGE ? MACHINE_LARGE : machine_of (lua)->stop_reason);
     lua_setfield (lua, -2, "err");
 }
 
@@ -67,6 +68,9 @@ machine_start (machine_t *self, uint64_t steps)
     self->end = SCRIPT_ENDED;
     self->steps = self->steps_limit = steps;
     self->extra_bytes = 0;
+    self->allowance = NULL;
+    self->stop_reason = MACHINE_LONG;
+    self->has_progressed = false;
     self->credit = 0;
     self->next_check = clocks_ns (CLOCK_MONOTONIC) + time;
     self->deadline = clocks_ns (CLOCK_THREAD_CPUTIME_ID) + time;
@@ -80,14 +84,38 @@ machine_allow_bytes (machine_t *self, uint64_t bytes)
     self->deadline += bytes * S_BYTE_NS;
 }
 
+void
+machine_note_progress (machine_t *self, uint64_t reply_bytes)
+{
+    const script_allowance_t *allowance = self->allowance;
+    if (!allowance)
+        return;
+    if (allowance->memory_max > self->limit)
+        self->limit = sooner (self->limit + S_REPLY_GROWTH * reply_bytes, allowance->memory_max);
+    if (allowance->renews_steps && !*self->run->lacks) {
+        self->steps = self->steps_limit;
+        self->has_progressed = true;
+    }
+}
+
 //  Reading the thread's CPU time takes a system call. It cannot advance faster than the monotonic
 //  clock, which is cheap to read, so that one decides when to look.
 bool
 machine_may_continue (machine_t *self)
 {
     uint64_t now = clocks_ns (CLOCK_MONOTONIC);
+    const script_allowance_t *allowance = self->allowance;
+    if (self->end == SCRIPT_ENDED && allowance
+        && (allowance->is_killed || *allowance->is_stopping || now >= allowance->until)) {
+        self->end = SCRIPT_LONG;
+        self->stop_reason = now >= allowance->until ? SCRIPT_LATE : SCRIPT_KILLED;
+    }
     if (self->end == SCRIPT_ENDED && now >= self->next_check) {
         uint64_t used = clocks_ns (CLOCK_THREAD_CPUTIME_ID);
+        if (self->has_progressed)
+            self->deadline = used + s_timed_steps (self->steps_limit) * S_STEP_NS
+                             + self->extra_bytes * S_BYTE_NS;
+        self->has_progressed = false;
         if (used >= self->deadline)
             self->end = SCRIPT_LONG;
         else

@@ -647,6 +647,7 @@ s_run_script (void *machine, const script_run_t *run, buf_t *reply)
     self->protocol = 2;
     s_seed (self, run->seed);
     machine_start (self, run->steps);
+    self->allowance = run->allowance;
     if (!ready || !s_protect (self, s_run, NULL)) { // There was no memory for what surrounds the script
         reply->size = before;
         resp_write_error ((resp_writer_t) { reply, run->protocol }, MACHINE_LARGE);
@@ -654,7 +655,8 @@ s_run_script (void *machine, const script_run_t *run, buf_t *reply)
         self->dirty = true;
     }
     script_end_t end = self->end;
-    if (self->dirty)
+    self->limit = self->base_limit;
+    if (self->dirty || self->used > self->limit)
         s_close (self);
     else if (end != SCRIPT_ENDED || self->used > 2 * self->rest + S_GARBAGE)
         s_collect_garbage (self);
@@ -723,7 +725,7 @@ s_create (uint64_t memory)
     void *machine = self;
     if (!self)
         return NULL;
-    self->limit = memory;
+    self->limit = self->base_limit = memory;
     if (!s_begin (self))
         s_destroy (&machine);
     return machine;

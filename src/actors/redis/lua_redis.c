@@ -285,7 +285,8 @@ s_write (lua_State *lua, resp_writer_t writer, unsigned depth)
     size_t size;
     const char *text;
     machine_work (lua, 1);
-    if (depth > S_DEPTH || writer.out->size > self->run->reply_max || !lua_checkstack (lua, 12))
+    if (depth > S_DEPTH || writer.out->size > self->run->reply_max + self->limit - self->base_limit
+        || !lua_checkstack (lua, 12))
         luaL_error (lua, depth > S_DEPTH ? "reached lua stack limit"
                                          : "the reply is longer than limits.value_max");
     switch (lua_type (lua, -1)) {
@@ -387,6 +388,7 @@ s_command (lua_State *lua, bool raises)
     if (*self->run->lacks && self->steps > S_LOOK_AHEAD)
         self->steps = S_LOOK_AHEAD;
     const uint8_t *at = reply.data;
+    machine_note_progress (self, reply.size);
     machine_allow_bytes (self, reply.size);
     lua_settop (lua, 0); // The arguments may have filled the stack
     s_push_reply (lua, &at);

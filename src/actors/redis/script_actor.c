@@ -2,12 +2,9 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "script_actor.h"
 
-#include <sys/resource.h>
-
 #include "actors/runtime/answerer.h"
 #include "base/mem.h"
-
-#define S_NICE 10 // Threads that serve clients come first
+#include "host/clocks.h"
 
 typedef struct {
     answerer_t answerer;
@@ -33,7 +30,6 @@ s_create (const void *args, buf_t *why)
     const script_actor_args_t *given = args;
     s_scripts_t *self = mem_alloc_zero (1, sizeof (s_scripts_t));
     (void) why;
-    (void) setpriority (PRIO_PROCESS, 0, S_NICE); // Of this thread alone
     if (!self)
         return NULL;
     self->config = given->config;
@@ -49,8 +45,15 @@ s_run (s_scripts_t *self, script_job_t *job)
     const gateway_config_t *config = &self->config;
     if (!self->runner)
         self->runner = script_runner_new (config, config->script_steps, config->script_bytes);
+    job->allowance.renews_steps = config->script_steps_grow;
+    job->allowance.memory_max = config->script_bytes_grow ? config->transaction_bytes : 0;
+    job->allowance.until = job->time_left ? clocks_ns (CLOCK_MONOTONIC) + job->time_left * 1000000
+                                          : UINT64_MAX;
     if (self->runner)
         script_runner_run (self->runner, job);
+    //  A sandbox keeps its memory for the next run, which is only worthwhile after a small one.
+    if (job->sandbox.changes->records.size > SCRIPT_SHORT_BYTES)
+        script_runner_destroy (&self->runner);
 }
 
 static bool

@@ -25,11 +25,15 @@ s_probe (const key_index_t *self, uint32_t scope, bytes_t name)
     }
 }
 
-static bool
-s_grow (key_index_t *self)
+bool
+key_index_reserve (key_index_t *self, uint32_t count)
 {
+    if (count <= self->capacity / 2)
+        return true;
     key_index_t larger = *self;
-    larger.capacity = self->capacity ? 2 * self->capacity : S_FIRST_CAPACITY;
+    larger.capacity = S_FIRST_CAPACITY;
+    while (larger.capacity / 2 < count)
+        larger.capacity *= 2;
     larger.slots = mem_alloc_zero (larger.capacity, sizeof (s_slot_t));
     if (!larger.slots)
         return false;
@@ -44,7 +48,7 @@ s_grow (key_index_t *self)
 bool
 key_index_add (key_index_t *self, uint32_t scope, bytes_t name, uint32_t position)
 {
-    if (self->count >= self->capacity / 2 && !s_grow (self))
+    if (!key_index_reserve (self, self->count + 1))
         return false;
     *s_probe (self, scope, name) = (s_slot_t) { name, scope, position + 1 };
     self->count++;

@@ -16,6 +16,10 @@ typedef struct {
     uint32_t capacity, count;
 } key_index_t;
 
+//  Makes room for this many names in total. Returns false if out of memory.
+bool
+    key_index_reserve (key_index_t *self, uint32_t count);
+
 //  Adds a name that is not in the index yet. Returns false if out of memory.
 bool
     key_index_add (key_index_t *self, uint32_t scope, bytes_t name, uint32_t position);

@@ -163,7 +163,8 @@ collection_execute (collection_op_t *op)
     } failures[] = {
         [PAGES_NO_MEMORY] = { ZGRID_NOMEM, "out of memory" },
         [PAGES_TOO_LARGE] = { ZGRID_TOOBIG,
-                              "the command changes too much of a collection at once; split it up" },
+                              "the command changes too much of a collection at once; split it up, "
+                              "or raise limits.value_max" },
         [PAGES_DAMAGED] = { ZGRID_MISMATCH, "the collection is damaged; delete the key or restore a backup" }
     };
     pages_t *pages = op->pages;
@@ -251,62 +252,4 @@ collection_is_queue (collection_op_t *op)
 {
     if (op_open (op))
         wire_add_uint (op->reply, (pages_head (op->pages)[HEAD_FLAGS] & HEAD_QUEUE) != 0);
-}
-
-//  The packed form is the head without its root, and then each item's sort key u64, size u32 and payload.
-void
-collection_pack (collection_op_t *op)
-{
-    static const uint8_t bin32 = 0xc6;
-    buf_t *out = op->reply;
-    size_t begin = out->size;
-    tree_walk_t walk;
-    tree_item_t item;
-    if (!op_open (op))
-        return;
-    op_begin_array (op);
-    buf_add (out, pages_head (op->pages), op->pages->root);
-    tree_walk_begin (&walk, op->pages, 0, tree_count (op->pages), false);
-    while (op_reply_fits (op) && tree_walk_next (&walk, &item)) {
-        buf_add (out, &item.key, sizeof item.key);
-        buf_add (out, &(uint32_t) { (uint32_t) item.payload.size }, sizeof (uint32_t));
-        buf_add (out, item.payload.data, item.payload.size);
-    }
-    //  A bin has the same header as an array, except for its first byte.
-    op_end_array (op, begin, (uint32_t) (out->size - begin - 1 - sizeof (uint32_t)));
-    if (!out->failed)
-        out->data[begin] = bin32;
-}
-
-//  Replaces whatever the key holds.
-void
-collection_unpack (collection_op_t *op)
-{
-    static const char invalid[] = "the argument is not a packed collection";
-    pages_t *pages = op->pages;
-    bytes_t packed = op->args[0];
-    collection_type_t type = head_type (packed);
-    if (type == COLLECTION_NONE || (type == COLLECTION_STREAM && packed.size < HEAD_STREAM_SIZE)) {
-        op_reject (op, invalid);
-        return;
-    }
-    if (!pages_open (pages, op->key, op->stored.is_collection ? &op->stored.value : NULL, type)
-        || !garbage_add_all (pages, type) || !pages_set (pages, HEAD_FLAGS, packed.data + HEAD_FLAGS, 1)
-        || !pages_set (pages, HEAD_SEED, packed.data + HEAD_SEED, pages->root - HEAD_SEED))
-        return;
-    packed = bytes_after (packed, pages->root);
-    while (packed.size && op_is_sound (op)) {
-        tree_cursor_t cursor;
-        uint64_t key;
-        uint32_t size;
-        if (!bytes_take (&packed, &key, sizeof key) || !bytes_take (&packed, &size, sizeof size)
-            || size > packed.size) {
-            op_reject (op, invalid);
-            return;
-        }
-        if (tree_seek_rank (&cursor, pages, tree_count (pages), UINT64_MAX))
-            tree_insert (&cursor, key, &(bytes_t) { packed.data, size }, 1);
-        packed = bytes_after (packed, size);
-    }
-    wire_add_text (op->reply, "OK");
 }

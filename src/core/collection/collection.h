@@ -98,6 +98,7 @@ struct collection_op {
     uint64_t *random; // State for hash_random
     buf_t *reply;
     size_t reply_max;
+    bool omits_elements; // The command runs only to find the nodes that it reads
     bool is_converted; // `pages` is already open, with the fields of a small hash
     //  Results
     unsigned status;

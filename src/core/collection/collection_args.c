@@ -126,6 +126,8 @@ op_reply_fits (collection_op_t *op)
 bool
 op_reply_bytes (collection_op_t *op, bytes_t bytes)
 {
+    if (op->omits_elements)
+        return true;
     wire_add_bytes (op->reply, bytes);
     return op_reply_fits (op);
 }

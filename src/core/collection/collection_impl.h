@@ -20,6 +20,7 @@ enum {
 };
 
 #define COLLECTION_HASH_LIMIT (UINT64_C (1) << 51) // Hashes fit among the NaNs, see sorted_set.c
+#define ZSET_INDEX (~(COLLECTION_HASH_LIMIT - 1))  // Marks the sort keys of a sorted set's index
 #define COLLECTION_SYNTAX "syntax error"
 #define COLLECTION_NOT_POSITIVE "value is out of range, must be positive"
 
@@ -40,6 +41,10 @@ op_open (collection_op_t *op);
 //  hashes.c: stores a field, and returns true if it is new.
 bool
 hash_put (pages_t *pages, bytes_t field, bytes_t value);
+//  sorted_set.c: the sort key of a score.
+uint64_t
+zset_key_of (double score);
+
 //  stream.c: the index of XADD's ID among its arguments, or `count` if there is none.
 uint32_t
 stream_id_position (const bytes_t *args, uint32_t count);

@@ -61,6 +61,15 @@ s_collect (pages_t *pages, uint32_t most)
     return !stack->failed || pages_fail (pages, PAGES_NO_MEMORY);
 }
 
+bool
+garbage_collect_since (pages_t *pages, size_t size)
+{
+    while (pages->garbage.size > size)
+        if (!s_collect (pages, 1))
+            return false;
+    return true;
+}
+
 static bool
 s_store (pages_t *pages, const page_view_t *replaced)
 {

@@ -18,6 +18,10 @@ garbage_add_children (pages_t *pages, bytes_t part, unsigned level);
 bool
 garbage_add_all (pages_t *pages, collection_type_t type);
 
+//  Frees the nodes that were detached since the list had that size. A long list would be slow to work off.
+bool
+garbage_collect_since (pages_t *pages, size_t size);
+
 //  Ends a command: frees up to `most` detached nodes, and adds a page that lists the others.
 bool
 garbage_settle (pages_t *pages, uint32_t most);

@@ -152,6 +152,12 @@ list_insert (collection_op_t *op)
         wire_add_uint (op->reply, op_length (op));
 }
 
+static bool
+s_is_equal (void *wanted, const tree_item_t *item)
+{
+    return bytes_equal (item->payload, *(const bytes_t *) wanted);
+}
+
 void
 list_remove (collection_op_t *op)
 {
@@ -161,11 +167,17 @@ list_remove (collection_op_t *op)
     bool back = asked < 0;
     uint64_t most = asked == 0 ? UINT64_MAX : back ? -(uint64_t) asked : (uint64_t) asked, removed = 0;
     tree_walk_t walk;
-    uint32_t rank;
+    bytes_t wanted = op->args[1];
+    uint32_t first = UINT32_MAX, last = 0;
     s_walk_all (&walk, op->pages, op_length (op), back);
-    while (removed < most && s_next_equal (&walk, op->args[1], &rank) && op_may_remove (op, ++removed)
-           && tree_remove (&walk.cursor))
-        tree_walk_begin (&walk, op->pages, rank - back, walk.left, back);
+    for (uint32_t rank; removed < most && s_next_equal (&walk, wanted, &rank); removed++) {
+        first = rank < first ? rank : first;
+        last = rank > last ? rank : last;
+    }
+    if (removed && most == 1) // The cursor is already there
+        tree_remove (&walk.cursor);
+    else if (removed)
+        tree_remove_matching (op->pages, first, last - first + 1, s_is_equal, &wanted);
     wire_add_uint (op->reply, removed);
 }
 

@@ -216,7 +216,8 @@ pages_find (pages_t *self, uint64_t number, page_view_t *view)
 bool
 pages_read (pages_t *self, uint64_t number, page_view_t *view)
 {
-    return pages_find (self, number, view) || pages_fail (self, PAGES_DAMAGED);
+    return pages_charge (self, WORK_NODE)
+           && (pages_find (self, number, view) || pages_fail (self, PAGES_DAMAGED));
 }
 
 tree_page_t *

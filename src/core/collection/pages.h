@@ -81,6 +81,7 @@ typedef struct {
     uint8_t id[PAGES_ID_SIZE]; // Used if the collection has none yet. Must be unique within the slot
     uint64_t seed;             // Used if the collection is new
     size_t memory_max;         // For all changed pages together
+    int64_t *budget;           // Work that is left, in items read; below 0, commands fail. May be NULL
 } pages_source_t;
 
 //  Initialize with zeros, and then set `source` before each use.
@@ -114,6 +115,14 @@ pages_clear (pages_t *self);
 //  Records the first failure, and returns false.
 bool
 pages_fail (pages_t *self, pages_status_t status);
+
+//  Takes work from the budget. Visiting a node and changing an item take as long as reading several items.
+enum { WORK_READ = 1, WORK_NODE = 8, WORK_CHANGE = 32 };
+static inline bool
+pages_charge (pages_t *self, int64_t work)
+{
+    return !self->source.budget || (*self->source.budget -= work) >= 0 || pages_fail (self, PAGES_TOO_LARGE);
+}
 
 //  Valid until the next call.
 bytes_t

@@ -5,18 +5,19 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include <math.h>
 #include <stdio.h>
+#include <stdlib.h>
 
 #include "collection_impl.h"
 #include "garbage.h"
 
-#define S_INDEX (~(COLLECTION_HASH_LIMIT - 1))
+#define S_SWEEP_SHARE 32 // Removing one member takes as long as passing this many index items
 #define S_SIGN (UINT64_C (1) << 63)
 #define S_SCAN_EFFORT 64 // Members that ZSCAN examines for each result before it reads them all
 #define S_SCAN_PASSES 16
 
 //  Sort keys are ordered like their scores. Adding zero turns -0 into 0.
-static uint64_t
-s_key_of (double score)
+uint64_t
+zset_key_of (double score)
 {
     uint64_t bits = bytes_load8 ((const uint8_t *) &(double) { score + 0.0 });
     return bits & S_SIGN ? ~bits : bits | S_SIGN;
@@ -55,7 +56,7 @@ s_find (pages_t *pages, bytes_t member, s_place_t *place)
 {
     tree_cursor_t probe;
     bool found = false;
-    place->index_key = S_INDEX | member_hash (pages, member);
+    place->index_key = ZSET_INDEX | member_hash (pages, member);
     if (!tree_seek_key (&place->index, pages, place->index_key))
         return false;
     for (tree_copy_cursor (&probe, &place->index); s_read_index (&probe, place->index_key, &place->key);
@@ -97,13 +98,97 @@ static bool
 s_remove (tree_cursor_t *cursor, const tree_item_t *item)
 {
     pages_t *pages = cursor->pages;
-    uint64_t index_key = S_INDEX | member_hash (pages, item->payload), key = 0;
+    uint64_t index_key = ZSET_INDEX | member_hash (pages, item->payload), key = 0;
     if (!tree_remove (cursor) || !tree_seek_key (cursor, pages, index_key))
         return false;
     for (; s_read_index (cursor, index_key, &key); tree_skip (cursor))
         if (key == item->key)
             return tree_remove (cursor);
     return pages_fail (pages, PAGES_DAMAGED);
+}
+
+typedef struct {
+    uint64_t index_key, key; // The key becomes 0, which no score has, once the item has been found
+} s_tie_t;
+
+//  The index items of a range of members. Those with the lowest or the highest score have to be listed,
+//  because members outside the range may have the same score.
+typedef struct {
+    uint64_t low, high;
+    s_tie_t *ties; // Sorted
+    size_t next, count;
+} s_sweep_t;
+
+static bool
+s_is_swept (void *arg, const tree_item_t *item)
+{
+    s_sweep_t *sweep = arg;
+    uint64_t key = item->payload.size == sizeof key ? bytes_load8 (item->payload.data) : 0;
+    if (key != sweep->low && key != sweep->high)
+        return key > sweep->low && key < sweep->high;
+    while (sweep->next < sweep->count && sweep->ties[sweep->next].index_key < item->key)
+        sweep->next++;
+    for (size_t at = sweep->next; at < sweep->count && sweep->ties[at].index_key == item->key; at++)
+        if (sweep->ties[at].key == key) {
+            sweep->ties[at].key = 0;
+            return true;
+        }
+    return false;
+}
+
+//  Lists the members at one end of the range that share a score, and shortens the range by them. Returns the
+//  sort key of that score.
+static uint64_t
+s_list_ties (pages_t *pages, ranks_t *ranks, bool backward, buf_t *ties)
+{
+    tree_walk_t walk;
+    tree_item_t item;
+    uint64_t key = 0;
+    tree_walk_begin (&walk, pages, ranks->first + (backward ? ranks->count - 1 : 0), ranks->count, backward);
+    while (tree_walk_next (&walk, &item) && (key == 0 || item.key == key)) {
+        key = item.key;
+        buf_add (ties, &(s_tie_t) { ZSET_INDEX | member_hash (pages, item.payload), key }, sizeof (s_tie_t));
+        ranks->first += !backward;
+        ranks->count--;
+    }
+    return key;
+}
+
+//  Cuts the members out as whole subtrees. Their index items are scattered, so one pass removes them all.
+static void
+s_sweep (pages_t *pages, ranks_t ranks, uint32_t length)
+{
+    buf_t ties = BUF_INIT;
+    ranks_t rest = ranks;
+    s_sweep_t sweep = { .low = s_list_ties (pages, &rest, false, &ties) };
+    sweep.high = rest.count ? s_list_ties (pages, &rest, true, &ties) : sweep.low;
+    sweep.ties = (s_tie_t *) (void *) ties.data;
+    sweep.count = ties.size / sizeof (s_tie_t);
+    if (ties.failed || !sweep.ties)
+        pages_fail (pages, PAGES_NO_MEMORY);
+    else {
+        qsort (sweep.ties, sweep.count, sizeof (s_tie_t), bytes_compare8);
+        if (tree_remove_matching (pages, length, length, s_is_swept, &sweep)
+            && tree_remove_range (pages, ranks.first, ranks.count)
+            && tree_count (pages) != 2 * (length - ranks.count))
+            pages_fail (pages, PAGES_DAMAGED);
+    }
+    buf_clear (&ties);
+}
+
+static void
+s_remove_ranks (collection_op_t *op, ranks_t ranks)
+{
+    tree_cursor_t cursor;
+    tree_item_t item;
+    if (ranks.count && ranks.count == op_length (op))
+        garbage_add_all (op->pages, COLLECTION_ZSET);
+    else if (ranks.count > 1 + op_length (op) / S_SWEEP_SHARE)
+        s_sweep (op->pages, ranks, op_length (op));
+    else
+        while (ranks.count-- && tree_read_rank (&cursor, op->pages, ranks.first, &item)
+               && s_remove (&cursor, &item))
+            ;
 }
 
 static bool
@@ -159,15 +244,15 @@ s_add_one (collection_op_t *op, unsigned flags, bytes_t member, double *score_p)
 {
     s_place_t place;
     if (!s_find (op->pages, member, &place))
-        return !(flags & S_XX) && s_add (op->pages, &place, s_key_of (*score_p), member) ? S_ADDED
-                                                                                         : S_SKIPPED;
+        return !(flags & S_XX) && s_add (op->pages, &place, zset_key_of (*score_p), member) ? S_ADDED
+                                                                                            : S_SKIPPED;
     if (flags & S_NX)
         return S_SKIPPED;
     if (flags & S_INCR && isnan (*score_p += s_score_of (place.key))) {
         op_mismatch (op, "resulting score is not a number (NaN)");
         return S_SKIPPED;
     }
-    uint64_t key = s_key_of (*score_p);
+    uint64_t key = zset_key_of (*score_p);
     if ((flags & S_GT && key <= place.key) || (flags & S_LT && key >= place.key))
         return S_SKIPPED;
     return key != place.key && s_rescore (op->pages, &place, key, member) ? S_UPDATED : S_UNCHANGED;
@@ -247,12 +332,16 @@ zset_pop (collection_op_t *op)
     uint32_t count = asked < op_length (op) ? (uint32_t) asked : op_length (op);
     if (op->count || count == 0) // Without a count, the reply is the pair itself
         wire_add_array (op->reply, count);
-    for (bool sound = op_may_remove (op, count); sound && count; count--) {
-        tree_cursor_t cursor;
-        tree_item_t item;
-        sound = tree_read_rank (&cursor, op->pages, op_has (op, VARIANT_BACK) ? op_length (op) - 1 : 0, &item)
-                && s_reply_member (op, &item, true) && s_remove (&cursor, &item);
-    }
+    bool back = op_has (op, VARIANT_BACK);
+    tree_walk_t walk;
+    tree_item_t item = { 0 };
+    tree_walk_begin (&walk, op->pages, back ? op_length (op) - 1 : 0, count, back);
+    while (tree_walk_next (&walk, &item) && s_reply_member (op, &item, true))
+        ;
+    if (op_is_sound (op) && count == 1) // The cursor is already there
+        s_remove (&walk.cursor, &item);
+    else if (op_is_sound (op))
+        s_remove_ranks (op, (ranks_t) { back ? op_length (op) - count : 0, count });
 }
 
 void
@@ -287,7 +376,7 @@ s_read_bound (collection_op_t *op, unsigned by, uint32_t index, s_bound_t *bound
         return op_int (op, index, &bound->index);
     if (!word_double (bytes_after (word, bound->mark == '('), true, &score))
         return op_reject (op, "min or max is not a float");
-    bound->key = s_key_of (score);
+    bound->key = zset_key_of (score);
     return true;
 }
 
@@ -338,18 +427,11 @@ zset_count (collection_op_t *op)
 void
 zset_remove_range (collection_op_t *op)
 {
-    tree_cursor_t cursor;
-    tree_item_t item;
     ranks_t ranks;
     if (!s_open_range (op, op->command->variant, &ranks))
         return;
     wire_add_uint (op->reply, ranks.count);
-    if (ranks.count && ranks.count == op_length (op))
-        garbage_add_all (op->pages, COLLECTION_ZSET);
-    else if (op_may_remove (op, ranks.count))
-        while (ranks.count-- && tree_read_rank (&cursor, op->pages, ranks.first, &item)
-               && s_remove (&cursor, &item))
-            ;
+    s_remove_ranks (op, ranks);
 }
 
 typedef struct {
@@ -442,10 +524,10 @@ s_scan_page (collection_op_t *op, op_scan_t *scan)
     pages_t *pages = op->pages;
     uint64_t effort = 0, next = scan->cursor, index_key, key = 0;
     tree_cursor_t index;
-    if (next == COLLECTION_HASH_LIMIT || !tree_seek_key (&index, pages, S_INDEX | next))
+    if (next == COLLECTION_HASH_LIMIT || !tree_seek_key (&index, pages, ZSET_INDEX | next))
         return 0;
     for (uint64_t seen = 0; op_is_sound (op) && tree_peek (&index, &index_key); seen++, tree_skip (&index)) {
-        uint64_t hash = index_key & ~S_INDEX;
+        uint64_t hash = index_key & ~ZSET_INDEX;
         if (hash >= next && (seen >= scan->count || op->reply->size > op->reply_max / 2))
             return hash;
         if (!s_read_index (&index, index_key, &key))

@@ -135,6 +135,12 @@ tree_remove (tree_cursor_t *self);
 //  Takes time in proportion to the tree's height, because whole subtrees become garbage.
 bool
 tree_remove_range (pages_t *pages, uint32_t first, uint32_t count);
+//  Removes the items within a range of ranks that match. It changes each leaf once, which is much faster than
+//  removing many items one by one.
+typedef bool (tree_match_fn) (void *arg, const tree_item_t *item);
+bool
+tree_remove_matching (pages_t *pages, uint32_t first, uint32_t count, tree_match_fn *matches, void *arg);
+
 //  Orders the items by their sort keys. The head must be the only leaf.
 bool
 tree_sort_root (pages_t *pages);

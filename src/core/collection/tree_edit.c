@@ -79,7 +79,7 @@ s_edit_path (s_path_t *self, const tree_cursor_t *cursor, uint32_t more, size_t 
         if (depth < self->leaf && !s_add_to (pages, self->nodes[depth], level->at + TREE_LINK_COUNT, more))
             return false;
     }
-    return s_add_to (pages, pages->head, HEAD_COUNT, more);
+    return s_add_to (pages, pages->head, HEAD_COUNT, more) && pages_charge (pages, WORK_CHANGE);
 }
 
 //  ------------------------------------------------------------------------------------------------
@@ -413,6 +413,74 @@ tree_remove_range (pages_t *pages, uint32_t first, uint32_t count)
     while (count && pages->status == PAGES_OK)
         count -= s_trim_once (pages, first, count);
     return pages->status == PAGES_OK && s_raise_root (pages);
+}
+
+//  The matching items of one leaf, as runs of adjacent ones.
+typedef struct {
+    uint32_t seen, matched, count;
+    struct {
+        uint16_t from, to;
+    } runs[PAGE_ROOM / 2];
+} s_matches_t;
+
+static bool
+s_match_leaf (tree_cursor_t *cursor, uint32_t most, tree_match_fn *matches, void *arg, s_matches_t *found)
+{
+    const tree_level_t *leaf = &cursor->levels[cursor->leaf];
+    tree_item_t item;
+    found->seen = found->matched = found->count = 0;
+    do {
+        if (!tree_read (cursor, &item))
+            return s_damaged (cursor->pages);
+        size_t from = leaf->at;
+        tree_skip (cursor);
+        if (!matches (arg, &item))
+            continue;
+        if (found->count == 0 || found->runs[found->count - 1].to != from)
+            found->runs[found->count++].from = (uint16_t) from;
+        found->runs[found->count - 1].to = (uint16_t) leaf->at;
+        found->matched++;
+    } while (++found->seen < most && leaf->at < leaf->node.size);
+    return true;
+}
+
+//  A leaf that matches entirely is detached, which needs no private copy of it.
+static bool
+s_remove_matches (tree_cursor_t *cursor, uint32_t rank, const s_matches_t *found)
+{
+    pages_t *pages = cursor->pages;
+    tree_level_t *leaf = &cursor->levels[cursor->leaf];
+    size_t garbage = pages->garbage.size;
+    s_path_t path;
+    if (found->runs[0].from == 0 && found->runs[0].to == leaf->node.size)
+        return tree_remove_range (pages, rank, found->matched) && garbage_collect_since (pages, garbage);
+    leaf->at = found->runs[0].from;
+    if (!s_edit_path (&path, cursor, -found->matched, found->runs[0].to - leaf->at))
+        return false;
+    tree_page_t *node = path.nodes[path.leaf];
+    for (uint32_t at = found->count; at-- > 0;) {
+        bytes_t run = s_part (node, found->runs[at].from, found->runs[at].to);
+        garbage_add_children (pages, run, GARBAGE_LEAF);
+        if (!pages_splice (pages, node, found->runs[at].from, run.size, s_nothing))
+            return false;
+    }
+    return s_shrink (&path) && garbage_collect_since (pages, garbage);
+}
+
+bool
+tree_remove_matching (pages_t *pages, uint32_t first, uint32_t count, tree_match_fn *matches, void *arg)
+{
+    tree_cursor_t cursor;
+    s_matches_t found;
+    while (count) {
+        if (!tree_seek_rank (&cursor, pages, first, UINT64_MAX)
+            || !s_match_leaf (&cursor, count, matches, arg, &found)
+            || (found.count && !s_remove_matches (&cursor, first, &found)))
+            return false;
+        first += found.seen - found.matched;
+        count -= found.seen;
+    }
+    return true;
 }
 
 //  ------------------------------------------------------------------------------------------------

@@ -279,7 +279,7 @@ tree_peek (tree_cursor_t *self, uint64_t *key_p)
 bool
 tree_read (tree_cursor_t *self, tree_item_t *item)
 {
-    if (!tree_peek (self, &item->key))
+    if (!pages_charge (self->pages, WORK_READ) || !tree_peek (self, &item->key))
         return false;
     const tree_level_t *leaf = &self->levels[self->leaf];
     const uint8_t *size = leaf->node.data + leaf->at + self->pages->width;

@@ -2,19 +2,21 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "commit.h"
 
-#include <stdlib.h>
-
 #include "base/fault_rules.h"
 #include "base/hash.h"
 #include "base/mem.h"
-#include "wire/slot.h"
 #include "wire/status.h"
+#include "commit_probes.h"
 
 //  The `result` that a decision records identifies its attempt, and has this bit. Others are statuses.
 #define S_ATTEMPT_BIT (UINT64_C (1) << 62)
 
+#define S_SLICES_IN_FLIGHT 4 // More would make other requests wait behind them
+
 typedef enum {
     S_EXECUTING, // The only partition executes everything at once
+    S_PROBING,   // The two rounds of commit_probes.h
+    S_VALIDATING,
     S_PREPARING,
     S_COMMITTING,
     S_WITHDRAWING, // The home no longer knows the request, so its intent has to show what happened
@@ -26,39 +28,17 @@ typedef enum {
     S_OVER
 } s_phase_t;
 
-typedef enum {
-    PART_FREE,
-    PART_PREPARED,
-    PART_DOUBTFUL // Maybe prepared
-} s_part_state_t;
-
-//  What happens in one partition.
-typedef struct {
-    uint32_t partition;
-    s_part_state_t state;
-    char key[INTENT_KEY_MAX];
-    uint64_t version; // Of its intent
-    buf_t conditions, records, replies;
-    buf_t takeover; // The record that removes its reservation, if there is one
-    uint32_t conditions_count, records_count;
-    mp_reader_t reader; // Of the replies
-} s_part_t;
-
 struct commit {
     commit_port_t port;
     uint64_t serial, until;
     s_phase_t phase;
-    s_part_t *parts; // By partition; the first is the home
-    uint32_t count;
-    uint32_t *places; // The part of each record
-    uint32_t records;
-    uint32_t pending, asked; // Replies to come; parts whose preparation was asked for
+    commit_parts_t parts;
+    uint64_t allowance;      // The time that it had at first
+    uint32_t pending, asked; // Replies to come; parts that the current phase has reached
     unsigned status;         // Why it does not happen; 0: nothing speaks against it
     buf_t meta;              // Of the reply that said so
     bool taken;              // Another transaction uses some of the keys
     bool patient;            // Not the first attempt
-    bool writes;             // Any of its records may change a key
-    bool takes_over;         // Some part has a reservation
     uint32_t attempts;       // That have ended
     bool committed, answered, troubled;
     bool brief, has_session; // As in commit_request_t
@@ -73,87 +53,6 @@ struct commit {
 //  ------------------------------------------------------------------------------------------------
 //  Parts
 
-static int
-s_compare (const void *one, const void *other)
-{
-    uint32_t a = *(const uint32_t *) one, b = *(const uint32_t *) other;
-    return a < b ? -1 : a > b;
-}
-
-static uint32_t
-s_partition (const commit_t *self, bytes_t key)
-{
-    return slot_partition (slot_of_key (key), self->port.partitions);
-}
-
-//  The partitions of all keys, sorted, without duplicates. Returns their number.
-static uint32_t
-s_sort (uint32_t *partitions, uint32_t count)
-{
-    uint32_t kept = 0;
-    qsort (partitions, count, sizeof *partitions, s_compare);
-    for (uint32_t at = 0; at < count; at++)
-        if (kept == 0 || partitions[kept - 1] != partitions[at])
-            partitions[kept++] = partitions[at];
-    return kept;
-}
-
-static s_part_t *
-s_part_of (const commit_t *self, bytes_t key)
-{
-    uint32_t partition = s_partition (self, key), low = 0, high = self->count;
-    while (high - low > 1) {
-        uint32_t middle = (low + high) / 2;
-        *(self->parts[middle].partition <= partition ? &low : &high) = middle;
-    }
-    return &self->parts[low];
-}
-
-//  Calls itself for the keys of both lists: first to find their partitions, then to divide the lists.
-static bool
-s_divide (commit_t *self, const intent_list_t *conditions, const intent_list_t *records, uint32_t *partitions)
-{
-    mp_reader_t reader = mp_of (conditions->bytes);
-    bytes_t map, key;
-    request_t record;
-    for (uint32_t at = 0; at < conditions->count; at++) {
-        const uint8_t *begin = reader.at;
-        if (!intent_next_condition (&reader, &map, &key))
-            return false;
-        if (partitions) {
-            *partitions++ = s_partition (self, key);
-            continue;
-        }
-        s_part_t *part = s_part_of (self, key);
-        buf_add (&part->conditions, begin, (size_t) (reader.at - begin));
-        part->conditions_count++;
-        self->keys.failed = self->keys.failed || part->conditions.failed;
-    }
-    reader = mp_of (records->bytes);
-    for (uint32_t at = 0; at < records->count; at++) {
-        if (wire_next_request (&reader, &record) != WIRE_RECORD)
-            return false;
-        if (partitions) {
-            *partitions++ = s_partition (self, record.key);
-            continue;
-        }
-        s_part_t *part = s_part_of (self, record.key);
-        if (intent_ends_reservation (&record)) {
-            buf_add (&part->takeover, record.raw.data, record.raw.size);
-            self->keys.failed = self->keys.failed || part->takeover.failed;
-            self->takes_over = true;
-            self->records--;
-            continue;
-        }
-        buf_add (&part->records, record.raw.data, record.raw.size);
-        part->records_count++;
-        self->writes = self->writes || op_info (record.op)->writes;
-        self->places[at] = (uint32_t) (part - self->parts);
-        self->keys.failed = self->keys.failed || part->records.failed;
-    }
-    return !self->keys.failed;
-}
-
 //  New names for all intents: a delayed request of an earlier attempt must not be taken for one of this.
 static void
 s_name (commit_t *self)
@@ -161,10 +60,11 @@ s_name (commit_t *self)
     intent_name_t name = { .owner = self->port.owner,
                            .start = self->port.start,
                            .serial = self->serial * COMMIT_ATTEMPTS + self->attempts,
-                           .read_only = !self->writes };
+                           .read_only = !self->parts.writes };
     buf_reset (&self->keys);
-    for (uint32_t at = 0; at < self->count; at++) {
-        s_part_t *part = &self->parts[at];
+    for (uint32_t at = 0; at < self->parts.count; at++) {
+        commit_part_t *part = &self->parts.items[at];
+        name.slice = part->slice;
         intent_key (part->key, self->port.tags[part->partition], &name);
         wire_add_bytes (&self->keys, bytes_str (part->key));
         part->state = PART_FREE;
@@ -191,10 +91,10 @@ s_is_repeatable (const commit_t *self)
 
 //  Sends the EXEC in self->value to the part. With a result, it is sent under the client's session.
 static bool
-s_send (commit_t *self, const s_part_t *part, const uint64_t *result)
+s_send (commit_t *self, const commit_part_t *part, const uint64_t *result)
 {
     options_t options;
-    bool urgent = self->phase == S_PREPARING || self->phase == S_EXECUTING;
+    bool urgent = self->phase <= S_PREPARING;
     commit_ask_t ask = { .op = OP_EXEC,
                          .key = bytes_str (part->key),
                          .value = { .kind = VALUE_TREE, .bytes = buf_bytes (&self->value) },
@@ -208,7 +108,7 @@ s_send (commit_t *self, const s_part_t *part, const uint64_t *result)
         ask.options = &options;
         ask.id = self->has_session ? self->request_key.id : 0;
     }
-    if (self->value.failed || !self->port.ask (self->port.arg, &ask, (uint32_t) (part - self->parts)))
+    if (self->value.failed || !self->port.ask (self->port.arg, &ask, (uint32_t) (part - self->parts.items)))
         return false;
     self->pending++;
     return true;
@@ -217,12 +117,12 @@ s_send (commit_t *self, const s_part_t *part, const uint64_t *result)
 static uint64_t
 s_attempt (const commit_t *self)
 {
-    return S_ATTEMPT_BIT | hash_bytes (bytes_str (self->parts->key)) >> 2;
+    return S_ATTEMPT_BIT | hash_bytes (bytes_str (self->parts.items->key)) >> 2;
 }
 
 //  Sends an EXEC whose first record stores the intent, or removes it.
 static bool
-s_exec (commit_t *self, s_part_t *part, const intent_t *intent, const intent_under_t *under,
+s_exec (commit_t *self, commit_part_t *part, const intent_t *intent, const intent_under_t *under,
         const intent_list_t *conditions, const intent_list_t *records)
 {
     bytes_t key = bytes_str (part->key);
@@ -244,7 +144,7 @@ s_exec (commit_t *self, s_part_t *part, const intent_t *intent, const intent_und
 
 //  Sends an EXEC that does not touch an intent.
 static bool
-s_exec_plain (commit_t *self, const s_part_t *part, intent_list_t conditions, intent_list_t records,
+s_exec_plain (commit_t *self, const commit_part_t *part, intent_list_t conditions, intent_list_t records,
               const uint64_t *result)
 {
     buf_reset (&self->value);
@@ -258,7 +158,7 @@ static void
 s_execute (commit_t *self)
 {
     static const uint64_t result = ZGRID_OK;
-    const s_part_t *part = self->parts;
+    const commit_part_t *part = self->parts.items;
     s_name (self);
     self->phase = S_EXECUTING;
     if (!s_exec_plain (self, part, s_list (part->conditions_count, &part->conditions),
@@ -268,23 +168,23 @@ s_execute (commit_t *self)
 
 //  Listing all parts in every intent would take space quadratic in their number.
 static intent_list_t
-s_listed_parts (const commit_t *self, const s_part_t *part)
+s_listed_parts (const commit_t *self, const commit_part_t *part)
 {
     mp_reader_t reader = mp_of (buf_bytes (&self->keys));
     bytes_t home;
-    if (part != self->parts && mp_raw (&reader, &home))
+    if (part != self->parts.items && mp_raw (&reader, &home))
         return (intent_list_t) { 1, home };
-    return s_list (self->count, &self->keys);
+    return s_list (self->parts.count, &self->keys);
 }
 
 static void
-s_prepare (commit_t *self, s_part_t *part)
+s_prepare (commit_t *self, commit_part_t *part)
 {
     intent_list_t takeover = s_list (part->takeover.size != 0, &part->takeover);
     intent_list_t conditions = s_list (part->conditions_count, &part->conditions);
     static const intent_under_t none = { .version = 0 };
     intent_t intent = { .state = INTENT_PREPARED,
-                        .patient = self->patient,
+                        .patient = self->patient && part->slice <= 1, // Only partitions have an order
                         .parts = s_listed_parts (self, part),
                         .conditions = conditions,
                         .records = s_list (part->records_count, &part->records) };
@@ -296,30 +196,56 @@ s_prepare (commit_t *self, s_part_t *part)
 static void
 s_commit (commit_t *self)
 {
-    s_part_t *home = self->parts;
+    commit_part_t *home = self->parts.items;
     intent_under_t under = { bytes_str (home->key), home->version };
     intent_list_t records = s_list (home->records_count, &home->records);
-    intent_t intent = { .state = INTENT_COMMITTED, .parts = s_list (self->count, &self->keys) };
+    intent_t intent = { .state = INTENT_COMMITTED, .parts = s_list (self->parts.count, &self->keys) };
     self->phase = S_COMMITTING;
     if (!s_exec (self, home, &intent, &under, NULL, &records))
         self->status = ZGRID_NOMEM;
+}
+
+static bool
+s_may_send_more (const commit_t *self)
+{
+    return self->asked < self->parts.count
+           && (!self->parts.items->slice || self->pending < S_SLICES_IN_FLIGHT);
+}
+
+static void
+s_finish_part (commit_t *self, commit_part_t *part)
+{
+    intent_under_t under = { bytes_str (part->key), part->version };
+    intent_list_t records = s_list (part->records_count, &part->records);
+    if (!s_exec (self, part, NULL, &under, NULL, &records))
+        self->troubled = true;
+    buf_clear (&part->conditions);
+    buf_clear (&part->records);
+}
+
+//  Continues after a part has been executed. If that is in doubt, `executed` is NULL, and the later slices of
+//  its partition are left to the resolver.
+static void
+s_finish_more (commit_t *self, commit_part_t *executed)
+{
+    if (executed && executed + 1 < self->parts.items + self->parts.count && executed[1].slice > 1)
+        s_finish_part (self, executed + 1);
+    for (; s_may_send_more (self); self->asked++)
+        if (self->parts.items[self->asked].slice <= 1)
+            s_finish_part (self, &self->parts.items[self->asked]);
 }
 
 static void
 s_finish (commit_t *self)
 {
     self->phase = S_FINISHING;
-    for (s_part_t *part = self->parts + 1; part < self->parts + self->count; part++) {
-        intent_under_t under = { bytes_str (part->key), part->version };
-        intent_list_t records = s_list (part->records_count, &part->records);
-        if (!s_exec (self, part, NULL, &under, NULL, &records))
-            self->troubled = true;
-    }
+    self->asked = 1;
+    s_finish_more (self, self->parts.items);
 }
 
 //  Removes an intent that will never be executed, or has been.
 static void
-s_remove (commit_t *self, s_part_t *part)
+s_remove (commit_t *self, commit_part_t *part)
 {
     static const intent_under_t none = { .version = 0 };
     if (!s_exec (self, part, NULL, &none, NULL, NULL))
@@ -330,7 +256,7 @@ static void
 s_release (commit_t *self)
 {
     self->phase = S_RELEASING;
-    for (s_part_t *part = self->parts; part < self->parts + self->count; part++)
+    for (commit_part_t *part = self->parts.items; part < self->parts.items + self->parts.count; part++)
         if (part->state != PART_FREE)
             s_remove (self, part);
 }
@@ -340,9 +266,9 @@ s_release (commit_t *self)
 static void
 s_withdraw (commit_t *self)
 {
-    intent_under_t under = { bytes_str (self->parts->key), self->parts->version };
+    intent_under_t under = { bytes_str (self->parts.items->key), self->parts.items->version };
     self->phase = S_WITHDRAWING;
-    (void) s_exec (self, self->parts, NULL, &under, NULL, NULL);
+    (void) s_exec (self, self->parts.items, NULL, &under, NULL, NULL);
 }
 
 //  Makes the failure final, unless another attempt has recorded an outcome first.
@@ -352,7 +278,7 @@ s_record (commit_t *self)
     static const intent_list_t none = { .count = 0 };
     uint64_t result = self->status;
     self->phase = S_RECORDING;
-    if (!s_exec_plain (self, self->parts, none, none, &result))
+    if (!s_exec_plain (self, self->parts.items, none, none, &result))
         self->status = ZGRID_TIMEOUT;
 }
 
@@ -363,7 +289,8 @@ s_await (commit_t *self)
 {
     request_t record;
     self->phase = S_AWAITING;
-    for (const s_part_t *part = self->parts + 1; part < self->parts + self->count; part++) {
+    for (const commit_part_t *part = self->parts.items + 1; part < self->parts.items + self->parts.count;
+         part++) {
         mp_reader_t reader = mp_of (buf_bytes (&part->records));
         if (wire_next_request (&reader, &record) != WIRE_RECORD)
             continue;
@@ -375,13 +302,70 @@ s_await (commit_t *self)
 }
 
 static void
+s_prepare_more (commit_t *self)
+{
+    while (s_may_send_more (self) && !self->status && !self->taken && !(self->patient && self->asked))
+        s_prepare (self, &self->parts.items[self->asked]);
+}
+
+static void
 s_begin (commit_t *self)
 {
     s_name (self);
     self->phase = S_PREPARING;
     self->asked = 0;
-    while (self->asked < self->count && !self->status && !(self->patient && self->asked))
-        s_prepare (self, &self->parts[self->asked]);
+    self->taken = false;
+    for (uint32_t at = 0; at < self->parts.count; at++)
+        buf_reset (&self->parts.items[at].replies);
+    s_prepare_more (self);
+}
+
+//  The list is valid until the next request is built.
+static intent_list_t
+s_with_probes (commit_t *self, const commit_part_t *part, uint32_t count, const buf_t *items)
+{
+    buf_reset (&self->first);
+    buf_add (&self->first, items->data, items->size);
+    buf_add (&self->first, part->probes.data, part->probes.size);
+    return s_list (count + part->probes_count, &self->first);
+}
+
+static bool
+s_probe (commit_t *self, commit_part_t *part)
+{
+    if (!commit_probes_prepare (part))
+        return false;
+    intent_list_t records = s_with_probes (self, part, part->records_count, &part->records);
+    return records.count == 0
+           || (!self->first.failed
+               && s_exec_plain (self, part, s_list (part->conditions_count, &part->conditions), records,
+                                NULL));
+}
+
+static bool
+s_validate (commit_t *self, commit_part_t *part)
+{
+    intent_list_t conditions = s_with_probes (self, part, part->conditions_count, &part->conditions);
+    return LEFT_OUT (read_validation)
+           || (!self->first.failed && s_exec_plain (self, part, conditions, (intent_list_t) { 0 }, NULL));
+}
+
+static void
+s_read_more (commit_t *self)
+{
+    while (s_may_send_more (self) && !self->status && !self->taken)
+        if (!(self->phase == S_PROBING ? s_probe : s_validate) (self, &self->parts.items[self->asked++]))
+            self->status = ZGRID_NOMEM;
+}
+
+static void
+s_read (commit_t *self, s_phase_t round)
+{
+    if (round == S_PROBING)
+        s_name (self);
+    self->phase = round;
+    self->asked = 0;
+    s_read_more (self);
 }
 
 //  ------------------------------------------------------------------------------------------------
@@ -409,7 +393,7 @@ s_refuse (commit_t *self, unsigned status, const reply_t *reply)
 }
 
 static void
-s_prepared (commit_t *self, s_part_t *part, const reply_t *reply)
+s_prepared (commit_t *self, commit_part_t *part, const reply_t *reply)
 {
     mp_reader_t reader;
     reply_t first;
@@ -419,7 +403,7 @@ s_prepared (commit_t *self, s_part_t *part, const reply_t *reply)
         part->version = first.version;
     } else if (opened && first.status == ZGRID_TOOBIG) // The intent exceeds limits.value_max
         s_refuse (self, first.status, &first);
-    else if (reply->status == ZGRID_LOCKED && !self->takes_over)
+    else if (reply->status == ZGRID_LOCKED && !self->parts.takes_over)
         self->taken = true;
     else if (reply->status == ZGRID_MAYBE || reply->status == ZGRID_OK) {
         part->state = PART_DOUBTFUL;
@@ -429,9 +413,23 @@ s_prepared (commit_t *self, s_part_t *part, const reply_t *reply)
         s_refuse (self, reply->status, reply);
 }
 
+//  If a probe's version has changed, the transaction starts over with locks.
+static void
+s_was_read (commit_t *self, commit_part_t *part, const reply_t *reply)
+{
+    bool is_probing = self->phase == S_PROBING;
+    if (reply->status == ZGRID_OK)
+        self->taken = self->taken || (is_probing && !commit_probes_accept (part, reply));
+    else if (reply->status == ZGRID_MISMATCH && !is_probing && part->probes_count)
+        self->taken = true;
+    else
+        s_refuse (self, reply->status, reply);
+    s_read_more (self);
+}
+
 //  Keeps what the part's records have answered.
 static void
-s_keep (s_part_t *part, const reply_t *reply)
+s_keep (commit_part_t *part, const reply_t *reply)
 {
     mp_reader_t reader;
     reply_t first;
@@ -440,7 +438,7 @@ s_keep (s_part_t *part, const reply_t *reply)
 }
 
 static void
-s_finished (commit_t *self, s_part_t *part, const reply_t *reply)
+s_finished (commit_t *self, commit_part_t *part, const reply_t *reply)
 {
     mp_reader_t reader;
     reply_t one;
@@ -485,7 +483,7 @@ s_executed (commit_t *self, const reply_t *reply)
     if (!self->committed)
         s_refuse (self, reply->status, reply);
     else if (reply->value.kind == VALUE_TREE && mp_array (&reader, &count))
-        buf_add (&self->parts->replies, reader.at, (size_t) (reader.end - reader.at));
+        buf_add (&self->parts.items->replies, reader.at, (size_t) (reader.end - reader.at));
 }
 
 static void
@@ -493,7 +491,7 @@ s_decided (commit_t *self, const reply_t *reply)
 {
     self->committed = reply->status == ZGRID_OK;
     if (self->committed)
-        s_keep (self->parts, reply);
+        s_keep (self->parts.items, reply);
     else
         s_refuse (self, reply->status == ZGRID_MISMATCH ? ZGRID_TIMEOUT : reply->status, reply);
 }
@@ -552,7 +550,6 @@ s_after_release (commit_t *self, uint64_t now)
     if (self->duplicate)
         s_await (self);
     else if (!self->status && now < self->until && ++self->attempts < COMMIT_ATTEMPTS) {
-        self->taken = false;
         self->patient = true;
         s_begin (self);
     } else {
@@ -564,18 +561,37 @@ s_after_release (commit_t *self, uint64_t now)
     }
 }
 
+static void
+s_after_reading (commit_t *self)
+{
+    if (self->status)
+        s_end (self);
+    else if (self->taken)
+        s_begin (self);
+    else if (self->phase == S_PROBING)
+        s_read (self, S_VALIDATING);
+    else {
+        self->committed = true;
+        s_end (self);
+    }
+}
+
 //  All replies of the phase are there.
 static void
 s_go_on (commit_t *self, uint64_t now)
 {
     switch (self->phase) {
+        case S_PROBING:
+        case S_VALIDATING:
+            s_after_reading (self);
+            break;
         case S_PREPARING:
             if ((self->status || self->taken) && !LEFT_OUT (intent_whole))
                 s_release (self);
-            else if (self->asked == self->count)
+            else if (self->asked == self->parts.count)
                 s_commit (self);
             else if (now < self->until)
-                s_prepare (self, &self->parts[self->asked]);
+                s_prepare (self, &self->parts.items[self->asked]);
             else
                 s_refuse (self, ZGRID_TIMEOUT, NULL);
             break;
@@ -583,7 +599,7 @@ s_go_on (commit_t *self, uint64_t now)
             s_after_decision (self);
             break;
         case S_WITHDRAWING:
-            if (self->parts->state == PART_FREE)
+            if (self->parts.items->state == PART_FREE)
                 s_release (self);
             else
                 s_abandon (self);
@@ -601,7 +617,7 @@ s_go_on (commit_t *self, uint64_t now)
             self->answered = true;
             self->phase = self->troubled ? S_OVER : S_FORGETTING;
             if (!self->troubled)
-                s_remove (self, self->parts);
+                s_remove (self, self->parts.items);
             break;
         default:
             s_end (self);
@@ -618,11 +634,19 @@ s_advance (commit_t *self, uint64_t now)
 void
 commit_reply (commit_t *self, const reply_t *reply, uint32_t mark, uint64_t now)
 {
-    s_part_t *part = &self->parts[mark];
+    commit_part_t *part = &self->parts.items[mark];
+    bool has_ended = reply->status == ZGRID_OK || reply->status == ZGRID_MISMATCH; // A resolver may be faster
     self->pending--;
+    if (part->slice && reply->status == ZGRID_OK && self->attempts <= 1) // Large work is slow, not stuck
+        self->until = now + self->allowance;
     switch (self->phase) {
+        case S_PROBING:
+        case S_VALIDATING:
+            s_was_read (self, part, reply);
+            break;
         case S_PREPARING:
             s_prepared (self, part, reply);
+            s_prepare_more (self);
             break;
         case S_EXECUTING:
             (self->brief ? s_adopt : s_executed) (self, reply);
@@ -636,11 +660,13 @@ commit_reply (commit_t *self, const reply_t *reply, uint32_t mark, uint64_t now)
             break;
         case S_AWAITING:
             break;
+        case S_FINISHING:
+            s_finished (self, part, reply);
+            self->troubled = self->troubled || !has_ended;
+            s_finish_more (self, has_ended ? part : NULL);
+            break;
         default:
-            if (self->phase == S_FINISHING && reply->status == ZGRID_OK)
-                s_finished (self, part, reply);
-            else if (reply->status != ZGRID_OK && reply->status != ZGRID_MISMATCH) // A resolver may be faster
-                self->troubled = true;
+            self->troubled = self->troubled || !has_ended;
     }
     s_advance (self, now);
 }
@@ -648,21 +674,13 @@ commit_reply (commit_t *self, const reply_t *reply, uint32_t mark, uint64_t now)
 //  ------------------------------------------------------------------------------------------------
 //  Life
 
+//  The probes must fit into an EXEC beside the conditions and records.
 static bool
-s_set_up (commit_t *self, const intent_list_t *conditions, const intent_list_t *records)
+s_needs_no_locks (const commit_t *self, const commit_request_t *request)
 {
-    uint32_t keys = conditions->count + records->count;
-    uint32_t *partitions = mem_alloc ((keys + 1) * sizeof *partitions);
-    self->places = mem_alloc ((records->count + 1) * sizeof *self->places);
-    self->records = records->count;
-    if (partitions && self->places && s_divide (self, conditions, records, partitions))
-        self->count = s_sort (partitions, keys);
-    if (self->count)
-        self->parts = mem_alloc_zero (self->count, sizeof (s_part_t));
-    for (uint32_t at = 0; self->parts && at < self->count; at++)
-        self->parts[at].partition = partitions[at];
-    mem_free (partitions);
-    return self->parts && s_divide (self, conditions, records, NULL);
+    return request->may_probe && !self->parts.writes && !self->parts.takes_over
+           && (request->slice_bytes
+               || request->conditions.count + request->records.count <= EXEC_RECORDS_LARGE / 2);
 }
 
 commit_t *
@@ -674,15 +692,22 @@ commit_new (const commit_port_t *port, uint64_t serial, const commit_request_t *
     self->port = *port;
     self->serial = serial;
     self->until = request->until;
+    self->allowance = request->until > now ? request->until - now : 0;
     self->brief = request->brief;
     self->has_session = request->has_session;
     self->request_key = request->request_key;
-    if (!s_set_up (self, &request->conditions, &request->records)) {
+    if (!commit_parts_divide (&self->parts, request, port->partitions)) {
         commit_destroy (&self);
         return NULL;
     }
-    if (self->count == 1 && !self->takes_over)
+    if (request->is_stale) {
+        s_name (self);
+        self->status = ZGRID_MISMATCH;
+        s_release (self);
+    } else if (self->parts.count == 1 && !self->parts.takes_over)
         s_execute (self);
+    else if (s_needs_no_locks (self, request))
+        s_read (self, S_PROBING);
     else
         s_begin (self);
     s_advance (self, now);
@@ -695,14 +720,7 @@ commit_destroy (commit_t **self_p)
     commit_t *self = *self_p;
     if (!self)
         return;
-    for (uint32_t at = 0; self->parts && at < self->count; at++) {
-        buf_clear (&self->parts[at].conditions);
-        buf_clear (&self->parts[at].records);
-        buf_clear (&self->parts[at].replies);
-        buf_clear (&self->parts[at].takeover);
-    }
-    mem_free (self->parts);
-    mem_free (self->places);
+    commit_parts_clear (&self->parts);
     buf_clear (&self->meta);
     buf_clear (&self->keys);
     buf_clear (&self->first);
@@ -733,7 +751,7 @@ commit_is_troubled (const commit_t *self)
 static bool
 s_has_lost_replies (const commit_t *self)
 {
-    for (const s_part_t *part = self->parts; part < self->parts + self->count; part++)
+    for (const commit_part_t *part = self->parts.items; part < self->parts.items + self->parts.count; part++)
         if (part->records_count && part->replies.size == 0)
             return true;
     return false;
@@ -746,17 +764,17 @@ commit_outcome (commit_t *self, buf_t *room)
                         .meta = buf_bytes (&self->meta) };
     buf_reset (room);
     //  A transaction that only reads has no effect to be in doubt about, so it is safe to repeat as a whole
-    if (!self->writes && (self->committed ? s_has_lost_replies (self) : self->status == ZGRID_MAYBE))
+    if (!self->parts.writes && (self->committed ? s_has_lost_replies (self) : self->status == ZGRID_MAYBE))
         return (reply_t) { .status = ZGRID_TIMEOUT };
     if (self->partial)
         return (reply_t) { .status = ZGRID_MAYBE };
     if (!self->committed || self->brief)
         return outcome;
-    for (uint32_t at = 0; at < self->count; at++)
-        self->parts[at].reader = mp_of (buf_bytes (&self->parts[at].replies));
-    wire_add_array (room, self->records);
-    for (uint32_t at = 0; at < self->records; at++) {
-        mp_reader_t *reader = &self->parts[self->places[at]].reader;
+    for (uint32_t at = 0; at < self->parts.count; at++)
+        self->parts.items[at].reader = mp_of (buf_bytes (&self->parts.items[at].replies));
+    wire_add_array (room, self->parts.records);
+    for (uint32_t at = 0; at < self->parts.records; at++) {
+        mp_reader_t *reader = &self->parts.items[self->parts.places[at]].reader;
         const uint8_t *begin = reader->at;
         if (mp_skip (reader))
             buf_add (room, begin, (size_t) (reader->at - begin));

@@ -10,7 +10,9 @@
 //  theirs. If other transactions use the keys, it lets go of its parts, and prepares them in the order of
 //  partitions, waiting for each. So there are no deadlocks.
 //
-//  Keys in a single partition need no intent: one EXEC checks the conditions and executes the records.
+//  Keys in a single partition need no intent: one EXEC checks the conditions and executes the records. A
+//  transaction that only reads first tries without intents too (commit_probes.h). A large one has several
+//  parts in a partition (commit_parts.h), which are executed in order.
 //
 //  A client with a session may send the same transaction to several members, so several attempts may run at
 //  once. The home records the first outcome under that session, and every attempt reports it (ADR 33).
@@ -21,6 +23,7 @@
 #include "intent.h"
 #include "replication/dedup.h"
 
+#define COMMIT_PARTS_MAX 65535
 #define COMMIT_ATTEMPTS 4096 // At most; an intent's serial divided by this is that of commit_new
 
 //  Sends a record on the map of intents. The reply has to be passed on once, with the same mark; BUSY and
@@ -57,6 +60,10 @@ typedef struct {
     bool brief;
     bool has_session; // Requires `brief`
     request_key_t request_key;
+    bool may_probe;       // The cluster has FEATURE_MISSING_KEY_VERSIONS
+    bool is_stale;        // A condition is known to fail, so only the session has to be consulted
+    uint64_t slice_bytes; // The cost of one slice; 0: the transaction is not sliced
+    bytes_t costs;        // For each record, a u32 with the bytes of its changes and its reply; may be empty
 } commit_request_t;
 
 //  Starts a transaction, and copies the request. serial: another number each time. NULL: out of memory, or

@@ -9,10 +9,18 @@
 #include "base/mem.h"
 #include "resolver.h"
 #include "wire/status.h"
+#include "cluster/feature.h"
+#include "contention.h"
+#include "base/timer_heap.h"
 
 #define S_INDEXES (UINT64_C (2) * COMMITTER_GATEWAYS_MAX)
 #define S_MARK_BITS 16    // A tag holds a run's number above the mark of its commit
 #define S_KEEP (1U << 16) // Buffer size that is kept between outcomes
+//  A larger transaction is queued only by its first keys. Key hashes are short, so it would otherwise hold up
+//  all other transactions.
+#define S_PLACES_MAX 2048
+#define S_JOINED_MAX 32
+#define S_STALE_SEARCHED 256 // Waiting transactions that are checked after each outcome
 
 typedef struct run run_t;
 
@@ -31,6 +39,9 @@ struct run {
     committer_job_t job;
     buf_t lists;      // The job's conditions and records, while it waits
     commit_t *commit; // NULL: it has not begun
+    run_t *leader;    // The run whose commit includes this one, which may be itself; NULL: it is not joined
+    run_t *next_joined;
+    contention_t contention;
     bool answered;
     uint32_t blocked; // The number of queues in which it is not the first
     uint32_t count;
@@ -49,6 +60,7 @@ struct committer {
     hash_table_t runs;
     TAILQ_HEAD (, run) ready; // They have reached the front of all their queues
     uint64_t last_number;
+    uint32_t large_runs; // Those that may lock keys by which they are not queued
     buf_t outcome;
 };
 
@@ -66,8 +78,7 @@ static bool
 s_ask_for_resolver (void *arg, const commit_ask_t *ask, uint32_t mark)
 {
     const committer_t *self = arg;
-    (void) mark;
-    return self->port.ask (self->port.arg, ask, COMMITTER_RESOLVER_TAG);
+    return self->port.ask (self->port.arg, ask, mark);
 }
 
 static bool
@@ -151,7 +162,9 @@ committer_may_lock_any (const committer_t *self)
 bool
 committer_may_lock (const committer_t *self, uint16_t hash, uint64_t now)
 {
-    if (self->tails && self->tails[hash])
+    if (self->large_runs || (self->tails && self->tails[hash]))
+        return true;
+    if (s_shares_locks (self) && (self->config.locks->large_runs || now < self->config.locks->large_until))
         return true;
     uint16_t until = s_shares_locks (self) ? self->config.locks->until[hash] : 0;
     return until && (uint16_t) (until - now / 1000) <= self->config.locks_linger / 1000 + 3;
@@ -182,12 +195,17 @@ s_enqueue (run_t *run)
     mp_reader_t reader = mp_of (run->job.request.conditions.bytes);
     bytes_t map, keys[2];
     request_t record;
-    while (intent_next_condition (&reader, &map, &keys[0]))
+    while (run->count < S_PLACES_MAX && intent_next_condition (&reader, &map, &keys[0]))
         s_enqueue_key (run, keys[0]);
     reader = mp_of (run->job.request.records.bytes);
-    while (wire_next_request (&reader, &record) == WIRE_RECORD)
+    while (run->count < S_PLACES_MAX && wire_next_request (&reader, &record) == WIRE_RECORD)
         for (uint32_t at = intent_keys_of (&record, keys); at--;)
             s_enqueue_key (run, keys[at]);
+    run->committer->large_runs += run->count >= S_PLACES_MAX;
+    if (run->count >= S_PLACES_MAX && run->committer->config.locks) {
+        run->committer->config.locks->large_runs++;
+        run->committer->config.locks->any = true;
+    }
 }
 
 //  A run that does not queue may leave from the middle of a queue.
@@ -203,9 +221,12 @@ s_dequeue (run_t *run)
             self->tails[place->hash] = place->previous;
         if (place->previous)
             place->previous->next = next;
-        else if (next && --next->run->blocked == 0 && next->run->job.queues)
+        else if (next && --next->run->blocked == 0 && next->run->job.queues && !next->run->leader)
             TAILQ_INSERT_TAIL (&self->ready, next->run, in_ready);
     }
+    self->large_runs -= run->count >= S_PLACES_MAX;
+    if (run->count >= S_PLACES_MAX && self->config.locks)
+        self->config.locks->large_runs--;
     run->count = 0;
 }
 
@@ -237,15 +258,98 @@ s_ask (void *arg, const commit_ask_t *ask, uint32_t mark)
     return port->ask (port->arg, ask, run->link.hash << S_MARK_BITS | mark);
 }
 
+//  A run may join if it waits for nobody but the group.
+static bool
+s_may_join (const run_t *leader, const run_t *run, size_t bytes)
+{
+    if (run->commit || run->leader || run->count >= S_PLACES_MAX
+        || bytes + run->job.request.records.bytes.size > run->job.join_bytes)
+        return false;
+    for (const place_t *place = run->places; place < run->places + run->count; place++)
+        if (place->previous && place->previous->run->leader != leader)
+            return false;
+    return contention_may_join (&run->job.request);
+}
+
+static bool
+s_join (run_t *leader, run_t *run, buf_t *records)
+{
+    bytes_t own = run->job.request.records.bytes;
+    if (!s_may_join (leader, run, records->size) || !buf_reserve (records, own.size))
+        return false;
+    buf_add (records, own.data, own.size);
+    run->leader = leader;
+    return true;
+}
+
+//  Joins the runs that wait directly behind the leader. Returns the records of all, which may be in `room`.
+static intent_list_t
+s_gather (run_t *leader, buf_t *room)
+{
+    intent_list_t records = leader->job.request.records;
+    run_t *last = leader->lists.size && s_join (leader, leader, room) ? leader : NULL;
+    for (unsigned joined = 1; last && joined < S_JOINED_MAX; joined++, last = last->next_joined)
+        for (uint32_t at = 0; at < last->count && !last->next_joined; at++) {
+            const place_t *next = last->places[at].next;
+            if (next && s_join (leader, next->run, room)) {
+                last->next_joined = next->run;
+                records.count += next->run->job.request.records.count;
+                records.bytes = buf_bytes (room);
+            }
+        }
+    if (!leader->next_joined)
+        leader->leader = NULL;
+    return records;
+}
+
+//  The runs still have their places in the queues, so they will take their turns one by one.
+static void
+s_disband (run_t *leader)
+{
+    for (run_t *run = leader, *next; run; run = next) {
+        next = run->next_joined;
+        run->leader = run->next_joined = NULL;
+        run->job.join_bytes = 0;
+    }
+}
+
 static void
 s_begin (run_t *run, uint64_t now)
 {
     const committer_t *self = run->committer;
     commit_port_t port = { s_ask, run, self->config.partitions, self->tags, self->config.node, self->start };
-    for (uint32_t at = 0; at < run->count; at++)
-        committer_announce (self, run->places[at].hash, now);
-    run->commit = commit_new (&port, s_serial (self, run->link.hash), &run->job.request, now);
-    buf_clear (&run->lists);
+    commit_request_t request = run->job.request;
+    buf_t joined = BUF_INIT;
+    request.records = s_gather (run, &joined);
+    request.may_probe = !self->view || self->view->level >= FEATURE_MISSING_KEY_VERSIONS;
+    for (const run_t *member = run; member; member = member->next_joined)
+        for (uint32_t at = 0; at < member->count; at++)
+            committer_announce (self, member->places[at].hash, now);
+    run->contention = contention_of (&request);
+    run->commit = commit_new (&port, s_serial (self, run->link.hash), &request, now);
+    buf_clear (&joined);
+    if (!run->commit)
+        s_disband (run);
+    if (!run->leader)
+        buf_clear (&run->lists);
+}
+
+//  Transactions that are certain to fail leave the queue. If each took its turn, those behind them would be
+//  stale as well by the time they had theirs.
+static void
+s_reject_stale (const run_t *ended, unsigned status)
+{
+    unsigned searched = 0;
+    for (uint32_t at = 0; ended->job.request.conditions.count && at < ended->count; at++)
+        for (const place_t *place = ended->places[at].next; place && searched++ < S_STALE_SEARCHED;) {
+            run_t *run = place->run;
+            place = place->next;
+            if (run->commit || !contention_is_stale (&ended->contention, status, &run->job.request))
+                continue;
+            run->job.request.is_stale = true;
+            s_dequeue (run);
+            TAILQ_INSERT_TAIL (&run->committer->ready, run, in_ready);
+        }
 }
 
 static void
@@ -253,8 +357,63 @@ s_answer (run_t *run, const reply_t *outcome)
 {
     const committer_port_t *port = &run->committer->port;
     run->answered = true;
+    s_reject_stale (run, outcome->status);
     port->answer (port->arg, run->job.caller, outcome);
     s_dequeue (run);
+}
+
+//  Gives each run its share of the replies.
+static void
+s_answer_joined (run_t *leader, const reply_t *outcome)
+{
+    mp_reader_t replies = mp_of (outcome->value.bytes);
+    buf_t share = BUF_INIT;
+    uint32_t count;
+    bool has_replies = outcome->status == ZGRID_OK && mp_array (&replies, &count);
+    for (run_t *run = leader, *next; run; run = next) {
+        reply_t own = { .status = ZGRID_MAYBE };
+        bytes_t reply;
+        next = run->next_joined;
+        buf_reset (&share);
+        wire_add_array (&share, run->job.request.records.count);
+        for (uint32_t at = 0; has_replies && at < run->job.request.records.count && mp_raw (&replies, &reply);
+             at++)
+            buf_add (&share, reply.data, reply.size);
+        if (has_replies && !share.failed)
+            own = (reply_t) { .status = ZGRID_OK,
+                              .value = { .kind = VALUE_TREE, .bytes = buf_bytes (&share) } };
+        s_answer (run, &own);
+        if (run != leader)
+            s_remove (run);
+    }
+    buf_clear (&share);
+}
+
+//  A new number gives the next attempt's intents new names.
+static void
+s_restart (run_t *run)
+{
+    committer_t *self = run->committer;
+    commit_destroy (&run->commit);
+    hash_table_remove (&self->runs, &run->link);
+    run->link.hash = ++self->last_number;
+    hash_table_add (&self->runs, &run->link);
+    TAILQ_INSERT_TAIL (&self->ready, run, in_ready);
+}
+
+//  A joined commit that has changed nothing may have failed because of any one run, so none is answered.
+static void
+s_report (run_t *run, const reply_t *outcome, uint64_t now)
+{
+    if (!run->leader)
+        s_answer (run, outcome);
+    else if (outcome->status == ZGRID_OK || outcome->status == ZGRID_MAYBE)
+        s_answer_joined (run, outcome);
+    else {
+        s_disband (run);
+        if (now >= run->job.request.until)
+            s_answer (run, outcome);
+    }
 }
 
 //  Answers a run when its outcome is known, and frees it when nothing is left to do.
@@ -263,17 +422,22 @@ s_settle (run_t *run, uint64_t now)
 {
     committer_t *self = run->committer;
     if (!run->answered && commit_is_answered (run->commit)) {
+        if (run->count >= S_PLACES_MAX && self->config.locks)
+            self->config.locks->large_until = now + self->config.locks_linger;
         reply_t outcome = commit_outcome (run->commit, &self->outcome);
         if (self->outcome.failed) // It was executed, but the replies are lost
             outcome = (reply_t) { .status = ZGRID_MAYBE };
-        s_answer (run, &outcome);
+        s_report (run, &outcome, now);
         buf_trim (&self->outcome, S_KEEP);
     }
     if (!commit_is_over (run->commit))
         return;
     if (commit_is_troubled (run->commit))
         resolver_wake (self->resolver, now);
-    s_remove (run);
+    if (run->answered)
+        s_remove (run);
+    else
+        s_restart (run);
 }
 
 static void
@@ -301,17 +465,20 @@ s_copy_lists (run_t *run)
     bytes_t *conditions = &run->job.request.conditions.bytes, *records = &run->job.request.records.bytes;
     buf_add (&run->lists, conditions->data, conditions->size);
     buf_add (&run->lists, records->data, records->size);
+    buf_add (&run->lists, run->job.request.costs.data, run->job.request.costs.size);
     if (run->lists.failed)
         return false;
     conditions->data = run->lists.data;
     records->data = run->lists.data + conditions->size;
+    run->job.request.costs.data = records->data + records->size;
     return true;
 }
 
 bool
 committer_submit (committer_t *self, const committer_job_t *job, uint64_t now)
 {
-    size_t places = job->request.conditions.count + (size_t) 2 * job->request.records.count;
+    size_t places = sooner (job->request.conditions.count + (size_t) 2 * job->request.records.count,
+                            S_PLACES_MAX + 1);
     if (!self->tails)
         self->tails = mem_alloc_zero (UINT16_MAX + 1, sizeof (place_t *));
     run_t *run = self->tails && committer_tags (self) && hash_table_reserve (&self->runs)
@@ -334,8 +501,8 @@ committer_submit (committer_t *self, const committer_job_t *job, uint64_t now)
 void
 committer_reply (committer_t *self, uint64_t tag, const reply_t *reply, uint64_t now)
 {
-    if (tag == COMMITTER_RESOLVER_TAG) {
-        resolver_reply (self->resolver, reply, 0, now);
+    if (tag < COMMITTER_RESOLVER_TAGS) {
+        resolver_reply (self->resolver, reply, (uint32_t) tag, now);
         return;
     }
     run_t *run = (run_t *) hash_table_find (&self->runs, tag >> S_MARK_BITS);

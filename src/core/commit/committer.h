@@ -1,6 +1,6 @@
 //  committer: runs the transactions (commit.h) of one gateway or router, and a resolver for those that were
 //  abandoned. Transactions that share keys queue up here in the order of their arrival, which is much cheaper
-//  than conflicting at the partitions.
+//  than conflicting at the partitions. Those that have waited are joined into one commit where possible.
 //  SPDX-License-Identifier: MPL-2.0
 #ifndef COMMITTER_H_INCLUDED
 #define COMMITTER_H_INCLUDED
@@ -10,13 +10,14 @@
 #include "commit.h"
 
 #define COMMITTER_GATEWAYS_MAX 64 // The indexes below this belong to gateways, and as many more to routers
-#define COMMITTER_RESOLVER_TAG 0  // The tag of the resolver's requests, of which one at a time is under way
+#define COMMITTER_RESOLVER_TAGS 65536 // The tags below this belong to the resolver's requests
 
 typedef struct committer committer_t;
 
 //  The keys that the committers of a standalone node may have locked. Initialize it with zeros.
 typedef struct {
     _Atomic bool any;
+    _Atomic uint64_t large_runs, large_until; // While there are any, and until then, every key may be locked
     _Atomic uint16_t until[UINT16_MAX + 1]; // By committer_hash, in seconds that wrap around
 } committer_locks_t;
 
@@ -59,6 +60,7 @@ typedef struct {
     committer_caller_t caller;
     bool queues;  // It waits for earlier transactions with the same keys
     bool expires; // It gets TIMEOUT instead of a try if its time has run out in the queue
+    uint64_t join_bytes; // It may be joined with others, up to this size of all their records; 0: never
 } committer_job_t;
 
 //  Copies a transaction and starts it as soon as possible. It is never answered during this call. Returns

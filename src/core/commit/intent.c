@@ -65,12 +65,23 @@ intent_add_condition (buf_t *out, bytes_t map, bytes_t key, uint64_t version)
 }
 
 bool
-intent_next_condition (mp_reader_t *reader, bytes_t *map, bytes_t *key)
+intent_read_condition (mp_reader_t *reader, intent_condition_t *condition)
 {
     uint32_t fields;
-    uint64_t version;
-    return !mp_at_end (reader) && mp_array (reader, &fields) && fields == 3 && mp_bytes (reader, map)
-           && mp_bytes (reader, key) && mp_uint (reader, &version);
+    return !mp_at_end (reader) && mp_array (reader, &fields) && fields == 3
+           && mp_bytes (reader, &condition->map) && mp_bytes (reader, &condition->key)
+           && mp_uint (reader, &condition->version);
+}
+
+bool
+intent_next_condition (mp_reader_t *reader, bytes_t *map, bytes_t *key)
+{
+    intent_condition_t condition;
+    if (!intent_read_condition (reader, &condition))
+        return false;
+    *map = condition.map;
+    *key = condition.key;
+    return true;
 }
 
 uint32_t
@@ -100,8 +111,10 @@ void
 intent_key (char key[INTENT_KEY_MAX], uint32_t tag, const intent_name_t *name)
 {
     const char *kind = name->reserves ? ".l" : name->read_only ? ".r" : "";
-    snprintf (key, INTENT_KEY_MAX, "{%u}%016llx.%x.%llx%s", tag, (unsigned long long) name->owner,
-              (unsigned) name->start, (unsigned long long) name->serial, kind);
+    //  With a precision of zero, slice 0 prints as nothing.
+    snprintf (key, INTENT_KEY_MAX, "%.0u{%u}%016llx.%x.%llx%s", name->slice, tag,
+              (unsigned long long) name->owner, (unsigned) name->start, (unsigned long long) name->serial,
+              kind);
 }
 
 intent_name_t
@@ -120,11 +133,40 @@ intent_name (bytes_t key)
     if (end != digits + 17 || *end != '.')
         return name;
     name.owner = owner;
+    name.slice = (uint16_t) strtoul (text, NULL, 10);
     name.start = strtoull (end + 1, &end, 16);
     name.serial = *end == '.' ? strtoull (end + 1, &end, 16) : 0;
     name.reserves = strcmp (end, ".l") == 0;
     name.read_only = name.reserves || strcmp (end, ".r") == 0;
     return name;
+}
+
+bytes_t
+intent_key_without_slice (bytes_t key)
+{
+    const uint8_t *tag = memchr (key.data, '{', key.size);
+    return tag ? bytes_after (key, (size_t) (tag - key.data)) : key;
+}
+
+void
+intent_slice_key (char key[INTENT_KEY_MAX], bytes_t sibling, uint32_t slice)
+{
+    bytes_t shared = intent_key_without_slice (sibling);
+    snprintf (key, INTENT_KEY_MAX, "%.0u%.*s", slice, (int) shared.size, (const char *) shared.data);
+}
+
+bool
+intent_exec_only_reads (value_t value)
+{
+    mp_reader_t reader = mp_of (value.bytes);
+    uint32_t count;
+    if (value.kind != VALUE_TREE || !mp_array (&reader, &count) || count != 2 || !mp_skip (&reader)
+        || !mp_array (&reader, &count))
+        return false;
+    for (request_t record; count; count--)
+        if (wire_next_request (&reader, &record) != WIRE_RECORD || op_info (record.op)->writes)
+            return false;
+    return true;
 }
 
 bool

@@ -66,7 +66,14 @@ bool
 //  Appends a condition: the key must have this version.
 void
     intent_add_condition (buf_t *out, bytes_t map, bytes_t key, uint64_t version);
-//  The next condition of a list: its map and key.
+//  Reads the next condition of a list. Returns false at its end.
+typedef struct {
+    bytes_t map, key;
+    uint64_t version;
+} intent_condition_t;
+bool
+    intent_read_condition (mp_reader_t *reader, intent_condition_t *condition);
+//  The same without the version.
 bool
     intent_next_condition (mp_reader_t *reader, bytes_t *map, bytes_t *key);
 
@@ -84,6 +91,7 @@ typedef struct {
     uint64_t owner;  // The member whose gateway executes it; never 0
     uint64_t start;  // A random number, chosen when that gateway started; 32 bits
     uint64_t serial; // Counts that gateway's attempts
+    uint32_t slice;  // Its position in its partition, from 1; 0: the transaction is not sliced
     bool read_only;  // It changes nothing, so its intents need not survive a power cut
     bool reserves;   // It is a reservation, which implies read_only
 } intent_name_t;
@@ -94,6 +102,16 @@ void
 //  Parses such a key. The owner is 0 for any other key.
 intent_name_t
     intent_name (bytes_t key);
+
+//  The part of a key that all slices in a partition share.
+bytes_t
+    intent_key_without_slice (bytes_t key);
+//  Makes the key of another slice in the same partition.
+void
+    intent_slice_key (char key[INTENT_KEY_MAX], bytes_t sibling, uint32_t slice);
+//  True if the value of an EXEC is well-formed and has no record that writes.
+bool
+    intent_exec_only_reads (value_t value);
 
 //  True if the record removes a reservation.
 bool

@@ -9,6 +9,7 @@
 #include "commit.h"
 
 #define RESOLVER_PATIENCE_MS 6000 // An intent is left alone for so long, unless it is known to be abandoned
+#define RESOLVER_WORKERS 8 // Intents that are ended in parallel
 #define RESOLVER_ROUND_MS 1000    // Between two rounds, while there are intents
 #define RESOLVER_HURRY_MS 100     // Before the first round, and between rounds that find abandoned intents
 #define RESOLVER_LIST_MAX 1024    // Intents that are remembered; others follow in later rounds
@@ -32,7 +33,7 @@ void
 //  reply or resolver_wake.
 uint64_t
     resolver_turn (resolver_t *self, uint64_t now);
-//  The reply to its last request.
+//  The reply to the request with that mark.
 void
     resolver_reply (resolver_t *self, const reply_t *reply, uint32_t mark, uint64_t now);
 

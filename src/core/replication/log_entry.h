@@ -85,6 +85,15 @@ log_entry_change (buf_t *out, change_kind_t kind, bytes_t map, bytes_t key, byte
 //  The cause of a change: an operation, and whether the request gave a TTL.
 #define LOG_CAUSE_TTL 0x80u
 #define LOG_CAUSE_COLLECTION 64 // Instead of an operation: this plus a collection_command_id_t
+//  Commands that a gateway executes with several records. Only one of those has the command as its cause, and
+//  the others are a STEP.
+enum {
+    LOG_CAUSE_SUNIONSTORE = 122,
+    LOG_CAUSE_SINTERSTORE,
+    LOG_CAUSE_SDIFFSTORE,
+    LOG_CAUSE_ZRANGESTORE,
+    LOG_CAUSE_STEP
+};
 #define LOG_CAUSE_CREATED 127   // Instead of an operation: the PUT creates an entry of a companion
 //  Sets it, for the change that begins at that offset of out.
 void

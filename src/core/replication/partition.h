@@ -15,6 +15,7 @@
 #include "pending_replies.h"
 #include "read_guard.h"
 #include "replica_state.h"
+#include "storage/lock_index.h"
 
 //  Another copy, as seen by the primary.
 typedef struct {
@@ -131,6 +132,7 @@ typedef struct partition {
     node_id_t primary_id;
     oplog_t log;
     dedup_t sessions;
+    lock_index_t locked_keys;
     locks_t locks;
     waits_t waits;
     struct log_tail *tail; // log_tail.h; NULL unless a backup is being made

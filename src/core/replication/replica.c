@@ -57,6 +57,8 @@ replica_share (storage_t *self, partition_t *part)
         read_guard_serve (part->shared, self->cluster.generation, part->commit, part->removed);
     else
         read_guard_stop (part->shared);
+    if (!read_guard_is_served (part->shared))
+        intents_forget (self, part);
 }
 
 //  ------------------------------------------------------------------------------------------------

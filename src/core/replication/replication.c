@@ -172,6 +172,7 @@ replica_clear (storage_t *self, partition_t *part)
     log_tail_end (self, part);
     oplog_clear (&part->log);
     dedup_clear (&part->sessions);
+    lock_index_clear (&part->locked_keys);
     locks_clear (&part->locks);
     waits_clear (&part->waits);
     buf_clear (&part->follower.partial);

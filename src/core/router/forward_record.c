@@ -178,6 +178,9 @@ record_new (forward_t *self, group_t *group, const request_t *request, const opt
     } else if (!whole)
         record->partition = (uint32_t) options->partition;
     record_set_session (group, options, record);
+    //  As a write it would get a session, and recording its result would take a log entry.
+    if (request->op == OP_EXEC && !record->session_given && intent_exec_only_reads (request->value))
+        record->write = false;
     return record;
 }
 

@@ -16,7 +16,7 @@ struct transact {
     transact_config_t config;
     forward_t *forward;
     committer_t *committer;
-    bool resolver_asks; // One of the forwarded records is the resolver's
+    uint32_t resolver_asks; // How many of the forwarded records are the resolver's
     uint64_t now;
     buf_t reply;
 };
@@ -158,7 +158,7 @@ s_ask (void *arg, const commit_ask_t *ask, uint64_t tag)
 {
     transact_t *self = arg;
     bool sent = forward_step (self->forward, ask, tag, self->now);
-    self->resolver_asks = self->resolver_asks || (sent && tag == COMMITTER_RESOLVER_TAG);
+    self->resolver_asks += sent && tag < COMMITTER_RESOLVER_TAGS;
     return sent;
 }
 
@@ -166,7 +166,7 @@ static void
 s_step_replied (void *arg, uint64_t tag, const reply_t *reply)
 {
     transact_t *self = arg;
-    self->resolver_asks = self->resolver_asks && tag != COMMITTER_RESOLVER_TAG;
+    self->resolver_asks -= tag < COMMITTER_RESOLVER_TAGS;
     committer_reply (self->committer, tag, reply, self->now);
 }
 

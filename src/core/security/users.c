@@ -549,6 +549,7 @@ users_copy_rights (const user_t *user)
     user_rule_t *rules = (user_rule_t *) (copy + 1);
     uint8_t *text = (uint8_t *) (rules + user->rules_count);
     *copy = (user_t) { .rules = rules, .rules_count = user->rules_count };
+    memcpy (copy->name, user->name, sizeof copy->name);
     for (uint32_t at = 0; at < user->rules_count; at++) {
         bytes_t pattern = user->rules[at].pattern;
         if (pattern.size)

@@ -37,12 +37,18 @@ s_trace (draft_trace_t *trace, const page_view_t *view)
     bytes_t key = entry_key (view->stored);
     if (key_index_find (&trace->seen, 0, key) != KEY_INDEX_NONE)
         return;
-    if (trace->nodes.size + view->size > trace->bytes_max || !key_index_add (&trace->seen, 0, key, 0)) {
+    bool is_listed = trace->has_page && trace->nodes.size + view->size > trace->page_bytes;
+    if (trace->nodes.size + (is_listed ? 0 : view->size) > trace->bytes_max
+        || !key_index_add (&trace->seen, 0, key, 0)) {
         trace->is_incomplete = true;
         return;
     }
     wire_add_uint (&trace->nodes, view->number);
-    wire_add_bytes (&trace->nodes, bytes_of (view->data, view->size));
+    if (is_listed)
+        wire_add_nil (&trace->nodes);
+    else
+        wire_add_bytes (&trace->nodes, bytes_of (view->data, view->size));
+    trace->has_page = trace->page_bytes != 0;
     trace->count++;
 }
 
@@ -96,6 +102,7 @@ draft_begin (tree_draft_t *self, storage_t *storage, partition_t *part, bytes_t 
     self->lacks = false;
     source->read = s_read;
     source->arg = self;
+    source->budget = storage->sandbox.budget;
     source->seed = hash_key (&storage->secret, bytes_of (id, sizeof id));
     source->memory_max = 2 * storage->config.value_max + S_MEMORY_SLACK;
     memcpy (source->id, id, PAGES_ID_SIZE);

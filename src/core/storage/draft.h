@@ -19,6 +19,8 @@ typedef struct {
     uint32_t count;
     key_index_t seen;
     size_t bytes_max; // Nodes that would exceed it are left out
+    size_t page_bytes; // Nodes that would exceed it get nil for a value; 0: none does
+    bool has_page;     // Every page has at least one node, however large
     bool is_incomplete;
 } draft_trace_t;
 

@@ -17,7 +17,10 @@ bool
     intents_refuse (op_context_t *call, bool patient);
 //  True if an intent locks this key, in any map.
 bool
-    intents_lock (const storage_t *self, const partition_t *part, bytes_t key);
+    intents_lock (storage_t *self, partition_t *part, bytes_t key);
+//  Frees the index of a partition that is not served to local readers, and so would not keep it current.
+void
+    intents_forget (storage_t *self, partition_t *part);
 //  True if a single record may read or change this key. False: replied.
 bool
     intents_admit (op_context_t *call, bytes_t key);

@@ -4,11 +4,14 @@
 
 #include "collection/tree.h"
 #include "queue_mark.h"
+#include "cluster/feature.h"
 
 #define S_KEEP (256u << 10) // Buffer size that is kept between commands
 #define S_REPLY_SLACK 65536 // A reply may exceed limits.value_max by this much, so that any element fits
 #define S_RADIUS_MAX 4096
 #define S_NEIGHBORS_MAX (1u << 18) // Lookups within all radii of one request; the radius is only a hint
+#define S_PAGE_BYTES (1u << 20)    // Bytes of nodes in a reply that lists the others
+#define S_LIST_SLACK (512u << 10)  // Room for that list, which is below the margin of limits.frame_max
 #define S_PREFETCH (48u << 10)     // Bytes of nodes that a script gets before it asks for any
 
 static void
@@ -28,6 +31,9 @@ s_prepare (op_context_t *call, collection_op_t *op)
     op->random = &storage->random;
     op->reply = &storage->result;
     op->reply_max = storage->config.value_max + S_REPLY_SLACK;
+    if (call->request->op == OP_QUERY) // A write is repeated at the primary, where its reply has to fit too
+        op->reply_max += storage->sandbox.reply_slack;
+    op->omits_elements = false;
 }
 
 static void
@@ -251,6 +257,11 @@ call_export_collection (op_context_t *call, const meta_t *meta)
         s_prefetch (op.pages);
     trace.bytes_max = op.reply_max;
     trace.is_incomplete = false;
+    if (storage_level (storage) >= FEATURE_NODE_PAGES) {
+        trace.page_bytes = sooner (S_PAGE_BYTES, storage->config.value_max / 4 + 1);
+        trace.bytes_max += S_LIST_SLACK;
+    }
+    op.omits_elements = true;
     s_trace_wanted (call, &op);
     buf_reset (tree);
     wire_add_array (tree, 1 + 2 * trace.count);

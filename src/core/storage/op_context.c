@@ -389,6 +389,8 @@ call_open_group (op_context_t *call, size_t bytes)
 static uint8_t
 s_cause (const op_context_t *call)
 {
+    if (call->options.given & OPT_cause && call->grouped && call->options.cause < LOG_CAUSE_CREATED)
+        return (uint8_t) call->options.cause;
     bool timed = call->options.given & (OPT_ex | OPT_px | OPT_exat | OPT_pxat);
     return call->command ? call->command : (uint8_t) (call->request->op | (timed ? LOG_CAUSE_TTL : 0));
 }

@@ -37,6 +37,17 @@ s_needs_packing (const op_context_t *call, const request_t *renamed)
                || slot_of_key (source->key) != slot_of_key (renamed->key));
 }
 
+#define S_SMALL_BYTES (256u << 10)
+
+//  A sandbox may lack the nodes that would have to be sampled, and loses nothing by working in pieces.
+static bool
+s_is_small (const op_context_t *call)
+{
+    return !call->storage->sandbox.read_node
+           && draft_measure_size (call->storage, call->partition, call->request->map, call->place.entry)
+                  <= S_SMALL_BYTES;
+}
+
 //  Copies the value at the call's place into storage_t.scratch. False: replied.
 static bool
 s_read (op_context_t *call, bool packs)
@@ -114,6 +125,10 @@ op_copy (op_context_t *call)
     bool same = bytes_equal (source.map, renamed.map) && bytes_equal (source.key, renamed.key);
     bool within = call->grouped; // EXEC has reserved the space
     bool packs = !same && s_needs_packing (call, &renamed);
+    if (packs && call->options.given & OPT_nodes && !s_is_small (call)) {
+        call_refuse (call, ZGRID_TOOBIG, "the collection has to be copied in pieces");
+        return;
+    }
     if (!s_read (call, packs))
         return;
     call_turn_to (call, &renamed);

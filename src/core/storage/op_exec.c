@@ -30,6 +30,8 @@ typedef struct {
     uint32_t conditions, records, later, later_conditions;
     bool patient;          // Of that intent
     bool at_home;          // That intent is the first of its transaction
+    bool is_slice;         // That intent is a slice
+    promise_t promise;     // What it will store
     bool ends;             // Its first record ends an intent
     bool writes_intent;    // Any of its records changes an intent
     bool brief;            // It has the option `result`
@@ -89,6 +91,7 @@ s_read_intent (s_exec_t *self, bytes_t key, const intent_t *intent)
     self->later = intent->records.count;
     self->later_conditions = intent->conditions.count;
     self->patient = intent->patient;
+    self->is_slice = intent_key_without_slice (key).size != key.size;
     mp_reader_t parts = mp_of (intent->parts.bytes);
     bytes_t home;
     self->at_home = mp_bytes (&parts, &home) && bytes_equal (home, key);
@@ -260,7 +263,7 @@ s_is_free (s_exec_t *self)
 //  Preparations
 
 //  Removes expired entries. A transaction that is decided sees its keys as they were when it was prepared or
-//  tried, even if they have expired since, and so does one that has reserved them. False: one could not be
+//  tried, even if they have expired since, and so does one that has locked them. False: one could not be
 //  removed, and replied.
 static bool
 s_expire (s_exec_t *self)
@@ -272,7 +275,7 @@ s_expire (s_exec_t *self)
     for (uint32_t at = 0; at < self->conditions + self->records + self->later; at++) {
         call_turn_to (call, &self->items[at].request);
         if (call->place.entry && call_is_over (call, &reason)
-            && !(self->reservation.size && intents_lock (call->storage, call->partition, call->place.key))
+            && !intents_lock (call->storage, call->partition, call->place.key)
             && !replica_remove (call->storage, call->store, &call->place, reason, call->moment.now)) {
             call->request = self->asked;
             return s_refuse (call, ZGRID_BUSY, "the partition's other copies are behind");
@@ -297,6 +300,8 @@ static room_t
 s_room_of (op_context_t *call, const request_t *request)
 {
     room_t room = { 0, 0 };
+    if (bytes_equal (request->map, intent_map ())) // Its records count instead
+        return room;
     call_turn_to (call, request);
     size_t present = call->place.entry ? entry_value (call->place.entry).size : 0;
     size_t taken = call->place.entry ? slab_block_size (entry_size (call->place.entry)) : 0;
@@ -327,6 +332,21 @@ s_room_of (op_context_t *call, const request_t *request)
     room.entries = taken ? 0 : 1;
     room.bytes = needed > taken ? needed - taken : 0;
     return room;
+}
+
+//  A map's limits apply to all slices of a transaction together, although the earlier ones are not stored
+//  yet.
+static room_t
+s_with_promises (const s_exec_t *self, const map_t *map, room_t room)
+{
+    const storage_t *storage = self->call->storage;
+    if (!self->is_slice || !map->eviction || (!room.entries && !room.bytes))
+        return room;
+    promise_t sum = { room.entries, room.bytes };
+    uint64_t hash = hash_key (&storage->secret, map_name (map));
+    for (uint32_t local = 0; local < storage->local_partitions; local++)
+        lock_index_add_promises (&storage->partitions[local].locked_keys, hash, &sum);
+    return (room_t) { sum.entries, sum.bytes };
 }
 
 //  Makes room for everything that will be stored: in maps with limits of their own, and in total. False:
@@ -367,9 +387,13 @@ s_make_room (s_exec_t *self)
             }
         sum = (room_t) { sum.entries + room.entries, sum.bytes + room.bytes };
         map_t *map = map_find (storage, name);
-        why = map ? storage_make_room_of_map (storage, map, room, call->moment.now) : NULL;
+        why = map ? storage_make_room_of_map (storage, map, s_with_promises (self, map, room),
+                                              call->moment.now)
+                  : NULL;
     }
     key_index_clear (&seen);
+    if (self->later)
+        self->promise = (promise_t) { sum.entries, sum.bytes };
     if (!why)
         why = storage_make_room_of_node (storage, sum, call->moment.now);
     call->request = self->asked;
@@ -589,6 +613,8 @@ s_exec (s_exec_t *self)
         call_answer (call, holds ? ZGRID_OK : ZGRID_MISMATCH, value_nil (), 0);
     else
         s_apply (self, self->brief ? options.result : 0);
+    if (self->writes_intent)
+        call->partition->locked_keys.next_promise = self->promise;
     if (!call->batch->wide && (self->writes_intent || !call->storage->cluster.waits))
         intents_publish (call->storage, call->partition);
     call->options = options;

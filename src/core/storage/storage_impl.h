@@ -16,6 +16,7 @@
 #include "key_waiters.h"
 #include "missing_keys.h"
 #include "scan_filter.h"
+#include "lock_index.h"
 
 //  A cursor over all stores, map by map, partition by partition.
 typedef struct {
@@ -37,6 +38,7 @@ struct storage {
     map_t *retired;               // Maps that have given up their names: freed in the next turn
     uint32_t spare_at;            // Number of the next map to be checked for emptiness
     _Atomic uint32_t maps_gone;   // Number of names given up: results found earlier may be invalid
+    promise_t promised;           // The sum over the partitions' lock indexes
     missing_keys_t missing_keys;
     stats_t stats;
     //  Limits

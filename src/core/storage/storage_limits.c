@@ -260,6 +260,8 @@ s_map_limit (eviction_t *eviction)
     return (s_limit_t) { eviction, &eviction->entries, &eviction->bytes };
 }
 
+#define S_INTENT_BYTES_EXEMPT (UINT64_C (256) << 20)
+
 static s_usage_t
 s_usage (const storage_t *self, const eviction_t *eviction)
 {
@@ -267,6 +269,12 @@ s_usage (const storage_t *self, const eviction_t *eviction)
     if (eviction)
         return (s_usage_t) { eviction->all.entries, eviction->all.used_bytes };
     s_usage_t usage = { pool->entries, pool->used_bytes + pool->index_bytes };
+    //  An intent counts only for what it will store. Otherwise a transaction that removes data could not run
+    //  when memory is full, or would evict other keys.
+    if (self->intents) {
+        usage.entries += self->promised.entries - self->intents->tally.entries;
+        usage.bytes += self->promised.bytes - sooner (self->intents->tally.used_bytes, S_INTENT_BYTES_EXEMPT);
+    }
     if (self->cluster.ap) {
         pool = ap_pool (self->cluster.ap);
         usage.entries += pool->entries;

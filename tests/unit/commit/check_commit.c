@@ -118,6 +118,7 @@ typedef struct {
     commit_t *commit;
     buf_t conditions, records;
     intent_list_t c, r;
+    bool may_probe, is_sliced;
 } s_work_t;
 
 static const char *const s_names[S_KEYS] = { "a", "b", "c", "d", "e", "f" };
@@ -147,6 +148,8 @@ s_start (s_work_t *self)
     self->r.bytes = buf_bytes (&self->records);
     commit_request_t request = { .conditions = self->c,
                                  .records = self->r,
+                                 .may_probe = self->may_probe,
+                                 .slice_bytes = self->is_sliced,
                                  .until = s_rig.moment.now + 5000 };
     self->commit = commit_new (&port, ++s_serial, &request, s_rig.moment.now);
     buf_clear (&self->conditions);
@@ -534,8 +537,7 @@ TEST (many_that_were_given_up_keep_nobody_waiting)
     intent_write (&value, &(intent_t) { .state = INTENT_ABORTED });
     for (unsigned at = 0; at < 3 * RESOLVER_LIST_MAX; at++) {
         char key[INTENT_KEY_MAX];
-        intent_key (key, s_tags[at % S_PARTITIONS],
-                    &(intent_name_t) { S_OWNER, 1, 1000000 + at, false, false });
+        intent_key (key, s_tags[at % S_PARTITIONS], &(intent_name_t) { S_OWNER, 1, .serial = 1000000 + at });
         rig_request_t ask = { .op = OP_PUT,
                               .map = intent_map (),
                               .key = bytes_str (key),
@@ -630,7 +632,8 @@ TEST (names_lead_to_their_partitions)
         for (uint32_t partition = 0; partition < partitions; partition++) {
             char key[INTENT_KEY_MAX];
             intent_key (key, tags[partition],
-                        &(intent_name_t) { UINT64_MAX - 5, UINT32_MAX, UINT64_MAX, partition % 2, false });
+                        &(intent_name_t) { UINT64_MAX - 5, UINT32_MAX, UINT64_MAX, .slice = COMMIT_PARTS_MAX,
+                                           .read_only = partition % 2 });
             rig_request_t ask = { .op = OP_GET, .key = bytes_str (key), .has_key = true };
             rig_t rig = { .actors = partitions, .partitions = partitions };
             ck_assert_uint_eq (rig_owner (&rig, &ask), partition);
@@ -643,4 +646,88 @@ TEST (names_lead_to_their_partitions)
     }
     ck_assert_uint_eq (intent_name (bytes_str ("{1}abc")).owner, 0);
     ck_assert_uint_eq (intent_name (bytes_str ("")).owner, 0);
+}
+
+//  ------------------------------------------------------------------------------------------------
+//  Slices, each of which holds one record
+
+static void
+s_append_digits (s_work_t *work)
+{
+    work->is_sliced = true;
+    s_if (work, "a", 0);
+    for (char digit[] = "1"; *digit <= '4'; ++*digit) {
+        s_add (work, OP_APPEND, "a", digit);
+        s_add (work, OP_APPEND, "b", digit);
+    }
+    s_start (work);
+}
+
+//  The coordinator dies after that many requests, which are executed in reverse order.
+TEST_LOOP (slices_are_executed_in_order_or_not_at_all, 0, 21)
+{
+    resolver_t *resolver = resolver_new (s_ask, s_is_gone, NULL);
+    s_work_t work = { .commit = NULL };
+    s_append_digits (&work);
+    for (int at = 0; at < _i && s_count; at++) {
+        s_execute (s_count - 1, NULL);
+        ck_assert (rig_do (&s_rig, OP_GET, "a", NULL, "").status != ZGRID_OK || s_has ("a", "1234"));
+    }
+    while (s_count)
+        s_drop (0);
+    commit_destroy (&work.commit);
+    s_alive = false;
+    s_resolve (resolver, 6);
+    const char *expected = _i > 9 ? "1234" : NULL; // The decision follows nine preparations
+    ck_assert (s_has ("a", expected) && s_has ("b", expected));
+    resolver_destroy (&resolver);
+}
+
+//  One of the resolver's requests finds nothing, as if it had overtaken the preparation of that slice.
+TEST_LOOP (a_resolver_does_not_skip_a_slice, 0, 12)
+{
+    resolver_t *resolver = resolver_new (s_ask, s_is_gone, NULL);
+    s_work_t work = { .commit = NULL };
+    s_append_digits (&work);
+    for (int at = 0; at < 10; at++)
+        s_execute (0, NULL);
+    while (s_count)
+        s_drop (0);
+    commit_destroy (&work.commit);
+    s_alive = false;
+    resolver_wake (resolver, s_rig.moment.now);
+    resolver_turn (resolver, s_rig.moment.now + RESOLVER_HURRY_MS);
+    for (int reads = 0; s_count;) {
+        uint32_t mark = s_queue[0].mark;
+        if (s_queue[0].op == OP_GET && reads++ == _i) {
+            s_drop (0);
+            resolver_reply (resolver, &(reply_t) { .status = ZGRID_NOTFOUND }, mark, s_rig.moment.now);
+        } else
+            s_execute (0, resolver);
+    }
+    s_resolve (resolver, 6);
+    ck_assert (s_has ("a", "1234") && s_has ("b", "1234"));
+    resolver_destroy (&resolver);
+}
+
+//  ------------------------------------------------------------------------------------------------
+//  Reads without locks
+
+//  In the second run, a key is created and removed between the two rounds.
+TEST_LOOP (reads_take_locks_only_after_a_conflict, 0, 2)
+{
+    s_work_t work = { .may_probe = true };
+    bool has_locked = false;
+    s_if (&work, "a", 0);
+    s_add (&work, OP_GET, "b", NULL);
+    s_start (&work);
+    s_prepare_all ();
+    if (_i) {
+        ck_assert_uint_eq (rig_do (&s_rig, OP_PUT, "a", "1", "").status, ZGRID_OK);
+        rig_do (&s_rig, OP_DEL, "a", NULL, "");
+    }
+    for (; s_count; s_execute (0, NULL))
+        has_locked = has_locked || s_intents ();
+    ck_assert_uint_eq (s_end (&work), ZGRID_OK);
+    ck_assert_int_eq (has_locked, _i);
 }

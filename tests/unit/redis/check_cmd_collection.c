@@ -191,3 +191,39 @@ TEST_LOOP (a_job_whose_change_fails_at_the_primary_does_not_run_again, 0, 2)
     s_do ("LMOVE {t}a {t}b LEFT LEFT\r\nEXPIRE {t}b 10 NX\r\nEXEC");
     redis_rig_words (&s_rig, "LLEN {t}b", ":1");
 }
+
+//  The first client's move is held up, so the second one's leads the others. That client then disconnects
+//  while they wait, read or commit.
+TEST_LOOP (joined_moves_happen_once_if_their_leader_disconnects, 0, 3)
+{
+    s_do ("RPUSH a 1 2 3 4 5");
+    s_rig.hold = OP_EXEC;
+    for (unsigned talk = 0; talk < REDIS_RIG_TALKS; talk++)
+        redis_rig_send (&s_rig, talk, bytes_str ("LMOVE a b LEFT RIGHT\r\n"));
+    for (int step = 0; step < _i; step++) {
+        s_rig.hold = step ? OP_EXEC : OP_GET;
+        redis_rig_pass (&s_rig, 50);
+    }
+    redis_connection_destroy (&s_rig.talks[1]);
+    s_rig.hold = 0;
+    redis_rig_pass (&s_rig, 50);
+    bool has_moved = _i == 2;
+    ck_assert (bytes_is (buf_bytes (&s_rig.said[2]), has_moved ? "$1\r\n3\r\n" : "$1\r\n2\r\n"));
+    ck_assert (bytes_is (buf_bytes (&s_rig.said[3]), has_moved ? "$1\r\n4\r\n" : "$1\r\n3\r\n"));
+    buf_reset (&s_rig.said[0]);
+    redis_rig_words (&s_rig, "LLEN b", has_moved ? ":4" : ":3");
+}
+
+//  The rig's gateway behaves like one at format level 3.
+TEST (without_slices_too_large_a_commit_is_refused_whole)
+{
+    char fill[64];
+    snprintf (fill, sizeof fill, "SETRANGE {t}s %u x", (unsigned) s_rig.config.value_max - 1);
+    s_do ("RPUSH {t}a x\r\nMULTI\r\nLMOVE {t}a {t}b LEFT LEFT");
+    s_do (fill);
+    s_do (fill);
+    redis_rig_words (&s_rig, "EXEC",
+                     "-EXECABORT Transaction discarded because of: "
+                     "ERR the changes and messages of a script are larger than limits.value_max");
+    redis_rig_words (&s_rig, "EXISTS {t}b {t}s", ":0");
+}

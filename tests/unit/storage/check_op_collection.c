@@ -173,13 +173,11 @@ TEST (eviction_removes_whole_collections)
     ck_assert_uint_le (rig_stats (&s_rig).used_bytes, 1000000);
 }
 
-TEST (too_many_removals_at_once_are_refused)
+TEST (many_elements_are_removed_at_once)
 {
     for (unsigned at = 0; at <= COLLECTION_REMOVALS_MAX / 10; at++)
         rig_command (&s_rig, "RPUSH k a a a a a a a a a a");
-    RIG_EXPECT (&s_rig, "TOOBIG", "LREM k 0 a");
-    RIG_EXPECT (&s_rig, "100010", "LLEN k");
-    ck_assert_uint_eq (rig_command (&s_rig, "LTRIM k 0 4").status, ZGRID_OK);
+    RIG_EXPECT (&s_rig, "100005", "LREM k -100005 a");
     RIG_EXPECT (&s_rig, "5", "LREM k 0 a");
 }
 
@@ -248,4 +246,20 @@ TEST (heads_count_toward_the_size_of_a_log_entry)
         RIG_EXPECT (&s_rig, "1", "HSET k f%u v*400", at);
     ck_assert_uint_eq (s_set_fields (false, bytes_str ("a patch is enough")), ZGRID_OK);
     ck_assert_uint_eq (s_set_fields (true, bytes_of (large, sizeof large)), ZGRID_TOOBIG);
+}
+
+//  The range starts and ends among members with equal scores. With the last divisor, all scores are equal.
+TEST_LOOP (a_removed_range_takes_exactly_its_index_items_along, 0, 9)
+{
+    static const unsigned divisors[] = { 1, 70, 100000 },
+                          ranges[][2] = { { 0, 19990 }, { 5003, 9001 }, { 3, 19999 } };
+    const unsigned *range = ranges[_i / 3];
+    for (unsigned at = 0; at < 20000; at++)
+        rig_command (&s_rig, "ZADD k %u %05u", at / divisors[_i % 3], at);
+    ck_assert_int_eq (rig_command (&s_rig, "ZREMRANGEBYRANK k %u %u", range[0], range[1]).value.integer,
+                      range[1] - range[0] + 1);
+    for (unsigned at = 0; at < 20000; at++)
+        ck_assert_int_eq (rig_command (&s_rig, "ZREM k %05u", at).value.integer,
+                          at < range[0] || at > range[1]);
+    ck_assert_uint_eq (rig_do (&s_rig, OP_EXISTS, "k", NULL, "").status, ZGRID_NOTFOUND);
 }

@@ -11,6 +11,7 @@
 #include "redis/transactions/optimistic.h"
 #include "redis/connection/far_expiry.h"
 #include "base/args.h"
+#include "replacement.h"
 
 #define S_TRIES 1000
 
@@ -143,11 +144,12 @@ s_same_partition (const redis_request_t *request)
 }
 
 static void
-s_moved (redis_request_t *request, const reply_t *reply, uint64_t mark)
+s_moved (redis_request_t *request, const reply_t *reply, uint64_t may_use_pieces)
 {
     const s_way_t *way = request_state (request, sizeof (s_way_t));
-    (void) mark;
-    if (reply->status == ZGRID_NOT_IN_AP_MODE && way->copies && !way->nx && !request_in_multi (request))
+    if (reply->status == ZGRID_TOOBIG && may_use_pieces)
+        evaluation_run_command (request, NULL);
+    else if (reply->status == ZGRID_NOT_IN_AP_MODE && way->copies && !way->nx && !request_in_multi (request))
         s_read (request); // Maps in ap mode cannot do this atomically
     else if (reply->status == ZGRID_NOTFOUND)
         s_reply_missing (request);
@@ -176,7 +178,15 @@ s_move (redis_request_t *request)
                               true,
                               value_bytes (request_arg (request, 2)),
                               &options };
-    request_send (request, &record, s_moved, 0);
+    reply_t reply;
+    //  A plain MULTI has no sandbox to fall back on.
+    bool may_use_pieces = request_has_feature (request, FEATURE_CAUSES)
+                          && (request_in_sandbox (request) || !request_in_multi (request));
+    options.given |= may_use_pieces ? OPT_nodes : 0;
+    if (!request_in_sandbox (request))
+        request_send (request, &record, s_moved, may_use_pieces);
+    else if (replacement_move (request, &record, &reply))
+        s_moved (request, &reply, 0);
 }
 
 //  The source is the first key. The destination is the second, and is only read if it must not exist.
@@ -186,7 +196,9 @@ s_compute (optimistic_t *attempt)
     const s_way_t *way = (s_way_t *) attempt;
     redis_request_t *request = attempt->request;
     const read_key_t *source = &attempt->keys.keys[0];
-    options_t options = far_expiry_keep_ttl (source->ttl);
+    options_t options = request_with_cause (request, far_expiry_keep_ttl (source->ttl),
+                                            way->copies ? OP_COPY : OP_RENAME);
+    options_t renamed = request_with_cause (request, (options_t) { 0 }, OP_RENAME);
     value_t value = value_bytes (buf_bytes (&source->value));
     buf_t *map = request_scratch (request);
     int64_t number;
@@ -201,7 +213,7 @@ s_compute (optimistic_t *attempt)
         attempt->changes.records.failed = !request_map_of (request, way->database, map);
         grid_request_t put = { OP_PUT, buf_bytes (map), request_arg (request, 2), true, value, &options },
                        removal = { OP_DEL, request_map (request), request_arg (request, 1),
-                                   true,   value_nil (),          NULL };
+                                   true,   value_nil (),          &renamed };
         exec_value_record (&attempt->changes, &put);
         if (!way->copies)
             exec_value_record (&attempt->changes, &removal);

@@ -430,10 +430,30 @@ cmd_script_flush (redis_request_t *request)
     request_ok (request);
 }
 
+typedef struct {
+    char user[KEYS_USER_MAX + 1]; // Empty: all users
+    bool any;
+} s_kill_t;
+
+static void
+s_kill (void *arg, gateway_t *gateway)
+{
+    s_kill_t *kill = arg;
+    kill->any = scripting_kill (gateway, *kill->user ? kill->user : NULL) || kill->any;
+}
+
 void
 cmd_script_kill (redis_request_t *request)
 {
-    request_fail (request, "NOTBUSY No scripts in execution right now.");
+    const user_t *user = request->connection->user;
+    s_kill_t kill = { .any = false };
+    if (user && !users_may (user, RIGHT_ADMIN, bytes_of (NULL, 0)))
+        memcpy (kill.user, user->name, sizeof kill.user);
+    gateway_visit (request->gateway, s_kill, &kill);
+    if (kill.any)
+        request_ok (request);
+    else
+        request_fail (request, "NOTBUSY No scripts in execution right now.");
 }
 
 void
@@ -444,7 +464,7 @@ cmd_script_help (redis_request_t *request)
                                          "FLUSH [ASYNC|SYNC]",
                                          "    Remove all stored scripts.",
                                          "KILL",
-                                         "    Not supported: long scripts are stopped automatically.",
+                                         "    Stop the long scripts on this member. They change nothing.",
                                          "LOAD <script>",
                                          "    Store a script and return its SHA-1." };
     request_help (request, "SCRIPT", lines, sizeof lines / sizeof lines[0]);

@@ -2,13 +2,14 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "combined.h"
 
-#include <stdio.h>
 #include <zgrid_error.h>
 
 #include "base/args.h"
 #include "base/key_index.h"
 #include "commands.h"
 #include "redis/scripting/evaluation.h"
+#include "replacement.h"
+#include "replication/log_entry.h"
 
 bool
 combined_enter (redis_request_t *request)
@@ -20,19 +21,16 @@ combined_enter (redis_request_t *request)
     return request_in_sandbox (request);
 }
 
-static bool
-s_call (redis_request_t *request, const grid_request_t *record, reply_t *reply)
-{
-    return request_call (request, record, reply) || request_fail (request, REDIS_OOM);
-}
-
 bool
 combined_call (redis_request_t *request, collection_command_id_t command, bytes_t key, const bytes_t *args,
                uint32_t count, value_t *result)
 {
     grid_request_t record = collection_record (request, command, key, args, count, request_words (request));
     reply_t reply;
-    if (!s_call (request, &record, &reply) || !collection_has_result (request, &reply))
+    *result = value_nil ();
+    if (!request_call (request, &record, &reply))
+        return request_fail (request, REDIS_OOM);
+    if (!collection_has_result (request, &reply))
         return false;
     *result = reply.value;
     return true;
@@ -55,24 +53,6 @@ s_keep (redis_request_t *request, value_t *result, buf_t *copy)
     buf_add (copy, result->bytes.data, result->bytes.size);
     result->bytes = buf_bytes (copy);
     return !copy->failed || request_fail (request, REDIS_OOM);
-}
-
-//  Replaces whatever the first key holds by the result of a command, and replies with `length`.
-static void
-s_store (redis_request_t *request, collection_command_id_t command, const buf_t *args, uint32_t length)
-{
-    grid_request_t removal = { OP_DEL, request_map (request), request_arg (request, 1),
-                               true,   value_nil (),          NULL };
-    reply_t reply;
-    value_t result;
-    if (args->failed)
-        request_fail (request, REDIS_OOM);
-    else if (s_call (request, &removal, &reply)
-             && (length == 0
-                 || combined_call (request, command, request_arg (request, 1),
-                                   (const bytes_t *) (void *) args->data,
-                                   (uint32_t) (args->size / sizeof (bytes_t)), &result)))
-        request_int (request, length);
 }
 
 //  ------------------------------------------------------------------------------------------------
@@ -140,7 +120,11 @@ cmd_smove (redis_request_t *request)
 //  ------------------------------------------------------------------------------------------------
 //  Unions, intersections and differences of sets
 
-typedef enum { S_UNION, S_INTERSECTION, S_DIFFERENCE } s_algebra_t;
+typedef enum {
+    S_UNION = LOG_CAUSE_SUNIONSTORE,
+    S_INTERSECTION = LOG_CAUSE_SINTERSTORE,
+    S_DIFFERENCE = LOG_CAUSE_SDIFFSTORE
+} s_algebra_t;
 
 typedef struct {
     redis_request_t *request;
@@ -163,6 +147,7 @@ s_members (const s_result_t *self)
 static bool
 s_unite (s_result_t *self, const bytes_t *keys, uint32_t count)
 {
+    const gateway_config_t *config = request_config (self->request);
     buf_t *all = request_scratch (self->request);
     key_index_t seen = { .secret = request_secret (self->request) };
     value_t result;
@@ -170,8 +155,9 @@ s_unite (s_result_t *self, const bytes_t *keys, uint32_t count)
     for (uint32_t at = 0; at < count; at++) {
         if (!combined_call (self->request, COLLECTION_SMEMBERS, keys[at], NULL, 0, &result))
             return false;
-        if (all->size + result.bytes.size > request_config (self->request)->value_max)
-            return request_fail (self->request, "ERR the sets together are larger than limits.value_max");
+        if (all->size + result.bytes.size > config->value_max + config->transaction_bytes)
+            return request_fail (self->request,
+                                 "ERR the sets together are larger than gateway.transaction_bytes");
         buf_add (all, result.bytes.data, result.bytes.size);
     }
     mp_reader_t reader = mp_of (buf_bytes (all));
@@ -186,14 +172,44 @@ s_unite (s_result_t *self, const bytes_t *keys, uint32_t count)
     return complete || request_fail (self->request, REDIS_OOM);
 }
 
+//  A lookup in the tree takes several times as long as reading a member, so a set that is not much larger
+//  than the result is read whole.
+#define S_SCAN_FACTOR 2
+#define S_SCAN_MAX 65536
+
+static bool
+s_filter_by_scan (s_result_t *self, bytes_t key, bool keeps_members)
+{
+    key_index_t other = { .secret = request_secret (self->request) };
+    value_t result;
+    uint32_t count = 0, kept = 0;
+    if (!combined_call (self->request, COLLECTION_SMEMBERS, key, NULL, 0, &result))
+        return false;
+    mp_reader_t reader = mp_of (result.bytes);
+    bool complete = mp_array (&reader, &count) && key_index_reserve (&other, count);
+    for (bytes_t member; complete && count-- && mp_bytes (&reader, &member);)
+        complete = key_index_add (&other, 0, member, 0);
+    for (uint32_t at = 0; at < s_length (self); at++)
+        if ((key_index_find (&other, 0, s_members (self)[at]) != KEY_INDEX_NONE) == keeps_members)
+            s_members (self)[kept++] = s_members (self)[at];
+    self->members.size = kept * sizeof (bytes_t);
+    key_index_clear (&other);
+    return complete || request_fail (self->request, REDIS_OOM);
+}
+
 //  Keeps the members that are in another set, or those that are not.
 static bool
 s_filter (s_result_t *self, bytes_t key, bool keeps_members)
 {
     uint32_t length = s_length (self), kept = 0;
     value_t result;
+    int64_t size;
     if (length == 0)
         return true;
+    if (!s_count (self->request, COLLECTION_SCARD, key, &size))
+        return false;
+    if (size <= S_SCAN_MAX && size <= (int64_t) length * S_SCAN_FACTOR)
+        return s_filter_by_scan (self, key, keeps_members);
     if (!combined_call (self->request, COLLECTION_SMISMEMBER, key, s_members (self), length, &result))
         return false;
     mp_reader_t answers = mp_of (result.bytes);
@@ -235,14 +251,13 @@ s_combine_sets (redis_request_t *request, s_algebra_t algebra, bool stores)
     uint32_t first = stores ? 2 : 1;
     if (combined_enter (request)
         && s_compute (&result, algebra, request_args (request) + first, request_count (request) - first)) {
-        if (stores)
-            s_store (request, COLLECTION_SADD, &result.members, s_length (&result));
-        else {
+        if (!stores) {
             resp_write_set (request_writer (request), s_length (&result));
             for (uint32_t at = 0; at < s_length (&result); at++)
                 resp_write_bulk (request_writer (request), s_members (&result)[at]);
             request_done (request);
-        }
+        } else if (replacement_store (request, algebra, s_members (&result), NULL, s_length (&result)))
+            request_int (request, s_length (&result));
     }
     buf_clear (&result.members);
 }
@@ -281,44 +296,84 @@ cmd_sintercard (redis_request_t *request)
 //  ------------------------------------------------------------------------------------------------
 //  ZRANGESTORE
 
-#define S_SCORE_SIZE 32
-
-//  Appends each member's score and name to `args`. The scores are printed into `scores`.
-static bool
-s_list_scored (redis_request_t *request, value_t members, buf_t *args, buf_t *scores)
+//  Appends the strings of a result to `members`, and its numbers to `scores`.
+static void
+s_unzip (value_t result, buf_t *members, buf_t *scores)
 {
-    mp_reader_t reader = mp_of (members.bytes);
-    uint32_t count = 0;
-    (void) mp_array (&reader, &count);
-    if (!buf_reserve (scores, (size_t) count * S_SCORE_SIZE))
+    mp_reader_t reader = mp_of (result.bytes);
+    for (mp_token_t token; !mp_at_end (&reader) && mp_next (&reader, &token);)
+        if (token.kind == MP_BYTES)
+            buf_add (members, &token.bytes, sizeof token.bytes);
+        else if (token.kind == MP_REAL)
+            buf_add (scores, &token.real, sizeof token.real);
+}
+
+static bool
+s_has_option (const redis_request_t *request, const char *option)
+{
+    for (uint32_t at = 5; at < request_count (request); at++)
+        if (word_is (request_arg (request, at), option))
+            return true;
+    return false;
+}
+
+//  BYLEX does not allow WITHSCORES, so those scores have to be looked up.
+static bool
+s_read_range (s_result_t *self, buf_t *scores)
+{
+    redis_request_t *request = self->request;
+    const bytes_t source = request_arg (request, 2), with_scores = bytes_str ("WITHSCORES");
+    bool is_by_lex = s_has_option (request, "BYLEX");
+    buf_t *args = &self->members;
+    value_t result;
+    buf_add (args, request_args (request) + 3, 2 * sizeof (bytes_t));
+    if (!is_by_lex)
+        buf_add (args, &with_scores, sizeof with_scores);
+    buf_add (args, request_args (request) + 5, (request_count (request) - 5) * sizeof (bytes_t));
+    if (args->failed)
         return request_fail (request, REDIS_OOM);
-    for (bytes_t pair[2]; count-- && mp_bytes (&reader, &pair[1]); scores->size += S_SCORE_SIZE) {
-        char *text = (char *) scores->data + scores->size;
-        value_t score;
-        if (!combined_call (request, COLLECTION_ZSCORE, request_arg (request, 2), &pair[1], 1, &score))
+    if (!combined_call (request, COLLECTION_ZRANGE, source, s_members (self), s_length (self), &result)
+        || !s_keep (request, &result, request_scratch (request)))
+        return false;
+    buf_reset (&self->members);
+    s_unzip (result, &self->members, scores);
+    if (is_by_lex && s_length (self)) {
+        if (!combined_call (request, COLLECTION_ZMSCORE, source, s_members (self), s_length (self), &result))
             return false;
-        pair[0] = bytes_of (text, (size_t) snprintf (text, S_SCORE_SIZE, "%.17g", score.real));
-        buf_add (args, pair, sizeof pair);
+        s_unzip (result, &self->members, scores);
     }
-    return true;
+    //  Scores are also missing if the sandbox lacks nodes, and then the run is repeated anyway.
+    return (!self->members.failed && scores->size == s_length (self) * sizeof (double))
+           || request_fail (request, REDIS_OOM);
+}
+
+static void
+s_reverse (bytes_t *members, double *scores, uint32_t count)
+{
+    for (uint32_t low = 0, high = count - 1; low < count / 2; low++, high--) {
+        bytes_t member = members[low];
+        double score = scores[low];
+        members[low] = members[high];
+        scores[low] = scores[high];
+        members[high] = member;
+        scores[high] = score;
+    }
 }
 
 void
 cmd_zrangestore (redis_request_t *request)
 {
-    buf_t args = BUF_INIT, scores = BUF_INIT;
-    value_t members;
-    for (uint32_t at = 5; at < request_count (request); at++)
-        if (word_is (request_arg (request, at), "WITHSCORES")) {
-            request_fail_syntax (request);
-            return;
-        }
-    if (combined_enter (request)
-        && combined_call (request, COLLECTION_ZRANGE, request_arg (request, 2), request_args (request) + 3,
-                          request_count (request) - 3, &members)
-        && s_keep (request, &members, request_scratch (request))
-        && s_list_scored (request, members, &args, &scores))
-        s_store (request, COLLECTION_ZADD, &args, (uint32_t) (scores.size / S_SCORE_SIZE));
-    buf_clear (&args);
-    buf_clear (&scores);
+    s_result_t range = { request, BUF_INIT };
+    buf_t buffer = BUF_INIT;
+    if (s_has_option (request, "WITHSCORES"))
+        request_fail_syntax (request);
+    else if (combined_enter (request) && s_read_range (&range, &buffer)) {
+        double *scores = (double *) (void *) buffer.data;
+        if (scores && s_has_option (request, "REV"))
+            s_reverse (s_members (&range), scores, s_length (&range));
+        if (replacement_store (request, LOG_CAUSE_ZRANGESTORE, s_members (&range), scores, s_length (&range)))
+            request_int (request, s_length (&range));
+    }
+    buf_clear (&range.members);
+    buf_clear (&buffer);
 }

@@ -62,6 +62,9 @@ typedef struct {
     const struct interpreter_port *interpreter; // NULL: only the scripts of usual locks are known
     uint64_t script_steps;                      // Most instructions of one script
     uint64_t script_bytes;                      // Most memory of scripts
+    bool script_steps_grow, script_bytes_grow;  // Default limits grow with a script's work
+    uint64_t script_time;                       // Milliseconds; 0: no limit
+    uint64_t transaction_bytes;                 // 0: commits are never sliced
 } gateway_config_t;
 
 //  Result of a local read (client/local.h has the same shape).

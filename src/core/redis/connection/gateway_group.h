@@ -34,6 +34,7 @@ typedef struct {
     _Atomic uint64_t slow_since, samples_since; // SLOWLOG RESET and LATENCY RESET, Unix time in milliseconds
     _Atomic uint64_t start;                     // See intent_name_t; 0 before the first gateway exists
     _Atomic uint32_t long_scripts;              // On the script thread, or waiting for it
+    _Atomic bool is_stopping;                   // That thread is being stopped, which ends its scripts
     _Atomic uint64_t log_second, log_lines;     // Lines of redis.log in that second
     _Atomic uint32_t watchers[64];              // By database, the gateways whose tracking uses its events
     _Atomic bool has_widened_events;            // Tracking has turned on all events of database 0

@@ -65,6 +65,7 @@ struct request {
     void *memory;                              // See request_state
     void (*forget) (redis_request_t *request); // Called when the request ends; NULL: nothing to do
     command_fn *on_confirmed;                  // Completes it after subscriber_wait; NULL: request_done
+    redis_reply_fn *on_orphan_reply;           // Gets replies once its connection has closed; may be NULL
 };
 
 //  A read that is queued to be executed together with others.
@@ -140,6 +141,7 @@ struct gateway {
     buf_t words;             // The value of a QUERY or UPDATE that is being sent
     uint64_t upgrading_until; // Until then, other members may still be below the level of collections
     bool lacks_collections;  // Set in a sandbox, which has no view
+    unsigned sandbox_level;  // The format level, in a sandbox
     hash_secret_t secret;    // For tables of keys that clients choose
     pause_t pause;
     char **tuned; // Values that CONFIG SET has stored, by setting; NULL: none
@@ -321,6 +323,12 @@ static inline bool
 gateway_has_collections (const gateway_t *self)
 {
     return self->view ? self->view->level >= COLLECTION_LEVEL : !self->lacks_collections;
+}
+
+static inline unsigned
+gateway_level (const gateway_t *self)
+{
+    return self->view ? self->view->level : self->sandbox_level;
 }
 
 //  Called when the cluster is known to have collections, which a reply can reveal before the view arrives.

@@ -90,6 +90,7 @@ s_recycle (redis_request_t *self)
         self->forget (self);
     self->forget = NULL;
     self->on_confirmed = NULL;
+    self->on_orphan_reply = NULL;
     s_shrink (&self->reply);
     s_shrink (&self->scratch);
     s_shrink (&self->kept);
@@ -558,8 +559,11 @@ request_reply (redis_request_t *request, redis_reply_fn *then, const reply_t *re
         if (request->pending == 0 || reply->value.kind != VALUE_INT)
             s_learn_size (request->connection, reply);
         then (request, reply, mark & ~GATEWAY_MARK_WRITES);
-    } else
-        s_free_if_unused (request);
+        return;
+    }
+    if (request->on_orphan_reply)
+        request->on_orphan_reply (request, reply, mark & ~GATEWAY_MARK_WRITES);
+    s_free_if_unused (request);
 }
 
 void

@@ -11,6 +11,7 @@
 #include "redis/commands/command.h"
 #include "resp_writer.h"
 #include "redis_connection.h"
+#include "cluster/feature.h"
 
 //  The arguments; args[0] is the command's name. Valid until the handler returns, or after request_keep until
 //  the request is done.
@@ -174,6 +175,11 @@ request_map_of (const redis_request_t *request, uint32_t database, buf_t *name);
 //  True if the format level allows collections.
 bool
 request_has_collections (const redis_request_t *request);
+bool
+request_has_feature (const redis_request_t *request, feature_t feature);
+//  Adds the option that makes a record's events name this cause (log_entry.h), if the format level allows it.
+options_t
+request_with_cause (const redis_request_t *request, options_t options, unsigned cause);
 //  The most keys that one atomic command may use.
 uint32_t
 request_keys_max (const redis_request_t *request);

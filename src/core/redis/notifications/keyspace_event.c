@@ -77,6 +77,10 @@ s_event (bytes_t name, bytes_t by, keyspace_event_t *change)
                  { "put", "PERSIST", "persist", KEYSPACE_GENERIC },
                  { "put", "RENAME", "rename_to", KEYSPACE_GENERIC },
                  { "put", "COPY", "copy_to", KEYSPACE_GENERIC },
+                 { "put", "SUNIONSTORE", "sunionstore", KEYSPACE_SET },
+                 { "put", "SINTERSTORE", "sinterstore", KEYSPACE_SET },
+                 { "put", "SDIFFSTORE", "sdiffstore", KEYSPACE_SET },
+                 { "put", "ZRANGESTORE", "zrangestore", KEYSPACE_ZSET },
                  { "put", NULL, "set", KEYSPACE_STRING },
                  { "delete", "RENAME", "rename_from", KEYSPACE_GENERIC },
                  { "delete", NULL, "del", KEYSPACE_GENERIC },
@@ -111,6 +115,8 @@ keyspace_event_read (bytes_t json, buf_t *key, keyspace_event_t *change)
     s_event (name, by, change);
     change->timed = bytes_strip_prefix (&json, ",\"timed\":true") && change->event
                     && strcmp (change->event, "set") == 0;
+    if (bytes_is (by, "STEP")) // It invalidates clients' caches, but is no notification
+        change->class = 0;
     change->key = buf_bytes (key);
     return good && change->event && !key->failed;
 }

@@ -15,9 +15,11 @@
 
 #define S_SHORT_SCRIPTS 256 // Larger jobs start on the other thread, unless it is busy
 #define S_SHORT_LISTING (256u << 10)
-#define S_AWAY_MAX 16   // Scripts on the other thread, or waiting for it
-#define S_RUNAWAYS 1024 // Connections with the same remainder replace each other
-#define S_SPANNING 64   // Scripts that are remembered to need other partitions, and for how long
+#define S_KEY_BYTES 256          // What a key counts for against gateway.transaction_bytes
+#define S_AWAY_MAX 16            // Scripts on the other thread, or waiting for it
+#define S_AWAY_COMMANDS_MAX 1024 // The same for jobs without a script, which cannot run endlessly
+#define S_RUNAWAYS 1024          // Connections with the same remainder replace each other
+#define S_SPANNING 64            // Scripts that are remembered to need other partitions, and for how long
 #define S_SPANNING_MS 1000
 #define S_LINES_MAX 100 // Of redis.log that are written in a second
 #define S_NOTICE 2      // The least level that is written
@@ -30,8 +32,11 @@ struct evaluation {
     transaction_outcome_fn *then;       // NULL: a single script
     evaluation_intercept_fn *intercept; // May be NULL
     TAILQ_ENTRY (evaluation) list;      // While it is on the other thread
-    bool is_long;                       // An earlier run needed the other thread
-    uint32_t database;                  // Of the next step
+    LIST_ENTRY (evaluation) killable;   // From its first run there until its commit
+    bool is_killable;
+    uint64_t long_since; // When it first went there; 0: never
+    bool is_long;        // An earlier run needed the other thread
+    uint32_t database;   // Of the next step
     script_job_t job;
     read_set_t texts; // Of the scripts, by id. The cache may forget them meanwhile
     listing_t listing;
@@ -51,6 +56,7 @@ struct scripting {
     script_runner_t *runner;
     uint32_t seed; // Of the last script
     TAILQ_HEAD (, evaluation) away;
+    LIST_HEAD (, evaluation) killable;
     s_runaway_t runaways[S_RUNAWAYS];
     struct {
         uint64_t hash, until; // Of the script's ID
@@ -92,11 +98,22 @@ s_ignore (redis_request_t *request, const reply_t *reply, uint64_t mark)
 }
 
 static void
+s_set_killable (evaluation_t *self, bool is_killable)
+{
+    if (is_killable && !self->is_killable)
+        LIST_INSERT_HEAD (&self->attempt.request->gateway->scripting->killable, self, killable);
+    else if (self->is_killable && !is_killable)
+        LIST_REMOVE (self, killable);
+    self->is_killable = is_killable;
+}
+
+static void
 s_clear (optimistic_t *attempt)
 {
     evaluation_t *self = (evaluation_t *) attempt;
     for (uint32_t at = 0; self->then && at < self->job.count; at++) // See s_add_step
         request_reply (self->job.steps[at].request, s_ignore, &(reply_t) { .status = ZGRID_OK }, 0);
+    s_set_killable (self, false);
     script_job_clear (&self->job);
     read_set_clear (&self->texts);
     listing_clear (&self->listing);
@@ -178,8 +195,12 @@ s_finish (optimistic_t *attempt, const reply_t *outcome)
         && self->intercept (attempt->request, outcome,
                             self->job.count ? buf_bytes (&self->job.steps[0].reply) : bytes_of (NULL, 0)))
         return;
+    bool has_read_too_much = self->job.sandbox.may_slice && attempt->bytes > attempt->bytes_max
+                             && outcome->status == ZGRID_TOOBIG;
     if (self->then)
-        self->then (attempt->request, outcome, NULL);
+        self->then (attempt->request, outcome, has_read_too_much ? MULTI_TOO_LARGE : NULL);
+    else if (has_read_too_much)
+        request_fail (attempt->request, MULTI_TOO_LARGE);
     else if (outcome->status == ZGRID_OK)
         evaluation_answer (attempt->request);
     else
@@ -189,6 +210,8 @@ s_finish (optimistic_t *attempt, const reply_t *outcome)
 static void
 s_fail_status (evaluation_t *self, const reply_t *outcome)
 {
+    if (optimistic_retry_alone (&self->attempt))
+        return;
     optimistic_end (&self->attempt);
     s_finish (&self->attempt, outcome);
 }
@@ -196,6 +219,8 @@ s_fail_status (evaluation_t *self, const reply_t *outcome)
 static void
 s_fail (evaluation_t *self, const char *text)
 {
+    if (optimistic_retry_alone (&self->attempt))
+        return;
     optimistic_end (&self->attempt);
     if (self->then)
         self->then (self->attempt.request, NULL, text);
@@ -210,6 +235,8 @@ s_fail_stopped (evaluation_t *self)
     gateway_stats_t *stats = &self->attempt.request->gateway->stats;
     const buf_t *error = &self->job.error;
     char text[512];
+    if (optimistic_retry_alone (&self->attempt))
+        return;
     //  Without the minus sign and the line end
     snprintf (text, sizeof text, "%.*s", (int) error->size - 3, (const char *) error->data + 1);
     stats->scripts += self->job.scripts > 0;
@@ -269,7 +296,7 @@ s_run_again (evaluation_t *self)
     const read_set_t *keys = &self->attempt.keys;
     uint32_t progress = keys->count + self->listing.pages.count;
     for (uint32_t at = 0; at < keys->count; at++)
-        progress += keys->keys[at].wanted_count;
+        progress += node_cache_wanted (keys->keys[at].nodes);
     optimistic_read (&self->attempt, progress);
 }
 
@@ -294,7 +321,7 @@ static bool
 s_lacks_nodes (const read_set_t *keys)
 {
     for (uint32_t at = 0; at < keys->count; at++)
-        if (keys->keys[at].wanted_count != keys->keys[at].fetched_count && !keys->keys[at].known)
+        if (keys->keys[at].nodes && !keys->keys[at].known)
             return true;
     return false;
 }
@@ -343,13 +370,16 @@ s_conflict (optimistic_t *attempt)
 static void
 s_after_run (evaluation_t *self)
 {
-    if (self->job.end == SCRIPT_LEFT)
+    if (self->job.allowance.is_killed)
+        s_fail (self, SCRIPT_KILLED);
+    else if (self->job.end == SCRIPT_LEFT)
         s_fetch_missing (self);
     else if (self->job.status != ZGRID_OK)
         s_fail_status (self, &(reply_t) { .status = self->job.status });
     else if (self->job.error.size)
         s_fail_stopped (self);
     else {
+        s_set_killable (self, false);
         read_set_prune (&self->attempt.keys);
         optimistic_commit (&self->attempt);
     }
@@ -362,11 +392,13 @@ s_send_away (evaluation_t *self)
     gateway_t *gateway = self->attempt.request->gateway;
     scripting_t *scripting = gateway->scripting;
     self->job.sandbox.fetch = NULL;
+    self->job.sandbox.work = 0;
+    self->job.allowance.is_stopping = &gateway->group->is_stopping;
     //  The result if the other thread has no memory
     self->job.end = SCRIPT_ENDED;
     self->job.status = ZGRID_NOMEM;
-    if (gateway->group->long_scripts++ >= S_AWAY_MAX || !gateway->port.evaluate
-        || !script_job_keep_user (&self->job)
+    if (gateway->group->long_scripts++ >= (self->job.scripts ? S_AWAY_MAX : S_AWAY_COMMANDS_MAX)
+        || !gateway->port.evaluate || gateway->group->is_stopping || !script_job_keep_user (&self->job)
         || !gateway->port.evaluate (gateway->port.arg, &self->job, self)) {
         gateway->group->long_scripts--;
         return false;
@@ -374,6 +406,9 @@ s_send_away (evaluation_t *self)
     self->attempt.request->pending++;
     TAILQ_INSERT_HEAD (&scripting->away, self, list);
     gateway->stats.scripts_long++;
+    s_set_killable (self, self->job.scripts > 0);
+    if (!self->long_since)
+        self->long_since = gateway->moment.now;
     return true;
 }
 
@@ -414,6 +449,8 @@ s_came_back (redis_request_t *request, const reply_t *reply, uint64_t mark)
         s_mark_runaway (self);
     else if (s_is_runaway (self))
         s_runaway (self)->connection = 0;
+    if (self->job.time_left)
+        optimistic_renew_deadline (&self->attempt);
     s_after_run (self);
 }
 
@@ -437,7 +474,8 @@ static bool
 s_is_large (const evaluation_t *self)
 {
     return self->job.scripts > S_SHORT_SCRIPTS || self->job.count > EXEC_RECORDS_SMALL
-           || self->attempt.keys.count > EXEC_RECORDS_SMALL || self->listing.bytes > S_SHORT_LISTING;
+           || self->attempt.keys.count > EXEC_RECORDS_SMALL || self->listing.bytes > S_SHORT_LISTING
+           || self->attempt.bytes > SCRIPT_SHORT_BYTES;
 }
 
 static void
@@ -448,14 +486,26 @@ s_run (optimistic_t *attempt)
     script_job_t *job = &self->job;
     job->sandbox.user = gateway->users ? attempt->request->connection->user : &user_member;
     job->sandbox.moment = gateway->moment;
-    job->sandbox.has_collections = gateway_has_collections (gateway);
+    job->sandbox.level = gateway->view ? gateway->view->level : FEATURE_COLLECTIONS;
+    uint64_t limit = gateway->config.script_time,
+             spent = self->long_since ? gateway->moment.now - self->long_since : 0;
+    if (limit && spent >= limit) {
+        s_fail (self, SCRIPT_LATE);
+        return;
+    }
+    job->time_left = limit ? limit - spent : 0;
     self->is_long = self->is_long || s_is_runaway (self);
     if (!self->is_long) {
-        if (s_is_large (self) && s_send_away (self))
+        if (s_is_large (self) && (optimistic_retry_alone (attempt) || s_send_away (self)))
             return;
         job->sandbox.fetch = s_fetch;
+        job->sandbox.work = gateway->port.evaluate ? SCRIPT_SHORT_WORK : 0;
+        job->allowance.until = job->allowance.memory_max = 0;
         script_runner_run (gateway->scripting->runner, job);
-        self->is_long = gateway->port.evaluate && (job->end == SCRIPT_LONG || job->end == SCRIPT_LARGE);
+        bool is_long = gateway->port.evaluate && (job->end == SCRIPT_LONG || job->end == SCRIPT_LARGE);
+        if (is_long && optimistic_retry_alone (attempt))
+            return;
+        self->is_long = is_long;
     }
     if (!self->is_long)
         s_after_run (self);
@@ -463,6 +513,53 @@ s_run (optimistic_t *attempt)
         s_mark_runaway (self);
         s_fail (self, s_busy);
     }
+}
+
+//  ------------------------------------------------------------------------------------------------
+//  Joining
+
+static bool
+s_may_join (const evaluation_t *self)
+{
+    const redis_request_t *request = self->attempt.request;
+    const redis_connection_t *connection = request->connection;
+    return !self->then && !self->is_long && !s_is_runaway (self) && !s_is_large (self) && !connection->tracker
+           && self->attempt.failure == ZGRID_OK && cluster_spans (request)
+           && (!request->gateway->users
+               || (connection->user && users_may (connection->user, RIGHT_BOTH, request_map (request))));
+}
+
+//  COPY may name another database, for which the user may lack the permission.
+static bool
+s_join (optimistic_t *attempt, optimistic_t *follower)
+{
+    evaluation_t *self = (evaluation_t *) attempt;
+    const evaluation_t *other = (evaluation_t *) follower;
+    script_job_t *job = &self->job;
+    if (!s_may_join (self) || !s_may_join (other) || follower->request->command->flags & COMMAND_TOGETHER
+        || attempt->request->connection->user != follower->request->connection->user
+        || self->database != other->database || job->protocol != other->job.protocol
+        || !mem_reserve (&job->steps, &job->capacity, job->count, sizeof *job->steps))
+        return false;
+    script_step_t *step = &job->steps[job->count++];
+    *step = other->job.steps[0];
+    step->reply = step->messages = (buf_t) BUF_INIT;
+    job->scripts += step->is_script;
+    for (uint32_t at = 0; at < follower->keys.count; at++)
+        optimistic_declare (attempt, follower->keys.keys[at].database,
+                            buf_bytes (&follower->keys.keys[at].name));
+    return true;
+}
+
+static void
+s_separate (optimistic_t *attempt, optimistic_t *follower)
+{
+    script_job_t *job = &((evaluation_t *) attempt)->job;
+    script_step_t *step = ((evaluation_t *) follower)->job.steps;
+    buf_clear (&step->reply);
+    buf_clear (&step->messages);
+    *step = job->steps[--job->count];
+    job->scripts -= step->is_script;
 }
 
 //  ------------------------------------------------------------------------------------------------
@@ -577,6 +674,8 @@ s_end (gateway_t *gateway)
     scripting_t *self = gateway->scripting;
     while (!TAILQ_EMPTY (&self->away))
         s_take_back (TAILQ_FIRST (&self->away));
+    while (!LIST_EMPTY (&self->killable))
+        s_set_killable (LIST_FIRST (&self->killable), false);
     script_runner_destroy (&self->runner);
     mem_free (self);
     gateway->scripting = NULL;
@@ -587,6 +686,17 @@ static bool
 s_is_idle (const gateway_t *gateway)
 {
     return TAILQ_EMPTY (&gateway->scripting->away);
+}
+
+bool
+scripting_kill (gateway_t *gateway, const char *user)
+{
+    bool any = false;
+    for (evaluation_t *self = gateway->scripting ? LIST_FIRST (&gateway->scripting->killable) : NULL; self;
+         self = LIST_NEXT (self, killable))
+        if (!user || (self->job.own_user && strcmp (self->job.own_user->name, user) == 0))
+            self->job.allowance.is_killed = any = true;
+    return any;
 }
 
 static scripting_t *
@@ -623,7 +733,7 @@ scripting_of (gateway_t *gateway)
 evaluation_t *
 evaluation_new (redis_request_t *exec, transaction_outcome_fn *then)
 {
-    static const optimistic_ops_t ops = { s_run, s_finish, s_conflict, s_clear };
+    static const optimistic_ops_t ops = { s_run, s_finish, s_conflict, s_clear, s_join, s_separate };
     gateway_t *gateway = exec->gateway;
     evaluation_t *self = optimistic_new (exec, &ops, sizeof (evaluation_t));
     if (!self)
@@ -637,6 +747,11 @@ evaluation_new (redis_request_t *exec, transaction_outcome_fn *then)
                                                .keys_max = gateway_keys_max (gateway),
                                                .changes = &self->attempt.changes,
                                                .arg = self };
+    if (gateway->config.transaction_bytes && gateway_level (gateway) >= FEATURE_SLICES) {
+        self->job.sandbox.may_slice = true;
+        self->job.sandbox.keys_max = (uint32_t) (gateway->config.transaction_bytes / S_KEY_BYTES);
+        self->attempt.bytes_max = gateway->config.transaction_bytes;
+    }
     if (s_scripting (gateway))
         self->job.seed = ++gateway->scripting->seed * 2654435761u;
     else
@@ -719,7 +834,7 @@ evaluation_start (evaluation_t *self)
     for (uint32_t at = 1; !why && at < keys->count && !cluster_spans (request); at++)
         if (slot_of_key (buf_bytes (&keys->keys[at].name)) != slot)
             why = "CROSSSLOT Keys in request don't hash to the same slot";
-    if (self->job.scripts == 0)
+    if (self->job.scripts == 0 && !self->job.sandbox.may_slice)
         self->attempt.bytes_max = request->gateway->config.value_max;
     if (why)
         s_fail (self, why);

@@ -20,6 +20,11 @@ scripting_of (gateway_t *gateway);
 bool
 scripting_compile (redis_request_t *request, bytes_t text, const char *id);
 
+//  Stops the long scripts of that user, or of everyone if it is NULL, unless they are already being
+//  committed. Returns false if there are none.
+bool
+scripting_kill (gateway_t *gateway, const char *user);
+
 //  Executes EVAL or a variant, whose text has been loaded. Within a transaction it only adds the script to
 //  the transaction's evaluation.
 typedef struct {

@@ -6,6 +6,18 @@
 
 #include "base/buf.h"
 
+#define SCRIPT_KILLED "ERR Script killed by user with SCRIPT KILL, or because the server is stopping"
+#define SCRIPT_LATE "ERR Script killed: it ran longer than gateway.script_time allows"
+
+//  What applies to a script on the thread for long ones. Others have zeros.
+typedef struct {
+    bool renews_steps;      // Each command restarts the count of instructions
+    uint64_t memory_max;    // The replies of commands raise the limit on memory up to this
+    uint64_t until;         // In nanoseconds of the monotonic clock
+    _Atomic bool is_killed; // Set by the gateway's thread
+    const _Atomic bool *is_stopping;
+} script_allowance_t;
+
 //  One run of a script.
 typedef struct {
     bytes_t text;
@@ -28,6 +40,7 @@ typedef struct {
     void (*speak) (void *arg, unsigned protocol);
     //  redis.log: level 0 (debug) to 3 (warning). NULL: there is no log.
     void (*log) (void *arg, unsigned level, bytes_t text);
+    const script_allowance_t *allowance; // May be NULL
 } script_run_t;
 
 typedef enum {

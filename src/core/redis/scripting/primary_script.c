@@ -261,7 +261,8 @@ s_execute (s_primary_t *self, op_context_t *call)
                                           .keys_max = SCRIPT_SHORT_COMMANDS,
                                           .moment = call->moment,
                                           .changes = &self->changes,
-                                          .has_collections = true,
+                                          .level = storage_level (call->storage),
+                                          .work = SCRIPT_SHORT_WORK,
                                           .fetch = s_fetch,
                                           .read_node = s_read_node,
                                           .arg = self };

@@ -14,13 +14,16 @@
 #include "redis/connection/far_expiry.h"
 #include "redis/connection/gateway_impl.h"
 #include "wire/slot.h"
+#include "replication/log_entry.h"
 
 #define S_MEMORY (1u << 30)      // Of the copies; what is in them came through limits.value_max
 #define S_KEEP_ROOM (256u << 10) // Of a buffer between two scripts
 #define S_TICK 64                // Scripts between two rounds of the storage's housekeeping
 #define S_NAME_MAX 64            // Bytes of a command's name that an error repeats
-#define S_NODE_MISSES 16         // A run continues until it lacks this many more nodes than it has asked for
-#define S_LISTED_MAX 20000000    // Keys that the listings of one run may examine
+#define S_KEY_GROWTH 8           // A run continues until it lacks this many times the keys that it knows
+#define S_WHOLE_ITEMS 16384      // Larger commits are sliced, so that they do not hold up a primary
+#define S_WHOLE_BYTES (UINT64_C (8) << 20)
+#define S_LISTED_MAX 20000000 // Keys that the listings of one run may examine
 
 static const char s_too_large[] = "ERR the changes and messages of a script are larger than limits.value_max";
 static const char s_unknown[] = "ERR Unknown Redis command called from script";
@@ -50,6 +53,10 @@ struct rehearsal {
     bool counts_changes;          // The storage is executing a command, and not copying a key
     char failure[WIRE_ERROR_MAX]; // The error of a command that has failed halfway
     bool was_too_big;             // The storage has refused a record of the last command for its size
+    int64_t work;                 // Left for this run
+    uint64_t cost;                // Of the changes since the last record was noted
+    uint64_t name_bytes;          // What the conditions on the used keys will take
+    key_index_t owners;           // The collections that were copied, by slot and ID
     uint32_t ended;               // Scripts
 };
 
@@ -85,13 +92,19 @@ s_publish (void *arg, const request_t *request, buf_t *out)
 static read_key_t *
 s_owner_of (const rehearsal_t *self, bytes_t node_key)
 {
-    const read_set_t *keys = self->script->keys;
-    for (read_key_t *key = keys->keys; key < keys->keys + keys->count; key++)
-        if (key->is_collection && key->used && head_may_have_nodes (buf_bytes (&key->value))
-            && memcmp (key->value.data + HEAD_ID, node_key.data + PAGES_TAG_SIZE, PAGES_ID_SIZE) == 0
-            && slot_of_key (buf_bytes (&key->name)) == slot_of_key (node_key))
-            return key;
-    return NULL;
+    uint32_t position = key_index_find (&self->owners, slot_of_key (node_key),
+                                        bytes_of (node_key.data + PAGES_TAG_SIZE, PAGES_ID_SIZE));
+    return position == KEY_INDEX_NONE ? NULL : &self->script->keys->keys[position];
+}
+
+static bool
+s_add_owner (rehearsal_t *self, const read_key_t *key)
+{
+    if (!key->nodes || !key->is_collection || !head_may_have_nodes (buf_bytes (&key->value)))
+        return true;
+    return key_index_add (&self->owners, slot_of_key (buf_bytes (&key->name)),
+                          bytes_of (key->value.data + HEAD_ID, PAGES_ID_SIZE),
+                          (uint32_t) (key - self->script->keys->keys));
 }
 
 static node_answer_t
@@ -102,7 +115,7 @@ s_read_node (void *arg, bytes_t map, bytes_t node_key, bytes_t *value)
         return self->script->read_node (self->script->arg, map, node_key, value);
     read_key_t *key = s_owner_of (self, node_key);
     uint64_t number = pages_load6 (node_key.data + PAGES_TAG_SIZE + PAGES_ID_SIZE);
-    node_answer_t answer = key ? read_key_find_node (key, number, value) : NODE_ABSENT;
+    node_answer_t answer = key ? node_cache_find (key->nodes, number, value) : NODE_ABSENT;
     if (answer == NODE_UNKNOWN && !self->lacking) {
         self->lacking = key;
         self->lacked = number;
@@ -114,28 +127,31 @@ static void
 s_count_change (void *arg, bytes_t key, uint64_t bytes, uint64_t limit)
 {
     rehearsal_t *self = arg;
-    if (self->counts_changes)
-        commit_size_add_change (self->commit_size, key, bytes, limit);
+    if (!self->counts_changes)
+        return;
+    commit_size_add_change (self->commit_size, key, bytes, limit);
+    self->cost += bytes;
 }
 
-//  Asks for the node that a body has lacked. Records other than QUERY and UPDATE read all nodes.
+//  Asks for the node that a body has lacked. PACK and records other than QUERY and UPDATE read all nodes.
 static void
 s_want_node (rehearsal_t *self, bytes_t body)
 {
-    static const uint8_t pack[] = { 0x91, 0xa4, 'P', 'A', 'C', 'K' };
-    bytes_t command = bytes_of (pack, sizeof pack);
+    bytes_t command = { NULL, 0 };
     read_key_t *key = self->lacking;
     mp_reader_t reader;
     request_t request;
     bool found = false;
     for ((void) wire_open (body, &reader); !found && wire_next_request (&reader, &request) == WIRE_RECORD;)
-        if (request.op == OP_QUERY || request.op == OP_UPDATE) {
+        if ((request.op == OP_QUERY || request.op == OP_UPDATE)
+            && collection_command_of (request.value) != &collection_commands[COLLECTION_PACK]) {
             command = request.value.bytes;
             found = bytes_equal (request.key, buf_bytes (&key->name));
         }
-    read_key_want_node (key, self->lacked, command);
+    if (node_cache_want (key->nodes, buf_bytes (&key->value), self->lacked, command))
+        self->lacks_enough = true;
+    key->known = false;
     self->node_misses++;
-    self->lacks_enough = self->lacks_enough || key->wanted_count >= 2 * key->fetched_count + S_NODE_MISSES;
     self->lacking = NULL;
 }
 
@@ -198,7 +214,15 @@ static bool
 s_call (void *arg, const grid_request_t *record, reply_t *reply)
 {
     rehearsal_t *self = arg;
-    return s_execute_one (self, record, &self->replies, reply) && s_note (self, buf_bytes (&self->request));
+    if (!s_execute_one (self, record, &self->replies, reply))
+        return false;
+    //  Noting a RENAME or COPY executes further records, which must not overwrite this one.
+    buf_t executed = self->request;
+    self->request = (buf_t) BUF_INIT;
+    bool noted = s_note (self, buf_bytes (&executed));
+    buf_clear (&self->request);
+    self->request = executed;
+    return noted;
 }
 
 //  ------------------------------------------------------------------------------------------------
@@ -215,7 +239,7 @@ rehearsal_new (const gateway_config_t *config)
                                  .maps_max = 2 * (config->databases + 1), // With their companions
                                  .key_max = UINT32_MAX,
                                  .value_max = config->value_max,
-                                 .memory_limit = S_MEMORY,
+                                 .memory_limit = S_MEMORY + 2 * config->transaction_bytes,
                                  .batch_max = UINT32_MAX };
     if (!self)
         return NULL;
@@ -225,7 +249,8 @@ rehearsal_new (const gateway_config_t *config)
     own.interpreter = NULL; // A script that gets here is a built-in lock script
     self->storage = storage_new (&storage, NULL);
     if (self->storage)
-        storage_set_sandbox (self->storage, (storage_sandbox_t) { s_read_node, self, s_count_change });
+        storage_set_sandbox (self->storage, (storage_sandbox_t) { s_read_node, self, s_count_change,
+                                                                  &self->work, config->transaction_bytes });
     self->commit_size = commit_size_new (config->partitions, config->value_max);
     self->gateway = gateway_new (&own, &port);
     if (self->gateway)
@@ -276,7 +301,11 @@ rehearsal_begin (rehearsal_t *self, const rehearsal_script_t *script)
 {
     self->script = script;
     self->misses = self->node_misses = 0;
-    self->gateway->lacks_collections = !script->has_collections;
+    self->gateway->lacks_collections = script->level < FEATURE_COLLECTIONS;
+    self->gateway->sandbox_level = script->level;
+    self->owners.secret = &self->gateway->secret;
+    self->work = script->work ? script->work : INT64_MAX;
+    self->cost = self->name_bytes = 0;
     self->last_hash = self->published = 0;
     self->lacks_enough = false;
     self->fault = NULL;
@@ -294,12 +323,29 @@ rehearsal_enter (rehearsal_t *self, const rehearsal_caller_t *caller)
     return redis_connection_select (self->connection, caller->database);
 }
 
+//  The log can grow beyond the counted costs while a partition is watched or migrates, so slicing begins far
+//  below the limit. But a record near limits.value_max would not fit into an intent.
+static bool
+s_needs_slices (const rehearsal_t *self)
+{
+    const exec_value_t *changes = self->script->changes;
+    uint64_t value_max = self->gateway->config.value_max;
+    uint64_t items = self->script->keys->count + (uint64_t) changes->records_count;
+    uint64_t bytes = changes->total_cost + changes->records.size + self->name_bytes;
+    if (commit_size_is_exceeded (self->commit_size) || items > S_WHOLE_ITEMS)
+        return true;
+    return bytes > sooner (S_WHOLE_BYTES, value_max / 4) && changes->largest_record <= value_max / 2
+           && items > 2;
+}
+
 void
 rehearsal_end (rehearsal_t *self)
 {
     const read_set_t *keys = self->script->keys;
     mp_reader_t names = mp_of (buf_bytes (&self->missing));
     uint64_t database;
+    self->script->changes->is_sliced = self->script->may_slice && s_needs_slices (self);
+    key_index_clear (&self->owners);
     s_leave_last (self);
     for (uint32_t at = 0; at < keys->count; at++)
         if (keys->keys[at].used)
@@ -342,6 +388,15 @@ rehearsal_fault (const rehearsal_t *self)
 {
     if (self->fault)
         return self->fault;
+    if (self->script->may_slice) {
+        const exec_value_t *changes = self->script->changes;
+        uint64_t most = self->gateway->config.transaction_bytes;
+        if (changes->total_cost > most || changes->records.size > most)
+            return MULTI_TOO_LARGE;
+        return self->published > self->gateway->config.value_max + self->gateway->config.script_bytes
+                   ? s_too_large
+                   : NULL;
+    }
     return s_is_too_large (self) || commit_size_is_exceeded (self->commit_size) ? s_too_large : NULL;
 }
 
@@ -360,6 +415,12 @@ rehearsal_is_limit_error (const rehearsal_t *self, bytes_t reply)
     error.size -= sizeof "\r\n"; // With the zero that s_run adds
     return s_contains (reply, error)
            && (s_contains (error, bytes_str ("limits.value_max")) || self->was_too_big);
+}
+
+bool
+rehearsal_is_exhausted (const rehearsal_t *self)
+{
+    return self->work < 0;
 }
 
 bool
@@ -499,13 +560,14 @@ s_load (rehearsal_t *self, const command_t *command, const bytes_t *args, uint32
         if (!key && self->script->fetch)
             key = self->script->fetch (self->script->arg, database, name);
         if (!key) {
-            self->lacks_enough = ++self->misses >= self->script->keys->count;
+            self->lacks_enough = ++self->misses >= S_KEY_GROWTH * self->script->keys->count;
             wire_add_uint (&self->missing, database);
             wire_add_bytes (&self->missing, name);
             continue;
         }
-        if (!key->used && key->version && !s_apply (self, OP_PUT, key))
+        if (!key->used && key->version && !(s_apply (self, OP_PUT, key) && s_add_owner (self, key)))
             return false;
+        self->name_bytes += key->used ? 0 : name.size + self->connection->map.size + sizeof key->version;
         key->used = true;
     }
     return true;
@@ -516,8 +578,9 @@ static bool
 s_repeat_collection (rehearsal_t *self, grid_request_t record, int64_t ttl)
 {
     exec_value_t *changes = self->script->changes;
-    options_t options = far_expiry_keep_ttl (ttl);
-    const grid_request_t removal = { OP_DEL, record.map, record.key, true, value_nil (), NULL }, expiry = {
+    options_t options = request_with_cause (self->last, far_expiry_keep_ttl (ttl), LOG_CAUSE_STEP);
+    options_t step = request_with_cause (self->last, (options_t) { 0 }, LOG_CAUSE_STEP);
+    const grid_request_t removal = { OP_DEL, record.map, record.key, true, value_nil (), &step }, expiry = {
         OP_PEXPIRE, record.map, record.key, true, value_int ((int64_t) options.time), &options
     };
     buf_t words = BUF_INIT;
@@ -533,7 +596,7 @@ s_repeat_collection (rehearsal_t *self, grid_request_t record, int64_t ttl)
     wire_add_bytes (&words, packed ? reply.value.bytes : bytes_of (NULL, 0));
     record.op = OP_UPDATE;
     record.value.bytes = buf_bytes (&words);
-    options.given &= OPT_far;
+    options.given &= OPT_far | OPT_cause;
     exec_value_record (changes, &removal);
     exec_value_record (changes, &record);
     if (ttl > 0)
@@ -555,7 +618,8 @@ s_repeat_move (rehearsal_t *self, const request_t *request)
     grid_request_t record = {
         OP_GET, elsewhere ? given.into : request->map, request->value.bytes, true, value_nil (), &asked
     };
-    const grid_request_t removal = { OP_DEL, request->map, request->key, true, value_nil (), NULL };
+    options_t named = request_with_cause (self->last, (options_t) { 0 }, request->op);
+    const grid_request_t removal = { OP_DEL, request->map, request->key, true, value_nil (), &named };
     exec_value_t *changes = self->script->changes;
     reply_t reply;
     meta_t meta;
@@ -565,8 +629,8 @@ s_repeat_move (rehearsal_t *self, const request_t *request)
         return;
     }
     int64_t ttl = meta_decode (reply.meta, &meta) && meta.given & META_ttl && meta.ttl > 0 ? meta.ttl : -1;
-    options_t options = far_expiry_keep_ttl (ttl);
-    record.options = NULL;
+    options_t options = request_with_cause (self->last, far_expiry_keep_ttl (ttl), request->op);
+    record.options = &named;
     if (reply.value.kind != VALUE_TREE)
         exec_value_record (changes, &(grid_request_t) { OP_PUT, record.map, record.key, true, reply.value,
                                                         options.given ? &options : NULL });
@@ -586,8 +650,12 @@ s_repeat_update (rehearsal_t *self, const request_t *request, const reply_t *rep
         exec_value_repeat (self->script->changes, request);
         return;
     }
+    options_t named = { 0 };
+    if (collection_command_of (request->value) == &collection_commands[COLLECTION_SPOP])
+        named = request_with_cause (self->last, named, LOG_CAUSE_COLLECTION + COLLECTION_SPOP);
     const grid_request_t record = {
-        OP_UPDATE, request->map, request->key, true, { .kind = VALUE_TREE, .bytes = buf_bytes (pinned) }, NULL
+        OP_UPDATE, request->map, request->key, true, { .kind = VALUE_TREE, .bytes = buf_bytes (pinned) },
+        &named
     };
     exec_value_record (self->script->changes, &record);
     self->script->changes->records.failed |= pinned->failed;
@@ -677,8 +745,10 @@ s_note (rehearsal_t *self, bytes_t body)
         //  SPOP is repeated as SREM, whose reply does not list the members.
         bool is_spop = request.op == OP_UPDATE
                        && collection_command_of (request.value) == &collection_commands[COLLECTION_SPOP];
-        commit_size_add_reply (self->commit_size, request.key,
-                               (size_t) (replies.at - start) - (is_spop ? reply.value.bytes.size : 0));
+        size_t reply_bytes = (size_t) (replies.at - start) - (is_spop ? reply.value.bytes.size : 0);
+        commit_size_add_reply (self->commit_size, request.key, reply_bytes);
+        exec_value_set_cost (self->script->changes, self->cost + reply_bytes);
+        self->cost = 0;
     }
     return !self->script->changes->records.failed;
 }
@@ -747,11 +817,12 @@ s_run_whole (rehearsal_t *self, bytes_t *reply)
     const exec_value_t *changes = self->script->changes;
     uint32_t before = changes->records_count;
     //  Most changes of a small hash are never sent (s_add_change).
-    self->counts_changes = self->script->has_collections || strcmp (self->last->command->group, "hash") != 0;
+    self->counts_changes = self->script->level >= FEATURE_COLLECTIONS
+                           || strcmp (self->last->command->group, "hash") != 0;
     self->was_too_big = false;
     bool has_run = s_run (self, self->last);
     self->counts_changes = false;
-    if (!has_run)
+    if (!has_run || rehearsal_is_exhausted (self))
         return false;
     *reply = bytes_of (self->last->reply.data, self->last->reply.size - 1);
     const char *text = (const char *) reply->data;

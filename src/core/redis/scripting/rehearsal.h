@@ -36,7 +36,9 @@ typedef struct {
         *user;     // Who runs the script, for rehearsal_permits. NULL: unknown, so that call spoils the run
     size_t memory; // What one command may read, and the changes may exceed limits.value_max by; 0: no limit
     timestamps_t moment;
-    bool has_collections;  // The cluster is at format level 3
+    unsigned level;        // The cluster's format level
+    int64_t work;          // The budget of its collection commands (pages_source_t); 0: no limit
+    bool may_slice;        // The changes may be committed in slices, up to gateway.transaction_bytes
     exec_value_t *changes; // Gets the changes, in order
     rehearsal_log_t *log;  // Gets lines of rehearsal_log. NULL: there are none
     //  Reads a key that is not in the set, and adds it. Returns NULL if that is impossible at once. May be
@@ -82,11 +84,15 @@ rehearsal_fault (const rehearsal_t *self);
 bool
 rehearsal_is_limit_error (const rehearsal_t *self, bytes_t reply);
 
+//  True if the run has used up its `work`.
+bool
+rehearsal_is_exhausted (const rehearsal_t *self);
+
 //  True if a command has used a key that is not in the set, as if it did not exist, or a node that is not
 //  there. The run then has to be repeated with everything that is missing.
 bool
 rehearsal_lacks (const rehearsal_t *self);
-//  Becomes true once as many keys are missing as are known. Running on until then at least doubles the keys
+//  Becomes true once more keys are missing than are known. Running on until then at least doubles the keys
 //  of each repetition, which keeps the total cost linear. Valid as long as the rehearsal.
 const bool *
 rehearsal_lacks_enough (const rehearsal_t *self);

@@ -133,7 +133,8 @@ s_run_script (script_runner_t *self, const script_job_t *job, script_step_t *ste
                          .permits = s_permits,
                          .lacks = rehearsal_lacks_enough (self->rehearsal),
                          .speak = s_speak,
-                         .log = s_log };
+                         .log = s_log,
+                         .allowance = job->allowance.until ? &job->allowance : NULL };
     return self->interpreter->run (self->machine, &run, &step->reply);
 }
 
@@ -183,7 +184,7 @@ script_runner_run (script_runner_t *self, script_job_t *job)
     uint64_t reply_bytes = 0;
     exec_value_clear (job->sandbox.changes);
     job->sandbox.log = &job->log;
-    job->sandbox.memory = self->memory;
+    job->sandbox.memory = job->allowance.memory_max ? job->allowance.memory_max : self->memory;
     job->log.count = 0;
     buf_reset (&job->log.lines);
     buf_reset (&job->missing);
@@ -204,5 +205,7 @@ script_runner_run (script_runner_t *self, script_job_t *job)
         job->end = SCRIPT_LEFT;
         rehearsal_list_missing (self->rehearsal, &job->missing);
     }
+    if (rehearsal_is_exhausted (self->rehearsal))
+        job->end = SCRIPT_LONG;
     rehearsal_end (self->rehearsal);
 }

@@ -13,6 +13,7 @@
 #define SCRIPT_SHORT_STEPS 20000
 #define SCRIPT_SHORT_BYTES (4u << 20)
 #define SCRIPT_SHORT_COMMANDS 1024
+#define SCRIPT_SHORT_WORK 500000 // See pages_source_t.budget; about 10 ms
 
 //  A script, or a command of a transaction.
 typedef struct {
@@ -39,6 +40,8 @@ typedef struct script_job {
     uint32_t seed;              // Of random numbers: the same if the script begins again
     rehearsal_script_t sandbox; // Its keys, and what gets its changes
     struct user *own_user;      // See script_job_keep_user
+    uint64_t time_left;         // Of gateway.script_time; 0: no limit
+    script_allowance_t allowance;
     //  Results
     script_end_t end;
     unsigned status; // NOMEM or TOOBIG if the replies could not be kept

@@ -10,6 +10,11 @@
 
 _Static_assert(GATEWAY_GROUP_MAX <= COMMITTER_GATEWAYS_MAX, "each gateway has a committer");
 
+#define S_SLICE_BYTES (UINT64_C (512) << 10)
+//  An argument of a few bytes can put whole nodes into the log, so joined records stay this many times below
+//  limits.value_max.
+#define S_JOIN_MARGIN 1024
+
 //  A command that waits for the outcome of its transaction.
 typedef struct caller {
     SLIST_ENTRY (caller) list;
@@ -95,7 +100,8 @@ s_execute (commits_t *self, caller_t *caller, const exec_value_t *value)
 {
     buf_reset (&self->value);
     return self->functions->exec && committer_is_idle (self->committer) && !value->takeovers_count
-           && value->records_count <= EXEC_RECORDS_SMALL && exec_value_write (value, &self->value)
+           && !value->is_sliced && value->records_count <= EXEC_RECORDS_SMALL
+           && exec_value_write (value, &self->value)
            && self->functions->exec (self->functions->arg, buf_bytes (&self->value), &caller->reply);
 }
 
@@ -109,6 +115,13 @@ s_submit (commits_t *self, caller_t *caller, const exec_value_t *value)
         .caller.pointer = caller,
         .queues = !value->takeovers_count // The earlier transactions may be waiting for its locks
     };
+    if (value->is_sliced) {
+        job.request.slice_bytes = sooner (S_SLICE_BYTES, self->config->value_max / 4 + 1);
+        job.request.costs = buf_bytes (&value->costs);
+    }
+    //  Joined writes share a version, by which a tracking client would mistake the others for its own.
+    if (job.queues && !caller->request->connection->tracker)
+        job.join_bytes = self->config->value_max / S_JOIN_MARGIN;
     buf_t joined = BUF_INIT;
     if (value->takeovers_count) {
         buf_add (&joined, value->records.data, value->records.size);
@@ -177,7 +190,7 @@ commits_send (commits_t *self, redis_request_t *request, const exec_value_t *val
     self->now = now;
     if (!committer_tags (self->committer))
         return false;
-    if (!value->spread)
+    if (!value->spread && !value->is_sliced)
         return s_send_whole (self, request, value, then, mark);
     caller_t *caller = mem_alloc (sizeof (caller_t));
     if (!caller)

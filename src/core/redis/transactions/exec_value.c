@@ -5,6 +5,7 @@
 #include <zgrid_error.h>
 
 #include "wire/slot.h"
+#include "base/timer_heap.h"
 
 static void
 s_place (exec_value_t *self, bytes_t key)
@@ -46,6 +47,20 @@ exec_value_repeat (exec_value_t *self, const request_t *request)
 }
 
 void
+exec_value_set_cost (exec_value_t *self, uint64_t bytes)
+{
+    for (size_t at = self->costs.size / sizeof (uint32_t) + 1; at <= self->records_count; at++) {
+        uint32_t cost = at == self->records_count ? (uint32_t) sooner (bytes, UINT32_MAX) : 0;
+        buf_add (&self->costs, &cost, sizeof cost);
+    }
+    self->records.failed = self->records.failed || self->costs.failed;
+    self->total_cost += bytes;
+    if (self->records.size > self->costed_size + self->largest_record)
+        self->largest_record = self->records.size - self->costed_size;
+    self->costed_size = self->records.size;
+}
+
+void
 exec_value_take_over (exec_value_t *self, bytes_t key)
 {
     wire_request (&self->takeovers, self->records_count + ++self->takeovers_count, OP_DEL, intent_map (),
@@ -69,8 +84,8 @@ exec_value_clear (exec_value_t *self)
     buf_clear (&self->conditions);
     buf_clear (&self->records);
     buf_clear (&self->takeovers);
-    self->conditions_count = self->records_count = self->takeovers_count = self->partition = 0;
-    self->spread = false;
+    buf_clear (&self->costs);
+    *self = (exec_value_t) { .partitions = self->partitions };
 }
 
 bool

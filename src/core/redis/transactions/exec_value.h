@@ -15,6 +15,10 @@ typedef struct {
     buf_t conditions, records;
     buf_t takeovers; // Records that remove reservations. They are the gateway's own, not the client's
     uint32_t conditions_count, records_count, takeovers_count;
+    buf_t costs; // As in commit_request_t
+    uint64_t total_cost, largest_record;
+    size_t costed_size; // Of the records that have a cost
+    bool is_sliced; // See commit_parts.h
 } exec_value_t;
 
 //  The key must have this version; 0: the key must not exist.
@@ -25,6 +29,10 @@ void
 //  Adds a record that was sent elsewhere.
 void
     exec_value_repeat (exec_value_t *self, const request_t *request);
+//  Notes how many bytes the changes and the reply of the last record will take.
+void
+    exec_value_set_cost (exec_value_t *self, uint64_t bytes);
+
 //  Takes over the locks of the reservation with that key.
 void
     exec_value_take_over (exec_value_t *self, bytes_t key);

@@ -43,6 +43,8 @@ multi_selects (const queued_t *queued, uint32_t databases, uint32_t *database_p)
 const char *
 multi_too_many (uint32_t keys_max)
 {
+    if (keys_max > EXEC_RECORDS_LARGE)
+        return MULTI_TOO_LARGE;
     return keys_max == EXEC_RECORDS_LARGE
                ? "ERR a transaction or script is limited to 200,000 keys or commands; split it up"
                : "ERR a transaction or script is limited to 1,024 keys or commands until "
@@ -135,7 +137,7 @@ s_needs_sandbox (const queued_t *queued, bool has_old_hashes)
     //  Reads need it too, because the hash may be converted while the transaction is on its way.
     if (has_old_hashes && strcmp (command->group, "hash") == 0)
         return true;
-    if (!(command->flags & COMMAND_TOGETHER))
+    if (!(command->flags & COMMAND_TOGETHER) || (command->flags & COMMAND_REHEARSED && !has_old_hashes))
         return command->flags & (COMMAND_REHEARSED | COMMAND_MOVABLEKEYS);
     command_keys (command, queued->args, queued->count, &keys);
     return !s_take_all (&slot, queued->args, &keys);

@@ -97,6 +97,8 @@ multi_lists_keys (const command_t *command);
 //  True for a valid SELECT. Sets *database_p then.
 bool
 multi_selects (const queued_t *queued, uint32_t databases, uint32_t *database_p);
+#define MULTI_TOO_LARGE "ERR a script or command needs more memory than gateway.transaction_bytes allows"
+
 //  The error for exceeding that limit on keys.
 const char *
 multi_too_many (uint32_t keys_max);

@@ -12,6 +12,12 @@
 //  After a conflict, this many of the queued commands lock their keys at once. The next one tries without
 //  locks again, which lets the plain commands that have been waiting catch up.
 #define S_LOCKED_TURNS 8
+#define S_SLICED_ATTEMPTS 4 // Attempts for which progress renews the deadline
+#define S_FOLLOWERS_MAX 31
+#define S_READS_IN_FLIGHT 1024
+//  A reservation is one intent in each partition. Beyond this many keys, it covers only those that were
+//  declared or have been seen to change.
+#define S_RESERVED_KEYS 4096
 
 //  Exists while a command with this queue number is running.
 typedef struct optimistic_queue {
@@ -27,8 +33,8 @@ s_of (const redis_request_t *request)
     return request->memory;
 }
 
-static void
-s_renew_deadline (optimistic_t *self)
+void
+optimistic_renew_deadline (optimistic_t *self)
 {
     const gateway_t *gateway = self->request->gateway;
     self->deadline = gateway->moment.now + gateway->config.deadline;
@@ -41,6 +47,89 @@ s_is_late (const optimistic_t *self)
 }
 
 //  ------------------------------------------------------------------------------------------------
+//  Followers. Their requests count as pending, like those in the queue, which keeps them alive.
+
+static void
+s_gather_followers (optimistic_t *self)
+{
+    self->own_keys = self->keys.count;
+    for (unsigned count = 0; self->ops->join && !self->runs_alone && count < S_FOLLOWERS_MAX; count++) {
+        deferred_t *next = TAILQ_FIRST (&self->queue->waiting);
+        optimistic_t *other = next ? s_of (next->request) : NULL;
+        if (!other || !next->request->connection || other->ops != self->ops || other->runs_alone
+            || other->failure != ZGRID_OK || !self->ops->join (self, other))
+            break;
+        TAILQ_REMOVE (&self->queue->waiting, next, list);
+        TAILQ_INSERT_TAIL (&self->followers, next, list);
+    }
+}
+
+//  Returns NULL if none is left.
+static optimistic_t *
+s_separate_last (optimistic_t *self)
+{
+    deferred_t *last = TAILQ_LAST (&self->followers, optimistic_followers);
+    if (!last)
+        return NULL;
+    TAILQ_REMOVE (&self->followers, last, list);
+    self->ops->separate (self, s_of (last->request));
+    return s_of (last->request);
+}
+
+//  Nothing has been done for the followers, so they return to the front of the queue.
+static void
+s_dismiss_followers (optimistic_t *self)
+{
+    for (optimistic_t *follower; (follower = s_separate_last (self));) {
+        follower->runs_alone = self->runs_alone;
+        TAILQ_INSERT_HEAD (&self->queue->waiting, &follower->waiting, list);
+    }
+}
+
+static void
+s_finish_follower (redis_request_t *request, const reply_t *reply, uint64_t mark)
+{
+    optimistic_t *self = s_of (request);
+    (void) reply;
+    (void) mark;
+    self->ops->finish (self, &(reply_t) { .status = self->failure });
+}
+
+//  The commit has been decided, or may have been. If a record has failed then, it is unknown whose it was.
+static void
+s_share_outcome (optimistic_t *self, reply_t *outcome)
+{
+    for (optimistic_t *follower; (follower = s_separate_last (self));) {
+        if (outcome->status != ZGRID_OK)
+            *outcome = (reply_t) { .status = ZGRID_MAYBE };
+        follower->failure = outcome->status;
+        follower->waiting.then = s_finish_follower;
+        TAILQ_INSERT_HEAD (&self->request->gateway->deferred, &follower->waiting, list);
+    }
+}
+
+bool
+optimistic_retry_alone (optimistic_t *self)
+{
+    if (TAILQ_EMPTY (&self->followers))
+        return false;
+    self->runs_alone = true;
+    self->failure = ZGRID_OK;
+    buf_reset (&self->failure_meta);
+    s_dismiss_followers (self);
+    reservation_release (&self->reservation);
+    for (uint32_t at = 0; at < self->keys.count; at++) {
+        read_key_t *key = &self->keys.keys[at];
+        key->declared = key->used = at < self->own_keys;
+        key->known = key->reserved = false;
+        node_cache_destroy (&key->nodes);
+    }
+    read_set_prune (&self->keys);
+    optimistic_read (self, 0);
+    return true;
+}
+
+//  ------------------------------------------------------------------------------------------------
 //  Ending
 
 static void
@@ -50,6 +139,7 @@ s_pass_turn (optimistic_t *self)
     s_queue_t *queue = self->queue;
     if (!queue)
         return;
+    s_dismiss_followers (self);
     self->queue = NULL;
     deferred_t *next = TAILQ_FIRST (&queue->waiting);
     if (next) {
@@ -73,6 +163,8 @@ optimistic_end (optimistic_t *self)
 static void
 s_finish (optimistic_t *self, const reply_t *outcome)
 {
+    if (optimistic_retry_alone (self))
+        return;
     if (self->queue)
         self->queue->stuck = outcome->status == ZGRID_TIMEOUT || outcome->status == ZGRID_MAYBE
                              || outcome->status == ZGRID_UNAVAILABLE;
@@ -126,8 +218,12 @@ s_store_key (redis_request_t *request, const reply_t *reply, uint32_t position)
     bool is_collection = found && reply->value.kind == VALUE_TREE;
     self->bytes += is_collection ? reply->value.bytes.size : value.size;
     //  A collection that changes between two rounds of fetching nodes might never hold still without a lock.
-    if (key->wanted_count && key->version != reply->version && self->conflicts == 0)
+    if (node_cache_wanted (key->nodes) && key->version != reply->version && self->conflicts == 0)
         self->conflicts = 1;
+    if (node_cache_bytes (key->nodes) > self->renewed_at_bytes * 2) {
+        self->renewed_at_bytes = node_cache_bytes (key->nodes);
+        optimistic_renew_deadline (self);
+    }
     if (!found && reply->status != ZGRID_NOTFOUND)
         s_note_failure (self, reply->status, reply->meta);
     else if (key->watched && key->watched_version != reply->version)
@@ -137,25 +233,39 @@ s_store_key (redis_request_t *request, const reply_t *reply, uint32_t position)
     else if (is_collection ? !read_key_store_nodes (key, reply->value.bytes, reply->version, ttl)
                            : !read_key_store (key, value, found ? reply->version : 0, ttl))
         s_note_failure (self, ZGRID_NOMEM, none);
+    self->reads_again = self->reads_again || !key->known;
 }
 
 static void
 s_compute (optimistic_t *self)
 {
     exec_value_clear (&self->changes);
-    if (self->failure == ZGRID_OK)
+    if (self->failure == ZGRID_OK && self->reads_again)
+        optimistic_read (self, 0);
+    else if (self->failure == ZGRID_OK)
         self->ops->compute (self);
     else
         s_finish (self, &(reply_t) { .status = self->failure, .meta = buf_bytes (&self->failure_meta) });
 }
 
 static void
+s_read_unlocked (optimistic_t *self);
+
+static void
 s_count_read (redis_request_t *request, const reply_t *reply, uint64_t mark)
 {
+    optimistic_t *self = s_of (request);
     (void) reply;
     (void) mark;
-    if (--s_of (request)->reading == 0)
-        s_compute (s_of (request));
+    if (--self->reading)
+        return;
+    if (self->next_read == self->keys.count || self->failure != ZGRID_OK) {
+        s_compute (self);
+        return;
+    }
+    if (self->conflicts < S_SLICED_ATTEMPTS)
+        optimistic_renew_deadline (self);
+    s_read_unlocked (self);
 }
 
 static void
@@ -180,9 +290,11 @@ s_read_key (redis_request_t *request, const read_key_t *key, uint32_t position)
     bool absent = read_key_watches_absence (key);
     options_t options = { .given = OPT_withttl | (absent ? OPT_watch : 0)
                                    | (gateway_has_collections (request->gateway) ? OPT_nodes : 0) };
-    value_t wanted = read_key_wanted (key, &request->gateway->words);
+    value_t wanted = node_cache_request (key->nodes, &request->gateway->words);
     buf_t *map = request_scratch (request);
-    if (!absent && !key->wanted_count && key->database == request->connection->database)
+    //  Reads from local memory never yield, so a large command goes through the router.
+    if (!absent && position < S_READS_IN_FLIGHT && !node_cache_wanted (key->nodes)
+        && key->database == request->connection->database)
         request_read (request, buf_bytes (&key->name), true, s_key_read, position);
     else if (!request->gateway->words.failed && gateway_map (request->gateway, key->database, map)) {
         grid_request_t get = { OP_GET, buf_bytes (map), buf_bytes (&key->name), true, wanted, &options };
@@ -198,11 +310,14 @@ s_read_unlocked (optimistic_t *self)
     //  The loop counts as one more read, which keeps the request alive even if it fails meanwhile
     self->reading = 1;
     request->pending++;
-    for (uint32_t at = 0; at < self->keys.count && !request_is_done (request); at++)
-        if (!self->keys.keys[at].known) {
+    while (self->next_read < self->keys.count && self->reading <= S_READS_IN_FLIGHT
+           && !request_is_done (request)) {
+        const read_key_t *key = &self->keys.keys[self->next_read++];
+        if (!key->known && !key->reserved) {
             self->reading++;
-            s_read_key (request, &self->keys.keys[at], at);
+            s_read_key (request, key, self->next_read - 1);
         }
+    }
     request_reply (request, s_count_read, &(reply_t) { .status = ZGRID_OK }, 0);
 }
 
@@ -217,7 +332,7 @@ s_reserved (redis_request_t *request, const reply_t *reply, uint64_t mark)
     //  A full memory or disk has no room for the locks, but may still allow what the command does
     self->cannot_reserve = reply->status != ZGRID_OK && reply->status != ZGRID_LOCKED;
     if (reply->status == ZGRID_OK)
-        s_compute (self);
+        s_read_unlocked (self);
     else
         s_retry (self);
 }
@@ -230,6 +345,8 @@ s_may_reserve (const optimistic_t *self)
     redis_request_t *request = self->request;
     buf_t *map = request_scratch (request);
     for (uint32_t at = 0; request->gateway->users && at < self->keys.count; at++) {
+        if (at && self->keys.keys[at].database == self->keys.keys[at - 1].database)
+            continue; // Permissions apply to whole maps
         if (!gateway_map (request->gateway, self->keys.keys[at].database, map))
             return false;
         grid_request_t get = { .op = OP_GET,
@@ -259,14 +376,19 @@ optimistic_unlock (optimistic_t *self)
 static void
 s_read (optimistic_t *self)
 {
+    bool is_paged = gateway_level (self->request->gateway) >= FEATURE_NODE_PAGES;
     if (!self->conflicts || self->cannot_reserve || !s_may_reserve (self))
         optimistic_unlock (self);
     else if (!self->reservation
              && (self->reservation = reservation_new (self->request, &self->keys, s_store_key)))
         s_forget_values (self);
-    self->bytes = 0;
-    for (uint32_t at = 0; at < self->keys.count; at++)
-        self->bytes += self->keys.keys[at].known ? self->keys.keys[at].value.size : 0;
+    self->bytes = self->next_read = 0;
+    self->reads_again = false;
+    for (uint32_t at = 0; at < self->keys.count; at++) {
+        read_key_t *key = &self->keys.keys[at];
+        key->reserved = self->reservation && (at < S_RESERVED_KEYS || key->declared || key->contended);
+        self->bytes += (key->known ? key->value.size : 0) + (is_paged ? node_cache_bytes (key->nodes) : 0);
+    }
     if (self->reservation)
         reservation_acquire (self->reservation, s_reserved);
     else
@@ -278,7 +400,7 @@ optimistic_read (optimistic_t *self, uint32_t progress)
 {
     if (progress > 2 * self->progress) {
         self->progress = progress;
-        s_renew_deadline (self);
+        optimistic_renew_deadline (self);
     }
     if (s_is_late (self))
         s_finish_with (self, ZGRID_TIMEOUT);
@@ -297,11 +419,12 @@ s_take_turn (redis_request_t *request, const reply_t *reply, uint64_t mark)
     (void) reply;
     (void) mark;
     if (!self->queue->stuck)
-        s_renew_deadline (self);
+        optimistic_renew_deadline (self);
     if (self->queue->locked_turns && self->conflicts == 0) {
         self->queue->locked_turns--;
         self->conflicts = 1;
     }
+    s_gather_followers (self);
     optimistic_read (self, 0);
 }
 
@@ -329,7 +452,14 @@ optimistic_start (optimistic_t *self, uint64_t number)
         TAILQ_INIT (&self->queue->waiting);
         hash_table_add (queues, &self->queue->link);
     }
-    s_read (self);
+    if (!self->queue || !self->ops->join) {
+        s_read (self);
+        return;
+    }
+    //  Starting at the end of the gateway's turn lets the commands that have arrived with this one join it.
+    self->waiting = (deferred_t) { .request = self->request, .then = s_take_turn };
+    TAILQ_INSERT_TAIL (&self->request->gateway->deferred, &self->waiting, list);
+    self->request->pending++;
 }
 
 //  ------------------------------------------------------------------------------------------------
@@ -342,7 +472,7 @@ s_retry (optimistic_t *self)
     if (self->conflicts == 0 && self->queue)
         self->queue->locked_turns = S_LOCKED_TURNS;
     if (self->conflicts++ == 0) // However long the first attempt took, one with locks follows
-        s_renew_deadline (self);
+        optimistic_renew_deadline (self);
     if (self->conflicts == S_CONFLICTS_MAX || s_is_late (self)) {
         s_finish_with (self, ZGRID_TIMEOUT);
         return;
@@ -356,23 +486,15 @@ s_retry (optimistic_t *self)
         optimistic_start (self, optimistic_queue_of (self, buf_bytes (&self->keys.keys[0].name)));
 }
 
-static void
-s_committed (redis_request_t *request, const reply_t *reply, uint64_t mark)
+//  Returns the outcome of a commit that was not refused.
+static reply_t
+s_conclude (optimistic_t *self, const reply_t *reply)
 {
-    optimistic_t *self = s_of (request);
+    const redis_connection_t *connection = self->request->connection;
     mp_reader_t replies, records = mp_of (buf_bytes (&self->changes.records));
     request_t record;
     reply_t outcome = { .status = ZGRID_OK };
-    (void) mark;
-    if (reply->status == ZGRID_MISMATCH || reply->status == ZGRID_LOCKED) {
-        s_retry (self);
-        return;
-    }
-    if (reply->status != ZGRID_OK) {
-        s_finish (self, reply);
-        return;
-    }
-    if (self->reservation)
+    if (self->reservation && reply->status == ZGRID_OK)
         reservation_committed (self->reservation);
     if (!exec_value_open (reply, self->changes.records_count, &replies))
         outcome.status = ZGRID_MAYBE;
@@ -380,10 +502,42 @@ s_committed (redis_request_t *request, const reply_t *reply, uint64_t mark)
         exec_value_next (&replies, &outcome);
         if (outcome.status == ZGRID_NOTFOUND) // A collection is copied by removing its destination first
             outcome.status = ZGRID_OK;
-        if (request->connection->tracker && wire_next_request (&records, &record) == WIRE_RECORD)
-            tracker_note_write (request->connection->tracker, record.key, outcome.version);
+        if (connection && connection->tracker && wire_next_request (&records, &record) == WIRE_RECORD)
+            tracker_note_write (connection->tracker, record.key, outcome.version);
     }
+    s_share_outcome (self, &outcome);
+    return outcome;
+}
+
+static bool
+s_is_refusal (const reply_t *reply)
+{
+    return reply->status != ZGRID_OK && reply->status != ZGRID_MAYBE;
+}
+
+static void
+s_committed (redis_request_t *request, const reply_t *reply, uint64_t mark)
+{
+    optimistic_t *self = s_of (request);
+    (void) mark;
+    request->on_orphan_reply = NULL;
+    if (self->changes.is_sliced && self->conflicts < S_SLICED_ATTEMPTS)
+        optimistic_renew_deadline (self);
+    if (reply->status == ZGRID_MISMATCH || reply->status == ZGRID_LOCKED) {
+        s_retry (self);
+        return;
+    }
+    reply_t outcome = s_is_refusal (reply) ? *reply : s_conclude (self, reply);
     s_finish (self, &outcome);
+}
+
+//  The followers need the outcome even if their leader's client has gone.
+static void
+s_committed_orphan (redis_request_t *request, const reply_t *reply, uint64_t mark)
+{
+    (void) mark;
+    if (!s_is_refusal (reply))
+        (void) s_conclude (s_of (request), reply);
 }
 
 void
@@ -403,6 +557,7 @@ optimistic_commit (optimistic_t *self)
     }
     //  A single read needs no validation
     if (changes->records_count == 0 && changes->conditions_count <= 1) {
+        s_share_outcome (self, &(reply_t) { .status = ZGRID_OK });
         s_finish_with (self, ZGRID_OK);
         return;
     }
@@ -410,6 +565,7 @@ optimistic_commit (optimistic_t *self)
         reservation_hand_over (self->reservation, changes);
     if (changes->takeovers_count == 0)
         reservation_release (&self->reservation);
+    request->on_orphan_reply = s_committed_orphan;
     transaction_send (request, changes, s_committed, 0);
 }
 
@@ -457,10 +613,11 @@ optimistic_new (redis_request_t *request, const optimistic_ops_t *ops, size_t si
     request->forget = s_forget;
     self->request = request;
     self->ops = ops;
+    TAILQ_INIT (&self->followers);
     self->keys.index.secret = &gateway->secret;
     self->changes.partitions = gateway->config.partitions;
     self->bytes_max = gateway->config.memory_max;
-    s_renew_deadline (self);
+    optimistic_renew_deadline (self);
     return self;
 }
 

@@ -6,6 +6,9 @@
 //  Two rules give every command its turn on a contended key (ADR 32):
 //  - Commands of this gateway that have the same queue number run one at a time, in order of arrival.
 //  - After a conflict, the next attempt locks its keys before it reads them (reservation.h).
+//
+//  When its turn comes, a command may take those behind it along as *followers*, so that they share its reads
+//  and its commit (ADR 69).
 //  SPDX-License-Identifier: MPL-2.0
 #ifndef OPTIMISTIC_H_INCLUDED
 #define OPTIMISTIC_H_INCLUDED
@@ -26,25 +29,35 @@ typedef struct {
     void (*conflict) (optimistic_t *self);
     //  Frees the caller's part of the state when the request ends. May be NULL.
     void (*clear) (optimistic_t *self);
+    //  Adds the work of a waiting command of the same kind, or returns false. May be NULL.
+    bool (*join) (optimistic_t *self, optimistic_t *follower);
+    //  Takes out the follower that was added last, and gives it its results.
+    void (*separate) (optimistic_t *self, optimistic_t *follower);
 } optimistic_ops_t;
 
-//  The first member of the caller's state. Callers use the first four fields.
+//  The first member of the caller's state. Callers use the first five fields.
 struct optimistic {
     redis_request_t *request;
     read_set_t keys;
     exec_value_t changes; // Records only; empty when `compute` is called
     uint64_t bytes_max;   // Limit for the values of all keys together
+    uint64_t bytes;       // Their present size
 
     const optimistic_ops_t *ops;
     struct optimistic_queue *queue; // Set while it is this command's turn
     deferred_t waiting;
     reservation_t *reservation;
     uint64_t deadline;
-    uint64_t bytes;
     uint32_t conflicts;
     bool cannot_reserve;
     uint32_t progress; // See optimistic_read
     uint32_t reading;  // Unanswered reads
+    uint32_t next_read; // Position in `keys`
+    uint64_t renewed_at_bytes; // The deadline is renewed whenever a collection's fetched nodes have doubled
+    bool reads_again;   // A collection has more nodes to fetch
+    TAILQ_HEAD (optimistic_followers, deferred) followers;
+    uint32_t own_keys; // Those that it had declared before it had followers
+    bool runs_alone;
     unsigned failure;  // The status of the first read that failed
     buf_t failure_meta;
 };
@@ -90,6 +103,15 @@ void
 //  condition itself. That takes half the work of an EXEC. `options` are the record's, and may be changed.
 void
     optimistic_commit_record (optimistic_t *self, grid_request_t *record, options_t *options);
+
+//  Starts over without the followers, because a limit or a failure may be due to any one of them. Returns
+//  false if there are none.
+bool
+    optimistic_retry_alone (optimistic_t *self);
+
+//  Renews the deadline after a computation that has its own time limit.
+void
+    optimistic_renew_deadline (optimistic_t *self);
 
 //  Ends the command without changing anything. `finish` is not called.
 void

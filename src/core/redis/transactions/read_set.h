@@ -7,6 +7,7 @@
 #include "base/buf.h"
 #include "storage/missing_keys.h"
 #include "storage/storage.h"
+#include "node_cache.h"
 
 typedef struct {
     buf_t name, value; // An integer is stored as text
@@ -14,18 +15,16 @@ typedef struct {
     uint64_t version;         // 0: the key does not exist
     uint64_t watched_version; // As WATCH saw it
     int64_t ttl;              // Milliseconds left; -1: none
-    //  For a collection, `value` is the head
-    buf_t nodes, node_places; // The nodes that came with it, and where each of them is, sorted by number
-    buf_t wanted;             // What runs have lacked: the elements of the value of a GET with `nodes`
-    uint32_t wanted_count;    // Nodes in `wanted`
-    uint32_t fetched_count;   // How many of them the last read has asked for
-    uint32_t rounds;          // Reads that have asked for more nodes
+    node_cache_t *nodes;      // Of a collection, whose head is the value; NULL: it has never had any
     bool is_collection;
     bool is_integer;
     bool known;    // The value, version and TTL have been read
     bool used;     // The result of the last attempt depends on the key
     bool declared; // Named in the request, so every attempt reads it
     bool watched;
+    bool was_read;  // By this attempt or an earlier one
+    bool contended; // It has changed between two reads
+    bool reserved;  // The command's reservation covers it
 } read_key_t;
 
 //  Initialize with the secret of the index, and otherwise zeros.
@@ -41,7 +40,7 @@ read_set_find (const read_set_t *self, uint32_t database, bytes_t name);
 //  Returns the key, adding it as unknown if necessary, or NULL if out of memory.
 read_key_t *
 read_set_add (read_set_t *self, uint32_t database, bytes_t name);
-//  Removes the keys that are neither declared nor used.
+//  Removes the keys that are not declared, used or reserved.
 void
 read_set_prune (read_set_t *self);
 //  Removes all keys. The set can be used again.
@@ -52,19 +51,10 @@ read_set_clear (read_set_t *self);
 bool
 read_key_store (read_key_t *key, bytes_t value, uint64_t version, int64_t ttl);
 
-//  The same for a collection, given the result of a GET with the option `nodes`.
+//  The same for a collection, given the result of a GET with the option `nodes`. The key stays unknown
+//  while more nodes have to be fetched.
 bool
 read_key_store_nodes (read_key_t *key, bytes_t result, uint64_t version, int64_t ttl);
-//  Looks for a node that came with the head. A node that was asked for and did not come is absent.
-node_answer_t
-read_key_find_node (const read_key_t *key, uint64_t number, bytes_t *value);
-//  Notes that a command, given as the value of its record, needs a node. The key must then be read again.
-void
-read_key_want_node (read_key_t *key, uint64_t number, bytes_t command);
-//  The value of the next GET, which is kept in `room`.
-value_t
-read_key_wanted (const read_key_t *key, buf_t *room);
-
 //  True if WATCH found the key missing, so that its version has to be read with the option `watch`.
 static inline bool
 read_key_watches_absence (const read_key_t *key)

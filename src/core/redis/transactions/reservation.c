@@ -20,6 +20,7 @@ struct reservation {
     reservation_read_fn *read;
     redis_reply_fn *then;
     uint64_t *order;     // For each key its partition, and in the lower half its position; sorted
+    uint32_t count;      // Of `order`
     uint32_t first, end; // The range of `order` that is being locked
     uint32_t home;       // The first partition that was locked, plus 1
     uint32_t releasing;  // Unanswered requests that unlock a partition
@@ -143,7 +144,7 @@ s_lock_range (reservation_t *self)
         const read_key_t *key = s_key_at (self, at);
         options_t options = { .given = OPT_withttl | OPT_far | OPT_nodes
                                        | (read_key_watches_absence (key) ? OPT_watch : 0) };
-        value_t wanted = read_key_wanted (key, &self->gateway->words);
+        value_t wanted = node_cache_request (key->nodes, &self->gateway->words);
         complete = gateway_map (self->gateway, key->database, &map) && !self->gateway->words.failed
                    && complete;
         grid_request_t get = { OP_GET, buf_bytes (&map), buf_bytes (&key->name), true, wanted, &options };
@@ -176,10 +177,10 @@ static void
 s_lock_next (reservation_t *self)
 {
     bool unknown = false;
-    while (!unknown && self->end < self->keys->count) {
+    while (!unknown && self->end < self->count) {
         uint32_t partition = s_partition_at (self, self->end);
         self->first = self->end;
-        for (; self->end < self->keys->count && s_partition_at (self, self->end) == partition; self->end++)
+        for (; self->end < self->count && s_partition_at (self, self->end) == partition; self->end++)
             unknown = unknown || !s_key_at (self, self->end)->known;
     }
     if (!unknown || !s_lock_range (self))
@@ -191,17 +192,20 @@ reservation_acquire (reservation_t *self, redis_reply_fn *then)
 {
     self->then = then;
     self->request->pending++;
-    self->end = 0;
+    self->end = self->count = 0;
     self->order = mem_alloc ((self->keys->count + 1) * sizeof *self->order);
     if (!self->order) {
         s_finish (self, &(reply_t) { .status = ZGRID_NOMEM });
         return;
     }
     for (uint32_t at = 0; at < self->keys->count; at++) {
+        if (!self->keys->keys[at].reserved)
+            continue;
         uint32_t slot = slot_of_key (buf_bytes (&self->keys->keys[at].name));
-        self->order[at] = (uint64_t) slot_partition (slot, self->gateway->config.partitions) << 32 | at;
+        self->order[self->count++] = (uint64_t) slot_partition (slot, self->gateway->config.partitions) << 32
+                                     | at;
     }
-    qsort (self->order, self->keys->count, sizeof *self->order, bytes_compare8);
+    qsort (self->order, self->count, sizeof *self->order, bytes_compare8);
     s_lock_next (self);
 }
 

@@ -23,7 +23,7 @@ reservation_t *
 void
     reservation_release (reservation_t **self_p);
 
-//  Locks and reads the keys that are not known, and then calls `then`, possibly before it returns. The first
+//  Locks the `reserved` keys, reads the unknown, and then calls `then`, possibly before it returns. The first
 //  call waits for other transactions, in partition order. Later calls would risk a deadlock, so they fail
 //  with LOCKED instead.
 void

@@ -1,0 +1,28 @@
+//  contention: decides which of the transactions in a committer's queue need no turn of their own, because
+//  they can be joined with another or are certain to fail.
+//  SPDX-License-Identifier: MPL-2.0
+#ifndef CONTENTION_H_INCLUDED
+#define CONTENTION_H_INCLUDED
+
+#include "commit.h"
+
+//  True if the transaction has no conditions, and the sizes of its changes and replies depend only on its
+//  arguments. Joining such transactions cannot push one of them over a limit after the decision.
+bool
+contention_may_join (const commit_request_t *request);
+
+//  What a transaction's outcome reveals about the conditions of others. All fields hold hashes, or 0.
+#define CONTENTION_CONDITIONS 8
+typedef struct {
+    uint64_t overwritten[CONTENTION_CONDITIONS]; // Conditions on keys that it stores
+    uint64_t all;                                // Its list of conditions, if a mismatch is permanent
+} contention_t;
+
+contention_t
+contention_of (const commit_request_t *request);
+
+//  True if a condition of `waiting` must fail, now that the transaction has ended with this status.
+bool
+contention_is_stale (const contention_t *ended, unsigned status, const commit_request_t *waiting);
+
+#endif

@@ -1,0 +1,176 @@
+//  replacement: see replacement.h.
+//  SPDX-License-Identifier: MPL-2.0
+#include "replacement.h"
+
+#include <stdio.h>
+
+#include "collection/packed.h"
+#include "collection_reply.h"
+#include "redis/connection/far_expiry.h"
+#include "replication/log_entry.h"
+#include "base/timer_heap.h"
+
+#define S_PIECE_BYTES (UINT64_C (128) << 10)
+#define S_NUMBER_SIZE 32
+
+typedef struct {
+    redis_request_t *request;
+    bytes_t map, key;
+    unsigned cause;
+    bool is_started; // It has its first piece
+} replaced_key_t;
+
+static bool
+s_call (redis_request_t *request, const grid_request_t *record, reply_t *reply)
+{
+    return request_call (request, record, reply) || request_fail (request, REDIS_OOM);
+}
+
+static bool
+s_change (const replaced_key_t *self, op_t op, value_t value, options_t options, unsigned cause)
+{
+    options = request_with_cause (self->request, options, cause);
+    grid_request_t record = { op, self->map, self->key, true, value, &options };
+    reply_t reply;
+    return s_call (self->request, &record, &reply)
+           && (reply.status == ZGRID_NOTFOUND || collection_has_result (self->request, &reply));
+}
+
+static bool
+s_remove (const replaced_key_t *self, unsigned cause)
+{
+    return s_change (self, OP_DEL, value_nil (), (options_t) { 0 }, cause);
+}
+
+static bool
+s_add_piece (replaced_key_t *self, bytes_t piece)
+{
+    const bytes_t args[] = { piece, bytes_str ("APPEND") };
+    grid_request_t unpack = collection_record (self->request, COLLECTION_UNPACK, self->key, args,
+                                               self->is_started ? 2 : 1, request_words (self->request));
+    unsigned cause = self->is_started ? LOG_CAUSE_STEP : self->cause;
+    self->is_started = true;
+    return s_change (self, OP_UPDATE, unpack.value, (options_t) { 0 }, cause);
+}
+
+static size_t
+s_piece_bytes (const redis_request_t *request)
+{
+    return sooner (S_PIECE_BYTES, request_config (request)->value_max / 4);
+}
+
+//  ------------------------------------------------------------------------------------------------
+//  Results of commands
+
+//  A small set keeps the order of insertion, and older members know no pieces.
+static bool
+s_add_at_once (const replaced_key_t *self, const packer_t *set)
+{
+    buf_t *words = request_words (self->request);
+    buf_reset (words);
+    wire_add_array (words, 1 + set->count * (set->scores ? 2 : 1));
+    wire_add_text (words, set->scores ? "ZADD" : "SADD");
+    for (uint32_t at = 0; at < set->count; at++) {
+        char score[S_NUMBER_SIZE];
+        if (set->scores)
+            wire_add_bytes (
+                words, bytes_of (score, (size_t) snprintf (score, sizeof score, "%.17g", set->scores[at])));
+        wire_add_bytes (words, set->members[at]);
+    }
+    if (words->failed)
+        return request_fail (self->request, REDIS_OOM);
+    value_t value = { .kind = VALUE_TREE, .bytes = buf_bytes (words) };
+    return s_change (self, OP_UPDATE, value, (options_t) { 0 }, self->cause);
+}
+
+static bool
+s_add_in_pieces (replaced_key_t *self, packer_t *set)
+{
+    buf_t piece = BUF_INIT;
+    bool ok = true;
+    while (ok && packer_next (set, s_piece_bytes (self->request), &piece))
+        ok = s_add_piece (self, buf_bytes (&piece));
+    ok = ok && (!piece.failed || request_fail (self->request, REDIS_OOM));
+    buf_clear (&piece);
+    packer_clear (set);
+    return ok;
+}
+
+bool
+replacement_store (redis_request_t *request, unsigned cause, const bytes_t *members, const double *scores,
+                   uint32_t count)
+{
+    replaced_key_t target = { request, request_map (request), request_arg (request, 1), .cause = cause };
+    packer_t set = { members, scores, count, .seed = hash_key (request_secret (request), target.key) };
+    if (count == 0)
+        return s_remove (&target, OP_DEL);
+    size_t bytes = 0;
+    for (uint32_t at = 0; at < count && bytes <= PAGE_SIZE_MAX; at++)
+        bytes += members[at].size;
+    bool in_pieces = bytes > PAGE_SIZE_MAX && request_has_feature (request, FEATURE_CAUSES);
+    return s_remove (&target, LOG_CAUSE_STEP)
+           && (in_pieces ? s_add_in_pieces (&target, &set) : s_add_at_once (&target, &set));
+}
+
+//  ------------------------------------------------------------------------------------------------
+//  COPY and RENAME
+
+static bool
+s_copy_pieces (const replaced_key_t *source, replaced_key_t *target)
+{
+    redis_request_t *request = source->request;
+    char first[S_NUMBER_SIZE], bytes[S_NUMBER_SIZE];
+    snprintf (bytes, sizeof bytes, "%zu", s_piece_bytes (request));
+    for (uint32_t rank = 0, total = 1; rank < total;) {
+        snprintf (first, sizeof first, "%u", rank);
+        const bytes_t args[] = { bytes_str (first), bytes_str (bytes) };
+        grid_request_t pack = collection_record (request, COLLECTION_PACK, source->key, args, 2,
+                                                 request_words (request));
+        reply_t reply;
+        if (!s_call (request, &pack, &reply) || !collection_has_result (request, &reply))
+            return false;
+        total = bytes_load4 (reply.value.bytes.data + HEAD_COUNT);
+        rank += packed_count (reply.value.bytes);
+        if (!s_add_piece (target, reply.value.bytes))
+            return false;
+    }
+    return true;
+}
+
+static bool
+s_copy_ttl (const replaced_key_t *source, const replaced_key_t *target)
+{
+    static const options_t asked = { .given = OPT_withttl | OPT_far | OPT_nodes };
+    grid_request_t get = { OP_GET, source->map, source->key, true, value_nil (), &asked };
+    reply_t reply;
+    meta_t meta;
+    if (!s_call (source->request, &get, &reply) || !collection_has_result (source->request, &reply))
+        return false;
+    if (!meta_decode (reply.meta, &meta) || !(meta.given & META_ttl) || meta.ttl <= 0)
+        return true;
+    options_t options = far_expiry_keep_ttl (meta.ttl);
+    options.given &= OPT_far;
+    return s_change (target, OP_PEXPIRE, value_int ((int64_t) options.time), options, LOG_CAUSE_STEP);
+}
+
+bool
+replacement_move (redis_request_t *request, const grid_request_t *record, reply_t *reply)
+{
+    const options_t *options = record->options;
+    replaced_key_t source = { request, record->map, record->key, .cause = record->op };
+    replaced_key_t target = { request, options->given & OPT_into ? options->into : record->map,
+                              record->value.bytes, .cause = record->op };
+    grid_request_t exists = { OP_EXISTS, target.map, target.key, true, value_nil (), NULL };
+    if (!s_call (request, record, reply))
+        return false;
+    if (reply->status != ZGRID_TOOBIG || !(options->given & OPT_nodes))
+        return true;
+    if (!s_call (request, &exists, reply))
+        return false;
+    bool is_taken = reply->status == ZGRID_OK && options->given & OPT_nx;
+    *reply = (reply_t) { .status = is_taken ? ZGRID_EXISTS : ZGRID_OK };
+    return is_taken
+           || (s_remove (&target, LOG_CAUSE_STEP) && s_copy_pieces (&source, &target)
+               && s_copy_ttl (&source, &target)
+               && (record->op == OP_COPY || s_remove (&source, source.cause)));
+}

@@ -1,0 +1,163 @@
+#!/usr/bin/python3 -B
+"""check_redis_backlog: scripts and commands on large data finish with default settings, with and without a hash tag.
+
+BACKLOG sets the number of jobs, and collections get ten times as many elements. The argument `standalone` uses one node
+instead of three members with persistence and authentication.
+
+SPDX-License-Identifier: MPL-2.0
+"""
+import os
+import sys
+import time
+
+import redis
+
+import servers
+from job_queues import JobSite, redis_url
+from servers import check, say, wait
+
+JOBS = int(os.environ.get("BACKLOG", 12000))
+ELEMENTS, MESSAGES = 10 * JOBS, JOBS // 50
+
+#  Like BullMQ's removeOnComplete, it names six keys for each job, five of which do not exist.
+TRIM = """
+for _, id in ipairs(redis.call('ZREVRANGE', KEYS[1], 1000, -1)) do
+    local job = KEYS[1] .. id
+    redis.call('DEL', job, job .. ':a', job .. ':b', job .. ':c', job .. ':d', job .. ':e')
+end
+return redis.call('ZREMRANGEBYRANK', KEYS[1], 0, -1001)"""
+#  Like RQ's `empty`, it changes one key once for each job.
+EMPTY = """
+local count = 0
+for id in function() return redis.call('LPOP', KEYS[1]) or nil end do
+    count = count + redis.call('DEL', KEYS[1] .. id)
+end
+return count"""
+#  Like Dramatiq's fetch, it returns more than fits into one reply between members.
+FETCH = "return redis.call('HMGET', KEYS[2], unpack(redis.call('LPOP', KEYS[1], ARGV[1])))"
+ENDLESS = "redis.call('SET', 'x', 1) while true do redis.call('GET', 'x') end"
+
+
+def batches(count, size=2000):
+    return (range(first, min(first + size, count)) for first in range(0, count, size))
+
+
+def expect(client, expected, *command, name=None):
+    began = time.monotonic()
+    reply = client.execute_command(*command)
+    say("%s took %.1f s" % (name or " ".join(map(str, command)), time.monotonic() - began))
+    check(reply == expected, "%s returned %.200r" % (name or command[0], reply))
+
+
+def run_scripts(client, tag):
+    done, queue = tag + "done", tag + "queue"
+    for ids in batches(JOBS):
+        client.zadd(done, {number: number for number in ids})
+        client.rpush(queue, *ids)
+        client.mset({"%s%d" % (key, number): "job" for key in (done, queue) for number in ids})
+    expect(client, JOBS - 1000, "EVAL", TRIM, 1, done, name="trimming " + done)
+    expect(client, JOBS, "EVAL", EMPTY, 1, queue, name="emptying " + queue)
+    check(client.dbsize() == 1001 and client.zcard(done) == 1000, "%d keys are left" % client.dbsize())
+    bodies = [b"%05d" % number * 4000 for number in range(MESSAGES)]
+    for ids in batches(MESSAGES, 100):
+        client.hset(tag + "bodies", mapping={number: bodies[number] for number in ids})
+        client.rpush(queue, *ids)
+    expect(client, bodies, "EVAL", FETCH, 2, queue, tag + "bodies", MESSAGES, name="fetching from " + queue)
+
+
+def build_collections(client, tag):
+    source, copy, renamed = tag + "source", tag + "copy", tag + "renamed"
+    sample = list(range(0, ELEMENTS, ELEMENTS // 500))
+    for ids in batches(ELEMENTS, 20000):
+        client.zadd(source, {number: number // 2 for number in ids})
+    client.set(copy, "old", ex=1000)
+    expect(client, ELEMENTS, "ZRANGESTORE", copy, source, 0, -1, "REV")
+    check(client.ttl(copy) == -1, "the destination has kept its TTL")
+    client.expire(copy, 1000)
+    expect(client, True, "RENAME", copy, renamed)
+    expect(client, True, "COPY", renamed, copy)
+    expect(client, False, "COPY", renamed, copy)
+    check(client.zmscore(copy, sample) == [number // 2 for number in sample] and client.ttl(copy) > 0, "the copy differs")
+    expect(client, ELEMENTS - 2, "ZREMRANGEBYRANK", copy, 1, -2)
+    check(client.zmscore(copy, [0, 1, ELEMENTS - 2, ELEMENTS - 1]) == [0, None, None, ELEMENTS // 2 - 1], "wrong members remain")
+    client.delete(source, copy, renamed)
+
+    for ids in batches(ELEMENTS, 20000):
+        client.sadd(source, *ids)
+    client.sadd(copy, "extra")
+    expect(client, ELEMENTS + 1, "SUNIONSTORE", copy, copy, source)
+    expect(client, ELEMENTS, "SINTERSTORE", renamed, copy, source)
+    expect(client, {b"extra"}, "SDIFF", copy, renamed)
+
+
+def is_killed(client):
+    try:
+        return client.script_kill()
+    except redis.ResponseError as error:
+        check("NOTBUSY" in str(error), str(error))
+        return False
+
+
+def start(client, *command):
+    connection = client.connection_pool.get_connection(command[0])
+    connection.send_command(*command)
+    return connection
+
+
+def expect_error(connection, text):
+    try:
+        reply = connection.read_response()
+    except redis.ResponseError as error:
+        reply = error
+    check(text in str(reply), "got %r instead of an error with %r" % (reply, text))
+
+
+def kill_endless_script(client):
+    connection = start(client, "EVAL", ENDLESS, 0)
+    wait("SCRIPT KILL to find the script", lambda: is_killed(client), 30)
+    expect_error(connection, "SCRIPT KILL")
+    check(not client.exists("x"), "a killed script has changed a key")
+
+
+def reach_limits():
+    for setting, value in (("gateway.script_time", 300), ("gateway.script_steps", 1000000)):
+        with servers.one_node(**{setting: value}) as grid:
+            expect_error(start(redis.Redis(*grid.up().address), "EVAL", ENDLESS, 0), setting)
+    with servers.one_node(**{"gateway.script_time": 3600000}) as grid:
+        client, node = redis.Redis(*grid.up().address), grid.living[0]
+        grid.admin("map", "default", "max_entries", "10000")
+        client.sadd("set", *range(30000))
+        connections = [start(client, "SUNIONSTORE", number, "set") for number in range(30)]
+        check(all(connection.read_response() == 30000 for connection in connections), "concurrent commands fail")
+
+        expect_error(start(client, "EVAL", "for i = 1, 20000 do redis.call('SET', '{tag}' .. i, '') end", 0), "OOM")
+        check(client.dbsize() == 31, "a script that does not fit was applied in part")
+
+        long_runs = node.ask(10, "STATS").value["gateway_scripts_long"]
+        start(client, "EVAL", ENDLESS, 1, "x")
+        wait("the script to run", lambda: node.ask(10, "STATS").value["gateway_scripts_long"] > long_runs, 30)
+        check(node.leave() == 0, "a node with an endless script does not stop")
+
+
+def exercise(url):
+    for database, tag in enumerate(("{tag}", "")):
+        client = redis.Redis.from_url(url.removesuffix("/0"), db=database)
+        run_scripts(client, tag)
+        build_collections(client, tag)
+    kill_endless_script(client)
+
+
+def scenario():
+    reach_limits()
+    if sys.argv[1:] == ["standalone"]:
+        with servers.one_node(shared=True) as grid:
+            exercise(redis_url(grid.up().address))
+    else:
+        with JobSite({"storage.log_bytes": "256MiB"}) as site:
+            site.serve()
+            exercise(site.url_for(None, "n1"))
+    return "%d jobs and %d elements" % (JOBS, ELEMENTS)
+
+
+if __name__ == "__main__":
+    servers.cluster.main("backlogs", scenario, 600)
