@@ -1,7 +1,7 @@
 #  rows: the names of all rows. A row is a group of lines that share their servers (see lines.py).
 #  SPDX-License-Identifier: MPL-2.0
 from . import (bad_input, bullmq, c_client, copies, cpu, datatypes, deployments, embedded, expiry, fanout, gateway, imports,
-               memory, monitoring, scale, single, storage, watch)
+               memory, monitoring, scale, several_keys, single, storage, watch)
 from .rounds import Row
 
 DEPLOYMENTS: dict [str, Row] = {
@@ -21,7 +21,8 @@ EXTRAS: dict [str, Row] = {
     'transactions': deployments.transactions}
 COLLECTIONS: dict [str, Row] = {
     'collection-commands': datatypes.commands, 'collection-growth': datatypes.growth,
-    'collection-memory': datatypes.memory, 'collection-removal': datatypes.removal, 'bullmq': bullmq.bullmq}
+    'collection-memory': datatypes.memory, 'collection-removal': datatypes.removal, 'bullmq': bullmq.bullmq,
+    'several-keys': several_keys.several_keys}
 
 GROUPS = {'deployments': DEPLOYMENTS, 'basics': BASICS, 'extras': EXTRAS, 'collections': COLLECTIONS}
 TABLE = DEPLOYMENTS | BASICS

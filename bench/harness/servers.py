@@ -34,6 +34,7 @@ class Zgrid:
             commands.append (bench.zgridd_command ('--name', f'member{index}', *cluster, *disk, *flags))
         nodes = processes.start_servers (commands)
         self.processes = [process for process, _ in nodes]
+        self.endpoints = {f'member{index}': endpoint for index, (_, endpoint) in enumerate (nodes)}
         self.endpoint = nodes [0] [1]
         if members > 1:
             processes.until ('a balanced cluster', self._is_balanced)
@@ -90,6 +91,12 @@ class Zgrid:
         owner = routes ['owners'] [local.index (True)]
         return self._restrict (self.target (protocol, routes ['endpoints'] [owner]),
                                [one == owner for one in routes ['owners']])
+
+
+def primary_of_one_partition (bench: Bench) -> int:
+    """Starts three members with a single partition, and returns the port of its primary."""
+    cluster = Zgrid (bench, '--set', 'cluster.partitions=1', members=3)
+    return processes.port_of (cluster.endpoints [bench.ask (cluster.endpoint, 'partitions') [0] ['primary']])
 
 
 def release_name (program: str) -> str:
