@@ -10,11 +10,12 @@ import signal
 import subprocess
 import sys
 import threading
+import time
 
 from cluster import check, wait
-from progress_clients import SETBACKS
+from progress_clients import SETBACKS, Redis
 from progress_remote import CONNECTIONS
-from progress_workload import Cache, Election, NativeQueue, RedisQueue
+from progress_workload import Cache, Election, NativeQueue, Part, RedisQueue
 
 MEMORY_LIMIT = 12 << 20
 NO_QUORUM = r"no quorum.*recover"
@@ -121,6 +122,72 @@ class Uneven(Condition):
         self.grid.close()
 
 
+class Backlog(Condition):
+    """One script has to remove a backlog, and names more keys than fit into a log entry."""
+    name = "backlog"
+    JOBS = 40000
+    CLEAN = """for _, id in ipairs(redis.call('LRANGE', KEYS[1], 0, -1)) do
+        redis.call('DEL', 'job' .. id, 'a' .. id, 'b' .. id, 'c' .. id, 'd' .. id, 'e' .. id) end
+        return redis.call('DEL', KEYS[1])"""
+
+    def begin(self):
+        self.redis = Redis(self.site.access)
+        self.redis("MSET", *(word for job in range(self.JOBS) for word in ("job%d" % job, "")))
+        self.redis("RPUSH", "finished", *range(self.JOBS))
+
+    def obstacles(self):
+        try:
+            self.redis("EVAL", self.CLEAN, 1, "finished")
+            left = self.redis("EXISTS", *("job%d" % job for job in range(0, self.JOBS, 100)))
+        except SETBACKS as error:
+            return ["the backlog is not removed: %s" % error]
+        check(left == 0, "the backlog was removed in part")
+        return []
+
+    def close(self):
+        self.redis.close()
+
+
+class Mover(Part):
+    name = "mover"
+
+    def __init__(self, site, number):
+        super().__init__(site)
+        self.connection = self.redis()
+        self.connection.turn = number
+
+    def step(self):
+        self.connection.pipeline(("RPOPLPUSH", "waiting", "active"), ("RPOPLPUSH", "active", "waiting"))
+
+
+class Hot(Condition):
+    """Fifty clients at all members move elements between the same two lists, and none of them may starve."""
+    name = "hot"
+    ELEMENTS = 100
+
+    def begin(self):
+        self.redis = Redis(self.site.access)
+        self.redis("RPUSH", "waiting", *range(self.ELEMENTS))
+        self.movers = [Mover(self.site, number) for number in range(50)]
+        self.since = None
+        for mover in self.movers:
+            mover.start()
+
+    def obstacles(self):
+        self.since = self.since or time.monotonic()
+        try:
+            lists = self.redis.pipeline(["MULTI"], ["LRANGE", "waiting", 0, -1], ["LRANGE", "active", 0, -1], ["EXEC"])[-1]
+        except SETBACKS as error:
+            return ["the lists cannot be read: %s" % error]
+        check(sorted(map(int, sum(lists, []))) == list(range(self.ELEMENTS)), "elements were lost or repeated")
+        return [why for mover in self.movers if (why := mover.violation or mover.obstacle(self.since))]
+
+    def close(self):
+        self.redis.close()
+        for mover in self.movers:
+            mover.stop()
+
+
 class Slow(Condition):
     """Each sync takes seconds, but not long enough to count as a hang."""
     name = "slow"
@@ -207,4 +274,4 @@ class Loading(CutOff):
         self.site.begin(self.site.victim.name)
 
 
-CONDITIONS = {kind.name: kind for kind in (Healthy, Full, Uneven, Slow, CutOff, SilentClient, Restarting, Loading)}
+CONDITIONS = {kind.name: kind for kind in (Healthy, Full, Uneven, Backlog, Hot, Slow, CutOff, SilentClient, Restarting, Loading)}
