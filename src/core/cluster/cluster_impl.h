@@ -531,6 +531,9 @@ bool
 //  Continues with what was kept. False: without memory.
 bool
     returning_begin (cluster_t *self, const cluster_vote_t *vote);
+//  True while this member runs on an adopted copy of a data directory that may turn out to be outdated.
+bool
+    returning_abstains (const cluster_t *self);
 //  Puts on disk what has changed since the last time. To be called before others learn of it. False: it is
 //  not there; try again later.
 bool

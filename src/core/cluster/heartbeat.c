@@ -345,11 +345,12 @@ heartbeat_on_fetch (cluster_t *self, node_id_t from, const peer_message_t *messa
 //  Heartbeats
 
 //  Whether a voter renews that member's lease (replication 4): in the voter's accepted state it is not
-//  SUSPECT, and has that generation.
+//  SUSPECT, and has that generation. An outdated copy of a voter may have forgotten that it accepted a
+//  failover, so it must not renew leases any more than it may vote.
 static bool
 s_acknowledges (const cluster_t *self, node_id_t id, uint64_t generation)
 {
-    if (!consensus_votes (self))
+    if (!consensus_votes (self) || returning_abstains (self))
         return false;
     const member_t *member = view_member (self->reg.accepted->view, id);
     return member && HOLDS (suspect_no_lease, member->status != MEMBER_SUSPECT)

@@ -54,14 +54,21 @@ s_listed (const cluster_t *self, const view_t *voted)
 }
 
 bool
+returning_abstains (const cluster_t *self)
+{
+    const edition_t *edition = self->reg.accepted ? self->reg.accepted : self->known;
+    return self->now < self->abstains_until && edition
+           && s_listed (self, edition->view) != member_starts (&self->config.self);
+}
+
+bool
 returning_keep (cluster_t *self)
 {
     consensus_t *reg = &self->reg;
     const edition_t *edition = reg->accepted ? reg->accepted : self->known;
     if (!reg->unkept || !self->port.keep || !edition)
         return true;
-    if (self->now < self->abstains_until
-        && s_listed (self, edition->view) != member_starts (&self->config.self))
+    if (returning_abstains (self))
         return false;
     cluster_vote_t vote = { .promised = { reg->promised.counter, reg->promised.node },
                             .accepted = { reg->accepted_ballot.counter, reg->accepted_ballot.node },

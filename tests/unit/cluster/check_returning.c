@@ -209,6 +209,48 @@ TEST (an_older_copy_of_a_folder_is_refused)
     ck_assert_ptr_nonnull (strstr (cluster_why (s_grid.nodes[other].cluster), "an older copy"));
 }
 
+//  The copy has forgotten that it voted for a failover. Together with the old primary, which has not heard of
+//  that failover either, it would be a quorum.
+TEST (an_unverified_copy_renews_no_lease)
+{
+    unsigned coordinator = grid_begin (&s_grid, 3), copied = (coordinator + 1) % 3;
+    unsigned deposed = (coordinator + 2) % 3;
+    grid_node_t *node = &s_grid.nodes[copied];
+    cluster_vote_t old_vote = node->vote;
+    view_t *old_view = view_copy (node->kept);
+    s_grid.nodes[deposed].cut = true;
+    grid_run (&s_grid, 2000);
+    ck_assert_uint_eq (s_member (deposed)->status, MEMBER_SUSPECT);
+
+    grid_kill (&s_grid, copied);
+    view_destroy (&node->kept);
+    node->vote = old_vote;
+    node->vote.view = node->kept = old_view;
+    node->vote.adopted = true;
+    s_grid.nodes[coordinator].cut = true;
+    grid_run (&s_grid, 10);
+    s_grid.nodes[deposed].cut = false;
+    grid_return (&s_grid, copied);
+    for (unsigned ms = 0; ms < 3000; ms++) {
+        grid_run (&s_grid, 1);
+        ck_assert (!grid_leased (&s_grid, deposed));
+    }
+}
+
+TEST_LOOP (moved_directories_regain_their_leases, 1, 4)
+{
+    grid_begin (&s_grid, 3);
+    for (unsigned node = 0; node < (unsigned) _i; node++) {
+        grid_kill (&s_grid, node);
+        s_grid.nodes[node].vote.adopted = true;
+        grid_return (&s_grid, node);
+    }
+    grid_until (&s_grid, 20000, grid_healthy);
+    grid_run (&s_grid, 500);
+    for (unsigned node = 0; node < 3; node++)
+        ck_assert (grid_leased (&s_grid, node));
+}
+
 //  Somebody has adopted a copy of a folder whose original is in use.
 TEST (a_copy_does_not_take_the_place_of_a_member_that_lives)
 {
