@@ -234,12 +234,12 @@ static void
 s_follow (forward_t *self, forward_record_t *record)
 {
     uint32_t target = self->owned[record->partition].target;
-    if ((record->state != RECORD_SENT && record->state != RECORD_DELAYED) || target >= TARGET_PENDING
-        || record->passes)
+    if (record->state == RECORD_WAITING || record->state == RECORD_DUE || target >= TARGET_PENDING
+        || !record->policy.is_retried)
         return;
     const target_t *to = &self->targets[target];
     bool there = record->sent_to == to->node && record->sent_actor == to->actor;
-    bool later = record->waits && record->op == OP_LOCK
+    bool later = record->policy.blocks && record->op == OP_LOCK
                  && record->epoch != self->view->parts[record->partition].epoch;
     if (record->state == RECORD_SENT && there && !later)
         return;
@@ -332,8 +332,8 @@ s_aim_scan (const forward_t *self, forward_record_t *record, const options_t *op
     if (!split_scan (cursor, self->view->partitions, &scan))
         return false;
     record->partition = scan.partition;
-    record->stride = record->passes && cursor == 0 ? self->targets_count : scan.stride;
-    record->by_partition = !record->passes || record->stride != self->targets_count;
+    record->stride = record->kind == RECORD_PASS_THROUGH && cursor == 0 ? self->targets_count : scan.stride;
+    record->by_partition = record->kind != RECORD_PASS_THROUGH || record->stride != self->targets_count;
     record->cursor = scan.cursor;
     return true;
 }
@@ -393,7 +393,7 @@ s_place_outside (forward_t *self, const forward_record_t *model)
     forward_record_t *record = record_copy (self, model, 0);
     if (record) {
         uint64_t number = ++self->last_number;
-        record->state = RECORD_OUTSIDE;
+        record_set_kind (record, RECORD_DELEGATED);
         record->unknown = record->write;
         record->mark = record->wire_id = number;
         record->link.hash = table_hash (number, number);
@@ -426,7 +426,7 @@ forward_transaction (forward_t *self, group_t *group, const request_t *request, 
     record_set_session (group, options, &record);
     //  The margin leaves time to release the keys, so that the client gets TIMEOUT instead of MAYBE.
     commit->until = record.deadline - record.margin;
-    commit->has_session = commit->brief && record.session_given;
+    commit->has_session = commit->brief && record.session_owner == SESSION_OWNER_CLIENT;
     commit->request_key = (request_key_t) { .id = request->id, .ack = record.ack };
     memcpy (commit->request_key.session, record.session, SESSION_SIZE);
     return s_place_outside (self, &record);

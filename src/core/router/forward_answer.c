@@ -22,8 +22,9 @@ s_expire (forward_t *self, forward_record_t *record, uint64_t now)
         return;
     }
     self->stats.timeouts++;
-    const char *text = record->kept ? "no connection to the key's primary"
-                       : record->state == RECORD_OUTSIDE || record->sent ? "timed out waiting for a reply"
+    const char *text = record->state == RECORD_DISCONNECTED ? "no connection to the key's primary"
+                       : record->kind == RECORD_DELEGATED || record->last_attempt != ATTEMPT_NONE
+                           ? "timed out waiting for a reply"
                        : record->state == RECORD_WAITING ? "earlier requests for this partition timed out"
                                                          : "timed out before the request could be sent";
     unsigned last = record->last_status;
@@ -39,7 +40,7 @@ forward_dismiss (forward_t *self, uint64_t now)
     forward_watch_end (self, NULL, NULL, now);
     while (self->waiting) // Ending one moves others
         for (uint32_t at = self->wakes.count; at-- > 0;)
-            if (at < self->wakes.count && record_at (self, at)->waits)
+            if (at < self->wakes.count && record_at (self, at)->policy.blocks)
                 s_expire (self, record_at (self, at), now);
 }
 
@@ -128,7 +129,7 @@ s_finish (forward_t *self, forward_record_t *record, const reply_t *reply, bytes
     else if (record->by_cursor) {
         if (!s_page (self, record, reply, now))
             return;
-    } else if (record->denied && reply->status == ZGRID_LOCKED)
+    } else if (record->withdrawal == WITHDRAWAL_DENIED && reply->status == ZGRID_LOCKED)
         group_reply_error (record->group, record->client_id, ZGRID_DENIED,
                            "the user lost the lock permission while the request was waiting");
     else
@@ -154,7 +155,7 @@ static void
 s_hint (const forward_t *self, forward_record_t *record, const meta_t *meta)
 {
     char text[VIEW_HOST_MAX + 16];
-    if (!(meta->given & META_owner) || record->stays)
+    if (!(meta->given & META_owner) || record->path == PATH_LOCAL)
         return;
     for (uint32_t at = 0; at < self->targets_count; at++) {
         const target_t *target = &self->targets[at];
@@ -217,12 +218,12 @@ s_pause (forward_t *self, forward_record_t *record, const meta_t *meta, uint64_t
     uint64_t pause = s_backoff (record), end = record->deadline;
     if (meta->given & META_retry) {
         //  Thousands of requests that poll a locked key would leave no CPU time for unlocking it
-        uint64_t least = record->apart ? 0 : (self->count - self->waiting) / RETRIES_PER_MS;
+        uint64_t least = record->policy.is_urgent ? 0 : (self->count - self->waiting) / RETRIES_PER_MS;
         least = least < pause ? least : pause;
         pause = meta->retry < DEADLINE_MOST_MS ? meta->retry : DEADLINE_MOST_MS;
         pause = pause > least ? pause : least;
     }
-    if (record->waits && record->last_status == ZGRID_BUSY && record->wait_until < end)
+    if (record->policy.blocks && record->last_status == ZGRID_BUSY && record->wait_until < end)
         end = record->wait_until;
     if (now + pause >= end && !(record->write && record->unknown))
         s_expire (self, record, now);
@@ -262,7 +263,7 @@ s_expired_session (forward_t *self, forward_record_t *record, uint64_t now)
         s_expire (self, record, now);
         return;
     }
-    self->owned[record->partition].own[record->waits].has_session = false;
+    self->owned[record->partition].own[record->policy.blocks].has_session = false;
     own_remove (self, record);
     hash_table_remove (&self->sent, &record->link);
     record->wire_id = 0;
@@ -286,21 +287,21 @@ s_answer (forward_t *self, forward_record_t *record, const reply_t *reply, bytes
     unsigned status = reply->status;
     forward_note_silence (self, record, false, now);
     bool refused = s_is_refusal (status) || status == ZGRID_TIMEOUT || status == ZGRID_SESSION_EXPIRED;
-    if (refused && record->unknown && !record->counted) {
+    if (refused && record->unknown && record->last_attempt != ATTEMPT_REFUSED) {
         record->unknown--;
-        record->counted = true;
+        record->last_attempt = ATTEMPT_REFUSED;
     }
     if (status != ZGRID_UNAVAILABLE)
         record->refused_since = 0;
-    if (record->passes)
+    if (!record->policy.is_retried)
         s_finish (self, record, reply, raw, now);
-    else if (s_is_refusal (status) && !(record->stays && status == ZGRID_MOVED))
+    else if (s_is_refusal (status) && !(record->path == PATH_LOCAL && status == ZGRID_MOVED))
         s_refused (self, record, reply, now);
     else if (status == ZGRID_TIMEOUT)
         s_expire (self, record, now);
-    else if (record->session_own && status == ZGRID_SESSION_EXPIRED)
+    else if (record->session_owner == SESSION_OWNER_ROUTER && status == ZGRID_SESSION_EXPIRED)
         s_expired_session (self, record, now);
-    else if (record->session_own && status == ZGRID_STALE_REQUEST)
+    else if (record->session_owner == SESSION_OWNER_ROUTER && status == ZGRID_STALE_REQUEST)
         record_fail (self, record, ZGRID_MAYBE, "the primary no longer has the result of this request", now);
     else if (record->write && status == ZGRID_MAYBE) { // Repeating it with the same id returns the result
         if (record->state != RECORD_DUE)
@@ -353,7 +354,8 @@ forward_ready (forward_t *self, node_id_t node, uint32_t actor)
     for (uint32_t at = self->wakes.count; at-- > 0;) {
         forward_record_t *record = record_at (self, at);
         bool parked = record->mark == FORWARD_PARKED && record->state == RECORD_SENT; // Its reply may be lost
-        if (!(record->kept || parked) || record->sent_to != node || record->sent_actor != actor)
+        if (!(record->state == RECORD_DISCONNECTED || parked) || record->sent_to != node
+            || record->sent_actor != actor)
             continue;
         record_due (self, record);
         record_wake (self, record, record->deadline);
@@ -364,7 +366,7 @@ void
 forward_give (forward_t *self, uint64_t number, bytes_t raw, uint64_t now)
 {
     forward_record_t *record = s_find (self, number, number);
-    if (record && record->state == RECORD_OUTSIDE) {
+    if (record && record->kind == RECORD_DELEGATED) {
         group_reply_raw (self, record->group, record->client_id, raw, false);
         record_end (self, record, now);
     } else
@@ -384,7 +386,7 @@ forward_wake (forward_t *self, uint64_t now)
             record->tries += record->tries < UINT8_MAX;
             record->again = true;
         }
-        if ((record->state == RECORD_SENT || record->kept) && !record->waits)
+        if ((record->state == RECORD_SENT || record->state == RECORD_DISCONNECTED) && !record->policy.blocks)
             forward_note_silence (self, record, true, now);
         record_due (self, record);
         record_wake (self, record, record->deadline);

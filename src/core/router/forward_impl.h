@@ -26,14 +26,16 @@ typedef TAILQ_HEAD (, forward_record) forward_records_t;
 //  ------------------------------------------------------------------------------------------------
 //  Clients
 
+//  A window limits the records that a client has in flight. The steps of transactions have their own, because
+//  requests that wait for them may fill the other.
+typedef enum { WINDOW_REQUESTS, WINDOW_STEPS, WINDOW_NONE } client_window_t;
+
 typedef struct {
     hash_link_t link;
     uint32_t groups;
-    //  In flight, except those that wait for a lock. The index is `apart`: the steps of transactions have
-    //  their own window, because requests that wait for them may fill the other.
-    uint64_t records[2], bytes[2];
-    uint64_t waiting; // Those that wait for a lock
-    uint64_t ordered; // Those of partitions, without `waiting`: later ones must not overtake them
+    uint64_t records[WINDOW_NONE], bytes[WINDOW_NONE]; // In flight, by window
+    uint64_t waiting;                                  // Blocking records
+    uint64_t ordered;                                  // Records that later ones must not overtake
     size_t route_size;
     uint8_t route[];
 } forward_client_t;
@@ -91,13 +93,66 @@ typedef struct {
 //  ------------------------------------------------------------------------------------------------
 //  Records
 
+//  A record's kind never changes. It selects the policy by which the record is scheduled.
 typedef enum {
-    RECORD_WAITING, // After others of its queue
-    RECORD_DUE,     // To be sent this turn
+    RECORD_ORDINARY,
+    RECORD_BLOCKING,          // A LOCK, WAIT or relayed POLL whose reply may come much later
+    RECORD_INTERNAL,          // A step of a transaction, or a watcher's POLL. Its sender keeps the order
+    RECORD_INTERNAL_BLOCKING, // The same, with a reply that may come much later
+    RECORD_PASS_THROUGH,      // On a standalone node (see forward.h)
+    RECORD_DELEGATED          // It is never sent, and gets its reply through forward_give
+} record_kind_t;
+
+typedef struct {
+    bool is_queued;  // It waits for its client's earlier records for the same partition
+    bool is_ordered; // While it is in flight, its client's later records cannot pass through
+    bool is_retried; // It is sent again after a refusal, a timeout or a change of primary
+    bool is_urgent;  // Others may be waiting for it, so its retries do not slow down under load
+    bool blocks;     // It travels in a separate message, and later records do not wait for its reply
+    uint8_t window;  // client_window_t
+} record_policy_t;
+
+static const record_policy_t record_policies[] = {
+    //                             queued ordered retried urgent blocks window
+    [RECORD_ORDINARY]          = { true,  true,   true,   false, false, WINDOW_REQUESTS },
+    [RECORD_BLOCKING]          = { true,  false,  true,   false, true,  WINDOW_NONE },
+    [RECORD_INTERNAL]          = { false, true,   true,   true,  false, WINDOW_STEPS },
+    [RECORD_INTERNAL_BLOCKING] = { false, false,  true,   true,  true,  WINDOW_NONE },
+    [RECORD_PASS_THROUGH]      = { false, false,  false,  false, false, WINDOW_NONE },
+    [RECORD_DELEGATED]         = { false, false,  false,  false, false, WINDOW_REQUESTS },
+};
+
+typedef enum {
+    RECORD_WAITING,     // For earlier records in its queue, or for forward_give
+    RECORD_DUE,         // To be sent this turn
     RECORD_SENT,
-    RECORD_DELAYED, // To be sent at `wake`
-    RECORD_OUTSIDE  // Answered by another actor
+    RECORD_DELAYED,     // To be sent at `wake`
+    RECORD_DISCONNECTED // To be sent at `wake`, or as soon as there is a connection to `sent_to`
 } record_state_t;
+
+//  The network may duplicate a refusal, so only the first one after each attempt counts.
+typedef enum { ATTEMPT_NONE, ATTEMPT_SENT, ATTEMPT_REFUSED } record_attempt_t;
+
+//  Why a blocking record is being withdrawn from the primary's queue.
+typedef enum {
+    WITHDRAWAL_NONE,
+    WITHDRAWAL_DETACHED, // Its client has disconnected, and may come back with its session
+    WITHDRAWAL_DENIED    // Its user has lost the permission
+} record_withdrawal_t;
+
+typedef enum {
+    SERVED_BY_PRIMARY,
+    SERVED_BY_BACKUP, // A stale read prefers the local replica or a backup
+    SERVED_BY_ANY     // A request on an AP map falls back to any replica
+} record_served_by_t;
+
+typedef enum {
+    PATH_ANY,
+    PATH_DIRECT, // Another router has relayed it, so it takes no further detour
+    PATH_LOCAL   // It has the option `fwd`, so it must not leave this node
+} record_path_t;
+
+typedef enum { SESSION_OWNER_NONE, SESSION_OWNER_CLIENT, SESSION_OWNER_ROUTER } record_session_owner_t;
 
 //  Receives the outcome of a record that the router has sent for itself. It must not add or end records.
 typedef void (record_done_fn) (forward_t *self, void *owner, unsigned status, bytes_t value, const char *why,
@@ -117,7 +172,7 @@ struct forward_record {
     uint64_t deadline;
     heap_timer_t wake;       // Time of the next check
     uint64_t margin;         // record_until
-    uint64_t wait_until;     // waits: latest time until which it may wait for the lock
+    uint64_t wait_until;     // A blocking record may wait at the primary until then
     uint64_t skip_until;     // by_cursor: until then empty pages are skipped
     uint64_t epoch;          // Of the partition, when it was sent
     uint64_t refused_since;  // First UNAVAILABLE in a row; 0: none
@@ -128,29 +183,28 @@ struct forward_record {
     uint32_t sent_actor, hint_actor;
     uint32_t partition;
     uint32_t unknown; // Sendings without a reply
-    bool counted;     // One was refused since the last sending: the network may duplicate messages
+    uint32_t key;     // Hash of the key; 0: the record concerns all keys of the partition
     uint16_t op;
-    uint8_t state; // record_state_t
-    uint8_t tries; // Consecutive refusals and missing replies
-    uint8_t hops;  // Consecutive MOVED
-    uint32_t key;  // Hash of the key; 0: the record concerns all keys of the partition
-    bool sent;     // At least once
-    bool kept;     // DELAYED, because there is no connection to sent_to
-    bool again;    // It was refused, or has no reply: later records wait for it
+
+    //  These follow from the request.
+    uint8_t kind;           // record_kind_t
+    record_policy_t policy; // A copy of the kind's row, which saves a lookup at each use
+    uint8_t served_by;      // record_served_by_t
+    uint8_t path;           // record_path_t
     bool write;
-    bool waits;  // LOCK or POLL: the reply may come much later; later records do not wait for it
-    bool detach; // Of such a LOCK: its client has disconnected, and may come back with its session
-    bool denied; // Of such a LOCK: it is being withdrawn, because its user has lost the permission
-    bool apart;  // Of a transaction, which keeps the order itself, and for which others may wait
-    bool passes; // It passes through (forward.h)
-    bool slow;   // Its execution may take long
-    bool session_own, session_given;
-    bool ap;           // Of a map in ap mode
-    bool stale;        // A read that any copy may answer
-    bool stays;        // fwd: must not leave this node
-    bool relayed;      // Another router has passed it on, so it takes no detour
+    bool slow;         // Its execution may take long
     bool by_partition; // The option partition is added. Otherwise a sum or scan asks a whole storage actor
     bool by_cursor;    // The option cursor is added
+
+    //  These change while it is in flight.
+    uint8_t state;         // record_state_t
+    uint8_t last_attempt;  // record_attempt_t
+    uint8_t withdrawal;    // record_withdrawal_t
+    uint8_t session_owner; // record_session_owner_t
+    uint8_t tries;         // Consecutive refusals and missing replies
+    uint8_t hops;          // Consecutive MOVED
+    bool again;            // It was refused, or has no reply, so later records wait for it
+
     uint8_t session[SESSION_SIZE];
     unsigned last_status; // Of the last refusal
     char *why;            // Its text; NULL: none
@@ -160,6 +214,13 @@ struct forward_record {
     size_t elements_size, pairs_size;
     uint8_t data[]; // elements, pairs of the options
 };
+
+static inline void
+record_set_kind (forward_record_t *record, record_kind_t kind)
+{
+    record->kind = (uint8_t) kind;
+    record->policy = record_policies[kind];
+}
 
 //  A storage actor of a member.
 typedef struct target {
@@ -183,7 +244,7 @@ typedef struct {
 
 typedef struct {
     uint32_t target;
-    //  By waits: records that wait for a lock would hold back the ack of others
+    //  Blocking records use the second session, because they would hold back the ack of the others.
     router_session_t own[2];
 } owned_t;
 
@@ -275,8 +336,8 @@ typedef struct {
 } poll_request_t;
 forward_record_t *
 record_send_poll (forward_t *self, const poll_request_t *request, uint64_t now);
-//  Sets its deadline, and the other times that follow from the options.
-void
+//  Sets its deadline, and the other times that follow from the options. Returns true if the request blocks.
+bool
 record_set_times (const forward_t *self, const group_t *group, const options_t *options, uint64_t now,
                   forward_record_t *record);
 //  Takes its session from the options, or else from the group's WITH.

@@ -9,8 +9,8 @@ s_is_denied (const forward_record_t *record, permission_fn *may, void *arg, deni
     const forward_client_t *client = record->group ? record->group->client : NULL;
     mp_reader_t elements = mp_of (bytes_of (record->data, record->elements_size));
     bytes_t map;
-    return client && client->route_size && !record->sum && !record->denied && op_info (record->op)->rights
-           && mp_skip (&elements) && mp_bytes (&elements, &map)
+    return client && client->route_size && !record->sum && record->withdrawal != WITHDRAWAL_DENIED
+           && op_info (record->op)->rights && mp_skip (&elements) && mp_bytes (&elements, &map)
            && !may (arg, bytes_of (client->route, client->route_size), op_info (record->op)->rights, map,
                     denial);
 }
@@ -24,9 +24,8 @@ s_deny (forward_t *self, forward_record_t *record, const denial_t *denial, uint6
         record_fail (self, record, denial->status, denial->text, now);
         return true;
     }
-    if (record->waits) {
-        record->denied = true;
-        record->detach = false;
+    if (record->policy.blocks) {
+        record->withdrawal = WITHDRAWAL_DENIED;
         record->wait_until = now;
         record_due (self, record);
     }

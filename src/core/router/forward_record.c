@@ -44,7 +44,7 @@ s_is_own_option (bytes_t name, const forward_record_t *record)
             return true;
     return (record->by_partition && bytes_equal (name, bytes_str ("partition")))
            || (record->by_cursor && bytes_equal (name, bytes_str ("cursor")))
-           || (record->waits && bytes_equal (name, bytes_str ("wait")));
+           || (record->policy.blocks && bytes_equal (name, bytes_str ("wait")));
 }
 
 //  Copies the options that are forwarded unchanged. Returns their number.
@@ -98,7 +98,7 @@ record_timeout (const forward_t *self, const group_t *group, const options_t *op
 }
 
 //  A LOCK with a wait gets its reply after that wait.
-void
+bool
 record_set_times (const forward_t *self, const group_t *group, const options_t *options, uint64_t now,
                   forward_record_t *record)
 {
@@ -110,14 +110,15 @@ record_set_times (const forward_t *self, const group_t *group, const options_t *
         wait = options->given & OPT_wait && wait < WIRE_WAIT_MAX ? wait : WIRE_WAIT_MAX;
     //  A POLL arrives here only if another router has relayed it.
     bool parks = record->op == OP_WAIT || (record->op == OP_POLL && (options->given & OPT_wait));
-    record->waits = (record->op == OP_LOCK || parks) && wait > 0 && wait <= LOCK_WAIT_MAX;
-    record->mark = parks && record->waits ? FORWARD_PARKED : 0;
-    if (record->waits && within < wait + WAIT_SLACK_MS)
+    bool blocks = (record->op == OP_LOCK || parks) && wait > 0 && wait <= LOCK_WAIT_MAX;
+    record->mark = parks && blocks ? FORWARD_PARKED : 0;
+    if (blocks && within < wait + WAIT_SLACK_MS)
         within = wait + WAIT_SLACK_MS;
     record->wait_until = now + wait;
     record->deadline = now + within;
     record->margin = within / 8 < MARGIN_MOST_MS ? within / 8 : MARGIN_MOST_MS;
     record->skip_until = now + (within / 4 < SKIP_MOST_MS ? within / 4 : SKIP_MOST_MS);
+    return blocks;
 }
 
 void
@@ -125,11 +126,32 @@ record_set_session (const group_t *group, const options_t *options, forward_reco
 {
     //  A session in the options does not inherit the ack of WITH, and nil means no session
     bool own = options->given & OPT_session;
-    record->session_given = own ? options->session.kind == VALUE_BYTES : group->with_session;
-    if (record->session_given) {
+    if (own ? options->session.kind == VALUE_BYTES : group->with_session) {
+        record->session_owner = SESSION_OWNER_CLIENT;
         memcpy (record->session, own ? options->session.bytes.data : group->session, SESSION_SIZE);
         record->ack = (options->given & OPT_ack) ? options->ack : own ? 0 : group->ack;
     }
+}
+
+static record_kind_t
+s_kind (const forward_t *self, const group_t *group, const request_t *request, const op_info_t *info,
+        bool blocks)
+{
+    if (self->alone && group->client->ordered == 0 && !blocks && !group->step)
+        return RECORD_PASS_THROUGH;
+    if ((info->routing == ROUTING_KEY || request->op == OP_SCAN) && bytes_equal (request->map, intent_map ()))
+        return blocks ? RECORD_INTERNAL_BLOCKING : RECORD_INTERNAL;
+    return blocks ? RECORD_BLOCKING : RECORD_ORDINARY;
+}
+
+static record_served_by_t
+s_served_by (const forward_t *self, const request_t *request, const options_t *options, bool writes)
+{
+    if (view_map (self->view, request->map)->mode == MAP_AP)
+        return SERVED_BY_ANY;
+    bool is_stale = !writes && (options->given & (OPT_read | OPT_fence)) == OPT_read
+                    && bytes_equal (options->read, bytes_str ("stale"));
+    return is_stale ? SERVED_BY_BACKUP : SERVED_BY_PRIMARY;
 }
 
 forward_record_t *
@@ -142,18 +164,15 @@ record_new (forward_t *self, group_t *group, const request_t *request, const opt
                               .client_id = request->id,
                               .op = (uint16_t) request->op,
                               .write = info->writes,
-                              .stale = !info->writes && (options->given & (OPT_read | OPT_fence)) == OPT_read
-                                       && bytes_equal (options->read, bytes_str ("stale")),
-                              .ap = view_map (self->view, request->map)->mode == MAP_AP,
-                              .apart = (info->routing == ROUTING_KEY || request->op == OP_SCAN)
-                                       && bytes_equal (request->map, intent_map ()),
-                              .stays = options->given & OPT_fwd,
-                              .relayed = options->given & OPT_relayed,
+                              .served_by = (uint8_t) s_served_by (self, request, options, info->writes),
+                              .path = options->given & OPT_fwd       ? PATH_LOCAL
+                                      : options->given & OPT_relayed ? PATH_DIRECT
+                                                                     : PATH_ANY,
                               .slow = info->routing == ROUTING_PART || op_is_archive (request->op),
                               .by_cursor = whole && request->op == OP_SCAN };
-    record_set_times (self, group, options, now, &made);
-    made.passes = self->alone && group->client->ordered == 0 && !made.waits && !group->step;
-    made.by_partition = whole && !made.passes;
+    bool blocks = record_set_times (self, group, options, now, &made);
+    record_set_kind (&made, s_kind (self, group, request, info, blocks));
+    made.by_partition = whole && made.kind != RECORD_PASS_THROUGH;
     //  An attached value is inserted. An invalid reference stays, and the primary reports it
     bool attached = request->value.kind == VALUE_ATTACHED
                     && (uint64_t) request->value.integer < attachment_count;
@@ -179,7 +198,8 @@ record_new (forward_t *self, group_t *group, const request_t *request, const opt
         record->partition = (uint32_t) options->partition;
     record_set_session (group, options, record);
     //  As a write it would get a session, and recording its result would take a log entry.
-    if (request->op == OP_EXEC && !record->session_given && intent_exec_only_reads (request->value))
+    if (request->op == OP_EXEC && record->session_owner != SESSION_OWNER_CLIENT
+        && intent_exec_only_reads (request->value))
         record->write = false;
     return record;
 }
@@ -203,8 +223,6 @@ record_send_poll (forward_t *self, const poll_request_t *request, uint64_t now)
                                      .wait_until = now + request->wait,
                                      .partition = request->partition,
                                      .op = OP_POLL,
-                                     .waits = request->wait != 0,
-                                     .apart = true,
                                      .slow = request->slow,
                                      .by_partition = true,
                                      .elements = 4,
@@ -214,6 +232,7 @@ record_send_poll (forward_t *self, const poll_request_t *request, uint64_t now)
     forward_record_t *record = data->failed ? NULL : record_copy (self, &model, data->size);
     if (!record)
         return NULL;
+    record_set_kind (record, request->wait ? RECORD_INTERNAL_BLOCKING : RECORD_INTERNAL);
     memcpy (record->data, data->data, data->size);
     if (record_place (self, record))
         return record;
@@ -299,7 +318,7 @@ s_activate (forward_t *self, partition_queue_t *order)
     while (record && s_may_run (order, record)) {
         forward_record_t *next = TAILQ_NEXT (record, in_order);
         record_due (self, record);
-        if (record->waits)
+        if (record->policy.blocks)
             s_unlink (order, record);
         else
             order->active++;
@@ -373,7 +392,7 @@ s_has_room (const forward_t *self, const forward_record_t *record)
     uint64_t weight = s_weight (record);
     if (!record->group)
         return self->watchers.polls < POLLS_MAX;
-    if (record->passes || record->group->step) // See forward_is_full and forward_step
+    if (record->kind == RECORD_PASS_THROUGH || record->group->step) // See forward_is_full and forward_step
         return true;
     if (self->count >= self->config.records_max
         || (self->stats.bytes && self->stats.bytes + weight > self->config.bytes_max))
@@ -381,10 +400,10 @@ s_has_room (const forward_t *self, const forward_record_t *record)
     if (record->sum)
         return true;
     const forward_client_t *client = record->group->client;
-    if (record->waits)
+    if (record->policy.blocks)
         return client->waiting < self->config.window_records;
-    uint64_t bytes = client->bytes[record->apart];
-    return client->records[record->apart] < self->config.window_records
+    uint64_t bytes = client->bytes[record->policy.window];
+    return client->records[record->policy.window] < self->config.window_records
            && (bytes == 0 || bytes + s_size (record) <= self->config.window_bytes);
 }
 
@@ -402,32 +421,31 @@ s_count (forward_t *self, const forward_record_t *record, bool in)
     record->group->pending += (uint32_t) one;
     self->count += (uint32_t) one;
     self->stats.bytes += one * s_weight (record);
-    if (record->waits) {
+    if (record->policy.blocks) {
         self->waiting += (uint32_t) one;
         client->waiting += one;
-    } else if (!record->sum && !record->passes) {
-        client->records[record->apart] += one;
-        client->bytes[record->apart] += one * s_size (record);
+    } else if (!record->sum && record->policy.window != WINDOW_NONE) {
+        client->records[record->policy.window] += one;
+        client->bytes[record->policy.window] += one * s_size (record);
     }
-    if (!record->waits && !record->passes && record->state != RECORD_OUTSIDE)
+    if (record->policy.is_ordered)
         client->ordered += one;
 }
 
 bool
 record_place (forward_t *self, forward_record_t *record)
 {
-    bool unordered = record->apart || record->passes;
     if (!s_has_room (self, record) || !timer_heap_reserve (&self->wakes, self->wakes.count + 1)
         || !hash_table_reserve (&self->sent))
         return false;
     partition_queue_t *order = NULL;
-    if (record->state != RECORD_OUTSIDE && !unordered && !(order = s_order (self, record, record->partition)))
+    if (record->policy.is_queued && !(order = s_order (self, record, record->partition)))
         return false;
     s_count (self, record, true);
     timer_heap_set (&self->wakes, &record->wake, record_until (record));
     if (order)
         s_append (self, order, record);
-    else if (unordered)
+    else if (record->kind != RECORD_DELEGATED)
         record_due (self, record);
     return true;
 }
@@ -435,10 +453,10 @@ record_place (forward_t *self, forward_record_t *record)
 void
 own_remove (forward_t *self, forward_record_t *record)
 {
-    if (!record->session_own)
+    if (record->session_owner != SESSION_OWNER_ROUTER)
         return;
-    TAILQ_REMOVE (&self->owned[record->partition].own[record->waits].records, record, in_own);
-    record->session_own = false;
+    TAILQ_REMOVE (&self->owned[record->partition].own[record->policy.blocks].records, record, in_own);
+    record->session_owner = SESSION_OWNER_NONE;
 }
 
 void
@@ -478,14 +496,14 @@ record_due (forward_t *self, forward_record_t *record)
     if (record->state == RECORD_DUE) // A reply and the deadline in the same turn
         return;
     record->state = RECORD_DUE;
-    record->kept = false;
     TAILQ_INSERT_TAIL (&self->due, record, in_due);
 }
 
 void
 record_delay (forward_t *self, forward_record_t *record, uint64_t until)
 {
-    record->state = RECORD_DELAYED;
+    if (record->state != RECORD_DISCONNECTED) // A late refusal does not bring the connection back
+        record->state = RECORD_DELAYED;
     record->again = true;
     record_wake (self, record, until);
 }
@@ -504,10 +522,10 @@ record_wake (forward_t *self, forward_record_t *record, uint64_t at)
 static void
 s_abandon (forward_t *self, forward_record_t *record, uint64_t now)
 {
-    if (record->detach || record->wait_until <= now)
+    if (record->withdrawal != WITHDRAWAL_NONE || record->wait_until <= now)
         return;
-    if (record->session_given)
-        record->detach = true;
+    if (record->session_owner == SESSION_OWNER_CLIENT)
+        record->withdrawal = WITHDRAWAL_DETACHED;
     else
         record->wait_until = now;
     if (record->state != RECORD_WAITING)
@@ -519,7 +537,8 @@ records_abandon_waits (forward_t *self, forward_connected_fn *is_connected, void
 {
     for (uint32_t at = 0; self->waiting && at < self->wakes.count; at++) {
         forward_record_t *record = record_at (self, at);
-        const forward_client_t *client = record->waits && record->group ? record->group->client : NULL;
+        const forward_client_t *client = record->policy.blocks && record->group ? record->group->client
+                                                                                : NULL;
         if (client && !is_connected (arg, bytes_of (client->route, client->route_size)))
             s_abandon (self, record, now);
     }
@@ -530,8 +549,8 @@ record_abandon (forward_t *self, const forward_client_t *client, uint64_t id, ui
 {
     for (uint32_t at = 0; client->waiting && at < self->wakes.count; at++) {
         forward_record_t *record = record_at (self, at);
-        if (record->waits && !record->session_given && record->client_id == id && record->group
-            && record->group->client == client) {
+        if (record->policy.blocks && record->session_owner != SESSION_OWNER_CLIENT && record->client_id == id
+            && record->group && record->group->client == client) {
             s_abandon (self, record, now);
             return true;
         }

@@ -59,12 +59,12 @@ s_target (const forward_t *self, const forward_record_t *record, uint64_t now)
     uint32_t target;
     if (record->hint && forward_find_target (self, record->hint, record->hint_actor, &target))
         return target;
-    if (record->stale
-        && !record->ap) { // A copy that has refused may be outdated: then the owner, if it answers
-        uint32_t copy = record->again ? TARGET_NONE : s_copy (self, record, now);
-        return copy == TARGET_NONE ? s_replica (self, record, now) : copy;
-    }
-    return record->ap ? s_replica (self, record, now) : self->owned[record->partition].target;
+    if (record->served_by == SERVED_BY_PRIMARY)
+        return self->owned[record->partition].target;
+    //  A backup that has refused a stale read may be outdated, so the retry prefers the primary.
+    target = record->served_by == SERVED_BY_BACKUP && !record->again ? s_copy (self, record, now)
+                                                                     : TARGET_NONE;
+    return target == TARGET_NONE ? s_replica (self, record, now) : target;
 }
 
 //  ------------------------------------------------------------------------------------------------
@@ -75,7 +75,7 @@ s_target (const forward_t *self, const forward_record_t *record, uint64_t now)
 static bool
 s_accept_session (forward_t *self, forward_record_t *record)
 {
-    router_session_t *own = &self->owned[record->partition].own[record->waits];
+    router_session_t *own = &self->owned[record->partition].own[record->policy.blocks];
     if (!own->has_session || own->era != self->view->era) {
         if (!self->port.session (self->port.arg, own->session))
             return false;
@@ -83,7 +83,7 @@ s_accept_session (forward_t *self, forward_record_t *record)
         own->era = self->view->era;
     }
     memcpy (record->session, own->session, SESSION_SIZE);
-    record->session_own = true;
+    record->session_owner = SESSION_OWNER_ROUTER;
     TAILQ_INSERT_TAIL (&own->records, record, in_own);
     return true;
 }
@@ -105,7 +105,7 @@ s_is_known (const forward_t *self, uint64_t mark, uint64_t id)
 static bool
 s_is_decision (const forward_record_t *record)
 {
-    return record->session_given && record->group->step;
+    return record->session_owner == SESSION_OWNER_CLIENT && record->group->step;
 }
 
 //  Sets the id for sending. With a client's session it is the client's id, and the mark distinguishes it from
@@ -115,7 +115,7 @@ s_name (forward_t *self, forward_record_t *record)
 {
     if (record->wire_id)
         return true;
-    if (record->session_given && record->write) {
+    if (record->session_owner == SESSION_OWNER_CLIENT && record->write) {
         record->wire_id = record->client_id;
         record->mark = record->sum ? ++self->last_number : record->group->number;
         if (s_is_decision (record))
@@ -123,7 +123,7 @@ s_name (forward_t *self, forward_record_t *record)
         if (s_is_known (self, record->mark, record->wire_id))
             record->mark = ++self->last_number;
     } else {
-        if (record->write && !record->passes && !record->group->repeatable
+        if (record->write && record->policy.is_retried && !record->group->repeatable
             && !s_accept_session (self, record))
             return false;
         record->wire_id = ++self->last_number;
@@ -139,11 +139,12 @@ s_name (forward_t *self, forward_record_t *record)
 static void
 s_encode (const forward_t *self, const forward_record_t *record, bool relayed, uint64_t now, buf_t *out)
 {
-    const router_session_t *own = &self->owned[record->partition].own[record->waits];
+    const router_session_t *own = &self->owned[record->partition].own[record->policy.blocks];
     bool marked = !relayed && audit_covers (record->op); // So that the owner does not log it a second time
-    bool has_session = record->write && (record->session_own || record->session_given);
-    uint32_t pairs = record->pair_count + (has_session ? 3u + record->ap : 0) + record->by_partition
-                     + record->by_cursor + record->waits + record->detach + relayed + marked;
+    bool has_session = record->write && record->session_owner != SESSION_OWNER_NONE;
+    bool is_ap = record->served_by == SERVED_BY_ANY, detaches = record->withdrawal == WITHDRAWAL_DETACHED;
+    uint32_t pairs = record->pair_count + (has_session ? 3u + is_ap : 0) + record->by_partition
+                     + record->by_cursor + record->policy.blocks + detaches + relayed + marked;
     uint8_t elements = record->elements;
     wire_add_array (out, pairs ? 6 : elements + 1u);
     wire_add_uint (out, record->wire_id);
@@ -159,9 +160,9 @@ s_encode (const forward_t *self, const forward_record_t *record, bool relayed, u
         wire_add_named_uint (out, "partition", record->partition);
     if (record->by_cursor)
         wire_add_named_uint (out, "cursor", record->cursor);
-    if (record->waits)
+    if (record->policy.blocks)
         wire_add_named_uint (out, "wait", record->wait_until > now ? record->wait_until - now : 0);
-    if (record->detach)
+    if (detaches)
         wire_add_named_uint (out, "detach", 1);
     if (relayed)
         wire_add_named_uint (out, "relayed", 1);
@@ -172,10 +173,11 @@ s_encode (const forward_t *self, const forward_record_t *record, bool relayed, u
     wire_add_text (out, "session");
     wire_add_bytes (out, bytes_of (record->session, SESSION_SIZE));
     wire_add_named_uint (out, "ack",
-                         record->session_own ? TAILQ_FIRST (&own->records)->wire_id : record->ack);
+                         record->session_owner == SESSION_OWNER_ROUTER ? TAILQ_FIRST (&own->records)->wire_id
+                                                                       : record->ack);
     wire_add_named_uint (out, "deadline", record->deadline - now);
     //  Maps in ap mode have no sessions: a delayed duplicate must not become the last write
-    if (record->ap)
+    if (is_ap)
         wire_add_named_uint (out, "epoch", self->view->parts[record->partition].epoch);
 }
 
@@ -199,7 +201,7 @@ s_fill (forward_t *self, const target_t *target, bool relayed, uint64_t now, boo
     TAILQ_FOREACH (record, &target->due, in_due) {
         uint64_t size = record->elements_size + record->pairs_size + 96;
         bool full = count >= self->config.body_records || self->body.size + size > self->config.body_bytes;
-        if (last && (full || record->mark != last->mark || record->waits || last->waits))
+        if (last && (full || record->mark != last->mark || record->policy.blocks || last->policy.blocks))
             break;
         s_encode (self, record, relayed, now, &self->body);
         last = record;
@@ -213,17 +215,16 @@ static void
 s_note_sent (forward_t *self, forward_record_t *record, const target_t *target, uint64_t now)
 {
     self->stats.sent++;
-    self->stats.resent += record->sent;
-    record->sent = true;
+    self->stats.resent += record->last_attempt != ATTEMPT_NONE;
+    record->last_attempt = ATTEMPT_SENT;
     record->epoch = self->view->parts[record->partition].epoch;
     record->unknown++;
-    record->counted = false;
     record->sent_to = target->node;
     record->sent_actor = target->actor;
     record->hint = 0;
     record->state = RECORD_SENT;
     unsigned shift = record->tries < 3 ? record->tries : 3;
-    bool sent_once = record->passes || record->mark == FORWARD_PARKED;
+    bool sent_once = !record->policy.is_retried || record->mark == FORWARD_PARKED;
     record_wake (self, record, sent_once ? record->deadline : now + (self->config.silence << shift));
 }
 
@@ -235,12 +236,12 @@ s_keep (forward_t *self, target_t *target, bool detour, uint64_t now)
 {
     for (forward_record_t *record = TAILQ_FIRST (&target->due), *next; record; record = next) {
         next = TAILQ_NEXT (record, in_due);
-        if (detour && !record->relayed && !record->ap)
+        if (detour && record->path == PATH_ANY && record->served_by != SERVED_BY_ANY)
             continue;
         TAILQ_REMOVE (&target->due, record, in_due);
         record->sent_to = target->node;
         record->sent_actor = target->actor;
-        record->kept = true;
+        record->state = RECORD_DISCONNECTED;
         record_delay (self, record, now + self->config.silence);
     }
 }
@@ -272,7 +273,7 @@ s_send_target (forward_t *self, target_t *target, uint64_t now)
                 s_note_sent (self, record, target, now);
             else
                 record_delay (self, record, now + RETRY_FIRST_MS);
-            if (!taken && record->passes) { // A retry could change the order
+            if (!taken && !record->policy.is_retried) { // A retry could change the order
                 record->last_status = ZGRID_BUSY;
                 record->deadline = now;
                 record->margin = 0;
@@ -313,7 +314,7 @@ s_flush (forward_t *self, uint64_t now)
             record_wake (self, record, now);
         else if (target == TARGET_NONE || target == TARGET_PENDING)
             record_unavailable (self, record, target == TARGET_NONE, now);
-        else if (record->stays && self->targets[target].node != self->config.self)
+        else if (record->path == PATH_LOCAL && self->targets[target].node != self->config.self)
             record_moved (self, record, target, now);
         else if (!s_name (self, record))
             record_delay (self, record, now + RETRY_MOST_MS);
