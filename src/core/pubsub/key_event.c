@@ -2,6 +2,8 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "key_event.h"
 
+#include <sodium.h>
+
 #include "cluster/view.h"
 #include "base/json.h"
 #include "collection/collection.h"
@@ -101,6 +103,122 @@ key_event_encode (const change_feed_change_t *change, const key_event_source_t *
     json_number (out, "partition", change->partition);
     json_number (out, "seq", change->number);
     buf_add_text (out, change->repeat ? ",\"repeat\":true}" : "}");
+}
+
+//  The encoder writes a quotation mark as \u0022, so the next one always ends the string.
+static bool
+s_read_string (bytes_t *json, bytes_t *text)
+{
+    const uint8_t *end = bytes_strip_prefix (json, "\"") ? memchr (json->data, '"', json->size) : NULL;
+    if (!end)
+        return false;
+    *text = bytes_of (json->data, (size_t) (end - json->data));
+    *json = bytes_of (end + 1, json->size - text->size - 1);
+    return true;
+}
+
+static bool
+s_read_number (bytes_t *json, uint64_t *number)
+{
+    size_t size = 0;
+    for (*number = 0; size < json->size && json->data[size] >= '0' && json->data[size] <= '9'; size++)
+        *number = *number * 10 + (uint64_t) (json->data[size] - '0');
+    *json = bytes_of (json->data + size, json->size - size);
+    return size > 0;
+}
+
+//  Advances to the comma or brace that follows a value of any type.
+static bool
+s_skip_value (bytes_t *json)
+{
+    bool in_string = false;
+    for (size_t at = 0, depth = 0; at < json->size; at++) {
+        uint8_t byte = json->data[at];
+        if (byte == '"')
+            in_string = !in_string;
+        if (in_string)
+            continue;
+        bool closes = byte == '}' || byte == ']';
+        if (!depth && (closes || byte == ',')) {
+            *json = bytes_of (json->data + at, json->size - at);
+            return at > 0;
+        }
+        if (closes)
+            depth--;
+        else if (byte == '{' || byte == '[')
+            depth++;
+    }
+    return false;
+}
+
+//  Only ASCII bytes are escaped, because a key that is not valid UTF-8 is sent in base64.
+static bool
+s_unescape (bytes_t text, buf_t *out)
+{
+    for (size_t at = 0; at < text.size;) {
+        const uint8_t *escape = memchr (text.data + at, '\\', text.size - at);
+        size_t plain = escape ? (size_t) (escape - text.data) - at : text.size - at;
+        buf_add (out, text.data + at, plain);
+        at += plain;
+        if (!escape)
+            break;
+        uint8_t byte;
+        if (text.size - at < 6 || memcmp (escape, "\\u00", 4) != 0
+            || sodium_hex2bin (&byte, 1, (const char *) escape + 4, 2, NULL, NULL, NULL) != 0 || byte > 0x7f
+            || (escape[5] >= 'A' && escape[5] <= 'F'))
+            return false;
+        buf_add (out, &byte, 1);
+        at += 6;
+    }
+    return true;
+}
+
+static bool
+s_read_field (bytes_t *json, buf_t *key, key_event_t *event)
+{
+    bytes_t name, text;
+    if (!s_read_string (json, &name) || !bytes_strip_prefix (json, ":"))
+        return false;
+    if (bytes_is (name, "event"))
+        return s_read_string (json, &event->name);
+    if (bytes_is (name, "by"))
+        return s_read_string (json, &event->cause);
+    if (bytes_is (name, "node"))
+        return s_read_string (json, &event->node);
+    if (bytes_is (name, "version"))
+        return s_read_number (json, &event->version);
+    if (bytes_is (name, "actor"))
+        return s_read_number (json, &event->actor);
+    if (bytes_is (name, "seq"))
+        return s_read_number (json, &event->seq);
+    if (bytes_is (name, "key")) {
+        event->has_key = !bytes_strip_prefix (json, "null");
+        return !event->has_key || (s_read_string (json, &text) && s_unescape (text, key));
+    }
+    if (bytes_is (name, "key64")) {
+        event->has_key = true;
+        return s_read_string (json, &text) && json_base64_decode (key, text);
+    }
+    if (bytes_is (name, "timed") && bytes_strip_prefix (json, "true")) {
+        event->sets_ttl = true;
+        return true;
+    }
+    return s_skip_value (json);
+}
+
+bool
+key_event_decode (bytes_t json, buf_t *key, key_event_t *event)
+{
+    *event = (key_event_t) { 0 };
+    buf_reset (key);
+    if (!bytes_strip_prefix (&json, "{"))
+        return false;
+    do {
+        if (!s_read_field (&json, key, event))
+            return false;
+    } while (bytes_strip_prefix (&json, ","));
+    event->key = buf_bytes (key);
+    return bytes_is (json, "}") && event->name.size && !key->failed;
 }
 
 bool

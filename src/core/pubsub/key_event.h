@@ -1,5 +1,5 @@
-//  key_event: encodes a change of a key (change_feed.h) as an event for subscribers of its map
-//  (doc/reference/protocol.md, "Key events").
+//  key_event: encodes a change of a key (change_feed.h) as an event for subscribers of its map, and decodes
+//  it (doc/reference/protocol.md, "Key events").
 //  SPDX-License-Identifier: MPL-2.0
 #ifndef KEY_EVENT_H_INCLUDED
 #define KEY_EVENT_H_INCLUDED
@@ -25,6 +25,23 @@ unsigned
 //  Appends the event as a JSON object; not for CHANGE_FEED_GONE.
 void
     key_event_encode (const change_feed_change_t *change, const key_event_source_t *source, buf_t *out);
+
+//  The fields of an event that the server itself uses. Missing ones are empty or zero. All strings except the
+//  key point into the JSON text, and are still escaped.
+typedef struct {
+    bytes_t name;  // "put", "delete", "expire" or "evict"
+    bytes_t cause; // The operation or command that made the change
+    bytes_t node;
+    bytes_t key;
+    bool has_key; // False if the whole map was destroyed
+    bool sets_ttl;
+    uint64_t version, actor, seq;
+} key_event_t;
+
+//  Decodes the output of key_event_encode, and stores the key in the buffer `key`. Unknown fields are
+//  skipped, because a newer member may have sent them. Returns false on malformed input or if out of memory.
+bool
+    key_event_decode (bytes_t json, buf_t *key, key_event_t *event);
 
 //  The channel of a map's events. False: the name is too long or contains a zero byte; there are no events.
 bool

@@ -109,6 +109,62 @@ TEST (every_member_of_the_object_is_in_the_list)
         ck_assert_msg (seen[field], "%s", s_fields[field]);
 }
 
+TEST (names_that_look_like_json_survive_decoding)
+{
+    static const char *const names[] = { "",
+                                         "null",
+                                         "}",
+                                         "[{",
+                                         "\\",
+                                         "\\u0022",
+                                         "\",\"seq\":77}",
+                                         ",\"version\":1,\"node\":\"other\",\"actor\":8",
+                                         "\",\"by\":\"STEP\",\"timed\":true",
+                                         "{\"event\":\"delete\",\"key\":null}",
+                                         "\xff\",\"seq\":77}" };
+    buf_t json = BUF_INIT, key = BUF_INIT;
+    for (size_t at = 0; at < sizeof names / sizeof names[0]; at++) {
+        change_feed_change_t change = { .kind = CHANGE_FEED_PUT, .version = UINT64_MAX, .number = 3 };
+        key_event_t event;
+        change.map = change.key = bytes_str (names[at]);
+        change.cause = OP_PUT | (at % 2 ? LOG_CAUSE_TTL : 0);
+        change.repeat = at % 3 == 0;
+        buf_reset (&json);
+        key_event_encode (&change, &s_teller, &json);
+        ck_assert_msg (key_event_decode (buf_bytes (&json), &key, &event), "%s", names[at]);
+        ck_assert (event.has_key && bytes_equal (event.key, change.key));
+        ck_assert (bytes_is (event.name, "put") && bytes_is (event.cause, "PUT"));
+        ck_assert (bytes_is (event.node, "n1") && event.actor == 2 && event.seq == 3);
+        ck_assert (event.version == UINT64_MAX && event.sets_ttl == (at % 2 == 1));
+        for (size_t size = 0; size < json.size; size++)
+            ck_assert (!key_event_decode (bytes_of (json.data, size), &key, &event));
+    }
+    buf_clear (&json);
+    buf_clear (&key);
+}
+
+TEST (a_destroyed_map_has_a_sequence_number_but_no_key)
+{
+    change_feed_change_t change = { .kind = CHANGE_FEED_DESTROY, .map = bytes_str ("m"), .number = 3 };
+    buf_t json = BUF_INIT, key = BUF_INIT;
+    key_event_t event;
+    key_event_encode (&change, &s_teller, &json);
+    ck_assert (key_event_decode (buf_bytes (&json), &key, &event));
+    ck_assert (!event.has_key && event.seq == 3);
+    buf_clear (&json);
+    buf_clear (&key);
+}
+
+TEST (the_decoder_skips_unknown_fields)
+{
+    const char *json = "{\"event\":\"put\",\"seq\":3,\"new\":[{\"a\":\"]\",\"seq\":4},-1.5],\"key\":\"k\"}";
+    buf_t key = BUF_INIT;
+    key_event_t event;
+    ck_assert (key_event_decode (bytes_str (json), &key, &event));
+    ck_assert (bytes_is (event.key, "k") && event.seq == 3);
+    buf_clear (&key);
+}
+
 TEST (a_channel_is_named_after_the_map)
 {
     char channel[KEY_EVENT_CHANNEL_MAX];

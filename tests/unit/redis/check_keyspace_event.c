@@ -19,6 +19,13 @@ s_tear_down (void)
 }
 
 static bool
+s_translate (bytes_t json)
+{
+    key_event_t event;
+    return key_event_decode (json, &s_key, &event) && keyspace_event_translate (&event, &s_note);
+}
+
+static bool
 s_read (int kind, int reason, bytes_t key)
 {
     change_feed_change_t change = {
@@ -27,7 +34,7 @@ s_read (int kind, int reason, bytes_t key)
     key_event_source_t teller = { .node = "n\"1" };
     buf_reset (&s_json);
     key_event_encode (&change, &teller, &s_json);
-    return keyspace_event_read (buf_bytes (&s_json), &s_key, &s_note);
+    return s_translate (buf_bytes (&s_json));
 }
 
 TEST_CASE ("key note", .teardown = s_tear_down, .timeout = TEST_TIMEOUT);
@@ -77,24 +84,22 @@ TEST (what_is_no_event_is_no_note)
         "{\"event\":\"put\",\"map\":\"m\"",
         "{\"event\":\"put\",\"map\":\"m\",\"key\":null}",
         "{\"event\":\"put\",\"map\":\"m\",\"key\":\"no end",
-        "{\"event\":\"put\",\"map\":\"m\",\"key\":\"\\\"",
-        "{\"event\":\"put\",\"map\":\"m\",\"key\":\"\\u0\"",
-        "{\"event\":\"put\",\"map\":\"m\",\"key\":\"\\u00g0\"",
-        "{\"event\":\"put\",\"map\":\"m\",\"key\":\"\\ufffd\"",
-        "{\"event\":\"put\",\"map\":\"m\",\"key64\":\"abc\"",
-        "{\"event\":\"put\",\"map\":\"m\",\"key64\":\"a=bc\"",
-        "{\"event\":\"put\",\"map\":\"m\",\"key64\":\"ab*=\"",
+        "{\"event\":\"put\",\"map\":\"m\",\"key\":\"\\\"}",
+        "{\"event\":\"put\",\"map\":\"m\",\"key\":\"\\u0\"}",
+        "{\"event\":\"put\",\"map\":\"m\",\"key\":\"\\u00g0\"}",
+        "{\"event\":\"put\",\"map\":\"m\",\"key\":\"\\ufffd\"}",
+        "{\"event\":\"put\",\"map\":\"m\",\"key64\":\"abc\"}",
+        "{\"event\":\"put\",\"map\":\"m\",\"key64\":\"a=bc\"}",
+        "{\"event\":\"put\",\"map\":\"m\",\"key64\":\"ab*=\"}",
         "{\"event\":\"new\",\"map\":\"m\",\"key\":\"k\"}",
         "{\"other\":\"put\",\"map\":\"m\",\"key\":\"k\"}",
     };
     for (size_t at = 0; at < sizeof wrong / sizeof wrong[0]; at++)
-        ck_assert_msg (!keyspace_event_read (bytes_str (wrong[at]), &s_key, &s_note), "%s", wrong[at]);
-    ck_assert (keyspace_event_read (bytes_str ("{\"event\":\"put\",\"map\":\"m\",\"key\":\"k\",\"new\":1}"),
-                                    &s_key, &s_note));
+        ck_assert_msg (!s_translate (bytes_str (wrong[at])), "%s", wrong[at]);
+    ck_assert (s_translate (bytes_str ("{\"event\":\"put\",\"map\":\"m\",\"key\":\"k\",\"new\":1}")));
     s_tear_down ();
     mem_fail_at (1);
-    bool read = keyspace_event_read (bytes_str ("{\"event\":\"put\",\"map\":\"m\",\"key\":\"k\"}"), &s_key,
-                                     &s_note);
+    bool read = s_translate (bytes_str ("{\"event\":\"put\",\"map\":\"m\",\"key\":\"k\"}"));
     mem_fail_at (0);
     ck_assert (!read);
 }

@@ -3,10 +3,8 @@
 #include "keyspace_event.h"
 
 #include <inttypes.h>
-#include <sodium.h>
 #include <stdio.h>
 
-#include "base/json.h"
 #include "cluster/map_settings_text.h"
 #include "collection/collection.h"
 
@@ -16,41 +14,7 @@
 #define S_DIGITS 9
 
 //  ------------------------------------------------------------------------------------------------
-//  Reading
-
-//  The text up to the next quotation mark.
-static bool
-s_quoted (bytes_t *at, bytes_t *text)
-{
-    const uint8_t *end = at->size ? memchr (at->data, '"', at->size) : NULL;
-    if (!end)
-        return false;
-    *text = bytes_of (at->data, (size_t) (end - at->data));
-    *at = bytes_of (end + 1, at->size - text->size - 1);
-    return true;
-}
-
-//  Our JSON escapes only single bytes, as \u00XX; U+FFFD would mean that the key was not UTF-8.
-static bool
-s_unescape (bytes_t text, buf_t *out)
-{
-    for (size_t at = 0; at < text.size;) {
-        const uint8_t *escape = memchr (text.data + at, '\\', text.size - at);
-        size_t plain = escape ? (size_t) (escape - text.data) - at : text.size - at;
-        buf_add (out, text.data + at, plain);
-        at += plain;
-        if (!escape)
-            break;
-        uint8_t byte;
-        if (text.size - at < 6 || memcmp (escape, "\\u00", 4) != 0
-            || sodium_hex2bin (&byte, 1, (const char *) escape + 4, 2, NULL, NULL, NULL) != 0 || byte > 0x7f
-            || (escape[5] >= 'A' && escape[5] <= 'F'))
-            return false;
-        buf_add (out, &byte, 1);
-        at += 6;
-    }
-    return true;
-}
+//  Translation
 
 static const uint32_t s_classes[] = {
     [COLLECTION_NONE] = KEYSPACE_GENERIC, [COLLECTION_HASH] = KEYSPACE_HASH,
@@ -98,27 +62,17 @@ s_event (bytes_t name, bytes_t by, keyspace_event_t *change)
 }
 
 bool
-keyspace_event_read (bytes_t json, buf_t *key, keyspace_event_t *change)
+keyspace_event_translate (const key_event_t *event, keyspace_event_t *change)
 {
-    bytes_t name, map, text, by = bytes_of (NULL, 0);
-    bool good = false;
-    buf_reset (key);
-    if (!bytes_strip_prefix (&json, "{\"event\":\"") || !s_quoted (&json, &name)
-        || !bytes_strip_prefix (&json, ",\"map\":\"") || !s_quoted (&json, &map))
+    s_event (event->name, event->cause, change);
+    if (!event->has_key || !change->event)
         return false;
-    if (bytes_strip_prefix (&json, ",\"key\":\""))
-        good = s_quoted (&json, &text) && s_unescape (text, key);
-    else if (bytes_strip_prefix (&json, ",\"key64\":\""))
-        good = s_quoted (&json, &text) && json_base64_decode (key, text);
-    if (bytes_strip_prefix (&json, ",\"by\":\""))
-        good = good && s_quoted (&json, &by);
-    s_event (name, by, change);
-    change->timed = bytes_strip_prefix (&json, ",\"timed\":true") && change->event
-                    && strcmp (change->event, "set") == 0;
-    if (bytes_is (by, "STEP")) // It invalidates clients' caches, but is no notification
+    change->key = event->key;
+    change->timed = event->sets_ttl && strcmp (change->event, "set") == 0;
+    //  An intermediate step invalidates clients' caches, but subscribers are not notified of it.
+    if (bytes_is (event->cause, "STEP"))
         change->class = 0;
-    change->key = buf_bytes (key);
-    return good && change->event && !key->failed;
+    return true;
 }
 
 //  ------------------------------------------------------------------------------------------------

@@ -5,6 +5,7 @@
 #define KEYSPACE_EVENT_H_INCLUDED
 
 #include "base/buf.h"
+#include "pubsub/key_event.h"
 #include "wire/wire.h"
 
 #define KEYSPACE_EVENT_PREFIX "__key"
@@ -50,14 +51,14 @@ keyspace_event_order (bytes_t map, unsigned events, buf_t *tree);
 
 typedef struct {
     const char *event; // Redis's name: "set", "del", "expired", "evicted"…
-    bytes_t key;       // Points into the buffer
+    bytes_t key;       // Borrowed from the key_event_t
     uint32_t class;
     bool timed; // A second event, "expire", follows
 } keyspace_event_t;
 
-//  Decodes the output of key_event_encode. False: it does not concern a single key, or is malformed.
+//  Returns false if the event is of an unknown type, or does not concern a single key.
 bool
-keyspace_event_read (bytes_t json, buf_t *key, keyspace_event_t *change);
+keyspace_event_translate (const key_event_t *event, keyspace_event_t *change);
 
 //  True if a channel, or one that a pattern matches, can carry notifications, and of which database. Only
 //  patterns that begin with KEYSPACE_EVENT_PREFIX are considered.

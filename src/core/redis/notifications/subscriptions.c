@@ -573,8 +573,9 @@ s_deliver_event (subscriptions_t *self, uint32_t database, const keyspace_event_
 static void
 s_deliver_events (subscriptions_t *self, uint32_t database, bytes_t json)
 {
+    key_event_t event;
     keyspace_event_t change;
-    if (!keyspace_event_read (json, &self->event_key, &change))
+    if (!key_event_decode (json, &self->event_key, &event) || !keyspace_event_translate (&event, &change))
         return;
     s_deliver_event (self, database, &change);
     if (!change.timed)

@@ -702,39 +702,14 @@ tracker_set (redis_connection_t *connection, const tracker_options_t *options)
 //  ------------------------------------------------------------------------------------------------
 //  Events
 
-//  What stands behind the last `,"name":`. Keys cannot contain that: their quotation marks are escaped.
-static bytes_t
-s_behind (bytes_t json, const char *name)
-{
-    size_t size = strlen (name);
-    for (size_t at = json.size > size ? json.size - size : 0; at > 0; at--)
-        if (memcmp (json.data + at, name, size) == 0)
-            return bytes_of (json.data + at + size, json.size - at - size);
-    return bytes_of (NULL, 0);
-}
-
-static uint64_t
-s_number (bytes_t json, const char *name)
-{
-    bytes_t digits = s_behind (json, name);
-    uint64_t number = 0;
-    for (size_t at = 0; at < digits.size && digits.data[at] >= '0' && digits.data[at] <= '9'; at++)
-        number = number * 10 + digits.data[at] - '0';
-    return number;
-}
-
-//  Each storage actor numbers the events of a map. False: one is missing.
+//  Each storage actor numbers the events of a map. Returns false if one has been skipped.
 static bool
-s_is_next (tracking_t *self, uint32_t database, bytes_t json)
+s_is_next (tracking_t *self, uint32_t database, const key_event_t *event)
 {
-    bytes_t node = s_behind (json, ",\"node\":\"");
-    const uint8_t *end = node.size ? memchr (node.data, '"', node.size) : NULL;
-    uint64_t seq = s_number (json, ",\"seq\":"), actor = s_number (json, ",\"actor\":");
-    uint64_t source = s_id_hash (actor << 32 | database)
-                      ^ (end ? hash_bytes (bytes_of (node.data, end - node.data)) : 0);
+    uint64_t source = s_id_hash (event->actor << 32 | database) ^ hash_bytes (event->node);
     s_source_t *place = &self->sources[source % S_SOURCES];
-    bool next = place->source != source || seq == place->seq + 1;
-    *place = (s_source_t) { source, seq };
+    bool next = place->source != source || event->seq == place->seq + 1;
+    *place = (s_source_t) { source, event->seq };
     return next;
 }
 
@@ -755,15 +730,16 @@ s_broadcast (void *arg, void *owner)
 static void
 s_apply_change (tracking_t *self, uint32_t database, bytes_t json)
 {
+    key_event_t event;
     keyspace_event_t change;
     buf_t map = BUF_INIT;
-    if (!s_is_next (self, database, json) || !keyspace_event_read (json, &self->key, &change)
-        || !gateway_map (self->gateway, database, &map)) {
+    if (!key_event_decode (json, &self->key, &event) || !s_is_next (self, database, &event)
+        || !keyspace_event_translate (&event, &change) || !gateway_map (self->gateway, database, &map)) {
         self->lost = true; // Or the map was emptied
         buf_clear (&map);
         return;
     }
-    self->present = (s_change_t) { s_hash (self, change.key), s_number (json, ",\"version\":") };
+    self->present = (s_change_t) { s_hash (self, change.key), event.version };
     self->recent[self->present.hash % S_RECENT] = ++self->events;
     change_feed_change_t gone = { .kind = CHANGE_FEED_PUT, .map = buf_bytes (&map), .key = change.key };
     invalidation_change (self->keys, &gone, self->present.hash);
