@@ -23,7 +23,7 @@ s_compatibility (const command_t *command)
 {
     if (command->state == COMMAND_DIFFERENT)
         printf ("Differs: %s", command->note);
-    else if (strcmp (command->group, "olric") == 0)
+    else if (command->group == COMMAND_GROUP_OLRIC)
         printf ("Same as Olric");
     else if (strncmp (command->since, "7.2", 3) == 0)
         printf ("Introduced in Redis 7.2");
@@ -40,7 +40,7 @@ print_commands (void)
             continue;
         printf ("| ");
         s_name (command);
-        printf (" | %s | %s | ", command->group, command->summary);
+        printf (" | %s | %s | ", command_group_name (command->group), command->summary);
         s_compatibility (command);
         printf (" |\n");
     }
@@ -53,15 +53,15 @@ print_absent_commands (void)
     for (uint32_t at = 0; at < commands_count; at++) {
         uint32_t first = 0;
         while (commands[first].state != COMMAND_ABSENT
-               || strcmp (commands[first].group, commands[at].group) != 0)
+               || commands[first].group != commands[at].group)
             if (first++ == at)
                 break;
         if (first != at)
             continue; // Its group is done, or it is there
-        printf ("| %s |", commands[at].group);
+        printf ("| %s |", command_group_name (commands[at].group));
         for (uint32_t other = at; other < commands_count; other++)
             if (commands[other].state == COMMAND_ABSENT
-                && strcmp (commands[other].group, commands[at].group) == 0) {
+                && commands[other].group == commands[at].group) {
                 printf (" ");
                 s_name (&commands[other]);
             }

@@ -144,7 +144,8 @@ def count_keys(languages):
 def check_groups():
     """No group of commands is forgotten."""
     with open(os.path.join(servers.cluster.SOURCE, "src/core/redis/commands/command.def"), encoding="utf-8") as file:
-        groups = set(re.findall(r'^COMMAND \(\w+, "[^"]+",[^"]+"([a-z-]+)"', file.read(), re.M))
+        column = re.findall(r'^COMMAND \(\w+, "[^"]+",[^"]+ (\w+), "', file.read(), re.M)
+    groups = {group.lower().replace("_", "-") for group in column}
     with open(COMMANDS, encoding="ascii") as file:
         listed = set(re.findall(r"^# ([a-z-]+)$", file.read(), re.M))
     check(groups == listed | {"transactions", "pubsub"}, "commands.txt has %s of %s" % (sorted(listed), sorted(groups)))

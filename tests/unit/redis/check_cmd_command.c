@@ -181,10 +181,18 @@ TEST (the_table_is_whole)
         const command_t *command = &commands[at];
         bool runs = command->state == COMMAND_SUPPORTED || command->state == COMMAND_DIFFERENT;
         ck_assert_msg (runs == command_has_handler (command), "%s", command->name);
-        bool olric = strcmp (command->group, "olric") == 0; // Redis never had them
+        bool olric = command->group == COMMAND_GROUP_OLRIC; // Redis never had them
         ck_assert_msg (!runs || (command->arity && *command->summary), "%s", command->name);
         ck_assert_msg (!runs || olric || *command->since, "%s", command->name);
         ck_assert_msg ((command->state == COMMAND_DIFFERENT) <= (*command->note != 0), "%s", command->name);
         ck_assert_msg (!command->first || (command->step && command->last), "%s", command->name);
+        ck_assert_msg (command_group_name (command->group), "%s", command->name);
+        if (command->flags & COMMAND_MOVABLEKEYS && command->group != COMMAND_GROUP_STREAM)
+            ck_assert_msg (command->numkeys_position, "%s", command->name);
+        //  Without this, permissions would be checked against the selected database instead of the named map.
+        if (runs && strncmp (command->name, "DM.", 3) == 0)
+            ck_assert_msg (command->map_position, "%s", command->name);
+        if (runs && strncmp (command->name, "CLIENT|", 7) == 0)
+            ck_assert_msg (command->flags & COMMAND_KEEPS_CACHING, "%s", command->name);
     }
 }

@@ -33,12 +33,6 @@ s_is_sub (const command_t *command)
     return strchr (command->name, '|') != NULL;
 }
 
-static bool
-s_is (const command_t *command, const char *name)
-{
-    return strcmp (command->name, name) == 0;
-}
-
 //  The next available subcommand from `sub` on; NULL: none.
 static const command_t *
 s_next_sub (const command_t *container, const command_t *sub)
@@ -105,34 +99,30 @@ static texts_t
 s_categories (const command_t *command)
 {
     bool write = command->flags & COMMAND_WRITE, readonly = command->flags & COMMAND_READONLY;
-    bool admin = command->flags & COMMAND_ADMIN || s_is (command, "ROLE") || s_is (command, "LASTSAVE");
-    bool generic = strcmp (command->group, "generic") == 0;
-    bool all = s_is (command, "FLUSHDB") || s_is (command, "FLUSHALL") || s_is (command, "SWAPDB");
-    bool link = strcmp (command->group, "connection") == 0 || strncmp (command->name, "COMMAND", 7) == 0
-                || s_is (command, "READONLY") || s_is (command, "READWRITE") || s_is (command, "ASKING")
-                || s_is (command, "WAIT");
+    bool admin = command->flags & COMMAND_ADMIN || command->categories & COMMAND_CATEGORY_ADMIN;
+    bool uses_keys = command->group == COMMAND_GROUP_GENERIC && (write || readonly);
     texts_t texts = { .count = 0 };
-    s_add (&texts, all || s_is (command, "DBSIZE") || (generic && (write || readonly)), "@keyspace");
+    s_add (&texts, uses_keys || command->categories & COMMAND_CATEGORY_KEYSPACE, "@keyspace");
     s_add (&texts, readonly, "@read");
     s_add (&texts, write, "@write");
-    s_add (&texts, strcmp (command->group, "set") == 0, "@set");
-    s_add (&texts, strcmp (command->group, "sorted-set") == 0, "@sortedset");
-    s_add (&texts, strcmp (command->group, "list") == 0, "@list");
-    s_add (&texts, strcmp (command->group, "hash") == 0, "@hash");
-    s_add (&texts, strcmp (command->group, "string") == 0, "@string");
-    s_add (&texts, strcmp (command->group, "bitmap") == 0, "@bitmap");
-    s_add (&texts, strcmp (command->group, "stream") == 0, "@stream");
+    s_add (&texts, command->group == COMMAND_GROUP_SET, "@set");
+    s_add (&texts, command->group == COMMAND_GROUP_SORTED_SET, "@sortedset");
+    s_add (&texts, command->group == COMMAND_GROUP_LIST, "@list");
+    s_add (&texts, command->group == COMMAND_GROUP_HASH, "@hash");
+    s_add (&texts, command->group == COMMAND_GROUP_STRING, "@string");
+    s_add (&texts, command->group == COMMAND_GROUP_BITMAP, "@bitmap");
+    s_add (&texts, command->group == COMMAND_GROUP_STREAM, "@stream");
     s_add (&texts, command->flags & COMMAND_PUBSUB, "@pubsub");
     s_add (&texts, admin, "@admin");
     s_add (&texts, command->flags & COMMAND_FAST, "@fast");
     s_add (&texts, !(command->flags & COMMAND_FAST), "@slow");
     s_add (&texts, command->flags & COMMAND_BLOCKING, "@blocking");
+    s_add (&texts, admin || command->categories & COMMAND_CATEGORY_DANGEROUS, "@dangerous");
     s_add (&texts,
-           admin || all || s_is (command, "KEYS") || s_is (command, "INFO") || s_is (command, "RESTORE"),
-           "@dangerous");
-    s_add (&texts, link, "@connection");
-    s_add (&texts, strcmp (command->group, "transactions") == 0, "@transaction");
-    s_add (&texts, strcmp (command->group, "scripting") == 0, "@scripting");
+           command->group == COMMAND_GROUP_CONNECTION || command->categories & COMMAND_CATEGORY_CONNECTION,
+           "@connection");
+    s_add (&texts, command->group == COMMAND_GROUP_TRANSACTIONS, "@transaction");
+    s_add (&texts, command->group == COMMAND_GROUP_SCRIPTING, "@scripting");
     return texts;
 }
 
@@ -207,23 +197,22 @@ s_write_streams_spec (resp_writer_t writer)
 static void
 s_write_key_specs (resp_writer_t writer, const command_t *command)
 {
-    const char *second = command_key_flags (command, 1);
+    const char *second = command->second_key_flags;
     if (command->flags & COMMAND_MOVABLEKEYS) {
         resp_write_set (writer, 1);
-        if (s_is (command, "XREAD"))
+        if (!command->numkeys_position)
             s_write_streams_spec (writer);
         else
-            s_write_key_spec (writer, command_key_flags (command, 0), s_is (command, "SINTERCARD") ? 1 : 2, 0,
-                              0);
+            s_write_key_spec (writer, command_key_flags (command), command->numkeys_position, 0, 0);
     } else if (!command->first)
         resp_write_set (writer, 0);
     else if (second) {
         resp_write_set (writer, 2);
-        s_write_key_spec (writer, command_key_flags (command, 0), command->first, 0, 1);
+        s_write_key_spec (writer, command_key_flags (command), command->first, 0, 1);
         s_write_key_spec (writer, second, command->last, 0, 1);
     } else {
         resp_write_set (writer, 1);
-        s_write_key_spec (writer, command_key_flags (command, 0), command->first,
+        s_write_key_spec (writer, command_key_flags (command), command->first,
                           command->last < 0 ? command->last : command->last - command->first, command->step);
     }
 }
@@ -325,7 +314,7 @@ s_write_doc (resp_writer_t writer, const command_t *command)
     resp_write_text (writer, "since");
     resp_write_text (writer, command->since);
     resp_write_text (writer, "group");
-    resp_write_text (writer, command->group);
+    resp_write_text (writer, command_group_name (command->group));
     if (complexity) {
         resp_write_text (writer, "complexity");
         resp_write_text (writer, *command->complexity ? command->complexity : "Depends on subcommand.");
@@ -500,12 +489,12 @@ cmd_command_getkeysandflags (redis_request_t *request)
     resp_writer_t writer = request_writer (request);
     resp_write_array (writer, keys.count);
     for (uint32_t at = 0; at < keys.count; at++) {
-        const char *second = command_key_flags (command, 1);
+        const char *second = command->second_key_flags;
         resp_write_array (writer, 2);
         resp_write_bulk (writer, request_arg (request, 2 + keys.first + at * keys.step));
-        s_write_key_flags (writer, s_is (command, "SET") ? reads ? "RW access update" : "OW update"
-                                   : at && second        ? second
-                                                         : command_key_flags (command, 0));
+        s_write_key_flags (writer, command->id == COMMAND_ID_SET ? reads ? "RW access update" : "OW update"
+                                   : at && second                ? second
+                                                                 : command_key_flags (command));
     }
     request_done (request);
 }

@@ -48,7 +48,7 @@ s_blocked (const gateway_t *gateway)
     TAILQ_FOREACH (connection, &gateway->connections, list)
         blocked += connection->state == CONNECTION_PAUSED || connection->blocked
                    || (connection->first && connection->first->command
-                       && strcmp (connection->first->command->name, "DM.LOCK") == 0);
+                       && connection->first->command->flags & COMMAND_WAITS_FOR_LOCK);
     return blocked;
 }
 

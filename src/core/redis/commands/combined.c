@@ -263,14 +263,21 @@ s_combine_sets (redis_request_t *request, s_algebra_t algebra, bool stores)
 }
 
 void
-cmd_set_algebra (redis_request_t *request)
+cmd_sunion (redis_request_t *request)
 {
-    const char *name = request_command (request)->name;
-    s_combine_sets (request,
-                    name[1] == 'U'   ? S_UNION
-                    : name[1] == 'I' ? S_INTERSECTION
-                                     : S_DIFFERENCE,
-                    request_command (request)->flags & COMMAND_WRITE);
+    s_combine_sets (request, S_UNION, request_command (request)->flags & COMMAND_WRITE);
+}
+
+void
+cmd_sinter (redis_request_t *request)
+{
+    s_combine_sets (request, S_INTERSECTION, request_command (request)->flags & COMMAND_WRITE);
+}
+
+void
+cmd_sdiff (redis_request_t *request)
+{
+    s_combine_sets (request, S_DIFFERENCE, request_command (request)->flags & COMMAND_WRITE);
 }
 
 void

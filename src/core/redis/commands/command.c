@@ -7,15 +7,31 @@
 
 #define S_NAME_MAX 64 // Bytes; names are shorter
 
+//  The last required column is passed with the optional ones, because C11 does not allow `...` to be empty.
 const command_t commands[] = {
-#define COMMAND(function, name, arity, flags, right, first, last, step, group, since, complexity, state,     \
-                summary, note)                                                                               \
-    { name,  arity, flags,      RIGHT_##right, first,           last, step,                                  \
-      group, since, complexity, summary,       COMMAND_##state, note, sizeof name - 1 },
-#define CONTAINER(name, arity, group, since)                                                                 \
-    { name, arity, 0, 0, 0, 0, 0, group, since, "", "", COMMAND_CONTAINER, "", sizeof name - 1 },
-#define ABSENT(name, group)                                                                                  \
-    { name, 0, 0, 0, 0, 0, 0, group, "", "", "", COMMAND_ABSENT, "", sizeof name - 1 },
+#define S_NAME(text) .name = (text), .size = sizeof (text) - 1
+#define S_UNDOCUMENTED .complexity = "", .summary = "", .note = ""
+#define COMMAND(function, NAME, ARITY, FLAGS, RIGHTS, FIRST, LAST, STEP, GROUP, SINCE, COMPLEXITY, STATE,    \
+                SUMMARY, ...)                                                                                \
+    { S_NAME (NAME),                                                                                         \
+      .arity = (ARITY),                                                                                      \
+      .flags = (FLAGS),                                                                                      \
+      .rights = RIGHT_##RIGHTS,                                                                              \
+      .first = (FIRST),                                                                                      \
+      .last = (LAST),                                                                                        \
+      .step = (STEP),                                                                                        \
+      .group = COMMAND_GROUP_##GROUP,                                                                        \
+      .since = (SINCE),                                                                                      \
+      .complexity = (COMPLEXITY),                                                                            \
+      .state = COMMAND_##STATE,                                                                              \
+      .summary = (SUMMARY),                                                                                  \
+      .note = __VA_ARGS__ },
+#define CONTAINER(NAME, ARITY, GROUP, SINCE)                                                                 \
+    { S_NAME (NAME),    S_UNDOCUMENTED,   .state = COMMAND_CONTAINER,                                        \
+      .arity = (ARITY), .since = (SINCE), .group = COMMAND_GROUP_##GROUP },
+#define ABSENT(NAME, ...)                                                                                    \
+    { S_NAME (NAME), S_UNDOCUMENTED, .state = COMMAND_ABSENT, .since = "",                                   \
+      .group = COMMAND_GROUP_##__VA_ARGS__ },
 #include "command.def"
 #undef COMMAND
 #undef CONTAINER
@@ -23,6 +39,31 @@ const command_t commands[] = {
 };
 
 const uint32_t commands_count = sizeof commands / sizeof commands[0];
+
+const char *
+command_group_name (command_group_t group)
+{
+    static const char *const names[] = {
+        [COMMAND_GROUP_BITMAP] = "bitmap",
+        [COMMAND_GROUP_CLUSTER] = "cluster",
+        [COMMAND_GROUP_CONNECTION] = "connection",
+        [COMMAND_GROUP_GENERIC] = "generic",
+        [COMMAND_GROUP_GEO] = "geo",
+        [COMMAND_GROUP_HASH] = "hash",
+        [COMMAND_GROUP_HYPERLOGLOG] = "hyperloglog",
+        [COMMAND_GROUP_LIST] = "list",
+        [COMMAND_GROUP_OLRIC] = "olric",
+        [COMMAND_GROUP_PUBSUB] = "pubsub",
+        [COMMAND_GROUP_SCRIPTING] = "scripting",
+        [COMMAND_GROUP_SERVER] = "server",
+        [COMMAND_GROUP_SET] = "set",
+        [COMMAND_GROUP_SORTED_SET] = "sorted-set",
+        [COMMAND_GROUP_STREAM] = "stream",
+        [COMMAND_GROUP_STRING] = "string",
+        [COMMAND_GROUP_TRANSACTIONS] = "transactions",
+    };
+    return names[group];
+}
 
 static bool
 s_is (bytes_t word, const char *text)
@@ -129,9 +170,9 @@ command_keys (const command_t *command, const bytes_t *args, uint32_t count, com
 {
     *keys = (command_keys_t) { 0, 1, 0 };
     if (command->flags & COMMAND_MOVABLEKEYS) {
-        uint32_t first = strcmp (command->group, "scripting") == 0 ? 3 : 2; // After the number of keys
+        uint32_t first = command->numkeys_position + 1u;
         int64_t number;
-        if (strcmp (command->group, "stream") == 0)
+        if (!command->numkeys_position)
             s_find_streams (args, count, keys);
         else if (count > first && word_int (args[first - 1], &number) && number > 0
                  && number <= count - first)
@@ -148,60 +189,10 @@ command_keys (const command_t *command, const bytes_t *args, uint32_t count, com
     keys->count = last < keys->first ? 0 : (last - keys->first) / keys->step + 1;
 }
 
-//  From COMMAND of Redis 7.0; commands that are not listed have the usual flags.
 const char *
-command_key_flags (const command_t *command, int which)
+command_key_flags (const command_t *command)
 {
-    static const struct {
-        const char *name, *flags, *second;
-    } list[] = {
-        { "APPEND", "RW insert", NULL },
-        { "BITFIELD", "RW access update variable_flags", NULL },
-        { "COPY", "RO access", "OW update" },
-        { "DEL", "RM delete", NULL },
-        { "EXISTS", "RO", NULL },
-        { "EXPIRE", "RW update", NULL },
-        { "EXPIREAT", "RW update", NULL },
-        { "GETDEL", "RW access delete", NULL },
-        { "MEMORY|USAGE", "RO", NULL },
-        { "MSET", "OW update", NULL },
-        { "MSETNX", "OW insert", NULL },
-        { "OBJECT|ENCODING", "RO", NULL },
-        { "OBJECT|FREQ", "RO", NULL },
-        { "OBJECT|IDLETIME", "RO", NULL },
-        { "OBJECT|REFCOUNT", "RO", NULL },
-        { "PERSIST", "RW update", NULL },
-        { "PEXPIRE", "RW update", NULL },
-        { "PEXPIREAT", "RW update", NULL },
-        { "PSETEX", "OW update", NULL },
-        { "RENAME", "RW access delete", "OW update" },
-        { "RENAMENX", "RW access delete", "OW insert" },
-        { "RESTORE", "OW update", NULL },
-        { "SET", "RW access update variable_flags", NULL },
-        { "SETEX", "OW update", NULL },
-        { "SETNX", "OW insert", NULL },
-        { "SETRANGE", "RW update", NULL },
-        { "SPUBLISH", "not_key", NULL },
-        { "SSUBSCRIBE", "not_key", NULL },
-        { "STRLEN", "RO", NULL },
-        { "SUNSUBSCRIBE", "not_key", NULL },
-        { "TOUCH", "RO", NULL },
-        { "TYPE", "RO", NULL },
-        { "UNLINK", "RM delete", NULL },
-        { "WATCH", "RO", NULL },
-    };
-    for (size_t at = 0; at < sizeof list / sizeof list[0]; at++)
-        if (strcmp (list[at].name, command->name) == 0)
-            return which ? list[at].second : list[at].flags;
-    if (which)
-        return NULL;
+    if (command->key_flags)
+        return command->key_flags;
     return command->flags & COMMAND_READONLY ? "RO access" : "RW access update";
-}
-
-uint32_t
-command_map_position (const command_t *command)
-{
-    if (strncmp (command->name, "DM.", 3) != 0)
-        return 0;
-    return strcmp (command->name, "DM.SCAN") == 0 ? 2 : 1;
 }

@@ -34,8 +34,64 @@ enum {
     COMMAND_MAY_WRITE = 1u << 17, // CLIENT PAUSE WRITE delays it, like commands that write
     COMMAND_TOGETHER = 1u << 18,  // One record if its keys are in one slot
     COMMAND_OLD_HASH = 1u << 20,  // Below format level 3 it is also ALONE (cmd_hash.c)
-    COMMAND_REHEARSED = 1u << 19  // Between MULTI and EXEC it runs on copies of its keys (trial.h)
+    COMMAND_REHEARSED = 1u << 19, // Between MULTI and EXEC it runs on copies of its keys (trial.h)
+    COMMAND_LISTS_KEYS = 1u << 21,     // Lists or counts the keys of a database
+    COMMAND_NEEDS_CLUSTER = 1u << 22,  // Rejected until the member is ready, even though it has LOADING
+    COMMAND_STATELESS = 1u << 23,      // Uses neither data nor the connection, so scripts may call it
+    COMMAND_KEEPS_CACHING = 1u << 24,  // Leaves a preceding CLIENT CACHING in effect for the next command
+    COMMAND_CHANGES_USER = 1u << 25,   // May change the connection's user or that user's permissions
+    COMMAND_WAITS_FOR_LOCK = 1u << 26, // Its client counts as blocked until the reply
+    COMMAND_TOPOLOGY = 1u << 27,       // Cluster clients route their requests by its reply
+    COMMAND_ALL_DATABASES = 1u << 28,  // Requires write permission for every database
+    COMMAND_ANY_COLLECTION = 1u << 29  // Operates on collections, although its group is GENERIC
 };
+
+//  ACL categories, for commands whose flags and group do not already imply them.
+enum {
+    COMMAND_CATEGORY_ADMIN = 1u << 0,
+    COMMAND_CATEGORY_KEYSPACE = 1u << 1,
+    COMMAND_CATEGORY_DANGEROUS = 1u << 2,
+    COMMAND_CATEGORY_CONNECTION = 1u << 3
+};
+
+typedef enum {
+    COMMAND_GROUP_BITMAP,
+    COMMAND_GROUP_CLUSTER,
+    COMMAND_GROUP_CONNECTION,
+    COMMAND_GROUP_GENERIC,
+    COMMAND_GROUP_GEO,
+    COMMAND_GROUP_HASH,
+    COMMAND_GROUP_HYPERLOGLOG,
+    COMMAND_GROUP_LIST,
+    COMMAND_GROUP_OLRIC,
+    COMMAND_GROUP_PUBSUB,
+    COMMAND_GROUP_SCRIPTING,
+    COMMAND_GROUP_SERVER,
+    COMMAND_GROUP_SET,
+    COMMAND_GROUP_SORTED_SET,
+    COMMAND_GROUP_STREAM,
+    COMMAND_GROUP_STRING,
+    COMMAND_GROUP_TRANSACTIONS
+} command_group_t;
+
+//  Identifies the few commands whose syntax or meaning matters outside their handlers. Use a flag instead
+//  for any property that another command could share.
+typedef enum {
+    COMMAND_ID_OTHER,
+    COMMAND_ID_CLIENT_TRACKING,
+    COMMAND_ID_CONFIG_SET,
+    COMMAND_ID_COPY,
+    COMMAND_ID_DISCARD,
+    COMMAND_ID_EXEC,
+    COMMAND_ID_HELLO,
+    COMMAND_ID_KEYS,
+    COMMAND_ID_PING,
+    COMMAND_ID_PSUBSCRIBE,
+    COMMAND_ID_SELECT,
+    COMMAND_ID_SET,
+    COMMAND_ID_SSUBSCRIBE,
+    COMMAND_ID_WATCH
+} command_id_t;
 
 typedef enum {
     COMMAND_SUPPORTED, // Behaves as in Redis 7
@@ -51,12 +107,18 @@ typedef struct command {
     uint32_t flags;
     uint32_t rights;       // RIGHT_… bits
     int first, last, step; // Positions of the keys, as COMMAND reports them; first 0: no keys
-    const char *group;     // "string", "generic", "connection", "server", "pubsub", "transactions",
-                           // "scripting", "cluster", "olric", or the type of a collection
+    command_group_t group;
     const char *since, *complexity, *summary;
     command_state_t state;
     const char *note; // For doc/reference/redis.md: how it differs, or what to use instead
     size_t size;      // Length of the name
+    //  Optional fields
+    command_id_t id;
+    uint8_t categories;           // COMMAND_CATEGORY_… bits
+    uint8_t map_position;         // The argument that names the map, or 0 to use the selected database
+    uint8_t numkeys_position;     // With MOVABLEKEYS, the argument that counts the keys, or 0 for STREAMS
+    const char *key_flags;        // Overrides the default of command_key_flags
+    const char *second_key_flags; // Set only if the second key's flags differ from the first's
 } command_t;
 
 extern const command_t commands[];
@@ -98,13 +160,12 @@ command_has_arity (const command_t *command, uint32_t count)
 void
 command_keys (const command_t *command, const bytes_t *args, uint32_t count, command_keys_t *keys);
 
-//  As COMMAND reports them: "RW access update". which: 0 for the keys; 1 for the second key if it has flags
-//  of its own, otherwise NULL.
+//  Returns the flags of the command's keys as COMMAND reports them, such as "RW access update".
 const char *
-command_key_flags (const command_t *command, int which);
+command_key_flags (const command_t *command);
 
-//  Returns the index of the argument that names the map, or 0 if the command uses the selected database.
-uint32_t
-command_map_position (const command_t *command);
+//  Returns the name that COMMAND DOCS reports, such as "sorted-set".
+const char *
+command_group_name (command_group_t group);
 
 #endif

@@ -5,11 +5,9 @@
 
 #include "redis/connection/redis_request.h"
 
-#define COMMAND(function, name, arity, flags, right, first, last, step, group, since, complexity, state, \
-                summary, note) \
-    void cmd_##function (redis_request_t *request);
-#define CONTAINER(name, arity, group, since)
-#define ABSENT(name, group)
+#define COMMAND(function, ...) void cmd_##function (redis_request_t *request);
+#define CONTAINER(...)
+#define ABSENT(...)
 #include "command.def"
 #undef COMMAND
 #undef CONTAINER

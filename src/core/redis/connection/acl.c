@@ -72,9 +72,9 @@ static acl_verdict_t
 s_check_subscribe (const gateway_t *gateway, const user_t *user, const command_t *command,
                    const bytes_t *args, uint32_t count, uint32_t *which)
 {
-    subscription_kind_t kind = strcmp (command->name, "PSUBSCRIBE") == 0   ? SUBSCRIPTION_PATTERN
-                               : strcmp (command->name, "SSUBSCRIBE") == 0 ? SUBSCRIPTION_SHARD
-                                                                           : SUBSCRIPTION_CHANNEL;
+    subscription_kind_t kind = command->id == COMMAND_ID_PSUBSCRIBE   ? SUBSCRIPTION_PATTERN
+                               : command->id == COMMAND_ID_SSUBSCRIBE ? SUBSCRIPTION_SHARD
+                                                                      : SUBSCRIPTION_CHANNEL;
     for (*which = 1; *which < count; ++*which)
         if (!s_may_subscribe (gateway, user, kind, args[*which]))
             return users_may_some (user, RIGHT_SUBSCRIBE) ? ACL_CHANNEL : ACL_COMMAND;
@@ -106,10 +106,10 @@ acl_check (const gateway_t *gateway, const user_t *user, const command_t *comman
         if (rights & right && !users_may_some (user, right))
             return ACL_COMMAND;
     if (rights & S_OVER_MAP) {
-        uint32_t named = command_map_position (command);
+        uint32_t named = command->map_position;
         *which = command->first ? (uint32_t) command->first : named ? named : count - 1;
         return users_may (user, rights, named ? args[named] : map)
-                       && (strcmp (command->name, "FLUSHALL") != 0 || s_may_flush (gateway, user))
+                       && (!(command->flags & COMMAND_ALL_DATABASES) || s_may_flush (gateway, user))
                    ? ACL_ALLOWED
                    : ACL_KEY;
     }

@@ -48,8 +48,17 @@ s_unknown (redis_request_t *request)
 static bool
 s_is_for_collections (const command_t *command)
 {
-    return strstr ("hash list sorted-set stream geo", command->group)
-           || strncmp (command->name, "SORT", 4) == 0;
+    switch (command->group) {
+        case COMMAND_GROUP_GEO:
+        case COMMAND_GROUP_HASH:
+        case COMMAND_GROUP_LIST:
+        case COMMAND_GROUP_SET:
+        case COMMAND_GROUP_SORTED_SET:
+        case COMMAND_GROUP_STREAM:
+            return true;
+        default:
+            return command->flags & COMMAND_ANY_COLLECTION;
+    }
 }
 
 //  It starts like the error for an unknown command, because clients look for that before they try an older
@@ -116,7 +125,7 @@ s_writes (const command_t *command)
 static bool
 s_is_exec (const command_t *command)
 {
-    return strcmp (command->name, "EXEC") == 0;
+    return command->id == COMMAND_ID_EXEC;
 }
 
 //  True if a pause delays the command; for EXEC, if it delays one of the queued commands.
@@ -202,17 +211,12 @@ s_is_allowed (redis_request_t *request)
     return verdict == ACL_ALLOWED;
 }
 
-//  Of the commands that Redis allows while it loads, these would need the storage actors or other members.
+//  Some commands that Redis allows while it loads would need the storage actors or other members.
 //  MULTI must succeed, or else the commands after it would run one by one once the member is ready.
 static bool
 s_needs_cluster (const command_t *command)
 {
-    static const char *const s_prefixes[] = { "EXEC",     "WATCH",    "CLIENT|TRACKING", "CONFIG|SET",
-                                              "SLOWLOG|", "LATENCY|", "ACL|LOAD" };
-    for (size_t at = 0; at < sizeof s_prefixes / sizeof *s_prefixes; at++)
-        if (strncmp (command->name, s_prefixes[at], strlen (s_prefixes[at])) == 0)
-            return true;
-    return !(command->flags & COMMAND_LOADING) || command->flags & COMMAND_PUBSUB;
+    return !(command->flags & COMMAND_LOADING) || command->flags & (COMMAND_PUBSUB | COMMAND_NEEDS_CLUSTER);
 }
 
 //  Clients recognize LOADING, and retry.
@@ -227,7 +231,7 @@ s_fail_waiting (redis_request_t *request)
     if (aborts)
         multi_clear (multi);
     //  The client would cache the results of later reads, and never get an invalidation for them.
-    if (strcmp (request->command->name, "CLIENT|TRACKING") == 0)
+    if (request->command->id == COMMAND_ID_CLIENT_TRACKING)
         request_fail_and_close (request, text);
     else
         request_fail (request, text);
@@ -273,7 +277,7 @@ static void
 s_note_refusal (redis_connection_t *self, const command_t *command, const bytes_t *args, uint32_t count)
 {
     self->multi.broken = self->multi.open;
-    if (!self->multi.open && count > 1 && command && strcmp (command->name, "WATCH") == 0)
+    if (!self->multi.open && count > 1 && command && command->id == COMMAND_ID_WATCH)
         multi_note_failed_watch (&self->multi, args[1]);
     tracker_refused (self);
 }

@@ -5,16 +5,11 @@
 #include "gateway_impl.h"
 
 static bool
-s_is (const command_t *command, const char *name)
-{
-    return strcmp (command->name, name) == 0;
-}
-
-static bool
 s_is_waiting (const redis_connection_t *connection)
 {
     for (const redis_request_t *request = connection->first; request; request = request->next)
-        if (request->command && s_is (request->command, "DM.LOCK") && !request_is_done (request))
+        if (request->command && request->command->flags & COMMAND_WAITS_FOR_LOCK
+            && !request_is_done (request))
             return true;
     return connection->blocked || redis_connection_is_subscribed (connection);
 }
@@ -43,7 +38,7 @@ static bool
 s_uses_cp_map (const redis_request_t *request)
 {
     const view_t *view = request->gateway->view;
-    uint32_t named = command_map_position (request->command);
+    uint32_t named = request->command->map_position;
     bytes_t map = named ? request->args[named] : request_map (request);
     return !view || view_map (view, map)->mode == MAP_CP;
 }
@@ -56,10 +51,10 @@ s_needs_quorum (const redis_request_t *request)
     if (command->rights & (RIGHT_SUBSCRIBE | RIGHT_PUBLISH))
         return true;
     //  A cluster client that gets this member's outdated topology does not ask any other member.
-    if (s_is (command, "CLUSTER|SLOTS") || s_is (command, "CLUSTER|SHARDS"))
+    if (command->flags & COMMAND_TOPOLOGY)
         return !isolation_has_ap_maps (request->gateway);
     bool uses_map = command->rights & (RIGHT_READ | RIGHT_WRITE | RIGHT_LOCK)
-                    || command->flags & COMMAND_MOVABLEKEYS || s_is (command, "EXEC");
+                    || command->flags & COMMAND_MOVABLEKEYS || command->id == COMMAND_ID_EXEC;
     return uses_map && s_uses_cp_map (request);
 }
 
@@ -67,7 +62,7 @@ bool
 isolation_check (redis_request_t *request)
 {
     //  Load balancers and connection pools use PING as their health check.
-    if (s_is (request->command, "PING") && !isolation_has_ap_maps (request->gateway))
+    if (request->command->id == COMMAND_ID_PING && !isolation_has_ap_maps (request->gateway))
         return request_fail (request, ISOLATION_ERROR);
     if (!s_needs_quorum (request))
         return true;

@@ -588,8 +588,8 @@ tracker_begin (redis_request_t *request, bool queued)
 {
     tracker_t *self = request->connection->tracker;
     const command_t *command = request->command;
-    bool executes = strcmp (command->name, "EXEC") == 0;
-    bool ends = executes || strcmp (command->name, "DISCARD") == 0;
+    bool executes = command->id == COMMAND_ID_EXEC;
+    bool ends = executes || command->id == COMMAND_ID_DISCARD;
     command_keys_t keys;
     if (s_tracks (self, command)) {
         command_keys (command, request->args, request->count, &keys);
@@ -604,8 +604,7 @@ tracker_begin (redis_request_t *request, bool queued)
     else if (self->options.noloop && command->flags & COMMAND_WRITE && command->first)
         request->tracked = s_hash (self->tracking, request->args[command->first]);
     //  CLIENT CACHING concerns the next command other than CLIENT, or all up to EXEC
-    if (strncmp (command->name, "CLIENT|", strlen ("CLIENT|")) != 0 && strcmp (command->name, "MULTI") != 0
-        && (ends || !request->connection->multi.open))
+    if (!(command->flags & COMMAND_KEEPS_CACHING) && (ends || !request->connection->multi.open))
         self->excepted = false;
 }
 
@@ -645,7 +644,7 @@ s_replied (redis_request_t *request)
     command_keys_t keys;
     bytes_t key;
     size_t at = 0;
-    if (strcmp (command->name, "EXEC") == 0) {
+    if (command->id == COMMAND_ID_EXEC) {
         while (s_next_name (&self->queued, &at, &key))
             s_register (self, key, request->tracked);
         buf_reset (&self->queued);

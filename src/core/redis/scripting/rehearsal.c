@@ -484,18 +484,14 @@ s_answer_unknown (rehearsal_t *self, const bytes_t *args, uint32_t count, bytes_
 static bool
 s_is_possible (const command_t *command, uint32_t count)
 {
-    static const char *const plain[] = { "PING", "ECHO", "TIME" };
-    if (command->rights == RIGHT_PUBLISH || multi_lists_keys (command))
+    if (command->rights == RIGHT_PUBLISH || command->flags & COMMAND_LISTS_KEYS)
         return true;
     if (!command_has_handler (command) || command->flags & (COMMAND_NOSCRIPT | COMMAND_PUBSUB | COMMAND_ADMIN)
-        || strcmp (command->group, "olric") == 0)
+        || command->group == COMMAND_GROUP_OLRIC)
         return false;
     if (multi_has_keys (command))
-        return count < 5 || strcmp (command->name, "COPY") != 0; // Without DB
-    for (size_t at = 0; at < sizeof plain / sizeof plain[0]; at++)
-        if (strcmp (command->name, plain[at]) == 0)
-            return true;
-    return false;
+        return count < 5 || command->id != COMMAND_ID_COPY; // Without DB
+    return command->flags & COMMAND_STATELESS;
 }
 
 static const command_t *
@@ -554,7 +550,7 @@ s_load (rehearsal_t *self, const command_t *command, const bytes_t *args, uint32
         command_keys (command, args, count, &keys);
     for (uint32_t at = 0; at < keys.count; at++) {
         bytes_t name = args[keys.first + at * keys.step];
-        bool is_destination = at == 1 && strcmp (command->name, "COPY") == 0;
+        bool is_destination = at == 1 && command->id == COMMAND_ID_COPY;
         uint32_t database = is_destination ? s_destination (self, args, count) : self->caller.database;
         read_key_t *key = read_set_find (self->script->keys, database, name);
         if (!key && self->script->fetch)
@@ -666,7 +662,7 @@ static void
 s_add_change (rehearsal_t *self, const request_t *record)
 {
     exec_value_t *changes = self->script->changes;
-    bool stores_hash = record->op == OP_PUT && strcmp (self->last->command->group, "hash") == 0;
+    bool stores_hash = record->op == OP_PUT && self->last->command->group == COMMAND_GROUP_HASH;
     request_t before;
     if (stores_hash && self->last_hash && !changes->records.failed) {
         size_t offset = self->last_hash - 1;
@@ -767,7 +763,7 @@ s_list (rehearsal_t *self, bytes_t body)
     request_t request;
     listing_view_t view = { .keys = self->script->keys,
                             .database = self->caller.database,
-                            .whole = strcmp (self->last->command->name, "KEYS") == 0,
+                            .whole = self->last->command->id == COMMAND_ID_KEYS,
                             .exists = s_exists,
                             .arg = self };
     buf_reset (&self->moved);
@@ -794,7 +790,7 @@ s_run (rehearsal_t *self, redis_request_t *request)
     self->gateway->config.execute (request);
     request_release (request);
     while (gateway_body (self->gateway, &body)) {
-        if (multi_lists_keys (request->command)) {
+        if (request->command->flags & COMMAND_LISTS_KEYS) {
             if (!s_list (self, body.body))
                 return false;
             continue;
@@ -818,7 +814,7 @@ s_run_whole (rehearsal_t *self, bytes_t *reply)
     uint32_t before = changes->records_count;
     //  Most changes of a small hash are never sent (s_add_change).
     self->counts_changes = self->script->level >= FEATURE_COLLECTIONS
-                           || strcmp (self->last->command->group, "hash") != 0;
+                           || self->last->command->group != COMMAND_GROUP_HASH;
     self->was_too_big = false;
     bool has_run = s_run (self, self->last);
     self->counts_changes = false;

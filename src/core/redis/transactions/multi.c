@@ -17,23 +17,11 @@ multi_has_keys (const command_t *command)
     return (command->first || command->flags & COMMAND_MOVABLEKEYS) && !(command->flags & COMMAND_PUBSUB);
 }
 
-static bool
-s_is (const command_t *command, const char *name)
-{
-    return strcmp (command->name, name) == 0;
-}
-
-bool
-multi_lists_keys (const command_t *command)
-{
-    return !command->first && (s_is (command, "KEYS") || s_is (command, "SCAN") || s_is (command, "DBSIZE"));
-}
-
 bool
 multi_selects (const queued_t *queued, uint32_t databases, uint32_t *database_p)
 {
     int64_t number;
-    if (!s_is (queued->command, "SELECT") || !word_int (queued->args[1], &number) || number < 0
+    if (queued->command->id != COMMAND_ID_SELECT || !word_int (queued->args[1], &number) || number < 0
         || number >= databases)
         return false;
     *database_p = (uint32_t) number;
@@ -135,7 +123,7 @@ s_needs_sandbox (const queued_t *queued, bool has_old_hashes)
     command_keys_t keys;
     uint32_t slot = 0;
     //  Reads need it too, because the hash may be converted while the transaction is on its way.
-    if (has_old_hashes && strcmp (command->group, "hash") == 0)
+    if (has_old_hashes && command->group == COMMAND_GROUP_HASH)
         return true;
     if (!(command->flags & COMMAND_TOGETHER) || (command->flags & COMMAND_REHEARSED && !has_old_hashes))
         return command->flags & (COMMAND_REHEARSED | COMMAND_MOVABLEKEYS);
@@ -158,7 +146,7 @@ s_survey (queued_t *first, const queued_t *end, bool watches, bool has_old_hashe
     s_step_t step = { .first = watches ? first : NULL };
     bool listed = false;
     for (queued_t *queued = first; queued != end; queued = queued->next) {
-        listed = listed || (step.first && multi_lists_keys (queued->command));
+        listed = listed || (step.first && queued->command->flags & COMMAND_LISTS_KEYS);
         if (!multi_has_keys (queued->command))
             continue;
         bool writes = queued->command->flags & (COMMAND_WRITE | COMMAND_MAY_WRITE);
@@ -174,12 +162,12 @@ static const char *
 s_order_fault (const s_step_t *step, const queued_t *queued, bool before_write)
 {
     const command_t *command = queued->command;
-    if (multi_has_keys (command) || multi_lists_keys (command))
+    if (multi_has_keys (command) || command->flags & COMMAND_LISTS_KEYS)
         return NULL;
     //  HELLO may authenticate too, and the sandbox replies in one protocol
-    bool greets = s_is (command, "HELLO") && queued->count > (step->sandboxed ? 1 : 2);
-    if (greets || s_is (command, "AUTH") || s_is (command, "ACL|LOAD")
-        || (before_write && (command->rights == RIGHT_READ || s_is (command, "CONFIG|SET"))))
+    bool greets = command->id == COMMAND_ID_HELLO && queued->count > (step->sandboxed ? 1 : 2);
+    if (greets || command->flags & COMMAND_CHANGES_USER
+        || (before_write && (command->rights == RIGHT_READ || command->id == COMMAND_ID_CONFIG_SET)))
         return "cannot take effect at its place in the transaction; send it before MULTI or after EXEC";
     return NULL;
 }
@@ -199,8 +187,8 @@ multi_plan (multi_t *self, const command_t **culprit_p)
             if (fault)
                 return fault;
             queued->sandboxed = step.sandboxed
-                                && (multi_has_keys (command) || multi_lists_keys (command)
-                                    || strcmp (command->group, "scripting") == 0);
+                                && (multi_has_keys (command) || command->flags & COMMAND_LISTS_KEYS
+                                    || command->group == COMMAND_GROUP_SCRIPTING);
             before_write = before_write && queued != step.last_write;
         }
     }

@@ -91,9 +91,6 @@ multi_clear (multi_t *self);
 //  True if the command has keys, so that its records belong to the atomic part of EXEC.
 bool
 multi_has_keys (const command_t *command);
-//  True for KEYS, SCAN and DBSIZE.
-bool
-multi_lists_keys (const command_t *command);
 //  True for a valid SELECT. Sets *database_p then.
 bool
 multi_selects (const queued_t *queued, uint32_t databases, uint32_t *database_p);

@@ -21,7 +21,7 @@ trial_run (redis_request_t *exec, queued_t *first, const queued_t *end, transact
             continue;
         //  The handler of a script adds it to the evaluation, or fails. SCRIPT commands take effect here, so
         //  that the scripts after them see the result.
-        if (strcmp (queued->command->group, "scripting") == 0)
+        if (queued->command->group == COMMAND_GROUP_SCRIPTING)
             transaction_begin_command (queued);
         else
             evaluation_add_command (evaluation, queued->request);
