@@ -188,6 +188,8 @@ libzgrid_core_la_SOURCES += src/core/redis/connection/acl.c src/core/redis/conne
     src/core/redis/connection/delivery.h src/core/redis/connection/dispatch.c src/core/redis/connection/far_expiry.c \
     src/core/redis/connection/far_expiry.h src/core/redis/connection/gateway.c src/core/redis/connection/gateway.h \
     src/core/redis/connection/gateway_group.c src/core/redis/connection/gateway_group.h \
+    src/core/redis/commands/cmd_config.h src/core/redis/connection/connection_impl.h \
+    src/core/redis/connection/request_impl.h \
     src/core/redis/connection/gateway_impl.h src/core/redis/connection/gateway_stat.def \
     src/core/redis/connection/isolation.c src/core/redis/connection/isolation.h src/core/redis/connection/proof.c \
     src/core/redis/connection/proof.h src/core/redis/connection/redis_connection.c \

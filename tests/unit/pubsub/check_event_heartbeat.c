@@ -8,7 +8,6 @@
 #include "pubsub/event_heartbeat.h"
 #include "pubsub/key_event.h"
 #include "pubsub/pubsub.h"
-#include "redis/connection/gateway_impl.h"
 
 #define S_FLUSH ">2\r\n$10\r\ninvalidate\r\n_\r\n"
 #define S_STEP_MS 50

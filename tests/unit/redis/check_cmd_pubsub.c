@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "redis/commands/commands.h"
-#include "redis/connection/gateway_impl.h"
+#include "redis/connection/connection_impl.h"
 #include "lib/test.h"
 #include "base/mem.h"
 #include "pubsub/pubsub.h"

@@ -5,6 +5,8 @@
 
 #include "base/text.h"
 #include "commands.h"
+#include "redis/connection/acl.h"
+#include "redis/connection/connection_impl.h"
 #include "redis/connection/gateway_impl.h"
 
 static const user_t *
@@ -178,8 +180,8 @@ cmd_acl_dryrun (redis_request_t *request)
     if (!command)
         return;
     uint32_t which = 0;
-    acl_verdict_t verdict = acl_check (gateway, user, command, request->args + 3, request->count - 3,
-                                       request_map (request), &which);
+    acl_verdict_t verdict = acl_check (gateway, user, command, request_args (request) + 3,
+                                       request_count (request) - 3, request_map (request), &which);
     if (verdict == ACL_ALLOWED) {
         request_ok (request);
         return;

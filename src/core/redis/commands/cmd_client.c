@@ -4,7 +4,11 @@
 
 #include "redis/connection/client_info.h"
 #include "commands.h"
+#include "redis/connection/blocking.h"
+#include "redis/connection/connection_impl.h"
 #include "redis/connection/gateway_impl.h"
+#include "redis/connection/request_impl.h"
+#include "redis/notifications/tracking.h"
 #include "base/args.h"
 
 #define S_IDS_MAX 1000 // Ids accepted by CLIENT LIST ID

@@ -8,7 +8,6 @@
 #include "wire/slot.h"
 #include "redis/connection/cluster_redirect.h"
 #include "commands.h"
-#include "redis/connection/gateway_impl.h"
 #include "redis/connection/slots.h"
 #include "base/msgpack_reader.h"
 #include "base/args.h"
@@ -47,11 +46,10 @@ s_settle_roles (s_runs_t *all, node_id_t *nodes)
 static bool
 s_collect (redis_request_t *request, s_runs_t *all)
 {
-    const gateway_t *gateway = request_gateway (request);
-    const view_t *view = gateway->view;
-    slots_t run = { .last = SLOT_COUNT - 1, .master = gateway->config.node };
+    const view_t *view = request_view (request);
+    slots_t run = { .last = SLOT_COUNT - 1, .master = request_config (request)->node };
     uint32_t partition = 0, count = view ? 0 : 1;
-    while (view && slots_next (view, gateway->config.node, &partition, &run))
+    while (view && slots_next (view, request_config (request)->node, &partition, &run))
         count++;
     *all = (s_runs_t) { mem_alloc_zero (count + 1, sizeof *all->runs), 0 };
     node_id_t *nodes = all->runs ? mem_alloc_zero (count + 1, sizeof *nodes) : NULL;
@@ -61,7 +59,7 @@ s_collect (redis_request_t *request, s_runs_t *all)
     }
     if (!view) // This node serves all slots
         all->runs[all->count++] = run;
-    for (partition = 0; view && slots_next (view, gateway->config.node, &partition, &run);)
+    for (partition = 0; view && slots_next (view, request_config (request)->node, &partition, &run);)
         all->runs[all->count++] = run;
     s_settle_roles (all, nodes);
     mem_free (nodes);
@@ -90,11 +88,11 @@ s_sort (s_runs_t *all)
 static void
 s_write_node (redis_request_t *request, node_id_t node)
 {
-    const gateway_t *gateway = request_gateway (request);
     resp_writer_t writer = request_writer (request);
     char id[SLOTS_ID_SIZE + 1];
     cluster_place_t place;
-    cluster_place (request, gateway->view ? view_member (gateway->view, node) : NULL, &place);
+    cluster_place (request, request_view (request) ? view_member (request_view (request), node) : NULL,
+                   &place);
     slots_id (node, id);
     resp_write_array (writer, 4);
     resp_write_text (writer, place.host);
@@ -130,8 +128,7 @@ cmd_cluster_slots (redis_request_t *request)
 static void
 s_write_shard_node (redis_request_t *request, node_id_t node, bool replica)
 {
-    const gateway_t *gateway = request_gateway (request);
-    const member_t *member = gateway->view ? view_member (gateway->view, node) : NULL;
+    const member_t *member = request_view (request) ? view_member (request_view (request), node) : NULL;
     resp_writer_t writer = request_writer (request);
     char id[SLOTS_ID_SIZE + 1];
     cluster_place_t place;
@@ -216,15 +213,14 @@ cmd_cluster_shards (redis_request_t *request)
 static void
 s_add_node (redis_request_t *request, buf_t *out, const member_t *member)
 {
-    const gateway_t *gateway = request_gateway (request);
-    node_id_t node = member ? member->id : gateway->config.node;
+    node_id_t node = member ? member->id : request_config (request)->node;
     bool suspect = member && member->status == MEMBER_SUSPECT;
     char id[SLOTS_ID_SIZE + 1], text[VIEW_HOST_MAX + 160];
     cluster_place_t place;
     cluster_place (request, member, &place);
     slots_id (node, id);
     snprintf (text, sizeof text, "%s %s:%u@%u %smaster%s - 0 0 %llu %s", id, place.host, place.port,
-              member ? member->beacon_port : 0, node == gateway->config.node ? "myself," : "",
+              member ? member->beacon_port : 0, node == request_config (request)->node ? "myself," : "",
               suspect ? ",fail?" : "", (unsigned long long) (member ? member_returns (member) : 0),
               suspect ? "disconnected" : "connected");
     buf_add_text (out, text);
@@ -248,11 +244,11 @@ s_first_run (const s_runs_t *all, node_id_t node)
 //  A member that has failed and was replaced is left out. As long as it is listed, Lettuce keeps commands
 //  for it until they time out, and asks it for its keys.
 static bool
-s_is_shown (const gateway_t *gateway, const s_runs_t *all, const member_t *member)
+s_is_shown (const redis_request_t *request, const s_runs_t *all, const member_t *member)
 {
     uint32_t at = s_first_run (all, member->id);
     bool has_slots = at < all->count && all->runs[at].master == member->id;
-    return member->id == gateway->config.node
+    return member->id == request_config (request)->node
            || (member->gateway_port && (has_slots || member->status != MEMBER_SUSPECT));
 }
 
@@ -273,8 +269,7 @@ s_add_runs (buf_t *out, const s_runs_t *all, node_id_t node)
 void
 cmd_cluster_nodes (redis_request_t *request)
 {
-    const gateway_t *gateway = request_gateway (request);
-    const view_t *view = gateway->view;
+    const view_t *view = request_view (request);
     buf_t *out = request_scratch (request);
     s_runs_t all;
     cluster_mark_client (request);
@@ -283,10 +278,10 @@ cmd_cluster_nodes (redis_request_t *request)
     s_sort (&all);
     for (uint32_t at = 0; at < (view ? view->members_count : 1); at++) {
         const member_t *member = view ? &view->members[at] : NULL;
-        if (member && !s_is_shown (gateway, &all, member))
+        if (member && !s_is_shown (request, &all, member))
             continue;
         s_add_node (request, out, member);
-        s_add_runs (out, &all, member ? member->id : gateway->config.node);
+        s_add_runs (out, &all, member ? member->id : request_config (request)->node);
     }
     mem_free (all.runs);
     request_text (request);
@@ -298,8 +293,7 @@ cmd_cluster_nodes (redis_request_t *request)
 void
 cmd_cluster_info (redis_request_t *request)
 {
-    const gateway_t *gateway = request_gateway (request);
-    const view_t *view = gateway->view;
+    const view_t *view = request_view (request);
     uint32_t assigned = 0, suspect = 0, known = view ? view->members_count : 1, size = view ? 0 : 1;
     for (uint32_t partition = 0; view && partition < view->partitions; partition++) {
         uint32_t slots = slots_first (partition + 1, view->partitions)
@@ -312,7 +306,7 @@ cmd_cluster_info (redis_request_t *request)
         size += view->members[at].actors > 0;
     if (!view)
         assigned = SLOT_COUNT;
-    bool is_ok = assigned == SLOT_COUNT && !gateway->isolated;
+    bool is_ok = assigned == SLOT_COUNT && !request_is_isolated (request);
     char text[600];
     unsigned long long epoch = view ? view->version : 0;
     int length = snprintf (text, sizeof text,
@@ -331,7 +325,7 @@ void
 cmd_cluster_myid (redis_request_t *request)
 {
     char id[SLOTS_ID_SIZE + 1];
-    slots_id (request_gateway (request)->config.node, id);
+    slots_id (request_config (request)->node, id);
     resp_write_text (request_writer (request), id);
     request_done (request);
 }
@@ -346,11 +340,10 @@ cmd_cluster_keyslot (redis_request_t *request)
 static bool
 s_is_node (redis_request_t *request, const member_t **member)
 {
-    const gateway_t *gateway = request_gateway (request);
     char id[SLOTS_ID_SIZE + 1];
     bytes_t word = request_arg (request, 2);
-    slots_id (gateway->config.node, id);
-    *member = slots_member (gateway->view, word);
+    slots_id (request_config (request)->node, id);
+    *member = slots_member (request_view (request), word);
     if (*member || bytes_equal (word, bytes_str (id)))
         return true;
     request_fail_word (request, "ERR Unknown node ", word, "");
@@ -361,11 +354,11 @@ s_is_node (redis_request_t *request, const member_t **member)
 void
 cmd_cluster_replicas (redis_request_t *request)
 {
-    const view_t *view = request_gateway (request)->view;
+    const view_t *view = request_view (request);
     const member_t *master;
     if (!s_is_node (request, &master))
         return;
-    node_id_t node = master ? master->id : request_gateway (request)->config.node;
+    node_id_t node = master ? master->id : request_config (request)->node;
     uint8_t *is = request_state (request, VIEW_MEMBERS_MAX);
     if (!is)
         return;
@@ -467,7 +460,7 @@ s_reply (redis_request_t *request, const reply_t *reply, uint64_t mark);
 static void
 s_send (redis_request_t *request, s_search_t *search, uint64_t cursor)
 {
-    const view_t *view = request_gateway (request)->view;
+    const view_t *view = request_view (request);
     options_t options = { .given = OPT_cursor | OPT_count, .cursor = cursor, .count = S_PAGE };
     if (view) {
         options.given |= OPT_partition;

@@ -8,6 +8,7 @@
 #include "base/mem.h"
 #include "base/text.h"
 #include "commands.h"
+#include "cmd_config.h"
 #include "redis/connection/gateway_impl.h"
 #include "redis/notifications/keyspace_event.h"
 #include "wire/status.h"

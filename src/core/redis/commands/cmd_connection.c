@@ -2,7 +2,12 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "redis/connection/cluster_redirect.h"
 #include "commands.h"
+#include "redis/connection/client_info.h"
+#include "redis/connection/connection_impl.h"
 #include "redis/connection/gateway_impl.h"
+#include "redis/connection/request_impl.h"
+#include "redis/notifications/tracking.h"
+#include "redis/transactions/multi.h"
 #include "info.h"
 #include "redis/connection/proof.h"
 #include "base/args.h"

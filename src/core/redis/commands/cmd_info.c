@@ -4,7 +4,12 @@
 
 #include "redis/connection/cluster_redirect.h"
 #include "commands.h"
+#include "cmd_config.h"
+#include "redis/connection/connection_impl.h"
 #include "redis/connection/gateway_impl.h"
+#include "redis/connection/request_impl.h"
+#include "redis/notifications/tracking.h"
+#include "redis/scripting/script_text.h"
 #include "http/tree.h"
 #include "info.h"
 #include "base/args.h"

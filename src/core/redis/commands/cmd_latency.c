@@ -6,7 +6,7 @@
 
 #include "base/args.h"
 #include "commands.h"
-#include "redis/connection/gateway_impl.h"
+#include "cmd_config.h"
 
 #define S_EVENT "command" // As Redis calls slow commands in LATENCY
 #define S_ROWS 128
@@ -87,7 +87,7 @@ s_next_slow (const redis_request_t *request, mp_reader_t *rows, uint32_t *left, 
     while (*left && s_read_slow (rows, slow)) {
         --*left;
         if (least >= 0 && slow->took_ns / 1000 >= (uint64_t) least
-            && slow->at > request_gateway (request)->group->slow_since)
+            && slow->at > request_group (request)->slow_since)
             return true;
     }
     return false;
@@ -169,7 +169,7 @@ cmd_slowlog_len (redis_request_t *request)
 void
 cmd_slowlog_reset (redis_request_t *request)
 {
-    request_gateway (request)->group->slow_since = (uint64_t) request_moment (request).wall;
+    request_group (request)->slow_since = (uint64_t) request_moment (request).wall;
     request_ok (request);
 }
 
@@ -194,8 +194,7 @@ s_next_sample (const redis_request_t *request, mp_reader_t *rows, uint32_t *left
     int64_t least = s_setting (request, "latency-monitor-threshold");
     while (least > 0 && *left && s_read_slow (rows, slow)) {
         --*left;
-        if (slow->took_ns / 1000000 >= (uint64_t) least
-            && slow->at > request_gateway (request)->group->samples_since)
+        if (slow->took_ns / 1000000 >= (uint64_t) least && slow->at > request_group (request)->samples_since)
             return true;
     }
     return false;
@@ -268,7 +267,7 @@ s_got_reset (redis_request_t *request, const reply_t *reply, uint64_t mark)
     uint32_t left = s_rows (reply, &rows);
     bool found = s_next_sample (request, &rows, &left, &slow);
     (void) mark;
-    request_gateway (request)->group->samples_since = (uint64_t) request_moment (request).wall;
+    request_group (request)->samples_since = (uint64_t) request_moment (request).wall;
     request_int (request, found);
 }
 

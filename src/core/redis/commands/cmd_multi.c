@@ -6,7 +6,9 @@
 #include "redis/transactions/transaction.h"
 #include "redis/connection/cluster_redirect.h"
 #include "commands.h"
+#include "redis/connection/connection_impl.h"
 #include "redis/connection/gateway_impl.h"
+#include "redis/transactions/multi.h"
 #include "redis/transactions/trial.h"
 
 #define S_WATCH_LEVEL 3 // The format level from which all members give versions to missing keys
@@ -42,7 +44,7 @@ cmd_exec (redis_request_t *request)
     const command_t *culprit;
     const char *fault;
     char text[256];
-    multi->has_old_hashes = !gateway_has_collections (request->gateway);
+    multi->has_old_hashes = !request_has_collections (request);
     if (!multi->open)
         request_fail (request, "ERR EXEC without MULTI");
     else if (multi->broken) {
@@ -91,7 +93,7 @@ cmd_watch (redis_request_t *request)
     }
     uint32_t before = multi->watched_count, count = request_count (request) - 1;
     multi_limits_t limits = transaction_limits (request_gateway (request), cluster_spans (request));
-    const char *why = multi_watch (multi, connection->database, request->args + 1, count, &limits);
+    const char *why = multi_watch (multi, connection->database, request_args (request) + 1, count, &limits);
     if (why) {
         request_gateway (request)->stats.transactions_refused++;
         multi_note_failed_watch (multi, request_arg (request, 1));

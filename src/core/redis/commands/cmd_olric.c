@@ -9,7 +9,7 @@
 
 #include "redis/connection/cluster_redirect.h"
 #include "commands.h"
-#include "redis/connection/gateway_impl.h"
+#include "redis/connection/acl.h"
 #include "base/args.h"
 
 #define S_HOUR_MS 3600000u // The longest lease
@@ -364,7 +364,7 @@ cmd_dm_lock (redis_request_t *request)
     if (count == 6 && !s_lease (request, 5, ex, &options.time))
         return;
     options.wait = options.wait < S_WAIT_MAX ? options.wait : S_WAIT_MAX;
-    options.deadline = options.wait + request_gateway (request)->config.deadline;
+    options.deadline = options.wait + request_config (request)->deadline;
     s_send (request, OP_LOCK, value_nil (), &options, s_locked);
 }
 
@@ -473,7 +473,7 @@ cmd_dm_scan (redis_request_t *request)
     if (!s_milliseconds (request_arg (request, 1), &options.partition)
         || !s_milliseconds (request_arg (request, 3), &options.cursor))
         request_fail_integer (request);
-    else if (options.partition >= request_gateway (request)->config.partitions)
+    else if (options.partition >= request_config (request)->partitions)
         request_fail (request, "ERR no such partition");
     else if (!s_scan_options (request, &options))
         request_fail_syntax (request);
@@ -497,9 +497,8 @@ s_write_member (redis_request_t *request, node_id_t id)
 void
 cmd_cluster_routingtable (redis_request_t *request)
 {
-    const gateway_t *gateway = request_gateway (request);
-    const view_t *view = gateway->view;
-    uint32_t partitions = gateway->config.partitions;
+    const view_t *view = request_view (request);
+    uint32_t partitions = request_config (request)->partitions;
     resp_write_array (request_writer (request), partitions);
     for (uint32_t partition = 0; partition < partitions; partition++) {
         const part_t *part = view ? &view->parts[partition] : NULL;
@@ -507,7 +506,7 @@ cmd_cluster_routingtable (redis_request_t *request)
         resp_write_int (request_writer (request), partition);
         resp_write_array (request_writer (request), !part || part->primary);
         if (!part || part->primary)
-            s_write_member (request, part ? part->primary : gateway->config.node);
+            s_write_member (request, part ? part->primary : request_config (request)->node);
         uint32_t backups = 0;
         for (unsigned at = 0; part && at < part->reps_count; at++)
             backups += part->reps[at] != part->primary;
@@ -523,16 +522,16 @@ cmd_cluster_routingtable (redis_request_t *request)
 void
 cmd_cluster_members (redis_request_t *request)
 {
-    const gateway_t *gateway = request_gateway (request);
-    const view_t *view = gateway->view;
+    const view_t *view = request_view (request);
     uint32_t count = view ? view->members_count : 1;
-    node_id_t coordinator = view && view->voters_count ? view->voters[0] : gateway->config.node;
+    node_id_t coordinator = view && view->voters_count ? view->voters[0] : request_config (request)->node;
     resp_write_array (request_writer (request), count);
     for (uint32_t at = 0; at < count; at++) {
-        node_id_t id = view ? view->members[at].id : gateway->config.node;
+        node_id_t id = view ? view->members[at].id : request_config (request)->node;
         resp_write_array (request_writer (request), 3);
         s_write_member (request, id);
-        resp_write_int (request_writer (request), view ? 0 : (int64_t) gateway->config.started * 1000000);
+        resp_write_int (request_writer (request),
+                        view ? 0 : (int64_t) request_config (request)->started * 1000000);
         resp_write_text (request_writer (request), id == coordinator ? "true" : "false");
     }
     request_done (request);

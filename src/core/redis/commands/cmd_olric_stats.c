@@ -12,6 +12,7 @@
 #include "redis/connection/cluster_redirect.h"
 #include "commands.h"
 #include "redis/connection/gateway_impl.h"
+#include "redis/connection/request_impl.h"
 #include "http/tree.h"
 
 //  The entries of one map in one partition.

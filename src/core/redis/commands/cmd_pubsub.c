@@ -1,6 +1,6 @@
 //  cmd_pubsub: SUBSCRIBE and its variants, PUBLISH, SPUBLISH, PUBSUB.
 //  SPDX-License-Identifier: MPL-2.0
-#include "redis/connection/gateway_impl.h"
+#include "redis/connection/request_impl.h"
 
 #include "commands.h"
 #include "base/glob.h"

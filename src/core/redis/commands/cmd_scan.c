@@ -8,8 +8,8 @@
 #include "base/glob.h"
 #include "store/index.h"
 #include "redis/connection/cluster_redirect.h"
+#include "collection/collection.h"
 #include "commands.h"
-#include "redis/connection/gateway_impl.h"
 #include "base/args.h"
 
 #define S_COUNT_MAX 10000u // Entries examined by one SCAN record
@@ -60,7 +60,7 @@ s_scan_from (redis_request_t *request, options_t *options, redis_reply_fn *then,
 static uint64_t
 s_next_cursor (const redis_request_t *request, uint64_t cursor, uint64_t mark)
 {
-    if (cursor || !(mark & S_OWN) || !request_gateway (request)->view)
+    if (cursor || !(mark & S_OWN) || !request_view (request))
         return cursor;
     return s_own_cursor (request, (uint32_t) (mark >> S_MARK_SHIFT) + 1);
 }
@@ -188,7 +188,7 @@ static bool
 s_set_type (const redis_request_t *request, options_t *options, bytes_t name)
 {
     static const char *const types[] = { "STRING", "HASH", "LIST", "SET", "ZSET", "STREAM" };
-    if (!gateway_has_collections (request_gateway (request)))
+    if (!request_has_collections (request))
         return word_is (name, types[COLLECTION_NONE]);
     for (collection_type_t type = COLLECTION_NONE; type <= COLLECTION_STREAM; type++)
         if (word_is (name, types[type])) {
@@ -278,7 +278,7 @@ s_keys_found (redis_request_t *request, const reply_t *reply, uint64_t mark)
         s_fail_pattern (request);
         return;
     }
-    if (!good || out->failed || out->size > request_gateway (request)->config.memory_max / 4) {
+    if (!good || out->failed || out->size > request_config (request)->memory_max / 4) {
         request_fail (request, "ERR too many keys for one reply; use SCAN instead");
         return;
     }
@@ -326,15 +326,6 @@ typedef struct {
     uint64_t sizes[];
 } s_draw_t;
 
-static uint64_t
-s_random (redis_request_t *request)
-{
-    uint64_t number = 0;
-    const gateway_port_t *port = &request_gateway (request)->port;
-    port->random (port->arg, (uint8_t *) &number, sizeof number);
-    return number;
-}
-
 static void
 s_draw_partition (redis_request_t *request, s_draw_t *draw);
 
@@ -364,7 +355,7 @@ s_draw_key (redis_request_t *request, const reply_t *reply, uint64_t mark)
     }
     //  Every key seen so far is equally likely to be the chosen one
     draw->seen += count;
-    uint64_t index = count ? s_random (request) % draw->seen : 0;
+    uint64_t index = count ? request_random (request) % draw->seen : 0;
     for (uint64_t at = 0; index < count && at <= index && mp_bytes (&reader, &key); at++)
         if (at == index) {
             buf_reset (chosen);
@@ -395,11 +386,11 @@ s_draw_partition (redis_request_t *request, s_draw_t *draw)
         request_done (request);
         return;
     }
-    uint64_t index = s_random (request) % total;
+    uint64_t index = request_random (request) % total;
     for (draw->partition = 0; index >= draw->sizes[draw->partition]; draw->partition++)
         index -= draw->sizes[draw->partition];
     draw->wraps = draw->sizes[draw->partition] > S_SAMPLE;
-    uint64_t position = draw->wraps ? s_random (request) % INDEX_END : 0;
+    uint64_t position = draw->wraps ? request_random (request) % INDEX_END : 0;
     s_draw_page (request, draw, ((uint64_t) draw->partition + 1) << S_CURSOR_SHIFT | position, s_draw_key);
 }
 
@@ -419,8 +410,8 @@ s_draw_sized (redis_request_t *request, const reply_t *reply, uint64_t partition
 void
 cmd_randomkey (redis_request_t *request)
 {
-    const gateway_t *gateway = request_gateway (request);
-    uint32_t partitions = gateway->view ? gateway->view->partitions : gateway->config.partitions;
+    uint32_t partitions = request_view (request) ? request_view (request)->partitions
+                                                 : request_config (request)->partitions;
     s_draw_t *draw = request_state (request, sizeof (s_draw_t) + partitions * sizeof (uint64_t));
     options_t options = { .given = OPT_partition, .partition = 0 };
     grid_request_t record = { .op = OP_SIZE, .map = request_map (request), .options = &options };
@@ -511,7 +502,7 @@ s_flush (redis_request_t *request, uint32_t first, uint32_t end)
     flush->left = end - first;
     for (uint32_t database = first; database < end; database++) {
         buf_t *name = request_scratch (request);
-        if (!gateway_map (request_gateway (request), database, name)) {
+        if (!request_map_of (request, database, name)) {
             request_fail (request, REDIS_OOM);
             return;
         }
@@ -524,7 +515,7 @@ s_flush (redis_request_t *request, uint32_t first, uint32_t end)
 void
 cmd_flushdb (redis_request_t *request)
 {
-    uint32_t database = request_connection (request)->database;
+    uint32_t database = request_database (request);
     if (s_flush_options (request))
         s_flush (request, database, database + 1);
 }
@@ -533,5 +524,5 @@ void
 cmd_flushall (redis_request_t *request)
 {
     if (s_flush_options (request))
-        s_flush (request, 0, request_gateway (request)->config.databases);
+        s_flush (request, 0, request_config (request)->databases);
 }

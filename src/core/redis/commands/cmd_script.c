@@ -11,7 +11,12 @@
 #include "redis/transactions/optimistic.h"
 #include "redis/connection/far_expiry.h"
 #include "base/args.h"
+#include "redis/connection/connection_impl.h"
 #include "redis/connection/gateway_impl.h"
+#include "redis/connection/request_impl.h"
+#include "redis/scripting/script.h"
+#include "redis/scripting/script_text.h"
+#include "redis/transactions/multi.h"
 
 typedef struct {
     optimistic_t attempt;

@@ -4,7 +4,7 @@
 
 #include "redis/connection/cluster_redirect.h"
 #include "commands.h"
-#include "redis/connection/gateway_impl.h"
+#include "redis/connection/connection_impl.h"
 #include "info.h"
 
 void
@@ -24,7 +24,7 @@ cmd_time (redis_request_t *request)
 void
 cmd_lastsave (redis_request_t *request)
 {
-    request_int (request, (int64_t) (request_gateway (request)->config.started / 1000));
+    request_int (request, (int64_t) (request_config (request)->started / 1000));
 }
 
 //  Clients see each member as a master; CLUSTER shows the backups of each partition.

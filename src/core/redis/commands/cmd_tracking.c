@@ -5,7 +5,9 @@
 
 #include "base/args.h"
 #include "commands.h"
-#include "redis/connection/gateway_impl.h"
+#include "redis/connection/acl.h"
+#include "redis/connection/connection_impl.h"
+#include "redis/notifications/tracking.h"
 #include "redis/notifications/tracking_feed.h"
 
 //  ------------------------------------------------------------------------------------------------
@@ -40,7 +42,7 @@ s_on_reply (redis_request_t *request, const reply_t *reply, uint64_t was_shared)
     } else if (was_shared != tracking_feed_current (request_gateway (request))->is_shared)
         s_watch (request); // The format level has changed in the meantime
     else
-        s_confirm (request, request_connection (request)->database, true);
+        s_confirm (request, request_database (request), true);
 }
 
 //  Has the map of the database tell of its changes, and replies OK. Permission to read the map is enough. A
@@ -49,7 +51,8 @@ static void
 s_watch (redis_request_t *request)
 {
     gateway_t *gateway = request_gateway (request);
-    const map_settings_t *settings = gateway->view ? view_map (gateway->view, request_map (request)) : NULL;
+    const view_t *view = request_view (request);
+    const map_settings_t *settings = view ? view_map (view, request_map (request)) : NULL;
     const redis_connection_t *connection = request_connection (request);
     if (tracking_watches (gateway, connection->database)
         || !acl_may_read (gateway, connection->user, connection->database)) {
@@ -72,7 +75,7 @@ s_watch (redis_request_t *request)
 void
 tracking_reply_to_select (redis_request_t *request)
 {
-    const view_t *view = request_gateway (request)->view;
+    const view_t *view = request_view (request);
     const tracker_t *tracker = request_connection (request)->tracker;
     if (!tracker || tracker_options (tracker)->mode == TRACKER_OPTIN || request_in_multi (request)
         || (view && view_map (view, request_map (request))->mode == MAP_AP))
@@ -207,7 +210,7 @@ s_check_permissions (redis_request_t *request, const s_words_t *words)
     const redis_connection_t *connection = request_connection (request);
     const redirect_t *receiver = words->options.redirect;
     bool allowed = !words->bcast && !receiver;
-    for (uint32_t database = 0; !allowed && database < gateway->config.databases; database++)
+    for (uint32_t database = 0; !allowed && database < request_config (request)->databases; database++)
         allowed = acl_may_read (gateway, connection->user, database)
                   && (!receiver || database >= 64 || receiver->readable >> database & 1);
     if (!allowed)

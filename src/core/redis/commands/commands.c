@@ -2,7 +2,9 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "commands.h"
 
+#include "redis/connection/connection_impl.h"
 #include "redis/connection/gateway_impl.h"
+#include "redis/connection/request_impl.h"
 
 //  In the order of `commands`.
 static command_fn *const s_handlers[] = {

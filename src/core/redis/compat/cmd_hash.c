@@ -54,7 +54,7 @@ s_got (redis_request_t *request, const reply_t *reply, uint64_t exists)
 {
     bytes_t hash, value;
     if (reply_found_collection (reply)) { // The cluster has just been upgraded
-        gateway_note_upgrade (request->gateway);
+        gateway_note_upgrade (request_gateway (request));
         cmd_collection (request);
         return;
     }
@@ -73,7 +73,7 @@ s_got (redis_request_t *request, const reply_t *reply, uint64_t exists)
 void
 cmd_hget (redis_request_t *request)
 {
-    if (gateway_has_collections (request->gateway))
+    if (request_has_collections (request))
         cmd_collection (request);
     else if (request_keep (request))
         request_read (request, request_arg (request, 1), false, s_got, 0);
@@ -82,7 +82,7 @@ cmd_hget (redis_request_t *request)
 void
 cmd_hexists (redis_request_t *request)
 {
-    if (gateway_has_collections (request->gateway))
+    if (request_has_collections (request))
         cmd_collection (request);
     else if (request_keep (request))
         request_read (request, request_arg (request, 1), false, s_got, 1);
@@ -224,7 +224,7 @@ static void
 s_update (redis_request_t *request, s_change_t change)
 {
     static const optimistic_ops_t ops = { .compute = s_compute, .finish = s_finish, .clear = s_clear };
-    if (gateway_has_collections (request->gateway)) {
+    if (request_has_collections (request)) {
         cmd_collection (request);
         return;
     }
@@ -232,13 +232,13 @@ s_update (redis_request_t *request, s_change_t change)
     if (!self)
         return;
     self->change = change;
-    self->named.secret = &request->gateway->secret;
+    self->named.secret = request_secret (request);
     const char *error = s_index_fields (self);
     if (error) {
         request_fail (request, error);
         return;
     }
-    optimistic_declare (&self->attempt, request->connection->database, request_arg (request, 1));
+    optimistic_declare (&self->attempt, request_database (request), request_arg (request, 1));
     optimistic_start (&self->attempt, optimistic_queue_of (&self->attempt, request_arg (request, 1)));
 }
 

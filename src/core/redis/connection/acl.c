@@ -4,7 +4,9 @@
 
 #include <stdio.h>
 
+#include "connection_impl.h"
 #include "gateway_impl.h"
+#include "redis/notifications/tracking.h"
 #include "redis/notifications/keyspace_event.h"
 
 #define S_OVER_MAP (RIGHT_READ | RIGHT_WRITE | RIGHT_LOCK)

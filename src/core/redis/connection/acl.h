@@ -38,4 +38,8 @@ void
 const user_t *
     acl_find (const gateway_t *gateway, bytes_t name);
 
+//  Replies with the error for a denied command. Defined in redis_request.c.
+void
+    request_refuse (redis_request_t *request, acl_verdict_t verdict);
+
 #endif

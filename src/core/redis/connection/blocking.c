@@ -6,7 +6,10 @@
 
 #include "base/mem.h"
 #include "redis/commands/collection_reply.h"
+#include "connection_impl.h"
 #include "gateway_impl.h"
+#include "request_impl.h"
+#include "upstream.h"
 
 #define S_RETRY_MS 100
 #define S_KEYS_MAX 4096 // Of one command; each costs a request to its primary

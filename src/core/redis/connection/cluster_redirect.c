@@ -6,7 +6,9 @@
 #include <stdlib.h>
 
 #include "wire/slot.h"
+#include "connection_impl.h"
 #include "gateway_impl.h"
+#include "request_impl.h"
 #include "slots.h"
 
 #define S_NO_SLOT UINT32_MAX

@@ -6,7 +6,12 @@
 
 #include "base/mem.h"
 #include "redis/commands/collection_reply.h"
+#include "acl.h"
+#include "blocking.h"
+#include "connection_impl.h"
 #include "gateway_impl.h"
+#include "request_impl.h"
+#include "upstream.h"
 
 #define S_RECEIPT_MAX 32
 #define S_ACK_LANE (1u << 30) // A connection's next TAKE need not wait for its last ACK

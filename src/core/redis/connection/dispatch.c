@@ -4,7 +4,16 @@
 #include <stdio.h>
 
 #include "cluster_redirect.h"
+#include "acl.h"
+#include "client_info.h"
+#include "connection_impl.h"
+#include "delivery.h"
 #include "gateway_impl.h"
+#include "redis/notifications/tracking.h"
+#include "redis/transactions/commits.h"
+#include "redis/transactions/multi.h"
+#include "request_impl.h"
+#include "upstream.h"
 #include "isolation.h"
 #include "redis/transactions/transaction.h"
 #include "base/endpoint.h"

@@ -3,7 +3,18 @@
 #include <zgrid_error.h>
 
 #include "base/mem.h"
+#include "acl.h"
+#include "blocking.h"
+#include "connection_impl.h"
+#include "delivery.h"
 #include "gateway_impl.h"
+#include "redis/commands/cmd_config.h"
+#include "redis/notifications/celery_results.h"
+#include "redis/notifications/tracking.h"
+#include "redis/scripting/script_text.h"
+#include "redis/transactions/commits.h"
+#include "request_impl.h"
+#include "upstream.h"
 #include "isolation.h"
 
 #define S_SAMPLE_MS 1000    // For the instantaneous rates in INFO

@@ -2,7 +2,9 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "isolation.h"
 
+#include "connection_impl.h"
 #include "gateway_impl.h"
+#include "request_impl.h"
 
 static bool
 s_is_waiting (const redis_connection_t *connection)

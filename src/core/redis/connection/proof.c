@@ -2,7 +2,9 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "proof.h"
 
+#include "connection_impl.h"
 #include "gateway_impl.h"
+#include "request_impl.h"
 
 typedef struct {
     proof_fn *then;

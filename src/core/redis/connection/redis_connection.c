@@ -4,7 +4,9 @@
 #include <stdlib.h>
 
 #include "base/mem.h"
+#include "connection_impl.h"
 #include "gateway_impl.h"
+#include "upstream.h"
 
 #define S_READ_SIZE 16384 // Minimum space for a read
 #define S_KEEP_ROOM 65536 // An empty buffer larger than this is freed

@@ -6,7 +6,12 @@
 #include "wire/status.h"
 #include "redis/transactions/transaction.h"
 #include "far_expiry.h"
+#include "acl.h"
+#include "connection_impl.h"
 #include "gateway_impl.h"
+#include "redis/commands/info.h"
+#include "request_impl.h"
+#include "upstream.h"
 #include "isolation.h"
 
 #define S_COPY_MAX (8u << 20) // Estimated bytes of values read at a time

@@ -183,6 +183,15 @@ request_with_cause (const redis_request_t *request, options_t options, unsigned 
 //  The most keys that one atomic command may use.
 uint32_t
 request_keys_max (const redis_request_t *request);
+//  True while the member has no quorum (isolation.h).
+bool
+request_is_isolated (const redis_request_t *request);
+//  The state that all gateways of the node share.
+gateway_group_t *
+request_group (const redis_request_t *request);
+//  Returns 64 random bits.
+uint64_t
+request_random (const redis_request_t *request);
 //  The seed for hash tables whose keys a client chooses.
 const hash_secret_t *
 request_secret (const redis_request_t *request);

@@ -1,6 +1,8 @@
 //  request_context: see the end of redis_request.h.
 //  SPDX-License-Identifier: MPL-2.0
+#include "connection_impl.h"
 #include "gateway_impl.h"
+#include "request_impl.h"
 
 const bytes_t *
 request_args (const redis_request_t *request)
@@ -56,6 +58,27 @@ uint32_t
 request_keys_max (const redis_request_t *request)
 {
     return gateway_keys_max (request->gateway);
+}
+
+bool
+request_is_isolated (const redis_request_t *request)
+{
+    return request->gateway->isolated;
+}
+
+gateway_group_t *
+request_group (const redis_request_t *request)
+{
+    return request->gateway->group;
+}
+
+uint64_t
+request_random (const redis_request_t *request)
+{
+    const gateway_port_t *port = &request->gateway->port;
+    uint64_t number = 0;
+    port->random (port->arg, (uint8_t *) &number, sizeof number);
+    return number;
 }
 
 const hash_secret_t *

@@ -6,7 +6,9 @@
 #include <zgrid_error.h>
 
 #include "base/mem.h"
+#include "connection_impl.h"
 #include "gateway_impl.h"
+#include "request_impl.h"
 
 #define S_FIRST 1024
 #define S_SPARE_MAX 16 // Batches kept for reuse

@@ -3,7 +3,10 @@
 #include "celery_results.h"
 
 #include "base/mem.h"
+#include "redis/connection/connection_impl.h"
 #include "redis/connection/gateway_impl.h"
+#include "redis/connection/request_impl.h"
+#include "redis/connection/upstream.h"
 
 //  Celery's option global_keyprefix puts arbitrary text in front of this.
 #define S_MARKER "celery-task-meta-"

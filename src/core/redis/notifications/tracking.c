@@ -17,7 +17,12 @@
 
 #include "base/mem.h"
 #include "clients/invalidation.h"
+#include "redis/connection/acl.h"
+#include "redis/connection/connection_impl.h"
 #include "redis/connection/gateway_impl.h"
+#include "redis/connection/request_impl.h"
+#include "redis/connection/upstream.h"
+#include "redis/transactions/multi.h"
 #include "keyspace_event.h"
 #include "prefix_table.h"
 #include "pubsub/event_heartbeat.h"

@@ -11,7 +11,12 @@
 #include "redis/transactions/optimistic.h"
 #include "primary_script.h"
 #include "wire/slot.h"
+#include "redis/connection/acl.h"
+#include "redis/connection/connection_impl.h"
 #include "redis/connection/gateway_impl.h"
+#include "redis/connection/request_impl.h"
+#include "redis/transactions/multi.h"
+#include "script_text.h"
 
 #define S_SHORT_SCRIPTS 256 // Larger jobs start on the other thread, unless it is busy
 #define S_SHORT_LISTING (256u << 10)

@@ -5,7 +5,6 @@
 #include <zgrid_error.h>
 
 #include "base/glob.h"
-#include "redis/connection/gateway_impl.h"
 
 //  The start of a query, which the pattern follows. It has no padding, because queries are compared as bytes.
 typedef struct {
@@ -137,7 +136,7 @@ listing_fetch (listing_t *self, redis_request_t *request, redis_reply_fn *then)
                           .match = pattern,
                           .type = bytes_str (query.type) };
     buf_t *map = request_scratch (request);
-    if (!gateway_map (request->gateway, self->database, map)) {
+    if (!request_map_of (request, self->database, map)) {
         then (request, &(reply_t) { .status = ZGRID_NOMEM }, 0);
         return;
     }

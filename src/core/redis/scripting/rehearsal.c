@@ -12,7 +12,10 @@
 #include "collection/collection.h"
 #include "commit_size.h"
 #include "redis/connection/far_expiry.h"
+#include "redis/connection/connection_impl.h"
 #include "redis/connection/gateway_impl.h"
+#include "redis/connection/request_impl.h"
+#include "redis/transactions/multi.h"
 #include "wire/slot.h"
 #include "replication/log_entry.h"
 

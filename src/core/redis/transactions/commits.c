@@ -6,7 +6,9 @@
 
 #include "base/hash.h"
 #include "base/mem.h"
-#include "redis/connection/gateway_impl.h"
+#include "redis/connection/connection_impl.h"
+#include "redis/connection/request_impl.h"
+#include "redis/connection/upstream.h"
 
 _Static_assert(GATEWAY_GROUP_MAX <= COMMITTER_GATEWAYS_MAX, "each gateway has a committer");
 

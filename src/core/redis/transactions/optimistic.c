@@ -6,7 +6,11 @@
 
 #include "base/mem.h"
 #include "transaction.h"
+#include "redis/connection/acl.h"
+#include "redis/connection/connection_impl.h"
 #include "redis/connection/gateway_impl.h"
+#include "redis/connection/request_impl.h"
+#include "redis/notifications/tracking.h"
 
 #define S_CONFLICTS_MAX 1000
 //  After a conflict, this many of the queued commands lock their keys at once. The next one tries without

@@ -6,7 +6,9 @@
 #include <zgrid_error.h>
 
 #include "base/mem.h"
+#include "commits.h"
 #include "redis/connection/gateway_impl.h"
+#include "redis/connection/request_impl.h"
 #include "wire/slot.h"
 
 typedef enum { S_FREE, S_LOCKED, S_HANDED_OVER } s_state_t;

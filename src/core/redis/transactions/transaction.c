@@ -8,7 +8,12 @@
 
 #include "base/mem.h"
 #include "exec_value.h"
+#include "commits.h"
+#include "multi.h"
+#include "redis/connection/acl.h"
+#include "redis/connection/connection_impl.h"
 #include "redis/connection/gateway_impl.h"
+#include "redis/connection/request_impl.h"
 #include "wire/status.h"
 
 //  A record, and the command that needs its reply.

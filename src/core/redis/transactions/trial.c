@@ -3,19 +3,20 @@
 #include "trial.h"
 
 #include "redis/scripting/evaluation.h"
-#include "redis/connection/gateway_impl.h"
+#include "multi.h"
+#include "redis/connection/connection_impl.h"
 
 void
 trial_run (redis_request_t *exec, queued_t *first, const queued_t *end, transaction_outcome_fn *then)
 {
-    multi_t *multi = &exec->connection->multi;
-    uint32_t database = exec->connection->database;
+    multi_t *multi = &request_connection (exec)->multi;
+    uint32_t database = request_database (exec);
     evaluation_t *evaluation = evaluation_new (exec, then);
     if (!evaluation)
         return;
     multi->evaluation = evaluation;
     for (queued_t *queued = first; queued != end; queued = queued->next) {
-        if (multi_selects (queued, exec->gateway->config.databases, &database))
+        if (multi_selects (queued, request_config (exec)->databases, &database))
             evaluation_select (evaluation, database);
         if (!queued->sandboxed)
             continue;
