@@ -139,12 +139,13 @@ s_name (forward_t *self, forward_record_t *record)
 static void
 s_encode (const forward_t *self, const forward_record_t *record, bool relayed, uint64_t now, buf_t *out)
 {
-    const router_session_t *own = &self->owned[record->partition].own[record->policy.blocks];
     bool marked = !relayed && audit_covers (record->op); // So that the owner does not log it a second time
     bool has_session = record->write && record->session_owner != SESSION_OWNER_NONE;
-    bool is_ap = record->served_by == SERVED_BY_ANY, detaches = record->withdrawal == WITHDRAWAL_DETACHED;
-    uint32_t pairs = record->pair_count + (has_session ? 3u + is_ap : 0) + record->by_partition
-                     + record->by_cursor + record->policy.blocks + detaches + relayed + marked;
+    uint32_t pairs = record->pair_count + record->by_partition + record->by_cursor + relayed + marked;
+    if (has_session)
+        pairs += record->served_by == SERVED_BY_ANY ? 4 : 3;
+    if (record->policy.blocks)
+        pairs += record->withdrawal == WITHDRAWAL_DETACHED ? 2 : 1;
     uint8_t elements = record->elements;
     wire_add_array (out, pairs ? 6 : elements + 1u);
     wire_add_uint (out, record->wire_id);
@@ -160,16 +161,18 @@ s_encode (const forward_t *self, const forward_record_t *record, bool relayed, u
         wire_add_named_uint (out, "partition", record->partition);
     if (record->by_cursor)
         wire_add_named_uint (out, "cursor", record->cursor);
-    if (record->policy.blocks)
+    if (record->policy.blocks) {
         wire_add_named_uint (out, "wait", record->wait_until > now ? record->wait_until - now : 0);
-    if (detaches)
-        wire_add_named_uint (out, "detach", 1);
+        if (record->withdrawal == WITHDRAWAL_DETACHED)
+            wire_add_named_uint (out, "detach", 1);
+    }
     if (relayed)
         wire_add_named_uint (out, "relayed", 1);
     if (marked)
         wire_add_named_uint (out, "fwd", 1);
     if (!has_session)
         return;
+    const router_session_t *own = &self->owned[record->partition].own[record->policy.blocks];
     wire_add_text (out, "session");
     wire_add_bytes (out, bytes_of (record->session, SESSION_SIZE));
     wire_add_named_uint (out, "ack",
@@ -177,7 +180,7 @@ s_encode (const forward_t *self, const forward_record_t *record, bool relayed, u
                                                                        : record->ack);
     wire_add_named_uint (out, "deadline", record->deadline - now);
     //  Maps in ap mode have no sessions: a delayed duplicate must not become the last write
-    if (is_ap)
+    if (record->served_by == SERVED_BY_ANY)
         wire_add_named_uint (out, "epoch", self->view->parts[record->partition].epoch);
 }
 
