@@ -9,6 +9,7 @@ SIM_SOURCES = tests/sim/sim.h tests/sim/sim_actor.c tests/sim/sim_ap.c tests/sim
     tests/sim/sim_head_start.c tests/sim/sim_kernel.c tests/sim/sim_large.c tests/sim/sim_large.h \
     tests/sim/sim_lock.c tests/sim/sim_lock.h tests/sim/sim_lock_check.c tests/sim/sim_main.c tests/sim/sim_moves.c tests/sim/sim_nemesis.c \
     tests/sim/sim_network.c tests/sim/sim_partial.c tests/sim/sim_scenario_standby.c tests/sim/sim_plan.c tests/sim/sim_process.c \
+    tests/sim/sim_joined.c tests/sim/sim_joined.h \
     tests/sim/sim_router.c tests/sim/sim_run.c tests/sim/sim_transact.c tests/sim/sim_watch.c \
     tests/sim/sim_scale.c tests/sim/sim_scenario.c tests/sim/sim_script.c tests/lib/linear.c tests/lib/linear.h
 SIM_CPPFLAGS = -I$(top_srcdir)/tests $(CORE_CPPFLAGS)
@@ -33,8 +34,8 @@ EXTRA_DIST += tests/sim/seeds.txt tests/sim/mutants.txt tests/sim/mutants.sh
 soak-sim: tests/sim/sim
 	seconds=$(or $(SECONDS),600); first=$$(date +%s)00000; for kind in 2 3 '2 --ap' '3 --ap' '2 --locks' '3 --locks' '2 --exec' '3 --exec' '2 --commits' '3 --commits' \
 	    '2 --watches --disks' '2 --mishaps' '3 --mishaps' '2 --backup --locks --ap' '2 --partial' '3 --partial' '2 --slow' \
-	    '2 --collections --mishaps' '3 --collections --backup'; do \
-	    tests/sim/sim --first $$first --copies $$kind --seconds $$((seconds / 19)) --jobs 2 || exit 1; done
+	    '2 --joined --disks' '2 --collections --mishaps' '3 --collections --backup'; do \
+	    tests/sim/sim --first $$first --copies $$kind --seconds $$((seconds / 20)) --jobs 2 || exit 1; done
 
 #  make soak SECONDS=n: so, and with real processes
 soak: soak-sim soak-live

@@ -15,6 +15,7 @@ for rule in $($sim --list); do
         call*) side=--calls ;;
         intent*synced | read_validation) side='--commits --disks' ;;
         intent*) side=--commits ;;
+        joined_*) side=--joined ;;
         outcome*) side=--transact ;;
         vote_synced | ack_synced | start_* | learner_synced | cut_co* | doubts | ahead_*) side=--disks ;;
         cut_* | read_synced | copy_kept | doubts_* | numbers_jump | damage_* | adopted_*) side=--mishaps ;;

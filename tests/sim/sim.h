@@ -27,6 +27,7 @@
 #define SIM_AP_CLIENT 100   // Who asks for the map in ap mode; clients are numbered below it
 #define SIM_BACKUP_CLIENT 101 // Who makes backups, and restores one
 #define SIM_QUIET_CLIENT 102 // Who writes in scenarios, and gets no replies
+#define SIM_JOINED_CLIENT 140 // The gateways whose transactions are joined, from there on
 #define SIM_TRANSACT_CLIENT 150 // The clients that send TRANSACT, from there on
 #define SIM_COLLECTION_CLIENT 170 // The clients that use collections, from there on
 #define SIM_LOCK_CLIENT 200 // Who asks for locks, from there on
@@ -376,6 +377,9 @@ void
     router_start (process_t *process);
 void
     router_learn (process_t *process, const view_t *view);
+//  Hands a request to the router without using the network.
+void
+    router_submit (process_t *self, uint32_t client, bytes_t body);
 //  Sends a reply body where the route says.
 void
     route_reply (process_t *from, const route_t *route, bytes_t body);
@@ -768,7 +772,7 @@ const view_t *
     TOTAL (locks_lost) TOTAL (locks_fenced) TOTAL (execs) \
     TOTAL (commits) TOTAL (commits_changed) TOTAL (commits_refused) TOTAL (commits_lost) \
     TOTAL (commits_resolved) TOTAL (commits_mixed) TOTAL (commits_undecided) \
-    TOTAL (transacts) TOTAL (transacts_repeated) \
+    TOTAL (transacts) TOTAL (transacts_repeated) TOTAL (commits_joined) \
     TOTAL (collection_requests) TOTAL (collection_retries) TOTAL (collections_expired) TOTAL (leases_ended) \
     TOTAL (garbage_steps) TOTAL (inner_nodes) TOTAL (blobs) TOTAL (restored_nodes) \
     TOTAL (syncs) TOTAL (snapshots) TOTAL (torn) TOTAL (restarts) TOTAL (blackouts) TOTAL (full_disks) \
@@ -823,6 +827,7 @@ struct plan {
     uint64_t history_bytes; // 0: enough for all its changes
     bool commits;   // Some change keys of several partitions together
     bool levels;    // Members of two releases: every other one of the first processes is old
+    bool joined;    // Some gateways join their transactions
     bool transacts; // Some clients send TRANSACT
     bool collections;       // Some clients use collections and queues
     bool large_collections; // One of them has inner nodes, and some elements exceed SESSION_RESULT_MAX
@@ -872,6 +877,7 @@ struct sim {
     check_t check;
     ap_side_t *ap;      // NULL: no map in ap mode
     lock_side_t *locks; // NULL: no locks
+    struct joined_side *joined; // NULL: no transactions are joined
     transact_side_t *transacts; // NULL: no client sends TRANSACT
     collection_side_t *collections; // NULL: no collections
     commit_side_t *commits; // NULL: no transactions over several partitions
@@ -900,6 +906,7 @@ struct sim {
 #define SIDE_MISHAPS 1024u // And their disks are lost, damaged and copied
 #define SIDE_BACKUP 2048u // Backups are made, and the last one is restored into another cluster with disks
 #define SIDE_TRANSACT 262144u // Clients send each TRANSACT to several members
+#define SIDE_JOINED 4194304u // Gateways join waiting transactions into one commit
 #define SIDE_PARTIAL 4096u // One member is sick in some way, and then dies
 #define SIDE_ZONES 65536u // Members are in zones of unequal size
 #define SIDE_WATCHES 131072u // Watchers rebuild a map

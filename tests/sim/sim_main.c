@@ -11,6 +11,7 @@
 //    sim --locks                and locks
 //    sim --exec                 and keys that are changed together
 //    sim --commits              and keys of several partitions that are changed together
+//    sim --joined               and gateways that join waiting transactions into one commit
 //    sim --transact             and clients that send each TRANSACT to several members
 //    sim --levels               and members are of two releases, until the format level is raised
 //    sim --calls                and routers execute requests themselves where they can
@@ -92,6 +93,7 @@ s_report (const s_options_t *options, uint64_t seed, const char *why)
              : options->sides & SIDE_CALLS       ? " calls"
              : options->sides & SIDE_COMMITS     ? " commits"
              : options->sides & SIDE_TRANSACT    ? " transact"
+             : options->sides & SIDE_JOINED      ? " joined"
              : options->sides & SIDE_DISKS       ? " disks"
              : options->sides & SIDE_MISHAPS     ? " mishaps"
              : options->sides & SIDE_BACKUP      ? " backup"
@@ -334,6 +336,8 @@ s_missing (const s_options_t *options, const totals_t *sum)
     }
     if (options->sides & SIDE_TRANSACT)
         S_NEED (transacts_repeated)
+    if (options->sides & SIDE_JOINED)
+        S_NEED (commits_joined)
     if (options->sides & SIDE_WATCHES) {
         S_NEED (watch_changes)
         S_NEED (watch_resumed)
@@ -429,6 +433,7 @@ s_sides (const char *word)
            : strcmp (word, "calls") == 0       ? SIDE_CALLS
            : strcmp (word, "commits") == 0     ? SIDE_COMMITS
            : strcmp (word, "transact") == 0    ? SIDE_TRANSACT
+           : strcmp (word, "joined") == 0      ? SIDE_JOINED
            : strcmp (word, "outage") == 0      ? SIDE_COMMITS | SIDE_DISKS
            : strcmp (word, "disks") == 0       ? SIDE_DISKS
            : strcmp (word, "mishaps") == 0     ? SIDE_MISHAPS
@@ -639,22 +644,19 @@ s_set (s_options_t *options, int option)
 static bool
 s_parse (s_options_t *options, int argc, char **argv)
 {
-    static const struct option s_long[] = { { "first", 1, NULL, 'f' },     { "count", 1, NULL, 'n' },
-                                            { "copies", 1, NULL, 'c' },    { "jobs", 1, NULL, 'j' },
-                                            { "trace", 0, NULL, 't' },     { "seeds", 1, NULL, 's' },
-                                            { "scale", 0, NULL, 'S' },     { "seconds", 1, NULL, 'T' },
-                                            { "need", 0, NULL, 'N' },      { "stop", 1, NULL, 'x' },
-                                            { "scenarios", 0, NULL, 'C' }, { "mutant", 1, NULL, 'm' },
-                                            { "mutants", 1, NULL, 'M' },   { "list", 0, NULL, 'l' },
-                                            { "ap", 0, NULL, 'A' },        { "locks", 0, NULL, 'L' },
-                                            { "exec", 0, NULL, 'X' },      { "levels", 0, NULL, 'V' },
-                                            { "calls", 0, NULL, 'B' },     { "commits", 0, NULL, 'P' },
-                                            { "disks", 0, NULL, 'D' },     { "mishaps", 0, NULL, 'H' },
-                                            { "backup", 0, NULL, 'K' },    { "zones", 0, NULL, 'Z' },
-                                            { "partial", 0, NULL, 'I' },   { "transact", 0, NULL, 'R' },
-                                            { "watches", 0, NULL, 'W' },   { "collections", 0, NULL, 'O' },
-                                            { "slow", 0, NULL, 'w' },      { "full", 0, NULL, 'u' },
-                                            { NULL, 0, NULL, 0 } };
+    static const struct option s_long[] = {
+        { "first", 1, NULL, 'f' },       { "count", 1, NULL, 'n' },     { "copies", 1, NULL, 'c' },
+        { "jobs", 1, NULL, 'j' },        { "trace", 0, NULL, 't' },     { "seeds", 1, NULL, 's' },
+        { "scale", 0, NULL, 'S' },       { "seconds", 1, NULL, 'T' },   { "need", 0, NULL, 'N' },
+        { "stop", 1, NULL, 'x' },        { "scenarios", 0, NULL, 'C' }, { "mutant", 1, NULL, 'm' },
+        { "mutants", 1, NULL, 'M' },     { "list", 0, NULL, 'l' },      { "ap", 0, NULL, 'A' },
+        { "locks", 0, NULL, 'L' },       { "exec", 0, NULL, 'X' },      { "levels", 0, NULL, 'V' },
+        { "calls", 0, NULL, 'B' },       { "commits", 0, NULL, 'P' },   { "disks", 0, NULL, 'D' },
+        { "mishaps", 0, NULL, 'H' },     { "backup", 0, NULL, 'K' },    { "zones", 0, NULL, 'Z' },
+        { "partial", 0, NULL, 'I' },     { "transact", 0, NULL, 'R' },  { "watches", 0, NULL, 'W' },
+        { "collections", 0, NULL, 'O' }, { "slow", 0, NULL, 'w' },      { "full", 0, NULL, 'u' },
+        { "joined", 0, NULL, 'J' },      { NULL, 0, NULL, 0 }
+    };
     for (int option; (option = getopt_long (argc, argv, "", s_long, NULL)) != -1;) {
         uint64_t number = optarg ? strtoull (optarg, NULL, 10) : 0;
         if (option == 'f')
@@ -667,6 +669,8 @@ s_parse (s_options_t *options, int argc, char **argv)
             options->jobs = (uint32_t) number;
         else if (option == 'x')
             options->stop = number;
+        else if (option == 'J')
+            options->sides |= SIDE_JOINED;
         else if (option == 'O')
             options->sides |= SIDE_COLLECTIONS;
         else if (option == 'T') {

@@ -274,8 +274,9 @@ s_start_beacon (process_t *self, bool first, const cluster_vote_t *vote, const u
     bool old = self->index == 1 || (self->index == plan->slots && !plan->disks);
     cluster_config_t config = { .self = self->self,
                                 .level = (plan->levels ? !old : plan->disks) || plan->later || plan->partial
-                                                 || plan->full || plan->transacts || plan->watches
-                                                 || plan->collections || (plan->zones && !plan->levels)
+                                                 || plan->full || plan->transacts || plan->joined
+                                                 || plan->watches || plan->collections
+                                                 || (plan->zones && !plan->levels)
                                              ? VIEW_LEVEL
                                              : 1,
                                 .partitions = plan->partitions,

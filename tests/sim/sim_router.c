@@ -5,7 +5,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-#include "sim.h"
+#include "sim_joined.h"
 #include "wire/status.h"
 
 //  ------------------------------------------------------------------------------------------------
@@ -123,6 +123,10 @@ s_reply (void *arg, bytes_t route, const bytes_t *envelope, size_t envelope_coun
     uint32_t client;
     assert (route.size == sizeof client);
     memcpy (&client, route.data, sizeof client);
+    if (client >= SIM_JOINED_CLIENT && client < SIM_TRANSACT_CLIENT) {
+        joined_side_deliver (self, client, body);
+        return;
+    }
     event_t *event = event_new (client >= SIM_WATCH_CLIENT        ? watch_side_on_reply
                                 : client >= SIM_COMMIT_CLIENT     ? commit_side_on_reply
                                 : client >= SIM_LOCK_CLIENT       ? lock_side_on_reply
@@ -216,36 +220,42 @@ router_learn (process_t *self, const view_t *view)
 }
 
 void
+router_submit (process_t *self, uint32_t client, bytes_t body)
+{
+    mp_reader_t reader;
+    if (!forward_view (self->forward) || !wire_open (body, &reader))
+        return;
+    uint64_t local = process_local (self);
+    request_t request;
+    options_t options;
+    const char *why;
+    group_t *group = forward_open (self->forward, bytes_of (&client, sizeof client), NULL, 0);
+    assert (group);
+    while (wire_next_request (&reader, &request) == WIRE_RECORD) {
+        bool good = options_decode (request.options, &options, &why);
+        assert (good);
+        if (request.op == OP_TRANSACT)
+            transact_record (self->transact, group, &request, &options, local, 0);
+        else if (request.op != OP_WITH)
+            forward_record (self->forward, group, &request, &options, NULL, 0, local);
+        else if (!forward_check_session (&options, &why))
+            sim_fail (self->sim, "the router refuses WITH: %s", why);
+        else
+            forward_with (group, &options);
+    }
+    forward_close (self->forward, group, local);
+    s_turn (self);
+}
+
+void
 router_on_request (sim_t *sim, event_t *event)
 {
     process_t *self = process_at (sim, event->slot);
     if (self && process_defer (self, event))
         return;
     network_arrived (sim, event);
-    mp_reader_t reader;
-    if (self && forward_view (self->forward) && wire_open (event_body (event), &reader)) {
-        uint64_t local = process_local (self);
-        request_t request;
-        options_t options;
-        const char *why;
-        uint32_t client = event->route.client;
-        group_t *group = forward_open (self->forward, bytes_of (&client, sizeof client), NULL, 0);
-        assert (group);
-        while (wire_next_request (&reader, &request) == WIRE_RECORD) {
-            bool good = options_decode (request.options, &options, &why);
-            assert (good);
-            if (request.op == OP_TRANSACT)
-                transact_record (self->transact, group, &request, &options, local, 0);
-            else if (request.op != OP_WITH)
-                forward_record (self->forward, group, &request, &options, NULL, 0, local);
-            else if (!forward_check_session (&options, &why))
-                sim_fail (sim, "the router refuses WITH: %s", why);
-            else
-                forward_with (group, &options);
-        }
-        forward_close (self->forward, group, local);
-        s_turn (self);
-    }
+    if (self)
+        router_submit (self, event->route.client, event_body (event));
     event_free (event);
 }
 
@@ -302,7 +312,7 @@ router_start (process_t *self)
                                                   .start = &self->commit_start,
                                                   .random = (uint64_t) (self->index + 1) << 32 },
                                    .value_max = 1U << 20,
-                                   .resolves = self->sim->plan.transacts };
+                                   .resolves = self->sim->plan.transacts || self->sim->plan.joined };
     self->transact = transact_new (&transact, self->forward);
     assert (self->forward && self->transact);
 }

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "sim.h"
+#include "sim_joined.h"
 
 #define S_PATIENCE (60 * SIM_SECOND) // After the faults, until everything must be well
 #define S_BACKUP_AGE 3600000         // Milliseconds between the foundings of the two clusters
@@ -96,6 +97,7 @@ s_on_look (sim_t *sim, event_t *event)
                      && full_side_settled (sim, run->missing, sizeof run->missing)
                      && ap_side_settled (sim, run->missing, sizeof run->missing)
                      && transact_side_settled (sim, run->missing, sizeof run->missing)
+                     && joined_side_settled (sim, run->missing, sizeof run->missing)
                      && lock_side_settled (sim, run->missing, sizeof run->missing)
                      && commit_side_settled (sim, run->missing, sizeof run->missing)
                      && watch_side_settled (sim, run->missing, sizeof run->missing)
@@ -166,6 +168,7 @@ s_set_up (sim_t *sim)
         collection_side_begin (sim);
     }
     transact_side_start (sim);
+    joined_side_start (sim);
     commit_side_start (sim);
     watch_side_start (sim);
     sim->faults_on = !sim->plan.partial;
@@ -191,6 +194,7 @@ s_tear_down (sim_t *sim)
     ap_side_destroy (sim);
     lock_side_destroy (sim);
     transact_side_destroy (sim);
+    joined_side_destroy (sim);
     commit_side_destroy (sim);
     watch_side_destroy (sim);
     collection_side_destroy (sim);
@@ -225,6 +229,7 @@ s_plan (sim_t *sim, uint32_t copies, unsigned sides)
     sim->plan.calls = sides & SIDE_CALLS;
     sim->plan.commits = (sides & SIDE_COMMITS) && !sim->plan.memory_limit;
     sim->plan.transacts = (sides & SIDE_TRANSACT) && !sim->plan.memory_limit;
+    sim->plan.joined = (sides & SIDE_JOINED) && !sim->plan.memory_limit;
     if (sides & (SIDE_DISKS | SIDE_MISHAPS | SIDE_BACKUP))
         plan_disks (&sim->plan, &sim->chance);
     if (sides & SIDE_MISHAPS)

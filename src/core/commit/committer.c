@@ -5,6 +5,7 @@
 #include <stdatomic.h>
 #include <sys/queue.h>
 
+#include "base/fault_rules.h"
 #include "base/hash_table.h"
 #include "base/mem.h"
 #include "resolver.h"
@@ -407,12 +408,14 @@ s_report (run_t *run, const reply_t *outcome, uint64_t now)
 {
     if (!run->leader)
         s_answer (run, outcome);
-    else if (outcome->status == ZGRID_OK || outcome->status == ZGRID_MAYBE)
+    else if (outcome->status == ZGRID_OK || (outcome->status == ZGRID_MAYBE && !LEFT_OUT (joined_unknown)))
         s_answer_joined (run, outcome);
     else {
         s_disband (run);
-        if (now >= run->job.request.until)
+        if (LEFT_OUT (joined_failure))
             s_answer (run, outcome);
+        else if (now >= run->job.request.until)
+            s_answer (run, &(reply_t) { .status = ZGRID_TIMEOUT });
     }
 }
 
