@@ -11,22 +11,23 @@
 #include <zgrid_version.h>
 
 #include "archive/archive_merge.h"
+#include "cluster/feature.h"
 #include "cluster/map_settings_text.h"
 #include "replication/snapshot_chunk.h"
 #include "wire/wire.h"
 #include "zgrid-backup-follow.h"
 #include "cmd/zgrid/zgrid-cluster.h"
 
-#define TRIES 100                // To read a partition, which fails when it moves or a map is destroyed
-#define PATIENCE_MS 15000        // Longer than ARCHIVE_IDLE: until a backup that has ended counts no more
-#define RESTS 9                  // After each partition it rests this many times as long as it has worked,
-#define REST_MAX 5               // but not longer than these seconds
-#define PAUSE_MS 100             // Between two tries
-#define QUEUE_SECONDS 3600       // How long it waits for another backup before it has started
-#define READS_MAX 10             // Of one partition whose changes keep getting lost
-#define BARRIER_SECONDS 60       // Total time for attempts at a barrier
-#define BARRIER_PAUSE 0.25       // Seconds between two attempts, so that writers are rarely paused
-#define BARRIER_LEVEL 3          // The format level from which all members support barriers
+#define TRIES 100          // To read a partition, which fails when it moves or a map is destroyed
+#define PATIENCE_MS 15000  // Longer than ARCHIVE_IDLE: until a backup that has ended counts no more
+#define RESTS 9            // After each partition it rests this many times as long as it has worked,
+#define REST_MAX 5         // but not longer than these seconds
+#define PAUSE_MS 100       // Between two tries
+#define QUEUE_SECONDS 3600 // How long it waits for another backup before it has started
+#define READS_MAX 10       // Of one partition whose changes keep getting lost
+#define BARRIER_SECONDS 60 // Total time for attempts at a barrier
+#define BARRIER_PAUSE 0.25 // Seconds between two attempts, so that writers are rarely paused
+#define BARRIER_LEVEL FEATURE_BACKUP_BARRIERS
 #define WAKE_MS 20               // While it waits, it checks this often whether changes have to be fetched
 #define BLOCK_BYTES (256u << 10) // Of changed entries in one block
 #define BATCH_RECORDS 64         // Of maps in ap mode

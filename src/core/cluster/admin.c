@@ -233,7 +233,7 @@ static void
 s_set_name (draft_t *draft, order_t *request, bytes_t name)
 {
     view_t *view = draft->view;
-    if (view->level < 2)
+    if (view->level < FEATURE_CLUSTER_NAME)
         s_refuse (request, ZGRID_MISMATCH, "setting the name needs format level 2; see `zgrid upgrade`");
     else if (name.size > VIEW_NAME_MAX)
         s_refuse (request, ZGRID_MALFORMED, "the cluster name must be at most 64 bytes long");
@@ -584,7 +584,7 @@ s_restore (draft_t *draft, order_t *request, const bytes_t *words, size_t count)
             : count != 2 || !(bytes_is (words[1], "abort") || bytes_is (words[1], "end")))
         s_refuse (request, ZGRID_MALFORMED,
                   "expected restore begin EVEN_ID, restore empty EPOCH, restore abort or restore end");
-    else if (draft->view->level < 2)
+    else if (draft->view->level < FEATURE_RESTORE)
         s_refuse (request, ZGRID_MISMATCH,
                   "restoring a backup needs format level 2 or later; see `zgrid upgrade`");
     else {
@@ -601,7 +601,7 @@ s_record_backup (draft_t *draft, order_t *request, bytes_t word)
     uint64_t seconds;
     if (!s_rate (word, &seconds))
         s_refuse (request, ZGRID_MALFORMED, "expected backup done UNIX_SECONDS");
-    else if (draft->view->level < 3)
+    else if (draft->view->level < FEATURE_BACKUP_TIME)
         s_refuse (request, ZGRID_MISMATCH,
                   "recording a backup needs format level 3 or later; see `zgrid upgrade`");
     else {

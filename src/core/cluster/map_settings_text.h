@@ -4,6 +4,7 @@
 #ifndef MAP_SETTINGS_TEXT_H_INCLUDED
 #define MAP_SETTINGS_TEXT_H_INCLUDED
 
+#include "feature.h"
 #include "view.h"
 
 typedef enum {
@@ -12,7 +13,7 @@ typedef enum {
 
 //  The switch of CLIENT TRACKING, which gateways turn on with the words "tracking" "on".
 #define MAP_TRACKING_NAME "tracking"
-#define MAP_TRACKING_LEVEL 4
+#define MAP_TRACKING_LEVEL FEATURE_TRACKING_SWITCH
 
 enum {
 #define MAP_SETTINGS_FOR_OPERATORS

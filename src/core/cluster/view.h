@@ -7,6 +7,7 @@
 #include "base/buf.h"
 #include "base/hash.h"
 #include "base/msgpack_reader.h"
+#include "feature.h"
 
 //  A member: random, never 0 (ADR 31). 0: none. It belongs to a process from its start to its end, and is
 //  never reused; or to a folder on disk (storage.path), and then all processes that use the folder have it
@@ -18,13 +19,13 @@ typedef uint64_t node_id_t;
 #define VIEW_LEVEL 4 // The newest that this release supports
 
 //  From this level on, a replica is removed only on evidence from a second member (ADR 44).
-#define VIEW_LEVEL_QUARANTINE 3
+#define VIEW_LEVEL_QUARANTINE FEATURE_QUARANTINE
 
 //  From this level on, a row can name the replica that a move replaces, and can be pinned (ADR 68).
-#define VIEW_LEVEL_MOVES 4
+#define VIEW_LEVEL_MOVES FEATURE_MOVES
 
 //  From this level on, a member that holds up the others is quarantined (ADR 66).
-#define VIEW_LEVEL_SLOW 4
+#define VIEW_LEVEL_SLOW FEATURE_SLOW_QUARANTINE
 
 #define VIEW_MEMBERS_MAX 1024
 #define VIEW_VOTERS_MAX 5

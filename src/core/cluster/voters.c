@@ -1,9 +1,10 @@
 //  voters: see voters.h.
 //  SPDX-License-Identifier: MPL-2.0
+#include "feature.h"
 #include "voters.h"
 
 //  Members of earlier format levels would add the two voters again, and report an unsafe cluster meanwhile.
-#define S_LEVEL_FEWER_VOTERS 3
+#define S_LEVEL_FEWER_VOTERS FEATURE_FEWER_VOTERS
 
 bool
 members_share_zone (const member_t *first, const member_t *second)

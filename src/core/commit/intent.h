@@ -14,6 +14,7 @@
 #ifndef INTENT_H_INCLUDED
 #define INTENT_H_INCLUDED
 
+#include "cluster/feature.h"
 #include "wire/wire.h"
 
 #define INTENT_KEY_MAX 64      // Bytes, with the zero at the end
@@ -23,7 +24,7 @@
 //  to intents and to an EXEC that is addressed to their map.
 #define EXEC_RECORDS_SMALL 1024
 #define EXEC_RECORDS_LARGE 200000
-#define EXEC_LARGE_LEVEL 3 // Also the level that introduced reservations
+#define EXEC_LARGE_LEVEL FEATURE_LARGE_EXEC
 
 typedef enum {
     INTENT_PREPARED,

@@ -12,6 +12,7 @@
 #include "base/hash.h"
 #include "base/hash_table.h"
 #include "base/timer_heap.h"
+#include "cluster/feature.h"
 #include "lock_change.h"
 
 //  Limits; beyond them LOCK returns BUSY.
@@ -30,7 +31,7 @@
 //  Tokens are positive as signed numbers. Up to format level 2 a token is epoch << 40 | count. From level 3
 //  on it is also at least LOCK_CLOCK_BASE plus the wall clock in microseconds, so that it exceeds the tokens
 //  of earlier clusters (ADR 48). Until the year 2112 that stays below 2^53, and so fits a JavaScript number.
-#define LOCK_CLOCK_LEVEL 3
+#define LOCK_CLOCK_LEVEL FEATURE_CLOCK_TOKENS
 #define LOCK_CLOCK_BASE (UINT64_C (1) << 52)
 #define LOCK_COUNT_BITS 40
 #define LOCK_COUNT_MAX ((UINT64_C (1) << LOCK_COUNT_BITS) - 1)

@@ -7,6 +7,7 @@
 #ifndef PUBSUB_H_INCLUDED
 #define PUBSUB_H_INCLUDED
 
+#include "cluster/feature.h"
 #include "cluster/lease.h"
 #include "wire/wire.h"
 #include "subscribers.h"
@@ -21,7 +22,7 @@
 #define PUBSUB_STEPS_MAX 20000000    // …and steps of matching them; beyond that the reply is PARTIAL
 #define PUBSUB_ASK_MAX 65536         // Channels in one NUMSUB
 #define PUBSUB_MESSAGE_MAX (16 << 20)  // The largest value of pubsub.message_max
-#define PUBSUB_LARGE_LEVEL 3           // From this format level on, every member accepts such messages
+#define PUBSUB_LARGE_LEVEL FEATURE_LARGE_MESSAGES
 #define PUBSUB_EARLY_MESSAGE_MAX 65536 // What earlier releases accept unless they are configured otherwise
 
 typedef struct {

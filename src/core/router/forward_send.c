@@ -199,7 +199,7 @@ s_fill (forward_t *self, const target_t *target, bool relayed, uint64_t now, boo
     wire_begin (&self->body);
     //  These records may come from several clients, none of which should wait for another one's commit
     if ((record->mark == 0 || s_is_decision (record)) && TAILQ_NEXT (record, in_due) && !relayed
-        && (target->node == self->config.self || self->view->level >= WIRE_SPLIT_LEVEL))
+        && (target->node == self->config.self || self->view->level >= FEATURE_SPLIT_REPLIES))
         wire_request (&self->body, S_WITH_ID, OP_WITH, bytes_of (NULL, 0), NULL, NULL, &split);
     TAILQ_FOREACH (record, &target->due, in_due) {
         uint64_t size = record->elements_size + record->pairs_size + 96;
@@ -254,7 +254,7 @@ s_send_target (forward_t *self, target_t *target, uint64_t now)
 {
     node_id_t detour = 0;
     if (self->port.ready && !self->port.ready (self->port.arg, target->node, target->actor)) {
-        if (self->port.detour && self->view->level >= VIEW_LEVEL_QUARANTINE)
+        if (self->port.detour && self->view->level >= FEATURE_QUARANTINE)
             detour = self->port.detour (self->port.arg, target->node);
         s_keep (self, target, detour != 0, now);
     }

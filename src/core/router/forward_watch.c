@@ -683,7 +683,7 @@ s_refuse (const char **why, unsigned status, const char *text)
 static unsigned
 s_check_request (const forward_t *self, const request_t *request, const options_t *options, const char **why)
 {
-    if (self->view->level < HISTORY_LEVEL)
+    if (self->view->level < FEATURE_WATCHES)
         return s_refuse (why, ZGRID_BADOP, "watches need format level 3; run `zgrid upgrade finish`");
     if (request->map.size == 0 || request->map.size > WIRE_MAP_NAME_MAX || !utf8_is_valid (request->map))
         return s_refuse (why, ZGRID_MALFORMED, "a map name must be UTF-8 text of 1 to 255 bytes");

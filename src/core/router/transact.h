@@ -4,11 +4,12 @@
 #ifndef TRANSACT_H_INCLUDED
 #define TRANSACT_H_INCLUDED
 
+#include "cluster/feature.h"
 #include "commit/committer.h"
 #include "forward.h"
 
 #define TRANSACT_ITEMS_MAX 10000 // Conditions, and as many records
-#define TRANSACT_LEVEL 3         // From this format level on, every member knows the option `result`
+#define TRANSACT_LEVEL FEATURE_TRANSACT
 
 typedef struct transact transact_t;
 

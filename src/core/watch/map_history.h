@@ -13,8 +13,9 @@
 #include "base/bytes.h"
 #include "base/hash_table.h"
 #include "base/timer_heap.h"
+#include "cluster/feature.h"
 
-#define HISTORY_LEVEL 3 // The format level that introduced watches
+#define HISTORY_LEVEL FEATURE_WATCHES
 #define HISTORY_BYTES_DEFAULT (64u << 20)
 
 //  Identifies a change, in the same way on every replica.

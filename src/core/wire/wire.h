@@ -11,6 +11,7 @@
 
 #include "base/buf.h"
 #include "base/msgpack_reader.h"
+#include "cluster/feature.h"
 #include "security/right.h"
 
 #define WIRE_SIGNATURE "ZG\1"
@@ -126,8 +127,7 @@ typedef struct {
 
 #define WIRE_TTL_MAX (UINT64_C (100) * 366 * 24 * 3600 * 1000) // 100 years, without the option `far`
 #define WIRE_WAIT_MAX 2000                                     // Milliseconds that a WAIT is parked at most
-#define WIRE_SPLIT_LEVEL 3 // From this format level on, every member knows the option `split`
-#define WIRE_FAR_LEVEL 3   // From this format level on, every member can store longer TTLs
+#define WIRE_FAR_LEVEL FEATURE_FAR_EXPIRY
 
 //  Options of one record, decoded.
 typedef struct {
