@@ -414,6 +414,12 @@ void
     cluster_end (cluster_t *self, cluster_state_t state, const char *why);
 bool
     consensus_votes (const cluster_t *self); // In its own accepted state
+//  True while this member runs on an adopted copy of a data directory that may turn out to be outdated.
+bool
+    consensus_abstains (const cluster_t *self);
+//  The latest start of this member that `voted` or the known view lists.
+uint64_t
+    cluster_listed_starts (const cluster_t *self, const view_t *voted);
 bool
     consensus_coordinates (const cluster_t *self); // Is coordinator, and its first state is committed
 //  Silence of the coordinator after which an election may begin.
@@ -531,9 +537,6 @@ bool
 //  Continues with what was kept. False: without memory.
 bool
     returning_begin (cluster_t *self, const cluster_vote_t *vote);
-//  True while this member runs on an adopted copy of a data directory that may turn out to be outdated.
-bool
-    returning_abstains (const cluster_t *self);
 //  Puts on disk what has changed since the last time. To be called before others learn of it. False: it is
 //  not there; try again later.
 bool

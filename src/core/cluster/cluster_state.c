@@ -170,3 +170,21 @@ cluster_gone (cluster_t *self, node_id_t node)
     peer->gone_at = self->now ? self->now : 1;
     coordinator_wake (self);
 }
+
+//  A committed view may list a start that the accepted state, on which it voted before, does not have.
+uint64_t
+cluster_listed_starts (const cluster_t *self, const view_t *voted)
+{
+    const member_t *old = view_member (voted, self->id);
+    const member_t *now = self->known ? view_member (self->known->view, self->id) : NULL;
+    uint64_t before = old ? member_starts (old) : 0, after = now ? member_starts (now) : 0;
+    return before > after ? before : after;
+}
+
+bool
+consensus_abstains (const cluster_t *self)
+{
+    const edition_t *edition = self->reg.accepted ? self->reg.accepted : self->known;
+    return self->now < self->abstains_until && edition
+           && cluster_listed_starts (self, edition->view) != member_starts (&self->config.self);
+}

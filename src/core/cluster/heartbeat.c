@@ -350,7 +350,7 @@ heartbeat_on_fetch (cluster_t *self, node_id_t from, const peer_message_t *messa
 static bool
 s_acknowledges (const cluster_t *self, node_id_t id, uint64_t generation)
 {
-    if (!consensus_votes (self) || returning_abstains (self))
+    if (!consensus_votes (self) || consensus_abstains (self))
         return false;
     const member_t *member = view_member (self->reg.accepted->view, id);
     return member && HOLDS (suspect_no_lease, member->status != MEMBER_SUSPECT)

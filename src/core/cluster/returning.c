@@ -44,23 +44,6 @@ returning_begin (cluster_t *self, const cluster_vote_t *vote)
     return learned;
 }
 
-//  A committed view may list a start that the accepted state, on which it voted before, does not have.
-static uint64_t
-s_listed (const cluster_t *self, const view_t *voted)
-{
-    const member_t *old = view_member (voted, self->id), *now = heartbeat_self (self);
-    uint64_t before = old ? member_starts (old) : 0, after = now ? member_starts (now) : 0;
-    return before > after ? before : after;
-}
-
-bool
-returning_abstains (const cluster_t *self)
-{
-    const edition_t *edition = self->reg.accepted ? self->reg.accepted : self->known;
-    return self->now < self->abstains_until && edition
-           && s_listed (self, edition->view) != member_starts (&self->config.self);
-}
-
 bool
 returning_keep (cluster_t *self)
 {
@@ -68,14 +51,14 @@ returning_keep (cluster_t *self)
     const edition_t *edition = reg->accepted ? reg->accepted : self->known;
     if (!reg->unkept || !self->port.keep || !edition)
         return true;
-    if (returning_abstains (self))
+    if (consensus_abstains (self))
         return false;
     cluster_vote_t vote = { .promised = { reg->promised.counter, reg->promised.node },
                             .accepted = { reg->accepted_ballot.counter, reg->accepted_ballot.node },
                             .accepted_version = reg->accepted_version,
                             .voted = reg->accepted != NULL,
                             .committed = self->known || self->returns || self->config.before,
-                            .listed = s_listed (self, edition->view),
+                            .listed = cluster_listed_starts (self, edition->view),
                             .level = edition->view->level,
                             .view = edition->view,
                             .encoded = buf_bytes (&edition->bytes) };
