@@ -30,7 +30,7 @@ typedef enum {
     FEATURE_WATCHES = 3,
 
     //  Release 0.4
-    FEATURE_MOVES = 4,                // Pinned partitions, and moves that name the replica to replace (ADR 68)
+    FEATURE_MOVES = 4,                // Pinned partitions, and moves that name the replica to drop (ADR 68)
     FEATURE_QUEUE_MARK = 4,           // Queues survive TTLs and eviction
     FEATURE_SIZE_REPORTS = 4,         // Members report sizes, and ask each other to evict
     FEATURE_SLOW_QUARANTINE = 4,      // Slow members are quarantined (ADR 66)
