@@ -143,6 +143,7 @@ libzgrid_core_la_SOURCES += src/core/cluster/about.c src/core/cluster/admin.c sr
     src/core/cluster/view_field.h src/core/cluster/voters.c src/core/cluster/voters.h src/core/cluster/wait_window.c \
     src/core/cluster/wait_window.h
 libzgrid_core_la_SOURCES += src/core/cluster/feature.h
+libzgrid_core_la_SOURCES += src/core/stats/queue_watch.c src/core/stats/queue_watch.h
 libzgrid_core_la_SOURCES += src/core/replication/apply.c src/core/replication/archive.c src/core/replication/archive.h \
     src/core/replication/archive_changes.c src/core/replication/archive_changes.h src/core/replication/backup.c \
     src/core/replication/barrier.c src/core/replication/barrier.h src/core/replication/change_feed.c \

@@ -189,6 +189,7 @@ s_start_router (zgrid_node_t *self, uint32_t index)
         .pubsub_inproc = self->pubsub_inproc,
         .beacon_inproc = self->beacon_inproc,
         .reach = &self->reach,
+        .queued_ms = &self->queued_ms,
         .waiting = &self->waiting,
         .describe_replay = node_describe_replay,
         .describe_arg = self,

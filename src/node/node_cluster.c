@@ -166,6 +166,7 @@ node_start_beacon (zgrid_node_t *self)
         .lease = &self->lease,
         .status = &self->status,
         .reach = &self->reach,
+        .queued_ms = &self->queued_ms,
         .words = { .arg = self,
                    .hello = node_describe_hello,
                    .routes = node_describe_routes,

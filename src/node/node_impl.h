@@ -99,6 +99,7 @@ struct zgrid_node {
     http_status_t http_status;
     journal_status_t journal_status;
     reach_t reach;
+    _Atomic uint64_t queued_ms; // See committer_config_t
     uint64_t left_version; // Used by the beacon: version of the view to which the number of remaining
                            // migrations belongs
     uint32_t left;

@@ -135,6 +135,7 @@ CORE_TESTS += tests/unit/redis/check_slots
 CORE_TESTS += tests/unit/redis/check_subscriptions
 CORE_TESTS += tests/unit/redis/check_tracking
 CORE_TESTS += tests/unit/redis/check_tracking_feed
+CORE_TESTS += tests/unit/stats/check_queue_watch
 CORE_TESTS += tests/unit/commit/check_contention
 CORE_TESTS += tests/unit/redis/check_trial
 

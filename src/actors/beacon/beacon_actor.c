@@ -270,6 +270,7 @@ s_create (const void *args, buf_t *why)
     self->lease = given->lease;
     self->status = given->status;
     self->reach = given->reach;
+    self->queued_ms = given->queued_ms;
     self->words = given->words;
     self->ring = given->ring;
     self->actors = given->actors;
@@ -342,6 +343,7 @@ s_turn (void *arg, const timestamps_t *moment)
     next = sooner (next, beacon_end_reload (self));
     next = sooner (next, beacon_end_config_reload (self));
     next = sooner (next, beacon_look_at_certificates (self));
+    next = sooner (next, beacon_look_at_contention (self));
     next = sooner (next, beacon_alarms_turn (self));
     beacon_end_surveys (self);
     if (self->admins_open)

@@ -64,6 +64,7 @@ typedef struct {
     cluster_config_t cluster; // self.beacon_port is set by the actor
     lease_t *lease;
     beacon_status_t *status;
+    _Atomic uint64_t *queued_ms; // See committer_config_t
     const reach_t *reach; // NULL: not available
     beacon_words_t words;
     const char *peer_endpoint; // For other beacons; NULL: a node without cluster

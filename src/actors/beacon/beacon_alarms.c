@@ -166,6 +166,25 @@ beacon_look_at_certificates (beacon_t *self)
     return S_CERTIFICATES_MS;
 }
 
+//  This is only advice, so it is neither logged nor published as an event.
+uint64_t
+beacon_look_at_contention (beacon_t *self)
+{
+    beacon_alarms_t *alarms = &self->alarms;
+    bool was_long = alarms->transactions.is_long;
+    uint64_t next = queue_watch_sample (&alarms->transactions, self->queued_ms ? *self->queued_ms : 0,
+                                        self->now);
+    if (alarms->transactions.is_long == was_long)
+        return next;
+    if (!was_long)
+        alarms_raise (&alarms->own, FINDING_CONTENTION, 0, 0, bytes_str (""), self->now);
+    alarms_stand (&alarms->own, FINDING_CONTENTION, !was_long);
+    alarms->any = true;
+    alarms->report_at = 0;
+    s_sum (self);
+    return next;
+}
+
 //  The log lines of an alarm.
 typedef struct {
     const char *raised, *ended;

@@ -3,6 +3,7 @@
 #ifndef BEACON_IMPL_H_INCLUDED
 #define BEACON_IMPL_H_INCLUDED
 
+#include "stats/queue_watch.h"
 #include "storage/alarm.h"
 #include "beacon_actor.h"
 #include "beacon_log.h"
@@ -47,6 +48,7 @@ typedef struct {
     bool any; // There was an alarm
     alarms_t actors[BEACON_STORAGE_MAX], sum;
     alarms_t own; // Alarms of the beacon itself
+    queue_watch_t transactions;
     bool skewed;
     int64_t skew;       // Last reported value
     uint64_t skew_at;   // Since when it is different; 0: it is not
@@ -93,6 +95,7 @@ typedef struct {
     char name[VIEW_NAME_MAX + 1];
     lease_t *lease;
     beacon_status_t *status;
+    _Atomic uint64_t *queued_ms;
     const reach_t *reach;
     beacon_words_t words;
     void *peers; // NULL: a node without cluster
@@ -166,6 +169,9 @@ void
 //  UINT64_MAX: none.
 uint64_t
     beacon_look_at_certificates (beacon_t *self);
+//  Raises or ends the hint about hash tags. Returns the milliseconds until the next call.
+uint64_t
+    beacon_look_at_contention (beacon_t *self);
 //  Reports changes. Returns the milliseconds until the next report; UINT64_MAX: none.
 uint64_t
     beacon_alarms_turn (beacon_t *self);

@@ -43,6 +43,7 @@ struct run {
     run_t *leader;    // The run whose commit includes this one, which may be itself; NULL: it is not joined
     run_t *next_joined;
     contention_t contention;
+    uint64_t queued_at; // 0 once its wait has been counted
     bool answered;
     uint32_t blocked; // The number of queues in which it is not the first
     uint32_t count;
@@ -315,6 +316,15 @@ s_disband (run_t *leader)
 }
 
 static void
+s_count_wait (run_t *run, uint64_t now)
+{
+    _Atomic uint64_t *total = run->committer->config.queued_ms;
+    if (total && run->queued_at && now > run->queued_at)
+        *total += now - run->queued_at;
+    run->queued_at = 0;
+}
+
+static void
 s_begin (run_t *run, uint64_t now)
 {
     const committer_t *self = run->committer;
@@ -323,9 +333,11 @@ s_begin (run_t *run, uint64_t now)
     buf_t joined = BUF_INIT;
     request.records = s_gather (run, &joined);
     request.may_probe = !self->view || self->view->level >= FEATURE_MISSING_KEY_VERSIONS;
-    for (const run_t *member = run; member; member = member->next_joined)
+    for (run_t *member = run; member; member = member->next_joined) {
+        s_count_wait (member, now);
         for (uint32_t at = 0; at < member->count; at++)
             committer_announce (self, member->places[at].hash, now);
+    }
     run->contention = contention_of (&request);
     run->commit = commit_new (&port, s_serial (self, run->link.hash), &request, now);
     buf_clear (&joined);
@@ -450,6 +462,7 @@ s_begin_ready (committer_t *self, uint64_t now)
         run_t *run = TAILQ_FIRST (&self->ready);
         bool expired = run->job.expires && now >= run->job.request.until;
         TAILQ_REMOVE (&self->ready, run, in_ready);
+        s_count_wait (run, now);
         if (!expired)
             s_begin (run, now);
         if (run->commit)
@@ -489,7 +502,7 @@ committer_submit (committer_t *self, const committer_job_t *job, uint64_t now)
                      : NULL;
     if (!run)
         return false;
-    *run = (run_t) { .link.hash = ++self->last_number, .committer = self, .job = *job };
+    *run = (run_t) { .link.hash = ++self->last_number, .committer = self, .job = *job, .queued_at = now };
     hash_table_add (&self->runs, &run->link);
     s_enqueue (run);
     bool waits = run->blocked && job->queues;

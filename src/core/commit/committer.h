@@ -29,6 +29,7 @@ typedef struct {
     uint64_t random;          // The first committer stores this in *start
     committer_locks_t *locks; // Shared by the node's committers; NULL: nobody needs them
     uint64_t locks_linger;    // How long a key stays in `locks`, because refusals may still be on their way
+    _Atomic uint64_t *queued_ms; // The node's total of the time that transactions have queued; may be NULL
 } committer_config_t;
 
 //  Identifies the caller's request.
