@@ -145,6 +145,7 @@ s_note_reads (sim_t *sim, mixed_client_t *self, const reply_t *reply)
     mp_reader_t reader = mp_of (reply->value.bytes);
     uint32_t count = 0;
     reply_t part = *reply;
+    bool is_rejected = false;
     if (self->records_count && (!mp_array (&reader, &count) || count != self->records_count))
         sim_fail (sim, "mixed: a transaction has the wrong number of replies");
     for (unsigned key = 0; key < SERIAL_KEYS; key++) {
@@ -153,7 +154,11 @@ s_note_reads (sim_t *sim, mixed_client_t *self, const reply_t *reply)
             sim_fail (sim, "mixed: a reply of a transaction cannot be read");
         if (self->event.reads >> key & 1)
             s_note_read (self, key, &part);
+        is_rejected = is_rejected || (self->event.writes >> key & 1 && part.status == ZGRID_UNAVAILABLE);
     }
+    //  On a full disk, an EXEC within one partition succeeds but rejects its writes. None may take effect.
+    if (is_rejected)
+        self->event.writes = 0;
 }
 
 void
