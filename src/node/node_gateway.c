@@ -188,6 +188,7 @@ s_make_own (zgrid_node_t *self)
     if (getrandom (random, sizeof random, 0) != (ssize_t) sizeof random)
         return node_fail (self, "cannot get random bytes from the operating system");
     sodium_bin2hex (own->run_id, sizeof own->run_id, random, sizeof random);
+    own->group.queued_ms = &self->queued_ms;
     return true;
 }
 

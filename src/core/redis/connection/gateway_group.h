@@ -38,6 +38,7 @@ typedef struct {
     _Atomic uint64_t log_second, log_lines;     // Lines of redis.log in that second
     _Atomic uint32_t watchers[64];              // By database, the gateways whose tracking uses its events
     _Atomic bool has_widened_events;            // Tracking has turned on all events of database 0
+    _Atomic uint64_t *queued_ms;                // See committer_config_t
     committer_locks_t locks;
     subscriptions_totals_t subscriptions;
     gateway_inbox_t inboxes[GATEWAY_GROUP_MAX];

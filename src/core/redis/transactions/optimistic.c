@@ -65,6 +65,7 @@ s_gather_followers (optimistic_t *self)
             break;
         TAILQ_REMOVE (&self->queue->waiting, next, list);
         TAILQ_INSERT_TAIL (&self->followers, next, list);
+        self->queued_ms += self->request->gateway->moment.now - other->queued_at;
     }
 }
 
@@ -428,6 +429,7 @@ s_take_turn (redis_request_t *request, const reply_t *reply, uint64_t mark)
         self->queue->locked_turns--;
         self->conflicts = 1;
     }
+    self->queued_ms = request->gateway->moment.now - self->queued_at;
     s_gather_followers (self);
     optimistic_read (self, 0);
 }
@@ -443,6 +445,7 @@ optimistic_start (optimistic_t *self, uint64_t number)
 {
     hash_table_t *queues = &self->request->gateway->queues;
     s_queue_t *queue = (s_queue_t *) hash_table_find (queues, number);
+    self->queued_at = self->request->gateway->moment.now;
     if (queue) {
         self->waiting = (deferred_t) { .request = self->request, .then = s_take_turn };
         TAILQ_INSERT_TAIL (&queue->waiting, &self->waiting, list);
@@ -559,6 +562,9 @@ optimistic_commit (optimistic_t *self)
         exec_value_condition (changes, buf_bytes (map), buf_bytes (&key->name),
                               key->watched ? key->watched_version : key->version);
     }
+    if (changes->spread && self->queued_ms && request->gateway->group->queued_ms)
+        *request->gateway->group->queued_ms += self->queued_ms;
+    self->queued_ms = 0;
     //  A single read needs no validation
     if (changes->records_count == 0 && changes->conditions_count <= 1) {
         s_share_outcome (self, &(reply_t) { .status = ZGRID_OK });

@@ -58,6 +58,7 @@ struct optimistic {
     TAILQ_HEAD (optimistic_followers, deferred) followers;
     uint32_t own_keys; // Those that it had declared before it had followers
     bool runs_alone;
+    uint64_t queued_at, queued_ms; // The latter includes its followers' waits, and is reported at the commit
     unsigned failure;  // The status of the first read that failed
     buf_t failure_meta;
 };
