@@ -45,6 +45,7 @@ libzgrid_core_la_SOURCES += src/core/pubsub/event_heartbeat.c src/core/pubsub/ev
 libzgrid_core_la_SOURCES += src/core/archive/archive_file.c src/core/archive/archive_file.h \
     src/core/storage/op_archive.c src/core/archive/archive_cut.c src/core/archive/archive_cut.h \
     src/core/archive/archive_merge.c src/core/archive/archive_merge.h
+libzgrid_core_la_SOURCES += src/core/storage/write_set.c src/core/storage/write_set.h
 libzgrid_core_la_SOURCES += src/core/storage/lock_index.c src/core/storage/lock_index.h
 libzgrid_core_la_SOURCES += src/core/router/fan_in.c src/core/router/fan_in.h src/core/router/forward.c \
     src/core/router/forward.h src/core/router/forward_answer.c src/core/router/forward_group.c \
@@ -80,6 +81,7 @@ libzgrid_core_la_SOURCES += src/core/store/access_clock.c src/core/store/access_
     src/core/store/page_runs.h src/core/store/reclaim.c src/core/store/reclaim.h src/core/store/reclaim_impl.h \
     src/core/store/memory_release.c src/core/store/memory_release.h src/core/store/slab.c \
     src/core/store/slab.h src/core/store/store.c src/core/store/store.h
+libzgrid_core_la_SOURCES += src/core/store/undo_log.h
 libzgrid_core_la_SOURCES += src/core/watch/map_history.c src/core/watch/map_history.h src/core/watch/history_chunk.c \
     src/core/watch/history_chunk.h src/core/watch/parked_polls.c src/core/watch/parked_polls.h \
     src/core/watch/watch_cursor.c src/core/watch/watch_cursor.h src/core/watch/watch_poll.c \

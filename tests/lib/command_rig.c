@@ -28,14 +28,10 @@ s_expand (const char *word)
     return bytes_of (memset (s_word, word[0], size), size);
 }
 
-answer_t
-rig_command (rig_t *rig, const char *format, ...)
+rig_request_t
+rig_command_request (char *line)
 {
-    char line[S_LINE_MAX], *rest;
-    va_list args;
-    va_start (args, format);
-    ck_assert_int_lt (vsnprintf (line, sizeof line, format, args), sizeof line);
-    va_end (args);
+    char *rest;
     uint32_t count = 0;
     for (const char *at = line; *at; at++)
         count += *at == ' ';
@@ -48,6 +44,18 @@ rig_command (rig_t *rig, const char *format, ...)
         wire_add_bytes (&value, s_expand (word));
     rig_request_t request = rig_words (command && command->access ? OP_UPDATE : OP_QUERY, key, NULL, "");
     request.value = (value_t) { .kind = VALUE_TREE, .bytes = buf_bytes (&value) };
+    return request;
+}
+
+answer_t
+rig_command (rig_t *rig, const char *format, ...)
+{
+    char line[S_LINE_MAX];
+    va_list args;
+    va_start (args, format);
+    ck_assert_int_lt (vsnprintf (line, sizeof line, format, args), sizeof line);
+    va_end (args);
+    rig_request_t request = rig_command_request (line);
     return rig_ask (rig, &request);
 }
 

@@ -9,6 +9,9 @@
 //  times that letter.
 answer_t
 rig_command (rig_t *rig, const char *format, ...) __attribute__ ((format (printf, 2, 3)));
+//  Makes that request without sending it. It points into the line, and is valid until the next call.
+rig_request_t
+rig_command_request (char *line);
 //  Returns text such as "[a [b 1.5] nil]", or the name of the status. It is valid until the next call.
 const char *
 answer_text (answer_t answer);

@@ -10,7 +10,7 @@ jobs=$(getconf _NPROCESSORS_ONLN 2>/dev/null || echo 2)
 for rule in $($sim --list); do
     case $rule in
         lock*) side=--locks ;;
-        exec*) side=--exec ;;
+        exec* | write_set*) side=--exec ;;
         watch_* | history_*) side=--watches ;;
         call*) side=--calls ;;
         intent*synced | read_validation) side='--commits --disks' ;;

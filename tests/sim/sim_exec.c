@@ -74,6 +74,22 @@ s_add_kind (s_records_t *self, s_kind_t kind)
     }
 }
 
+//  Its last record fails after one key has been changed, so it has to be rolled back.
+static bool
+s_must_fail (const pending_t *pending)
+{
+    return pending->expected == S_UNDONE && pending->id % 2;
+}
+
+static void
+s_add_failure (s_records_t *self)
+{
+    const value_t text = value_bytes (bytes_str ("-1 is no number"));
+    s_add (self, OP_DEL, 0, NULL, 0);
+    s_add (self, OP_PUT, 1, &text, 0);
+    s_add (self, OP_INCR, 1, NULL, 0);
+}
+
 void
 exec_request (const sim_client_t *client, const pending_t *pending, buf_t *out)
 {
@@ -85,13 +101,17 @@ exec_request (const sim_client_t *client, const pending_t *pending, buf_t *out)
                         .map = bytes_str (map),
                         .keys = { bytes_str (client->own.keys[0]), bytes_str (client->own.keys[1]) },
                         .value = value_bytes (bytes_str (text)) };
-    s_add_kind (&add, (s_kind_t) pending->expected);
+    if (s_must_fail (pending))
+        s_add_failure (&add);
+    else
+        s_add_kind (&add, (s_kind_t) pending->expected);
     wire_add_array (&tree, 2);
     wire_add_array (&tree, 0);
     wire_add_array (&tree, add.count);
     buf_add (&tree, records.data, records.size);
     value_t value = { .kind = VALUE_TREE, .bytes = buf_bytes (&tree) };
-    wire_request (out, pending->id, OP_EXEC, add.map, &add.keys[0], &value, NULL);
+    options_t options = { .given = s_must_fail (pending) ? OPT_result : 0 };
+    wire_request (out, pending->id, OP_EXEC, add.map, &add.keys[0], &value, &options);
     buf_clear (&records);
     buf_clear (&tree);
 }
@@ -137,7 +157,9 @@ exec_answer (sim_t *sim, sim_client_t *client, const pending_t *pending, const r
     own_keys_t *own = &client->own;
     s_kind_t kind = (s_kind_t) pending->expected;
     int64_t value = s_stores (kind) ? pending->value : 0;
-    if (reply->status != ZGRID_OK) {
+    if (s_must_fail (pending) && reply->status == ZGRID_WRONGTYPE)
+        return;
+    if (reply->status != ZGRID_OK || s_must_fail (pending)) {
         s_wrong (sim, client, pending, status_name ((int) reply->status));
         return;
     }

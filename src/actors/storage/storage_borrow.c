@@ -168,6 +168,23 @@ s_exec_step (storage_actor_t *self, bytes_t body, bool tries, buf_t *replies, ui
     return reply.status;
 }
 
+//  Stops at the first refusal, and moves its reply to the front.
+static unsigned
+s_exec_all (storage_actor_t *const *held, const bytes_t *bodies, uint32_t count, bool tries, buf_t *replies,
+            uint64_t *due)
+{
+    for (uint32_t at = 0; at < count; at++) {
+        unsigned status = s_exec_step (held[at], bodies[at], tries, &replies[at], &due[at]);
+        if (status != ZGRID_OK) {
+            buf_t other = replies[0];
+            replies[0] = replies[at];
+            replies[at] = other;
+            return status;
+        }
+    }
+    return ZGRID_OK;
+}
+
 bool
 storage_actors_exec (actor_t *const *actors, const bytes_t *bodies, uint32_t count, buf_t *replies,
                      bool *refused)
@@ -188,20 +205,15 @@ storage_actors_exec (actor_t *const *actors, const bytes_t *bodies, uint32_t cou
     uint64_t barrier = possible && count ? storage_node_barrier (held[0]->storage) : 0;
     for (uint32_t at = 0; possible && at < count; at++)
         storage_follow_barrier (held[at]->storage, barrier);
-    for (uint32_t at = 0; possible && status == ZGRID_OK && at < count; at++) {
-        status = s_exec_step (held[at], bodies[at], true, &replies[at], &due[at]);
-        if (status != ZGRID_OK && at > 0) {
-            buf_t other = replies[0];
-            replies[0] = replies[at];
-            replies[at] = other;
-        }
-    }
+    if (possible)
+        status = s_exec_all (held, bodies, count, true, replies, due);
+    if (possible && status == ZGRID_OK)
+        status = s_exec_all (held, bodies, count, false, replies, due);
     possible = possible && status != ZGRID_TRYAGAIN && status != ZGRID_BUSY && status != ZGRID_MAYBE;
     *refused = status != ZGRID_OK;
-    for (uint32_t at = 0; possible && !*refused && at < count; at++)
-        s_exec_step (held[at], bodies[at], false, &replies[at], &due[at]);
     while (have--) { // In reverse order, because each restores the thread's earlier state
-        storage_admit_readers (held[have]->storage);
+        storage_end_wide (held[have]->storage, status == ZGRID_OK);
+        storage_actor_read_feed (held[have]);
         s_return_from_host (actors[have], held[have], due[have]);
     }
     return possible;

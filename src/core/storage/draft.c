@@ -241,7 +241,7 @@ s_reserve_page (tree_draft_t *self, tree_page_t *page, uint64_t version, uint64_
     if (page->freed)
         return true;
     if (page->view.stored) {
-        bool reserved = store_reserve (self->store, page->view.stored, page->view.size, &spare);
+        bool reserved = store_reserve (self->store, page->view.stored, page->view.size, version, &spare);
         page->reserved = spare;
         return reserved;
     }
@@ -253,12 +253,25 @@ s_reserve_page (tree_draft_t *self, tree_page_t *page, uint64_t version, uint64_
     return true;
 }
 
+//  draft_cancel may remove each node that was added, and the head is changed too.
+static bool
+s_reserve_undo (const tree_draft_t *self)
+{
+    undo_log_t *undo = &self->storage->pool.undo;
+    size_t count = 0;
+    for (const tree_page_t *page = self->pages.first; page && undo->is_open; page = page->next)
+        count++;
+    return undo_log_reserve (undo, 2 * count + 1, count * PAGES_KEY_SIZE + self->pages.key.size);
+}
+
 bool
 draft_reserve (tree_draft_t *self, uint64_t version, uint64_t now)
 {
     if (self->pages.first && !self->store
         && !(self->store = companion_store (self->storage, self->part, self->map)))
         pages_close (&self->pages); // A damaged collection is being removed, and none of its nodes exist
+    if (!s_reserve_undo (self))
+        return false;
     for (tree_page_t *page = self->pages.first; page; page = page->next)
         if (!s_reserve_page (self, page, version, now)) {
             draft_cancel (self);
@@ -291,7 +304,7 @@ s_log (tree_draft_t *self, const tree_page_t *page, bytes_t key, uint64_t versio
                         .left = page->is_garbage && !page->freed };
     draft_change_t logged = { .is_patch = false };
     if (self->part->tail)
-        replica_record_change (self->storage, self->part, &change, version, now);
+        write_set_record_change (self->storage, self->part, &change, version, now);
     if (!primary_logs_writes (&self->part->primary))
         return;
     if (!page->freed)

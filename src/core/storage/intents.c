@@ -65,14 +65,6 @@ intents_publish (storage_t *self, partition_t *part)
     read_guard_lock (part->shared, s_update_index (self, part)->summary);
 }
 
-void
-storage_admit_readers (storage_t *self)
-{
-    for (uint32_t local = 0; local < self->local_partitions; local++)
-        if (read_guard_is_locked (&self->words[local], READ_GUARD_ALL_KEYS))
-            intents_publish (self, &self->partitions[local]);
-}
-
 //  ------------------------------------------------------------------------------------------------
 //  Single keys
 

@@ -372,12 +372,10 @@ call_refuse_halt (op_context_t *call)
     return false;
 }
 
-bool
-call_open_group (op_context_t *call, size_t bytes)
+static bool
+s_open_group (op_context_t *call, size_t bytes)
 {
     partition_t *part = call->partition;
-    if (!primary_logs_writes (&part->primary))
-        return true;
     //  The session's part is at the end
     bool opened = call->open ? oplog_extend (&part->log, bytes + LOG_ENTRY_SESSION_HEAD)
                              : s_open (call, bytes);
@@ -420,6 +418,8 @@ call_open (op_context_t *call, change_kind_t kind, bytes_t first, bytes_t second
 {
     partition_t *part = call->partition;
     bytes_t map = call->request->map, key = call->request->key;
+    if (!undo_log_reserve (&call->storage->pool.undo, 1, key.size))
+        return call_refuse_no_memory (call);
     call->watched = kind != CHANGE_RESTORE && replica_history (call->storage, part, map)
                     && (kind != CHANGE_REMOVE || call->place.entry);
     bytes_t none = bytes_of (NULL, 0);
@@ -436,7 +436,7 @@ call_open (op_context_t *call, change_kind_t kind, bytes_t first, bytes_t second
     if (!primary_logs_writes (&part->primary))
         return true;
     size_t room = LOG_ENTRY_CHANGE_HEAD + map.size + key.size + first.size + second.size;
-    if (call->grouped ? !call_open_group (call, room) : !s_open (call, room) && !call_refuse_halt (call))
+    if (call->grouped ? !s_open_group (call, room) : !s_open (call, room) && !call_refuse_halt (call))
         return false;
     buf_t *out = oplog_bytes (&part->log);
     size_t at = out->size;
@@ -651,13 +651,13 @@ static void
 s_feed (const op_context_t *call, change_feed_kind_t kind)
 {
     if (!primary_logs_writes (&call->partition->primary))
-        replica_feed (call->storage, call->partition,
-                      (change_feed_change_t) { .kind = (uint8_t) kind,
-                                               .reason = REMOVAL_DELETED,
-                                               .cause = s_cause (call),
-                                               .version = call->partition->sequence,
-                                               .map = call->request->map,
-                                               .key = call->request->key });
+        write_set_feed (call->storage, call->partition,
+                        &(change_feed_change_t) { .kind = (uint8_t) kind,
+                                                  .reason = REMOVAL_DELETED,
+                                                  .cause = s_cause (call),
+                                                  .version = call->partition->sequence,
+                                                  .map = call->request->map,
+                                                  .key = call->request->key });
 }
 
 void
@@ -670,8 +670,8 @@ call_record_change (op_context_t *call, bytes_t value, uint64_t deadline)
                         .key = call->request->key,
                         .value = value,
                         .left = s_left (call, deadline) };
-    replica_record_change (call->storage, call->partition, &change, call->partition->sequence,
-                           call->moment.now);
+    write_set_record_change (call->storage, call->partition, &change, call->partition->sequence,
+                             call->moment.now);
 }
 
 bool
@@ -886,7 +886,11 @@ call_set_deadline (op_context_t *call, uint64_t deadline)
         archive_keep (call->storage, call->store, call->place.entry);
     s_set_version (call, call_next_version (call));
     store_touch (call->store, call->place.entry, storage_access_clock (call->storage));
-    store_set_deadline (call->store, &call->place, call->partition->sequence, deadline);
+    if (!store_set_deadline (call->store, &call->place, call->partition->sequence, deadline)) {
+        if (call->storage->archive)
+            archive_give_up (call->storage, call->store->partition);
+        return call_refuse_no_memory (call); // The write set discards the log entry
+    }
     if (call->watched || call->partition->tail)
         call_record_change (call, entry_value (call->place.entry), deadline);
     if (call->storage->feeding)

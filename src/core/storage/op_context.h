@@ -31,7 +31,7 @@ typedef struct op_context {
     bool stale;             // A read that a backup may answer, and answers
     bool parked;            // The reply is delayed until the lock is granted
     bool lock_moves;        // A waiter may get the lock now
-    bool grouped;           // Several changes share one log entry and version (op_exec.c)
+    bool grouped;           // Several changes share one log entry and version (write_set.h)
     bool watched;           // The change that call_open began belongs in the map's history
     change_kind_t change;   // The kind with which it is logged
     bool decided;           // It ends a transaction that has been decided: nothing may prevent that
@@ -175,11 +175,6 @@ call_record_change (op_context_t *call, bytes_t value, uint64_t deadline);
 //  Changes a lock within the record's log entry. False: out of memory, and an error was sent.
 bool
 call_change_lock (op_context_t *call, const lock_change_t *change);
-//  Reserves `bytes` for more changes, with their headers, in the log entry of a call with grouped changes;
-//  starts the entry if needed. Changes within that space cannot fail for lack of log memory. False: out of
-//  memory, and an error was sent.
-bool
-call_open_group (op_context_t *call, size_t bytes);
 //  Closes the current group as a separate entry. This is a fault that tests inject (rule exec_whole).
 void
 call_split_group (op_context_t *call);

@@ -87,7 +87,6 @@ static bool
 s_copy (op_context_t *call, const request_t *source, const request_t *renamed, bool packs,
         uint64_t *version_p)
 {
-    size_t heads = 2 * (LOG_ENTRY_CHANGE_HEAD + LOG_ENTRY_SESSION_HEAD);
     call_turn_to (call, source);
     if (!call->place.entry) { // It was evicted to make room
         call_answer (call, ZGRID_NOTFOUND, value_nil (), 0);
@@ -96,10 +95,7 @@ s_copy (op_context_t *call, const request_t *source, const request_t *renamed, b
     collection_type_t type = entry_is_collection (call->place.entry) ? call_type (call) : COLLECTION_NONE;
     uint64_t deadline = entry_deadline (call->place.entry);
     call_turn_to (call, renamed);
-    //  Removing must not fail after the value was copied
-    size_t names = source->map.size + source->key.size + renamed->map.size + renamed->key.size;
-    if (!call_open_group (call, heads + names + call->storage->scratch.size)
-        || !s_write (call, type, packs, deadline, version_p))
+    if (!s_write (call, type, packs, deadline, version_p))
         return false;
     if (source->op == OP_COPY)
         return true;
@@ -137,15 +133,16 @@ op_copy (op_context_t *call)
     else if (same)
         call_answer (call, ZGRID_OK, value_nil (), version);
     else if (call_make_store (call) && (within || call_make_room (call, call->storage->scratch.size))) {
-        call->grouped = true;
         if (!within) {
-            call->group_version = call->group_bytes = 0;
+            write_set_begin (call);
             call_lock_readers (call);
         }
         if (s_copy (call, &source, &renamed, packs, &version))
             call_answer (call, ZGRID_OK, value_nil (), version);
-        if (!within)
+        if (!within) {
+            write_set_end (call);
             intents_publish (call->storage, call->partition);
+        }
     }
     call->request = asked;
     buf_trim (&call->storage->scratch, 1u << 20);

@@ -16,6 +16,8 @@
 //  This much of a stored decision does not count against its transaction's size. Together with
 //  DRAFT_LOG_SLACK it stays below the 1 MiB by which replicas let a log entry exceed limits.value_max.
 #define S_DECISION_BYTES (256u << 10)
+#define S_SNAPSHOT_RETRY_MS 250
+#define S_REPLY_HEAD 64
 
 typedef struct {
     request_t request; // Of a condition: its map and key
@@ -35,8 +37,7 @@ typedef struct {
     bool ends;             // Its first record ends an intent
     bool writes_intent;    // Any of its records changes an intent
     bool brief;            // It has the option `result`
-    bool failed;           // One of its records has failed
-    const value_t *answer; // Replaces the replies of the records, unless one fails; may be NULL
+    const value_t *answer; // Replaces the replies of the records; may be NULL
     bytes_t reservation;   // The key of the reservation whose locks it takes over, or empty
 } s_exec_t;
 
@@ -409,7 +410,7 @@ s_make_maps (s_exec_t *self)
     const directory_t *directory = map_directory (call->storage);
     const s_item_t *items = self->items + self->conditions;
     uint32_t records = self->records + self->later, held = 0;
-    if (call->decided || !(self->later || self->brief)
+    if (call->decided || !self->later
         || (directory ? directory->count : 0) + records <= call->storage->config.maps_max)
         return true;
     while (held < records
@@ -498,78 +499,92 @@ s_lock_readers (const s_exec_t *self)
     }
 }
 
+//  Refuses the whole EXEC if the failure of a record demands that. Other failures concern only their record,
+//  as in a Redis transaction. A refusal always has a text, unlike a RUN that was declined.
+static bool
+s_abort (s_exec_t *self, unsigned op, bytes_t encoded)
+{
+    op_context_t *call = self->call;
+    mp_reader_t reader = mp_of (encoded);
+    reply_t reply;
+    char text[WIRE_ERROR_MAX] = "";
+    //  During a snapshot the log takes whole nodes, which the sender could not foresee.
+    bool is_temporary = call->status == ZGRID_TOOBIG && op == OP_UPDATE
+                        && replica_snapshot_running (call->partition);
+    if (!is_temporary && call->status != ZGRID_NOMEM && !self->brief && !self->answer)
+        return false;
+    if (wire_next_reply (&reader, &reply) == WIRE_RECORD)
+        wire_reply_text (&reply, text);
+    if (is_temporary)
+        call_again (call, S_SNAPSHOT_RETRY_MS);
+    else
+        call_refuse (call, call->status, text[0] ? text : "one of the changes failed, so none was made");
+    return true;
+}
+
 static void
-s_run (s_exec_t *self, buf_t *replies)
+s_run_record (const s_exec_t *self, const request_t *request, buf_t *replies)
 {
     op_context_t *call = self->call;
     buf_t *out = call->out;
-    call->grouped = true;
-    call->group_version = call->group_bytes = 0;
+    const partition_t *previous = call->partition;
+    const char *why;
+    (void) options_decode (request->options, &call->options, &why); // Was checked before
+    call->options.given &= ~(uint64_t) S_NOT_HERE;
     call->out = replies;
+    call_turn_to (call, request);
+    if (call->partition != previous) // A standalone node must accept what separate primaries would
+        call->group_bytes = 0;
+    if (replies->size > call->storage->config.value_max)
+        s_refuse (call, ZGRID_TOOBIG, "the replies together are longer than limits.value_max");
+    else
+        call_dispatch (call, self->handlers[request->op]);
+    call->out = out;
+    call->request = self->asked;
+}
+
+//  Returns false after refusing the EXEC.
+static bool
+s_run (s_exec_t *self, buf_t *replies)
+{
+    op_context_t *call = self->call;
     for (uint32_t at = 0; at < self->records; at++) {
         const request_t *request = &self->items[self->conditions + at].request;
-        const char *why;
-        (void) options_decode (request->options, &call->options, &why); // Was checked before
-        call->options.given &= ~(uint64_t) S_NOT_HERE;
-        const partition_t *previous = call->partition;
-        call_turn_to (call, request);
-        if (call->partition != previous) // A standalone node must accept what separate primaries would
-            call->group_bytes = 0;
-        if (replies->size > call->storage->config.value_max)
-            s_refuse (call, ZGRID_TOOBIG, "the replies together are longer than limits.value_max");
-        else
-            call_dispatch (call, self->handlers[request->op]);
-        self->failed = self->failed || (call->status != ZGRID_OK && call->status != ZGRID_NOTFOUND);
+        size_t start = replies->size;
+        s_run_record (self, request, replies);
+        if (replies->failed)
+            return call_refuse_no_memory (call);
+        bool has_failed = call->status != ZGRID_OK && call->status != ZGRID_NOTFOUND;
+        if (has_failed
+            && s_abort (self, request->op, bytes_of (replies->data + start, replies->size - start)))
+            return false;
         //  The first record ends an intent: without that nothing else may happen
-        if (at == 0 && self->records > 1 && self->ends && call->status != ZGRID_OK)
-            break;
+        if (at == 0 && self->ends && call->status != ZGRID_OK && (self->records > 1 || has_failed))
+            return call_refuse_halt (call);
         if (at == 0 && self->ends)
             call->group_bytes -= sooner (call->group_bytes, S_DECISION_BYTES);
         if (LEFT_OUT (exec_whole))
             call_split_group (call);
     }
-    call->out = out;
-    call->request = self->asked;
+    return true;
 }
 
 static void
-s_reply (op_context_t *call, uint32_t count, const buf_t *replies)
-{
-    size_t room = 64 + replies->size;
-    bool lost = replies->failed || !buf_reserve (call->out, room);
-    if (!lost) {
-        wire_reply_array (call->out, call->request->id, count, buf_bytes (replies), NULL);
-        call->status = ZGRID_OK;
-        return;
-    }
-    //  It was executed
-    call->out->failed = false;
-    meta_t meta = { .given = META_dropped };
-    call->status = ZGRID_OK;
-    wire_reply (call->out, call->request->id, ZGRID_OK, value_nil (), call->partition->sequence, &meta);
-}
-
-//  The records have succeeded in the script's sandbox. One can still fail here for lack of memory or space.
-//  The refusal always has a text, unlike a RUN that was declined.
-static void
-s_answer_script (s_exec_t *self, const buf_t *replies)
+s_reply (const s_exec_t *self, const buf_t *replies, uint64_t result)
 {
     op_context_t *call = self->call;
-    mp_reader_t reader = mp_of (buf_bytes (replies));
-    reply_t reply = { .status = ZGRID_OK };
-    char text[WIRE_ERROR_MAX];
-    while (self->failed && reply.status == ZGRID_OK && wire_next_reply (&reader, &reply) == WIRE_RECORD)
-        if (reply.status == ZGRID_NOTFOUND) // That is no failure, and would ask for the script's text
-            reply.status = ZGRID_OK;
-    if (!self->failed) {
+    size_t size = self->answer ? self->answer->bytes.size : replies->size;
+    if (!buf_reserve (call->out, S_REPLY_HEAD + (self->brief ? 0 : size))) {
+        call->out->failed = false;
+        call_refuse_no_memory (call);
+    } else if (self->answer)
         call_answer (call, ZGRID_OK, *self->answer, call->group_version);
-        return;
-    }
-    wire_reply_text (&reply, text);
-    call_refuse (call, reply.status == ZGRID_OK ? ZGRID_NOMEM : reply.status,
-                 text[0] ? text : "one of the script's changes failed; the others were made");
-    if (call->partition->sequence != call->before) // It must not run again, so the reply has to be recorded
+    else if (self->brief)
+        call_answer (call, ZGRID_OK, value_int ((int64_t) (result & INT64_MAX)), 0);
+    else {
+        wire_reply_array (call->out, call->request->id, self->records, buf_bytes (replies), NULL);
         call->status = ZGRID_OK;
+    }
 }
 
 //  Executes the records and replies.
@@ -578,17 +593,10 @@ s_apply (s_exec_t *self, uint64_t result)
 {
     op_context_t *call = self->call;
     buf_t replies = BUF_INIT;
-    if (self->records)
-        s_run (self, &replies);
-    bool must_change = self->ends ? self->records > 1 || self->failed : self->brief && self->failed;
-    if (must_change && call->partition->sequence == call->before)
-        call_refuse_halt (call); // Nothing could be logged
-    else if (self->answer)
-        s_answer_script (self, &replies);
-    else if (self->brief && !self->failed)
-        call_answer (call, ZGRID_OK, value_int ((int64_t) (result & INT64_MAX)), 0);
-    else
-        s_reply (call, self->records, &replies);
+    write_set_begin (call);
+    if (s_run (self, &replies))
+        s_reply (self, &replies, result);
+    write_set_end (call);
     buf_clear (&replies);
 }
 

@@ -49,13 +49,10 @@ s_store_lease (op_context_t *call, const lease_address_t *address, const job_lea
     lease_encode_head (lease, head);
     if (head->failed || !companion_make_store (call->storage, call->partition, queue->map))
         return call_refuse_no_memory (call);
-    //  There is also room to remove the lease again, in case the pop cannot be stored.
-    size_t change = LOG_ENTRY_CHANGE_HEAD + address->request.map.size + LEASE_KEY_SIZE;
     call_turn_to (call, &address->request);
     call->command = LOG_CAUSE_CREATED;
-    bool stored = call_open_group (call, 2 * change + head->size + lease->element.size)
-                  && call_put (call, &(call_value_t) { buf_bytes (head), .second = lease->element }, deadline,
-                               &version);
+    bool stored = call_put (call, &(call_value_t) { buf_bytes (head), .second = lease->element }, deadline,
+                            &version);
     call->command = 0;
     call_turn_to (call, queue);
     return stored;
@@ -68,8 +65,8 @@ s_take (op_context_t *call, const collection_op_t *op, const job_lease_t *lease,
     uint64_t version = call_next_version (call);
     lease_address_t address;
     lease_address (&address, asked, lease_receipt (call->storage, version));
-    call->grouped = call->frees = true;
-    call->group_version = call->group_bytes = 0;
+    write_set_begin (call);
+    call->frees = true;
     call->forgets_result = lease->element.size > S_RECORDED_MAX;
     if ((lease->is_queue && !queue_mark_keep (call, asked, deadline))
         || !s_store_lease (call, &address, lease, deadline))
@@ -77,11 +74,6 @@ s_take (op_context_t *call, const collection_op_t *op, const job_lease_t *lease,
     call->command = (uint8_t) (LOG_CAUSE_COLLECTION + lease->command);
     if (call_commit_command (call, op, queue_mark_apply (call, op, lease->is_queue), &version))
         lease_answer_taken (call, lease, version, deadline);
-    else {
-        call_turn_to (call, &address.request);
-        call_erase (call, NULL, NULL);
-        call->request = asked;
-    }
 }
 
 void
@@ -103,9 +95,10 @@ op_take (op_context_t *call)
         return;
     bool is_native = !(call->options.given & OPT_plain) && !lease_has_score (lease.command);
     lease.is_queue = (is_native && queue_mark_request (call)) || entry_is_queue (call->place.entry);
-    if (op.changed && s_read_popped (&op, &lease))
+    if (op.changed && s_read_popped (&op, &lease)) {
         s_take (call, &op, &lease, deadline);
-    else
+        write_set_end (call);
+    } else
         call_answer (call, ZGRID_NOTFOUND, value_nil (), 0);
     buf_trim (op.reply, 1u << 20);
 }
@@ -139,14 +132,12 @@ s_put_back (op_context_t *call, const job_lease_t *lease)
     return call_commit_command (call, &op, queue_mark_apply (call, &op, lease->is_queue), &version);
 }
 
-//  If the lease cannot be removed after the element is back, the element is delivered twice.
 static void
 s_release (op_context_t *call, const request_t *queue, const lease_address_t *address,
            const job_lease_t *lease)
 {
     uint64_t version;
-    call->grouped = true;
-    call->group_version = call->group_bytes = 0;
+    write_set_begin (call);
     call_turn_to (call, queue);
     if (!s_put_back (call, lease))
         return;
@@ -161,8 +152,7 @@ static void
 s_extend (op_context_t *call, const request_t *queue, const lease_address_t *address, bool is_queue,
           uint64_t deadline)
 {
-    call->grouped = true;
-    call->group_version = call->group_bytes = 0;
+    write_set_begin (call);
     if (is_queue && !queue_mark_keep (call, queue, deadline))
         return;
     call_turn_to (call, &address->request);
@@ -195,5 +185,7 @@ op_ack (op_context_t *call)
         s_extend (call, asked, &address, lease.is_queue, deadline);
     else if (call_erase (call, NULL, &version))
         call_answer (call, ZGRID_OK, value_nil (), version);
+    if (call->grouped)
+        write_set_end (call);
     call->request = asked;
 }

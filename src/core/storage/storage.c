@@ -132,6 +132,7 @@ s_clear_collections (storage_t *self)
     buf_clear (&self->due.leases);
     buf_clear (&self->due.garbage);
     key_waiters_clear (&self->waiters);
+    write_set_clear (self);
 }
 
 void

@@ -192,8 +192,9 @@ storage_is_slow_for (storage_t *self, const request_t *request);
 
 //  A wide EXEC locks local readers out of its partitions from its trial on, so that they do not see it done
 //  in one storage and not yet in another. Call this when it was executed in all storages, or given up.
+//  Unless it `publishes`, its changes are rolled back.
 void
-storage_admit_readers (storage_t *self);
+storage_end_wide (storage_t *self, bool publishes);
 
 //  True if a reply waits until the journal has written what it was given: records must not be gathered.
 bool

@@ -17,6 +17,7 @@
 #include "missing_keys.h"
 #include "scan_filter.h"
 #include "lock_index.h"
+#include "write_set.h"
 
 //  A cursor over all stores, map by map, partition by partition.
 typedef struct {
@@ -93,6 +94,7 @@ struct storage {
     struct {
         uint64_t id, until;
     } follower; // The backup that reads the partitions' changes, and when another one may take over
+    write_set_t write_set;
     //  Watches
     histories_t histories;
     parked_polls_t polls;

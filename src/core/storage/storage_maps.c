@@ -94,7 +94,7 @@ s_find_empty (storage_t *self, const directory_t *directory)
         uint32_t local = 0;
         for (; local < self->local_partitions && !map->held; local++) {
             const store_t *store = map_store (map, local);
-            if (store && store_entries (store))
+            if (store && (store_entries (store) || store->index.returning))
                 break;
         }
         if (local == self->local_partitions)

@@ -222,7 +222,8 @@ s_place (index_t *self, index_table_t *table, uint64_t hash, uint64_t slot)
 static uint64_t
 s_wanted (const index_t *self)
 {
-    return self->live > self->expected ? self->live : self->expected;
+    uint64_t kept = self->live + self->returning;
+    return kept > self->expected ? kept : self->expected;
 }
 
 static void
@@ -334,6 +335,19 @@ s_finish_resize (index_t *self)
 {
     while (index_in_old (self) && index_step (self, UINT32_MAX))
         ;
+}
+
+//  Every table since the removal has been sized for the entry, but one that is being emptied may be full.
+void
+index_restore (index_t *self, uint64_t hash, entry_t *entry, unsigned code)
+{
+    uint64_t slot = index_in_slot (entry, hash, code);
+    while (!s_place (self, index_in_table_for (self, index_position (hash)), hash, slot)) {
+        assert (index_in_old (self));
+        s_finish_resize (self);
+    }
+    self->returning--;
+    self->live++;
 }
 
 void

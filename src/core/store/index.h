@@ -43,6 +43,7 @@ typedef struct {
     uint64_t live;                   // Number of entries
     uint64_t filled;                 // Used slots of `table`, including tombstones
     uint64_t expected;               // Number of entries to reserve space for
+    uint64_t returning;              // Removed entries that index_restore may bring back
     uint64_t rehashes;
     uint64_t *all_rehashes; // Shared by several indexes; may be NULL
     const hash_secret_t *secret;
@@ -186,5 +187,9 @@ void
 //  was changed meanwhile; send the request to the owner.
 entry_t *
     index_find_shared (const index_t *self, uint64_t hash, bytes_t key, bool *torn);
+
+//  Adds an entry that was counted in `returning` when it was removed. This needs no memory.
+void
+index_restore (index_t *self, uint64_t hash, entry_t *entry, unsigned code);
 
 #endif

@@ -185,8 +185,8 @@ s_set_in_place (store_t *self, lookup_t *place, bytes_t first, bytes_t second, u
     size_t value_size = first.size + second.size;
     bytes_t key, value;
     entry_parts (entry, &key, &value);
-    if (reclaim_deferred (self->pool->reclaim) || entry_is_wide (key.size, value_size)
-        || key.data != entry->data || value_size > SLAB_SMALL_MAX
+    if (reclaim_deferred (self->pool->reclaim) || self->pool->undo.is_open
+        || entry_is_wide (key.size, value_size) || key.data != entry->data || value_size > SLAB_SMALL_MAX
         || slab_block_size (entry_size_for (key.size, value_size)) != slab_block_size (entry_size (entry)))
         return false;
     s_account (self, entry, false);
@@ -235,6 +235,32 @@ s_retire (store_t *self, entry_t *entry)
     reclaim_later (self->pool->reclaim, s_entry_free, self->pool->heap, entry, entry_size (entry));
 }
 
+//  A head or node that already has the new version was written since the undo log was opened. Keeping each
+//  of its intermediate states would cost a whole node for every element that is added.
+static bool
+s_needs_undo (const store_t *self, const entry_t *old, uint64_t version)
+{
+    return self->pool->undo.is_open && entry_version (old) != version;
+}
+
+static void
+s_note (store_t *self, undo_kind_t kind, entry_t *old)
+{
+    undo_log_push (&self->pool->undo, (undo_t) { .kind = kind,
+                                                 .store = self,
+                                                 .entry = old,
+                                                 .version = entry_version (old),
+                                                 .deadline = entry_deadline (old) });
+}
+
+static void
+s_note_added (store_t *self, bytes_t key)
+{
+    undo_log_push (&self->pool->undo,
+                   (undo_t) { .kind = UNDO_ADDED, .store = self, .key_size = (uint32_t) key.size });
+    buf_add (&self->pool->undo.keys, key.data, key.size);
+}
+
 //  The `life` field of the new entry. Replacing an entry keeps its access data for eviction.
 static uint64_t
 s_life_after (const store_t *self, const lookup_t *place, uint64_t deadline, uint32_t clock)
@@ -260,12 +286,18 @@ s_set (store_t *self, lookup_t *place, bytes_t first, bytes_t second, uint64_t v
         entry_set_marks (entry, entry_marks (place->entry));
         s_account (self, place->entry, false);
         index_replace (place->slot, entry, index_code (deadline));
-        s_retire (self, place->entry);
+        if (self->pool->undo.is_open
+            && (!entry_is_collection (place->entry) || s_needs_undo (self, place->entry, version)))
+            s_note (self, UNDO_REPLACED, place->entry);
+        else
+            s_retire (self, place->entry);
     } else {
         if (!index_add (&self->index, place->hash, entry, index_code (deadline))) {
             slab_free (self->pool->heap, entry, entry_size (entry));
             return false;
         }
+        if (self->pool->undo.is_open)
+            s_note_added (self, place->key);
         s_tally_entries (self, 1);
         place->slot = NULL; // Rarely needed; the next search finds it
     }
@@ -290,12 +322,12 @@ store_set_typed (store_t *self, lookup_t *place, bytes_t value, bool is_collecti
 }
 
 bool
-store_reserve (store_t *self, const entry_t *entry, size_t value_size, entry_t **spare_p)
+store_reserve (store_t *self, const entry_t *entry, size_t value_size, uint64_t version, entry_t **spare_p)
 {
     size_t key_size = entry_key (entry).size, size = entry_size_for (key_size, value_size);
     *spare_p = NULL;
     if (slab_block_size (size) == slab_block_size (entry_size (entry))
-        && entry_key (entry).data == entry->data)
+        && entry_key (entry).data == entry->data && !s_needs_undo (self, entry, version))
         return true;
     if ((*spare_p = slab_alloc (self->pool->heap, size)))
         entry_lay_out (*spare_p, key_size, value_size);
@@ -322,7 +354,10 @@ store_overwrite (store_t *self, lookup_t *place, entry_t *spare, bytes_t value, 
         memcpy (at, key.data, key.size);
         atomic_store_explicit (&entry->life, entry_life (deadline, 0), memory_order_relaxed);
         index_replace (place->slot, entry, index_code (deadline));
-        slab_free (self->pool->heap, old, entry_size (old));
+        if (s_needs_undo (self, old, version))
+            s_note (self, UNDO_REPLACED, old);
+        else
+            slab_free (self->pool->heap, old, entry_size (old));
     }
     place->entry = entry;
     s_add_up (self, value.size - old_size, spare ? slab_block_size (entry_size (entry)) - old_block : 0, 0);
@@ -360,18 +395,10 @@ store_end_run (store_run_t *run)
     *run = (store_run_t) { .store = self };
 }
 
-void
-store_set_deadline (store_t *self, lookup_t *place, uint64_t version, uint64_t deadline)
+static void
+s_retime (store_t *self, const lookup_t *place, uint64_t version, uint64_t deadline)
 {
     entry_t *entry = place->entry;
-    assert (entry);
-    if (deadline > ENTRY_DEADLINE_MAX) {
-        //  It needs a larger entry. Without memory for that, 139 years must do
-        if (store_set_typed (self, place, entry_value (entry), entry_is_collection (entry), version, deadline,
-                             entry_access (entry)))
-            return;
-        deadline = ENTRY_DEADLINE_MAX;
-    }
     s_account (self, entry, false);
     atomic_store_explicit (&entry->version, version, memory_order_relaxed);
     //  A local reader that sees the deadline also sees its version
@@ -380,15 +407,89 @@ store_set_deadline (store_t *self, lookup_t *place, uint64_t version, uint64_t d
     index_replace (place->slot, entry, index_code (deadline));
 }
 
+bool
+store_set_deadline (store_t *self, lookup_t *place, uint64_t version, uint64_t deadline)
+{
+    entry_t *entry = place->entry;
+    assert (entry);
+    bool is_undoable = self->pool->undo.is_open;
+    //  A far deadline needs a larger entry, and s_needs_undo relies on old heads keeping their versions.
+    if (deadline > ENTRY_DEADLINE_MAX || (is_undoable && entry_is_collection (entry))) {
+        if (store_set_typed (self, place, entry_value (entry), entry_is_collection (entry), version, deadline,
+                             entry_access (entry)))
+            return true;
+        if (is_undoable)
+            return false;
+        deadline = ENTRY_DEADLINE_MAX; // Without memory, 139 years must do
+    }
+    if (is_undoable)
+        s_note (self, UNDO_RETIMED, entry);
+    s_retime (self, place, version, deadline);
+    return true;
+}
+
 void
 store_remove (store_t *self, lookup_t *place)
 {
     s_account (self, place->entry, false);
     s_tally_entries (self, -UINT64_C (1));
     index_remove (&self->index, place->slot);
-    s_retire (self, place->entry);
+    if (self->pool->undo.is_open) {
+        s_note (self, UNDO_REMOVED, place->entry);
+        self->index.returning++;
+    } else
+        s_retire (self, place->entry);
     place->slot = NULL;
     place->entry = NULL;
+}
+
+//  ------------------------------------------------------------------------------------------------
+//  Closing the undo log
+
+void
+store_keep_changes (pool_t *pool)
+{
+    undo_t item;
+    pool->undo.is_open = false;
+    for (bytes_t key; undo_log_pop (&pool->undo, &item, &key);) {
+        item.store->index.returning -= item.kind == UNDO_REMOVED;
+        if (item.kind == UNDO_REPLACED && item.store->hidden) // Local readers never look there
+            slab_free (pool->heap, item.entry, entry_size (item.entry));
+        else if (item.kind == UNDO_REPLACED || item.kind == UNDO_REMOVED)
+            s_retire (item.store, item.entry);
+    }
+}
+
+static void
+s_put_back (store_t *self, const lookup_t *place, entry_t *old)
+{
+    unsigned code = index_code (entry_deadline (old));
+    if (place->entry) {
+        s_account (self, place->entry, false);
+        index_replace (place->slot, old, code);
+        s_retire (self, place->entry);
+    } else {
+        index_restore (&self->index, place->hash, old, code);
+        s_tally_entries (self, 1);
+    }
+    s_account (self, old, true);
+}
+
+void
+store_roll_back (pool_t *pool)
+{
+    undo_t item;
+    pool->undo.is_open = false;
+    for (bytes_t key; undo_log_pop (&pool->undo, &item, &key);) {
+        lookup_t place = store_find (item.store, hash_key (pool->secret, key), key);
+        assert (place.entry || item.kind == UNDO_REMOVED);
+        if (item.kind == UNDO_ADDED)
+            store_remove (item.store, &place);
+        else if (item.kind == UNDO_RETIMED)
+            s_retime (item.store, &place, item.version, item.deadline);
+        else
+            s_put_back (item.store, &place, item.entry);
+    }
 }
 
 //  ------------------------------------------------------------------------------------------------

@@ -7,6 +7,7 @@
 #include "slab.h"
 #include "index.h"
 #include "base/lazy_free.h"
+#include "undo_log.h"
 
 struct store;
 struct place;
@@ -39,6 +40,7 @@ typedef struct {
     bool (*expire) (void *arg, struct store *store, struct place *place, uint64_t now);
     void *expire_arg;
     size_t (*queue_bytes) (bytes_t head); // For store_t.queue_bytes; may be NULL
+    undo_log_t undo; // While it is open, each change needs undo_log_reserve first
 } pool_t;
 
 //  Totals of some stores: of the part of a map that this actor is primary of, or of all such parts that share
@@ -113,7 +115,7 @@ store_set_typed (store_t *self, lookup_t *place, bytes_t value, bool is_collecti
 //  deadline, in stores that local readers never look at. *spare_p is set to a new block, or to NULL if the
 //  present one fits; in that case store_overwrite needs only place->entry.
 bool
-store_reserve (store_t *self, const entry_t *entry, size_t value_size, entry_t **spare_p);
+store_reserve (store_t *self, const entry_t *entry, size_t value_size, uint64_t version, entry_t **spare_p);
 void
 store_unreserve (store_t *self, entry_t *spare);
 void
@@ -135,13 +137,19 @@ store_add (store_run_t *run, uint64_t hash, const index_hint_t *hint, bytes_t da
 void
 store_end_run (store_run_t *run);
 
-//  Sets version and deadline of an existing entry.
-void
+//  Sets version and deadline of an existing entry. It can fail only while the undo log is open.
+bool
 store_set_deadline (store_t *self, lookup_t *place, uint64_t version, uint64_t deadline);
 
 //  Removes an existing entry.
 void
 store_remove (store_t *self, lookup_t *place);
+
+//  Close the undo log, and keep or revert its changes. Neither can fail.
+void
+store_keep_changes (pool_t *pool);
+void
+store_roll_back (pool_t *pool);
 
 //  Adds the store to another total, or to none.
 void

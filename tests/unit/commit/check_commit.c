@@ -430,7 +430,7 @@ TEST (what_has_passed_its_trial_is_executed_unseen)
     s_rig.moment.now += 200;
     ck_assert_uint_eq (s_run_wide (&work, false), ZGRID_OK);
     ck_assert_int_eq (s_read_locally ("b"), LOCAL_ASK);
-    storage_admit_readers (s_rig.storage[0]);
+    storage_end_wide (s_rig.storage[0], true);
     ck_assert_int_eq (s_read_locally ("b"), ZGRID_OK);
     buf_clear (&work.conditions);
     buf_clear (&work.records);

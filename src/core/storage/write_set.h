@@ -1,0 +1,42 @@
+//  write_set: makes the changes of one request all or nothing (ADR 70). They share a version and a log entry,
+//  and are made in the stores right away, so each sees the ones before it. But nobody else learns of them
+//  until the set is published, and until then they can be rolled back without allocating.
+//  SPDX-License-Identifier: MPL-2.0
+#ifndef WRITE_SET_H_INCLUDED
+#define WRITE_SET_H_INCLUDED
+
+#include "base/buf.h"
+#include "replication/change_feed.h"
+#include "replication/log_entry.h"
+
+struct op_context;
+struct partition;
+struct storage;
+
+//  Initialize with zeros.
+typedef struct {
+    struct partition *part;     // NULL: the set spans the partitions of a standalone node
+    uint64_t sequence, removed; // The partition's, before the first change
+    buf_t notices;              // What watches, backups and key events will be told
+} write_set_t;
+
+void
+write_set_clear (struct storage *storage);
+
+//  Nothing may expire or be evicted until the set has ended, because that takes a separate log entry.
+void
+write_set_begin (struct op_context *call);
+
+//  Publishes the changes if the call's reply is OK, and otherwise rolls them back. If memory was too short to
+//  publish them, the reply becomes NOMEM. The set of a wide batch stays open for storage_end_wide.
+void
+write_set_end (struct op_context *call);
+
+//  Like replica_record_change and replica_feed, but delayed while a set is open.
+void
+write_set_record_change (struct storage *storage, struct partition *part, const change_t *change, uint64_t version,
+                         uint64_t now);
+void
+write_set_feed (struct storage *storage, struct partition *part, const change_feed_change_t *event);
+
+#endif
