@@ -230,7 +230,8 @@ copies_ask (copies_t *self, int index, const copies_ask_t *ask)
 {
     buf_t body = BUF_INIT, out = BUF_INIT, attached = BUF_INIT;
     wire_begin (&body);
-    options_t options = { .given = ask->ifversion ? OPT_ifversion : 0, .ifversion = ask->ifversion };
+    options_t options = { .given = (ask->ifversion ? OPT_ifversion : 0) | (ask->park ? OPT_park : 0),
+                          .ifversion = ask->ifversion };
     uint8_t session[SESSION_SIZE];
     if (ask->session) {
         s_session (self, session, ask);

@@ -251,7 +251,11 @@ s_refused (forward_t *self, forward_record_t *record, const reply_t *reply, uint
             record_unavailable (self, record, false, now);
             break;
         default:
-            s_pause (self, record, &meta, now);
+            record->parks = meta.given & META_park;
+            if (record_may_park (record, now))
+                record_due (self, record);
+            else
+                s_pause (self, record, &meta, now);
     }
 }
 

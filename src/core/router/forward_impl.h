@@ -203,6 +203,7 @@ struct forward_record {
     uint8_t session_owner; // record_session_owner_t
     uint8_t tries;         // Consecutive refusals and missing replies
     uint8_t hops;          // Consecutive MOVED
+    bool parks;            // Its primary has offered to keep it until a locked key is free
     bool again;            // It was refused, or has no reply, so later records wait for it
 
     uint8_t session[SESSION_SIZE];
@@ -365,6 +366,12 @@ static inline uint64_t
 record_until (const forward_record_t *record)
 {
     return record->deadline - (record->write && record->unknown == 0 ? record->margin : 0);
+}
+//  A write that is still parked at its deadline would end as MAYBE, so the last attempts do not park.
+static inline bool
+record_may_park (const forward_record_t *record, uint64_t now)
+{
+    return record->parks && now + UINT64_C (4) * WIRE_PARK_MS < record->deadline;
 }
 //  The record of a timer in the heap; place 0: the earliest.
 static inline forward_record_t *

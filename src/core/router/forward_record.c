@@ -36,9 +36,8 @@ record_free (forward_t *self, forward_record_t *record)
 static bool
 s_is_own_option (bytes_t name, const forward_record_t *record)
 {
-    static const char *const s_names[] = {
-        "session", "ack", "deadline", "fwd", "attach", "epoch", "relayed"
-    };
+    static const char *const s_names[] = { "session", "ack",   "deadline", "fwd",
+                                           "attach",  "epoch", "relayed",  "park" };
     for (size_t at = 0; at < sizeof s_names / sizeof s_names[0]; at++)
         if (bytes_equal (name, bytes_str (s_names[at])))
             return true;

@@ -141,7 +141,8 @@ s_encode (const forward_t *self, const forward_record_t *record, bool relayed, u
 {
     bool marked = !relayed && audit_covers (record->op); // So that the owner does not log it a second time
     bool has_session = record->write && record->session_owner != SESSION_OWNER_NONE;
-    uint32_t pairs = record->pair_count + record->by_partition + record->by_cursor + relayed + marked;
+    bool parks = record_may_park (record, now);
+    uint32_t pairs = record->pair_count + record->by_partition + record->by_cursor + relayed + marked + parks;
     if (has_session)
         pairs += record->served_by == SERVED_BY_ANY ? 4 : 3;
     if (record->policy.blocks)
@@ -168,6 +169,8 @@ s_encode (const forward_t *self, const forward_record_t *record, bool relayed, u
     }
     if (relayed)
         wire_add_named_uint (out, "relayed", 1);
+    if (parks)
+        wire_add_named_uint (out, "park", 1);
     if (marked)
         wire_add_named_uint (out, "fwd", 1);
     if (!has_session)

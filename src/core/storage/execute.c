@@ -359,7 +359,7 @@ static void
 s_count (storage_t *self, const request_batch_t *batch, const s_item_t *items, unsigned count)
 {
     op_stats_t *op_stats = self->op_stats;
-    if (!op_stats || count == 0)
+    if (!op_stats || count == 0 || batch->is_resumed)
         return;
     for (unsigned at = 0; at < count;) {
         op_stats_run_t run = { .op = items[at].request.op };

@@ -10,7 +10,6 @@
 #include "base/fault_rules.h"
 #include "intents.h"
 
-#define S_RETRY_MS 2  // A transaction takes about a millisecond
 #define S_DRAIN_MS 50 // How long a refused DESTROY keeps new transactions out; it is retried much sooner
 
 //  The partition's intents; NULL: none.
@@ -63,17 +62,25 @@ void
 intents_publish (storage_t *self, partition_t *part)
 {
     read_guard_lock (part->shared, s_update_index (self, part)->summary);
+    intent_waiters_wake (self, part);
 }
 
 //  ------------------------------------------------------------------------------------------------
 //  Single keys
 
 bool
+intents_conflict (storage_t *self, partition_t *part, const intent_conflict_t *conflict)
+{
+    return s_store (self, part) && !LEFT_OUT (intent_keys)
+           && lock_index_conflicts (s_index (self, part), conflict->key_hash, conflict->own);
+}
+
+bool
 intents_lock (storage_t *self, partition_t *part, bytes_t key)
 {
-    static const uint64_t nobody[2];
-    return s_store (self, part) && !LEFT_OUT (intent_keys)
-           && lock_index_conflicts (s_index (self, part), hash_key (&self->secret, key), nobody);
+    return s_store (self, part)
+           && intents_conflict (self, part,
+                                &(intent_conflict_t) { .key_hash = hash_key (&self->secret, key) });
 }
 
 bool
@@ -82,7 +89,7 @@ intents_admit (op_context_t *call, bytes_t key)
     bool writes = op_info (call->request->op)->writes;
     if (call->stale || (writes ? LEFT_OUT (intent_writes) : LEFT_OUT (intent_reads)))
         return true;
-    return !intents_lock (call->storage, call->partition, key) || call_again (call, S_RETRY_MS);
+    return intents_allow (call, NULL, &key, 1) || intent_waiters_add (call);
 }
 
 //  ------------------------------------------------------------------------------------------------
@@ -95,13 +102,19 @@ intents_any (const op_context_t *call)
 }
 
 bool
-intents_allow (const op_context_t *call, const bytes_t own[2], const bytes_t *keys, uint32_t count)
+intents_allow (op_context_t *call, const bytes_t *own, const bytes_t *keys, uint32_t count)
 {
+    if (!intents_any (call))
+        return true;
     const lock_index_t *index = s_index (call->storage, call->partition);
-    const uint64_t holders[2] = { lock_index_holder (own[0]), lock_index_holder (own[1]) };
-    for (uint32_t at = 0; at < count && !LEFT_OUT (intent_keys); at++)
-        if (lock_index_conflicts (index, hash_key (&call->storage->secret, keys[at]), holders))
+    intent_conflict_t *conflict = &call->conflict;
+    for (unsigned at = 0; at < 2; at++)
+        conflict->own[at] = own ? lock_index_holder (own[at]) : 0;
+    for (uint32_t at = 0; at < count && !LEFT_OUT (intent_keys); at++) {
+        conflict->key_hash = hash_key (&call->storage->secret, keys[at]);
+        if (lock_index_conflicts (index, conflict->key_hash, conflict->own))
             return false;
+    }
     return true;
 }
 
@@ -109,7 +122,7 @@ bool
 intents_refuse (op_context_t *call, bool patient)
 {
     if (patient)
-        return call_again (call, S_RETRY_MS);
+        return call_again (call, INTENTS_RETRY_MS);
     return call_refuse (call, ZGRID_LOCKED, "another transaction uses these keys");
 }
 
@@ -129,5 +142,5 @@ intents_admit_destroy (op_context_t *call, uint32_t first, uint32_t count)
     //  Overlapping transactions could otherwise keep some key locked forever
     for (uint32_t local = first; local < first + count; local++)
         self->partitions[local].primary.drain_until = call->moment.now + S_DRAIN_MS;
-    return call_again (call, S_RETRY_MS);
+    return call_again (call, INTENTS_RETRY_MS);
 }

@@ -5,13 +5,18 @@
 
 #include "op_context.h"
 
+#define INTENTS_RETRY_MS 2 // A transaction takes about a millisecond
+
 //  True if the call's partition has intents.
 bool
     intents_any (const op_context_t *call);
 //  True if an EXEC may use these keys. own: the key of the intent that it ends or prepares, and that of the
-//  reservation that it takes over; each may be empty.
+//  reservation that it takes over; each may be empty, or `own` NULL.
 bool
-    intents_allow (const op_context_t *call, const bytes_t own[2], const bytes_t *keys, uint32_t count);
+    intents_allow (op_context_t *call, const bytes_t *own, const bytes_t *keys, uint32_t count);
+//  True if a conflict that intents_allow has found still exists.
+bool
+    intents_conflict (storage_t *self, partition_t *part, const intent_conflict_t *conflict);
 //  Answers an EXEC that may not: TRYAGAIN, or LOCKED for one that must not wait. Returns false.
 bool
     intents_refuse (op_context_t *call, bool patient);

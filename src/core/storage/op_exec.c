@@ -257,7 +257,8 @@ s_is_free (s_exec_t *self)
     bool allowed = intents_allow (call, own, keys, count);
     mem_free (keys);
     //  Waiting while holding a reservation could deadlock
-    return allowed || intents_refuse (call, !self->reservation.size && (self->patient || !prepares));
+    bool waits = !self->reservation.size && (self->patient || !prepares);
+    return allowed || (waits ? intent_waiters_add (call) : intents_refuse (call, false));
 }
 
 //  ------------------------------------------------------------------------------------------------
@@ -606,8 +607,11 @@ s_exec (s_exec_t *self)
     op_context_t *call = self->call;
     const options_t options = call->options;
     self->brief = options.given & OPT_result;
-    if (!s_read (self) || !s_check (self) || !s_is_free (self) || !s_expire (self) || !s_fits_reply (self)
-        || !s_make_room (self) || !s_make_maps (self))
+    if (!s_read (self) || !s_check (self))
+        return;
+    call->options = options;
+    if (!s_is_free (self) || !s_expire (self) || !s_fits_reply (self) || !s_make_room (self)
+        || !s_make_maps (self))
         return;
     call->saw = 0;
     call->before = call->partition->sequence;

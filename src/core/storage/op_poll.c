@@ -385,7 +385,8 @@ s_answer_parked (storage_t *self, parked_poll_t *parked, uint64_t now)
 uint64_t
 storage_answer_polls (storage_t *self, uint64_t now)
 {
-    uint64_t next = key_waiters_answer (self, now);
+    uint64_t next = intent_waiters_run (self, now);
+    next = sooner (next, key_waiters_answer (self, now));
     if (self->polls.envelopes.count == 0)
         return next;
     self->cluster.now = now;
@@ -401,5 +402,6 @@ storage_answer_polls (storage_t *self, uint64_t now)
 bool
 storage_has_due_polls (const storage_t *self)
 {
-    return !TAILQ_EMPTY (&self->polls.due) || key_waiters_are_due (&self->waiters);
+    return !TAILQ_EMPTY (&self->polls.due) || key_waiters_are_due (&self->waiters)
+           || !SLIST_EMPTY (&self->intent_waiters.due);
 }

@@ -156,6 +156,7 @@ typedef struct {
     const bytes_t *before;
     size_t before_count;
     uint64_t parked; // Number of records with delayed replies
+    bool is_resumed; // It holds one record from intent_waiters.h
     //  An EXEC may use keys of all partitions of this storage actor: the caller holds all actors of a node
     //  that has no members and no disk. tries: it is only checked, and answered OK if it would be executed.
     bool wide, tries;

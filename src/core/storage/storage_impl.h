@@ -18,6 +18,7 @@
 #include "scan_filter.h"
 #include "lock_index.h"
 #include "write_set.h"
+#include "intent_waiters.h"
 
 //  A cursor over all stores, map by map, partition by partition.
 typedef struct {
@@ -95,6 +96,7 @@ struct storage {
         uint64_t id, until;
     } follower; // The backup that reads the partitions' changes, and when another one may take over
     write_set_t write_set;
+    intent_waiters_t intent_waiters;
     //  Watches
     histories_t histories;
     parked_polls_t polls;

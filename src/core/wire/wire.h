@@ -220,8 +220,11 @@ enum {
     META_seq = 1u << 8,
     META_age = 1u << 9,
     META_ignored = 1u << 10,
-    META_at = 1u << 11
+    META_at = 1u << 11,
+    META_park = 1u << 12 // TRYAGAIN: the request may be repeated at once with the option `park`
 };
+
+#define WIRE_PARK_MS 100 // The longest wait with that option; a router would resend after a longer silence
 
 //  Decodes the next reply. WIRE_BROKEN also if it is not a valid reply.
 wire_step_t

@@ -40,6 +40,10 @@ s_meta (msgpack_packer *packer, buf_t *out, const meta_t *meta)
         wire_pack_str (packer, "dropped");
         msgpack_pack_true (packer);
     }
+    if (meta->given & META_park) {
+        wire_pack_str (packer, "park");
+        msgpack_pack_true (packer);
+    }
     if (meta->given & META_seq) {
         wire_pack_str (packer, "seq");
         msgpack_pack_uint64 (packer, meta->seq);
@@ -316,9 +320,10 @@ s_pair (mp_reader_t *reader, meta_t *meta, bytes_t name)
         meta->given |= META_ignored;
         return mp_raw (reader, &meta->ignored);
     }
-    if (bytes_is (name, "dropped")) {
+    unsigned flag = bytes_is (name, "dropped") ? META_dropped : bytes_is (name, "park") ? META_park : 0;
+    if (flag) {
         bool read = mp_next (reader, &token) && token.kind == MP_BOOL;
-        meta->given |= read && token.integer ? META_dropped : 0;
+        meta->given |= read && token.integer ? flag : 0;
         return read;
     }
     return mp_skip (reader);

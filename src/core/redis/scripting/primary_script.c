@@ -178,8 +178,7 @@ s_fetch (void *arg, uint32_t database, bytes_t name)
     self->spans = self->spans || database
                   || slot_partition (slot, call->storage->config.partitions) != call->partition->id
                   || (self->one_slot && slot != slot_of_key (self->request->key));
-    self->is_locked = self->is_locked
-                      || (!self->spans && intents_lock (call->storage, call->partition, name));
+    self->is_locked = self->is_locked || (!self->spans && !intents_allow (call, NULL, &name, 1));
     if (self->spans || self->is_locked || self->keys.count >= SCRIPT_SHORT_COMMANDS)
         return NULL;
     call_turn_to (call, &request);
@@ -268,7 +267,7 @@ s_execute (s_primary_t *self, op_context_t *call)
                                           .arg = self };
     script_runner_run (self->runner, job);
     if (self->is_locked && !self->spans)
-        intents_refuse (call, true);
+        intent_waiters_add (call);
     else if (job->end == SCRIPT_LONG || job->end == SCRIPT_LARGE)
         s_decline (call, PRIMARY_SCRIPT_IS_LONG);
     else if (job->end != SCRIPT_ENDED || job->status != ZGRID_OK || job->error.size)

@@ -1,0 +1,44 @@
+//  intent_waiters: requests that have met a key which a transaction has locked. With the option `park` they
+//  wait at the primary, and are executed in order of arrival as soon as the key is free (ADR 70). To everyone
+//  else this looks like a delay in the network, so nothing about it is replicated.
+//  SPDX-License-Identifier: MPL-2.0
+#ifndef INTENT_WAITERS_H_INCLUDED
+#define INTENT_WAITERS_H_INCLUDED
+
+#include "lock/lock_waiters.h"
+
+struct op_context;
+struct partition;
+struct storage;
+
+//  The key that a request waits for, and the holders whose locks it may ignore (lock_index_conflicts).
+typedef struct {
+    uint64_t key_hash, own[2];
+} intent_conflict_t;
+
+//  Initialize with zeros.
+typedef struct {
+    struct intent_queue *queues;      // By local partition; NULL: nobody has waited yet
+    SLIST_HEAD (, intent_queue) due;  // Those whose partitions' intents have changed
+    TAILQ_HEAD (, intent_waiter) all; // The oldest first
+    lock_waiters_t envelopes;
+    size_t bytes;
+} intent_waiters_t;
+
+void
+intent_waiters_clear (intent_waiters_t *self);
+
+//  Parks the call's request if possible, and otherwise replies TRYAGAIN. Returns false.
+bool
+intent_waiters_add (struct op_context *call);
+
+//  To be called when a partition's intents have changed.
+void
+intent_waiters_wake (struct storage *storage, const struct partition *part);
+
+//  Executes the requests whose keys are free or whose time is up. Returns the milliseconds until the next
+//  call, which is 0 if there may be new log entries to flush.
+uint64_t
+intent_waiters_run (struct storage *storage, uint64_t now);
+
+#endif
