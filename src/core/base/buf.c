@@ -35,3 +35,10 @@ buf_grow (buf_t *self, size_t more)
     self->room = room;
     return true;
 }
+
+void
+buf_discard (buf_t *self)
+{
+    mem_discard (self->data, self->room);
+    *self = (buf_t) BUF_INIT;
+}

@@ -68,4 +68,8 @@ buf_bytes (const buf_t *self)
     return bytes_of (self->data, self->size);
 }
 
+//  Like buf_clear, for a buffer that may be large and is not needed again soon (see mem_discard).
+void
+    buf_discard (buf_t *self);
+
 #endif

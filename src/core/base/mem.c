@@ -154,3 +154,11 @@ mem_count (void)
 {
     return atomic_load_explicit (&s_count, memory_order_relaxed);
 }
+
+void
+mem_discard (void *block, size_t size)
+{
+    if (block && size >= (size_t) 4 * MEM_PAGE_MAX)
+        mem_release (block, size);
+    mem_free (block);
+}

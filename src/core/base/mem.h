@@ -34,6 +34,10 @@ void *
 void
     mem_free (void *block);
 
+//  Like mem_free, but returns the pages of a large block to the system at once, which malloc may not.
+void
+    mem_discard (void *block, size_t size);
+
 //  Makes room for one more element: doubles an array that is full. array_p: the address of the pointer to it.
 //  False: out of memory, and nothing has changed.
 bool

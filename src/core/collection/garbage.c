@@ -4,33 +4,31 @@
 
 #include "tree.h"
 
-#define S_ITEM (PAGES_NUMBER_SIZE + 2)
-
-static void
-s_push (pages_t *pages, const uint8_t *number, unsigned level, size_t width)
+void
+garbage_push (buf_t *list, const uint8_t *number, unsigned level, size_t width)
 {
     const uint8_t rest[] = { (uint8_t) level, (uint8_t) width };
-    buf_add (&pages->garbage, number, PAGES_NUMBER_SIZE);
-    buf_add (&pages->garbage, rest, sizeof rest);
+    buf_add (list, number, PAGES_NUMBER_SIZE);
+    buf_add (list, rest, sizeof rest);
 }
 
 //  A damaged node is freed as far as it can be read, so that a damaged collection can still be deleted.
-static void
-s_push_children (pages_t *pages, bytes_t part, unsigned level, size_t width)
+void
+garbage_push_children (buf_t *list, bytes_t part, unsigned level, size_t width)
 {
     const uint8_t *item = part.data, *end = part.data + part.size;
     for (size_t step = TREE_LINK_KEY + width; level > GARBAGE_LEAF && (size_t) (end - item) >= step;
          item += step)
-        s_push (pages, item, level - 1, width);
+        garbage_push (list, item, level - 1, width);
     for (size_t size; level == GARBAGE_LEAF && (size = tree_item_size (width, item, end)); item += size)
         if (item[width] == TREE_BLOB)
-            s_push (pages, item + width + 1, GARBAGE_BLOB, width);
+            garbage_push (list, item + width + 1, GARBAGE_BLOB, width);
 }
 
 void
 garbage_add_children (pages_t *pages, bytes_t part, unsigned level)
 {
-    s_push_children (pages, part, level, pages->width);
+    garbage_push_children (&pages->garbage, part, level, pages->width);
 }
 
 bool
@@ -46,15 +44,15 @@ static bool
 s_collect (pages_t *pages, uint32_t most)
 {
     buf_t *stack = &pages->garbage;
-    for (; most && stack->size >= S_ITEM && !stack->failed; most--) {
-        stack->size -= S_ITEM;
+    for (; most && stack->size >= GARBAGE_ITEM && !stack->failed; most--) {
+        stack->size -= GARBAGE_ITEM;
         const uint8_t *item = stack->data + stack->size;
         uint64_t number = pages_load6 (item);
         unsigned level = item[PAGES_NUMBER_SIZE];
         size_t width = item[PAGES_NUMBER_SIZE + 1] ? sizeof (uint64_t) : 0;
         page_view_t node;
         if (level != GARBAGE_BLOB && pages_find (pages, number, &node))
-            s_push_children (pages, bytes_of (node.data, node.size), level, width);
+            garbage_push_children (&pages->garbage, bytes_of (node.data, node.size), level, width);
         if (!pages_free (pages, number))
             return false;
     }
@@ -94,7 +92,7 @@ garbage_continue (pages_t *pages, bytes_t key, uint32_t most)
         || !pages_set (pages, HEAD_ID, key.data + PAGES_TAG_SIZE, PAGES_ID_SIZE)
         || !pages_read (pages, pages_load6 (key.data + PAGES_TAG_SIZE + PAGES_ID_SIZE), &list))
         return false;
-    buf_add (&pages->garbage, list.data, list.size - list.size % S_ITEM);
+    buf_add (&pages->garbage, list.data, list.size - list.size % GARBAGE_ITEM);
     if (!s_collect (pages, most))
         return false;
     //  A damaged list may contain itself.

@@ -10,6 +10,13 @@
 
 #define GARBAGE_BLOB 0u
 #define GARBAGE_LEAF 1u // Inner nodes have the levels above
+#define GARBAGE_ITEM (PAGES_NUMBER_SIZE + 2)
+
+//  Add one subtree, or those that a part of a node refers to, to any list of this form.
+void
+garbage_push (buf_t *list, const uint8_t *number, unsigned level, size_t width);
+void
+garbage_push_children (buf_t *list, bytes_t part, unsigned level, size_t width);
 
 //  Detaches the children or blobs that a part of a node of that level refers to.
 void

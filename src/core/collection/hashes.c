@@ -282,7 +282,7 @@ hash_list (collection_op_t *op)
     if (!op_open (op))
         return;
     wire_add_array (op->reply, op_length (op) * s_results_per_item (op));
-    tree_walk_begin (&walk, op->pages, 0, op_length (op), false);
+    tree_list_begin (&walk, op->pages, 0, op_length (op), false);
     while (tree_walk_next (&walk, &item) && s_split (op->pages, item.payload, &pair)
            && s_reply_pair (op, &pair))
         ;

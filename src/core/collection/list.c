@@ -77,7 +77,7 @@ list_range (collection_op_t *op)
     ranks_t ranks;
     if (!s_open_range (op, &ranks))
         return;
-    tree_walk_begin (&walk, op->pages, ranks.first, ranks.count, false);
+    tree_list_begin (&walk, op->pages, ranks.first, ranks.count, false);
     s_reply_walk (op, &walk);
 }
 

@@ -9,11 +9,6 @@
 #include "collection_impl.h"
 #include "garbage.h"
 
-typedef struct packed_hash {
-    uint64_t hash; // Must be first, for bytes_compare8
-    uint32_t member;
-} packed_hash_t;
-
 static size_t
 s_head_size (bytes_t packed)
 {
@@ -68,7 +63,7 @@ collection_pack (collection_op_t *op)
     size_t begin = op_begin_array (op);
     buf_add (out, pages_head (op->pages), op->pages->root);
     size_t items = out->size;
-    tree_walk_begin (&walk, op->pages, ranks.first, ranks.count, false);
+    tree_list_begin (&walk, op->pages, ranks.first, ranks.count, false);
     while (op_reply_fits (op) && tree_walk_next (&walk, &item)
            && (out->size == items || out->size - items + item.payload.size <= (uint64_t) bytes))
         if (!op->omits_elements)
@@ -126,18 +121,81 @@ collection_unpack (collection_op_t *op)
 //  ------------------------------------------------------------------------------------------------
 //  New sets
 
+bool
+packer_read_member (mp_reader_t *reader, bytes_t *member, double *score)
+{
+    mp_token_t token;
+    do
+        if (mp_at_end (reader) || !mp_next (reader, &token))
+            return false;
+    while (token.kind != MP_BYTES);
+    *member = token.bytes;
+    if (score)
+        *score = mp_next (reader, &token) && token.kind == MP_REAL ? token.real : 0;
+    return true;
+}
+
+static bytes_t
+s_member (const packer_t *self, uint64_t place, double *score)
+{
+    mp_reader_t reader = mp_of (bytes_after (self->members, (uint32_t) place));
+    bytes_t member = { NULL, 0 };
+    (void) packer_read_member (&reader, &member, score);
+    return member;
+}
+
+static uint64_t
+s_hash (const packer_t *self, bytes_t member)
+{
+    return hash_seeded (self->seed, member) % COLLECTION_HASH_LIMIT;
+}
+
 static bool
+s_find_members (packer_t *self)
+{
+    mp_reader_t reader = mp_of (self->members);
+    bytes_t member = { NULL, 0 };
+    self->order = self->members.size <= UINT32_MAX ? mem_alloc (self->count * sizeof *self->order) : NULL;
+    for (uint32_t at = 0; self->order && at < self->count; at++) {
+        uint64_t offset = (uint64_t) (reader.at - self->members.data);
+        (void) packer_read_member (&reader, &member, NULL);
+        self->order[self->is_descending ? self->count - 1 - at : at] =
+            s_hash (self, member) / (COLLECTION_HASH_LIMIT >> 32) << 32 | offset;
+    }
+    return self->order != NULL;
+}
+
+//  Returns 0 only for equal members.
+static int
+s_compare (const packer_t *self, uint64_t left, uint64_t right)
+{
+    if (left >> 32 != right >> 32)
+        return left < right ? -1 : 1;
+    bytes_t a = s_member (self, left, NULL), b = s_member (self, right, NULL);
+    return s_hash (self, a) == s_hash (self, b)  ? bytes_compare (a, b)
+           : s_hash (self, a) < s_hash (self, b) ? -1
+                                                 : 1;
+}
+
+//  The few members whose hashes have the same top are put in order by insertion, which also finds duplicates.
+static void
 s_sort_by_hash (packer_t *self)
 {
-    self->hashes = mem_alloc (self->count * sizeof *self->hashes);
-    if (!self->hashes)
-        return false;
-    for (uint32_t at = 0; at < self->count; at++)
-        self->hashes[at] = (packed_hash_t) {
-            hash_seeded (self->seed, self->members[at]) % COLLECTION_HASH_LIMIT, at
-        };
-    qsort (self->hashes, self->count, sizeof *self->hashes, bytes_compare8);
-    return true;
+    uint64_t *order = self->order;
+    uint32_t kept = 0;
+    qsort (order, self->count, sizeof *order, bytes_compare8);
+    for (uint32_t next = 0; next < self->count; next++) {
+        uint64_t place = order[next];
+        uint32_t at = kept;
+        int comparison = -1;
+        while (at && (comparison = s_compare (self, order[at - 1], place)) > 0)
+            at--;
+        if (comparison == 0 && !self->has_scores)
+            continue;
+        memmove (order + at + 1, order + at, (kept++ - at) * sizeof *order);
+        order[at] = place;
+    }
+    self->count = kept;
 }
 
 //  A sorted set has its members first, and then the index (sorted_set.c).
@@ -145,27 +203,35 @@ static void
 s_add_next (packer_t *self, buf_t *piece)
 {
     uint64_t at = self->next++;
-    if (!self->scores)
-        s_add_item (piece, self->hashes[at].hash, self->members[self->hashes[at].member]);
+    double score = 0;
+    if (at == (self->has_scores ? self->count : 0))
+        s_sort_by_hash (self);
+    bytes_t member = s_member (self, self->order[at < self->count ? at : at - self->count],
+                               self->has_scores ? &score : NULL);
+    uint64_t key = zset_key_of (score);
+    if (!self->has_scores)
+        s_add_item (piece, s_hash (self, member), member);
     else if (at < self->count)
-        s_add_item (piece, zset_key_of (self->scores[at]), self->members[at]);
-    else {
-        const packed_hash_t *indexed = &self->hashes[at - self->count];
-        uint64_t key = zset_key_of (self->scores[indexed->member]);
-        s_add_item (piece, ZSET_INDEX | indexed->hash, bytes_of (&key, sizeof key));
-    }
+        s_add_item (piece, key, member);
+    else
+        s_add_item (piece, ZSET_INDEX | s_hash (self, member), bytes_of (&key, sizeof key));
+}
+
+static bool
+s_is_done (const packer_t *self)
+{
+    return self->next == (uint64_t) self->count * (self->has_scores ? 2 : 1);
 }
 
 bool
 packer_next (packer_t *self, size_t bytes, buf_t *piece)
 {
-    uint64_t items = (uint64_t) self->count * (self->scores ? 2 : 1);
-    uint8_t head[HEAD_SIZE] = { [HEAD_TYPE] = self->scores ? COLLECTION_ZSET : COLLECTION_SET,
-                                [HEAD_FLAGS] = self->scores ? 0 : HEAD_SORTED };
+    uint8_t head[HEAD_SIZE] = { [HEAD_TYPE] = self->has_scores ? COLLECTION_ZSET : COLLECTION_SET,
+                                [HEAD_FLAGS] = self->has_scores ? 0 : HEAD_SORTED };
     buf_reset (piece);
-    if (self->next == items)
+    if (s_is_done (self))
         return false;
-    if (!self->hashes && !s_sort_by_hash (self)) {
+    if (!self->order && !s_find_members (self)) {
         piece->failed = true;
         return false;
     }
@@ -173,12 +239,12 @@ packer_next (packer_t *self, size_t bytes, buf_t *piece)
     buf_add (piece, head, sizeof head);
     do
         s_add_next (self, piece);
-    while (self->next < items && piece->size < bytes);
+    while (!s_is_done (self) && piece->size < bytes);
     return !piece->failed;
 }
 
 void
 packer_clear (packer_t *self)
 {
-    mem_free (self->hashes);
+    mem_discard (self->order, self->count * sizeof *self->order);
 }

@@ -9,20 +9,26 @@
 #define PACKED_H_INCLUDED
 
 #include "pages.h"
+#include "base/msgpack_reader.h"
 
 //  The number of items in a piece.
 uint32_t
 packed_count (bytes_t piece);
 
+//  Reads the next member from results such as those of SMEMBERS, ignoring their array headers. Also reads the
+//  score after it, unless `score` is NULL. Returns false at the end.
+bool
+packer_read_member (mp_reader_t *reader, bytes_t *member, double *score);
+
 //  Packs a new set or sorted set. Appending items in their order is several times faster than adding members.
 typedef struct {
     //  Set by the caller
-    const bytes_t *members; // Distinct, and in ascending order if they have scores
-    const double *scores;   // NULL for a set
-    uint32_t count;
+    bytes_t members; // As for packer_read_member. Only a set may have duplicates
+    uint32_t count;  // The first call of packer_next subtracts the duplicates
+    bool has_scores, is_descending;
     uint64_t seed;
     //  Private
-    struct packed_hash *hashes;
+    uint64_t *order; // The offset of each member, and in the upper half the top of its hash
     uint64_t next;
 } packer_t;
 

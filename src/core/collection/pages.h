@@ -82,6 +82,8 @@ typedef struct {
     uint64_t seed;             // Used if the collection is new
     size_t memory_max;         // For all changed pages together
     int64_t *budget;           // Work that is left, in items read; below 0, commands fail. May be NULL
+    //  Notes that a command needs a whole subtree, with a level as in garbage.h. May be NULL.
+    void (*note_subtree) (void *arg, uint64_t number, unsigned level);
 } pages_source_t;
 
 //  Initialize with zeros, and then set `source` before each use.

@@ -489,7 +489,7 @@ zset_range (collection_op_t *op)
     uint32_t left = ranks.count - skipped;
     uint32_t count = query.limit >= 0 && query.limit < left ? (uint32_t) query.limit : left;
     wire_add_array (op->reply, count);
-    tree_walk_begin (&walk, op->pages, ranks.first + (back ? left - 1 : skipped), count, back);
+    tree_list_begin (&walk, op->pages, ranks.first + (back ? left - 1 : skipped), count, back);
     while (tree_walk_next (&walk, &item) && s_reply_member (op, &item, query.with_scores))
         ;
 }

@@ -163,7 +163,7 @@ s_reply_entries (collection_op_t *op, uint32_t first, uint32_t end, int64_t most
     s_entry_t entry;
     count = most > 0 && most < count ? (uint32_t) most : count;
     wire_add_array (op->reply, count);
-    tree_walk_begin (&walk, op->pages, backward ? end - 1 : first, count, backward);
+    tree_list_begin (&walk, op->pages, backward ? end - 1 : first, count, backward);
     while (tree_walk_next (&walk, &item) && s_decode (op->pages, &item, &entry) && s_reply_entry (op, &entry))
         ;
 }

@@ -112,6 +112,10 @@ typedef struct {
 //  `first` is the rank of the first item to be read, so it is the highest one for a backward walk.
 void
 tree_walk_begin (tree_walk_t *self, pages_t *pages, uint32_t first, uint32_t count, bool backward);
+//  The same for a walk whose items only go into the reply. If the source merely wants to know which nodes
+//  that takes, a long walk names their subtrees and yields no items.
+void
+tree_list_begin (tree_walk_t *self, pages_t *pages, uint32_t first, uint32_t count, bool backward);
 bool
 tree_walk_next (tree_walk_t *self, tree_item_t *item);
 

@@ -3,6 +3,7 @@
 #include "tree.h"
 
 #define S_CACHE_LINE 64
+#define S_LONG_WALK 16384
 #define S_TIES_SCANNED 6 // Items with an equal sort key that are compared one by one
 
 static bool
@@ -317,6 +318,42 @@ tree_walk_begin (tree_walk_t *self, pages_t *pages, uint32_t first, uint32_t cou
     self->backward = backward;
     self->started = false;
     self->earlier = 0;
+}
+
+static void
+s_note_links (pages_t *pages, const tree_level_t *level, size_t from, size_t to, int child_level)
+{
+    for (size_t at = from; at < to; at += tree_link_size (pages))
+        pages->source.note_subtree (pages->source.arg, pages_load6 (level->node.data + at),
+                                    (unsigned) child_level);
+}
+
+//  Notes the leaves of two cursors, and the subtrees between their paths.
+static void
+s_note_between (const tree_cursor_t *low, const tree_cursor_t *high)
+{
+    size_t step = tree_link_size (low->pages);
+    for (int depth = 0; depth < low->leaf; depth++) {
+        const tree_level_t *left = &low->levels[depth], *right = &high->levels[depth];
+        int level = low->leaf - depth;
+        size_t from = left->at + (level == 1 ? 0 : step), to = right->at + (level == 1 ? step : 0);
+        bool is_shared = left->node.number == right->node.number;
+        s_note_links (low->pages, left, from, is_shared ? to : left->node.size, level);
+        if (!is_shared)
+            s_note_links (low->pages, right, right->start, to, level);
+    }
+}
+
+void
+tree_list_begin (tree_walk_t *self, pages_t *pages, uint32_t first, uint32_t count, bool backward)
+{
+    tree_cursor_t high;
+    uint32_t low = backward ? first + 1 - count : first;
+    bool only_notes = pages->source.note_subtree && count > S_LONG_WALK;
+    tree_walk_begin (self, pages, first, only_notes ? 0 : count, backward);
+    if (only_notes && tree_seek_rank (&self->cursor, pages, low, UINT64_MAX)
+        && tree_seek_rank (&high, pages, low + count - 1, UINT64_MAX))
+        s_note_between (&self->cursor, &high);
 }
 
 //  Items can only be parsed forward, so a backward walk notes their offsets when it enters a leaf.

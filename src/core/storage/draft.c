@@ -52,6 +52,22 @@ s_trace (draft_trace_t *trace, const page_view_t *view)
     trace->count++;
 }
 
+static void
+s_trace_subtree (void *arg, uint64_t number, unsigned level)
+{
+    draft_trace_t *trace = ((tree_draft_t *) arg)->trace;
+    wire_add_uint (&trace->nodes, number);
+    wire_add_uint (&trace->nodes, level);
+    trace->count++;
+    trace->is_incomplete = trace->is_incomplete || trace->nodes.size > trace->bytes_max;
+}
+
+void
+draft_trace_subtrees (tree_draft_t *self)
+{
+    self->pages.source.note_subtree = s_trace_subtree;
+}
+
 //  A sandbox holds only the nodes that it has changed. The others belong to the real partition.
 static bool
 s_read_outside (tree_draft_t *self, bytes_t key, page_view_t *view)
@@ -101,6 +117,7 @@ draft_begin (tree_draft_t *self, storage_t *storage, partition_t *part, bytes_t 
     self->trace = NULL;
     self->lacks = false;
     source->read = s_read;
+    source->note_subtree = NULL;
     source->arg = self;
     source->budget = storage->sandbox.budget;
     source->seed = hash_key (&storage->secret, bytes_of (id, sizeof id));

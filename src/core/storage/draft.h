@@ -39,6 +39,9 @@ typedef struct draft {
 void
 draft_begin (tree_draft_t *self, struct storage *storage, struct partition *part, bytes_t map,
              uint64_t version);
+//  Lets the trace name a whole subtree, by its root's number and level, instead of reading it.
+void
+draft_trace_subtrees (tree_draft_t *self);
 //  Guesses the bytes of an entry, including a collection's nodes, without reading them.
 uint64_t
 draft_guess_size (const entry_t *entry);

@@ -260,6 +260,7 @@ call_export_collection (op_context_t *call, const meta_t *meta)
     if (storage_level (storage) >= FEATURE_NODE_PAGES) {
         trace.page_bytes = sooner (S_PAGE_BYTES, storage->config.value_max / 4 + 1);
         trace.bytes_max += S_LIST_SLACK;
+        draft_trace_subtrees (&storage->draft);
     }
     op.omits_elements = true;
     s_trace_wanted (call, &op);

@@ -143,11 +143,12 @@ storage_set_sandbox (storage_t *self, storage_sandbox_t sandbox)
 }
 
 void
-storage_drop_nodes (storage_t *self)
+storage_drop_copies (storage_t *self, bool all)
 {
     map_t *map;
-    for (uint32_t number = 0; self->tallies[0].hidden && (map = map_numbered (self, number)); number++)
-        if (is_companion (map_name (map)))
+    for (uint32_t number = 0; (all || self->tallies[0].hidden) && (map = map_numbered (self, number));
+         number++)
+        if (all || is_companion (map_name (map)))
             map_drop_store (map, 0);
     lazy_finish (&self->pool.lazy);
 }

@@ -237,8 +237,9 @@ typedef struct {
 void
 storage_set_sandbox (storage_t *self, storage_sandbox_t sandbox);
 //  Removes the nodes that a script has written to a sandbox.
+//  With `all`, its keys are dropped too.
 void
-storage_drop_nodes (storage_t *self);
+storage_drop_copies (storage_t *self, bool all);
 
 //  Answers the parked POLL and WAIT requests that have changes, or whose wait is over. Call it at the end of
 //  a turn. Returns the milliseconds until the next call; UINT64_MAX: after the next event.

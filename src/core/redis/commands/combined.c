@@ -126,100 +126,151 @@ typedef enum {
     S_DIFFERENCE = LOG_CAUSE_SDIFFSTORE
 } s_algebra_t;
 
-typedef struct {
-    redis_request_t *request;
-    buf_t members; // Of type bytes_t; they point into the request's scratch buffer
-} s_result_t;
-
-static uint32_t
-s_length (const s_result_t *self)
-{
-    return (uint32_t) (self->members.size / sizeof (bytes_t));
-}
-
-static bytes_t *
-s_members (const s_result_t *self)
-{
-    return (bytes_t *) (void *) self->members.data;
-}
-
-//  Makes the result the union of these sets.
-static bool
-s_unite (s_result_t *self, const bytes_t *keys, uint32_t count)
-{
-    const gateway_config_t *config = request_config (self->request);
-    buf_t *all = request_scratch (self->request);
-    key_index_t seen = { .secret = request_secret (self->request) };
-    value_t result;
-    buf_reset (all);
-    for (uint32_t at = 0; at < count; at++) {
-        if (!combined_call (self->request, COLLECTION_SMEMBERS, keys[at], NULL, 0, &result))
-            return false;
-        if (all->size + result.bytes.size > config->value_max + config->transaction_bytes)
-            return request_fail (self->request,
-                                 "ERR the sets together are larger than gateway.transaction_bytes");
-        buf_add (all, result.bytes.data, result.bytes.size);
-    }
-    mp_reader_t reader = mp_of (buf_bytes (all));
-    bool complete = !all->failed;
-    for (mp_token_t token; complete && !mp_at_end (&reader) && mp_next (&reader, &token);)
-        if (token.kind == MP_BYTES
-            && (count == 1 || key_index_find (&seen, 0, token.bytes) == KEY_INDEX_NONE)) {
-            buf_add (&self->members, &token.bytes, sizeof token.bytes);
-            complete = !self->members.failed && (count == 1 || key_index_add (&seen, 0, token.bytes, 0));
-        }
-    key_index_clear (&seen);
-    return complete || request_fail (self->request, REDIS_OOM);
-}
-
+#define S_BATCH 1024 // Members in one lookup command
 //  A lookup in the tree takes several times as long as reading a member, so a set that is not much larger
 //  than the result is read whole.
 #define S_SCAN_FACTOR 2
 #define S_SCAN_MAX 65536
+
+//  The members stay encoded, because a pointer to each would often take more memory than the member.
+typedef struct {
+    redis_request_t *request;
+    buf_t members; // For packer_read_member
+    uint32_t count;
+} s_result_t;
+
+//  Adds the members that a command returns.
+static bool
+s_append (s_result_t *self, collection_command_id_t command, bytes_t key, const bytes_t *args, uint32_t count)
+{
+    const gateway_config_t *config = request_config (self->request);
+    value_t result;
+    uint32_t added = 0;
+    if (!combined_call (self->request, command, key, args, count, &result))
+        return false;
+    if (self->members.size + result.bytes.size > config->value_max + config->transaction_bytes)
+        return request_fail (self->request,
+                             "ERR the sets together are larger than gateway.transaction_bytes");
+    mp_reader_t reader = mp_of (result.bytes);
+    if (mp_array (&reader, &added))
+        buf_add (&self->members, reader.at, (size_t) (reader.end - reader.at));
+    self->count += added;
+    return !self->members.failed || request_fail (self->request, REDIS_OOM);
+}
+
+//  Empties the result, and returns a reader of its former members. Each can be put back with s_retain.
+static mp_reader_t
+s_take_members (s_result_t *self)
+{
+    mp_reader_t reader = mp_of (buf_bytes (&self->members));
+    self->members.size = self->count = 0;
+    return reader;
+}
+
+//  `start` is where the member's encoding begins. Returns the member in its new place.
+static bytes_t
+s_retain (s_result_t *self, const uint8_t *start, bytes_t member)
+{
+    size_t size = (size_t) (member.data + member.size - start);
+    memmove (self->members.data + self->members.size, start, size);
+    self->members.size += size;
+    self->count++;
+    return bytes_of (self->members.data + self->members.size - member.size, member.size);
+}
+
+static bool
+s_unite (s_result_t *self, const bytes_t *keys, uint32_t count)
+{
+    for (uint32_t at = 0; at < count; at++)
+        if (!s_append (self, COLLECTION_SMEMBERS, keys[at], NULL, 0))
+            return false;
+    bool stores = request_command (self->request)->flags & COMMAND_WRITE;
+    if (count == 1
+        || (stores && self->count > S_SCAN_MAX && replacement_packs (self->request, self->members.size)))
+        return true;
+    key_index_t seen = { .secret = request_secret (self->request) };
+    mp_reader_t reader = s_take_members (self);
+    bool complete = true;
+    bytes_t member;
+    for (const uint8_t *start = reader.at; complete && mp_bytes (&reader, &member); start = reader.at)
+        if (key_index_find (&seen, 0, member) == KEY_INDEX_NONE)
+            complete = key_index_add (&seen, 0, s_retain (self, start, member), 0);
+    key_index_clear (&seen);
+    return complete || request_fail (self->request, REDIS_OOM);
+}
 
 static bool
 s_filter_by_scan (s_result_t *self, bytes_t key, bool keeps_members)
 {
     key_index_t other = { .secret = request_secret (self->request) };
     value_t result;
-    uint32_t count = 0, kept = 0;
+    bytes_t member;
+    uint32_t count = 0;
     if (!combined_call (self->request, COLLECTION_SMEMBERS, key, NULL, 0, &result))
         return false;
     mp_reader_t reader = mp_of (result.bytes);
     bool complete = mp_array (&reader, &count) && key_index_reserve (&other, count);
-    for (bytes_t member; complete && count-- && mp_bytes (&reader, &member);)
+    while (complete && count-- && mp_bytes (&reader, &member))
         complete = key_index_add (&other, 0, member, 0);
-    for (uint32_t at = 0; at < s_length (self); at++)
-        if ((key_index_find (&other, 0, s_members (self)[at]) != KEY_INDEX_NONE) == keeps_members)
-            s_members (self)[kept++] = s_members (self)[at];
-    self->members.size = kept * sizeof (bytes_t);
+    reader = s_take_members (self);
+    for (const uint8_t *start = reader.at; mp_bytes (&reader, &member); start = reader.at)
+        if ((key_index_find (&other, 0, member) != KEY_INDEX_NONE) == keeps_members)
+            s_retain (self, start, member);
     key_index_clear (&other);
     return complete || request_fail (self->request, REDIS_OOM);
+}
+
+typedef struct {
+    bytes_t members[S_BATCH];
+    uint32_t count;
+    mp_reader_t answers; // One for each member
+} s_batch_t;
+
+//  Runs a command such as SMISMEMBER on the next members. Returns false at the end, or after an error.
+static bool
+s_look_up (redis_request_t *request, collection_command_id_t command, bytes_t key, mp_reader_t *members,
+           s_batch_t *batch)
+{
+    value_t result;
+    uint32_t answered;
+    for (batch->count = 0; batch->count < S_BATCH && mp_bytes (members, &batch->members[batch->count]);)
+        batch->count++;
+    if (batch->count == 0 || !combined_call (request, command, key, batch->members, batch->count, &result))
+        return false;
+    batch->answers = mp_of (result.bytes);
+    return mp_array (&batch->answers, &answered) || request_fail (request, REDIS_OOM);
 }
 
 //  Keeps the members that are in another set, or those that are not.
 static bool
 s_filter (s_result_t *self, bytes_t key, bool keeps_members)
 {
-    uint32_t length = s_length (self), kept = 0;
-    value_t result;
     int64_t size;
-    if (length == 0)
+    uint64_t is_member;
+    if (self->count == 0)
         return true;
     if (!s_count (self->request, COLLECTION_SCARD, key, &size))
         return false;
-    if (size <= S_SCAN_MAX && size <= (int64_t) length * S_SCAN_FACTOR)
+    if (size <= S_SCAN_MAX && size <= (int64_t) self->count * S_SCAN_FACTOR)
         return s_filter_by_scan (self, key, keeps_members);
-    if (!combined_call (self->request, COLLECTION_SMISMEMBER, key, s_members (self), length, &result))
-        return false;
-    mp_reader_t answers = mp_of (result.bytes);
-    uint64_t is_member;
-    (void) mp_array (&answers, &length);
-    for (uint32_t at = 0; at < length && mp_uint (&answers, &is_member); at++)
-        if ((is_member != 0) == keeps_members)
-            s_members (self)[kept++] = s_members (self)[at];
-    self->members.size = kept * sizeof (bytes_t);
-    return true;
+    mp_reader_t reader = s_take_members (self);
+    const uint8_t *start = reader.at;
+    for (s_batch_t batch; s_look_up (self->request, COLLECTION_SMISMEMBER, key, &reader, &batch);)
+        for (uint32_t at = 0; at < batch.count && mp_uint (&batch.answers, &is_member); at++) {
+            if ((is_member != 0) == keeps_members)
+                s_retain (self, start, batch.members[at]);
+            start = batch.members[at].data + batch.members[at].size;
+        }
+    return !request_is_done (self->request);
+}
+
+static void
+s_store (const s_result_t *self, unsigned cause, packer_t set)
+{
+    set.members = buf_bytes (&self->members);
+    set.count = self->count;
+    if (replacement_store (self->request, cause, &set))
+        request_int (self->request, set.count);
 }
 
 //  An intersection starts with the smallest set, so that it never reads a large one whole.
@@ -247,19 +298,20 @@ s_compute (s_result_t *self, s_algebra_t algebra, const bytes_t *keys, uint32_t 
 static void
 s_combine_sets (redis_request_t *request, s_algebra_t algebra, bool stores)
 {
-    s_result_t result = { request, BUF_INIT };
+    s_result_t result = { .request = request };
     uint32_t first = stores ? 2 : 1;
     if (combined_enter (request)
         && s_compute (&result, algebra, request_args (request) + first, request_count (request) - first)) {
         if (!stores) {
-            resp_write_set (request_writer (request), s_length (&result));
-            for (uint32_t at = 0; at < s_length (&result); at++)
-                resp_write_bulk (request_writer (request), s_members (&result)[at]);
+            resp_write_set (request_writer (request), result.count);
+            mp_reader_t reader = mp_of (buf_bytes (&result.members));
+            for (bytes_t member; mp_bytes (&reader, &member);)
+                resp_write_bulk (request_writer (request), member);
             request_done (request);
-        } else if (replacement_store (request, algebra, s_members (&result), NULL, s_length (&result)))
-            request_int (request, s_length (&result));
+        } else
+            s_store (&result, algebra, (packer_t) { 0 });
     }
-    buf_clear (&result.members);
+    buf_discard (&result.members);
 }
 
 void
@@ -283,7 +335,7 @@ cmd_sdiff (redis_request_t *request)
 void
 cmd_sintercard (redis_request_t *request)
 {
-    s_result_t result = { request, BUF_INIT };
+    s_result_t result = { .request = request };
     int64_t keys = 0, limit = 0;
     if (!word_int (request_arg (request, 1), &keys) || keys <= 0)
         request_fail (request, "ERR numkeys should be greater than 0");
@@ -296,24 +348,12 @@ cmd_sintercard (redis_request_t *request)
             request_fail (request, "ERR LIMIT can't be negative");
     if (!request_is_done (request) && combined_enter (request)
         && s_compute (&result, S_INTERSECTION, request_args (request) + 2, (uint32_t) keys))
-        request_int (request, limit && limit < s_length (&result) ? limit : s_length (&result));
-    buf_clear (&result.members);
+        request_int (request, limit && limit < result.count ? limit : result.count);
+    buf_discard (&result.members);
 }
 
 //  ------------------------------------------------------------------------------------------------
 //  ZRANGESTORE
-
-//  Appends the strings of a result to `members`, and its numbers to `scores`.
-static void
-s_unzip (value_t result, buf_t *members, buf_t *scores)
-{
-    mp_reader_t reader = mp_of (result.bytes);
-    for (mp_token_t token; !mp_at_end (&reader) && mp_next (&reader, &token);)
-        if (token.kind == MP_BYTES)
-            buf_add (members, &token.bytes, sizeof token.bytes);
-        else if (token.kind == MP_REAL)
-            buf_add (scores, &token.real, sizeof token.real);
-}
 
 static bool
 s_has_option (const redis_request_t *request, const char *option)
@@ -324,63 +364,51 @@ s_has_option (const redis_request_t *request, const char *option)
     return false;
 }
 
+//  A score is nil only if the sandbox lacks nodes, and then the run is repeated anyway.
+static bool
+s_add_scores (s_result_t *self, bytes_t key)
+{
+    buf_t pairs = BUF_INIT;
+    mp_reader_t reader = mp_of (buf_bytes (&self->members));
+    bytes_t score;
+    for (s_batch_t batch; s_look_up (self->request, COLLECTION_ZMSCORE, key, &reader, &batch);)
+        for (uint32_t at = 0; at < batch.count && mp_raw (&batch.answers, &score); at++) {
+            wire_add_bytes (&pairs, batch.members[at]);
+            buf_add (&pairs, score.data, score.size);
+        }
+    buf_discard (&self->members);
+    self->members = pairs;
+    return !request_is_done (self->request) && (!pairs.failed || request_fail (self->request, REDIS_OOM));
+}
+
 //  BYLEX does not allow WITHSCORES, so those scores have to be looked up.
 static bool
-s_read_range (s_result_t *self, buf_t *scores)
+s_read_range (s_result_t *self)
 {
     redis_request_t *request = self->request;
     const bytes_t source = request_arg (request, 2), with_scores = bytes_str ("WITHSCORES");
     bool is_by_lex = s_has_option (request, "BYLEX");
-    buf_t *args = &self->members;
-    value_t result;
+    buf_t *args = request_scratch (request);
+    buf_reset (args);
     buf_add (args, request_args (request) + 3, 2 * sizeof (bytes_t));
     if (!is_by_lex)
         buf_add (args, &with_scores, sizeof with_scores);
     buf_add (args, request_args (request) + 5, (request_count (request) - 5) * sizeof (bytes_t));
     if (args->failed)
         return request_fail (request, REDIS_OOM);
-    if (!combined_call (request, COLLECTION_ZRANGE, source, s_members (self), s_length (self), &result)
-        || !s_keep (request, &result, request_scratch (request)))
-        return false;
-    buf_reset (&self->members);
-    s_unzip (result, &self->members, scores);
-    if (is_by_lex && s_length (self)) {
-        if (!combined_call (request, COLLECTION_ZMSCORE, source, s_members (self), s_length (self), &result))
-            return false;
-        s_unzip (result, &self->members, scores);
-    }
-    //  Scores are also missing if the sandbox lacks nodes, and then the run is repeated anyway.
-    return (!self->members.failed && scores->size == s_length (self) * sizeof (double))
-           || request_fail (request, REDIS_OOM);
-}
-
-static void
-s_reverse (bytes_t *members, double *scores, uint32_t count)
-{
-    for (uint32_t low = 0, high = count - 1; low < count / 2; low++, high--) {
-        bytes_t member = members[low];
-        double score = scores[low];
-        members[low] = members[high];
-        scores[low] = scores[high];
-        members[high] = member;
-        scores[high] = score;
-    }
+    return s_append (self, COLLECTION_ZRANGE, source, (const bytes_t *) (void *) args->data,
+                     (uint32_t) (args->size / sizeof (bytes_t)))
+           && (!is_by_lex || s_add_scores (self, source));
 }
 
 void
 cmd_zrangestore (redis_request_t *request)
 {
-    s_result_t range = { request, BUF_INIT };
-    buf_t buffer = BUF_INIT;
+    s_result_t range = { .request = request };
     if (s_has_option (request, "WITHSCORES"))
         request_fail_syntax (request);
-    else if (combined_enter (request) && s_read_range (&range, &buffer)) {
-        double *scores = (double *) (void *) buffer.data;
-        if (scores && s_has_option (request, "REV"))
-            s_reverse (s_members (&range), scores, s_length (&range));
-        if (replacement_store (request, LOG_CAUSE_ZRANGESTORE, s_members (&range), scores, s_length (&range)))
-            request_int (request, s_length (&range));
-    }
-    buf_clear (&range.members);
-    buf_clear (&buffer);
+    else if (combined_enter (request) && s_read_range (&range))
+        s_store (&range, LOG_CAUSE_ZRANGESTORE,
+                 (packer_t) { .has_scores = true, .is_descending = s_has_option (request, "REV") });
+    buf_discard (&range.members);
 }

@@ -4,7 +4,6 @@
 
 #include <stdio.h>
 
-#include "collection/packed.h"
 #include "collection_reply.h"
 #include "redis/connection/far_expiry.h"
 #include "replication/log_entry.h"
@@ -18,6 +17,7 @@ typedef struct {
     bytes_t map, key;
     unsigned cause;
     bool is_started; // It has its first piece
+    bool has_all;    // The command will not read its sources again
 } replaced_key_t;
 
 static bool
@@ -42,6 +42,12 @@ s_remove (const replaced_key_t *self, unsigned cause)
     return s_change (self, OP_DEL, value_nil (), (options_t) { 0 }, cause);
 }
 
+static size_t
+s_piece_bytes (const redis_request_t *request)
+{
+    return sooner (S_PIECE_BYTES, request_config (request)->value_max / 4);
+}
+
 static bool
 s_add_piece (replaced_key_t *self, bytes_t piece)
 {
@@ -49,14 +55,14 @@ s_add_piece (replaced_key_t *self, bytes_t piece)
     grid_request_t unpack = collection_record (self->request, COLLECTION_UNPACK, self->key, args,
                                                self->is_started ? 2 : 1, request_words (self->request));
     unsigned cause = self->is_started ? LOG_CAUSE_STEP : self->cause;
+    options_t step = request_with_cause (self->request, (options_t) { 0 }, cause);
+    unpack.options = &step;
+    //  Only executing a piece with a huge element shows whether it is within the limits.
+    if (self->is_started && unpack.value.kind == VALUE_TREE && piece.size <= 2 * s_piece_bytes (self->request)
+        && request_record_only (self->request, &unpack, self->has_all))
+        return true;
     self->is_started = true;
     return s_change (self, OP_UPDATE, unpack.value, (options_t) { 0 }, cause);
-}
-
-static size_t
-s_piece_bytes (const redis_request_t *request)
-{
-    return sooner (S_PIECE_BYTES, request_config (request)->value_max / 4);
 }
 
 //  ------------------------------------------------------------------------------------------------
@@ -68,14 +74,15 @@ s_add_at_once (const replaced_key_t *self, const packer_t *set)
 {
     buf_t *words = request_words (self->request);
     buf_reset (words);
-    wire_add_array (words, 1 + set->count * (set->scores ? 2 : 1));
-    wire_add_text (words, set->scores ? "ZADD" : "SADD");
-    for (uint32_t at = 0; at < set->count; at++) {
-        char score[S_NUMBER_SIZE];
-        if (set->scores)
-            wire_add_bytes (
-                words, bytes_of (score, (size_t) snprintf (score, sizeof score, "%.17g", set->scores[at])));
-        wire_add_bytes (words, set->members[at]);
+    wire_add_array (words, 1 + set->count * (set->has_scores ? 2 : 1));
+    wire_add_text (words, set->has_scores ? "ZADD" : "SADD");
+    mp_reader_t reader = mp_of (set->members);
+    double score = 0;
+    for (bytes_t member; packer_read_member (&reader, &member, set->has_scores ? &score : NULL);) {
+        char text[S_NUMBER_SIZE];
+        if (set->has_scores)
+            wire_add_bytes (words, bytes_of (text, (size_t) snprintf (text, sizeof text, "%.17g", score)));
+        wire_add_bytes (words, member);
     }
     if (words->failed)
         return request_fail (self->request, REDIS_OOM);
@@ -97,19 +104,22 @@ s_add_in_pieces (replaced_key_t *self, packer_t *set)
 }
 
 bool
-replacement_store (redis_request_t *request, unsigned cause, const bytes_t *members, const double *scores,
-                   uint32_t count)
+replacement_packs (const redis_request_t *request, size_t bytes)
 {
-    replaced_key_t target = { request, request_map (request), request_arg (request, 1), .cause = cause };
-    packer_t set = { members, scores, count, .seed = hash_key (request_secret (request), target.key) };
-    if (count == 0)
+    return bytes > (size_t) 2 * PAGE_SIZE_MAX && request_has_feature (request, FEATURE_CAUSES);
+}
+
+bool
+replacement_store (redis_request_t *request, unsigned cause, packer_t *set)
+{
+    replaced_key_t target = { request, request_map (request), request_arg (request, 1), .cause = cause,
+                              .has_all = true };
+    if (set->count == 0)
         return s_remove (&target, OP_DEL);
-    size_t bytes = 0;
-    for (uint32_t at = 0; at < count && bytes <= PAGE_SIZE_MAX; at++)
-        bytes += members[at].size;
-    bool in_pieces = bytes > PAGE_SIZE_MAX && request_has_feature (request, FEATURE_CAUSES);
+    set->seed = hash_key (request_secret (request), target.key);
     return s_remove (&target, LOG_CAUSE_STEP)
-           && (in_pieces ? s_add_in_pieces (&target, &set) : s_add_at_once (&target, &set));
+           && (replacement_packs (request, set->members.size) ? s_add_in_pieces (&target, set)
+                                                              : s_add_at_once (&target, set));
 }
 
 //  ------------------------------------------------------------------------------------------------

@@ -7,12 +7,16 @@
 #define REPLACEMENT_H_INCLUDED
 
 #include "redis/connection/redis_request.h"
+#include "collection/packed.h"
 
-//  Stores a set, or a sorted set if `scores` is not NULL, under the command's first key. The members are as
-//  in packer_t, and the cause as in log_entry.h.
+//  True if a set with this many bytes of members will be packed, which also removes duplicates.
 bool
-replacement_store (redis_request_t *request, unsigned cause, const bytes_t *members, const double *scores,
-                   uint32_t count);
+replacement_packs (const redis_request_t *request, size_t bytes);
+
+//  Stores a set or sorted set under the command's first key. The command must not read anything afterward.
+//  The cause is as in log_entry.h.
+bool
+replacement_store (redis_request_t *request, unsigned cause, packer_t *set);
 
 //  Executes the record of a COPY or RENAME.
 bool

@@ -99,6 +99,10 @@ typedef struct {
     //  Only in a sandbox: executes a record at once. The reply is valid until the next call. False: out of
     //  memory.
     bool (*call) (void *arg, const struct grid_request *record, reply_t *reply);
+    //  Only in a sandbox: adds a record that cannot fail to the changes without executing it, if nothing will
+    //  read its key any more. With `has_read_all` the copies of other keys are freed too. False: it has to be
+    //  executed.
+    bool (*record_only) (void *arg, const struct grid_request *record, bool has_read_all);
     //  Adds or removes a ZeroMQ subscription at the node's pubsub actor (subscriptions.h). NULL: there is
     //  none.
     void (*follow) (void *arg, bytes_t topic, bool on);

@@ -205,5 +205,8 @@ request_in_sandbox (const redis_request_t *request);
 //  Executes a record immediately, which only a sandbox can do. Returns false if out of memory.
 bool
 request_call (const redis_request_t *request, const grid_request_t *record, reply_t *reply);
+//  See gateway_port_t.record_only.
+bool
+request_record_only (const redis_request_t *request, const grid_request_t *record, bool has_read_all);
 
 #endif

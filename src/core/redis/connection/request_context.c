@@ -104,3 +104,9 @@ request_call (const redis_request_t *request, const grid_request_t *record, repl
 {
     return request->gateway->port.call (request->gateway->port.arg, record, reply);
 }
+
+bool
+request_record_only (const redis_request_t *request, const grid_request_t *record, bool has_read_all)
+{
+    return request->gateway->port.record_only (request->gateway->port.arg, record, has_read_all);
+}

@@ -21,6 +21,7 @@
 
 #define S_MEMORY (1u << 30)      // Of the copies; what is in them came through limits.value_max
 #define S_KEEP_ROOM (256u << 10) // Of a buffer between two scripts
+#define S_DELETED_MAX 4          // Deleting more copies one by one takes longer than dropping their stores
 #define S_TICK 64                // Scripts between two rounds of the storage's housekeeping
 #define S_NAME_MAX 64            // Bytes of a command's name that an error repeats
 #define S_KEY_GROWTH 8           // A run continues until it lacks this many times the keys that it knows
@@ -47,6 +48,7 @@ struct rehearsal {
     uint64_t lacked;
     size_t published; // Bytes of all messages
     bool lacks_enough;
+    bool has_skipped;  // See s_record_only
     const char *fault; // See rehearsal_fault
     buf_t plain;       // A reply of the rehearsal itself
     buf_t moved;       // What RENAME or COPY has stored, or a page of a listing
@@ -228,6 +230,24 @@ s_call (void *arg, const grid_request_t *record, reply_t *reply)
     return noted;
 }
 
+//  For gateway_port_t.record_only. A run with a budget may be repeated on the same copies, so it needs them.
+//  Nodes that are filled in order take little more log than their items.
+static bool
+s_record_only (void *arg, const grid_request_t *record, bool has_read_all)
+{
+    rehearsal_t *self = arg;
+    if (!self->caller.is_last || !self->script->may_slice || self->script->work || rehearsal_lacks (self))
+        return false;
+    if (has_read_all && !self->has_skipped) {
+        read_set_forget_nodes (self->script->keys);
+        buf_discard (&self->replies);
+    }
+    self->has_skipped = true;
+    exec_value_record (self->script->changes, record);
+    exec_value_set_cost (self->script->changes, record->value.bytes.size / 4 * 5);
+    return true;
+}
+
 //  ------------------------------------------------------------------------------------------------
 //  Creation and destruction
 
@@ -236,7 +256,7 @@ rehearsal_new (const gateway_config_t *config)
 {
     rehearsal_t *self = mem_alloc_zero (1, sizeof (rehearsal_t));
     gateway_config_t own = *config;
-    gateway_port_t port = { .arg = self, .call = s_call };
+    gateway_port_t port = { .arg = self, .call = s_call, .record_only = s_record_only };
     storage_config_t storage = { .actors = 1,
                                  .partitions = 1,
                                  .maps_max = 2 * (config->databases + 1), // With their companions
@@ -295,7 +315,8 @@ rehearsal_destroy (rehearsal_t **self_p)
 static void
 s_shrink (buf_t *buf)
 {
-    buf_trim (buf, S_KEEP_ROOM);
+    if (buf->room > S_KEEP_ROOM)
+        buf_discard (buf);
     buf_reset (buf);
 }
 
@@ -310,7 +331,7 @@ rehearsal_begin (rehearsal_t *self, const rehearsal_script_t *script)
     self->work = script->work ? script->work : INT64_MAX;
     self->cost = self->name_bytes = 0;
     self->last_hash = self->published = 0;
-    self->lacks_enough = false;
+    self->lacks_enough = self->has_skipped = false;
     self->fault = NULL;
     commit_size_reset (self->commit_size);
     script->listing->work = 0;
@@ -335,21 +356,19 @@ s_needs_slices (const rehearsal_t *self)
     uint64_t value_max = self->gateway->config.value_max;
     uint64_t items = self->script->keys->count + (uint64_t) changes->records_count;
     uint64_t bytes = changes->total_cost + changes->records.size + self->name_bytes;
-    if (commit_size_is_exceeded (self->commit_size) || items > S_WHOLE_ITEMS)
+    if (commit_size_is_exceeded (self->commit_size) || items > S_WHOLE_ITEMS
+        || (self->has_skipped && bytes > value_max))
         return true;
     return bytes > sooner (S_WHOLE_BYTES, value_max / 4) && changes->largest_record <= value_max / 2
            && items > 2;
 }
 
-void
-rehearsal_end (rehearsal_t *self)
+static void
+s_delete_copies (rehearsal_t *self)
 {
     const read_set_t *keys = self->script->keys;
     mp_reader_t names = mp_of (buf_bytes (&self->missing));
     uint64_t database;
-    self->script->changes->is_sliced = self->script->may_slice && s_needs_slices (self);
-    key_index_clear (&self->owners);
-    s_leave_last (self);
     for (uint32_t at = 0; at < keys->count; at++)
         if (keys->keys[at].used)
             (void) s_apply (self, OP_DEL, &keys->keys[at]);
@@ -358,7 +377,18 @@ rehearsal_end (rehearsal_t *self)
                            .database = (uint32_t) database };
         (void) s_apply (self, OP_DEL, &key); // The script may have stored it
     }
-    storage_drop_nodes (self->storage);
+}
+
+void
+rehearsal_end (rehearsal_t *self)
+{
+    self->script->changes->is_sliced = self->script->may_slice && s_needs_slices (self);
+    key_index_clear (&self->owners);
+    s_leave_last (self);
+    bool has_many = self->script->keys->count + self->misses > S_DELETED_MAX;
+    if (!has_many)
+        s_delete_copies (self);
+    storage_drop_copies (self->storage, has_many);
     if (++self->ended % S_TICK == 0)
         (void) storage_tick (self->storage, self->script->moment.now);
     storage_turn (self->storage, self->script->moment.now);

@@ -57,6 +57,7 @@ typedef struct {
     bool is_script;  // Otherwise a transaction, whose commands have been checked already
     bool reads;      // Commands that write are refused
     buf_t *messages; // Gets requests of PUBLISH, which have reached nobody yet
+    bool is_last;    // Only one command is left in the run
 } rehearsal_caller_t;
 bool
 rehearsal_enter (rehearsal_t *self, const rehearsal_caller_t *caller);

@@ -6,15 +6,19 @@
 #include "base/mem.h"
 #include "collection/collection.h"
 #include "base/timer_heap.h"
+#include "collection/garbage.h"
 
 #define S_DOUBLINGS 12
 #define S_MISSES 16 // A run may lack this many nodes beyond twice those that it has wanted before
 #define S_PAGE 512  // Nodes in one request by number
 #define S_COMMAND_BYTES (128U << 10) // Longer commands take the primary more than a few milliseconds
+#define S_CHUNK (1U << 20)
 
 typedef struct {
     hash_link_t link; // hash_mix of the number, which is a bijection
-    size_t size;
+    uint32_t size;
+    bool is_in_chunk;
+    bool is_expanded; // Its children have been listed
     uint8_t data[];
 } cached_node_t;
 
@@ -27,7 +31,9 @@ struct node_cache {
     hash_table_t nodes, wanted;
     uint64_t version, bytes;
     buf_t commands; // Triples of a node number, a radius and a command
-    buf_t listed;   // Numbers (u64) of the nodes that remain to be fetched
+    buf_t listed;   // The subtrees that remain to be fetched, as in garbage.h
+    void **chunk;   // The newest. Each starts with a pointer to the previous one
+    size_t chunk_left;
     uint32_t wanted_count;
     uint32_t fetched_count; // How many of the wanted nodes have been asked for
     uint32_t rounds;        // Reads that have asked for more
@@ -40,42 +46,56 @@ node_cache_new (void)
     return mem_alloc_zero (1, sizeof (node_cache_t));
 }
 
+static void
+s_free_node (void *node)
+{
+    if (!((cached_node_t *) node)->is_in_chunk)
+        mem_free (node);
+}
+
+void
+node_cache_forget (node_cache_t *self)
+{
+    if (!self)
+        return;
+    hash_table_clear (&self->nodes, s_free_node);
+    for (void **previous; self->chunk; self->chunk = previous) {
+        previous = *self->chunk;
+        mem_unmap (self->chunk, S_CHUNK);
+    }
+    buf_clear (&self->listed);
+    self->version = self->bytes = self->chunk_left = 0;
+}
+
 void
 node_cache_destroy (node_cache_t **self_p)
 {
     node_cache_t *self = *self_p;
     if (!self)
         return;
-    hash_table_clear (&self->nodes, mem_free);
+    node_cache_forget (self);
     hash_table_clear (&self->wanted, mem_free);
     buf_clear (&self->commands);
-    buf_clear (&self->listed);
     mem_free (self);
     *self_p = NULL;
+}
+
+static cached_node_t *
+s_find (const node_cache_t *self, uint64_t number)
+{
+    return (cached_node_t *) hash_table_find (&self->nodes, hash_mix (number));
 }
 
 node_answer_t
 node_cache_find (const node_cache_t *self, uint64_t number, bytes_t *value)
 {
-    const cached_node_t *node = (const cached_node_t *) hash_table_find (&self->nodes, hash_mix (number));
+    const cached_node_t *node = s_find (self, number);
     if (node) {
         *value = bytes_of (node->data, node->size);
         return NODE_FOUND;
     }
     const wanted_node_t *wanted = (const wanted_node_t *) hash_table_find (&self->wanted, hash_mix (number));
     return wanted && wanted->position < self->fetched_count ? NODE_ABSENT : NODE_UNKNOWN;
-}
-
-//  Adds a link for a number that the table lacks. Returns NULL if out of memory.
-static void *
-s_add (hash_table_t *table, uint64_t number, size_t size)
-{
-    hash_link_t *link = hash_table_reserve (table) ? mem_alloc (size) : NULL;
-    if (link) {
-        link->hash = hash_mix (number);
-        hash_table_add (table, link);
-    }
-    return link;
 }
 
 //  Looking up a tenth of the members reads nearly every node, and takes much longer than walking through
@@ -93,9 +113,11 @@ bool
 node_cache_want (node_cache_t *self, bytes_t head, uint64_t number, bytes_t command)
 {
     if (!hash_table_find (&self->wanted, hash_mix (number))) {
-        wanted_node_t *wanted = s_add (&self->wanted, number, sizeof *wanted);
-        if (wanted)
-            wanted->position = self->wanted_count;
+        wanted_node_t *wanted = hash_table_reserve (&self->wanted) ? mem_alloc (sizeof *wanted) : NULL;
+        if (wanted) {
+            *wanted = (wanted_node_t) { .link.hash = hash_mix (number), .position = self->wanted_count };
+            hash_table_add (&self->wanted, &wanted->link);
+        }
         self->commands.failed = self->commands.failed || !wanted;
     }
     self->wants_all = self->wants_all || !command.size
@@ -124,7 +146,7 @@ node_cache_bytes (const node_cache_t *self)
 static size_t
 s_page_bytes (const node_cache_t *self)
 {
-    return sooner (self->listed.size, S_PAGE * sizeof (uint64_t));
+    return sooner (self->listed.size, (size_t) S_PAGE * GARBAGE_ITEM);
 }
 
 value_t
@@ -134,10 +156,10 @@ node_cache_request (const node_cache_t *self, buf_t *room)
     if (node_cache_wanted (self) == 0)
         return value_nil ();
     if (self->listed.size) {
-        wire_add_array (room, (uint32_t) (3 * s_page_bytes (self) / sizeof (uint64_t)));
+        wire_add_array (room, (uint32_t) (3 * s_page_bytes (self) / GARBAGE_ITEM));
         for (size_t at = self->listed.size - s_page_bytes (self); at < self->listed.size;
-             at += sizeof (uint64_t)) {
-            wire_add_uint (room, bytes_load8 (self->listed.data + at));
+             at += GARBAGE_ITEM) {
+            wire_add_uint (room, pages_load6 (self->listed.data + at));
             wire_add_uint (room, 0);
             wire_add_nil (room);
         }
@@ -155,42 +177,107 @@ node_cache_request (const node_cache_t *self, buf_t *room)
     return room->failed ? value_nil () : (value_t) { .kind = VALUE_TREE, .bytes = buf_bytes (room) };
 }
 
-static bool
-s_store_node (node_cache_t *self, uint64_t number, const mp_token_t *value)
+//  A large cache maps its memory, because malloc would keep it from the data that the command stores next.
+static cached_node_t *
+s_allocate_in_chunk (node_cache_t *self, size_t size)
 {
-    if (hash_table_find (&self->nodes, hash_mix (number)))
-        return true;
-    if (value->kind != MP_BYTES) {
-        buf_add (&self->listed, &number, sizeof number);
-        return !self->listed.failed;
+    size_t words = (size + sizeof (void *) - 1) / sizeof (void *);
+    if (self->chunk_left <= words) {
+        void **chunk = mem_map (S_CHUNK);
+        if (!chunk)
+            return NULL;
+        *chunk = self->chunk;
+        self->chunk = chunk;
+        self->chunk_left = S_CHUNK / sizeof (void *);
     }
-    cached_node_t *node = s_add (&self->nodes, number, sizeof *node + value->bytes.size);
+    self->chunk_left -= words;
+    return (cached_node_t *) (self->chunk + self->chunk_left);
+}
+
+static bool
+s_store_node (node_cache_t *self, uint64_t number, bytes_t value)
+{
+    size_t size = sizeof (cached_node_t) + value.size;
+    bool is_in_chunk = self->bytes > S_CHUNK && size < S_CHUNK / 8;
+    if (s_find (self, number))
+        return true;
+    if (!hash_table_reserve (&self->nodes))
+        return false;
+    cached_node_t *node = is_in_chunk ? s_allocate_in_chunk (self, size) : mem_alloc (size);
     if (!node)
         return false;
-    node->size = value->bytes.size;
-    memcpy (node->data, value->bytes.data, node->size);
-    self->bytes += sizeof *node + node->size;
+    *node = (cached_node_t) { .link.hash = hash_mix (number),
+                              .size = (uint32_t) value.size,
+                              .is_in_chunk = is_in_chunk };
+    memcpy (node->data, value.data, value.size);
+    hash_table_add (&self->nodes, &node->link);
+    self->bytes += size;
     return true;
 }
 
+//  Empties `subtrees`, and lists the parts of them that are not here yet.
+static void
+s_expand (node_cache_t *self, buf_t *subtrees, size_t width)
+{
+    while (subtrees->size && !subtrees->failed) {
+        const uint8_t *item = subtrees->data + (subtrees->size -= GARBAGE_ITEM);
+        unsigned level = item[PAGES_NUMBER_SIZE];
+        cached_node_t *node = s_find (self, pages_load6 (item));
+        if (!node)
+            buf_add (&self->listed, item, GARBAGE_ITEM);
+        else if (level != GARBAGE_BLOB && !node->is_expanded) {
+            node->is_expanded = true;
+            garbage_push_children (subtrees, bytes_of (node->data, node->size), level, width);
+        }
+    }
+}
+
+//  Stores the nodes of a reply, and adds those that it only names to `subtrees`.
+static bool
+s_store_reply (node_cache_t *self, mp_reader_t nodes, buf_t *subtrees)
+{
+    uint64_t number;
+    for (mp_token_t value; !mp_at_end (&nodes) && mp_uint (&nodes, &number) && mp_next (&nodes, &value);)
+        if (value.kind != MP_BYTES)
+            garbage_push (subtrees, (const uint8_t *) &number,
+                          value.kind == MP_UINT ? (unsigned) value.integer : GARBAGE_BLOB, 0);
+        else if (!s_store_node (self, number, value.bytes))
+            return false;
+    return true;
+}
+
+//  A page names a node only if it had no room for it, and does not know its level. So the requested subtrees
+//  take the place of those names. If there are none, a node that is still missing does not exist.
+static void
+s_end_page (node_cache_t *self, buf_t *subtrees)
+{
+    bool was_full = subtrees->size != 0;
+    subtrees->size = 0;
+    for (size_t end = self->listed.size - s_page_bytes (self); self->listed.size > end;) {
+        const uint8_t *item = self->listed.data + (self->listed.size -= GARBAGE_ITEM);
+        if (was_full || s_find (self, pages_load6 (item)))
+            buf_add (subtrees, item, GARBAGE_ITEM);
+    }
+}
+
 node_cache_state_t
-node_cache_store (node_cache_t *self, mp_reader_t nodes, uint64_t version)
+node_cache_store (node_cache_t *self, bytes_t head, mp_reader_t nodes, uint64_t version)
 {
     bool was_page = self->listed.size != 0;
-    self->listed.size -= s_page_bytes (self);
     if (version != self->version) {
-        hash_table_clear (&self->nodes, mem_free);
-        buf_clear (&self->listed);
-        self->bytes = 0;
+        node_cache_forget (self);
         self->version = version;
         if (was_page) // The commands may read other nodes now
             return NODES_INCOMPLETE;
     }
-    uint64_t number;
-    for (mp_token_t value; !mp_at_end (&nodes) && mp_uint (&nodes, &number) && mp_next (&nodes, &value);)
-        if (!s_store_node (self, number, &value))
-            return NODES_NO_MEMORY;
+    buf_t subtrees = BUF_INIT;
+    bool stored = s_store_reply (self, nodes, &subtrees);
+    if (was_page)
+        s_end_page (self, &subtrees);
+    s_expand (self, &subtrees, head_type (head) == COLLECTION_LIST ? 0 : sizeof (uint64_t));
+    stored = stored && !subtrees.failed && !self->listed.failed;
+    buf_clear (&subtrees);
     self->rounds += self->fetched_count != self->wanted_count;
     self->fetched_count = self->wanted_count;
-    return self->listed.size ? NODES_INCOMPLETE : NODES_COMPLETE;
+    return !stored ? NODES_NO_MEMORY : self->listed.size ? NODES_INCOMPLETE : NODES_COMPLETE;
 }

@@ -3,7 +3,7 @@
 //
 //  A GET with the option `nodes` names the commands that lacked nodes. The primary executes them, and returns
 //  the nodes that they read. Those that do not fit into the reply are only listed, and further GETs fetch
-//  them by number.
+//  them by number. For a long range the primary lists whole subtrees, which the cache descends itself.
 //  SPDX-License-Identifier: MPL-2.0
 #ifndef NODE_CACHE_H_INCLUDED
 #define NODE_CACHE_H_INCLUDED
@@ -18,6 +18,9 @@ node_cache_new (void);
 //  Accepts NULL.
 void
 node_cache_destroy (node_cache_t **self_p);
+//  Frees the nodes, but remembers what was wanted. The key has to be read again. Accepts NULL.
+void
+node_cache_forget (node_cache_t *self);
 
 //  A node that was asked for and did not come is absent.
 node_answer_t
@@ -40,6 +43,6 @@ node_cache_request (const node_cache_t *self, buf_t *room);
 //  Adds the nodes in the reply to that GET.
 typedef enum { NODES_COMPLETE, NODES_INCOMPLETE, NODES_NO_MEMORY } node_cache_state_t;
 node_cache_state_t
-node_cache_store (node_cache_t *self, mp_reader_t nodes, uint64_t version);
+node_cache_store (node_cache_t *self, bytes_t head, mp_reader_t nodes, uint64_t version);
 
 #endif

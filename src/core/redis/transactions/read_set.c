@@ -72,6 +72,16 @@ read_set_prune (read_set_t *self)
 }
 
 void
+read_set_forget_nodes (read_set_t *self)
+{
+    for (uint32_t at = 0; at < self->count; at++)
+        if (node_cache_wanted (self->keys[at].nodes)) {
+            node_cache_forget (self->keys[at].nodes);
+            self->keys[at].known = false;
+        }
+}
+
+void
 read_set_clear (read_set_t *self)
 {
     for (uint32_t at = 0; at < self->count; at++)
@@ -110,7 +120,8 @@ read_key_store_nodes (read_key_t *key, bytes_t result, uint64_t version, int64_t
         return true;
     if (!key->nodes)
         key->nodes = node_cache_new ();
-    node_cache_state_t state = key->nodes ? node_cache_store (key->nodes, reader, version) : NODES_NO_MEMORY;
+    node_cache_state_t state = key->nodes ? node_cache_store (key->nodes, head, reader, version)
+                                          : NODES_NO_MEMORY;
     key->known = state == NODES_COMPLETE;
     return state != NODES_NO_MEMORY;
 }

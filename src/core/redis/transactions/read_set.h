@@ -43,6 +43,9 @@ read_set_add (read_set_t *self, uint32_t database, bytes_t name);
 //  Removes the keys that are not declared, used or reserved.
 void
 read_set_prune (read_set_t *self);
+//  Frees the nodes of large collections, which become unknown but keep their versions.
+void
+read_set_forget_nodes (read_set_t *self);
 //  Removes all keys. The set can be used again.
 void
 read_set_clear (read_set_t *self);
