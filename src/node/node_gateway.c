@@ -27,8 +27,8 @@ struct node_gateway {
     gateway_group_t group;
     _Atomic uint32_t clients;
     char run_id[41];
-    actor_t *scripts; // Also runs large commands such as COPY
-    char scripts_inproc[64];
+    actor_t *scripts[SCRIPT_ACTORS];
+    char scripts_inprocs[SCRIPT_ACTORS][64];
 };
 
 bool
@@ -129,6 +129,17 @@ s_window (const zgrid_node_t *self)
     return (uint32_t) (window < body ? window : body);
 }
 
+//  A small process should refuse a huge command, and not be killed for it.
+static uint64_t
+s_transaction_bytes (const zgrid_node_t *self)
+{
+    const uint64_t least = UINT64_C (128) << 20, half = self->limits.process / 2;
+    uint64_t bytes = s_number (self, SETTING_gateway_transaction_bytes);
+    if (!half || !settings_is_default (self->settings, SETTING_gateway_transaction_bytes))
+        return bytes;
+    return sooner (bytes, half > least ? half : least);
+}
+
 gateway_config_t
 node_gateway_config (const zgrid_node_t *self)
 {
@@ -162,7 +173,7 @@ node_gateway_config (const zgrid_node_t *self)
         .script_steps_grow = settings_is_default (self->settings, SETTING_gateway_script_steps),
         .script_bytes_grow = settings_is_default (self->settings, SETTING_gateway_script_bytes),
         .script_time = s_number (self, SETTING_gateway_script_time),
-        .transaction_bytes = s_number (self, SETTING_gateway_transaction_bytes),
+        .transaction_bytes = s_transaction_bytes (self),
         .subscriptions_max = s_number (self, SETTING_pubsub_subscriptions),
         .names_max = s_number (self, SETTING_pubsub_names_bytes),
         .node = self->id,
@@ -187,22 +198,27 @@ s_make_own (zgrid_node_t *self)
         return node_fail (self, "out of memory");
     if (getrandom (random, sizeof random, 0) != (ssize_t) sizeof random)
         return node_fail (self, "cannot get random bytes from the operating system");
+    own->group.working_memory.budgets = self->budgets;
     sodium_bin2hex (own->run_id, sizeof own->run_id, random, sizeof random);
     own->group.queued_ms = &self->queued_ms;
     return true;
 }
 
-//  Scripts that take long run on a thread of their own.
 static bool
-s_start_scripts (zgrid_node_t *self, const gateway_config_t *config, buf_t *why)
+s_start_scripts (zgrid_node_t *self, gateway_host_args_t *host, buf_t *why)
 {
     node_gateway_t *own = self->gateway_own;
-    script_actor_args_t args = { own->scripts_inproc, *config };
-    if (own->scripts)
-        return true;
-    snprintf (own->scripts_inproc, sizeof own->scripts_inproc, "inproc://zgrid-%p-scripts", (void *) self);
-    own->scripts = actor_new (&script_actor_spec, &args, why);
-    return own->scripts != NULL;
+    for (int at = 0; at < SCRIPT_ACTORS; at++) {
+        script_actor_args_t args = { own->scripts_inprocs[at], host->config };
+        host->script_inprocs[at] = args.endpoint;
+        if (own->scripts[at])
+            continue;
+        snprintf (own->scripts_inprocs[at], sizeof own->scripts_inprocs[at], "inproc://zgrid-%p-scripts-%d",
+                  (void *) self, at);
+        if (!(own->scripts[at] = actor_new (&script_actor_spec, &args, why)))
+            return false;
+    }
+    return true;
 }
 
 bool
@@ -242,8 +258,7 @@ node_prepare_gateway (zgrid_node_t *self, uint32_t index, gateway_host_args_t *a
     if (*endpoint && index > 0)
         args->config.port = endpoint_port (self->gateway_endpoint);
     buf_t why = BUF_INIT;
-    bool started = s_start_scripts (self, &args->config, &why);
-    args->script_inproc = own->scripts ? own->scripts_inproc : NULL;
+    bool started = s_start_scripts (self, args, &why);
     if (!started)
         node_fail (self, "gateway.endpoint: %.*s", (int) why.size, (const char *) why.data);
     buf_clear (&why);
@@ -274,9 +289,10 @@ node_stop_scripts (zgrid_node_t *self)
 {
     if (!self->gateway_own)
         return;
-    //  The thread uses memory of the gateways, so it has to stop before them.
+    //  The threads use memory of the gateways, so they have to stop first.
     self->gateway_own->group.is_stopping = true;
-    actor_destroy (&self->gateway_own->scripts, 0);
+    for (int at = 0; at < SCRIPT_ACTORS; at++)
+        actor_destroy (&self->gateway_own->scripts[at], 0);
 }
 
 void

@@ -12,14 +12,15 @@
 #include "base/mem.h"
 #include "redis/connection/redis_connection.h"
 #include "redis_tcp.h"
-#include "script_actor.h"
 
-#define S_USERS_MS 500  // Interval for noticing revoked users, and for retrying password checks
-#define S_GRACE_MS 1000 // Clients wait this long for a starting node before they get LOADING
-#define S_ROUNDS 8      // Most rounds per turn in which replies let clients continue
-#define S_STEPS 32      // Most commands of a client in a round that wait for each other
+#define S_USERS_MS 500            // Interval for noticing revoked users, and for retrying password checks
+#define S_GRACE_MS 1000           // Clients wait this long for a starting node before they get LOADING
+#define S_ROUNDS 8                // Most rounds per turn in which replies let clients continue
+#define S_TURN_BYTES (256U << 10) // After this much traffic with the router, other clients get a turn
+#define S_STEPS 32                // Most commands of a client in a round that wait for each other
 
-typedef enum { S_SCRIPTS, S_XPUB, S_USERS, S_SOCKETS } s_socket_t;
+//  The sockets to the script actors come first.
+typedef enum { S_XPUB = SCRIPT_ACTORS, S_USERS, S_SOCKETS } s_socket_t;
 
 struct gateway_host {
     gateway_t *gateway;
@@ -32,9 +33,10 @@ struct gateway_host {
     proofs_t *users;          // NULL: there are none
     audit_log_t *audit;
     denial_log_t *denials;           // The same
-    void *scripts;                   // To the script actor; NULL: there is none
+    void *scripts[SCRIPT_ACTORS];    // NULL: there are none
     s_socket_t order[S_SOCKETS + 1]; // The sockets that exist, and S_SOCKETS for the descriptor
     multipart_t frames;
+    size_t turn_bytes;
     bool replied;           // The router has delivered replies during this step
     wait_reason_t *waiting; // NULL after the first view
     char reason[WAIT_TEXT_MAX];
@@ -179,7 +181,9 @@ s_evaluate (void *arg, struct script_job *job, void *question)
     const gateway_host_t *self = arg;
     script_actor_msg_t message = { job, question };
     bytes_t none = bytes_of (NULL, 0), frame = bytes_of (&message, sizeof message);
-    return multipart_send (self->scripts, none, &frame, 1, NULL) == 0;
+    return multipart_send (self->scripts[job->scripts ? SCRIPT_ACTOR_SCRIPTS : SCRIPT_ACTOR_COMMANDS], none,
+                           &frame, 1, NULL)
+           == 0;
 }
 
 //  ------------------------------------------------------------------------------------------------
@@ -190,6 +194,7 @@ gateway_host_reply (gateway_host_t *self, bytes_t body)
 {
     gateway_receive (self->gateway, body);
     self->replied = true;
+    self->turn_bytes += body.size;
 }
 
 void
@@ -222,10 +227,10 @@ s_follow_lease (gateway_host_t *self, uint64_t now)
 }
 
 static bool
-s_receive_script (gateway_host_t *self)
+s_receive_script (gateway_host_t *self, void *socket)
 {
     script_actor_msg_t message;
-    if (!multipart_receive (&self->frames, self->scripts))
+    if (!multipart_receive (&self->frames, socket))
         return false;
     if (self->frames.count == 1 && self->frames.frames[0].size == sizeof message) {
         memcpy (&message, self->frames.frames[0].data, sizeof message);
@@ -239,8 +244,8 @@ gateway_host_receive (gateway_host_t *self, size_t which, uint64_t now)
 {
     if (self->order[which] == S_USERS)
         return proofs_receive (self->users);
-    if (self->order[which] == S_SCRIPTS)
-        return s_receive_script (self);
+    if (self->order[which] < S_XPUB)
+        return s_receive_script (self, self->scripts[self->order[which]]);
     if (self->order[which] == S_XPUB) {
         bytes_t topic, body;
         if (!redis_subscriber_receive (self->xpub, &topic, &body))
@@ -270,7 +275,8 @@ gateway_host_destroy (gateway_host_t **self_p)
     proofs_destroy (&self->users);
     gateway_destroy (&self->gateway);
     redis_subscriber_destroy (&self->xpub);
-    sock_close (&self->scripts);
+    for (int at = 0; at < SCRIPT_ACTORS; at++)
+        sock_close (&self->scripts[at]);
     mem_free (self);
     *self_p = NULL;
 }
@@ -284,9 +290,9 @@ s_make (gateway_host_t *self, const gateway_host_args_t *given, buf_t *why)
         buf_reset (why);
     else
         return false;
-    if (given->script_inproc
-        && !(self->scripts = sock_new_connected (ZMQ_DEALER, given->script_inproc, 0, 0)))
-        return false;
+    for (int at = 0; at < SCRIPT_ACTORS && given->script_inprocs[at]; at++)
+        if (!(self->scripts[at] = sock_new_connected (ZMQ_DEALER, given->script_inprocs[at], 0, 0)))
+            return false;
     if (given->xpub_inproc && !(self->xpub = redis_subscriber_new (given->xpub_inproc)))
         return false;
     gateway_config_t config = given->config;
@@ -308,7 +314,7 @@ s_make (gateway_host_t *self, const gateway_host_args_t *given, buf_t *why)
                             .setting = s_setting,
                             .log = given->logger.line ? s_log : NULL,
                             .prove = given->ring ? s_prove : NULL,
-                            .evaluate = self->scripts ? s_evaluate : NULL,
+                            .evaluate = self->scripts[0] ? s_evaluate : NULL,
                             .hold = s_hold,
                             .audit = s_audit,
                             .denied = s_denied };
@@ -349,11 +355,11 @@ gateway_host_gateway (const gateway_host_t *self)
 size_t
 gateway_host_sockets (gateway_host_t *self, void **sockets)
 {
-    void *all[S_SOCKETS] = { [S_SCRIPTS] = self->scripts,
+    void *all[S_SOCKETS] = { self->scripts[SCRIPT_ACTOR_SCRIPTS], self->scripts[SCRIPT_ACTOR_COMMANDS],
                              [S_XPUB] = self->xpub ? redis_subscriber_socket (self->xpub) : NULL,
                              [S_USERS] = self->users ? proofs_socket (self->users) : NULL };
     size_t count = 0;
-    for (s_socket_t socket = S_SCRIPTS; socket < S_SOCKETS; socket++)
+    for (s_socket_t socket = 0; socket < S_SOCKETS; socket++)
         if (all[socket]) {
             self->order[count] = socket;
             sockets[count++] = all[socket];
@@ -395,14 +401,20 @@ s_report_waiting (gateway_host_t *self, uint64_t now)
     return UINT64_MAX;
 }
 
-//  Returns true if there were replies.
+//  Returns true if there may be more to do.
 static bool
 s_submit_bodies (gateway_host_t *self)
 {
     gateway_body_t body;
     self->replied = false;
-    while (gateway_body (self->gateway, &body))
+    while (gateway_body (self->gateway, &body)) {
+        self->turn_bytes += body.body.size;
         self->router.submit (self->router.arg, &body);
+        if (self->turn_bytes > S_TURN_BYTES) { // Replies may have queued further bodies
+            self->replied = true;
+            break;
+        }
+    }
     self->router.flush (self->router.arg);
     return self->replied;
 }
@@ -414,8 +426,9 @@ gateway_host_turn (gateway_host_t *self, uint64_t now)
         proofs_turn (self->users);
     uint64_t grace = sooner (s_report_waiting (self, now), s_follow_lease (self, now)), next = UINT64_MAX;
     bool told = true;
-    for (int round = 0; round < S_ROUNDS && told; round++) {
-        for (int step = 0; step < S_STEPS && told; step++) {
+    self->turn_bytes = 0;
+    for (int round = 0; round < S_ROUNDS && told && self->turn_bytes <= S_TURN_BYTES; round++) {
+        for (int step = 0; step < S_STEPS && told && self->turn_bytes <= S_TURN_BYTES; step++) {
             gateway_settle (self->gateway);
             next = gateway_turn (self->gateway);
             told = s_submit_bodies (self) || next == 0;

@@ -14,6 +14,7 @@
 #include "cluster/lease.h"
 #include "host/keyring.h"
 #include "redis/connection/gateway.h"
+#include "script_actor.h"
 
 //  Counters, readable by any thread; their names follow "gateway_" in stat.def.
 typedef struct {
@@ -32,7 +33,7 @@ typedef struct {
     keyring_t *ring;           // Users; NULL: there are none
     denial_log_t *denials;     // The same
     const char *password_inproc; // password_actor.h, if there are users. Must be bound before the start
-    const char *script_inproc; // script_actor.h; NULL: there is none. Must be bound before the start
+    const char *script_inprocs[SCRIPT_ACTORS]; // NULL: there are none. Must be bound before the start
     gateway_status_t *status;  // Must outlive the actor
     wait_reason_t *waiting; // Why the node does not serve yet; NULL: clients wait for the first view
     const lease_t *lease; // Must outlive the actor; NULL: the member is never isolated

@@ -52,7 +52,7 @@ s_run (s_scripts_t *self, script_job_t *job)
     if (self->runner)
         script_runner_run (self->runner, job);
     //  A sandbox keeps its memory for the next run, which is only worthwhile after a small one.
-    if (job->sandbox.changes->records.size > SCRIPT_SHORT_BYTES)
+    if (job->sandbox.changes->is_sliced || job->sandbox.changes->records.size > SCRIPT_SHORT_BYTES)
         script_runner_destroy (&self->runner);
 }
 

@@ -45,8 +45,9 @@ struct commit {
     request_key_t request_key;
     bool recorded;  // The outcome is the one that the home has recorded
     bool duplicate; // Another attempt has committed
-    bool partial;   // A record of a brief transaction has failed after the decision
-    buf_t keys;     // Of all intents, encoded
+    bool keeps_replies;
+    bool partial; // Otherwise, a record has failed after the decision
+    buf_t keys;   // Of all intents, encoded
     buf_t first, value, intent;
 };
 
@@ -86,7 +87,7 @@ static bool
 s_is_repeatable (const commit_t *self)
 {
     return self->phase == S_RELEASING || self->phase == S_FORGETTING || self->phase == S_AWAITING
-           || (self->phase == S_FINISHING && self->brief);
+           || (self->phase == S_FINISHING && !self->keeps_replies);
 }
 
 //  Sends the EXEC in self->value to the part. With a result, it is sent under the client's session.
@@ -220,7 +221,7 @@ s_finish_part (commit_t *self, commit_part_t *part)
     if (!s_exec (self, part, NULL, &under, NULL, &records))
         self->troubled = true;
     buf_clear (&part->conditions);
-    buf_clear (&part->records);
+    buf_discard (&part->records);
 }
 
 //  Continues after a part has been executed. If that is in doubt, `executed` is NULL, and the later slices of
@@ -427,14 +428,14 @@ s_was_read (commit_t *self, commit_part_t *part, const reply_t *reply)
     s_read_more (self);
 }
 
-//  Keeps what the part's records have answered.
 static void
-s_keep (commit_part_t *part, const reply_t *reply)
+s_take_replies (commit_t *self, commit_part_t *part, mp_reader_t reader)
 {
-    mp_reader_t reader;
-    reply_t first;
-    if (s_open (reply, part->records_count, &reader, &first))
+    if (self->keeps_replies)
         buf_add (&part->replies, reader.at, (size_t) (reader.end - reader.at));
+    else
+        for (reply_t one; wire_next_reply (&reader, &one) == WIRE_RECORD;)
+            self->partial = self->partial || (one.status != ZGRID_OK && one.status != ZGRID_NOTFOUND);
 }
 
 static void
@@ -442,11 +443,8 @@ s_finished (commit_t *self, commit_part_t *part, const reply_t *reply)
 {
     mp_reader_t reader;
     reply_t one;
-    if (!self->brief)
-        s_keep (part, reply);
-    else if (s_open (reply, part->records_count, &reader, &one))
-        while (wire_next_reply (&reader, &one) == WIRE_RECORD)
-            self->partial = self->partial || (one.status != ZGRID_OK && one.status != ZGRID_NOTFOUND);
+    if (s_open (reply, part->records_count, &reader, &one))
+        s_take_replies (self, part, reader);
 }
 
 //  Adopts the reply to an EXEC with the option `result`, which may be that of another attempt.
@@ -483,7 +481,7 @@ s_executed (commit_t *self, const reply_t *reply)
     if (!self->committed)
         s_refuse (self, reply->status, reply);
     else if (reply->value.kind == VALUE_TREE && mp_array (&reader, &count))
-        buf_add (&self->parts.items->replies, reader.at, (size_t) (reader.end - reader.at));
+        s_take_replies (self, self->parts.items, reader);
 }
 
 static void
@@ -491,7 +489,7 @@ s_decided (commit_t *self, const reply_t *reply)
 {
     self->committed = reply->status == ZGRID_OK;
     if (self->committed)
-        s_keep (self->parts.items, reply);
+        s_finished (self, self->parts.items, reply);
     else
         s_refuse (self, reply->status == ZGRID_MISMATCH ? ZGRID_TIMEOUT : reply->status, reply);
 }
@@ -679,7 +677,7 @@ static bool
 s_needs_no_locks (const commit_t *self, const commit_request_t *request)
 {
     return request->may_probe && !self->parts.writes && !self->parts.takes_over
-           && (request->slice_bytes
+           && (request->slice_bytes || request->parts
                || request->conditions.count + request->records.count <= EXEC_RECORDS_LARGE / 2);
 }
 
@@ -696,7 +694,11 @@ commit_new (const commit_port_t *port, uint64_t serial, const commit_request_t *
     self->brief = request->brief;
     self->has_session = request->has_session;
     self->request_key = request->request_key;
-    if (!commit_parts_divide (&self->parts, request, port->partitions)) {
+    self->keeps_replies = !request->brief && !request->parts;
+    if (request->parts) {
+        self->parts = *request->parts;
+        *request->parts = (commit_parts_t) { 0 };
+    } else if (!commit_parts_divide (&self->parts, request, port->partitions)) {
         commit_destroy (&self);
         return NULL;
     }
@@ -768,7 +770,7 @@ commit_outcome (commit_t *self, buf_t *room)
         return (reply_t) { .status = ZGRID_TIMEOUT };
     if (self->partial)
         return (reply_t) { .status = ZGRID_MAYBE };
-    if (!self->committed || self->brief)
+    if (!self->committed || !self->keeps_replies)
         return outcome;
     for (uint32_t at = 0; at < self->parts.count; at++)
         self->parts.items[at].reader = mp_of (buf_bytes (&self->parts.items[at].replies));

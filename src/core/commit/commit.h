@@ -64,6 +64,10 @@ typedef struct {
     bool is_stale;        // A condition is known to fail, so only the session has to be consulted
     uint64_t slice_bytes; // The cost of one slice; 0: the transaction is not sliced
     bytes_t costs;        // For each record, a u32 with the bytes of its changes and its reply; may be empty
+    bool is_consumed; // The lists are not needed afterward, so their pages are released as they are divided
+    //  Replaces the bytes of the lists if another thread has divided them already. The commit takes its
+    //  content, and the outcome then has no value, as with `brief`. May be NULL.
+    struct commit_parts *parts;
 } commit_request_t;
 
 //  Starts a transaction, and copies the request. serial: another number each time. NULL: out of memory, or

@@ -7,6 +7,7 @@
 #include "base/mem.h"
 #include "wire/slot.h"
 
+#define S_RELEASE_BYTES (2 << 20)
 #define S_SLICE_ITEMS 2048 // A primary needs a few milliseconds for this many conditions and records
 
 typedef struct {
@@ -128,18 +129,31 @@ s_sort (commit_parts_t *self)
     return true;
 }
 
+static bool
+s_add_list (divider_t *self, const intent_list_t *list, bool (*add) (divider_t *, mp_reader_t *))
+{
+    mp_reader_t reader = mp_of (list->bytes);
+    const uint8_t *released = reader.at;
+    for (uint32_t at = 0; at < list->count; at++) {
+        if (!add (self, &reader))
+            return false;
+        if (self->request->is_consumed && reader.at - released > S_RELEASE_BYTES) {
+            mem_release ((void *) (uintptr_t) released, (size_t) (reader.at - released));
+            released = reader.at;
+        }
+    }
+    return true;
+}
+
 bool
 commit_parts_divide (commit_parts_t *self, const commit_request_t *request, uint32_t partitions)
 {
     divider_t divider = { self, request, partitions,
                           mem_alloc_zero (partitions, sizeof *divider.by_partition) };
-    mp_reader_t conditions = mp_of (request->conditions.bytes), records = mp_of (request->records.bytes);
     self->places = mem_alloc ((request->records.count + 1) * sizeof *self->places);
-    bool ok = divider.by_partition && self->places;
-    for (uint32_t at = 0; ok && at < request->conditions.count; at++)
-        ok = s_add_condition (&divider, &conditions);
-    for (uint32_t at = 0; ok && at < request->records.count; at++)
-        ok = s_add_record (&divider, &records);
+    bool ok = divider.by_partition && self->places
+              && s_add_list (&divider, &request->conditions, s_add_condition)
+              && s_add_list (&divider, &request->records, s_add_record);
     mem_free (divider.by_partition);
     return ok && self->count && s_sort (self);
 }

@@ -31,7 +31,7 @@ typedef struct {
     uint32_t probes_count;
 } commit_part_t;
 
-typedef struct {
+typedef struct commit_parts {
     commit_part_t *items; // Sorted by partition and slice. The first is the home
     uint32_t count, capacity;
     uint32_t *places; // The index of each record's part

@@ -13,6 +13,7 @@
 #include "cluster/feature.h"
 #include "contention.h"
 #include "base/timer_heap.h"
+#include "commit_parts.h"
 
 #define S_INDEXES (UINT64_C (2) * COMMITTER_GATEWAYS_MAX)
 #define S_MARK_BITS 16    // A tag holds a run's number above the mark of its commit
@@ -192,17 +193,28 @@ s_enqueue_key (run_t *run, bytes_t key)
 }
 
 static void
-s_enqueue (run_t *run)
+s_enqueue_lists (run_t *run, bytes_t conditions, bytes_t records)
 {
-    mp_reader_t reader = mp_of (run->job.request.conditions.bytes);
+    mp_reader_t reader = mp_of (conditions);
     bytes_t map, keys[2];
     request_t record;
     while (run->count < S_PLACES_MAX && intent_next_condition (&reader, &map, &keys[0]))
         s_enqueue_key (run, keys[0]);
-    reader = mp_of (run->job.request.records.bytes);
+    reader = mp_of (records);
     while (run->count < S_PLACES_MAX && wire_next_request (&reader, &record) == WIRE_RECORD)
         for (uint32_t at = intent_keys_of (&record, keys); at--;)
             s_enqueue_key (run, keys[at]);
+}
+
+static void
+s_enqueue (run_t *run)
+{
+    const commit_parts_t *parts = run->job.request.parts;
+    if (!parts)
+        s_enqueue_lists (run, run->job.request.conditions.bytes, run->job.request.records.bytes);
+    for (uint32_t at = 0; parts && at < parts->count; at++)
+        s_enqueue_lists (run, buf_bytes (&parts->items[at].conditions),
+                         buf_bytes (&parts->items[at].records));
     run->committer->large_runs += run->count >= S_PLACES_MAX;
     if (run->count >= S_PLACES_MAX && run->committer->config.locks) {
         run->committer->config.locks->large_runs++;
@@ -508,7 +520,7 @@ committer_submit (committer_t *self, const committer_job_t *job, uint64_t now)
     bool waits = run->blocked && job->queues;
     if (!waits)
         s_begin (run, now);
-    if (waits ? s_copy_lists (run) : run->commit && !commit_is_answered (run->commit))
+    if (waits ? job->request.parts || s_copy_lists (run) : run->commit && !commit_is_answered (run->commit))
         return true;
     s_remove (run);
     return false;

@@ -65,7 +65,8 @@ typedef struct {
 } committer_job_t;
 
 //  Copies a transaction and starts it as soon as possible. It is never answered during this call. Returns
-//  false if out of memory, in which case nothing was done.
+//  false if out of memory, in which case nothing was done. `parts` is not copied, and must live until
+//  the answer.
 bool
 committer_submit (committer_t *self, const committer_job_t *job, uint64_t now);
 

@@ -11,6 +11,8 @@
 
 #define S_SLACK 16 // Fractions of the process's limit, and of the entries' size, that one step changes
 #define S_STEP_MS 1000
+#define S_WORKING_COPIES 4        // Working memory also passes through interpreters, messages and logs
+#define S_WORKING_LINGER_MS 10000 // The allocator takes about this long to return it
 
 void
 budget_set (budget_t *self, uint64_t limit)
@@ -149,6 +151,9 @@ struct budgets {
     uint64_t process, bytes; // Limits: of the process, and of the node's entries as configured
     uint64_t step_at;        // Time of the next reduction
     pressure_t state;
+    _Atomic uint64_t working;             // See budgets_add_working
+    uint64_t working_peak, working_until; // Its recent maximum, and for how long that counts
+    uint64_t overhead;                    // What the process needed beyond its entries before that
     atomic_flag busy; // Guards the list; held only for a few steps, when a view has changed
     s_map_t *maps;
 };
@@ -201,12 +206,35 @@ budgets_bounded (const budgets_t *self)
     return self->process != 0;
 }
 
+void
+budgets_add_working (budgets_t *self, uint64_t bytes)
+{
+    if (self && bytes)
+        self->working += bytes;
+}
+
+//  The part of the process's growth that working memory explains.
+static uint64_t
+s_transient_bytes (budgets_t *self, uint64_t overhead, uint64_t now)
+{
+    uint64_t working = self->working;
+    if (working >= self->working_peak || now >= self->working_until) {
+        self->working_peak = working;
+        self->working_until = now + S_WORKING_LINGER_MS;
+    }
+    if (self->working_peak == 0 || overhead < self->overhead)
+        self->overhead = overhead;
+    uint64_t growth = overhead - self->overhead, most = self->working_peak * S_WORKING_COPIES;
+    return growth < most ? growth : most;
+}
+
 pressure_t
 budgets_process (budgets_t *self, uint64_t resident, uint64_t now)
 {
     budget_t *bytes = &self->node.bytes;
     int64_t held = (int64_t) atomic_load (&bytes->limit) - atomic_load (&bytes->left);
     uint64_t used = held > 0 ? (uint64_t) held : 0, limit = self->bytes;
+    resident -= s_transient_bytes (self, resident > used ? resident - used : 0, now);
     if (resident <= self->process) {
         uint64_t room = used + (self->process - resident);
         limit = room < limit ? room : limit;

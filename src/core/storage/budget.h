@@ -100,6 +100,11 @@ typedef enum { PRESSURE_NONE, PRESSURE_FULL, PRESSURE_OVER } pressure_t;
 pressure_t
     budgets_process (budgets_t *self, uint64_t resident, uint64_t now);
 
+//  Adds to the memory that large commands hold for a while, modulo 2^64. No entries are evicted to make up for
+//  it. Accepts NULL.
+void
+    budgets_add_working (budgets_t *self, uint64_t bytes);
+
 //  The budget of a map: created by its first user, destroyed with the last. NULL without memory.
 budget_pair_t *
     budgets_join (budgets_t *self, bytes_t map);

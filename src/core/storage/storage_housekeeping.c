@@ -29,6 +29,10 @@ storage_turn (storage_t *self, uint64_t now)
     access_clock_time (&self->ages, now);
     atomic_store_explicit (&self->clock, self->ages.clock, memory_order_relaxed);
     map_free_retired (self);
+    uint64_t working = self->pool.transient_bytes >> 20 << 20; // Ordinary transactions need not report
+    if (working != self->working_bytes)
+        budgets_add_working (self->config.budgets, working - self->working_bytes);
+    self->working_bytes = working;
     reclaim_turn (self->pool.reclaim);
     storage_follow (self);
 }

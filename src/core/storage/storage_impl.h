@@ -96,6 +96,7 @@ struct storage {
         uint64_t id, until;
     } follower; // The backup that reads the partitions' changes, and when another one may take over
     write_set_t write_set;
+    uint64_t working_bytes; // What it has reported with budgets_add_working
     intent_waiters_t intent_waiters;
     //  Watches
     histories_t histories;

@@ -273,7 +273,7 @@ s_usage (const storage_t *self, const eviction_t *eviction)
     //  when memory is full, or would evict other keys.
     if (self->intents) {
         usage.entries += self->promised.entries - self->intents->tally.entries;
-        usage.bytes += self->promised.bytes - sooner (self->intents->tally.used_bytes, S_INTENT_BYTES_EXEMPT);
+        usage.bytes += self->promised.bytes - sooner (pool->transient_bytes, S_INTENT_BYTES_EXEMPT);
     }
     if (self->cluster.ap) {
         pool = ap_pool (self->cluster.ap);

@@ -106,6 +106,7 @@ store_destroy (store_t **self_p)
     pool->expiring -= self->expiring;
     pool->data_bytes -= self->data_bytes;
     pool->used_bytes -= self->used_bytes;
+    pool->transient_bytes -= self->transient ? self->used_bytes : 0;
     pool->lazy_bytes += self->used_bytes;
     reclaim_later (pool->reclaim, s_store_free, pool, self, 0);
 }
@@ -153,6 +154,8 @@ s_add_up (store_t *self, size_t data, size_t used, uint64_t expiring)
     self->pool->data_bytes += data;
     self->pool->used_bytes += used;
     self->pool->hidden_growth += self->hidden ? used : 0;
+    if (self->transient)
+        self->pool->transient_bytes += used;
     self->pool->expiring += expiring;
     if (self->pool->tallies) {
         store_tally_t *tally = &self->pool->tallies[self->partition];

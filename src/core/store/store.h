@@ -30,6 +30,7 @@ typedef struct {
     size_t data_bytes;      // Size of keys and values
     size_t used_bytes;      // Memory of the entries
     size_t hidden_growth;   // Bytes written to hidden stores minus those removed one by one; wraps around
+    size_t transient_bytes; // The part of used_bytes that is in transient stores
     size_t index_bytes;     // Memory of the index tables
     uint64_t rehashes;      // Number of resizes of all tables so far
     lazy_queue_t lazy;      // Destroyed stores and other data to be freed in steps
@@ -61,6 +62,7 @@ typedef struct store {
     void *map;             // The map it belongs to; set by the owner
     uint32_t partition;    // Local index; set by the owner
     bool hidden;           // Its bytes count, but its entries do not; set by the owner
+    bool transient;        // It holds intents, not data; set by the owner
     _Atomic uint8_t notes; // STORE_NOTES_…
     usage_t *tally;        // See store_count; NULL: none
     index_t index;

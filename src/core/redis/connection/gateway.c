@@ -17,6 +17,8 @@
 #include "upstream.h"
 #include "isolation.h"
 
+#define S_POSTPONED_MS 10
+#define S_FREED_PER_TURN 4096
 #define S_SAMPLE_MS 1000    // For the instantaneous rates in INFO
 #define S_MEMORY_STEPS 1024 // A gateway reports its memory when that changes by this fraction of the limit
 #define S_ROOM_MS 10        // Interval for checking whether other gateways have freed memory
@@ -94,6 +96,7 @@ gateway_new (const gateway_config_t *config, const gateway_port_t *port)
         return NULL;
     TAILQ_INIT (&self->connections);
     TAILQ_INIT (&self->deferred);
+    TAILQ_INIT (&self->postponed);
     TAILQ_INIT (&self->celery_results.waiting);
     hash_secret (&self->secret, config->seed);
     self->config = *config;
@@ -145,6 +148,7 @@ gateway_destroy (gateway_t **self_p)
     buf_clear (&self->words);
     if (self->player)
         self->player->end (self);
+    TAILQ_CONCAT (&self->deferred, &self->postponed, list);
     (void) s_continue_deferred (self);
     hash_table_clear (&self->queues, NULL);
     commits_destroy (&self->commits);
@@ -156,6 +160,7 @@ gateway_destroy (gateway_t **self_p)
     hash_table_clear (&self->by_id, NULL);
     view_destroy (&self->view);
     request_free_spares (self);
+    lazy_finish (&self->garbage);
     gateway_free_tuned (self);
     script_texts_clear (&self->texts);
     buf_clear (&self->copy);
@@ -308,6 +313,10 @@ gateway_settle (gateway_t *self)
     if (self->pause.until && self->moment.now >= self->pause.until)
         gateway_unpause (self);
     tracking_receive (self);
+    if (!TAILQ_EMPTY (&self->postponed) && self->moment.now >= self->postponed_until) {
+        TAILQ_CONCAT (&self->deferred, &self->postponed, list);
+        self->postponed_until = self->moment.now + S_POSTPONED_MS;
+    }
     if (self->stalled
         && upstream_count (self->upstream) <= GATEWAY_WINDOWS * self->config.window_records / 2) {
         redis_connection_t *connection;
@@ -408,6 +417,10 @@ gateway_turn (gateway_t *self)
     next = tracking < next ? tracking : next;
     next = sooner (next, sooner (blocking_turn (self), delivery_turn (self)));
     next = sooner (next, celery_results_turn (self));
+    if (!TAILQ_EMPTY (&self->postponed))
+        next = sooner (next, S_POSTPONED_MS);
+    if (self->garbage.first && lazy_work (&self->garbage, S_FREED_PER_TURN))
+        next = sooner (next, 1);
     uint64_t room = s_report_memory (self);
     next = room < next ? room : next;
     uint64_t pause = !until ? UINT64_MAX : until > self->moment.now ? until - self->moment.now : 0;

@@ -7,6 +7,7 @@
 
 #include "commit/committer.h"
 #include "redis/notifications/subscriptions.h"
+#include "redis/transactions/working_memory.h"
 
 #define GATEWAY_GROUP_MAX 64                // Gateways
 #define GATEWAY_INBOX_BYTES_MAX (16u << 20) // Of the invalidations that wait for one gateway
@@ -40,6 +41,7 @@ typedef struct {
     _Atomic bool has_widened_events;            // Tracking has turned on all events of database 0
     _Atomic uint64_t *queued_ms;                // See committer_config_t
     committer_locks_t locks;
+    working_memory_t working_memory;
     subscriptions_totals_t subscriptions;
     gateway_inbox_t inboxes[GATEWAY_GROUP_MAX];
 } gateway_group_t;

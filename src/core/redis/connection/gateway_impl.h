@@ -12,6 +12,7 @@
 #include "redis/commands/info.h"
 #include "redis/notifications/celery_results.h"
 #include "redis/scripting/script_text.h"
+#include "base/lazy_free.h"
 
 #define GATEWAY_SPARE_REQUESTS 4096
 #define GATEWAY_PROTOCOLS 2                      // RESP 2 and 3
@@ -78,6 +79,9 @@ struct gateway {
     const script_player_t *player; // Set with it
     hash_table_t queues;           // Of optimistic commands that take turns (optimistic.c)
     TAILQ_HEAD (, deferred) deferred;
+    TAILQ_HEAD (, deferred) postponed; // They wait for another thread, and look again at `postponed_until`
+    uint64_t postponed_until;
+    lazy_queue_t garbage;
     blocking_t blocking;
     celery_results_t celery_results;
     deliveries_t deliveries;

@@ -20,7 +20,6 @@
 
 #define S_SHORT_SCRIPTS 256 // Larger jobs start on the other thread, unless it is busy
 #define S_SHORT_LISTING (256u << 10)
-#define S_KEY_BYTES 256          // What a key counts for against gateway.transaction_bytes
 #define S_AWAY_MAX 16            // Scripts on the other thread, or waiting for it
 #define S_AWAY_COMMANDS_MAX 1024 // The same for jobs without a script, which cannot run endlessly
 #define S_RUNAWAYS 1024          // Connections with the same remainder replace each other
@@ -42,6 +41,9 @@ struct evaluation {
     uint64_t long_since; // When it first went there; 0: never
     bool is_long;        // An earlier run needed the other thread
     uint32_t database;   // Of the next step
+    bool may_span;       // Its keys may be in several slots
+    const char *fault;   // Why the keys that the last run has lacked cannot be read; NULL: they can
+    uint32_t progress;   // See optimistic_read
     script_job_t job;
     read_set_t texts; // Of the scripts, by id. The cache may forget them meanwhile
     listing_t listing;
@@ -164,10 +166,17 @@ s_published (redis_request_t *request, const reply_t *reply, uint64_t mark)
     (void) mark;
     if (--self->publishing)
         return;
-    const script_step_t *step = &self->job.steps[self->answered - 1];
+    script_step_t *step = &self->job.steps[self->answered - 1];
+    buf_t *out = request_writer (request).out;
     request->gateway->stats.scripts += step->is_script;
     request->gateway->stats.errors += step->reply.size && *step->reply.data == '-';
-    buf_add (request_writer (request).out, step->reply.data, step->reply.size);
+    if (out->size == 0 && !out->failed
+        && step->reply.size > SCRIPT_SHORT_BYTES) { // Copying would delay other clients
+        buf_clear (out);
+        *out = step->reply;
+        step->reply = (buf_t) BUF_INIT;
+    } else
+        buf_add (out, step->reply.data, step->reply.size);
     request_done (request);
 }
 
@@ -260,8 +269,7 @@ s_key_fault (const evaluation_t *self, bytes_t name)
     const read_set_t *keys = &self->attempt.keys;
     if (keys->count >= self->job.sandbox.keys_max)
         return multi_too_many (self->job.sandbox.keys_max);
-    if (keys->count && !cluster_spans (self->attempt.request)
-        && slot_of_key (name) != slot_of_key (buf_bytes (&keys->keys[0].name)))
+    if (keys->count && !self->may_span && slot_of_key (name) != slot_of_key (buf_bytes (&keys->keys[0].name)))
         return "CROSSSLOT Keys in request don't hash to the same slot";
     return NULL;
 }
@@ -298,11 +306,7 @@ s_fetch (void *arg, uint32_t database, bytes_t name)
 static void
 s_run_again (evaluation_t *self)
 {
-    const read_set_t *keys = &self->attempt.keys;
-    uint32_t progress = keys->count + self->listing.pages.count;
-    for (uint32_t at = 0; at < keys->count; at++)
-        progress += node_cache_wanted (keys->keys[at].nodes);
-    optimistic_read (&self->attempt, progress);
+    optimistic_read (&self->attempt, self->progress + self->listing.pages.count);
 }
 
 static void
@@ -334,7 +338,7 @@ s_lacks_nodes (const read_set_t *keys)
 //  The run continued without the first missing key, so the later ones are only guesses. Guesses of earlier
 //  runs that this one has not used are dropped, and therefore never count against the limit.
 static void
-s_fetch_missing (evaluation_t *self)
+s_add_missing (evaluation_t *self)
 {
     mp_reader_t names = mp_of (buf_bytes (&self->job.missing));
     read_set_t *keys = &self->attempt.keys;
@@ -352,8 +356,18 @@ s_fetch_missing (evaluation_t *self)
         else if (!read_set_add (keys, (uint32_t) database, name))
             why = REDIS_OOM;
     }
-    if (why)
-        s_fail (self, why);
+    self->fault = why;
+    self->progress = keys->count;
+    for (uint32_t at = 0; at < keys->count; at++)
+        self->progress += node_cache_wanted (keys->keys[at].nodes);
+    buf_discard (&self->job.missing);
+}
+
+static void
+s_fetch_missing (evaluation_t *self)
+{
+    if (self->fault)
+        s_fail (self, self->fault);
     else if (self->listing.query.size) {
         optimistic_unlock (&self->attempt);
         listing_fetch (&self->listing, self->attempt.request, s_page_fetched);
@@ -372,6 +386,21 @@ s_conflict (optimistic_t *attempt)
 //  ------------------------------------------------------------------------------------------------
 //  Running
 
+//  This may run on the other thread, so it must not use the connection.
+static void
+s_digest (void *arg)
+{
+    evaluation_t *self = arg;
+    const script_job_t *job = &self->job;
+    if (job->end == SCRIPT_LEFT)
+        s_add_missing (self);
+    else if (job->end == SCRIPT_ENDED && job->status == ZGRID_OK && job->error.size == 0) {
+        read_set_prune (&self->attempt.keys);
+        if (self->attempt.changes.is_sliced)
+            optimistic_slice (&self->attempt, job->sandbox.user);
+    }
+}
+
 static void
 s_after_run (evaluation_t *self)
 {
@@ -385,7 +414,6 @@ s_after_run (evaluation_t *self)
         s_fail_stopped (self);
     else {
         s_set_killable (self, false);
-        read_set_prune (&self->attempt.keys);
         optimistic_commit (&self->attempt);
     }
 }
@@ -490,6 +518,7 @@ s_run (optimistic_t *attempt)
     gateway_t *gateway = attempt->request->gateway;
     script_job_t *job = &self->job;
     job->sandbox.user = gateway->users ? attempt->request->connection->user : &user_member;
+    self->may_span = cluster_spans (attempt->request);
     job->sandbox.moment = gateway->moment;
     job->sandbox.level = gateway->view ? gateway->view->level : FEATURE_COLLECTIONS;
     uint64_t limit = gateway->config.script_time,
@@ -744,6 +773,7 @@ evaluation_new (redis_request_t *exec, transaction_outcome_fn *then)
     if (!self)
         return NULL;
     self->then = then;
+    self->job.digest = s_digest;
     self->database = exec->connection->database;
     self->texts.index.secret = self->listing.pages.index.secret = &gateway->secret;
     self->job.protocol = exec->connection->protocol;
@@ -754,7 +784,7 @@ evaluation_new (redis_request_t *exec, transaction_outcome_fn *then)
                                                .arg = self };
     if (gateway->config.transaction_bytes && gateway_level (gateway) >= FEATURE_SLICES) {
         self->job.sandbox.may_slice = true;
-        self->job.sandbox.keys_max = (uint32_t) (gateway->config.transaction_bytes / S_KEY_BYTES);
+        self->job.sandbox.keys_max = (uint32_t) (gateway->config.transaction_bytes / OPTIMISTIC_KEY_BYTES);
         self->attempt.bytes_max = gateway->config.transaction_bytes;
     }
     if (s_scripting (gateway))

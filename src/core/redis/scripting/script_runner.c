@@ -209,4 +209,6 @@ script_runner_run (script_runner_t *self, script_job_t *job)
     if (rehearsal_is_exhausted (self->rehearsal))
         job->end = SCRIPT_LONG;
     rehearsal_end (self->rehearsal);
+    if (job->digest)
+        job->digest (job->sandbox.arg);
 }

@@ -12,7 +12,6 @@
 
 _Static_assert(GATEWAY_GROUP_MAX <= COMMITTER_GATEWAYS_MAX, "each gateway has a committer");
 
-#define S_SLICE_BYTES (UINT64_C (512) << 10)
 //  An argument of a few bytes can put whole nodes into the log, so joined records stay this many times below
 //  limits.value_max.
 #define S_JOIN_MARGIN 1024
@@ -113,19 +112,16 @@ s_submit (commits_t *self, caller_t *caller, const exec_value_t *value)
     committer_job_t job = {
         .request = { .conditions = { value->conditions_count, buf_bytes (&value->conditions) },
                      .records = { value->records_count, buf_bytes (&value->records) },
+                     .parts = value->slices,
                      .until = self->now + self->config->deadline },
         .caller.pointer = caller,
         .queues = !value->takeovers_count // The earlier transactions may be waiting for its locks
     };
-    if (value->is_sliced) {
-        job.request.slice_bytes = sooner (S_SLICE_BYTES, self->config->value_max / 4 + 1);
-        job.request.costs = buf_bytes (&value->costs);
-    }
     //  Joined writes share a version, by which a tracking client would mistake the others for its own.
     if (job.queues && !caller->request->connection->tracker)
         job.join_bytes = self->config->value_max / S_JOIN_MARGIN;
     buf_t joined = BUF_INIT;
-    if (value->takeovers_count) {
+    if (value->takeovers_count && !value->slices) {
         buf_add (&joined, value->records.data, value->records.size);
         buf_add (&joined, value->takeovers.data, value->takeovers.size);
         job.request.records = (intent_list_t) { value->records_count + value->takeovers_count,

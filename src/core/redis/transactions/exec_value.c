@@ -6,6 +6,9 @@
 
 #include "wire/slot.h"
 #include "base/timer_heap.h"
+#include "base/mem.h"
+
+#define S_SLICE_BYTES (UINT64_C (512) << 10)
 
 static void
 s_place (exec_value_t *self, bytes_t key)
@@ -68,6 +71,26 @@ exec_value_take_over (exec_value_t *self, bytes_t key)
 }
 
 bool
+exec_value_slice (exec_value_t *self, uint64_t value_max)
+{
+    buf_add (&self->records, self->takeovers.data, self->takeovers.size);
+    const commit_request_t request = {
+        .conditions = { self->conditions_count, buf_bytes (&self->conditions) },
+        .records = { self->records_count + self->takeovers_count, buf_bytes (&self->records) },
+        .slice_bytes = sooner (S_SLICE_BYTES, value_max / 4 + 1),
+        .costs = buf_bytes (&self->costs),
+        .is_consumed = true
+    };
+    self->slices = mem_alloc_zero (1, sizeof *self->slices);
+    bool sliced = self->slices && !self->conditions.failed && !self->records.failed && !self->takeovers.failed
+                  && commit_parts_divide (self->slices, &request, self->partitions);
+    buf_discard (&self->conditions);
+    buf_discard (&self->records);
+    self->records.failed = !sliced;
+    return sliced;
+}
+
+bool
 exec_value_write (const exec_value_t *self, buf_t *out)
 {
     wire_add_array (out, 2);
@@ -85,6 +108,9 @@ exec_value_clear (exec_value_t *self)
     buf_clear (&self->records);
     buf_clear (&self->takeovers);
     buf_clear (&self->costs);
+    if (self->slices)
+        commit_parts_clear (self->slices);
+    mem_free (self->slices);
     *self = (exec_value_t) { .partitions = self->partitions };
 }
 

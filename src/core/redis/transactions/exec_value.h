@@ -4,7 +4,7 @@
 #ifndef EXEC_VALUE_H_INCLUDED
 #define EXEC_VALUE_H_INCLUDED
 
-#include "commit/intent.h"
+#include "commit/commit_parts.h"
 #include "redis/connection/redis_request.h"
 
 //  Initialise with the number of partitions, and otherwise zeros.
@@ -19,6 +19,7 @@ typedef struct {
     uint64_t total_cost, largest_record;
     size_t costed_size; // Of the records that have a cost
     bool is_sliced; // See commit_parts.h
+    commit_parts_t *slices; // After exec_value_slice
 } exec_value_t;
 
 //  The key must have this version; 0: the key must not exist.
@@ -36,6 +37,9 @@ void
 //  Takes over the locks of the reservation with that key.
 void
     exec_value_take_over (exec_value_t *self, bytes_t key);
+//  Moves the conditions, records and takeovers into slices. Returns false if out of memory.
+bool
+    exec_value_slice (exec_value_t *self, uint64_t value_max);
 //  Appends the encoded value to `out`, without the takeovers. False: out of memory, now or earlier.
 bool
     exec_value_write (const exec_value_t *self, buf_t *out);

@@ -240,7 +240,7 @@ s_store_reply (node_cache_t *self, mp_reader_t nodes, buf_t *subtrees)
     for (mp_token_t value; !mp_at_end (&nodes) && mp_uint (&nodes, &number) && mp_next (&nodes, &value);)
         if (value.kind != MP_BYTES)
             garbage_push (subtrees, (const uint8_t *) &number,
-                          value.kind == MP_UINT ? (unsigned) value.integer : GARBAGE_BLOB, 0);
+                          value.kind == MP_INT ? (unsigned) value.integer : GARBAGE_BLOB, 0);
         else if (!s_store_node (self, number, value.bytes))
             return false;
     return true;

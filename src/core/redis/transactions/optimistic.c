@@ -17,6 +17,7 @@
 //  locks again, which lets the plain commands that have been waiting catch up.
 #define S_LOCKED_TURNS 8
 #define S_SLICED_ATTEMPTS 4 // Attempts for which progress renews the deadline
+#define S_MEMORY_WAIT_MS 60000
 #define S_FOLLOWERS_MAX 31
 #define S_READS_IN_FLIGHT 1024
 //  A reservation is one intent in each partition. Beyond this many keys, it covers only those that were
@@ -161,6 +162,7 @@ void
 optimistic_end (optimistic_t *self)
 {
     reservation_release (&self->reservation);
+    working_memory_release (&self->request->gateway->group->working_memory, &self->memory);
     s_pass_turn (self);
 }
 
@@ -190,7 +192,7 @@ s_forget (redis_request_t *request)
     optimistic_end (self);
     if (self->ops->clear)
         self->ops->clear (self);
-    read_set_clear (&self->keys);
+    read_set_discard (&self->keys, &request->gateway->garbage);
     exec_value_clear (&self->changes);
     buf_clear (&self->failure_meta);
 }
@@ -241,10 +243,54 @@ s_store_key (redis_request_t *request, const reply_t *reply, uint32_t position)
     self->reads_again = self->reads_again || !key->known;
 }
 
+static uint64_t
+s_working_bytes (const optimistic_t *self)
+{
+    return self->bytes + (uint64_t) self->keys.count * OPTIMISTIC_KEY_BYTES;
+}
+
+static void
+s_await_memory (redis_request_t *request, const reply_t *reply, uint64_t mark)
+{
+    optimistic_t *self = s_of (request);
+    gateway_t *gateway = request->gateway;
+    (void) reply;
+    (void) mark;
+    //  It does not go back to the pool, which it would outgrow again.
+    if (working_memory_resize (&gateway->group->working_memory, &self->memory, s_working_bytes (self), 0)) {
+        optimistic_renew_deadline (self);
+        self->renewed_at_bytes = 0;
+        optimistic_read (self, 0);
+    } else if (gateway->moment.now >= self->deadline + S_MEMORY_WAIT_MS)
+        s_finish_with (self, ZGRID_TIMEOUT);
+    else {
+        self->waiting = (deferred_t) { .request = request, .then = s_await_memory };
+        TAILQ_INSERT_TAIL (&gateway->postponed, &self->waiting, list);
+        request->pending++;
+    }
+}
+
+//  Returns false if the command has to wait. It then holds no locks, which the other command might need.
+static bool
+s_claim_memory (optimistic_t *self)
+{
+    gateway_t *gateway = self->request->gateway;
+    if (working_memory_resize (&gateway->group->working_memory, &self->memory, s_working_bytes (self),
+                               gateway->config.transaction_bytes / 4))
+        return true;
+    optimistic_unlock (self);
+    read_set_forget_nodes (&self->keys);
+    s_await_memory (self->request, NULL, 0);
+    return false;
+}
+
 static void
 s_compute (optimistic_t *self)
 {
     exec_value_clear (&self->changes);
+    self->users_changes = self->request->gateway->users_changes;
+    if (self->failure == ZGRID_OK && !s_claim_memory (self))
+        return;
     if (self->failure == ZGRID_OK && self->reads_again)
         optimistic_read (self, 0);
     else if (self->failure == ZGRID_OK)
@@ -363,11 +409,21 @@ s_may_reserve (const optimistic_t *self)
     return gateway_is_at_level (request->gateway, EXEC_LARGE_LEVEL);
 }
 
+static bool
+s_is_lockable (const read_key_t *key, uint32_t position)
+{
+    return position < S_RESERVED_KEYS || key->declared || key->contended;
+}
+
+//  The keys in the middle of a huge set are a backlog, which rarely changes and takes seconds to read. The
+//  commit checks their versions anyway, so they are read again only after a second conflict.
 static void
 s_forget_values (optimistic_t *self)
 {
     for (uint32_t at = 0; at < self->keys.count; at++)
-        self->keys.keys[at].known = false;
+        if (self->conflicts > 1 || s_is_lockable (&self->keys.keys[at], at)
+            || at + S_RESERVED_KEYS >= self->keys.count)
+            self->keys.keys[at].known = false;
 }
 
 void
@@ -391,7 +447,7 @@ s_read (optimistic_t *self)
     self->reads_again = false;
     for (uint32_t at = 0; at < self->keys.count; at++) {
         read_key_t *key = &self->keys.keys[at];
-        key->reserved = self->reservation && (at < S_RESERVED_KEYS || key->declared || key->contended);
+        key->reserved = self->reservation && s_is_lockable (key, at);
         self->bytes += (key->known ? key->value.size : 0) + (is_paged ? node_cache_bytes (key->nodes) : 0);
     }
     if (self->reservation)
@@ -450,6 +506,8 @@ optimistic_start (optimistic_t *self, uint64_t number)
         self->waiting = (deferred_t) { .request = self->request, .then = s_take_turn };
         TAILQ_INSERT_TAIL (&queue->waiting, &self->waiting, list);
         self->request->pending++;
+        //  The command at the front may be waiting for that memory.
+        working_memory_release (&self->request->gateway->group->working_memory, &self->memory);
         return;
     }
     //  Without memory for a queue, the command runs out of turn
@@ -503,9 +561,10 @@ s_conclude (optimistic_t *self, const reply_t *reply)
     reply_t outcome = { .status = ZGRID_OK };
     if (self->reservation && reply->status == ZGRID_OK)
         reservation_committed (self->reservation);
-    if (!exec_value_open (reply, self->changes.records_count, &replies))
+    uint32_t count = self->changes.slices ? 0 : self->changes.records_count; // The commit has checked slices
+    if (self->changes.slices ? reply->status != ZGRID_OK : !exec_value_open (reply, count, &replies))
         outcome.status = ZGRID_MAYBE;
-    for (uint32_t at = 0; at < self->changes.records_count && outcome.status == ZGRID_OK; at++) {
+    for (uint32_t at = 0; at < count && outcome.status == ZGRID_OK; at++) {
         exec_value_next (&replies, &outcome);
         if (outcome.status == ZGRID_NOTFOUND) // A collection is copied by removing its destination first
             outcome.status = ZGRID_OK;
@@ -547,36 +606,77 @@ s_committed_orphan (redis_request_t *request, const reply_t *reply, uint64_t mar
         (void) s_conclude (s_of (request), reply);
 }
 
+//  Returns false if the command has only read one key, which needs no validation.
+static bool
+s_add_conditions (optimistic_t *self)
+{
+    exec_value_t *changes = &self->changes;
+    buf_t map = BUF_INIT;
+    uint32_t database = UINT32_MAX;
+    for (uint32_t at = 0; at < self->keys.count; at++) {
+        const read_key_t *key = &self->keys.keys[at];
+        if (!key->used && !key->watched)
+            continue;
+        if (key->database != database && !gateway_map (self->request->gateway, key->database, &map))
+            changes->conditions.failed = true;
+        database = key->database;
+        exec_value_condition (changes, buf_bytes (&map), buf_bytes (&key->name),
+                              key->watched ? key->watched_version : key->version);
+    }
+    buf_clear (&map);
+    bool needs_commit = changes->records_count || changes->conditions_count > 1;
+    if (needs_commit && self->reservation)
+        reservation_hand_over (self->reservation, changes);
+    return needs_commit;
+}
+
+void
+optimistic_slice (optimistic_t *self, const user_t *user)
+{
+    exec_value_t *changes = &self->changes;
+    buf_t encoded = BUF_INIT;
+    self->verdict = ACL_ALLOWED;
+    read_set_forget_nodes (&self->keys);
+    if (!s_add_conditions (self) || !exec_value_slice (changes, self->request->gateway->config.value_max))
+        return;
+    for (uint32_t at = 0; at < changes->slices->count && self->verdict == ACL_ALLOWED; at++) {
+        const commit_part_t *slice = &changes->slices->items[at];
+        const exec_value_t lists = { .conditions = slice->conditions,
+                                     .conditions_count = slice->conditions_count,
+                                     .records = slice->records,
+                                     .records_count = slice->records_count };
+        buf_reset (&encoded);
+        if (exec_value_write (&lists, &encoded))
+            self->verdict = acl_check_record (
+                user, &(grid_request_t) { OP_EXEC,
+                                          .value = { .kind = VALUE_TREE, .bytes = buf_bytes (&encoded) } });
+        else
+            changes->records.failed = true;
+    }
+    buf_clear (&encoded);
+}
+
 void
 optimistic_commit (optimistic_t *self)
 {
     redis_request_t *request = self->request;
     exec_value_t *changes = &self->changes;
-    buf_t *map = request_scratch (request);
-    for (uint32_t at = 0; at < self->keys.count; at++) {
-        const read_key_t *key = &self->keys.keys[at];
-        if (!key->used && !key->watched)
-            continue;
-        if (!gateway_map (request->gateway, key->database, map))
-            changes->conditions.failed = true;
-        exec_value_condition (changes, buf_bytes (map), buf_bytes (&key->name),
-                              key->watched ? key->watched_version : key->version);
-    }
-    if (changes->spread && self->queued_ms && request->gateway->group->queued_ms)
-        *request->gateway->group->queued_ms += self->queued_ms;
-    self->queued_ms = 0;
-    //  A single read needs no validation
-    if (changes->records_count == 0 && changes->conditions_count <= 1) {
+    if (changes->is_sliced ? !changes->slices && !changes->records.failed : !s_add_conditions (self)) {
         s_share_outcome (self, &(reply_t) { .status = ZGRID_OK });
         s_finish_with (self, ZGRID_OK);
-        return;
+    } else if (changes->slices && self->users_changes != request->gateway->users_changes)
+        s_retry (self);
+    else if (changes->slices && self->verdict != ACL_ALLOWED)
+        request_refuse (request, self->verdict);
+    else {
+        if (changes->spread && self->queued_ms && request->gateway->group->queued_ms)
+            *request->gateway->group->queued_ms += self->queued_ms;
+        self->queued_ms = 0;
+        if (changes->takeovers_count == 0)
+            reservation_release (&self->reservation);
+        request->on_orphan_reply = s_committed_orphan;
+        transaction_send (request, changes, s_committed, 0);
     }
-    if (self->reservation)
-        reservation_hand_over (self->reservation, changes);
-    if (changes->takeovers_count == 0)
-        reservation_release (&self->reservation);
-    request->on_orphan_reply = s_committed_orphan;
-    transaction_send (request, changes, s_committed, 0);
 }
 
 static void

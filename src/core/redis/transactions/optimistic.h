@@ -14,8 +14,11 @@
 #define OPTIMISTIC_H_INCLUDED
 
 #include "reservation.h"
+#include "working_memory.h"
+#include "redis/connection/acl.h"
 
 #define OPTIMISTIC_NO_QUEUE 0
+#define OPTIMISTIC_KEY_BYTES 256 // What a key counts for against gateway.transaction_bytes
 
 typedef struct optimistic optimistic_t;
 
@@ -59,6 +62,9 @@ struct optimistic {
     uint32_t own_keys; // Those that it had declared before it had followers
     bool runs_alone;
     uint64_t queued_at, queued_ms; // The latter includes its followers' waits, and is reported at the commit
+    working_share_t memory;
+    acl_verdict_t verdict;  // On the slices
+    uint64_t users_changes; // The gateway's count when `compute` was called
     unsigned failure;  // The status of the first read that failed
     buf_t failure_meta;
 };
@@ -95,6 +101,11 @@ void
 //  be queued behind a request that is waiting for those locks.
 void
     optimistic_unlock (optimistic_t *self);
+
+//  Must precede optimistic_commit if `changes` is to be sliced. It takes long, and may be called on another
+//  thread. `user` has the permissions from when `compute` was called.
+void
+    optimistic_slice (optimistic_t *self, const user_t *user);
 
 //  Commits `changes`, provided that the keys that are marked as used or watched are unchanged.
 void

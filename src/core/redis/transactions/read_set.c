@@ -5,6 +5,8 @@
 #include "base/mem.h"
 #include "collection/pages.h"
 
+#define S_FREED_AT_ONCE 16384
+
 read_key_t *
 read_set_find (const read_set_t *self, uint32_t database, bytes_t name)
 {
@@ -89,6 +91,39 @@ read_set_clear (read_set_t *self)
     key_index_clear (&self->index);
     mem_free (self->keys);
     *self = (read_set_t) { .index = self->index };
+}
+
+typedef struct {
+    lazy_t lazy; // Must be first
+    read_set_t set;
+} discarded_t;
+
+static bool
+s_free_some (lazy_t *item, uint32_t *steps)
+{
+    read_set_t *set = &((discarded_t *) item)->set;
+    uint32_t end = set->count;
+    for (; *steps && set->count; lazy_spend (steps, 1))
+        s_clear_key (&set->keys[--set->count]);
+    mem_release (set->keys + set->count, (end - set->count) * sizeof *set->keys);
+    if (set->count)
+        return false;
+    read_set_clear (set);
+    mem_free (item);
+    return true;
+}
+
+void
+read_set_discard (read_set_t *self, lazy_queue_t *garbage)
+{
+    discarded_t *discarded = self->count > S_FREED_AT_ONCE ? mem_alloc (sizeof *discarded) : NULL;
+    if (!discarded) {
+        read_set_clear (self);
+        return;
+    }
+    discarded->set = *self;
+    *self = (read_set_t) { .index.secret = self->index.secret };
+    lazy_add (garbage, &discarded->lazy, s_free_some);
 }
 
 bool

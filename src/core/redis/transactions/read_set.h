@@ -8,6 +8,7 @@
 #include "storage/missing_keys.h"
 #include "storage/storage.h"
 #include "node_cache.h"
+#include "base/lazy_free.h"
 
 typedef struct {
     buf_t name, value; // An integer is stored as text
@@ -49,6 +50,9 @@ read_set_forget_nodes (read_set_t *self);
 //  Removes all keys. The set can be used again.
 void
 read_set_clear (read_set_t *self);
+//  The same, but leaves a large set to be freed in steps.
+void
+read_set_discard (read_set_t *self, lazy_queue_t *garbage);
 
 //  Stores what was read, and marks the key as known. Returns false if out of memory.
 bool

@@ -203,14 +203,15 @@ transaction_send (redis_request_t *request, const exec_value_t *value, redis_rep
         && value->records.size + 2 * value->conditions.size > gateway->config.value_max)
         return request_fail (
             request, "ERR a transaction of more than 1,024 keys cannot exceed limits.value_max bytes");
+    bool needs_check = gateway->users && !value->slices; // See optimistic_slice
     buf_reset (encoded);
     bool whole = !value->conditions.failed && !value->records.failed && !value->takeovers.failed
-                 && (!(plain || gateway->users) || exec_value_write (value, encoded));
+                 && (!(plain || needs_check) || exec_value_write (value, encoded));
     record.value = (value_t) { .kind = VALUE_TREE, .bytes = buf_bytes (encoded) };
     if (whole && plain && s_place (value, &record))
         return request_send (request, &record, then, mark);
-    acl_verdict_t verdict = whole && gateway->users ? acl_check_record (request->connection->user, &record)
-                                                    : ACL_ALLOWED;
+    acl_verdict_t verdict = whole && needs_check ? acl_check_record (request->connection->user, &record)
+                                                 : ACL_ALLOWED;
     if (verdict != ACL_ALLOWED) {
         request_refuse (request, verdict);
         return false;

@@ -1,0 +1,29 @@
+//  working_memory: bounds what the large scripts and commands of a node have read, all together. They share a
+//  pool. One at a time may outgrow it, so that any command within gateway.transaction_bytes can finish.
+//  SPDX-License-Identifier: MPL-2.0
+#ifndef WORKING_MEMORY_H_INCLUDED
+#define WORKING_MEMORY_H_INCLUDED
+
+#include "storage/budget.h"
+
+//  Shared by the node's gateways. Initialize with zeros.
+typedef struct {
+    _Atomic uint64_t pooled_bytes;
+    _Atomic bool has_oversized;
+    budgets_t *budgets; // May be NULL
+} working_memory_t;
+
+//  What one command holds. Initialize with zeros.
+typedef struct {
+    uint64_t bytes;
+    bool is_oversized;
+} working_share_t;
+
+//  Sets the size of a share. Returns false after releasing it if the command has to wait.
+bool
+working_memory_resize (working_memory_t *self, working_share_t *share, uint64_t bytes, uint64_t pool_bytes);
+
+void
+working_memory_release (working_memory_t *self, working_share_t *share);
+
+#endif
