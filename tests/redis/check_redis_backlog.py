@@ -7,6 +7,7 @@ instead of three members with persistence and authentication.
 SPDX-License-Identifier: MPL-2.0
 """
 import os
+import random
 import sys
 import time
 
@@ -136,7 +137,65 @@ def reach_limits():
         long_runs = node.ask(10, "STATS").value["gateway_scripts_long"]
         start(client, "EVAL", ENDLESS, 1, "x")
         wait("the script to run", lambda: node.ask(10, "STATS").value["gateway_scripts_long"] > long_runs, 30)
+        check(client.sunionstore("beside", "set") == 30000, "an endless script delays a large command")
         check(node.leave() == 0, "a node with an endless script does not stop")
+
+
+def read_and_remove_ranges():
+    """With a small limits.value_max, these ranges need many pages to read and many log entries to remove."""
+    chance = random.Random(1)
+    with servers.one_node(**{"limits.value_max": 1 << 18}) as grid:
+        client = redis.Redis(*grid.up().address)
+        members = [b"%06d" % number + (b"x" * 900 if number % 500 == 0 else b"") for number in range(120000)]
+        for kind, bounds in (("RANK", (30000, -30001)), ("SCORE", ("(9999", 29999)), ("LEX", ("[030000", "(090000"))):
+            client.delete("sorted", "list")
+            for ids in batches(len(members), 200):
+                client.zadd("sorted", {members[number]: 0 if kind == "LEX" else number // 3 for number in ids})
+                client.rpush("list", *members[ids.start:ids.stop])
+            for command, key, step in (("LRANGE", "list", 1), ("ZRANGE", "sorted", 1), ("ZREVRANGE", "sorted", -1)):
+                first = chance.randrange(90000)
+                last = first + chance.randrange(17000, 90000)
+                found = client.eval("return redis.call(ARGV[1], KEYS[1], ARGV[2], ARGV[3])", 1, key, command, first, last)
+                check(found == members[::step][first:last + 1], "%s %d %d differs in a script" % (command, first, last))
+            expect(client, 60000, "ZREMRANGEBY" + kind, "sorted", *bounds)
+            check(client.zrange("sorted", 29999, 30000) == [members[29999], members[90000]], "the wrong range was removed")
+            check(client.zcard("sorted") == 60000 and client.zscore("sorted", members[30000]) is None, "members are left")
+        expect(client, 60000, "ZRANGESTORE", "copy", "sorted", "+", "-", "BYLEX", "REV")
+        check(client.zrank("copy", members[90000]) == 30000, "the stored range is out of order")
+        for ids in batches(len(members), 200):
+            client.sadd("set", *members[ids.start:ids.stop])
+        expect(client, len(members), "SUNIONSTORE", "copy", "set", "set", "set")
+        check(all(all(client.smismember("copy", members[ids.start:ids.stop])) for ids in batches(len(members))), "members are lost")
+
+
+def share_working_memory():
+    """Together these commands read far more than gateway.transaction_bytes, so they have to take turns."""
+    with servers.one_node(**{"gateway.transaction_bytes": 64 << 20}) as grid:
+        client = redis.Redis(*grid.up().address)
+        for number in range(8):
+            client.rpush(number, *[b"x" * 10000] * 2000)
+        connections = [start(client, "RENAME", number, "renamed%d" % number) for number in range(8)]
+        check(all(connection.read_response() == b"OK" for connection in connections), "a waiting command has failed")
+        check(all(client.llen("renamed%d" % number) == 2000 for number in range(8)), "a list is incomplete")
+
+
+def read_without_logging():
+    with servers.Grid(shared=True) as grid:
+        client = redis.Redis(*grid.up(3).address)
+
+        def log_position():
+            with servers.cluster.zgp.Peer(grid.context, grid.living[0].endpoint, 30) as peer:
+                return peer.ask("PUT", "default", b"{log}", b"").version
+
+        client.sadd("{log}set", "a")
+        client.sadd("elsewhere", "a")
+        before = log_position()
+        for _ in range(50):
+            check(client.eval("return redis.call('SCARD', KEYS[1])", 1, "{log}set") == 1, "wrong reply")
+            check(client.sinter("{log}set", "elsewhere") == {b"a"}, "wrong intersection")
+        check(log_position() - before < 10, "reads have added to the log")
+        disguised = "local write = redis.call redis.call('GET', KEYS[1]) return write('INCR', KEYS[1])"
+        check([client.eval(disguised, 1, "n") for _ in range(2)] == [1, 2], "a script that seems to read cannot write")
 
 
 def exercise(url):
@@ -149,6 +208,9 @@ def exercise(url):
 
 def scenario():
     reach_limits()
+    read_and_remove_ranges()
+    share_working_memory()
+    read_without_logging()
     if sys.argv[1:] == ["standalone"]:
         with servers.one_node(shared=True) as grid:
             exercise(redis_url(grid.up().address))

@@ -193,6 +193,7 @@ CORE_TESTS += tests/unit/storage/check_nomem
 CORE_TESTS += tests/unit/storage/check_op_archive
 CORE_TESTS += tests/unit/storage/check_op_collection
 CORE_TESTS += tests/unit/storage/check_op_exec
+CORE_TESTS += tests/unit/redis/check_working_memory
 CORE_TESTS += tests/unit/storage/check_intent_waiters
 CORE_TESTS += tests/unit/storage/check_write_set
 CORE_TESTS += tests/unit/storage/check_op_queue

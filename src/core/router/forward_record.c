@@ -197,8 +197,9 @@ record_new (forward_t *self, group_t *group, const request_t *request, const opt
         record->partition = (uint32_t) options->partition;
     record_set_session (group, options, record);
     //  As a write it would get a session, and recording its result would take a log entry.
-    if (request->op == OP_EXEC && record->session_owner != SESSION_OWNER_CLIENT
-        && intent_exec_only_reads (request->value))
+    if (record->session_owner != SESSION_OWNER_CLIENT
+        && (request->op == OP_EXEC ? intent_exec_only_reads (request->value)
+                                   : request->op == OP_RUN && options->given & OPT_read))
         record->write = false;
     return record;
 }

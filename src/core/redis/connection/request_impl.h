@@ -33,6 +33,7 @@ struct request {
     uint32_t writes;  // Those of them that write
     redis_request_state_t state;
     bool in_multi;    // A command within EXEC
+    bool is_alone;    // See request_go_alone. A sandbox sets it too, for the same command
     bool mute;        // CLIENT REPLY OFF or SKIP: the reply is discarded
     bool system;      // Of the gateway itself: it has no connection, and its replies are passed on always
     uint32_t lane;    // Then: the router keeps the order only within a lane, as it does within a connection

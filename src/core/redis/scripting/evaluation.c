@@ -41,6 +41,7 @@ struct evaluation {
     uint64_t long_since; // When it first went there; 0: never
     bool is_long;        // An earlier run needed the other thread
     uint32_t database;   // Of the next step
+    bool offers_read;    // Its RUN is sent as a read, which needs no log entry
     bool may_span;       // Its keys may be in several slots
     const char *fault;   // Why the keys that the last run has lacked cannot be read; NULL: they can
     uint32_t progress;   // See optimistic_read
@@ -625,7 +626,7 @@ s_suits_primary (const evaluation_t *self)
     const read_set_t *keys = &self->attempt.keys;
     const script_job_t *job = &self->job;
     uint32_t partitions = gateway->config.partitions, database = request->connection->database;
-    if (keys->count == 0 || job->count == 0 || self->attempt.failure != ZGRID_OK
+    if (keys->count == 0 || job->sandbox.is_in_steps || job->count == 0 || self->attempt.failure != ZGRID_OK
         || !gateway_has_collections (gateway) || request->connection->tracker || s_is_large (self)
         || s_is_runaway (self)
         || (gateway->view && view_map (gateway->view, request_map (request))->mode == MAP_AP)
@@ -663,7 +664,10 @@ s_primary_replied (redis_request_t *request, const reply_t *reply, uint64_t mark
     wire_reply_text (reply, error);
     if (reply->status == ZGRID_NOTFOUND && !mark)
         s_offer (self, true);
-    else if (reply->status == ZGRID_MISMATCH && !error[0]) {
+    else if (reply->status == ZGRID_MISMATCH && reason == PRIMARY_SCRIPT_WRITES && self->offers_read) {
+        self->offers_read = false;
+        s_offer (self, false);
+    } else if (reply->status == ZGRID_MISMATCH && !error[0]) {
         if (reason == PRIMARY_SCRIPT_SPANS && self->job.steps[0].is_script) {
             gateway->scripting->spanning[hash % S_SPANNING].hash = hash;
             gateway->scripting->spanning[hash % S_SPANNING].until = gateway->moment.now + S_SPANNING_MS;
@@ -686,12 +690,15 @@ s_offer (evaluation_t *self, bool with_texts)
     buf_t *value = request_scratch (request);
     buf_reset (value);
     primary_script_encode (&self->job, with_texts ? &self->texts : NULL, !cluster_spans (request), value);
+    options_t read;
+    if (self->offers_read)
+        read = (options_t) { .given = OPT_read, .read = bytes_str ("lease") };
     const grid_request_t run = { OP_RUN,
                                  request_map (request),
                                  buf_bytes (&self->attempt.keys.keys[0].name),
                                  true,
                                  { .kind = VALUE_TREE, .bytes = buf_bytes (value) },
-                                 NULL };
+                                 self->offers_read ? &read : NULL };
     if (value->failed || value->size > sooner (SCRIPT_SHORT_BYTES / 4, request->gateway->config.value_max))
         s_run_here (self);
     else
@@ -873,9 +880,11 @@ evaluation_start (evaluation_t *self)
         self->attempt.bytes_max = request->gateway->config.value_max;
     if (why)
         s_fail (self, why);
-    else if (s_suits_primary (self))
+    else if (s_suits_primary (self)) {
+        self->offers_read = gateway_level (request->gateway) >= FEATURE_PARKING
+                            && primary_script_seems_read_only (&self->job);
         s_offer (self, false);
-    else
+    } else
         s_run_here (self);
 }
 
@@ -900,6 +909,8 @@ evaluation_run_command (redis_request_t *request, evaluation_intercept_fn *inter
     if (!self)
         return;
     self->intercept = intercept;
+    self->attempt.runs_alone = self->job.sandbox.is_in_steps = request->is_alone
+                                                               && self->job.sandbox.may_slice;
     evaluation_add_command (self, request);
     evaluation_start (self);
 }

@@ -9,6 +9,7 @@
 #include "replication/replica.h"
 #include "storage/intents.h"
 #include "wire/slot.h"
+#include "redis/commands/command.h"
 
 #define S_KEEP (256u << 10)
 
@@ -51,6 +52,35 @@ primary_script_encode (const script_job_t *job, const read_set_t *texts, bool on
         for (uint32_t at = 0; at < step->count; at++) // The text of an EVAL is not sent twice
             wire_add_bytes (out, step->is_script && at == 1 ? bytes_of (NULL, 0) : step->args[at]);
     }
+}
+
+//  Looks at each `call(`, which also finds `pcall` and aliases such as `rcall`.
+static bool
+s_names_only_reads (bytes_t text)
+{
+    static const char call[] = "call(";
+    bool has_call = false;
+    for (const uint8_t *found; (found = memmem (text.data, text.size, call, sizeof call - 1));
+         has_call = true) {
+        text = bytes_after (text, (size_t) (found - text.data) + sizeof call - 1);
+        const uint8_t *end = text.size ? memchr (text.data + 1, text.data[0], text.size - 1) : NULL;
+        const command_t *command = end ? command_find (
+                                       bytes_of (text.data + 1, (size_t) (end - text.data) - 1))
+                                       : NULL;
+        if (!command || command->flags & COMMAND_WRITE)
+            return false;
+    }
+    return has_call;
+}
+
+bool
+primary_script_seems_read_only (const script_job_t *job)
+{
+    for (const script_step_t *step = job->steps; step < job->steps + job->count; step++)
+        if (step->is_script ? !step->reads && !s_names_only_reads (step->text)
+                            : request_command (step->request)->flags & COMMAND_WRITE)
+            return false;
+    return true;
 }
 
 static bool
@@ -272,6 +302,8 @@ s_execute (s_primary_t *self, op_context_t *call)
         s_decline (call, PRIMARY_SCRIPT_IS_LONG);
     else if (job->end != SCRIPT_ENDED || job->status != ZGRID_OK || job->error.size)
         s_decline (call, self->spans ? PRIMARY_SCRIPT_SPANS : PRIMARY_SCRIPT_DECLINED);
+    else if (self->changes.records_count && call->options.given & OPT_read)
+        s_decline (call, PRIMARY_SCRIPT_WRITES);
     else
         s_commit (self);
     read_set_clear (&self->keys);

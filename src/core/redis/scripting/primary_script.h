@@ -19,7 +19,8 @@
 typedef enum {
     PRIMARY_SCRIPT_DECLINED,
     PRIMARY_SCRIPT_SPANS,
-    PRIMARY_SCRIPT_IS_LONG
+    PRIMARY_SCRIPT_IS_LONG,
+    PRIMARY_SCRIPT_WRITES // It was sent with the option `read`, but has made a change
 } primary_script_reason_t;
 
 //  For storage_config_t. Only the limits, the interpreter and `execute` of the configuration are used.
@@ -32,5 +33,9 @@ primary_script_encode (const script_job_t *job, const read_set_t *texts, bool on
 //  Stores the results in the job. Returns false if the reply is malformed or memory is short.
 bool
 primary_script_decode (script_job_t *job, value_t reply);
+
+//  Guesses from the commands that the scripts name. A wrong guess only costs time.
+bool
+primary_script_seems_read_only (const script_job_t *job);
 
 #endif

@@ -236,7 +236,8 @@ static bool
 s_record_only (void *arg, const grid_request_t *record, bool has_read_all)
 {
     rehearsal_t *self = arg;
-    if (!self->caller.is_last || !self->script->may_slice || self->script->work || rehearsal_lacks (self))
+    if (!self->caller.is_last || !self->script->may_slice || (has_read_all && self->script->work)
+        || rehearsal_lacks (self))
         return false;
     if (has_read_all && !self->has_skipped) {
         read_set_forget_nodes (self->script->keys);
@@ -244,7 +245,8 @@ s_record_only (void *arg, const grid_request_t *record, bool has_read_all)
     }
     self->has_skipped = true;
     exec_value_record (self->script->changes, record);
-    exec_value_set_cost (self->script->changes, record->value.bytes.size / 4 * 5);
+    exec_value_set_cost (self->script->changes,
+                         self->script->is_in_steps ? UINT32_MAX : record->value.bytes.size / 4 * 5);
     return true;
 }
 
@@ -424,7 +426,7 @@ rehearsal_fault (const rehearsal_t *self)
     if (self->script->may_slice) {
         const exec_value_t *changes = self->script->changes;
         uint64_t most = self->gateway->config.transaction_bytes;
-        if (changes->total_cost > most || changes->records.size > most)
+        if ((changes->total_cost > most && !self->script->is_in_steps) || changes->records.size > most)
             return MULTI_TOO_LARGE;
         return self->published > self->gateway->config.value_max + self->gateway->config.script_bytes
                    ? s_too_large
@@ -882,6 +884,8 @@ rehearsal_call (rehearsal_t *self, const bytes_t *args, uint32_t count, bytes_t 
     if (!s_load (self, command, args, count))
         return false;
     self->last = request_new_inner (self->connection, command, args, count);
+    if (self->last)
+        self->last->is_alone = self->script->is_in_steps;
     return self->last && s_run_whole (self, reply);
 }
 
