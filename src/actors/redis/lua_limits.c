@@ -16,6 +16,7 @@
 #    define S_STEP_NS 50            // CPU time that is allowed for each instruction of the limit
 #    define S_BYTE_NS 2             // Extra time for each byte that a script receives
 #    define S_TIMED_STEPS_MIN 20000 // Less than a millisecond cannot be measured reliably
+#    define S_SAMPLE_NS 500000
 #    define S_STEPS_MAX (UINT64_C (1) << 50)
 #    define S_INTERVAL_MAX 1000 // Instructions between two checks
 #    define S_CREDIT_MAX 32     // Units of work in C between two checks
@@ -61,6 +62,18 @@ s_timed_steps (uint64_t steps)
     return steps < S_TIMED_STEPS_MIN ? S_TIMED_STEPS_MIN : steps > S_STEPS_MAX ? S_STEPS_MAX : steps;
 }
 
+//  An upper bound for the thread's CPU time. Reading it takes a system call, which many short scripts share.
+static uint64_t
+s_cpu_time_bound (uint64_t now)
+{
+    static _Thread_local uint64_t sampled_at, sample;
+    if (now - sampled_at > S_SAMPLE_NS) {
+        sampled_at = now;
+        sample = clocks_ns (CLOCK_THREAD_CPUTIME_ID);
+    }
+    return sample + (now - sampled_at);
+}
+
 void
 machine_start (machine_t *self, uint64_t steps)
 {
@@ -72,8 +85,9 @@ machine_start (machine_t *self, uint64_t steps)
     self->stop_reason = MACHINE_LONG;
     self->has_progressed = false;
     self->credit = 0;
-    self->next_check = clocks_ns (CLOCK_MONOTONIC) + time;
-    self->deadline = clocks_ns (CLOCK_THREAD_CPUTIME_ID) + time;
+    uint64_t now = clocks_ns (CLOCK_MONOTONIC);
+    self->next_check = now + time;
+    self->deadline = s_cpu_time_bound (now) + time;
 }
 
 void

@@ -239,7 +239,7 @@ mp_uint_slow (mp_reader_t *self, uint64_t *value)
 }
 
 bool
-mp_bytes (mp_reader_t *self, bytes_t *bytes)
+mp_bytes_slow (mp_reader_t *self, bytes_t *bytes)
 {
     mp_reader_t before = *self;
     mp_token_t token;

@@ -104,7 +104,17 @@ mp_uint (mp_reader_t *self, uint64_t *value)
 
 //  Reads bytes (bin or str).
 bool
-    mp_bytes (mp_reader_t *self, bytes_t *bytes);
+    mp_bytes_slow (mp_reader_t *self, bytes_t *bytes);
+static inline bool
+mp_bytes (mp_reader_t *self, bytes_t *bytes)
+{
+    const uint8_t *at = self->at;
+    if (self->end - at < 2 || at[0] != 0xc4 || at[1] > self->end - at - 2) // Not a short binary value
+        return mp_bytes_slow (self, bytes);
+    *bytes = bytes_of (at + 2, at[1]);
+    self->at = at + 2 + at[1];
+    return true;
+}
 
 //  Reads the header of an array or map; its elements or pairs follow.
 bool

@@ -8,8 +8,9 @@
 
 #include "pages.h"
 #include "wire/wire.h"
+#include "cluster/feature.h"
 
-#define COLLECTION_LEVEL 3             // The format level that introduced collections
+#define COLLECTION_LEVEL FEATURE_COLLECTIONS             // The format level that introduced collections
 #define COLLECTION_REMOVALS_MAX 100000 // Elements that one command may remove one by one
 #define COLLECTION_WRONG_TYPE "Operation against a key holding the wrong kind of value"
 #define COLLECTION_TOO_EARLY                                                                                 \

@@ -28,6 +28,7 @@ typedef struct {
 typedef struct {
     pages_t *pages;
     int leaf;                         // The level of the leaf
+    size_t item_size;                 // Of the item that was last peeked at or read
     tree_level_t levels[TREE_LEVELS]; // From the head down
 } tree_cursor_t;
 

@@ -271,7 +271,8 @@ tree_peek (tree_cursor_t *self, uint64_t *key_p)
     const tree_level_t *leaf = &self->levels[self->leaf];
     if (leaf->at == leaf->node.size && !s_next_leaf (self))
         return false;
-    if (s_item_size (pages, leaf, leaf->at) == 0)
+    self->item_size = s_item_size (pages, leaf, leaf->at);
+    if (self->item_size == 0)
         return s_damaged (pages);
     *key_p = pages->width ? bytes_load8 (leaf->node.data + leaf->at) : 0;
     return true;
@@ -366,7 +367,7 @@ s_note_offsets (tree_walk_t *self)
         self->offsets[self->earlier++] = (uint16_t) at;
 }
 
-bool
+__attribute__ ((flatten)) bool
 tree_walk_next (tree_walk_t *self, tree_item_t *item)
 {
     tree_cursor_t *cursor = &self->cursor;
@@ -378,7 +379,7 @@ tree_walk_next (tree_walk_t *self, tree_item_t *item)
     if (self->earlier)
         cursor->levels[cursor->leaf].at = self->offsets[--self->earlier];
     else if (self->started && !self->backward)
-        tree_skip (cursor);
+        cursor->levels[cursor->leaf].at += cursor->item_size;
     else if (!tree_seek_rank (cursor, cursor->pages, rank, UINT64_MAX))
         return false;
     else if (self->backward && self->left)

@@ -8,8 +8,9 @@
 #define QUEUE_MARK_H_INCLUDED
 
 #include "op_context.h"
+#include "cluster/feature.h"
 
-#define QUEUE_MARK_LEVEL 4 // The format level that introduced the mark
+#define QUEUE_MARK_LEVEL FEATURE_QUEUE_MARK // The format level that introduced the mark
 
 //  True if the call may turn its list into a queue. Below QUEUE_MARK_LEVEL it may not, and this raises an
 //  alarm if the map has cache settings.

@@ -163,7 +163,7 @@ TEST (a_run_from_a_client_cannot_write_to_another_map)
     const bytes_t args[] = { bytes_str ("DM.PUT"), bytes_str ("other"), bytes_str ("k"), bytes_str ("v") };
     script_step_t step = { .args = args, .count = 4 };
     buf_t job = BUF_INIT, body = BUF_INIT, out = BUF_INIT;
-    primary_script_encode (&(script_job_t) { .steps = &step, .count = 1 }, NULL, false, &job);
+    primary_script_encode (&(script_job_t) { .steps = &step, .count = 1 }, false, false, &job);
     wire_begin (&body);
     wire_request (&body, 1, OP_RUN, bytes_str ("mine"), &args[2],
                   &(value_t) { .kind = VALUE_TREE, .bytes = buf_bytes (&job) }, NULL);

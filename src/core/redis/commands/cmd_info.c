@@ -15,6 +15,7 @@
 #include "base/args.h"
 #include "redis/transactions/read_set.h"
 #include "redis/notifications/subscriptions_impl.h"
+#include "cluster/feature.h"
 
 #define S_STATS 1001 // Marks; smaller ones are databases
 #define S_PROCESS 1000
@@ -22,7 +23,8 @@
 #define S_PROBE_MS 1000
 #define S_COMPARED_MAX 1024 // Subscribed names of one gateway that are compared with those of the others
 #define S_RATE_MS 1000000   // The gateways' rates are scaled to this period, so that they can be added
-#define S_EXPIRES_LEVEL 3   // From this format level on, SIZE can count the entries that have a TTL
+#define S_EXPIRES_LEVEL                                                                                      \
+    FEATURE_EXPIRY_COUNTS // From this format level on, SIZE can count the entries that have a TTL
 
 typedef struct {
     uint32_t sections;

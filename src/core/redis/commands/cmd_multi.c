@@ -10,8 +10,10 @@
 #include "redis/connection/gateway_impl.h"
 #include "redis/transactions/multi.h"
 #include "redis/transactions/trial.h"
+#include "cluster/feature.h"
 
-#define S_WATCH_LEVEL 3 // The format level from which all members give versions to missing keys
+#define S_WATCH_LEVEL                                                                                        \
+    FEATURE_MISSING_KEY_VERSIONS // The format level from which all members give versions to missing keys
 
 void
 cmd_multi (redis_request_t *request)

@@ -10,9 +10,11 @@
 #include "gateway_impl.h"
 #include "request_impl.h"
 #include "slots.h"
+#include "cluster/feature.h"
 
 #define S_NO_SLOT UINT32_MAX
-#define S_LEVEL 2 // Of the cluster, from which on all members know transactions over several slots
+#define S_LEVEL                                                                                              \
+    FEATURE_CROSS_SLOT // Of the cluster, from which on all members know transactions over several slots
 
 //  "host:port"; the port follows the last colon.
 static void

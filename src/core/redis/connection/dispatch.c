@@ -19,8 +19,10 @@
 #include "base/endpoint.h"
 #include "base/mem.h"
 
-#define S_SHOWN 128       // Bytes of an argument quoted in an error
-#define S_KEEP_ROOM 65536 // An empty buffer larger than this is freed
+#define S_CHAIN_MAX 32            // Scripts of one connection that are prepared at a time
+#define S_CHAIN_BYTES (32U << 10) // Larger arguments end a chain
+#define S_SHOWN 128               // Bytes of an argument quoted in an error
+#define S_KEEP_ROOM 65536         // An empty buffer larger than this is freed
 
 static const command_t s_none = { .name = "", .state = COMMAND_ABSENT };
 
@@ -112,6 +114,8 @@ s_must_wait (redis_connection_t *self, const command_t *command, const bytes_t *
         return true;
     if (!self->first)
         return false;
+    if (command && command->flags & COMMAND_CHAINS && self->last->is_chained)
+        return self->requests >= S_CHAIN_MAX || self->last->kept.size > S_CHAIN_BYTES;
     //  A request for a locked key is refused and sent again. A later one for that key must not overtake it.
     bool locked = command && command_has_arity (command, count)
                   && commits_lock_keys (self->gateway->commits, command, args, count);

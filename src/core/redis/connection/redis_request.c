@@ -31,7 +31,7 @@ s_allocate (gateway_t *gateway)
     self->next = NULL;
     self->gateway = gateway;
     self->state = REQUEST_UNSTARTED;
-    self->in_multi = self->is_alone = self->mute = false;
+    self->in_multi = self->is_alone = self->is_chained = self->mute = false;
     self->tracked = 0;
     return self;
 }
@@ -95,6 +95,7 @@ s_recycle (redis_request_t *self)
         self->forget (self);
     self->forget = NULL;
     self->on_confirmed = NULL;
+    self->on_first = NULL;
     self->on_orphan_reply = NULL;
     s_shrink (&self->reply);
     s_shrink (&self->scratch);
@@ -303,6 +304,16 @@ request_writer (redis_request_t *request)
     return (resp_writer_t) { first ? &connection->output : &request->reply, connection->protocol };
 }
 
+void
+request_continue_when_first (redis_request_t *request, deferred_t *deferred)
+{
+    bool is_first = request->connection->first == request;
+    request->on_first = is_first ? NULL : deferred;
+    request->pending += is_first;
+    if (is_first)
+        TAILQ_INSERT_TAIL (&request->gateway->deferred, deferred, list);
+}
+
 //  Copies the buffered reply of each next command to the output when all earlier ones are complete.
 static void
 s_advance (redis_connection_t *connection)
@@ -324,6 +335,8 @@ s_advance (redis_connection_t *connection)
             connection->last = NULL;
         else if (!next->mute)
             buf_add (&connection->output, next->reply.data, next->reply.size);
+        if (next && next->on_first)
+            request_continue_when_first (next, next->on_first);
     }
 }
 

@@ -34,6 +34,7 @@ struct request {
     redis_request_state_t state;
     bool in_multi;    // A command within EXEC
     bool is_alone;    // See request_go_alone. A sandbox sets it too, for the same command
+    bool is_chained;  // A script that starts when the earlier commands of its connection are done
     bool mute;        // CLIENT REPLY OFF or SKIP: the reply is discarded
     bool system;      // Of the gateway itself: it has no connection, and its replies are passed on always
     uint32_t lane;    // Then: the router keeps the order only within a lane, as it does within a connection
@@ -42,6 +43,7 @@ struct request {
     buf_t scratch;
     buf_t kept; // Copy of the arguments, after request_keep
     bytes_t *kept_args;
+    struct deferred *on_first;                 // Continues it once it is the oldest command; may be NULL
     void *memory;                              // See request_state
     void (*forget) (redis_request_t *request); // Called when the request ends; NULL: nothing to do
     command_fn *on_confirmed;                  // Completes it after subscriber_wait; NULL: request_done
@@ -63,6 +65,9 @@ void
 request_begin (redis_request_t *request);
 void
 request_release (redis_request_t *request);
+//  Runs `deferred` at the end of the turn in which the request becomes the oldest of its connection.
+void
+request_continue_when_first (redis_request_t *request, struct deferred *deferred);
 //  Detaches all requests from a connection that is being closed.
 void
 request_orphan_all (redis_connection_t *connection);

@@ -553,62 +553,6 @@ s_run (optimistic_t *attempt)
 //  ------------------------------------------------------------------------------------------------
 //  Joining
 
-static bool
-s_may_join (const evaluation_t *self)
-{
-    const redis_request_t *request = self->attempt.request;
-    const redis_connection_t *connection = request->connection;
-    return !self->then && !self->is_long && !s_is_runaway (self) && !s_is_large (self) && !connection->tracker
-           && self->attempt.failure == ZGRID_OK && cluster_spans (request)
-           && (!request->gateway->users
-               || (connection->user && users_may (connection->user, RIGHT_BOTH, request_map (request))));
-}
-
-//  COPY may name another database, for which the user may lack the permission.
-static bool
-s_join (optimistic_t *attempt, optimistic_t *follower)
-{
-    evaluation_t *self = (evaluation_t *) attempt;
-    const evaluation_t *other = (evaluation_t *) follower;
-    script_job_t *job = &self->job;
-    if (!s_may_join (self) || !s_may_join (other) || follower->request->command->flags & COMMAND_TOGETHER
-        || attempt->request->connection->user != follower->request->connection->user
-        || self->database != other->database || job->protocol != other->job.protocol
-        || !mem_reserve (&job->steps, &job->capacity, job->count, sizeof *job->steps))
-        return false;
-    script_step_t *step = &job->steps[job->count++];
-    *step = other->job.steps[0];
-    step->reply = step->messages = (buf_t) BUF_INIT;
-    job->scripts += step->is_script;
-    for (uint32_t at = 0; at < follower->keys.count; at++)
-        optimistic_declare (attempt, follower->keys.keys[at].database,
-                            buf_bytes (&follower->keys.keys[at].name));
-    return true;
-}
-
-static void
-s_separate (optimistic_t *attempt, optimistic_t *follower)
-{
-    script_job_t *job = &((evaluation_t *) attempt)->job;
-    script_step_t *step = ((evaluation_t *) follower)->job.steps;
-    buf_clear (&step->reply);
-    buf_clear (&step->messages);
-    *step = job->steps[--job->count];
-    job->scripts -= step->is_script;
-}
-
-//  ------------------------------------------------------------------------------------------------
-//  Running at the primary
-
-//  Scripts whose first keys share a hash tag tend to share undeclared keys too, so they take turns.
-static void
-s_run_here (evaluation_t *self)
-{
-    const read_set_t *keys = &self->attempt.keys;
-    optimistic_start (&self->attempt,
-                      keys->count ? slot_of_key (buf_bytes (&keys->keys[0].name)) + 1 : OPTIMISTIC_NO_QUEUE);
-}
-
 static uint64_t
 s_script_hash (const evaluation_t *self)
 {
@@ -649,38 +593,138 @@ s_suits_primary (const evaluation_t *self)
                || gateway->moment.now >= gateway->scripting->spanning[hash % S_SPANNING].until);
 }
 
+static bool
+s_may_join (const evaluation_t *self)
+{
+    const redis_request_t *request = self->attempt.request;
+    const redis_connection_t *connection = request->connection;
+    return !self->then && !self->is_long && !s_is_runaway (self) && !s_is_large (self) && !connection->tracker
+           && self->attempt.failure == ZGRID_OK && cluster_spans (request)
+           && (!request->gateway->users
+               || (connection->user && users_may (connection->user, RIGHT_BOTH, request_map (request))));
+}
+
+static uint32_t
+s_first_partition (const optimistic_t *attempt)
+{
+    return slot_partition (slot_of_key (buf_bytes (&attempt->keys.keys[0].name)),
+                           attempt->request->gateway->config.partitions);
+}
+
+//  Joining unrelated scripts would only spread their commit over more partitions. A leader without a queue is
+//  about to go to its primary.
+static bool
+s_is_related (const evaluation_t *self, const evaluation_t *other)
+{
+    const read_set_t *keys = &other->attempt.keys;
+    if (!self->attempt.queue)
+        return s_suits_primary (other)
+               && s_first_partition (&self->attempt) == s_first_partition (&other->attempt);
+    for (uint32_t at = 0; at < keys->count; at++)
+        if (read_set_find (&self->attempt.keys, keys->keys[at].database, buf_bytes (&keys->keys[at].name)))
+            return true;
+    return false;
+}
+
+//  COPY may name another database, for which the user may lack the permission.
+static bool
+s_join (optimistic_t *attempt, optimistic_t *follower)
+{
+    evaluation_t *self = (evaluation_t *) attempt;
+    const evaluation_t *other = (evaluation_t *) follower;
+    script_job_t *job = &self->job;
+    if (!s_may_join (self) || !s_may_join (other) || follower->request->command->flags & COMMAND_TOGETHER
+        || attempt->request->connection->user != follower->request->connection->user
+        || self->database != other->database || job->protocol != other->job.protocol
+        || (!follower->has_begun && !s_is_related (self, other))
+        || !mem_reserve (&job->steps, &job->capacity, job->count, sizeof *job->steps))
+        return false;
+    script_step_t *step = &job->steps[job->count++];
+    *step = other->job.steps[0];
+    step->reply = step->messages = (buf_t) BUF_INIT;
+    job->scripts += step->is_script;
+    for (uint32_t at = 0; at < follower->keys.count; at++)
+        optimistic_declare (attempt, follower->keys.keys[at].database,
+                            buf_bytes (&follower->keys.keys[at].name));
+    return true;
+}
+
+static void
+s_separate (optimistic_t *attempt, optimistic_t *follower)
+{
+    script_job_t *job = &((evaluation_t *) attempt)->job;
+    script_step_t *step = ((evaluation_t *) follower)->job.steps;
+    buf_clear (&step->reply);
+    buf_clear (&step->messages);
+    *step = job->steps[--job->count];
+    job->scripts -= step->is_script;
+}
+
+//  ------------------------------------------------------------------------------------------------
+//  Running at the primary
+
+//  Scripts whose first keys share a hash tag tend to share undeclared keys too, so they take turns.
+static void
+s_run_here (evaluation_t *self)
+{
+    const read_set_t *keys = &self->attempt.keys;
+    (void) optimistic_disband (&self->attempt, false);
+    optimistic_start (&self->attempt,
+                      keys->count ? slot_of_key (buf_bytes (&keys->keys[0].name)) + 1 : OPTIMISTIC_NO_QUEUE);
+}
+
 static void
 s_offer (evaluation_t *self, bool with_texts);
 
-//  mark: the texts of the scripts were sent.
 static void
-s_primary_replied (redis_request_t *request, const reply_t *reply, uint64_t mark)
+s_declined (evaluation_t *self, int64_t reason)
 {
-    evaluation_t *self = s_of (request);
-    gateway_t *gateway = request->gateway;
-    int64_t reason = reply->value.kind == VALUE_INT ? reply->value.integer : PRIMARY_SCRIPT_DECLINED;
+    gateway_t *gateway = self->attempt.request->gateway;
     uint64_t hash = s_script_hash (self);
-    char error[WIRE_ERROR_MAX];
-    wire_reply_text (reply, error);
-    if (reply->status == ZGRID_NOTFOUND && !mark)
-        s_offer (self, true);
-    else if (reply->status == ZGRID_MISMATCH && reason == PRIMARY_SCRIPT_WRITES && self->offers_read) {
+    if (reason == PRIMARY_SCRIPT_WRITES && self->offers_read) {
         self->offers_read = false;
         s_offer (self, false);
-    } else if (reply->status == ZGRID_MISMATCH && !error[0]) {
+    } else if (optimistic_disband (&self->attempt, true)) // Any of the scripts may be the reason
+        s_offer (self, false);
+    else {
         if (reason == PRIMARY_SCRIPT_SPANS && self->job.steps[0].is_script) {
             gateway->scripting->spanning[hash % S_SPANNING].hash = hash;
             gateway->scripting->spanning[hash % S_SPANNING].until = gateway->moment.now + S_SPANNING_MS;
         }
         self->is_long = reason == PRIMARY_SCRIPT_IS_LONG && gateway->port.evaluate;
         s_run_here (self);
-    } else if (reply->status != ZGRID_OK)
+    }
+}
+
+static void
+s_ran_at_primary (evaluation_t *self, reply_t outcome)
+{
+    if (outcome.status == ZGRID_OK && !primary_script_decode (&self->job, outcome.value))
+        outcome = (reply_t) { .status = ZGRID_MAYBE };
+    if (outcome.status == ZGRID_OK)
+        self->attempt.request->gateway->stats.scripts_at_primary += self->job.scripts;
+    optimistic_share_outcome (&self->attempt, &outcome);
+    s_finish (&self->attempt, &outcome);
+}
+
+//  mark: the texts of the scripts were sent.
+static void
+s_primary_replied (redis_request_t *request, const reply_t *reply, uint64_t mark)
+{
+    evaluation_t *self = s_of (request);
+    char error[WIRE_ERROR_MAX];
+    wire_reply_text (reply, error);
+    if (reply->status == ZGRID_NOTFOUND && !mark)
+        s_offer (self, true);
+    else if (reply->status == ZGRID_MISMATCH && !error[0])
+        s_declined (self, reply->value.kind == VALUE_INT ? reply->value.integer : PRIMARY_SCRIPT_DECLINED);
+    else if (reply->status == ZGRID_OK || reply->status == ZGRID_MAYBE)
+        s_ran_at_primary (self, *reply);
+    else if (optimistic_disband (&self->attempt, true) && reply->status != ZGRID_TIMEOUT
+             && reply->status != ZGRID_UNAVAILABLE)
+        s_offer (self, false);
+    else
         s_finish (&self->attempt, reply);
-    else if (primary_script_decode (&self->job, reply->value)) {
-        gateway->stats.scripts_at_primary += self->job.scripts;
-        s_finish (&self->attempt, reply);
-    } else
-        s_finish (&self->attempt, &(reply_t) { .status = ZGRID_MAYBE });
 }
 
 static void
@@ -689,7 +733,7 @@ s_offer (evaluation_t *self, bool with_texts)
     redis_request_t *request = self->attempt.request;
     buf_t *value = request_scratch (request);
     buf_reset (value);
-    primary_script_encode (&self->job, with_texts ? &self->texts : NULL, !cluster_spans (request), value);
+    primary_script_encode (&self->job, with_texts, !cluster_spans (request), value);
     options_t read;
     if (self->offers_read)
         read = (options_t) { .given = OPT_read, .read = bytes_str ("lease") };
@@ -771,10 +815,16 @@ scripting_of (gateway_t *gateway)
     return gateway->config.interpreter ? s_scripting (gateway) : NULL;
 }
 
+static void
+s_begin (optimistic_t *attempt)
+{
+    evaluation_start ((evaluation_t *) attempt);
+}
+
 evaluation_t *
 evaluation_new (redis_request_t *exec, transaction_outcome_fn *then)
 {
-    static const optimistic_ops_t ops = { s_run, s_finish, s_conflict, s_clear, s_join, s_separate };
+    static const optimistic_ops_t ops = { s_run, s_finish, s_conflict, s_clear, s_join, s_separate, s_begin };
     gateway_t *gateway = exec->gateway;
     evaluation_t *self = optimistic_new (exec, &ops, sizeof (evaluation_t));
     if (!self)
@@ -849,6 +899,7 @@ s_add_script (evaluation_t *self, redis_request_t *request, const evaluation_scr
                         &why); // Checked when it was loaded
     buf_clear (&why);
     step->is_script = true;
+    step->source = buf_bytes (&text->value);
     step->reads = step->reads || script->reads;
     step->keys_count = script->keys;
     memcpy (step->id, script->id, sizeof step->id);
@@ -881,8 +932,11 @@ evaluation_start (evaluation_t *self)
     if (why)
         s_fail (self, why);
     else if (s_suits_primary (self)) {
-        self->offers_read = gateway_level (request->gateway) >= FEATURE_PARKING
-                            && primary_script_seems_read_only (&self->job);
+        //  An older primary may refuse a job that it has applied in part, so its scripts could not be repeated.
+        bool is_current = gateway_level (request->gateway) >= FEATURE_PARKING;
+        if (is_current)
+            optimistic_take_chain (&self->attempt);
+        self->offers_read = is_current && primary_script_seems_read_only (&self->job);
         s_offer (self, false);
     } else
         s_run_here (self);
@@ -899,7 +953,8 @@ evaluation_run (redis_request_t *request, const evaluation_script_t *script)
     if (!self)
         return;
     s_add_script (self, request, script);
-    evaluation_start (self);
+    if (!request_is_done (request))
+        optimistic_chain (&self->attempt);
 }
 
 void

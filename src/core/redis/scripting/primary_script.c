@@ -26,7 +26,7 @@ typedef struct {
     //  Of the current run
     op_context_t *call;
     const request_t *request;
-    bool one_slot, is_locked, spans;
+    bool one_slot, is_locked, spans, uses_cache;
     size_t bytes;
 } s_primary_t;
 
@@ -34,20 +34,19 @@ typedef struct {
 //  The gateway's side
 
 void
-primary_script_encode (const script_job_t *job, const read_set_t *texts, bool one_slot, buf_t *out)
+primary_script_encode (const script_job_t *job, bool with_texts, bool one_slot, buf_t *out)
 {
     wire_add_array (out, 3 + 4 * job->count);
     wire_add_uint (out, job->protocol);
     wire_add_uint (out, job->seed);
     wire_add_uint (out, one_slot);
     for (const script_step_t *step = job->steps; step < job->steps + job->count; step++) {
-        const read_key_t *text = step->is_script && texts ? read_set_find (texts, 0, bytes_str (step->id))
-                                                          : NULL;
+        bool has_text = step->is_script && with_texts;
         wire_add_uint (out, step->is_script ? step->keys_count + 1u : 0);
         wire_add_uint (out, step->reads);
-        if (text)
+        if (has_text)
             wire_add_array (out, 1);
-        wire_add_bytes (out, text ? buf_bytes (&text->value) : bytes_str (step->id));
+        wire_add_bytes (out, has_text ? step->source : bytes_str (step->id));
         wire_add_array (out, step->count);
         for (uint32_t at = 0; at < step->count; at++) // The text of an EVAL is not sent twice
             wire_add_bytes (out, step->is_script && at == 1 ? bytes_of (NULL, 0) : step->args[at]);
@@ -128,7 +127,8 @@ s_read_script (s_primary_t *self, mp_reader_t *reader, script_step_t *step)
     else if (!script_texts_find (&self->texts, text, &text, step->id))
         return ZGRID_NOTFOUND;
     //  The text stays in the request, because storing one may evict those of earlier steps.
-    if (has_text && self->job.scripts == 0)
+    self->uses_cache = self->uses_cache || !has_text;
+    if (!self->uses_cache)
         script_texts_add (&self->texts, text, step->id);
     self->job.scripts++;
     buf_reset (&self->answer);
@@ -175,6 +175,7 @@ s_read_job (s_primary_t *self, value_t value)
     job->protocol = protocol == 3 ? 3 : 2;
     job->seed = (uint32_t) seed;
     job->scripts = 0;
+    self->uses_cache = false;
     self->one_slot = one_slot;
     buf_reset (&self->args);
     for (job->count = 0; job->count < count / 4; job->count++) {

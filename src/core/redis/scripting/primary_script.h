@@ -27,9 +27,9 @@ typedef enum {
 storage_scripts_t
 primary_script_functions (const gateway_config_t *config);
 
-//  The gateway's side. `texts` has the whole text of each script by its ID, or is NULL to send only the IDs.
+//  The gateway's side. Without their texts, the scripts are named by their IDs.
 void
-primary_script_encode (const script_job_t *job, const read_set_t *texts, bool one_slot, buf_t *out);
+primary_script_encode (const script_job_t *job, bool with_texts, bool one_slot, buf_t *out);
 //  Stores the results in the job. Returns false if the reply is malformed or memory is short.
 bool
 primary_script_decode (script_job_t *job, value_t reply);

@@ -25,6 +25,7 @@ typedef struct {
     bool reads;          // The script may not write
     uint32_t keys_count; // Of the script
     bytes_t text;        // Without its first line, see script_body
+    bytes_t source;      // With that line; only a gateway sets it
     char id[SCRIPT_ID_SIZE + 1];
     //  Results
     buf_t reply;

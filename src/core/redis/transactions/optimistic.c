@@ -55,18 +55,70 @@ s_is_late (const optimistic_t *self)
 //  Followers. Their requests count as pending, like those in the queue, which keeps them alive.
 
 static void
+s_begin (redis_request_t *request, const reply_t *reply, uint64_t mark)
+{
+    optimistic_t *self = s_of (request);
+    (void) reply;
+    (void) mark;
+    if (request->connection->first != request) { // Its leader has let it go
+        optimistic_chain (self);
+        return;
+    }
+    self->has_begun = true;
+    optimistic_renew_deadline (self);
+    self->ops->begin (self);
+}
+
+void
+optimistic_chain (optimistic_t *self)
+{
+    self->has_begun = false;
+    self->queued_at = self->request->gateway->moment.now;
+    self->request->is_chained = !self->request->connection->tracker;
+    self->waiting = (deferred_t) { .request = self->request, .then = s_begin };
+    request_continue_when_first (self->request, &self->waiting);
+}
+
+static bool
+s_join (optimistic_t *self, optimistic_t *other)
+{
+    if (self->followers_count == 0)
+        self->own_keys = self->keys.count;
+    bool joins = self->ops->join && !self->runs_alone && self->followers_count < S_FOLLOWERS_MAX
+                 && other->request->connection && other->ops == self->ops && !other->runs_alone
+                 && other->failure == ZGRID_OK && self->ops->join (self, other);
+    self->followers_count += joins;
+    if (joins)
+        self->queued_ms += self->request->gateway->moment.now - other->queued_at;
+    return joins;
+}
+
+static void
+s_take_chain_after (optimistic_t *self, const redis_request_t *request)
+{
+    for (redis_request_t *next = request->next; next && next->on_first && s_join (self, s_of (next));
+         next = next->next) {
+        TAILQ_INSERT_TAIL (&self->followers, next->on_first, list);
+        next->on_first = NULL;
+        next->pending++;
+    }
+}
+
+void
+optimistic_take_chain (optimistic_t *self)
+{
+    s_take_chain_after (self, self->request);
+}
+
+static void
 s_gather_followers (optimistic_t *self)
 {
-    self->own_keys = self->keys.count;
-    for (unsigned count = 0; self->ops->join && !self->runs_alone && count < S_FOLLOWERS_MAX; count++) {
-        deferred_t *next = TAILQ_FIRST (&self->queue->waiting);
-        optimistic_t *other = next ? s_of (next->request) : NULL;
-        if (!other || !next->request->connection || other->ops != self->ops || other->runs_alone
-            || other->failure != ZGRID_OK || !self->ops->join (self, other))
-            break;
+    optimistic_take_chain (self);
+    for (deferred_t *next;
+         (next = TAILQ_FIRST (&self->queue->waiting)) && s_join (self, s_of (next->request));) {
         TAILQ_REMOVE (&self->queue->waiting, next, list);
         TAILQ_INSERT_TAIL (&self->followers, next, list);
-        self->queued_ms += self->request->gateway->moment.now - other->queued_at;
+        s_take_chain_after (self, next->request);
     }
 }
 
@@ -78,17 +130,21 @@ s_separate_last (optimistic_t *self)
     if (!last)
         return NULL;
     TAILQ_REMOVE (&self->followers, last, list);
+    self->followers_count--;
     self->ops->separate (self, s_of (last->request));
     return s_of (last->request);
 }
 
-//  Nothing has been done for the followers, so they return to the front of the queue.
+//  Nothing has been done for the followers, so they return to their chains or to the front of the queue.
 static void
 s_dismiss_followers (optimistic_t *self)
 {
     for (optimistic_t *follower; (follower = s_separate_last (self));) {
         follower->runs_alone = self->runs_alone;
-        TAILQ_INSERT_HEAD (&self->queue->waiting, &follower->waiting, list);
+        if (follower->has_begun)
+            TAILQ_INSERT_HEAD (&self->queue->waiting, &follower->waiting, list);
+        else
+            TAILQ_INSERT_HEAD (&self->request->gateway->deferred, &follower->waiting, list);
     }
 }
 
@@ -102,8 +158,8 @@ s_finish_follower (redis_request_t *request, const reply_t *reply, uint64_t mark
 }
 
 //  The commit has been decided, or may have been. If a record has failed then, it is unknown whose it was.
-static void
-s_share_outcome (optimistic_t *self, reply_t *outcome)
+void
+optimistic_share_outcome (optimistic_t *self, reply_t *outcome)
 {
     for (optimistic_t *follower; (follower = s_separate_last (self));) {
         if (outcome->status != ZGRID_OK)
@@ -115,11 +171,11 @@ s_share_outcome (optimistic_t *self, reply_t *outcome)
 }
 
 bool
-optimistic_retry_alone (optimistic_t *self)
+optimistic_disband (optimistic_t *self, bool for_good)
 {
     if (TAILQ_EMPTY (&self->followers))
         return false;
-    self->runs_alone = true;
+    self->runs_alone = for_good;
     self->failure = ZGRID_OK;
     buf_reset (&self->failure_meta);
     s_dismiss_followers (self);
@@ -131,6 +187,14 @@ optimistic_retry_alone (optimistic_t *self)
         node_cache_destroy (&key->nodes);
     }
     read_set_prune (&self->keys);
+    return true;
+}
+
+bool
+optimistic_retry_alone (optimistic_t *self)
+{
+    if (!optimistic_disband (self, true))
+        return false;
     optimistic_read (self, 0);
     return true;
 }
@@ -143,9 +207,9 @@ s_pass_turn (optimistic_t *self)
 {
     gateway_t *gateway = self->request->gateway;
     s_queue_t *queue = self->queue;
+    s_dismiss_followers (self);
     if (!queue)
         return;
-    s_dismiss_followers (self);
     self->queue = NULL;
     deferred_t *next = TAILQ_FIRST (&queue->waiting);
     if (next) {
@@ -571,7 +635,7 @@ s_conclude (optimistic_t *self, const reply_t *reply)
         if (connection && connection->tracker && wire_next_request (&records, &record) == WIRE_RECORD)
             tracker_note_write (connection->tracker, record.key, outcome.version);
     }
-    s_share_outcome (self, &outcome);
+    optimistic_share_outcome (self, &outcome);
     return outcome;
 }
 
@@ -662,7 +726,7 @@ optimistic_commit (optimistic_t *self)
     redis_request_t *request = self->request;
     exec_value_t *changes = &self->changes;
     if (changes->is_sliced ? !changes->slices && !changes->records.failed : !s_add_conditions (self)) {
-        s_share_outcome (self, &(reply_t) { .status = ZGRID_OK });
+        optimistic_share_outcome (self, &(reply_t) { .status = ZGRID_OK });
         s_finish_with (self, ZGRID_OK);
     } else if (changes->slices && self->users_changes != request->gateway->users_changes)
         s_retry (self);
@@ -723,6 +787,7 @@ optimistic_new (redis_request_t *request, const optimistic_ops_t *ops, size_t si
     request->forget = s_forget;
     self->request = request;
     self->ops = ops;
+    self->has_begun = true;
     TAILQ_INIT (&self->followers);
     self->keys.index.secret = &gateway->secret;
     self->changes.partitions = gateway->config.partitions;

@@ -8,7 +8,8 @@
 //  - After a conflict, the next attempt locks its keys before it reads them (reservation.h).
 //
 //  When its turn comes, a command may take those behind it along as *followers*, so that they share its reads
-//  and its commit (ADR 69).
+//  and its commit (ADR 69). They come from its queue, or from a *chain*: the scripts that a connection has
+//  pipelined, each of which otherwise waits for the one before it.
 //  SPDX-License-Identifier: MPL-2.0
 #ifndef OPTIMISTIC_H_INCLUDED
 #define OPTIMISTIC_H_INCLUDED
@@ -36,6 +37,8 @@ typedef struct {
     bool (*join) (optimistic_t *self, optimistic_t *follower);
     //  Takes out the follower that was added last, and gives it its results.
     void (*separate) (optimistic_t *self, optimistic_t *follower);
+    //  See optimistic_chain.
+    void (*begin) (optimistic_t *self);
 } optimistic_ops_t;
 
 //  The first member of the caller's state. Callers use the first five fields.
@@ -60,8 +63,10 @@ struct optimistic {
     bool reads_again;   // A collection has more nodes to fetch
     TAILQ_HEAD (optimistic_followers, deferred) followers;
     uint32_t own_keys; // Those that it had declared before it had followers
+    uint32_t followers_count;
     bool runs_alone;
     uint64_t queued_at, queued_ms; // The latter includes its followers' waits, and is reported at the commit
+    bool has_begun; // Otherwise it is still in its chain
     working_share_t memory;
     acl_verdict_t verdict;  // On the slices
     uint64_t users_changes; // The gateway's count when `compute` was called
@@ -86,6 +91,20 @@ void
 //  The queue number for commands on that key.
 uint64_t
     optimistic_queue_of (const optimistic_t *self, bytes_t name);
+
+//  Calls `begin` once the earlier commands of the connection are done, unless one of them takes this one along.
+void
+    optimistic_chain (optimistic_t *self);
+
+//  These three are for a command that commits by other means. The first takes the rest of its chain along, as
+//  far as `join` agrees. The second passes the outcome on to those followers, and may change it to MAYBE. The
+//  third lets them go after nothing has happened, and returns false if there were none.
+void
+    optimistic_take_chain (optimistic_t *self);
+void
+    optimistic_share_outcome (optimistic_t *self, reply_t *outcome);
+bool
+    optimistic_disband (optimistic_t *self, bool for_good);
 
 //  Waits for the command's turn, and makes the first attempt.
 void
