@@ -331,7 +331,9 @@ s_count_routers (const zgrid_node_t *self)
     uint32_t configured = (uint32_t) settings_uint (self->settings, SETTING_node_routers);
     if (!node_listens (self) && !node_has_gateway (self))
         return 1; // There are no connections to deal out
-    return configured ? configured : self->actors < NODE_ROUTERS_MAX ? self->actors : NODE_ROUTERS_MAX;
+    //  With a busy router on every core, any other thread makes one of them wait for a whole scheduler tick.
+    bool leaves_core = self->actors > 1 && settings_uint (self->settings, SETTING_storage_actors) == 0;
+    return configured ? configured : (uint32_t) sooner (self->actors - leaves_core, NODE_ROUTERS_MAX);
 }
 
 //  The beacon starts after the other actors, so that it can advertise their ports. They serve after the first
