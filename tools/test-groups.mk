@@ -25,6 +25,7 @@ ONLY_IN_ASAN = \
     tests/redis/check_redis_collections.py \
     tests/redis/check_redis_import.py \
     tests/redis/check_redis_lines.py \
+    tests/redis/check_redis_script_pipelines.py \
     tests/system/check_backup_collections.py \
     tests/system/check_backup_retention.py \
     tests/system/check_bad_input.sh \

@@ -9,8 +9,10 @@
 #include "node_impl.h"
 #include "wire/slot.h"
 
-#define S_RUN_RECORDS 64  // Limit for a body that is executed here
-#define S_RUN_BYTES 32768 // The same
+#define S_RUN_RECORDS 64    // Limit for a body that is executed here
+#define S_RUN_BYTES 32768   // The same
+#define S_EXEC_RECORDS 1024 // The limits for a transaction, which may consist of many joined scripts
+#define S_EXEC_BYTES 262144
 
 struct local {
     const zgrid_node_t *node;
@@ -191,7 +193,7 @@ local_call (local_t *self, const request_t *request, const options_t *options, b
 //  Splits conditions and records by storage actor. owners: of each record. Returns the number of records; 0:
 //  too many, or it cannot be read.
 static uint32_t
-s_split (local_t *self, bytes_t value, uint8_t owners[S_RUN_RECORDS])
+s_split (local_t *self, bytes_t value, uint8_t owners[S_EXEC_RECORDS])
 {
     mp_reader_t reader = mp_of (value);
     uint32_t parts, conditions, records, fields;
@@ -203,7 +205,7 @@ s_split (local_t *self, bytes_t value, uint8_t owners[S_RUN_RECORDS])
         buf_reset (&self->execs[actor].records);
         self->execs[actor].conditions_count = self->execs[actor].records_count = 0;
     }
-    if (!mp_array (&reader, &parts) || !mp_array (&reader, &conditions) || conditions > self->most)
+    if (!mp_array (&reader, &parts) || !mp_array (&reader, &conditions) || conditions > S_EXEC_RECORDS)
         return 0;
     for (uint32_t at = 0; at < conditions; at++) {
         const uint8_t *begin = reader.at;
@@ -216,7 +218,7 @@ s_split (local_t *self, bytes_t value, uint8_t owners[S_RUN_RECORDS])
         self->execs[actor].map = map;
         self->execs[actor].key = key;
     }
-    if (!mp_array (&reader, &records) || records > self->most)
+    if (!mp_array (&reader, &records) || records > S_EXEC_RECORDS)
         return 0;
     for (uint32_t at = 0; at < records; at++) {
         if (wire_next_request (&reader, &request) != WIRE_RECORD || !s_is_small (&request))
@@ -283,11 +285,12 @@ s_merge (const buf_t *replies, const uint8_t places[NODE_ACTORS_MAX], const uint
 bool
 local_exec (local_t *self, bytes_t value, buf_t *reply)
 {
-    uint8_t owners[S_RUN_RECORDS], places[NODE_ACTORS_MAX] = { 0 };
+    uint8_t owners[S_EXEC_RECORDS], places[NODE_ACTORS_MAX] = { 0 };
     actor_t *actors[NODE_ACTORS_MAX];
     bytes_t bodies[NODE_ACTORS_MAX];
     buf_t replies[NODE_ACTORS_MAX], tree = BUF_INIT;
-    uint32_t count = 0, records = self->most && value.size <= S_RUN_BYTES ? s_split (self, value, owners) : 0;
+    uint32_t count = 0,
+             records = self->most && value.size <= S_EXEC_BYTES ? s_split (self, value, owners) : 0;
     bool able = records > 0, refused = false;
     for (uint32_t actor = 0; able && actor < self->node->actors; actor++) {
         if (!self->execs[actor].conditions_count && !self->execs[actor].records_count)

@@ -339,6 +339,15 @@ machine_write_reply (lua_State *lua)
 //  ------------------------------------------------------------------------------------------------
 //  redis.call and redis.pcall
 
+//  Most numbers are whole, and printing those as integers is several times faster. Zero may have a sign.
+static size_t
+s_print_number (double number, char text[32])
+{
+    bool is_whole = number > -1e15 && number < 1e15 && number != 0 && number == (double) (long long) number;
+    return (size_t) (is_whole ? snprintf (text, 32, "%lld", (long long) number)
+                              : snprintf (text, 32, "%.17g", number));
+}
+
 //  Collects the arguments, which stay on the stack. False: one is neither text nor number.
 static bool
 s_read_args (lua_State *lua, machine_t *self, uint32_t count)
@@ -357,7 +366,7 @@ s_read_args (lua_State *lua, machine_t *self, uint32_t count)
         if (type == LUA_TNUMBER) {
             char number[32];
             text = (const char *) self->numbers.data + self->numbers.size;
-            size = (size_t) snprintf (number, sizeof number, "%.17g", lua_tonumber (lua, (int) at + 1));
+            size = s_print_number (lua_tonumber (lua, (int) at + 1), number);
             buf_add (&self->numbers, number, size);
         } else if (type == LUA_TSTRING)
             text = lua_tolstring (lua, (int) at + 1, &size);
