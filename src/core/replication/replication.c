@@ -284,7 +284,7 @@ storage_replicate (storage_t *self, uint64_t now)
             replica_snapshot_woke (&part->primary, now);
         if (replica_state_is_leftover (part->state))
             replica_tick_leftover (self, part, now);
-        if (self->config.member && now - part->journal.commit_at >= REPLICA_IDLE)
+        if (self->config.member && now - part->journal.commit_at >= REPLICA_IDLE / 2)
             replica_write_commit (self, part);
         if (part->role == ROLE_PRIMARY)
             busy = replica_tick (self, part, now) || busy;
