@@ -407,9 +407,10 @@ s_logs_value (op_context_t *call)
     size_t size = entry_value (call->place.entry).size;
     if (!call->grouped || !primary_logs_writes (&call->partition->primary))
         return true;
-    if (call->group_bytes + size > call->storage->config.value_max)
+    if (!call->logs_values || call->group_bytes + size > call->storage->config.value_max)
         return false;
     call->group_bytes += size;
+    call->has_logged_value = true;
     return true;
 }
 

@@ -42,6 +42,8 @@ typedef struct op_context {
     uint8_t type;           // For call_open: the collection_type_t of the value
     uint64_t group_version; // Then: that version; 0: no change so far
     uint64_t group_bytes;   // Then: total size of stored values
+    bool logs_values;       // Then: a new TTL is logged with its value for watchers, as far as there is room
+    bool has_logged_value;
     size_t change_at;       // Then: offset of the last change in the log
     size_t entry_at;        // Offset of the entry in the log
     size_t result_room;     // Space reserved for the result in the entry

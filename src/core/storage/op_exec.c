@@ -30,13 +30,14 @@ typedef struct {
     const request_t *asked;
     s_item_t *items; // Conditions, records; then records and conditions of the intent that it prepares
     uint32_t conditions, records, later, later_conditions;
-    bool patient;          // Of that intent
-    bool at_home;          // That intent is the first of its transaction
-    bool is_slice;         // That intent is a slice
-    promise_t promise;     // What it will store
-    bool ends;             // Its first record ends an intent
-    bool writes_intent;    // Any of its records changes an intent
-    bool brief;            // It has the option `result`
+    bool patient;       // Of that intent
+    bool at_home;       // That intent is the first of its transaction
+    bool is_slice;      // That intent is a slice
+    promise_t promise;  // What it will store
+    bool ends;          // Its first record ends an intent
+    bool writes_intent; // Any of its records changes an intent
+    bool brief;         // It has the option `result`
+    bool needs_room;    // A record did not fit into the log entry beside values that were added for watchers
     const value_t *answer; // Replaces the replies of the records; may be NULL
     bytes_t reservation;   // The key of the reservation whose locks it takes over, or empty
 } s_exec_t;
@@ -512,7 +513,8 @@ s_abort (s_exec_t *self, unsigned op, bytes_t encoded)
     //  During a snapshot the log takes whole nodes, which the sender could not foresee.
     bool is_temporary = call->status == ZGRID_TOOBIG && op == OP_UPDATE
                         && replica_snapshot_running (call->partition);
-    if (!is_temporary && call->status != ZGRID_NOMEM && !self->brief && !self->answer)
+    self->needs_room = call->status == ZGRID_TOOBIG && call->has_logged_value;
+    if (!is_temporary && !self->needs_room && call->status != ZGRID_NOMEM && !self->brief && !self->answer)
         return false;
     if (wire_next_reply (&reader, &reply) == WIRE_RECORD)
         wire_reply_text (&reply, text);
@@ -595,6 +597,7 @@ s_apply (s_exec_t *self, uint64_t result)
     op_context_t *call = self->call;
     buf_t replies = BUF_INIT;
     write_set_begin (call);
+    call->logs_values = !self->needs_room;
     if (s_run (self, &replies))
         s_reply (self, &replies, result);
     write_set_end (call);
@@ -625,6 +628,10 @@ s_exec (s_exec_t *self)
         call_answer (call, holds ? ZGRID_OK : ZGRID_MISMATCH, value_nil (), 0);
     else
         s_apply (self, self->brief ? options.result : 0);
+    if (self->needs_room) {
+        call->out->size = call->out_at;
+        s_apply (self, self->brief ? options.result : 0);
+    }
     if (self->writes_intent)
         call->partition->locked_keys.next_promise = self->promise;
     if (!call->batch->wide && (self->writes_intent || !call->storage->cluster.waits))

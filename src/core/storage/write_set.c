@@ -29,7 +29,8 @@ void
 write_set_begin (op_context_t *call)
 {
     write_set_t *self = &call->storage->write_set;
-    call->grouped = true;
+    call->grouped = call->logs_values = true;
+    call->has_logged_value = false;
     call->group_version = call->group_bytes = 0;
     call->storage->pool.undo.is_open = true;
     self->part = call->batch->wide ? NULL : call->partition;
