@@ -205,6 +205,13 @@ def fail_to_store():
             check(route not in SCRIPT_ROUTES or is_refused_whole(trial, fill), "the script succeeds by %s" % (route,))
 
 
+def fill_watched_entry(client):
+    """In a watched map a new TTL is logged with its value, which must not take the room of a later change."""
+    value = "x" * (VALUE_MAX * 3 // 5)
+    replies = pipeline(client, [["SET", "{0}old", value], ["MULTI"], ["EXPIRE", "{0}old", 1000], ["SET", "{0}new", value], ["EXEC"]])
+    check(replies[-1] == [1, b"OK"], "a watch has made a transaction fail: %r" % (replies[-1],))
+
+
 def log_in(site, node):
     with open(site.admin_key, encoding="ascii") as file:
         login = dict(line.split() for line in file)
@@ -224,6 +231,7 @@ def scenario():
         with log_in(site, first) as client:
             with log_in(site, second) as subscriber, zgp.Peer(site.context, third.endpoint, 30) as watcher:
                 compare_routes(client, subscriber, watcher)
+                fill_watched_entry(client)
             check(first.ask(30, "STATS").value["gateway_scripts_at_primary"] > len(COMMANDS) / 2, "no script runs at a primary")
             say("the routes agree")
             stay_within_limits(client)
