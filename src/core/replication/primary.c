@@ -103,14 +103,23 @@ replica_send (storage_t *self, partition_t *part, uint64_t now)
 //  ------------------------------------------------------------------------------------------------
 //  Acknowledgements
 
+//  True if a backup is ahead only because its log starts at a jump that this log lacks (replication 14, rule
+//  12). One with committed entries after the jump is not given up, because it may have their only copy.
+static bool
+s_is_at_unknown_jump (const partition_t *part, uint64_t last)
+{
+    return last > part->sequence && last % (UINT64_C (1) << REPLICA_FRESH_SHIFT) == 0;
+}
+
 void
 replica_new_epoch_ack (storage_t *self, partition_t *part, copy_t *copy, uint64_t last, uint64_t now)
 {
-    if (s_is_learner (part, copy) || last > part->sequence)
+    bool cannot_follow = last < part->log.base || s_is_at_unknown_jump (part, last);
+    if (s_is_learner (part, copy) || (last > part->sequence && !cannot_follow))
         return;
     copy->last_heard_at = now;
-    copy->declined = copy->declined || (!copy->synced && last < part->log.base);
-    if (copy->synced || last < part->log.base) // Too far behind for this log: it will be removed
+    copy->declined = copy->declined || (!copy->synced && cannot_follow);
+    if (copy->synced || cannot_follow)
         return;
     copy->declined = false;
     copy->synced = true;

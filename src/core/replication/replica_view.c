@@ -355,6 +355,7 @@ replica_apply_row (storage_t *self, partition_t *part, const part_t *row, uint64
         replica_drop_data (self, part, 0);
     role_t role = part_role (row, self->cluster.self);
     role_t old = part->role;
+    bool starts_empty = start == S_CONTINUES && !s_has_data (part);
     bool verified = replica_is (part, REPLICA_VERIFIED);
     if (role == ROLE_PRIMARY && !verified && (row->reps_count > 1 || replica_is (part, REPLICA_DAMAGED)))
         role = ROLE_BACKUP; // Until it is known what the others have (durability 17)
@@ -396,7 +397,10 @@ replica_apply_row (storage_t *self, partition_t *part, const part_t *row, uint64
     primary_set_state (&part->primary, logs ? PRIMARY_STREAMING : PRIMARY_UNLOGGED);
     if (!logs)
         oplog_reset (&part->log, part->sequence);
-    if ((start >= S_JUMPS && self->config.member) || joined)
+    //  A learner joins only after this entry is committed, so the jump reaches this disk first. The jump in
+    //  s_renew needs no entry, because a replica that loses it repeats it from the view.
+    bool jumped = start >= S_JUMPS || (starts_empty && part->sequence > 0);
+    if ((jumped && self->config.member) || joined)
         s_append_empty (self, part);
     s_end_unreliable_history (self, part, start, now);
     s_settle (self, part);

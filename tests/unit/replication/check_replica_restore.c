@@ -326,3 +326,95 @@ TEST (a_log_gives_memory_back_after_a_burst)
     ck_assert (bytes_equal (oplog_entry (&log, 4001), bytes_str ("next")));
     oplog_clear (&log);
 }
+
+//  ------------------------------------------------------------------------------------------------
+//  Jumps of the sequence number
+
+static void
+s_next_epoch (void)
+{
+    copies_part (&s_copies)->epoch++;
+    copies_publish (&s_copies, -1);
+}
+
+static void
+s_run_syncing (int index)
+{
+    for (int round = 0; round < 20; round++) {
+        copies_run (&s_copies, 10);
+        s_sync (index);
+    }
+}
+
+//  The primary restarts, and its disk has lost everything after that many bytes.
+static void
+s_restart_primary (size_t synced)
+{
+    copies_lose (&s_copies);
+    s_copies.journal[0].size = synced;
+    copies_return (&s_copies, 0, s_read_back (0));
+}
+
+//  A lone primary restarts, which makes its log jump, and gets a learner. Only the learner's disk syncs.
+static void
+s_jump_with_learner (bool has_data)
+{
+    storage_config_t config = s_config ();
+    copies_open_settled (&s_copies, 2, 1, &config);
+    s_put (0, 1, "a", "1");
+    s_restart_primary (has_data ? s_copies.journal[0].size : 0);
+    copies_part (&s_copies)->learner = 2;
+    s_next_epoch ();
+    s_run_syncing (1);
+}
+
+TEST (a_learner_joins_only_after_the_primary_has_synced_its_jump)
+{
+    for (int has_data = 0; has_data < 2; has_data++) {
+        s_jump_with_learner (has_data);
+        ck_assert_uint_eq (s_copies.asked[PEER_JOIN], 0);
+        s_sync (0);
+        s_run_syncing (1);
+        ck_assert_uint_gt (s_copies.asked[PEER_JOIN], 0);
+        copies_close (&s_copies);
+    }
+}
+
+TEST (a_backup_that_is_ahead_never_counts_and_is_dropped_only_at_a_jump)
+{
+    storage_config_t config = s_config ();
+    for (uint64_t entries = 0; entries < 2; entries++) {
+        copies_open_settled (&s_copies, 2, 2, &config);
+        journal_record_t jump = { .what = JOURNAL_BEGINS,
+                                  .number = (UINT64_C (2) << 40) + entries,
+                                  .count = JOURNAL_BEGINS_EMPTY };
+        journal_record_end (&s_copies.journal[1], journal_record_begin (&jump, &s_copies.journal[1]));
+        s_restart_primary (0);
+        copies_return (&s_copies, 1, s_read_back (1));
+        s_next_epoch ();
+        s_put (0, 1, "a", "1");
+        s_run_syncing (0);
+        s_run_syncing (1);
+        ck_assert_ptr_null (copies_reply (&s_copies, 1));
+        copies_run (&s_copies, 30000);
+        ck_assert_int_eq (s_copies.asked[PEER_DROP_REPLICA] > 0, entries == 0);
+        copies_close (&s_copies);
+    }
+}
+
+TEST (a_primary_repeats_the_jump_of_a_restore_that_its_disk_has_lost)
+{
+    storage_config_t config = s_config ();
+    copies_open_settled (&s_copies, 2, 2, &config);
+    size_t synced = s_copies.journal[0].size;
+    s_copies.view->restored = 2;
+    s_next_epoch ();
+    s_run_syncing (1);
+    s_restart_primary (synced);
+    s_next_epoch ();
+    s_put (0, 1, "a", "1");
+    s_run_syncing (0);
+    s_run_syncing (1);
+    ck_assert_uint_eq (copies_reply (&s_copies, 1)->version, (UINT64_C (2) << 40) + 1);
+    copies_close (&s_copies);
+}
