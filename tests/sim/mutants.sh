@@ -14,7 +14,7 @@ for rule in $($sim --list); do
         watch_* | history_*) side=--watches ;;
         call*) side=--calls ;;
         intent*synced | read_validation) side='--commits --disks' ;;
-        intent*) side=--commits ;;
+        intent* | parked_commit) side=--commits ;;
         joined_*) side=--joined ;;
         outcome*) side=--transact ;;
         vote_synced | ack_synced | start_* | learner_synced | cut_co* | doubts | ahead_*) side=--disks ;;

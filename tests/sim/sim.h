@@ -210,6 +210,7 @@ typedef struct {
     buf_t journal; // For the disk
     uint64_t batch;
     bool cuts; // It writes a snapshot
+    buf_t parked; // The requests that sim_parked.c expects replies to
 } actor_t;
 
 struct process {
@@ -772,6 +773,7 @@ const view_t *
     TOTAL (locks_lost) TOTAL (locks_fenced) TOTAL (execs) \
     TOTAL (commits) TOTAL (commits_changed) TOTAL (commits_refused) TOTAL (commits_lost) \
     TOTAL (commits_resolved) TOTAL (commits_mixed) TOTAL (commits_undecided) \
+    TOTAL (parked_reads) TOTAL (parked_writes) TOTAL (parked_execs) \
     TOTAL (transacts) TOTAL (transacts_repeated) TOTAL (commits_joined) \
     TOTAL (collection_requests) TOTAL (collection_retries) TOTAL (collections_expired) TOTAL (leases_ended) \
     TOTAL (garbage_steps) TOTAL (inner_nodes) TOTAL (blobs) TOTAL (restored_nodes) \

@@ -5,7 +5,7 @@
 #include <stdlib.h>
 
 #include "base/fault_rules.h"
-#include "sim.h"
+#include "sim_parked.h"
 #include "wire/status.h"
 
 #define S_WALL UINT64_C (1700000000000)
@@ -153,6 +153,7 @@ s_release (void *arg, unsigned tag, const bytes_t *before, size_t before_count, 
     assert (before_count == 1 && before[0].size == sizeof (route_t) && count >= 1);
     route_t route;
     memcpy (&route, before[0].data, sizeof route);
+    parked_check (self, &route, frames[0]);
     route_reply (self->process, &route, frames[0]);
 }
 
@@ -192,6 +193,8 @@ s_execute (actor_t *self, event_t *event)
     wire_begin (&served->out);
     bool more = storage_batch (self->storage, &served->batch, &served->out, S_REPLY_MAX);
     assert (!more);
+    if (served->batch.parked)
+        parked_note (self, &event->route, event_body (event), buf_bytes (&served->out));
 }
 
 //  With a clock that was read after the execution.
@@ -436,6 +439,8 @@ actor_call (actor_t *self, bytes_t body, uint64_t since, const route_t *late, bu
     wire_begin (out);
     bool more = storage_batch (self->storage, &batch, out, S_REPLY_MAX);
     assert (!more);
+    if (late && batch.parked)
+        parked_note (self, late, body, buf_bytes (out));
     bool settled = late || storage_settle_call (self->storage, &batch, out, moment.now);
     process->sim->totals.called += settled;
     if (late && storage_settle (self->storage, &batch, out, moment.now) == STORAGE_WAIT) {
@@ -566,6 +571,7 @@ actor_destroy (actor_t *self)
         event_free (self->served.event);
     buf_clear (&self->served.out);
     buf_clear (&self->mangled);
+    buf_clear (&self->parked);
     buf_clear (&self->journal);
     for (uint32_t partition = 0; partition < SIM_PARTITIONS_MAX; partition++)
         if (self->moves[partition] && self->moves[partition] != MOVE_DONE

@@ -349,6 +349,9 @@ s_missing (const s_options_t *options, const totals_t *sum)
         S_NEED (commits_changed)
         S_NEED (commits_resolved)
         S_NEED (commits_mixed)
+        S_NEED (parked_reads)
+        S_NEED (parked_writes)
+        S_NEED (parked_execs)
     }
     if (options->sides & SIDE_PARTIAL) {
         S_NEED (quarantines) S_NEED (bad_links) S_NEED (slow_members) S_NEED (hung_disks)

@@ -272,11 +272,13 @@ s_start_beacon (process_t *self, bool first, const cluster_vote_t *vote, const u
     //  The first one that starts again is older than it was; with a disk it would wait for its release for
     //  ever
     bool old = self->index == 1 || (self->index == plan->slots && !plan->disks);
+    //  Requests are parked only from level 4 on. The other schedules cover transactions at level 1.
+    bool parks = plan->commits && sim->seed % 4 != 0;
     cluster_config_t config = { .self = self->self,
                                 .level = (plan->levels ? !old : plan->disks) || plan->later || plan->partial
                                                  || plan->full || plan->transacts || plan->joined
                                                  || plan->watches || plan->collections
-                                                 || (plan->zones && !plan->levels)
+                                                 || ((plan->zones || parks) && !plan->levels)
                                              ? VIEW_LEVEL
                                              : 1,
                                 .partitions = plan->partitions,
