@@ -46,6 +46,7 @@ libzgrid_core_la_SOURCES += src/core/archive/archive_file.c src/core/archive/arc
     src/core/storage/op_archive.c src/core/archive/archive_cut.c src/core/archive/archive_cut.h \
     src/core/archive/archive_merge.c src/core/archive/archive_merge.h
 libzgrid_core_la_SOURCES += src/core/storage/intent_waiters.c src/core/storage/intent_waiters.h
+libzgrid_core_la_SOURCES += src/core/storage/resume.c
 libzgrid_core_la_SOURCES += src/core/storage/write_set.c src/core/storage/write_set.h
 libzgrid_core_la_SOURCES += src/core/storage/lock_index.c src/core/storage/lock_index.h
 libzgrid_core_la_SOURCES += src/core/router/fan_in.c src/core/router/fan_in.h src/core/router/forward.c \

@@ -225,18 +225,15 @@ s_session (const copies_t *self, uint8_t *id, const copies_ask_t *ask)
     session_make (self->view->cluster + ask->foreign, 1, random, id);
 }
 
-void
-copies_ask (copies_t *self, int index, const copies_ask_t *ask)
+static options_t
+s_options (copies_t *self, const copies_ask_t *ask, uint8_t session[SESSION_SIZE])
 {
-    buf_t body = BUF_INIT, out = BUF_INIT, attached = BUF_INIT;
-    wire_begin (&body);
     options_t options = { .given = (ask->ifversion ? OPT_ifversion : 0) | (ask->park ? OPT_park : 0),
                           .ifversion = ask->ifversion };
-    uint8_t session[SESSION_SIZE];
     if (ask->session) {
         s_session (self, session, ask);
         options.given |= OPT_session | OPT_ack;
-        options.session = value_bytes (bytes_of (session, sizeof session));
+        options.session = value_bytes (bytes_of (session, SESSION_SIZE));
         options.ack = ask->ack;
     }
     if (ask->ifeq || ask->absent) {
@@ -263,6 +260,16 @@ copies_ask (copies_t *self, int index, const copies_ask_t *ask)
         options.given |= OPT_partition;
         options.partition = 0;
     }
+    return options;
+}
+
+void
+copies_ask (copies_t *self, int index, const copies_ask_t *ask)
+{
+    buf_t body = BUF_INIT, out = BUF_INIT, attached = BUF_INIT;
+    wire_begin (&body);
+    uint8_t session[SESSION_SIZE];
+    options_t options = s_options (self, ask, session);
     bytes_t key = bytes_str (ask->key ? ask->key : "");
     value_t value = ask->value          ? value_bytes (bytes_str (ask->value))
                     : ask->token        ? value_int ((int64_t) ask->token)

@@ -165,7 +165,8 @@ def read_and_remove_ranges():
         for ids in batches(len(members), 200):
             client.sadd("set", *members[ids.start:ids.stop])
         expect(client, len(members), "SUNIONSTORE", "copy", "set", "set", "set")
-        check(all(all(client.smismember("copy", members[ids.start:ids.stop])) for ids in batches(len(members))), "members are lost")
+        check(all(all(client.smismember("copy", members[ids.start:ids.stop])) for ids in batches(len(members))),
+              "members are lost")
 
 
 def share_working_memory():

@@ -208,7 +208,8 @@ def fail_to_store():
 def fill_watched_entry(client):
     """In a watched map a new TTL is logged with its value, which must not take the room of a later change."""
     value = "x" * (VALUE_MAX * 3 // 5)
-    replies = pipeline(client, [["SET", "{0}old", value], ["MULTI"], ["EXPIRE", "{0}old", 1000], ["SET", "{0}new", value], ["EXEC"]])
+    replies = pipeline(client, [["SET", "{0}old", value], ["MULTI"], ["EXPIRE", "{0}old", 1000],
+                                ["SET", "{0}new", value], ["EXEC"]])
     check(replies[-1] == [1, b"OK"], "a watch has made a transaction fail: %r" % (replies[-1],))
 
 

@@ -318,6 +318,32 @@ s_collections_missing (const s_options_t *options, const totals_t *sum)
     return missing;
 }
 
+static bool
+s_disks_missing (const s_options_t *options, const totals_t *sum)
+{
+    bool missing = false;
+    if (options->sides & SIDE_DISKS) {
+        S_NEED (restarts)
+        S_NEED (ranges_equal)
+        S_NEED (ranges_replaced)
+        S_NEED (blackouts)
+        S_NEED (full_disks) S_NEED (snapshots) S_NEED (torn) S_NEED (recovered) S_NEED (cut_off)
+    }
+    if (options->sides == SIDE_MISHAPS) {
+        S_NEED (lost_disks)
+        S_NEED (renewed_disks)
+        S_NEED (damages) S_NEED (moved_disks) S_NEED (outdated_disks) S_NEED (accepted_losses)
+    }
+    if (options->sides & SIDE_BACKUP) {
+        S_NEED (saved_partitions) S_NEED (restored_entries) S_NEED (barriers)
+    }
+    if ((options->sides & SIDE_BACKUP) && (options->sides & SIDE_LOCKS))
+        S_NEED (restored_locks)
+    if ((options->sides & SIDE_BACKUP) && (options->sides & SIDE_AP))
+        S_NEED (restored_ap)
+    return missing;
+}
+
 //  Nothing that has not happened has been tested.
 static bool
 s_missing (const s_options_t *options, const totals_t *sum)
@@ -366,25 +392,7 @@ s_missing (const s_options_t *options, const totals_t *sum)
         S_NEED (called)
         S_NEED (called_late)
     }
-    if (options->sides & SIDE_DISKS) {
-        S_NEED (restarts)
-        S_NEED (ranges_equal)
-        S_NEED (ranges_replaced)
-        S_NEED (blackouts)
-        S_NEED (full_disks) S_NEED (snapshots) S_NEED (torn) S_NEED (recovered) S_NEED (cut_off)
-    }
-    if (options->sides == SIDE_MISHAPS) {
-        S_NEED (lost_disks)
-        S_NEED (renewed_disks)
-        S_NEED (damages) S_NEED (moved_disks) S_NEED (outdated_disks) S_NEED (accepted_losses)
-    }
-    if (options->sides & SIDE_BACKUP) {
-        S_NEED (saved_partitions) S_NEED (restored_entries) S_NEED (barriers)
-    }
-    if ((options->sides & SIDE_BACKUP) && (options->sides & SIDE_LOCKS))
-        S_NEED (restored_locks)
-    if ((options->sides & SIDE_BACKUP) && (options->sides & SIDE_AP))
-        S_NEED (restored_ap)
+    missing = s_disks_missing (options, sum) || missing;
     if (options->sides & SIDE_LOCKS)
         missing = s_locks_missing (sum) || missing;
     if (options->sides & SIDE_COLLECTIONS)

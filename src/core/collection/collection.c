@@ -95,7 +95,7 @@ collection_decode (collection_op_t *op, value_t words, buf_t *scratch)
     if (arity < 0 ? op->count < (uint32_t) -arity - 2 : op->count != (uint32_t) arity - 2)
         return op_reject (op, "wrong number of arguments");
     buf_reset (scratch);
-    if (!buf_reserve (scratch, op->count * sizeof (bytes_t))) {
+    if (!buf_reserve (scratch, op->count * sizeof (bytes_t)) || (op->count && !scratch->data)) {
         op->status = ZGRID_NOMEM;
         op->error = "out of memory";
         return false;

@@ -100,8 +100,8 @@ typedef enum { PRESSURE_NONE, PRESSURE_FULL, PRESSURE_OVER } pressure_t;
 pressure_t
     budgets_process (budgets_t *self, uint64_t resident, uint64_t now);
 
-//  Adds to the memory that large commands hold for a while, modulo 2^64. No entries are evicted to make up for
-//  it. Accepts NULL.
+//  Adds to the memory that large commands hold for a while, modulo 2^64. No entries are evicted to make up
+//  for it. Accepts NULL.
 void
     budgets_add_working (budgets_t *self, uint64_t bytes);
 

@@ -9,24 +9,8 @@
 
 #define S_BYTES_MAX (64U << 20)
 
-typedef struct intent_waiter {
-    TAILQ_ENTRY (intent_waiter) in_queue, in_all;
-    struct intent_queue *queue;
-    lock_waiter_t *envelope;
-    intent_conflict_t conflict;
-    uint64_t until;
-    size_t size;
-    uint8_t record[];
-} intent_waiter_t;
-
-typedef struct intent_queue {
-    TAILQ_HEAD (, intent_waiter) waiters;
-    SLIST_ENTRY (intent_queue) in_due;
-    bool is_due;
-} intent_queue_t;
-
-static void
-s_remove (intent_waiters_t *self, intent_waiter_t *waiter)
+void
+intent_waiters_remove (intent_waiters_t *self, intent_waiter_t *waiter)
 {
     TAILQ_REMOVE (&waiter->queue->waiters, waiter, in_queue);
     TAILQ_REMOVE (&self->all, waiter, in_all);
@@ -40,7 +24,7 @@ intent_waiters_clear (intent_waiters_t *self)
 {
     for (intent_waiter_t *waiter = TAILQ_FIRST (&self->all), *next; waiter; waiter = next) {
         next = TAILQ_NEXT (waiter, in_all);
-        s_remove (self, waiter);
+        intent_waiters_remove (self, waiter);
     }
     mem_free (self->queues);
 }
@@ -117,9 +101,6 @@ intent_waiters_add (op_context_t *call)
     return false;
 }
 
-//  ------------------------------------------------------------------------------------------------
-//  Resuming
-
 void
 intent_waiters_wake (storage_t *storage, const partition_t *part)
 {
@@ -129,64 +110,4 @@ intent_waiters_wake (storage_t *storage, const partition_t *part)
         queue->is_due = true;
         SLIST_INSERT_HEAD (&self->due, queue, in_due);
     }
-}
-
-//  The request is admitted anew, because this member may no longer be the primary. Checking the lease with a
-//  time from before the lookup is safe here, since the request had already arrived by then.
-static void
-s_resume (storage_t *storage, intent_waiter_t *waiter, uint64_t now)
-{
-    const storage_port_t *port = &storage->cluster.port;
-    bytes_t before[LOCK_WAITERS_FRAMES_MAX];
-    size_t count = lock_waiters_before (waiter->envelope, before);
-    unsigned tag = lock_waiters_tag (waiter->envelope);
-    request_batch_t batch = { .reader = mp_of (bytes_of (waiter->record, waiter->size)),
-                              .moment = { now, now + storage->wall_offset },
-                              .tag = tag,
-                              .before = before,
-                              .before_count = count,
-                              .is_resumed = true };
-    buf_t out = BUF_INIT;
-    wire_begin (&out);
-    (void) storage_batch (storage, &batch, &out, SIZE_MAX);
-    if (!LEFT_OUT (parked_commit) && storage_settle (storage, &batch, &out, now) == STORAGE_WAIT)
-        storage->stats.dropped += !storage_hold (storage, &batch, tag, before, count, &out, now);
-    else if (out.failed)
-        storage->stats.dropped++;
-    else if (!batch.parked) { // A WAIT may now be waiting for an element
-        bytes_t body = buf_bytes (&out);
-        port->release (port->arg, tag, before, count, &body, 1, 1);
-    }
-    buf_clear (&out);
-    s_remove (&storage->intent_waiters, waiter);
-}
-
-static void
-s_run_queue (storage_t *storage, intent_queue_t *queue, uint64_t now)
-{
-    partition_t *part = &storage->partitions[queue - storage->intent_waiters.queues];
-    queue->is_due = false;
-    for (intent_waiter_t *waiter = TAILQ_FIRST (&queue->waiters), *next; waiter; waiter = next) {
-        next = TAILQ_NEXT (waiter, in_queue);
-        if (!intents_conflict (storage, part, &waiter->conflict))
-            s_resume (storage, waiter, now);
-    }
-}
-
-uint64_t
-intent_waiters_run (storage_t *storage, uint64_t now)
-{
-    intent_waiters_t *self = &storage->intent_waiters;
-    uint32_t count = self->envelopes.count;
-    while (!SLIST_EMPTY (&self->due)) {
-        intent_queue_t *queue = SLIST_FIRST (&self->due);
-        SLIST_REMOVE_HEAD (&self->due, in_due);
-        s_run_queue (storage, queue, now);
-    }
-    intent_waiter_t *oldest = TAILQ_FIRST (&self->all);
-    for (intent_waiter_t *next; oldest && oldest->until <= now; oldest = next) {
-        next = TAILQ_NEXT (oldest, in_all);
-        s_resume (storage, oldest, now);
-    }
-    return self->envelopes.count != count ? 0 : oldest ? oldest->until - now : UINT64_MAX;
 }

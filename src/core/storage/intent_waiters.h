@@ -16,6 +16,22 @@ typedef struct {
     uint64_t key_hash, own[2];
 } intent_conflict_t;
 
+typedef struct intent_waiter {
+    TAILQ_ENTRY (intent_waiter) in_queue, in_all;
+    struct intent_queue *queue;
+    lock_waiter_t *envelope;
+    intent_conflict_t conflict;
+    uint64_t until;
+    size_t size;
+    uint8_t record[];
+} intent_waiter_t;
+
+typedef struct intent_queue {
+    TAILQ_HEAD (, intent_waiter) waiters;
+    SLIST_ENTRY (intent_queue) in_due;
+    bool is_due;
+} intent_queue_t;
+
 //  Initialize with zeros.
 typedef struct {
     struct intent_queue *queues;      // By local partition; NULL: nobody has waited yet
@@ -36,9 +52,8 @@ intent_waiters_add (struct op_context *call);
 void
 intent_waiters_wake (struct storage *storage, const struct partition *part);
 
-//  Executes the requests whose keys are free or whose time is up. Returns the milliseconds until the next
-//  call, which is 0 if there may be new log entries to flush.
-uint64_t
-intent_waiters_run (struct storage *storage, uint64_t now);
+//  Frees a waiter that resume.c has executed.
+void
+intent_waiters_remove (intent_waiters_t *self, intent_waiter_t *waiter);
 
 #endif

@@ -383,12 +383,10 @@ s_answer_parked (storage_t *self, parked_poll_t *parked, uint64_t now)
 }
 
 uint64_t
-storage_answer_polls (storage_t *self, uint64_t now)
+polls_answer (storage_t *self, uint64_t now)
 {
-    uint64_t next = intent_waiters_run (self, now);
-    next = sooner (next, key_waiters_answer (self, now));
     if (self->polls.envelopes.count == 0)
-        return next;
+        return UINT64_MAX;
     self->cluster.now = now;
     replica_wake_polls (self, now);
     for (parked_poll_t *poll; (poll = TAILQ_FIRST (&self->polls.due));) {
@@ -396,12 +394,5 @@ storage_answer_polls (storage_t *self, uint64_t now)
         parked_polls_remove (&self->polls, poll);
     }
     const parked_poll_t *first = parked_polls_first (&self->polls);
-    return first ? sooner (next, first->timeout.at - now) : next;
-}
-
-bool
-storage_has_due_polls (const storage_t *self)
-{
-    return !TAILQ_EMPTY (&self->polls.due) || key_waiters_are_due (&self->waiters)
-           || !SLIST_EMPTY (&self->intent_waiters.due);
+    return first ? first->timeout.at - now : UINT64_MAX;
 }

@@ -124,4 +124,8 @@ storage_level (const storage_t *self)
     return self->cluster.view ? self->cluster.view->level : VIEW_LEVEL;
 }
 
+//  op_poll.c: answers the parked polls that are due. Returns the milliseconds until the next one times out.
+uint64_t
+polls_answer (storage_t *self, uint64_t now);
+
 #endif

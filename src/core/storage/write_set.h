@@ -34,8 +34,8 @@ write_set_end (struct op_context *call);
 
 //  Like replica_record_change and replica_feed, but delayed while a set is open.
 void
-write_set_record_change (struct storage *storage, struct partition *part, const change_t *change, uint64_t version,
-                         uint64_t now);
+write_set_record_change (struct storage *storage, struct partition *part, const change_t *change,
+                         uint64_t version, uint64_t now);
 void
 write_set_feed (struct storage *storage, struct partition *part, const change_feed_change_t *event);
 

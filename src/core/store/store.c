@@ -454,7 +454,7 @@ store_keep_changes (pool_t *pool)
 {
     undo_t item;
     pool->undo.is_open = false;
-    for (bytes_t key; undo_log_pop (&pool->undo, &item, &key);) {
+    while (undo_log_pop (&pool->undo, &item)) {
         item.store->index.returning -= item.kind == UNDO_REMOVED;
         if (item.kind == UNDO_REPLACED && item.store->hidden) // Local readers never look there
             slab_free (pool->heap, item.entry, entry_size (item.entry));
@@ -483,7 +483,8 @@ store_roll_back (pool_t *pool)
 {
     undo_t item;
     pool->undo.is_open = false;
-    for (bytes_t key; undo_log_pop (&pool->undo, &item, &key);) {
+    while (undo_log_pop (&pool->undo, &item)) {
+        bytes_t key = undo_log_key (&pool->undo, &item);
         lookup_t place = store_find (item.store, hash_key (pool->secret, key), key);
         assert (place.entry || item.kind == UNDO_REMOVED);
         if (item.kind == UNDO_ADDED)

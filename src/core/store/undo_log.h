@@ -44,17 +44,25 @@ undo_log_push (undo_log_t *self, undo_t item)
     buf_add (&self->items, &item, sizeof item);
 }
 
-//  Takes the last change and finds its key. Returns false if there is none.
+//  Takes the last change. Returns false if there is none.
 static inline bool
-undo_log_pop (undo_log_t *self, undo_t *item, bytes_t *key)
+undo_log_pop (undo_log_t *self, undo_t *item)
 {
     if (self->items.size == 0)
         return false;
     self->items.size -= sizeof *item;
     memcpy (item, self->items.data + self->items.size, sizeof *item);
     self->keys.size -= item->key_size;
-    *key = item->entry ? entry_key (item->entry) : bytes_of (self->keys.data + self->keys.size, item->key_size);
     return true;
+}
+
+//  The key of the change that was just taken. Only a rollback may ask, because otherwise the entry of
+//  UNDO_RETIMED may have been freed with a later change.
+static inline bytes_t
+undo_log_key (const undo_log_t *self, const undo_t *item)
+{
+    return item->entry ? entry_key (item->entry)
+                       : bytes_of (self->keys.data + self->keys.size, item->key_size);
 }
 
 #endif

@@ -932,7 +932,8 @@ evaluation_start (evaluation_t *self)
     if (why)
         s_fail (self, why);
     else if (s_suits_primary (self)) {
-        //  An older primary may refuse a job that it has applied in part, so its scripts could not be repeated.
+        //  An older primary may refuse a job that it has applied in part, so its scripts could not be
+        //  repeated.
         bool is_current = gateway_level (request->gateway) >= FEATURE_PARKING;
         if (is_current)
             optimistic_take_chain (&self->attempt);

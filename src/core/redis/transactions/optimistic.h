@@ -60,13 +60,13 @@ struct optimistic {
     uint32_t reading;  // Unanswered reads
     uint32_t next_read; // Position in `keys`
     uint64_t renewed_at_bytes; // The deadline is renewed whenever a collection's fetched nodes have doubled
-    bool reads_again;   // A collection has more nodes to fetch
     TAILQ_HEAD (optimistic_followers, deferred) followers;
     uint32_t own_keys; // Those that it had declared before it had followers
     uint32_t followers_count;
     bool runs_alone;
-    uint64_t queued_at, queued_ms; // The latter includes its followers' waits, and is reported at the commit
     bool has_begun; // Otherwise it is still in its chain
+    bool reads_again;   // A collection has more nodes to fetch
+    uint64_t queued_at, queued_ms; // The latter includes its followers' waits, and is reported at the commit
     working_share_t memory;
     acl_verdict_t verdict;  // On the slices
     uint64_t users_changes; // The gateway's count when `compute` was called
@@ -92,7 +92,8 @@ void
 uint64_t
     optimistic_queue_of (const optimistic_t *self, bytes_t name);
 
-//  Calls `begin` once the earlier commands of the connection are done, unless one of them takes this one along.
+//  Calls `begin` once the earlier commands of the connection are done, unless one of them takes this one
+//  along.
 void
     optimistic_chain (optimistic_t *self);
 
