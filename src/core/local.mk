@@ -130,7 +130,7 @@ libzgrid_core_la_SOURCES += src/core/cluster/about.c src/core/cluster/admin.c sr
     src/core/cluster/cluster_state.c src/core/cluster/cluster_tick.c src/core/cluster/consensus.c \
     src/core/cluster/coordinator.c src/core/cluster/coordinator_bytes.c src/core/cluster/coordinator_copies.c \
     src/core/cluster/coordinator_events.c src/core/cluster/coordinator_failover.c \
-    src/core/cluster/coordinator_members.c src/core/cluster/coordinator_voters.c src/core/cluster/doubts.c \
+    src/core/cluster/coordinator_members.c src/core/cluster/coordinator_voters.c \
     src/core/cluster/event.c src/core/cluster/event.def src/core/cluster/event.h src/core/cluster/finding.def \
     src/core/cluster/health.c src/core/cluster/health.h src/core/cluster/heartbeat.c src/core/cluster/lease.h \
     src/core/cluster/loads.c src/core/cluster/loads.h src/core/cluster/map_setting.def \
@@ -138,7 +138,7 @@ libzgrid_core_la_SOURCES += src/core/cluster/about.c src/core/cluster/admin.c sr
     src/core/cluster/migration.h src/core/cluster/migration_state.def src/core/cluster/peer.c \
     src/core/cluster/peer.def src/core/cluster/peer.h src/core/cluster/placement.c src/core/cluster/placement.h \
     src/core/cluster/placement_flow.c src/core/cluster/placement_impl.h src/core/cluster/plan.c \
-    src/core/cluster/plan.h src/core/cluster/quarantine.c src/core/cluster/recovery.c src/core/cluster/returning.c \
+    src/core/cluster/plan.h src/core/cluster/quarantine.c src/core/cluster/recovery.c src/core/cluster/recovery.h \
     src/core/cluster/second_opinion.c src/core/cluster/sizes.c src/core/cluster/sizes.h \
     src/core/cluster/slow_members.c src/core/cluster/sound_to.h src/core/cluster/standby.c src/core/cluster/survey.c \
     src/core/cluster/swim.c src/core/cluster/swim.h src/core/cluster/view.c src/core/cluster/view.h \

@@ -7,6 +7,7 @@
 #include "lock/lock.h"
 #include "wire/status.h"
 #include "cluster_impl.h"
+#include "recovery.h"
 #include "map_settings_text.h"
 #include "plan.h"
 
@@ -330,7 +331,7 @@ s_drain (draft_t *draft, order_t *request, bytes_t word)
     peer_t *peer = peer_find (draft->cluster, member->id);
     bool itself = request->number == 0 && request->from == member->id;
     if (itself && peer)
-        peer->stops = true;
+        peer->coord.stops = true;
     if (member->status == MEMBER_SUSPECT)
         s_refuse (request, ZGRID_MISMATCH, "that member is unreachable (SUSPECT)");
     else if (member->status == MEMBER_UP && !itself && !s_has_heir (draft->view, member))
@@ -352,7 +353,7 @@ s_take_back (draft_t *draft, order_t *request, bytes_t word)
         return;
     if (member->status == MEMBER_SUSPECT)
         s_refuse (request, ZGRID_MISMATCH, "that member is unreachable (SUSPECT)");
-    else if (peer && peer->stops)
+    else if (peer && peer->coord.stops)
         s_refuse (request, ZGRID_MISMATCH,
                   "that member is shutting down, which cannot be cancelled; restart it instead");
     else if (member->status == MEMBER_LEAVING) {

@@ -521,7 +521,7 @@ bootstrap_next (const cluster_t *self)
 static bool
 s_is_silent (const cluster_t *self, const peer_t *peer)
 {
-    return member_is (self->known->view, peer->id, MEMBER_SUSPECT) || peer->gone_at
+    return member_is (self->known->view, peer->id, MEMBER_SUSPECT) || peer->liveness.gone_at
            || self->leased_until <= self->now;
 }
 
@@ -751,7 +751,7 @@ s_met (cluster_t *self, node_id_t from)
 {
     peer_t *peer = peer_find (self, from);
     if (peer)
-        peer->met_at = self->now ? self->now : 1;
+        peer->liveness.met_at = self->now ? self->now : 1;
 }
 
 //  Durability 3: a later start of a folder proves that the earlier one has ended, unless that is still heard.
@@ -760,15 +760,15 @@ static bool
 s_is_in_use (cluster_t *self, peer_t *peer, const meeting_t *meeting)
 {
     uint64_t starts = member_starts (&meeting->member), heartbeat = cluster_heartbeat (self);
-    if (peer->later != starts) {
-        peer->later = starts;
-        peer->later_at = self->now;
+    if (peer->liveness.later != starts) {
+        peer->liveness.later = starts;
+        peer->liveness.later_at = self->now;
     }
-    if (peer->lives_at > peer->later_at + 2 * heartbeat)
+    if (peer->liveness.lives_at > peer->liveness.later_at + 2 * heartbeat)
         s_refuse (self, peer->id, meeting->endpoint,
                   "CLUSTER_MISMATCH: this data directory is a copy of a running member's; "
                   "use an empty directory or --new-member");
-    return peer->id == self->id || (peer->lives_at && self->now - peer->lives_at <= heartbeat * 3 / 2);
+    return peer->id == self->id || (peer->liveness.lives_at && self->now - peer->liveness.lives_at <= heartbeat * 3 / 2);
 }
 
 //  A member of the same cluster has started again, maybe elsewhere.

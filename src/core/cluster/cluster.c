@@ -2,6 +2,7 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "base/mem.h"
 #include "cluster_impl.h"
+#include "recovery.h"
 
 static void
 s_swim_send (void *arg, node_id_t to, const peer_message_t *message)
@@ -17,7 +18,7 @@ s_swim_changed (void *arg, node_id_t node, swim_status_t status)
     if (status == SWIM_DEAD)
         cluster_gone (self, node);
     else if (peer && status == SWIM_ALIVE)
-        peer->gone_at = 0;
+        peer->liveness.gone_at = 0;
 }
 
 static bool
@@ -37,6 +38,15 @@ s_new_swim (cluster_t *self)
 
 //  ------------------------------------------------------------------------------------------------
 //  Construction
+
+static bool
+s_resume (cluster_t *self, const cluster_vote_t *vote)
+{
+    edition_t *committed = NULL;
+    bool resumed = recovery_load_vote (self, vote, &committed) && (!committed || heartbeat_learn (self, committed));
+    edition_drop (&committed);
+    return resumed;
+}
 
 cluster_t *
 cluster_new (const cluster_config_t *config, const cluster_port_t *port, lease_t *lease, uint64_t now)
@@ -63,7 +73,7 @@ cluster_new (const cluster_config_t *config, const cluster_port_t *port, lease_t
     self->cluster = config->before ? config->before->cluster : 0; // It joins no other one
     self->admin_number = config->self.generation;                 // Other numbers than before
     if (!coordinator_new (self) || !s_new_swim (self)
-        || (config->vote && !returning_begin (self, config->vote))) {
+        || (config->vote && !s_resume (self, config->vote))) {
         cluster_destroy (&self);
         return NULL;
     }

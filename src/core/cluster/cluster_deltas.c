@@ -42,10 +42,10 @@ s_base (const cluster_t *self, const peer_t *peer)
 {
     const consensus_t *reg = &self->reg;
     //  What it accepted under this ballot and is committed since, it has as well
-    if (reg->role == CONSENSUS_COORDINATOR && self->known && peer->accepted_counter == reg->mine.counter
-        && peer->accepted_version > peer->known_version
-        && peer->accepted_version <= self->known->view->version)
-        return peer->accepted_version;
+    if (reg->role == CONSENSUS_COORDINATOR && self->known && peer->voter.accepted_counter == reg->mine.counter
+        && peer->voter.accepted_version > peer->known_version
+        && peer->voter.accepted_version <= self->known->view->version)
+        return peer->voter.accepted_version;
     return peer->known_version;
 }
 

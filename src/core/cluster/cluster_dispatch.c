@@ -1,6 +1,7 @@
 //  cluster_dispatch: checks the messages of other members and passes each to its handler.
 //  SPDX-License-Identifier: MPL-2.0
 #include "cluster_impl.h"
+#include "recovery.h"
 
 static bool
 s_on_hand_over (cluster_t *self, node_id_t from, const peer_message_t *message)

@@ -67,12 +67,6 @@ typedef struct {
     bytes_t steps[CLUSTER_STEPS_MAX];
 } deltas_t;
 
-//  Copies of a member that may lack their end (doubts.c).
-typedef struct {
-    uint64_t starts; // Of its folder, when it told this; before the one in the view: it is not known
-    buf_t sound_to;  // As in cluster_config_t; empty: there are none
-} doubts_t;
-
 typedef struct {
     node_id_t from;
     uint64_t at;
@@ -94,45 +88,73 @@ typedef struct {
     wait_window_t window;
 } cpu_waits_t;
 
-//  What this node knows of a member, itself included. By id, ascending.
+//  What a restarted member has reported about its replicas (recovery.h).
+typedef struct {
+    uint64_t starts; // The start that the report describes
+    buf_t sound_to;  // As in cluster_config_t; empty if all replicas are verified
+} trust_report_t;
+
+//  What voters learn from a member's heartbeats. A pause of this node shifts `heard_at`, so it serves failure
+//  detection only and must never bound a lease.
+typedef struct {
+    uint64_t heard_at;            // The last heartbeat, or when the wait for one began
+    bool heard;                   // True if `heard_at` is the time of a heartbeat
+    uint64_t gone_at;             // When SWIM or a refused connection reported it gone; 0 after a heartbeat
+    uint64_t deaf;                // How long it had been without a lease, by its last heartbeat
+    uint64_t fresh_at;            // The latest reading of our clock that it has echoed
+    uint64_t met_at;              // Its last MEET or answer to one, or 0
+    uint64_t lives_at;            // Its last heartbeat as a process that the view lists, or 0
+    uint64_t later, later_at;     // A later start of its data directory, and when we first heard of that
+    uint64_t missed_since;        // Since when heartbeats with it have been failing, or 0
+    uint64_t missed_elsewhere_at; // When another voter last reported the same, or 0
+} peer_liveness_t;
+
+//  A member in its role as a voter.
+typedef struct {
+    uint64_t clock;                // Its time, as in its last answer to a heartbeat
+    uint64_t ack_sent_at, ack_cfg; // Its newest renewal of our lease
+    uint64_t accepted_counter, accepted_version, accepted_at; // Its last ACCEPTED for one of our ballots
+    uint64_t offered_version, offered_at; // The last version that we proposed as deltas, and since when
+    uint64_t whole_version;               // It has requested this version in full
+} peer_voter_t;
+
+//  What only the coordinator tracks about a member.
+typedef struct {
+    uint64_t suspect_at;            // When it saw the status SUSPECT committed; 0 for any other status
+    uint64_t suspect_version;       // The view with that status, or a later one
+    uint64_t listed_at;             // When it listed a new start of the member, or 0
+    uint64_t deaf_hold, held_until; // How long a flapping member stays SUSPECT, and until when
+    bool stops;                     // The member itself has asked to leave
+    uint32_t offered;               // One bit for each operator's request that it has answered with OFFER
+} peer_coordinator_t;
+
+//  A member's answers to health surveys, which are numbered from 1.
+typedef struct {
+    uint64_t asked, surveyed; // The last survey in which it was asked, and the last that it answered
+    uint64_t reported;        // The last survey in which it sent a report
+    bool unleased;            // That report said that it has no lease
+    unsigned unreported;      // Consecutive requests for a report that it has not answered
+} peer_survey_t;
+
+//  What this node knows of a member, itself included. Peers are sorted by ID.
 typedef struct {
     node_id_t id;
-    uint64_t heard_at; // Last heartbeat, or when waiting for one began; kept by voters
-    bool heard; // It was a heartbeat
-    uint64_t gone_at; // When SWIM or its address reported its end, if nothing arrived since; 0: no
-    uint64_t known_version, deaf; // As in its last heartbeat
-    uint64_t fresh_at; // Our time as known to it when it sent its last heartbeat
-    uint64_t clock; // Its time, as in its last answer to a heartbeat
-    uint64_t met_at; // Its last MEET or answer to one; 0: none
-    uint64_t lives_at; // Its last heartbeat as a process that the view lists; 0: none
-    uint64_t later, later_at; // A later start of its folder, and when that was first heard
-    uint64_t suspect_at; // Coordinator: when it saw the commit of SUSPECT; 0: not SUSPECT
-    uint64_t listed_at; // Coordinator: when it listed a new start of its folder; 0: it has not
-    uint64_t suspect_version; // The state with that status, or a later one
-    uint64_t deaf_hold, held_until; // It received nothing, or was quarantined: how long it stays SUSPECT
-    uint64_t missed_since; // Voters: since when heartbeats with it fail; 0: they do not
-    uint64_t missed_elsewhere_at; // When another voter last reported the same; 0: never
-    bool stops; // Coordinator: it has asked to leave by itself
-    uint64_t published_at, published_version;
-    bool published_delta; // As deltas
-    uint64_t offered_version, offered_at; // First offered as deltas
-    uint64_t whole_version; // It has requested this one as a whole
-    uint64_t fetched_at; // FETCH was sent to it
-    uint64_t accepted_counter, accepted_version, accepted_at; // Its last ACCEPTED for one of our ballots
-    uint64_t ack_sent_at, ack_cfg; // The newest HB_ACK
-    about_t about; // level 0: nothing received yet
-    uint64_t about_at, about_pause; // When it is asked next
-    int64_t wall_offset; // Its wall clock less our `now`…
-    uint64_t wall_at; // …as received at that time; 0: never
-    uint64_t asked, surveyed; // The last survey in which it was asked, and in which it answered
-    uint64_t reported; // The last survey in which it sent a report; 0: none
-    bool unleased;     // According to that report
-    doubts_t doubts;
-    bool has_sizes;        // It has sent a report (sizes.h)
-    uint64_t memory_limit; // As in that report
+    peer_liveness_t liveness;
+    peer_voter_t voter;
+    peer_coordinator_t coord;
+    peer_survey_t survey;
+    trust_report_t trust;
     slowness_t slowness;
-    uint32_t offered; // Coordinator: a bit for each operator's request for which it has sent OFFER
-    unsigned unreported; // Consecutive requests for a report without one
+    uint64_t known_version; // As in its last heartbeat
+    uint64_t published_at, published_version;
+    bool published_delta;           // That version was sent as deltas
+    uint64_t fetched_at;            // When FETCH was last sent to it
+    about_t about;                  // Its level is 0 until it has answered
+    uint64_t about_at, about_pause; // When it is asked next
+    int64_t wall_offset;            // Its wall clock minus our `now`
+    uint64_t wall_at;               // When that was measured, or 0
+    bool has_sizes;                 // It has sent a report (sizes.h)
+    uint64_t memory_limit;          // As in that report
     char endpoint[CLUSTER_ENDPOINT_MAX];
 } peer_t;
 
@@ -412,6 +434,8 @@ void
 //  The process must end.
 void
     cluster_end (cluster_t *self, cluster_state_t state, const char *why);
+const member_t *
+    heartbeat_self (const cluster_t *self); // As in the known view; NULL: not a member
 bool
     consensus_votes (const cluster_t *self); // In its own accepted state
 //  True while this member runs on an adopted copy of a data directory that may turn out to be outdated.
@@ -532,65 +556,6 @@ bool
     consensus_refound (cluster_t *self, const view_t *from);
 
 //  ------------------------------------------------------------------------------------------------
-//  returning.c: members with a folder
-
-//  Continues with what was kept. False: without memory.
-bool
-    returning_begin (cluster_t *self, const cluster_vote_t *vote);
-//  Puts on disk what has changed since the last time. To be called before others learn of it. False: it is
-//  not there; try again later.
-bool
-    returning_keep (cluster_t *self);
-//  Checks whether the known view lists this start.
-void
-    returning_look (cluster_t *self);
-
-//  ------------------------------------------------------------------------------------------------
-//  recovery.c: a lost partition goes on from the best folder there is
-
-//  Carries out an operator's request, refuses it, or lets it wait for offers.
-void
-    recovery_decide (draft_t *draft, order_t *request, uint32_t partition);
-//  The same for all lost partitions.
-void
-    recovery_decide_all (draft_t *draft, order_t *request);
-void
-    recovery_accept (cluster_t *self, const coordinator_request_t *offer);
-cluster_handler_fn recovery_on_request; // PEER_OFFER_PLEASE
-
-//  ------------------------------------------------------------------------------------------------
-//  doubts.c: copies that may lack their end
-
-//  A new view is known: it settles some of them.
-void
-    doubts_settle (cluster_t *self);
-//  The member has said that its copy is in doubt; and that it is not.
-bool
-    doubts_has (const draft_t *draft, uint32_t partition, node_id_t id);
-bool
-    doubts_has_not (const draft_t *draft, uint32_t partition, node_id_t id);
-//  The copy cannot serve: it is damaged, or in doubt beside others.
-bool
-    doubts_bar (const draft_t *draft, uint32_t partition, node_id_t id);
-//  True if an in-sync replica is on a member that is not SUSPECT, and can serve.
-bool
-    doubts_leave_replica (const draft_t *draft, uint32_t partition);
-//  The field of a heartbeat; false: malformed.
-void
-    doubts_write (const cluster_t *self, buf_t *groups);
-bool
-    doubts_read (cluster_t *self, peer_t *peer, const hb_msg_t *hb);
-//  Only that member's copy is left. False: the partition cannot be changed now.
-bool
-    doubts_choose (draft_t *draft, uint32_t partition, node_id_t id);
-//  Coordinator: which copy counts, if some are in doubt and that can be decided now.
-void
-    doubts_decide (draft_t *draft, uint32_t partition);
-//  An operator does not wait for the other copies. False: none is here.
-bool
-    doubts_accept (draft_t *draft, uint32_t partition);
-
-//  ------------------------------------------------------------------------------------------------
 //  second_opinion.c: voters tell each other which members they miss
 
 cluster_handler_fn second_opinion_on_missing;
@@ -650,9 +615,6 @@ void
 //  True if the standby may take over, provided that it still has its data.
 bool
     standby_may_lead (const draft_t *draft, uint32_t partition);
-//  Asks a member whether it still has the data of a replica that has left the in-sync set.
-void
-    standby_request_offer (cluster_t *self, node_id_t to, uint32_t partition, uint64_t epoch);
 //  Dismisses the standbys that the draft has made useless. Call it last.
 void
     standby_review (draft_t *draft);
@@ -763,8 +725,6 @@ void
 //  square of the members. A member that it misses gets it in reply to its MEET. False: it is another view.
 bool
     heartbeat_relay_first_view (cluster_t *self);
-const member_t *
-    heartbeat_self (const cluster_t *self); // As in the known view; NULL: not a member
 
 //  ------------------------------------------------------------------------------------------------
 //  bootstrap.c
@@ -814,9 +774,6 @@ void
 //  The standby has confirmed that it has its data: it takes over if the primary is still away.
 void
     coordinator_promote_standby (draft_t *draft, uint32_t partition);
-//  Restarts a partition, empty, on another member. False: there is none.
-bool
-    coordinator_wipe (draft_t *draft, uint32_t partition);
 //  Missing and surplus copies, and balance. coordinator_copies.c
 void
     coordinator_copies (draft_t *draft);

@@ -125,16 +125,16 @@ void
 peers_free (cluster_t *self)
 {
     for (uint32_t index = 0; index < self->peers_count; index++)
-        buf_clear (&self->peers[index].doubts.sound_to);
+        buf_clear (&self->peers[index].trust.sound_to);
     mem_free (self->peers);
 }
 
 //  Of this member as it starts. False: without memory.
 static bool
-s_own_doubts (const cluster_t *self, doubts_t *own)
+s_own_doubts (const cluster_t *self, trust_report_t *own)
 {
     const uint64_t *sound_to = self->config.sound_to;
-    *own = (doubts_t) { member_starts (&self->config.self), BUF_INIT };
+    *own = (trust_report_t) { member_starts (&self->config.self), BUF_INIT };
     if (sound_to)
         buf_add (&own->sound_to, sound_to, self->config.partitions * sizeof *sound_to);
     return !own->sound_to.failed;
@@ -149,7 +149,7 @@ peers_follow (cluster_t *self, const edition_t *known, const edition_t *accepted
     if (s_same (self, one, two))
         return true;
     uint32_t most = (one ? one->members_count : 0) + (two ? two->members_count : 0);
-    doubts_t own;
+    trust_report_t own;
     peer_t *peers = s_own_doubts (self, &own) ? mem_alloc_zero (most, sizeof *peers) : NULL;
     if (!peers) {
         buf_clear (&own.sound_to);
@@ -161,13 +161,13 @@ peers_follow (cluster_t *self, const edition_t *known, const edition_t *accepted
         peer_t *old = peer_find (self, member->id);
         if (old) {
             peers[count] = *old;
-            old->doubts.sound_to = (buf_t) BUF_INIT;
+            old->trust.sound_to = (buf_t) BUF_INIT;
         } else {
             peers[count].id = member->id;
-            peers[count].heard_at = self->now;
+            peers[count].liveness.heard_at = self->now;
             member_endpoint (member, peers[count].endpoint);
             if (member->id == self->id) {
-                peers[count].doubts = own;
+                peers[count].trust = own;
                 own.sound_to = (buf_t) BUF_INIT;
             }
         }

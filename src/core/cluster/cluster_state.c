@@ -42,6 +42,12 @@ cluster_refuse (cluster_t *self, node_id_t from, const char *why)
     cluster_event (self, EVENT_REFUSED, UINT32_MAX, from, why);
 }
 
+const member_t *
+heartbeat_self (const cluster_t *self)
+{
+    return self->known ? view_member (self->known->view, self->id) : NULL;
+}
+
 bool
 consensus_votes (const cluster_t *self)
 {
@@ -111,8 +117,8 @@ coordinator_is_responsive (const cluster_t *self, node_id_t id)
     if (id == self->id)
         return true;
     const peer_t *peer = peer_find (self, id);
-    return peer && peer->heard && self->now - peer->heard_at <= cluster_recent (self)
-           && self->now - peer->fresh_at <= 4 * cluster_heartbeat (self);
+    return peer && peer->liveness.heard && self->now - peer->liveness.heard_at <= cluster_recent (self)
+           && self->now - peer->liveness.fresh_at <= 4 * cluster_heartbeat (self);
 }
 
 const char *
@@ -131,10 +137,10 @@ member_is (const view_t *view, node_id_t id, member_status_t status)
 void
 member_hold (const cluster_t *self, peer_t *peer)
 {
-    peer->deaf_hold = peer->deaf_hold ? 2 * peer->deaf_hold : 2 * self->config.timing.lease;
-    if (peer->deaf_hold > self->config.timing.forget)
-        peer->deaf_hold = self->config.timing.forget;
-    peer->held_until = self->now + peer->deaf_hold;
+    peer->coord.deaf_hold = peer->coord.deaf_hold ? 2 * peer->coord.deaf_hold : 2 * self->config.timing.lease;
+    if (peer->coord.deaf_hold > self->config.timing.forget)
+        peer->coord.deaf_hold = self->config.timing.forget;
+    peer->coord.held_until = self->now + peer->coord.deaf_hold;
 }
 
 bool
@@ -165,9 +171,9 @@ void
 cluster_gone (cluster_t *self, node_id_t node)
 {
     peer_t *peer = peer_find (self, node);
-    if (!peer || node == self->id || peer->gone_at)
+    if (!peer || node == self->id || peer->liveness.gone_at)
         return;
-    peer->gone_at = self->now ? self->now : 1;
+    peer->liveness.gone_at = self->now ? self->now : 1;
     coordinator_wake (self);
 }
 

@@ -2,6 +2,7 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "base/timer_heap.h"
 #include "cluster_impl.h"
+#include "recovery.h"
 
 static uint64_t
 s_shift_time (uint64_t at, uint64_t gap, uint64_t now)
@@ -19,9 +20,9 @@ s_forgive_pause (cluster_t *self)
         return;
     for (uint32_t index = 0; index < self->peers_count; index++) {
         peer_t *peer = &self->peers[index];
-        peer->heard_at = s_shift_time (peer->heard_at, gap, self->now);
-        peer->heard = false;
-        peer->accepted_at = s_shift_time (peer->accepted_at, gap, self->now);
+        peer->liveness.heard_at = s_shift_time (peer->liveness.heard_at, gap, self->now);
+        peer->liveness.heard = false;
+        peer->voter.accepted_at = s_shift_time (peer->voter.accepted_at, gap, self->now);
     }
     self->reg.heard_at = s_shift_time (self->reg.heard_at, gap, self->now);
     self->unleased_at = self->now;
@@ -67,14 +68,14 @@ cluster_tick (cluster_t *self, uint64_t now)
     if (self->state > CLUSTER_MEMBER)
         return CLUSTER_NEVER;
     if (!self->listed)
-        returning_look (self);
+        recovery_check_listed (self);
     consensus_tick (self);
     coordinator_tick (self);
     if (self->now >= self->heartbeat_at) {
         //  A single member expects no heartbeats, so it rarely needs to wake up
         bool only = self->leased_until == LEASE_FOREVER;
         self->heartbeat_at = self->now + (only ? self->config.timing.lease : cluster_heartbeat (self));
-        returning_keep (self);
+        recovery_save_vote (self);
         if (!self->listed)
             bootstrap_return (self);
         consensus_heartbeat (self);

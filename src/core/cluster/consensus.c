@@ -3,6 +3,7 @@
 //  Mortier, "Paxos vs Raft", 2020, section 4, for the elections).
 //  SPDX-License-Identifier: MPL-2.0
 #include "cluster_impl.h"
+#include "recovery.h"
 
 //  ------------------------------------------------------------------------------------------------
 //  Times. They are the same shares of the lease as in the executed model.
@@ -48,17 +49,17 @@ s_accepted_by (const void *arg, node_id_t id)
     if (id == self->id)
         return true;
     const peer_t *peer = peer_find (self, id);
-    return peer && peer->accepted_counter == reg->mine.counter
-           && peer->accepted_version == reg->accepted->view->version;
+    return peer && peer->voter.accepted_counter == reg->mine.counter
+           && peer->voter.accepted_version == reg->accepted->view->version;
 }
 
 //  No deltas after a failed attempt: the voter has asked for the whole state, or been silent for long.
 static bool
 s_accepts_deltas (const cluster_t *self, const peer_t *peer, uint64_t version)
 {
-    if (peer->whole_version == version)
+    if (peer->voter.whole_version == version)
         return false;
-    return peer->offered_version != version || self->now - peer->offered_at < 2 * cluster_heartbeat (self);
+    return peer->voter.offered_version != version || self->now - peer->voter.offered_at < 2 * cluster_heartbeat (self);
 }
 
 //  An empty view tells a voter that has the state already that this node is still the coordinator.
@@ -77,9 +78,9 @@ s_offer (cluster_t *self, peer_t *peer)
     uint64_t version = accepted->view->version;
     if (!s_accepts_deltas (self, peer, version) || !deltas_send (self, PEER_ACCEPT_DELTA, peer, accepted))
         s_send_view (self, peer->id, buf_bytes (&accepted->bytes));
-    else if (peer->offered_version != version) {
-        peer->offered_version = version;
-        peer->offered_at = self->now;
+    else if (peer->voter.offered_version != version) {
+        peer->voter.offered_version = version;
+        peer->voter.offered_at = self->now;
     }
 }
 
@@ -107,7 +108,7 @@ s_check_commit (cluster_t *self)
 {
     consensus_t *reg = &self->reg;
     //  It counts itself only when that is on disk
-    if (!reg->pending || !returning_keep (self) || !view_quorum (reg->accepted->view, s_accepted_by, self))
+    if (!reg->pending || !recovery_save_vote (self) || !view_quorum (reg->accepted->view, s_accepted_by, self))
         return;
     edition_t *before = edition_hold (self->known);
     //  Without memory it stays pending; the next ACCEPTED comes with the next heartbeat
@@ -246,7 +247,7 @@ s_win (cluster_t *self)
     reg->pending = reg->barrier = false;
     self->stats.elections++;
     for (uint32_t index = 0; index < self->peers_count; index++)
-        self->peers[index].accepted_at = self->now;
+        self->peers[index].voter.accepted_at = self->now;
     deltas_forget (self);
     if (self->known && self->known->view->version < reg->accepted->view->version)
         deltas_add (self, self->known, reg->accepted);
@@ -266,7 +267,7 @@ s_win (cluster_t *self)
 static void
 s_campaign (cluster_t *self)
 {
-    if (!returning_keep (self)) {
+    if (!recovery_save_vote (self)) {
         if (self->reg.dirty_since == 0) // It abstains, instead of waiting for its disk
             consensus_step_down (self);
         return;
@@ -382,7 +383,7 @@ consensus_on_req_vote (cluster_t *self, node_id_t from, const peer_message_t *me
     self->reg.promised = candidacy->ballot;
     self->reg.unkept = true;
     consensus_step_down (self);
-    if (returning_keep (self))
+    if (recovery_save_vote (self))
         cluster_send (self, from, &(peer_message_t) { PEER_VOTE, .ballot = candidacy->ballot });
     else if (self->reg.dirty_since)
         self->reg.owed_vote = candidacy->ballot;
@@ -428,11 +429,11 @@ consensus_on_accepted (cluster_t *self, node_id_t from, const peer_message_t *me
     if (!peer || reg->role != CONSENSUS_COORDINATOR || ballot_order (answer->ballot, reg->mine) != 0
         || answer->version > reg->accepted->view->version)
         return true;
-    peer->accepted_at = self->now;
-    if (peer->accepted_counter == answer->ballot.counter && peer->accepted_version >= answer->version)
+    peer->voter.accepted_at = self->now;
+    if (peer->voter.accepted_counter == answer->ballot.counter && peer->voter.accepted_version >= answer->version)
         return true;
-    peer->accepted_counter = answer->ballot.counter;
-    peer->accepted_version = answer->version;
+    peer->voter.accepted_counter = answer->ballot.counter;
+    peer->voter.accepted_version = answer->version;
     s_check_commit (self);
     return true;
 }
@@ -445,7 +446,7 @@ s_answers (const void *arg, node_id_t id)
 {
     const cluster_t *self = arg;
     const peer_t *peer = peer_find (self, id);
-    return id == self->id || (peer && self->now - peer->accepted_at <= self->config.timing.lease * 2);
+    return id == self->id || (peer && self->now - peer->voter.accepted_at <= self->config.timing.lease * 2);
 }
 
 //  Continues an election that had to wait for the disk.
@@ -549,9 +550,9 @@ consensus_on_accept_whole (cluster_t *self, node_id_t from, const peer_message_t
     peer_t *peer = peer_find (self, from);
     if (!peer || reg->role != CONSENSUS_COORDINATOR || ballot_order (answer->ballot, reg->mine) != 0
         || answer->version != reg->accepted->view->version || !view_is_voter (reg->accepted->view, from)
-        || peer->whole_version == answer->version || s_accepted_by (self, from))
+        || peer->voter.whole_version == answer->version || s_accepted_by (self, from))
         return true;
-    peer->whole_version = answer->version;
+    peer->voter.whole_version = answer->version;
     s_offer (self, peer);
     return true;
 }
@@ -572,8 +573,8 @@ static void
 s_became_voter (cluster_t *self)
 {
     for (uint32_t index = 0; index < self->peers_count; index++) {
-        self->peers[index].heard_at = self->now;
-        self->peers[index].heard = false;
+        self->peers[index].liveness.heard_at = self->now;
+        self->peers[index].liveness.heard = false;
     }
 }
 
@@ -673,7 +674,7 @@ s_on_offer (cluster_t *self, node_id_t from, const s_offer_t *offer)
     consensus_await (self);
     self->coordinator = from;
     self->coordinator_at = self->now;
-    if (!returning_keep (self))
+    if (!recovery_save_vote (self))
         return;
     cluster_send (self, from, PEER_MESSAGE (ACCEPTED, .ballot = offer->ballot, .version = offer->version));
 }

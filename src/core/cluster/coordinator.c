@@ -4,6 +4,7 @@
 #include "base/mem.h"
 #include "base/timer_heap.h"
 #include "cluster_impl.h"
+#include "recovery.h"
 
 void
 coordinator_free (cluster_t *self)
@@ -42,7 +43,7 @@ s_on_elected (cluster_t *self)
     memset (coord->lost, 0, self->config.partitions);
     memset (coord->former, 0, self->config.partitions * sizeof *coord->former);
     for (uint32_t index = 0; index < self->peers_count; index++)
-        self->peers[index].suspect_at = 0;
+        self->peers[index].coord.suspect_at = 0;
 }
 
 //  ------------------------------------------------------------------------------------------------
@@ -83,11 +84,11 @@ s_on_committed (cluster_t *self, const view_t *before, bool first)
     for (uint32_t index = 0; index < self->peers_count; index++) {
         peer_t *peer = &self->peers[index];
         if (!member_is (view, peer->id, MEMBER_SUSPECT))
-            peer->suspect_at = 0;
+            peer->coord.suspect_at = 0;
         //  The wait for the lease starts when this coordinator sees the commit (replication 4)
-        else if (first || peer->suspect_at == 0) {
-            peer->suspect_at = self->now;
-            peer->suspect_version = view->version;
+        else if (first || peer->coord.suspect_at == 0) {
+            peer->coord.suspect_at = self->now;
+            peer->coord.suspect_version = view->version;
         }
     }
     if (first) {
@@ -139,7 +140,7 @@ coordinator_accept (cluster_t *self, const coordinator_request_t *ask)
         return;
     }
     if (ask->what == PEER_OFFER)
-        recovery_accept (self, ask);
+        recovery_on_offer (self, ask);
     if (!s_is_current (&self->known->view->parts[ask->partition], ask))
         return; // The primary will learn its next epoch
     if (!coord->asks) {

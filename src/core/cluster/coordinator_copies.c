@@ -186,7 +186,7 @@ s_returned (const moving_t *moving, uint32_t partition)
     node_id_t node = self->coord.former[partition];
     const member_t *member = node ? view_member (view, node) : NULL;
     const peer_t *peer = member ? peer_find (self, node) : NULL;
-    bool back = peer && peer->listed_at && self->now - peer->listed_at < self->config.timing.forget
+    bool back = peer && peer->coord.listed_at && self->now - peer->coord.listed_at < self->config.timing.forget
                 && member->status == MEMBER_UP && !member->witness && member->weight > 0;
     return back && !s_barred (self, partition, node) ? node : 0;
 }
@@ -347,7 +347,7 @@ s_is_coming (const cluster_t *self, const member_t *member)
 {
     const peer_t *peer = member->status == MEMBER_SUSPECT ? peer_find (self, member->id) : NULL;
     //  The time is not set yet if it becomes SUSPECT with this draft
-    uint64_t waited = peer && peer->suspect_at ? self->now - peer->suspect_at : 0;
+    uint64_t waited = peer && peer->coord.suspect_at ? self->now - peer->coord.suspect_at : 0;
     return peer && !member->witness && member_starts (member) && waited < self->config.return_wait
            && !member->quarantined && !LEFT_OUT (return_wait);
 }

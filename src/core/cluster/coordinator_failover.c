@@ -2,6 +2,7 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "base/mem.h"
 #include "cluster_impl.h"
+#include "recovery.h"
 
 //  ------------------------------------------------------------------------------------------------
 //  Failover
@@ -13,7 +14,7 @@ s_lease_over (const cluster_t *self, node_id_t id)
 {
     const peer_t *peer = peer_find (self, id);
     uint64_t lease = self->config.timing.lease;
-    return peer && peer->suspect_at && self->now - peer->suspect_at > lease + (lease * 2 + 99) / 100;
+    return peer && peer->coord.suspect_at && self->now - peer->coord.suspect_at > lease + (lease * 2 + 99) / 100;
 }
 
 static bool
@@ -24,7 +25,7 @@ s_may_follow (const draft_t *draft, uint32_t partition, const member_t *member)
     return HOLDS (promote_in_sync, part_has (part, member->id)) && member->id != part->primary
            && member->status != MEMBER_SUSPECT && !member->witness
            && HOLDS (promote_heard, coordinator_is_responsive (self, member->id))
-           && doubts_has_not (draft, partition, member->id);
+           && recovery_trust (draft, partition, member->id) == TRUST_VERIFIED;
 }
 
 //  The copy that takes over: not on a leaving member if possible, then on the one with the fewest primaries
@@ -66,7 +67,7 @@ s_may_return (const draft_t *draft, const part_t *part)
         const member_t *member = view_member (draft->view, part->reps[index]);
         const peer_t *peer = peer_find (self, part->reps[index]);
         if (member && peer && member_starts (member)
-            && self->now - peer->suspect_at <= self->config.timing.forget)
+            && self->now - peer->coord.suspect_at <= self->config.timing.forget)
             return true;
     }
     return false;
@@ -83,25 +84,10 @@ s_lost (draft_t *draft, uint32_t partition)
         cluster_event (self, EVENT_PARTITION_LOST, partition, part->primary, NULL);
     }
     if (draft->view->on_lost == ON_LOST_WIPE && !s_may_return (draft, part))
-        coordinator_wipe (draft, partition);
+        recovery_wipe (draft, partition);
     else if (part->learner && !member_is (draft->view, part->primary, MEMBER_SUSPECT)
              && part_raise (draft, partition))
         part->learner = 0; // Nobody can feed it, and it would keep other moves waiting
-}
-
-bool
-coordinator_wipe (draft_t *draft, uint32_t partition)
-{
-    part_t *part = &draft->view->parts[partition];
-    if (doubts_accept (draft, partition))
-        return true;
-    node_id_t node = placement_anyone (draft->view, partition, &draft->loads);
-    if (!node || !part_raise (draft, partition))
-        return false;
-    part->reps_count = 0;
-    s_set_reps (part, 0, node);
-    draft->cluster->coord.lost[partition] = 0;
-    return true;
 }
 
 //  No lease has to run out. Without a successor the primary serves again in the new epoch.
@@ -135,7 +121,7 @@ s_awaits_standby (const draft_t *draft, uint32_t partition)
     const cluster_t *self = draft->cluster;
     const peer_t *primary = peer_find (self, draft->view->parts[partition].primary);
     return standby_may_lead (draft, partition) && primary
-           && self->now - primary->suspect_at < 3 * self->config.timing.lease;
+           && self->now - primary->coord.suspect_at < 3 * self->config.timing.lease;
 }
 
 //  The primary is SUSPECT.
@@ -150,8 +136,8 @@ s_fail_over (draft_t *draft, uint32_t partition, uint32_t *primaries)
     node_id_t node = s_successor (draft, partition, primaries);
     if (!node) {
         if (standby_may_lead (draft, partition))
-            standby_request_offer (self, part->standby, partition, part->epoch);
-        if (!doubts_leave_replica (draft, partition) && !s_awaits_standby (draft, partition))
+            recovery_request_offer (self, part->standby, partition, part->epoch);
+        if (!recovery_has_usable_replica (draft, partition) && !s_awaits_standby (draft, partition))
             s_lost (draft, partition);
         return;
     }
@@ -194,16 +180,16 @@ coordinator_parts (draft_t *draft)
     for (uint32_t index = 0; index < view->partitions; index++) {
         const part_t *part = &view->parts[index];
         if (part->epoch == draft->base->parts[index].epoch)
-            doubts_decide (draft, index);
+            recovery_choose_replica (draft, index);
         if (part->epoch != draft->base->parts[index].epoch)
             continue;
         if (member_is (view, part->primary, MEMBER_SUSPECT))
             s_fail_over (draft, index, tally);
-        else if (!doubts_leave_replica (draft, index)) // Its primary may lack what others have
+        else if (!recovery_has_usable_replica (draft, index)) // Its primary may lack what others have
             s_lost (draft, index);
         else if (LEFT_OUT (primary_removes))
             s_remove_suspects (draft, index);
-        if (self->coord.lost[index] && doubts_leave_replica (draft, index)) {
+        if (self->coord.lost[index] && recovery_has_usable_replica (draft, index)) {
             self->coord.lost[index] = 0;
             if (part->epoch == draft->base->parts[index].epoch)
                 cluster_event (self, EVENT_PARTITION_BACK, index, part->primary, NULL);

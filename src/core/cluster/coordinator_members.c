@@ -52,15 +52,15 @@ s_list (draft_t *draft, member_t *member, const member_t *now)
     }
     peer_t *peer = peer_find (draft->cluster, member->id);
     if (peer) {
-        peer->listed_at = draft->cluster->now;
+        peer->coord.listed_at = draft->cluster->now;
         //  These reports describe its last run, and the restart may have been the repair.
         peer->slowness.disk = peer->slowness.cpu = (wait_report_t) { 0 };
     }
     //  Its heartbeats begin when it has this view: the silence so far was that of its earlier start
     if (peer && !coordinator_is_responsive (draft->cluster, member->id)) {
-        peer->heard_at = draft->cluster->now;
-        peer->heard = false;
-        peer->gone_at = 0;
+        peer->liveness.heard_at = draft->cluster->now;
+        peer->liveness.heard = false;
+        peer->liveness.gone_at = 0;
     }
     *member = *now;
     member->status = MEMBER_UP;
@@ -109,10 +109,10 @@ static bool
 s_deaf (const cluster_t *self, peer_t *peer)
 {
     uint64_t detection = self->config.timing.detection;
-    if (peer->deaf <= detection || self->now - self->coord.since <= 2 * detection
+    if (peer->liveness.deaf <= detection || self->now - self->coord.since <= 2 * detection
         || self->now - self->unleased_at <= 2 * detection)
         return false;
-    peer->deaf = 0;
+    peer->liveness.deaf = 0;
     member_hold (self, peer);
     return true;
 }
@@ -122,12 +122,12 @@ static bool
 s_is_back (const draft_t *draft, const member_t *member, const peer_t *peer)
 {
     const cluster_t *self = draft->cluster;
-    if (!peer->suspect_at || peer->heard_at <= peer->suspect_at || peer->known_version < peer->suspect_version
+    if (!peer->coord.suspect_at || peer->liveness.heard_at <= peer->coord.suspect_at || peer->known_version < peer->coord.suspect_version
         || !coordinator_is_responsive (self, peer->id))
         return false;
     if (!member->quarantined)
-        return self->now >= peer->held_until;
-    return (self->now >= peer->held_until && !quarantine_lasts (self, peer->id))
+        return self->now >= peer->coord.held_until;
+    return (self->now >= peer->coord.held_until && !quarantine_lasts (self, peer->id))
            || quarantine_exempts (draft->view, peer->id);
 }
 
@@ -140,7 +140,7 @@ s_look_at (draft_t *draft, member_t *member)
     peer_t *peer = peer_find (self, member->id);
     if (!peer)
         return; // Joins with this proposal
-    uint64_t silent = self->now - peer->heard_at;
+    uint64_t silent = self->now - peer->liveness.heard_at;
     if (member->status == MEMBER_SUSPECT) {
         coord->restless = true;
         if (s_is_back (draft, member, peer))
@@ -148,20 +148,20 @@ s_look_at (draft_t *draft, member_t *member)
         else if (member->quarantined && silent > 3 * self->config.timing.detection) {
             //  Now it is simply unreachable, and the time until it is forgotten starts.
             member->quarantined = LINK_NONE;
-            peer->suspect_at = self->now;
+            peer->coord.suspect_at = self->now;
             draft->changed = true;
         }
         return;
     }
-    bool gone = peer->gone_at != 0 && silent > cluster_recent (self);
+    bool gone = peer->liveness.gone_at != 0 && silent > cluster_recent (self);
     bool missed = silent > self->config.timing.detection || gone;
     if ((missed && HOLDS (second_opinion, second_opinion_confirms (self, peer))) || s_deaf (self, peer)) {
         member->status = MEMBER_SUSPECT;
         draft->changed = true;
         return;
     }
-    coord->restless |= missed || peer->gone_at != 0;
-    uint64_t check_at = peer->heard_at + self->config.timing.detection + 1;
+    coord->restless |= missed || peer->liveness.gone_at != 0;
+    uint64_t check_at = peer->liveness.heard_at + self->config.timing.detection + 1;
     if (!missed && check_at < coord->check_at)
         coord->check_at = check_at;
 }
@@ -221,7 +221,7 @@ s_forgettable (const draft_t *draft, const member_t *member)
     if (member->quarantined && !s_replaced (draft->view, member))
         return false;
     if (!s_replaced (draft->view, member)
-        && (peer->suspect_at == 0 || self->now - peer->suspect_at <= self->config.timing.forget))
+        && (peer->coord.suspect_at == 0 || self->now - peer->coord.suspect_at <= self->config.timing.forget))
         return false;
     return !s_used (draft->view, member->id) && !s_used (draft->base, member->id);
 }

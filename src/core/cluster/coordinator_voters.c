@@ -29,9 +29,9 @@ s_judge (const draft_t *draft, node_id_t id)
     if (member->status == MEMBER_LEAVING)
         return s_holds (draft->view, id) ? VOTER_STAYS : VOTER_LEAVES;
     if (member->status == MEMBER_SUSPECT)
-        return peer->gone_at != 0
-                       || (peer->suspect_at
-                           && self->now - peer->suspect_at > 10 * self->config.timing.detection)
+        return peer->liveness.gone_at != 0
+                       || (peer->coord.suspect_at
+                           && self->now - peer->coord.suspect_at > 10 * self->config.timing.detection)
                    ? VOTER_DEAD
                    : VOTER_UNCLEAR;
     return coordinator_is_responsive (self, id) ? VOTER_STAYS : VOTER_UNCLEAR;
@@ -146,7 +146,7 @@ s_confirmed (const draft_t *draft, const voters_t *target)
     for (unsigned index = 0; index < target->count; index++) {
         const peer_t *peer = peer_find (self, target->ids[index]);
         if (target->ids[index] != self->id && member_is (draft->view, target->ids[index], MEMBER_UP)
-            && (!peer || peer->fresh_at < coord->target_at))
+            && (!peer || peer->liveness.fresh_at < coord->target_at))
             return false;
     }
     coord->target_count = 0;

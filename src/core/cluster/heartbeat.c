@@ -6,14 +6,9 @@
 
 #include "base/mem.h"
 #include "cluster_impl.h"
+#include "recovery.h"
 
 #define S_CHILDREN 8 // Members to which each one relays the first view
-
-const member_t *
-heartbeat_self (const cluster_t *self)
-{
-    return self->known ? view_member (self->known->view, self->id) : NULL;
-}
 
 //  ------------------------------------------------------------------------------------------------
 //  The lease
@@ -30,8 +25,8 @@ s_renewed (const void *arg, node_id_t id)
     const renewed_t *renewed = arg;
     const peer_t *peer = peer_find (renewed->self, id);
     //  Replication 4: only with the configuration of the known state
-    return peer && peer->ack_sent_at >= renewed->since && peer->ack_sent_at != 0
-           && HOLDS (lease_cfg, peer->ack_cfg == renewed->self->known->view->cfg);
+    return peer && peer->voter.ack_sent_at >= renewed->since && peer->voter.ack_sent_at != 0
+           && HOLDS (lease_cfg, peer->voter.ack_cfg == renewed->self->known->view->cfg);
 }
 
 //  The lease lasts L (1 - rho) from the sending of what a quorum acknowledged: rho is 2 %, and milliseconds
@@ -48,7 +43,7 @@ s_renew (cluster_t *self)
         until = LEASE_FOREVER;
     for (size_t index = 0; index < count && until != LEASE_FOREVER; index++) {
         const peer_t *peer = peer_find (self, voters[index]);
-        renewed_t renewed = { self, peer ? peer->ack_sent_at : 0 };
+        renewed_t renewed = { self, peer ? peer->voter.ack_sent_at : 0 };
         if (renewed.since == 0 || renewed.since < self->generation_at
             || !view_quorum (view, s_renewed, &renewed))
             continue;
@@ -191,7 +186,7 @@ heartbeat_learn (cluster_t *self, edition_t *edition)
     if (old && edition->view->level > old->level)
         reg->unkept = true; // The data directory must be marked for the records of the new level
     s_update_swim (self, old, edition->view);
-    doubts_settle (self);
+    recovery_follow_view (self);
     s_see_self (self, old, was);
     if (!votes && reg->accepted) {
         if (reg->role != CONSENSUS_IDLE)
@@ -405,17 +400,17 @@ heartbeat_on_hb (cluster_t *self, node_id_t from, const peer_message_t *message)
         s_notify_removed (self, from, hb->known_version);
         return true;
     }
-    if (!doubts_read (self, peer, hb))
+    if (!recovery_read_report (self, peer, hb))
         return false;
-    peer->heard_at = self->now;
-    peer->heard = true;
-    peer->gone_at = 0;
+    peer->liveness.heard_at = self->now;
+    peer->liveness.heard = true;
+    peer->liveness.gone_at = 0;
     if (hb->generation)
-        peer->lives_at = self->now;
+        peer->liveness.lives_at = self->now;
     peer->known_version = hb->known_version;
-    peer->deaf = hb->deaf;
-    if (hb->echo > peer->fresh_at && hb->echo <= self->now)
-        peer->fresh_at = hb->echo;
+    peer->liveness.deaf = hb->deaf;
+    if (hb->echo > peer->liveness.fresh_at && hb->echo <= self->now)
+        peer->liveness.fresh_at = hb->echo;
     if (hb->deaf > self->config.timing.detection)
         coordinator_wake (self);
     if (consensus_votes (self)) {
@@ -454,12 +449,12 @@ heartbeat_on_hb_ack (cluster_t *self, node_id_t from, const peer_message_t *mess
     if (ack->has_wall_clock) // Release 0.1 does not send it
         clock_note (self, peer, ack->wall_clock);
     //  Later than that only if its machine has started again, and its clock with it
-    if (ack->clock > peer->clock || peer->clock - ack->clock > 4 * self->config.timing.lease)
-        peer->clock = ack->clock;
+    if (ack->clock > peer->voter.clock || peer->voter.clock - ack->clock > 4 * self->config.timing.lease)
+        peer->voter.clock = ack->clock;
     if (ack->sent_at
-        && (ack->cfg > peer->ack_cfg || (ack->cfg == peer->ack_cfg && ack->sent_at > peer->ack_sent_at))) {
-        peer->ack_cfg = ack->cfg;
-        peer->ack_sent_at = ack->sent_at;
+        && (ack->cfg > peer->voter.ack_cfg || (ack->cfg == peer->voter.ack_cfg && ack->sent_at > peer->voter.ack_sent_at))) {
+        peer->voter.ack_cfg = ack->cfg;
+        peer->voter.ack_sent_at = ack->sent_at;
         s_renew (self);
     }
     if (ack->cfg > self->known->view->cfg)
@@ -476,11 +471,11 @@ s_beat (cluster_t *self, const member_t *member, const peer_t *voter)
                     .sent_at = self->now,
                     .known_version = self->known->view->version,
                     .deaf = self->now - self->leased_at,
-                    .echo = voter->clock,
+                    .echo = voter->voter.clock,
                     .has_doubts = cluster_doubts (self) };
     buf_reset (&self->list);
     if (hb.has_doubts)
-        doubts_write (self, &self->list);
+        recovery_write_report (self, &self->list);
     hb.doubts = buf_bytes (&self->list);
     if (!self->list.failed)
         cluster_send_at (self, voter->id, voter->endpoint, self->cluster,
@@ -505,11 +500,11 @@ heartbeat_tick (cluster_t *self)
         s_beat (self, member, peer_find (self, voters[index]));
     peer_t *own = peer_find (self, self->id);
     if (own) {
-        own->heard_at = self->now;
-        own->heard = true;
+        own->liveness.heard_at = self->now;
+        own->liveness.heard = true;
         if (s_acknowledges (self, self->id, member->generation)) {
-            own->ack_sent_at = self->now;
-            own->ack_cfg = self->reg.accepted->view->cfg;
+            own->voter.ack_sent_at = self->now;
+            own->voter.ack_cfg = self->reg.accepted->view->cfg;
             s_renew (self);
         }
     }

@@ -1,18 +1,439 @@
-//  recovery: an operator accepts the loss of a partition, and it goes on from the best folder there is
-//  (durability 20): a copy in sync that is in doubt; else the newest copy that had left the set, for which
-//  the coordinator asks all members with a folder; else none.
+//  recovery: see recovery.h.
 //  SPDX-License-Identifier: MPL-2.0
+#include "recovery.h"
+
 #include <stdio.h>
 
-#include "cluster_impl.h"
+#include "base/text.h"
+#include "sound_to.h"
 #include "wire/status.h"
 
-#define S_PATIENCE_MS (CLUSTER_ADMIN_MS - 1000) // So that the operator learns who has not answered
+//  An outdated copy of a data directory has forgotten votes. Running members reject it within this many
+//  detection times. After that it votes, because the others may have no quorum without it.
+#define S_ABSTAINS 10
+#define S_PATIENCE_MS (CLUSTER_ADMIN_MS - 1000) // Leaves time to tell the operator who has not answered
 
-_Static_assert(CLUSTER_ADMIN_MAX <= 32, "peer_t.offered has a bit for each request");
+//  ------------------------------------------------------------------------------------------------
+//  The vote and the start of this member
+
+static ballot_t
+s_ballot (const uint64_t numbers[2])
+{
+    return (ballot_t) { numbers[0], numbers[1] };
+}
+
+bool
+recovery_load_vote (cluster_t *self, const cluster_vote_t *vote, edition_t **committed_p)
+{
+    consensus_t *reg = &self->reg;
+    view_t *view = view_copy (vote->view);
+    edition_t *edition = view ? edition_new (view, vote->encoded) : NULL;
+    if (!edition)
+        return false;
+    self->returns = true;
+    self->cluster = view->cluster;
+    self->state = CLUSTER_JOINING;
+    if (vote->adopted && view->members_count > 1 && !LEFT_OUT (adopted_waits))
+        self->abstains_until = self->now + S_ABSTAINS * self->config.timing.detection;
+    reg->promised = s_ballot (vote->promised);
+    reg->accepted_ballot = s_ballot (vote->accepted);
+    reg->accepted_version = vote->accepted_version;
+    reg->heard_at = self->now; // Maybe it has just heard a coordinator
+    consensus_await (self);
+    if (vote->voted) {
+        reg->accepted = edition;
+        return peers_follow (self, NULL, edition);
+    }
+    *committed_p = edition;
+    return true;
+}
+
+bool
+recovery_save_vote (cluster_t *self)
+{
+    consensus_t *reg = &self->reg;
+    const edition_t *edition = reg->accepted ? reg->accepted : self->known;
+    if (!reg->unkept || !self->port.keep || !edition)
+        return true;
+    if (consensus_abstains (self))
+        return false;
+    cluster_vote_t vote = { .promised = { reg->promised.counter, reg->promised.node },
+                            .accepted = { reg->accepted_ballot.counter, reg->accepted_ballot.node },
+                            .accepted_version = reg->accepted_version,
+                            .voted = reg->accepted != NULL,
+                            .committed = self->known || self->returns || self->config.before,
+                            .listed = cluster_listed_starts (self, edition->view),
+                            .level = edition->view->level,
+                            .view = edition->view,
+                            .encoded = buf_bytes (&edition->bytes) };
+    if (self->known && self->known->view->level > vote.level)
+        vote.level = self->known->view->level;
+    self->cpu_waits.blocked_at = self->now;
+    reg->unkept = !self->port.keep (self->port.arg, &vote);
+    if (!reg->unkept)
+        reg->dirty_since = 0;
+    else if (reg->dirty_since == 0)
+        reg->dirty_since = self->now;
+    return !reg->unkept;
+}
+
+void
+recovery_check_listed (cluster_t *self)
+{
+    const member_t *member = heartbeat_self (self);
+    uint64_t starts = member_starts (&self->config.self);
+    //  A later start may have cast votes and acknowledged writes that this copy of the directory lacks.
+    if (self->returns && member && member_starts (member) > starts) {
+        cluster_end (
+            self, CLUSTER_REFUSED,
+            "this data directory is an older copy of the member's data; move it away, and the member "
+            "will fetch its data from the others");
+        return;
+    }
+    if (self->state != CLUSTER_MEMBER || !member
+        || (self->returns && !HOLDS (start_listed, member_starts (member) == starts)))
+        return;
+    self->reg.unkept = true; // Saving this view completes the adoption of a copied directory
+    if (!recovery_save_vote (self))
+        return;
+    self->listed = true;
+    self->generation_at = self->leased_at = self->heartbeat_at = self->now;
+}
+
+static bool
+s_is_back (const cluster_t *self, node_id_t voter)
+{
+    const peer_t *peer = peer_find (self, voter);
+    return voter == self->id
+           || (peer && peer->liveness.met_at && self->now - peer->liveness.met_at <= 4 * cluster_heartbeat (self));
+}
+
+void
+cluster_missing (const cluster_t *self, char *text, size_t room)
+{
+    const edition_t *newest = self->reg.accepted ? self->reg.accepted : self->known;
+    node_id_t voters[2 * VIEW_VOTERS_MAX];
+    size_t count = self->returns && newest ? view_voters (newest->view, voters) : 0, back = 0;
+    buf_t names = BUF_INIT;
+    for (size_t index = 0; index < count; index++) {
+        const member_t *member = view_member (newest->view, voters[index]);
+        char endpoint[CLUSTER_ENDPOINT_MAX];
+        if (s_is_back (self, voters[index]))
+            back++;
+        else if (member) {
+            member_endpoint (member, endpoint);
+            text_printf (&names, "%s%s (%s)", names.size ? ", " : "", member->name, endpoint);
+        }
+    }
+    text[0] = 0;
+    const char *foreign = cluster_foreign (self);
+    if (count && 2 * back <= count)
+        snprintf (text, room, "%zu of %zu voters are back; missing: %.*s%s%s", back, count, (int) names.size,
+                  names.size ? (const char *) names.data : "",
+                  *foreign ? "; another cluster answers at " : "", foreign);
+    buf_clear (&names);
+}
+
+//  ------------------------------------------------------------------------------------------------
+//  The trust states of replicas
+
+//  Returns the reported times by partition (sound_to.h), or NULL if all replicas are verified.
+static uint64_t *
+s_times (const trust_report_t *self)
+{
+    return self->sound_to.size ? (uint64_t *) (void *) self->sound_to.data : NULL;
+}
+
+static bool
+s_is_damaged (uint64_t sound_to)
+{
+    return sound_to == SOUND_DAMAGED && !LEFT_OUT (damage_barred);
+}
+
+//  A replica becomes verified when the view makes it the only in-sync one, or removes it from that set.
+static void
+s_settle (cluster_t *self, peer_t *peer)
+{
+    const view_t *view = self->known->view;
+    uint64_t *sound_to = s_times (&peer->trust);
+    const member_t *member = sound_to ? view_member (view, peer->id) : NULL;
+    bool any = false;
+    if (!member || member_starts (member) != peer->trust.starts)
+        return;
+    for (uint32_t partition = 0; partition < view->partitions; partition++) {
+        const part_t *part = &view->parts[partition];
+        bool has = part_has (part, peer->id);
+        bool counts = has && part->reps_count == 1 && !s_is_damaged (sound_to[partition]);
+        if (sound_to[partition] && counts && peer->id == self->id)
+            cluster_event (self, EVENT_PARTITION_RECOVERED, partition, peer->id, NULL);
+        if (!has || counts)
+            sound_to[partition] = 0;
+        any = any || sound_to[partition];
+    }
+    if (!any)
+        buf_clear (&peer->trust.sound_to);
+}
+
+void
+recovery_follow_view (cluster_t *self)
+{
+    for (uint32_t index = 0; index < self->peers_count; index++)
+        s_settle (self, &self->peers[index]);
+}
+
+replica_trust_t
+recovery_trust (const draft_t *draft, uint32_t partition, node_id_t id)
+{
+    const peer_t *peer = peer_find (draft->cluster, id);
+    const member_t *member = view_member (draft->view, id);
+    if (LEFT_OUT (doubts))
+        return TRUST_VERIFIED;
+    if (!peer || !member || !HOLDS (doubts_start, member_starts (member) == peer->trust.starts))
+        return TRUST_UNREPORTED;
+    const uint64_t *sound_to = s_times (&peer->trust);
+    if (!sound_to || sound_to[partition] == SOUND_WHOLE)
+        return TRUST_VERIFIED;
+    return s_is_damaged (sound_to[partition]) ? TRUST_DAMAGED : TRUST_UNVERIFIED;
+}
+
+static bool
+s_may_lack_writes (const draft_t *draft, uint32_t partition, node_id_t id)
+{
+    replica_trust_t trust = recovery_trust (draft, partition, id);
+    return trust == TRUST_UNVERIFIED || trust == TRUST_DAMAGED;
+}
+
+bool
+recovery_is_unusable (const draft_t *draft, uint32_t partition, node_id_t id)
+{
+    replica_trust_t trust = recovery_trust (draft, partition, id);
+    return trust == TRUST_DAMAGED || (trust == TRUST_UNVERIFIED && draft->view->parts[partition].reps_count > 1);
+}
+
+bool
+recovery_has_usable_replica (const draft_t *draft, uint32_t partition)
+{
+    const view_t *view = draft->view;
+    const part_t *part = &view->parts[partition];
+    for (unsigned index = 0; index < part->reps_count; index++) {
+        const member_t *member = view_member (view, part->reps[index]);
+        if (member && member->status != MEMBER_SUSPECT && !recovery_is_unusable (draft, partition, member->id))
+            return true;
+    }
+    return false;
+}
+
+bool
+cluster_doubts (const cluster_t *self)
+{
+    const peer_t *peer = peer_find (self, self->id);
+    return peer && s_times (&peer->trust);
+}
+
+//  ------------------------------------------------------------------------------------------------
+//  Reports. Each distinct time appears once, followed by one bit per partition. Usually there is just one.
+
+static size_t
+s_bitmap_size (const cluster_t *self)
+{
+    return (self->config.partitions + 7) / 8;
+}
+
+void
+recovery_write_report (const cluster_t *self, buf_t *groups)
+{
+    const uint64_t *sound_to = s_times (&peer_find (self, self->id)->trust);
+    size_t size = sizeof (uint64_t) + s_bitmap_size (self);
+    for (uint32_t partition = 0; partition < self->config.partitions; partition++) {
+        size_t at = 0;
+        while (at < groups->size && bytes_load8 (groups->data + at) != sound_to[partition])
+            at += size;
+        if (sound_to[partition] == 0 || (at == groups->size && !buf_reserve (groups, size)))
+            continue;
+        if (at == groups->size) {
+            memset (groups->data + at, 0, size);
+            memcpy (groups->data + at, &sound_to[partition], sizeof (uint64_t));
+            groups->size += size;
+        }
+        groups->data[at + sizeof (uint64_t) + partition / 8] |= (uint8_t) (1u << partition % 8);
+    }
+}
+
+//  Returns false if memory runs out.
+static bool
+s_decode (const cluster_t *self, bytes_t groups, buf_t *out)
+{
+    size_t bytes = self->config.partitions * sizeof (uint64_t), size = sizeof (uint64_t) + s_bitmap_size (self);
+    if (groups.size == 0)
+        return true;
+    if (!buf_reserve (out, bytes))
+        return false;
+    memset (out->data, 0, bytes);
+    out->size = bytes;
+    for (const uint8_t *group = groups.data; group < groups.data + groups.size; group += size)
+        for (uint32_t partition = 0; partition < self->config.partitions; partition++)
+            if (group[sizeof (uint64_t) + partition / 8] >> partition % 8 & 1)
+                memcpy (out->data + partition * sizeof (uint64_t), group, sizeof (uint64_t));
+    return true;
+}
+
+//  A report that is based on our view replaces the last one. Any other report may be outdated, so it can only
+//  verify replicas, which never become unverified again within one start.
+static void
+s_merge_report (cluster_t *self, peer_t *peer, uint64_t starts, bool same, buf_t *reported)
+{
+    trust_report_t *doubts = &peer->trust;
+    uint64_t *now = s_times (doubts);
+    if (starts > doubts->starts || same) {
+        buf_clear (&doubts->sound_to);
+        *doubts = (trust_report_t) { starts, *reported };
+        *reported = (buf_t) BUF_INIT;
+    } else if (reported->size == 0)
+        buf_clear (&doubts->sound_to);
+    else
+        for (uint32_t partition = 0; now && partition < self->config.partitions; partition++)
+            now[partition] = bytes_load8 (reported->data + partition * sizeof *now) ? now[partition] : 0;
+    s_settle (self, peer);
+}
+
+bool
+recovery_read_report (cluster_t *self, peer_t *peer, const hb_msg_t *hb)
+{
+    uint64_t starts = hb->generation >> MEMBER_STARTS_SHIFT;
+    buf_t reported = BUF_INIT;
+    if (hb->doubts.size % (sizeof (uint64_t) + s_bitmap_size (self)) != 0)
+        return false;
+    if (!self->known || starts < peer->trust.starts || hb->generation == 0)
+        return true;
+    if (s_decode (self, hb->doubts, &reported)) // Otherwise the next heartbeat repeats it
+        s_merge_report (self, peer, starts, hb->known_version == self->known->view->version, &reported);
+    buf_clear (&reported);
+    return true;
+}
+
+//  ------------------------------------------------------------------------------------------------
+//  The coordinator decides
+
+typedef struct {
+    unsigned doubtful, heard; // Replicas that may lack writes, and how many of those are reachable
+    node_id_t verified;       // A reachable verified replica, preferably the primary, or 0
+    node_id_t best;           // The reachable unverified replica that was complete most recently, or 0
+    uint64_t sound_to;
+} replica_tally_t;
+
+static replica_tally_t
+s_tally (const draft_t *draft, uint32_t partition)
+{
+    const cluster_t *self = draft->cluster;
+    const part_t *part = &draft->view->parts[partition];
+    replica_tally_t tally = { .doubtful = 0 };
+    for (unsigned index = 0; index < part->reps_count; index++) {
+        node_id_t id = part->reps[index];
+        replica_trust_t trust = recovery_trust (draft, partition, id);
+        bool heard = !member_is (draft->view, id, MEMBER_SUSPECT) && coordinator_is_responsive (self, id);
+        tally.doubtful += s_may_lack_writes (draft, partition, id);
+        if (!heard || trust == TRUST_UNREPORTED)
+            continue;
+        if (trust == TRUST_VERIFIED) {
+            tally.verified = tally.verified && id != part->primary ? tally.verified : id;
+            continue;
+        }
+        uint64_t sound_to = s_times (&peer_find (self, id)->trust)[partition];
+        tally.heard++;
+        if (HOLDS (doubts_best, sound_to > tally.sound_to) && trust == TRUST_UNVERIFIED) {
+            tally.best = id;
+            tally.sound_to = sound_to;
+        }
+    }
+    for (uint32_t index = 0; LEFT_OUT (doubts_set) && tally.best && index < draft->view->members_count;
+         index++) {
+        const member_t *member = &draft->view->members[index];
+        if (!member->witness && !part_has (part, member->id) && coordinator_is_responsive (self, member->id))
+            tally.best = member->id;
+    }
+    return tally;
+}
+
+//  Makes that member the only in-sync replica. Returns false if this draft cannot change the partition.
+static bool
+s_keep_only (draft_t *draft, uint32_t partition, node_id_t id)
+{
+    part_t *part = &draft->view->parts[partition];
+    if (!part_raise (draft, partition))
+        return false;
+    part->reps[0] = part->primary = id;
+    part->reps_count = 1;
+    part->learner = 0;
+    draft->cluster->coord.lost[partition] = 0;
+    return true;
+}
+
+//  Stops waiting for unreachable replicas. Returns false if no unverified one is reachable.
+static bool
+s_keep_best (draft_t *draft, uint32_t partition)
+{
+    node_id_t best = s_tally (draft, partition).best;
+    return best && s_keep_only (draft, partition, best);
+}
+
+//  Removes the replicas that may lack writes, because a verified one is reachable.
+static void
+s_drop_unverified (draft_t *draft, uint32_t partition, node_id_t verified)
+{
+    part_t *part = &draft->view->parts[partition];
+    unsigned kept = 0;
+    if (!part_raise (draft, partition))
+        return;
+    if (s_may_lack_writes (draft, partition, part->primary)) {
+        part->primary = verified;
+        part->learner = 0;
+    }
+    for (unsigned index = 0; index < part->reps_count; index++)
+        if (!s_may_lack_writes (draft, partition, part->reps[index]))
+            part->reps[kept++] = part->reps[index];
+    part->reps_count = (uint8_t) kept;
+}
+
+void
+recovery_choose_replica (draft_t *draft, uint32_t partition)
+{
+    const part_t *part = &draft->view->parts[partition];
+    replica_tally_t tally = s_tally (draft, partition);
+    if (tally.doubtful == 0 || part->reps_count == 1)
+        return;
+    draft->cluster->coord.restless = true;
+    if (tally.verified)
+        s_drop_unverified (draft, partition, tally.verified);
+    else if (tally.best
+             && HOLDS (doubts_all, tally.heard == part->reps_count)) // A missing one may have newer writes
+        s_keep_only (draft, partition, tally.best);
+}
+
+bool
+recovery_wipe (draft_t *draft, uint32_t partition)
+{
+    if (s_keep_best (draft, partition))
+        return true;
+    node_id_t node = placement_anyone (draft->view, partition, &draft->loads);
+    return node && s_keep_only (draft, partition, node);
+}
+
+//  ------------------------------------------------------------------------------------------------
+//  An operator accepts the loss of a partition
+
+void
+recovery_request_offer (cluster_t *self, node_id_t to, uint32_t partition, uint64_t epoch)
+{
+    if (to != self->id)
+        cluster_send (self, to, PEER_MESSAGE (OFFER_PLEASE, .partition = partition, .epoch = epoch));
+    else if (self->port.offer)
+        self->port.offer (self->port.arg, partition, epoch);
+}
+
+_Static_assert(CLUSTER_ADMIN_MAX <= 32, "peer_coordinator_t.offered has a bit for each request");
 
 static uint32_t
-s_bit (const cluster_t *self, const order_t *request)
+s_request_bit (const cluster_t *self, const order_t *request)
 {
     return UINT32_C (1) << (request - self->coord.requests);
 }
@@ -25,12 +446,12 @@ recovery_on_request (cluster_t *self, node_id_t from, const peer_message_t *mess
     if (!peer_find (self, from))
         cluster_refuse (self, from, "a request from a non-member");
     else
-        standby_request_offer (self, self->id, (uint32_t) message->row.partition, message->row.epoch);
+        recovery_request_offer (self, self->id, (uint32_t) message->row.partition, message->row.epoch);
     return true;
 }
 
 void
-recovery_accept (cluster_t *self, const coordinator_request_t *offer)
+recovery_on_offer (cluster_t *self, const coordinator_request_t *offer)
 {
     peer_t *peer = peer_find (self, offer->from);
     for (unsigned index = 0; peer && index < CLUSTER_ADMIN_MAX; index++) {
@@ -38,7 +459,7 @@ recovery_accept (cluster_t *self, const coordinator_request_t *offer)
         if (request->state != REQUEST_WAITING || request->recovery.partition != offer->partition
             || request->recovery.epoch != offer->epoch)
             continue;
-        peer->offered |= s_bit (self, request);
+        peer->coord.offered |= s_request_bit (self, request);
         if (offer->node && HOLDS (offer_best, offer->node > request->recovery.offer)) {
             request->recovery.best = offer->from;
             request->recovery.offer = offer->node;
@@ -47,9 +468,9 @@ recovery_accept (cluster_t *self, const coordinator_request_t *offer)
     }
 }
 
-//  Offers count for one epoch, and as long as the best one's member is heard.
+//  Starts over if the epoch has changed, or if the member with the best offer has become unreachable.
 static void
-s_begin (draft_t *draft, order_t *request, uint32_t partition)
+s_begin_offers (draft_t *draft, order_t *request, uint32_t partition)
 {
     cluster_t *self = draft->cluster;
     uint64_t epoch = draft->view->parts[partition].epoch;
@@ -65,10 +486,10 @@ s_begin (draft_t *draft, order_t *request, uint32_t partition)
     request->recovery.epoch = epoch;
     request->recovery.best = request->recovery.offer = 0;
     for (uint32_t index = 0; index < self->peers_count; index++)
-        self->peers[index].offered &= ~s_bit (self, request);
+        self->peers[index].coord.offered &= ~s_request_bit (self, request);
 }
 
-//  Asks those who have not answered, now and then. Returns one of them; NULL: all have.
+//  Asks the members that have not answered, once per heartbeat. Returns one of them, or NULL if all have.
 static const member_t *
 s_collect (draft_t *draft, order_t *request, uint32_t partition)
 {
@@ -81,11 +502,11 @@ s_collect (draft_t *draft, order_t *request, uint32_t partition)
         const peer_t *peer = peer_find (self, member->id);
         bool keeps_leftovers = member_starts (member) || member->id == part->standby;
         if (!keeps_leftovers || member->witness || member->status == MEMBER_SUSPECT
-            || part_has (part, member->id) || (peer && peer->offered & s_bit (self, request)))
+            || part_has (part, member->id) || (peer && peer->coord.offered & s_request_bit (self, request)))
             continue;
         missing = member;
         if (due && peer)
-            standby_request_offer (self, member->id, partition, part->epoch);
+            recovery_request_offer (self, member->id, partition, part->epoch);
     }
     request->asked_at = due ? self->now : request->asked_at;
     return missing;
@@ -94,10 +515,10 @@ s_collect (draft_t *draft, order_t *request, uint32_t partition)
 void
 recovery_decide (draft_t *draft, order_t *request, uint32_t partition)
 {
-    request->text[0] = 0; // Of a proposal that has failed
-    if (doubts_accept (draft, partition))
+    request->text[0] = 0; // A failed proposal may have left its text
+    if (s_keep_best (draft, partition))
         return;
-    s_begin (draft, request, partition);
+    s_begin_offers (draft, request, partition);
     const member_t *missing = s_collect (draft, request, partition);
     const member_t *best = view_member (draft->view, request->recovery.best);
     if (missing && draft->cluster->now - request->at <= S_PATIENCE_MS)
@@ -106,10 +527,10 @@ recovery_decide (draft_t *draft, order_t *request, uint32_t partition)
         request->status = ZGRID_TRYAGAIN;
         snprintf (request->text, sizeof request->text, "%s has not answered whether it has a replica",
                   missing->name);
-    } else if (best && doubts_choose (draft, partition, best->id))
+    } else if (best && s_keep_only (draft, partition, best->id))
         snprintf (request->text, sizeof request->text, "partition %u resumes from an older replica on %s",
                   partition, best->name);
-    else if (best || !coordinator_wipe (draft, partition)) {
+    else if (best || !recovery_wipe (draft, partition)) {
         request->status = ZGRID_UNAVAILABLE;
         snprintf (request->text, sizeof request->text, "no member can take over the partition");
     }
@@ -122,13 +543,13 @@ recovery_decide_all (draft_t *draft, order_t *request)
     cluster_t *self = draft->cluster;
     bool collecting = false, pending = false;
     for (uint32_t partition = 0; partition < draft->view->partitions; partition++) {
-        if (doubts_leave_replica (draft, partition))
+        if (recovery_has_usable_replica (draft, partition))
             continue;
         //  It counts as lost only when the lease of its primary has certainly expired.
         if (!self->coord.lost[partition]
             || draft->view->parts[partition].epoch != draft->base->parts[partition].epoch)
             pending = true;
-        else if (!doubts_accept (draft, partition) && !collecting) {
+        else if (!s_keep_best (draft, partition) && !collecting) {
             recovery_decide (draft, request, partition);
             collecting = request->waits;
         }

@@ -16,14 +16,14 @@ s_applies (const cluster_t *self)
 static bool
 s_misses (const cluster_t *self, const peer_t *peer)
 {
-    return peer->heard ? !coordinator_is_responsive (self, peer->id)
-                       : self->now - peer->heard_at > cluster_recent (self);
+    return peer->liveness.heard ? !coordinator_is_responsive (self, peer->id)
+                       : self->now - peer->liveness.heard_at > cluster_recent (self);
 }
 
 static bool
 s_is_missed_elsewhere (const cluster_t *self, const peer_t *peer, uint64_t within)
 {
-    return peer->missed_elsewhere_at && self->now - peer->missed_elsewhere_at <= within;
+    return peer->liveness.missed_elsewhere_at && self->now - peer->liveness.missed_elsewhere_at <= within;
 }
 
 //  True if there is a voter besides this one and that member.
@@ -55,7 +55,7 @@ second_opinion_contradicts (const cluster_t *self)
         return true;
     for (uint32_t index = 0; index < self->peers_count; index++) {
         const peer_t *peer = &self->peers[index];
-        if (peer->missed_since && self->now - peer->missed_since > detection
+        if (peer->liveness.missed_since && self->now - peer->liveness.missed_since > detection
             && !s_is_missed_elsewhere (self, peer, detection) && s_has_third_voter (self, peer->id))
             return true;
     }
@@ -76,7 +76,7 @@ second_opinion_on_missing (cluster_t *self, node_id_t from, const peer_message_t
             continue;
         if (consensus_coordinates (self) && !s_is_missed_elsewhere (self, peer, cluster_recent (self)))
             coordinator_wake (self);
-        peer->missed_elsewhere_at = self->now;
+        peer->liveness.missed_elsewhere_at = self->now;
     }
     return true;
 }
@@ -87,8 +87,8 @@ static bool
 s_is_certain (const cluster_t *self, const peer_t *peer)
 {
     uint64_t detection = self->config.timing.detection;
-    return peer->gone_at || self->now - peer->heard_at > detection * 3 / 4
-           || self->now - peer->missed_since > detection / 2;
+    return peer->liveness.gone_at || self->now - peer->liveness.heard_at > detection * 3 / 4
+           || self->now - peer->liveness.missed_since > detection / 2;
 }
 
 //  Members that are SUSPECT already are left out.
@@ -100,11 +100,11 @@ s_list_missing (cluster_t *self, node_id_t *ids)
         peer_t *peer = &self->peers[index];
         const member_t *member = s_misses (self, peer) ? view_member (self->known->view, peer->id) : NULL;
         if (!member || member->status == MEMBER_SUSPECT) {
-            peer->missed_since = 0;
+            peer->liveness.missed_since = 0;
             continue;
         }
-        if (!peer->missed_since)
-            peer->missed_since = self->now;
+        if (!peer->liveness.missed_since)
+            peer->liveness.missed_since = self->now;
         if (s_is_certain (self, peer))
             ids[count++] = peer->id;
     }

@@ -8,6 +8,7 @@
 #include <stdio.h>
 
 #include "cluster_impl.h"
+#include "recovery.h"
 
 #define S_LIFETIME_MS (6 * WAIT_REPORT_MS)
 #define S_CONTRAST 4   // A member stands out if it is more than this many times slower than the others
@@ -220,7 +221,7 @@ s_find_obstacle (const draft_t *draft, node_id_t id, s_delay_t delay)
             continue;
         for (unsigned rep = 0; rep < part->reps_count; rep++)
             others += part->reps[rep] != id && !member_is (view, part->reps[rep], MEMBER_SUSPECT)
-                      && !doubts_bar (draft, partition, part->reps[rep]);
+                      && !recovery_is_unusable (draft, partition, part->reps[rep]);
         fewest = others < fewest ? others : fewest;
     }
     if (fewest == 0)
@@ -251,7 +252,7 @@ slow_members_decide (draft_t *draft)
         //  A slow member may be SUSPECT already, and still acknowledge enough to stay in the in-sync sets.
         if (!peer || member->witness || member->quarantined
             || (member->status == MEMBER_SUSPECT
-                && self->now - peer->heard_at > self->config.timing.detection))
+                && self->now - peer->liveness.heard_at > self->config.timing.detection))
             continue;
         s_delay_t delay = s_find_delay (self, peer, self->config.slow_wait);
         if (delay.cause == LINK_NONE || s_find_obstacle (draft, member->id, delay))

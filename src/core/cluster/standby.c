@@ -5,13 +5,14 @@
 //  that had no writes meanwhile is not lost. Kafka's eligible leader replicas (KIP-966) follow the same idea.
 //  SPDX-License-Identifier: MPL-2.0
 #include "cluster_impl.h"
+#include "recovery.h"
 
 void
 standby_appoint (draft_t *draft, uint32_t partition, node_id_t id)
 {
     part_t *part = &draft->view->parts[partition];
     bool appointed = draft->view->level >= VIEW_LEVEL_QUARANTINE && part->reps_count == 1
-                     && doubts_has_not (draft, partition, id);
+                     && recovery_trust (draft, partition, id) == TRUST_VERIFIED;
     part->standby = appointed ? id : 0;
     part->electable = appointed;
 }
@@ -23,15 +24,6 @@ standby_may_lead (const draft_t *draft, uint32_t partition)
     const member_t *member = part->electable ? view_member (draft->view, part->standby) : NULL;
     return member && member->status != MEMBER_SUSPECT
            && coordinator_is_responsive (draft->cluster, member->id);
-}
-
-void
-standby_request_offer (cluster_t *self, node_id_t to, uint32_t partition, uint64_t epoch)
-{
-    if (to != self->id)
-        cluster_send (self, to, PEER_MESSAGE (OFFER_PLEASE, .partition = partition, .epoch = epoch));
-    else if (self->port.offer)
-        self->port.offer (self->port.arg, partition, epoch);
 }
 
 static bool

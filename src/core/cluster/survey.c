@@ -3,6 +3,7 @@
 //  a report.
 //  SPDX-License-Identifier: MPL-2.0
 #include "cluster_impl.h"
+#include "recovery.h"
 
 #define S_PATIENCE_MIN 200
 #define S_PATIENCE_MAX 800 // Clients try another member after 2 s, and may have waited for a previous survey
@@ -20,14 +21,14 @@ static void
 s_ping (cluster_t *self, node_id_t node)
 {
     peer_t *peer = peer_find (self, node);
-    if (!peer || peer->asked == self->survey.number)
+    if (!peer || peer->survey.asked == self->survey.number)
         return;
-    peer->asked = self->survey.number;
+    peer->survey.asked = self->survey.number;
     if (node == self->coordinator)
         cluster_send (self, node, PEER_MESSAGE (FETCH, .version = self->known->view->version));
-    if (peer->about.level || peer->unreported < S_UNREPORTED_MAX) {
+    if (peer->about.level || peer->survey.unreported < S_UNREPORTED_MAX) {
         cluster_send (self, node, &(peer_message_t) { .type = PEER_REPORT_PLEASE });
-        peer->unreported += !peer->about.level;
+        peer->survey.unreported += !peer->about.level;
     }
     bytes_t no_updates = bytes_str ("\x90"); // An empty array
     cluster_send (
@@ -68,9 +69,9 @@ s_is_complete (const cluster_t *self)
     const view_t *view = self->known ? self->known->view : NULL;
     for (uint32_t at = 0; view && at < view->members_count; at++) {
         const peer_t *peer = peer_find (self, view->members[at].id);
-        if (s_is_requested (self, &view->members[at]) && peer && !peer->gone_at
-            && (peer->surveyed < self->survey.number
-                || (peer->reported && peer->reported < self->survey.number)))
+        if (s_is_requested (self, &view->members[at]) && peer && !peer->liveness.gone_at
+            && (peer->survey.surveyed < self->survey.number
+                || (peer->survey.reported && peer->survey.reported < self->survey.number)))
             return false;
     }
     return true;
@@ -106,7 +107,7 @@ survey_answered (cluster_t *self, node_id_t from, uint64_t number)
 {
     peer_t *peer = peer_find (self, from);
     if (peer && self->survey.open && number == self->survey.mark + self->survey.number)
-        peer->surveyed = self->survey.number;
+        peer->survey.surveyed = self->survey.number;
 }
 
 uint64_t
@@ -132,7 +133,7 @@ bool
 cluster_answers (const cluster_t *self, uint64_t survey, node_id_t node)
 {
     const peer_t *peer = peer_find (self, node);
-    return node == self->id || (peer && peer->surveyed >= survey)
+    return node == self->id || (peer && peer->survey.surveyed >= survey)
            || self->state > CLUSTER_MEMBER; // Has no members to ask
 }
 
@@ -158,7 +159,7 @@ survey_on_report_please (cluster_t *self, node_id_t from, const peer_message_t *
     slow_members_repeat (self, from);
     buf_reset (&self->list);
     if (cluster_doubts (self))
-        doubts_write (self, &self->list);
+        recovery_write_report (self, &self->list);
     cluster_send (self, from,
                   PEER_MESSAGE (REPORT, .alarms = buf_bytes (&self->survey.report),
                                 .has_state = !self->list.failed, .leased = self->leased_until > self->now,
@@ -175,8 +176,8 @@ s_read_state (cluster_t *self, peer_t *peer, const report_msg_t *report)
     const hb_msg_t hb = { .generation = report->generation,
                           .known_version = report->known_version,
                           .doubts = report->doubts };
-    peer->unleased = report->has_state && !report->leased;
-    return !report->has_state || doubts_read (self, peer, &hb);
+    peer->survey.unleased = report->has_state && !report->leased;
+    return !report->has_state || recovery_read_report (self, peer, &hb);
 }
 
 bool
@@ -187,13 +188,13 @@ survey_on_report (cluster_t *self, node_id_t from, const peer_message_t *message
     peer_t *peer = peer_find (self, from);
     if (report.size > S_REPORT_MAX)
         return false;
-    if (!peer || peer->reported == peer->asked)
+    if (!peer || peer->survey.reported == peer->survey.asked)
         return true;
     if (!s_read_state (self, peer, &message->report))
         return false;
-    peer->unreported = 0;
-    peer->reported = peer->asked;
-    if (!survey->open || peer->asked != survey->number || report.size == 0)
+    peer->survey.unreported = 0;
+    peer->survey.reported = peer->survey.asked;
+    if (!survey->open || peer->survey.asked != survey->number || report.size == 0)
         return true;
     size_t before = survey->reports.size;
     wire_add_uint (&survey->reports, from);
@@ -245,13 +246,13 @@ cluster_observe (cluster_t *self, uint64_t survey)
     for (uint32_t at = 0; at < view->members_count; at++) {
         member_t *member = &view->members[at];
         const peer_t *peer = peer_find (self, member->id);
-        member->unleased = member->id == self->id ? self->leased_until <= self->now : peer && peer->unleased;
+        member->unleased = member->id == self->id ? self->leased_until <= self->now : peer && peer->survey.unleased;
     }
     const draft_t draft = { .cluster = self, .base = agreed, .view = view };
     for (uint32_t partition = 0; partition < view->partitions; partition++) {
         part_t *part = &view->parts[partition];
         for (unsigned rep = 0; rep < part->reps_count; rep++)
-            part->unusable |= (uint8_t) (doubts_bar (&draft, partition, part->reps[rep]) << rep);
+            part->unusable |= (uint8_t) (recovery_is_unusable (&draft, partition, part->reps[rep]) << rep);
     }
     return view;
 }
