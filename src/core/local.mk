@@ -146,6 +146,7 @@ libzgrid_core_la_SOURCES += src/core/cluster/about.c src/core/cluster/admin.c sr
     src/core/cluster/view_delta.h src/core/cluster/view_field.c src/core/cluster/view_field.def \
     src/core/cluster/view_field.h src/core/cluster/voters.c src/core/cluster/voters.h src/core/cluster/wait_window.c \
     src/core/cluster/wait_window.h
+libzgrid_core_la_SOURCES += src/core/cluster/renewals.c src/core/cluster/renewals.h
 libzgrid_core_la_SOURCES += src/core/cluster/feature.h
 libzgrid_core_la_SOURCES += src/core/stats/queue_watch.c src/core/stats/queue_watch.h
 libzgrid_core_la_SOURCES += src/core/replication/apply.c src/core/replication/archive.c src/core/replication/archive.h \

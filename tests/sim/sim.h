@@ -745,6 +745,8 @@ void
 //  After any event, while two actors call themselves primary of the same partition.
 void
     check_leases (sim_t *sim);
+void
+    check_takeover_times (const process_t *coordinator);
 //  All copies are there and equal, everybody agrees. why: what is missing.
 bool
     check_settled (sim_t *sim, char *why, size_t size);

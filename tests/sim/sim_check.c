@@ -448,22 +448,49 @@ s_serves (const process_t *process, uint32_t partition)
            && lease_valid (&process->lease, member->generation, process_local (process));
 }
 
-//  I2: at most one member serves a partition.
+//  I2: while a member serves a partition, no former primary reads it without confirmation.
 void
 check_leases (sim_t *sim)
 {
     for (uint32_t partition = 0; partition < sim->plan.partitions; partition++) {
-        uint32_t serving = 0, slots[2] = { 0, 0 };
+        uint64_t newest = 0, oldest_reading = UINT64_MAX;
+        uint32_t server = 0, reader = 0;
         for (uint32_t slot = 0; slot < sim->plan.slots_max && sim->claims[partition] > 1; slot++) {
             const process_t *process = process_at (sim, slot);
-            if (process && process->actors_count && s_serves (process, partition))
-                slots[serving++ != 0] = slot;
+            if (!process || !process->actors_count || !s_serves (process, partition))
+                continue;
+            storage_t *storage = process->actors[partition % process->actors_count].storage;
+            uint64_t epoch = storage_partition_state (storage, partition).epoch;
+            if (epoch >= newest) {
+                newest = epoch;
+                server = slot;
+            }
+            if (epoch < oldest_reading && storage_reads_locally (storage, partition, process_local (process))) {
+                oldest_reading = epoch;
+                reader = slot;
+            }
         }
-        if (serving > 1) {
-            sim_fail (sim, "I2: n%" PRIu32 " and n%" PRIu32 " both serve p%" PRIu32 " under a lease",
-                      slots[0], slots[1], partition);
-            return;
-        }
+        if (oldest_reading <= newest && reader != server)
+            sim_fail (sim, "I2: n%" PRIu32 " still reads p%" PRIu32 ", which n%" PRIu32 " serves", reader, partition, server);
+    }
+}
+
+//  I12: a SUSPECT member's read lease ends before the coordinator would promote its backups. This finds a wait
+//  that is too short even if no failover follows.
+void
+check_takeover_times (const process_t *coordinator)
+{
+    sim_t *sim = coordinator->sim;
+    const view_t *view = cluster_is_coordinator (coordinator->cluster) ? cluster_view (coordinator->cluster) : NULL;
+    for (uint32_t index = 0; view && index < view->members_count; index++) {
+        const member_t *member = &view->members[index];
+        const process_t *holder = member->status == MEMBER_SUSPECT ? process_of (sim, member->id) : NULL;
+        uint64_t takeover = holder && holder->alive ? cluster_takeover_time (coordinator->cluster, member->id) : UINT64_MAX;
+        if (takeover == UINT64_MAX)
+            continue;
+        uint64_t then_us = holder->offset + (uint64_t) ((double) process_time (coordinator, takeover) * holder->rate);
+        if (lease_covers_reads (&holder->lease, member->generation, then_us / 1000))
+            sim_fail (sim, "I12: n%" PRIu32 " would replace n%" PRIu32 " during its read lease", coordinator->slot, holder->slot);
     }
 }
 

@@ -102,6 +102,7 @@ s_after (process_t *self)
         s_distribute (self, self->view);
         router_learn (self, self->view);
     }
+    check_takeover_times (self);
     cluster_state_t state = cluster_state (self->cluster);
     if (state == CLUSTER_REFUSED || state == CLUSTER_STUCK || state == CLUSTER_LEFT) {
         TRACE (sim, "n%" PRIu32 " ends: %s %s", self->slot,

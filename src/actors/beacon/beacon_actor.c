@@ -121,7 +121,8 @@ s_receive_peer (beacon_t *self)
     if (from && from->status == MEMBER_SUSPECT)
         peer_links_revive (self->links, from->id, self->now);
     uint64_t refused = cluster_stats (self->cluster)->refused;
-    cluster_receive (self->cluster, in->frames[1], self->now);
+    //  The clock is read again, because a renewal must never be dated before the heartbeat that asked for it.
+    cluster_receive (self->cluster, in->frames[1], actor_moment ().now);
     refused = cluster_stats (self->cluster)->refused - refused;
     if (refused)
         beacon_log_refused (&self->log, refused, multipart_address (in), head.from);
@@ -135,7 +136,7 @@ s_refused (void *arg, node_id_t node, uint64_t now)
     cluster_unreachable (self->cluster, node, now);
 }
 
-//  A voter receives messages from every member eight times per lease. If a member is silent, connecting to
+//  A voter receives messages from every member eight times per lease. If a heartbeat is overdue, connecting to
 //  its host shows whether its process has ended.
 static void
 s_probe (beacon_t *self)
@@ -145,13 +146,13 @@ s_probe (beacon_t *self)
     if (!self->peers || !self->heard || !view || self->now < self->probe_at
         || !view_is_voter (view, self->id))
         return;
-    self->probe_at = self->now + beat;
+    self->probe_at = self->now + beat / 4;
     for (uint32_t at = 0; at < view->members_count; at++) {
         const member_t *member = &view->members[at];
         beacon_seen_t *heard = &self->heard[at];
         bool suspect = member->status == MEMBER_SUSPECT;
         uint64_t again = suspect && beat < S_SUSPECT_PROBE_MS ? S_SUSPECT_PROBE_MS : beat;
-        if (member->id == self->id || self->now < heard->heard + 3 * beat
+        if (member->id == self->id || self->now < heard->heard + 3 * beat / 2
             || self->now < heard->probed + again)
             continue;
         heard->probed = self->now;

@@ -768,7 +768,8 @@ s_is_in_use (cluster_t *self, peer_t *peer, const meeting_t *meeting)
         s_refuse (self, peer->id, meeting->endpoint,
                   "CLUSTER_MISMATCH: this data directory is a copy of a running member's; "
                   "use an empty directory or --new-member");
-    return peer->id == self->id || (peer->liveness.lives_at && self->now - peer->liveness.lives_at <= heartbeat * 3 / 2);
+    return peer->id == self->id
+           || (peer->liveness.lives_at && self->now - peer->liveness.lives_at <= heartbeat * 3 / 2);
 }
 
 //  A member of the same cluster has started again, maybe elsewhere.

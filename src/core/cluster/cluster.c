@@ -43,7 +43,8 @@ static bool
 s_resume (cluster_t *self, const cluster_vote_t *vote)
 {
     edition_t *committed = NULL;
-    bool resumed = recovery_load_vote (self, vote, &committed) && (!committed || heartbeat_learn (self, committed));
+    bool resumed = recovery_load_vote (self, vote, &committed)
+                   && (!committed || heartbeat_learn (self, committed));
     edition_drop (&committed);
     return resumed;
 }
@@ -70,10 +71,12 @@ cluster_new (const cluster_config_t *config, const cluster_port_t *port, lease_t
     memcpy (&self->random, config->random + 24, sizeof self->random);
     lease_init (lease);
     self->listed = !port->keep;
+    //  The view's level must not decide this, because a member that is cut off can miss the upgrade.
+    if (self->config.level >= FEATURE_READ_LEASE && !LEFT_OUT (read_lease))
+        lease_enable_read_lease (lease, config->timing.lease);
     self->cluster = config->before ? config->before->cluster : 0; // It joins no other one
     self->admin_number = config->self.generation;                 // Other numbers than before
-    if (!coordinator_new (self) || !s_new_swim (self)
-        || (config->vote && !s_resume (self, config->vote))) {
+    if (!coordinator_new (self) || !s_new_swim (self) || (config->vote && !s_resume (self, config->vote))) {
         cluster_destroy (&self);
         return NULL;
     }

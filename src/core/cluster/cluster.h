@@ -211,6 +211,10 @@ node_id_t
 bool
     cluster_is_coordinator (const cluster_t *self); // And its first state is committed
 
+//  When this coordinator may promote the in-sync backups of a SUSPECT member. UINT64_MAX in any other case.
+uint64_t
+    cluster_takeover_time (const cluster_t *self, node_id_t id);
+
 //  Starts leaving: status LEAVING, primaries and copies move away, then CLUSTER_LEFT.
 void
     cluster_leave (cluster_t *self, uint64_t now);

@@ -11,6 +11,7 @@
 #include "wire/wire.h"
 #include "byte_balance.h"
 #include "cluster.h"
+#include "feature.h"
 #include "swim.h"
 #include "wait_window.h"
 
@@ -107,6 +108,7 @@ typedef struct {
     uint64_t later, later_at;     // A later start of its data directory, and when we first heard of that
     uint64_t missed_since;        // Since when heartbeats with it have been failing, or 0
     uint64_t missed_elsewhere_at; // When another voter last reported the same, or 0
+    uint64_t renewed_at;          // This node has not renewed its lease since then (renewals.h)
 } peer_liveness_t;
 
 //  A member in its role as a voter.
@@ -122,6 +124,8 @@ typedef struct {
 typedef struct {
     uint64_t suspect_at;            // When it saw the status SUSPECT committed; 0 for any other status
     uint64_t suspect_version;       // The view with that status, or a later one
+    uint64_t reported_renewal;      // The latest renewal by the voters that have accepted the current proposal
+    uint64_t last_renewal;          // That time at `suspect_at`. No lease of the member began later
     uint64_t listed_at;             // When it listed a new start of the member, or 0
     uint64_t deaf_hold, held_until; // How long a flapping member stays SUSPECT, and until when
     bool stops;                     // The member itself has asked to leave

@@ -165,6 +165,8 @@ peers_follow (cluster_t *self, const edition_t *known, const edition_t *accepted
         } else {
             peers[count].id = member->id;
             peers[count].liveness.heard_at = self->now;
+            //  This member may have renewed the lease just before it restarted.
+            peers[count].liveness.renewed_at = LEFT_OUT (renewal_restart) ? 0 : self->now;
             member_endpoint (member, peers[count].endpoint);
             if (member->id == self->id) {
                 peers[count].trust = own;

@@ -167,6 +167,21 @@ coordinator_wake (cluster_t *self)
         self->coord.decide_at = at;
 }
 
+//  The coordinator's process has ended, so the voters stand in ID order instead of after a random delay.
+static void
+s_hasten_election (cluster_t *self)
+{
+    consensus_t *reg = &self->reg;
+    if (!consensus_votes (self) || reg->accepted->view->level < FEATURE_READ_LEASE || reg->role != CONSENSUS_IDLE || reg->deferred || reg->promised.node != self->coordinator)
+        return;
+    node_id_t voters[2 * VIEW_VOTERS_MAX];
+    uint64_t rank = 0;
+    for (size_t index = view_voters (reg->accepted->view, voters); index-- > 0;)
+        rank += voters[index] < self->id && voters[index] != self->coordinator;
+    uint64_t first = reg->heard_at + consensus_patience (self);
+    reg->election_at = (first > self->now ? first : self->now) + rank * cluster_heartbeat (self) / 2;
+}
+
 void
 cluster_gone (cluster_t *self, node_id_t node)
 {
@@ -174,6 +189,8 @@ cluster_gone (cluster_t *self, node_id_t node)
     if (!peer || node == self->id || peer->liveness.gone_at)
         return;
     peer->liveness.gone_at = self->now ? self->now : 1;
+    if (node == self->coordinator)
+        s_hasten_election (self);
     coordinator_wake (self);
 }
 

@@ -4,6 +4,7 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "cluster_impl.h"
 #include "recovery.h"
+#include "renewals.h"
 
 //  ------------------------------------------------------------------------------------------------
 //  Times. They are the same shares of the lease as in the executed model.
@@ -59,7 +60,8 @@ s_accepts_deltas (const cluster_t *self, const peer_t *peer, uint64_t version)
 {
     if (peer->voter.whole_version == version)
         return false;
-    return peer->voter.offered_version != version || self->now - peer->voter.offered_at < 2 * cluster_heartbeat (self);
+    return peer->voter.offered_version != version
+           || self->now - peer->voter.offered_at < 2 * cluster_heartbeat (self);
 }
 
 //  An empty view tells a voter that has the state already that this node is still the coordinator.
@@ -108,7 +110,8 @@ s_check_commit (cluster_t *self)
 {
     consensus_t *reg = &self->reg;
     //  It counts itself only when that is on disk
-    if (!reg->pending || !recovery_save_vote (self) || !view_quorum (reg->accepted->view, s_accepted_by, self))
+    if (!reg->pending || !recovery_save_vote (self)
+        || !view_quorum (reg->accepted->view, s_accepted_by, self))
         return;
     edition_t *before = edition_hold (self->known);
     //  Without memory it stays pending; the next ACCEPTED comes with the next heartbeat
@@ -142,8 +145,10 @@ s_check_commit (cluster_t *self)
 
 //  Takes the edition.
 static void
-s_set_accepted (consensus_t *reg, edition_t *edition)
+s_set_accepted (cluster_t *self, edition_t *edition)
 {
+    consensus_t *reg = &self->reg;
+    renewals_on_accept (self, edition->view);
     edition_drop (&reg->accepted);
     reg->accepted = edition;
     reg->accepted_version = edition->view->version;
@@ -157,6 +162,7 @@ s_propose (cluster_t *self)
     consensus_t *reg = &self->reg;
     reg->accepted_ballot = reg->mine;
     reg->pending = reg->unkept = true;
+    renewals_begin (self);
     s_send_accept (self);
     s_check_commit (self);
 }
@@ -174,7 +180,7 @@ consensus_propose (cluster_t *self, view_t *view)
         return false;
     }
     deltas_add (self, reg->accepted, edition);
-    s_set_accepted (reg, edition);
+    s_set_accepted (self, edition);
     s_propose (self);
     return true;
 }
@@ -192,7 +198,7 @@ s_begin (cluster_t *self, view_t *view, edition_t *known, uint64_t counter)
         return false;
     }
     deltas_forget (self);
-    s_set_accepted (reg, edition);
+    s_set_accepted (self, edition);
     reg->mine = reg->promised = (ballot_t) { counter, self->id };
     reg->role = CONSENSUS_COORDINATOR;
     reg->barrier = false;
@@ -430,10 +436,13 @@ consensus_on_accepted (cluster_t *self, node_id_t from, const peer_message_t *me
         || answer->version > reg->accepted->view->version)
         return true;
     peer->voter.accepted_at = self->now;
-    if (peer->voter.accepted_counter == answer->ballot.counter && peer->voter.accepted_version >= answer->version)
+    if (peer->voter.accepted_counter == answer->ballot.counter
+        && peer->voter.accepted_version >= answer->version)
         return true;
     peer->voter.accepted_counter = answer->ballot.counter;
     peer->voter.accepted_version = answer->version;
+    if (answer->version == reg->accepted->view->version)
+        renewals_add (self, answer->renewals);
     s_check_commit (self);
     return true;
 }
@@ -635,7 +644,7 @@ s_accept (cluster_t *self, node_id_t from, const s_offer_t *offer)
         edition_drop (&edition);
         return false;
     }
-    s_set_accepted (reg, edition);
+    s_set_accepted (self, edition);
     reg->accepted_ballot = offer->ballot;
     if (!voter)
         s_became_voter (self);
@@ -676,7 +685,9 @@ s_on_offer (cluster_t *self, node_id_t from, const s_offer_t *offer)
     self->coordinator_at = self->now;
     if (!recovery_save_vote (self))
         return;
-    cluster_send (self, from, PEER_MESSAGE (ACCEPTED, .ballot = offer->ballot, .version = offer->version));
+    bool is_heartbeat = !offer->by_deltas && offer->whole.size == 0;
+    bytes_t renewals = is_heartbeat ? bytes_of (NULL, 0) : renewals_report (self);
+    cluster_send (self, from, PEER_MESSAGE (ACCEPTED, .ballot = offer->ballot, .version = offer->version, .has_renewals = renewals.size > 0, .renewals = renewals));
 }
 
 bool

@@ -85,9 +85,10 @@ s_on_committed (cluster_t *self, const view_t *before, bool first)
         peer_t *peer = &self->peers[index];
         if (!member_is (view, peer->id, MEMBER_SUSPECT))
             peer->coord.suspect_at = 0;
-        //  The wait for the lease starts when this coordinator sees the commit (replication 4)
+        //  From this commit on, no majority can renew its lease (replication 4)
         else if (first || peer->coord.suspect_at == 0) {
             peer->coord.suspect_at = self->now;
+            peer->coord.last_renewal = peer->coord.reported_renewal;
             peer->coord.suspect_version = view->version;
         }
     }

@@ -186,7 +186,8 @@ s_returned (const moving_t *moving, uint32_t partition)
     node_id_t node = self->coord.former[partition];
     const member_t *member = node ? view_member (view, node) : NULL;
     const peer_t *peer = member ? peer_find (self, node) : NULL;
-    bool back = peer && peer->coord.listed_at && self->now - peer->coord.listed_at < self->config.timing.forget
+    bool back = peer && peer->coord.listed_at
+                && self->now - peer->coord.listed_at < self->config.timing.forget
                 && member->status == MEMBER_UP && !member->witness && member->weight > 0;
     return back && !s_barred (self, partition, node) ? node : 0;
 }

@@ -3,18 +3,17 @@
 #include "base/mem.h"
 #include "cluster_impl.h"
 #include "recovery.h"
+#include "renewals.h"
+#include "base/timer_heap.h"
 
 //  ------------------------------------------------------------------------------------------------
 //  Failover
 
-//  Whether the lease of a SUSPECT member has certainly expired: L (1 + rho) after its commit was seen
-//  (replication 4).
+//  A primary may serve without any backup until its full lease has ended (replication 4).
 static bool
 s_lease_over (const cluster_t *self, node_id_t id)
 {
-    const peer_t *peer = peer_find (self, id);
-    uint64_t lease = self->config.timing.lease;
-    return peer && peer->coord.suspect_at && self->now - peer->coord.suspect_at > lease + (lease * 2 + 99) / 100;
+    return HOLDS (standby_lease, self->now >= renewals_lease_end (self, id));
 }
 
 static bool
@@ -131,10 +130,15 @@ s_fail_over (draft_t *draft, uint32_t partition, uint32_t *primaries)
     cluster_t *self = draft->cluster;
     part_t *part = &draft->view->parts[partition];
     self->coord.restless = true;
-    if (!HOLDS (lease_wait, s_lease_over (self, part->primary)))
+    uint64_t takeover_at = cluster_takeover_time (self, part->primary);
+    if (!HOLDS (lease_wait, self->now >= takeover_at)) {
+        self->coord.restless_at = sooner (self->coord.restless_at, takeover_at);
         return;
+    }
     node_id_t node = s_successor (draft, partition, primaries);
     if (!node) {
+        if (!s_lease_over (self, part->primary))
+            return;
         if (standby_may_lead (draft, partition))
             recovery_request_offer (self, part->standby, partition, part->epoch);
         if (!recovery_has_usable_replica (draft, partition) && !s_awaits_standby (draft, partition))

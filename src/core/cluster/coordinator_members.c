@@ -122,8 +122,8 @@ static bool
 s_is_back (const draft_t *draft, const member_t *member, const peer_t *peer)
 {
     const cluster_t *self = draft->cluster;
-    if (!peer->coord.suspect_at || peer->liveness.heard_at <= peer->coord.suspect_at || peer->known_version < peer->coord.suspect_version
-        || !coordinator_is_responsive (self, peer->id))
+    if (!peer->coord.suspect_at || peer->liveness.heard_at <= peer->coord.suspect_at
+        || peer->known_version < peer->coord.suspect_version || !coordinator_is_responsive (self, peer->id))
         return false;
     if (!member->quarantined)
         return self->now >= peer->coord.held_until;

@@ -38,7 +38,9 @@ typedef enum {
     FEATURE_SLICES = 4,               // Large commits in bounded steps (ADR 69)
     FEATURE_NODE_PAGES = 4,           // A GET with `nodes` lists the nodes that do not fit into its reply
     FEATURE_CAUSES = 4,               // The option `cause`, and UNPACK in pieces
-    FEATURE_PARKING = 4, // The option `park`, and RUN with the option `read`
+    FEATURE_PARKING = 4,              // The option `park`, and RUN with the option `read`
+    FEATURE_READ_LEASE = 4,           // A failover waits only for the read lease (ADR 71)
+    FEATURE_RUNS = 4,                 // The option `after` (ADR 72)
 } feature_t;
 
 #endif

@@ -48,7 +48,7 @@ s_renew (cluster_t *self)
             || !view_quorum (view, s_renewed, &renewed))
             continue;
         uint64_t lease = self->config.timing.lease;
-        uint64_t end = renewed.since + lease - (lease * 2 + 99) / 100;
+        uint64_t end = renewed.since + lease - lease_margin (lease);
         if (end > until)
             until = end;
     }
@@ -415,6 +415,8 @@ heartbeat_on_hb (cluster_t *self, node_id_t from, const peer_message_t *message)
         coordinator_wake (self);
     if (consensus_votes (self)) {
         bool renews = s_acknowledges (self, from, hb->generation);
+        if (renews)
+            peer->liveness.renewed_at = self->now;
         cluster_send (self, from,
                       PEER_MESSAGE (HB_ACK, .sent_at = renews ? hb->sent_at : 0,
                                     .cfg = self->reg.accepted->view->cfg, .coordinator = s_coordinator (self),
@@ -452,7 +454,8 @@ heartbeat_on_hb_ack (cluster_t *self, node_id_t from, const peer_message_t *mess
     if (ack->clock > peer->voter.clock || peer->voter.clock - ack->clock > 4 * self->config.timing.lease)
         peer->voter.clock = ack->clock;
     if (ack->sent_at
-        && (ack->cfg > peer->voter.ack_cfg || (ack->cfg == peer->voter.ack_cfg && ack->sent_at > peer->voter.ack_sent_at))) {
+        && (ack->cfg > peer->voter.ack_cfg
+            || (ack->cfg == peer->voter.ack_cfg && ack->sent_at > peer->voter.ack_sent_at))) {
         peer->voter.ack_cfg = ack->cfg;
         peer->voter.ack_sent_at = ack->sent_at;
         s_renew (self);
@@ -503,7 +506,7 @@ heartbeat_tick (cluster_t *self)
         own->liveness.heard_at = self->now;
         own->liveness.heard = true;
         if (s_acknowledges (self, self->id, member->generation)) {
-            own->voter.ack_sent_at = self->now;
+            own->voter.ack_sent_at = own->liveness.renewed_at = self->now;
             own->voter.ack_cfg = self->reg.accepted->view->cfg;
             s_renew (self);
         }

@@ -1,8 +1,11 @@
-//  lease: until when this node may answer reads from its own table without asking others (replication 4).
+//  lease: until when this node may act as a primary (replication 4).
 //
 //  The beacon renews it; storage actors and local readers compare it with the boot clock. The word also holds
 //  the member's generation: a lease renewed in a generation newer than the reader's view does not cover that
 //  view.
+//
+//  The first 3/8 of it are the *read lease*. An in-sync backup may take over once that has ended, so a primary
+//  with such a backup must then have its reads confirmed.
 //
 //  A member that has had no lease for a few seconds is *isolated*, and sends its clients elsewhere.
 //  SPDX-License-Identifier: MPL-2.0
@@ -20,6 +23,7 @@
 typedef struct {
     _Atomic uint64_t word; // until (milliseconds of the boot clock) << 20 | generation
     _Atomic uint64_t isolated_at; // When the member becomes isolated unless the lease is renewed; 0: never
+    _Atomic uint64_t read_gap; // The read lease ends this much earlier. It is set before the first renewal
 } lease_t;
 
 //  For lease_valid: a node alone in its cluster always has a lease.
@@ -28,10 +32,31 @@ typedef struct {
 #define LEASE_ISOLATION_MS 3000     // The shortest time without a lease that counts as isolation
 #define LEASE_ISOLATION_POLL_MS 100 // How often the actors of an isolated member check for a new lease
 
+static inline uint64_t
+lease_read_length (uint64_t length)
+{
+    return length * 3 / 8;
+}
+
+//  Clocks may drift, so the holder subtracts this margin of 2% from a lease, and the coordinator adds it.
+static inline uint64_t
+lease_margin (uint64_t length)
+{
+    return (length * 2 + 99) / 100;
+}
+
+static inline void
+lease_enable_read_lease (lease_t *self, uint64_t length)
+{
+    uint64_t read = lease_read_length (length);
+    atomic_store (&self->read_gap, length - lease_margin (length) - (read - lease_margin (read)));
+}
+
 static inline void
 lease_init (lease_t *self)
 {
     atomic_store (&self->word, 0);
+    atomic_store (&self->read_gap, 0);
     atomic_store (&self->isolated_at, 0);
 }
 
@@ -49,6 +74,14 @@ lease_valid (const lease_t *self, uint64_t generation, uint64_t now)
     uint64_t word = atomic_load_explicit (&((lease_t *) (uintptr_t) self)->word, memory_order_acquire);
     return (word & LEASE_GENERATION_MASK) == (generation & LEASE_GENERATION_MASK)
            && now < word >> LEASE_GENERATION_BITS;
+}
+
+//  The same for the read lease.
+static inline bool
+lease_covers_reads (const lease_t *self, uint64_t generation, uint64_t now)
+{
+    uint64_t gap = atomic_load_explicit (&((lease_t *) (uintptr_t) self)->read_gap, memory_order_relaxed);
+    return lease_valid (self, generation, now + gap);
 }
 
 //  True if the lease has not expired, whichever generation it belongs to.

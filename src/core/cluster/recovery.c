@@ -105,7 +105,8 @@ s_is_back (const cluster_t *self, node_id_t voter)
 {
     const peer_t *peer = peer_find (self, voter);
     return voter == self->id
-           || (peer && peer->liveness.met_at && self->now - peer->liveness.met_at <= 4 * cluster_heartbeat (self));
+           || (peer && peer->liveness.met_at
+               && self->now - peer->liveness.met_at <= 4 * cluster_heartbeat (self));
 }
 
 void
@@ -207,7 +208,8 @@ bool
 recovery_is_unusable (const draft_t *draft, uint32_t partition, node_id_t id)
 {
     replica_trust_t trust = recovery_trust (draft, partition, id);
-    return trust == TRUST_DAMAGED || (trust == TRUST_UNVERIFIED && draft->view->parts[partition].reps_count > 1);
+    return trust == TRUST_DAMAGED
+           || (trust == TRUST_UNVERIFIED && draft->view->parts[partition].reps_count > 1);
 }
 
 bool
@@ -217,7 +219,8 @@ recovery_has_usable_replica (const draft_t *draft, uint32_t partition)
     const part_t *part = &view->parts[partition];
     for (unsigned index = 0; index < part->reps_count; index++) {
         const member_t *member = view_member (view, part->reps[index]);
-        if (member && member->status != MEMBER_SUSPECT && !recovery_is_unusable (draft, partition, member->id))
+        if (member && member->status != MEMBER_SUSPECT
+            && !recovery_is_unusable (draft, partition, member->id))
             return true;
     }
     return false;
@@ -263,7 +266,8 @@ recovery_write_report (const cluster_t *self, buf_t *groups)
 static bool
 s_decode (const cluster_t *self, bytes_t groups, buf_t *out)
 {
-    size_t bytes = self->config.partitions * sizeof (uint64_t), size = sizeof (uint64_t) + s_bitmap_size (self);
+    size_t bytes = self->config.partitions * sizeof (uint64_t),
+           size = sizeof (uint64_t) + s_bitmap_size (self);
     if (groups.size == 0)
         return true;
     if (!buf_reserve (out, bytes))

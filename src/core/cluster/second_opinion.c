@@ -17,7 +17,7 @@ static bool
 s_misses (const cluster_t *self, const peer_t *peer)
 {
     return peer->liveness.heard ? !coordinator_is_responsive (self, peer->id)
-                       : self->now - peer->liveness.heard_at > cluster_recent (self);
+                                : self->now - peer->liveness.heard_at > cluster_recent (self);
 }
 
 static bool

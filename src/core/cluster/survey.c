@@ -246,7 +246,8 @@ cluster_observe (cluster_t *self, uint64_t survey)
     for (uint32_t at = 0; at < view->members_count; at++) {
         member_t *member = &view->members[at];
         const peer_t *peer = peer_find (self, member->id);
-        member->unleased = member->id == self->id ? self->leased_until <= self->now : peer && peer->survey.unleased;
+        member->unleased = member->id == self->id ? self->leased_until <= self->now
+                                                  : peer && peer->survey.unleased;
     }
     const draft_t draft = { .cluster = self, .base = agreed, .view = view };
     for (uint32_t partition = 0; partition < view->partitions; partition++) {

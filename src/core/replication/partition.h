@@ -61,6 +61,7 @@ typedef struct {
     sender_t *sender;      // Sends the snapshot to the learner; NULL until there is a lease and enough memory
     migration_info_t move; // The migration to the learner, or the handover of this role; see replica_move
     uint64_t move_at;      // When its state last changed
+    uint64_t confirmed_message; // The last of `late_messages` for which it has appended a log entry
     uint64_t requested_at; // When it last sent a request to the coordinator
     uint64_t since;        // When it became the primary; another member recorded the earlier accesses
     uint64_t outage_at, outage_sequence, below_min_sync_at; // When it last rejected ACKs (job_grace.c)

@@ -216,7 +216,7 @@ s_check_copy (storage_t *self, partition_t *part, const copy_t *copy, uint64_t n
     //  Durability 6: its disk may be slow
     bool stuck = now - copy->progress_at > (copy->keeps ? silence + REPLICA_SLOW_DISK : silence);
     //  An idle copy sends only every second
-    bool gone = now - copy->last_heard_at > (copy->up ? silence + 2 * REPLICA_IDLE : silence);
+    bool gone = now - copy->last_heard_at > (copy->up ? silence + 2 * REPLICA_IDLE : replica_suspect_silence (self) + s_patience (part));
     if (copy->up && (gone || now - copy->progress_at > silence / 2))
         link_monitor_doubt (self, copy->id, copy->actor);
     bool declined = copy->declined && self->cluster.view->level >= VIEW_LEVEL_QUARANTINE;
@@ -279,13 +279,35 @@ replica_tick (storage_t *self, partition_t *part, uint64_t now)
 //  Replies: decides after executing a message whether its replies may be sent. The clock is read after the
 //  lookups: an earlier check of the lease would prove nothing (replication 6).
 
-//  Replaces replies to reads by TRYAGAIN; others stay.
+//  Makes a read wait for a new log entry if a backup may have taken over. Such a backup would not acknowledge
+//  it. The reads of one message share that entry. Returns false if the read cannot be answered.
+static bool
+s_confirm_read (storage_t *self, reply_dep_t *mark, uint64_t now)
+{
+    partition_t *part = &self->partitions[mark->partition];
+    if (!replica_lease (self, now))
+        return false;
+    if (HOLDS (read_confirm, replica_reads_locally (self, part, now)))
+        return true;
+    if (part->primary.confirmed_message != self->cluster.late_messages) {
+        bool commits = replica_serves (self, part) && primary_logs_writes (&part->primary) && !self->cluster.halt
+                       && !part->primary.barrier.holds && !replica_full (self, part);
+        if (!commits || !replica_append_empty (self, part))
+            return false;
+        part->primary.confirmed_message = self->cluster.late_messages;
+    }
+    mark->seq = part->sequence;
+    return true;
+}
+
+//  Handles a message after the read lease has ended. Each read is confirmed, or replaced with TRYAGAIN.
 static void
-s_withdraw_reads (storage_t *self, buf_t *out)
+s_settle_late_reads (storage_t *self, buf_t *out, uint64_t now)
 {
     replication_t *cluster = &self->cluster;
     buf_t *body = &cluster->body;
     meta_t meta = { .given = META_retry, .retry = 50 };
+    cluster->late_messages++;
     buf_reset (body);
     size_t at = 0;
     for (uint32_t index = 0; index < cluster->mark_count; index++) {
@@ -293,7 +315,7 @@ s_withdraw_reads (storage_t *self, buf_t *out)
         buf_add (body, out->data + at, mark->offset - at);
         at = mark->end;
         size_t begin = body->size;
-        if (mark->kind == REPLY_DEP_READ) {
+        if (mark->kind == REPLY_DEP_READ && !s_confirm_read (self, mark, now)) {
             wire_reply (body, mark->id, ZGRID_TRYAGAIN, value_nil (), 0, &meta);
             mark->seq = 0;
             self->stats.withdrawn++;
@@ -323,11 +345,17 @@ storage_answers (storage_t *self, mp_reader_t records, uint64_t now)
             continue;
         uint32_t id = slot_partition (slot_of_key (request.key), self->config.partitions);
         const partition_t *part = &self->partitions[id / self->config.actors];
-        if (!replica_serves (self, part) || !HOLDS (call_committed, part->commit == part->sequence)
+        if (!replica_serves (self, part) || !replica_reads_locally (self, part, now) || !HOLDS (call_committed, part->commit == part->sequence)
             || op_info (request.op)->writes)
             return false;
     }
     return true;
+}
+
+bool
+storage_reads_locally (storage_t *self, uint32_t partition, uint64_t now)
+{
+    return replica_reads_locally (self, replica_find (self, partition), now);
 }
 
 uint64_t
@@ -361,8 +389,8 @@ storage_settle (storage_t *self, request_batch_t *batch, buf_t *out, uint64_t no
     }
     if (LEFT_OUT (lease_after))
         now = batch->moment.now;
-    if (!replica_lease (self, now))
-        s_withdraw_reads (self, out);
+    if (!replica_read_lease (self, now))
+        s_settle_late_reads (self, out, now);
     bool any = false;
     for (uint32_t index = 0; index < cluster->mark_count; index++) {
         const reply_dep_t *mark = &cluster->marks[index];

@@ -5,17 +5,43 @@
 #include "archive.h"
 #include "replica.h"
 
+//  A lease counts only if it belongs to the generation of this actor's view (replication 4).
+static uint64_t
+s_generation (const storage_t *self)
+{
+    return LEFT_OUT (lease_view) ? atomic_load (&((lease_t *) (uintptr_t) self->lease)->word) : self->cluster.generation;
+}
+
 bool
 replica_lease (const storage_t *self, uint64_t now)
 {
-    const replication_t *cluster = &self->cluster;
-    if (cluster->alone)
-        return true;
-    uint64_t generation = cluster->generation;
-    //  Replication 4: the lease must be of this view's generation
-    if (LEFT_OUT (lease_view))
-        generation = atomic_load (&((lease_t *) (uintptr_t) self->lease)->word);
-    return HOLDS (lease, lease_valid (self->lease, generation, now));
+    return self->cluster.alone || HOLDS (lease, lease_valid (self->lease, s_generation (self), now));
+}
+
+bool
+replica_read_lease (const storage_t *self, uint64_t now)
+{
+    return self->cluster.alone || HOLDS (lease, lease_covers_reads (self->lease, s_generation (self), now));
+}
+
+//  A learner that has asked to join may be in sync already, in a view that has not arrived here.
+bool
+replica_reads_locally (const storage_t *self, const partition_t *part, uint64_t now)
+{
+    bool is_lone = part->primary.others_count == 0 && HOLDS (read_lease_joint, part->primary.move.state != MOVE_JOINT);
+    return is_lone ? replica_lease (self, now) : replica_read_lease (self, now);
+}
+
+bool
+replica_append_empty (storage_t *self, partition_t *part)
+{
+    if (!oplog_open (&part->log, LOG_ENTRY_HEAD))
+        return false;
+    log_entry_end (oplog_bytes (&part->log), log_entry_begin (oplog_bytes (&part->log)));
+    oplog_close (&part->log);
+    part->sequence++;
+    replica_touch (self, part);
+    return true;
 }
 
 bool

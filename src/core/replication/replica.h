@@ -11,6 +11,7 @@
 #include "log_tail.h"
 #include "partition.h"
 #include "replica_history.h"
+#include "cluster/feature.h"
 
 #define REPLICA_MESSAGE_MAX (256u << 10) // Bytes of entries in one message; larger entries are sent in parts
 #define REPLICA_PARTS 16                 // Parts of one entry in flight
@@ -44,10 +45,26 @@ replica_send_ready_replies (storage_t *self);
 void
 replica_late (storage_t *self, uint64_t now);
 
+//  How long a SUSPECT backup may be silent before its primary asks to remove it.
+static inline uint64_t
+replica_suspect_silence (const storage_t *self)
+{
+    return self->cluster.view->level >= FEATURE_READ_LEASE ? self->config.silence / 4 : self->config.silence;
+}
+
 //  replica.c --------------------------------------------------
-//  True if reads may be answered at that time: the member is alone, or has a lease of the current generation.
+//  True if the member is alone, or has a lease of the current generation at that time.
 bool
 replica_lease (const storage_t *self, uint64_t now);
+//  The same for the shorter read lease.
+bool
+replica_read_lease (const storage_t *self, uint64_t now);
+//  True if no other member can have replaced this primary, so that its reads need no confirmation.
+bool
+replica_reads_locally (const storage_t *self, const partition_t *part, uint64_t now);
+//  Appends a log entry without changes. Returns false if memory runs out.
+bool
+replica_append_empty (storage_t *self, partition_t *part);
 //  True if it is the primary, not sealed, and has a lease. Only then may it change data.
 bool
 replica_serves (const storage_t *self, const partition_t *part);

@@ -135,26 +135,13 @@ s_go_on (storage_t *self, partition_t *part, const part_t *row)
     oplog_reset (&part->log, part->sequence);
 }
 
-//  An empty entry. After the next start the disk tells by it which numbers may not be used again; and that of
-//  a copy that has just joined, that all it has learnt was committed.
-static void
-s_append_empty (storage_t *self, partition_t *part)
-{
-    if (!oplog_open (&part->log, LOG_ENTRY_HEAD))
-        return; // Without memory the next write tells it
-    log_entry_end (oplog_bytes (&part->log), log_entry_begin (oplog_bytes (&part->log)));
-    oplog_close (&part->log);
-    part->sequence++;
-    replica_touch (self, part);
-}
-
 //  The disk may have entries behind the end of this log, which were given up. It would take them for
 //  committed when the numbers jump, unless another entry has replaced them.
 static void
 s_end_log (storage_t *self, partition_t *part)
 {
     uint32_t local = (uint32_t) (part - self->partitions);
-    s_append_empty (self, part);
+    replica_append_empty (self, part);
     replica_write (self, &local, 1);
 }
 
@@ -398,15 +385,25 @@ replica_apply_row (storage_t *self, partition_t *part, const part_t *row, uint64
     if (!logs)
         oplog_reset (&part->log, part->sequence);
     //  A learner joins only after this entry is committed, so the jump reaches this disk first. The jump in
-    //  s_renew needs no entry, because a replica that loses it repeats it from the view.
+    //  s_renew needs no entry, because a replica that loses it repeats it from the view. The entry also tells the disk of a new backup that all it has received is committed. Without memory, the next write does both.
     bool jumped = start >= S_JUMPS || (starts_empty && part->sequence > 0);
     if ((jumped && self->config.member) || joined)
-        s_append_empty (self, part);
+        replica_append_empty (self, part);
     s_end_unreliable_history (self, part, start, now);
     s_settle (self, part);
     if (row->learner && part->primary.move.state == MIGRATION_NONE)
         replica_move_begin (self, part, MOVE_LEARNER, row->learner, now);
     replica_touch (self, part);
+}
+
+//  A backup of an idle partition is rarely heard, so it gets a chance to answer before it is removed.
+static void
+s_suspect (const storage_t *self, copy_t *copy)
+{
+    uint64_t now = self->cluster.now, limit = replica_suspect_silence (self);
+    uint64_t chance = self->cluster.view->level >= FEATURE_READ_LEASE ? limit / 8 : limit;
+    if (now - copy->last_heard_at > limit - chance)
+        copy->last_heard_at = now - (limit - chance);
 }
 
 //  Members may have changed to or from UP without a new epoch.
@@ -418,7 +415,7 @@ s_refresh_copies (storage_t *self, partition_t *part)
         const member_t *member = copy->id ? view_member (self->cluster.view, copy->id) : NULL;
         bool up = member && member->status != MEMBER_SUSPECT;
         if (copy->up && !up)
-            copy->last_heard_at = self->cluster.now;
+            s_suspect (self, copy);
         copy->up = up;
     }
 }

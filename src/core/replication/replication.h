@@ -64,6 +64,7 @@ typedef struct {
     lock_waiters_t parked; // Waiting replies to LOCK
     reply_dep_t *marks;    // Marks of the message being executed
     uint32_t mark_count, mark_room;
+    uint64_t late_messages; // Numbers the messages that were settled without a read lease
     bool *mark_waits;                     // One for each mark
     bool marks_lost;                      // Out of memory for a mark
     buf_t body;                           // Scratch buffer for rebuilt replies

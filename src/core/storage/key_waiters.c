@@ -200,7 +200,7 @@ s_write_reply (storage_t *storage, const s_waiter_t *waiter, uint64_t now, buf_t
     uint64_t version = entry ? entry_version (entry) : 0;
     if (version != waiter->version)
         wire_reply (out, id, ZGRID_OK, s_count (entry), version, NULL);
-    else if (replica_lease (storage, now))
+    else if (replica_reads_locally (storage, waiter->part, now))
         wire_reply (out, id, ZGRID_NOTFOUND, value_nil (), version, NULL);
     else // Another member may have become the primary and accepted jobs
         wire_reply_error (out, id, ZGRID_TRYAGAIN, NULL);

@@ -183,6 +183,10 @@ storage_settle (storage_t *self, request_batch_t *batch, buf_t *out, uint64_t no
 bool
 storage_settle_call (storage_t *self, request_batch_t *batch, buf_t *out, uint64_t now);
 
+//  True if this primary would answer a read without asking its backups. For the simulator's invariants.
+bool
+storage_reads_locally (storage_t *self, uint32_t partition, uint64_t now);
+
 //  True if a record concerns an entry of more than SLAB_SMALL_MAX bytes, which may take long to copy, or
 //  if its reply has to wait for the journal. Looks nothing up while neither is possible.
 bool

@@ -195,13 +195,13 @@ s_read (const storage_reader_t *self, const s_spot_t *spot, bytes_t key, buf_t *
     return ZGRID_OK;
 }
 
-//  The last step, because a lease checked before the lookup proves nothing: true if this member's lease is
+//  The last step, because a lease checked before the lookup proves nothing: true if this member's read lease is
 //  valid, and is the one under which the partition was served.
 S_STEP bool
 s_lease_valid (const storage_reader_t *self, uint64_t generation)
 {
     return !self->lease || lease_is_forever (self->lease, generation)
-           || lease_valid (self->lease, generation, self->now ());
+           || lease_covers_reads (self->lease, generation, self->now ());
 }
 
 void
