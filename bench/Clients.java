@@ -1,4 +1,4 @@
-//  Clients: what a request costs a program in Java: the client of clients/java against Lettuce, in turns, ROUNDS times.
+//  Clients: what a request costs a program in Java: the client of clients/java against Lettuce and Jedis, in turns.
 //  bench/clients starts it with the servers. Prints lines of the table; exits with 1 if one misses its target.
 //  Usage: Clients ZGRID REDIS_PORT
 //  SPDX-License-Identifier: MPL-2.0
@@ -10,10 +10,12 @@ import io.lettuce.core.codec.RedisCodec;
 import io.lettuce.core.codec.StringCodec;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.concurrent.Callable;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionStage;
 import java.util.function.Consumer;
 import java.util.function.Function;
+import redis.clients.jedis.Jedis;
 import zgrid.AsyncMap;
 import zgrid.Grid;
 import zgrid.GridMap;
@@ -22,6 +24,7 @@ public final class Clients {
     private static final int ROUNDS = Integer.parseInt(System.getenv().getOrDefault("ROUNDS", "5"));
     private static final int COUNT = Integer.parseInt(System.getenv().getOrDefault("COUNT", "5000"));
     private static final byte[] VALUE = "v".repeat(100).getBytes();
+    private static final int CPU_TURNS = 10;
     private static int missed;
 
     private interface Run {
@@ -33,6 +36,17 @@ public final class Clients {
         long begin = System.nanoTime();
         run.run();
         return (System.nanoTime() - begin) / 1000.0 / count;
+    }
+
+    /** The CPU time of the whole process, in microseconds per request. Its clock is coarse, so this runs longer. */
+    private static double cpuCost(Run run) throws Exception {
+        long begin = cpuNanoseconds();
+        for (int turn = 0; turn < CPU_TURNS; turn++) run.run();
+        return (cpuNanoseconds() - begin) / 1000.0 / COUNT / CPU_TURNS;
+    }
+
+    private static long cpuNanoseconds() {
+        return ProcessHandle.current().info().totalCpuDuration().orElseThrow().toNanos();
     }
 
     /** So many threads, each of which waits for its requests one by one. */
@@ -77,24 +91,31 @@ public final class Clients {
     }
 
     private static void compare(String what, Run ours, Run theirs) throws Exception {
+        compare(what, 1.0, () -> cost(COUNT, ours), () -> cost(COUNT, theirs));
+    }
+
+    private static void compare(String what, double wanted, Callable<Double> ours, Callable<Double> theirs)
+        throws Exception {
         List<double[]> took = new ArrayList<>();
         for (int round = -3; round < ROUNDS; round++) { // The first ones are for the compiler
-            double[] pair = {cost(COUNT, ours), cost(COUNT, theirs)};
+            double[] pair = {ours.call(), theirs.call()};
             if (round >= 0) took.add(pair);
         }
         double ratio = median(took, pair -> pair[1] / pair[0]);
-        System.out.printf("%-20s %9.0f µs %9.0f µs %10.2f %8.1f%n", what, median(took, pair -> pair[0]),
-            median(took, pair -> pair[1]), ratio, 1.0);
-        if (ratio < 1) missed++;
+        System.out.printf("%-20s %9.0f µs %9.0f µs %10.2f %8.2f%n", what, median(took, pair -> pair[0]),
+            median(took, pair -> pair[1]), ratio, wanted);
+        if (ratio < wanted) missed++;
     }
 
     public static void main(String[] arguments) throws Exception {
         RedisClient redis = RedisClient.create("redis://127.0.0.1:" + arguments[1]);
-        try (Grid grid = Grid.connect(arguments[0]);
+        try (Grid grid = Grid.connect(arguments[0]); Jedis jedis = new Jedis("127.0.0.1", Integer.parseInt(arguments[1]));
             StatefulRedisConnection<String, byte[]> store =
                 redis.connect(RedisCodec.of(StringCodec.UTF8, ByteArrayCodec.INSTANCE))) {
             GridMap<String, byte[]> entries = grid.map("bench");
             AsyncMap<String, byte[]> futures = entries.async();
+            compare("CPU per GET (Jedis)", 1 / 1.3, () -> cpuCost(threads(1, entries::get)),
+                () -> cpuCost(threads(1, key -> jedis.get(key.getBytes()))));
             for (int tasks : new int[] {1, 50}) {
                 String name = tasks == 1 ? "one %s at a time" : tasks + " threads, %s";
                 compare(name.formatted("PUT"), threads(tasks, key -> entries.set(key, VALUE)),

@@ -16,7 +16,8 @@ import java.util.concurrent.locks.ReentrantLock;
  * Gives the state machine its connections and its time.
  *
  * <p>Threads send their requests themselves; one that finds another at work leaves its request to that one, so that
- * they go into one message. One thread, the reader, reads all replies; {@link Callbacks} may replace it.
+ * they go into one message. One thread, the reader, reads the replies; {@link Callbacks} may replace it, and
+ * {@link ReadTurn} lets a lone caller stand in for it.
  */
 final class Sockets {
     private static final int QUIET = 5; // Seconds of silence until a connection is probed
@@ -46,9 +47,12 @@ final class Sockets {
     private final List<SelectionKey> ready = new ArrayList<>();
     private final List<Wire> dialing = new ArrayList<>();
     private final Selector selector = openSelector();
+    private final ReadTurn turn = new ReadTurn(selector);
     private final Callbacks callbacks = new Callbacks(this::read);
     private final Safety safety;
     private long wakeAt; // When the thread looks at the clock by itself
+    private long stepAt; // When the last step wanted the next one
+    private boolean idle; // No ordinary request was in flight after the last step
     private long watchAt = now(); // When it next looks for dead connections
     private volatile boolean telling; // It wakes several threads, and sends what they ask for next in one message
     private volatile boolean closed;
@@ -75,11 +79,13 @@ final class Sockets {
 
     /** It is told when it is done. */
     void run(Request request) {
+        turn.recall();
         inbox.add(request);
         submit();
     }
 
     void run(List<Request> requests) {
+        turn.recall();
         inbox.addAll(requests);
         submit();
     }
@@ -92,6 +98,7 @@ final class Sockets {
     /** Nobody waits for it any more. */
     void abandon(Request request) {
         tasks.add(() -> machine.abandon(request, now()));
+        turn.recall();
         selector.wakeup();
     }
 
@@ -99,10 +106,27 @@ final class Sockets {
     Request ask(Request request) {
         if (Thread.currentThread().isInterrupted()) interrupt(request);
         else {
-            run(request);
+            inbox.add(request);
+            submit();
+            if (turn.borrow()) readOwnReply(request);
             await(request, true);
         }
         return request;
+    }
+
+    /** The reader ends a long wait here by taking the selector back, and it also runs any callbacks. */
+    private void readOwnReply(Request request) {
+        try {
+            while (turn.isLent() && !request.isTold() && !Thread.currentThread().isInterrupted()) {
+                selector.select(ready::add);
+                advance().forEach(this::tell);
+            }
+        } catch (IOException fault) {
+            turn.recall(); // The reader meets the same fault, and closes the handle
+        } finally {
+            turn.giveBack();
+        }
+        if (callbacks.isDue()) turn.recall();
     }
 
     /** Sends requests together and waits for all replies. */
@@ -187,33 +211,42 @@ final class Sockets {
     private void read() {
         telling = false;
         try {
-            for (long due = 0; !closed;) {
-                long pause = inbox.isEmpty() && tasks.isEmpty() && !callbacks.isDue() ? due - now() : 0;
+            for (stepAt = now(); !closed;) {
+                long pause = inbox.isEmpty() && tasks.isEmpty() && !callbacks.isDue() ? stepAt - now() : 0;
                 if (pause > 0) selector.select(ready::add, Math.min(pause, 3_600_000));
                 else selector.selectNow(ready::add);
-                List<Request> finished = List.of();
-                lock.lock();
-                try {
-                    wakeAt = due = step();
-                    if (!machine.finished.isEmpty()) {
-                        finished = machine.finished;
-                        machine.finished = new ArrayList<>();
-                    }
-                } finally {
-                    lock.unlock();
-                }
-                drive(); // What came meanwhile
+                List<Request> finished = advance();
+                boolean lone = finished.size() == 1 && finished.get(0).listener == null && idle;
                 telling = finished.size() > 1;
                 for (Request request : finished) tell(request);
                 if (callbacks.isDue() && !callbacks.run()) return;
                 telling = false;
                 Thread.interrupted(); // A callback may have set it, and select would never wait again
+                if (!finished.isEmpty() && turn.shouldLend(lone)) turn.lend();
             }
         } catch (IOException fault) {
             throw new UncheckedIOException(fault);
         } finally {
             if (callbacks.isReader()) end();
         }
+    }
+
+    /** Takes one step after a select, and returns the requests that have finished. */
+    private List<Request> advance() throws IOException {
+        List<Request> finished = List.of();
+        lock.lock();
+        try {
+            wakeAt = stepAt = step();
+            idle = machine.open.isEmpty();
+            if (!machine.finished.isEmpty()) {
+                finished = machine.finished;
+                machine.finished = new ArrayList<>();
+            }
+        } finally {
+            lock.unlock();
+        }
+        drive(); // Sends what was submitted while the lock was held
+        return finished;
     }
 
     /** Handles whatever has happened, and returns when to look at the clock next. */
@@ -331,6 +364,7 @@ final class Sockets {
     /** Returns when the connections are gone. */
     void close() {
         closed = true;
+        turn.recall();
         selector.wakeup();
         callbacks.beforeBlocking();
         boolean interrupted = false;

@@ -53,7 +53,7 @@ final class Features {
         List<Check> checks = List.of(Features::watch, Features::badWatches, Features::transactions,
             Features::badTransactions, Features::election, Features::cutOff, Features::loader,
             Features::failingLoaders, Features::countersAndDeadlines, Features::queue, Features::waitingTakes,
-            Features::collections);
+            Features::collections, Features::loneCaller);
         for (Future<?> one : checks.stream().map(Features::start).toList()) result(one);
         result(start(Features::failover));
         System.out.printf("Java: %d checks passed%n", checks.size() + 1);
@@ -70,6 +70,19 @@ final class Features {
 
     private static <T> T result(Future<T> future) throws Exception {
         return future.get(2 * PATIENCE.toSeconds(), TimeUnit.SECONDS);
+    }
+
+    /** A thread that reads its own replies must not strand futures or other threads. */
+    private static void loneCaller(Grid grid) throws Exception {
+        GridMap<String, byte[]> entries = grid.map("java lone caller");
+        for (int round = 0; round < 30; round++) {
+            byte[] value = {(byte) round};
+            entries.set("key", value);
+            for (int call = 0; call < 30; call++) same(entries.get("key")[0], value[0]);
+            Future<byte[]> other = round % 2 == 0 ? entries.async().get("key") : POOL.submit(() -> entries.get("key"));
+            if (round % 3 == 0) while (!other.isDone()) entries.get("key");
+            same(result(other)[0], value[0]);
+        }
     }
 
     private static <T> T fail() {
