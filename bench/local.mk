@@ -52,7 +52,7 @@ EXTRA_DIST += bench/README.md bench/run bench/clients bench/clients.mjs bench/Cl
     bench/harness/copies.py bench/harness/cpu.py bench/harness/deployments.py bench/harness/document.py \
     bench/harness/embedded.py bench/harness/expiry.py bench/harness/fanout.py bench/harness/gateway.py \
     bench/harness/imports.py bench/harness/datatypes.py bench/harness/bullmq.py bench/bullmq.js \
-    bench/harness/several_keys.py \
+    bench/harness/failover.py bench/harness/pipelines.py bench/harness/several_keys.py \
     bench/harness/lines.py bench/harness/load.py bench/harness/machine.py bench/harness/memory.py \
     bench/harness/monitoring.py bench/harness/processes.py bench/harness/rounds.py bench/harness/rows.py \
     bench/harness/scale.py bench/harness/servers.py bench/harness/single.py bench/harness/storage.py \

@@ -40,8 +40,8 @@ def bullmq (bench: Bench) -> list [Line]:
              ('3 members in memory, with a hash tag, at another member', 3, False, 0.2),
              ('3 members in memory, without a hash tag', 3, None, 0.12)]
     peer = {f'{servers.release_name (bench.options.valkey)}, no replica': lambda: rate (valkey ().port, 'bull')}
-    primary = cache (partial (servers.primary_of_one_partition, bench))
+    primary = cache (partial (servers.one_partition, bench))
     return [*(Line (f'BullMQ, {what}', JOBS, partial (ours, members, local), peer, target)
               for what, members, local, target in cases),
             Line ('BullMQ, 3 members with 1 partition, without a hash tag, at the primary', JOBS,
-                  lambda: rate (primary (), 'bull'), peer, 0.6)]
+                  lambda: rate (primary ().target ('redis').port, 'bull'), peer, 0.6)]

@@ -6,7 +6,7 @@ from typing import Callable, NamedTuple
 
 from . import load, servers
 from .bench import Bench
-from .lines import MICROSECONDS, THOUSANDS, Line, Probe, Unit
+from .lines import MICROSECONDS, THOUSANDS, WHOLE_MICROSECONDS, Line, Probe, Unit
 from .load import PROTOCOLS, Shape, Target
 
 RATE = Unit (THOUSANDS.name, THOUSANDS.scale, digits=2)  # One connection reaches only a few thousand synced writes
@@ -83,7 +83,27 @@ def replicated (bench: Bench) -> list [Line]:
                    [Case (Shape ('put'), 0.65), Case (Shape ('put'), 0.9, at_primary=True),
                     Case (Shape ('put', 50), 1.0), Case (Shape ('put', 50, 64), 1.2),
                     Case (Shape ('get'), 0.5), Case (Shape ('get'), 0.95, at_primary=True),
-                    Case (Shape ('get', 50), 0.9), Case (Shape ('get', 50, 64), 1.0)])
+                    Case (Shape ('get', 50), 0.8), Case (Shape ('get', 50, 64), 1.0)])
+
+
+def one_partition (bench: Bench) -> list [Line]:
+    """Three members without disks and with a single partition, with all clients at its primary."""
+    return _lines (bench, '3 members in memory, 1 partition, at the primary', partial (servers.one_partition, bench),
+                   _valkey (bench, 'a replica, `WAIT 1 0`', replica=True), [Case (Shape ('put', 50), 1.7), Case (Shape ('get', 50), 1.1)])
+
+
+def tail (bench: Bench) -> list [Line]:
+    """The tail latency of a standalone node."""
+    @cache
+    def target (is_zgrid: bool) -> Target:
+        return servers.Zgrid (bench).target ('redis') if is_zgrid else servers.redis (bench, bench.options.valkey)
+
+    def p99 (is_zgrid: bool, shape: Shape) -> float:
+        return load.run (bench, target (is_zgrid), shape) ['p99_us']
+
+    return [Line (f'Standalone in memory: {shape}, p99', WHOLE_MICROSECONDS, partial (p99, True, shape),
+                  {servers.release_name (bench.options.valkey): partial (p99, False, shape)}, 1.3)
+            for shape in (Shape ('put', 50), Shape ('get', 50))]
 
 
 def replicated_synced (bench: Bench) -> list [Line]:

@@ -1,13 +1,14 @@
 #  rows: the names of all rows. A row is a group of lines that share their servers (see lines.py).
 #  SPDX-License-Identifier: MPL-2.0
-from . import (bad_input, bullmq, c_client, copies, cpu, datatypes, deployments, embedded, expiry, fanout, gateway, imports,
-               memory, monitoring, scale, several_keys, single, storage, watch)
+from . import (bad_input, bullmq, c_client, copies, cpu, datatypes, deployments, embedded, expiry, failover, fanout, gateway,
+               imports, memory, monitoring, pipelines, scale, several_keys, single, storage, watch)
 from .rounds import Row
 
 DEPLOYMENTS: dict [str, Row] = {
     'authenticated': deployments.authenticated, 'replicated-synced': deployments.replicated_synced,
     'replicated': deployments.replicated, 'synced': deployments.synced, 'beside-writers': deployments.beside_writers,
-    'in-memory': deployments.in_memory, 'syscalls': cpu.syscalls, 'threads': cpu.threads, 'idle': cpu.idle}
+    'in-memory': deployments.in_memory, 'syscalls': cpu.syscalls, 'threads': cpu.threads, 'idle': cpu.idle,
+    'one-partition': deployments.one_partition, 'tail': deployments.tail, 'failover': failover.failover}
 BASICS: dict [str, Row] = {
     'pipelined': c_client.pipelined, 'batches': c_client.batches, 'single': single.single, 'client': c_client.client,
     'latency': c_client.latency, 'unpipelined': c_client.unpipelined, 'embedded': embedded.embedded,
@@ -22,7 +23,7 @@ EXTRAS: dict [str, Row] = {
 COLLECTIONS: dict [str, Row] = {
     'collection-commands': datatypes.commands, 'collection-growth': datatypes.growth,
     'collection-memory': datatypes.memory, 'collection-removal': datatypes.removal, 'bullmq': bullmq.bullmq,
-    'several-keys': several_keys.several_keys}
+    'several-keys': several_keys.several_keys, 'pipelines': pipelines.pipelines}
 
 GROUPS = {'deployments': DEPLOYMENTS, 'basics': BASICS, 'extras': EXTRAS, 'collections': COLLECTIONS}
 TABLE = DEPLOYMENTS | BASICS

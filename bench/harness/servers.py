@@ -93,10 +93,11 @@ class Zgrid:
                                [one == owner for one in routes ['owners']])
 
 
-def primary_of_one_partition (bench: Bench) -> int:
-    """Starts three members with a single partition, and returns the port of its primary."""
+def one_partition (bench: Bench) -> Zgrid:
+    """Starts three members with a single partition. Clients connect to its primary."""
     cluster = Zgrid (bench, '--set', 'cluster.partitions=1', members=3)
-    return processes.port_of (cluster.endpoints [bench.ask (cluster.endpoint, 'partitions') [0] ['primary']])
+    cluster.endpoint = cluster.endpoints [bench.ask (cluster.endpoint, 'partitions') [0] ['primary']]
+    return cluster
 
 
 def release_name (program: str) -> str:

@@ -17,6 +17,7 @@ class Workload (NamedTuple):
     command: tuple [str, ...]
     setup: str  # A script that prepares for ARGV[1] requests
     targets: tuple [float | None, ...]  # For each of DEPLOYMENTS
+    depth: int = 1  # Requests in flight on each connection
 
 
 DEPLOYMENTS = ['standalone', '3 members', '3 members, 1 partition, at the primary']
@@ -34,24 +35,28 @@ WORKLOADS = [
 def _run (port: int, workload: Workload, requests: int) -> float:
     processes.output (['redis-cli', '-e', '-p', str (port), 'EVAL', workload.setup, '0', str (requests)])
     table = processes.output (['redis-benchmark', '--csv', '-p', str (port), '-c', '50', '-r', '100000', '-n', str (requests),
-                               *workload.command])
+                               '-P', str (workload.depth), *workload.command])
     return float (list (csv.reader (table.splitlines ())) [-1] [1])
 
 
 def several_keys (bench: Bench) -> list [Line]:
+    return throughput_lines (bench, WORKLOADS)
+
+
+def throughput_lines (bench: Bench, workloads: list [Workload]) -> list [Line]:
     @cache
     def port (is_zgrid: bool, deployment: int) -> int:
         if not is_zgrid:
             return servers.redis (bench, bench.options.valkey, replica=deployment > 0).port
         if deployment == 2:
-            return servers.primary_of_one_partition (bench)
+            return servers.one_partition (bench).target ('redis').port
         return servers.Zgrid (bench, members=3 if deployment else 1).target ('redis').port
 
     def rate (is_zgrid: bool, deployment: int, workload: Workload) -> float:
         run = partial (_run, port (is_zgrid, deployment), workload)
-        return run (max (TRIAL_REQUESTS, int (run (TRIAL_REQUESTS) * bench.options.seconds)))
+        return run (max (TRIAL_REQUESTS, int (run (TRIAL_REQUESTS * workload.depth) * bench.options.seconds)))
 
     peer = servers.release_name (bench.options.valkey)
     return [Line (f'{workload.name}: {label}', THOUSANDS, partial (rate, True, deployment, workload),
                   {peer: partial (rate, False, deployment, workload)}, workload.targets [deployment])
-            for workload in WORKLOADS for deployment, label in enumerate (DEPLOYMENTS) if workload.targets [deployment]]
+            for workload in workloads for deployment, label in enumerate (DEPLOYMENTS) if workload.targets [deployment]]
