@@ -121,6 +121,7 @@ owners_new (const forward_config_t *config)
                             .detour = s_detour };
     self->now = 1000;
     self->era = 1;
+    self->level = VIEW_LEVEL;
     self->end = &self->first;
     self->refuse_partition = OWNERS_ANY;
     for (uint32_t at = 0; at < OWNERS_PARTITIONS; at++)
@@ -149,7 +150,7 @@ owners_publish (owners_t *self)
 {
     view_t *view = view_new (OWNERS_PARTITIONS);
     assert (view);
-    view->level = VIEW_LEVEL;
+    view->level = self->level;
     view->cluster = 7;
     view->version = ++self->version;
     view->era = self->era;
@@ -381,6 +382,14 @@ s_serve (owners_t *self, const parcel_t *parcel, const request_t *request, buf_t
         s_refuse (self, request, out);
         return;
     }
+    run_t predecessor = run;
+    predecessor.id = options.given & OPT_after ? options.after : 0;
+    if (predecessor.id && !s_known (self, &predecessor)) {
+        wire_reply (out, request->id, ZGRID_TRYAGAIN, value_nil (), 0,
+                    &(meta_t) { .given = META_retry, .retry = 1 });
+        return;
+    }
+    run.with_session = run.with_session && (!predecessor.id || op_info (request->op)->writes);
     const int64_t *known = s_known (self, &run);
     bool ours = run.with_session && run.session[15] == 0xab;
     if (ours) { // What was said to be answered is never asked again

@@ -58,6 +58,7 @@ typedef struct {
     uint64_t now;
     uint64_t version;
     uint32_t era;
+    uint8_t level;
     node_id_t owner[OWNERS_PARTITIONS];  // Who serves it, whatever the view says
     node_id_t listed[OWNERS_PARTITIONS]; // Who does by the next view; 0: nobody
     uint8_t status[OWNERS_MEMBERS];      // By the next view

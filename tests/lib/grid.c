@@ -353,6 +353,11 @@ s_check_leases (grid_t *self)
             if (!s_is_primary (&self->nodes[number], part)
                 || self->nodes[number].sealed[partition] == part->epoch)
                 continue;
+            //  After the read lease, a primary can do nothing without its backups.
+            uint64_t generation = view_member (view, grid_id (self, number))->generation;
+            if ((part->reps_count > 1 || part->learner)
+                && !lease_covers_reads (&self->nodes[number].lease, generation, self->now))
+                continue;
             assert (serving[partition] == 0 || self->tolerant);
             self->violations += serving[partition] != 0;
             serving[partition] = grid_id (self, number);

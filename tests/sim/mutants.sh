@@ -15,6 +15,8 @@ for rule in $($sim --list); do
         call*) side=--calls ;;
         intent*synced | read_validation) side='--commits --disks' ;;
         intent* | parked_commit) side=--commits ;;
+        read_lease_level) side=--levels ;;
+        run_* | read_lease* | read_confirm | renewal_* | standby_lease) side=--pipelines ;;
         joined_*) side=--joined ;;
         outcome*) side=--transact ;;
         vote_synced | ack_synced | start_* | learner_synced | cut_co* | doubts | ahead_*) side=--disks ;;

@@ -27,6 +27,7 @@
 #define SIM_AP_CLIENT 100   // Who asks for the map in ap mode; clients are numbered below it
 #define SIM_BACKUP_CLIENT 101 // Who makes backups, and restores one
 #define SIM_QUIET_CLIENT 102 // Who writes in scenarios, and gets no replies
+#define SIM_PIPELINE_CLIENT 103 // The client that pipelines requests for one key
 #define SIM_JOINED_CLIENT 140 // The gateways whose transactions are joined, from there on
 #define SIM_TRANSACT_CLIENT 150 // The clients that send TRANSACT, from there on
 #define SIM_COLLECTION_CLIENT 170 // The clients that use collections, from there on
@@ -776,7 +777,7 @@ const view_t *
     TOTAL (commits) TOTAL (commits_changed) TOTAL (commits_refused) TOTAL (commits_lost) \
     TOTAL (commits_resolved) TOTAL (commits_mixed) TOTAL (commits_undecided) \
     TOTAL (parked_reads) TOTAL (parked_writes) TOTAL (parked_execs) \
-    TOTAL (transacts) TOTAL (transacts_repeated) TOTAL (commits_joined) \
+    TOTAL (transacts) TOTAL (transacts_repeated) TOTAL (commits_joined) TOTAL (pipelined) \
     TOTAL (collection_requests) TOTAL (collection_retries) TOTAL (collections_expired) TOTAL (leases_ended) \
     TOTAL (garbage_steps) TOTAL (inner_nodes) TOTAL (blobs) TOTAL (restored_nodes) \
     TOTAL (syncs) TOTAL (snapshots) TOTAL (torn) TOTAL (restarts) TOTAL (blackouts) TOTAL (full_disks) \
@@ -831,6 +832,7 @@ struct plan {
     uint64_t history_bytes; // 0: enough for all its changes
     bool commits;   // Some change keys of several partitions together
     bool levels;    // Members of two releases: every other one of the first processes is old
+    bool pipelines; // A client pipelines requests for one key
     bool joined;    // Some gateways join their transactions
     bool transacts; // Some clients send TRANSACT
     bool collections;       // Some clients use collections and queues
@@ -881,6 +883,7 @@ struct sim {
     check_t check;
     ap_side_t *ap;      // NULL: no map in ap mode
     lock_side_t *locks; // NULL: no locks
+    struct pipeline_side *pipelines;
     struct joined_side *joined; // NULL: no transactions are joined
     transact_side_t *transacts; // NULL: no client sends TRANSACT
     collection_side_t *collections; // NULL: no collections
@@ -911,6 +914,7 @@ struct sim {
 #define SIDE_BACKUP 2048u // Backups are made, and the last one is restored into another cluster with disks
 #define SIDE_TRANSACT 262144u // Clients send each TRANSACT to several members
 #define SIDE_JOINED 4194304u // Gateways join waiting transactions into one commit
+#define SIDE_PIPELINES 8388608u // A client pipelines requests for one key
 #define SIDE_PARTIAL 4096u // One member is sick in some way, and then dies
 #define SIDE_ZONES 65536u // Members are in zones of unequal size
 #define SIDE_WATCHES 131072u // Watchers rebuild a map

@@ -465,13 +465,15 @@ check_leases (sim_t *sim)
                 newest = epoch;
                 server = slot;
             }
-            if (epoch < oldest_reading && storage_reads_locally (storage, partition, process_local (process))) {
+            if (epoch < oldest_reading
+                && storage_reads_locally (storage, partition, process_local (process))) {
                 oldest_reading = epoch;
                 reader = slot;
             }
         }
         if (oldest_reading <= newest && reader != server)
-            sim_fail (sim, "I2: n%" PRIu32 " still reads p%" PRIu32 ", which n%" PRIu32 " serves", reader, partition, server);
+            sim_fail (sim, "I2: n%" PRIu32 " still reads p%" PRIu32 ", which n%" PRIu32 " serves", reader,
+                      partition, server);
     }
 }
 
@@ -481,16 +483,20 @@ void
 check_takeover_times (const process_t *coordinator)
 {
     sim_t *sim = coordinator->sim;
-    const view_t *view = cluster_is_coordinator (coordinator->cluster) ? cluster_view (coordinator->cluster) : NULL;
+    const view_t *view = cluster_is_coordinator (coordinator->cluster) ? cluster_view (coordinator->cluster)
+                                                                       : NULL;
     for (uint32_t index = 0; view && index < view->members_count; index++) {
         const member_t *member = &view->members[index];
         const process_t *holder = member->status == MEMBER_SUSPECT ? process_of (sim, member->id) : NULL;
-        uint64_t takeover = holder && holder->alive ? cluster_takeover_time (coordinator->cluster, member->id) : UINT64_MAX;
+        uint64_t takeover = holder && holder->alive ? cluster_takeover_time (coordinator->cluster, member->id)
+                                                    : UINT64_MAX;
         if (takeover == UINT64_MAX)
             continue;
-        uint64_t then_us = holder->offset + (uint64_t) ((double) process_time (coordinator, takeover) * holder->rate);
+        uint64_t then_us = holder->offset
+                           + (uint64_t) ((double) process_time (coordinator, takeover) * holder->rate);
         if (lease_covers_reads (&holder->lease, member->generation, then_us / 1000))
-            sim_fail (sim, "I12: n%" PRIu32 " would replace n%" PRIu32 " during its read lease", coordinator->slot, holder->slot);
+            sim_fail (sim, "I12: n%" PRIu32 " would replace n%" PRIu32 " during its read lease",
+                      coordinator->slot, holder->slot);
     }
 }
 

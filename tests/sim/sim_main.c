@@ -11,6 +11,7 @@
 //    sim --locks                and locks
 //    sim --exec                 and keys that are changed together
 //    sim --commits              and keys of several partitions that are changed together
+//    sim --pipelines            and a client that pipelines requests for one key
 //    sim --joined               and gateways that join waiting transactions into one commit
 //    sim --transact             and clients that send each TRANSACT to several members
 //    sim --levels               and members are of two releases, until the format level is raised
@@ -94,6 +95,7 @@ s_report (const s_options_t *options, uint64_t seed, const char *why)
              : options->sides & SIDE_COMMITS     ? " commits"
              : options->sides & SIDE_TRANSACT    ? " transact"
              : options->sides & SIDE_JOINED      ? " joined"
+             : options->sides & SIDE_PIPELINES   ? " pipelines"
              : options->sides & SIDE_DISKS       ? " disks"
              : options->sides & SIDE_MISHAPS     ? " mishaps"
              : options->sides & SIDE_BACKUP      ? " backup"
@@ -379,6 +381,9 @@ s_missing (const s_options_t *options, const totals_t *sum)
         S_NEED (parked_writes)
         S_NEED (parked_execs)
     }
+    if (options->sides & SIDE_PIPELINES) {
+        S_NEED (pipelined)
+    }
     if (options->sides & SIDE_PARTIAL) {
         S_NEED (quarantines) S_NEED (bad_links) S_NEED (slow_members) S_NEED (hung_disks)
     }
@@ -445,6 +450,7 @@ s_sides (const char *word)
            : strcmp (word, "commits") == 0     ? SIDE_COMMITS
            : strcmp (word, "transact") == 0    ? SIDE_TRANSACT
            : strcmp (word, "joined") == 0      ? SIDE_JOINED
+           : strcmp (word, "pipelines") == 0   ? SIDE_PIPELINES
            : strcmp (word, "outage") == 0      ? SIDE_COMMITS | SIDE_DISKS
            : strcmp (word, "disks") == 0       ? SIDE_DISKS
            : strcmp (word, "mishaps") == 0     ? SIDE_MISHAPS
@@ -666,7 +672,7 @@ s_parse (s_options_t *options, int argc, char **argv)
         { "mishaps", 0, NULL, 'H' },     { "backup", 0, NULL, 'K' },    { "zones", 0, NULL, 'Z' },
         { "partial", 0, NULL, 'I' },     { "transact", 0, NULL, 'R' },  { "watches", 0, NULL, 'W' },
         { "collections", 0, NULL, 'O' }, { "slow", 0, NULL, 'w' },      { "full", 0, NULL, 'u' },
-        { "joined", 0, NULL, 'J' },      { NULL, 0, NULL, 0 }
+        { "joined", 0, NULL, 'J' },      { "pipelines", 0, NULL, 'p' }, { NULL, 0, NULL, 0 }
     };
     for (int option; (option = getopt_long (argc, argv, "", s_long, NULL)) != -1;) {
         uint64_t number = optarg ? strtoull (optarg, NULL, 10) : 0;
@@ -682,6 +688,8 @@ s_parse (s_options_t *options, int argc, char **argv)
             options->stop = number;
         else if (option == 'J')
             options->sides |= SIDE_JOINED;
+        else if (option == 'p')
+            options->sides |= SIDE_PIPELINES;
         else if (option == 'O')
             options->sides |= SIDE_COLLECTIONS;
         else if (option == 'T') {

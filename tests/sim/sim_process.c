@@ -275,26 +275,27 @@ s_start_beacon (process_t *self, bool first, const cluster_vote_t *vote, const u
     bool old = self->index == 1 || (self->index == plan->slots && !plan->disks);
     //  Requests are parked only from level 4 on. The other schedules cover transactions at level 1.
     bool parks = plan->commits && sim->seed % 4 != 0;
-    cluster_config_t config = { .self = self->self,
-                                .level = (plan->levels ? !old : plan->disks) || plan->later || plan->partial
-                                                 || plan->full || plan->transacts || plan->joined
-                                                 || plan->watches || plan->collections
-                                                 || ((plan->zones || parks) && !plan->levels)
-                                             ? VIEW_LEVEL
-                                             : 1,
-                                .partitions = plan->partitions,
-                                .copies = (uint8_t) plan->copies,
-                                .voters_max = (uint8_t) plan->voters_max,
-                                .bootstrap = first && !plan->expect && self->slot == 0,
-                                .expect = first && plan->expect ? plan->slots : 0,
-                                .seeds = seeds,
-                                .seeds_count = plan->slots,
-                                .moves_max = 2,
-                                .return_wait = plan->return_wait,
-                                .slow_wait = plan->slow_wait,
-                                .vote = vote,
-                                .sound_to = sound_to,
-                                .timing = plan->timing };
+    cluster_config_t config = {
+        .self = self->self,
+        .level = (plan->levels ? !old : plan->disks) || plan->later || plan->partial || plan->full
+                         || plan->transacts || plan->joined || plan->watches || plan->collections
+                         || ((plan->zones || plan->pipelines || parks) && !plan->levels)
+                     ? VIEW_LEVEL
+                     : 1,
+        .partitions = plan->partitions,
+        .copies = (uint8_t) plan->copies,
+        .voters_max = (uint8_t) plan->voters_max,
+        .bootstrap = first && !plan->expect && self->slot == 0,
+        .expect = first && plan->expect ? plan->slots : 0,
+        .seeds = seeds,
+        .seeds_count = plan->slots,
+        .moves_max = 2,
+        .return_wait = plan->return_wait,
+        .slow_wait = plan->slow_wait,
+        .vote = vote,
+        .sound_to = sound_to,
+        .timing = plan->timing
+    };
     for (size_t at = 0; at < sizeof config.random; at += 8) {
         uint64_t word = chance_next (&sim->chance);
         memcpy (config.random + at, &word, 8);

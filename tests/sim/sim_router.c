@@ -7,6 +7,7 @@
 
 #include "sim_joined.h"
 #include "wire/status.h"
+#include "sim_pipeline.h"
 
 //  ------------------------------------------------------------------------------------------------
 //  What it asks for
@@ -123,6 +124,10 @@ s_reply (void *arg, bytes_t route, const bytes_t *envelope, size_t envelope_coun
     uint32_t client;
     assert (route.size == sizeof client);
     memcpy (&client, route.data, sizeof client);
+    if (client == SIM_PIPELINE_CLIENT) {
+        pipeline_side_deliver (self->sim, body);
+        return;
+    }
     if (client >= SIM_JOINED_CLIENT && client < SIM_TRANSACT_CLIENT) {
         joined_side_deliver (self, client, body);
         return;

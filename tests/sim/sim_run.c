@@ -7,6 +7,7 @@
 
 #include "sim.h"
 #include "sim_joined.h"
+#include "sim_pipeline.h"
 
 #define S_PATIENCE (60 * SIM_SECOND) // After the faults, until everything must be well
 #define S_BACKUP_AGE 3600000         // Milliseconds between the foundings of the two clusters
@@ -169,6 +170,7 @@ s_set_up (sim_t *sim)
     }
     transact_side_start (sim);
     joined_side_start (sim);
+    pipeline_side_start (sim);
     commit_side_start (sim);
     watch_side_start (sim);
     sim->faults_on = !sim->plan.partial;
@@ -195,6 +197,7 @@ s_tear_down (sim_t *sim)
     lock_side_destroy (sim);
     transact_side_destroy (sim);
     joined_side_destroy (sim);
+    free (sim->pipelines);
     commit_side_destroy (sim);
     watch_side_destroy (sim);
     collection_side_destroy (sim);
@@ -229,6 +232,7 @@ s_plan (sim_t *sim, uint32_t copies, unsigned sides)
     sim->plan.calls = sides & SIDE_CALLS;
     sim->plan.commits = (sides & SIDE_COMMITS) && !sim->plan.memory_limit;
     sim->plan.transacts = (sides & SIDE_TRANSACT) && !sim->plan.memory_limit;
+    sim->plan.pipelines = (sides & SIDE_PIPELINES) && !sim->plan.memory_limit;
     sim->plan.joined = (sides & SIDE_JOINED) && !sim->plan.memory_limit;
     if (sides & (SIDE_DISKS | SIDE_MISHAPS | SIDE_BACKUP))
         plan_disks (&sim->plan, &sim->chance);

@@ -17,9 +17,10 @@ s_coordinator (sim_t *sim)
     return NULL;
 }
 
-//  Whether a message of that type is on its way from one process to another.
+//  Finds a message of that type on its way from one process to another.
 static bool
-s_is_under_way (const sim_t *sim, const process_t *from, const process_t *to, peer_type_t type)
+s_find_message (const sim_t *sim, const process_t *from, const process_t *to, peer_type_t type,
+                peer_message_t *message)
 {
     for (uint32_t at = 0; at < sim->heap_count; at++) {
         const event_t *event = sim->heap[at].event;
@@ -28,9 +29,16 @@ s_is_under_way (const sim_t *sim, const process_t *from, const process_t *to, pe
         uint32_t count;
         if (event->size && event->slot == to->slot && peer_open (event_body (event), &head, &reader)
             && head.from == from->id && head.to == to->id && peer_next (&reader, &count) == type)
-            return true;
+            return peer_decode (&reader, type, count, message);
     }
     return false;
+}
+
+static bool
+s_is_under_way (const sim_t *sim, const process_t *from, const process_t *to, peer_type_t type)
+{
+    peer_message_t message;
+    return s_find_message (sim, from, to, type, &message);
 }
 
 //  Replication 3: a voter promises upwards only. A REQ_VOTE of a lower ballot than the one that it has
@@ -213,6 +221,68 @@ s_lease_after (sim_t *sim, char *why, size_t size)
                   status_name ((int) status));
 }
 
+//  Replication 6: the full lease lasts, but a backup may have taken over.
+static void
+s_read_confirm (sim_t *sim, char *why, size_t size)
+{
+    process_t *process = process_of (sim, check_newest (sim)->parts[0].primary);
+    lease_set (&process->lease, process_local (process) + 500,
+               view_member (check_newest (sim), process->id)->generation);
+    if (s_get (&process->actors[0], 0, 0) != UINT32_MAX)
+        snprintf (why, size, "a read after the read lease does not wait for the backups");
+}
+
+//  Asks a voter to suspect the coordinator, and returns the age of the renewal that it reports.
+static uint64_t
+s_reported_age (sim_t *sim, const process_t *suspect, bool changes_voters)
+{
+    process_t *voter = sim->at[(suspect->slot + 1) % 3], *proposer = sim->at[(suspect->slot + 2) % 3];
+    view_t *view = view_copy (check_newest (sim));
+    assert (view);
+    view->version++;
+    view->cfg += changes_voters;
+    view_member (view, suspect->id)->status = MEMBER_SUSPECT;
+    buf_t encoded = BUF_INIT, body = BUF_INIT;
+    view_encode (view, &encoded);
+    peer_begin (&body, &(peer_head_t) { view->cluster, proposer->id, voter->id });
+    peer_encode (&body, PEER_MESSAGE (ACCEPT, .ballot = { 1000, proposer->id }, .version = view->version,
+                                      .view = buf_bytes (&encoded)));
+    cluster_receive (voter->cluster, buf_bytes (&body), process_local (voter));
+    buf_clear (&body);
+    buf_clear (&encoded);
+    view_destroy (&view);
+    peer_message_t answer;
+    bool reports = s_find_message (sim, voter, proposer, PEER_ACCEPTED, &answer)
+                   && answer.accepted.renewals.size;
+    return reports ? bytes_load8 (answer.accepted.renewals.data) : UINT64_MAX;
+}
+
+//  Replication 4: a voter restarts just after it has renewed a lease.
+static void
+s_renewal_restart (sim_t *sim, char *why, size_t size)
+{
+    const process_t *suspect = s_coordinator (sim);
+    uint32_t voter = (suspect->slot + 1) % 3;
+    network_cut (sim, suspect->slot, voter);
+    uint64_t killed_at = sim->now;
+    process_kill (sim->at[voter], 10000);
+    quiet_run (sim, sim->now + 100000);
+    uint64_t age = s_reported_age (sim, suspect, false);
+    if (age > (sim->now - killed_at) / 1000)
+        snprintf (why, size, "a voter that has just started reports an age of %" PRIu64, age);
+}
+
+//  Replication 4: former voters may have renewed a lease that this voter knows nothing about.
+static void
+s_renewal_voters (sim_t *sim, char *why, size_t size)
+{
+    const process_t *suspect = s_coordinator (sim);
+    network_cut (sim, suspect->slot, (suspect->slot + 1) % 3);
+    quiet_run (sim, sim->now + 100000);
+    if (s_reported_age (sim, suspect, true) > 0)
+        snprintf (why, size, "a voter vouches for the time before a change of voters");
+}
+
 //  It needs a cluster of its own, with disks.
 static void
 s_head_start (sim_t *sim, char *why, size_t size)
@@ -226,10 +296,17 @@ typedef void (s_scenario_fn) (sim_t *sim, char *why, size_t size);
 static const struct {
     const char *rule;
     s_scenario_fn *run;
-} s_scenarios[] = { { "single_vote", s_single_vote }, { "range_replaced", s_head_start },
-                    { "range_logged", s_head_start }, { "lease_view", s_lease_view },
-                    { "lease_cfg", s_lease_cfg },     { "lease_after", s_lease_after },
-                    { "delta_base", s_delta_base } };
+    bool disks; // Such members also have the newest format level
+} s_scenarios[] = { { "single_vote", s_single_vote, false },
+                    { "range_replaced", s_head_start, false },
+                    { "range_logged", s_head_start, false },
+                    { "lease_view", s_lease_view, false },
+                    { "lease_cfg", s_lease_cfg, false },
+                    { "lease_after", s_lease_after, false },
+                    { "delta_base", s_delta_base, false },
+                    { "read_confirm", s_read_confirm, true },
+                    { "renewal_restart", s_renewal_restart, true },
+                    { "renewal_voters", s_renewal_voters, true } };
 
 bool
 scenario_run (const char *rule, char *why, size_t size)
@@ -242,7 +319,9 @@ scenario_run (const char *rule, char *why, size_t size)
         return disk_scenario_run (rule, why, size) || standby_scenario_run (rule, why, size);
     memset (&sim, 0, sizeof sim);
     why[0] = 0;
-    quiet_set_up (&sim, 3);
+    quiet_plan (&sim, 3);
+    sim.plan.disks = s_scenarios[at].disks;
+    quiet_start (&sim);
     if (quiet_settle (&sim, why, size)) {
         why[0] = 0;
         s_scenarios[at].run (&sim, why, size);

@@ -48,10 +48,10 @@ s_isolate (sim_t *sim, const process_t *process)
     }
 }
 
-//  Cuts off the primary of a partition of which the coordinator has no copy, until it is suspected. Returns
+//  Cuts off the primary of a partition of which the coordinator has no copy, just after a heartbeat, so that its failover is due in one second. Returns
 //  the partition, and its backup.
 static uint32_t
-s_suspect_primary (sim_t *sim, process_t **backup)
+s_cut_off_primary (sim_t *sim, process_t **backup)
 {
     const part_t *parts = check_newest (sim)->parts;
     uint32_t partition = 0;
@@ -60,9 +60,11 @@ s_suspect_primary (sim_t *sim, process_t **backup)
     assert (partition < sim->plan.partitions);
     const part_t *part = &parts[partition];
     *backup = process_of (sim, part->reps[part->reps[0] == part->primary]);
-    s_isolate (sim, process_of (sim, part->primary));
-    while (!sim->failed && view_member (check_newest (sim), part->primary)->status != MEMBER_SUSPECT)
+    process_t *primary = process_of (sim, part->primary);
+    for (uint64_t lease = atomic_load (&primary->lease.word);
+         !sim->failed && atomic_load (&primary->lease.word) == lease;)
         s_run_for (sim, 1000);
+    s_isolate (sim, primary);
     return partition;
 }
 
@@ -71,7 +73,7 @@ static void
 s_promote_heard (sim_t *sim, char *why, size_t size)
 {
     process_t *backup;
-    uint32_t partition = s_suspect_primary (sim, &backup);
+    uint32_t partition = s_cut_off_primary (sim, &backup);
     s_run_for (sim, 600000);
     process_kill (backup, S_NEVER);
     s_run_for (sim, 3 * SIM_SECOND);
@@ -85,7 +87,7 @@ static void
 s_doubts_start (sim_t *sim, char *why, size_t size)
 {
     process_t *backup, *coordinator = nemesis_coordinator (sim);
-    uint32_t partition = s_suspect_primary (sim, &backup);
+    uint32_t partition = s_cut_off_primary (sim, &backup);
     uint64_t starts = member_starts (&backup->self), end = sim->now + 3 * SIM_SECOND;
     s_run_for (sim, 780000);
     process_kill (backup, 1000);

@@ -172,7 +172,8 @@ static void
 s_hasten_election (cluster_t *self)
 {
     consensus_t *reg = &self->reg;
-    if (!consensus_votes (self) || reg->accepted->view->level < FEATURE_READ_LEASE || reg->role != CONSENSUS_IDLE || reg->deferred || reg->promised.node != self->coordinator)
+    if (!consensus_votes (self) || reg->accepted->view->level < FEATURE_READ_LEASE
+        || reg->role != CONSENSUS_IDLE || reg->deferred || reg->promised.node != self->coordinator)
         return;
     node_id_t voters[2 * VIEW_VOTERS_MAX];
     uint64_t rank = 0;

@@ -687,7 +687,9 @@ s_on_offer (cluster_t *self, node_id_t from, const s_offer_t *offer)
         return;
     bool is_heartbeat = !offer->by_deltas && offer->whole.size == 0;
     bytes_t renewals = is_heartbeat ? bytes_of (NULL, 0) : renewals_report (self);
-    cluster_send (self, from, PEER_MESSAGE (ACCEPTED, .ballot = offer->ballot, .version = offer->version, .has_renewals = renewals.size > 0, .renewals = renewals));
+    cluster_send (self, from,
+                  PEER_MESSAGE (ACCEPTED, .ballot = offer->ballot, .version = offer->version,
+                                .has_renewals = renewals.size > 0, .renewals = renewals));
 }
 
 bool

@@ -65,7 +65,8 @@ uint64_t
 renewals_lease_end (const cluster_t *self, node_id_t id)
 {
     const peer_t *peer = peer_find (self, id);
-    return peer && peer->coord.suspect_at ? s_end (peer->coord.suspect_at, self->config.timing.lease) : CLUSTER_NEVER;
+    return peer && peer->coord.suspect_at ? s_end (peer->coord.suspect_at, self->config.timing.lease)
+                                          : CLUSTER_NEVER;
 }
 
 uint64_t

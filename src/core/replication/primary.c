@@ -216,7 +216,8 @@ s_check_copy (storage_t *self, partition_t *part, const copy_t *copy, uint64_t n
     //  Durability 6: its disk may be slow
     bool stuck = now - copy->progress_at > (copy->keeps ? silence + REPLICA_SLOW_DISK : silence);
     //  An idle copy sends only every second
-    bool gone = now - copy->last_heard_at > (copy->up ? silence + 2 * REPLICA_IDLE : replica_suspect_silence (self) + s_patience (part));
+    bool gone = now - copy->last_heard_at > (copy->up ? silence + 2 * REPLICA_IDLE
+                                                      : replica_suspect_silence (self) + s_patience (part));
     if (copy->up && (gone || now - copy->progress_at > silence / 2))
         link_monitor_doubt (self, copy->id, copy->actor);
     bool declined = copy->declined && self->cluster.view->level >= VIEW_LEVEL_QUARANTINE;
@@ -290,8 +291,8 @@ s_confirm_read (storage_t *self, reply_dep_t *mark, uint64_t now)
     if (HOLDS (read_confirm, replica_reads_locally (self, part, now)))
         return true;
     if (part->primary.confirmed_message != self->cluster.late_messages) {
-        bool commits = replica_serves (self, part) && primary_logs_writes (&part->primary) && !self->cluster.halt
-                       && !part->primary.barrier.holds && !replica_full (self, part);
+        bool commits = replica_serves (self, part) && primary_logs_writes (&part->primary)
+                       && !self->cluster.halt && !part->primary.barrier.holds && !replica_full (self, part);
         if (!commits || !replica_append_empty (self, part))
             return false;
         part->primary.confirmed_message = self->cluster.late_messages;
@@ -345,8 +346,8 @@ storage_answers (storage_t *self, mp_reader_t records, uint64_t now)
             continue;
         uint32_t id = slot_partition (slot_of_key (request.key), self->config.partitions);
         const partition_t *part = &self->partitions[id / self->config.actors];
-        if (!replica_serves (self, part) || !replica_reads_locally (self, part, now) || !HOLDS (call_committed, part->commit == part->sequence)
-            || op_info (request.op)->writes)
+        if (!replica_serves (self, part) || !replica_reads_locally (self, part, now)
+            || !HOLDS (call_committed, part->commit == part->sequence) || op_info (request.op)->writes)
             return false;
     }
     return true;

@@ -9,7 +9,8 @@
 static uint64_t
 s_generation (const storage_t *self)
 {
-    return LEFT_OUT (lease_view) ? atomic_load (&((lease_t *) (uintptr_t) self->lease)->word) : self->cluster.generation;
+    return LEFT_OUT (lease_view) ? atomic_load (&((lease_t *) (uintptr_t) self->lease)->word)
+                                 : self->cluster.generation;
 }
 
 bool
@@ -28,7 +29,8 @@ replica_read_lease (const storage_t *self, uint64_t now)
 bool
 replica_reads_locally (const storage_t *self, const partition_t *part, uint64_t now)
 {
-    bool is_lone = part->primary.others_count == 0 && HOLDS (read_lease_joint, part->primary.move.state != MOVE_JOINT);
+    bool is_lone = part->primary.others_count == 0
+                   && HOLDS (read_lease_joint, part->primary.move.state != MOVE_JOINT);
     return is_lone ? replica_lease (self, now) : replica_read_lease (self, now);
 }
 

@@ -7,9 +7,12 @@
 //  twice.
 //
 //  Records of one client for one partition are sent in order of arrival, but do not wait for an earlier one
-//  that is being retried. If one of several records for the same key is a write, the later ones wait until it
-//  is answered. A LOCK that may wait is answered late: it delays no other record, and is sent again at once
-//  when owner or epoch change, so that it keeps its place.
+//  that is being retried. Records for the same key form a *run* of writes followed by reads. Each names the
+//  write before it in the option `after`, so that the primary keeps their order (ADR 72). A write after a read
+//  waits for the read's reply, because a resent read would see it.
+//
+//  A LOCK that may wait is answered late: it delays no other record, and is sent again at once when owner or
+//  epoch change, so that it keeps its place.
 //
 //  A node without other members has nowhere else to send a record, and its own storage actors receive
 //  records in order. There, records *pass through*: they are sent once, without waiting for each other, and

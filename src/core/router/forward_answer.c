@@ -25,8 +25,9 @@ s_expire (forward_t *self, forward_record_t *record, uint64_t now)
     const char *text = record->state == RECORD_DISCONNECTED ? "no connection to the key's primary"
                        : record->kind == RECORD_DELEGATED || record->last_attempt != ATTEMPT_NONE
                            ? "timed out waiting for a reply"
-                       : record->state == RECORD_WAITING ? "earlier requests for this partition timed out"
-                                                         : "timed out before the request could be sent";
+                       : record->state == RECORD_WAITING || record->state == RECORD_HELD
+                           ? "earlier requests for this partition timed out"
+                           : "timed out before the request could be sent";
     unsigned last = record->last_status;
     if (last)
         text = record->why ? record->why : status_text ((int) last);

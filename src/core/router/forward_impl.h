@@ -21,7 +21,7 @@ table_hash (uint64_t one, uint64_t other)
 }
 
 typedef struct forward_record forward_record_t;
-typedef TAILQ_HEAD (, forward_record) forward_records_t;
+typedef TAILQ_HEAD (forward_records, forward_record) forward_records_t;
 
 //  ------------------------------------------------------------------------------------------------
 //  Clients
@@ -84,6 +84,7 @@ typedef struct {
     uint32_t connection; // Within a client that stands for many (forward_open)
     uint32_t partition;
     uint32_t active;
+    bool has_held; // Some records may be RECORD_HELD
     forward_records_t records;
     forward_record_t *waiting; // The first that must not be executed yet; NULL: none
 } partition_queue_t;
@@ -126,6 +127,7 @@ typedef enum {
     RECORD_WAITING,     // For earlier records in its queue, or for forward_give
     RECORD_DUE,         // To be sent this turn
     RECORD_SENT,
+    RECORD_HELD,        // Its run was interrupted, so it waits until an earlier record has ended
     RECORD_DELAYED,     // To be sent at `wake`
     RECORD_DISCONNECTED // To be sent at `wake`, or as soon as there is a connection to `sent_to`
 } record_state_t;
@@ -203,6 +205,7 @@ struct forward_record {
     uint8_t session_owner; // record_session_owner_t
     uint8_t tries;         // Consecutive refusals and missing replies
     uint8_t hops;          // Consecutive MOVED
+    bool follows;          // It was released without waiting for an earlier write of its key
     bool parks;            // Its primary has offered to keep it until a locked key is free
     bool again;            // It was refused, or has no reply, so later records wait for it
 
@@ -353,6 +356,12 @@ record_end (forward_t *self, forward_record_t *record, uint64_t now);
 //  Replies to a record without its owner, and removes it.
 void
 record_fail (forward_t *self, forward_record_t *record, unsigned status, const char *text, uint64_t now);
+//  Returns the unanswered write that precedes a record in its run, or NULL.
+const forward_record_t *
+record_predecessor (const forward_record_t *record);
+//  Holds a record that has a predecessor, until an earlier record of its queue has ended.
+void
+record_hold (forward_t *self, forward_record_t *record);
 //  Continues an answered read with another partition. False without memory.
 bool
 record_aim (forward_t *self, forward_record_t *record, uint32_t partition);

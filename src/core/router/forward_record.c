@@ -4,6 +4,8 @@
 #include "base/mem.h"
 #include "commit/intent.h"
 #include "wire/slot.h"
+#include "base/fault_rules.h"
+#include "cluster/feature.h"
 
 #define S_SMALL_MAX 2048 // Larger records use malloc, because nothing trims the router's slab allocator
 
@@ -36,8 +38,8 @@ record_free (forward_t *self, forward_record_t *record)
 static bool
 s_is_own_option (bytes_t name, const forward_record_t *record)
 {
-    static const char *const s_names[] = { "session", "ack",   "deadline", "fwd",
-                                           "attach",  "epoch", "relayed",  "park" };
+    static const char *const s_names[] = { "session", "ack",     "deadline", "fwd",  "attach",
+                                           "epoch",   "relayed", "park",     "after" };
     for (size_t at = 0; at < sizeof s_names / sizeof s_names[0]; at++)
         if (bytes_equal (name, bytes_str (s_names[at])))
             return true;
@@ -289,18 +291,68 @@ s_collide (const forward_record_t *one, const forward_record_t *other)
     return (one->write || other->write) && (one->key == other->key || one->key == 0 || other->key == 0);
 }
 
-//  True if a record may be sent while earlier ones, all active, have no reply. A record that may be executed
-//  later than sent blocks all whose order matters.
+static const forward_record_t *
+s_previous (const forward_record_t *record)
+{
+    return TAILQ_PREV (record, forward_records, in_order);
+}
+
+//  A run needs the primary's sessions, which AP maps lack. A read-only EXEC or RUN would be logged if it named
+//  a session.
 static bool
-s_may_run (const partition_queue_t *order, const forward_record_t *record)
+s_fits_run (const forward_record_t *record)
+{
+    return record->key && record->served_by == SERVED_BY_PRIMARY && !record->policy.blocks
+           && record->write == op_info (record->op)->writes;
+}
+
+//  True if a record may be sent while earlier ones, all active, have no reply. One that is being retried blocks
+//  all whose order matters.
+static bool
+s_may_send (const forward_t *self, const partition_queue_t *order, forward_record_t *record)
 {
     if (order->active >= ORDER_ACTIVE_MAX)
         return false;
-    for (const forward_record_t *before = TAILQ_FIRST (&order->records); before != record;
-         before = TAILQ_NEXT (before, in_order))
-        if (s_collide (before, record) || (before->again && (before->write || record->write)))
+    for (const forward_record_t *before = s_previous (record); before; before = s_previous (before)) {
+        if (before->again && (before->write || record->write))
             return false;
+        if (s_collide (before, record) && !(LEFT_OUT (run_reads_last) && !before->write)) {
+            record->follows = self->view->level >= FEATURE_RUNS && before->write && s_fits_run (before)
+                              && s_fits_run (record);
+            return record->follows;
+        }
+    }
     return true;
+}
+
+const forward_record_t *
+record_predecessor (const forward_record_t *record)
+{
+    const forward_record_t *before = record->follows ? s_previous (record) : NULL;
+    while (before && !(before->write && before->key == record->key))
+        before = s_previous (before);
+    return before;
+}
+
+void
+record_hold (forward_t *self, forward_record_t *record)
+{
+    record->state = RECORD_HELD;
+    record->again = record->order->has_held = true;
+    record_wake (self, record, record->deadline);
+}
+
+//  Sends the rest of each interrupted run again, in order.
+static void
+s_release_held (forward_t *self, partition_queue_t *order)
+{
+    order->has_held = false;
+    for (forward_record_t *record = TAILQ_FIRST (&order->records); record != order->waiting;
+         record = TAILQ_NEXT (record, in_order))
+        if (record->state == RECORD_HELD) {
+            record->again = false;
+            record_due (self, record);
+        }
 }
 
 static void
@@ -315,7 +367,7 @@ static void
 s_activate (forward_t *self, partition_queue_t *order)
 {
     forward_record_t *record = order->waiting;
-    while (record && s_may_run (order, record)) {
+    while (record && s_may_send (self, order, record)) {
         forward_record_t *next = TAILQ_NEXT (record, in_order);
         record_due (self, record);
         if (record->policy.blocks)
@@ -352,6 +404,8 @@ s_leave (forward_t *self, partition_queue_t *order, forward_record_t *record)
     if (order->waiting == record)
         order->waiting = TAILQ_NEXT (record, in_order);
     s_unlink (order, record);
+    if (order->has_held)
+        s_release_held (self, order);
     s_activate (self, order);
 }
 

@@ -143,6 +143,9 @@ s_encode (const forward_t *self, const forward_record_t *record, bool relayed, u
     bool has_session = record->write && record->session_owner != SESSION_OWNER_NONE;
     bool parks = record_may_park (record, now);
     uint32_t pairs = record->pair_count + record->by_partition + record->by_cursor + relayed + marked + parks;
+    const forward_record_t *predecessor = record_predecessor (record);
+    if (predecessor)
+        pairs += has_session ? 1 : 2;
     if (has_session)
         pairs += record->served_by == SERVED_BY_ANY ? 4 : 3;
     if (record->policy.blocks)
@@ -173,11 +176,15 @@ s_encode (const forward_t *self, const forward_record_t *record, bool relayed, u
         wire_add_named_uint (out, "park", 1);
     if (marked)
         wire_add_named_uint (out, "fwd", 1);
+    if (predecessor)
+        wire_add_named_uint (out, "after", predecessor->wire_id);
+    if (has_session || predecessor) {
+        wire_add_text (out, "session");
+        wire_add_bytes (out, bytes_of ((predecessor ? predecessor : record)->session, SESSION_SIZE));
+    }
     if (!has_session)
         return;
     const router_session_t *own = &self->owned[record->partition].own[record->policy.blocks];
-    wire_add_text (out, "session");
-    wire_add_bytes (out, bytes_of (record->session, SESSION_SIZE));
     wire_add_named_uint (out, "ack",
                          record->session_owner == SESSION_OWNER_ROUTER ? TAILQ_FIRST (&own->records)->wire_id
                                                                        : record->ack);
@@ -205,7 +212,7 @@ s_fill (forward_t *self, const target_t *target, bool relayed, uint64_t now, boo
         && (target->node == self->config.self || self->view->level >= FEATURE_SPLIT_REPLIES))
         wire_request (&self->body, S_WITH_ID, OP_WITH, bytes_of (NULL, 0), NULL, NULL, &split);
     TAILQ_FOREACH (record, &target->due, in_due) {
-        uint64_t size = record->elements_size + record->pairs_size + 96;
+        uint64_t size = record->elements_size + record->pairs_size + 112;
         bool full = count >= self->config.body_records || self->body.size + size > self->config.body_bytes;
         if (last && (full || record->mark != last->mark || record->policy.blocks || last->policy.blocks))
             break;
@@ -242,9 +249,14 @@ s_keep (forward_t *self, target_t *target, bool detour, uint64_t now)
 {
     for (forward_record_t *record = TAILQ_FIRST (&target->due), *next; record; record = next) {
         next = TAILQ_NEXT (record, in_due);
-        if (detour && record->path == PATH_ANY && record->served_by != SERVED_BY_ANY)
+        if (detour && record->path == PATH_ANY && record->served_by != SERVED_BY_ANY
+            && !record_predecessor (record))
             continue;
         TAILQ_REMOVE (&target->due, record, in_due);
+        if (record_predecessor (record)) { // Another router would not pass on the option `after`
+            record_hold (self, record);
+            continue;
+        }
         record->sent_to = target->node;
         record->sent_actor = target->actor;
         record->state = RECORD_DISCONNECTED;
@@ -305,6 +317,21 @@ s_assign (forward_t *self, forward_record_t *record, uint32_t target, target_t *
         TAILQ_INSERT_TAIL (&to->due, record, in_due);
 }
 
+//  After a refusal or a timeout, only the head of a run is retried. The primary can order a record only within
+//  one session, and only if the IDs ascend, because it forgets the requests below `ack`.
+static bool
+s_continues_run (const forward_record_t *record)
+{
+    const forward_record_t *before = record_predecessor (record);
+    if (!before)
+        return true;
+    if (record->again || before->again || !before->wire_id || before->session_owner == SESSION_OWNER_NONE)
+        return false;
+    return !record->write
+           || (before->wire_id < record->wire_id
+               && memcmp (before->session, record->session, SESSION_SIZE) == 0);
+}
+
 //  Sends all due records.
 static void
 s_flush (forward_t *self, uint64_t now)
@@ -324,6 +351,8 @@ s_flush (forward_t *self, uint64_t now)
             record_moved (self, record, target, now);
         else if (!s_name (self, record))
             record_delay (self, record, now + RETRY_MOST_MS);
+        else if (!s_continues_run (record))
+            record_hold (self, record);
         else
             s_assign (self, record, target, &with);
     }

@@ -241,7 +241,8 @@ s_mark (op_context_t *call)
     if (!s_has_room (cluster))
         return;
     bool wrote = part->sequence != call->before;
-    uint64_t seq = wrote ? part->sequence : call->saw;
+    //  A read in a run must not be answered while its predecessor can still be lost and executed again.
+    uint64_t seq = wrote || call->options.given & OPT_after ? part->sequence : call->saw;
     reply_dep_kind_t kind = call->has_session && (wrote || call->settled)  ? REPLY_DEP_SESSION
                             : wrote && op_info (call->request->op)->writes ? REPLY_DEP_WRITE
                                                                            : REPLY_DEP_READ;
@@ -294,12 +295,30 @@ s_has_min_sync (op_context_t *call)
     return false;
 }
 
+//  Keeps a run in order, however its records were refused, lost or resent (replication 8). A stale predecessor
+//  can no longer be executed, so it does not hold up the run. Replies if it returns false.
+static bool
+s_follows_predecessor (op_context_t *call)
+{
+    const options_t *options = &call->options;
+    if (!(options->given & OPT_session) || options->session.kind != VALUE_BYTES
+        || options->session.bytes.size != SESSION_SIZE)
+        return call_malformed (call, "the option after needs the option session");
+    request_key_t predecessor = { .id = options->after };
+    memcpy (predecessor.session, options->session.bytes.data, SESSION_SIZE);
+    request_done_t done;
+    request_verdict_t verdict = dedup_find (&call->partition->sessions, &predecessor, &done);
+    return HOLDS (run_order, verdict == REQUEST_KNOWN || verdict == REQUEST_STALE) || call_again (call, 1);
+}
+
 bool
 call_admit (op_context_t *call)
 {
     call->out_at = call->out->size;
     call->before = call->partition->sequence;
     if (!call->storage->cluster.alone && !s_may_serve (call))
+        return false;
+    if (call->options.given & OPT_after && !s_follows_predecessor (call))
         return false;
     if (!op_info (call->request->op)->writes)
         return !(call->options.given & OPT_fence) || s_has_min_sync (call);

@@ -239,7 +239,8 @@ s_read_partition (s_poll_t *self, watch_span_t *span, bool moved)
     storage_t *storage = self->storage;
     partition_t *part = replica_find (storage, span->partition);
     //  A new primary may not know yet how far its predecessor had committed
-    if (!part || !replica_serves (storage, part) || !replica_reads_locally (storage, part, storage->cluster.now) || storage->cluster.restoring
+    if (!part || !replica_serves (storage, part)
+        || !replica_reads_locally (storage, part, storage->cluster.now) || storage->cluster.restoring
         || replica_visible (storage, part) < part->tenure_start) {
         s_add_status (self, span, WATCH_ITEM_RETRY);
         return;

@@ -142,7 +142,7 @@ typedef struct {
     uint64_t cursor, count, partition, deadline, ack, attach, epoch;
     bytes_t match, read, regex, into, type;
     uint64_t wait;
-    uint64_t fence, offset, far, result, cause;
+    uint64_t fence, offset, far, result, cause, after;
     value_t session;
 } options_t;
 

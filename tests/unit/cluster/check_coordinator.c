@@ -58,6 +58,7 @@ TEST_CASE ("coordinator", .setup = s_setup, .teardown = s_teardown, .timeout = T
 
 TEST (a_dead_primary_is_replaced_after_its_lease_and_not_before)
 {
+    s_grid.config.level = 3; // check_renewals covers the shorter wait of level 4
     unsigned coordinator = grid_begin (&s_grid, 5);
     s_victim = s_primary (coordinator);
 

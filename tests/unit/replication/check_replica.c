@@ -137,6 +137,42 @@ TEST (without_a_lease_nothing_is_read)
     copies_close (&copies);
 }
 
+TEST_LOOP (after_the_read_lease_only_a_lone_replica_reads_unconfirmed, 1, 3)
+{
+    copies_t copies;
+    storage_config_t config = s_config ();
+    copies_open_settled (&copies, 2, _i, &config);
+    lease_enable_read_lease (&copies.lease[0], 1000);
+    lease_set (&copies.lease[0], copies.now + 500, 1);
+    s_get (&copies, 0, 1, "key");
+    ck_assert_uint_eq (s_status (&copies, 1), _i == 1 ? ZGRID_NOTFOUND : WAITS);
+    copies_pump (&copies);
+    ck_assert_uint_eq (s_status (&copies, 1), ZGRID_NOTFOUND);
+    copies_close (&copies);
+}
+
+TEST (a_backup_that_has_taken_over_confirms_no_read)
+{
+    copies_t copies;
+    storage_config_t config = s_config ();
+    copies_open_settled (&copies, 2, 2, &config);
+    lease_enable_read_lease (&copies.lease[0], 1000);
+    lease_set (&copies.lease[0], copies.now + 500, 1);
+    part_t *row = copies_part (&copies);
+    part_remove (row, 1);
+    row->primary = 2;
+    row->epoch++;
+    copies_publish (&copies, 1);
+    s_put (&copies, 1, 1, "key", "value");
+    s_get (&copies, 0, 2, "key");
+    copies_run (&copies, 100);
+    ck_assert_uint_eq (s_status (&copies, 1), ZGRID_OK);
+    ck_assert_uint_eq (s_status (&copies, 2), WAITS);
+    copies_publish (&copies, 0);
+    ck_assert_uint_eq (s_status (&copies, 2), ZGRID_TRYAGAIN);
+    copies_close (&copies);
+}
+
 TEST (what_is_lost_is_sent_again)
 {
     copies_t copies;

@@ -234,6 +234,40 @@ TEST (a_write_waits_for_the_one_before_it)
     net_answered ("ann", 3, ZGRID_OK, 22);
 }
 
+static void
+s_send_run (void)
+{
+    for (uint64_t id = 1; id <= 20; id++)
+        net_ask (id, id < 20 ? OP_INCR : OP_GET, 4, 0);
+    owners_pass (net, 1000);
+    for (uint64_t id = 1; id <= 20; id++)
+        net_answered ("ann", id, ZGRID_OK, id < 20 ? (int64_t) id : 19);
+    net_all_gone ();
+}
+
+TEST (a_run_on_one_key_takes_one_message)
+{
+    s_send_run ();
+    ck_assert_uint_eq (net->bodies, 1);
+}
+
+TEST (an_interrupted_run_retries_its_head_and_then_resends_the_rest_together)
+{
+    net->lose_requests = 1;
+    s_send_run ();
+    ck_assert_uint_eq (net->bodies, 3);
+}
+
+TEST (older_members_get_no_runs)
+{
+    owners_destroy (&net);
+    net = owners_new (&(forward_config_t) { 0 });
+    net->level = 3;
+    owners_publish (net);
+    s_send_run ();
+    ck_assert_uint_eq (net->bodies, 20);
+}
+
 //  The upper half of an ID names the Redis connection.
 TEST (the_gateways_connections_do_not_wait_for_each_other)
 {
@@ -316,6 +350,7 @@ TEST (one_that_waits_too_long_gives_way_to_those_behind_it)
 {
     net->dead[1] = true;
     s_ask_within (1, OP_PUT, 4, 1000);
+    owners_pass (net, 600); // From its first retry on, it holds up later writes
     s_ask_within (2, OP_PUT, 4, 200);
     s_ask_within (3, OP_GET, 4, 5000);
     owners_pass (net, 200);
