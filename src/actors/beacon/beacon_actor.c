@@ -136,8 +136,8 @@ s_refused (void *arg, node_id_t node, uint64_t now)
     cluster_unreachable (self->cluster, node, now);
 }
 
-//  A voter receives messages from every member eight times per lease. If a heartbeat is overdue, connecting to
-//  its host shows whether its process has ended.
+//  A voter receives messages from every member eight times per lease. If a heartbeat is overdue, connecting
+//  to its host shows whether its process has ended.
 static void
 s_probe (beacon_t *self)
 {

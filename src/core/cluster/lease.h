@@ -4,8 +4,8 @@
 //  the member's generation: a lease renewed in a generation newer than the reader's view does not cover that
 //  view.
 //
-//  The first 3/8 of it are the *read lease*. An in-sync backup may take over once that has ended, so a primary
-//  with such a backup must then have its reads confirmed.
+//  The first 3/8 of it are the *read lease*. An in-sync backup may take over once that has ended, so a
+//  primary with such a backup must then have its reads confirmed.
 //
 //  A member that has had no lease for a few seconds is *isolated*, and sends its clients elsewhere.
 //  SPDX-License-Identifier: MPL-2.0

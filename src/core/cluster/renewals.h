@@ -1,8 +1,8 @@
 //  renewals: tells the coordinator when a SUSPECT member's lease was last renewed (replication 4).
 //
-//  Every lease rests on a majority of the voters, and so does the decision to suspect its holder. Some voter is
-//  in both. It reports the age of its last renewal when it accepts the suspicion, and renews no more. So no
-//  lease began later than the latest renewal that was reported.
+//  Every lease rests on a majority of the voters, and so does the decision to suspect its holder. Some voter
+//  is in both. It reports the age of its last renewal when it accepts the suspicion, and renews no more. So
+//  no lease began later than the latest renewal that was reported.
 //  SPDX-License-Identifier: MPL-2.0
 #ifndef RENEWALS_H_INCLUDED
 #define RENEWALS_H_INCLUDED

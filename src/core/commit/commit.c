@@ -224,12 +224,14 @@ s_finish_part (commit_t *self, commit_part_t *part)
     buf_discard (&part->records);
 }
 
-//  Continues after a part has been executed. If that is in doubt, `executed` is NULL, and the later slices of
-//  its partition are left to the resolver.
+//  Continues after a part has been executed. If that is in doubt, `executed` is NULL, and all unsent slices
+//  are left to the resolver. On a member that is cut off, they would otherwise time out one after another.
 static void
 s_finish_more (commit_t *self, commit_part_t *executed)
 {
-    if (executed && executed + 1 < self->parts.items + self->parts.count && executed[1].slice > 1)
+    if (!executed)
+        self->asked = self->parts.count;
+    else if (executed + 1 < self->parts.items + self->parts.count && executed[1].slice > 1)
         s_finish_part (self, executed + 1);
     for (; s_may_send_more (self); self->asked++)
         if (self->parts.items[self->asked].slice <= 1)

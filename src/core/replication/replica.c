@@ -73,20 +73,21 @@ replica_touch (storage_t *self, partition_t *part)
     self->cluster.dirty[self->cluster.dirty_count++] = (uint32_t) (part - self->partitions);
 }
 
+//  This runs for every view. Only a serving replica indexes its intents, which takes long for a large commit.
 void
 replica_share (storage_t *self, partition_t *part)
 {
-    intents_publish (self, part);
-    if (self->cluster.restoring)
+    bool is_open = part->role == ROLE_PRIMARY && !primary_is_sealed (&part->primary);
+    if (self->cluster.restoring || (self->cluster.waits && !is_open)) {
         read_guard_stop (part->shared);
-    else if (!self->cluster.waits)
-        read_guard_serve (part->shared, self->cluster.generation, SHARED_COMMIT_ALL, 0);
-    else if (part->role == ROLE_PRIMARY && !primary_is_sealed (&part->primary))
+        intents_forget (self, part);
+        return;
+    }
+    intents_publish (self, part);
+    if (self->cluster.waits)
         read_guard_serve (part->shared, self->cluster.generation, part->commit, part->removed);
     else
-        read_guard_stop (part->shared);
-    if (!read_guard_is_served (part->shared))
-        intents_forget (self, part);
+        read_guard_serve (part->shared, self->cluster.generation, SHARED_COMMIT_ALL, 0);
 }
 
 //  ------------------------------------------------------------------------------------------------

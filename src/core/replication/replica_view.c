@@ -385,7 +385,9 @@ replica_apply_row (storage_t *self, partition_t *part, const part_t *row, uint64
     if (!logs)
         oplog_reset (&part->log, part->sequence);
     //  A learner joins only after this entry is committed, so the jump reaches this disk first. The jump in
-    //  s_renew needs no entry, because a replica that loses it repeats it from the view. The entry also tells the disk of a new backup that all it has received is committed. Without memory, the next write does both.
+    //  s_renew needs no entry, because a replica that loses it repeats it from the view. The entry also tells
+    //  the disk of a new backup that all it has received is committed. Without memory, the next write does
+    //  both.
     bool jumped = start >= S_JUMPS || (starts_empty && part->sequence > 0);
     if ((jumped && self->config.member) || joined)
         replica_append_empty (self, part);

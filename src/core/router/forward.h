@@ -8,8 +8,8 @@
 //
 //  Records of one client for one partition are sent in order of arrival, but do not wait for an earlier one
 //  that is being retried. Records for the same key form a *run* of writes followed by reads. Each names the
-//  write before it in the option `after`, so that the primary keeps their order (ADR 72). A write after a read
-//  waits for the read's reply, because a resent read would see it.
+//  write before it in the option `after`, so that the primary keeps their order (ADR 72). A write after a
+//  read waits for the read's reply, because a resent read would see it.
 //
 //  A LOCK that may wait is answered late: it delays no other record, and is sent again at once when owner or
 //  epoch change, so that it keeps its place.

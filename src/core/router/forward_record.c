@@ -297,8 +297,8 @@ s_previous (const forward_record_t *record)
     return TAILQ_PREV (record, forward_records, in_order);
 }
 
-//  A run needs the primary's sessions, which AP maps lack. A read-only EXEC or RUN would be logged if it named
-//  a session.
+//  A run needs the primary's sessions, which AP maps lack. A read-only EXEC or RUN would be logged if it
+//  named a session.
 static bool
 s_fits_run (const forward_record_t *record)
 {
@@ -306,8 +306,8 @@ s_fits_run (const forward_record_t *record)
            && record->write == op_info (record->op)->writes;
 }
 
-//  True if a record may be sent while earlier ones, all active, have no reply. One that is being retried blocks
-//  all whose order matters.
+//  True if a record may be sent while earlier ones, all active, have no reply. One that is being retried
+//  blocks all whose order matters.
 static bool
 s_may_send (const forward_t *self, const partition_queue_t *order, forward_record_t *record)
 {

@@ -317,8 +317,8 @@ s_assign (forward_t *self, forward_record_t *record, uint32_t target, target_t *
         TAILQ_INSERT_TAIL (&to->due, record, in_due);
 }
 
-//  After a refusal or a timeout, only the head of a run is retried. The primary can order a record only within
-//  one session, and only if the IDs ascend, because it forgets the requests below `ack`.
+//  After a refusal or a timeout, only the head of a run is retried. The primary can order a record only
+//  within one session, and only if the IDs ascend, because it forgets the requests below `ack`.
 static bool
 s_continues_run (const forward_record_t *record)
 {

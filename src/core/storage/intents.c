@@ -53,6 +53,7 @@ intents_forget (storage_t *self, partition_t *part)
 {
     s_withdraw_promises (self, part);
     lock_index_clear (&part->locked_keys);
+    intent_waiters_wake (self, part);
 }
 
 //  ------------------------------------------------------------------------------------------------

@@ -295,8 +295,8 @@ s_has_min_sync (op_context_t *call)
     return false;
 }
 
-//  Keeps a run in order, however its records were refused, lost or resent (replication 8). A stale predecessor
-//  can no longer be executed, so it does not hold up the run. Replies if it returns false.
+//  Keeps a run in order, however its records were refused, lost or resent (replication 8). A stale
+//  predecessor can no longer be executed, so it does not hold up the run. Replies if it returns false.
 static bool
 s_follows_predecessor (op_context_t *call)
 {

@@ -195,8 +195,8 @@ s_read (const storage_reader_t *self, const s_spot_t *spot, bytes_t key, buf_t *
     return ZGRID_OK;
 }
 
-//  The last step, because a lease checked before the lookup proves nothing: true if this member's read lease is
-//  valid, and is the one under which the partition was served.
+//  The last step, because a lease checked before the lookup proves nothing: true if this member's read lease
+//  is valid, and is the one under which the partition was served.
 S_STEP bool
 s_lease_valid (const storage_reader_t *self, uint64_t generation)
 {
