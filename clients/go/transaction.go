@@ -15,7 +15,8 @@ import (
 
 const (
 	transactTimeout  = 30 * time.Second
-	conflictPauseMax = 50 * time.Millisecond
+	conflictPauseMin = 4 * time.Millisecond
+	conflictPauseMax = 500 * time.Millisecond
 )
 
 var errTxOver = errors.New("zgrid: the transaction has ended; use a Tx only inside the function that received it")
@@ -51,8 +52,9 @@ func (g *Grid) Transact(ctx context.Context, fn func(tx *Tx) error) error {
 	if !limited {
 		deadline = time.Now().Add(transactTimeout)
 	}
+	longest := min(conflictPauseMax, max(conflictPauseMin, time.Until(deadline)/20))
 	var previous []nearKey
-	for attempt, backoff := 0, time.Millisecond; ; attempt, backoff = attempt+1, min(2*backoff, conflictPauseMax) {
+	for attempt, backoff := 0, conflictPauseMin; ; attempt, backoff = attempt+1, min(4*backoff, longest) {
 		tx := &Tx{ctx: ctx, grid: g, reads: map[nearKey]txRead{}, written: map[nearKey]int{}}
 		conflict, err := false, tx.fetch(previous)
 		if err == nil {

@@ -7,9 +7,11 @@
 #include "base/mem.h"
 #include "client_impl.h"
 #include "base/args.h"
+#include "base/timer_heap.h"
 
 #define S_TIMEOUT_MS 30000u
-#define S_PAUSE_MAX_MS 50u
+#define S_PAUSE_MIN_MS 4u
+#define S_PAUSE_MAX_MS 500u
 #define S_RECORDS_MAX 10000u // The servers' limit for conditions, and also for records
 #define S_TTL_OPTIONS (OPT_px | OPT_pxat | OPT_keepttl)
 
@@ -467,11 +469,11 @@ zgrid_client_transact (zgrid_client_t *self, zgrid_transaction_fn *fn, void *arg
     transaction->until = wait_clock () + timeout_ms;
     //  An attempt that began just before the deadline would turn a plain conflict into ZGRID_MAYBE
     uint64_t last_start = transaction->until - timeout_ms / 10;
-    uint64_t random = clocks_ns (CLOCK_MONOTONIC) ^ (uintptr_t) transaction, longest_pause = 1;
+    uint64_t random = clocks_ns (CLOCK_MONOTONIC) ^ (uintptr_t) transaction, pause = S_PAUSE_MIN_MS;
     int result;
     while (!s_attempt (transaction, fn, arg, &result)) {
-        uint64_t resume_at = wait_clock () + hash_random (&random) % (longest_pause + 1);
-        longest_pause = 2 * longest_pause < S_PAUSE_MAX_MS ? 2 * longest_pause : S_PAUSE_MAX_MS;
+        uint64_t resume_at = wait_clock () + pause - hash_random (&random) % (pause / 2 + 1);
+        pause = sooner (4 * pause, sooner (S_PAUSE_MAX_MS, timeout_ms / 20));
         while (resume_at < last_start && !wait_is_over (self, resume_at))
             wait_turn (self, resume_at);
         if (resume_at >= last_start || wait_is_over (self, last_start)) {

@@ -477,8 +477,8 @@ check_leases (sim_t *sim)
     }
 }
 
-//  I12: a SUSPECT member's read lease ends before the coordinator would promote its backups. This finds a wait
-//  that is too short even if no failover follows.
+//  I12: a SUSPECT member's read lease ends before the coordinator would promote its backups. This finds a
+//  wait that is too short even if no failover follows.
 void
 check_takeover_times (const process_t *coordinator)
 {

@@ -1,5 +1,5 @@
-//  sim_pipeline: a client pipelines increments and reads of one counter through a router, and checks that they
-//  take effect once and in the order in which it sent them (ADR 72).
+//  sim_pipeline: a client pipelines increments and reads of one counter through a router, and checks that
+//  they take effect once and in the order in which it sent them (ADR 72).
 //  SPDX-License-Identifier: MPL-2.0
 #ifndef SIM_PIPELINE_H_INCLUDED
 #define SIM_PIPELINE_H_INCLUDED

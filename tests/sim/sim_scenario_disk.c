@@ -48,8 +48,8 @@ s_isolate (sim_t *sim, const process_t *process)
     }
 }
 
-//  Cuts off the primary of a partition of which the coordinator has no copy, just after a heartbeat, so that its failover is due in one second. Returns
-//  the partition, and its backup.
+//  Cuts off the primary of a partition of which the coordinator has no copy, just after a heartbeat, so that
+//  its failover is due in one second. Returns the partition, and its backup.
 static uint32_t
 s_cut_off_primary (sim_t *sim, process_t **backup)
 {

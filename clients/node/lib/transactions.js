@@ -9,7 +9,7 @@ const { Closed, Conflict, S } = require('./errors.js');
 const { isTransient, sleep } = require('./timing.js');
 const { slotOf } = require('./wire.js');
 
-const [PAUSE_MIN, PAUSE_MAX] = [1, 50]; // Milliseconds between two attempts
+const [PAUSE_MIN, PAUSE_MAX] = [4, 500]; // Milliseconds between two attempts
 
 const nameOf = (map, key) => `${map.length} ${map}${key.toString('latin1')}`;
 const getRecord = (map, key) => ['GET', map, key, null, { watch: true }];
@@ -155,9 +155,10 @@ class Transaction {
 async function transact(grid, run, options) {
   const { timeout = 30 } = only(options, 'timeout');
   if (typeof run !== 'function') throw new TypeError('transact needs a function');
-  const end = performance.now() + milliseconds(timeout, 'timeout');
+  const limit = milliseconds(timeout, 'timeout');
+  const end = performance.now() + limit;
   let attempt = new Attempt(grid, new Map());
-  for (let pause = PAUSE_MIN; ; pause = Math.min(2 * pause, PAUSE_MAX)) {
+  for (let pause = PAUSE_MIN; ; pause = Math.min(4 * pause, PAUSE_MAX, limit / 20)) {
     const [{ status, value, reason }] = await Promise.allSettled([Promise.resolve(new Transaction(attempt)).then(run)]);
     attempt.ended = true;
     if (status === 'fulfilled') {
@@ -165,7 +166,7 @@ async function transact(grid, run, options) {
     } else if (isTransient(reason) || !await attempt.sawInconsistentState()) throw reason;
     if (performance.now() >= end)
       throw new Conflict(`the transaction still conflicted with other writes after ${timeout} s; nothing was changed`, S.MISMATCH);
-    await sleep(Math.random() * pause);
+    await sleep((1 + Math.random()) * pause / 2);
     attempt = new Attempt(grid, await attempt.readAgain());
   }
 }

@@ -19,7 +19,7 @@ T = TypeVar("T")
 Name = Tuple[str, bytes]               # A map and a key
 Read = Tuple[Optional[bytes], int]     # The stored value, or None, and the version
 Record = Tuple[Any, ...]               # A request without its id
-PAUSE_MIN, PAUSE_MAX = 0.001, 0.05     # Seconds between two attempts
+PAUSE_MIN, PAUSE_MAX = 0.004, 0.5      # Seconds between two attempts
 
 
 def _request(conditions: Sequence[Record], records: Iterable[Record], kind: int) -> List[Request]:
@@ -171,6 +171,6 @@ async def transact(runtime: Runtime, function: Callable[[Attempt], Awaitable[T]]
         if monotonic() >= end:
             raise E.Conflict("the transaction still conflicted with other writes after %g s; nothing was changed" % timeout,
                              E.MISMATCH)
-        await runtime.sleep(random.uniform(0, pause))
-        pause = min(2 * pause, PAUSE_MAX)
+        await runtime.sleep(random.uniform(pause / 2, pause))
+        pause = min(4 * pause, PAUSE_MAX, timeout / 20)
         attempt = Attempt(runtime, await attempt.read_again())

@@ -683,6 +683,29 @@ TEST_LOOP (slices_are_executed_in_order_or_not_at_all, 0, 21)
     resolver_destroy (&resolver);
 }
 
+TEST (a_decided_commit_that_is_cut_off_ends_after_one_round_of_timeouts)
+{
+    resolver_t *resolver = resolver_new (s_ask, s_is_gone, NULL);
+    s_work_t work = { .is_sliced = true };
+    char key[16];
+    for (int number = 0; number < 40; number++) {
+        snprintf (key, sizeof key, "key%d", number);
+        s_add (&work, OP_PUT, key, "new");
+    }
+    s_start (&work);
+    for (int request = 0; request <= 40; request++) // The preparations and the decision
+        s_execute (0, NULL);
+    for (size_t left = s_count; left > 0; left--) {
+        commit_reply (work.commit, &(reply_t) { .status = ZGRID_MAYBE }, s_asked[0].mark, s_rig.moment.now);
+        s_drop (0);
+    }
+    ck_assert_uint_eq (s_end (&work), ZGRID_OK);
+    s_alive = false;
+    s_resolve (resolver, 6);
+    ck_assert (s_has ("key0", "new") && s_has (key, "new"));
+    resolver_destroy (&resolver);
+}
+
 //  One of the resolver's requests finds nothing, as if it had overtaken the preparation of that slice.
 TEST_LOOP (a_resolver_does_not_skip_a_slice, 0, 12)
 {

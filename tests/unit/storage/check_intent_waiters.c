@@ -4,6 +4,7 @@
 #include "lib/copies.h"
 #include "lib/rig.h"
 #include "lib/test.h"
+#include "storage/storage_impl.h"
 
 static copies_t s_copies;
 
@@ -115,4 +116,15 @@ TEST (only_the_option_makes_a_request_wait)
     s_increment (1);
     copies_ask (&s_copies, 0, &(copies_ask_t) { OP_GET, .key = "hot", .id = 2 });
     ck_assert_uint_eq (s_reply (2)->status, ZGRID_TRYAGAIN);
+}
+
+//  Indexing a large commit for every view would keep a backup from answering its primary.
+TEST (only_the_primary_indexes_intents)
+{
+    s_run (200);
+    copies_publish (&s_copies, -1);
+    for (int index = 0; index < 2; index++)
+        ck_assert_int_eq (
+            read_guard_is_locked (s_copies.storage[index]->partitions->shared, READ_GUARD_ALL_KEYS),
+            index == 0);
 }

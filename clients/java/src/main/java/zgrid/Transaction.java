@@ -17,8 +17,8 @@ import zgrid.Request.Kind;
 /** One attempt of {@link Grid#transact(Function)}. It is valid only inside the function that received it. */
 public final class Transaction {
     static final Duration TIMEOUT = Duration.ofSeconds(30);
-    private static final long PAUSE_MIN = 1_000_000; // Nanoseconds after a conflict
-    private static final long PAUSE_MAX = 50_000_000;
+    private static final long PAUSE_MIN = 4_000_000; // Nanoseconds after a conflict
+    private static final long PAUSE_MAX = 500_000_000;
 
     private final Grid grid;
     private final UnaryOperator<Request> ask;
@@ -51,9 +51,11 @@ public final class Transaction {
 
     /** Runs the function until an attempt has no conflict. ask sends a request and waits for its reply. */
     static <T> T run(Grid grid, UnaryOperator<Request> ask, Duration timeout, Function<Transaction, T> function) {
-        long deadline = Sockets.now() + Operations.milliseconds(timeout, "timeout");
+        long limit = Operations.milliseconds(timeout, "timeout");
+        long deadline = Sockets.now() + limit;
+        long longest = (long) Math.min(PAUSE_MAX, Math.max(PAUSE_MIN, limit * 1e6 / 20));
         Collection<Near.Name> previous = List.of();
-        for (long pause = PAUSE_MIN;; pause = Math.min(2 * pause, PAUSE_MAX)) {
+        for (long pause = PAUSE_MIN;; pause = Math.min(4 * pause, longest)) {
             Transaction attempt = new Transaction(grid, ask);
             attempt.fetch(previous);
             T result = null;
