@@ -51,7 +51,8 @@ mem_reserve (void *array_p, uint32_t *room, uint32_t count, size_t size)
     void *array;
     if (count < *room)
         return true;
-    uint32_t more = *room ? *room * 2 : 8;
+    //  Most arrays of large items stay short, and malloc is much faster for small blocks.
+    uint32_t more = *room ? *room * 2 : size > 64 ? 2 : 8;
     memcpy (&array, array_p, sizeof array); // It may point to any type
     array = mem_resize (array, more * size);
     if (!array)

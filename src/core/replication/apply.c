@@ -133,8 +133,15 @@ s_patch (storage_t *self, partition_t *part, map_t *map, const change_t *change,
         s_note_misfit (self, part, seq);
         return true;
     }
-    return store_set_typed (store, &place, bytes_of (value, size), change->type, seq,
-                            replica_deadline (now, change->left), storage_access_clock (self));
+    if (!store->hidden || change->left || entry_deadline (place.entry))
+        return store_set_typed (store, &place, bytes_of (value, size), change->type, seq,
+                                replica_deadline (now, change->left), storage_access_clock (self));
+    //  No local reader sees a node, so it is overwritten while it is in the CPU's cache, as at the primary.
+    entry_t *spare;
+    if (!store_reserve (store, place.entry, size, seq, &spare))
+        return false;
+    store_overwrite (store, &place, spare, bytes_of (value, size), seq);
+    return true;
 }
 
 static bool

@@ -696,7 +696,7 @@ TEST (a_decided_commit_that_is_cut_off_ends_after_one_round_of_timeouts)
     for (int request = 0; request <= 40; request++) // The preparations and the decision
         s_execute (0, NULL);
     for (size_t left = s_count; left > 0; left--) {
-        commit_reply (work.commit, &(reply_t) { .status = ZGRID_MAYBE }, s_asked[0].mark, s_rig.moment.now);
+        commit_reply (work.commit, &(reply_t) { .status = ZGRID_MAYBE }, s_queue[0].mark, s_rig.moment.now);
         s_drop (0);
     }
     ck_assert_uint_eq (s_end (&work), ZGRID_OK);

@@ -88,7 +88,7 @@ s_add_names (s_totals_t *totals, const gateway_t *gateway)
     }
     for (size_t at = 0; gateway->texts.bytes && at < SCRIPT_GROUPS * SCRIPT_PLACES; at++) {
         const script_text_t *text = &gateway->texts.texts[at / SCRIPT_PLACES][at % SCRIPT_PLACES];
-        if (text->data && s_is_new (totals, SUBSCRIPTION_KINDS, bytes_of (text->digest, SHA1_SIZE)))
+        if (text->data && s_is_new (totals, SUBSCRIPTION_KINDS, bytes_str (text->id)))
             totals->about->scripts++;
     }
 }

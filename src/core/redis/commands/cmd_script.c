@@ -266,6 +266,8 @@ static bool
 s_load (redis_request_t *request, bytes_t text, char id[SCRIPT_ID_SIZE + 1])
 {
     gateway_t *gateway = request_gateway (request);
+    if (script_texts_recognize (&gateway->texts, text, id))
+        return true;
     script_id (text, id);
     if (scripting_of (gateway)) {
         if (!scripting_compile (request, text, id))

@@ -46,7 +46,8 @@ struct evaluation {
     const char *fault;   // Why the keys that the last run has lacked cannot be read; NULL: they can
     uint32_t progress;   // See optimistic_read
     script_job_t job;
-    read_set_t texts; // Of the scripts, by id. The cache may forget them meanwhile
+    read_set_t texts;     // Of the scripts, by id. The cache may forget them meanwhile
+    read_key_t only_text; // The same for a single script
     listing_t listing;
     uint32_t answered;   // Steps
     uint32_t publishing; // Unanswered messages of the current step, plus 1 while more are sent
@@ -124,6 +125,7 @@ s_clear (optimistic_t *attempt)
     s_set_killable (self, false);
     script_job_clear (&self->job);
     read_set_clear (&self->texts);
+    buf_clear (&self->only_text.value);
     listing_clear (&self->listing);
 }
 
@@ -885,21 +887,29 @@ evaluation_add_command (evaluation_t *self, redis_request_t *command)
     (void) s_add_step (self, command);
 }
 
+//  A transaction may call one script thousands of times, so it keeps each text only once.
+static bool
+s_keep_text (evaluation_t *self, const evaluation_script_t *script, bytes_t *copy)
+{
+    read_key_t *text = self->then ? read_set_add (&self->texts, 0, bytes_str (script->id)) : &self->only_text;
+    if (!text || (!text->known && !read_key_store (text, script->text, 1, -1)))
+        return false;
+    *copy = buf_bytes (&text->value);
+    return true;
+}
+
 static void
 s_add_script (evaluation_t *self, redis_request_t *request, const evaluation_script_t *script)
 {
     script_step_t *step = s_add_step (self, request);
-    read_key_t *text = step ? read_set_add (&self->texts, 0, bytes_str (script->id)) : NULL;
     buf_t why = BUF_INIT;
-    if (!text || (!text->known && !read_key_store (text, script->text, 1, -1))) {
+    if (!step || !s_keep_text (self, script, &step->source)) {
         optimistic_fail_later (&self->attempt, ZGRID_NOMEM);
         return;
     }
-    (void) script_body (buf_bytes (&text->value), &step->text, &step->reads,
-                        &why); // Checked when it was loaded
+    (void) script_body (step->source, &step->text, &step->reads, &why); // Checked when it was loaded
     buf_clear (&why);
     step->is_script = true;
-    step->source = buf_bytes (&text->value);
     step->reads = step->reads || script->reads;
     step->keys_count = script->keys;
     memcpy (step->id, script->id, sizeof step->id);

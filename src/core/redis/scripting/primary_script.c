@@ -307,7 +307,7 @@ s_execute (s_primary_t *self, op_context_t *call)
         s_decline (call, PRIMARY_SCRIPT_WRITES);
     else
         s_commit (self);
-    read_set_clear (&self->keys);
+    read_set_reset (&self->keys);
 }
 
 static void
@@ -318,6 +318,7 @@ s_end (void **state_p)
     script_texts_clear (&self->texts);
     self->job.count = self->steps_used;
     script_job_clear (&self->job);
+    read_set_clear (&self->keys);
     listing_clear (&self->listing);
     exec_value_clear (&self->changes);
     buf_clear (&self->args);

@@ -183,7 +183,7 @@ void
 script_runner_run (script_runner_t *self, script_job_t *job)
 {
     uint64_t reply_bytes = 0;
-    exec_value_clear (job->sandbox.changes);
+    exec_value_reset (job->sandbox.changes);
     job->sandbox.log = &job->log;
     job->sandbox.memory = job->allowance.memory_max ? job->allowance.memory_max : self->memory;
     job->log.count = 0;

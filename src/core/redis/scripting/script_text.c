@@ -5,6 +5,7 @@
 #include <sodium.h>
 
 #include "base/mem.h"
+#include "base/hash.h"
 
 //  Scripts that some clients call by SHA-1 without loading them: RedisCluster of redis-py 4 loads them only
 //  on some members. Each begins with S_TOKEN.
@@ -85,14 +86,30 @@ script_body (bytes_t text, bytes_t *body, bool *reads, buf_t *why)
     return true;
 }
 
-static const script_text_t *
-s_find (const script_texts_t *self, const uint8_t digest[SHA1_SIZE])
+static unsigned
+s_group (const char *id)
 {
-    const script_text_t *group = self->texts[digest[0]];
+    return (unsigned) (hash_mix (bytes_load8 ((const uint8_t *) id)) % SCRIPT_GROUPS);
+}
+
+static const script_text_t *
+s_find (const script_texts_t *self, const char *id)
+{
+    const script_text_t *group = self->texts[s_group (id)];
     for (unsigned place = 0; place < SCRIPT_PLACES; place++)
-        if (group[place].data && memcmp (group[place].digest, digest, SHA1_SIZE) == 0)
+        if (group[place].data && memcmp (group[place].id, id, SCRIPT_ID_SIZE) == 0)
             return &group[place];
     return NULL;
+}
+
+bool
+script_texts_recognize (const script_texts_t *self, bytes_t text, char id[SCRIPT_ID_SIZE + 1])
+{
+    const script_text_t *found = self->by_text[hash_bytes (text) % SCRIPT_GROUPS];
+    if (!found || !bytes_equal (bytes_of (found->data, found->size), text))
+        return false;
+    memcpy (id, found->id, sizeof found->id);
+    return true;
 }
 
 void
@@ -107,9 +124,9 @@ script_texts_clear (script_texts_t *self)
 void
 script_texts_add (script_texts_t *self, bytes_t text, const char *id)
 {
-    uint8_t digest[SHA1_SIZE];
-    (void) sodium_hex2bin (digest, SHA1_SIZE, id, SCRIPT_ID_SIZE, NULL, NULL, NULL);
-    if (s_find (self, digest) || text.size > SCRIPT_TEXTS_BYTES)
+    const script_text_t **recent = &self->by_text[hash_bytes (text) % SCRIPT_GROUPS];
+    *recent = s_find (self, id);
+    if (*recent || text.size > SCRIPT_TEXTS_BYTES)
         return;
     if (self->bytes + text.size > SCRIPT_TEXTS_BYTES)
         script_texts_clear (self);
@@ -118,7 +135,7 @@ script_texts_add (script_texts_t *self, bytes_t text, const char *id)
         return;
     if (text.size)
         memcpy (data, text.data, text.size);
-    unsigned group = digest[0];
+    unsigned group = s_group (id);
     script_text_t *place = &self->texts[group][self->next[group]];
     self->next[group] = (uint8_t) ((self->next[group] + 1) % SCRIPT_PLACES);
     self->bytes += text.size;
@@ -126,13 +143,13 @@ script_texts_add (script_texts_t *self, bytes_t text, const char *id)
     mem_free (place->data);
     place->data = data;
     place->size = (uint32_t) text.size;
-    memcpy (place->digest, digest, SHA1_SIZE);
+    memcpy (place->id, id, SCRIPT_ID_SIZE);
+    *recent = place;
 }
 
 bool
 script_texts_find (const script_texts_t *self, bytes_t id, bytes_t *text, char small[SCRIPT_ID_SIZE + 1])
 {
-    uint8_t digest[SHA1_SIZE];
     if (id.size != SCRIPT_ID_SIZE)
         return false;
     for (unsigned at = 0; at < SCRIPT_ID_SIZE; at++) {
@@ -142,8 +159,7 @@ script_texts_find (const script_texts_t *self, bytes_t id, bytes_t *text, char s
             return false;
     }
     small[SCRIPT_ID_SIZE] = 0;
-    (void) sodium_hex2bin (digest, SHA1_SIZE, small, SCRIPT_ID_SIZE, NULL, NULL, NULL);
-    const script_text_t *found = s_find (self, digest);
+    const script_text_t *found = s_find (self, small);
     if (found) {
         *text = bytes_of (found->data, found->size);
         return true;

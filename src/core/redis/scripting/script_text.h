@@ -11,7 +11,7 @@
 #define SCRIPT_TEXTS_BYTES (16u << 20)
 
 typedef struct {
-    uint8_t digest[SHA1_SIZE];
+    char id[SCRIPT_ID_SIZE + 1];
     uint32_t size;
     uint8_t *data; // NULL: free
 } script_text_t;
@@ -22,6 +22,7 @@ typedef struct {
 typedef struct {
     script_text_t texts[SCRIPT_GROUPS][SCRIPT_PLACES];
     uint8_t next[SCRIPT_GROUPS]; // The place that is replaced next
+    const script_text_t *by_text[SCRIPT_GROUPS]; // By a cheap hash of the text. It may have been replaced
     uint64_t bytes;
 } script_texts_t;
 
@@ -42,6 +43,9 @@ void
 //  the next call of a function that changes self.
 bool
     script_texts_find (const script_texts_t *self, bytes_t id, bytes_t *text, char small[SCRIPT_ID_SIZE + 1]);
+//  Finds the ID of a text that was added recently, which saves EVAL from computing its SHA-1.
+bool
+    script_texts_recognize (const script_texts_t *self, bytes_t text, char id[SCRIPT_ID_SIZE + 1]);
 void
     script_texts_clear (script_texts_t *self);
 

@@ -8,6 +8,8 @@
 #include "base/timer_heap.h"
 #include "base/mem.h"
 
+#define S_KEEP (64U << 10)
+
 #define S_SLICE_BYTES (UINT64_C (512) << 10)
 
 static void
@@ -99,6 +101,21 @@ exec_value_write (const exec_value_t *self, buf_t *out)
     wire_add_array (out, self->records_count);
     buf_add (out, self->records.data, self->records.size);
     return !out->failed && !self->conditions.failed && !self->records.failed;
+}
+
+void
+exec_value_reset (exec_value_t *self)
+{
+    if (self->slices || self->takeovers.room
+        || self->conditions.room + self->records.room + self->costs.room > S_KEEP)
+        exec_value_clear (self);
+    *self = (exec_value_t) { .partitions = self->partitions,
+                             .conditions = self->conditions,
+                             .records = self->records,
+                             .costs = self->costs };
+    buf_reset (&self->conditions);
+    buf_reset (&self->records);
+    buf_reset (&self->costs);
 }
 
 void

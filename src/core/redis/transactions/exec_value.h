@@ -43,6 +43,9 @@ bool
 //  Appends the encoded value to `out`, without the takeovers. False: out of memory, now or earlier.
 bool
     exec_value_write (const exec_value_t *self, buf_t *out);
+//  Empties it, but keeps small buffers for the next use.
+void
+    exec_value_reset (exec_value_t *self);
 void
     exec_value_clear (exec_value_t *self);
 

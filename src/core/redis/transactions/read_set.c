@@ -5,6 +5,7 @@
 #include "base/mem.h"
 #include "collection/pages.h"
 
+#define S_KEPT_KEYS 32
 #define S_FREED_AT_ONCE 16384
 
 read_key_t *
@@ -81,6 +82,16 @@ read_set_forget_nodes (read_set_t *self)
             node_cache_forget (self->keys[at].nodes);
             self->keys[at].known = false;
         }
+}
+
+void
+read_set_reset (read_set_t *self)
+{
+    if (self->capacity > S_KEPT_KEYS)
+        read_set_clear (self);
+    while (self->count)
+        s_clear_key (&self->keys[--self->count]);
+    key_index_reset (&self->index);
 }
 
 void
