@@ -230,3 +230,4 @@ libzgrid_core_la_SOURCES += src/core/redis/scripting/commit_size.c src/core/redi
     src/core/redis/scripting/script.h src/core/redis/scripting/script_runner.c \
     src/core/redis/scripting/script_runner.h src/core/redis/scripting/script_text.c \
     src/core/redis/scripting/script_text.h
+libzgrid_core_la_SOURCES += src/core/redis/scripting/confinement.c src/core/redis/scripting/confinement.h

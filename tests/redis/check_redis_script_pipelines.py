@@ -45,7 +45,24 @@ def run_client(address, tag, seed):
     return count
 
 
+def mix_confined_scripts(address):
+    """Scripts that use only their declared keys may overtake each other, but never on one key or past another script."""
+    chance, pipeline = random.Random(1), redis.Redis(*address).pipeline(transaction=False)
+    counts, expected = [0] * 6, []
+    for _ in range(3000):
+        number, kind = chance.randrange(6), chance.random()
+        if kind < 0.1:
+            pipeline.eval("return redis.call('INCR', ARGV[1])", 1, "mixed%d" % chance.randrange(6), "mixed%d" % number)
+        else:  # A primary declines the long ones, so they take effect much later than they were sent.
+            pipeline.eval("for _ = 1, ARGV[1] do end return redis.call('INCR', KEYS[1])", 1, "mixed%d" % number,
+                          50000 if kind > 0.97 else 0)
+        counts[number] += 1
+        expected.append(counts[number])
+    check(pipeline.execute() == expected, "a script has overtaken another on the same key")
+
+
 def exercise(grid):
+    mix_confined_scripts(grid.address)
     for tag in ("{tag}", ""):
         with ThreadPoolExecutor(6) as pool:
             counts = list(pool.map(run_client, [grid.address] * 6, [tag] * 6, range(6)))

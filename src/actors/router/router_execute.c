@@ -52,11 +52,12 @@ s_add (router_t *self, const request_t *request)
     if (!(self->batched >> actor & 1)) {
         self->batched |= UINT64_C (1) << actor;
         buf_reset (&batch->requests);
-        batch->with_size = 0;
+        batch->with_size = batch->scripts = 0;
     }
     if (batch->with_size < self->with.size)
         buf_add (&batch->requests, self->with.data + batch->with_size, self->with.size - batch->with_size);
     batch->with_size = self->with.size;
+    batch->scripts += request->op == OP_RUN;
     buf_add (&batch->requests, request, sizeof *request);
     return !batch->requests.failed;
 }
@@ -178,7 +179,9 @@ s_execute_batch (router_t *self, uint32_t actor, const client_msg_t *message, co
                            .attachment_count = message->attachment_count };
     uint64_t joined = 0;
     while (batch.request_count) {
-        execute_outcome_t outcome = router_execute_at (self, actor, message->route, &batch, back);
+        execute_outcome_t outcome = self->batches[actor].scripts >= FORWARD_MANY_SCRIPTS
+                                        ? EXECUTE_BUSY
+                                        : router_execute_at (self, actor, message->route, &batch, back);
         if (outcome == EXECUTE_BUSY) {
             s_dispatch_rest (self, message, &batch, back->stops);
             break;

@@ -32,6 +32,7 @@ enum {
 typedef struct {
     buf_t requests;   // An array of request_t
     size_t with_size; // Bytes of router_t.with that it already has
+    uint32_t scripts;
 } router_batch_t;
 
 typedef struct router {

@@ -47,6 +47,10 @@ typedef struct {
     uint8_t seed[HASH_SEED_SIZE]; // Random
 } forward_config_t;
 
+//  This many scripts in one batch take far longer than waking their storage actor, so the router leaves them
+//  to that thread and serves its connections meanwhile.
+#define FORWARD_MANY_SCRIPTS 64
+
 //  In place of a storage actor: the router of that member, at its public endpoint.
 #define FORWARD_ROUTER VIEW_ACTORS_MAX
 

@@ -204,7 +204,7 @@ s_fill (forward_t *self, const target_t *target, bool relayed, uint64_t now, boo
 {
     static const options_t split = { .given = OPT_split };
     forward_record_t *last = NULL, *record = TAILQ_FIRST (&target->due);
-    uint32_t count = 0;
+    uint32_t count = 0, scripts = 0;
     buf_reset (&self->body);
     wire_begin (&self->body);
     //  These records may come from several clients, none of which should wait for another one's commit
@@ -219,7 +219,8 @@ s_fill (forward_t *self, const target_t *target, bool relayed, uint64_t now, boo
         s_encode (self, record, relayed, now, &self->body);
         last = record;
         count++;
-        *slow = *slow || record->slow;
+        scripts += record->op == OP_RUN;
+        *slow = *slow || record->slow || scripts >= FORWARD_MANY_SCRIPTS;
     }
     return last;
 }

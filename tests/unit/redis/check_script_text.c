@@ -5,6 +5,7 @@
 
 #include "lib/test.h"
 #include "redis/scripting/script_text.h"
+#include "redis/scripting/confinement.h"
 
 static script_texts_t s_texts;
 
@@ -102,4 +103,37 @@ TEST (the_first_line_may_have_flags)
         ck_assert (!good || (bytes_equal (body, bytes_str (rows[at].body)) && reads == rows[at].reads));
         buf_clear (&why);
     }
+}
+
+TEST (scripts_that_name_only_their_keys_are_confined)
+{
+    static const char *const texts[] = {
+        "return 1", "if redis.call('INCR', KEYS[1]) == 1 then redis.pcall(\"expire\",KEYS[2], ARGV[1]) end",
+        "local key = KEYS[1]\r\nlocal now = redis.call('TIME')[1] return redis.call('ZADD', key, now, 1)"
+    };
+    for (size_t at = 0; at < sizeof texts / sizeof *texts; at++)
+        ck_assert_msg (script_is_confined (bytes_str (texts[at])), "%s", texts[at]);
+}
+
+TEST (scripts_that_could_reach_other_keys_are_not_confined)
+{
+    static const char *const texts[] = { "redis.call('GET', ARGV[1])",
+                                         "redis.call('GET', KEYS[1] .. ':meta')",
+                                         "redis.call('DEL', KEYS[1], 'other')",
+                                         "redis.call('RENAME', KEYS[1], 'other')",
+                                         "redis.call('PUBLISH', KEYS[1], 1)",
+                                         "redis.call('SPUBLISH', KEYS[1], 1)",
+                                         "redis.call('DBSIZE')",
+                                         "redis.call(ARGV[1], KEYS[1])",
+                                         "local call = redis.call",
+                                         "server.call('GET', 'other')",
+                                         "_G[ARGV[1]].call('GET', 'other')",
+                                         "loadstring(ARGV[1])()",
+                                         "KEYS[1] = 'other' redis.call('GET', KEYS[1])",
+                                         "local key = KEYS[1] .. 'x' redis.call('GET', key)",
+                                         "local key = KEYS[1]; key = 'x' redis.call('GET', key)",
+                                         "local key = 'x' -- local key = KEYS[1]\nredis.call('GET', key)",
+                                         "redis.call('" };
+    for (size_t at = 0; at < sizeof texts / sizeof *texts; at++)
+        ck_assert_msg (!script_is_confined (bytes_str (texts[at])), "%s", texts[at]);
 }

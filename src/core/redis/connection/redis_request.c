@@ -32,6 +32,7 @@ s_allocate (gateway_t *gateway)
     self->gateway = gateway;
     self->state = REQUEST_UNSTARTED;
     self->in_multi = self->is_alone = self->is_chained = self->mute = false;
+    self->only_partition = 0;
     self->tracked = 0;
     return self;
 }

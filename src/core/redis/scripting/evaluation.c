@@ -964,8 +964,11 @@ evaluation_run (redis_request_t *request, const evaluation_script_t *script)
     if (!self)
         return;
     s_add_script (self, request, script);
-    if (!request_is_done (request))
-        optimistic_chain (&self->attempt);
+    if (request_is_done (request))
+        return;
+    if (script_texts_is_confined (&request->gateway->texts, script->id))
+        optimistic_confine (&self->attempt);
+    optimistic_chain (&self->attempt);
 }
 
 void

@@ -6,6 +6,7 @@
 
 #include "base/mem.h"
 #include "base/hash.h"
+#include "confinement.h"
 
 //  Scripts that some clients call by SHA-1 without loading them: RedisCluster of redis-py 4 loads them only
 //  on some members. Each begins with S_TOKEN.
@@ -112,6 +113,13 @@ script_texts_recognize (const script_texts_t *self, bytes_t text, char id[SCRIPT
     return true;
 }
 
+bool
+script_texts_is_confined (const script_texts_t *self, const char *id)
+{
+    const script_text_t *found = s_find (self, id);
+    return found && found->is_confined;
+}
+
 void
 script_texts_clear (script_texts_t *self)
 {
@@ -144,6 +152,7 @@ script_texts_add (script_texts_t *self, bytes_t text, const char *id)
     place->data = data;
     place->size = (uint32_t) text.size;
     memcpy (place->id, id, SCRIPT_ID_SIZE);
+    place->is_confined = script_is_confined (text);
     *recent = place;
 }
 

@@ -12,6 +12,7 @@
 
 typedef struct {
     char id[SCRIPT_ID_SIZE + 1];
+    bool is_confined; // See confinement.h
     uint32_t size;
     uint8_t *data; // NULL: free
 } script_text_t;
@@ -46,6 +47,8 @@ bool
 //  Finds the ID of a text that was added recently, which saves EVAL from computing its SHA-1.
 bool
     script_texts_recognize (const script_texts_t *self, bytes_t text, char id[SCRIPT_ID_SIZE + 1]);
+bool
+    script_texts_is_confined (const script_texts_t *self, const char *id);
 void
     script_texts_clear (script_texts_t *self);
 

@@ -11,6 +11,7 @@
 #include "redis/connection/gateway_impl.h"
 #include "redis/connection/request_impl.h"
 #include "redis/notifications/tracking.h"
+#include "wire/slot.h"
 
 #define S_CONFLICTS_MAX 1000
 //  After a conflict, this many of the queued commands lock their keys at once. The next one tries without
@@ -70,13 +71,43 @@ s_begin (redis_request_t *request, const reply_t *reply, uint64_t mark)
 }
 
 void
+optimistic_confine (optimistic_t *self)
+{
+    uint32_t only = 0;
+    for (uint32_t at = 0; at < self->keys.count; at++) {
+        uint32_t partition = slot_partition (slot_of_key (buf_bytes (&self->keys.keys[at].name)),
+                                             self->changes.partitions);
+        if (only && only != partition + 1)
+            return;
+        only = partition + 1;
+    }
+    self->request->only_partition = (uint16_t) only;
+}
+
+//  True if there are earlier commands, and none can share a key with this one.
+static bool
+s_may_overtake (const redis_request_t *request)
+{
+    const redis_request_t *first = request->connection->first;
+    if (!request->only_partition || first == request)
+        return false;
+    for (const redis_request_t *earlier = first; earlier != request; earlier = earlier->next)
+        if (!earlier->only_partition || earlier->only_partition == request->only_partition)
+            return false;
+    return true;
+}
+
+void
 optimistic_chain (optimistic_t *self)
 {
-    self->has_begun = false;
+    self->has_begun = s_may_overtake (self->request);
     self->queued_at = self->request->gateway->moment.now;
     self->request->is_chained = !self->request->connection->tracker;
     self->waiting = (deferred_t) { .request = self->request, .then = s_begin };
-    request_continue_when_first (self->request, &self->waiting);
+    if (self->has_begun)
+        self->ops->begin (self);
+    else
+        request_continue_when_first (self->request, &self->waiting);
 }
 
 static bool
@@ -96,6 +127,9 @@ s_join (optimistic_t *self, optimistic_t *other)
 static void
 s_take_chain_after (optimistic_t *self, const redis_request_t *request)
 {
+    //  This one may have overtaken earlier commands, for which those behind it are still waiting.
+    if (!request->connection || request->connection->first != request)
+        return;
     for (redis_request_t *next = request->next; next && next->on_first && s_join (self, s_of (next));
          next = next->next) {
         TAILQ_INSERT_TAIL (&self->followers, next->on_first, list);

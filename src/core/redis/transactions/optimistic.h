@@ -92,6 +92,10 @@ void
 uint64_t
     optimistic_queue_of (const optimistic_t *self, bytes_t name);
 
+//  Promises that the command uses only its declared keys, so that optimistic_chain may begin it at once.
+void
+    optimistic_confine (optimistic_t *self);
+
 //  Calls `begin` once the earlier commands of the connection are done, unless one of them takes this one
 //  along.
 void

@@ -1,0 +1,15 @@
+//  confinement: proves from a script's text that it uses only the keys that it declares. Such scripts need not
+//  wait for each other in a pipeline if their keys differ (ADR 72).
+//  SPDX-License-Identifier: MPL-2.0
+#ifndef CONFINEMENT_H_INCLUDED
+#define CONFINEMENT_H_INCLUDED
+
+#include "base/buf.h"
+
+//  True if every call has the form `redis.call('COMMAND', KEYS[1], …)` with a command on one key. A variable
+//  from `local key = KEYS[1]` may stand in for the key. Any other use of `redis`, `KEYS` or such a variable
+//  fails the proof, even in a comment or string.
+bool
+    script_is_confined (bytes_t text);
+
+#endif
