@@ -11,6 +11,7 @@
 //  The `result` that a decision records identifies its attempt, and has this bit. Others are statuses.
 #define S_ATTEMPT_BIT (UINT64_C (1) << 62)
 
+#define S_REREADS 2          // A reader tries again this often before it takes locks, which hold up writers
 #define S_SLICES_IN_FLIGHT 4 // More would make other requests wait behind them
 
 typedef enum {
@@ -40,6 +41,7 @@ struct commit {
     bool taken;              // Another transaction uses some of the keys
     bool patient;            // Not the first attempt
     uint32_t attempts;       // That have ended
+    uint32_t rereads;
     bool committed, answered, troubled;
     bool brief, has_session; // As in commit_request_t
     request_key_t request_key;
@@ -367,6 +369,7 @@ s_read (commit_t *self, s_phase_t round)
     if (round == S_PROBING)
         s_name (self);
     self->phase = round;
+    self->taken = false;
     self->asked = 0;
     s_read_more (self);
 }
@@ -416,7 +419,7 @@ s_prepared (commit_t *self, commit_part_t *part, const reply_t *reply)
         s_refuse (self, reply->status, reply);
 }
 
-//  If a probe's version has changed, the transaction starts over with locks.
+//  If a probe's version has changed, the transaction starts over.
 static void
 s_was_read (commit_t *self, commit_part_t *part, const reply_t *reply)
 {
@@ -566,6 +569,8 @@ s_after_reading (commit_t *self)
 {
     if (self->status)
         s_end (self);
+    else if (self->taken && !self->parts.items->slice && ++self->rereads <= S_REREADS)
+        s_read (self, S_PROBING);
     else if (self->taken)
         s_begin (self);
     else if (self->phase == S_PROBING)

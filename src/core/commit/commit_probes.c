@@ -12,6 +12,9 @@ s_add_probe (commit_part_t *part, bytes_t map, bytes_t key)
 bool
 commit_probes_prepare (commit_part_t *part)
 {
+    buf_reset (&part->replies);
+    buf_reset (&part->probes);
+    part->probes_count = 0;
     mp_reader_t reader = mp_of (buf_bytes (&part->conditions));
     for (intent_condition_t condition; intent_read_condition (&reader, &condition);)
         if (condition.version == 0)
