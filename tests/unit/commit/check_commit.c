@@ -736,21 +736,22 @@ TEST_LOOP (a_resolver_does_not_skip_a_slice, 0, 12)
 //  ------------------------------------------------------------------------------------------------
 //  Reads without locks
 
-//  In the second run, a key is created and removed between the two rounds.
-TEST_LOOP (reads_take_locks_only_after_a_conflict, 0, 2)
+//  A key is created and removed between the two rounds of that many attempts.
+TEST_LOOP (reads_take_locks_only_after_repeated_conflicts, 0, 4)
 {
     s_work_t work = { .may_probe = true };
     bool has_locked = false;
     s_if (&work, "a", 0);
     s_add (&work, OP_GET, "b", NULL);
     s_start (&work);
-    s_prepare_all ();
-    if (_i) {
+    for (int attempt = 0; attempt < _i; attempt++) {
+        s_prepare_all ();
         ck_assert_uint_eq (rig_do (&s_rig, OP_PUT, "a", "1", "").status, ZGRID_OK);
         rig_do (&s_rig, OP_DEL, "a", NULL, "");
+        s_prepare_all ();
     }
     for (; s_count; s_execute (0, NULL))
         has_locked = has_locked || s_intents ();
     ck_assert_uint_eq (s_end (&work), ZGRID_OK);
-    ck_assert_int_eq (has_locked, _i);
+    ck_assert_int_eq (has_locked, _i == 3);
 }
