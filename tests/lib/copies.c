@@ -228,7 +228,8 @@ s_session (const copies_t *self, uint8_t *id, const copies_ask_t *ask)
 static options_t
 s_options (copies_t *self, const copies_ask_t *ask, uint8_t session[SESSION_SIZE])
 {
-    options_t options = { .given = (ask->ifversion ? OPT_ifversion : 0) | (ask->park ? OPT_park : 0),
+    options_t options = { .given = (ask->ifversion ? OPT_ifversion : 0) | (ask->park ? OPT_park : 0)
+                                   | (ask->track ? OPT_track : 0),
                           .ifversion = ask->ifversion };
     if (ask->session) {
         s_session (self, session, ask);

@@ -100,7 +100,7 @@ typedef struct {
     uint64_t wait;  // LOCK; 0: not at all
     uint64_t fence; // 0: none
     uint64_t token; // UNLOCK, LEASE: the value; 0: none
-    bool park;
+    bool park, track;
     bytes_t tree;   // EXEC: the value
     bytes_t entries; // RESTORE: the value
 } copies_ask_t;

@@ -76,12 +76,17 @@ lease_valid (const lease_t *self, uint64_t generation, uint64_t now)
            && now < word >> LEASE_GENERATION_BITS;
 }
 
-//  The same for the read lease.
+static inline uint64_t
+lease_read_gap (const lease_t *self)
+{
+    return atomic_load_explicit (&((lease_t *) (uintptr_t) self)->read_gap, memory_order_relaxed);
+}
+
+//  As lease_valid, for the read lease.
 static inline bool
 lease_covers_reads (const lease_t *self, uint64_t generation, uint64_t now)
 {
-    uint64_t gap = atomic_load_explicit (&((lease_t *) (uintptr_t) self)->read_gap, memory_order_relaxed);
-    return lease_valid (self, generation, now + gap);
+    return lease_valid (self, generation, now + lease_read_gap (self));
 }
 
 //  True if the lease has not expired, whichever generation it belongs to.

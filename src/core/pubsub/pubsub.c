@@ -309,14 +309,15 @@ s_send_heartbeat (pubsub_t *self, topic_t *topic)
     buf_clear (&text);
 }
 
-//  A member without a lease may be cut off, and its view may lack members whose events its subscribers need.
+//  A member without a read lease may have been replaced, and its view may lack members whose events its
+//  subscribers need.
 static void
 s_send_heartbeats (pubsub_t *self)
 {
     const lease_t *lease = self->config.lease;
     topic_t *topic;
     self->heartbeat_at = self->now + EVENT_HEARTBEAT_MS;
-    if (lease && !lease_is_current (lease, self->now))
+    if (lease && !lease_is_current (lease, self->now + lease_read_gap (lease)))
         return;
     LIST_FOREACH (topic, &self->heartbeats, heartbeats)
         s_send_heartbeat (self, topic);

@@ -403,7 +403,9 @@ static void
 s_suspect (const storage_t *self, copy_t *copy)
 {
     uint64_t now = self->cluster.now, limit = replica_suspect_silence (self);
-    uint64_t chance = self->cluster.view->level >= FEATURE_READ_LEASE ? limit / 8 : limit;
+    uint64_t chance = self->cluster.view->level >= FEATURE_READ_LEASE
+                          ? sooner (limit, self->config.resend + limit / 16)
+                          : limit;
     if (now - copy->last_heard_at > limit - chance)
         copy->last_heard_at = now - (limit - chance);
 }

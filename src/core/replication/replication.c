@@ -270,6 +270,9 @@ storage_replicate (storage_t *self, uint64_t now)
     cluster->now = now;
     //  If this process was suspended, the silence of others means nothing
     bool paused = now - cluster->replicated_at > self->config.silence / 2;
+    bool stalled = paused
+                   || (cluster->view
+                       && now - cluster->replicated_at > replica_suspect_silence (self) * 3 / 4);
     cluster->replicated_at = now;
     bool busy = cluster->pending_replies.count != 0;
     for (uint32_t local = 0; local < self->local_partitions; local++) {
@@ -278,8 +281,9 @@ storage_replicate (storage_t *self, uint64_t now)
         const part_t *row = cluster->view ? &cluster->view->parts[part->id] : NULL;
         if (row && row->epoch > part->epoch)
             replica_apply_row (self, part, row, now);
-        for (unsigned at = 0; paused && at < part->primary.others_count; at++)
-            part->primary.others[at].progress_at = part->primary.others[at].last_heard_at = now;
+        for (unsigned at = 0; stalled && at < part->primary.others_count; at++)
+            if (paused || !part->primary.others[at].up)
+                part->primary.others[at].progress_at = part->primary.others[at].last_heard_at = now;
         if (paused)
             replica_snapshot_woke (&part->primary, now);
         if (replica_state_is_leftover (part->state))

@@ -194,6 +194,7 @@ struct forward_record {
     uint8_t served_by;      // record_served_by_t
     uint8_t path;           // record_path_t
     bool write;
+    bool returns_old;  // Its result is the key's old value
     bool slow;         // Its execution may take long
     bool by_partition; // The option partition is added. Otherwise a sum or scan asks a whole storage actor
     bool by_cursor;    // The option cursor is added

@@ -165,6 +165,8 @@ record_new (forward_t *self, group_t *group, const request_t *request, const opt
                               .client_id = request->id,
                               .op = (uint16_t) request->op,
                               .write = info->writes,
+                              .returns_old = options->given & OPT_get || request->op == OP_GETPUT
+                                             || request->op == OP_GETDEL || request->op == OP_CAS,
                               .served_by = (uint8_t) s_served_by (self, request, options, info->writes),
                               .path = options->given & OPT_fwd       ? PATH_LOCAL
                                       : options->given & OPT_relayed ? PATH_DIRECT
@@ -298,12 +300,12 @@ s_previous (const forward_record_t *record)
 }
 
 //  A run needs the primary's sessions, which AP maps lack. A read-only EXEC or RUN would be logged if it
-//  named a session.
+//  named a session. A run of old values could exceed the results that a session keeps for retries.
 static bool
 s_fits_run (const forward_record_t *record)
 {
     return record->key && record->served_by == SERVED_BY_PRIMARY && !record->policy.blocks
-           && record->write == op_info (record->op)->writes;
+           && !record->returns_old && record->write == op_info (record->op)->writes;
 }
 
 //  True if a record may be sent while earlier ones, all active, have no reply. One that is being retried
@@ -313,16 +315,16 @@ s_may_send (const forward_t *self, const partition_queue_t *order, forward_recor
 {
     if (order->active >= ORDER_ACTIVE_MAX)
         return false;
+    const forward_record_t *nearest = NULL;
     for (const forward_record_t *before = s_previous (record); before; before = s_previous (before)) {
         if (before->again && (before->write || record->write))
             return false;
-        if (s_collide (before, record) && !(LEFT_OUT (run_reads_last) && !before->write)) {
-            record->follows = self->view->level >= FEATURE_RUNS && before->write && s_fits_run (before)
-                              && s_fits_run (record);
-            return record->follows;
-        }
+        if (!nearest && s_collide (before, record) && !(LEFT_OUT (run_reads_last) && !before->write))
+            nearest = before;
     }
-    return true;
+    record->follows = nearest && self->view->level >= FEATURE_RUNS && nearest->write && s_fits_run (nearest)
+                      && s_fits_run (record);
+    return !nearest || record->follows;
 }
 
 const forward_record_t *

@@ -67,6 +67,11 @@ s_may_serve (op_context_t *call)
         return lease_is_isolated (self->lease, self->cluster.now)
                    ? call_refuse (call, ZGRID_UNAVAILABLE, STATUS_NO_QUORUM)
                    : call_again (call, 50);
+    //  A near cache takes a tracked reply as proof that this member still has all its partitions, and a
+    //  barrier would hold up its own confirmation.
+    if ((call->options.given & OPT_track || call->request->op == OP_BARRIER)
+        && !replica_read_lease (self, self->cluster.now))
+        return call_again (call, 20);
     if ((writes || s_option_is (call, "confirm")) && replica_full (self, part)) {
         self->stats.busy++;
         return call_refuse (call, ZGRID_BUSY, "the partition's other copies are behind");

@@ -306,4 +306,12 @@ wire_reply_text (const reply_t *reply, char text[WIRE_ERROR_MAX]);
 int
 wire_find_body (const bytes_t *frames, size_t count);
 
+//  True if the reply repeats the status of an earlier execution, whose value was not kept.
+static inline bool
+reply_is_dropped (const reply_t *reply)
+{
+    meta_t meta;
+    return reply->meta.size && meta_decode (reply->meta, &meta) && meta.given & META_dropped;
+}
+
 #endif

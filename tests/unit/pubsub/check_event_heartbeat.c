@@ -266,6 +266,15 @@ TEST_LOOP (flushes_repeat_while_a_primary_is_silent_or_the_lease_has_expired, 0,
     ck_assert_int_eq (s_run (5000), 0);
 }
 
+TEST (a_member_without_a_read_lease_flushes)
+{
+    lease_enable_read_lease (&s_lease, 5000);
+    lease_set (&s_lease, s_now + 3000, 0);
+    int flushes = s_run (2000);
+    lease_init (&s_lease);
+    ck_assert_int_ge (flushes, 1);
+}
+
 TEST_CASE ("idle", .setup = s_set_up, .teardown = s_tear_down);
 
 TEST (heartbeats_are_expected_only_from_members_that_can_send_them)

@@ -7,6 +7,7 @@
 #include "lib/redis_rig.h"
 #include "lib/test.h"
 #include "base/mem.h"
+#include "wire/status.h"
 
 static redis_rig_t s_rig;
 
@@ -320,4 +321,27 @@ TEST (without_memory_a_command_is_answered)
             if (s_rig.talks[0])
                 redis_rig_words (&s_rig, "PING", "+PONG");
         }
+}
+
+TEST (an_old_value_that_was_not_kept_for_a_retry_is_not_reported_as_nil)
+{
+    bytes_t command = bytes_str ("GETDEL key\r\n");
+    gateway_body_t body;
+    mp_reader_t reader;
+    request_t request = { 0 };
+    size_t room;
+    memcpy (redis_connection_room (s_rig.talks[0], &room), command.data, command.size);
+    redis_connection_read (s_rig.talks[0], command.size);
+    gateway_settle (s_rig.gateway);
+    ck_assert (gateway_body (s_rig.gateway, &body) && wire_open (body.body, &reader));
+    while (request.op != OP_GETDEL)
+        ck_assert_int_eq (wire_next_request (&reader, &request), WIRE_RECORD);
+    buf_t reply = BUF_INIT;
+    wire_begin (&reply);
+    wire_reply (&reply, request.id, ZGRID_OK, value_nil (), 1, &(meta_t) { .given = META_dropped });
+    gateway_receive (s_rig.gateway, buf_bytes (&reply));
+    buf_clear (&reply);
+    redis_rig_turn (&s_rig);
+    bytes_t said = buf_bytes (&s_rig.said[0]);
+    ck_assert (bytes_strip_prefix (&said, "-MAYBE"));
 }

@@ -148,6 +148,8 @@ TEST_LOOP (after_the_read_lease_only_a_lone_replica_reads_unconfirmed, 1, 3)
     ck_assert_uint_eq (s_status (&copies, 1), _i == 1 ? ZGRID_NOTFOUND : WAITS);
     copies_pump (&copies);
     ck_assert_uint_eq (s_status (&copies, 1), ZGRID_NOTFOUND);
+    copies_ask (&copies, 0, &(copies_ask_t) { .op = OP_GET, .id = 2, .key = "key", .track = true });
+    ck_assert_uint_eq (s_status (&copies, 2), ZGRID_TRYAGAIN);
     copies_close (&copies);
 }
 

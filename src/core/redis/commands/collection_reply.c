@@ -33,9 +33,7 @@ bool
 collection_has_result (redis_request_t *request, const reply_t *reply)
 {
     char text[WIRE_ERROR_MAX], error[sizeof "ERR " + WIRE_ERROR_MAX];
-    meta_t meta;
-    if (reply->status == ZGRID_OK
-        && !(reply->meta.size && meta_decode (reply->meta, &meta) && meta.given & META_dropped))
+    if (reply->status == ZGRID_OK && !reply_is_dropped (reply))
         return true;
     if (reply->status == ZGRID_WRONGTYPE)
         return request_fail (request, REDIS_WRONG_TYPE);

@@ -1,5 +1,5 @@
 //  confinement: proves from a script's text that it uses only the keys that it declares. Such scripts need
-//  not wait for each other in a pipeline if their keys differ (ADR 72).
+//  not wait for each other in a pipeline if their partitions differ (ADR 72).
 //  SPDX-License-Identifier: MPL-2.0
 #ifndef CONFINEMENT_H_INCLUDED
 #define CONFINEMENT_H_INCLUDED

@@ -104,6 +104,7 @@ optimistic_chain (optimistic_t *self)
     self->queued_at = self->request->gateway->moment.now;
     self->request->is_chained = !self->request->connection->tracker;
     self->waiting = (deferred_t) { .request = self->request, .then = s_begin };
+    optimistic_renew_deadline (self);
     if (self->has_begun)
         self->ops->begin (self);
     else

@@ -108,7 +108,7 @@ final class Sockets {
         else {
             inbox.add(request);
             submit();
-            if (turn.borrow()) readOwnReply(request);
+            if (!closed && turn.borrow()) readOwnReply(request);
             await(request, true);
         }
         return request;
