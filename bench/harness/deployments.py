@@ -30,6 +30,8 @@ def _lines (bench: Bench, setup: str, start: Callable [[], servers.Zgrid], peers
         return zgrid ().at_primary (protocol) if at_primary else zgrid ().target (protocol)
 
     def ours (protocol: str, case: Case) -> float:
+        if protocol == 'zgrid' and case.shape.depth > 1:  # Native clients put waiting requests into one message
+            protocol = 'batch'
         return load.run (bench, target (protocol, case.at_primary), case.shape) ['per_second']
 
     @bench.once_per_round
@@ -49,13 +51,13 @@ def _valkey (bench: Bench, setup: str, **options: bool) -> dict [str, Callable [
     return {f'{servers.release_name (program)}, {setup}': partial (servers.redis, bench, program, **options)}
 
 
-def _synced_cluster (bench: Bench, setup: str, authenticated: bool, cases: list [Case]) -> list [Line]:
+def _synced_cluster (bench: Bench, setup: str, authenticated: bool, cases: list [Case],
+                     start: Callable [..., servers.Zgrid] = partial (servers.Zgrid, members=3)) -> list [Line]:
     peers = _valkey (bench, '`WAITAOF 1 1 0`' + (', password' if authenticated else ''), replica=True, synced=True,
                      authenticated=authenticated)
     if not servers.has_waitaof (bench.options.valkey):
         peers = {}
-    return _lines (bench, setup, partial (servers.Zgrid, bench, members=3, synced=True, authenticated=authenticated),
-                   peers, cases)
+    return _lines (bench, setup, partial (start, bench, synced=True, authenticated=authenticated), peers, cases)
 
 
 def in_memory (bench: Bench) -> list [Line]:
@@ -116,6 +118,12 @@ def authenticated (bench: Bench) -> list [Line]:
     """Three members that sync every write and have keys. Members and native clients encrypt; Redis clients do not."""
     return _synced_cluster (bench, '3 members synced and authenticated', True,
                             [Case (Shape (mix, 50, depth)) for mix in ('put', 'get') for depth in (1, 64)])
+
+
+def authenticated_primary (bench: Bench) -> list [Line]:
+    """The same with a single partition, and all clients at its primary."""
+    return _synced_cluster (bench, '3 members synced and authenticated, 1 partition, at the primary', True,
+                            [Case (Shape (mix, 50, depth)) for mix in ('put', 'get') for depth in (1, 64)], servers.one_partition)
 
 
 def transactions (bench: Bench) -> list [Line]:

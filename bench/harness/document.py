@@ -47,12 +47,13 @@ class Result:
                              for number in (min (figures), statistics.median (figures), max (figures)))
         return f'{middle} ({low}…{high}) {self.unit}'
 
-    def cells (self):
-        """The workload, its result, the baseline and their ratio."""
+    def cells (self, brief=False):
+        """The workload, its result, the baseline and their ratio. A brief baseline is named only if it is not Valkey."""
         if not self.theirs:
             return [self.what, self._figure (self.ours), self.peer or '–', '–']
         ratio = f'{self.ratio:.2f} ({min (self.ratios):.2f}…{max (self.ratios):.2f}) ×'
-        baseline = (f'{self.peer}: ' if self.peer else '') + self._figure (self.theirs)
+        is_named = self.peer and not (brief and 'Valkey' in self.peer)
+        baseline = (f'{self.peer}: ' if is_named else '') + self._figure (self.theirs)
         return [self.what, self._figure (self.ours), baseline, '–' if math.isnan (self.ratio) else ratio]
 
     def verdict (self):
@@ -115,7 +116,7 @@ def table (facts, results, options, *, targets):
         head += ['Target', '']
         rows = [result.cells () + result.verdict () for result in results]
     else:  # A workload with two targets is listed twice, and its later row has the baseline
-        rows = list ({result.what: result.cells () for result in results}.values ())
+        rows = list ({result.what: result.cells (brief=True) for result in results}.values ())
     return _markdown (facts, options, head, rows)
 
 

@@ -8,13 +8,13 @@ DEPLOYMENTS: dict [str, Row] = {
     'authenticated': deployments.authenticated, 'replicated-synced': deployments.replicated_synced,
     'replicated': deployments.replicated, 'synced': deployments.synced, 'beside-writers': deployments.beside_writers,
     'in-memory': deployments.in_memory, 'syscalls': cpu.syscalls, 'threads': cpu.threads, 'idle': cpu.idle,
+    'authenticated-primary': deployments.authenticated_primary,
     'one-partition': deployments.one_partition, 'tail': deployments.tail, 'failover': failover.failover}
 BASICS: dict [str, Row] = {
     'pipelined': c_client.pipelined, 'batches': c_client.batches, 'single': single.single, 'client': c_client.client,
     'latency': c_client.latency, 'unpipelined': c_client.unpipelined, 'embedded': embedded.embedded,
     'copies': copies.copies, 'fanout': fanout.fanout, 'storage': storage.storage, 'memory': memory.memory,
     'grow': embedded.grow, 'bad-input': bad_input.bad_input}
-#  These are not in the table of doc/benchmarks.md, and run only if they are named
 EXTRAS: dict [str, Row] = {
     'near': c_client.near, 'moves-stream': copies.moves_stream, 'expiry': expiry.expiry, 'locks': c_client.locks,
     'mix': c_client.mix, 'scan': c_client.scan, 'statistics': monitoring.statistics, 'scrape': monitoring.scrape,
@@ -26,5 +26,11 @@ COLLECTIONS: dict [str, Row] = {
     'several-keys': several_keys.several_keys, 'pipelines': pipelines.pipelines}
 
 GROUPS = {'deployments': DEPLOYMENTS, 'basics': BASICS, 'extras': EXTRAS, 'collections': COLLECTIONS}
-TABLE = DEPLOYMENTS | BASICS
-ROWS = TABLE | EXTRAS | COLLECTIONS
+ROWS = DEPLOYMENTS | BASICS | EXTRAS | COLLECTIONS
+
+#  The table of doc/benchmarks.md. It has the lines of each row whose labels contain one of these texts, or all of them.
+TABLE: dict [str, list [str]] = {
+    'authenticated': ['Redis', 'in flight'], 'authenticated-primary': ['Redis'], 'failover': [],
+    'replicated': ['1 connection, Redis', 'connections, Redis'], 'one-partition': ['Redis'], 'in-memory': ['Redis'], 'tail': ['GET'],
+    'pipelines': ['x 16'], 'several-keys': [], 'bullmq': ['standalone', 'another member', 'memory, without'],
+    'pipelined': ['GET'], 'embedded': ['Embedded GET'], 'memory': ['resident']}

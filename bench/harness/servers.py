@@ -64,9 +64,12 @@ class Zgrid:
     def target (self, protocol: str, endpoint: str | None = None) -> Target:
         return Target (protocol, processes.port_of (endpoint or self.endpoint), self._login.get (protocol, ()))
 
+    def primaries (self) -> list [str]:
+        return [one ['primary'] for one in self.bench.ask (self.endpoint, *self._admin, 'partitions')]
+
     def _local_partitions (self) -> list [bool]:
         """For each partition, whether the first member is its primary."""
-        return [one ['primary'] == 'member0' for one in self.bench.ask (self.endpoint, *self._admin, 'partitions')]
+        return [name == 'member0' for name in self.primaries ()]
 
     def _restrict (self, target: Target, wanted: list [bool]) -> Target:
         return load.with_keys (self.bench, target, (
@@ -93,10 +96,10 @@ class Zgrid:
                                [one == owner for one in routes ['owners']])
 
 
-def one_partition (bench: Bench) -> Zgrid:
+def one_partition (bench: Bench, synced: bool = False, authenticated: bool = False) -> Zgrid:
     """Starts three members with a single partition. Clients connect to its primary."""
-    cluster = Zgrid (bench, '--set', 'cluster.partitions=1', members=3)
-    cluster.endpoint = cluster.endpoints [bench.ask (cluster.endpoint, 'partitions') [0] ['primary']]
+    cluster = Zgrid (bench, '--set', 'cluster.partitions=1', members=3, synced=synced, authenticated=authenticated)
+    cluster.endpoint = cluster.endpoints [cluster.primaries () [0]]
     return cluster
 
 
