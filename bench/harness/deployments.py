@@ -91,7 +91,8 @@ def replicated (bench: Bench) -> list [Line]:
 def one_partition (bench: Bench) -> list [Line]:
     """Three members without disks and with a single partition, with all clients at its primary."""
     return _lines (bench, '3 members in memory, 1 partition, at the primary', partial (servers.one_partition, bench),
-                   _valkey (bench, 'a replica, `WAIT 1 0`', replica=True), [Case (Shape ('put', 50), 1.7), Case (Shape ('get', 50), 1.1)])
+                   _valkey (bench, 'a replica, `WAIT 1 0`', replica=True),
+                   [Case (Shape ('put', 50), 1.7), Case (Shape ('get', 50), 1.1)])
 
 
 def tail (bench: Bench) -> list [Line]:

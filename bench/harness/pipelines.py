@@ -15,8 +15,10 @@ REPEATS = 50
 RATE_LIMITER = "local count = redis.call('INCR', KEYS[1]) if count == 1 then redis.call('EXPIRE', KEYS[1], 60) end return count"
 WORKLOADS = [
     Workload ('LPUSH on one list, 50 x 16', ('LPUSH', 'list', 'job'), "redis.call('DEL', 'list')", (None, 0.45, None), 16),
-    Workload ('ZADD on one set, 50 x 16', ('ZADD', 'set', '__rand_int__', 'member:__rand_int__'), 'return', (None, 0.55, None), 16),
-    Workload ("A rate limiter's script, 50 x 16", ('EVAL', RATE_LIMITER, '1', 'user:__rand_int__'), 'return', (0.5, 0.2, None), 16)]
+    Workload ('ZADD on one set, 50 x 16', ('ZADD', 'set', '__rand_int__', 'member:__rand_int__'), 'return',
+              (None, 0.55, None), 16),
+    Workload ("A rate limiter's script, 50 x 16", ('EVAL', RATE_LIMITER, '1', 'user:__rand_int__'), 'return',
+              (0.5, 0.2, None), 16)]
 
 
 def _cpu_nanoseconds (cluster: servers.Zgrid) -> int:

@@ -31,6 +31,7 @@ ROWS = DEPLOYMENTS | BASICS | EXTRAS | COLLECTIONS
 #  The table of doc/benchmarks.md. It has the lines of each row whose labels contain one of these texts, or all of them.
 TABLE: dict [str, list [str]] = {
     'authenticated': ['Redis', 'in flight'], 'authenticated-primary': ['Redis'], 'failover': [],
-    'replicated': ['1 connection, Redis', 'connections, Redis'], 'one-partition': ['Redis'], 'in-memory': ['Redis'], 'tail': ['GET'],
-    'pipelines': ['x 16'], 'several-keys': [], 'bullmq': ['standalone', 'another member', 'memory, without'],
+    'replicated': ['1 connection, Redis', 'connections, Redis'], 'one-partition': ['Redis'], 'in-memory': ['Redis'],
+    'tail': ['GET'], 'pipelines': ['x 16'], 'several-keys': [],
+    'bullmq': ['standalone', 'another member', 'memory, without'],
     'pipelined': ['GET'], 'embedded': ['Embedded GET'], 'memory': ['resident']}

@@ -132,6 +132,9 @@ def samples(ask, name, address, since):
 
 def kill_one(cluster, addresses, ask):
     watched = addresses["n1"]
+    #  Two survivors would restore two replicas between two scrapes, but they cannot restore three.
+    cluster.admin("set", "copies", "3")
+    wait("three replicas", lambda: all(len(row[3]) == 3 for row in cluster.newest()["table"]), 60)
     if ask:
         wait("Prometheus sees that it is safe", lambda: samples(ask, "zgrid_safe", watched, 0)[-1:] == [1], 30)
     flags = cluster.nodes["n3"].process.args
@@ -148,7 +151,8 @@ def kill_one(cluster, addresses, ask):
         say("Prometheus: safe %s, copies missing %s" % (safe, missing))
     #  It sends copies, and tells of them
     wait("events", lambda: json.loads(get(watched, "/api/events")[2])["events"], 20)
-    wait("copies are made anew", lambda: figures(watched)["zgrid_copies_missing"] == 0, 60)
+    cluster.admin("set", "copies", "2")
+    wait("no replica is missing", lambda: figures(watched)["zgrid_copies_missing"] == 0, 60)
     cluster.start("n3", *[word for word in flags if word.startswith("http.endpoint=") for word in ("--set", word)])
     cluster.nodes["n3"].ready()
     wait("safe again", lambda: figures(watched)["zgrid_safe"] == 1, 60)
