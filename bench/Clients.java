@@ -1,4 +1,4 @@
-//  Clients: what a request costs a program in Java: the client of clients/java against Lettuce and Jedis, in turns.
+//  Clients: what a request costs a program in Java: the client of clients/java against Lettuce and Jedis, alternating.
 //  bench/clients starts it with the servers. Prints lines of the table; exits with 1 if one misses its target.
 //  Usage: Clients ZGRID REDIS_PORT
 //  SPDX-License-Identifier: MPL-2.0

@@ -37,7 +37,7 @@ parked_note (actor_t *actor, const route_t *route, bytes_t requests, bytes_t rep
         if (!options_decode (request.options, &options, &why) || !(options.given & OPT_park)
             || s_find_reply (replies, request.id, &reply))
             continue;
-        if (request.op == OP_EXEC) { // Its reply has no version of its own to check.
+        if (request.op == OP_EXEC) { // Its reply has no single version to check.
             sim->totals.parked_execs++;
             continue;
         }

@@ -7,7 +7,7 @@
 #include "actors/runtime/actor.h"
 #include "redis/scripting/script_runner.h"
 
-//  Large commands such as COPY have an actor of their own, so that an endless script cannot delay them.
+//  Large commands such as COPY have a separate actor, so that an endless script cannot delay them.
 enum { SCRIPT_ACTOR_SCRIPTS, SCRIPT_ACTOR_COMMANDS, SCRIPT_ACTORS };
 
 //  A message has one frame, and the answer is the same frame, when the job is done.

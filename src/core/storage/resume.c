@@ -3,7 +3,7 @@
 #include "intents.h"
 #include "replication/replica.h"
 
-//  The request is admitted anew, because this member may no longer be the primary. Checking the lease with a
+//  The request is admitted again, because this member may no longer be the primary. Checking the lease with a
 //  time from before the lookup is safe here, since the request had already arrived by then.
 static void
 s_resume (storage_t *storage, intent_waiter_t *waiter, uint64_t now)
