@@ -142,7 +142,7 @@ def reach_limits():
 
 
 def read_and_remove_ranges():
-    """With a small limits.value_max, these ranges need many pages to read and many log entries to remove."""
+    """With a small limits.value_max, these ranges need many pages to read, and are much larger than a log entry."""
     chance = random.Random(1)
     with servers.one_node(**{"limits.value_max": 1 << 18}) as grid:
         client = redis.Redis(*grid.up().address)
@@ -157,7 +157,10 @@ def read_and_remove_ranges():
                 last = first + chance.randrange(17000, 90000)
                 found = client.eval("return redis.call(ARGV[1], KEYS[1], ARGV[2], ARGV[3])", 1, key, command, first, last)
                 check(found == members[::step][first:last + 1], "%s %d %d differs in a script" % (command, first, last))
-            expect(client, 60000, "ZREMRANGEBY" + kind, "sorted", *bounds)
+            removal, script = ("ZREMRANGEBY" + kind, "sorted", *bounds), ("EVAL", "return redis.call(unpack(ARGV))", 0)
+            pipeline = client.pipeline(transaction=kind == "RANK")
+            pipeline.execute_command(*(script if kind == "SCORE" else ()), *removal).zcard("sorted")
+            check(pipeline.execute() == [60000, 60000], "the range was not removed")
             check(client.zrange("sorted", 29999, 30000) == [members[29999], members[90000]], "the wrong range was removed")
             check(client.zcard("sorted") == 60000 and client.zscore("sorted", members[30000]) is None, "members are left")
         expect(client, 60000, "ZRANGESTORE", "copy", "sorted", "+", "-", "BYLEX", "REV")

@@ -131,11 +131,26 @@ def restore_fixture(place):
                 samples.remove(peer, cluster.living[0].endpoint)
 
 
+def restore_trimmed_sorted_set(directory):
+    """Its index has stale items, which release 0.3 would count as members."""
+    with Cluster(copies=1, partitions=3) as cluster, connect(cluster.up(1)) as peer:
+        ask(peer, "UPDATE", b"trimmed", "ZADD", *(str(number // 2) for number in range(60000)))
+        ask(peer, "UPDATE", b"trimmed", "ZREMRANGEBYRANK", "0", "14999")
+        tool(cluster, "backup", directory, "--fast")
+        with open(os.path.join(directory, "manifest"), "rb") as manifest:
+            check(manifest.read(11)[10] == 4, "release 0.3 would accept the backup")
+        peer.ask("DESTROY", MAP)
+        tool(cluster, "--map", MAP, "restore", directory)
+        check([ask(peer, "QUERY", b"trimmed", *words) for words in (["ZCARD"], ["ZRANK", "5"], ["ZRANK", "15005"])]
+              == [15000, None, 5], "the trimmed sorted set differs")
+
+
 def scenario():
     with tempfile.TemporaryDirectory(prefix="zgrid-backup-") as place:
         whole = os.path.join(place, "whole")
         restore_whole(whole, back_up(whole, os.path.join(place, "map")))
         restore_fixture(place)
+        restore_trimmed_sorted_set(os.path.join(place, "trimmed"))
 
 
 main("backups with collections", scenario)

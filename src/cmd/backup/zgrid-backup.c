@@ -184,6 +184,7 @@ s_end_file (backup_t *self)
         return false;
     buf_add (&self->manifest.rows, &self->part.row, sizeof self->part.row);
     self->manifest.has_collections |= self->part.has_collections;
+    self->manifest.needs_level_4 |= self->part.needs_level_4;
     self->entries += archive_row_keys (self->part.row);
     self->bytes += self->part.row.size;
     self->done++;

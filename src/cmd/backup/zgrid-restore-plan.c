@@ -19,7 +19,7 @@ typedef struct {
     bytes_t map; // Empty for all maps
     uint64_t now;
     bool found; // The backup mentions the map, even if all its entries have expired
-    bool has_collections;
+    bool has_collections, needs_level_4;
     uint64_t entries, memory;
     size_t largest_key, largest_value;
 } s_contents_t;
@@ -51,6 +51,7 @@ s_measure (void *arg, const archive_part_t *part, archive_what_t what, bytes_t c
         self->found = true;
         bool is_hidden = is_companion (map.name), of_collection = is_hidden || entry.is_collection;
         self->has_collections = self->has_collections || of_collection;
+        self->needs_level_4 = self->needs_level_4 || part->needs_level_4;
         //  The job in an expired lease returns to its queue.
         if (entry.left && part->moment + entry.left <= self->now && !is_hidden)
             continue;
@@ -368,8 +369,11 @@ s_check_room (const tool_t *tool, const restore_plan_t *plan, const s_contents_t
 }
 
 static bool
-s_allows_collections (const tool_t *tool, const restore_plan_t *plan)
+s_allows_collections (const tool_t *tool, const restore_plan_t *plan, const s_contents_t *contents)
 {
+    if (contents->needs_level_4 && cluster_number (plan->cluster, "level") < FEATURE_STALE_INDEX)
+        return tool_reject (
+            tool, "the backup needs format level 4; run `zgrid upgrade finish`. Nothing was restored");
     if (cluster_number (plan->cluster, "level") < COLLECTION_LEVEL)
         return tool_reject (tool,
                             "the backup has collections, and " COLLECTION_TOO_EARLY ". Nothing was restored");
@@ -401,7 +405,7 @@ restore_check (tool_t *tool, restore_plan_t *plan)
                        tool->map);
         return EXIT_NO;
     }
-    if (contents.has_collections && !s_allows_collections (tool, plan))
+    if (contents.has_collections && !s_allows_collections (tool, plan, &contents))
         return EXIT_REFUSED;
     s_capacity_t capacity = s_capacity (tool, plan->cluster);
     plan->value_max = capacity.value_max;

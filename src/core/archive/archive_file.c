@@ -6,6 +6,7 @@
 #include "collection/companion_name.h"
 #include "replication/snapshot_chunk.h"
 #include "wire/wire.h"
+#include "collection/pages.h"
 
 #define S_MANIFEST ((journal_kind_t) 16)
 #define S_FIELDS 5     // Of the manifest
@@ -15,6 +16,7 @@
 #define S_VERSION_WHOLE 1
 #define S_VERSION_ONE_MAP 2
 #define S_VERSION_COLLECTIONS 3
+#define S_VERSION_LEVEL_4 4
 
 //  All formats have the same head, but versions of their own.
 static journal_state_t
@@ -73,9 +75,10 @@ archive_manifest_encode (const archive_manifest_t *self, buf_t *out)
     uint64_t size = 0;
     journal_head_t named = self->head;
     named.kind = S_MANIFEST;
-    named.version = self->has_collections ? S_VERSION_COLLECTIONS
-                    : self->map.size      ? S_VERSION_ONE_MAP
-                                          : S_VERSION_WHOLE;
+    named.version = self->needs_level_4     ? S_VERSION_LEVEL_4
+                    : self->has_collections ? S_VERSION_COLLECTIONS
+                    : self->map.size        ? S_VERSION_ONE_MAP
+                                            : S_VERSION_WHOLE;
     journal_head_encode (&named, head);
     buf_add (out, head, sizeof head);
     size_t begin = out->size;
@@ -125,6 +128,7 @@ s_read_tree (archive_manifest_t *self, bytes_t tree)
         return false;
     self->partitions = (uint32_t) partitions;
     self->has_collections = self->head.version >= S_VERSION_COLLECTIONS;
+    self->needs_level_4 = self->head.version >= S_VERSION_LEVEL_4;
     while (rows--) {
         archive_row_t row = { .size = 0 };
         if (!s_read_row (&reader, self->has_collections, &row))
@@ -273,6 +277,8 @@ s_count_entries (archive_part_t *self, bytes_t chunk)
         self->row.entries++;
         self->row.hidden += is_companion (map.name);
         self->has_collections = self->has_collections || entry.is_collection || is_companion (map.name);
+        self->needs_level_4 = self->needs_level_4
+                              || (entry.is_collection && head_needs_level_4 (entry.value));
     }
 }
 

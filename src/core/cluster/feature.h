@@ -8,13 +8,13 @@
 typedef enum {
     //  Release 0.2
     FEATURE_CLUSTER_NAME = 2,
-    FEATURE_CROSS_SLOT = 2,           // Redis transactions across slots
+    FEATURE_CROSS_SLOT = 2, // Redis transactions across slots
     FEATURE_RESTORE = 2,
 
     //  Release 0.3
     FEATURE_BACKUP_BARRIERS = 3,
-    FEATURE_BACKUP_TIME = 3,          // The view records the last backup
-    FEATURE_CLOCK_TOKENS = 3,         // Fencing tokens follow the clock (ADR 48)
+    FEATURE_BACKUP_TIME = 3,  // The view records the last backup
+    FEATURE_CLOCK_TOKENS = 3, // Fencing tokens follow the clock (ADR 48)
     FEATURE_COLLECTIONS = 3,
     FEATURE_EVENT_HEARTBEATS = 3,     // Every member sends heartbeats with its key events
     FEATURE_EXPIRY_COUNTS = 3,        // SIZE can count the entries that have a TTL
@@ -25,22 +25,23 @@ typedef enum {
     FEATURE_MISSING_KEY_VERSIONS = 3, // The option `watch`, which reads without locks need
     FEATURE_QUARANTINE = 3,           // Also standby replicas and relaying (ADR 44)
     FEATURE_RESERVATIONS = 3,
-    FEATURE_SPLIT_REPLIES = 3,        // The option `split`
-    FEATURE_TRANSACT = 3,             // Native transactions, and the option `result`
+    FEATURE_SPLIT_REPLIES = 3, // The option `split`
+    FEATURE_TRANSACT = 3,      // Native transactions, and the option `result`
     FEATURE_WATCHES = 3,
 
     //  Release 0.4
-    FEATURE_MOVES = 4,                // Pinned partitions, and moves that name the replica to drop (ADR 68)
-    FEATURE_QUEUE_MARK = 4,           // Queues survive TTLs and eviction
-    FEATURE_SIZE_REPORTS = 4,         // Members report sizes, and ask each other to evict
-    FEATURE_SLOW_QUARANTINE = 4,      // Slow members are quarantined (ADR 66)
-    FEATURE_TRACKING_SWITCH = 4,      // The map setting `tracking` (ADR 62)
-    FEATURE_SLICES = 4,               // Large commits in bounded steps (ADR 69)
-    FEATURE_NODE_PAGES = 4,           // A GET with `nodes` lists the nodes that do not fit into its reply
-    FEATURE_CAUSES = 4,               // The option `cause`, and UNPACK in pieces
-    FEATURE_PARKING = 4,              // The option `park`, and RUN with the option `read`
-    FEATURE_READ_LEASE = 4,           // A failover waits only for the read lease (ADR 71)
-    FEATURE_RUNS = 4,                 // The option `after` (ADR 72)
+    FEATURE_MOVES = 4,           // Pinned partitions, and moves that name the replica to drop (ADR 68)
+    FEATURE_QUEUE_MARK = 4,      // Queues survive TTLs and eviction
+    FEATURE_SIZE_REPORTS = 4,    // Members report sizes, and ask each other to evict
+    FEATURE_SLOW_QUARANTINE = 4, // Slow members are quarantined (ADR 66)
+    FEATURE_TRACKING_SWITCH = 4, // The map setting `tracking` (ADR 62)
+    FEATURE_SLICES = 4,          // Large commits in bounded steps (ADR 69)
+    FEATURE_NODE_PAGES = 4,      // A GET with `nodes` lists the nodes that do not fit into its reply
+    FEATURE_CAUSES = 4,          // The option `cause`, and UNPACK in pieces
+    FEATURE_PARKING = 4,         // The option `park`, and RUN with the option `read`
+    FEATURE_READ_LEASE = 4,      // A failover waits only for the read lease (ADR 71)
+    FEATURE_RUNS = 4,            // The option `after` (ADR 72)
+    FEATURE_STALE_INDEX = 4,     // Index items of removed members may remain (ADR 73)
 } feature_t;
 
 #endif

@@ -130,8 +130,14 @@ collection_type_of (bytes_t value, bool is_collection)
 uint32_t
 collection_count (bytes_t head)
 {
-    collection_type_t type = head_type (head);
-    return type == COLLECTION_NONE ? 0 : bytes_load4 (head.data + HEAD_COUNT) >> (type == COLLECTION_ZSET);
+    if (head_type (head) == COLLECTION_NONE)
+        return 0;
+    uint32_t items = bytes_load4 (head.data + HEAD_COUNT), stale = 0;
+    if (head_type (head) != COLLECTION_ZSET)
+        return items;
+    if (head_fixed_size (head) == HEAD_INDEX_SIZE && head.size >= HEAD_INDEX_SIZE)
+        stale = bytes_load4 (head.data + HEAD_STALE);
+    return stale < items ? (items - stale) / 2 : 0; // Each member also has an index item
 }
 
 //  ------------------------------------------------------------------------------------------------

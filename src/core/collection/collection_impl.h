@@ -19,7 +19,7 @@ enum {
     VARIANT_LEX = 64
 };
 
-#define COLLECTION_HASH_LIMIT (UINT64_C (1) << 51) // Hashes fit among the NaNs, see sorted_set.c
+#define COLLECTION_HASH_LIMIT (UINT64_C (1) << 51) // Hashes fit among the NaNs, see score_index.h
 #define ZSET_INDEX (~(COLLECTION_HASH_LIMIT - 1))  // Marks the sort keys of a sorted set's index
 #define COLLECTION_SYNTAX "syntax error"
 #define COLLECTION_NOT_POSITIVE "value is out of range, must be positive"
@@ -61,11 +61,11 @@ op_is_sound (const collection_op_t *op)
     return op->status == ZGRID_OK && op->pages->status == PAGES_OK;
 }
 
-//  The number of elements. A sorted set has two items for each.
+//  The number of elements.
 static inline uint32_t
 op_length (const collection_op_t *op)
 {
-    return tree_count (op->pages) >> (pages_type (op->pages) == COLLECTION_ZSET);
+    return collection_count (bytes_of (pages_head (op->pages), op->pages->head->view.size));
 }
 
 //  ------------------------------------------------------------------------------------------------

@@ -9,12 +9,6 @@
 #include "collection_impl.h"
 #include "garbage.h"
 
-static size_t
-s_head_size (bytes_t packed)
-{
-    return head_type (packed) == COLLECTION_STREAM ? HEAD_STREAM_SIZE : HEAD_SIZE;
-}
-
 static void
 s_add_item (buf_t *out, uint64_t key, bytes_t payload)
 {
@@ -38,7 +32,7 @@ s_take_item (bytes_t *items, tree_item_t *item)
 uint32_t
 packed_count (bytes_t piece)
 {
-    bytes_t items = bytes_after (piece, s_head_size (piece));
+    bytes_t items = bytes_after (piece, head_fixed_size (piece));
     uint32_t count = 0;
     for (tree_item_t item; s_take_item (&items, &item);)
         count++;
@@ -82,6 +76,7 @@ s_start_over (collection_op_t *op, bytes_t packed)
     return pages_open (pages, op->key, op->stored.is_collection ? &op->stored.value : NULL,
                        head_type (packed))
            && garbage_add_all (pages, head_type (packed))
+           && (head_fixed_size (packed) != HEAD_INDEX_SIZE || tree_add_index_state (pages))
            && pages_set (pages, HEAD_FLAGS, packed.data + HEAD_FLAGS, 1)
            && pages_set (pages, HEAD_SEED, packed.data + HEAD_SEED, pages->root - HEAD_SEED);
 }
@@ -101,13 +96,17 @@ collection_unpack (collection_op_t *op)
 {
     static const char invalid[] = "the argument is not a packed collection";
     bytes_t packed = op->args[0];
-    if (head_type (packed) == COLLECTION_NONE || packed.size < s_head_size (packed)) {
+    if (head_type (packed) == COLLECTION_NONE || packed.size < head_fixed_size (packed)) {
         op_reject (op, invalid);
+        return;
+    }
+    if (head_needs_level_4 (packed) && !op->pages->source.allows_stale_index) {
+        op_reject (op, "the packed collection needs format level 4; run `zgrid upgrade finish`");
         return;
     }
     if (!(op->count == 1 ? s_start_over (op, packed) : s_open_for_appending (op, packed)))
         return;
-    for (bytes_t items = bytes_after (packed, s_head_size (packed)); items.size && op_is_sound (op);) {
+    for (bytes_t items = bytes_after (packed, head_fixed_size (packed)); items.size && op_is_sound (op);) {
         tree_cursor_t cursor;
         tree_item_t item;
         if (!s_take_item (&items, &item))
@@ -198,7 +197,7 @@ s_sort_by_hash (packer_t *self)
     self->count = kept;
 }
 
-//  A sorted set has its members first, and then the index (sorted_set.c).
+//  A sorted set has its members first, and then the index (score_index.h).
 static void
 s_add_next (packer_t *self, buf_t *piece)
 {

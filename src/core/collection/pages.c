@@ -164,6 +164,7 @@ pages_open (pages_t *self, bytes_t key, const page_view_t *head, collection_type
         page->view = *head;
         type = head_type (bytes_of (head->data, head->size));
         s_set_layout (self, type);
+        self->root = head_fixed_size (bytes_of (head->data, head->size));
         return (type != COLLECTION_NONE && head->size >= self->root && head->size <= PAGE_SIZE_MAX)
                || pages_fail (self, PAGES_DAMAGED);
     }

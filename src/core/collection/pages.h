@@ -2,7 +2,7 @@
 //  fails has changed nothing. Each copy also records its changes as a patch for the log.
 //
 //      head     = type u8, height u8, flags u8, items u32, next node number u48, ID (11 bytes),
-//                 hash seed u64, 40 more bytes for a stream, root node
+//                 hash seed u64, 40 more bytes for a stream or 8 with HEAD_INDEX_STATE, root node
 //      node key = "{", two bytes that hash to the head's slot, "}", ID, node number u48
 //      patch    = (offset u16, bytes removed u16, bytes added u16, added bytes)…
 //
@@ -35,12 +35,17 @@ enum {
     HEAD_SEED = 24,
     HEAD_JOB_SIZE = 24, // Lists need no seed, so a queue keeps the typical size of its jobs there, as a u32
     HEAD_SIZE = 32,
+    HEAD_STALE = 32,   // Stale items in a sorted set's index, as a u32 (score_index.h)
+    HEAD_UNMOVED = 36, // Members below this rank, a u32, may still have their items in the old range
+    HEAD_INDEX_SIZE = 40,
     HEAD_STREAM_SIZE = 72
 };
 #define HEAD_SORTED 1u       // Set once a hash or set has given up the order of insertion
 #define HEAD_QUEUE 2u        // The list is a native queue (storage/queue_mark.h)
 #define HEAD_EXPLICIT_TTL 4u // The list's TTL, if it has one, is not its map's default
 #define HEAD_DEFAULT_TTL 8u  // The list was created with its map's default TTL
+#define HEAD_INDEX_STATE 16u // The sorted set has HEAD_STALE and HEAD_UNMOVED
+#define HEAD_LOW_INDEX 32u   // Its index is in the lower of the two ranges
 
 #define PAGES_ID_SIZE 11
 #define PAGES_NUMBER_SIZE 6
@@ -82,6 +87,8 @@ typedef struct {
     uint64_t seed;             // Used if the collection is new
     size_t memory_max;         // For all changed pages together
     int64_t *budget;           // Work that is left, in items read; below 0, commands fail. May be NULL
+    bool allows_stale_index;   // All members can read HEAD_INDEX_STATE
+    bool is_rehearsal;         // The changes will be discarded, so housekeeping would only waste work
     //  Notes that a command needs a whole subtree, with a level as in garbage.h. May be NULL.
     void (*note_subtree) (void *arg, uint64_t number, unsigned level);
 } pages_source_t;
@@ -198,6 +205,22 @@ head_type (bytes_t head)
 {
     bool valid = head.size >= HEAD_SIZE && head.data[HEAD_TYPE] <= COLLECTION_STREAM;
     return valid ? (collection_type_t) head.data[HEAD_TYPE] : COLLECTION_NONE;
+}
+
+//  The offset of the root node.
+static inline size_t
+head_fixed_size (bytes_t head)
+{
+    if (head_type (head) == COLLECTION_ZSET && head.data[HEAD_FLAGS] & HEAD_INDEX_STATE)
+        return HEAD_INDEX_SIZE;
+    return head_type (head) == COLLECTION_STREAM ? HEAD_STREAM_SIZE : HEAD_SIZE;
+}
+
+//  True if release 0.3 would misread the collection.
+static inline bool
+head_needs_level_4 (bytes_t head)
+{
+    return head_fixed_size (head) == HEAD_INDEX_SIZE;
 }
 
 //  Returns 0 for other types.

@@ -1,16 +1,12 @@
-//  sorted_set: the commands of sorted sets. Each member has two items in the same tree. The first has the
-//  score as its sort key and the member as its payload, so its rank is the member's rank. The second is an
-//  index from the member's hash to its score. Index items come last, because their sort keys are those of
-//  NaNs.
+//  sorted_set: the commands of sorted sets. A member's item has the score as its sort key and the member as
+//  its payload, so its rank is the member's rank. score_index.h finds a member by its name.
 //  SPDX-License-Identifier: MPL-2.0
 #include <math.h>
 #include <stdio.h>
-#include <stdlib.h>
 
 #include "collection_impl.h"
-#include "garbage.h"
+#include "score_index.h"
 
-#define S_SWEEP_SHARE 32 // Removing one member takes as long as passing this many index items
 #define S_SIGN (UINT64_C (1) << 63)
 #define S_SCAN_EFFORT 64 // Members that ZSCAN examines for each result before it reads them all
 #define S_SCAN_PASSES 16
@@ -29,166 +25,6 @@ s_score_of (uint64_t key)
     double score;
     memcpy (&score, &(uint64_t) { key & S_SIGN ? key & ~S_SIGN : ~key }, sizeof score);
     return score;
-}
-
-//  ------------------------------------------------------------------------------------------------
-//  Members
-
-typedef struct {
-    uint64_t index_key, key;
-    tree_cursor_t index;  // At the member's index item, or where that belongs
-    tree_cursor_t member; // At the member, if it exists
-} s_place_t;
-
-//  Reads the score of the index item at the cursor. Returns false if that item has another sort key.
-static bool
-s_read_index (tree_cursor_t *cursor, uint64_t index_key, uint64_t *key_p)
-{
-    tree_item_t item;
-    if (!tree_read (cursor, &item) || item.key != index_key)
-        return false;
-    return (bytes_take (&item.payload, key_p, sizeof *key_p) && item.payload.size == 0)
-           || pages_fail (cursor->pages, PAGES_DAMAGED);
-}
-
-static bool
-s_find (pages_t *pages, bytes_t member, s_place_t *place)
-{
-    tree_cursor_t probe;
-    bool found = false;
-    place->index_key = ZSET_INDEX | member_hash (pages, member);
-    if (!tree_seek_key (&place->index, pages, place->index_key))
-        return false;
-    for (tree_copy_cursor (&probe, &place->index); s_read_index (&probe, place->index_key, &place->key);
-         tree_skip (&probe))
-        if (tree_seek_item (&place->member, pages, (tree_item_t) { place->key, member }, &found) && found) {
-            tree_copy_cursor (&place->index, &probe);
-            return true;
-        }
-    return false;
-}
-
-static bool
-s_insert_member (pages_t *pages, uint64_t key, bytes_t member)
-{
-    tree_cursor_t cursor;
-    bool found;
-    return tree_seek_item (&cursor, pages, (tree_item_t) { key, member }, &found)
-           && tree_insert (&cursor, key, &member, 1);
-}
-
-static bool
-s_add (pages_t *pages, s_place_t *place, uint64_t key, bytes_t member)
-{
-    return pages->status == PAGES_OK
-           && tree_insert (&place->index, place->index_key, &(bytes_t) { (uint8_t *) &key, sizeof key }, 1)
-           && s_insert_member (pages, key, member);
-}
-
-//  The index item keeps its size, so the member's cursor stays valid.
-static bool
-s_rescore (pages_t *pages, s_place_t *place, uint64_t key, bytes_t member)
-{
-    return tree_replace (&place->index, &(bytes_t) { (uint8_t *) &key, sizeof key }, 1)
-           && tree_remove (&place->member) && s_insert_member (pages, key, member);
-}
-
-//  Removes the member at the cursor, which has just been read.
-static bool
-s_remove (tree_cursor_t *cursor, const tree_item_t *item)
-{
-    pages_t *pages = cursor->pages;
-    uint64_t index_key = ZSET_INDEX | member_hash (pages, item->payload), key = 0;
-    if (!tree_remove (cursor) || !tree_seek_key (cursor, pages, index_key))
-        return false;
-    for (; s_read_index (cursor, index_key, &key); tree_skip (cursor))
-        if (key == item->key)
-            return tree_remove (cursor);
-    return pages_fail (pages, PAGES_DAMAGED);
-}
-
-typedef struct {
-    uint64_t index_key, key; // The key becomes 0, which no score has, once the item has been found
-} s_tie_t;
-
-//  The index items of a range of members. Those with the lowest or the highest score have to be listed,
-//  because members outside the range may have the same score.
-typedef struct {
-    uint64_t low, high;
-    s_tie_t *ties; // Sorted
-    size_t next, count;
-} s_sweep_t;
-
-static bool
-s_is_swept (void *arg, const tree_item_t *item)
-{
-    s_sweep_t *sweep = arg;
-    uint64_t key = item->payload.size == sizeof key ? bytes_load8 (item->payload.data) : 0;
-    if (key != sweep->low && key != sweep->high)
-        return key > sweep->low && key < sweep->high;
-    while (sweep->next < sweep->count && sweep->ties[sweep->next].index_key < item->key)
-        sweep->next++;
-    for (size_t at = sweep->next; at < sweep->count && sweep->ties[at].index_key == item->key; at++)
-        if (sweep->ties[at].key == key) {
-            sweep->ties[at].key = 0;
-            return true;
-        }
-    return false;
-}
-
-//  Lists the members at one end of the range that share a score, and shortens the range by them. Returns the
-//  sort key of that score.
-static uint64_t
-s_list_ties (pages_t *pages, ranks_t *ranks, bool backward, buf_t *ties)
-{
-    tree_walk_t walk;
-    tree_item_t item;
-    uint64_t key = 0;
-    tree_walk_begin (&walk, pages, ranks->first + (backward ? ranks->count - 1 : 0), ranks->count, backward);
-    while (tree_walk_next (&walk, &item) && (key == 0 || item.key == key)) {
-        key = item.key;
-        buf_add (ties, &(s_tie_t) { ZSET_INDEX | member_hash (pages, item.payload), key }, sizeof (s_tie_t));
-        ranks->first += !backward;
-        ranks->count--;
-    }
-    return key;
-}
-
-//  Cuts the members out as whole subtrees. Their index items are scattered, so one pass removes them all.
-static void
-s_sweep (pages_t *pages, ranks_t ranks, uint32_t length)
-{
-    buf_t ties = BUF_INIT;
-    ranks_t rest = ranks;
-    s_sweep_t sweep = { .low = s_list_ties (pages, &rest, false, &ties) };
-    sweep.high = rest.count ? s_list_ties (pages, &rest, true, &ties) : sweep.low;
-    sweep.ties = (s_tie_t *) (void *) ties.data;
-    sweep.count = ties.size / sizeof (s_tie_t);
-    if (ties.failed || !sweep.ties)
-        pages_fail (pages, PAGES_NO_MEMORY);
-    else {
-        qsort (sweep.ties, sweep.count, sizeof (s_tie_t), bytes_compare8);
-        if (tree_remove_matching (pages, length, length, s_is_swept, &sweep)
-            && tree_remove_range (pages, ranks.first, ranks.count)
-            && tree_count (pages) != 2 * (length - ranks.count))
-            pages_fail (pages, PAGES_DAMAGED);
-    }
-    buf_clear (&ties);
-}
-
-static void
-s_remove_ranks (collection_op_t *op, ranks_t ranks)
-{
-    tree_cursor_t cursor;
-    tree_item_t item;
-    if (ranks.count && ranks.count == op_length (op))
-        garbage_add_all (op->pages, COLLECTION_ZSET);
-    else if (ranks.count > 1 + op_length (op) / S_SWEEP_SHARE)
-        s_sweep (op->pages, ranks, op_length (op));
-    else
-        while (ranks.count-- && tree_read_rank (&cursor, op->pages, ranks.first, &item)
-               && s_remove (&cursor, &item))
-            ;
 }
 
 static bool
@@ -242,10 +78,11 @@ typedef enum { S_SKIPPED, S_UNCHANGED, S_UPDATED, S_ADDED } s_outcome_t;
 static s_outcome_t
 s_add_one (collection_op_t *op, unsigned flags, bytes_t member, double *score_p)
 {
-    s_place_t place;
-    if (!s_find (op->pages, member, &place))
-        return !(flags & S_XX) && s_add (op->pages, &place, zset_key_of (*score_p), member) ? S_ADDED
-                                                                                            : S_SKIPPED;
+    member_place_t place;
+    if (!score_index_find (op->pages, member, &place))
+        return !(flags & S_XX) && score_index_add (op->pages, &place, zset_key_of (*score_p), member)
+                   ? S_ADDED
+                   : S_SKIPPED;
     if (flags & S_NX)
         return S_SKIPPED;
     if (flags & S_INCR && isnan (*score_p += s_score_of (place.key))) {
@@ -255,7 +92,7 @@ s_add_one (collection_op_t *op, unsigned flags, bytes_t member, double *score_p)
     uint64_t key = zset_key_of (*score_p);
     if ((flags & S_GT && key <= place.key) || (flags & S_LT && key >= place.key))
         return S_SKIPPED;
-    return key != place.key && s_rescore (op->pages, &place, key, member) ? S_UPDATED : S_UNCHANGED;
+    return key != place.key && score_index_rescore (op->pages, &place, key, member) ? S_UPDATED : S_UNCHANGED;
 }
 
 void
@@ -287,23 +124,23 @@ void
 zset_remove (collection_op_t *op)
 {
     uint32_t removed = 0;
-    s_place_t place;
+    member_place_t place;
     op_open (op);
     for (uint32_t at = 0; at < op->count && op_is_sound (op); at++)
-        removed += s_find (op->pages, op->args[at], &place)
-                   && s_remove (&place.member, &(tree_item_t) { place.key, op->args[at] });
+        removed += score_index_find (op->pages, op->args[at], &place)
+                   && score_index_remove (&place.member, &(tree_item_t) { place.key, op->args[at] });
     wire_add_uint (op->reply, removed);
 }
 
 void
 zset_score (collection_op_t *op)
 {
-    s_place_t place;
+    member_place_t place;
     if (op_has (op, VARIANT_MANY))
         wire_add_array (op->reply, op->count);
     op_open (op);
     for (uint32_t at = 0; at < op->count && op_is_sound (op); at++)
-        if (s_find (op->pages, op->args[at], &place))
+        if (score_index_find (op->pages, op->args[at], &place))
             wire_add_real (op->reply, s_score_of (place.key));
         else
             wire_add_nil (op->reply);
@@ -312,8 +149,8 @@ zset_score (collection_op_t *op)
 void
 zset_rank (collection_op_t *op)
 {
-    s_place_t place;
-    if (!op_open (op) || !s_find (op->pages, op->args[0], &place)) {
+    member_place_t place;
+    if (!op_open (op) || !score_index_find (op->pages, op->args[0], &place)) {
         wire_add_nil (op->reply);
         return;
     }
@@ -339,9 +176,9 @@ zset_pop (collection_op_t *op)
     while (tree_walk_next (&walk, &item) && s_reply_member (op, &item, true))
         ;
     if (op_is_sound (op) && count == 1) // The cursor is already there
-        s_remove (&walk.cursor, &item);
+        score_index_remove (&walk.cursor, &item);
     else if (op_is_sound (op))
-        s_remove_ranks (op, (ranks_t) { back ? op_length (op) - count : 0, count });
+        score_index_remove_range (op->pages, back ? op_length (op) - count : 0, count);
 }
 
 void
@@ -431,7 +268,7 @@ zset_remove_range (collection_op_t *op)
     if (!s_open_range (op, op->command->variant, &ranks))
         return;
     wire_add_uint (op->reply, ranks.count);
-    s_remove_ranks (op, ranks);
+    score_index_remove_range (op->pages, ranks.first, ranks.count);
 }
 
 typedef struct {
@@ -522,23 +359,27 @@ static uint64_t
 s_scan_page (collection_op_t *op, op_scan_t *scan)
 {
     pages_t *pages = op->pages;
-    uint64_t effort = 0, next = scan->cursor, index_key, key = 0;
-    tree_cursor_t index;
-    if (next == COLLECTION_HASH_LIMIT || !tree_seek_key (&index, pages, ZSET_INDEX | next))
+    uint64_t effort = 0, next = scan->cursor, hash, key = 0, listed_hash = 0, listed_key = 0;
+    index_walk_t index;
+    if (next == COLLECTION_HASH_LIMIT || !score_index_walk_begin (&index, pages, next))
         return 0;
-    for (uint64_t seen = 0; op_is_sound (op) && tree_peek (&index, &index_key); seen++, tree_skip (&index)) {
-        uint64_t hash = index_key & ~ZSET_INDEX;
+    for (uint64_t seen = 0; op_is_sound (op) && score_index_walk_next (&index, &hash, &key); seen++) {
         if (hash >= next && (seen >= scan->count || op->reply->size > op->reply_max / 2))
             return hash;
-        if (!s_read_index (&index, index_key, &key))
-            return 0;
+        if (hash == listed_hash && key == listed_key) // A stale item may equal a live one
+            continue;
         uint32_t first = tree_rank_of_key (pages, key), count = tree_rank_of_key (pages, key + 1) - first;
         if ((effort += count) > S_SCAN_EFFORT * scan->count) {
             next = hash + COLLECTION_HASH_LIMIT / S_SCAN_PASSES;
             s_scan_members (op, scan, (ranks_t) { 0, op_length (op) }, hash, next);
             return next < COLLECTION_HASH_LIMIT ? next : 0;
         }
+        uint32_t results = scan->results;
         s_scan_members (op, scan, (ranks_t) { first, count }, hash, hash + 1);
+        if (scan->results > results) {
+            listed_hash = hash;
+            listed_key = key;
+        }
         next = hash + 1;
     }
     return 0;

@@ -150,4 +150,8 @@ tree_remove_matching (pages_t *pages, uint32_t first, uint32_t count, tree_match
 bool
 tree_sort_root (pages_t *pages);
 
+//  Extends a sorted set's head for HEAD_INDEX_STATE, unless that has been done.
+bool
+tree_add_index_state (pages_t *pages);
+
 #endif

@@ -110,6 +110,20 @@ s_lower_root (pages_t *pages)
     return done ? node : NULL;
 }
 
+bool
+tree_add_index_state (pages_t *pages)
+{
+    static const uint8_t zeros[HEAD_INDEX_SIZE - HEAD_SIZE];
+    const uint8_t flags = pages_head (pages)[HEAD_FLAGS] | HEAD_INDEX_STATE;
+    if (pages->root == HEAD_INDEX_SIZE)
+        return true;
+    if (pages->head->view.size + sizeof zeros > PAGE_SIZE_MAX && !s_lower_root (pages))
+        return false;
+    pages->root = HEAD_INDEX_SIZE;
+    return pages_splice (pages, pages->head, HEAD_SIZE, 0, bytes_of (zeros, sizeof zeros))
+           && pages_set (pages, HEAD_FLAGS, &flags, sizeof flags);
+}
+
 //  Returns the offset at which a node is split, or 0 if it is damaged.
 static size_t
 s_find_cut (const pages_t *pages, const tree_page_t *node, bool is_leaf, s_cut_t cut)

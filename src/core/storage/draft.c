@@ -120,6 +120,9 @@ draft_begin (tree_draft_t *self, storage_t *storage, partition_t *part, bytes_t 
     source->note_subtree = NULL;
     source->arg = self;
     source->budget = storage->sandbox.budget;
+    source->is_rehearsal = storage->sandbox.read_node != NULL;
+    source->allows_stale_index = (storage->sandbox.level ? *storage->sandbox.level : storage_level (storage))
+                                 >= FEATURE_STALE_INDEX;
     source->seed = hash_key (&storage->secret, bytes_of (id, sizeof id));
     source->memory_max = 2 * storage->config.value_max + S_MEMORY_SLACK;
     memcpy (source->id, id, PAGES_ID_SIZE);

@@ -201,8 +201,9 @@ op_update (op_context_t *call)
 static void
 s_prefetch (pages_t *pages)
 {
-    uint32_t count = tree_count (pages);
-    const uint32_t ranks[] = { 0, count - 1, count / 2 - (count > 1) };
+    uint32_t count = tree_count (pages),
+             length = collection_count (bytes_of (pages_head (pages), pages->root));
+    const uint32_t ranks[] = { 0, count - 1, length - (length > 0) };
     size_t ends = pages_type (pages) == COLLECTION_ZSET ? 3 : 2;
     tree_walk_t walk;
     tree_item_t item;
@@ -262,7 +263,7 @@ call_export_collection (op_context_t *call, const meta_t *meta)
         trace.bytes_max += S_LIST_SLACK;
         draft_trace_subtrees (&storage->draft);
     }
-    op.omits_elements = true;
+    op.omits_elements = op.pages->source.is_rehearsal = true;
     s_trace_wanted (call, &op);
     buf_reset (tree);
     wire_add_array (tree, 1 + 2 * trace.count);

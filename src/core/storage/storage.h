@@ -235,8 +235,9 @@ typedef struct {
     void *arg;
     //  Reports what a change would add to the log entry of an EXEC, and the limit for the sum. May be NULL.
     void (*count_change) (void *arg, bytes_t key, uint64_t bytes, uint64_t limit);
-    int64_t *budget;      // See pages_source_t
-    uint64_t reply_slack; // By how much the reply to a QUERY may exceed limits.value_max
+    int64_t *budget;       // See pages_source_t
+    uint64_t reply_slack;  // By how much the reply to a QUERY may exceed limits.value_max
+    const uint32_t *level; // The cluster's format level. May be NULL
 } storage_sandbox_t;
 void
 storage_set_sandbox (storage_t *self, storage_sandbox_t sandbox);

@@ -1,8 +1,11 @@
 //  check_op_collection: how collections behave with the other operations, with TTLs and with limits.
 //  SPDX-License-Identifier: MPL-2.0
+#include <stdio.h>
+
 #include "collection/collection.h"
 #include "lib/command_rig.h"
 #include "lib/test.h"
+#include "base/args.h"
 
 static rig_t s_rig;
 
@@ -249,7 +252,7 @@ TEST (heads_count_toward_the_size_of_a_log_entry)
 }
 
 //  The range starts and ends among members with equal scores. With the last divisor, all scores are equal.
-TEST_LOOP (a_removed_range_takes_exactly_its_index_items_along, 0, 9)
+TEST_LOOP (exactly_the_members_of_a_range_are_removed, 0, 9)
 {
     static const unsigned divisors[] = { 1, 70, 100000 },
                           ranges[][2] = { { 0, 19990 }, { 5003, 9001 }, { 3, 19999 } };
@@ -262,4 +265,72 @@ TEST_LOOP (a_removed_range_takes_exactly_its_index_items_along, 0, 9)
         ck_assert_int_eq (rig_command (&s_rig, "ZREM k %05u", at).value.integer,
                           at < range[0] || at > range[1]);
     ck_assert_uint_eq (rig_do (&s_rig, OP_EXISTS, "k", NULL, "").status, ZGRID_NOTFOUND);
+}
+
+#define S_MEMBERS 24000
+
+//  A member's score is either its number or that plus S_MEMBERS, and -1 if it is absent.
+static int s_scores[S_MEMBERS];
+
+static void
+s_check_members (const char *key)
+{
+    static bool listed[S_MEMBERS];
+    int64_t count = 0;
+    char cursor[32] = "0";
+    memset (listed, 0, sizeof listed);
+    do {
+        mp_reader_t page = mp_of (rig_command (&s_rig, "ZSCAN %s %s COUNT 50", key, cursor).value.bytes);
+        uint32_t parts;
+        uint64_t number;
+        bytes_t word;
+        ck_assert (mp_array (&page, &parts) && mp_bytes (&page, &word) && mp_array (&page, &parts));
+        snprintf (cursor, sizeof cursor, "%.*s", (int) word.size, (const char *) word.data);
+        for (; parts; parts -= 2, count++) {
+            ck_assert (mp_bytes (&page, &word) && word_uint (word, &number) && mp_skip (&page)
+                       && !listed[number]);
+            listed[number] = true;
+        }
+    } while (strcmp (cursor, "0") != 0);
+    ck_assert_int_eq (rig_command (&s_rig, "ZCARD %s", key).value.integer, count);
+    for (unsigned at = 0; at < S_MEMBERS; at++)
+        if (listed[at] != (s_scores[at] >= 0)
+            || listed[at] == (rig_command (&s_rig, "ZRANK %s %u", key, at).value.kind == VALUE_NIL))
+            ck_abort_msg ("member %u is wrong", at);
+}
+
+static void
+s_change_members (uint64_t *random, unsigned count)
+{
+    while (count--) {
+        int member = (int) (hash_random (random) % S_MEMBERS), before = s_scores[member];
+        uint64_t kind = hash_random (random) % 10;
+        s_scores[member] = kind == 0 ? -1 : member + (kind < 3 ? S_MEMBERS : 0);
+        if (kind == 0 ? rig_command (&s_rig, "ZREM k %d", member).value.integer != (before >= 0)
+                      : rig_command (&s_rig, "ZADD k %d %d", s_scores[member], member).value.integer
+                            != (before < 0))
+            ck_abort_msg ("member %d is wrong", member);
+    }
+}
+
+TEST_LOOP (stale_index_items_stay_invisible_and_are_discarded, 0, 2)
+{
+    uint64_t random = (uint64_t) _i + 1;
+    memset (s_scores, -1, sizeof s_scores);
+    s_change_members (&random, 3 * S_MEMBERS);
+    int64_t bytes = rig_command (&s_rig, "USAGE k").value.integer;
+    for (unsigned round = 0; round < 20; round++) {
+        int low = (int) (hash_random (&random) % 16000), high = low + (int) (hash_random (&random) % 10000);
+        int64_t removed = 0;
+        for (unsigned at = 0; at < S_MEMBERS; at++)
+            if (s_scores[at] >= low && s_scores[at] <= high) {
+                s_scores[at] = -1;
+                removed++;
+            }
+        ck_assert_int_eq (rig_command (&s_rig, "ZREMRANGEBYSCORE k %d %d", low, high).value.integer, removed);
+        s_change_members (&random, round % 2 ? 30000 : 3000);
+        ck_assert_uint_eq (s_status (OP_COPY, "k", "{k}copy", ""), ZGRID_OK);
+        s_check_members ("{k}copy");
+        ck_assert_int_lt (rig_command (&s_rig, "USAGE k").value.integer, bytes * 3 / 2);
+    }
 }

@@ -5,8 +5,6 @@
 
 #include "collection_reply.h"
 #include "commands.h"
-#include "range_removal.h"
-#include "redis/scripting/evaluation.h"
 
 //  mark: the collection_shape_t.
 static void
@@ -21,33 +19,17 @@ s_replied (redis_request_t *request, const reply_t *reply, uint64_t mark)
 }
 
 static void
-s_range_removed (redis_request_t *request, const reply_t *reply, uint64_t shape)
-{
-    if (reply->status == ZGRID_TOOBIG && request_has_feature (request, FEATURE_SLICES)
-        && request_go_alone (request))
-        evaluation_run_command (request, NULL);
-    else
-        s_replied (request, reply, shape);
-}
-
-static void
 s_send (redis_request_t *request, const collection_command_t *command, bytes_t key, const bytes_t *args,
         uint32_t count)
 {
     if (!collection_is_available (request))
         return;
     collection_command_id_t id = (collection_command_id_t) (command - collection_commands);
-    if (range_removal_covers (id) && request_is_in_steps (request)) {
-        range_removal_run (request, id);
-        return;
-    }
     grid_request_t record = collection_record (request, id, key, args, count, request_words (request));
-    bool may_repeat = range_removal_covers (id) && !request_in_multi (request)
-                      && !request_in_sandbox (request);
     if (record.value.kind == VALUE_NIL)
         request_fail (request, REDIS_OOM);
-    else if (!may_repeat || request_keep (request))
-        request_send (request, &record, may_repeat ? s_range_removed : s_replied,
+    else
+        request_send (request, &record, s_replied,
                       command->shape == SHAPE_COUNTED && !count ? SHAPE_PLAIN : command->shape);
 }
 

@@ -31,7 +31,7 @@ s_allocate (gateway_t *gateway)
     self->next = NULL;
     self->gateway = gateway;
     self->state = REQUEST_UNSTARTED;
-    self->in_multi = self->is_alone = self->is_chained = self->mute = false;
+    self->in_multi = self->is_chained = self->mute = false;
     self->only_partition = 0;
     self->tracked = 0;
     return self;

@@ -205,13 +205,6 @@ request_in_sandbox (const redis_request_t *request);
 //  Executes a record immediately, which only a sandbox can do. Returns false if out of memory.
 bool
 request_call (const redis_request_t *request, const grid_request_t *record, reply_t *reply);
-//  Makes later commands of the connection wait, so that this one can start over and work in steps. Returns
-//  false if one has started already.
-bool
-request_go_alone (redis_request_t *request);
-//  True in the sandbox of such a command.
-bool
-request_is_in_steps (const redis_request_t *request);
 //  See gateway_port_t.record_only.
 bool
 request_record_only (const redis_request_t *request, const grid_request_t *record, bool has_read_all);

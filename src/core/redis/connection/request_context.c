@@ -110,16 +110,3 @@ request_record_only (const redis_request_t *request, const grid_request_t *recor
 {
     return request->gateway->port.record_only (request->gateway->port.arg, record, has_read_all);
 }
-
-bool
-request_go_alone (redis_request_t *request)
-{
-    request->is_alone = request->connection->last == request;
-    return request->is_alone;
-}
-
-bool
-request_is_in_steps (const redis_request_t *request)
-{
-    return request->is_alone && request_in_sandbox (request);
-}

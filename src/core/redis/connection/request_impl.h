@@ -32,11 +32,10 @@ struct request {
     uint32_t pending; // Requests to the grid without a reply
     uint32_t writes;  // Those of them that write
     redis_request_state_t state;
-    bool in_multi;    // A command within EXEC
-    bool is_alone;    // See request_go_alone. A sandbox sets it too, for the same command
+    bool in_multi;           // A command within EXEC
     uint16_t only_partition; // For a script that can touch just one partition, its number plus 1; otherwise 0
-    bool is_chained;  // A script that starts when the earlier commands of its connection are done
-    bool mute;        // CLIENT REPLY OFF or SKIP: the reply is discarded
+    bool is_chained;         // A script that starts when the earlier commands of its connection are done
+    bool mute;               // CLIENT REPLY OFF or SKIP: the reply is discarded
     bool system;      // Of the gateway itself: it has no connection, and its replies are passed on always
     uint32_t lane;    // Then: the router keeps the order only within a lane, as it does within a connection
     uint64_t tracked; // See tracker_begin; 0: nothing has to be done afterwards

@@ -572,7 +572,7 @@ s_suits_primary (const evaluation_t *self)
     const read_set_t *keys = &self->attempt.keys;
     const script_job_t *job = &self->job;
     uint32_t partitions = gateway->config.partitions, database = request->connection->database;
-    if (keys->count == 0 || job->sandbox.is_in_steps || job->count == 0 || self->attempt.failure != ZGRID_OK
+    if (keys->count == 0 || job->count == 0 || self->attempt.failure != ZGRID_OK
         || !gateway_has_collections (gateway) || request->connection->tracker || s_is_large (self)
         || s_is_runaway (self)
         || (gateway->view && view_map (gateway->view, request_map (request))->mode == MAP_AP)
@@ -978,8 +978,6 @@ evaluation_run_command (redis_request_t *request, evaluation_intercept_fn *inter
     if (!self)
         return;
     self->intercept = intercept;
-    self->attempt.runs_alone = self->job.sandbox.is_in_steps = request->is_alone
-                                                               && self->job.sandbox.may_slice;
     evaluation_add_command (self, request);
     evaluation_start (self);
 }

@@ -59,6 +59,7 @@ struct rehearsal {
     char failure[WIRE_ERROR_MAX]; // The error of a command that has failed halfway
     bool was_too_big;             // The storage has refused a record of the last command for its size
     int64_t work;                 // Left for this run
+    uint32_t level;               // The format level of this run
     uint64_t cost;                // Of the changes since the last record was noted
     uint64_t name_bytes;          // What the conditions on the used keys will take
     key_index_t owners;           // The collections that were copied, by slot and ID
@@ -245,8 +246,7 @@ s_record_only (void *arg, const grid_request_t *record, bool has_read_all)
     }
     self->has_skipped = true;
     exec_value_record (self->script->changes, record);
-    exec_value_set_cost (self->script->changes,
-                         self->script->is_in_steps ? UINT32_MAX : record->value.bytes.size / 4 * 5);
+    exec_value_set_cost (self->script->changes, record->value.bytes.size / 4 * 5);
     return true;
 }
 
@@ -274,8 +274,9 @@ rehearsal_new (const gateway_config_t *config)
     own.interpreter = NULL; // A script that gets here is a built-in lock script
     self->storage = storage_new (&storage, NULL);
     if (self->storage)
-        storage_set_sandbox (self->storage, (storage_sandbox_t) { s_read_node, self, s_count_change,
-                                                                  &self->work, config->transaction_bytes });
+        storage_set_sandbox (self->storage,
+                             (storage_sandbox_t) { s_read_node, self, s_count_change, &self->work,
+                                                   config->transaction_bytes, &self->level });
     self->commit_size = commit_size_new (config->partitions, config->value_max);
     self->gateway = gateway_new (&own, &port);
     if (self->gateway)
@@ -328,7 +329,7 @@ rehearsal_begin (rehearsal_t *self, const rehearsal_script_t *script)
     self->script = script;
     self->misses = self->node_misses = 0;
     self->gateway->lacks_collections = script->level < FEATURE_COLLECTIONS;
-    self->gateway->sandbox_level = script->level;
+    self->gateway->sandbox_level = self->level = script->level;
     self->owners.secret = &self->gateway->secret;
     self->work = script->work ? script->work : INT64_MAX;
     self->cost = self->name_bytes = 0;
@@ -426,7 +427,7 @@ rehearsal_fault (const rehearsal_t *self)
     if (self->script->may_slice) {
         const exec_value_t *changes = self->script->changes;
         uint64_t most = self->gateway->config.transaction_bytes;
-        if ((changes->total_cost > most && !self->script->is_in_steps) || changes->records.size > most)
+        if (changes->total_cost > most || changes->records.size > most)
             return MULTI_TOO_LARGE;
         return self->published > self->gateway->config.value_max + self->gateway->config.script_bytes
                    ? s_too_large
@@ -884,8 +885,6 @@ rehearsal_call (rehearsal_t *self, const bytes_t *args, uint32_t count, bytes_t 
     if (!s_load (self, command, args, count))
         return false;
     self->last = request_new_inner (self->connection, command, args, count);
-    if (self->last)
-        self->last->is_alone = self->script->is_in_steps;
     return self->last && s_run_whole (self, reply);
 }
 

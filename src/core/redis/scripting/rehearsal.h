@@ -39,7 +39,6 @@ typedef struct {
     unsigned level;        // The cluster's format level
     int64_t work;          // The budget of its collection commands (pages_source_t); 0: no limit
     bool may_slice;        // The changes may be committed in slices, up to gateway.transaction_bytes
-    bool is_in_steps;      // See request_is_in_steps. Each record gets its own slice
     exec_value_t *changes; // Gets the changes, in order
     rehearsal_log_t *log;  // Gets lines of rehearsal_log. NULL: there are none
     //  Reads a key that is not in the set, and adds it. Returns NULL if that is impossible at once. May be
