@@ -11,8 +11,14 @@ typedef enum {
 #define RULE(name, number, section, purpose) RULE_##name = number,
 #include "fault_rule.def"
 #undef RULE
-    RULE_LIMIT
 } rule_t;
+
+//  This fails to compile if two rules have the same number, which would disable them together.
+enum {
+#define RULE(name, number, section, purpose) RULE_NUMBER_##number,
+#include "fault_rule.def"
+#undef RULE
+};
 
 //  LEFT_OUT (name): true while that rule is disabled; constantly false in normal builds. HOLDS (name,
 //  condition): the condition, or true while the rule is disabled.
