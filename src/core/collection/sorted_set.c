@@ -10,6 +10,7 @@
 #define S_SIGN (UINT64_C (1) << 63)
 #define S_SCAN_EFFORT 64 // Members that ZSCAN examines for each result before it reads them all
 #define S_SCAN_PASSES 16
+#define S_SCAN_STALE_MAX 8192 // Stale index items that one page skips
 
 //  Sort keys are ordered like their scores. Adding zero turns -0 into 0.
 uint64_t
@@ -363,12 +364,14 @@ s_scan_page (collection_op_t *op, op_scan_t *scan)
     index_walk_t index;
     if (next == COLLECTION_HASH_LIMIT || !score_index_walk_begin (&index, pages, next))
         return 0;
-    for (uint64_t seen = 0; op_is_sound (op) && score_index_walk_next (&index, &hash, &key); seen++) {
-        if (hash >= next && (seen >= scan->count || op->reply->size > op->reply_max / 2))
+    for (uint64_t seen = 0, stale = 0; op_is_sound (op) && score_index_walk_next (&index, &hash, &key);
+         seen++) {
+        if (hash >= next && (seen - stale >= scan->count || op->reply->size > op->reply_max / 2))
             return hash;
         if (hash == listed_hash && key == listed_key) // A stale item may equal a live one
             continue;
         uint32_t first = tree_rank_of_key (pages, key), count = tree_rank_of_key (pages, key + 1) - first;
+        stale += count == 0 && stale < S_SCAN_STALE_MAX;
         if ((effort += count) > S_SCAN_EFFORT * scan->count) {
             next = hash + COLLECTION_HASH_LIMIT / S_SCAN_PASSES;
             s_scan_members (op, scan, (ranks_t) { 0, op_length (op) }, hash, next);

@@ -267,6 +267,17 @@ TEST_LOOP (exactly_the_members_of_a_range_are_removed, 0, 9)
     ck_assert_uint_eq (rig_do (&s_rig, OP_EXISTS, "k", NULL, "").status, ZGRID_NOTFOUND);
 }
 
+TEST (stale_index_items_do_not_shorten_the_pages_of_a_scan)
+{
+    for (unsigned at = 0; at < 40000; at++)
+        rig_command (&s_rig, "ZADD k %u %u", at, at);
+    rig_command (&s_rig, "ZREMRANGEBYRANK k 0 29999");
+    mp_reader_t page = mp_of (rig_command (&s_rig, "ZSCAN k 0 COUNT 50").value.bytes);
+    uint32_t parts;
+    ck_assert (mp_array (&page, &parts) && mp_skip (&page) && mp_array (&page, &parts));
+    ck_assert_uint_eq (parts, 100);
+}
+
 #define S_MEMBERS 24000
 
 //  A member's score is either its number or that plus S_MEMBERS, and -1 if it is absent.
