@@ -141,6 +141,9 @@ s_push_reply (lua_State *lua, const uint8_t **at)
             else {
                 lua_pushlstring (lua, (const char *) *at, (size_t) size);
                 *at += size + 2;
+                //  Lua hashes only 32 bytes of a string, so similar long strings are slow to create. That is
+                //  the command's work, and no sign of an endless script.
+                machine_note_progress (machine_of (lua), 0);
             }
             return;
         case '*':
