@@ -172,6 +172,33 @@ def read_and_remove_ranges():
               "members are lost")
 
 
+def fetch_similar_messages():
+    """These differ only in bytes that Lua's string hash skips."""
+    with servers.one_node(shared=True) as grid:
+        client = redis.Redis(*grid.up().address)
+        bodies = [b"x" * 20000 + b"%05d}" % number for number in range(max(MESSAGES, 1500))]
+        for ids in batches(len(bodies), 100):
+            client.hset("bodies", mapping={number: bodies[number] for number in ids})
+            client.rpush("queue", *ids)
+        expect(client, bodies, "EVAL", FETCH, 2, "queue", "bodies", len(bodies), name="fetching similar messages")
+
+
+def replace_in_full_cache():
+    """Two of these lists fit into the map, but three do not."""
+    with servers.one_node(shared=True) as grid:
+        client = redis.Redis(*grid.up().address)
+        grid.admin("map", "default", "max_bytes", str(44 << 20))
+        grid.admin("map", "default", "policy", "lru")
+        client.mset({number: b"x" * 1000 for number in range(2000)})
+        for _ in range(16):
+            client.rpush("list", *[b"x" * 100] * 10000)
+        for command in [("COPY", "list", "copy", "REPLACE")] * 2 + [("RENAME", "copy", "{copy}2"), ("RENAME", "{copy}2", "b")]:
+            expect(client, True, *command)
+            check(client.dbsize() == 2002, "%s has evicted %d keys" % (command[0], 2002 - client.dbsize()))
+        expect(client, True, "COPY", "list", "third")
+        wait("the excess to be evicted", lambda: client.exists("list", "b", "third") < 3, 30)
+
+
 def share_working_memory():
     """Together these commands read far more than gateway.transaction_bytes, so they have to take turns."""
     with servers.one_node(**{"gateway.transaction_bytes": 64 << 20}) as grid:
@@ -213,6 +240,8 @@ def exercise(url):
 def scenario():
     reach_limits()
     read_and_remove_ranges()
+    fetch_similar_messages()
+    replace_in_full_cache()
     share_working_memory()
     read_without_logging()
     if sys.argv[1:] == ["standalone"]:

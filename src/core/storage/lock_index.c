@@ -131,6 +131,7 @@ s_add_promise (promise_t *sum, const indexed_intent_t *intent)
 {
     sum->entries += intent->promise.entries;
     sum->bytes += intent->promise.bytes;
+    sum->deferred_bytes += intent->promise.deferred_bytes;
 }
 
 static void

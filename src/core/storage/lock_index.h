@@ -12,15 +12,16 @@
 //  it.
 typedef struct {
     uint64_t entries, bytes;
+    uint64_t deferred_bytes; // More bytes, for which entries are evicted only after the commit
 } promise_t;
 
 //  Initialize with zeros.
 typedef struct {
     hash_table_t intents, locks;
-    uint64_t summary;        // The read_guard_bit of every locked key
-    promise_t promised;      // By all intents
-    promise_t next_promise;  // Set by the caller, for an intent that the next update finds
-    bool is_incomplete;      // Memory was short, so every key counts as locked
+    uint64_t summary;       // The read_guard_bit of every locked key
+    promise_t promised;     // By all intents
+    promise_t next_promise; // Set by the caller, for an intent that the next update finds
+    bool is_incomplete;     // Memory was short, so every key counts as locked
 } lock_index_t;
 
 void

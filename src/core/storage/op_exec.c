@@ -2,14 +2,13 @@
 //  are checked before the first is executed. Their changes form one log entry with one version; expired and
 //  evicted entries are removed before, by log entries of their own.
 //  SPDX-License-Identifier: MPL-2.0
-#include "base/key_index.h"
 #include "base/mem.h"
 #include "collection/collection.h"
 #include "commit/intent.h"
 #include "wire/slot.h"
 #include "replication/replica.h"
 #include "intents.h"
-#include "storage_limits.h"
+#include "exec_room.h"
 #include "base/utf8.h"
 
 #define S_ITEMS_MAX (EXEC_RECORDS_LARGE + 2) // Leaves room for the records on an intent and a reservation
@@ -20,15 +19,10 @@
 #define S_REPLY_HEAD 64
 
 typedef struct {
-    request_t request; // Of a condition: its map and key
-    uint64_t version;  // Of a condition
-} s_item_t;
-
-typedef struct {
     op_context_t *call;
     op_fn *const *handlers; // By operation
     const request_t *asked;
-    s_item_t *items; // Conditions, records; then records and conditions of the intent that it prepares
+    exec_item_t *items; // Conditions, records; then records and conditions of the intent that it prepares
     uint32_t conditions, records, later, later_conditions;
     bool patient;       // Of that intent
     bool at_home;       // That intent is the first of its transaction
@@ -58,7 +52,7 @@ s_refuse (op_context_t *call, unsigned status, const char *why)
 //  Reading
 
 static bool
-s_read_condition (mp_reader_t *reader, s_item_t *item)
+s_read_condition (mp_reader_t *reader, exec_item_t *item)
 {
     uint32_t count;
     item->request = (request_t) { .has_key = true };
@@ -76,8 +70,8 @@ s_read_intent (s_exec_t *self, bytes_t key, const intent_t *intent)
     if (self->later || self->later_conditions || intent->conditions.count > S_ITEMS_MAX
         || intent->records.count > S_ITEMS_MAX)
         return s_refuse (call, ZGRID_TOOBIG, "more than one intent, or one with more than 200,000 records");
-    s_item_t *items = mem_resize (self->items, (count + intent->conditions.count + intent->records.count + 1)
-                                                   * sizeof *items);
+    exec_item_t *items = mem_resize (
+        self->items, (count + intent->conditions.count + intent->records.count + 1) * sizeof *items);
     if (!items)
         return s_refuse (call, ZGRID_NOMEM, "out of memory");
     self->items = items;
@@ -142,7 +136,7 @@ s_read (s_exec_t *self)
     uint32_t most = bytes_equal (self->asked->map, intent_map ()) ? S_ITEMS_MAX : EXEC_RECORDS_SMALL;
     if (self->conditions > most || self->records > most)
         return s_refuse (call, ZGRID_TOOBIG, "EXEC allows at most 1,024 records and 1,024 conditions");
-    self->items = mem_alloc ((self->conditions + self->records + 1) * sizeof (s_item_t));
+    self->items = mem_alloc ((self->conditions + self->records + 1) * sizeof (exec_item_t));
     if (!self->items)
         return s_refuse (call, ZGRID_NOMEM, "out of memory");
     for (uint32_t at = 0; at < self->conditions; at++)
@@ -287,118 +281,17 @@ s_expire (s_exec_t *self)
     return true;
 }
 
-//  An element takes a little more room than its arguments, and a sorted set has an index besides.
-static room_t
-s_room_of_update (const op_context_t *call, const request_t *request)
-{
-    const collection_command_t *command = collection_command_of (request->value);
-    if (!command || !(command->access & ACCESS_ADDS))
-        return (room_t) { 0, 0 };
-    size_t head = call->place.entry ? 0 : entry_size_for (request->key.size, HEAD_STREAM_SIZE);
-    return (room_t) { .entries = !call->place.entry, .bytes = head + request->value.bytes.size * 3 / 2 };
-}
-
-//  Estimated growth of the map by a record.
-static room_t
-s_room_of (op_context_t *call, const request_t *request)
-{
-    room_t room = { 0, 0 };
-    if (bytes_equal (request->map, intent_map ())) // Its records count instead
-        return room;
-    call_turn_to (call, request);
-    size_t present = call->place.entry ? entry_value (call->place.entry).size : 0;
-    size_t taken = call->place.entry ? slab_block_size (entry_size (call->place.entry)) : 0;
-    size_t size = request->value.kind == VALUE_BYTES ? request->value.bytes.size : 24;
-    switch (request->op) {
-        case OP_RENAME:
-        case OP_COPY:
-            size = present;
-            taken = 0;
-            break;
-        case OP_UPDATE:
-            return s_room_of_update (call, request);
-        case OP_APPEND:
-        case OP_SETRANGE:
-            size += present;
-            break;
-        case OP_PUT:
-        case OP_GETPUT:
-        case OP_CAS:
-        case OP_INCR:
-        case OP_DECR:
-        case OP_INCRBYFLOAT:
-            break;
-        default:
-            return room;
-    }
-    size_t needed = slab_block_size (entry_size_for (request->key.size, size));
-    room.entries = taken ? 0 : 1;
-    room.bytes = needed > taken ? needed - taken : 0;
-    return room;
-}
-
-//  A map's limits apply to all slices of a transaction together, although the earlier ones are not stored
-//  yet.
-static room_t
-s_with_promises (const s_exec_t *self, const map_t *map, room_t room)
-{
-    const storage_t *storage = self->call->storage;
-    if (!self->is_slice || !map->eviction || (!room.entries && !room.bytes))
-        return room;
-    promise_t sum = { room.entries, room.bytes };
-    uint64_t hash = hash_key (&storage->secret, map_name (map));
-    for (uint32_t local = 0; local < storage->local_partitions; local++)
-        lock_index_add_promises (&storage->partitions[local].locked_keys, hash, &sum);
-    return (room_t) { sum.entries, sum.bytes };
-}
-
-//  Makes room for everything that will be stored: in maps with limits of their own, and in total. False:
-//  there is none; replied, and nothing is executed.
+//  Returns false after replying.
 static bool
 s_make_room (s_exec_t *self)
 {
     op_context_t *call = self->call;
-    storage_t *storage = call->storage;
-    if (call->decided
-        || (!storage->config.memory_limit && !storage->config.entries_limit && storage->evictors_count == 0))
-        return true;
-    const s_item_t *items = self->items + self->conditions;
-    uint32_t records = self->records + self->later;
-    room_t sum = { 0, 0 };
-    key_index_t seen = { .secret = &storage->secret }; // The maps
-    const char *why = NULL;
-    for (uint32_t first = 0; first < records && !why; first++) {
-        bytes_t name = items[first].request.map;
-        if (key_index_find (&seen, 0, name) != KEY_INDEX_NONE)
-            continue;
-        if (!key_index_add (&seen, 0, name, first)) {
-            why = "out of memory";
-            break;
-        }
-        room_t room = { 0, 0 };
-        const request_t *creator = NULL; // The last UPDATE that creates its key
-        for (uint32_t at = first; at < records; at++)
-            if (bytes_equal (items[at].request.map, name)) {
-                const request_t *request = &items[at].request;
-                room_t more = s_room_of (call, request);
-                //  Successive additions to a new collection create only one entry.
-                if (request->op == OP_UPDATE && more.entries) {
-                    more.entries = !creator || !bytes_equal (creator->key, request->key);
-                    creator = request;
-                }
-                room = (room_t) { room.entries + more.entries, room.bytes + more.bytes };
-            }
-        sum = (room_t) { sum.entries + room.entries, sum.bytes + room.bytes };
-        map_t *map = map_find (storage, name);
-        why = map ? storage_make_room_of_map (storage, map, s_with_promises (self, map, room),
-                                              call->moment.now)
-                  : NULL;
-    }
-    key_index_clear (&seen);
+    promise_t promise = { 0 };
+    const char *why = call->decided ? NULL
+                                    : exec_make_room (call, self->items + self->conditions,
+                                                      self->records + self->later, self->is_slice, &promise);
     if (self->later)
-        self->promise = (promise_t) { sum.entries, sum.bytes };
-    if (!why)
-        why = storage_make_room_of_node (storage, sum, call->moment.now);
+        self->promise = promise;
     call->request = self->asked;
     return !why || s_refuse (call, ZGRID_NOMEM, why);
 }
@@ -410,7 +303,7 @@ s_make_maps (s_exec_t *self)
 {
     op_context_t *call = self->call;
     const directory_t *directory = map_directory (call->storage);
-    const s_item_t *items = self->items + self->conditions;
+    const exec_item_t *items = self->items + self->conditions;
     uint32_t records = self->records + self->later, held = 0;
     if (call->decided || !self->later
         || (directory ? directory->count : 0) + records <= call->storage->config.maps_max)
@@ -470,7 +363,7 @@ s_holds (s_exec_t *self)
     bool holds = true;
     //  Several partitions: the node is alone, and all is committed
     for (uint32_t at = 0; at < self->conditions + (call->batch->wide ? 0 : self->records); at++) {
-        const s_item_t *item = &self->items[at];
+        const exec_item_t *item = &self->items[at];
         call_turn_to (call, &item->request);
         uint64_t version = call->place.entry ? entry_version (call->place.entry) : 0;
         uint64_t saw = version ? version : call->partition->removed;

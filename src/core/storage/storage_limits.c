@@ -239,6 +239,9 @@ storage_set_limits (storage_t *self, const memory_limits_t *limits)
 #define S_BORROW 16       // Borrowing stops when the limit is exceeded by this fraction of it
 #define S_FOLLOW_MAX 8    // Maps with limits whose portions are adjusted in one turn
 
+#define S_MAP_FULL "the map has reached its max_entries or max_bytes limit"
+#define S_NODE_FULL "reached memory.limit, memory.process or memory.entries"
+
 typedef struct {
     uint64_t entries, bytes;
 } s_usage_t;
@@ -513,7 +516,7 @@ s_make_map_room (storage_t *self, const map_t *map, const entry_t *keep, s_usage
     s_raise (self, FINDING_MAP_FULL, entries ? limit.entries : limit.bytes,
              entries ? usage.entries : usage.bytes, map_name (map), now);
     alarms_stand (&self->alarms, FINDING_MAP_FULL, map->eviction->policy == MAP_POLICY_NONE);
-    return "the map has reached its max_entries or max_bytes limit";
+    return S_MAP_FULL;
 }
 
 //  Destroyed data counts until it is freed, so a write first frees as much as it stores. For a large value
@@ -551,7 +554,7 @@ s_make_node_room (storage_t *self, const entry_t *keep, s_usage_t more, size_t l
         || s_make_room (self, &limit, keep, more, largest, now))
         return NULL;
     s_alarm_full (self, more.bytes, now);
-    return "reached memory.limit, memory.process or memory.entries";
+    return S_NODE_FULL;
 }
 
 //  ------------------------------------------------------------------------------------------------
@@ -620,6 +623,25 @@ storage_make_room (storage_t *self, const map_t *map, const entry_t *keep, size_
     return why ? why : s_make_node_room (self, keep, more, needed, now);
 }
 
+bool
+storage_can_evict_later (storage_t *self, const map_t *map)
+{
+    const eviction_t *own = map->eviction;
+    return (own ? own : &self->eviction)->policy != MAP_POLICY_NONE
+           && !(own && own->bytes.share
+                && s_left (&own->bytes, own->all.used_bytes)
+                       < -(int64_t) (portion_most (&own->bytes) / S_BORROW))
+           && !s_is_far_over (self);
+}
+
+const char *
+storage_check_evictable (storage_t *self, const map_t *map, uint64_t bytes, uint64_t now)
+{
+    if (map->eviction && map->eviction->bytes.share && bytes > portion_most (&map->eviction->bytes))
+        return S_MAP_FULL;
+    return s_is_evictable (self, bytes, now) ? NULL : S_NODE_FULL;
+}
+
 const char *
 storage_make_room_of_map (storage_t *self, const map_t *map, room_t room, uint64_t now)
 {
@@ -681,6 +703,8 @@ s_shrink (storage_t *self, const s_limit_t *limit, unsigned *budget, uint64_t no
 bool
 storage_shrink (storage_t *self, uint64_t now)
 {
+    if (self->promised.deferred_bytes) // The commit may still delete as much as it has stored
+        return false;
     unsigned budget = S_EVICT_TICK;
     s_limit_t limit = s_node_limit (self);
     bool more = s_shrink (self, &limit, &budget, now);

@@ -8,60 +8,66 @@
 //  Makes room for an entry of `needed` bytes that replaces `keep` (may be NULL), which is
 //  not evicted. Returns NULL, or the limit that prevents it.
 const char *
-    storage_make_room (storage_t *self, const map_t *map, const entry_t *keep, size_t needed, uint64_t now);
+storage_make_room (storage_t *self, const map_t *map, const entry_t *keep, size_t needed, uint64_t now);
 //  The same for several entries at once, by their total growth: one function for the map's limits, one for
 //  the node's.
 const char *
-    storage_make_room_of_map (storage_t *self, const map_t *map, room_t room, uint64_t now);
+storage_make_room_of_map (storage_t *self, const map_t *map, room_t room, uint64_t now);
 const char *
-    storage_make_room_of_node (storage_t *self, room_t room, uint64_t now);
+storage_make_room_of_node (storage_t *self, room_t room, uint64_t now);
+//  True if every limit on the map's bytes is enforced by eviction, and eviction is keeping up.
+bool
+storage_can_evict_later (storage_t *self, const map_t *map);
+//  Evicts nothing. Returns NULL, or the limit that this many new bytes would exceed even after eviction.
+const char *
+storage_check_evictable (storage_t *self, const map_t *map, uint64_t bytes, uint64_t now);
 //  Records that there is no room for a partition's copy.
 void
-    storage_alarm_copy (storage_t *self, uint64_t now);
+storage_alarm_copy (storage_t *self, uint64_t now);
 //  Checks whether it would still be refused. Called once a tick.
 void
-    storage_review_alarms (storage_t *self);
+storage_review_alarms (storage_t *self);
 //  Adjusts the portions of limits to what is used. Called once a turn.
 void
-    storage_follow (storage_t *self);
+storage_follow (storage_t *self);
 //  Evicts what exceeds limits that became smaller, or what other actors are due. True: there is more to do.
 bool
-    storage_shrink (storage_t *self, uint64_t now);
+storage_shrink (storage_t *self, uint64_t now);
 
 //  What the node's limits leave for this actor: negative if they are exceeded, and INT64_MAX without a limit.
 int64_t
-    limits_bytes_left (const storage_t *self);
+limits_bytes_left (const storage_t *self);
 int64_t
-    limits_entries_left (const storage_t *self);
+limits_entries_left (const storage_t *self);
 //  Evicts from this actor's own partitions for data that another member has sent. Returns the number of bytes
 //  that are still missing.
 uint64_t
-    limits_evict_for (storage_t *self, uint64_t bytes, uint64_t now);
+limits_evict_for (storage_t *self, uint64_t bytes, uint64_t now);
 //  True if this many bytes may be stored without room, because other actors or members can evict as much and
 //  are not far behind in doing so.
 bool
-    limits_can_borrow (storage_t *self, uint64_t bytes, uint64_t now);
+limits_can_borrow (storage_t *self, uint64_t bytes, uint64_t now);
 
 //  This actor's share of the memory that the node's limit leaves unused. It is huge if there is no limit.
 uint64_t
-    limits_spare_bytes (const storage_t *self);
+limits_spare_bytes (const storage_t *self);
 
 //  Creates and destroys the eviction state of maps.
 void
-    limits_open (storage_t *self);
+limits_open (storage_t *self);
 void
-    limits_close (storage_t *self);
+limits_close (storage_t *self);
 //  Applies the view's settings of maps and partitions.
 void
-    limits_refresh (storage_t *self);
+limits_refresh (storage_t *self);
 //  The same for a new map. False without memory.
 bool
-    limits_begin_map (storage_t *self, map_t *map);
+limits_begin_map (storage_t *self, map_t *map);
 //  For a map that has become empty.
 void
-    limits_end_map (storage_t *self, map_t *map);
+limits_end_map (storage_t *self, map_t *map);
 //  Applies the settings of one map. False without memory: the old ones stay.
 bool
-    limits_apply (storage_t *self, map_t *map, const map_settings_t *settings);
+limits_apply (storage_t *self, map_t *map, const map_settings_t *settings);
 
 #endif

@@ -1,0 +1,134 @@
+//  exec_room: see exec_room.h.
+//  SPDX-License-Identifier: MPL-2.0
+#include "exec_room.h"
+
+#include "base/key_index.h"
+#include "collection/collection.h"
+#include "commit/intent.h"
+#include "storage_limits.h"
+
+//  An element takes a little more room than its arguments, and a sorted set has an index besides.
+static room_t
+s_room_of_update (const op_context_t *call, const request_t *request)
+{
+    const collection_command_t *command = collection_command_of (request->value);
+    if (!command || !(command->access & ACCESS_ADDS))
+        return (room_t) { 0, 0 };
+    size_t head = call->place.entry ? 0 : entry_size_for (request->key.size, HEAD_STREAM_SIZE);
+    return (room_t) { .entries = !call->place.entry, .bytes = head + request->value.bytes.size * 3 / 2 };
+}
+
+//  Estimated growth of the map by a record.
+static room_t
+s_room_of (op_context_t *call, const request_t *request)
+{
+    room_t room = { 0, 0 };
+    if (bytes_equal (request->map, intent_map ())) // Its records count instead
+        return room;
+    call_turn_to (call, request);
+    size_t present = call->place.entry ? entry_value (call->place.entry).size : 0;
+    size_t taken = call->place.entry ? slab_block_size (entry_size (call->place.entry)) : 0;
+    size_t size = request->value.kind == VALUE_BYTES ? request->value.bytes.size : 24;
+    switch (request->op) {
+        case OP_RENAME:
+        case OP_COPY:
+            size = present;
+            taken = 0;
+            break;
+        case OP_UPDATE:
+            return s_room_of_update (call, request);
+        case OP_APPEND:
+        case OP_SETRANGE:
+            size += present;
+            break;
+        case OP_PUT:
+        case OP_GETPUT:
+        case OP_CAS:
+        case OP_INCR:
+        case OP_DECR:
+        case OP_INCRBYFLOAT:
+            break;
+        default:
+            return room;
+    }
+    size_t needed = slab_block_size (entry_size_for (request->key.size, size));
+    room.entries = taken ? 0 : 1;
+    room.bytes = needed > taken ? needed - taken : 0;
+    return room;
+}
+
+//  Sums the records for the first record's map. The pieces of a collection often replace data that the same
+//  transaction deletes, perhaps in another partition, so evicting for them in advance would be needless.
+static promise_t
+s_growth_of_map (op_context_t *call, const exec_item_t *records, uint32_t count, bool may_defer)
+{
+    promise_t sum = { 0 };
+    const request_t *creator = NULL; // The last UPDATE that creates its key
+    for (uint32_t at = 0; at < count; at++) {
+        const request_t *request = &records[at].request;
+        if (!bytes_equal (request->map, records->request.map))
+            continue;
+        room_t more = s_room_of (call, request);
+        //  Successive additions to a new collection create only one entry.
+        if (request->op == OP_UPDATE && more.entries) {
+            more.entries = !creator || !bytes_equal (creator->key, request->key);
+            creator = request;
+        }
+        sum.entries += more.entries;
+        if (may_defer && request->op == OP_UPDATE
+            && collection_command_of (request->value) == &collection_commands[COLLECTION_UNPACK])
+            sum.deferred_bytes += more.bytes;
+        else
+            sum.bytes += more.bytes;
+    }
+    return sum;
+}
+
+//  A map's limits apply to all slices of a transaction together, although the earlier ones are not stored
+//  yet.
+static const char *
+s_make_map_room (op_context_t *call, const map_t *map, promise_t growth, bool is_slice)
+{
+    storage_t *storage = call->storage;
+    bool defers = growth.deferred_bytes;
+    if (is_slice && (defers || (map->eviction && (growth.entries || growth.bytes)))) {
+        uint64_t hash = hash_key (&storage->secret, map_name (map));
+        for (uint32_t local = 0; local < storage->local_partitions; local++)
+            lock_index_add_promises (&storage->partitions[local].locked_keys, hash, &growth);
+    }
+    const char *why = defers ? storage_check_evictable (storage, map, growth.deferred_bytes, call->moment.now)
+                             : NULL;
+    return why ? why
+               : storage_make_room_of_map (storage, map, (room_t) { growth.entries, growth.bytes },
+                                           call->moment.now);
+}
+
+const char *
+exec_make_room (op_context_t *call, const exec_item_t *records, uint32_t count, bool is_slice,
+                promise_t *promise)
+{
+    storage_t *storage = call->storage;
+    if (!storage->config.memory_limit && !storage->config.entries_limit && storage->evictors_count == 0)
+        return NULL;
+    key_index_t seen_maps = { .secret = &storage->secret };
+    const char *why = NULL;
+    for (uint32_t first = 0; first < count && !why; first++) {
+        bytes_t name = records[first].request.map;
+        if (key_index_find (&seen_maps, 0, name) != KEY_INDEX_NONE)
+            continue;
+        const map_t *map = map_find (storage, name);
+        promise_t growth = s_growth_of_map (call, records + first, count - first,
+                                            map && storage_can_evict_later (storage, map));
+        promise->entries += growth.entries;
+        promise->bytes += growth.bytes;
+        promise->deferred_bytes += growth.deferred_bytes;
+        if (!key_index_add (&seen_maps, 0, name, first))
+            why = "out of memory";
+        else if (map)
+            why = s_make_map_room (call, map, growth, is_slice);
+    }
+    key_index_clear (&seen_maps);
+    return why ? why
+               : storage_make_room_of_node (storage, (room_t) { promise->entries, promise->bytes },
+                                            call->moment.now);
+}
