@@ -166,7 +166,7 @@ s_collection_commands (void)
 //  The options that only routers and gateways send.
 #define INTERNAL_OPTIONS                                                                                     \
     (OPT_fwd | OPT_epoch | OPT_relayed | OPT_detach | OPT_far | OPT_split | OPT_result | OPT_nodes           \
-     | OPT_plain)
+     | OPT_plain | OPT_cause | OPT_park | OPT_after)
 
 static void
 s_options (bool internal)

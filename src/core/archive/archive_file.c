@@ -277,8 +277,9 @@ s_count_entries (archive_part_t *self, bytes_t chunk)
         self->row.entries++;
         self->row.hidden += is_companion (map.name);
         self->has_collections = self->has_collections || entry.is_collection || is_companion (map.name);
-        self->needs_level_4 = self->needs_level_4
-                              || (entry.is_collection && head_needs_level_4 (entry.value));
+        self->needs_level_4 = self->needs_level_4 || (entry.is_collection && head_needs_level_4 (entry.value))
+                              || (is_companion (map.name) && entry.key.size == LEASE_KEY_SIZE
+                                  && entry.value.size && *entry.value.data & LEASE_HAS_ATTEMPTS);
     }
 }
 

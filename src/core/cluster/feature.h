@@ -42,6 +42,7 @@ typedef enum {
     FEATURE_READ_LEASE = 4,      // A failover waits only for the read lease (ADR 71)
     FEATURE_RUNS = 4,            // The option `after` (ADR 72)
     FEATURE_STALE_INDEX = 4,     // Index items of removed members may remain (ADR 73)
+    FEATURE_JOBS = 4, // Attempts, delays and dead letters; queues and fences in transactions (ADR 74)
 } feature_t;
 
 #endif

@@ -10,8 +10,8 @@
 #include "wire/wire.h"
 #include "cluster/feature.h"
 
-#define COLLECTION_LEVEL FEATURE_COLLECTIONS             // The format level that introduced collections
-#define COLLECTION_REMOVALS_MAX 100000 // Elements that one command may remove one by one
+#define COLLECTION_LEVEL FEATURE_COLLECTIONS // The format level that introduced collections
+#define COLLECTION_REMOVALS_MAX 100000       // Elements that one command may remove one by one
 #define COLLECTION_WRONG_TYPE "Operation against a key holding the wrong kind of value"
 #define COLLECTION_TOO_EARLY                                                                                 \
     "hashes, lists, sets, sorted sets and streams need format level 3; run `zgrid upgrade finish`"
@@ -100,7 +100,8 @@ struct collection_op {
     buf_t *reply;
     size_t reply_max;
     bool omits_elements; // The command runs only to find the nodes that it reads
-    bool is_converted; // `pages` is already open, with the fields of a small hash
+    bool is_converted;   // `pages` is already open, with the fields of a small hash
+    uint64_t due, tag;   // For job_list.h. Popping one element of a list sets `tag`
     //  Results
     unsigned status;
     const char *error;

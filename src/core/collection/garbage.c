@@ -21,8 +21,8 @@ garbage_push_children (buf_t *list, bytes_t part, unsigned level, size_t width)
          item += step)
         garbage_push (list, item, level - 1, width);
     for (size_t size; level == GARBAGE_LEAF && (size = tree_item_size (width, item, end)); item += size)
-        if (item[width] == TREE_BLOB)
-            garbage_push (list, item + width + 1, GARBAGE_BLOB, width);
+        if (item[tree_key_size (width, item)] == TREE_BLOB)
+            garbage_push (list, item + size - PAGES_NUMBER_SIZE, GARBAGE_BLOB, width);
 }
 
 void

@@ -55,6 +55,7 @@ list_pop (collection_op_t *op)
         s_reply_walk (op, &walk);
         tree_remove_range (op->pages, back ? length - count : 0, count);
     } else if (tree_read_rank (&walk.cursor, op->pages, back ? length - 1 : 0, &item)) {
+        op->tag = item.key;
         wire_add_bytes (op->reply, item.payload);
         tree_remove (&walk.cursor);
     }

@@ -109,7 +109,8 @@ collection_unpack (collection_op_t *op)
     for (bytes_t items = bytes_after (packed, head_fixed_size (packed)); items.size && op_is_sound (op);) {
         tree_cursor_t cursor;
         tree_item_t item;
-        if (!s_take_item (&items, &item))
+        if (!s_take_item (&items, &item)
+            || (item.key && !op->pages->width && !(pages_head (op->pages)[HEAD_FLAGS] & HEAD_TAGGED)))
             op_reject (op, invalid);
         else if (tree_seek_rank (&cursor, op->pages, tree_count (op->pages), UINT64_MAX))
             tree_insert (&cursor, item.key, &item.payload, 1);

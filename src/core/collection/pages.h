@@ -46,13 +46,16 @@ enum {
 #define HEAD_DEFAULT_TTL 8u  // The list was created with its map's default TTL
 #define HEAD_INDEX_STATE 16u // The sorted set has HEAD_STALE and HEAD_UNMOVED
 #define HEAD_LOW_INDEX 32u   // Its index is in the lower of the two ranges
+#define HEAD_TAGGED 64u      // Items of the list may have tags (tree.h)
 
 #define PAGES_ID_SIZE 11
 #define PAGES_NUMBER_SIZE 6
 #define PAGES_TAG_SIZE 4
 #define PAGES_KEY_SIZE (PAGES_TAG_SIZE + PAGES_ID_SIZE + PAGES_NUMBER_SIZE)
-#define PAGE_SIZE_MAX 2007 // With its key and the entry's header, a node then fills a block of 2 KiB
-#define PAGE_ROOM 2560     // A node may exceed the maximum by one item until it is split
+#define LEASE_KEY_SIZE (PAGES_TAG_SIZE + sizeof (uint64_t)) // Leases share the companion with nodes
+#define LEASE_HAS_ATTEMPTS 0x80 // In the first byte of a lease (storage/job_lease.h)
+#define PAGE_SIZE_MAX 2007      // With its key and the entry's header, a node then fills a block of 2 KiB
+#define PAGE_ROOM 2560          // A node may exceed the maximum by one item until it is split
 #define PAGE_PATCH_MAX 1024
 
 //  A node that has been read. The data is valid until the node is changed.
@@ -220,7 +223,7 @@ head_fixed_size (bytes_t head)
 static inline bool
 head_needs_level_4 (bytes_t head)
 {
-    return head_fixed_size (head) == HEAD_INDEX_SIZE;
+    return head_type (head) != COLLECTION_NONE && head.data[HEAD_FLAGS] & (HEAD_INDEX_STATE | HEAD_TAGGED);
 }
 
 //  Returns 0 for other types.

@@ -1,5 +1,6 @@
 //  tree: a counted B+-tree in the pages of a collection. Items are found by rank, or by a 64-bit sort key
-//  that need not be unique. Lists have no sort keys.
+//  that need not be unique. Lists have no sort keys, but an item may have a tag in that place, as 0xfe and a
+//  u64. It is passed and returned like a sort key, with 0 for none.
 //
 //      inner node = (child u48, items below it u32, lowest sort key)…
 //      leaf       = (sort key, size in 1 or 2 bytes, payload | sort key, 0xff, blob u48)…
@@ -15,8 +16,9 @@
 
 #define TREE_LEVELS 10
 #define TREE_INLINE_MAX 512 // Larger payloads are blobs
-#define TREE_ITEM_MAX (sizeof (uint64_t) + 2 + TREE_INLINE_MAX)
+#define TREE_ITEM_MAX (1 + sizeof (uint64_t) + 2 + TREE_INLINE_MAX)
 #define TREE_BLOB 0xff
+#define TREE_TAG 0xfe
 #define TREE_LINK_COUNT 6 // Offsets within an item of an inner node
 #define TREE_LINK_KEY 10
 
@@ -43,11 +45,19 @@ tree_count (const pages_t *pages)
     return bytes_load4 (pages_head (pages) + HEAD_COUNT);
 }
 
+//  The bytes that the sort key or the tag takes in a leaf item.
+static inline size_t
+tree_key_size (size_t width, const uint8_t *item)
+{
+    return width || *item != TREE_TAG ? width : 1 + sizeof (uint64_t);
+}
+
 //  Returns the size of the leaf item at `item`, or 0 if it is malformed.
 static inline size_t
 tree_item_size (size_t width, const uint8_t *item, const uint8_t *end)
 {
     size_t left = (size_t) (end - item);
+    width = left ? tree_key_size (width, item) : 0;
     if (left <= width)
         return 0;
     size_t first = item[width], size = 1 + first;

@@ -192,9 +192,11 @@ s_split (const s_path_t *self, s_cut_t cut)
 static size_t
 s_encode (pages_t *pages, uint64_t key, const bytes_t *parts, size_t count, uint8_t item[TREE_ITEM_MAX])
 {
-    uint8_t *to = item + pages->width;
+    bool has_tag = key && !pages->width;
+    uint8_t *to = item + (has_tag ? 1 + sizeof key : pages->width);
     size_t size = 0;
-    memcpy (item, &key, sizeof key);
+    *item = TREE_TAG;
+    memcpy (item + has_tag, &key, sizeof key);
     for (size_t at = 0; at < count; at++)
         size += parts[at].size;
     if (size > TREE_INLINE_MAX) {
@@ -203,7 +205,7 @@ s_encode (pages_t *pages, uint64_t key, const bytes_t *parts, size_t count, uint
             return 0;
         *to++ = TREE_BLOB;
         memcpy (to, &blob->view.number, PAGES_NUMBER_SIZE);
-        return pages->width + 1 + PAGES_NUMBER_SIZE;
+        return (size_t) (to - item) + PAGES_NUMBER_SIZE;
     }
     if (size >= 0x80)
         *to++ = (uint8_t) (0x80 | size >> 8);
@@ -240,7 +242,8 @@ s_release_item (tree_cursor_t *self, uint64_t *key_p)
         return s_damaged (pages);
     const tree_level_t *leaf = &self->levels[self->leaf];
     const uint8_t *item = leaf->node.data + leaf->at;
-    if (item[pages->width] == TREE_BLOB && !pages_free (pages, pages_load6 (item + pages->width + 1)))
+    const uint8_t *size = item + tree_key_size (pages->width, item);
+    if (*size == TREE_BLOB && !pages_free (pages, pages_load6 (size + 1)))
         return 0;
     return tree_item_size (pages->width, item, leaf->node.data + leaf->node.size);
 }

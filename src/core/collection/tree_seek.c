@@ -274,7 +274,8 @@ tree_peek (tree_cursor_t *self, uint64_t *key_p)
     self->item_size = s_item_size (pages, leaf, leaf->at);
     if (self->item_size == 0)
         return s_damaged (pages);
-    *key_p = pages->width ? bytes_load8 (leaf->node.data + leaf->at) : 0;
+    const uint8_t *item = leaf->node.data + leaf->at;
+    *key_p = pages->width ? bytes_load8 (item) : *item == TREE_TAG ? bytes_load8 (item + 1) : 0;
     return true;
 }
 
@@ -284,7 +285,8 @@ tree_read (tree_cursor_t *self, tree_item_t *item)
     if (!pages_charge (self->pages, WORK_READ) || !tree_peek (self, &item->key))
         return false;
     const tree_level_t *leaf = &self->levels[self->leaf];
-    const uint8_t *size = leaf->node.data + leaf->at + self->pages->width;
+    const uint8_t *size = leaf->node.data + leaf->at;
+    size += tree_key_size (self->pages->width, size);
     page_view_t blob;
     if (*size < 0x80)
         item->payload = bytes_of (size + 1, *size);

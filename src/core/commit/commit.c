@@ -45,6 +45,8 @@ struct commit {
     bool committed, answered, troubled;
     bool brief, has_session; // As in commit_request_t
     request_key_t request_key;
+    bool has_fence;
+    uint64_t fence;
     bool recorded;  // The outcome is the one that the home has recorded
     bool duplicate; // Another attempt has committed
     bool keeps_replies;
@@ -97,6 +99,7 @@ static bool
 s_send (commit_t *self, const commit_part_t *part, const uint64_t *result)
 {
     options_t options;
+    options.given = 0;
     bool urgent = self->phase <= S_PREPARING;
     commit_ask_t ask = { .op = OP_EXEC,
                          .key = bytes_str (part->key),
@@ -110,6 +113,11 @@ s_send (commit_t *self, const commit_part_t *part, const uint64_t *result)
                                 .ack = self->request_key.ack };
         ask.options = &options;
         ask.id = self->has_session ? self->request_key.id : 0;
+    }
+    if (self->has_fence && urgent) {
+        options.given |= OPT_fence;
+        options.fence = self->fence;
+        ask.options = &options;
     }
     if (self->value.failed || !self->port.ask (self->port.arg, &ask, (uint32_t) (part - self->parts.items)))
         return false;
@@ -701,6 +709,8 @@ commit_new (const commit_port_t *port, uint64_t serial, const commit_request_t *
     self->brief = request->brief;
     self->has_session = request->has_session;
     self->request_key = request->request_key;
+    self->has_fence = request->has_fence;
+    self->fence = request->fence;
     self->keeps_replies = !request->brief && !request->parts;
     if (request->parts) {
         self->parts = *request->parts;

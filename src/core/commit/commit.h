@@ -56,10 +56,12 @@ typedef struct {
     //  transaction already holds locks, so it fails with LOCKED instead of waiting.
     intent_list_t records;
     uint64_t until; // When it gives up waiting for other transactions
-    //  The outcome is OK only if every record has succeeded, and it has no value. Only for PUT and DEL.
+    //  The outcome is OK only if every record has succeeded, and it has no value. Only for native writes.
     bool brief;
     bool has_session; // Requires `brief`
     request_key_t request_key;
+    bool has_fence;
+    uint64_t fence;       // Checked for the key of each record when it is prepared
     bool may_probe;       // The cluster has FEATURE_MISSING_KEY_VERSIONS
     bool is_stale;        // A condition is known to fail, so only the session has to be consulted
     uint64_t slice_bytes; // The cost of one slice; 0: the transaction is not sliced
@@ -73,28 +75,28 @@ typedef struct {
 //  Starts a transaction, and copies the request. serial: another number each time. NULL: out of memory, or
 //  malformed.
 commit_t *
-    commit_new (const commit_port_t *port, uint64_t serial, const commit_request_t *request, uint64_t now);
+commit_new (const commit_port_t *port, uint64_t serial, const commit_request_t *request, uint64_t now);
 //  Accepts NULL. What is prepared stays prepared, if it is not over: then a resolver has to end it.
 void
-    commit_destroy (commit_t **self_p);
+commit_destroy (commit_t **self_p);
 
 //  The reply to what was asked with that mark.
 void
-    commit_reply (commit_t *self, const reply_t *reply, uint32_t mark, uint64_t now);
+commit_reply (commit_t *self, const reply_t *reply, uint32_t mark, uint64_t now);
 
 //  True: the outcome is known.
 bool
-    commit_is_answered (const commit_t *self);
+commit_is_answered (const commit_t *self);
 //  True: nothing is left to be done. It may be destroyed.
 bool
-    commit_is_over (const commit_t *self);
+commit_is_over (const commit_t *self);
 //  True: something may be left for a resolver.
 bool
-    commit_is_troubled (const commit_t *self);
+commit_is_troubled (const commit_t *self);
 
 //  The outcome, as EXEC would have replied. The reply is valid until the next call with this buffer. Commands
 //  whose replies were lost have MAYBE. If none of the commands writes, the whole outcome is TIMEOUT instead.
 reply_t
-    commit_outcome (commit_t *self, buf_t *room);
+commit_outcome (commit_t *self, buf_t *room);
 
 #endif

@@ -8,9 +8,15 @@
 #include "base/mem.h"
 #include "wire/slot.h"
 #include "wire/status.h"
+#include "base/key_index.h"
+#include "collection/job_list.h"
+#include "wire/queue_keys.h"
 
 #define S_KEEP (1U << 16) // Buffer size that is kept between replies
-#define S_TIMES (OPT_ex | OPT_px | OPT_exat | OPT_pxat)
+//  Bounds for what a push adds to the log besides its jobs: split nodes, and a link or a key for each job.
+#define S_PUSH_BYTES (3 * PAGE_SIZE_MAX)
+#define S_JOB_BYTES 128
+#define S_PUSH_SLACK (256U << 10) // Half of what a log entry may exceed limits.value_max by
 
 struct transact {
     transact_config_t config;
@@ -19,6 +25,7 @@ struct transact {
     uint32_t resolver_asks; // How many of the forwarded records are the resolver's
     uint64_t now;
     buf_t reply;
+    hash_secret_t secret;
 };
 
 //  ------------------------------------------------------------------------------------------------
@@ -31,6 +38,8 @@ typedef struct {
     uint32_t partition; // Of the last key, plus 1
     bool spread;        // The keys are in several partitions
     bool reads, writes;
+    bool has_jobs;
+    uint64_t push_bytes;
     unsigned status;
     char why[WIRE_ERROR_MAX];
 } s_check_t;
@@ -59,7 +68,7 @@ s_check_key (s_check_t *check, bytes_t map, bytes_t key)
 static bool
 s_check_ttl (s_check_t *check, const options_t *options)
 {
-    if (!(options->given & S_TIMES))
+    if (!(options->given & OPT_TTLS))
         return true;
     bool absolute = options->given & (OPT_exat | OPT_pxat);
     uint64_t longest = WIRE_TTL_MAX + (absolute ? check->wall : 0);
@@ -71,33 +80,80 @@ s_check_ttl (s_check_t *check, const options_t *options)
 }
 
 static bool
+s_check_push (s_check_t *check, const request_t *record, const options_t *options)
+{
+    const collection_command_t *command = collection_command_of (record->value);
+    bool is_push = command == &collection_commands[COLLECTION_RPUSH]
+                   || (command == &collection_commands[COLLECTION_LPUSH] && !(options->given & OPT_delay));
+    if (!is_push || !(options->given & OPT_queue))
+        return s_fail (
+            check, ZGRID_MALFORMED,
+            "in a transaction, UPDATE must be RPUSH, or LPUSH without a delay, with the option queue");
+    collection_op_t push = { 0 };
+    buf_t jobs = BUF_INIT;
+    bool is_valid = collection_decode (&push, record->value, &jobs);
+    buf_clear (&jobs);
+    check->push_bytes += record->raw.size + S_PUSH_BYTES
+                         + (uint64_t) push.count * (S_JOB_BYTES + record->map.size);
+    return is_valid || s_fail (check, push.status, push.error);
+}
+
+static bool
 s_check_record (s_check_t *check, const request_t *record)
 {
+    static const struct {
+        value_kind_t value;
+        uint64_t options;
+        const char *usage;
+    } forms[OP_LIMIT] = {
+        [OP_GET] = { VALUE_NIL, OPT_watch | OPT_withttl,
+                     "in a transaction, GET takes no value, and only the options watch and withttl" },
+        [OP_PUT] = { VALUE_BYTES, OPT_TTLS | OPT_keepttl,
+                     "in a transaction, PUT takes bin or str, and only the options ex, px, exat, pxat and keepttl" },
+        [OP_DEL] = { VALUE_NIL, 0, "in a transaction, DEL takes no value and no options" },
+        [OP_UPDATE] = { VALUE_TREE, OPT_queue | OPT_delay,
+                        "in a transaction, UPDATE takes an array, and only the options queue and delay" },
+        [OP_ACK] = { VALUE_BYTES, 0, "in a transaction, ACK takes a receipt and no options" },
+    };
     options_t options;
     const char *why;
-    uint64_t allowed = record->op == OP_PUT   ? S_TIMES | OPT_keepttl
-                       : record->op == OP_GET ? OPT_watch | OPT_withttl
-                                              : 0;
     if (record->faulty)
         return s_fail (check, record->faulty == ZGRID_TOOBIG ? ZGRID_TOOBIG : ZGRID_MALFORMED, record->fault);
     check->reads = check->reads || record->op == OP_GET;
     check->writes = check->writes || record->op != OP_GET;
-    if ((record->op != OP_GET && record->op != OP_PUT && record->op != OP_DEL)
-        || (check->reads && check->writes))
+    check->has_jobs = check->has_jobs || record->op == OP_UPDATE || record->op == OP_ACK;
+    if (!forms[record->op].usage || (check->reads && check->writes))
         return s_fail (check, ZGRID_MALFORMED,
-                       "a transaction must contain either only PUT and DEL, or only GET");
+                       "a transaction must contain either only PUT, DEL, pushes and ACK, or only GET");
     if (!record->has_key)
         return s_fail (check, ZGRID_MALFORMED, "the key is missing");
-    if (record->value.kind != (record->op == OP_PUT ? VALUE_BYTES : VALUE_NIL))
-        return s_fail (check, ZGRID_MALFORMED,
-                       "in a transaction, the value must be bin or str for PUT, and nil for GET and DEL");
     if (!options_decode (record->options, &options, &why))
         return s_fail (check, ZGRID_MALFORMED, why);
-    if (options.unknown || options.given & ~(allowed | OPT_must))
-        return s_fail (check, ZGRID_MALFORMED,
-                       "in a transaction, PUT accepts only the options ex, px, exat, pxat and keepttl, GET "
-                       "only watch and withttl, and DEL none");
-    return s_check_ttl (check, &options) && s_check_key (check, record->map, record->key);
+    if (record->value.kind != forms[record->op].value || options.unknown
+        || options.given & ~(forms[record->op].options | OPT_must))
+        return s_fail (check, ZGRID_MALFORMED, forms[record->op].usage);
+    return (record->op != OP_UPDATE || s_check_push (check, record, &options))
+           && s_check_ttl (check, &options) && s_check_key (check, record->map, record->key);
+}
+
+//  A push would fail after the decision if an earlier record had stored a string in its place.
+static bool
+s_check_queue_keys (s_check_t *check, const commit_request_t *commit, const hash_secret_t *secret)
+{
+    key_index_t strings = { .secret = secret };
+    mp_reader_t reader = mp_of (commit->records.bytes);
+    request_t record;
+    while (!check->status && wire_next_request (&reader, &record) == WIRE_RECORD) {
+        uint32_t map = (uint32_t) hash_key (secret, record.map);
+        bytes_t key = queue_key_of_schedule (record.key);
+        bool is_string = key_index_find (&strings, map, key) != KEY_INDEX_NONE;
+        if (record.op == OP_UPDATE && is_string)
+            s_fail (check, ZGRID_WRONGTYPE, "the transaction stores a string under the key of a queue");
+        else if (record.op == OP_PUT && !is_string && !key_index_add (&strings, map, key, 0))
+            s_fail (check, ZGRID_BUSY, "out of memory");
+    }
+    key_index_clear (&strings);
+    return !check->status;
 }
 
 static bool
@@ -141,8 +197,15 @@ s_check (const transact_t *self, s_check_t *check, const request_t *request, com
                        "a transaction may have at most 10,000 conditions and 10,000 records; split it up");
     //  Each step must fit into a frame, and a preparation contains the conditions twice.
     uint64_t size = commit->records.bytes.size + 2 * commit->conditions.bytes.size;
+    if (size <= self->config.value_max && !s_check_lists (check, commit))
+        return false;
+    if ((check->has_jobs || commit->has_fence) && view->level < FEATURE_JOBS)
+        return s_fail (
+            check, ZGRID_BADOP,
+            "queues and fences in transactions need release 0.4 on all members; then run `zgrid upgrade finish`");
+    size += check->push_bytes > S_PUSH_SLACK ? check->push_bytes - S_PUSH_SLACK : 0;
     if (size <= self->config.value_max)
-        return s_check_lists (check, commit);
+        return !check->push_bytes || s_check_queue_keys (check, commit, &self->secret);
     check->status = ZGRID_TOOBIG;
     snprintf (check->why, sizeof check->why,
               "transaction of %" PRIu64 " bytes is too large; limits.value_max is %" PRIu64, size,
@@ -202,6 +265,8 @@ transact_record (transact_t *self, group_t *group, const request_t *request, con
     s_check_t check = { .view = forward_view (self->forward), .wall = wall };
     committer_job_t job = { .expires = true };
     const char *why;
+    job.request.has_fence = options->given & OPT_fence;
+    job.request.fence = job.request.has_fence ? options->fence : 0;
     self->now = now;
     bool valid = forward_check_session (options, &why) ? s_check (self, &check, request, &job.request)
                                                        : s_fail (&check, ZGRID_MALFORMED, why);
@@ -252,6 +317,8 @@ transact_new (const transact_config_t *config, forward_t *forward)
         return NULL;
     self->config = *config;
     self->forward = forward;
+    const uint64_t seed[HASH_SEED_SIZE / sizeof (uint64_t)] = { config->committer.random };
+    hash_secret (&self->secret, (const uint8_t *) seed);
     self->committer = committer_new (&config->committer, &(committer_port_t) { self, s_ask, s_answer, NULL });
     if (!self->committer)
         transact_destroy (&self);

@@ -133,7 +133,7 @@ permission_subscribe (const user_t *user, bytes_t name, bool pattern, denial_t *
 //  EXEC and TRANSACT: [[[map, key, version]…], [record…]]. A condition tells whether its key has changed,
 //  which is reading.
 static bool
-s_check_exec (const user_t *user, const request_t *request, denial_t *denial)
+s_check_exec (const user_t *user, const request_t *request, bool has_fence, denial_t *denial)
 {
     static const char why[] = "the value must be an array of conditions and requests";
     mp_reader_t reader = mp_of (request->value.bytes);
@@ -160,6 +160,9 @@ s_check_exec (const user_t *user, const request_t *request, denial_t *denial)
             || inner.op == OP_TRANSACT)
             return s_malformed (denial, why);
         if (!permission_check (user, &inner, denial))
+            return false;
+        if (has_fence && !users_may (user, RIGHT_LOCK, inner.map)
+            && !permission_has (user, RIGHT_WRITE, inner.map, denial))
             return false;
     }
     return true;
@@ -195,7 +198,7 @@ permission_check_options (const user_t *user, const request_t *request, const op
     if (request->op == OP_HELLO && (options->given & OPT_events))
         rights |= RIGHT_MONITOR;
     if (request->op == OP_EXEC || request->op == OP_TRANSACT)
-        return s_check_exec (user, request, denial);
+        return s_check_exec (user, request, options->given & OPT_fence, denial);
     if ((options->given & OPT_into)
         && (!permission_has (user, RIGHT_WRITE, options->into, denial)
             || !s_may_touch (user, RIGHT_WRITE, options->into, denial)))

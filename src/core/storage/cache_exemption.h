@@ -17,6 +17,13 @@ entry_is_queue (const entry_t *entry)
     return entry && entry_is_collection (entry) && head_is_queue (entry_value (entry));
 }
 
+//  The entry may be NULL.
+static inline bool
+entry_is_list (const entry_t *entry)
+{
+    return entry && entry_is_collection (entry) && head_type (entry_value (entry)) == COLLECTION_LIST;
+}
+
 //  An exempt entry still expires if it has a TTL.
 bool
 entry_is_cache_exempt (const struct partition *part, bytes_t map, const entry_t *entry);

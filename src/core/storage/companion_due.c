@@ -12,7 +12,8 @@ companion_note_due (storage_t *storage, const store_t *store, bytes_t key)
 {
     bool is_garbage = key.size == PAGES_KEY_SIZE;
     buf_t *list = is_garbage ? &storage->due.garbage : &storage->due.leases;
-    companion_item_t due = { ((const map_t *) store->map)->number, store->partition,
+    companion_item_t due = { .map = ((const map_t *) store->map)->number,
+                             .local = store->partition,
                              .key_size = (uint8_t) key.size };
     if (key.size > sizeof due.key || list->size / sizeof due >= (is_garbage ? S_GARBAGE_MAX : S_LEASES_MAX)
         || storage->sandbox.read_node

@@ -12,6 +12,7 @@
 struct storage;
 
 typedef struct {
+    uint64_t order; // Set when leases are sorted
     uint32_t map, local;
     uint8_t key[PAGES_KEY_SIZE];
     uint8_t key_size;

@@ -2,6 +2,8 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "companion_sweep.h"
 
+#include <stdlib.h>
+
 #include "collection/garbage.h"
 #include "replication/replica.h"
 #include "job_lease.h"
@@ -55,6 +57,18 @@ companion_collect (storage_t *storage, uint64_t now)
     for (size_t steps = 1 + waiting / S_BACKLOG_PER_STEP; steps; steps--)
         companion_free_garbage (storage, now);
     return storage->due.garbage.size != 0;
+}
+
+void
+companion_sort_leases (storage_t *storage)
+{
+    companion_item_t *leases = (void *) storage->due.leases.data;
+    size_t count = storage->due.leases.size / sizeof *leases;
+    if (count < 2)
+        return;
+    for (size_t at = 0; at < count; at++)
+        leases[at].order = ~lease_version (storage, leases[at].key); // The list is read from its end
+    qsort (leases, count, sizeof *leases, bytes_compare8);
 }
 
 const entry_t *

@@ -16,4 +16,8 @@ companion_collect (storage_t *storage, uint64_t now);
 const entry_t *
 companion_next_lease (storage_t *storage, uint64_t now, bytes_t *map_p);
 
+//  Makes expired leases end in the order of their TAKEs, so that a waiting worker gets the oldest job first.
+void
+companion_sort_leases (struct storage *storage);
+
 #endif

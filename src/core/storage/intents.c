@@ -83,7 +83,7 @@ intents_lock (storage_t *self, partition_t *part, bytes_t key)
 {
     return s_store (self, part)
            && intents_conflict (self, part,
-                                &(intent_conflict_t) { .key_hash = hash_key (&self->secret, key) });
+                                &(intent_conflict_t) { .key_hash = lock_index_hash (&self->secret, key) });
 }
 
 bool
@@ -114,7 +114,7 @@ intents_allow (op_context_t *call, const bytes_t *own, const bytes_t *keys, uint
     for (unsigned at = 0; at < 2; at++)
         conflict->own[at] = own ? lock_index_holder (own[at]) : 0;
     for (uint32_t at = 0; at < count && !LEFT_OUT (intent_keys); at++) {
-        conflict->key_hash = hash_key (&call->storage->secret, keys[at]);
+        conflict->key_hash = lock_index_hash (&call->storage->secret, keys[at]);
         if (lock_index_conflicts (index, conflict->key_hash, conflict->own))
             return false;
     }

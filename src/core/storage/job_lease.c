@@ -1,6 +1,7 @@
 //  job_lease: see job_lease.h.
 //  SPDX-License-Identifier: MPL-2.0
 #include "job_lease.h"
+#include "collection/job_list.h"
 
 static const char s_digits[] = "0123456789abcdef";
 
@@ -10,6 +11,12 @@ uint64_t
 lease_receipt (const storage_t *storage, uint64_t version)
 {
     return version ^ hash_key (&storage->secret, bytes_str ("receipt"));
+}
+
+uint64_t
+lease_version (const storage_t *storage, const uint8_t key[LEASE_KEY_SIZE])
+{
+    return lease_receipt (storage, bytes_load8 (key + PAGES_TAG_SIZE)); // Masking twice unmasks
 }
 
 void
@@ -38,9 +45,16 @@ bool
 lease_decode (bytes_t value, job_lease_t *lease)
 {
     uint32_t size;
-    if (!bytes_take (&value, &lease->command, 1) || !bytes_take (&value, &lease->score, sizeof lease->score)
-        || !bytes_take (&value, &size, sizeof size) || size > value.size)
+    *lease = (job_lease_t) { 0 };
+    if (!bytes_take (&value, &lease->command, 1) || !bytes_take (&value, &lease->score, sizeof lease->score))
         return false;
+    if (lease->command & LEASE_HAS_ATTEMPTS
+        && !(bytes_take (&value, &lease->tag, sizeof lease->tag)
+             && bytes_take (&value, &lease->max_attempts, sizeof lease->max_attempts)))
+        return false;
+    if (!bytes_take (&value, &size, sizeof size) || size > value.size)
+        return false;
+    lease->command &= LEASE_HAS_ATTEMPTS - 1;
     lease->is_queue = !lease_has_score (lease->command) && lease->score > 0;
     lease->queue = bytes_of (value.data, size);
     lease->element = bytes_after (value, size);
@@ -97,9 +111,11 @@ lease_is_placeholder_key (bytes_t key)
 }
 
 void
-lease_answer (op_context_t *call, value_t value, uint64_t version, uint64_t deadline)
+lease_answer (op_context_t *call, const job_lease_t *lease, value_t value, uint64_t version,
+              uint64_t deadline)
 {
-    meta_t meta = { .given = META_ttl,
+    meta_t meta = { .given = META_ttl | (job_attempts (lease->tag) ? META_attempts : 0),
+                    .attempts = job_attempts (lease->tag) + 1,
                     .ttl = deadline > call->moment.now ? (int64_t) (deadline - call->moment.now) : 1 };
     call->status = ZGRID_OK;
     wire_reply (call->out, call->request->id, ZGRID_OK, value, version, &meta);
@@ -108,9 +124,14 @@ lease_answer (op_context_t *call, value_t value, uint64_t version, uint64_t dead
 void
 lease_encode_head (const job_lease_t *lease, buf_t *out)
 {
+    bool has_attempts = lease->tag || lease->max_attempts;
     buf_reset (out);
-    buf_add (out, &lease->command, 1);
+    buf_add (out, &(uint8_t) { lease->command | (has_attempts ? LEASE_HAS_ATTEMPTS : 0) }, 1);
     buf_add (out, lease->is_queue ? &(double) { 1 } : &lease->score, sizeof lease->score);
+    if (has_attempts) {
+        buf_add (out, &lease->tag, sizeof lease->tag);
+        buf_add (out, &lease->max_attempts, sizeof lease->max_attempts);
+    }
     buf_add (out, &(uint32_t) { (uint32_t) lease->queue.size }, sizeof (uint32_t));
     buf_add (out, lease->queue.data, lease->queue.size);
 }
@@ -141,7 +162,8 @@ lease_answer_taken (op_context_t *call, const job_lease_t *lease, uint64_t versi
     if (tree->failed) // The element returns when its lease ends
         call_refuse_no_memory (call);
     else
-        lease_answer (call, (value_t) { .kind = VALUE_TREE, .bytes = buf_bytes (tree) }, version, deadline);
+        lease_answer (call, lease, (value_t) { .kind = VALUE_TREE, .bytes = buf_bytes (tree) }, version,
+                      deadline);
     buf_trim (tree, 1u << 20);
 }
 

@@ -5,19 +5,22 @@
 //      value = the command that popped it u8, score f64, key size u32, the queue's key, element
 //
 //  An element of a list has no score, so there the field is 1 if the list is a queue, and otherwise 0.
+//  If bit 7 of the command is set, the job's tag u64 (collection/job_list.h) and its most attempts u16 follow
+//  the score. They are left out for a first attempt without a limit.
 //  SPDX-License-Identifier: MPL-2.0
 #ifndef JOB_LEASE_H_INCLUDED
 #define JOB_LEASE_H_INCLUDED
 
 #include "op_context.h"
 
-#define LEASE_KEY_SIZE (PAGES_TAG_SIZE + sizeof (uint64_t))
 #define LEASE_RECEIPT_DIGITS 16
 
 typedef struct {
     uint8_t command; // collection_command_id_t
     bool is_queue;   // The list is a native queue (queue_mark.h)
     double score;
+    uint64_t tag;          // What the job had in its list, so 0 on the first attempt
+    uint16_t max_attempts; // 0: no limit
     bytes_t queue, element;
 } job_lease_t;
 
@@ -43,6 +46,9 @@ lease_decode (bytes_t value, job_lease_t *lease);
 //  The receipt for the TAKE with that version.
 uint64_t
 lease_receipt (const storage_t *storage, uint64_t version);
+//  The version of the TAKE that created the lease with this key.
+uint64_t
+lease_version (const storage_t *storage, const uint8_t key[LEASE_KEY_SIZE]);
 bool
 lease_parse_receipt (value_t value, uint64_t *receipt_p);
 void
@@ -62,7 +68,8 @@ lease_is_placeholder_key (bytes_t key);
 
 //  Replies OK with the time that is left until `deadline`.
 void
-lease_answer (op_context_t *call, value_t value, uint64_t version, uint64_t deadline);
+lease_answer (op_context_t *call, const job_lease_t *lease, value_t value, uint64_t version,
+              uint64_t deadline);
 void
 lease_answer_taken (op_context_t *call, const job_lease_t *lease, uint64_t version, uint64_t deadline);
 //  Repeats the reply of the TAKE in log entry `seq`, which was not recorded because the lease has it.

@@ -5,20 +5,24 @@
 #include "base/mem.h"
 #include "replication/replica.h"
 #include "op_context.h"
+#include "job_schedule.h"
 
 #define S_BYTES_MAX (64u << 20)
 //  A woken waiter may have gone away. The next one therefore looks after this long whether an element is
 //  left.
 #define S_RECHECK_MS 10
+#define S_SKIPPED_MAX                                                                                        \
+    64 // Behind more Redis clients than this, a worker finds a due job only with its next WAIT
 
 typedef struct key_waiter {
     heap_timer_t timer; // Must be first
     TAILQ_ENTRY (key_waiter) link;
     struct waiter_queue *queue; // NULL once it has been woken
     lock_waiter_t *envelope;
-    const partition_t *part;
+    partition_t *part;
     uint64_t until, version;
     bool has_version;
+    bool takes; // It will send a native TAKE, which also finds delayed jobs
     bytes_t map, key;
 } s_waiter_t;
 
@@ -92,7 +96,23 @@ s_make_queue (key_waiters_t *self, uint64_t hash)
 }
 
 static bool
-s_park (op_context_t *call, uint64_t wait)
+s_takes (const op_context_t *call)
+{
+    return !(call->options.given & (OPT_ifversion | OPT_plain));
+}
+
+//  The one waiter of a queue that wakes up for delayed jobs, so that they do not all compete for each.
+static s_waiter_t *
+s_first_taker (s_waiter_t *waiter)
+{
+    for (unsigned skipped = 0; waiter && !waiter->takes && skipped < S_SKIPPED_MAX; skipped++)
+        waiter = TAILQ_NEXT (waiter, link);
+    return waiter;
+}
+
+//  `due` is the result of job_schedule_wait.
+static bool
+s_park (op_context_t *call, uint64_t wait, uint64_t due)
 {
     key_waiters_t *self = &call->storage->waiters;
     const request_batch_t *batch = call->batch;
@@ -110,6 +130,7 @@ s_park (op_context_t *call, uint64_t wait)
     waiter->part = call->partition;
     waiter->until = call->moment.now + wait;
     waiter->has_version = has_version;
+    waiter->takes = s_takes (call);
     waiter->version = has_version ? call->options.ifversion : 0;
     self->bytes += s_size (map, key);
     timer_heap_set (&self->timers, &waiter->timer, waiter->until);
@@ -121,6 +142,8 @@ s_park (op_context_t *call, uint64_t wait)
         return false;
     }
     TAILQ_INSERT_TAIL (&waiter->queue->waiters, waiter, link);
+    if (due < wait && waiter == s_first_taker (TAILQ_FIRST (&waiter->queue->waiters)))
+        timer_heap_set (&self->timers, &waiter->timer, call->moment.now + due);
     return true;
 }
 
@@ -141,11 +164,17 @@ op_wait (op_context_t *call)
                                                                                : WIRE_WAIT_MAX;
     if (!call_has_collections (call))
         return;
+    uint64_t due = entry || !s_takes (call)
+                       ? UINT64_MAX
+                       : job_schedule_wait (call->storage, call->partition, call->request->map,
+                                            call->request->key, call->moment.wall);
     if (version != (options->given & OPT_ifversion ? options->ifversion : 0))
         call_answer (call, ZGRID_OK, s_count (entry), version);
+    else if (due == 0)
+        call_answer (call, ZGRID_OK, value_int (1), 0);
     else if (wait == 0 || options->given & OPT_detach || call->stale || !call->batch->before_count)
         call_answer (call, ZGRID_NOTFOUND, value_nil (), version);
-    else if (s_park (call, wait)) {
+    else if (s_park (call, wait, due)) {
         call->batch->parked++;
         call->parked = true;
     } else {
@@ -184,6 +213,16 @@ key_waiters_wake (op_context_t *call, uint32_t added)
     s_wake_queue (call, false, added);
 }
 
+void
+key_waiters_reschedule (op_context_t *call)
+{
+    key_waiters_t *self = &call->storage->waiters;
+    const s_queue_t *queue = (s_queue_t *) hash_table_find (&self->queues, s_queue_hash (call, false));
+    s_waiter_t *waiter = queue ? s_first_taker (TAILQ_FIRST (&queue->waiters)) : NULL;
+    if (waiter)
+        timer_heap_set (&self->timers, &waiter->timer, 0);
+}
+
 //  Writes the waiter's reply. Returns false if it should keep waiting.
 static bool
 s_write_reply (storage_t *storage, const s_waiter_t *waiter, uint64_t now, buf_t *out)
@@ -214,8 +253,16 @@ s_answer (storage_t *storage, s_waiter_t *waiter, uint64_t now)
     buf_t *body = &storage->cluster.body;
     buf_reset (body);
     wire_begin (body);
-    if (!s_write_reply (storage, waiter, now, body)) {
-        timer_heap_set (&self->timers, &waiter->timer, waiter->until);
+    uint64_t due = !waiter->takes || !waiter->queue || waiter->part->role != ROLE_PRIMARY
+                       ? UINT64_MAX
+                       : job_schedule_wait (storage, waiter->part, waiter->map, waiter->key,
+                                            now + storage->wall_offset);
+    if (due == 0)
+        wire_reply (body, lock_waiters_id (waiter->envelope), ZGRID_OK, value_int (1), 0, NULL);
+    else if (!s_write_reply (storage, waiter, now, body)) {
+        timer_heap_set (&self->timers, &waiter->timer, now + sooner (due, waiter->until - now));
+        if (!waiter->takes && !waiter->has_version && waiter == TAILQ_FIRST (&waiter->queue->waiters))
+            s_recheck (self, s_first_taker (waiter), now);
         return;
     }
     bytes_t before[LOCK_WAITERS_FRAMES_MAX], frame = buf_bytes (body);

@@ -24,6 +24,9 @@ key_waiters_clear (key_waiters_t *self);
 //  Wakes those who wait for a new version of the call's key, and `added` of those who wait for an element.
 void
 key_waiters_wake (struct op_context *call, uint32_t added);
+//  Tells those who wait for the call's key that a delayed job is being added.
+void
+key_waiters_reschedule (struct op_context *call);
 //  Answers the waiters that were woken or have timed out. Returns the milliseconds until the next call.
 uint64_t
 key_waiters_answer (struct storage *storage, uint64_t now);

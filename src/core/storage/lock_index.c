@@ -5,6 +5,7 @@
 #include "base/mem.h"
 #include "commit/intent.h"
 #include "replication/read_guard.h"
+#include "wire/queue_keys.h"
 
 typedef struct indexed_intent indexed_intent_t;
 
@@ -57,12 +58,17 @@ s_add_lock (const update_t *update, uint64_t hash)
     hash_table_add (locks, &lock->link);
 }
 
+uint64_t
+lock_index_hash (const hash_secret_t *secret, bytes_t key)
+{
+    return hash_key (secret, queue_key_of_schedule (key));
+}
+
 static void
 s_add_key (update_t *update, bytes_t map, bytes_t key)
 {
-    uint64_t hash = hash_key (update->secret, key);
-    update->adding->summary |= read_guard_bit (hash);
-    s_add_lock (update, hash);
+    update->adding->summary |= read_guard_bit (hash_key (update->secret, key));
+    s_add_lock (update, lock_index_hash (update->secret, key));
     if (!bytes_equal (map, update->last_map))
         s_add_lock (update, ~hash_key (update->secret, map));
     update->last_map = map;

@@ -35,6 +35,10 @@ lock_index_update (lock_index_t *self, store_t *intents, const hash_secret_t *se
 uint64_t
 lock_index_holder (bytes_t intent_key);
 
+//  The hash under which a key is locked. A queue shares its lock with its schedule, which a push may change.
+uint64_t
+lock_index_hash (const hash_secret_t *secret, bytes_t key);
+
 //  True if the key with this hash is locked by anyone but the two holders, each of which may be 0.
 bool
 lock_index_conflicts (const lock_index_t *self, uint64_t key_hash, const uint64_t own[2]);

@@ -5,6 +5,8 @@
 #include "collection/tree.h"
 #include "queue_mark.h"
 #include "cluster/feature.h"
+#include "collection/job_list.h"
+#include "job_schedule.h"
 
 #define S_KEEP (256u << 10) // Buffer size that is kept between commands
 #define S_REPLY_SLACK 65536 // A reply may exceed limits.value_max by this much, so that any element fits
@@ -131,7 +133,11 @@ s_begin (op_context_t *call, collection_op_t *op, bool writes)
         call_answer (call, ZGRID_MISMATCH, value_nil (), version);
         return false;
     }
-    return (!writes || s_check_sizes (call, op)) && call_run_command (call, op);
+    if (writes && call->options.given & OPT_delay
+        && ((call->options.given & (OPT_queue | OPT_TTLS)) != OPT_queue
+            || op->command != &collection_commands[COLLECTION_RPUSH]))
+        return call_malformed (call, "the option delay needs RPUSH and the option queue, and excludes a TTL");
+    return !writes || s_check_sizes (call, op);
 }
 
 static void
@@ -150,7 +156,7 @@ op_query (op_context_t *call)
     if ((call->options.given & OPT_track) && call->batch->track && !call->stale)
         call->batch->track (call->batch->node_arg, call->request->map, call->request->key, call->place.hash,
                             call->partition->id);
-    if (!s_begin (call, &op, false))
+    if (!s_begin (call, &op, false) || !call_run_command (call, &op))
         return;
     if (entry) {
         CALL_COUNT (call, get_hits);
@@ -177,21 +183,55 @@ s_make_room (op_context_t *call, const collection_op_t *op)
                && call_make_room (call, draft->pages.head->view.size + draft_growth (draft)));
 }
 
+//  Stores the command's change and the TTL of its options. The TTL applies even if no element has changed.
+static bool
+s_store (op_context_t *call, const collection_op_t *op, uint64_t *version_p)
+{
+    uint64_t deadline = queue_mark_apply (call, op,
+                                          call->options.given & OPT_queue && queue_mark_request (call));
+    bool is_past;
+    if (!call_deadline (call, deadline, &deadline, &is_past))
+        return false;
+    if (is_past)
+        return !call->place.entry || call_remove (call, version_p);
+    if (op->changed || !call->place.entry || !(call->options.given & OPT_TTLS))
+        return call_commit_command (call, op, deadline, version_p);
+    call->command = OP_PEXPIRE;
+    *version_p = call_next_version (call);
+    return call_set_deadline (call, deadline);
+}
+
+//  Turns a push into an addition to the queue's schedule.
+static bool
+s_turn_to_schedule (op_context_t *call, collection_op_t *op, request_t *schedule)
+{
+    if (call->place.entry && !entry_is_list (call->place.entry))
+        return call_refuse (call, ZGRID_WRONGTYPE, COLLECTION_WRONG_TYPE);
+    op->command = &job_commands[JOB_SCHEDULE];
+    op->due = call->moment.wall + call->options.delay;
+    op->tag = 0;
+    key_waiters_reschedule (call);
+    return job_schedule_request (call, call->request, schedule) && job_turn_to_related (call, schedule);
+}
+
 void
 op_update (op_context_t *call)
 {
+    const request_t *asked = call->request;
+    request_t schedule;
     collection_op_t op;
     uint64_t version = 0;
-    if (!s_begin (call, &op, true) || !s_make_room (call, &op))
+    if (!s_begin (call, &op, true))
         return;
-    uint64_t deadline = queue_mark_apply (call, &op,
-                                          call->options.given & OPT_queue && queue_mark_request (call));
-    call->keeps_result = call->keeps_result || op.command->access & ACCESS_REVEALS;
     call->command = (uint8_t) (LOG_CAUSE_COLLECTION + (op.command - collection_commands));
-    bool stored = call_commit_command (call, &op, deadline, &version);
+    if ((!options_delay (&call->options) || s_turn_to_schedule (call, &op, &schedule))
+        && call_run_command (call, &op) && s_make_room (call, &op)) {
+        call->keeps_result = call->keeps_result || op.command->access & ACCESS_REVEALS;
+        if (s_store (call, &op, &version))
+            s_answer (call, &op, version);
+    }
     call->command = 0;
-    if (stored)
-        s_answer (call, &op, version);
+    call->request = asked;
 }
 
 //  ------------------------------------------------------------------------------------------------

@@ -8,7 +8,7 @@
 #include "wire/slot.h"
 #include "replication/replica.h"
 #include "intents.h"
-#include "exec_room.h"
+#include "exec_jobs.h"
 #include "base/utf8.h"
 
 #define S_ITEMS_MAX (EXEC_RECORDS_LARGE + 2) // Leaves room for the records on an intent and a reservation
@@ -155,7 +155,7 @@ static bool
 s_may_be_part (unsigned op)
 {
     return op_info (op)->routing == ROUTING_KEY && !op_is_lock (op) && !op_is_archive (op) && op != OP_EXEC
-           && op != OP_TAKE && op != OP_ACK && op != OP_WAIT && op != OP_RUN;
+           && op != OP_TAKE && op != OP_ACK && op != OP_WAIT && op != OP_JOBS && op != OP_RUN;
 }
 
 bool
@@ -193,7 +193,8 @@ s_check_record (op_context_t *call, const request_t *request)
     const char *why = NULL;
     if (request->faulty)
         return s_refuse (call, request->faulty, request->fault);
-    if (!s_may_be_part (request->op))
+    bool is_ack = request->op == OP_ACK && bytes_equal (call->request->map, intent_map ()); // From TRANSACT
+    if (!s_may_be_part (request->op) && !is_ack)
         return s_refuse (call, ZGRID_MALFORMED, "EXEC may contain only single-key operations on entries");
     if (!request->has_key)
         return s_refuse (call, ZGRID_MALFORMED, "the key is missing");
@@ -205,7 +206,9 @@ s_check_record (op_context_t *call, const request_t *request)
     if (!options_decode (request->options, &call->options, &why))
         return s_refuse (call, ZGRID_MALFORMED, why);
     if (call->options.given & OPT_fence)
-        return s_refuse (call, ZGRID_MALFORMED, "the option fence is not allowed inside EXEC");
+        return s_refuse (call, ZGRID_MALFORMED, "give the option fence to the EXEC, not to its records");
+    if (is_ack && call->options.given & (OPT_TTLS | OPT_release))
+        return s_refuse (call, ZGRID_MALFORMED, "a transaction cannot extend or release a job");
     call->options.given &= ~(uint64_t) S_NOT_HERE;
     return true;
 }
@@ -259,6 +262,27 @@ s_is_free (s_exec_t *self)
 //  ------------------------------------------------------------------------------------------------
 //  Preparations
 
+//  The fence applies to the key of each record. Returns false after replying.
+static bool
+s_pass_fence (const s_exec_t *self)
+{
+    op_context_t *call = self->call;
+    for (uint32_t at = 0; call->options.given & OPT_fence && at < self->records + self->later; at++) {
+        const request_t *record = &self->items[self->conditions + at].request;
+        options_t options;
+        const char *why;
+        bytes_t keys[2];
+        if (bytes_equal (record->map, intent_map ()))
+            continue;
+        if (record->op != OP_COPY && !call_fence_key (call, record->map, record->key))
+            return false;
+        if (intent_keys_of (record, keys) == 2 && options_decode (record->options, &options, &why)
+            && !call_fence_key (call, options.given & OPT_into ? options.into : record->map, keys[1]))
+            return false;
+    }
+    return true;
+}
+
 //  Removes expired entries. A transaction that is decided sees its keys as they were when it was prepared or
 //  tried, even if they have expired since, and so does one that has locked them. False: one could not be
 //  removed, and replied.
@@ -296,6 +320,14 @@ s_make_room (s_exec_t *self)
     return !why || s_refuse (call, ZGRID_NOMEM, why);
 }
 
+static bool
+s_may_create (const request_t *record)
+{
+    const collection_command_t *command = record->op == OP_UPDATE ? collection_command_of (record->value)
+                                                                  : NULL;
+    return record->op == OP_PUT || (command && command->access & ACCESS_ADDS);
+}
+
 //  Creates the maps that a transaction will write to, because limits.maps must not refuse only some of its
 //  records. Returns false after replying.
 static bool
@@ -309,10 +341,10 @@ s_make_maps (s_exec_t *self)
         || (directory ? directory->count : 0) + records <= call->storage->config.maps_max)
         return true;
     while (held < records
-           && (items[held].request.op != OP_PUT || call_hold_map (call, items[held].request.map)))
+           && (!s_may_create (&items[held].request) || call_hold_map (call, items[held].request.map)))
         held++;
     for (uint32_t at = 0; at < held; at++)
-        if (items[at].request.op == OP_PUT)
+        if (s_may_create (&items[at].request))
             map_find (call->storage, items[at].request.map)->held = false;
     return held == records;
 }
@@ -506,11 +538,15 @@ s_exec (s_exec_t *self)
     if (!s_read (self) || !s_check (self))
         return;
     call->options = options;
-    if (!s_is_free (self) || !s_expire (self) || !s_fits_reply (self) || !s_make_room (self)
-        || !s_make_maps (self))
+    if (!s_is_free (self) || !s_pass_fence (self) || !s_expire (self) || !s_fits_reply (self)
+        || !s_make_room (self) || !s_make_maps (self))
         return;
-    call->saw = 0;
     call->before = call->partition->sequence;
+    call->saw = options.given & OPT_fence ? call->before : 0;
+    call->request = self->asked;
+    if (!call->decided && !call->batch->wide && bytes_equal (self->asked->map, intent_map ())
+        && !exec_check_jobs (call, self->items + self->conditions, self->records + self->later))
+        return;
     bool holds = (call->batch->wide && !call->batch->tries) || s_holds (self); // The trial has checked them
     if (holds)
         s_lock_readers (self);

@@ -1,10 +1,13 @@
-//  op_queue: the operations TAKE and ACK (ADR 57).
+//  op_queue: the operations TAKE, ACK and JOBS (ADRs 57 and 74).
 //  SPDX-License-Identifier: MPL-2.0
 #include <stdio.h>
 
 #include "job_lease.h"
 #include "op_collection.h"
 #include "queue_mark.h"
+#include "collection/job_list.h"
+#include "intents.h"
+#include "job_schedule.h"
 
 #define S_LEASE_MS 30000
 #define S_RECORDED_MAX 128 // A larger element is not logged again as the result, because the lease has it
@@ -30,6 +33,7 @@ s_read_popped (const collection_op_t *op, job_lease_t *lease)
     mp_reader_t result = mp_of (buf_bytes (op->reply));
     mp_token_t score;
     uint32_t count;
+    lease->tag = op->tag;
     if (!lease_has_score (lease->command))
         return mp_bytes (&result, &lease->element);
     if (!mp_array (&result, &count) || count != 2 || !mp_bytes (&result, &lease->element)
@@ -76,6 +80,19 @@ s_take (op_context_t *call, const collection_op_t *op, const job_lease_t *lease,
         lease_answer_taken (call, lease, version, deadline);
 }
 
+//  Returns false after replying.
+static bool
+s_read_attempts (op_context_t *call, job_lease_t *lease, bool is_native)
+{
+    request_t dead;
+    if (!(call->options.given & OPT_attempts))
+        return true;
+    if (!is_native || call->options.attempts == 0 || call->options.attempts > JOB_ATTEMPTS_MAX)
+        return call_malformed (call, "the option attempts needs a list, and a number from 1 to 65,535");
+    lease->max_attempts = (uint16_t) call->options.attempts;
+    return call_has_jobs (call) && job_related_request (call, call->request, QUEUE_DEAD, &dead);
+}
+
 void
 op_take (op_context_t *call)
 {
@@ -91,9 +108,11 @@ op_take (op_context_t *call)
         call_malformed (call, "the value must be nil, LPOP, RPOP, ZPOPMIN or ZPOPMAX");
         return;
     }
-    if (!call_has_collections (call) || !s_read_deadline (call, &deadline) || !call_run_command (call, &op))
-        return;
     bool is_native = !(call->options.given & OPT_plain) && !lease_has_score (lease.command);
+    if (!call_has_collections (call) || !s_read_deadline (call, &deadline)
+        || !s_read_attempts (call, &lease, is_native) || (is_native && !job_schedule_promote (call))
+        || !call_run_command (call, &op))
+        return;
     lease.is_queue = (is_native && queue_mark_request (call)) || entry_is_queue (call->place.entry);
     if (op.changed && s_read_popped (&op, &lease)) {
         s_take (call, &op, &lease, deadline);
@@ -106,40 +125,98 @@ op_take (op_context_t *call)
 //  ------------------------------------------------------------------------------------------------
 //  ACK
 
-//  Puts the element back where it came from. It is dropped if the key now holds another type, because then
-//  someone has deliberately replaced the queue. False: replied.
+//  Where a job goes when its lease ends.
+typedef struct {
+    request_t list;
+    collection_op_t op;
+    collection_command_id_t event;
+} job_return_t;
+
 static bool
-s_put_back (op_context_t *call, const job_lease_t *lease)
+s_may_hold_jobs (const op_context_t *call)
 {
-    char score[32];
-    const bytes_t args[] = { bytes_str ("NX"),
-                             bytes_of (score, (size_t) snprintf (score, sizeof score, "%.17g", lease->score)),
-                             lease->element };
-    collection_command_id_t command = lease_has_score (lease->command)    ? COLLECTION_ZADD
-                                      : lease->command == COLLECTION_LPOP ? COLLECTION_LPUSH
-                                                                          : COLLECTION_RPUSH;
-    uint32_t count = command == COLLECTION_ZADD ? 3 : 1;
-    collection_op_t op = { .command = &collection_commands[command],
-                           .args = args + 3 - count,
-                           .count = count };
+    return !call->place.entry || entry_is_list (call->place.entry);
+}
+
+//  If another type occupies the dead-letter key, the job goes to the back of its queue. It is then neither
+//  lost nor in the way.
+static bool
+s_plan_dead_letter (op_context_t *call, const request_t *queue, job_return_t *plan)
+{
+    if (!job_related_request (call, queue, QUEUE_DEAD, &plan->list))
+        return false;
+    call_turn_to (call, queue);
+    if (!intents_admit (call, plan->list.key) || !job_turn_to_related (call, &plan->list))
+        return false;
+    plan->op.command = &collection_commands[plan->event = COLLECTION_RPUSH];
+    if (!s_may_hold_jobs (call))
+        plan->list = *queue;
+    return true;
+}
+
+static bool
+s_plan_delay (op_context_t *call, const request_t *queue, job_return_t *plan)
+{
+    plan->op.command = &job_commands[JOB_SCHEDULE];
+    plan->op.due = call->moment.wall + call->options.delay;
+    plan->event = COLLECTION_RPUSH;
+    call_turn_to (call, queue);
+    key_waiters_reschedule (call);
+    return job_schedule_request (call, queue, &plan->list) && job_turn_to_related (call, &plan->list)
+           && (s_may_hold_jobs (call) || call_refuse (call, ZGRID_WRONGTYPE, COLLECTION_WRONG_TYPE));
+}
+
+//  `taken` is the version of the TAKE. Returns false after replying.
+static bool
+s_plan_return (op_context_t *call, const request_t *queue, const job_lease_t *lease, uint64_t taken,
+               job_return_t *plan)
+{
+    bool counts = !(call->options.given & OPT_unseen), is_front = lease->command == COLLECTION_LPOP;
+    unsigned attempts = job_attempts (lease->tag) + counts;
+    plan->op.command = &job_commands[is_front ? JOB_RETURN_FRONT : JOB_RETURN_BACK];
+    plan->event = is_front ? COLLECTION_LPUSH : COLLECTION_RPUSH;
+    if (lease->is_queue && storage_level (call->storage) >= FEATURE_JOBS)
+        plan->op.tag = job_tag (attempts, job_order (lease->tag) ? lease->tag : taken);
+    if (counts && lease->max_attempts && attempts >= lease->max_attempts)
+        return s_plan_dead_letter (call, queue, plan);
+    return !options_delay (&call->options) || s_plan_delay (call, queue, plan);
+}
+
+//  The element is dropped if the key now holds another type, because then someone has deliberately replaced
+//  the queue. Returns false after replying.
+static bool
+s_put_back (op_context_t *call, job_return_t *plan, bool is_queue)
+{
+    collection_op_t *op = &plan->op;
     uint64_t version;
-    call_try_command (call, &op);
-    if (op.status == ZGRID_WRONGTYPE)
+    call_turn_to (call, &plan->list);
+    call_try_command (call, op);
+    if (op->status == ZGRID_WRONGTYPE)
         return true;
-    if (op.status != ZGRID_OK)
-        return call_refuse (call, op.status, op.error);
-    call->command = (uint8_t) (LOG_CAUSE_COLLECTION + command);
-    return call_commit_command (call, &op, queue_mark_apply (call, &op, lease->is_queue), &version);
+    if (op->status != ZGRID_OK)
+        return call_refuse (call, op->status, op->error);
+    call->command = (uint8_t) (LOG_CAUSE_COLLECTION + plan->event);
+    return call_commit_command (call, op, queue_mark_apply (call, op, is_queue), &version);
 }
 
 static void
 s_release (op_context_t *call, const request_t *queue, const lease_address_t *address,
            const job_lease_t *lease)
 {
+    char score[32];
+    const bytes_t zadd[] = { bytes_str ("NX"),
+                             bytes_of (score, (size_t) snprintf (score, sizeof score, "%.17g", lease->score)),
+                             lease->element };
+    job_return_t plan = { *queue, { .args = &lease->element, .count = 1 }, COLLECTION_ZADD };
     uint64_t version;
+    if (lease_has_score (lease->command))
+        plan.op = (collection_op_t) { .command = &collection_commands[COLLECTION_ZADD],
+                                      .args = zadd,
+                                      .count = 3 };
+    else if (!s_plan_return (call, queue, lease, lease_version (call->storage, address->key), &plan))
+        return;
     write_set_begin (call);
-    call_turn_to (call, queue);
-    if (!s_put_back (call, lease))
+    if (!s_put_back (call, &plan, lease->is_queue || options_delay (&call->options)))
         return;
     call_turn_to (call, &address->request);
     if (!call_erase (call, NULL, &version))
@@ -149,15 +226,15 @@ s_release (op_context_t *call, const request_t *queue, const lease_address_t *ad
 }
 
 static void
-s_extend (op_context_t *call, const request_t *queue, const lease_address_t *address, bool is_queue,
-          uint64_t deadline)
+s_extend (op_context_t *call, const request_t *queue, const lease_address_t *address,
+          const job_lease_t *lease, uint64_t deadline)
 {
     write_set_begin (call);
-    if (is_queue && !queue_mark_keep (call, queue, deadline))
+    if (lease->is_queue && !queue_mark_keep (call, queue, deadline))
         return;
     call_turn_to (call, &address->request);
     if (call_set_deadline (call, deadline))
-        lease_answer (call, value_nil (), call->partition->sequence, deadline);
+        lease_answer (call, lease, value_nil (), call->partition->sequence, deadline);
 }
 
 void
@@ -173,19 +250,119 @@ op_ack (op_context_t *call)
                                                   : "the value must be a receipt from TAKE");
         return;
     }
+    if (!releases && call->options.given & (OPT_delay | OPT_unseen)) {
+        call_malformed (call, "the options delay and unseen need the option release");
+        return;
+    }
     if (!call_has_collections (call) || !s_read_deadline (call, &deadline))
         return;
-    call->frees = true;
+    call->frees = !call->grouped; // The rest of a transaction may need space
     call->saw = call->partition->sequence;
     if (!lease_find (call, &address, receipt, &lease))
         call_answer (call, ZGRID_NOTFOUND, value_nil (), 0);
+    else if (options_delay (&call->options) && lease_has_score (lease.command))
+        call_malformed (call, "only a job from a list can be delayed");
     else if (releases)
         s_release (call, asked, &address, &lease);
     else if (extends)
-        s_extend (call, asked, &address, lease.is_queue, deadline);
+        s_extend (call, asked, &address, &lease, deadline);
     else if (call_erase (call, NULL, &version))
         call_answer (call, ZGRID_OK, value_nil (), version);
-    if (call->grouped)
+    if (call->grouped && (releases || extends)) // A plain ACK may be a part of a transaction's write set
         write_set_end (call);
     call->request = asked;
+}
+
+//  ------------------------------------------------------------------------------------------------
+//  JOBS
+
+typedef struct {
+    bytes_t queue;
+    uint64_t count;
+} lease_count_t;
+
+static void
+s_count_lease (void *arg, slot_t *slot, entry_t *entry)
+{
+    lease_count_t *leases = arg;
+    job_lease_t lease;
+    (void) slot;
+    leases->count += entry_key (entry).size == LEASE_KEY_SIZE && lease_decode (entry_value (entry), &lease)
+                     && bytes_equal (lease.queue, leases->queue);
+}
+
+//  A counter would cost every TAKE and ACK another change in the log. The table shows which entries have a
+//  TTL, so this does not read the nodes of collections.
+static uint64_t
+s_count_leases (op_context_t *call)
+{
+    store_t *store = companion_store (call->storage, call->partition, call->request->map);
+    lease_count_t leases = { call->request->key, 0 };
+    if (store && store->expiring)
+        store_each_expiring (store, s_count_lease, &leases);
+    return leases.count;
+}
+
+static uint64_t
+s_length (const op_context_t *call)
+{
+    const entry_t *entry = call->place.entry;
+    return entry_is_list (entry) && !entry_expired (entry, call->moment.now)
+               ? collection_count (entry_value (entry))
+               : 0;
+}
+
+//  Leaves the call at `related`, if that can exist.
+static uint64_t
+s_related_length (op_context_t *call, const request_t *queue, const char *suffix, request_t *related)
+{
+    buf_t *key = &call->storage->related_key;
+    if (!queue_key_with (queue->key, suffix, key) || key->failed)
+        return 0;
+    related->key = buf_bytes (key);
+    call_turn_to (call, related);
+    return s_length (call);
+}
+
+static uint64_t
+s_count_due (op_context_t *call)
+{
+    collection_op_t op = { .command = &job_commands[JOB_COUNT_DUE] };
+    uint64_t count = 0;
+    call_try_command (call, &op);
+    mp_reader_t result = mp_of (buf_bytes (op.reply));
+    return op.status == ZGRID_OK && mp_uint (&result, &count) ? count : 0;
+}
+
+void
+op_jobs (op_context_t *call)
+{
+    const request_t *queue = call->request;
+    request_t related = *queue;
+    if (!call_has_collections (call)
+        || !(s_may_hold_jobs (call) || call_refuse (call, ZGRID_WRONGTYPE, COLLECTION_WRONG_TYPE)))
+        return;
+    uint64_t ready = s_length (call), leased = s_count_leases (call);
+    uint64_t dead = s_related_length (call, queue, QUEUE_DEAD, &related);
+    uint64_t scheduled = s_related_length (call, queue, QUEUE_SCHEDULE, &related);
+    uint64_t due = scheduled ? s_count_due (call) : 0;
+    const struct {
+        const char *name;
+        uint64_t count;
+    } counts[] = {
+        { "ready", ready + due }, { "leased", leased }, { "delayed", scheduled - due }, { "dead", dead }
+    };
+    buf_t *tree = &call->storage->scratch;
+    buf_reset (tree);
+    wire_add_map (tree, sizeof counts / sizeof counts[0]);
+    for (size_t at = 0; at < sizeof counts / sizeof counts[0]; at++) {
+        wire_add_text (tree, counts[at].name);
+        wire_add_uint (tree, counts[at].count);
+    }
+    call->request = queue;
+    call->saw = call->partition->sequence;
+    if (tree->failed)
+        call_refuse_no_memory (call);
+    else
+        call_answer (call, ZGRID_OK, (value_t) { .kind = VALUE_TREE, .bytes = buf_bytes (tree) }, 0);
 }

@@ -153,7 +153,9 @@ queue_mark_apply (op_context_t *call, const collection_op_t *op, bool marks)
         || call->storage->sandbox.read_node || storage_level (call->storage) < QUEUE_MARK_LEVEL)
         return deadline;
     if (!(marks || pages_head (pages)[HEAD_FLAGS] & HEAD_QUEUE || (!entry && s_has_placeholder (call)))) {
-        if (!entry && deadline)
+        if (call->request->op == OP_UPDATE && call->options.given & OPT_TTLS)
+            s_add_flag (pages, HEAD_EXPLICIT_TTL);
+        else if (!entry && deadline)
             s_add_flag (pages, HEAD_DEFAULT_TTL);
         return deadline;
     }

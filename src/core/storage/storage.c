@@ -128,6 +128,7 @@ s_clear_collections (storage_t *self)
     pages_clear (&self->draft.pages);
     pages_clear (&self->cleanup.pages);
     buf_clear (&self->arguments);
+    buf_clear (&self->related_key);
     buf_clear (&self->result);
     buf_clear (&self->due.leases);
     buf_clear (&self->due.garbage);

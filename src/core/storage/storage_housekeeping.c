@@ -228,6 +228,7 @@ s_tidy (storage_t *self, uint64_t now)
     uint32_t steps = S_STORES_PER_TICK + stores / (S_ROUND_MS / S_TICK_MS);
     job_grace_tick (self, now);
     bool behind = s_sweep (self, now, steps) >= s_expiry_limit (self);
+    companion_sort_leases (self);
     self->expired_ticks = behind ? self->expired_ticks + 1 : 0;
     if (self->op_stats)
         s_find_large_entries (self);

@@ -40,6 +40,7 @@ struct storage {
     map_t *retired;               // Maps that have given up their names: freed in the next turn
     uint32_t spare_at;            // Number of the next map to be checked for emptiness
     _Atomic uint32_t maps_gone;   // Number of names given up: results found earlier may be invalid
+    buf_t related_key;            // Of a schedule or a dead-letter queue (job_schedule.h)
     promise_t promised;           // The sum over the partitions' lock indexes
     missing_keys_t missing_keys;
     stats_t stats;

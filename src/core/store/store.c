@@ -523,6 +523,15 @@ s_sweep_one (void *arg, slot_t *slot, entry_t *entry)
     sweep->removed += 1 + size / S_FREE_BYTES; // Large entries take longer
 }
 
+void
+store_each_expiring (store_t *self, index_sweep_fn *visit, void *arg)
+{
+    uint64_t place = 0;
+    do
+        place = index_sweep (&self->index, place, 1u << 16, (index_codes_t) { 0, 254 }, visit, arg);
+    while (place);
+}
+
 size_t
 store_sweep (store_t *self, uint64_t now, uint32_t buckets, size_t most, uint32_t *looked)
 {

@@ -41,7 +41,7 @@ typedef struct {
     bool (*expire) (void *arg, struct store *store, struct place *place, uint64_t now);
     void *expire_arg;
     size_t (*queue_bytes) (bytes_t head); // For store_t.queue_bytes; may be NULL
-    undo_log_t undo; // While it is open, each change needs undo_log_reserve first
+    undo_log_t undo;                      // While it is open, each change needs undo_log_reserve first
 } pool_t;
 
 //  Totals of some stores: of the part of a map that this actor is primary of, or of all such parts that share
@@ -179,6 +179,10 @@ store_entries (const store_t *self)
 //  had expired when it began.
 size_t
 store_sweep (store_t *self, uint64_t now, uint32_t buckets, size_t most, uint32_t *looked);
+
+//  Visits every entry that has a TTL. The function must not change the store.
+void
+store_each_expiring (store_t *self, index_sweep_fn *visit, void *arg);
 
 //  Moves the entries of `buckets` buckets, from *position on (see index_visit), from sparse pages to others.
 //  Returns how many it moved.

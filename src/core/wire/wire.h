@@ -74,6 +74,8 @@ __extension__ enum {
 #undef OPTION
 };
 
+#define OPT_TTLS (OPT_ex | OPT_px | OPT_exat | OPT_pxat)
+
 //  A value of a request or reply.
 typedef enum {
     VALUE_NIL,
@@ -142,9 +144,15 @@ typedef struct {
     uint64_t cursor, count, partition, deadline, ack, attach, epoch;
     bytes_t match, read, regex, into, type;
     uint64_t wait;
-    uint64_t fence, offset, far, result, cause, after;
+    uint64_t fence, offset, far, result, cause, after, delay, attempts;
     value_t session;
 } options_t;
+
+static inline uint64_t
+options_delay (const options_t *options)
+{
+    return options->given & OPT_delay ? options->delay : 0;
+}
 
 typedef enum {
     WIRE_RECORD, // Decoded; check `faulty`
@@ -194,18 +202,19 @@ typedef struct {
 
 //  The contents of meta; all fields are optional.
 typedef struct {
-    uint32_t given;  // META_… bits
-    bytes_t error;   // Error message
-    int64_t ttl;     // Milliseconds left; -1: no TTL
-    uint64_t cursor; // SCAN: position of the next page, 0: at the end
-    uint64_t retry;  // Milliseconds to wait before a retry
-    uint64_t epoch;  // MOVED: of the partition table; stale reads: of the partition
-    bytes_t owner;   // MOVED: endpoint
-    bytes_t missed;  // PARTIAL: encoded array of partitions without a reply
-    uint64_t seq;    // Stale reads: last write that the backup knows to be committed
-    uint64_t age;    // Stale reads: milliseconds since the backup last heard from its primary
-    bytes_t ignored; // Encoded array of the names of unknown options
-    uint64_t at;     // TTL: when the entry expires, Unix time in milliseconds by the owner's clock
+    uint32_t given;    // META_… bits
+    bytes_t error;     // Error message
+    int64_t ttl;       // Milliseconds left; -1: no TTL
+    uint64_t cursor;   // SCAN: position of the next page, 0: at the end
+    uint64_t retry;    // Milliseconds to wait before a retry
+    uint64_t epoch;    // MOVED: of the partition table; stale reads: of the partition
+    bytes_t owner;     // MOVED: endpoint
+    bytes_t missed;    // PARTIAL: encoded array of partitions without a reply
+    uint64_t seq;      // Stale reads: last write that the backup knows to be committed
+    uint64_t age;      // Stale reads: milliseconds since the backup last heard from its primary
+    bytes_t ignored;   // Encoded array of the names of unknown options
+    uint64_t at;       // TTL: when the entry expires, Unix time in milliseconds by the owner's clock
+    uint64_t attempts; // TAKE: deliveries of the job including this one, if there was an earlier one
 } meta_t;
 
 enum {
@@ -221,6 +230,7 @@ enum {
     META_age = 1u << 9,
     META_ignored = 1u << 10,
     META_at = 1u << 11,
+    META_attempts = 1u << 13,
     META_park = 1u << 12 // TRYAGAIN: the request may be repeated at once with the option `park`
 };
 

@@ -48,6 +48,10 @@ s_meta (msgpack_packer *packer, buf_t *out, const meta_t *meta)
         wire_pack_str (packer, "seq");
         msgpack_pack_uint64 (packer, meta->seq);
     }
+    if (meta->given & META_attempts) {
+        wire_pack_str (packer, "attempts");
+        msgpack_pack_uint64 (packer, meta->attempts);
+    }
     if (meta->given & META_age) {
         wire_pack_str (packer, "age");
         msgpack_pack_uint64 (packer, meta->age);
@@ -307,6 +311,10 @@ s_pair (mp_reader_t *reader, meta_t *meta, bytes_t name)
     if (bytes_is (name, "seq")) {
         meta->given |= META_seq;
         return mp_uint (reader, &meta->seq);
+    }
+    if (bytes_is (name, "attempts")) {
+        meta->given |= META_attempts;
+        return mp_uint (reader, &meta->attempts);
     }
     if (bytes_is (name, "age")) {
         meta->given |= META_age;

@@ -120,7 +120,7 @@ static void
 s_attend (s_queue_t *queue)
 {
     gateway_t *gateway = queue->asker.gateway;
-    const options_t options = { .given = OPT_wait | (queue->has_version ? OPT_ifversion : 0),
+    const options_t options = { .given = OPT_wait | (queue->has_version ? OPT_ifversion : OPT_plain),
                                 .wait = WIRE_WAIT_MAX,
                                 .ifversion = queue->version };
     const grid_request_t wait = { OP_WAIT, queue->map, queue->key, true, value_nil (), &options };

@@ -1,0 +1,171 @@
+//  job_list: see job_list.h.
+//  SPDX-License-Identifier: MPL-2.0
+#include "job_list.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "collection_impl.h"
+
+#define S_TIME_DIGITS 14
+#define S_ATTEMPTS_DIGITS 5
+#define S_DUE_JOBS_MAX 256       // One step moves at most this many jobs
+#define S_DUE_BYTES (128u << 10) // It also ends once it has this much
+
+typedef struct {
+    uint64_t due, attempts;
+    bytes_t job;
+} scheduled_job_t;
+
+static bool
+s_take_number (bytes_t *text, size_t digits, uint64_t *number_p)
+{
+    if (text->size <= digits || text->data[digits] != ' ')
+        return false;
+    for (size_t at = 0; at < digits; at++) {
+        if (text->data[at] < '0' || text->data[at] > '9')
+            return false;
+        *number_p = *number_p * 10 + (uint64_t) (text->data[at] - '0');
+    }
+    *text = bytes_after (*text, digits + 1);
+    return true;
+}
+
+//  Anything else that someone has pushed to the schedule is a job that is due at once.
+static scheduled_job_t
+s_parse (bytes_t element)
+{
+    scheduled_job_t parsed = { .job = element };
+    bool is_valid = s_take_number (&parsed.job, S_TIME_DIGITS, &parsed.due)
+                    && s_take_number (&parsed.job, S_ATTEMPTS_DIGITS, &parsed.attempts);
+    return is_valid ? parsed : (scheduled_job_t) { .job = element };
+}
+
+typedef bool (job_test_fn) (const tree_item_t *item, uint64_t limit);
+
+static bool
+s_was_taken_before (const tree_item_t *item, uint64_t order)
+{
+    return job_order (item->key) && job_order (item->key) < order;
+}
+
+static bool
+s_is_due_after (const tree_item_t *item, uint64_t time)
+{
+    return s_parse (item->payload).due > time;
+}
+
+//  Counts the items at one end that pass the test. The search is exponential, because there are usually few.
+static uint32_t
+s_count_at_end (pages_t *pages, bool is_back, job_test_fn *test, uint64_t limit)
+{
+    uint32_t length = tree_count (pages), low = 0, high = length;
+    tree_cursor_t cursor;
+    tree_item_t item;
+    while (low < high) {
+        uint32_t half = (high - low) / 2, probe = low + (low < half ? low : half);
+        if (tree_read_rank (&cursor, pages, is_back ? length - 1 - probe : probe, &item)
+            && test (&item, limit))
+            low = probe + 1;
+        else
+            high = probe;
+    }
+    return low;
+}
+
+static bool
+s_insert (pages_t *pages, uint32_t rank, uint64_t tag, const bytes_t *parts, size_t count)
+{
+    uint8_t flags = (uint8_t) (pages_head (pages)[HEAD_FLAGS] | (tag ? HEAD_TAGGED : 0));
+    tree_cursor_t cursor;
+    return (flags == pages_head (pages)[HEAD_FLAGS] || pages_set (pages, HEAD_FLAGS, &flags, sizeof flags))
+           && tree_seek_rank (&cursor, pages, rank, 0) && tree_insert (&cursor, tag, parts, count);
+}
+
+static void
+s_return (collection_op_t *op)
+{
+    if (!op_open (op))
+        return;
+    bool is_back = op_has (op, VARIANT_BACK);
+    uint32_t earlier = s_count_at_end (op->pages, is_back, s_was_taken_before, job_order (op->tag));
+    s_insert (op->pages, is_back ? op_length (op) - earlier : earlier, op->tag, op->args, 1);
+    wire_add_uint (op->reply, op_length (op));
+}
+
+static uint32_t
+s_count_due_by (collection_op_t *op, uint64_t time)
+{
+    return op_length (op) - s_count_at_end (op->pages, true, s_is_due_after, time);
+}
+
+static void
+s_schedule (collection_op_t *op)
+{
+    char text[2 * JOB_SCHEDULED_SIZE];
+    if (!op_open (op))
+        return;
+    snprintf (text, sizeof text, "%0*" PRIu64 " %0*u ", S_TIME_DIGITS, op->due, S_ATTEMPTS_DIGITS,
+              job_attempts (op->tag));
+    uint32_t rank = s_count_due_by (op, op->due);
+    for (uint32_t at = 0; at < op->count && op_is_sound (op); at++)
+        s_insert (op->pages, rank + at, 0, (bytes_t[]) { bytes_str (text), op->args[at] }, 2);
+    wire_add_uint (op->reply, op_length (op));
+}
+
+static void
+s_count_due (collection_op_t *op)
+{
+    if (op_open (op))
+        wire_add_uint (op->reply, s_count_due_by (op, op->wall));
+}
+
+static void
+s_pop_due (collection_op_t *op)
+{
+    tree_walk_t walk;
+    tree_item_t item;
+    uint32_t count = 0;
+    if (!op_open (op))
+        return;
+    tree_walk_begin (&walk, op->pages, 0, op_length (op), false);
+    for (; count < S_DUE_JOBS_MAX && op->reply->size < S_DUE_BYTES && tree_walk_next (&walk, &item)
+           && !s_is_due_after (&item, op->wall);
+         count++)
+        wire_add_bytes (op->reply, item.payload);
+    if (count)
+        tree_remove_range (op->pages, 0, count);
+}
+
+static void
+s_push_due (collection_op_t *op)
+{
+    mp_reader_t elements = mp_of (op->args[0]);
+    if (!op_open (op))
+        return;
+    for (bytes_t element; op_is_sound (op) && !mp_at_end (&elements) && mp_bytes (&elements, &element);) {
+        scheduled_job_t parsed = s_parse (element);
+        s_insert (op->pages, op_length (op), job_tag (parsed.attempts, 0), &parsed.job, 1);
+    }
+    wire_add_uint (op->reply, op_length (op));
+}
+
+const collection_command_t job_commands[JOB_COMMANDS] = {
+    [JOB_RETURN_FRONT] = { .function = s_return, .type = COLLECTION_LIST, .access = ACCESS_ADDS },
+    [JOB_RETURN_BACK] = { .function = s_return,
+                          .variant = VARIANT_BACK,
+                          .type = COLLECTION_LIST,
+                          .access = ACCESS_ADDS },
+    [JOB_SCHEDULE] = { .function = s_schedule, .type = COLLECTION_LIST, .access = ACCESS_ADDS },
+    [JOB_COUNT_DUE] = { .function = s_count_due, .type = COLLECTION_LIST, .access = ACCESS_READS },
+    [JOB_POP_DUE] = { .function = s_pop_due, .type = COLLECTION_LIST, .access = ACCESS_POPS },
+    [JOB_PUSH_DUE] = { .function = s_push_due, .type = COLLECTION_LIST, .access = ACCESS_ADDS },
+};
+
+uint64_t
+job_list_first_due (pages_t *pages)
+{
+    tree_cursor_t cursor;
+    tree_item_t item;
+    return tree_read_rank (&cursor, pages, 0, &item) ? s_parse (item.payload).due : UINT64_MAX;
+}

@@ -1,0 +1,54 @@
+//  job_list: the lists that hold the jobs of a native queue (ADR 74).
+//
+//  A job that has been delivered before has a tag (tree.h), which Redis commands do not see. Delayed jobs wait
+//  in a second list, the schedule, in the order of their due times. Its elements carry everything as text,
+//  so that dumps and mirrors preserve it:
+//
+//      tag       = attempts (16 bits), the version of the first TAKE or 0 (48 bits)
+//      scheduled = Unix time in milliseconds (14 digits), " ", attempts (5 digits), " ", job
+//  SPDX-License-Identifier: MPL-2.0
+#ifndef JOB_LIST_H_INCLUDED
+#define JOB_LIST_H_INCLUDED
+
+#include "collection.h"
+
+#define JOB_ATTEMPTS_MAX 65535
+#define JOB_ORDER_BITS 48
+#define JOB_SCHEDULED_SIZE 21 // The text before a scheduled job
+
+static inline uint64_t
+job_order (uint64_t tag)
+{
+    return tag & ((UINT64_C (1) << JOB_ORDER_BITS) - 1);
+}
+
+static inline unsigned
+job_attempts (uint64_t tag)
+{
+    return (unsigned) (tag >> JOB_ORDER_BITS);
+}
+
+static inline uint64_t
+job_tag (uint64_t attempts, uint64_t order)
+{
+    return (attempts < JOB_ATTEMPTS_MAX ? attempts : JOB_ATTEMPTS_MAX) << JOB_ORDER_BITS | job_order (order);
+}
+
+//  Clients cannot name these commands. All but JOB_POP_DUE reply with a number.
+typedef enum {
+    JOB_RETURN_FRONT, // Inserts the argument with op->tag, behind the returned jobs that were taken earlier
+    JOB_RETURN_BACK,
+    JOB_SCHEDULE,  // Adds the arguments to a schedule, with op->due and the attempts in op->tag
+    JOB_COUNT_DUE, // Replies how many jobs of a schedule are due
+    JOB_POP_DUE,   // Removes some of those, and replies with them one after another
+    JOB_PUSH_DUE,  // Appends the jobs of such a reply, which is its argument
+    JOB_COMMANDS
+} job_command_id_t;
+
+extern const collection_command_t job_commands[JOB_COMMANDS];
+
+//  The due time of the first job in an open schedule, or UINT64_MAX if it cannot be read.
+uint64_t
+job_list_first_due (pages_t *pages);
+
+#endif

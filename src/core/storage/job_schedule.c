@@ -1,0 +1,120 @@
+//  job_schedule: see job_schedule.h.
+//  SPDX-License-Identifier: MPL-2.0
+#include "job_schedule.h"
+
+#include "collection/job_list.h"
+#include "op_collection.h"
+#include "queue_mark.h"
+#include "replication/replica.h"
+
+bool
+call_has_jobs (op_context_t *call)
+{
+    return storage_level (call->storage) >= FEATURE_JOBS
+           || call_refuse (
+               call, ZGRID_BADOP,
+               "delays and attempt limits need release 0.4 on all members; then run `zgrid upgrade finish`");
+}
+
+bool
+job_related_request (op_context_t *call, const request_t *queue, const char *suffix, request_t *related)
+{
+    buf_t *key = &call->storage->related_key;
+    uint64_t key_max = call->storage->config.key_max;
+    bool is_valid = queue_key_with (queue->key, suffix, key);
+    *related = *queue;
+    related->key = buf_bytes (key);
+    if (!is_valid)
+        return call_malformed (call, QUEUE_BAD_NAME);
+    if (key->failed)
+        return call_refuse_no_memory (call);
+    return key->size <= key_max
+           || call_too_big (call, "queue name with its suffix", key->size, "limits.key_max", key_max);
+}
+
+bool
+job_turn_to_related (op_context_t *call, const request_t *related)
+{
+    removal_t reason;
+    call_turn_to (call, related);
+    if (call->grouped || !call->place.entry || !call_is_over (call, &reason))
+        return true;
+    if (!replica_remove (call->storage, call->store, &call->place, reason, call->moment.now))
+        return call_refuse (call, ZGRID_BUSY, "the partition's replicas are lagging");
+    call->saw = call->before = call->partition->sequence;
+    return true;
+}
+
+bool
+job_schedule_request (op_context_t *call, const request_t *queue, request_t *schedule)
+{
+    return job_related_request (call, queue, QUEUE_SCHEDULE, schedule) && call_has_jobs (call)
+           && (call->options.delay <= WIRE_TTL_MAX
+               || call_refuse (call, ZGRID_TOOBIG, "the delay is longer than 100 years"));
+}
+
+uint64_t
+job_schedule_wait (storage_t *storage, partition_t *part, bytes_t map, bytes_t queue, uint64_t wall)
+{
+    const map_t *found = map_find (storage, map);
+    const store_t *store = found ? map_store (found, (uint32_t) (part - storage->partitions)) : NULL;
+    if (!store || storage_level (storage) < FEATURE_JOBS
+        || !queue_key_with (queue, QUEUE_SCHEDULE, &storage->related_key) || storage->related_key.failed)
+        return UINT64_MAX;
+    bytes_t key = buf_bytes (&storage->related_key);
+    entry_t *entry = store_find (store, hash_key (&storage->secret, key), key).entry;
+    if (!entry_is_list (entry))
+        return UINT64_MAX;
+    page_view_t head = draft_view (entry);
+    pages_t *pages = &storage->cleanup.pages;
+    draft_begin (&storage->cleanup, storage, part, map, 0);
+    uint64_t due = pages_open (pages, key, &head, COLLECTION_NONE) ? job_list_first_due (pages) : UINT64_MAX;
+    pages_close (pages);
+    return due == UINT64_MAX ? due : due > wall ? due - wall : 0;
+}
+
+static bool
+s_change (op_context_t *call, const request_t *list, collection_op_t *op, collection_command_id_t event)
+{
+    uint64_t version;
+    call_turn_to (call, list);
+    call->command = (uint8_t) (LOG_CAUSE_COLLECTION + event);
+    return call_run_command (call, op)
+           && call_commit_command (call, op, queue_mark_apply (call, op, true), &version);
+}
+
+static void
+s_move_due (op_context_t *call, const request_t *schedule, const request_t *queue)
+{
+    collection_op_t op = { .command = &job_commands[JOB_POP_DUE] };
+    if (!s_change (call, schedule, &op, COLLECTION_LPOP))
+        return;
+    buf_t popped = *op.reply; // The next command would overwrite it
+    bytes_t jobs = buf_bytes (&popped);
+    *op.reply = (buf_t) BUF_INIT;
+    op = (collection_op_t) { .command = &job_commands[JOB_PUSH_DUE], .args = &jobs, .count = 1 };
+    (void) s_change (call, queue, &op, COLLECTION_RPUSH);
+    buf_clear (&popped);
+}
+
+//  The largest job would not fit into one log entry twice, in the queue and in its lease.
+bool
+job_schedule_promote (op_context_t *call)
+{
+    const request_t *queue = call->request;
+    request_t schedule;
+    if (job_schedule_wait (call->storage, call->partition, queue->map, queue->key, call->moment.wall))
+        return true;
+    if (!job_related_request (call, queue, QUEUE_SCHEDULE, &schedule))
+        return false;
+    call->frees = true;
+    write_set_begin (call);
+    s_move_due (call, &schedule, queue);
+    write_set_end (call);
+    call_close (call);
+    call->grouped = false;
+    call->command = 0;
+    call->saw = call->before = call->partition->sequence;
+    call_turn_to (call, queue);
+    return call->status == ZGRID_OK;
+}

@@ -1,0 +1,23 @@
+//  queue_keys: the keys of a queue's dead-letter queue and of its schedule of delayed jobs. They are in the
+//  queue's slot, so a job moves between them in one log entry. The queue `q` has `{q}.dead`, and a queue with a
+//  hash tag, such as `{a}q`, has `{a}q:dead`.
+//  SPDX-License-Identifier: MPL-2.0
+#ifndef QUEUE_KEYS_H_INCLUDED
+#define QUEUE_KEYS_H_INCLUDED
+
+#include "base/buf.h"
+
+#define QUEUE_DEAD "dead"
+#define QUEUE_SCHEDULE "zgrid-delayed" // No existing application can have meant anything else by this
+#define QUEUE_BAD_NAME                                                                                       \
+    "a queue with delays or dead letters needs a name that is not empty, and has } only in a hash tag"
+
+//  Replaces the content of `out` with the key. Returns false if the queue's name cannot become a hash tag.
+bool
+queue_key_with (bytes_t queue, const char *suffix, buf_t *out);
+
+//  Returns the queue if the key is a schedule, and otherwise the key itself.
+bytes_t
+queue_key_of_schedule (bytes_t key);
+
+#endif
