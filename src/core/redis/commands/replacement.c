@@ -57,6 +57,7 @@ s_add_piece (replaced_key_t *self, bytes_t piece)
     unsigned cause = self->is_started ? LOG_CAUSE_STEP : self->cause;
     options_t step = request_with_cause (self->request, (options_t) { 0 }, cause);
     unpack.options = &step;
+    unpack.map = self->map;
     //  Only executing a piece with a huge element shows whether it is within the limits.
     if (self->is_started && unpack.value.kind == VALUE_TREE && piece.size <= 2 * s_piece_bytes (self->request)
         && request_record_only (self->request, &unpack, self->has_all))
