@@ -206,6 +206,12 @@ s_option (options_t *options, const char *name, size_t size, const char *value)
             case OPT_ifversion:
                 options->ifversion = number;
                 break;
+            case OPT_delay:
+                options->delay = number;
+                break;
+            case OPT_attempts:
+                options->attempts = number;
+                break;
             case OPT_ifeq:
                 options->ifeq = bytes_equal (bytes, bytes_str ("nil")) ? value_nil () : value_bytes (bytes);
                 break;

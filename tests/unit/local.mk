@@ -199,6 +199,7 @@ CORE_TESTS += tests/unit/storage/check_intent_waiters
 CORE_TESTS += tests/unit/storage/check_write_set
 CORE_TESTS += tests/unit/storage/check_op_queue
 CORE_TESTS += tests/unit/storage/check_job_grace
+CORE_TESTS += tests/unit/storage/check_job_schedule
 CORE_TESTS += tests/unit/storage/check_queue_mark
 CORE_TESTS += tests/unit/storage/check_parked_requests
 CORE_TESTS += tests/unit/router/check_forward_permission

@@ -109,7 +109,7 @@ s_check_record (s_check_t *check, const request_t *record)
         [OP_GET] = { VALUE_NIL, OPT_watch | OPT_withttl,
                      "in a transaction, GET takes no value, and only the options watch and withttl" },
         [OP_PUT] = { VALUE_BYTES, OPT_TTLS | OPT_keepttl,
-                     "in a transaction, PUT takes bin or str, and only the options ex, px, exat, pxat and keepttl" },
+                     "in a transaction, PUT takes a bin or str value, and only TTL options" },
         [OP_DEL] = { VALUE_NIL, 0, "in a transaction, DEL takes no value and no options" },
         [OP_UPDATE] = { VALUE_TREE, OPT_queue | OPT_delay,
                         "in a transaction, UPDATE takes an array, and only the options queue and delay" },
@@ -200,9 +200,9 @@ s_check (const transact_t *self, s_check_t *check, const request_t *request, com
     if (size <= self->config.value_max && !s_check_lists (check, commit))
         return false;
     if ((check->has_jobs || commit->has_fence) && view->level < FEATURE_JOBS)
-        return s_fail (
-            check, ZGRID_BADOP,
-            "queues and fences in transactions need release 0.4 on all members; then run `zgrid upgrade finish`");
+        return s_fail (check, ZGRID_BADOP,
+                       "queues and fences in transactions need release 0.4 on all members; "
+                       "then run `zgrid upgrade finish`");
     size += check->push_bytes > S_PUSH_SLACK ? check->push_bytes - S_PUSH_SLACK : 0;
     if (size <= self->config.value_max)
         return !check->push_bytes || s_check_queue_keys (check, commit, &self->secret);

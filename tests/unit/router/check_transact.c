@@ -5,7 +5,7 @@
 
 #include "base/mem.h"
 #include "lib/dice.h"
-#include "lib/rig.h"
+#include "lib/command_rig.h"
 #include "lib/test.h"
 #include "router/transact.h"
 
@@ -407,7 +407,7 @@ TEST (an_invalid_record_prevents_all)
         const char *map, *key, *value, *options, *text;
     } cases[] = {
         { OP_GET, ZGRID_MALFORMED, "m", "b", NULL, "", "only GET" },
-        { OP_INCR, ZGRID_MALFORMED, "m", "b", NULL, "", "only PUT and DEL" },
+        { OP_INCR, ZGRID_MALFORMED, "m", "b", NULL, "", "only PUT, DEL" },
         { OP_PUT, ZGRID_MALFORMED, "m", NULL, "1", "", "key" },
         { OP_PUT, ZGRID_MALFORMED, "m", "b", NULL, "", "value" },
         { OP_PUT, ZGRID_MALFORMED, "m", "b", "1", "nx", "options" },
@@ -686,4 +686,84 @@ TEST (an_ack_during_the_decision_does_not_tear_the_transaction)
     s_pass (2000);
     ck_assert_uint_eq (s_one->statuses[1], ZGRID_MAYBE);
     ck_assert (s_all_have ("1"));
+}
+
+//  ------------------------------------------------------------------------------------------------
+
+static char s_receipt[17];
+
+static void
+s_set_up_job (void)
+{
+    s_set_up ();
+    s_set_view (s_one, 2, FEATURE_JOBS);
+    s_set_view (s_two, 2, FEATURE_JOBS);
+    rig_command (&s_rig, "RPUSH b job");
+    memcpy (s_receipt, answer_text (rig_do (&s_rig, OP_TAKE, "b", NULL, "px=500")) + 1, sizeof s_receipt - 1);
+}
+
+//  Stores a, acknowledges the job of b, and pushes to c.
+static void
+s_finish_job (const char *push_options)
+{
+    char line[] = "RPUSH c next";
+    s_add (OP_PUT, "a", "result", "");
+    s_add (OP_ACK, "b", s_receipt, "");
+    rig_request_t push = rig_command_request (line);
+    push.options = rig_words (OP_UPDATE, NULL, NULL, push_options).options;
+    wire_request (&s_records, ++s_records_count, push.op, push.map, &push.key, &push.value, &push.options);
+}
+
+TEST_CASE ("jobs and fences", .setup = s_set_up_job, .teardown = s_tear_down, .timeout = TEST_TIMEOUT);
+
+TEST_LOOP (a_job_is_finished_or_returned_whenever_its_lease_ends, 0, 4)
+{
+    s_finish_job ("queue");
+    s_submit (s_one, 1);
+    s_run ((uint32_t) _i);
+    rig_pass (&s_rig, 1700);
+    s_submit (s_two, 1);
+    s_pass (3000);
+    ck_assert_uint_eq (s_two->statuses[1], _i ? ZGRID_OK : ZGRID_NOTFOUND);
+    ck_assert (s_has ("a", _i ? "result" : NULL));
+    RIG_EXPECT (&s_rig, _i ? "0" : "1", "LLEN b");
+    RIG_EXPECT (&s_rig, _i ? "1" : "0", "LLEN c");
+}
+
+TEST (a_push_that_would_fail_prevents_the_transaction)
+{
+    s_finish_job ("");
+    s_expect_error (ZGRID_MALFORMED, "option queue");
+    s_add (OP_PUT, "c", "text", "");
+    s_finish_job ("queue");
+    s_expect_error (ZGRID_WRONGTYPE, "stores a string");
+    rig_do (&s_rig, OP_PUT, "{c}.zgrid-delayed", "text", "");
+    s_finish_job ("queue delay=5");
+    s_expect_error (ZGRID_WRONGTYPE, "another type");
+    s_reset (); // Back to level 3
+    s_finish_job ("queue");
+    s_expect_error (ZGRID_BADOP, "0.4");
+}
+
+TEST (a_prepared_push_locks_the_schedule)
+{
+    s_finish_job ("queue delay=5");
+    s_submit (s_one, 1);
+    s_run (1);
+    ck_assert_uint_eq (rig_do (&s_rig, OP_PUT, "{c}.zgrid-delayed", "text", "").status, ZGRID_TRYAGAIN);
+    s_pass (100);
+    RIG_EXPECT (&s_rig, "1", "LLEN {c}.zgrid-delayed");
+}
+
+TEST (a_stale_fence_on_any_key_prevents_the_transaction)
+{
+    rig_do (&s_rig, OP_EXISTS, "c", NULL, "fence=8");
+    s_finish_job ("queue");
+    for (uint64_t fence = 7; fence <= 8; fence++) {
+        s_submit_with (s_one, fence, (options_t) { .given = OPT_fence, .fence = fence });
+        s_pass (100);
+        ck_assert_uint_eq (s_one->statuses[fence], fence == 7 ? ZGRID_FENCED : ZGRID_OK);
+        ck_assert (s_has ("a", fence == 7 ? NULL : "result"));
+    }
+    ck_assert_uint_eq (rig_do (&s_rig, OP_PUT, "a", "late", "fence=7").status, ZGRID_FENCED);
 }
