@@ -1,6 +1,6 @@
 //  job_list: the lists that hold the jobs of a native queue (ADR 74).
 //
-//  A job that has been delivered before has a tag (tree.h), which Redis commands do not see. Delayed jobs wait
+//  A job that was delivered before has a tag (tree.h), which Redis commands do not see. Delayed jobs wait
 //  in a second list, the schedule, in the order of their due times. Its elements carry everything as text,
 //  so that dumps and mirrors preserve it:
 //

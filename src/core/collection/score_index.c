@@ -13,12 +13,6 @@
 
 typedef enum { S_CURRENT, S_OLD } s_generation_t;
 
-static uint32_t
-s_length (const pages_t *pages)
-{
-    return collection_count (bytes_of (pages_head (pages), pages->root));
-}
-
 static bool
 s_has_state (const pages_t *pages)
 {
@@ -29,6 +23,12 @@ static uint32_t
 s_state (const pages_t *pages, size_t field)
 {
     return s_has_state (pages) ? bytes_load4 (pages_head (pages) + field) : 0;
+}
+
+static uint32_t
+s_length (const pages_t *pages)
+{
+    return (tree_count (pages) - s_state (pages, HEAD_STALE)) / 2;
 }
 
 static bool

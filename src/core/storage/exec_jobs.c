@@ -2,7 +2,6 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "exec_jobs.h"
 
-#include "cache_exemption.h"
 #include "job_lease.h"
 #include "job_schedule.h"
 
@@ -23,7 +22,7 @@ static bool
 s_check_list (op_context_t *call, const request_t *list)
 {
     call_turn_to (call, list);
-    return !call->place.entry || entry_is_list (call->place.entry)
+    return call_may_hold_jobs (call)
            || call_refuse (call, ZGRID_WRONGTYPE, "the key of a queue holds another type than a list");
 }
 

@@ -1,4 +1,4 @@
-//  exec_jobs: checks the pushes and acknowledgments of a native transaction before it is decided. Afterward the
+//  exec_jobs: checks the pushes and acknowledgments of a transaction before it is decided. Afterward the
 //  queue's key is locked, so its type cannot change and its leases cannot end.
 //  SPDX-License-Identifier: MPL-2.0
 #ifndef EXEC_JOBS_H_INCLUDED

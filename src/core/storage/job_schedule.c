@@ -3,8 +3,6 @@
 #include "job_schedule.h"
 
 #include "collection/job_list.h"
-#include "op_collection.h"
-#include "queue_mark.h"
 #include "replication/replica.h"
 
 bool
@@ -71,50 +69,4 @@ job_schedule_wait (storage_t *storage, partition_t *part, bytes_t map, bytes_t q
     uint64_t due = pages_open (pages, key, &head, COLLECTION_NONE) ? job_list_first_due (pages) : UINT64_MAX;
     pages_close (pages);
     return due == UINT64_MAX ? due : due > wall ? due - wall : 0;
-}
-
-static bool
-s_change (op_context_t *call, const request_t *list, collection_op_t *op, collection_command_id_t event)
-{
-    uint64_t version;
-    call_turn_to (call, list);
-    call->command = (uint8_t) (LOG_CAUSE_COLLECTION + event);
-    return call_run_command (call, op)
-           && call_commit_command (call, op, queue_mark_apply (call, op, true), &version);
-}
-
-static void
-s_move_due (op_context_t *call, const request_t *schedule, const request_t *queue)
-{
-    collection_op_t op = { .command = &job_commands[JOB_POP_DUE] };
-    if (!s_change (call, schedule, &op, COLLECTION_LPOP))
-        return;
-    buf_t popped = *op.reply; // The next command would overwrite it
-    bytes_t jobs = buf_bytes (&popped);
-    *op.reply = (buf_t) BUF_INIT;
-    op = (collection_op_t) { .command = &job_commands[JOB_PUSH_DUE], .args = &jobs, .count = 1 };
-    (void) s_change (call, queue, &op, COLLECTION_RPUSH);
-    buf_clear (&popped);
-}
-
-//  The largest job would not fit into one log entry twice, in the queue and in its lease.
-bool
-job_schedule_promote (op_context_t *call)
-{
-    const request_t *queue = call->request;
-    request_t schedule;
-    if (job_schedule_wait (call->storage, call->partition, queue->map, queue->key, call->moment.wall))
-        return true;
-    if (!job_related_request (call, queue, QUEUE_SCHEDULE, &schedule))
-        return false;
-    call->frees = true;
-    write_set_begin (call);
-    s_move_due (call, &schedule, queue);
-    write_set_end (call);
-    call_close (call);
-    call->grouped = false;
-    call->command = 0;
-    call->saw = call->before = call->partition->sequence;
-    call_turn_to (call, queue);
-    return call->status == ZGRID_OK;
 }

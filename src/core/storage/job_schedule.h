@@ -6,6 +6,7 @@
 #ifndef JOB_SCHEDULE_H_INCLUDED
 #define JOB_SCHEDULE_H_INCLUDED
 
+#include "cache_exemption.h"
 #include "op_context.h"
 #include "wire/queue_keys.h"
 
@@ -29,8 +30,11 @@ job_schedule_request (op_context_t *call, const request_t *queue, request_t *sch
 uint64_t
 job_schedule_wait (storage_t *storage, partition_t *part, bytes_t map, bytes_t queue, uint64_t wall);
 
-//  Moves some due jobs to the queue at the call's place, in a log entry of their own.
-bool
-job_schedule_promote (op_context_t *call);
+//  True if the key at the call's place is a list, or does not exist.
+static inline bool
+call_may_hold_jobs (const op_context_t *call)
+{
+    return !call->place.entry || entry_is_list (call->place.entry);
+}
 
 #endif

@@ -205,7 +205,7 @@ s_store (op_context_t *call, const collection_op_t *op, uint64_t *version_p)
 static bool
 s_turn_to_schedule (op_context_t *call, collection_op_t *op, request_t *schedule)
 {
-    if (call->place.entry && !entry_is_list (call->place.entry))
+    if (!call_may_hold_jobs (call))
         return call_refuse (call, ZGRID_WRONGTYPE, COLLECTION_WRONG_TYPE);
     op->command = &job_commands[JOB_SCHEDULE];
     op->due = call->moment.wall + call->options.delay;

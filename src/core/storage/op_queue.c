@@ -1,4 +1,4 @@
-//  op_queue: the operations TAKE, ACK and JOBS (ADRs 57 and 74).
+//  op_queue: the operations TAKE and ACK (ADRs 57 and 74).
 //  SPDX-License-Identifier: MPL-2.0
 #include <stdio.h>
 
@@ -80,6 +80,53 @@ s_take (op_context_t *call, const collection_op_t *op, const job_lease_t *lease,
         lease_answer_taken (call, lease, version, deadline);
 }
 
+static bool
+s_change (op_context_t *call, const request_t *list, collection_op_t *op, collection_command_id_t event)
+{
+    uint64_t version;
+    call_turn_to (call, list);
+    call->command = (uint8_t) (LOG_CAUSE_COLLECTION + event);
+    return call_run_command (call, op)
+           && call_commit_command (call, op, queue_mark_apply (call, op, true), &version);
+}
+
+static void
+s_move_due (op_context_t *call, const request_t *schedule, const request_t *queue)
+{
+    collection_op_t op = { .command = &job_commands[JOB_POP_DUE] };
+    if (!s_change (call, schedule, &op, COLLECTION_LPOP))
+        return;
+    buf_t popped = *op.reply; // The next command would overwrite it
+    bytes_t jobs = buf_bytes (&popped);
+    *op.reply = (buf_t) BUF_INIT;
+    op = (collection_op_t) { .command = &job_commands[JOB_PUSH_DUE], .args = &jobs, .count = 1 };
+    (void) s_change (call, queue, &op, COLLECTION_RPUSH);
+    buf_clear (&popped);
+}
+
+//  Moves some due jobs to the queue. They get a log entry of their own, because the largest job would not fit
+//  into one twice, in the queue and in its lease. Returns false after replying.
+static bool
+s_promote (op_context_t *call)
+{
+    const request_t *queue = call->request;
+    request_t schedule;
+    if (job_schedule_wait (call->storage, call->partition, queue->map, queue->key, call->moment.wall))
+        return true;
+    if (!job_related_request (call, queue, QUEUE_SCHEDULE, &schedule))
+        return false;
+    call->frees = true;
+    write_set_begin (call);
+    s_move_due (call, &schedule, queue);
+    write_set_end (call);
+    call_close (call);
+    call->grouped = false;
+    call->command = 0;
+    call->saw = call->before = call->partition->sequence;
+    call_turn_to (call, queue);
+    return call->status == ZGRID_OK;
+}
+
 //  Returns false after replying.
 static bool
 s_read_attempts (op_context_t *call, job_lease_t *lease, bool is_native)
@@ -110,7 +157,7 @@ op_take (op_context_t *call)
     }
     bool is_native = !(call->options.given & OPT_plain) && !lease_has_score (lease.command);
     if (!call_has_collections (call) || !s_read_deadline (call, &deadline)
-        || !s_read_attempts (call, &lease, is_native) || (is_native && !job_schedule_promote (call))
+        || !s_read_attempts (call, &lease, is_native) || (is_native && !s_promote (call))
         || !call_run_command (call, &op))
         return;
     lease.is_queue = (is_native && queue_mark_request (call)) || entry_is_queue (call->place.entry);
@@ -132,12 +179,6 @@ typedef struct {
     collection_command_id_t event;
 } job_return_t;
 
-static bool
-s_may_hold_jobs (const op_context_t *call)
-{
-    return !call->place.entry || entry_is_list (call->place.entry);
-}
-
 //  If another type occupies the dead-letter key, the job goes to the back of its queue. It is then neither
 //  lost nor in the way.
 static bool
@@ -149,7 +190,7 @@ s_plan_dead_letter (op_context_t *call, const request_t *queue, job_return_t *pl
     if (!intents_admit (call, plan->list.key) || !job_turn_to_related (call, &plan->list))
         return false;
     plan->op.command = &collection_commands[plan->event = COLLECTION_RPUSH];
-    if (!s_may_hold_jobs (call))
+    if (!call_may_hold_jobs (call))
         plan->list = *queue;
     return true;
 }
@@ -163,7 +204,7 @@ s_plan_delay (op_context_t *call, const request_t *queue, job_return_t *plan)
     call_turn_to (call, queue);
     key_waiters_reschedule (call);
     return job_schedule_request (call, queue, &plan->list) && job_turn_to_related (call, &plan->list)
-           && (s_may_hold_jobs (call) || call_refuse (call, ZGRID_WRONGTYPE, COLLECTION_WRONG_TYPE));
+           && (call_may_hold_jobs (call) || call_refuse (call, ZGRID_WRONGTYPE, COLLECTION_WRONG_TYPE));
 }
 
 //  `taken` is the version of the TAKE. Returns false after replying.
@@ -271,98 +312,4 @@ op_ack (op_context_t *call)
     if (call->grouped && (releases || extends)) // A plain ACK may be a part of a transaction's write set
         write_set_end (call);
     call->request = asked;
-}
-
-//  ------------------------------------------------------------------------------------------------
-//  JOBS
-
-typedef struct {
-    bytes_t queue;
-    uint64_t count;
-} lease_count_t;
-
-static void
-s_count_lease (void *arg, slot_t *slot, entry_t *entry)
-{
-    lease_count_t *leases = arg;
-    job_lease_t lease;
-    (void) slot;
-    leases->count += entry_key (entry).size == LEASE_KEY_SIZE && lease_decode (entry_value (entry), &lease)
-                     && bytes_equal (lease.queue, leases->queue);
-}
-
-//  A counter would cost every TAKE and ACK another change in the log. The table shows which entries have a
-//  TTL, so this does not read the nodes of collections.
-static uint64_t
-s_count_leases (op_context_t *call)
-{
-    store_t *store = companion_store (call->storage, call->partition, call->request->map);
-    lease_count_t leases = { call->request->key, 0 };
-    if (store && store->expiring)
-        store_each_expiring (store, s_count_lease, &leases);
-    return leases.count;
-}
-
-static uint64_t
-s_length (const op_context_t *call)
-{
-    const entry_t *entry = call->place.entry;
-    return entry_is_list (entry) && !entry_expired (entry, call->moment.now)
-               ? collection_count (entry_value (entry))
-               : 0;
-}
-
-//  Leaves the call at `related`, if that can exist.
-static uint64_t
-s_related_length (op_context_t *call, const request_t *queue, const char *suffix, request_t *related)
-{
-    buf_t *key = &call->storage->related_key;
-    if (!queue_key_with (queue->key, suffix, key) || key->failed)
-        return 0;
-    related->key = buf_bytes (key);
-    call_turn_to (call, related);
-    return s_length (call);
-}
-
-static uint64_t
-s_count_due (op_context_t *call)
-{
-    collection_op_t op = { .command = &job_commands[JOB_COUNT_DUE] };
-    uint64_t count = 0;
-    call_try_command (call, &op);
-    mp_reader_t result = mp_of (buf_bytes (op.reply));
-    return op.status == ZGRID_OK && mp_uint (&result, &count) ? count : 0;
-}
-
-void
-op_jobs (op_context_t *call)
-{
-    const request_t *queue = call->request;
-    request_t related = *queue;
-    if (!call_has_collections (call)
-        || !(s_may_hold_jobs (call) || call_refuse (call, ZGRID_WRONGTYPE, COLLECTION_WRONG_TYPE)))
-        return;
-    uint64_t ready = s_length (call), leased = s_count_leases (call);
-    uint64_t dead = s_related_length (call, queue, QUEUE_DEAD, &related);
-    uint64_t scheduled = s_related_length (call, queue, QUEUE_SCHEDULE, &related);
-    uint64_t due = scheduled ? s_count_due (call) : 0;
-    const struct {
-        const char *name;
-        uint64_t count;
-    } counts[] = {
-        { "ready", ready + due }, { "leased", leased }, { "delayed", scheduled - due }, { "dead", dead }
-    };
-    buf_t *tree = &call->storage->scratch;
-    buf_reset (tree);
-    wire_add_map (tree, sizeof counts / sizeof counts[0]);
-    for (size_t at = 0; at < sizeof counts / sizeof counts[0]; at++) {
-        wire_add_text (tree, counts[at].name);
-        wire_add_uint (tree, counts[at].count);
-    }
-    call->request = queue;
-    call->saw = call->partition->sequence;
-    if (tree->failed)
-        call_refuse_no_memory (call);
-    else
-        call_answer (call, ZGRID_OK, (value_t) { .kind = VALUE_TREE, .bytes = buf_bytes (tree) }, 0);
 }

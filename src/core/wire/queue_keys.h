@@ -1,5 +1,5 @@
 //  queue_keys: the keys of a queue's dead-letter queue and of its schedule of delayed jobs. They are in the
-//  queue's slot, so a job moves between them in one log entry. The queue `q` has `{q}.dead`, and a queue with a
+//  queue's slot, so moving a job takes one log entry. The queue `q` has `{q}.dead`, and a queue with a
 //  hash tag, such as `{a}q`, has `{a}q:dead`.
 //  SPDX-License-Identifier: MPL-2.0
 #ifndef QUEUE_KEYS_H_INCLUDED
