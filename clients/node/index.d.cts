@@ -77,6 +77,20 @@ export type Change<V = any> = { key: Key; version: number; ttl: number }
 export interface QueueOptions {
   /** Seconds until a job that was taken returns to the queue. The default is 30. */
   lease?: number;
+  /** A job that this object takes moves to the queue `dead` once so many attempts have failed. The default is no limit. */
+  maxAttempts?: number;
+}
+
+export interface ReleaseOptions {
+  /** Seconds until the job is ready again. It then joins the back of the queue. */
+  delay?: number;
+}
+
+export interface QueueStats {
+  ready: number;
+  leased: number;
+  delayed: number;
+  dead: number;
 }
 
 export interface TakeOptions {
@@ -93,6 +107,8 @@ export interface Commit {
   expect?: Iterable<{ map: string | GridMap; key: Key; version: number }>;
   put?: Iterable<{ map: string | GridMap; key: Key; value: any; ttl?: number; keepTtl?: boolean }>;
   delete?: Iterable<{ map: string | GridMap; key: Key }>;
+  /** The token of the lock that protects the keys that are written. */
+  fence?: number;
   /** Seconds for this call. */
   timeout?: number;
 }
@@ -101,6 +117,16 @@ export interface Transaction {
   /** A map as this transaction sees it. Pass a map instead of a name to use its codec and TTL. */
   map<V>(map: GridMap<V>): TransactionMap<V>;
   map<V = any>(name: string, options?: Omit<MapOptions, 'near'>): TransactionMap<V>;
+  /** A queue whose pushes are part of this transaction. A name refers to the map "default". */
+  queue<V>(queue: Queue<V>): TransactionQueue<V>;
+  queue<V = any>(name: Key, options?: { codec?: string | Codec }): TransactionQueue<V>;
+  /** Acknowledges a job with the commit. If its lease has ended, the transaction rejects with `LeaseLost`. */
+  ack(job: Job): void;
+}
+
+export interface TransactionQueue<V = any> {
+  push(...values: V[]): void;
+  pushAfter(seconds: number, ...values: V[]): void;
 }
 
 /** Reads are repeatable and see the transaction's own writes. Writes take effect when the transaction commits. */
@@ -111,12 +137,16 @@ export interface TransactionMap<V = any> {
   has(key: Key): Promise<boolean>;
   set(key: Key, value: V, options?: { ttl?: number; keepTtl?: boolean }): void;
   delete(key: Key): void;
+  queue<J = V>(key: Key): TransactionQueue<J>;
 }
 
 export interface ReadOptions {
   /** The token of a lock. Earlier holders can then no longer write the key, and the near cache is not used. */
   fence?: number;
 }
+
+/** The index that `Array.map` passes to a method that is used as its callback. It is ignored. */
+type CallbackIndex = number;
 
 export interface WriteOptions {
   /** Seconds to live; Infinity: the entry stays. */
@@ -153,8 +183,9 @@ export class Grid {
   observe(name: Key, options?: { map?: string }): Promise<Observer>;
   /** Runs a function as one transaction over any keys and maps, and resolves with its result. The function runs again if
    *  a key that it read has changed, so it should have no other effects. If it throws, nothing is written. Rejects with
-   *  `Conflict` if it has not succeeded after `timeout` seconds (default 30). */
-  transact<R>(run: (tx: Transaction) => R | Promise<R>, options?: { timeout?: number }): Promise<R>;
+   *  `Conflict` after 30 seconds of conflicts. A `timeout` replaces that limit, and bounds the whole call. `fence` applies
+   *  to every key that is written. */
+  transact<R>(run: (tx: Transaction) => R | Promise<R>, options?: { timeout?: number; fence?: number }): Promise<R>;
   /** Applies all writes atomically if all conditions hold, and resolves with whether they did. */
   commit(changes: Commit): Promise<boolean>;
   /** Sends a message to all subscribers; resolves with their number. */
@@ -164,7 +195,8 @@ export class Grid {
   /** Any operation of the protocol, with its reply as it is. */
   request(op: string, record?: { map?: string; key?: Key; value?: any; [option: string]: any }): Promise<{
     status: number; value: any; version: number; meta: Record<string, any>; }>;
-  /** Resolves when the connections are gone. Calls that wait reject with `Closed`; subscriptions and watches end. */
+  /** Gives pending requests up to the client's timeout, releases renewing locks and leaderships, and disconnects. Calls that
+   *  wait for a lock or a job reject with `Closed`; subscriptions and watches end. */
   close(): Promise<void>;
 }
 
@@ -173,11 +205,12 @@ export class GridMap<V = any> {
   private constructor();
   readonly name: string;
   /** undefined: there is no entry. */
-  get(key: Key, options?: ReadOptions): Promise<V | undefined>;
+  get(key: Key, options?: ReadOptions | CallbackIndex): Promise<V | undefined>;
   /** The same map with another timeout for each call, in seconds. */
   withTimeout(seconds: number): GridMap<V>;
   /** If the key is missing, one caller in the cluster runs its loader and stores the result, while the others wait for up
-   *  to `timeout` seconds (default 60). */
+   *  to 60 seconds. A `timeout` replaces that limit, and bounds the whole call. The callers of one client share a load and
+   *  its error. If the key is deleted meanwhile, the result is not stored. */
   getOrLoad<K extends Key>(key: K, loader: (key: K) => V | Promise<V>, options?: { ttl?: number; timeout?: number }):
     Promise<V>;
   /** Follows the changes of a key, a prefix or the whole map. Every change after it resolves is delivered. */
@@ -185,19 +218,19 @@ export class GridMap<V = any> {
   /** false: the condition does not hold, and nothing has changed. */
   set(key: Key, value: V, options?: WriteOptions & { ifAbsent?: boolean; ifPresent?: boolean; keepTtl?: boolean }):
     Promise<boolean>;
-  has(key: Key, options?: ReadOptions): Promise<boolean>;
+  has(key: Key, options?: ReadOptions | CallbackIndex): Promise<boolean>;
   /** false: there was none. */
   delete(key: Key, options?: { version?: number; fence?: number }): Promise<boolean>;
   clear(): Promise<void>;
   size(): Promise<number>;
   /** Those that exist. */
-  getMany<K extends Key>(keys: Iterable<K>, options?: ReadOptions): Promise<Map<K, V>>;
+  getMany<K extends Key>(keys: Iterable<K>, options?: ReadOptions | CallbackIndex): Promise<Map<K, V>>;
   /** Stores all, each on its own. */
   setMany(entries: Iterable<readonly [Key, V]> | Record<string, V>, options?: WriteOptions): Promise<void>;
   /** Resolves with how many there were. */
   deleteMany(keys: Iterable<Key>, options?: { fence?: number }): Promise<number>;
   /** Value and version; undefined and 0 if there is none. */
-  entry(key: Key, options?: ReadOptions): Promise<{ value: V | undefined; version: number }>;
+  entry(key: Key, options?: ReadOptions | CallbackIndex): Promise<{ value: V | undefined; version: number }>;
   /** Stores a value if the entry still has this version (0: is absent), or equals this. Resolves with the new version;
    *  else rejects with `Conflict`. */
   replace(key: Key, value: V, options?: WriteOptions & { version?: number; equals?: V; keepTtl?: boolean }):
@@ -210,9 +243,9 @@ export class GridMap<V = any> {
    *  `initialTtl` applies only if this call creates the entry. */
   add(key: Key, amount?: number | bigint, options?: WriteOptions & { initial?: number; initialTtl?: number }): Promise<number>;
   /** Adds bytes to the end, without the codec; resolves with the new length. */
-  append(key: Key, data: Key, options?: { fence?: number }): Promise<number>;
+  append(key: Key, data: Key, options?: { ttl?: number; fence?: number }): Promise<number>;
   /** Seconds left; Infinity: it stays; undefined: there is no entry. */
-  ttl(key: Key, options?: ReadOptions): Promise<number | undefined>;
+  ttl(key: Key, options?: ReadOptions | CallbackIndex): Promise<number | undefined>;
   /** Sets the seconds left; Infinity: it stays. false: there is no entry. */
   expire(key: Key, ttl: number, options?: { fence?: number }): Promise<boolean>;
   /** Marks an entry as used. */
@@ -225,10 +258,105 @@ export class GridMap<V = any> {
   [Symbol.asyncIterator](): AsyncGenerator<[Key, V]>;
   /** A reliable queue under one key of this map. The map's `ttl` does not apply to it. */
   queue<J = V>(key: Key, options?: QueueOptions): Queue<J>;
+  /** The hash under a key. `fence` applies to all of its calls, and each write sets `ttl`, by default the map's. */
+  hash<E = V>(key: Key, options?: WriteOptions): GridHash<E>;
+  /** The list under a key, with the same options as `hash`. */
+  list<E = V>(key: Key, options?: WriteOptions): GridList<E>;
+  /** The set under a key, with the same options as `hash`. */
+  setOf<E = V>(key: Key, options?: WriteOptions): GridSet<E>;
+  /** The sorted set under a key, with the same options as `hash`. */
+  sortedSet<E = V>(key: Key, options?: WriteOptions): GridSortedSet<E>;
   /** A lock for one key of this map. */
   lock(key: Key, options?: LockOptions): Promise<Lock>;
   lock<R>(key: Key, run: (lock: Lock) => R | Promise<R>): Promise<R>;
   lock<R>(key: Key, options: LockOptions, run: (lock: Lock) => R | Promise<R>): Promise<R>;
+}
+
+export type CommandResult = null | number | bigint | string | Buffer | CommandResult[];
+
+/** A missing key is an empty collection. Iteration reads it in pages, and so does not show a single moment. */
+declare class Collection<Element> {
+  protected constructor();
+  size(): Promise<number>;
+  /** Deletes the key, and resolves with whether it existed. */
+  clear(): Promise<boolean>;
+  /** Runs any Redis command of the type. Omit the key. The codec applies to neither the arguments nor the result. */
+  command(name: string, ...words: (Key | number | bigint)[]): Promise<CommandResult>;
+  [Symbol.asyncIterator](): AsyncGenerator<Element>;
+}
+
+export class GridHash<V = any> extends Collection<[Key, V]> {
+  get(field: Key): Promise<V | undefined>;
+  /** Omits the fields that do not exist. */
+  getMany<K extends Key>(fields: Iterable<K>): Promise<Map<K, V>>;
+  getAll(): Promise<Map<Key, V>>;
+  /** Resolves with whether the field is new. */
+  set(field: Key, value: V, options?: { ifAbsent?: boolean }): Promise<boolean>;
+  /** Stores all fields atomically, and resolves with the number of new ones. */
+  setMany(entries: Iterable<readonly [Key, V]> | Record<string, V>): Promise<number>;
+  has(field: Key): Promise<boolean>;
+  /** Resolves with the number of fields that were removed. */
+  delete(...fields: Key[]): Promise<number>;
+  /** Adds to a number that is stored as decimal text, and resolves with the sum. */
+  increment(field: Key, amount?: number | bigint): Promise<number>;
+  keys(): Promise<Key[]>;
+  values(): Promise<V[]>;
+}
+
+/** Negative indexes count from the end, and ranges include both ends. */
+export class GridList<V = any> extends Collection<V> {
+  /** Appends values, and resolves with the new length. */
+  push(...values: V[]): Promise<number>;
+  /** Prepends values in the given order, and resolves with the new length. */
+  unshift(...values: V[]): Promise<number>;
+  pop(): Promise<V | undefined>;
+  shift(): Promise<V | undefined>;
+  at(index: number): Promise<V | undefined>;
+  /** Rejects with `Conflict` if there is no such element. */
+  set(index: number, value: V): Promise<void>;
+  range(first?: number, last?: number): Promise<V[]>;
+  /** Resolves with -1 if the list does not contain the value. */
+  indexOf(value: V): Promise<number>;
+  /** Removes all occurrences, or `count` of them (from the end if it is negative), and resolves with their number. */
+  remove(value: V, count?: number): Promise<number>;
+  /** Keeps only this range. */
+  trim(first: number, last: number): Promise<void>;
+}
+
+/** Members are equal if their encoded bytes are. */
+export class GridSet<V = any> extends Collection<V> {
+  /** Resolves with the number of new members. */
+  add(...members: V[]): Promise<number>;
+  /** Resolves with the number of members that were removed. */
+  delete(...members: V[]): Promise<number>;
+  has(member: V): Promise<boolean>;
+  hasMany(members: Iterable<V>): Promise<boolean[]>;
+  values(): Promise<V[]>;
+  /** Removes a random member. */
+  pop(): Promise<V | undefined>;
+  /** Up to `count` different random members. The default is 1. */
+  sample(count?: number): Promise<V[]>;
+}
+
+/** Rank 0 has the lowest score, or with `reverse` the highest. Ranges include both ends. Iteration has no defined order. */
+export class GridSortedSet<V = any> extends Collection<[V, number]> {
+  /** Sets a member's score, and resolves with whether the member is new. */
+  add(member: V, score: number, options?: { ifAbsent?: boolean }): Promise<boolean>;
+  /** Resolves with the number of new members. */
+  addMany(entries: Iterable<readonly [V, number]>): Promise<number>;
+  /** Resolves with the new score. */
+  increment(member: V, amount?: number): Promise<number>;
+  /** Resolves with the number of members that were removed. */
+  delete(...members: V[]): Promise<number>;
+  deleteByScore(min: number, max: number): Promise<number>;
+  score(member: V): Promise<number | undefined>;
+  rank(member: V, options?: { reverse?: boolean }): Promise<number | undefined>;
+  range(first?: number, last?: number, options?: { reverse?: boolean }): Promise<[V, number][]>;
+  rangeByScore(min: number, max: number, options?: { reverse?: boolean; offset?: number; limit?: number }):
+    Promise<[V, number][]>;
+  count(min: number, max: number): Promise<number>;
+  popMin(): Promise<[V, number] | undefined>;
+  popMax(): Promise<[V, number] | undefined>;
 }
 
 /** `for await (const job of queue)` takes one job after another, until the queue or its client is closed. */
@@ -236,7 +364,12 @@ export class Queue<V = any> implements AsyncIterable<Job<V>> {
   private constructor();
   /** Appends jobs atomically, and resolves with the new length. */
   push(...values: V[]): Promise<number>;
-  /** The number of jobs that are waiting, without those that are leased. */
+  /** Adds jobs that join the back of the queue after a delay. */
+  pushAfter(seconds: number, ...values: V[]): Promise<void>;
+  /** The queue of the jobs that have used up `maxAttempts`. It has no limit of its own. */
+  readonly dead: Queue<V>;
+  stats(): Promise<QueueStats>;
+  /** The number of jobs that are waiting, without those that are leased or delayed. */
   size(): Promise<number>;
   /** Waits for a job, even through outages, and leases it. Resolves with undefined if the queue stays empty for `timeout`
    *  seconds. If the cluster is still unavailable after that time, it rejects with the last error. */
@@ -247,6 +380,7 @@ export class Queue<V = any> implements AsyncIterable<Job<V>> {
   /** Like `job.extend`, for a program that has only the receipt. */
   extend(receipt: string, lease?: number): Promise<boolean>;
   /** Like `job.release`, for a program that has only the receipt. */
+  release(receipt: string, options?: ReleaseOptions): Promise<boolean>;
   release(receipt: string): Promise<boolean>;
   /** Stops taking jobs through this object: iteration ends, and `take` rejects with `Closed`. Jobs can still be pushed and
    *  acknowledged. */
@@ -261,17 +395,20 @@ export class Job<V = any> {
   readonly value: V;
   /** Identifies this delivery. Any client can pass it to the queue's `ack`, `extend` or `release`. */
   readonly receipt: string;
+  /** How often the job has been delivered, including this time. */
+  readonly attempts: number;
   /** Removes the job permanently. Resolves with false if its lease had already ended. */
   ack(): Promise<boolean>;
   /** Restarts the lease, by default with its original length. Resolves with false if it had already ended. */
   extend(lease?: number): Promise<boolean>;
-  /** Puts the job back at the front of the queue. Resolves with false if its lease had already ended. */
+  /** Puts the job back at the front of the queue, or delays it. Resolves with false if its lease had already ended. */
+  release(options?: ReleaseOptions): Promise<boolean>;
   release(): Promise<boolean>;
 }
 
 export class Lock {
   private constructor();
-  /** Larger than every earlier one. Reading it throws `LockLost` once the lock is released. */
+  /** Larger than every earlier one. After the release it is undefined, or with `renew`, reading it throws `LockLost`. */
   readonly token: number;
   /** Whether it is not released yet. Its lease may have ended. */
   readonly held: boolean;
@@ -351,8 +488,12 @@ export class Full extends ZgridError {}
 export class Refused extends ZgridError {}
 /** The cursor of a watch is garbled, or belongs to another cluster, map or filter. */
 export class InvalidCursor extends Refused {}
-/** The changes after the cursor are no longer kept. Open a new watch with a snapshot. */
+/** Open a new watch with a snapshot. The `InvalidCursor` for another or a restarted cluster is an instance of this class too. */
 export class CursorExpired extends Refused {}
+/** The call needs a newer release on the servers. The message names it. */
+export class ServerTooOld extends Refused {}
+/** A transaction acknowledged a job whose lease had ended. Nothing was changed. */
+export class LeaseLost extends ZgridError {}
 /** The codec cannot store a value, or cannot read what is stored. */
 export class CodecError extends ZgridError {}
 /** The handle was closed. */

@@ -1,10 +1,11 @@
 //  zgrid: a distributed in-memory map. README.md shows how to use it, index.d.cts describes every call.
 //  SPDX-License-Identifier: MPL-2.0
+export { GridHash, GridList, GridSet, GridSortedSet } from './lib/collections.js';
 export { Election, Observer } from './lib/elections.js';
 export { Grid, GridMap, connect } from './lib/grid.js';
 export { Lock } from './lib/locks.js';
 export { Job, Queue } from './lib/queues.js';
 export { Subscription } from './lib/topics.js';
 export { Watch } from './lib/watch.js';
-export { Closed, CodecError, Conflict, CursorExpired, Fenced, Full, InvalidCursor, LockLost, Locked, Maybe, Refused, Timeout,
-  Unavailable, ZgridError } from './lib/errors.js';
+export { Closed, CodecError, Conflict, CursorExpired, Fenced, Full, InvalidCursor, LeaseLost, LockLost, Locked, Maybe, Refused,
+  ServerTooOld, Timeout, Unavailable, ZgridError } from './lib/errors.js';

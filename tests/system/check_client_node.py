@@ -16,13 +16,14 @@ if not NODE or int(re.findall(r"\d+", subprocess.check_output([NODE, "--version"
     sys.exit(77)
 
 from clients import play, run  # noqa: E402
-from cluster import SOURCE, main  # noqa: E402
+from cluster import BUILD, SOURCE, main  # noqa: E402
 
 TESTS = os.path.join(os.path.abspath(SOURCE), "clients", "node", "test")
 
 
 def scenario():
     run([NODE, os.path.join(TESTS, "settings.js")])
+    run([NODE, os.path.join(TESTS, "service.js"), os.path.join(BUILD, "zgridd")])
     return play(*([NODE, os.path.join(TESTS, name)] for name in ("cases.js", "server.js", "kill.js", "history.js")))
 
 

@@ -4,23 +4,11 @@
 
 const { Buffer, isUtf8 } = require('node:buffer');
 const { utf8 } = require('./codecs.js');
-const { InvalidCursor, Maybe, S, errorOf } = require('./errors.js');
+const { InvalidCursor, LeaseLost, Maybe, S, ServerTooOld, errorOf } = require('./errors.js');
 const { writeAscii } = require('./msgpack.js');
 
-const NO_OPTIONS = Object.freeze({});
-
-//  Returns the options of a call. An option that is ignored could cost a write its condition or TTL, so it is an error.
-function only(options, ...names) {
-  if (options === undefined || options === null) return NO_OPTIONS;
-  const valid = () => (names.length ? `valid options: ${names.join(', ')}` : 'this call has no options');
-  if (typeof options !== 'object' || Array.isArray(options))
-    throw new TypeError(`options must be an object, not ${Array.isArray(options) ? 'an array' : typeof options}; ${valid()}`);
-  for (const name of Object.keys(options))
-    if (!names.includes(name)) throw new TypeError(`unknown option "${name}"; ${valid()}`);
-  if (!['undefined', 'number', 'bigint'].includes(typeof (options.fence ?? undefined)))
-    throw new TypeError('fence must be a number; pass lock.token');
-  return options;
-}
+//  With this option, an older server rejects a request instead of ignoring the parts that it does not know.
+const NEEDS_0_4 = Object.freeze({ must: ['delay'] });
 
 function distinct(keys) {
   if (typeof keys === 'string' || !keys) throw new TypeError('expected an array of keys');
@@ -46,9 +34,18 @@ function milliseconds(seconds, what) {
 
 const pxOf = (ttl) => (ttl === undefined || ttl === Infinity ? undefined : milliseconds(ttl, 'ttl'));
 
+function isTooOld([op, , , , options], status, meta) {
+  const isNew = op === 'JOBS' || options?.must?.includes('delay');
+  return isNew && (status === S.BADOP || (status === S.MALFORMED && /required option/.test(meta?.error)));
+}
+
 function failure({ record, status, meta, writes }) {
   const names = record.slice(1, 3).filter((one) => one !== null && one !== undefined);
   const fault = errorOf(status, [record[0], ...names.map((one) => JSON.stringify(one.toString()))].join(' '), meta);
+  if (isTooOld(record, status, meta))
+    return new ServerTooOld(`this call needs zgrid release 0.4 or later on all members; ${fault.message}`, status);
+  if (record[0] === 'TRANSACT' && status === S.NOTFOUND)
+    return new LeaseLost('the transaction changed nothing, because the lease of a job that it acknowledges has ended', status);
   if (record[0] === 'CHANGES' && (status === S.MALFORMED || status === S.CLUSTER_MISMATCH))
     return new InvalidCursor(fault.message, status);
   //  A read has changed nothing; DESTROY has, where partitions have answered
@@ -61,4 +58,4 @@ function check(request, ...allowed) {
   throw failure(request);
 }
 
-module.exports = { bytesOf, check, distinct, failure, milliseconds, only, pxOf, textOf };
+module.exports = { NEEDS_0_4, bytesOf, check, distinct, failure, milliseconds, pxOf, textOf };

@@ -75,4 +75,10 @@ function decodeWith(codec, data) {
   }
 }
 
-module.exports = { codecOf, decodeWith, encodeWith, utf8 };
+//  A custom codec may return a number, which is stored as decimal text.
+const wordOf = (data) => (typeof data === 'number' ? String(data) : data);
+
+//  Bytes that are kept must be copied, because the program may reuse its buffers.
+const copyOf = (data) => Buffer.from(wordOf(data));
+
+module.exports = { codecOf, copyOf, decodeWith, encodeWith, utf8, wordOf };

@@ -6,16 +6,18 @@
 //  `sends`, and tells the requests in `finished`.
 //
 //  A request is QUEUED at a link, FLYING once it is sent, and LATER while it waits for another attempt. Requests of one
-//  slot wait together, so that none overtakes an earlier one for its key.
+//  slot wait together, so that none overtakes an earlier one for its key. A new request is HELD while it waits for its turn
+//  before or after a transaction.
 //  SPDX-License-Identifier: MPL-2.0
 'use strict';
 
 const { S } = require('./errors.js');
 const { Decoder, encode, encodeRecord } = require('./msgpack.js');
+const { Ordering } = require('./ordering.js');
 const { Search } = require('./search.js');
 const { Broken, Frames, SIGNATURE, frame } = require('./wire.js');
 
-const [QUEUED, FLYING, LATER, DONE] = [0, 1, 2, 3];
+const [QUEUED, FLYING, LATER, DONE, HELD] = [0, 1, 2, 3, 4];
 const [IDLE, CONNECTING, OPEN] = [0, 1, 2];
 const [READ, WRITE, UNGUARDED, WAITS, POLLS] = [0, 1, 2, 3, 4]; // UNGUARDED: no session; WAITS: LOCK; POLLS: CHANGES, WAIT
 const POLL_SLOT = -2; // CHANGES goes to the router, but its retries must not delay the other requests without a slot.
@@ -41,6 +43,7 @@ class Request {
     this.slot = slot;
     this.kind = kind;
     this.id = 0;
+    this.rank = 0; // Its first id, which keeps its place in the order when a new session gives it another
     this.data = null;
     this.state = QUEUED;
     this.link = null;
@@ -50,7 +53,8 @@ class Request {
     this.sentAt = 0;
     this.losses = this.moves = this.refusals = 0;
     this.doubt = false; // An attempt without an answer may have been executed
-    this.forsaken = false; // A LOCK that nobody waits for any more
+    this.forsaken = false; // A LOCK or TAKE that nobody waits for any more
+    this.givesBack = false; // It releases a lock or a job, so it is accepted even while the client closes
     this.renew = false; // It needs another id, under another session
     this.refused = 0; // The last refusal,
     this.cause = ''; // and its text
@@ -69,6 +73,13 @@ class Request {
     const [op, map, key, value, options] = this.record;
     this.record = [op, map, key, value, { ...options, deadline: milliseconds }];
     this.timeout = milliseconds;
+  }
+
+  //  The request that gives back what this LOCK or TAKE was granted.
+  undo() {
+    const [op, map, key] = this.record;
+    const record = op === 'TAKE' ? ['ACK', map, key, this.value?.[0], { release: true, unseen: true }] : ['UNLOCK', map, key, this.value];
+    return Object.assign(new Request(record, this.slot, WRITE), { givesBack: true });
   }
 
   get writes() {
@@ -125,10 +136,11 @@ class Machine {
     this.now = 0; // As the front end said last
     this.lastId = 1; // 1 is the id of WITH
     this.open = new Map(); // In the order of their ids
+    this.ordering = new Ordering(this.open, (request) => this.place(request));
     this.locks = new Map(); // Those that wait for a lock
     this.polls = new Map(); // Those that wait for changes or jobs; they hold back no ack
     this.questions = new Map(); // The client's own
-    this.later = new Map(); // By slot: { due, requests }
+    this.later = new Map(); // By slot: { due, requests, flying }
     this.laterAt = this.lookAt = this.learnAt = Infinity;
     this.learnedAt = -Infinity;
     this.askedAt = Infinity; // When the router was asked for routes, until it answers
@@ -154,16 +166,25 @@ class Machine {
     request.deadline = now + (request.timeout || this.timeout) + (request.kind >= WAITS ? request.record[4].wait ?? 0 : 0);
     this.lookAt = Math.min(this.lookAt, request.deadline);
     request.data = encodeRecord(this.lastId + 1, request.record); // Throws for a value that the protocol does not have
-    request.id = ++this.lastId;
+    request.id = request.rank = ++this.lastId;
     this.table(request).set(request.id, request);
-    this.place(request);
+    if (request.kind >= WAITS || this.ordering.admit(request)) this.place(request);
+    else request.state = HELD;
     if (now - this.learnedAt > LEARN_AGAIN && this.router) this.learnSoon();
   }
 
   //  Nobody waits for it any more. What was not sent never is.
   abandon(request, now) {
     this.now = now;
-    if (request.state !== DONE) this.giveUp(request);
+    if (request.state === DONE || request.forsaken) return;
+    if (request.record[0] === 'TAKE' && (request.state === FLYING || request.doubt)) {
+      //  It stays open, because only its reply has the receipt with which the job can be released.
+      this.finished.push(Object.assign(request, { forsaken: true, status: S.MAYBE }));
+    } else this.giveUp(request);
+  }
+
+  get idle() {
+    return !(this.open.size || this.locks.size || this.polls.size);
   }
 
   //  The requests of the program.
@@ -318,6 +339,10 @@ class Machine {
     for (; at < link.queue.length && at - first < this.batch && !waits; at++) {
       const request = link.queue[at];
       if (request.state !== QUEUED || request.link !== link) continue; // It was given up
+      if (this.later.size && request.slot >= 0 && request.kind < WAITS && this.later.has(request.slot)) {
+        this.postpone(request); // An earlier request was rejected while this one waited for the window.
+        continue;
+      }
       const cost = request.data.length + CHARGE;
       if (cost > this.frameMax) {
         this.finish(request, S.TOOBIG, null, 0, { error: 'the request is too large' });
@@ -391,9 +416,9 @@ class Machine {
     request.version = version;
     request.meta = meta;
     this.onDone(request);
+    this.ordering.finish(request);
     if (!request.forsaken) this.finished.push(request);
-    else if (status === S.OK) // A lock for nobody
-      this.ask(new Request(['UNLOCK', request.record[1], request.record[2], value], request.slot, WRITE), this.now);
+    else if (status === S.OK) this.ask(request.undo(), this.now);
   }
 
   //  An answer to the client's own question, a push, or a late reply.
@@ -497,6 +522,8 @@ class Machine {
     if (request.state === FLYING && request.kind < WAITS && request.link) {
       request.link.flying--;
       request.link.bytes -= request.data.length + CHARGE;
+      const lane = this.later.size ? this.later.get(request.slot) : undefined;
+      if (lane?.flying?.delete(request) && !lane.flying.size) this.laterAt = Math.min(this.laterAt, lane.due);
     }
     request.state = LATER;
   }
@@ -505,24 +532,39 @@ class Machine {
   postpone(request, due = 0) {
     this.land(request);
     let lane = this.later.get(request.slot);
-    if (!lane) this.later.set(request.slot, lane = { due: 0, requests: [] });
+    if (!lane) this.later.set(request.slot, lane = { due: 0, requests: [], flying: null });
     lane.requests.push(request);
     lane.due = Math.max(lane.due, due);
     this.laterAt = Math.min(this.laterAt, lane.due);
     request.link = null;
   }
 
+  //  Before a retry, a lane collects its slot's unsent requests, and notes those in flight, which may be rejected too.
+  gather() {
+    const lanes = new Map([...this.later].filter(([slot, lane]) => slot >= 0 && lane.due <= this.now && !lane.flying
+      && lane.requests.some((request) => request.kind < WAITS)));
+    if (!lanes.size) return;
+    for (const lane of lanes.values()) lane.flying = new Set();
+    for (const request of this.open.values()) {
+      if (request.state === FLYING) lanes.get(request.slot)?.flying.add(request);
+      else if (request.state === QUEUED && lanes.has(request.slot)) this.postpone(request);
+    }
+    for (const link of this.links.values()) link.queue = link.queue.filter((request) => request.link === link);
+  }
+
   //  Queues those whose pause is over, in the order in which they were asked.
   release() {
     const requests = [];
+    this.gather();
     this.laterAt = Infinity;
     for (const [slot, lane] of this.later) {
+      if (lane.flying?.size) continue;
       if (lane.due <= this.now) {
         this.later.delete(slot);
         for (const request of lane.requests) requests.push(request);
       } else this.laterAt = Math.min(this.laterAt, lane.due);
     }
-    for (const request of requests.sort((one, other) => one.id - other.id)) {
+    for (const request of requests.sort((one, other) => one.rank - other.rank)) {
       if (request.state !== LATER) continue;
       if (request.renew) this.renew(request);
       this.place(request);

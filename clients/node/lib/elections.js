@@ -3,7 +3,9 @@
 'use strict';
 
 const { hostname } = require('node:os');
-const { Closed, CursorExpired, Fenced, LockLost, Maybe } = require('./errors.js');
+const { check } = require('./calls.js');
+const { WRITE } = require('./core.js');
+const { Closed, CursorExpired, LockLost, Maybe, S } = require('./errors.js');
 const { Lock } = require('./locks.js');
 const { RETRY_PAUSE, isTransient, sleep } = require('./timing.js');
 const { Stream } = require('./watch.js');
@@ -47,9 +49,8 @@ class Election extends Lock {
   }
 
   async unlock(token) {
-    await this.#leaders.delete(this.key, { fence: token }).catch((fault) => {
-      if (!(fault instanceof Fenced)) throw fault;
-    });
+    const reply = await this.ask('DEL', WRITE, null, { fence: token }, { timeout: this.briefTimeout, givesBack: true });
+    check(reply, S.NOTFOUND, S.FENCED);
     await super.unlock(token);
   }
 

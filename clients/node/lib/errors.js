@@ -21,9 +21,18 @@ class LockLost extends ZgridError {} // The lock is not held any more: its lease
 class Full extends ZgridError {} // The servers have no memory left for it. The old value stays
 class Refused extends ZgridError {} // A value of the wrong type or size, an operation that the map does not have
 class InvalidCursor extends Refused {} // A cursor is garbled, or belongs to another cluster, map or filter
-class CursorExpired extends Refused {} // The changes after a cursor are no longer kept
+class ServerTooOld extends Refused {} // The call needs a newer release on the servers
+class LeaseLost extends ZgridError {} // A transaction acknowledged a job whose lease had ended. Nothing was changed
 class CodecError extends ZgridError {} // The codec cannot store a value, or cannot read what is stored
 class Closed extends ZgridError {} // The handle was closed
+
+//  A watch must start again from a snapshot. That also goes for the InvalidCursor of a cluster that has been replaced.
+class CursorExpired extends Refused {
+  static [Symbol.hasInstance](fault) {
+    return super[Symbol.hasInstance](fault)
+      || (this === CursorExpired && fault instanceof InvalidCursor && fault.status === S.CLUSTER_MISMATCH);
+  }
+}
 
 const NAMES = ('OK NOTFOUND EXISTS MISMATCH WRONGTYPE OVERFLOW NOSUCHLOCK FENCED PARTIAL MAYBE MOVED TRYAGAIN '
   + 'BUSY UNAVAILABLE TIMEOUT SESSION_EXPIRED STALE_REQUEST NOMEM TOOBIG MALFORMED BADOP DENIED NOT_IN_AP_MODE '
@@ -53,5 +62,5 @@ function errorOf(status, what, meta) {
   return new Kind(`${what}: ${text} (${NAMES[status] ?? `status ${status}`})`, status);
 }
 
-module.exports = { Closed, CodecError, Conflict, CursorExpired, Fenced, Full, InvalidCursor, LockLost, Locked, Maybe,
-  NAMES, Refused, S, Timeout, Unavailable, ZgridError, errorOf };
+module.exports = { Closed, CodecError, Conflict, CursorExpired, Fenced, Full, InvalidCursor, LeaseLost, LockLost, Locked,
+  Maybe, NAMES, Refused, S, ServerTooOld, Timeout, Unavailable, ZgridError, errorOf };

@@ -3,14 +3,17 @@
 'use strict';
 
 const { inspect } = require('node:util');
-const { bytesOf, check, distinct, milliseconds, only, pxOf, textOf } = require('./calls.js');
+const { bytesOf, check, distinct, milliseconds, pxOf, textOf } = require('./calls.js');
 const { codecOf, decodeWith, encodeWith } = require('./codecs.js');
+const { GridHash, GridList, GridSet, GridSortedSet } = require('./collections.js');
 const { POLLS, POLL_SLOT, READ, Request, UNGUARDED, WAITS, WRITE } = require('./core.js');
 const { Election, Observer, leadersOf } = require('./elections.js');
-const { Conflict, S } = require('./errors.js');
+const { Conflict, LockLost, S } = require('./errors.js');
 const { getOrLoad } = require('./loading.js');
 const { Lock } = require('./locks.js');
 const { Near } = require('./near.js');
+const { UNUSED_BY_READ, UNUSED_BY_REMOVE, UNUSED_BY_STORE, checkOptions, only, unlessCallback,
+  unlessIndex } = require('./options.js');
 const { QUEUE_WAIT, Queue } = require('./queues.js');
 const { safetyOf } = require('./safety.js');
 const { settingsOf } = require('./settings.js');
@@ -21,17 +24,25 @@ const { Watch } = require('./watch.js');
 const { slotOf } = require('./wire.js');
 
 const PAGE = 1000; // Entries that a SCAN looks at
+const RELEASE_TIME = 1000; // Milliseconds that close still has for releasing locks if other requests use up its timeout
 const DEFAULT_MAP = 'default'; // Database 0 for Redis clients
 const WHOLE = new Set(('SCAN SIZE DESTROY HELLO ROUTES PING STATS CLUSTER ADMIN PUBLISH CHANNELS NUMSUB '
   + 'NUMPAT').split(' '));
-const READS = new Set(('GET QUERY EXISTS TTL TOUCH IDLE SCAN SIZE HELLO ROUTES PING STATS CLUSTER CHANNELS NUMSUB '
+const READS = new Set(('GET QUERY JOBS EXISTS TTL TOUCH IDLE SCAN SIZE HELLO ROUTES PING STATS CLUSTER CHANNELS NUMSUB '
   + 'NUMPAT').split(' '));
 const WAITING = new Map([['LOCK', WAITS], ['CHANGES', POLLS], ['WAIT', POLLS]]);
 const DEFAULTS = new Map([['LOCK', { wait: 0 }], ['WAIT', { wait: QUEUE_WAIT }]]);
 
+//  Without a lease beside it, a TTL may be meant as the lease.
+function lockOptionsOf(options) {
+  return checkOptions(options, ['lease', 'wait', 'renew', 'map', 'signal'],
+    (name) => name === 'codec' || name === 'near' || (name === 'ttl' && options.lease !== undefined));
+}
+
 class Grid {
   #state = 'disconnected';
   #onState;
+  #closing;
 
   constructor(url, given = undefined) {
     const { codec, timeout, onState, ...files } = only(given, 'codec', 'timeout', 'onState', 'key', 'ca', 'cert', 'certKey');
@@ -44,6 +55,7 @@ class Grid {
     this.subscriptions = new Set();
     this.renewals = new Set();
     this.loads = new Map(); // The keys that getOrLoad is loading in this process
+    this.gaveEmptyToken = false; // The program has read the token of a lock that it no longer held.
     this.safety = safetyOf(options);
     this.configured = endpoints;
     this.sockets = new Sockets(endpoints, this.timeout, this.safety);
@@ -60,8 +72,16 @@ class Grid {
       .catch((fault) => process.emitWarning(`the onState callback failed: ${inspect(fault)}`, 'ZgridWarning'));
   }
 
-  map(name, options) {
-    const { codec, ttl, near } = only(options, 'codec', 'ttl', 'near');
+  //  Returns the options, unless their fence may be the token of a released lock.
+  checkFence(options) {
+    if (this.gaveEmptyToken && 'fence' in options && (options.fence ?? null) === null)
+      throw new LockLost('the fence is undefined, like the token of a released lock; omit the option if no fence is intended');
+    return options;
+  }
+
+  map(name, options, source) {
+    const { codec, ttl, near } = checkOptions(unlessCallback(options, source), ['codec', 'ttl', 'near'],
+      (option, value) => option === 'timeout' && Math.round(value * 1000) === this.timeout);
     if (!name) throw new TypeError('the map name must not be empty');
     return new GridMap(this, name, codec ? codecOf(codec) : this.codec, ttl, near);
   }
@@ -75,8 +95,8 @@ class Grid {
   }
 
   queue(name, options) {
-    const { codec, lease } = only(options, 'codec', 'lease');
-    return this.map(DEFAULT_MAP, { codec }).queue(name, { lease });
+    const { codec, lease, maxAttempts } = only(options, 'codec', 'lease', 'maxAttempts');
+    return this.map(DEFAULT_MAP, { codec }).queue(name, { lease, maxAttempts });
   }
 
   transact(run, options) {
@@ -113,7 +133,7 @@ class Grid {
   //  Resolves with the lock; with a function, runs that while it is held, and resolves with its result.
   async lock(name, options = {}, run = undefined) {
     if (typeof options === 'function') return this.lock(name, {}, options);
-    const given = only(options, 'lease', 'wait', 'renew', 'map', 'signal');
+    const given = lockOptionsOf(options);
     if (run && typeof run !== 'function') throw new TypeError('the third argument of lock must be a function');
     const lock = new Lock(this, given.map ?? 'locks', bytesOf(name), given);
     await lock.acquire(given.signal);
@@ -129,8 +149,8 @@ class Grid {
     return result;
   }
 
-  async publish(channel, message, options) {
-    only(options);
+  async publish(channel, message, options, source) {
+    only(unlessIndex(options, source));
     const record = ['PUBLISH', null, bytesOf(channel), encodeWith(this.codec, message)];
     return check(await this.run(new Request(record, -1, UNGUARDED))).value;
   }
@@ -155,17 +175,29 @@ class Grid {
     const data = key === null ? null : bytesOf(key);
     const kind = READS.has(op) ? READ : WHOLE.has(op) ? UNGUARDED : WAITING.get(op) ?? WRITE;
     this.near.clear();
-    const given = { ...DEFAULTS.get(op), ...options };
+    const given = { ...DEFAULTS.get(op), ...this.checkFence(options) };
     const slot = op === 'CHANGES' ? POLL_SLOT : data && !WHOLE.has(op) ? slotOf(data) : -1;
     const reply = await this.run(new Request([op, map, data, value, given], slot, kind));
     return { status: reply.status, value: reply.value, version: reply.version, meta: reply.meta ?? {} };
   }
 
-  async close() {
-    const closing = [this.sockets, ...this.subscriptions].map((one) => one.close());
-    for (const renewal of this.renewals) renewal.lose('the client was closed');
+  close() {
+    this.#closing ??= this.#close();
+    for (const renewal of this.renewals) renewal.abort('the client was closed'); // Its listeners may call close again.
+    return this.#closing;
+  }
+
+  //  Locks are released last, so that the writes which they protect arrive before the next holder's.
+  async #close() {
+    const end = performance.now() + this.timeout;
+    const renewals = [...this.renewals];
+    const subscriptions = [...this.subscriptions].map((one) => one.close());
+    this.sockets.beginClose();
     this.#setState('closed');
-    await Promise.all(closing);
+    await this.sockets.drain(end);
+    for (const renewal of renewals) renewal.giveBack();
+    if (renewals.length) await this.sockets.drain(Math.max(end, performance.now() + RELEASE_TIME));
+    await Promise.all([this.sockets.close(), ...subscriptions]);
   }
 
   run(request) {
@@ -179,8 +211,8 @@ class Grid {
 }
 
 //  Resolves when a server has answered; rejects with the reason if none does.
-async function connect(url, options) {
-  const grid = new Grid(url, options);
+async function connect(url, options, source) {
+  const grid = new Grid(url, unlessCallback(options, source));
   try {
     check(await grid.run(new Request(['PING'])));
   } catch (fault) {
@@ -219,6 +251,21 @@ class GridMap {
     return this.run(new Request(record, slotOf(data), WRITE));
   }
 
+  //  Checks a call's options. Besides the `unused` ones, it skips those that only repeat a setting of this map.
+  check(options, unused, ...names) {
+    if (!options) return only();
+    return this.grid.checkFence(checkOptions(options, names, (name, value) => unused.includes(name)
+      || (name === 'lease' && options.ttl !== undefined)
+      || (name === 'codec' && (value === this.codec || value === this.codec.name))
+      || (name === 'timeout' && Math.round(value * 1000) === (this.timeout || this.grid.timeout))));
+  }
+
+  //  For the writes that keep an entry's TTL unless they are given another.
+  timesOfUpdate(options) {
+    const times = this.times(options);
+    return times?.keepttl ? { fence: times.fence } : times;
+  }
+
   times({ ttl, keepTtl, fence }) {
     if (keepTtl && ttl !== undefined) throw new TypeError('ttl and keepTtl cannot be combined');
     if (keepTtl) return { fence, keepttl: true };
@@ -230,8 +277,8 @@ class GridMap {
     return decodeWith(this.codec, data);
   }
 
-  async get(key, options) {
-    const { fence } = only(options, 'fence');
+  async get(key, options, source) {
+    const { fence } = this.check(unlessIndex(options, source), UNUSED_BY_READ, 'fence');
     const near = this.oldest !== undefined && fence === undefined;
     const reply = await (near ? this.readNear(bytesOf(key)) : this.read('GET', key, fence));
     return check(reply, S.NOTFOUND).status === S.OK ? this.decode(reply.value) : undefined;
@@ -246,7 +293,23 @@ class GridMap {
   }
 
   queue(key, options) {
-    return new Queue(this, key, only(options, 'lease').lease);
+    return new Queue(this, key, only(options, 'lease', 'maxAttempts'));
+  }
+
+  hash(key, options) {
+    return new GridHash(this, key, options);
+  }
+
+  list(key, options) {
+    return new GridList(this, key, options);
+  }
+
+  setOf(key, options) {
+    return new GridSet(this, key, options);
+  }
+
+  sortedSet(key, options) {
+    return new GridSortedSet(this, key, options);
   }
 
   readNear(data) {
@@ -259,7 +322,7 @@ class GridMap {
   }
 
   async set(key, value, options) {
-    const known = only(options, 'ttl', 'keepTtl', 'ifAbsent', 'ifPresent', 'fence');
+    const known = this.check(options, UNUSED_BY_STORE, 'ttl', 'keepTtl', 'ifAbsent', 'ifPresent', 'fence');
     const { ifAbsent, ifPresent } = known;
     if (ifAbsent && ifPresent) throw new TypeError('ifAbsent and ifPresent cannot be combined');
     let given = this.times(known);
@@ -268,48 +331,48 @@ class GridMap {
     return check(reply, S.NOTFOUND, S.EXISTS).status === S.OK;
   }
 
-  async has(key, options) {
-    const { fence } = only(options, 'fence');
+  async has(key, options, source) {
+    const { fence } = this.check(unlessIndex(options, source), UNUSED_BY_READ, 'fence');
     return check(await this.read('EXISTS', key, fence), S.NOTFOUND).status === S.OK;
   }
 
-  async delete(key, options) {
-    const { version, fence } = only(options, 'version', 'fence');
+  async delete(key, options, source) {
+    const { version, fence } = this.check(unlessCallback(options, source), UNUSED_BY_REMOVE, 'version', 'fence');
     const reply = await this.write('DEL', key, null, { ifversion: version, fence });
     return check(reply, S.NOTFOUND).status === S.OK;
   }
 
-  async getMany(keys, options) {
-    const { fence } = only(options, 'fence');
+  async getMany(keys, options, source) {
+    const { fence } = this.check(unlessIndex(options, source), UNUSED_BY_READ, 'fence');
     const names = distinct(keys);
     const values = await Promise.all(names.map((key) => this.read('GET', key, fence)));
     return new Map(names.flatMap((key, at) => (
       check(values[at], S.NOTFOUND).status === S.OK ? [[key, this.decode(values[at].value)]] : [])));
   }
 
-  async setMany(entries, options) {
-    const given = this.times(only(options, 'ttl', 'fence'));
+  async setMany(entries, options, source) {
+    const given = this.times(this.check(unlessCallback(options, source), UNUSED_BY_STORE, 'ttl', 'keepTtl', 'fence'));
     const pairs = [...(Symbol.iterator in entries ? entries : Object.entries(entries))]
       .map(([key, value]) => [bytesOf(key), encodeWith(this.codec, value)]);
     const replies = await Promise.all(pairs.map(([key, value]) => this.write('PUT', key, value, given)));
     for (const reply of replies) check(reply);
   }
 
-  async deleteMany(keys, options) {
-    only(options, 'fence');
-    const were = await Promise.all(distinct(keys).map(bytesOf).map((key) => this.delete(key, options)));
+  async deleteMany(keys, options, source) {
+    const given = this.check(unlessCallback(options, source), UNUSED_BY_REMOVE, 'version', 'fence');
+    const were = await Promise.all(distinct(keys).map(bytesOf).map((key) => this.delete(key, given)));
     return were.filter(Boolean).length;
   }
 
-  async entry(key, options) {
-    const { fence } = only(options, 'fence');
+  async entry(key, options, source) {
+    const { fence } = this.check(unlessIndex(options, source), UNUSED_BY_READ, 'fence');
     const reply = check(await this.read('GET', key, fence), S.NOTFOUND);
     return reply.status === S.OK ? { value: this.decode(reply.value), version: reply.version }
       : { value: undefined, version: 0 };
   }
 
   async replace(key, value, conditions) {
-    const options = only(conditions, 'version', 'equals', 'ttl', 'keepTtl', 'fence');
+    const options = this.check(conditions, UNUSED_BY_STORE, 'version', 'equals', 'ttl', 'keepTtl', 'fence');
     const given = { ...this.times(options), ifversion: options.version };
     if ('equals' in options) given.ifeq = options.equals === undefined ? null : encodeWith(this.codec, options.equals);
     else if (options.version === undefined) given.xx = true;
@@ -318,66 +381,67 @@ class GridMap {
     return check(reply).version;
   }
 
-  async pop(key, options) {
-    const { fence } = only(options, 'fence');
+  async pop(key, options, source) {
+    const { fence } = this.check(unlessCallback(options, source), UNUSED_BY_REMOVE, 'fence');
     const reply = check(await this.write('GETDEL', key, null, { fence }), S.NOTFOUND);
     return reply.status === S.OK ? this.decode(reply.value) : undefined;
   }
 
   async exchange(key, value, options) {
-    const given = this.times(only(options, 'ttl', 'fence'));
+    const given = this.timesOfUpdate(this.check(options, UNUSED_BY_STORE, 'ttl', 'keepTtl', 'fence'));
     const { value: old } = check(await this.write('GETPUT', key, encodeWith(this.codec, value), given));
     return old === null ? undefined : this.decode(old);
   }
 
   async add(key, amount = 1, options = undefined) {
     if (typeof amount === 'object') throw new TypeError('the amount must be a number; options come third');
-    const { initial = 0, initialTtl, ...times } = only(options, 'initial', 'initialTtl', 'ttl', 'fence');
+    const { initial = 0, initialTtl, ...times } = this.check(options, UNUSED_BY_STORE, 'initial', 'initialTtl', 'ttl', 'keepTtl', 'fence');
     if (initialTtl !== undefined && times.ttl !== undefined) throw new TypeError('ttl and initialTtl cannot be combined');
     const whole = [amount, initial].every((one) => typeof one === 'bigint' || Number.isInteger(one));
-    const given = { ...this.times(times), initial: initial || undefined };
+    const given = { ...this.timesOfUpdate(times), initial: initial || undefined };
     if (initialTtl !== undefined) Object.assign(given, { px: milliseconds(initialTtl, 'initialTtl'), newttl: true, must: ['newttl'] });
     const { value } = check(await this.write(whole ? 'INCR' : 'INCRBYFLOAT', key, amount, given));
     return whole ? value : Number(value);
   }
 
   async append(key, data, options) {
-    const { fence } = only(options, 'fence');
-    return check(await this.write('APPEND', key, bytesOf(data), { fence })).value;
+    const given = this.check(options, UNUSED_BY_STORE, 'ttl', 'keepTtl', 'fence');
+    const times = given.ttl === undefined ? { fence: given.fence } : this.times(given); // The map's TTL does not apply.
+    return check(await this.write('APPEND', key, bytesOf(data), times)).value;
   }
 
-  async ttl(key, options) {
-    const { fence } = only(options, 'fence');
+  async ttl(key, options, source) {
+    const { fence } = this.check(unlessIndex(options, source), UNUSED_BY_READ, 'fence');
     const reply = check(await this.read('TTL', key, fence), S.NOTFOUND);
     if (reply.status === S.NOTFOUND) return undefined;
     return reply.value < 0 ? Infinity : reply.value / 1000;
   }
 
   async expire(key, ttl, options) {
-    const { fence } = only(options, 'fence');
+    const { fence } = this.check(options, [...UNUSED_BY_STORE, 'ttl', 'ifPresent'], 'fence');
     const reply = ttl === Infinity ? await this.write('PERSIST', key, null, { fence })
       : await this.write('PEXPIRE', key, milliseconds(ttl, 'ttl'), { fence });
     return check(reply, S.NOTFOUND).status === S.OK;
   }
 
-  async touch(key, options) {
-    only(options);
+  async touch(key, options, source) {
+    this.check(unlessCallback(options, source), UNUSED_BY_STORE);
     return check(await this.read('TOUCH', key), S.NOTFOUND).status === S.OK;
   }
 
   async size(options) {
-    only(options);
+    this.check(options, UNUSED_BY_READ);
     return check(await this.run(new Request(['SIZE', this.name]))).value;
   }
 
   async clear(options) {
-    only(options);
+    this.check(options, UNUSED_BY_REMOVE);
     this.grid.near.clear();
     check(await this.run(new Request(['DESTROY', this.name], -1, UNGUARDED)));
   }
 
   async* scan(filter) {
-    const { match, regex, values = true } = only(filter, 'match', 'regex', 'values');
+    const { match, regex, values = true } = this.check(filter, UNUSED_BY_READ, 'match', 'regex', 'values');
     if (match instanceof RegExp || regex instanceof RegExp) throw new TypeError('match and regex must be strings');
     let cursor = 0;
     do {
@@ -390,17 +454,17 @@ class GridMap {
   }
 
   entries(options) {
-    only(options);
+    this.check(options, UNUSED_BY_READ);
     return this.scan();
   }
 
   async* keys(options) {
-    only(options);
+    this.check(options, UNUSED_BY_READ);
     for await (const [key] of this.scan({ values: false })) yield key;
   }
 
   async* values(options) {
-    only(options);
+    this.check(options, UNUSED_BY_READ);
     for await (const [, value] of this.scan()) yield value;
   }
 
@@ -410,7 +474,7 @@ class GridMap {
 
   async lock(key, options, run) {
     if (typeof options === 'function') return this.lock(key, undefined, options);
-    return this.grid.lock(key, { ...only(options, 'lease', 'wait', 'renew', 'signal'), map: this.name }, run);
+    return this.grid.lock(key, { ...lockOptionsOf(options), map: this.name }, run);
   }
 }
 

@@ -1,39 +1,66 @@
 //  loading: getOrLoad, which runs one loader for a missing key in the whole cluster.
 //
-//  Callers in one process wait for each other first, so that only one of them queues for the lock on the server.
+//  The callers of one client share a load and its error, so only one of them queues for the lock on the server.
 //  SPDX-License-Identifier: MPL-2.0
 'use strict';
 
-const { bytesOf, check, milliseconds, only } = require('./calls.js');
-const { encodeWith } = require('./codecs.js');
+const { bytesOf, check, milliseconds } = require('./calls.js');
+const { copyOf, encodeWith } = require('./codecs.js');
+const { Request } = require('./core.js');
 const { LockLost, Locked, S, Timeout } = require('./errors.js');
+const { only } = require('./options.js');
 const { fulfilledBy } = require('./timing.js');
+const { nameOf, slotOf } = require('./wire.js');
 
 const LOCK_PREFIX = Buffer.from('zgrid.load:');
 const LEASE = 3; // Seconds until the next caller takes over from a process that has died
 
-//  Bypasses the near cache.
-async function read(map, key) {
-  return (await map.entry(key)).value;
-}
+class Load {
+  started = false; // The loader has been called.
+  overtaken = false; // The key was deleted meanwhile, so the loaded value was not stored.
+  #map;
+  #key;
 
-//  Stores a value unless the key exists. Resolves with the key's value afterward, as a GET would return it.
-async function fill(map, key, value, times) {
-  const data = encodeWith(map.codec, value);
-  const reply = check(await map.write('PUT', key, data, { ...times, nx: true, get: true }), S.EXISTS);
-  return map.decode(reply.value ?? Buffer.from(typeof data === 'number' ? String(data) : data));
-}
+  constructor(map, key, loader, times, end) {
+    this.#map = map;
+    this.#key = key;
+    /** @type {Promise<Buffer | undefined>} The value, or undefined if another client held the lock until `end`. */
+    this.result = this.#run(loader, times, end);
+  }
 
-async function loadWithLock(map, key, loader, times, end, late) {
-  const options = { lease: LEASE, wait: (end - performance.now()) / 1000, renew: true };
-  const lock = await map.lock(Buffer.concat([LOCK_PREFIX, bytesOf(key)]), options).catch((fault) => {
-    throw fault instanceof Locked || fault instanceof LockLost ? late() : fault;
-  });
-  try {
-    const value = await read(map, key);
-    return value === undefined ? await fill(map, key, await loader(key), times) : value;
-  } finally {
-    await lock.release().catch(() => {}); // The lease will expire anyway.
+  async #run(loader, times, end) {
+    const { loads } = this.#map.grid;
+    const name = nameOf(this.#map.name, this.#key);
+    let lock;
+    loads.set(name, this);
+    try {
+      const options = { lease: LEASE, wait: (end - performance.now()) / 1000, renew: true };
+      lock = await this.#map.lock(Buffer.concat([LOCK_PREFIX, this.#key]), options).catch((fault) => {
+        if (!(fault instanceof Locked || fault instanceof LockLost)) throw fault;
+      });
+      if (!lock) return undefined;
+      const { status, value, version: ticket } = await this.#read({ load: true });
+      if (status === S.OK) return value;
+      this.started = true;
+      return await this.#store(copyOf(encodeWith(this.#map.codec, await loader())), ticket, times);
+    } finally {
+      loads.delete(name);
+      await lock?.release().catch(() => {}); // The lease will expire anyway.
+    }
+  }
+
+  async #read(options) {
+    return check(await this.#map.run(new Request(['GET', this.#map.name, this.#key, null, options], slotOf(this.#key))), S.NOTFOUND);
+  }
+
+  //  A server older than release 0.4 gives no ticket, and so cannot detect a delete.
+  async #store(data, ticket, times) {
+    const condition = ticket ? { load: true, ifversion: ticket } : { nx: true };
+    const reply = await this.#map.write('PUT', this.#key, data, { ...times, ...condition });
+    if (check(reply, S.EXISTS, S.MISMATCH).status === S.OK) return data;
+    const { status, value } = await this.#read();
+    this.overtaken = status !== S.OK;
+    return this.overtaken ? data : value;
   }
 }
 
@@ -41,21 +68,23 @@ async function getOrLoad(map, key, loader, options) {
   const { ttl, timeout = map.timeout ? map.timeout / 1000 : 60 } = only(options, 'ttl', 'timeout');
   if (typeof loader !== 'function') throw new TypeError(`the loader must be a function, not ${typeof loader}`);
   const times = map.times({ ttl });
-  const end = performance.now() + milliseconds(timeout, 'timeout');
-  let value = await map.get(key);
+  const limit = milliseconds(timeout, 'timeout');
+  const end = performance.now() + limit;
+  const bytes = copyOf(bytesOf(key));
+  const value = await (limit < (map.timeout || map.grid.timeout) ? map.withTimeout(timeout) : map).get(bytes);
   if (value !== undefined) return value;
 
-  const { loads } = map.grid;
-  const name = `${map.name.length} ${map.name}${bytesOf(key).toString('latin1')}`;
-  const late = () => new Timeout(`another caller was still loading "${key}" after ${timeout} s`, S.TIMEOUT);
-  while (loads.has(name)) {
-    if (!await fulfilledBy(loads.get(name), end)) throw late();
-    value = await read(map, key);
-    if (value !== undefined) return value;
-  }
-  const loading = loadWithLock(map, key, loader, times, end, late).finally(() => loads.delete(name));
-  loads.set(name, loading.catch(() => {})); // The error belongs to this caller alone.
-  return loading;
+  do {
+    const shared = map.grid.loads.get(nameOf(map.name, bytes));
+    const joinedLate = shared?.started;
+    const load = shared ?? new Load(map, bytes, () => loader(key), times, end);
+    //  A caller's own loader is limited only by a timeout that the caller has passed.
+    if (!await fulfilledBy(load.result, shared || options?.timeout ? end : Infinity)) break;
+    const data = await load.result;
+    //  A call that may have begun after the delete must not get the value from before it.
+    if (data && !(joinedLate && load.overtaken)) return map.decode(copyOf(data));
+  } while (performance.now() < end);
+  throw new Timeout(`"${key}" was still loading after ${timeout} s`, S.TIMEOUT);
 }
 
 module.exports = { getOrLoad };

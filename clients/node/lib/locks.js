@@ -27,8 +27,14 @@ class Lock {
     return this.#token !== undefined;
   }
 
-  //  It throws rather than return undefined, which would mean "no fence".
+  //  Programs test a plain lock's token for undefined. From then on, the client cannot take that value for "no fence".
   get token() {
+    if (this.held || this.renews) return this.#heldToken();
+    this.grid.gaveEmptyToken = true;
+    return undefined;
+  }
+
+  #heldToken() {
     if (!this.held) throw new LockLost(`the lock "${this.key}" is not held; it was released`);
     return this.#token;
   }
@@ -43,8 +49,9 @@ class Lock {
     return Math.min(this.grid.timeout, Math.ceil(INTERVAL * this.lease * 1000));
   }
 
-  async ask(op, kind, value, options, { signal, timeout } = {}) {
+  async ask(op, kind, value, options, { signal, timeout, givesBack = false } = {}) {
     const request = new Request([op, this.map, this.key, value, options], slotOf(this.key), kind);
+    request.givesBack = givesBack;
     if (timeout) request.setTimeout(timeout);
     return this.grid.sockets.abortable(request, signal);
   }
@@ -70,28 +77,33 @@ class Lock {
     const sentAt = performance.now();
     const options = { px: milliseconds(this.lease, 'lease'), wait: Math.max(0, Math.min(WAIT_MAX, Math.floor(end - sentAt))) };
     const { status, value: token } = check(await this.ask('LOCK', WAITS, null, options, { signal }), S.LOCKED);
-    if (status === S.OK) {
-      if (this.renews) await this.#startRenewal(token, sentAt);
-      this.#token = token;
-    } else if (performance.now() >= end) throw new Locked(`the lock "${this.key}" is already held`, S.LOCKED);
-  }
-
-  async #startRenewal(token, lockSentAt) {
-    let sentAt = lockSentAt;
+    if (status !== S.OK) {
+      if (performance.now() >= end) throw new Locked(`the lock "${this.key}" is already held`, S.LOCKED);
+      return;
+    }
     try {
-      if (performance.now() - sentAt > INTERVAL * this.lease * 1000) { // The lease began at some unknown time during the wait.
-        sentAt = performance.now();
-        await this.extend(token).catch((fault) => {
-          if (!isTransient(fault) && !(fault instanceof Maybe)) throw fault;
-          throw new LockLost(`the lock "${this.key}" was granted, but could not be renewed: ${fault.message}`);
-        });
-      }
-      await this.acquired(token);
+      const leasedAt = this.renews && await this.#confirm(token, sentAt);
+      this.grid.sockets.throwIfCancelled(signal);
+      if (this.renews) this.#renewal = new Renewal(this, token, leasedAt);
+      this.#token = token;
     } catch (fault) {
       this.unlock(token).catch(() => {}); // The lease will expire anyway.
       throw fault;
     }
-    this.#renewal = new Renewal(this, token, sentAt);
+  }
+
+  //  Prepares a renewing lock for use, and resolves with the time from which its lease counts.
+  async #confirm(token, lockSentAt) {
+    let sentAt = lockSentAt;
+    if (performance.now() - sentAt > INTERVAL * this.lease * 1000) { // The lease began at some unknown time during the wait.
+      sentAt = performance.now();
+      await this.extend(token).catch((fault) => {
+        if (!isTransient(fault) && !(fault instanceof Maybe)) throw fault;
+        throw new LockLost(`the lock "${this.key}" was granted, but could not be renewed: ${fault.message}`);
+      });
+    }
+    await this.acquired(token);
+    return sentAt;
   }
 
   //  A subclass may do more after a renewing lock is granted.
@@ -105,11 +117,11 @@ class Lock {
   }
 
   async unlock(token) {
-    check(await this.ask('UNLOCK', WRITE, token, {}));
+    check(await this.ask('UNLOCK', WRITE, token, {}, { givesBack: true }));
   }
 
   async release() {
-    const { token } = this;
+    const token = this.#heldToken();
     this.#token = undefined;
     this.#renewal?.lost.throwIfAborted();
     this.#renewal?.stop();
@@ -123,7 +135,7 @@ class Lock {
 
   async renew(lease = this.lease) {
     if (this.renews && lease !== this.lease) throw new RangeError('the lease of a lock that renews itself cannot be changed');
-    check(await this.ask('LEASE', WRITE, this.token, { px: milliseconds(lease, 'lease') }));
+    check(await this.ask('LEASE', WRITE, this.#heldToken(), { px: milliseconds(lease, 'lease') }));
   }
 }
 

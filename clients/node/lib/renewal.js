@@ -62,10 +62,19 @@ class Renewal {
     this.lock.grid.renewals.delete(this);
   }
 
-  lose(why) {
-    if (this.#ended) return;
+  //  Tells the program that it no longer holds the lock.
+  abort(why) {
     this.stop();
     this.#controller.abort(new LockLost(`the lock "${this.lock.key}" was lost, because ${why}`, S.NOSUCHLOCK));
+  }
+
+  lose(why) {
+    if (this.#ended) return;
+    this.abort(why);
+    this.giveBack();
+  }
+
+  giveBack() {
     this.lock.unlock(this.token).catch(() => {}); // The lease will expire anyway.
   }
 }

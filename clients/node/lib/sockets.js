@@ -5,11 +5,12 @@
 
 const { performance } = require('node:perf_hooks');
 const process = require('node:process');
-const { Machine } = require('./core.js');
+const { setImmediate: nextTurn } = require('node:timers/promises');
+const { Machine, WAITS } = require('./core.js');
 const { dial } = require('./dial.js');
 const { Closed, S } = require('./errors.js');
 const { copyOf } = require('./msgpack.js');
-const { TIMER_MAX } = require('./timing.js');
+const { TIMER_MAX, fulfilledBy } = require('./timing.js');
 const { PING } = require('./wire.js');
 
 const QUIET = 5; // Seconds of silence until a connection is probed
@@ -38,7 +39,9 @@ class Sockets {
   constructor(endpoints, timeout, safety) {
     this.machine = new Machine(endpoints, timeout, safety.user);
     this.safety = safety;
+    this.closing = false; // Only requests that give back a lock or a job are still accepted.
     this.closed = false;
+    this.onIdle = null;
     this.fresh = []; // Requests since the last flush
     this.freshSince = 0;
     this.timer = null;
@@ -55,13 +58,18 @@ class Sockets {
   //  Resolves with the request when it is done.
   run(request) {
     return new Promise((resolve, reject) => {
-      if (this.closed) throw new Closed('the client is closed');
+      if (this.closed || !request.givesBack) this.throwIfCancelled();
       request.done = { resolve, reject };
       this.machine.ask(request, performance.now());
       if (this.fresh.push(request) > 1) return;
       this.freshSince = this.machine.now;
       process.nextTick(this.flush);
     });
+  }
+
+  throwIfCancelled(signal) {
+    signal?.throwIfAborted();
+    if (this.closing) throw new Closed('the client is closed');
   }
 
   //  Runs a request, and abandons it when the signal is aborted. It then rejects, unless the request has succeeded.
@@ -107,6 +115,7 @@ class Sockets {
       machine.finished = [];
       for (const request of finished) request.done?.resolve(request);
     }
+    if (this.onIdle && machine.idle) this.onIdle();
     const due = machine.nextAt;
     if (due >= this.timerAt) return;
     clearTimeout(this.timer);
@@ -158,6 +167,29 @@ class Sockets {
       watchForSilence(link, socket);
       for (const part of link.out.splice(0)) socket.write(part);
     });
+  }
+
+  //  Rejects new requests, and cancels those that wait for a lock, a job or a change.
+  beginClose() {
+    this.closing = true;
+    for (const request of this.machine.unfinished) {
+      if (request.forsaken || (request.kind < WAITS && request.record[0] !== 'TAKE')) continue;
+      request.done?.reject(new Closed('the client was closed during the request'));
+      this.machine.abandon(request, performance.now());
+    }
+    this.act();
+  }
+
+  //  Resolves when all requests are finished, or at the time `end`.
+  async drain(end) {
+    let idle;
+    do {
+      await nextTurn(); // A reply may lead to another request, as when a leader resigns.
+      if (this.machine.idle) return;
+      idle = new Promise((resolve) => {
+        this.onIdle = resolve;
+      });
+    } while (await fulfilledBy(idle, end));
   }
 
   //  Resolves when the connections are gone.

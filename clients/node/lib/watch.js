@@ -2,9 +2,10 @@
 //  SPDX-License-Identifier: MPL-2.0
 'use strict';
 
-const { bytesOf, check, only, textOf } = require('./calls.js');
+const { bytesOf, check, textOf } = require('./calls.js');
 const { POLLS, POLL_SLOT, Request } = require('./core.js');
 const { Closed } = require('./errors.js');
+const { only } = require('./options.js');
 const { RETRY_PAUSE, fulfilledBy, isTransient, sleep } = require('./timing.js');
 
 const WAIT = 5000; // Milliseconds that the server holds a request while nothing changes
@@ -58,7 +59,7 @@ class Watch extends Stream {
   }
 
   async #fetch(key, options) {
-    this.#request = new Request(['CHANGES', this.#map.name, key, this.cursor, options], POLL_SLOT, POLLS);
+    this.#request = new Request(['CHANGES', this.#map.name, key, this.cursor, { ...options, checkpoints: true }], POLL_SLOT, POLLS);
     this.receive(check(await this.#map.grid.run(this.#request)).value);
   }
 
@@ -80,8 +81,8 @@ class Watch extends Stream {
 
   //  The cursor moves first, so that the program can continue after a value that cannot be decoded.
   #take() {
-    const [kind, key, value, version, ttl, mark] = this.#pending.pop();
-    if (this.#pending.length) this.cursor += mark;
+    const [kind, key, value, version, ttl, mark, checkpoint] = this.#pending.pop();
+    if (this.#pending.length) this.cursor = checkpoint ? String(checkpoint) : this.cursor + mark;
     else Object.assign(this, this.#final);
     const change = { kind, key: textOf(key), value: undefined, version, ttl: ttl > 0 ? ttl / 1000 : Infinity };
     if (kind === 'put') change.value = this.#map.decode(value);

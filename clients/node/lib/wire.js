@@ -159,4 +159,7 @@ function slotOf(key) {
   return (end > start ? crcOf(key, start, end) : crcOf(key, 0, key.length)) & 16383;
 }
 
-module.exports = { Broken, Denied, Frames, PING, REFUSED, SIGNATURE, frame, slotOf };
+//  A string that identifies an entry, for use as the key of a Map.
+const nameOf = (map, key) => `${map.length} ${map}${key.toString('latin1')}`;
+
+module.exports = { Broken, Denied, Frames, PING, REFUSED, SIGNATURE, frame, nameOf, slotOf };

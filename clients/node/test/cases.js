@@ -4,16 +4,18 @@ import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { failure } from '../lib/calls.js';
 import { Machine, POLLS, POLL_SLOT, READ, Request, UNGUARDED, WAITS, WRITE } from '../lib/core.js';
+import { S } from '../lib/errors.js';
 import { Grid } from '../lib/grid.js';
 import { Decoder, encode } from '../lib/msgpack.js';
 import { Near } from '../lib/near.js';
+import { Job } from '../lib/queues.js';
 import { parse } from '../lib/url.js';
 import { Watch } from '../lib/watch.js';
 import { Frames, SIGNATURE, frame, slotOf } from '../lib/wire.js';
 
 const READY = Buffer.concat([new Frames().begin().subarray(0, 64), Buffer.from('\x04\x06\x05READY')]);
 const KINDS = { LOCK: WAITS, CHANGES: POLLS, WAIT: POLLS, PUBLISH: UNGUARDED, DESTROY: UNGUARDED, GET: READ, QUERY: READ,
-  PING: READ, SIZE: READ };
+  JOBS: READ, PING: READ, SIZE: READ };
 
 //  As JSON has it.
 function plain(value) {
@@ -208,7 +210,7 @@ async function cursors({ name, cursor, in_snapshot: inSnapshot, reply: [last, ch
   assert.deepEqual(found, after, name);
 }
 
-async function transaction({ name, function: actions, exchanges, result }) {
+async function transaction({ name, function: actions, exchanges, result, fence }) {
   const left = [...exchanges];
   const thrown = new Error('thrown');
   const grid = new Grid('zgrid://unused/?codec=text');
@@ -221,12 +223,26 @@ async function transaction({ name, function: actions, exchanges, result }) {
     const values = [];
     for (const [action, map, ...rest] of actions) {
       if (action === 'throw') throw thrown;
-      const value = await tx.map(map)[action](...rest);
-      if (action === 'get') values.push(value ?? null);
+      if (action === 'push') tx.map(map).queue(rest[0]).pushAfter(rest[2] / 1000, rest[1]);
+      else if (action === 'ack') tx.ack(new Job(grid.map(map).queue(rest[0]), 30, rest[1]));
+      else if (action === 'get') values.push(await tx.map(map).get(...rest) ?? null);
+      else tx.map(map)[action](...rest);
     }
     return values;
-  }).catch((fault) => fault.message);
+  }, { fence }).catch((fault) => ({ LeaseLost: 'lease lost', Fenced: 'fenced' })[fault.name] ?? fault.message);
   assert.deepEqual([found, left], [result, []], `${name}: ${found}`);
+}
+
+async function oldServer() {
+  const grid = new Grid('zgrid://unused/?codec=text');
+  const unsupported = { status: S.MALFORMED, meta: { error: 'the required option delay is not supported by this server' } };
+  grid.sockets.run = async (request) => Object.assign(request,
+    request.record[4]?.must ? unsupported : { status: request.record[0] === 'JOBS' ? S.BADOP : S.OK });
+  const jobs = grid.queue('q', { maxAttempts: 2 });
+  const calls = [jobs.take(), jobs.stats(), jobs.pushAfter(1, 'x'), jobs.release('a1', { delay: 1 }),
+    grid.transact((tx) => tx.queue(jobs).push('x')), grid.map('m', { ttl: 1 }).list('l').push('x')];
+  await Promise.all(calls.map((call) => assert.rejects(call, { name: 'ServerTooOld', message: /release 0\.4/ })));
+  await Promise.all([jobs.push('x'), jobs.release('a1'), grid.map('m').list('l').push('x')]);
 }
 
 //  Copies have a limit of bytes, too.
@@ -248,7 +264,7 @@ const tests = [...cases.slots.map(([key, slot]) => () => assert.equal(slotOf(Buf
   ...[...cases.errors, ...cases.feature_errors].map((one) => () => error(...one)),
   ...[...cases.scenarios, ...cases.feature_scenarios, ...cases.queue_scenarios].map((one) => () => play(one, cases.scenarios)),
   ...[...cases.cursors, ...cases.collection_cursors].map((one) => () => cursors(one)),
-  ...cases.transactions.map((one) => () => transaction(one)), near];
+  ...[...cases.transactions, ...cases.queue_transactions].map((one) => () => transaction(one)), near, oldServer];
 let failed = 0;
 for (const test of tests) {
   try {

@@ -127,7 +127,7 @@ const checks = {
     const grid = await connect(endpoint);
     const entries = grid.map('node fenced reads', { near: 60 });
     const [released, earlier] = await grid.lock('node reader', (lock) => [lock, lock.token]);
-    assert.throws(() => released.token, LockLost);
+    assert.equal(released.token, undefined);
     await grid.lock('node reader', async ({ token }) => {
       for (const read of ['get', 'entry', 'has', 'ttl', 'getMany']) {
         await entries.set(read, '1');

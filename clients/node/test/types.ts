@@ -46,6 +46,19 @@ export async function program(): Promise<number> {
   //  @ts-expect-error: with a timeout, there may be no job
   console.log((await jobs.take({ timeout: 1 })).value);
   for await (const job of users.queue('birthdays')) console.log(job.value.age, await job.ack());
+  const job = await grid.queue<User>('signups', { maxAttempts: 5 }).dead.take();
+  await grid.transact((tx) => {
+    tx.queue(jobs).pushAfter(job.attempts, job.value);
+    //  @ts-expect-error: a user has an age
+    tx.map(users).queue('birthdays').push({});
+    tx.ack(job);
+  }, { fence: 1 });
+  await job.release({ delay: (await jobs.stats()).ready });
+  const best: [string, number][] = await users.sortedSet<string>('scores').range(0, 9, { reverse: true });
+  for await (const [field, user] of users.hash('team')) console.log(field, user.age, best);
+  await users.list('recent').push(...await users.setOf('admins').values());
+  await Promise.all(['ann', 'bob'].map(users.get, users));
+  await Promise.all([job.receipt].map(jobs.release, jobs));
   await new KeyvZgrid(grid, { map: 'cache' }).disconnect();
   await grid.close();
   return held;

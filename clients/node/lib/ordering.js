@@ -1,0 +1,99 @@
+//  ordering: keeps transactions in order with the other requests for their keys, which the server does not do.
+//
+//  Each key has a line of turns. A turn is either one transaction or the ordinary requests between two transactions, and a
+//  request may be sent once its turn is first in all of its lines. Nothing is tracked while there are no transactions.
+//  SPDX-License-Identifier: MPL-2.0
+'use strict';
+
+const { Buffer } = require('node:buffer');
+const { nameOf } = require('./wire.js');
+
+/** @typedef {{ name: string, exclusive: boolean, requests: Set<object>, next: Turn | null }} Turn */
+
+const isTransaction = (request) => request.record[0] === 'TRANSACT';
+const isBytes = (word) => typeof word === 'string' || word instanceof Uint8Array;
+const arraysIn = (list) => (Array.isArray(list) ? list.filter(Array.isArray) : []);
+
+//  A raw request may have any shape, and it is up to the server to reject it.
+function namesOf([op, map, key, value, options]) {
+  if (op === 'LEASE') return []; // A slow transaction must not cost a lock its lease.
+  let pairs = [[map, key]];
+  if (op === 'TRANSACT' || op === 'EXEC') pairs = [...arraysIn(value?.[0]), ...arraysIn(value?.[1]).map((record) => record.slice(2))];
+  else if (op === 'RENAME' || op === 'COPY') pairs.push([options?.into ?? map, value]);
+  return new Set(pairs.filter((pair) => isBytes(pair[0]) && isBytes(pair[1]))
+    .map((pair) => nameOf(String(pair[0]), Buffer.from(pair[1]))));
+}
+
+class Ordering {
+  /** @type {Map<string, { first: Turn, last: Turn }>} */
+  #lines = new Map();
+  /** @type {Map<object, { turns: Turn[], waits: number }>} */
+  #places = new Map();
+  #transactions = 0;
+  #sinceTransaction = 0;
+  #open;
+  #send;
+
+  /**
+   * @param {Map<number, object>} open The unanswered requests.
+   * @param {(request: object) => void} send Called when the turn of a held request has come.
+   */
+  constructor(open, send) {
+    this.#open = open;
+    this.#send = send;
+  }
+
+  //  Returns whether a new request may be sent now.
+  admit(request) {
+    if (isTransaction(request)) {
+      if (!this.#places.size) for (const earlier of this.#open.values()) if (earlier !== request) this.#join(earlier);
+      this.#transactions++;
+      this.#sinceTransaction = 0;
+    } else if (!this.#places.size) return true;
+    else if (!this.#transactions && ++this.#sinceTransaction >= this.#open.size) { // Starting again is now the cheaper way.
+      this.#lines.clear();
+      this.#places.clear();
+      return true;
+    }
+    return this.#join(request);
+  }
+
+  #join(request) {
+    const exclusive = isTransaction(request);
+    const place = { turns: [], waits: 0 };
+    for (const name of namesOf(request.record)) {
+      let line = this.#lines.get(name);
+      if (!line || exclusive || line.last.exclusive) {
+        const turn = { name, exclusive, requests: new Set(), next: null };
+        if (line) line.last.next = turn;
+        else this.#lines.set(name, line = { first: turn, last: turn });
+        line.last = turn;
+      }
+      line.last.requests.add(request);
+      place.turns.push(line.last);
+      if (line.last !== line.first) place.waits++;
+    }
+    this.#places.set(request, place);
+    return !place.waits;
+  }
+
+  finish(request) {
+    const place = this.#places.size && this.#places.get(request);
+    if (!place) return;
+    this.#places.delete(request);
+    if (isTransaction(request)) this.#transactions--;
+    const ready = [];
+    for (const { name, requests } of place.turns) {
+      const line = this.#lines.get(name);
+      requests.delete(request);
+      while (line.first?.requests.size === 0) {
+        line.first = line.first.next;
+        for (const next of line.first?.requests ?? []) if (!--this.#places.get(next).waits) ready.push(next);
+      }
+      if (!line.first) this.#lines.delete(name);
+    }
+    for (const next of ready.sort((one, other) => one.rank - other.rank)) this.#send(next);
+  }
+}
+
+module.exports = { Ordering };
