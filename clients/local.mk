@@ -37,5 +37,7 @@ GO_CLIENT = README.md bank_test.go cases_test.go codec.go commit.go contracts_te
     map.go msgpack.go near.go near_test.go options.go pause.go queue.go quick_linux.go quick_other.go race.go \
     renewal.go resolver.go retry.go routes.go safety.go search.go server_test.go settings.go socket_other.go \
     socket_unix.go sockets.go state.go subscriber.go timeout_linux.go timeout_other.go topics.go transaction.go url.go \
-    watch.go wire.go worker_test.go
+    watch.go wire.go worker_test.go \
+    collection.go collection_test.go hash.go jobs_test.go list.go loader_test.go order.go set.go shutdown.go \
+    shutdown_test.go sorted_set.go watch_test.go
 EXTRA_DIST += $(GO_CLIENT:%=clients/go/%)

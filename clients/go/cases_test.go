@@ -57,8 +57,9 @@ type cases struct {
 	Cursors          []cursorCase
 	Transactions     []transactionCase
 
-	QueueScenarios    []scenario   `json:"queue_scenarios"`
-	CollectionCursors []cursorCase `json:"collection_cursors"`
+	QueueScenarios    []scenario        `json:"queue_scenarios"`
+	QueueTransactions []transactionCase `json:"queue_transactions"`
+	CollectionCursors []cursorCase      `json:"collection_cursors"`
 }
 
 func readCases(t *testing.T) (found cases) {
@@ -72,11 +73,12 @@ func readCases(t *testing.T) (found cases) {
 	}
 	if err != nil || len(found.Slots)*len(found.URLs)*len(found.Streams)*len(found.Errors)*len(found.Scenarios)*
 		len(found.FeatureErrors)*len(found.FeatureScenarios)*len(found.Cursors)*len(found.Transactions)*
-		len(found.QueueScenarios)*len(found.CollectionCursors) == 0 {
+		len(found.QueueScenarios)*len(found.QueueTransactions)*len(found.CollectionCursors) == 0 {
 		t.Fatalf("%s: %v", name, err)
 	}
 	found.Errors = append(found.Errors, found.FeatureErrors...)
 	found.Scenarios = append(append(found.Scenarios, found.FeatureScenarios...), found.QueueScenarios...)
+	found.Transactions = append(found.Transactions, found.QueueTransactions...)
 	found.Cursors = append(found.Cursors, found.CollectionCursors...)
 	return found
 }
@@ -389,7 +391,7 @@ func (p *player) wait(milliseconds int64) {
 
 func kindOf(op any) kind {
 	kinds := map[any]kind{"LOCK": waits, "PUBLISH": unguarded, "DESTROY": unguarded, "GET": read, "PING": read,
-		"SIZE": read, "QUERY": read}
+		"SIZE": read, "QUERY": read, "JOBS": read}
 	if kind, ok := kinds[op]; ok {
 		return kind
 	}

@@ -24,6 +24,7 @@ const (
 	queued state = iota
 	flying
 	later
+	held // It waits for earlier requests on its keys; see order.go
 	done
 )
 
@@ -82,7 +83,7 @@ type request struct {
 	moves      int
 	refusals   int
 	doubt      bool                              // An attempt without an answer may have been executed
-	forsaken   bool                              // A LOCK that nobody waits for any more
+	forsaken   bool                              // A LOCK or TAKE that nobody waits for any more
 	renew      bool                              // It needs another id, under another session
 	refused    Status                            // The last refusal,
 	cause      string                            // and its text
@@ -98,6 +99,10 @@ type request struct {
 	stamp      uint64 // Of the copy that is made of its reply; 0: none
 	before     *request
 	behind     *request
+
+	named       []nearKey // The distinct keys of a TRANSACT's conditions and records
+	chained     bool      // It is in the chains of its keys
+	blockedKeys int       // The number of chains in which it still has to wait
 }
 
 func newRequest(kind kind, slot int, elements ...any) (*request, error) {
@@ -266,6 +271,8 @@ type machine struct {
 	polls        known // CHANGES and WAIT, which must not hold back the ack of either session
 	questions    known // The client's own
 	later        map[int]*lane
+	chains       map[nearKey][]*request // See order.go
+	unblocked    bool                   // A held request has been queued, and its caller will not read the reply itself
 	laterAt      int64
 	lookAt       int64
 	learnAt      int64
@@ -289,7 +296,7 @@ func newMachine(endpoints []string, timeout int64) *machine {
 	m := &machine{timeout: timeout, links: map[string]*link{}, era: -1, lockEra: -1, window: 1, batch: 1,
 		windowBytes: 1 << 16, frameMax: 1 << 16, lastID: 1, later: map[int]*lane{}, laterAt: never, lookAt: never,
 		learnAt: never, learnedAt: -never, askedAt: never, refusedFrom: never, refusedFor: 1000,
-		onInvalidate: func([]any) {}, onDone: func(*request) {}}
+		onInvalidate: func([]any) {}, onDone: func(*request) {}, chains: map[nearKey][]*request{}}
 	m.search = search{machine: m, configured: endpoints, due: never, asked: map[*link]bool{},
 		causes: map[string]string{}}
 	return m
@@ -307,7 +314,9 @@ func (m *machine) ask(r *request, now int64) {
 	m.lastID++
 	r.id = m.lastID
 	m.knownOf(r).add(r)
-	m.place(r)
+	if !m.hold(r) {
+		m.place(r)
+	}
 	if now-m.learnedAt > learnAgain && m.router != nil {
 		m.learnSoon()
 	}
@@ -316,7 +325,12 @@ func (m *machine) ask(r *request, now int64) {
 // abandon: nobody waits for it any more. What was not sent never is.
 func (m *machine) abandon(r *request, now int64) {
 	m.now = now
-	if r.state != done {
+	if r.state == done {
+		return
+	}
+	if r.op == "TAKE" && (r.state == flying || r.doubt) {
+		m.forsakeTake(r)
+	} else {
 		m.giveUp(r)
 	}
 }
@@ -500,6 +514,10 @@ func (m *machine) writeSome(link *link, at int) int {
 		if r.state != queued || r.link != link {
 			continue // It was given up
 		}
+		if len(m.later) > 0 && r.slot >= 0 && m.later[r.slot] != nil {
+			m.postpone(r, 0) // It must not overtake a request that was rejected while it waited for the window
+			continue
+		}
 		cost := r.size() + charge
 		if cost > m.frameMax {
 			m.finish(r, StatusTooBig, nil, 0, map[string]any{"error": "the request is too large"})
@@ -575,11 +593,12 @@ func (m *machine) finish(r *request, status Status, value any, version uint64, m
 		r.tells, r.source = r.link.tells, r.link
 	}
 	m.onDone(r)
+	if r.chained {
+		m.unchain(r)
+	}
 	if !r.forsaken {
 		m.finished = append(m.finished, r)
-	} else if status == StatusOK { // A lock for nobody
-		if unlock, err := newRequest(write, r.slot, "UNLOCK", r.table, bin(r.key), value); err == nil {
-			m.ask(unlock, m.now)
-		}
+	} else if status == StatusOK {
+		m.giveBack(r)
 	}
 }

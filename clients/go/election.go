@@ -149,7 +149,7 @@ type Observer struct {
 // Observe follows an election without taking part. The context limits only this call. Only ElectionMap applies.
 func (g *Grid) Observe(ctx context.Context, name string, options ...ElectionOption) (*Observer, error) {
 	_, records := g.electionOf(options)
-	watch, err := records.Watch(ctx, Key(name), Snapshot)
+	watch, err := records.openWatch(ctx, Key(name), Snapshot)
 	if err != nil {
 		return nil, err
 	}

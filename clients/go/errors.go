@@ -27,11 +27,18 @@ var (
 	ErrClosed      = errors.New("the client is closed") // Of what was under way, nobody knows
 )
 
-// The errors of a watch's cursor. Both are also an ErrRefused.
+// The errors of a watch's cursor. Both are also an ErrRefused. A cursor from another cluster matches both, so
+// ErrCursorExpired covers every case in which a program should start again from a snapshot.
 var (
 	ErrInvalidCursor = errors.New("the cursor is garbled, or belongs to another watch or cluster")
 	ErrCursorExpired = errors.New("the changes after the cursor are no longer kept; open a new watch with a snapshot")
 )
+
+// ErrLeaseLost means that a transaction changed nothing, because a job that it acknowledged was no longer leased.
+var ErrLeaseLost = errors.New("the job's lease has ended; nothing was changed")
+
+// ErrServerTooOld means that a call needs a newer server, and changed nothing. It is also an ErrRefused.
+var ErrServerTooOld = errors.New("this call needs zgrid release 0.4 or later; upgrade all members, then run `zgrid upgrade finish`")
 
 // Status is how the protocol says what has happened.
 type Status int
@@ -65,6 +72,9 @@ const (
 	StatusLocked
 	StatusCursorExpired
 )
+
+// statusClosed marks a request that was ended by Close. No server sends it.
+const statusClosed Status = -1
 
 var statusNames = strings.Fields(`OK NOTFOUND EXISTS MISMATCH WRONGTYPE OVERFLOW NOSUCHLOCK FENCED PARTIAL MAYBE MOVED
 	TRYAGAIN BUSY UNAVAILABLE TIMEOUT SESSION_EXPIRED STALE_REQUEST NOMEM TOOBIG MALFORMED BADOP DENIED NOT_IN_AP_MODE
@@ -119,8 +129,11 @@ func (e *Error) Unwrap() []error {
 	if e.kind == ErrFenced {
 		kinds = append(kinds, ErrConflict)
 	}
-	if e.kind == ErrInvalidCursor || e.kind == ErrCursorExpired {
+	if e.kind == ErrInvalidCursor || e.kind == ErrCursorExpired || e.kind == ErrServerTooOld {
 		kinds = append(kinds, ErrRefused)
+	}
+	if e.kind == ErrInvalidCursor && e.Status == StatusClusterMismatch {
+		kinds = append(kinds, ErrCursorExpired)
 	}
 	if e.ended != nil {
 		kinds = append(kinds, e.ended)
@@ -140,6 +153,9 @@ func check(r *request, op, table, key string, allowed ...Status) error {
 	if op == "CHANGES" && (r.status == StatusMalformed || r.status == StatusClusterMismatch) {
 		kind = ErrInvalidCursor
 	}
+	if op == "TRANSACT" && r.status == StatusNotFound {
+		kind = ErrLeaseLost
+	}
 	detail := textOf(r.meta["error"])
 	if r.status == StatusPartial && detail == "" {
 		detail = "some partitions did not reply"
@@ -148,4 +164,24 @@ func check(r *request, op, table, key string, allowed ...Status) error {
 		kind = ErrMaybe // A read has changed nothing; DESTROY has, where partitions have answered
 	}
 	return &Error{Op: op, Map: table, Key: key, Status: r.status, Detail: detail, kind: kind, ended: r.ended}
+}
+
+// invalid returns the error for a call or a reply that the client itself rejects.
+func invalid(op, table, key, detail string) error {
+	return &Error{Op: op, Map: table, Key: key, Status: StatusMalformed, kind: ErrRefused, Detail: detail}
+}
+
+// needsRelease04 makes an older server reject a request whose options it would otherwise ignore.
+var needsRelease04 = pair{"must", []any{"delay"}}
+
+// explainOldServer turns an old server's rejection of a request with these options into ErrServerTooOld.
+func explainOldServer(err error, options []pair) error {
+	failure, ok := err.(*Error)
+	if !ok || failure.Op != "JOBS" && optionOf(options, "must") == nil {
+		return err
+	}
+	if failure.Status == StatusBadOp || failure.Status == StatusMalformed && strings.Contains(failure.Detail, "required option") {
+		failure.kind, failure.Detail = ErrServerTooOld, ""
+	}
+	return failure
 }

@@ -21,7 +21,8 @@ type cursorCase struct {
 
 type transactionCase struct {
 	Name      string
-	Function  [][]string
+	Function  [][]any
+	Fence     uint64
 	Exchanges [][2][]any
 	Result    any
 }
@@ -44,13 +45,18 @@ var errFromProgram = errors.New("from the program")
 
 // play runs the function of a case, and returns the values that it has read.
 func (c transactionCase) play(tx *Tx) (values []any, err error) {
-	for _, action := range c.Function {
+	for _, words := range c.Function {
+		action, _ := toSlice(words, nil, func(word any) (string, error) { return textOf(word), nil })
 		if action[0] == "throw" {
 			return nil, errFromProgram
 		}
 		switch m := MapOf[string](tx.grid, action[1]).In(tx); action[0] {
 		case "set":
 			m.Set(action[2], action[3])
+		case "push":
+			m.source.Queue(action[2]).In(tx).PushAfter(time.Duration(words[4].(float64))*time.Millisecond, action[3])
+		case "ack":
+			tx.Ack(m.source.Queue(action[2]).Job(action[3]))
 		case "delete":
 			m.Delete(action[2])
 		default:
@@ -104,14 +110,22 @@ func TestTransactionCases(t *testing.T) {
 			result := make(chan any, 1)
 			go func() {
 				var values []any
-				err := grid.Transact(context.Background(), func(tx *Tx) (err error) {
+				transact := grid.Transact
+				if one.Fence != 0 {
+					transact = func(ctx context.Context, fn func(*Tx) error) error { return grid.TransactWithFence(ctx, one.Fence, fn) }
+				}
+				err := transact(context.Background(), func(tx *Tx) (err error) {
 					values, err = one.play(tx)
 					return err
 				})
-				switch err {
-				case nil:
-					result <- values
-				case errFromProgram:
+				switch {
+				case err == nil:
+					result <- append([]any{}, values...)
+				case errors.Is(err, ErrLeaseLost):
+					result <- "lease lost"
+				case errors.Is(err, ErrFenced):
+					result <- "fenced"
+				case err == errFromProgram:
 					result <- "thrown"
 				default:
 					result <- err

@@ -266,7 +266,7 @@ func checkFailingLoaders(ctx context.Context, t *testing.T, grid *Grid) {
 	want(t, nil, nil, must(cache.Lock(ctx, loaderLockPrefix+"k", Wait(0))).Release(ctx))
 	_, err = MapOf[string](dying, cache.name).GetOrLoad(ctx, "k", func(context.Context, string) (string, error) {
 		want(t, context.DeadlineExceeded, nil, errorOf(cache.GetOrLoad(briefly(t), "k", constant("impatient"))))
-		return "dead", dying.Close() // The lock stays held, as after a crash
+		return "dead", dying.Close()
 	})
 	want(t, ErrClosed, nil, err)
 	want(t, "next", must(cache.GetOrLoad(ctx, "k", constant("next"))), nil)

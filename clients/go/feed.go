@@ -2,7 +2,10 @@
 
 package zgrid
 
-import "slices"
+import (
+	"slices"
+	"strings"
+)
 
 const (
 	changesWait = 5000 // Milliseconds for which the server holds a CHANGES when nothing changes
@@ -16,15 +19,33 @@ type feed struct {
 	cursor     string // Empty until the watch has opened
 	inSnapshot bool
 	behind     bool // The server knows of changes that have not been fetched
-	changes    []any
-	marked     string // The cursor that was sent, followed by the marks of all changes
-	nextCursor string // The cursor and the snapshot state that apply once all changes are delivered
-	nextIn     bool
+	changes    []fetchedChange
+}
+
+// fetchedChange is a change, and the state of the watch once it has been delivered.
+type fetchedChange struct {
+	fields     []any
+	cursor     string
+	inSnapshot bool
+}
+
+// end returns the cursor after all fetched changes.
+func (f *feed) end() string {
+	if len(f.changes) == 0 {
+		return f.cursor
+	}
+	return f.changes[len(f.changes)-1].cursor
+}
+
+// ready reports whether a change can be delivered. A snapshot can end with an empty reply, so an entry is kept back
+// until it is known whether another one follows. Otherwise InSnapshot could promise an entry that never comes.
+func (f *feed) ready() bool {
+	return len(f.changes) > 1 || len(f.changes) == 1 && !f.changes[0].inSnapshot
 }
 
 // request returns the next CHANGES. The first one opens the watch or validates its cursor, and does not wait.
 func (f *feed) request() *request {
-	key, cursor, wait, options := any(nil), any(f.cursor), int64(changesWait), []pair{}
+	key, cursor, wait, options := any(nil), any(f.end()), int64(changesWait), []pair{{"checkpoints", true}}
 	if f.cursor == "" {
 		key, cursor, wait = f.options.key, nil, 0
 		if f.options.prefix {
@@ -51,19 +72,30 @@ func (f *feed) accept(r *request) error {
 	changes, _ := parts[1].([]any)
 	flags, _ := parts[2].(map[string]any)
 	if textOf(parts[0]) == "" || slices.ContainsFunc(changes, isTruncatedChange) {
-		return &Error{Op: "CHANGES", Map: f.table, Status: StatusMalformed, kind: ErrRefused, Detail: "malformed reply"}
+		return invalid("CHANGES", f.table, "", "malformed reply")
 	}
 	if f.cursor == "" {
 		f.cursor = f.options.cursor
 	}
-	marked := []byte(f.cursor)
+	cursor, inSnapshot := textOf(parts[0]), flags["snapshot"] == true
+	f.inSnapshot, f.behind = f.inSnapshot || inSnapshot, flags["more"] == true
+	var marked strings.Builder // The cursors share its memory
+	marked.WriteString(f.end())
 	for _, change := range changes {
-		marked = append(marked, textOf(change.([]any)[5])...)
+		fields := change.([]any)
+		if len(fields) > 6 && fields[6] != nil {
+			marked.Reset()
+			marked.WriteString(textOf(fields[6]))
+		} else {
+			marked.WriteString(textOf(fields[5]))
+		}
+		f.changes = append(f.changes, fetchedChange{fields, marked.String(), f.inSnapshot})
 	}
-	f.changes, f.marked, f.behind = changes, string(marked), flags["more"] == true
-	f.nextCursor, f.nextIn = textOf(parts[0]), flags["snapshot"] == true
-	f.inSnapshot = f.inSnapshot || f.nextIn
-	f.settle()
+	if last := len(f.changes) - 1; last >= 0 {
+		f.changes[last].cursor, f.changes[last].inSnapshot = cursor, inSnapshot
+	} else {
+		f.cursor, f.inSnapshot = cursor, inSnapshot
+	}
 	return nil
 }
 
@@ -77,15 +109,8 @@ func (f *feed) take() []any {
 	if len(f.changes) == 0 {
 		return nil
 	}
-	fields := f.changes[0].([]any)
-	f.changes[0], f.changes = nil, f.changes[1:]
-	f.cursor = f.marked[:len(f.cursor)+len(textOf(fields[5]))]
-	f.settle()
-	return fields
-}
-
-func (f *feed) settle() {
-	if len(f.changes) == 0 {
-		f.cursor, f.inSnapshot = f.nextCursor, f.nextIn
-	}
+	change := f.changes[0]
+	f.changes[0], f.changes = fetchedChange{}, f.changes[1:]
+	f.cursor, f.inSnapshot = change.cursor, change.inSnapshot
+	return change.fields
 }

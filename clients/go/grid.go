@@ -14,6 +14,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 )
 
@@ -23,6 +24,7 @@ type Grid struct {
 	codec   Codec
 	timeout time.Duration
 	near    near
+	loads   sync.Map // The loads in progress, from loadKey to *sharedLoad
 	// configured are the endpoints that the program has named.
 	configured []string
 }
@@ -65,9 +67,9 @@ func ConnectWith(ctx context.Context, url string, files ConnectOptions) (*Grid, 
 	return g, nil
 }
 
-// Close returns when the connections are gone. Calls that wait return ErrClosed.
-//
-// A lock that is granted at the same moment stays held until its lease ends.
+// Close gives the requests in progress up to the client's timeout to finish. It then releases locks with AutoRenew,
+// resigns leaderships and closes the connections. New calls, and calls that wait for a job, a lock or a change, return
+// ErrClosed. Other locks, and jobs that Take has returned, stay held until their leases end.
 func (g *Grid) Close() error {
 	g.sockets.close()
 	return nil
@@ -108,7 +110,7 @@ type Reply struct {
 var (
 	wholeOps = strings.Fields(`SCAN SIZE DESTROY HELLO ROUTES PING STATS CLUSTER ADMIN PUBLISH CHANNELS NUMSUB NUMPAT TRANSACT`)
 	readOps  = strings.Fields(`GET EXISTS TTL TOUCH IDLE SCAN SIZE HELLO ROUTES PING STATS CLUSTER CHANNELS NUMSUB NUMPAT
-		QUERY WAIT`)
+		QUERY WAIT JOBS`)
 )
 
 // Request executes any operation of the protocol, and returns the reply as it is. It also returns an error if the

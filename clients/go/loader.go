@@ -3,6 +3,8 @@
 package zgrid
 
 import (
+	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"time"
@@ -14,9 +16,27 @@ const (
 	loaderWait       = time.Minute
 )
 
+// loadKey identifies the callers that can share a load. It includes the fence, which can change the result.
+type loadKey struct {
+	name  nearKey
+	fence any
+}
+
+// sharedLoad is one load in progress. Its other fields may be read once done is closed.
+type sharedLoad struct {
+	id     loadKey
+	done   chan struct{}
+	data   []byte // Each caller decodes its own copy
+	err    error
+	shared bool // If false, the result applies only to the caller that loaded, and the others try again
+}
+
 // GetOrLoad returns the value of a key. If there is none, one caller in the whole cluster runs its loader and stores the
-// result, while the others wait for it. If that loader fails, panics or dies, nothing is stored, and the next caller runs
-// its own. A value that is stored while the loader runs is kept, and is returned instead. The option TTL applies.
+// result, while the others wait for it. Callers that use the same Grid share one load, including the loader's error. If
+// the loader panics, or its context or process ends, the next caller runs its own. The options TTL and Fence apply.
+//
+// A value that is stored while the loader runs is kept, and is returned instead. If the key is deleted meanwhile, the
+// loaded value is returned but not stored, unless the server is older than release 0.4.
 //
 // The wait ends with the context's deadline, or with ErrLocked after a minute if there is none.
 func (m *Map[V]) GetOrLoad(ctx context.Context, key string, loader func(ctx context.Context, key string) (V, error),
@@ -28,42 +48,121 @@ func (m *Map[V]) GetOrLoad(ctx context.Context, key string, loader func(ctx cont
 	if value, err = m.Get(ctx, key); !errors.Is(err, ErrNotFound) {
 		return value, err
 	}
-	lockOptions := []LockOption{Lease(loaderLease), AutoRenew}
+	var limit time.Time // It stays zero if the context has a deadline
 	if _, limited := ctx.Deadline(); !limited {
-		lockOptions = append(lockOptions, Wait(loaderWait))
+		limit = time.Now().Add(loaderWait)
 	}
-	lock, err := m.Lock(ctx, loaderLockPrefix+key, lockOptions...)
-	for errors.Is(err, ErrLockLost) { // The short lease has ended during a failover
-		lock, err = m.Lock(ctx, loaderLockPrefix+key, lockOptions...)
+	id := loadKey{nearKey{m.name, key}, optionOf(pairs, "fence")}
+	for {
+		entry, running := m.grid.loads.LoadOrStore(id, &sharedLoad{id: id, done: make(chan struct{})})
+		load := entry.(*sharedLoad)
+		if !running {
+			return m.runLoad(ctx, load, limit, loader, pairs)
+		}
+		if err := m.grid.awaitLoad(ctx, load, limit); err != nil {
+			return value, err
+		} else if load.shared {
+			return m.resultOf(load)
+		}
 	}
+}
+
+// awaitLoad waits for another goroutine's load. It fails in the same ways as a wait for the loader's lock.
+func (g *Grid) awaitLoad(ctx context.Context, load *sharedLoad, limit time.Time) error {
+	var expired <-chan time.Time
+	if !limit.IsZero() {
+		expired = time.After(time.Until(limit))
+	}
+	failure := &request{status: StatusLocked}
+	select {
+	case <-load.done:
+		return nil
+	case <-g.sockets.life.Done():
+		return ErrClosed
+	case <-ctx.Done():
+		failure.status, failure.ended = StatusTimeout, ctx.Err()
+	case <-expired:
+	}
+	return check(failure, "LOCK", load.id.name.table, loaderLockPrefix+load.id.name.key)
+}
+
+func (m *Map[V]) resultOf(load *sharedLoad) (value V, err error) {
+	if load.err != nil {
+		return value, load.err
+	}
+	return m.decode(bytes.Clone(load.data))
+}
+
+// runLoad loads a key under the cluster's lock, and passes the result to the goroutines that wait for it.
+func (m *Map[V]) runLoad(ctx context.Context, load *sharedLoad, limit time.Time,
+	loader func(context.Context, string) (V, error), pairs []pair) (value V, err error) {
+	key := load.id.name.key
+	lock, err := m.lockForLoad(ctx, key, limit)
+	defer func() {
+		// A caller that has run out of time must not fail those that have more.
+		if err != nil && load.data == nil {
+			load.err, load.shared = err, endOf(ctx) == nil && (lock != nil || !errors.Is(err, ErrLocked))
+		}
+		m.grid.loads.CompareAndDelete(load.id, load)
+		close(load.done)
+		lock.Release(ctx) // If this fails, the lease ends soon
+	}()
 	if err != nil {
 		return value, err
 	}
-	defer lock.Release(ctx) // If this fails, the lease ends soon
 	m.grid.near.forget(m.name, key)
-	if value, _, err = m.Entry(ctx, key); !errors.Is(err, ErrNotFound) {
+	r, _ := newRequest(read, slotOf(key), "GET", m.name, bin(key), nil, append(m.options.fencing(), pair{"load", true}))
+	if err = cmp.Or(m.run(ctx, r), check(r, "GET", m.name, key, StatusNotFound)); err != nil {
 		return value, err
+	}
+	if r.status == StatusOK {
+		load.data, load.shared = dataOf(r.value), true
+		return m.resultOf(load)
 	}
 	if value, err = loader(ctx, key); err != nil {
 		return value, err
 	}
-	return m.storeLoaded(ctx, key, value, pairs)
+	// A caller that arrives from now on may follow a delete of the stored value, so it must not join this load.
+	m.grid.loads.CompareAndDelete(load.id, load)
+	load.data, load.shared, load.err = m.storeLoaded(ctx, key, value, r.version, pairs)
+	return m.resultOf(load)
 }
 
-// storeLoaded returns the value as it is stored, so that the loader's caller gets the same result as everybody else.
-func (m *Map[V]) storeLoaded(ctx context.Context, key string, value V, pairs []pair) (stored V, err error) {
+func (m *Map[V]) lockForLoad(ctx context.Context, key string, limit time.Time) (*Lock, error) {
+	for {
+		options := []LockOption{Lease(loaderLease), AutoRenew}
+		if !limit.IsZero() {
+			options = append(options, Wait(time.Until(limit)))
+		}
+		// The short lease can end during a failover, before the lock is returned.
+		if lock, err := m.Lock(ctx, loaderLockPrefix+key, options...); !errors.Is(err, ErrLockLost) {
+			return lock, err
+		}
+	}
+}
+
+// storeLoaded stores a value unless the key has changed since the ticket was issued. It returns what the key now holds, or
+// the loaded value and false if the key was deleted. Servers before release 0.4 issue no tickets.
+func (m *Map[V]) storeLoaded(ctx context.Context, key string, value V, ticket uint64, pairs []pair) ([]byte, bool, error) {
 	data, err := encodeWith(m.options.codec, value)
 	if err != nil {
-		return stored, err
+		return nil, false, err
 	}
-	r, _ := m.writeOf("PUT", key, data, append(pairs, pair{"nx", true}, pair{"get", true}))
-	if err = m.run(ctx, r); err == nil {
-		err = check(r, "PUT", m.name, key, StatusExists)
+	condition := []pair{{"load", true}, {"ifversion", ticket}}
+	if ticket == 0 {
+		condition = []pair{{"nx", true}, {"get", true}}
+	}
+	r, _ := m.writeOf("PUT", key, data, append(condition, pairs...))
+	err = cmp.Or(m.run(ctx, r), check(r, "PUT", m.name, key, StatusExists, StatusMismatch))
+	if err == nil && r.status == StatusMismatch {
+		if r, err = m.read(ctx, "GET", key); errors.Is(err, ErrNotFound) {
+			return data, false, nil
+		}
 	}
 	if err != nil {
-		return stored, err
+		return nil, false, err
 	} else if r.value != nil {
-		return m.decode(r.value)
+		return dataOf(r.value), true, nil
 	}
-	return m.decode(data)
+	return bytes.Clone(data), true, nil
 }

@@ -46,6 +46,10 @@ func (g *Grid) lock(ctx context.Context, table, key string, options []LockOption
 			return nil, err
 		}
 	}
+	if l.renewing {
+		g.sockets.addHolders(1)
+		defer g.sockets.addHolders(-1)
+	}
 	for begin := time.Now(); ; {
 		left := max(0, l.wait-time.Since(begin))
 		wait := min(left, lockWaitMax).Milliseconds()
@@ -132,6 +136,10 @@ func (l *Lock) Release(ctx context.Context) error {
 func (l *Lock) startUnlock(ctx context.Context) *request {
 	if l == nil {
 		return nil
+	}
+	if l.renewing {
+		l.grid.sockets.addHolders(1)
+		defer l.grid.sockets.addHolders(-1)
 	}
 	l.renewal.stop()
 	l.mutex.Lock()

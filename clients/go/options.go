@@ -101,6 +101,16 @@ func (o Wait) lockOption(l *Lock) error {
 	return nil
 }
 
+// optionOf returns the value of a request's option, or nil if it is not set.
+func optionOf(options []pair, name string) any {
+	for _, option := range options {
+		if option.name == name {
+			return option.value
+		}
+	}
+	return nil
+}
+
 // writing has the options of one write.
 type writing struct {
 	codec Codec

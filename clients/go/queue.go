@@ -8,6 +8,8 @@ import (
 	"errors"
 	"iter"
 	"math"
+	"strings"
+	"sync/atomic"
 	"time"
 )
 
@@ -29,16 +31,19 @@ func (o Wait) takeOption(t *takeOptions)  { t.wait = time.Duration(o) }
 // Queue is a reliable first-in, first-out queue. A job that is taken returns to the queue unless it is acknowledged
 // before its lease ends, so every job is delivered at least once. The queue is a list, and Redis clients can push to it.
 type Queue[V any] struct {
-	source *Map[V]
-	key    string
-	err    error // Every call returns it
+	source      *Map[V]
+	key         string
+	maxAttempts int   // 0 means no limit
+	err         error // Every call returns it
 }
 
 // Job is one delivery of a queue's element. Goroutines may share it.
 type Job[V any] struct {
-	Value   V
-	Receipt string // It identifies the lease at any member and in any client; see Queue.Job
-	queue   *Queue[V]
+	Value     V
+	Receipt   string // It identifies the lease at any member and in any client; see Queue.Job
+	Attempts  int    // The number of deliveries, including this one. It is 0 for the result of Queue.Job
+	queue     *Queue[V]
+	committed atomic.Bool // A transaction has acknowledged the job
 }
 
 // QueueOf returns the queue with this key in the map "default", which Redis clients see as database 0. Of the options,
@@ -51,14 +56,52 @@ func QueueOf[V any](grid *Grid, key string, options ...MapOption) *Queue[V] {
 func (m *Map[V]) Queue(key string) *Queue[V] {
 	q := &Queue[V]{source: m, key: key}
 	if m.options.fence != 0 {
-		q.err = &Error{Op: "Queue", Map: m.name, Key: key, Status: StatusMalformed, kind: ErrRefused,
-			Detail: "this client does not fence queues; use the map without WithFence"}
+		q.err = invalid("Queue", m.name, key, "this client does not fence queues; use the map without WithFence")
 	}
 	return q
 }
 
+// WithMaxAttempts returns the same queue with a limit for the jobs that are taken through it. A job that has been
+// delivered this many times moves to the queue Dead when it is released or its lease ends.
+func (q *Queue[V]) WithMaxAttempts(attempts int) *Queue[V] {
+	limited := *q
+	if limited.maxAttempts = attempts; attempts < 1 {
+		limited.err = invalid("Queue", q.source.name, q.key, "the maximum number of attempts must be at least 1")
+	}
+	return &limited
+}
+
+// Dead returns the dead-letter queue, which is an ordinary queue without a limit on attempts.
+func (q *Queue[V]) Dead() *Queue[V] {
+	if _, rest, _ := strings.Cut(q.key, "{"); strings.IndexByte(rest, '}') > 0 {
+		return q.source.Queue(q.key + ":dead")
+	}
+	dead := q.source.Queue("{" + q.key + "}.dead")
+	if q.key == "" || strings.Contains(q.key, "}") {
+		dead.err = invalid("Queue", q.source.name, q.key, "a name that is empty, or contains } but no hash tag, has no dead-letter queue")
+	}
+	return dead
+}
+
+// QueueStats counts a queue's jobs by state. A delayed job that is due counts as ready.
+type QueueStats struct{ Ready, Leased, Delayed, Dead int64 }
+
+// Stats counts the jobs.
+func (q *Queue[V]) Stats(ctx context.Context) (QueueStats, error) {
+	r, err := q.call(ctx, read, "JOBS", nil)
+	if err != nil {
+		return QueueStats{}, err
+	}
+	counts, _ := r.value.(map[string]any)
+	return QueueStats{Ready: numberOf(counts["ready"]), Leased: numberOf(counts["leased"]),
+		Delayed: numberOf(counts["delayed"]), Dead: numberOf(counts["dead"])}, nil
+}
+
 // call executes one operation on the queue's key.
 func (q *Queue[V]) call(ctx context.Context, kind kind, op string, value any, options ...pair) (*request, error) {
+	if optionOf(options, "delay") != nil || optionOf(options, "attempts") != nil {
+		options = append(options, needsRelease04)
+	}
 	r, err := newRequest(kind, slotOf(q.key), op, q.source.name, bin(q.key), value, options)
 	if err = cmp.Or(q.err, err); err != nil {
 		return nil, err
@@ -71,7 +114,7 @@ func (q *Queue[V]) call(ctx context.Context, kind kind, op string, value any, op
 	if err := q.source.run(ctx, r); err != nil {
 		return nil, err
 	}
-	return r, check(r, op, q.source.name, q.key)
+	return r, explainOldServer(check(r, op, q.source.name, q.key), options)
 }
 
 // Push appends values, atomically and exactly once, and returns the new length. Together they must fit within the
@@ -80,19 +123,48 @@ func (q *Queue[V]) Push(ctx context.Context, values ...V) (int64, error) {
 	if len(values) == 0 {
 		return q.Len(ctx)
 	}
-	words := append(make([]any, 0, 1+len(values)), "RPUSH")
-	for _, value := range values {
-		data, err := encodeWith(q.source.options.codec, value)
-		if err != nil {
-			return 0, err
-		}
-		words = append(words, data)
+	return q.push(ctx, 0, values)
+}
+
+// PushAfter is like Push, but workers get the jobs only after the delay. As with time.After, a negative delay counts as 0.
+func (q *Queue[V]) PushAfter(ctx context.Context, delay time.Duration, values ...V) error {
+	if len(values) == 0 {
+		return cmp.Or(q.err, q.source.err)
 	}
-	r, err := q.call(ctx, write, "UPDATE", words, pair{"queue", true})
+	_, err := q.push(ctx, delay, values)
+	return err
+}
+
+func (q *Queue[V]) push(ctx context.Context, delay time.Duration, values []V) (int64, error) {
+	words, err := q.pushCommand(values)
+	if err != nil {
+		return 0, err
+	}
+	r, err := q.call(ctx, write, "UPDATE", words, withDelay(pair{"queue", true}, delay)...)
 	if err != nil {
 		return 0, err
 	}
 	return numberOf(r.value), nil
+}
+
+func (q *Queue[V]) pushCommand(values []V) ([]any, error) {
+	words := append(make([]any, 0, 1+len(values)), "RPUSH")
+	for _, value := range values {
+		data, err := encodeWith(q.source.options.codec, value)
+		if err != nil {
+			return nil, err
+		}
+		words = append(words, data)
+	}
+	return words, nil
+}
+
+// withDelay rounds the delay up to whole milliseconds, so that a short one is not lost.
+func withDelay(option pair, delay time.Duration) []pair {
+	if delay <= 0 {
+		return []pair{option}
+	}
+	return []pair{option, {"delay", (delay - 1).Milliseconds() + 1}}
 }
 
 // Len returns the number of jobs that are waiting. Jobs that have been taken do not count.
@@ -119,10 +191,14 @@ func (q *Queue[V]) Take(ctx context.Context, options ...TakeOption) (*Job[V], er
 	if err != nil {
 		return nil, err
 	}
+	pairs := []pair{{"px", lease}}
+	if q.maxAttempts > 0 {
+		pairs = append(pairs, pair{"attempts", q.maxAttempts})
+	}
 	begin := time.Now()
 	left := func() time.Duration { return max(0, chosen.wait) - time.Since(begin) }
 	for {
-		r, err := q.call(ctx, write, "TAKE", nil, pair{"px", lease})
+		r, err := q.call(ctx, write, "TAKE", nil, pairs...)
 		if err == nil {
 			return q.jobOf(r)
 		}
@@ -155,10 +231,10 @@ func (q *Queue[V]) await(ctx context.Context, left func() time.Duration) error {
 func (q *Queue[V]) jobOf(r *request) (job *Job[V], err error) {
 	parts, _ := r.value.([]any)
 	if len(parts) < 2 {
-		return nil, &Error{Op: "TAKE", Map: q.source.name, Key: q.key, Status: StatusMalformed, kind: ErrRefused,
-			Detail: "malformed reply"}
+		return nil, invalid("TAKE", q.source.name, q.key, "malformed reply")
 	}
 	job = q.Job(textOf(parts[0]))
+	job.Attempts = max(1, int(numberOf(r.meta["attempts"])))
 	job.Value, err = q.source.decode(parts[1])
 	return job, err
 }
@@ -195,7 +271,15 @@ func (j *Job[V]) Release(ctx context.Context) (bool, error) {
 	return j.finish(ctx, pair{"release", true})
 }
 
+// ReleaseAfter is like Release, but with a positive delay the job waits that long and then joins the back of the queue.
+func (j *Job[V]) ReleaseAfter(ctx context.Context, delay time.Duration) (bool, error) {
+	return j.finish(ctx, withDelay(pair{"release", true}, delay)...)
+}
+
 func (j *Job[V]) finish(ctx context.Context, options ...pair) (bool, error) {
+	if j.committed.Load() {
+		return false, nil
+	}
 	if endOf(ctx) != nil {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(context.Background(), releaseGrace)
@@ -207,6 +291,9 @@ func (j *Job[V]) finish(ctx context.Context, options ...pair) (bool, error) {
 
 // Extend makes the lease end this long from now. It returns false if the lease is gone.
 func (j *Job[V]) Extend(ctx context.Context, lease time.Duration) (bool, error) {
+	if j.committed.Load() {
+		return false, nil
+	}
 	px, err := milliseconds(lease, "the lease")
 	if err == nil {
 		_, err = j.queue.call(ctx, write, "ACK", j.Receipt, pair{"px", px})

@@ -43,14 +43,16 @@ func (l *Lock) startRenewal(ctx context.Context, sent time.Time) error {
 		}
 	}
 	k := &renewal{lease: lease, lost: make(chan struct{}), stopped: make(chan struct{}), expires: sent.Add(lease / 10 * 9)}
-	k.life, k.end = context.WithCancel(l.grid.sockets.life)
+	k.life, k.end = context.WithCancel(l.grid.sockets.renewals)
 	k.timer = time.AfterFunc(time.Until(k.expires), func() { k.isLost() })
 	l.renewal = k
+	l.grid.sockets.addHolders(1)
 	go l.keepRenewing(sent)
 	return nil
 }
 
 func (l *Lock) keepRenewing(sent time.Time) {
+	defer l.grid.sockets.addHolders(-1)
 	k := l.renewal
 	for due := sent.Add(k.lease / 3); pause(k.life, time.Until(due)) == nil; {
 		sent = time.Now()

@@ -215,8 +215,38 @@ func (m *machine) postpone(r *request, due int64) {
 	r.link = nil
 }
 
+// prepareRetries keeps the retries that are due in order with other requests. Those that still wait for the window join
+// them, and they pause while another write to one of their keys is in flight, because that may be rejected too.
+func (m *machine) prepareRetries() {
+	const recheck = 5 // Milliseconds
+	writing, changed := map[nearKey]bool{}, map[*link]bool{}
+	for r := m.open.first; r != nil; r = r.behind {
+		if waiting := m.later[r.slot]; r.slot < 0 || waiting == nil || waiting.due > m.now {
+			continue
+		}
+		if r.state == queued {
+			changed[r.link] = true
+			m.postpone(r, 0)
+		} else if r.state == flying && r.kind == write {
+			writing[nearKey{r.table, r.key}] = true
+		}
+	}
+	for link := range changed {
+		link.queue = slices.DeleteFunc(link.queue, func(r *request) bool { return r.link != link })
+	}
+	for name := range writing {
+		waiting := m.later[slotOf(name.key)]
+		if slices.ContainsFunc(waiting.requests, func(r *request) bool {
+			return r.state == later && !r.parks() && name == nearKey{r.table, r.key}
+		}) {
+			waiting.due = m.now + recheck
+		}
+	}
+}
+
 // release queues those whose pause is over, in the order in which they were asked.
 func (m *machine) release() {
+	m.prepareRetries()
 	requests := []*request{}
 	m.laterAt = never
 	for slot, waiting := range m.later {
@@ -423,4 +453,29 @@ func (m *machine) forsake(r *request) {
 	m.finish(r, StatusMaybe, nil, 0, nil)
 	m.postpone(&other, 0)
 	m.lookAt = min(m.lookAt, m.now+silence)
+}
+
+// forsakeTake ends a TAKE for its caller, while a copy waits for the reply so that the job can be given back.
+func (m *machine) forsakeTake(r *request) {
+	other := *r
+	other.forsaken, other.doubt, other.deadline, other.done = true, true, m.now+2*m.timeout, nil
+	m.open.replace(r, &other)
+	m.replaceInChain(r, &other)
+	if r.state != flying {
+		m.postpone(&other, 0)
+	}
+	r.state = later // The copy keeps its share of the window
+	m.finish(r, StatusMaybe, nil, 0, nil)
+	m.lookAt = min(m.lookAt, other.deadline)
+}
+
+// giveBack releases a lock or a job that arrived after its caller had stopped waiting.
+func (m *machine) giveBack(r *request) {
+	record := []any{"UNLOCK", r.table, bin(r.key), r.value}
+	if job, _ := r.value.([]any); r.op == "TAKE" && len(job) > 0 {
+		record = []any{"ACK", r.table, bin(r.key), job[0], []pair{{"release", true}, {"unseen", true}}}
+	}
+	if release, err := newRequest(write, r.slot, record...); err == nil {
+		m.ask(release, m.now)
+	}
 }

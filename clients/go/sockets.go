@@ -41,6 +41,13 @@ type sockets struct {
 	called   bool // leading was told to stop reading
 	online   bool // What states was last told
 	states   stateFeed
+
+	closeOnce   sync.Once
+	closing     bool            // Only the release of a lock may still start
+	progress    chan struct{}   // Wakes close
+	holders     int             // See addHolders
+	renewals    context.Context // Ends when close releases the renewing locks
+	endRenewals context.CancelFunc
 }
 
 // transport is the socket of a link. Its fields belong to the mutex of sockets.
@@ -60,6 +67,8 @@ func newSockets(endpoints []string, timeout time.Duration, safety safety) *socke
 	s.machine.user = safety.user
 	s.states.current, s.states.listeners = Disconnected, map[*stateListener]bool{}
 	s.life, s.end = context.WithCancel(context.Background())
+	s.renewals, s.endRenewals = context.WithCancel(s.life)
+	s.progress = make(chan struct{}, 1)
 	s.timer = time.AfterFunc(time.Hour, s.tick)
 	return s
 }
@@ -144,7 +153,7 @@ func (s *sockets) ask(ctx context.Context, requests []*request) (*transport, err
 	}
 	s.mutex.Lock()
 	defer s.mutex.Unlock()
-	if s.closed {
+	if s.closing {
 		return nil, ErrClosed
 	}
 	now := s.now()
@@ -177,8 +186,8 @@ func (s *sockets) start(r *request) {
 	r.done = make(chan struct{}, 1)
 	s.mutex.Lock()
 	defer s.mutex.Unlock()
-	if s.closed {
-		r.status = -1
+	if s.closed || s.closing && r.poll {
+		r.status = statusClosed
 		r.done <- struct{}{}
 		return
 	}
@@ -239,6 +248,9 @@ func (s *sockets) act() {
 		m.connects = m.connects[:0]
 		for _, link := range m.sends {
 			s.send(link)
+			if t := link.transport; m.unblocked && t != nil && t.free {
+				s.giveBack(t)
+			}
 		}
 		m.sends = m.sends[:0]
 	}
@@ -248,7 +260,10 @@ func (s *sockets) act() {
 			r.done <- struct{}{}
 		}
 	}
-	m.finished = m.finished[:0]
+	m.finished, m.unblocked = m.finished[:0], false
+	if s.closing {
+		tell(s.progress)
+	}
 	s.callLeader()
 	if s.online != m.connected() {
 		if s.online = !s.online; s.online {
@@ -393,27 +408,4 @@ func (s *sockets) sendUnsent(t *transport) {
 		}
 		t.writing = false
 	}()
-}
-
-// close returns when the connections are gone.
-func (s *sockets) close() {
-	s.mutex.Lock()
-	if !s.closed {
-		s.closed = true
-		s.timer.Stop()
-		s.end()
-		s.states.set(Closed)
-		m := s.machine
-		for _, r := range append(all(&m.open, &m.locks, &m.polls), m.finished...) {
-			if r.done != nil {
-				r.status = -1
-				r.done <- struct{}{}
-			}
-		}
-		for _, link := range m.links {
-			link.transport.close()
-		}
-	}
-	s.mutex.Unlock()
-	s.running.Wait()
 }

@@ -21,7 +21,7 @@ const (
 
 var errTxOver = errors.New("zgrid: the transaction has ended; use a Tx only inside the function that received it")
 
-// Tx is one attempt of a transaction. Map.In returns a map that reads and writes through it.
+// Tx is one attempt of a transaction. Map.In and Queue.In return handles that work through it.
 type Tx struct {
 	ctx      context.Context
 	grid     *Grid
@@ -48,6 +48,19 @@ type txRead struct {
 //
 // If conflicts persist until the context's deadline, or for 30 seconds without one, the error is ErrConflict.
 func (g *Grid) Transact(ctx context.Context, fn func(tx *Tx) error) error {
+	return g.transact(ctx, fn)
+}
+
+// TransactWithFence is Transact for the holder of a lock or a leadership. It fails with ErrFenced, and changes nothing, if
+// a later holder has used one of the keys that fn writes. Keys that fn only reads are not checked.
+func (g *Grid) TransactWithFence(ctx context.Context, token uint64, fn func(tx *Tx) error) error {
+	if err := Fence(token).check(); err != nil {
+		return err
+	}
+	return g.transact(ctx, fn, IfFence(token))
+}
+
+func (g *Grid) transact(ctx context.Context, fn func(tx *Tx) error, fence ...Step) error {
 	deadline, limited := ctx.Deadline()
 	if !limited {
 		deadline = time.Now().Add(transactTimeout)
@@ -58,7 +71,7 @@ func (g *Grid) Transact(ctx context.Context, fn func(tx *Tx) error) error {
 		tx := &Tx{ctx: ctx, grid: g, reads: map[nearKey]txRead{}, written: map[nearKey]int{}}
 		conflict, err := false, tx.fetch(previous)
 		if err == nil {
-			conflict, err = tx.attempt(fn)
+			conflict, err = tx.attempt(fn, fence)
 		}
 		ranOut := attempt > 0 && errors.Is(err, context.DeadlineExceeded) && errors.Is(err, ErrTimeout)
 		if !conflict && !ranOut {
@@ -96,7 +109,7 @@ func (tx *Tx) fetch(keys []nearKey) error {
 }
 
 // attempt runs the function once, and commits its writes.
-func (tx *Tx) attempt(fn func(*Tx) error) (conflict bool, err error) {
+func (tx *Tx) attempt(fn func(*Tx) error, fence []Step) (conflict bool, err error) {
 	defer func() {
 		if cause := recover(); cause != nil {
 			if conflict = tx.isOutdated(); !conflict {
@@ -110,7 +123,7 @@ func (tx *Tx) attempt(fn func(*Tx) error) (conflict bool, err error) {
 	if err := tx.finish(); err != nil || len(tx.writes) == 0 && tx.isConsistent() {
 		return false, err
 	}
-	held, err := tx.grid.Commit(tx.ctx, append(tx.conditions(), tx.writes...)...)
+	held, err := tx.grid.Commit(tx.ctx, slices.Concat(tx.conditions(), tx.writes, fence)...)
 	return err == nil && !held, err
 }
 
@@ -152,6 +165,10 @@ func (tx *Tx) read(name nearKey, invalid error) ([]byte, error) {
 		return nil, err
 	}
 	if at, ok := tx.written[name]; ok {
+		if tx.writes[at].op == "UPDATE" {
+			return nil, tx.admit(&Error{Op: "GET", Map: name.table, Key: name.key, Status: StatusWrongType, kind: ErrRefused,
+				Detail: "the key is a queue that this transaction has pushed to"})
+		}
 		return tx.writes[at].data, nil
 	}
 	if found, ok := tx.reads[name]; ok {
@@ -170,15 +187,23 @@ func (tx *Tx) read(name nearKey, invalid error) ([]byte, error) {
 	return found.data, nil
 }
 
-// write buffers a write, in place of any earlier one for the same key.
+// write buffers a write. A PUT or DEL replaces the previous one for its key, unless a push lies between them.
 func (tx *Tx) write(step Step) error {
 	tx.mutex.Lock()
 	defer tx.mutex.Unlock()
 	if err := tx.admit(step.err); err != nil {
 		return err
 	}
+	if step.op == "ACK" {
+		if !slices.ContainsFunc(tx.writes, func(other Step) bool {
+			return other.op == "ACK" && other.receipt == step.receipt && other.name == step.name
+		}) {
+			tx.writes = append(tx.writes, step)
+		}
+		return nil
+	}
 	at, ok := tx.written[step.name]
-	if !ok {
+	if !ok || step.op == "UPDATE" || tx.writes[at].op == "UPDATE" {
 		tx.written[step.name], tx.writes = len(tx.writes), append(tx.writes, step)
 		return nil
 	}
@@ -229,4 +254,31 @@ func (m TxMap[V]) Set(key string, value V, options ...WriteOption) error {
 // Delete removes an entry, if there is one, when the transaction commits. Like Set, it fails the transaction if it fails.
 func (m TxMap[V]) Delete(key string) error {
 	return m.tx.write(m.source.ThenDelete(key))
+}
+
+// TxQueue is a queue inside a transaction. If one of its calls fails, so does the transaction.
+type TxQueue[V any] struct {
+	tx    *Tx
+	queue *Queue[V]
+}
+
+// In returns the queue as a transaction sees it.
+func (q *Queue[V]) In(tx *Tx) TxQueue[V] {
+	return TxQueue[V]{tx, q}
+}
+
+// Push appends jobs when the transaction commits.
+func (q TxQueue[V]) Push(values ...V) error {
+	return q.tx.write(q.queue.ThenPush(values...))
+}
+
+// PushAfter is like Push, but workers get the jobs only after the delay.
+func (q TxQueue[V]) PushAfter(delay time.Duration, values ...V) error {
+	return q.tx.write(q.queue.ThenPushAfter(delay, values...))
+}
+
+// Ack acknowledges a *Job when the transaction commits, so that the transaction's writes are applied exactly once per job.
+// If the job's lease has ended by then, the transaction fails with ErrLeaseLost and is not retried.
+func (tx *Tx) Ack(job interface{ ThenAck() Step }) error {
+	return tx.write(job.ThenAck())
 }

@@ -76,25 +76,47 @@ type Watch[V any] struct {
 }
 
 // Watch opens a watch. Every change that commits after it returns is delivered. The context limits only this call.
+//
+// With Snapshot, it also looks for the first entry, so that InSnapshot is false if there is none. If the context ends
+// during that search, the watch is still returned, and Next continues the search.
 func (m *Map[V]) Watch(ctx context.Context, options ...WatchOption) (*Watch[V], error) {
+	w, err := m.openWatch(ctx, options...)
+	if err != nil {
+		return nil, err
+	}
+	for w.feed.inSnapshot && len(w.feed.changes) == 0 && endOf(ctx) == nil {
+		if err := w.fetch(ctx); err != nil && endOf(ctx) == nil {
+			w.Close()
+			return nil, err
+		}
+	}
+	return w, nil
+}
+
+func (m *Map[V]) openWatch(ctx context.Context, options ...WatchOption) (*Watch[V], error) {
 	w := &Watch[V]{source: m, turn: make(chan struct{}, 1), feed: feed{table: m.name}}
 	for _, option := range options {
 		option.watchOption(&w.feed.options)
 	}
-	r := w.feed.request()
-	if err := m.run(ctx, r); err != nil {
-		return nil, err
-	}
-	if err := w.feed.accept(r); err != nil {
+	if err := w.fetch(ctx); err != nil {
 		return nil, err
 	}
 	w.life, w.end = context.WithCancel(context.Background())
 	return w, nil
 }
 
+// fetch runs one CHANGES for a watch that the program has not received yet.
+func (w *Watch[V]) fetch(ctx context.Context) error {
+	r := w.feed.request()
+	if err := w.source.run(ctx, r); err != nil {
+		return err
+	}
+	return w.feed.accept(r)
+}
+
 // Next waits for the next change. If the context ends first, it returns the context's error, and the watch stays usable.
 // After ErrCodec, the change has everything but its value, and the watch continues with the next one. ErrCursorExpired
-// means that the program has fallen too far behind, and must open a new watch with Snapshot.
+// means that the changes after the cursor are gone, and the program must open a new watch with Snapshot.
 func (w *Watch[V]) Next(ctx context.Context) (Change[V], error) {
 	return w.next(ctx, false)
 }
@@ -115,7 +137,8 @@ func (w *Watch[V]) next(ctx context.Context, untilCurrent bool) (change Change[V
 			w.mutex.Unlock()
 			return change, ErrClosed
 		}
-		if fields := w.feed.take(); fields != nil || untilCurrent && !w.feed.inSnapshot && !w.feed.behind {
+		if w.feed.ready() || untilCurrent && !w.feed.inSnapshot && !w.feed.behind {
+			fields := w.feed.take()
 			w.mutex.Unlock()
 			if fields != nil {
 				change, err = w.decode(fields)
@@ -187,14 +210,15 @@ func (w *Watch[V]) All(ctx context.Context) iter.Seq2[Change[V], error] {
 }
 
 // Cursor returns the position after the last change that was delivered. It is valid at any member, and in any client.
+// It also advances while Next waits and nothing changes, and another goroutine may read it meanwhile.
 func (w *Watch[V]) Cursor() string {
 	w.mutex.Lock()
 	defer w.mutex.Unlock()
 	return w.feed.cursor
 }
 
-// InSnapshot reports whether some of the existing entries may not have been delivered yet. It can turn false while Next
-// is waiting, so a loop that reads only the snapshot needs a timeout.
+// InSnapshot reports whether Next has more of the snapshot to deliver. It turns false with the last entry, so a loop
+// that calls Next while it is true reads the whole snapshot and then ends. For an empty snapshot, see Map.Watch.
 func (w *Watch[V]) InSnapshot() bool {
 	w.mutex.Lock()
 	defer w.mutex.Unlock()
@@ -205,7 +229,7 @@ func (w *Watch[V]) InSnapshot() bool {
 func (w *Watch[V]) restart() {
 	w.mutex.Lock()
 	defer w.mutex.Unlock()
-	w.feed.cursor, w.feed.inSnapshot = "", true
+	w.feed.cursor, w.feed.inSnapshot, w.feed.changes = "", true, nil
 }
 
 // Close ends the watch. Its cursor stays valid.

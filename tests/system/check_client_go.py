@@ -10,7 +10,7 @@ import tempfile
 
 from client_builds import CLIENTS, build_go
 from clients import play
-from cluster import main
+from cluster import BUILD, main
 
 
 def scenario():
@@ -19,8 +19,11 @@ def scenario():
         if not go:
             print("Go 1.23 or later is not installed")
             sys.exit(77)
+        environment = dict(os.environ, ZGRID_CASES=os.path.join(CLIENTS, "cases.json"), ZGRIDD=os.path.abspath(BUILD + "/zgridd"))
+        if os.path.exists(old := os.path.join(BUILD, "release-0.3", "zgridd")):
+            environment["ZGRIDD_0_3"] = old
         return play(go, [*go, "-test.skip", "^Test(Kill|History)$"], [*go, "-test.run", "^TestKill$"],
-                    [*go, "-test.run", "^TestHistory$"], dict(os.environ, ZGRID_CASES=os.path.join(CLIENTS, "cases.json")))
+                    [*go, "-test.run", "^TestHistory$"], environment)
 
 
 main("the Go client", scenario, 120)
