@@ -23,12 +23,13 @@ NODE_CLIENT = README.md eslint.config.js index.cjs index.d.cts index.d.ts index.
     lib/transactions.js lib/watch.js test/bank.js test/features.js lib/queues.js test/worker.js \
     lib/collections.js lib/options.js lib/ordering.js test/service.js
 EXTRA_DIST += $(NODE_CLIENT:%=clients/node/%)
-JAVA_CLIENT = AsyncMap Call Callbacks Change Codec ConnectOptions Connection ConnectionState ElectionOptions Feed Grid \
-    GridLock GridMap GridQueue Job Json Leader LeaderObserver LeaderRecord Leadership Link Loader Machine Message Near \
-    Operations Pack Pem PollingIterator Renewal Request Resolver Safety Scan Sealed Search Session Settings Sockets \
-    StateFeed Status Step Subscriber Subscription Take Transaction TransactionMap Url Versioned Views Watch \
-    WatchBuilder Wire Workers ZgridException
-JAVA_CLIENT_TESTS = Bank CasesTest FeatureCases Features History Kill Server Worker
+JAVA_CLIENT = AsyncMap Call Callbacks Change Codec ConnectOptions Connection ConnectionState ElectionOptions Feed \
+    Grid GridCollection GridHash GridList GridLock GridMap GridQueue GridSet GridSortedSet Holdings Job Json KeyOrder \
+    Leader LeaderObserver LeaderRecord Leadership Link Load Loader Machine Message Near Operations Pack Pem \
+    PollingIterator QueueStats ReadTurn Release Renewal Request Resolver Safety Scan Scored Sealed Search Session \
+    Settings Sockets StateFeed Status Step Subscriber Subscription Take Transaction TransactionMap TransactionOptions \
+    TransactionQueue Url Versioned Views Watch WatchBuilder Wire Workers ZgridException
+JAVA_CLIENT_TESTS = Bank CasesTest FeatureCases Features History Kill Server Service Worker
 EXTRA_DIST += clients/java/README.md clients/java/checkstyle.xml clients/java/pom.xml \
     $(JAVA_CLIENT:%=clients/java/src/main/java/zgrid/%.java) \
     $(JAVA_CLIENT_TESTS:%=clients/java/src/test/java/zgrid/%.java)

@@ -1,16 +1,38 @@
 #!/usr/bin/python3 -B
-"""check_client_java: the Java client of clients/java, compiled with javac alone: its state machine, one server, and a
-cluster that another member joins before one is killed.
+"""check_client_java: the Java client of clients/java, compiled with javac alone: its state machine, a service's life
+on one server, and a cluster that another member joins before one is killed.
 
 SPDX-License-Identifier: MPL-2.0
 """
 import os
+import signal
+import subprocess
 import sys
 import tempfile
 
 from client_builds import CLIENTS, build_java
-from clients import play
-from cluster import main
+from clients import Sealed, play
+from cluster import BUILD, check, main, stand_still
+
+
+def run_service(java: list[str], folder: str, build: str = BUILD, *flags: str) -> None:
+    """Runs zgrid.Service against a standalone server, which it pauses, resumes and restarts on request."""
+    server = Sealed([os.path.join(build, "zgridd")], folder)
+    actions = {"pause": lambda: stand_still(server.process.pid), "restart": server.restart,
+               "resume": lambda: server.process.send_signal(signal.SIGCONT)}
+    with subprocess.Popen([*java, "zgrid.Service", server.endpoint, *flags], text=True, stdin=subprocess.PIPE,
+                          stdout=subprocess.PIPE) as program:
+        try:
+            for line in program.stdout:
+                if action := actions.get(line.strip()):
+                    action()
+                    print(file=program.stdin, flush=True)
+                else:
+                    print(line, end="", flush=True)
+            check(program.wait() == 0, "zgrid.Service failed")
+        finally:
+            program.kill()
+            server.kill()
 
 
 def scenario():
@@ -19,8 +41,12 @@ def scenario():
         if not java:
             print("no javac of Java 17 or later is installed")
             sys.exit(77)
+        run_service(java, folder)
+        old = os.path.join(BUILD, "release-0.3")
+        if os.path.exists(os.path.join(old, "done")):  # The release tests build it, which takes too long for this one
+            run_service(java, folder, old, "old")
         return play([*java, "zgrid.CasesTest", os.path.join(CLIENTS, "cases.json")], [*java, "zgrid.Server"],
                     [*java, "zgrid.Kill"], [*java, "zgrid.History"])
 
 
-main("the Java client", scenario, 120)
+main("the Java client", scenario, 180)

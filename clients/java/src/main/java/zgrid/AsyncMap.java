@@ -40,9 +40,7 @@ public final class AsyncMap<K, V> {
 
     /** Like {@link GridMap#getOrLoad(Object, Function)}. The loader runs on one of the client's threads. */
     public CompletableFuture<V> getOrLoad(K key, Function<? super K, ? extends V> loader) {
-        return get(key).thenCompose(value -> value != null ? CompletableFuture.completedFuture(value)
-            : operations.grid().workers.start(() -> Loader.load(operations, key, loader,
-                Loader.defaultWait(operations))));
+        return new Loader<>(operations, key, loader, Loader.defaultWait(operations)).start();
     }
 
     /** Those that exist. */

@@ -8,6 +8,7 @@ import zgrid.Request.Kind;
 final class Feed {
     private static final long WAIT = 5000; // Milliseconds for which the server holds a CHANGES when nothing changes
     private static final int MARK = 5; // The index of the mark in a change
+    private static final int CHECKPOINT = 6; // Some changes carry a whole cursor, which keeps ours short
 
     private final StringBuilder cursor = new StringBuilder();
     private boolean inSnapshot;
@@ -23,7 +24,7 @@ final class Feed {
     }
 
     synchronized Request request(String map) {
-        return new Request(Kind.READ, -1, "CHANGES", map, null, cursor(), Map.of("wait", WAIT));
+        return new Request(Kind.READ, -1, "CHANGES", map, null, cursor(), Map.of("wait", WAIT, "checkpoints", true));
     }
 
     /** Takes the value of the reply to a CHANGES. */
@@ -44,7 +45,9 @@ final class Feed {
         if (delivered == changes.length) return null;
         Object[] fields = (Object[]) changes[delivered];
         changes[delivered++] = null;
-        cursor.append((String) fields[MARK]);
+        if (fields.length > CHECKPOINT && fields[CHECKPOINT] instanceof String whole)
+            cursor.replace(0, cursor.length(), whole);
+        else cursor.append((String) fields[MARK]);
         settle();
         return fields;
     }

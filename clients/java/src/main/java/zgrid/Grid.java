@@ -18,12 +18,13 @@ public final class Grid implements AutoCloseable {
     private static final Set<String> WHOLE = Set.of("SCAN", "SIZE", "DESTROY", "HELLO", "ROUTES", "PING", "STATS",
         "CLUSTER", "ADMIN", "PUBLISH", "CHANNELS", "NUMSUB", "NUMPAT", "TRANSACT");
     private static final Set<String> READS = Set.of("GET", "EXISTS", "TTL", "TOUCH", "IDLE", "SCAN", "SIZE", "HELLO",
-        "ROUTES", "PING", "STATS", "CLUSTER", "CHANNELS", "NUMSUB", "NUMPAT", "QUERY", "WAIT");
+        "ROUTES", "PING", "STATS", "CLUSTER", "CHANNELS", "NUMSUB", "NUMPAT", "QUERY", "WAIT", "JOBS");
 
     final Sockets sockets;
     final Near near = new Near();
     final Workers workers = new Workers();
-    final Set<Renewal> renewals = ConcurrentHashMap.newKeySet();
+    final Holdings holdings = new Holdings();
+    final Map<Load.Key, Load> loads = new ConcurrentHashMap<>();
     private final Codec<?> codec;
     private final Settings settings;
     private final Set<Subscription<?>> subscriptions = ConcurrentHashMap.newKeySet();
@@ -146,32 +147,54 @@ public final class Grid implements AutoCloseable {
      * After 30 seconds of conflicts, {@link ZgridException.Conflict} is thrown.
      */
     public <T> T transact(Function<Transaction, T> function) {
-        return transact(Transaction.TIMEOUT, function);
+        return transact(new TransactionOptions(), function);
     }
 
-    /** Like {@link #transact(Function)}, with another limit for retrying after conflicts. */
+    /** Like {@link #transact(Function)}, with a {@link TransactionOptions#timeout} for the whole call. */
     public <T> T transact(Duration timeout, Function<Transaction, T> function) {
-        return Transaction.run(this, sockets::ask, timeout, function);
+        return transact(new TransactionOptions().timeout(timeout), function);
+    }
+
+    /** Like {@link #transact(Function)}, with a fence or a timeout. */
+    public <T> T transact(TransactionOptions options, Function<Transaction, T> function) {
+        return Transaction.run(this, sockets::ask, options.timeout, options.fence, function);
     }
 
     /** Like {@link #transact(Function)}. The function runs on one of the client's threads. */
     public <T> CompletableFuture<T> transactAsync(Function<Transaction, T> function) {
-        return workers.start(() -> transact(function));
+        return transactAsync(new TransactionOptions(), function);
+    }
+
+    /** Like {@link #transactAsync(Function)}, with options. The timeout starts when a thread is free. */
+    public <T> CompletableFuture<T> transactAsync(TransactionOptions options, Function<Transaction, T> function) {
+        Long timeout = options.timeout;
+        Long fence = options.fence;
+        return workers.start(() -> Transaction.run(this, sockets::ask, timeout, fence, function));
     }
 
     /** Applies all writes, atomically and exactly once, if all conditions hold. Returns whether they held. */
     public boolean commit(Step... steps) {
-        return Step.commit(null, List.of(steps)).get(sockets);
+        return commit(new TransactionOptions(), steps);
     }
 
     /** Like {@link #commit(Step...)}, with a timeout of its own. */
     public boolean commit(Duration timeout, Step... steps) {
-        return Step.commit(Operations.milliseconds(timeout, "timeout"), List.of(steps)).get(sockets);
+        return commit(new TransactionOptions().timeout(timeout), steps);
+    }
+
+    /** Like {@link #commit(Step...)}, with a fence or a timeout. */
+    public boolean commit(TransactionOptions options, Step... steps) {
+        return Step.commit(options, List.of(steps)).get(sockets);
     }
 
     /** Like {@link #commit(Step...)}, with a future. */
     public CompletableFuture<Boolean> commitAsync(Step... steps) {
-        return Step.commit(null, List.of(steps)).start(sockets);
+        return commitAsync(new TransactionOptions(), steps);
+    }
+
+    /** Like {@link #commit(TransactionOptions, Step...)}, with a future. */
+    public CompletableFuture<Boolean> commitAsync(TransactionOptions options, Step... steps) {
+        return Step.commit(options, List.of(steps)).start(sockets);
     }
 
     /** The current state of the connection. */
@@ -250,11 +273,17 @@ public final class Grid implements AutoCloseable {
         return new Reply(request.status, request.value, request.version, meta);
     }
 
-    /** Returns when the connections are gone. Calls that wait fail with {@link ZgridException.Closed}. */
+    /**
+     * Gives pending requests up to the client's timeout to finish, and disconnects. Renewing locks, leaderships and
+     * jobs that the program has not seen are released; other locks and jobs keep their leases. New calls, and those
+     * that wait for a lock, a job or a change, fail with {@link ZgridException.Closed}.
+     */
     @Override
     public void close() {
-        renewals.forEach(renewal -> renewal.finish(true));
         subscriptions.forEach(Subscription::close);
+        sockets.beginClose();
+        loads.values().forEach(Load::abort);
+        holdings.giveBack(sockets);
         sockets.close();
     }
 }

@@ -21,6 +21,7 @@ public final class GridLock implements AutoCloseable {
     private final String map;
     private final byte[] key;
     private final AtomicBoolean unlocking = new AtomicBoolean(); // An UNLOCK is in progress, or has had its answer
+    private long timeout; // Milliseconds for each request, or 0 for the client's timeout
     private volatile Object token;
     private volatile boolean released;
     private volatile Renewal renewal; // null unless it renews itself
@@ -34,8 +35,15 @@ public final class GridLock implements AutoCloseable {
         this.lease = Operations.milliseconds(lease, "lease");
     }
 
-    private Request ask(Kind kind, String op, Object value, Map<String, Object> options) {
-        return grid.sockets.ask(new Request(kind, Wire.slotOf(key), op, map, key, value, options));
+    GridLock withTimeout(Long milliseconds) {
+        if (milliseconds != null) timeout = milliseconds;
+        return this;
+    }
+
+    private Request request(Kind kind, Object... fields) {
+        Request request = new Request(kind, Wire.slotOf(key), fields);
+        request.timeout = timeout;
+        return request;
     }
 
     GridLock acquire(Duration wait) {
@@ -44,7 +52,8 @@ public final class GridLock implements AutoCloseable {
         for (;;) {
             long left = Math.max(0, Math.min(WAIT_MAX, begin + most - Sockets.now()));
             sentAt = System.nanoTime();
-            Request reply = ask(Kind.WAITS, "LOCK", null, Pack.options("px", lease, "wait", left));
+            Request reply = grid.sockets.ask(
+                request(Kind.WAITS, "LOCK", map, key, null, Pack.options("px", lease, "wait", left)));
             if (reply.status != Status.OK && Thread.currentThread().isInterrupted())
                 reply.cause = "the thread was interrupted while it waited for the lock";
             Call.check(reply, Status.LOCKED);
@@ -58,7 +67,15 @@ public final class GridLock implements AutoCloseable {
 
     /** Acquires the lock and starts to renew it, together with the record of a leader if there is one. */
     GridLock acquireRenewing(Duration wait, LeaderRecord leader) {
-        acquire(wait);
+        grid.holdings.acquiring.incrementAndGet();
+        try {
+            return acquire(wait).startRenewing(leader);
+        } finally {
+            grid.holdings.acquiring.decrementAndGet();
+        }
+    }
+
+    private GridLock startRenewing(LeaderRecord leader) {
         if (System.nanoTime() - sentAt > lease * 100_000) { // It has waited, so the start of the lease is unknown
             sentAt = System.nanoTime();
             Request reply = grid.sockets.ask(leaseRequest());
@@ -74,7 +91,7 @@ public final class GridLock implements AutoCloseable {
     }
 
     Request leaseRequest() {
-        return new Request(Kind.WRITE, Wire.slotOf(key), "LEASE", map, key, token, Map.of("px", lease));
+        return request(Kind.WRITE, "LEASE", map, key, token, Map.of("px", lease));
     }
 
     long grantedToken() {
@@ -133,11 +150,13 @@ public final class GridLock implements AutoCloseable {
 
     /** Stops renewing and sends the UNLOCK. Returns null if that has already been done. */
     Request startUnlock() {
-        if (renewal != null) renewal.finish(false);
-        if (unlocking.getAndSet(true)) return null;
-        if (record != null) grid.sockets.run(record.withdraw(grantedToken())); // The UNLOCK cannot overtake it
-        Request unlock = new Request(Kind.WRITE, Wire.slotOf(key), "UNLOCK", map, key, token);
-        grid.sockets.run(unlock);
-        return unlock;
+        synchronized (unlocking) { // A thread that closes the client must not get ahead of the one that sends
+            if (renewal != null) renewal.finish(false);
+            if (unlocking.getAndSet(true)) return null;
+            if (record != null) grid.sockets.run(record.withdraw(grantedToken()).asUpkeep());
+            Request unlock = request(Kind.WRITE, "UNLOCK", map, key, token).asUpkeep();
+            grid.sockets.run(unlock);
+            return unlock;
+        }
     }
 }

@@ -309,8 +309,9 @@ public final class GridMap<K, V> extends AbstractMap<K, V> implements Concurrent
 
     /**
      * Returns the value of a key. If there is none, one caller in the whole cluster runs its loader and stores the
-     * result with this map's TTL, while the others wait for up to a minute. If that loader throws, returns null or
-     * dies, nothing is stored, and the next caller runs its own. A value that is stored meanwhile is kept and returned.
+     * result with this map's TTL, while the others wait for up to a minute. Callers of the same client share
+     * the loader's result or exception. If it throws, returns null or dies, nothing is stored. A value that is stored
+     * meanwhile is kept and returned. If the key is deleted meanwhile, the loaded value is returned but not stored.
      */
     public V getOrLoad(K key, Function<? super K, ? extends V> loader) {
         return getOrLoad(key, loader, Loader.defaultWait(operations));
@@ -318,8 +319,7 @@ public final class GridMap<K, V> extends AbstractMap<K, V> implements Concurrent
 
     /** Like {@link #getOrLoad(Object, Function)}. After waiting this long, it throws {@link ZgridException.Locked}. */
     public V getOrLoad(K key, Function<? super K, ? extends V> loader, Duration wait) {
-        V value = operations.get(key).get(sockets);
-        return value != null ? value : Loader.load(operations, key, loader, wait);
+        return new Loader<>(operations, key, loader, wait).get();
     }
 
     /** Prepares a watch of this map: {@code users.watch().prefix("eu:").snapshot().open()}. */
@@ -329,7 +329,27 @@ public final class GridMap<K, V> extends AbstractMap<K, V> implements Concurrent
 
     /** The queue with this key. It uses the map's codec and timeout, but not its TTL or near cache. */
     public GridQueue<V> queue(K key) {
-        return new GridQueue<>(operations, operations.key(key).clone(), GridQueue.DEFAULT_LEASE);
+        return new GridQueue<>(operations, operations.key(key).clone(), GridQueue.DEFAULT_LEASE, null);
+    }
+
+    /** The hash with this key. Its fields are encoded like the map's keys. */
+    public GridHash<K, V> hash(K key) {
+        return new GridHash<>(operations, operations.key(key));
+    }
+
+    /** The list with this key. */
+    public GridList<V> list(K key) {
+        return new GridList<>(operations, operations.key(key));
+    }
+
+    /** The set with this key. It is not named set, so that a forgotten value in {@link #set} does not compile. */
+    public GridSet<V> setAt(K key) {
+        return new GridSet<>(operations, operations.key(key));
+    }
+
+    /** The sorted set with this key. */
+    public GridSortedSet<V> sortedSet(K key) {
+        return new GridSortedSet<>(operations, operations.key(key));
     }
 
     /** For {@link Grid#commit(Step...)}: the entry must have this version, or be absent if it is 0. */

@@ -8,6 +8,7 @@ import java.util.Collections;
 import java.util.Iterator;
 import java.util.List;
 import java.util.Map;
+import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import zgrid.Request.Kind;
 
@@ -23,23 +24,54 @@ public final class GridQueue<V> implements Iterable<Job<V>> {
     static final long DEFAULT_LEASE = 30_000; // Milliseconds
 
     final Operations<?, V> operations;
-    final Sockets sockets;
     private final byte[] key;
     private final long lease;
+    private final Integer maxAttempts; // null if there is no limit
 
-    GridQueue(Operations<?, V> operations, byte[] key, long lease) {
+    GridQueue(Operations<?, V> operations, byte[] key, long lease, Integer maxAttempts) {
         if (operations.fence() != null)
             throw ZgridException.of(Status.MALFORMED, "queue",
-                "this client does not fence queues; use the map without withFence");
+                "a fenced map has no queues; use the map without withFence, in a transaction with a fence");
         this.operations = operations;
         this.key = key;
         this.lease = lease;
-        sockets = operations.grid().sockets;
+        this.maxAttempts = maxAttempts;
+    }
+
+    Sockets sockets() {
+        return operations.grid().sockets;
     }
 
     /** The same queue, whose jobs are leased for this long instead of 30 seconds. */
     public GridQueue<V> withLease(Duration time) {
-        return new GridQueue<>(operations, key, Operations.milliseconds(time, "lease"));
+        return new GridQueue<>(operations, key, Operations.milliseconds(time, "lease"), maxAttempts);
+    }
+
+    /** The same queue, but a job taken through it moves to {@link #dead} after this many failed deliveries. */
+    public GridQueue<V> withMaxAttempts(int limit) {
+        if (limit < 1) throw new IllegalArgumentException("the attempt limit must be at least 1, not " + limit);
+        return new GridQueue<>(operations, key, lease, limit);
+    }
+
+    /** The dead-letter queue. It is an ordinary queue with the same codec and lease, and no attempt limit. */
+    public GridQueue<V> dead() {
+        String name = Wire.latin(key, 0, key.length);
+        int brace = name.indexOf('{');
+        boolean tagged = brace >= 0 && name.indexOf('}', brace) > brace + 1;
+        if (!tagged && (name.isEmpty() || name.contains("}")))
+            throw ZgridException.of(Status.MALFORMED, "queue",
+                "there is no dead-letter queue for a name that is empty, or contains } but no hash tag");
+        return new GridQueue<>(operations, Wire.latin(tagged ? name + ":dead" : "{" + name + "}.dead"), lease, null);
+    }
+
+    Near.Name name() {
+        return new Near.Name(operations.name(), key);
+    }
+
+    /** The value of the option "delay", which is omitted for zero. */
+    static Long delayOf(Duration delay) {
+        if (delay.isNegative()) throw new IllegalArgumentException("the delay must be 0 or more, not " + delay);
+        return delay.isZero() ? null : Operations.milliseconds(delay, "delay");
     }
 
     Request request(Kind kind, String op, Object value, Map<String, Object> options) {
@@ -47,7 +79,8 @@ public final class GridQueue<V> implements Iterable<Job<V>> {
     }
 
     Request takeRequest() {
-        return request(Kind.WRITE, "TAKE", null, Map.of("px", lease));
+        return request(Kind.WRITE, "TAKE", null,
+            Pack.options("px", lease, "attempts", maxAttempts, "must", Release.requiredIf(maxAttempts != null)));
     }
 
     private Call<Long> command(Kind kind, String op, Object[] words, Map<String, Object> options) {
@@ -58,10 +91,20 @@ public final class GridQueue<V> implements Iterable<Job<V>> {
         return command(Kind.READ, "QUERY", new Object[] {"LLEN"}, Map.of());
     }
 
-    private Call<Long> pushing(Collection<? extends V> values) {
+    private Call<Long> pushing(Collection<? extends V> values, Duration delay) {
+        Long time = delayOf(delay);
         List<Object> words = new ArrayList<>(List.of("RPUSH"));
         for (V value : values) words.add(Operations.encode(operations.values(), value));
-        return words.size() == 1 ? counting() : command(Kind.WRITE, "UPDATE", words.toArray(), Map.of("queue", true));
+        return words.size() == 1 ? counting() : command(Kind.WRITE, "UPDATE", words.toArray(),
+            Pack.options("queue", true, "delay", time, "must", Release.requiredIf(time != null)));
+    }
+
+    private Call<QueueStats> inspecting() {
+        return new Call<>(request(Kind.READ, "JOBS", null, Map.of()), reply -> {
+            Map<?, ?> counts = (Map<?, ?>) Call.check(reply).value;
+            return new QueueStats((Long) counts.get("ready"), (Long) counts.get("leased"),
+                (Long) counts.get("delayed"), (Long) counts.get("dead"));
+        });
     }
 
     /** Appends a value exactly once, and returns the new length. */
@@ -74,7 +117,17 @@ public final class GridQueue<V> implements Iterable<Job<V>> {
      * setting limits.value_max.
      */
     public long pushAll(Collection<? extends V> values) {
-        return pushing(values).get(sockets);
+        return pushAll(values, Duration.ZERO);
+    }
+
+    /** Appends a value after a delay. Returns the number of delayed jobs, or the new length if the delay is zero. */
+    public long push(V value, Duration delay) {
+        return pushAll(Collections.singleton(value), delay);
+    }
+
+    /** Like {@link #push(Object, Duration)}, for several values at once. */
+    public long pushAll(Collection<? extends V> values, Duration delay) {
+        return pushing(values, delay).get(sockets());
     }
 
     /** Like {@link #push}, with a future. */
@@ -84,17 +137,47 @@ public final class GridQueue<V> implements Iterable<Job<V>> {
 
     /** Like {@link #pushAll}, with a future. */
     public CompletableFuture<Long> pushAllAsync(Collection<? extends V> values) {
-        return pushing(values).start(sockets);
+        return pushAllAsync(values, Duration.ZERO);
+    }
+
+    /** Like {@link #push(Object, Duration)}, with a future. */
+    public CompletableFuture<Long> pushAsync(V value, Duration delay) {
+        return pushAllAsync(Collections.singleton(value), delay);
+    }
+
+    /** Like {@link #pushAll(Collection, Duration)}, with a future. */
+    public CompletableFuture<Long> pushAllAsync(Collection<? extends V> values, Duration delay) {
+        return pushing(values, delay).start(sockets());
+    }
+
+    /** For {@link Grid#commit(Step...)}: appends a value if the conditions hold. */
+    public Step thenPush(V value) {
+        return thenPush(value, Duration.ZERO);
+    }
+
+    /** Like {@link #thenPush(Object)}, with a delay. */
+    public Step thenPush(V value, Duration delay) {
+        return Step.push(name(), Operations.encode(operations.values(), value).clone(), delayOf(delay));
+    }
+
+    /** Counts the ready, leased, delayed and dead jobs. */
+    public QueueStats stats() {
+        return inspecting().get(sockets());
+    }
+
+    /** Like {@link #stats}, with a future. */
+    public CompletableFuture<QueueStats> statsAsync() {
+        return inspecting().start(sockets());
     }
 
     /** The number of jobs that are waiting. Jobs that have been taken do not count. */
     public long size() {
-        return counting().get(sockets);
+        return counting().get(sockets());
     }
 
     /** Like {@link #size}, with a future. */
     public CompletableFuture<Long> sizeAsync() {
-        return counting().start(sockets);
+        return counting().start(sockets());
     }
 
     /** Waits for the next job as long as it takes, also while the cluster is unreachable. */
@@ -118,12 +201,30 @@ public final class GridQueue<V> implements Iterable<Job<V>> {
 
     /** The job with this receipt, without its value, so that another process can finish it. */
     public Job<V> job(String receipt) {
-        return new Job<>(this, receipt, null);
+        return new Job<>(this, receipt, null, 0);
     }
 
     /** Takes jobs until the thread is interrupted. Closing the client makes it throw {@link ZgridException.Closed}. */
     @Override
     public Iterator<Job<V>> iterator() {
-        return new PollingIterator<>(wait -> take(), () -> false);
+        Set<Job<?>> unseen = operations.grid().holdings.unseen;
+        Iterator<Job<V>> jobs = new PollingIterator<>(wait -> {
+            Job<V> job = take();
+            unseen.add(job);
+            return job;
+        }, () -> false);
+        return new Iterator<>() {
+            @Override
+            public boolean hasNext() {
+                return jobs.hasNext();
+            }
+
+            @Override
+            public Job<V> next() {
+                Job<V> job = jobs.next();
+                if (unseen.remove(job)) return job;
+                throw ZgridException.of(Status.CLOSED, "TAKE", null); // Closing the client has released the job
+            }
+        };
     }
 }

@@ -28,14 +28,15 @@ public final class LeaderObserver implements Iterable<Leader>, AutoCloseable {
             Change<String, String> change;
             try {
                 change = watch.poll(most - (System.nanoTime() - begin), () -> !current && watch.isCurrent());
-            } catch (ZgridException.CursorExpired fault) { // Only the current leader matters, not the history
+            } catch (ZgridException.SnapshotRequired fault) { // Only the current leader matters, not the history
+                if (fault.status == Status.MALFORMED) throw fault;
                 reopen();
                 continue;
             }
             if (change == null && (current || !watch.isCurrent())) break;
             current = true;
             Leader leader = Leader.parse(name, change == null ? null : change.value());
-            if (last == null || last.token() != leader.token()) {
+            if (!leader.equals(last)) {
                 last = leader;
                 return leader;
             }

@@ -67,6 +67,9 @@ final class Machine {
     private final Search search;
     private final Map<Long, Request> questions = new LinkedHashMap<>(); // The client's own
     private final Map<Integer, Lane> later = new HashMap<>(); // By slot
+    private final KeyOrder order = new KeyOrder(this::place);
+    private final int[] inFlight = new int[1 << 14]; // Requests by slot, except those that the server parks
+    private boolean closing;
     private Link[] owners = {}; // By partition
     private int older; // Tables in a row that were older than this one
     private Session session;
@@ -97,17 +100,43 @@ final class Machine {
     void ask(Request request, long at) {
         now = at;
         if (request.state == State.DONE) return; // It was given up before it came here
-        request.deadline = now + (request.timeout > 0 ? request.timeout : timeout) + request.patience();
+        if (closing && !request.upkeep) {
+            finish(request, Status.CLOSED);
+            return;
+        }
+        request.deadline = Math.min(request.notAfter,
+            now + (request.timeout > 0 ? request.timeout : timeout) + request.patience());
         lookAt = Math.min(lookAt, request.deadline);
+        boolean admitted = order.admit(request, open.values());
         number(request);
-        place(request);
+        request.sequence = request.id;
+        if (admitted) place(request);
+        else request.state = State.HELD;
         if (now - learnedAt > LEARN_AGAIN && router != null) learnSoon();
     }
 
     /** Nobody waits for it any more. What was not sent never is. */
     void abandon(Request request, long at) {
         now = at;
-        if (request.state != State.DONE) giveUp(request);
+        if (request.state == State.DONE) return;
+        if ("TAKE".equals(request.record[0]) && (request.state == State.FLYING || request.doubt)) forsakeTake(request);
+        else giveUp(request);
+    }
+
+    /** Refuses new requests, and ends the waits for locks, jobs and changes. Other requests continue. */
+    void beginClose(long at) {
+        now = at;
+        closing = true;
+        List<Request> waiting = new ArrayList<>(polls.values());
+        waiting.addAll(locks.values());
+        for (Request request : open.values())
+            if ("TAKE".equals(request.record[0]) && request.state != State.FLYING && !request.doubt)
+                waiting.add(request);
+        for (Request request : waiting) {
+            if (request.forsaken) continue;
+            giveUp(request);
+            request.status = Status.CLOSED;
+        }
     }
 
     /** Puts what was asked since the last time into messages. */
@@ -269,6 +298,10 @@ final class Machine {
         for (; at < link.queue.size() && at - first < batch && !waits; at++) {
             Request request = link.queue.get(at);
             if (request.state != State.QUEUED || request.link != link) continue; // It was given up
+            if (!later.isEmpty() && request.slot >= 0 && later.containsKey(request.slot)) {
+                postpone(request, 0); // An earlier request was refused while this one waited for the window
+                continue;
+            }
             long cost = request.data.length + CHARGE;
             if (cost > frameMax) {
                 request.cause = "the request is too large";
@@ -285,6 +318,7 @@ final class Machine {
             request.sentAt = now;
             if (waits) continue; // A LOCK, CHANGES or WAIT is alone: its reply may take a minute
             size += cost;
+            if (request.slot >= 0) inFlight[request.slot]++;
             link.flying++;
             link.bytes += cost;
         }
@@ -336,10 +370,9 @@ final class Machine {
         known(request).remove(request.id);
         request.status = status;
         onDone.accept(request);
+        order.remove(request);
         if (!request.forsaken) finished.add(request);
-        else if (status == Status.OK) // A lock for nobody
-            ask(new Request(Kind.WRITE, request.slot, "UNLOCK", request.record[1], request.record[2],
-                request.value), now);
+        else if (status == Status.OK) ask(request.undo().asUpkeep(), now);
     }
 
     /** An answer to the client's own question, a push, or a late reply. */
@@ -457,6 +490,8 @@ final class Machine {
         if (request.state == State.FLYING && !request.parks() && request.link != null) {
             request.link.flying--;
             request.link.bytes -= request.data.length + CHARGE;
+            if (request.slot >= 0 && --inFlight[request.slot] == 0 && !later.isEmpty()
+                && later.containsKey(request.slot)) laterAt = Math.min(laterAt, later.get(request.slot).due);
         }
         request.state = State.LATER;
     }
@@ -474,18 +509,28 @@ final class Machine {
     /** Queues those whose pause is over, in the order in which they were asked. */
     private void release() {
         List<Request> requests = new ArrayList<>();
+        for (Link link : links.values()) link.queue.removeIf(queued -> joinLane(link, queued));
         laterAt = NEVER;
-        later.values().removeIf(lane -> {
+        later.entrySet().removeIf(entry -> {
+            Lane lane = entry.getValue();
+            if (entry.getKey() >= 0 && inFlight[entry.getKey()] > 0) return false; // Those may be refused too
             if (lane.due <= now) requests.addAll(lane.requests);
             else laterAt = Math.min(laterAt, lane.due);
             return lane.due <= now;
         });
-        requests.sort((one, other) -> Long.compare(one.id, other.id));
+        requests.sort((one, other) -> Long.compare(one.sequence, other.sequence));
         for (Request request : requests) {
             if (request.state != State.LATER) continue;
             if (request.renew) renew(request);
             place(request);
         }
+    }
+
+    /** Makes a queued request wait with the retries of its slot, and returns whether there are any. */
+    private boolean joinLane(Link link, Request request) {
+        if (request.slot < 0 || !later.containsKey(request.slot)) return false;
+        if (request.state == State.QUEUED && request.link == link) postpone(request, 0);
+        return true;
     }
 
     private void renew(Request request) {
@@ -616,6 +661,22 @@ final class Machine {
             request.cause = search.cause();
         }
         finish(request, status);
+    }
+
+    /** Leaves a copy in the place of a cancelled TAKE, so that its job is released when the reply arrives. */
+    private void forsakeTake(Request request) {
+        Request other = request.withoutWaiting();
+        other.forsaken = true;
+        other.deadline = request.deadline;
+        other.state = request.state;
+        other.link = request.link;
+        other.sentAt = request.sentAt;
+        open.put(other.id, other);
+        if (other.state != State.FLYING) postpone(other, 0);
+        request.state = State.DONE;
+        request.status = Status.MAYBE;
+        order.remove(request);
+        finished.add(request);
     }
 
     /** Resends a LOCK with the shortest wait, which takes it out of the queue. If it is granted, it is unlocked. */

@@ -112,11 +112,19 @@ record Operations<K, V>(Grid grid, String name, Codec<K> keys, Codec<V> values, 
             reply -> Call.check(reply, Status.EXISTS).status == Status.OK);
     }
 
-    /** Stores a value if there is none, and gives the value that is stored afterward. */
-    Call<V> storeLoaded(K key, V value) {
-        byte[] data = encode(values, value);
-        return write("PUT", key, data, Pack.options("px", px, "fence", fence, "nx", true, "get", true),
-            reply -> decode(values, Call.check(reply, Status.EXISTS).value == null ? data : reply.value));
+    /** Reads a key. If it is missing, the reply's version is a ticket for storeLoaded, or 0 if there are no tickets. */
+    Call<Request> beginLoad(byte[] key) {
+        grid.near.forget(name, key);
+        return new Call<>(request(Kind.READ, Wire.slotOf(key), "GET", name, key, null,
+            Pack.options("fence", fence, "load", true)), reply -> Call.check(reply, Status.NOTFOUND));
+    }
+
+    /** Gives the value that is stored afterward, or null if the key was stored or deleted since the ticket. */
+    Call<byte[]> storeLoaded(K key, byte[] data, long ticket) {
+        Map<String, Object> options = ticket >= 0 ? Pack.options("px", px, "fence", fence, "nx", true, "get", true)
+            : Pack.options("px", px, "fence", fence, "load", true, "ifversion", Pack.unsigned(ticket));
+        return write("PUT", key, data, options, reply -> unlessOther(reply) ? data
+            : reply.status == Status.EXISTS ? (byte[]) reply.value : null);
     }
 
     Call<V> exchange(K key, V value) {

@@ -10,8 +10,8 @@ import java.util.concurrent.locks.LockSupport;
  */
 final class Renewal {
     final CompletableFuture<Void> reported = new CompletableFuture<>();
+    final GridLock lock;
     private final Grid grid;
-    private final GridLock lock;
     private final LeaderRecord record; // null unless this is the lock of an election
     private final long lease;
     private final Thread thread = Callbacks.daemon(this::run, "zgrid lock renewal");
@@ -31,7 +31,7 @@ final class Renewal {
     }
 
     void start() {
-        grid.renewals.add(this);
+        grid.holdings.renewals.add(this);
         thread.start();
     }
 
@@ -47,11 +47,11 @@ final class Renewal {
             else if (status == Status.OK) due = sent + lease / 3;
             else due = System.nanoTime() + Math.min(Call.RETRY_PAUSE * 1_000_000, lease / 10);
         }
-        grid.renewals.remove(this);
         if (isLost()) {
             reported.complete(null);
             lock.startUnlock(); // The lease may still be running, and others need not wait for it
         }
+        grid.holdings.renewals.remove(this);
     }
 
     private int renew(long sent) {
@@ -68,7 +68,7 @@ final class Renewal {
     private int ask(Request request) {
         synchronized (this) { // Nothing may be sent after the release
             if (timeLeft() <= 0) return Status.TIMEOUT;
-            grid.sockets.run(request);
+            grid.sockets.run(request.asUpkeep());
         }
         for (long left = timeLeft(); left > 0 && !request.isTold(); left = timeLeft()) grid.sockets.park(request, left);
         if (request.isTold()) return request.status;

@@ -2,6 +2,7 @@
 package zgrid;
 
 import java.util.Arrays;
+import java.util.Collection;
 import java.util.LinkedHashMap;
 import java.util.Map;
 import java.util.concurrent.locks.LockSupport;
@@ -13,10 +14,11 @@ final class Request {
     /** UNGUARDED: no session covers it. WAITS: LOCK. */
     enum Kind { READ, WRITE, UNGUARDED, WAITS }
 
-    /** QUEUED at a link, FLYING once it is sent, LATER while it waits for another attempt. */
-    enum State { QUEUED, FLYING, LATER, DONE }
+    /** HELD by {@link KeyOrder}, QUEUED at a link, FLYING once it is sent, LATER until another attempt. */
+    enum State { HELD, QUEUED, FLYING, LATER, DONE }
 
     static final long WAIT_MAX = 2000; // The default and the limit for the wait of a WAIT, in milliseconds
+    static final Map<String, Object> UNSEEN = Map.of("release", true, "unseen", true); // The options of an ACK
     private static final int POLL_SLOT = -2; // A separate queue, so that a retried CHANGES delays nothing else
 
     final Object[] record; // Without the id
@@ -25,7 +27,11 @@ final class Request {
     final Kind kind;
     final boolean poll; // It is a CHANGES or a WAIT
     long timeout; // In milliseconds, or 0 for the client's
+    long notAfter = Machine.NEVER; // The deadline of the call that it is part of
+    boolean upkeep; // It renews or releases something, so a client that is closing still sends it
+    Collection<Near.Name> keys; // null unless KeyOrder tracks it
     long id;
+    long sequence; // Its first ID, which keeps its place in the order when a new session changes the ID
     State state = State.QUEUED;
     Link link;
     Session guard; // That it was sent under
@@ -35,7 +41,7 @@ final class Request {
     int moves;
     int refusals;
     boolean doubt; // An attempt without an answer may have been executed
-    boolean forsaken; // A LOCK that nobody waits for any more
+    boolean forsaken; // A LOCK or TAKE that nobody waits for any more
     boolean renew; // It needs another id, under another session
     int refused; // The last refusal,
     String cause; // and its text
@@ -72,12 +78,21 @@ final class Request {
         return request;
     }
 
+    Request asUpkeep() {
+        upkeep = true;
+        return this;
+    }
+
+    boolean isTransaction() {
+        return "TRANSACT".equals(record[0]);
+    }
+
     /** Whether the server may hold it. Such a request travels alone, and is outside the window. */
     boolean parks() {
         return kind == Kind.WAITS || poll;
     }
 
-    /** The same LOCK for another attempt, with a wait of at most 1 ms. No thread waits for it. */
+    /** The same request for another attempt, with a wait of at most 1 ms. No thread waits for it. */
     Request withoutWaiting() {
         Object[] shorter = record.clone();
         if (patience() > 1) {
@@ -88,10 +103,17 @@ final class Request {
         Request other = new Request(kind, slot, shorter);
         Pack.setId(other.data, id);
         other.id = id;
+        other.sequence = sequence;
         other.guard = guard;
         other.doubt = true;
         other.renew = renew;
         return other;
+    }
+
+    /** The request that gives back what this LOCK or TAKE has obtained. */
+    Request undo() {
+        if (kind == Kind.WAITS) return new Request(Kind.WRITE, slot, "UNLOCK", record[1], record[2], value);
+        return new Request(Kind.WRITE, slot, "ACK", record[1], record[2], ((Object[]) value)[0], UNSEEN);
     }
 
     /** How long the server may take to answer, in milliseconds. */

@@ -55,6 +55,7 @@ final class Sockets {
     private boolean idle; // No ordinary request was in flight after the last step
     private long watchAt = now(); // When it next looks for dead connections
     private volatile boolean telling; // It wakes several threads, and sends what they ask for next in one message
+    private volatile boolean closing;
     private volatile boolean closed;
 
     Sockets(List<String> endpoints, long timeout, Safety safety, Near near) {
@@ -162,8 +163,9 @@ final class Sockets {
         request.park(nanoseconds);
     }
 
+    /** Whether the client has stopped accepting calls. */
     boolean isClosed() {
-        return closed;
+        return closing || closed;
     }
 
     /** Sends what is asked for. Whoever has the lock does it for all. */
@@ -360,6 +362,33 @@ final class Sockets {
 
     //  ------------------------------------------------------------------------------------------------
     //  The end
+
+    /** Stops accepting calls. Requests that were submitted earlier continue. */
+    void beginClose() {
+        callbacks.beforeBlocking();
+        closing = true;
+        lock.lock();
+        try {
+            if (closed) return;
+            send();
+            machine.beginClose(now());
+        } finally {
+            lock.unlock();
+        }
+        turn.recall();
+        selector.wakeup();
+    }
+
+    /** Whether no reply is outstanding. */
+    boolean isDrained() {
+        lock.lock();
+        try {
+            return closed || inbox.isEmpty() && machine.open.isEmpty() && machine.locks.isEmpty();
+        } finally {
+            lock.unlock();
+            drive(); // Sends what was submitted while the lock was held
+        }
+    }
 
     /** Returns when the connections are gone. */
     void close() {

@@ -21,6 +21,7 @@ final class Status {
     static final int NOMEM = 17;
     static final int TOOBIG = 18;
     static final int MALFORMED = 19;
+    static final int BADOP = 20;
     static final int DENIED = 21;
     static final int CLUSTER_MISMATCH = 23;
     static final int LOCKED = 24;

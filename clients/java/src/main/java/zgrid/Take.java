@@ -3,6 +3,7 @@ package zgrid;
 
 import java.time.Duration;
 import java.util.Map;
+import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.TimeUnit;
@@ -14,19 +15,20 @@ final class Take<V> {
     private final long end;
     private final Thread caller = Thread.currentThread();
     private final CompletableFuture<Job<V>> result = new CompletableFuture<>();
+    private final Set<Take<?>> outstanding;
     private volatile Request pending;
 
     Take(GridQueue<V> queue, Duration wait) {
         this.queue = queue;
+        outstanding = queue.operations.grid().holdings.takes;
         end = Sockets.now() + Math.max(0, Math.min(Machine.NEVER, TimeUnit.MILLISECONDS.convert(wait)));
     }
 
     CompletableFuture<Job<V>> start() {
         take();
-        //  If the caller gives up during a TAKE, that continues, so that its job can be released
         result.whenComplete((job, fault) -> {
             Request request = pending;
-            if (request.poll && !request.isTold()) queue.sockets.abandon(request);
+            if (!request.isTold()) queue.sockets().abandon(request);
         });
         return result;
     }
@@ -38,7 +40,7 @@ final class Take<V> {
             throw (RuntimeException) fault.getCause().fillInStackTrace();
         } catch (InterruptedException stop) {
             if (!result.cancel(false)) result.thenAccept(job -> { // The result has arrived in the meantime
-                if (job != null) job.releaseAsync();
+                if (job != null) job.releaseUnseen();
             });
             throw stop;
         }
@@ -59,14 +61,16 @@ final class Take<V> {
             }
         };
         pending = request;
-        queue.sockets.run(request);
+        if (!request.poll) outstanding.add(this);
+        queue.sockets().run(request);
     }
 
     private void handle(Request reply) {
         long left = end - Sockets.now();
+        if (reply.status != Status.OK) outstanding.remove(this);
         if (reply.status == Status.OK) {
             if (reply.poll) take();
-            else deliver((Object[]) reply.value);
+            else deliver(reply);
         } else if (reply.status == Status.NOTFOUND) {
             if (left <= 0) result.complete(null);
             else send(queue.request(Kind.READ, "WAIT", null, Map.of("wait", Math.min(left, Request.WAIT_MAX))));
@@ -78,8 +82,18 @@ final class Take<V> {
         }
     }
 
-    private void deliver(Object[] parts) {
-        Job<V> job = new Job<>(queue, (String) parts[0], (byte[]) parts[1]);
-        if (!result.complete(job)) job.releaseAsync();
+    private void deliver(Request reply) {
+        Object[] parts = (Object[]) reply.value;
+        long attempts = reply.meta != null && reply.meta.get("attempts") instanceof Long count ? count : 1;
+        Job<V> job = new Job<>(queue, (String) parts[0], (byte[]) parts[1], attempts);
+        boolean closed = queue.sockets().isClosed();
+        if (closed || !result.complete(job)) job.releaseUnseen();
+        outstanding.remove(this);
+        if (closed) throw ZgridException.of(Status.CLOSED, "TAKE", null);
+    }
+
+    /** Whether the program has the job. Its callback may still be running, and may be closing the client. */
+    boolean isDelivered() {
+        return result.isDone() && !result.isCompletedExceptionally();
     }
 }

@@ -1,13 +1,14 @@
 //  SPDX-License-Identifier: MPL-2.0
 package zgrid;
 
-import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Collection;
 import java.util.HashMap;
+import java.util.HashSet;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Set;
 import java.util.concurrent.ThreadLocalRandom;
 import java.util.concurrent.locks.LockSupport;
 import java.util.function.Function;
@@ -16,22 +17,28 @@ import zgrid.Request.Kind;
 
 /** One attempt of {@link Grid#transact(Function)}. It is valid only inside the function that received it. */
 public final class Transaction {
-    static final Duration TIMEOUT = Duration.ofSeconds(30);
+    private static final long RETRY_LIMIT = 30_000; // Milliseconds of conflicts, unless the call has a timeout
+    //  A commit that is cut short has an unknown outcome, so even the last attempt gets this many milliseconds
+    private static final long ATTEMPT_MIN = 500;
     private static final long PAUSE_MIN = 4_000_000; // Nanoseconds after a conflict
     private static final long PAUSE_MAX = 500_000_000;
 
     private final Grid grid;
-    private final UnaryOperator<Request> ask;
+    private final UnaryOperator<Request> transport;
+    private final long deadline;
     private final Map<Near.Name, Versioned<byte[]>> fetched = new HashMap<>(); // All read at one moment
     private final Map<Near.Name, Versioned<byte[]>> reads = new LinkedHashMap<>();
-    private final Map<Near.Name, Step> writes = new LinkedHashMap<>();
+    private final List<Step> writes = new ArrayList<>();
+    private final Map<Near.Name, Integer> written = new HashMap<>(); // The index of each key's last PUT or DEL
+    private final Set<Near.Name> queues = new HashSet<>();
     private boolean separate; // Some key was not in fetched, and was read at another moment
     private ZgridException failure; // A read has failed. This prevents the commit even if the function catches it
     private boolean over;
 
-    private Transaction(Grid grid, UnaryOperator<Request> ask) {
+    private Transaction(Grid grid, UnaryOperator<Request> transport, long deadline) {
         this.grid = grid;
-        this.ask = ask;
+        this.transport = transport;
+        this.deadline = deadline;
     }
 
     /** A map with the codec that the URL names. */
@@ -49,14 +56,39 @@ public final class Transaction {
         return new TransactionMap<>(this, map.operations);
     }
 
+    /** The queue with this key in the map "default", with the codec that the URL names. */
+    public <V> TransactionQueue<V> queue(String key) {
+        return queue(grid.<V>queue(key));
+    }
+
+    /** Like {@link #queue(String)}, with another codec. */
+    public <V> TransactionQueue<V> queue(String key, Codec<V> values) {
+        return queue(grid.queue(key, values));
+    }
+
+    /** A queue of any map as part of this transaction. */
+    public <V> TransactionQueue<V> queue(GridQueue<V> queue) {
+        return new TransactionQueue<>(this, queue);
+    }
+
+    /**
+     * Acknowledges a job when the transaction commits, so that its writes happen exactly once for that job. If the
+     * lease has ended, nothing is written and transact throws {@link ZgridException.LeaseLost}.
+     */
+    public void ack(Job<?> job) {
+        write(job.thenAck());
+    }
+
     /** Runs the function until an attempt has no conflict. ask sends a request and waits for its reply. */
-    static <T> T run(Grid grid, UnaryOperator<Request> ask, Duration timeout, Function<Transaction, T> function) {
-        long limit = Operations.milliseconds(timeout, "timeout");
+    static <T> T run(Grid grid, UnaryOperator<Request> ask, Long timeout, Long fence,
+                     Function<Transaction, T> function) {
+        long limit = timeout == null ? RETRY_LIMIT : timeout;
         long deadline = Sockets.now() + limit;
         long longest = (long) Math.min(PAUSE_MAX, Math.max(PAUSE_MIN, limit * 1e6 / 20));
         Collection<Near.Name> previous = List.of();
         for (long pause = PAUSE_MIN;; pause = Math.min(4 * pause, longest)) {
-            Transaction attempt = new Transaction(grid, ask);
+            Transaction attempt = new Transaction(grid, ask,
+                timeout == null ? Machine.NEVER : Math.max(deadline, Sockets.now() + ATTEMPT_MIN));
             attempt.fetch(previous);
             T result = null;
             boolean outdated = false;
@@ -66,7 +98,7 @@ public final class Transaction {
                 outdated = attempt.isOutdated();
                 if (!outdated) throw fault;
             }
-            if (!outdated && attempt.commit()) return result;
+            if (!outdated && attempt.commit(fence)) return result;
             if (Sockets.now() >= deadline)
                 throw ZgridException.of(Status.MISMATCH, "TRANSACT",
                     "other clients kept changing the keys that the transaction read; nothing was changed");
@@ -75,10 +107,17 @@ public final class Transaction {
         }
     }
 
+    private Request ask(Request request) {
+        request.notAfter = deadline;
+        if (Sockets.now() < deadline) return transport.apply(request);
+        request.status = Status.TIMEOUT;
+        return request;
+    }
+
     /** Reads keys at one moment, so that a transaction that only reads them cannot conflict. */
     private void fetch(Collection<Near.Name> names) {
         if (names.isEmpty()) return;
-        Request reply = ask.apply(Step.request(null, names.stream().map(Step::get).toList()));
+        Request reply = ask(Step.request(null, null, names.stream().map(Step::get).toList()));
         if (Call.check(reply, Status.TOOBIG).status != Status.OK) return; // Large values are read one by one
         int at = 0;
         for (Near.Name name : names) {
@@ -88,37 +127,37 @@ public final class Transaction {
         }
     }
 
-    private synchronized boolean commit() {
+    private synchronized boolean commit(Long fence) {
         over = true;
         if (failure != null) throw failure;
         if (writes.isEmpty() && isConsistent()) return true;
-        return Call.check(send(writes.values()), Status.MISMATCH).status == Status.OK;
+        return Step.conclude(send(writes, fence), writes);
     }
 
     /** Whether a function that has thrown may have done so because it saw an inconsistent state. */
     private synchronized boolean isOutdated() {
         over = true;
-        return failure == null && !isConsistent() && send(List.of()).status == Status.MISMATCH;
+        return failure == null && !isConsistent() && send(List.of(), null).status == Status.MISMATCH;
     }
 
     private boolean isConsistent() {
         return !separate || reads.size() <= 1;
     }
 
-    private Request send(Collection<Step> changes) {
+    private Request send(Collection<Step> changes, Long fence) {
         List<Step> steps = new ArrayList<>();
         reads.forEach((name, read) -> steps.add(Step.condition(name, read.version())));
         steps.addAll(changes);
-        return ask.apply(Step.request(null, steps));
+        return ask(Step.request(null, fence, steps));
     }
 
     /** The value that the transaction sees, or null if there is no entry. */
     synchronized byte[] read(Operations<?, ?> map, Near.Name name) {
         checkOpen();
-        if (writes.containsKey(name)) return writes.get(name).data;
+        if (written.containsKey(name)) return (byte[]) writes.get(written.get(name)).data;
         Versioned<byte[]> found = reads.getOrDefault(name, fetched.get(name));
         if (found == null) {
-            Request reply = ask.apply(map.request(Kind.READ, Wire.slotOf(name.key()), "GET", name.map(), name.key(),
+            Request reply = ask(map.request(Kind.READ, Wire.slotOf(name.key()), "GET", name.map(), name.key(),
                 null, Map.of("watch", true)));
             if (reply.status != Status.OK && reply.status != Status.NOTFOUND) {
                 failure = Call.failure(reply);
@@ -133,7 +172,12 @@ public final class Transaction {
 
     synchronized void write(Step step) {
         checkOpen();
-        writes.put(step.name, step);
+        if (step.usesQueue()) queues.add(step.name);
+        else if (written.containsKey(step.name) && !queues.contains(step.name)) { // It must not move ahead of a push
+            writes.set(written.get(step.name), step);
+            return;
+        } else written.put(step.name, writes.size());
+        writes.add(step);
     }
 
     private void checkOpen() {

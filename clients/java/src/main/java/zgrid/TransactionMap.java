@@ -33,6 +33,12 @@ public final class TransactionMap<K, V> {
         transaction.write(Step.put(operations, key, value));
     }
 
+    /** The queue with this key. It uses the map's codec, but not its TTL. */
+    public TransactionQueue<V> queue(K key) {
+        return transaction.queue(new GridQueue<>(operations, Step.nameOf(operations, key).key(),
+            GridQueue.DEFAULT_LEASE, null));
+    }
+
     /** Removes an entry, if there is one, when the transaction commits. */
     public void delete(K key) {
         transaction.write(Step.delete(Step.nameOf(operations, key)));

@@ -12,8 +12,8 @@ import java.util.function.BooleanSupplier;
  * Delivers every committed change once, and in order for each key: {@code for (Change<K, V> change : watch)}. It
  * fetches changes only when the program asks for them, and it keeps retrying while the cluster is unreachable.
  *
- * <p>{@link ZgridException.CursorExpired} means that the program has fallen too far behind, and must open a new watch
- * with a snapshot. After a {@link ZgridException.CodecError}, the watch continues with the next change.
+ * <p>After {@link ZgridException.SnapshotRequired}, the program must open a new watch with a snapshot. After a
+ * {@link ZgridException.CodecError}, the watch continues with the next change.
  *
  * @param <K> the keys
  * @param <V> the values
@@ -32,7 +32,10 @@ public final class Watch<K, V> implements Iterable<Change<K, V>>, AutoCloseable 
         sockets = operations.grid().sockets;
     }
 
-    /** The position after the last change that was delivered. It is valid at any member, and in any client. */
+    /**
+     * The position after the last change that was delivered. It is valid at any member, and in any client. It also
+     * advances while the program waits and nothing changes, so save it after a poll that returns null too.
+     */
     public String cursor() {
         return feed.cursor();
     }

@@ -53,7 +53,7 @@ public final class WatchBuilder<K, V> {
     public Watch<K, V> open() {
         Request request = operations.request(Kind.READ, -1, "CHANGES", operations.name(), filter, cursor,
             Pack.options("prefix", prefix ? true : null, "snapshot", snapshot && cursor == null ? true : null,
-                "wait", 0L));
+                "wait", 0L, "checkpoints", true));
         Feed feed = new Feed(cursor == null ? "" : cursor, false);
         feed.accept(new Call<>(request, Call::check).get(operations.grid().sockets).value);
         return new Watch<>(operations, feed);

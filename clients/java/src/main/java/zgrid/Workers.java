@@ -2,6 +2,7 @@
 package zgrid;
 
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.Executor;
 import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.ThreadPoolExecutor;
@@ -9,7 +10,7 @@ import java.util.concurrent.TimeUnit;
 import java.util.function.Supplier;
 
 /** Threads for the loaders and transaction functions of asynchronous calls, which may block. Idle ones end. */
-final class Workers {
+final class Workers implements Executor {
     private static final int THREADS = 256;
     private static final int BACKLOG = 1_000_000;
 
@@ -20,12 +21,21 @@ final class Workers {
         pool.allowCoreThreadTimeOut(true);
     }
 
+    @Override
+    public void execute(Runnable work) {
+        try {
+            pool.execute(work);
+        } catch (RejectedExecutionException fault) {
+            throw new ZgridException.Unavailable(
+                BACKLOG + " loads and transactions are already waiting; start fewer at a time", Status.BUSY);
+        }
+    }
+
     <T> CompletableFuture<T> start(Supplier<T> work) {
         try {
-            return CompletableFuture.supplyAsync(work, pool);
-        } catch (RejectedExecutionException fault) {
-            return CompletableFuture.failedFuture(new ZgridException.Unavailable(
-                BACKLOG + " loads and transactions are already waiting; start fewer at a time", Status.BUSY));
+            return CompletableFuture.supplyAsync(work, this);
+        } catch (ZgridException.Unavailable fault) {
+            return CompletableFuture.failedFuture(fault);
         }
     }
 }

@@ -76,6 +76,15 @@ public class ZgridException extends RuntimeException {
         }
     }
 
+    /** A transaction tried to acknowledge a job whose lease had ended. Nothing was changed. */
+    public static class LeaseLost extends ZgridException {
+        private static final long serialVersionUID = 1;
+
+        LeaseLost(String text, int status) {
+            super(text, status);
+        }
+    }
+
     /** The servers have no memory left for it. The old value stays. */
     public static class Full extends ZgridException {
         private static final long serialVersionUID = 1;
@@ -94,8 +103,26 @@ public class ZgridException extends RuntimeException {
         }
     }
 
+    /** The call needs a newer release of the server, which the message names. Nothing was changed. */
+    public static class ServerTooOld extends Refused {
+        private static final long serialVersionUID = 1;
+
+        ServerTooOld(String text, int status) {
+            super(text, status);
+        }
+    }
+
+    /** A watch cannot continue from its cursor, for whatever reason. Open a new watch with a snapshot. */
+    public static class SnapshotRequired extends Refused {
+        private static final long serialVersionUID = 1;
+
+        SnapshotRequired(String text, int status) {
+            super(text, status);
+        }
+    }
+
     /** A watch's cursor is garbled, or belongs to another watch or cluster. */
-    public static class InvalidCursor extends Refused {
+    public static class InvalidCursor extends SnapshotRequired {
         private static final long serialVersionUID = 1;
 
         InvalidCursor(String text, int status) {
@@ -104,7 +131,7 @@ public class ZgridException extends RuntimeException {
     }
 
     /** The changes after a watch's cursor are no longer kept. Open a new watch with a snapshot. */
-    public static class CursorExpired extends Refused {
+    public static class CursorExpired extends SnapshotRequired {
         private static final long serialVersionUID = 1;
 
         CursorExpired(String text, int status) {

@@ -89,7 +89,8 @@ public final class CasesTest {
             each((List<?>) cases.get(prefix + "scenarios"), one -> play((Map<?, ?>) one, list(cases.get("scenarios"))));
         for (String prefix : List.of("", "collection_"))
             each((List<?>) cases.get(prefix + "cursors"), one -> FeatureCases.cursor((Map<?, ?>) one));
-        each((List<?>) cases.get("transactions"), one -> FeatureCases.transaction((Map<?, ?>) one));
+        for (String prefix : List.of("", "queue_"))
+            each((List<?>) cases.get(prefix + "transactions"), one -> FeatureCases.transaction((Map<?, ?>) one));
     }
 
     private static void url(List<?> one) {
@@ -140,7 +141,7 @@ public final class CasesTest {
         return switch (op) {
             case "LOCK" -> Kind.WAITS;
             case "PUBLISH", "DESTROY" -> Kind.UNGUARDED;
-            case "GET", "PING", "SIZE", "QUERY" -> Kind.READ;
+            case "GET", "PING", "SIZE", "QUERY", "JOBS" -> Kind.READ;
             default -> Kind.WRITE;
         };
     }

@@ -7,6 +7,7 @@ import static zgrid.CasesTest.plain;
 import static zgrid.CasesTest.real;
 import static zgrid.CasesTest.same;
 
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.Iterator;
@@ -34,9 +35,13 @@ final class FeatureCases {
         Object result;
         try {
             result = Transaction.run(null, request -> answer(request, list(exchanges.next()), name),
-                Transaction.TIMEOUT, tx -> play(tx, list(one.get("function"))));
+                null, (Long) one.get("fence"), tx -> play(tx, list(one.get("function"))));
         } catch (ArithmeticException fault) {
             result = "thrown";
+        } catch (ZgridException.LeaseLost fault) {
+            result = "lease lost";
+        } catch (ZgridException.Fenced fault) {
+            result = "fenced";
         }
         same(one.get("result"), result, name);
         check(!exchanges.hasNext(), name + ": a request is missing");
@@ -45,13 +50,16 @@ final class FeatureCases {
     private static List<Object> play(Transaction tx, List<?> actions) {
         List<Object> values = new ArrayList<>();
         for (Object action : actions) {
-            String[] words = list(action).toArray(String[]::new);
+            String[] words = list(action).stream().map(String::valueOf).toArray(String[]::new);
             if (words[0].equals("throw")) throw new ArithmeticException();
-            TransactionMap<String, String> map = new TransactionMap<>(tx,
-                new Operations<>(null, words[1], Codec.TEXT, Codec.TEXT, null, null, null, null));
+            Operations<String, String> operations =
+                new Operations<>(null, words[1], Codec.TEXT, Codec.TEXT, null, null, null, null);
+            TransactionMap<String, String> map = new TransactionMap<>(tx, operations);
             switch (words[0]) {
                 case "set" -> map.set(words[2], words[3]);
                 case "delete" -> map.delete(words[2]);
+                case "push" -> map.queue(words[2]).push(words[3], Duration.ofMillis(Long.parseLong(words[4])));
+                case "ack" -> tx.ack(new GridQueue<>(operations, Wire.latin(words[2]), 1, null).job(words[3]));
                 default -> values.add(map.get(words[2]));
             }
         }

@@ -68,7 +68,7 @@ final class Features {
         });
     }
 
-    private static <T> T result(Future<T> future) throws Exception {
+    static <T> T result(Future<T> future) throws Exception {
         return future.get(2 * PATIENCE.toSeconds(), TimeUnit.SECONDS);
     }
 
@@ -85,11 +85,11 @@ final class Features {
         }
     }
 
-    private static <T> T fail() {
+    static <T> T fail() {
         throw new ArithmeticException("from the program");
     }
 
-    private static Callable<Void> calling(Runnable action) {
+    static Callable<Void> calling(Runnable action) {
         return Executors.callable(action, null);
     }
 
@@ -225,7 +225,7 @@ final class Features {
     }
 
     /** Until the result is unlocked, the client neither sends nor receives anything. */
-    private static Lock freeze(Grid grid) throws ReflectiveOperationException {
+    static Lock freeze(Grid grid) throws ReflectiveOperationException {
         Field field = Sockets.class.getDeclaredField("lock");
         field.setAccessible(true);
         Lock lock = (Lock) field.get(grid.sockets);
@@ -274,7 +274,7 @@ final class Features {
         Grid dying = Grid.connect(url);
         fails(ZgridException.Closed.class, () -> dying.map(cache.name(), Codec.TEXT).getOrLoad("k", key -> {
             fails(ZgridException.Locked.class, () -> cache.getOrLoad(key, same -> "impatient", Duration.ZERO));
-            dying.close(); // The lock stays held, as after a crash
+            dying.close();
             return "dead";
         }));
         same("next", cache.getOrLoad("k", key -> "next"));
