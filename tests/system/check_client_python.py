@@ -14,15 +14,18 @@ except ImportError:
     sys.exit(77)
 
 from clients import play, run
-from cluster import SOURCE, main
+from cluster import BUILD, SOURCE, main
 
 TESTS = os.path.join(os.path.abspath(SOURCE), "clients", "python", "tests")
 
 
 def scenario():
     run([sys.executable, "-B", os.path.join(TESTS, "check_settings.py")])
+    old = os.path.join(BUILD, "release-0.3")
+    builds = [BUILD, old] if os.path.exists(os.path.join(old, "done")) else [BUILD]
+    run([sys.executable, "-B", os.path.join(TESTS, "check_service.py"), *(os.path.join(one, "zgridd") for one in builds)])
     return play(*([sys.executable, "-B", os.path.join(TESTS, "check_%s.py" % name)]
                   for name in ("cases", "server", "kill", "history")))
 
 
-main("the Python client", scenario, 120)
+main("the Python client", scenario, 180)

@@ -4,12 +4,14 @@ SPDX-License-Identifier: MPL-2.0
 """
 import json
 import os
+import random
 import sys
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path.insert(0, os.path.join(HERE, ".."))
 import msgpack  # noqa: E402
-from zgrid import _core, _near, _plans, _runtime, _transactions, _url, _watches, _wire, codecs  # noqa: E402
+import zgrid  # noqa: E402
+from zgrid import _core, _near, _ordering, _plans, _queues, _runtime, _transactions, _url, _watches, _wire, codecs  # noqa: E402
 
 READY = (b"\xff" + bytes(7) + b"\x01\x7f\x03\x00NULL").ljust(64, b"\0") + b"\x04\x06\x05READY"
 KINDS = {"LOCK": _core.WAITS, "CHANGES": _core.POLLS, "WAIT": _core.POLLS,
@@ -200,7 +202,11 @@ def urls(url, endpoints, options):
 def errors(op, status, name):
     request = _core.Request((op, "m"), -1, KINDS.get(op, _core.READ if op in _plans.READS else _core.WRITE))
     request.reply = (1, status, None, 0, None)
-    assert type(_plans.failure(request)).__name__ == name, "%s with status %d: %r" % (op, status, _plans.failure(request))
+    fault = _plans.failure(request)
+    if (op, status) == ("CHANGES", zgrid.errors.CLUSTER_MISMATCH):
+        assert isinstance(fault, getattr(zgrid, name)) and isinstance(fault, zgrid.CursorExpired), repr(fault)
+    else:
+        assert type(fault).__name__ == name, "%s with status %d: %r" % (op, status, fault)
 
 
 def cursors(case):
@@ -209,7 +215,7 @@ def cursors(case):
     cursor, changes, state = case["reply"]
     watch.receive([cursor, [[kind, key.encode(), value and value.encode(), *rest] for kind, key, value, *rest in changes], state])
     found = [[watch.cursor, watch.in_snapshot]]
-    for kind, key, value, version, ttl, _ in changes:
+    for kind, key, value, version, ttl, *_ in changes:
         assert watch.take() == (kind, key, value, version, None if ttl < 0 else ttl / 1000), case["name"]
         found.append([watch.cursor, watch.in_snapshot])
     assert found == case["after"], "%s: %r" % (case["name"], found)
@@ -217,6 +223,8 @@ def cursors(case):
 
 class Script:
     """A runtime that expects the records of a case, and answers with its replies."""
+
+    timeout = 5.0
 
     def __init__(self, case):
         self.name, self.exchanges = case["name"], list(case["exchanges"])
@@ -244,14 +252,23 @@ def transactions(case):
                 values.append(await attempt.get(plans, arguments[1], None))
             elif action == "set":
                 attempt.set(plans, *arguments[1:], None, False)
+            elif action == "push":
+                attempt.push(plans, arguments[1], [arguments[2]], arguments[3] / 1000)
+            elif action == "ack":
+                queue = _queues.QueueState(None, None, plans, arguments[1], 30)
+                attempt.ack(zgrid.Job(_queues.JobState(queue, 30, arguments[2], b"", 1)))
             else:
                 attempt.delete(plans, arguments[1])
         return values
     script = Script(case)
     try:
-        result = _runtime.complete(_transactions.transact(script, function, 30))
+        result = _runtime.complete(_transactions.transact(script, function, 30, case.get("fence")))
     except ZeroDivisionError:
         result = "thrown"
+    except zgrid.LeaseLost:
+        result = "lease lost"
+    except zgrid.Fenced:
+        result = "fenced"
     assert (result, script.exchanges) == (case["result"], []), "%s: %r" % (case["name"], (result, script.exchanges))
 
 
@@ -269,6 +286,38 @@ def near():
     assert copies.bytes == 63 << 20
 
 
+def random_rejections(start, seed):
+    """Pipelined writes and transactions keep their order, although the server rejects the rest of a message at any point."""
+    player, dice, executed, replies, asked = Player(), random.Random(seed), {"k": [], "l": []}, [], 0
+    for step in start["steps"]:
+        player.step(step, start["name"])
+    machine = player.machine
+    machine.sent_writes, machine.timeout, machine.window = _ordering.SentWrites(machine.open), 600, dice.choice((5, 8192))
+    machine.learn_soon = machine.search.refused = machine._look = lambda: setattr(machine, "look_at", _core.NEVER)
+    while asked < 600 or not machine.is_idle():
+        assert player.now < 60, "seed %d: requests are stuck" % seed
+        for _ in range(dice.choice((0, 1, 3, 600 if seed % 5 == 0 else 8)) if asked < 600 else 0):
+            asked += 1
+            record = ["PUT", "m", dice.choice("kl"), asked]
+            if seed % 2 and dice.random() < 0.1:
+                record = ["TRANSACT", None, None, [[], [[1, *record]]]]
+            player.step({"ask": asked, "record": record}, "")
+        player.step({"wait": 2}, "")
+        for endpoint, *records in player.did["send"]:
+            accepted = dice.choice((0, dice.randrange(len(records)), len(records)))
+            for index, record in enumerate(records[1:]):
+                if index < accepted:
+                    write = record[4][1][0] if record[1] == "TRANSACT" else record
+                    executed[write[3]].append(write[4])
+                replies.append({"reply": endpoint, "records": [[record[0], 0 if index < accepted else 12, None, 0, None]]})
+        player.begin_anew()
+        dice.shuffle(replies)
+        for _ in range(dice.randint(0, len(replies))):
+            player.step(replies.pop(), "")
+    assert all(values == sorted(values) for values in executed.values()), "seed %d: writes were reordered" % seed
+    assert sum(map(len, executed.values())) == asked and machine.gate is None
+
+
 def main():
     with open(os.path.join(HERE, "..", "..", "cases.json"), encoding="utf-8") as file:
         cases = json.load(file)
@@ -279,7 +328,8 @@ def main():
     tests += [(lambda case=case: play(case, cases["scenarios"]))
               for case in cases["scenarios"] + cases["feature_scenarios"] + cases["queue_scenarios"]]
     tests += [(lambda case=case: cursors(case)) for case in cases["cursors"] + cases["collection_cursors"]]
-    tests += [(lambda case=case: transactions(case)) for case in cases["transactions"]] + [near]
+    tests += [(lambda case=case: transactions(case)) for case in cases["transactions"] + cases["queue_transactions"]]
+    tests += [near] + [(lambda seed=seed: random_rejections(cases["scenarios"][0], seed)) for seed in range(30)]
     failed = 0
     for test in tests:
         try:

@@ -171,7 +171,7 @@ def check_bad_transactions(grid):
     with raises(TypeError, "aio"):
         grid.transact(asyncio.sleep)
     with raises(zgrid.Conflict, "nothing was changed"):
-        grid.transact(lambda tx: (tx.map(data).set("a", tx.map(data).get("n")), data.add("n")), timeout=0.05)
+        grid.transact(lambda tx: (tx.map(data).set("a", tx.map(data).get("n")), data.add("n")), timeout=3)
     same(list(data), ["n"])
 
 
@@ -218,6 +218,7 @@ def check_holder_cut_off(grid):
     states = []
     with zgrid.connect(URL, on_state=states.append) as holder, holder.election("cut", lease=4) as old:
         cut_off(holder._sockets.machine)
+        holder._sockets.timeout = 0.5  # This limits how long closing waits.
         with grid.election("cut", lease=3) as new:  # This one has waited for longer than its own lease.
             assert old.lost.is_set() and not new.lost.is_set() and new.token > old.token
         wait_for(lambda: states[-1] == "disconnected")
@@ -442,9 +443,11 @@ async def check_loader_aio(grid):
     loads = [asyncio.ensure_future(cache.get_or_load("home", render, ttl=60))]
     await started.wait()
     loads += [asyncio.ensure_future(cache.get_or_load("home", render)) for _ in range(20)]
+    await asyncio.sleep(0)
+    await cache.get("home")  # By now, the others have missed the key and are waiting.
     loads[0].cancel()
     results = await asyncio.gather(*loads, return_exceptions=True)
-    same((len(calls), results.count(1), sum(isinstance(one, ZeroDivisionError) for one in results)), (3, 19, 1))
+    same((len(calls), results.count(1), sum(isinstance(one, ZeroDivisionError) for one in results)), (2, 0, 20))
 
 
 async def check_holder_cut_off_aio(grid):
@@ -453,6 +456,7 @@ async def check_holder_cut_off_aio(grid):
         lock = holder.lock("aio cut", lease=3, renew=True)
         await lock.acquire()
         cut_off(holder._streams.machine)
+        holder._streams.timeout = 0.5  # This limits how long closing waits.
         async with grid.lock("aio cut"):
             assert lock.lost.is_set()
     same((states[0], states[-2:]), ("connected", ["disconnected", "closed"]))

@@ -197,8 +197,8 @@ def check_fenced_reads(endpoint):
         entries = grid.map("fenced reads", near=60)
         with grid.lock("reader") as lock:
             earlier = lock.token
-        raises(zgrid.LockLost, lambda: lock.token)
-        raises(zgrid.LockLost, lambda: grid.lock("reader").token)
+        assert lock.token is None
+        raises(zgrid.LockLost, lambda: grid.lock("reader", renew=True).token)
         with lock:
             for read in entries.get, entries.entry, entries.exists, entries.ttl, entries.get_many:
                 key = read.__name__
@@ -219,7 +219,7 @@ def check_shared_lock(endpoint):
         lock.release()
         token = other.submit(lock.acquire).result()
         assert not lock.held
-        raises(zgrid.LockLost, lambda: lock.token)
+        assert lock.token is None
         raises(zgrid.LockLost, lock.release)
         same("its own token", token, other.submit(lambda: lock.token).result())
         other.submit(lock.release).result()
@@ -358,7 +358,7 @@ async def check_locks_aio(endpoint):
                 token = lock.token
                 await grid.map("aio").get("x", fence=token)
                 same("its token", token, lock.token)
-            raises(zgrid.LockLost, lambda: lock.token)
+            assert lock.token is None
         await asyncio.gather(hold(), hold(), hold())
         async with lock:
             waiting = asyncio.create_task(lock.acquire())

@@ -8,17 +8,21 @@ The same for asyncio is in zgrid.aio.
 
 SPDX-License-Identifier: MPL-2.0
 """
-from ._blocking import Job, Observer, Queue, Transaction, TransactionMap, Watch
+from ._blocking import Job, Observer, Queue, Transaction, TransactionMap, TransactionQueue, Watch
+from ._blocking_collections import Hash, List as List, Set as Set, SortedSet
 from ._elections import Leader
 from ._grid import Election, Grid, Lock, Map, Subscription, connect
 from ._plans import Entry, Reply
+from ._queues import QueueStats
 from ._watches import Change
 from .codecs import Codec
-from .errors import (Cancelled, Closed, CodecError, Conflict, CursorExpired, Error, Fenced, Full, InvalidCursor, Locked,
-                     LockLost, Maybe, Refused, Timeout, Unavailable)
+from .errors import (Cancelled, Closed, CodecError, Conflict, CursorExpired, Error, Fenced, Full, InvalidCursor, LeaseLost,
+                     Locked, LockLost, Maybe, Refused, ServerTooOld, Timeout, Unavailable)
 
 __version__ = "0.4.0"
-__all__ = ["Cancelled", "Change", "Closed", "Codec", "CodecError", "Conflict", "CursorExpired", "Election", "Entry", "Error",
-           "Fenced", "Full", "Grid", "InvalidCursor", "Job", "Leader", "Lock", "LockLost", "Locked", "Map", "Maybe",
-           "Observer", "Queue", "Refused", "Reply", "Subscription", "Timeout", "Transaction", "TransactionMap", "Unavailable",
-           "Watch", "connect"]
+#  List and Set are left out, so that `from zgrid import *` does not hide those of the typing module.
+__all__ = ["Cancelled", "Change", "Closed", "Codec", "CodecError", "Conflict", "CursorExpired", "Election", "Entry",
+           "Error", "Fenced", "Full", "Grid", "Hash", "InvalidCursor", "Job", "Leader", "LeaseLost", "Lock", "LockLost",
+           "Locked", "Map", "Maybe", "Observer", "Queue", "QueueStats", "Refused", "Reply", "ServerTooOld", "SortedSet",
+           "Subscription", "Timeout", "Transaction", "TransactionMap", "TransactionQueue", "Unavailable", "Watch",
+           "connect"]

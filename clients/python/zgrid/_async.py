@@ -2,11 +2,12 @@
 
 SPDX-License-Identifier: MPL-2.0
 """
+from functools import cached_property
 from typing import TYPE_CHECKING, Any, Dict, Generator, Iterable, Optional, Type, Union
 
 from ._elections import Leader, ObserverState
-from ._plans import Key, Plans
-from ._queues import JobBase, QueueState
+from ._plans import DEFAULT_MAP, Key, Plans
+from ._queues import JobBase, QueueState, QueueStats
 from ._transactions import Attempt
 from ._watches import Change, WatchState
 from .codecs import Codec
@@ -24,7 +25,8 @@ class Watch:
 
     @property
     def cursor(self) -> str:
-        """The position after the last change that was returned. Pass it to Map.watch to resume from there."""
+        """The position after the last change that was returned. Pass it to Map.watch to resume from there. It also
+        advances while nothing changes, so save it when `poll` returns None too."""
         if self._state.cursor is None:
             raise RuntimeError("the watch is not open yet; use `async with` or `await`")
         return self._state.cursor
@@ -96,17 +98,19 @@ class Job(JobBase):
 
     async def ack(self) -> bool:
         """Removes the job permanently. Returns False if its lease had already ended."""
-        return await self._state.settle()
+        return await self._state.ack()
 
     async def extend(self, lease: Optional[float] = None) -> bool:
         """Restarts the lease, by default with its original length. Returns False if it had already ended."""
         return await self._state.extend(lease)
 
-    async def release(self) -> bool:
-        """Puts the job back at the front of the queue. Returns False if its lease had already ended."""
-        return await self._state.settle(release=True)
+    async def release(self, *, delay: Optional[float] = None) -> bool:
+        """Puts the job back at the front of the queue, or at its end after `delay` seconds. After its last attempt, it
+        moves to the dead-letter queue instead. Returns False if its lease had already ended."""
+        return await self._state.release(delay)
 
     async def __aenter__(self) -> "Job":
+        self._state.begin()
         return self
 
     async def __aexit__(self, kind: Optional[Type[BaseException]], *_: Any) -> None:
@@ -119,13 +123,23 @@ class Queue:
     def __init__(self, state: QueueState) -> None:
         self._state = state
 
-    async def push(self, *values: Any) -> int:
-        """Appends jobs atomically, and returns the new length."""
-        return await self._state.push(values)
+    async def push(self, *values: Any, delay: Optional[float] = None) -> int:
+        """Appends jobs atomically, and returns the new length. With `delay`, workers get them only after that many
+        seconds, and the result is the number of delayed jobs."""
+        return await self._state.push(values, delay)
 
     async def size(self) -> int:
-        """The number of jobs that are waiting, without those that are leased."""
+        """The number of jobs that are waiting, without those that are leased or delayed."""
         return await self._state.size()
+
+    async def stats(self) -> QueueStats:
+        """The numbers of ready, leased, delayed and dead jobs."""
+        return await self._state.stats()
+
+    @cached_property
+    def dead(self) -> "Queue":
+        """The jobs that have used up their attempts, as an ordinary queue without an attempt limit."""
+        return Queue(self._state.dead())
 
     async def take(self, *, lease: Optional[float] = None, timeout: Optional[float] = None) -> Optional[Job]:
         """Waits for a job, even through outages, and leases it. Returns None if the queue stays empty for `timeout`
@@ -141,9 +155,9 @@ class Queue:
         """Like Job.extend, for a program that has only the receipt."""
         return await self._state.extend(receipt, lease)
 
-    async def release(self, receipt: str) -> bool:
+    async def release(self, receipt: str, *, delay: Optional[float] = None) -> bool:
         """Like Job.release, for a program that has only the receipt."""
-        return await self._state.ack(receipt, release=True)
+        return await self._state.release(receipt, delay)
 
     async def close(self) -> None:
         """Stops taking jobs through this object: iteration ends, and `take` raises Closed. Jobs can still be pushed and
@@ -171,12 +185,37 @@ class Transaction:
         """A map as this transaction sees it. Pass a Map instead of a name to use its codec and TTL."""
         return TransactionMap(self._attempt, self._grid._plans_of(name, codec, ttl))
 
+    def queue(self, name: Union[Key, Queue], *, codec: Union[str, Codec, None] = None) -> "TransactionQueue":
+        """A queue in the map "default". Pass a Queue instead of a name to use its map and codec."""
+        if not isinstance(name, Queue):
+            return self.map(DEFAULT_MAP, codec=codec).queue(name)
+        if codec:
+            raise ValueError("a Queue has its own codec; pass its name to use another")
+        return TransactionQueue(self._attempt, name._state.plans, name._state.key)
+
+    async def ack(self, job: Job) -> None:
+        """Acknowledges the job with the commit. If its lease has ended, Grid.transact raises LeaseLost."""
+        self._attempt.ack(job)
+
+
+class TransactionQueue:
+    """Its jobs are queued when the transaction commits."""
+
+    def __init__(self, attempt: Attempt, plans: Plans, key: Key) -> None:
+        self._attempt, self._plans, self._key = attempt, plans, key
+
+    async def push(self, *values: Any, delay: Optional[float] = None) -> None:
+        self._attempt.push(self._plans, self._key, values, delay)
+
 
 class TransactionMap:
     """Reads are repeatable and see the transaction's own writes. Writes take effect when the transaction commits."""
 
     def __init__(self, attempt: Attempt, plans: Plans) -> None:
         self._attempt, self._plans = attempt, plans
+
+    def queue(self, key: Key) -> TransactionQueue:
+        return TransactionQueue(self._attempt, self._plans, key)
 
     async def get(self, key: Key, default: Any = None) -> Any:
         return await self._attempt.get(self._plans, key, default)

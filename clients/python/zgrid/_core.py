@@ -4,22 +4,20 @@ A front end hands over requests (ask), bytes (receive), lost connections (closed
 these it opens the links in `connects`, closes those in `closes`, and sends `out` of those in `sends`. Calls that are
 done are in `finished`. clients/cases.json has test cases.
 
-A request is QUEUED at a link, FLYING once it is sent, and LATER while it waits for another attempt. Requests of one
-slot wait together, so that none overtakes an earlier one for its key.
+A request is QUEUED at a link, FLYING once it is sent, and LATER while it waits for another attempt. The rules that
+keep the requests for a key in order are in _ordering.py.
 
 SPDX-License-Identifier: MPL-2.0
 """
-from typing import Any, Callable, Dict, List, Optional, Sequence, Tuple
+import copy
+from typing import Any, Callable, Dict, List, Optional, Sequence
 
 from . import errors as E
+from ._ordering import Lane, SentWrites, TransactionGate
+from ._requests import (CONNECTING, DONE, FLYING, IDLE, LATER, NEVER, OPEN, POLL_SLOT, POLLS, QUEUED, READ, UNGUARDED, WAITS,
+                        WRITE, Call, Link, Request)
 from ._search import Search
 from ._wire import SIGNATURE, Broken, Frames, User, frame, packer, unpacker
-
-NEVER = float("inf")
-QUEUED, FLYING, LATER, DONE = range(4)
-IDLE, CONNECTING, OPEN = range(3)
-READ, WRITE, UNGUARDED, WAITS, POLLS = range(5)  # UNGUARDED: a write without a session; WAITS: LOCK; POLLS: CHANGES, WAIT
-POLL_SLOT = -2  # CHANGES goes to the router, but its retries must not delay the other requests without a slot.
 
 SILENCE = 0.5       # Without a reply for so long, a request is lost; then twice as long, up to eight times
 CONNECT_MIN = 5.0   # A connection attempt gets the timeout, but at least this long
@@ -32,113 +30,6 @@ BATCH = 256         # Requests in a message: more gain nothing
 BODY = 1 << 20      # Bytes in a message, unless a single request is larger
 CHARGE = 48         # Bytes of a WITH record
 REPEATED = (E.MAYBE, E.MOVED, E.TRYAGAIN, E.BUSY, E.UNAVAILABLE, E.TIMEOUT, E.SESSION_EXPIRED, E.STALE_REQUEST)
-
-
-class Call:
-    """Requests that somebody waits for together."""
-
-    __slots__ = ("requests", "left", "waiter", "deadline")
-
-    def __init__(self, requests: Sequence["Request"], waiter: Any = None) -> None:
-        self.requests, self.left, self.waiter, self.deadline = requests, len(requests), waiter, NEVER
-
-
-class Request:
-    """One record and its state. The class has the values that most requests never change."""
-
-    id = 0
-    data = b""
-    state = QUEUED
-    link: Optional["Link"] = None
-    guard: Optional[bytes] = None  # The session that it was sent under
-    call: Optional[Call] = None
-    then: Optional[Callable[["Link", "Request"], None]] = None  # Of the client's own questions
-    losses = moves = refusals = 0
-    sent_at = 0.0
-    doubt = False      # An attempt without an answer may have been executed
-    forsaken = 0.0     # A LOCK that nobody waits for any more: until when it is asked for
-    cancelled = False  # Another thread has asked that it be given up
-    timeout = 0.0      # Seconds, or 0 for the client's timeout
-    renew = False      # It needs another id, under another session
-    cause = ""         # Of the last refusal
-    refused = 0
-    stamp = -1         # Of the copy that is made of its reply; -1: none
-    written: Sequence[Tuple[str, bytes]] = ()  # The maps and keys that a TRANSACT writes, if they are known
-    reply: Sequence[Any] = (0, -1, None, 0, None)  # id, status, value, version, meta
-
-    def __init__(self, record: Tuple[Any, ...], slot: int = -1, kind: int = READ) -> None:
-        self.record, self.slot, self.kind = record, slot, kind
-
-    def set_timeout(self, seconds: float) -> None:
-        """Replaces the client's timeout, and tells the server."""
-        *head, options = (self.record + (None,) * 4)[:5]
-        self.record = (*head, {**(options or {}), "deadline": max(1, round(seconds * 1000))})
-        self.timeout = seconds
-
-    @property
-    def writes(self) -> bool:
-        return READ < self.kind < POLLS
-
-    @property
-    def silent_until(self) -> float:
-        """Until then, a missing reply is expected."""
-        wait: float = self.record[4].get("wait", 0) if self.kind == POLLS else 0
-        return self.sent_at + wait / 1000
-
-    @property
-    def status(self) -> int:
-        status: int = self.reply[1]
-        return status
-
-    @property
-    def value(self) -> Any:
-        return self.reply[2]
-
-    @property
-    def version(self) -> int:
-        version: int = self.reply[3]
-        return version
-
-    @property
-    def meta(self) -> Any:
-        return self.reply[4]
-
-
-class Link:
-    """A connection to an endpoint, open or not."""
-
-    def __init__(self, endpoint: str) -> None:
-        self.endpoint = endpoint
-        self.state = IDLE
-        self.frames = Frames()
-        self.queue: List[Request] = []
-        self.flying = 0         # Requests in flight, except for LOCK, CHANGES and WAIT
-        self.bytes = 0          # Theirs
-        self.dirty = False      # It is in Machine.busy
-        self.mixed = False      # There is a LOCK, CHANGES or WAIT in its queue, or something that is not to be sent any more
-        self.out: List[bytes] = []
-        self.since = 0.0        # When it began to connect
-        self.heard_at = 0.0
-        self.shunned_until = 0.0
-        self.shuns = 0
-        self.pushes = 0         # Number of the last push INVALIDATE
-        self.tells = False      # It owns partitions, and tells when keys change
-        self.confirmed_at = 0.0  # When the latest tracked read that it has answered was sent
-        self.transport: Any = None  # The front end's
-
-    def awaits_handshake(self) -> bool:
-        """Whether one of the client's own questions is waiting for the connection to open."""
-        return self.state == CONNECTING and bool(self.queue) and self.queue[0].then is not None
-
-
-class Lane:
-    """Requests of one slot that wait for another attempt."""
-
-    __slots__ = ("due", "requests")
-
-    def __init__(self) -> None:
-        self.due = 0.0
-        self.requests: List[Request] = []
 
 
 class Machine:
@@ -163,6 +54,8 @@ class Machine:
         self.polls: Dict[int, Request] = {}     # Those that wait for changes or jobs; they hold back no ack
         self.questions: Dict[int, Request] = {}  # The client's own
         self.later: Dict[int, Lane] = {}
+        self.gate: Optional[TransactionGate] = None    # Exists only while a TRANSACT is unanswered
+        self.sent_writes: Optional[SentWrites] = None  # Set by a front end whose calls do not wait for each other
         self.later_at = self.look_at = self.learn_at = NEVER
         self.learned_at = -NEVER
         self.asked_at = NEVER       # When the router was asked for routes, until it answers
@@ -189,7 +82,9 @@ class Machine:
             self.look_at = call.deadline
         number, pack, opened = self.last_id, self.pack, self.open
         owners, count = self.owners, len(self.owners)
-        calm = count and self.session and not self.later
+        if self.gate is None and call.requests[0].record[0] == "TRANSACT":
+            self.gate = TransactionGate(opened.values())
+        calm = count and self.session and not self.later and not self.gate
         for request in call.requests:
             number += 1
             request.id, request.call = number, call
@@ -212,7 +107,8 @@ class Machine:
                 self._table(request)[number] = request
             else:
                 opened[number] = request
-            self._place(request)
+            if self.gate is None or self.gate.admit(request):
+                self._place(request)
         self.last_id = number
         if now - self.learned_at > LEARN_AGAIN and self.router:
             self.learn_soon()
@@ -222,7 +118,7 @@ class Machine:
         If there is no final reply, it needs a Call (adopt)."""
         owners = self.owners
         if not owners or self.later or self.busy or request.kind > WRITE or request.slot < 0 or not self.session \
-                or now - self.learned_at > LEARN_AGAIN or request.timeout:
+                or now - self.learned_at > LEARN_AGAIN or request.timeout or self.gate:
             return None
         link = owners[request.slot * len(owners) >> 14]
         if link is None or link.state != OPEN or link.shunned_until or link.flying or link.queue or link.out:
@@ -254,18 +150,30 @@ class Machine:
             if request.state != DONE:
                 self._give_up(request)
 
-    def give_back(self, lock: Request, now: float) -> None:
-        """Releases a lock that was granted although nobody waits for it any more."""
-        unlock = Request(("UNLOCK",) + lock.record[1:3] + (lock.value,), lock.slot, WRITE)
-        unlock.forsaken = now + self.timeout
-        self.ask(Call([unlock]), now)
+    def give_back(self, granted: Request, now: float) -> None:
+        """Releases a lock or job that was granted although nobody waits for it any more."""
+        op, name, key = granted.record[:3]
+        record = ("UNLOCK", name, key, granted.value) if op == "LOCK" \
+            else ("ACK", name, key, granted.value[0], {"release": True, "unseen": True})
+        release = Request(record, granted.slot, WRITE)
+        release.forsaken = now + self.timeout
+        self.ask(Call([release]), now)
+
+    def wind_down(self, now: float) -> None:
+        """Abandons the calls that a closing client does not wait for."""
+        for request in self.unfinished():
+            if request.call and request.ends_on_close:
+                self.abandon(request.call, now)
+
+    def is_idle(self) -> bool:
+        return not (self.open or self.locks)
 
     def unfinished(self) -> List[Request]:
         """The requests of the program."""
         return [*self.open.values(), *self.locks.values(), *self.polls.values()]
 
     def has_forsaken(self) -> bool:
-        """Whether an abandoned LOCK still has to be withdrawn or released."""
+        """Whether an abandoned LOCK or TAKE still has to be withdrawn or released."""
         return any(request.forsaken for request in [*self.locks.values(), *self.open.values()])
 
     def reset(self, now: float) -> None:
@@ -281,6 +189,10 @@ class Machine:
                 self.closes.append(link)
                 self._drop(link, "interrupted")
         self.connects = []
+        if self.gate:
+            for request in self.gate.unanswered():
+                if self.gate and request.id not in self.open:
+                    self._open_gate(request)
 
     def flush(self, now: float) -> None:
         """Puts what was asked since the last time into messages."""
@@ -371,9 +283,27 @@ class Machine:
             link.dirty = True
             self.busy.append(link)
 
+    def _is_behind_lane(self, request: Request) -> bool:
+        lane = self.later.get(request.slot)
+        return lane is not None and lane.precedes(request)
+
+    def _might_overtake(self, request: Request) -> bool:
+        """Whether an earlier request for its key was rejected after this one was queued, or may still be rejected."""
+        if request.slot < 0 or request.kind >= WAITS:
+            return False
+        return self._is_behind_lane(request) or (self.sent_writes is not None and self.sent_writes.blocks(request))
+
+    def _open_gate(self, answered: Request) -> None:
+        """Sends the requests that were held only for this one."""
+        assert self.gate
+        for request in self.gate.finish(answered):
+            self._place(request)
+        if not self.gate.transactions:
+            self.gate = None
+
     def _place(self, request: Request) -> None:
         """Queues it, or lets it wait behind others of its slot."""
-        if self.later and request.slot in self.later:
+        if self.later and self._is_behind_lane(request):
             self._postpone(request)
             return
         if request.kind in (WRITE, WAITS) and request.guard is None:
@@ -404,13 +334,16 @@ class Machine:
         size = sum(map(len, parts)) + CHARGE * len(parts)
         guards = {request.guard for request in queue if request.guard}
         if not link.mixed and len(guards) < 2 and len(parts) <= min(self.batch, self.window - link.flying) \
-                and size <= min(BODY, self.window_bytes - link.bytes):
+                and size <= min(BODY, self.window_bytes - link.bytes) \
+                and not ((self.later or (self.sent_writes and link.flying)) and any(map(self._might_overtake, queue))):
             #  The usual case: all fit into one message
             link.queue = []
             link.flying += len(parts)
             link.bytes += size
             for request in queue:
                 request.state, request.sent_at = FLYING, now
+            if self.sent_writes:
+                self.sent_writes.add(queue)
             if parts:
                 self._post(link, parts, guards.pop() if guards else None, False)
         else:
@@ -444,6 +377,9 @@ class Machine:
             at += 1
             if request.state != QUEUED or request.link is not link:
                 continue  # It was given up
+            if self._might_overtake(request):
+                self._postpone(request)
+                continue
             guard, waits = guard or request.guard, request.kind >= WAITS
             parts.append(request.data)
             request.state, request.sent_at = FLYING, self.now
@@ -453,6 +389,8 @@ class Machine:
             link.flying += 1
             link.bytes += cost
         if parts:
+            if self.sent_writes:
+                self.sent_writes.add(queue[first:at])
             self._post(link, parts, guard, waits)
         return at
 
@@ -501,14 +439,20 @@ class Machine:
                 size += len(request.data)
                 if on_done is not None:
                     on_done(request)
+                if self.gate:
+                    self._open_gate(request)
                 call = request.call
                 if call is not None:
                     call.left -= 1
                     if not call.left:
                         call.requests = ()  # No cycle for the garbage collector
                         self.finished.append(call)
+                elif request.forsaken and status == E.OK:
+                    self.give_back(request, self.now)
             else:
                 self._finish(request, *reply[1:])
+        if self.later:
+            self.later_at = self.now  # A lane may have been waiting for these replies.
         link.flying -= count
         link.bytes -= size + count * CHARGE
         if unpack.tell() != self.fed:
@@ -519,17 +463,21 @@ class Machine:
     def _finish(self, request: Request, status: int, value: Any = None, version: int = 0, meta: Any = None) -> None:
         self._land(request)
         request.state = DONE
-        self._table(request).pop(request.id, None)
+        known = self._table(request)
+        if known.get(request.id) is request:
+            del known[request.id]
         request.reply = request.id, status, value, version, meta
         if self.on_done:
             self.on_done(request)
+        if self.gate:
+            self._open_gate(request)
         call = request.call
         if call is not None:
             call.left -= 1
             if not call.left:
                 call.requests = ()
                 self.finished.append(call)
-        elif request.forsaken and status == E.OK:  # A lock for nobody
+        elif request.forsaken and status == E.OK:
             self.give_back(request, self.now)
 
     def _other(self, link: Link, reply: Sequence[Any]) -> None:
@@ -640,6 +588,8 @@ class Machine:
 
     def _land(self, request: Request) -> None:
         """It is not in flight any more."""
+        if request.link and request.slot in self.later:
+            self.later_at = self.now  # Its lane may have been waiting for it.
         if request.state == FLYING and request.kind < WAITS and request.link:
             request.link.flying -= 1
             request.link.bytes -= len(request.data) + CHARGE
@@ -653,19 +603,22 @@ class Machine:
         lane = self.later.get(request.slot)
         if lane is None:
             lane = self.later[request.slot] = Lane()
-        lane.requests.append(request)
+        lane.add(request)
         lane.due = max(lane.due, due)
         self.later_at = min(self.later_at, lane.due)
         request.state, request.link = LATER, None
 
     def _release(self) -> None:
         """Queues those whose pause is over, in the order in which they were asked."""
-        due = [slot for slot, lane in self.later.items() if lane.due <= self.now]
+        due = {slot: lane for slot, lane in self.later.items() if lane.due <= self.now}
+        Lane.survey(due, self.open.values())
         requests: List[Request] = []
-        for slot in due:
-            requests += self.later.pop(slot).requests
-        self.later_at = min((lane.due for lane in self.later.values()), default=NEVER)
-        for request in sorted(requests, key=lambda one: one.id):
+        for slot, lane in due.items():
+            requests += lane.take(BATCH if slot >= 0 else None)
+            if not lane.waiting:
+                del self.later[slot]
+        self.later_at = min((lane.due for lane in self.later.values() if lane.due > self.now), default=NEVER)
+        for request in sorted(requests):
             if request.state != LATER:
                 continue
             if request.renew:
@@ -676,6 +629,7 @@ class Machine:
         known = self._table(request)
         del known[request.id]
         self.last_id += 1
+        request.first_id = request.first_id or request.id
         request.id, request.renew, request.losses = self.last_id, False, 0
         request.data = self.pack((request.id,) + request.record)
         known[request.id] = request
@@ -787,7 +741,7 @@ class Machine:
     def _give_up(self, request: Request) -> None:
         """Its deadline has come, or nobody waits for it."""
         flying = request.state == FLYING
-        if request.kind == WAITS and (flying or request.doubt) and not request.forsaken:
+        if request.acquires and (flying or request.doubt) and not request.forsaken:
             self._forsake(request)
             return
         if request.writes and (flying or request.doubt):
@@ -802,17 +756,18 @@ class Machine:
         self._finish(request, status, None, 0, {"error": request.cause} if request.cause else None)
 
     def _forsake(self, request: Request) -> None:
-        """A LOCK that may still be granted is resent with the shortest wait, which takes it out of the server's queue.
-        If the answer is that it was granted, it is unlocked."""
-        other = Request(request.record, request.slot, WAITS)
-        other.__dict__.update(request.__dict__)
+        """Ends the call of a LOCK or TAKE that may still be granted. A copy takes its place, and gives back what it gets.
+        A LOCK is resent with the shortest wait, which takes it out of the server's queue."""
+        other = self._table(request)[request.id] = copy.copy(request)
         other.call, other.forsaken = None, self.now + 2 * self.timeout
-        options = request.record[4]
-        other.record = request.record[:4] + ({**options, "wait": min(options.get("wait", 0), 1)},)
-        other.data, other.state, other.doubt = self.pack((other.id,) + other.record), LATER, True
+        if request.kind == WAITS:
+            options = request.record[4]
+            other.record = request.record[:4] + ({**options, "wait": min(options.get("wait", 0), 1)},)
+            other.data, other.doubt = self.pack((other.id,) + other.record), True
+        if request.kind == WAITS or request.state != FLYING:
+            self._postpone(other)
+        request.state = LATER  # The copy has taken over its share of the window.
         self._finish(request, E.MAYBE)
-        self._postpone(other)
-        self.locks = dict(sorted([*self.locks.items(), (other.id, other)]))  # The first one is the ack
         self.look_at = min(self.look_at, self.now + SILENCE)
 
     # ---------------------------------------------------------------------------------------------

@@ -5,12 +5,13 @@ SPDX-License-Identifier: MPL-2.0
 import contextlib
 import os
 import socket
-from typing import NamedTuple, Optional
+from typing import List, NamedTuple, Optional
 
 from . import errors as E
 from ._locks import Hold, LockState
 from ._near import Near
-from ._plans import Key, Plan, Plans
+from ._plans import MISSING, Key, Plan, Plans
+from ._requests import Request
 from ._runtime import RETRY_PAUSE, TRANSIENT, Runtime
 from ._watches import WatchState
 from .codecs import Codec
@@ -57,6 +58,9 @@ class Candidate(LockState):
             await self.runtime.run(self.plans.delete(self.key, None, token))
         await super().unlock(token)
 
+    def release_requests(self, token: int) -> List[Request]:
+        return self.plans.delete(self.key, None, token)[0] + super().release_requests(token)
+
     async def resign(self) -> None:
         with contextlib.suppress(E.LockLost):
             await self.release()
@@ -69,7 +73,7 @@ class ObserverState:
         self.runtime, self.name, self.key = runtime, name, key
         self.watch = self._new_watch()
         self.leader: Optional[Leader] = None
-        self.reported = -1  # The token that the program saw last, or 0 for no leader
+        self.reported: object = MISSING  # The leader that the program saw last
         self.closed = False
 
     def _new_watch(self) -> WatchState:
@@ -80,9 +84,8 @@ class ObserverState:
         while not self.closed:
             try:
                 await self.watch.open()
-                token = self.leader.token if self.leader else 0
-                if token != self.reported and not self.watch.in_snapshot:
-                    self.reported = token
+                if self.leader != self.reported and not self.watch.in_snapshot:
+                    self.reported = self.leader
                     return True
                 change = await self.watch.poll(None)
                 if change:

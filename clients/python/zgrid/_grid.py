@@ -7,21 +7,23 @@ import copy
 import socket
 import threading
 from time import monotonic, sleep
-from typing import (Any, Callable, Dict, ItemsView, Iterable, Iterator, List, Mapping, MutableMapping, Optional, Protocol,
-                    Tuple, Type, TypeVar, Union, ValuesView)
+from typing import (Any, Callable, Dict, ItemsView, Iterable, Iterator, Mapping, MutableMapping, Optional, Tuple, Type,
+                    TypeVar, Union, ValuesView, overload)
 
 from . import _plans as P
 from . import errors as E
 from ._blocking import Observer, Queue, Transaction, Watch
-from ._core import NEVER
+from ._blocking_collections import Hash, List, Set, SortedSet
+from ._commands import Run
 from ._elections import Candidate, Leader, ObserverState, leader
-from ._loading import load
+from ._loading import load, load_deadline
 from ._locks import LockState
 from ._near import Near
 from ._network import dial, in_background
 from ._plans import MISSING, Entry, Key, Plan, Reply
 from ._queues import QueueState
-from ._runtime import StateCallback, complete
+from ._requests import NEVER
+from ._runtime import NO_FENCE, StateCallback, complete
 from ._settings import File, settings_of
 from ._threads import ThreadRuntime
 from ._topics import AGAIN, Attempts, Failure, Topics
@@ -32,10 +34,6 @@ from ._wire import Broken
 from .codecs import Codec, codec_of, decode, encode
 
 T = TypeVar("T")
-
-
-class Run(Protocol):
-    def __call__(self, plan: Plan[T]) -> T: ...
 
 
 class Grid:
@@ -66,9 +64,11 @@ class Grid:
         released, and sets `lost` if it cannot."""
         return Lock(self, map, name, lease, wait, renew)
 
-    def queue(self, name: Key, *, codec: Union[str, Codec, None] = None, lease: float = 30.0) -> Queue:
-        """A reliable queue in the map "default". lease: seconds until a job that was taken returns to the queue."""
-        return self.map(P.DEFAULT_MAP, codec=codec).queue(name, lease=lease)
+    def queue(self, name: Key, *, codec: Union[str, Codec, None] = None, lease: float = 30.0,
+              max_attempts: Optional[int] = None) -> Queue:
+        """A reliable queue in the map "default". lease: seconds until a job that was taken returns to the queue.
+        A job that has been delivered `max_attempts` times moves to the queue's `dead` queue instead."""
+        return self.map(P.DEFAULT_MAP, codec=codec).queue(name, lease=lease, max_attempts=max_attempts)
 
     def election(self, name: Key, *, identity: Optional[str] = None, lease: float = 10.0, wait: Optional[float] = None,
                  map: str = "elections") -> "Election":
@@ -84,22 +84,24 @@ class Grid:
         """Iterates over the current leader of an election and every later one, with None while there is no leader."""
         return Observer(ObserverState(self._runtime, map, name))
 
-    def transact(self, function: Callable[[Transaction], T], *, timeout: float = 30.0) -> T:
+    def transact(self, function: Callable[[Transaction], T], *, timeout: float = 30.0,
+                 fence: Optional[int] = NO_FENCE) -> T:
         """Runs a function as one transaction over any keys and maps, and returns its result. The function runs again
         if a key that it read has changed, so it should have no other effects. If it raises, nothing is written.
-        Raises Conflict if it has not succeeded after `timeout` seconds."""
+        `timeout` limits the whole call, which raises Conflict if conflicts have used it up. The fence applies to every
+        key that is written."""
         async def run(attempt: Attempt) -> T:
             result: T = await self._runtime.call(function, Transaction(self, attempt))
             return result
-        return complete(transact(self._runtime, run, timeout))
+        return complete(transact(self._runtime, run, timeout, self._runtime.fence(fence)))
 
     def commit(self, *, expect: Iterable[Record] = (), put: Iterable[Record] = (), delete: Iterable[Record] = (),
-               timeout: Optional[float] = None) -> bool:
+               timeout: Optional[float] = None, fence: Optional[int] = NO_FENCE) -> bool:
         """Applies all writes atomically if all conditions hold, and returns whether they did.
 
         expect has (map, key, version), where version 0 means that the key must not exist. put has (map, key, value) or
         (map, key, value, ttl), and delete has (map, key). A map is a Map or a name."""
-        return self._run(P.with_timeout(commit(self._plans_of, expect, put, delete), timeout))
+        return self._run(P.with_timeout(commit(self._plans_of, expect, put, delete, self._runtime.fence(fence)), timeout))
 
     def _plans_of(self, target: Union[str, "Map"], codec: Union[str, Codec, None] = None,
                   ttl: Optional[float] = None) -> P.Plans:
@@ -124,9 +126,10 @@ class Grid:
         return self._run(P.request(op, map, key, value, options))
 
     def close(self) -> None:
-        """Ends the connections. Calls of other threads raise Closed."""
+        """Gives pending requests up to the timeout to finish, releases renewing locks and leaderships, and disconnects.
+        New calls, and those that wait for a lock, job or change, raise Closed."""
         self._runtime.close()
-        self._sockets.close()
+        self._sockets.close(self._runtime.releases)
 
     def __enter__(self) -> "Grid":
         return self
@@ -174,7 +177,8 @@ class Map(MutableMapping[Any, Any]):
         self.name = name
         self._grid, self._near = grid, near
         self._run: Run = grid._sockets.run
-        self._load_timeout = 60.0
+        self._timeout: Optional[float] = None
+        self._fence = grid._runtime.fence
         self._plans = P.Plans(name, codec, ttl, grid._near)
         if near is not None:
             grid._near.use()
@@ -189,14 +193,15 @@ class Map(MutableMapping[Any, Any]):
 
         def run(plan: Plan[T]) -> T:
             return self._grid._run(P.with_timeout(plan, seconds))
-        other._run, other._load_timeout = run, seconds
+        other._run, other._timeout = run, seconds
         return other
 
     def __getitem__(self, key: Key) -> Any:
         return self._get(key, MISSING)
 
-    def get(self, key: Key, default: Any = None, *, fence: Optional[int] = None) -> Any:
+    def get(self, key: Key, default: Any = None, *, fence: Optional[int] = NO_FENCE) -> Any:
         """With a fence, earlier holders of the lock can no longer write the key, and the near cache is not used."""
+        fence = self._fence(fence)
         if self._near is None or fence is not None:
             return self._run(self._plans.get(key, default, fence))
         return self._get(key, default)
@@ -233,61 +238,74 @@ class Map(MutableMapping[Any, Any]):
     def values(self) -> ValuesView[Any]:
         return _Values(self)
 
-    def set(self, key: Key, value: Any, *, ttl: Optional[float] = None, keep_ttl: bool = False,
-            if_absent: bool = False, if_present: bool = False, fence: Optional[int] = None) -> bool:
-        """Stores a value. False: the condition does not hold, and nothing has changed."""
-        return self._run(self._plans.set(key, value, ttl, keep_ttl, if_absent, if_present, fence))
+    @overload
+    def set(self, key: Key) -> Set: ...
+
+    @overload
+    def set(self, key: Key, value: Any, *, ttl: Optional[float] = ..., keep_ttl: bool = ..., if_absent: bool = ...,
+            if_present: bool = ..., fence: Optional[int] = ...) -> bool: ...
+
+    def set(self, key: Key, value: Any = MISSING, *, ttl: Optional[float] = None, keep_ttl: bool = False,
+            if_absent: bool = False, if_present: bool = False, fence: Optional[int] = NO_FENCE) -> Any:
+        """Stores a value, or returns False if the condition does not hold. With only a key, returns the Set under it."""
+        if value is MISSING:
+            if ttl is not None or keep_ttl or if_absent or if_present or fence is not NO_FENCE:
+                raise TypeError("set() needs a value if it is given options")
+            return Set(self._run, self._plans, key)
+        return self._run(self._plans.set(key, value, ttl, keep_ttl, if_absent, if_present, self._fence(fence)))
 
     def get_or_load(self, key: Key, loader: Callable[..., Any], *, ttl: Optional[float] = None,
                     timeout: Optional[float] = None) -> Any:
         """Returns the value of a key. If it is missing, one caller in the cluster runs its loader and stores the result,
-        while the others wait for up to `timeout` seconds: by default 60, or the time given to with_timeout.
+        unless the key was written or deleted meanwhile. Callers in this process share the loader's error. `timeout` limits
+        everything but the caller's own loader, and defaults to 60 seconds or the time given to with_timeout.
         The loader gets the key if it requires an argument."""
-        value = self.get(key, P.GONE)
+        deadline = load_deadline(self._grid._runtime, timeout, self._timeout)
+        seconds = deadline.request_timeout()
+        value = (self.with_timeout(seconds) if seconds else self).get(key, P.GONE)
         if value is not P.GONE:
             return value
-        timeout = self._load_timeout if timeout is None else timeout
-        return complete(load(self._grid._runtime, self._run_async, self._plans, key, loader, ttl, timeout))
+        return complete(load(deadline, self._plans, key, loader, ttl))
 
     async def _run_async(self, plan: Plan[T]) -> T:
         """For the logic that is shared with the asyncio client. It blocks instead of suspending."""
         return self._run(plan)
 
-    def get_many(self, keys: Iterable[Key], *, fence: Optional[int] = None) -> Dict[Key, Any]:
+    def get_many(self, keys: Iterable[Key], *, fence: Optional[int] = NO_FENCE) -> Dict[Key, Any]:
         """Those that exist, in one message for each server."""
-        return self._run(self._plans.get_many(keys, fence))
+        return self._run(self._plans.get_many(keys, self._fence(fence)))
 
-    def set_many(self, values: Mapping[Key, Any], *, ttl: Optional[float] = None, fence: Optional[int] = None) -> None:
+    def set_many(self, values: Mapping[Key, Any], *, ttl: Optional[float] = None, fence: Optional[int] = NO_FENCE) -> None:
         """Stores all, each on its own, in one message for each server."""
-        self._run(self._plans.set_many(values, ttl, fence))
+        self._run(self._plans.set_many(values, ttl, self._fence(fence)))
 
     def update(self, *values: Any, **more: Any) -> None:
         self.set_many(dict(*values, **more))
 
-    def delete_many(self, keys: Iterable[Key], *, fence: Optional[int] = None) -> int:
+    def delete_many(self, keys: Iterable[Key], *, fence: Optional[int] = NO_FENCE) -> int:
         """Returns how many there were."""
-        return self._run(self._plans.delete_many(keys, fence))
+        return self._run(self._plans.delete_many(keys, self._fence(fence)))
 
-    def entry(self, key: Key, *, fence: Optional[int] = None) -> Entry:
+    def entry(self, key: Key, *, fence: Optional[int] = NO_FENCE) -> Entry:
         """Value and version; None and 0 if there is none."""
-        return self._run(self._plans.entry(key, fence))
+        return self._run(self._plans.entry(key, self._fence(fence)))
 
     def replace(self, key: Key, value: Any, *, version: Optional[int] = None, equals: Any = MISSING,
-                ttl: Optional[float] = None, keep_ttl: bool = False, fence: Optional[int] = None) -> int:
+                ttl: Optional[float] = None, keep_ttl: bool = False, fence: Optional[int] = NO_FENCE) -> int:
         """Stores a value if the entry still has this version (0: is absent), or equals this. Returns the new version;
         else raises Conflict. equals=None matches a stored None as well as an absent entry."""
         if equals is None and self._plans.stores_none():
             with contextlib.suppress(E.Conflict):
-                return self._run(self._plans.replace(key, value, version, None, ttl, keep_ttl, fence))
+                return self._run(self._plans.replace(key, value, version, None, ttl, keep_ttl, self._fence(fence)))
         equals = P.GONE if equals is None else equals
-        return self._run(self._plans.replace(key, value, version, equals, ttl, keep_ttl, fence))
+        return self._run(self._plans.replace(key, value, version, equals, ttl, keep_ttl, self._fence(fence)))
 
-    def delete(self, key: Key, *, version: Optional[int] = None, fence: Optional[int] = None) -> bool:
+    def delete(self, key: Key, *, version: Optional[int] = None, fence: Optional[int] = NO_FENCE) -> bool:
         """False: there was none."""
-        return self._run(self._plans.delete(key, version, fence))
+        return self._run(self._plans.delete(key, version, self._fence(fence)))
 
-    def pop(self, key: Key, default: Any = MISSING, *, fence: Optional[int] = None) -> Any:
-        return self._run(self._plans.pop(key, default, fence))
+    def pop(self, key: Key, default: Any = MISSING, *, fence: Optional[int] = NO_FENCE) -> Any:
+        return self._run(self._plans.pop(key, default, self._fence(fence)))
 
     def popitem(self) -> Tuple[str, Any]:
         for key in self:
@@ -303,31 +321,31 @@ class Map(MutableMapping[Any, Any]):
                 return value
         return default
 
-    def exchange(self, key: Key, value: Any, *, ttl: Optional[float] = None, fence: Optional[int] = None) -> Any:
+    def exchange(self, key: Key, value: Any, *, ttl: Optional[float] = None, fence: Optional[int] = NO_FENCE) -> Any:
         """Stores a value and returns the one before, or None."""
-        return self._run(self._plans.exchange(key, value, ttl, fence))
+        return self._run(self._plans.exchange(key, value, ttl, self._fence(fence)))
 
     def add(self, key: Key, amount: Union[int, float] = 1, *, initial: Union[int, float] = 0,
             ttl: Optional[float] = None, initial_ttl: Optional[float] = None,
-            fence: Optional[int] = None) -> Union[int, float]:
+            fence: Optional[int] = NO_FENCE) -> Union[int, float]:
         """Adds to a number, which may be absent, and returns the sum. Counts once, whatever fails. Unlike ttl,
         initial_ttl applies only if this call creates the entry."""
-        return self._run(self._plans.add(key, amount, initial, ttl, initial_ttl, fence))
+        return self._run(self._plans.add(key, amount, initial, ttl, initial_ttl, self._fence(fence)))
 
-    def append(self, key: Key, data: Union[str, bytes], *, fence: Optional[int] = None) -> int:
+    def append(self, key: Key, data: Union[str, bytes], *, fence: Optional[int] = NO_FENCE) -> int:
         """Adds bytes to the end, without the codec; returns the new length."""
-        return self._run(self._plans.append(key, data, fence))
+        return self._run(self._plans.append(key, data, self._fence(fence)))
 
-    def ttl(self, key: Key, *, fence: Optional[int] = None) -> Optional[float]:
+    def ttl(self, key: Key, *, fence: Optional[int] = NO_FENCE) -> Optional[float]:
         """Seconds that the entry has left; None: it stays."""
-        return self._run(self._plans.ttl(key, fence))
+        return self._run(self._plans.ttl(key, self._fence(fence)))
 
-    def expire(self, key: Key, ttl: Optional[float], *, fence: Optional[int] = None) -> bool:
+    def expire(self, key: Key, ttl: Optional[float], *, fence: Optional[int] = NO_FENCE) -> bool:
         """Sets the seconds left; None: it stays. False: there is no entry."""
-        return self._run(self._plans.expire(key, ttl, fence))
+        return self._run(self._plans.expire(key, ttl, self._fence(fence)))
 
-    def exists(self, key: Key, *, fence: Optional[int] = None) -> bool:
-        return self._run(self._plans.simple("EXISTS", key, fence))
+    def exists(self, key: Key, *, fence: Optional[int] = NO_FENCE) -> bool:
+        return self._run(self._plans.simple("EXISTS", key, self._fence(fence)))
 
     def touch(self, key: Key) -> bool:
         """Marks an entry as used."""
@@ -355,9 +373,21 @@ class Map(MutableMapping[Any, Any]):
         entries come first. With the cursor of an earlier watch, it resumes that watch instead."""
         return Watch(WatchState(self._grid._runtime, self.name, self._plans.codec, key, prefix, snapshot, cursor))
 
-    def queue(self, key: Key, *, lease: float = 30.0) -> Queue:
+    def queue(self, key: Key, *, lease: float = 30.0, max_attempts: Optional[int] = None) -> Queue:
         """A reliable queue under one key of this map; see Grid.queue. The map's `ttl` does not apply to it."""
-        return Queue(QueueState(self._grid._runtime, self._run_async, self._plans, key, lease))
+        return Queue(QueueState(self._grid._runtime, self._run_async, self._plans, key, lease, max_attempts))
+
+    def hash(self, key: Key) -> Hash:
+        """The hash under this key."""
+        return Hash(self._run, self._plans, key)
+
+    def list(self, key: Key) -> List:
+        """The list under this key."""
+        return List(self._run, self._plans, key)
+
+    def sorted_set(self, key: Key) -> SortedSet:
+        """The sorted set under this key."""
+        return SortedSet(self._run, self._plans, key)
 
     def lock(self, key: Key, *, lease: float = 30.0, wait: Optional[float] = None, renew: bool = False) -> "Lock":
         """A lock for one key of this map; see Grid.lock."""
@@ -374,9 +404,9 @@ class Lock:
         self._state = LockState(grid._runtime, name, key, lease, wait, renew)
 
     @property
-    def token(self) -> int:
-        """The fencing token. Raises LockLost if the lock was released or never acquired."""
-        return self._state.token()
+    def token(self) -> Optional[int]:
+        """The fencing token. While the lock is not held, it is None, or raises LockLost if the lock has renew=True."""
+        return self._state.optional_token()
 
     @property
     def held(self) -> bool:
@@ -596,4 +626,4 @@ class Subscription:
         self.close()
 
 
-__all__: List[str] = ["Election", "Grid", "Lock", "Map", "Subscription", "connect"]
+__all__ = ["Election", "Grid", "Lock", "Map", "Subscription", "connect"]

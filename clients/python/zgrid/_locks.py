@@ -7,6 +7,7 @@ mutex, so a signal handler may use it too.
 SPDX-License-Identifier: MPL-2.0
 """
 import contextlib
+import os
 import weakref
 from functools import partial
 from time import monotonic
@@ -14,9 +15,9 @@ from typing import Any, Iterator, List, Optional, Set, Tuple, Type, TypeVar
 
 from . import _plans as P
 from . import errors as E
-from ._core import NEVER, Request
 from ._plans import Key, Plan
 from ._renewal import INTERVAL, LEASE_MIN, Renewal
+from ._requests import NEVER, Request
 from ._runtime import RETRY_PAUSE, TRANSIENT, Runtime
 
 T = TypeVar("T")
@@ -27,6 +28,7 @@ class Hold:
 
     def __init__(self, tokens: List[int], owner: Any) -> None:
         self.tokens = tokens
+        self.process = os.getpid()  # A forked child may use the token as a fence, but never releases or renews the lock.
         self.owner = weakref.ref(owner) if owner else None
         self.renewal: Optional[Renewal] = None
 
@@ -75,6 +77,16 @@ class LockState:
         except IndexError:
             raise self._not_held() from None
 
+    def optional_token(self) -> Optional[int]:
+        """A plain lock's token is None while it is not held."""
+        try:
+            return self.token()
+        except E.LockLost:
+            if self.renews:
+                raise
+            self.runtime.gave_empty_token = True
+            return None
+
     def lost(self) -> Any:
         if not self.renews:
             raise ValueError("only a lock that renews itself reports its loss; pass renew=True")
@@ -104,10 +116,8 @@ class LockState:
         async def renew() -> None:
             await self.run_briefly(P.renew(self.name, self.key, token, self.lease))
 
-        async def clean_up() -> None:
-            with contextlib.suppress(E.Error):
-                await self.unlock(token)
-
+        clean_up = partial(self._clean_up, hold, token)
+        self.runtime.holds[hold] = partial(self.release_requests, token)
         try:
             if monotonic() - sent_at > INTERVAL * self.lease:  # The lease began at some unknown time during the wait.
                 sent_at = monotonic()
@@ -122,6 +132,20 @@ class LockState:
             raise
         hold.renewal = Renewal(self.runtime, self.lease, sent_at)
         hold.renewal.start(renew, partial(self.renewed, hold, token), clean_up)
+
+    async def _clean_up(self, hold: Hold, token: int) -> None:
+        """A closing client releases the lock itself, after its pending writes."""
+        if not self.runtime.closing and hold.process == os.getpid():
+            with contextlib.suppress(E.Error):
+                await self.unlock(token)
+            self._forget(hold)
+
+    def _forget(self, hold: Hold) -> None:
+        if not self.runtime.closing:
+            self.runtime.holds.pop(hold, None)
+
+    def release_requests(self, token: int) -> List[Request]:
+        return P.unlock(self.name, self.key, token)[0]
 
     async def run_briefly(self, plan: Plan[T]) -> T:
         """Gives a request up in time for the next renewal."""
@@ -183,16 +207,26 @@ class LockState:
             token = hold.tokens.pop()
         except IndexError:
             raise self._not_held() from None
+        if hold.process != os.getpid():
+            return
         if hold.renewal and not hold.renewal.stop():
             raise E.LockLost("the lock %r was lost before it was released" % (self.key,), E.NOSUCHLOCK)
         try:
             await self.unlock(token)
-        except TRANSIENT:
-            if not hold.renewal:
+        except E.Error as fault:
+            if isinstance(fault, TRANSIENT) and not hold.renewal:
                 hold.tokens.append(token)  # Nothing has changed, so the program can try again.
+            self._forget(hold)
             raise
+        except BaseException as fault:
+            if not isinstance(fault, GeneratorExit):  # The caller was cancelled, but the lock must still be released.
+                self.runtime.spawn(self._clean_up(hold, token))
+            raise
+        self._forget(hold)
 
     def renew(self, lease: Optional[float]) -> Plan[None]:
+        if self._hold().process != os.getpid():
+            raise self._not_held()
         if self.renews and lease not in (None, self.lease):
             raise ValueError("the lease of a lock that renews itself cannot be changed")
         return P.renew(self.name, self.key, self.token(), lease or self.lease)

@@ -11,7 +11,8 @@ import threading
 from typing import Any, Dict, Optional, Tuple
 
 from . import errors as E
-from ._core import POLLS, READ, Link, Machine, Request
+from ._core import Machine
+from ._requests import POLLS, READ, Link, Request
 from ._wire import slot_of
 
 ROOM = 10000  # Copies; the oldest makes room

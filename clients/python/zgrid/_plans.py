@@ -7,8 +7,8 @@ from binascii import crc_hqx
 from typing import Any, Callable, Dict, Iterable, List, Mapping, NamedTuple, Optional, Tuple, TypeVar, Union
 
 from . import errors as E
-from ._core import POLL_SLOT, POLLS, READ, UNGUARDED, WAITS, WRITE, Request
 from ._near import Near
+from ._requests import POLL_SLOT, POLLS, READ, UNGUARDED, WAITS, WRITE, Request
 from ._wire import slot_of
 from .codecs import Codec, decode, encode
 
@@ -21,6 +21,7 @@ PAGE = 1000          # Entries that a SCAN looks at
 WAIT_MAX = 60000     # Milliseconds of one LOCK
 QUEUE_WAIT = 2000    # The longest time in milliseconds for which a server holds a WAIT
 DEFAULT_MAP = "default"  # Database 0 for Redis clients
+NEEDS_0_4 = {"must": ["delay"]}  # Makes an older server reject a request whose options it would ignore
 
 
 class Entry(NamedTuple):
@@ -60,6 +61,17 @@ def milliseconds(seconds: float, what: str = "ttl") -> int:
     return max(1, round(seconds * 1000))
 
 
+def delay_options(delay: Optional[float]) -> Dict[str, Any]:
+    if delay is not None and not 0 <= delay < float("inf"):
+        raise ValueError("delay must be 0 or more seconds, not %r" % (delay,))
+    return {"delay": milliseconds(delay)} if delay else {}
+
+
+def required(options: Dict[str, Any]) -> Dict[str, Any]:
+    """Protects options that are new in release 0.4 from being ignored."""
+    return {**options, **NEEDS_0_4} if options else options
+
+
 def with_timeout(plan: Plan[T], seconds: Optional[float]) -> Plan[T]:
     """Gives a plan its own timeout. None keeps the client's."""
     if seconds is not None:
@@ -77,13 +89,24 @@ def first(requests: List[Request]) -> Any:
     return request.value
 
 
+def _needs_newer_server(request: Request) -> bool:
+    op, _, _, _, options = (request.record + (None,) * 4)[:5]
+    if op != "JOBS" and (options or {}).get("must") != NEEDS_0_4["must"]:
+        return False
+    text = str((request.meta or {}).get("error"))
+    return request.status == E.BADOP or (request.status == E.MALFORMED and "required option" in text)
+
+
 def failure(request: Request) -> E.Error:
     record = request.record
     what = " ".join([record[0]] + [repr(text_of(one) if isinstance(one, bytes) else one)
                                    for one in record[1:3] if one is not None])
     fault = E.error_of(request.status, what, request.meta)
     if record[0] == "CHANGES" and fault.status in (E.MALFORMED, E.CLUSTER_MISMATCH):
-        return E.InvalidCursor(str(fault), fault.status)
+        return (E.InvalidCursor if fault.status == E.MALFORMED else E.ForeignCursor)(str(fault), fault.status)
+    if _needs_newer_server(request):
+        return E.ServerTooOld("%s: this call needs release 0.4; upgrade all members and run `zgrid upgrade finish`" % what,
+                              fault.status)
     #  A read has changed nothing; DESTROY has, where partitions have answered
     return E.Maybe(str(fault), E.PARTIAL) if fault.status == E.PARTIAL and request.writes else fault
 
@@ -234,13 +257,17 @@ class Plans:
             options["xx"] = True
         return [self._write("PUT", key, encode(self.codec, value), fence, **options)], held
 
-    def fill(self, key: Key, value: Any, options: Dict[str, Any]) -> Plan[Any]:
-        """Stores a value unless the key exists. The result is the key's value afterward, as a GET would return it."""
-        data = encode(self.codec, value)
+    def begin_load(self, key: bytes) -> Plan[Tuple[Any, int]]:
+        """The result is the value, or GONE and a ticket for `fill`. Older servers return the ticket 0."""
+        value_of = self.get(key, GONE)[1]
+        return [Request(("GET", self.name, key, None, {"load": True}), slot_of(key))], \
+            lambda requests: (value_of(requests), requests[0].version)
 
-        def result(requests: List[Request]) -> Any:
-            return decode(self.codec, data if held(requests) or requests[0].value is None else requests[0].value)
-        return [self._write("PUT", key, data, None, nx=True, get=True, **options)], result
+    def fill(self, key: bytes, data: bytes, ticket: int, options: Dict[str, Any]) -> Plan[bool]:
+        """Stores a loaded value unless the key has changed since the ticket was issued, and returns whether it did."""
+        condition = {"load": True, "ifversion": ticket} if ticket else {"nx": True}
+        return [self._write("PUT", key, data, None, **condition, **options)], \
+            lambda requests: requests[0].status != E.MISMATCH and held(requests)
 
     def set_many(self, values: Mapping[Key, Any], ttl: Optional[float], fence: Optional[int]) -> Plan[None]:
         options = self.times(ttl)
@@ -359,21 +386,24 @@ class Plans:
                            for key, data in zip(items[::2], items[1::2])]
         return [Request(("SCAN", self.name, None, None, options))], result
 
-    def push(self, key: bytes, values: Iterable[Any]) -> Plan[int]:
-        words = ["RPUSH", *(encode(self.codec, value) for value in values)]
-        return [self._write("UPDATE", key, words, queue=True)], first
+    def query(self, key: bytes, words: List[Any]) -> Plan[Any]:
+        return [Request(("QUERY", self.name, key, words), slot_of(key))], first
 
-    def length(self, key: bytes) -> Plan[int]:
-        return [Request(("QUERY", self.name, key, ["LLEN"]), slot_of(key))], first
+    def update(self, key: bytes, words: List[Any], options: Dict[str, Any]) -> Plan[Any]:
+        return [self._write("UPDATE", key, words, **options)], first
 
-    def take(self, key: bytes, lease: float) -> Plan[Optional[Tuple[str, bytes]]]:
-        """The result is the receipt and the element, or None if the queue is empty."""
-        def result(requests: List[Request]) -> Optional[Tuple[str, bytes]]:
+    def jobs(self, key: bytes) -> Plan[Dict[str, int]]:
+        return [self._read("JOBS", key, None)], first
+
+    def take(self, key: bytes, lease: float, max_attempts: Optional[int]) -> Plan[Optional[Tuple[str, bytes, int]]]:
+        """The result is the receipt, the element and the number of its deliveries, or None if the queue is empty."""
+        def result(requests: List[Request]) -> Optional[Tuple[str, bytes, int]]:
             if not found(requests):
                 return None
             receipt, data = requests[0].value[:2]
-            return receipt, data
-        return [self._write("TAKE", key, px=milliseconds(lease, "lease"))], result
+            return receipt, data, (requests[0].meta or {}).get("attempts", 1)
+        limit = required({"attempts": max_attempts} if max_attempts else {})
+        return [self._write("TAKE", key, px=milliseconds(lease, "lease"), **limit)], result
 
     def ack(self, key: bytes, receipt: str, options: Dict[str, Any]) -> Plan[bool]:
         if not isinstance(receipt, str):
@@ -420,7 +450,7 @@ def ping() -> Plan[None]:
     return [Request(("PING",))], first
 
 
-READS = frozenset("GET QUERY EXISTS TTL TOUCH IDLE SCAN SIZE HELLO ROUTES PING STATS CLUSTER CHANNELS NUMSUB NUMPAT".split())
+READS = frozenset("GET QUERY JOBS EXISTS TTL TOUCH IDLE SCAN SIZE HELLO ROUTES PING STATS CLUSTER CHANNELS NUMSUB NUMPAT".split())
 WHOLE = frozenset("SCAN SIZE DESTROY HELLO ROUTES PING STATS CLUSTER ADMIN PUBLISH CHANNELS NUMSUB NUMPAT".split())
 
 

@@ -5,36 +5,73 @@ SPDX-License-Identifier: MPL-2.0
 import contextlib
 import logging
 import math
+import os
 from functools import cached_property
 from time import monotonic
-from typing import Any, Awaitable, Callable, Optional, Sequence, Set
+from typing import Any, Awaitable, Callable, List, NamedTuple, Optional, Sequence, Set
 
 from . import _plans as P
 from . import errors as E
-from ._core import NEVER, Request
 from ._plans import Key, Plan, Plans
+from ._requests import NEVER, Request
 from ._runtime import OVERRUN, RETRY_PAUSE, TRANSIENT, Runtime
-from .codecs import decode
+from .codecs import decode, encode
 
 ACK_TIMEOUT = 30.0  # An ACK that fails makes its job run again, so it is retried through a slow failover.
 
 
+class QueueStats(NamedTuple):
+    """The number of jobs in each state. A delayed job that is due counts as ready."""
+
+    ready: int
+    leased: int
+    delayed: int
+    dead: int
+
+
+def push_words(plans: Plans, values: Sequence[Any]) -> List[Any]:
+    return ["RPUSH", *(encode(plans.codec, value) for value in values)]
+
+
+def _dead_letter_key(key: bytes) -> bytes:
+    """It has the same slot as its queue."""
+    if key.partition(b"{")[2].find(b"}") > 0:
+        return key + b":dead"
+    if not key or b"}" in key:
+        raise ValueError("the queue %r cannot have dead letters, because its name is empty or has a '}' without a hash tag"
+                         % P.text_of(key))
+    return b"{%s}.dead" % key
+
+
 class QueueState:
     def __init__(self, runtime: Runtime, run: Callable[[Plan[Any]], Awaitable[Any]], plans: Plans, key: Key,
-                 lease: float) -> None:
+                 lease: float, max_attempts: Optional[int] = None) -> None:
         """`run` executes a plan with the timeout of the queue's map."""
         P.milliseconds(lease, "lease")
+        if max_attempts is not None and not (isinstance(max_attempts, int) and max_attempts > 0):
+            raise ValueError("max_attempts must be a positive integer, not %r" % (max_attempts,))
+        self.max_attempts = max_attempts
         self.runtime, self.run, self.plans, self.key, self.lease = runtime, run, plans, P.bytes_of(key), lease
         self.waits: Set[Request] = set()
         self.closed = False
 
-    async def push(self, values: Sequence[Any]) -> int:
-        length: int = await self.run(self.plans.push(self.key, values) if values else self.plans.length(self.key))
+    def dead(self) -> "QueueState":
+        return QueueState(self.runtime, self.run, self.plans, _dead_letter_key(self.key), self.lease)
+
+    async def push(self, values: Sequence[Any], delay: Optional[float]) -> int:
+        options = {"queue": True, **P.required(P.delay_options(delay))}
+        if not values:
+            return await self.size()
+        length: int = await self.run(self.plans.update(self.key, push_words(self.plans, values), options))
         return length
 
     async def size(self) -> int:
-        length: int = await self.run(self.plans.length(self.key))
+        length: int = await self.run(self.plans.query(self.key, ["LLEN"]))
         return length
+
+    async def stats(self) -> QueueStats:
+        counts = await self.run(self.plans.jobs(self.key))
+        return QueueStats(*(counts[state] for state in QueueStats._fields))
 
     async def take(self, lease: Optional[float], timeout: Optional[float]) -> Optional["JobState"]:
         if timeout is not None and not timeout >= 0:
@@ -44,8 +81,8 @@ class QueueState:
         while True:
             self._check_open()
             try:
-                taken = await self.run(self.plans.take(self.key, lease))
-            except (E.Maybe, *TRANSIENT):  # If the TAKE was executed after all, its job returns when the lease ends.
+                taken = await self.run(self.plans.take(self.key, lease, self.max_attempts))
+            except (E.Maybe, *TRANSIENT):  # If the TAKE was executed after all, the client releases its job.
                 if monotonic() >= end:
                     raise
                 await self.runtime.sleep(RETRY_PAUSE)
@@ -93,6 +130,9 @@ class QueueState:
         leased: bool = await self.run(plan)
         return leased
 
+    async def release(self, receipt: str, delay: Optional[float]) -> bool:
+        return await self.ack(receipt, release=True, **P.required(P.delay_options(delay)))
+
     async def extend(self, receipt: str, lease: Optional[float]) -> bool:
         return await self.ack(receipt, px=P.milliseconds(self.lease if lease is None else lease, "lease"))
 
@@ -103,8 +143,9 @@ class QueueState:
 
 
 class JobState:
-    def __init__(self, queue: QueueState, lease: float, receipt: str, data: bytes) -> None:
-        self.queue, self.lease, self.receipt, self.data = queue, lease, receipt, data
+    def __init__(self, queue: QueueState, lease: float, receipt: str, data: bytes, attempts: int) -> None:
+        self.queue, self.lease, self.receipt, self.data, self.attempts = queue, lease, receipt, data, attempts
+        self.process = os.getpid()
         self.settled = False  # The program has acknowledged or released the job.
 
     @cached_property
@@ -112,22 +153,31 @@ class JobState:
         """Decoding waits until here, so that the program can still acknowledge a job that cannot be decoded."""
         return decode(self.queue.plans.codec, self.data)
 
-    async def settle(self, **options: Any) -> bool:
-        leased = await self.queue.ack(self.receipt, **options)
+    async def ack(self) -> bool:
+        leased = await self.queue.ack(self.receipt)
+        self.settled = True
+        return leased
+
+    async def release(self, delay: Optional[float]) -> bool:
+        leased = await self.queue.release(self.receipt, delay)
         self.settled = True
         return leased
 
     async def extend(self, lease: Optional[float]) -> bool:
         return await self.queue.extend(self.receipt, self.lease if lease is None else lease)
 
+    def begin(self) -> None:
+        """Begins a `with` block. A child that is forked inside the block leaves the job to its parent."""
+        self.process = os.getpid()
+
     async def finish(self, failed: bool) -> None:
         """Ends a `with` block."""
-        if self.settled:
+        if self.settled or self.process != os.getpid():
             return
         if failed:
             with contextlib.suppress(E.Error):  # The program's own error matters more, and the lease will end anyway.
-                await self.settle(release=True)
-        elif not await self.settle():
+                await self.release(None)
+        elif not await self.ack():
             logging.getLogger("zgrid").warning("a job of the queue %r outlasted its lease and will run again; use a longer "
                                                "lease or call extend", P.text_of(self.queue.key))
 
@@ -142,6 +192,11 @@ class JobBase:
     def value(self) -> Any:
         """Raises CodecError if the job cannot be decoded. It can still be acknowledged."""
         return self._state.value
+
+    @property
+    def attempts(self) -> int:
+        """How many times the job has been delivered, including this time."""
+        return self._state.attempts
 
     @property
     def receipt(self) -> str:

@@ -6,16 +6,20 @@ instead of suspending, so `complete` can run such a coroutine without an event l
 SPDX-License-Identifier: MPL-2.0
 """
 from abc import ABC, abstractmethod
-from typing import Any, Callable, Coroutine, Dict, Optional, Protocol, Set, Tuple, TypeVar
+from time import monotonic
+from typing import Any, Callable, Coroutine, Dict, List, Optional, Protocol, Set, Tuple, TypeVar
 
 from . import errors as E
-from ._core import Machine, Request
-from ._plans import Plan
+from ._core import Machine
+from ._plans import Plan, with_timeout
+from ._requests import Request
 
 T = TypeVar("T")
 TRANSIENT = (E.Timeout, E.Unavailable)  # The request was not executed, and a later attempt may succeed.
 RETRY_PAUSE = 0.1                       # Seconds between two such attempts
 OVERRUN = 1.0                           # Seconds by which a wait may exceed its timeout while the server's reply is due
+REQUEST_MIN = 0.5                       # Seconds that a request gets even if its call's time is almost up
+NO_FENCE: Any = object()                # The default of `fence`, which differs from the None of a lock that is not held
 StateCallback = Optional[Callable[[str], object]]
 
 
@@ -27,20 +31,45 @@ class Event(Protocol):
     def is_set(self) -> bool: ...
 
 
+class Load:
+    """A running get_or_load, which other callers in this process wait for."""
+
+    def __init__(self, done: Event) -> None:
+        self.done = done
+        self.error: Optional[Exception] = None
+
+
 class Runtime(ABC):
     def __init__(self, timeout: float) -> None:
         self.timeout = timeout
         self.state = "disconnected"
         self.on_close: Set[Callable[[], None]] = set()
-        self.loads: Dict[Tuple[str, bytes], Event] = {}  # The keys that get_or_load is loading in this process
+        self.loads: Dict[Tuple[str, bytes], Load] = {}  # The keys that get_or_load is loading in this process
+        self.holds: Dict[object, Callable[[], List[Request]]] = {}  # How to release each renewing lock
+        self.closing = False
+        self.gave_empty_token = False
 
     def attach(self, machine: Machine) -> None:
         """Called for each new state machine: at first use, after a fork, and in a new event loop."""
-        self.on_close, self.loads = set(), {}
+        self.on_close, self.loads, self.holds = set(), {}, {}
         self._set_state("disconnected")
         machine.on_connected = lambda connected: self._set_state("connected" if connected else "disconnected")
 
+    def fence(self, token: Optional[int]) -> Optional[int]:
+        """Checks a `fence` argument. None means no fence, unless it may have come from a lock that is not held."""
+        if token is NO_FENCE:
+            return None
+        if token is None and self.gave_empty_token:
+            raise E.LockLost("the fence is None, which is the token of a lock that is not held; acquire the lock, or omit "
+                             "the argument if no fence is meant")
+        return token
+
+    def releases(self) -> List[Request]:
+        """The requests that release all renewing locks and leaderships."""
+        return [request for release in list(self.holds.values()) for request in release()]
+
     def close(self) -> None:
+        self.closing = True
         for callback in list(self.on_close):
             callback()
         self._set_state("closed")
@@ -85,6 +114,25 @@ class Runtime(ABC):
 
     @abstractmethod
     def has_ended(self, caller: Any) -> bool: ...
+
+
+class Deadline:
+    """The time limit of a call that takes several requests."""
+
+    def __init__(self, runtime: Runtime, seconds: float, per_request: Optional[float] = None) -> None:
+        self.runtime, self.seconds, self.per_request = runtime, seconds, per_request or runtime.timeout
+        self.end = monotonic() + seconds
+
+    def left(self) -> float:
+        return self.end - monotonic()
+
+    def request_timeout(self) -> Optional[float]:
+        """The timeout for the next request, or None if it is the client's."""
+        seconds = min(self.per_request, max(self.left(), REQUEST_MIN))
+        return None if seconds == self.runtime.timeout else seconds
+
+    async def run(self, plan: Plan[T]) -> T:
+        return await self.runtime.run(with_timeout(plan, self.request_timeout()))
 
 
 def complete(coroutine: Coroutine[Any, Any, T]) -> T:

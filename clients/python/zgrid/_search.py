@@ -12,7 +12,8 @@ from . import errors as E
 from ._wire import REFUSED
 
 if TYPE_CHECKING:
-    from ._core import Link, Machine, Request
+    from ._core import Machine
+    from ._requests import Link, Request
 
 NEVER = float("inf")
 PAUSE = 0.25   # For an answer; doubled with each cycle, up to eight times

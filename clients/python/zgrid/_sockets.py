@@ -1,7 +1,7 @@
 """sockets: executes plans for threads that wait for them.
 
 One of the threads that wait reads for all (it leads), the others sleep until their calls are done or the leader has left.
-Short-lived threads connect to host names and withdraw abandoned requests for locks.
+Short-lived threads connect to host names and withdraw abandoned requests for locks and jobs.
 
 A signal handler or finalizer can run in the middle of any call, and stay there. So no wait here is unlimited: a follower
 replaces a leader that is overdue, and a call from the handler itself uses a spare set of connections.
@@ -22,9 +22,10 @@ from time import monotonic, sleep
 from typing import Any, Callable, Dict, List, Optional, Sequence, Set, TypeVar
 
 from . import errors as E
-from ._core import CONNECT_MIN, DONE, WAITS, Call, Link, Machine, Request
+from ._core import CONNECT_MIN, Machine
 from ._network import Resolver, dial, discard, in_background, is_numeric, start_connecting
 from ._plans import Plan, ping
+from ._requests import DONE, NEVER, Call, Link, Request
 from ._safety import Safety
 from ._url import address
 
@@ -60,6 +61,8 @@ class Sockets:
                  safety: Safety = Safety()) -> None:
         self.endpoints, self.timeout, self.greet, self.safety = endpoints, timeout, greet, safety
         self.closed = False
+        self.close_by = NEVER              # Requests may finish until then; 0 once the sockets may be closed
+        self.closer: Optional[int] = None  # The thread that finishes closing when its interrupted call returns
         self.begin()
         _alive.add(self)
 
@@ -100,16 +103,52 @@ class Sockets:
         self.bell.close()
         self.rope.close()
 
-    def close(self) -> None:
-        self.closed = True
+    def close(self, releases: Callable[[], List[Request]] = list) -> None:
+        """Lets pending requests finish and then sends `releases()`, all within the timeout."""
+        if self.closed:
+            return
+        self.close_by, self.closed = monotonic() + self.timeout, True
+        self._ring()
+        if threading.get_ident() in self.inside:
+            #  A signal handler cannot use the connections of the call that it has interrupted.
+            self.closer = threading.get_ident()
+            self._spare().close(releases)
+            return
         if self.spare:
             self.spare.close()
-        self._ring()
-        self._end()
+        self._finish_closing(releases)
+
+    def _finish_closing(self, releases: Callable[[], List[Request]]) -> None:
+        def wind_down(_: List[Request]) -> None:
+            self.machine.wind_down(monotonic())
+            self._drain()
+            if requests := releases():
+                self.machine.ask(Call(requests), monotonic())
+                self._drain()
+        self.closer = None
+        try:
+            with contextlib.suppress(Stalled):
+                self._guarded(wind_down, [], True)
+        finally:
+            self.close_by = 0.0
+            self._ring()
+            self._end()
+
+    def _drain(self) -> None:
+        """Waits for the other threads too, because they may have a lock or job to give back."""
+        call = Call([])
+        call.deadline = self.close_by
+        while (not self.machine.is_idle() or len(self.inside) > 1) and (now := monotonic()) < self.close_by:
+            self._act(now)
+            if self.machine.is_idle() or (self.leading and now < self.until + GRACE):
+                self._ring()
+                self._unlocked(self.close_by, sleep, IDLE / 4)
+            else:
+                self._lead(call)
 
     def _end(self) -> None:
         """The last thread to leave a closed handle closes the sockets."""
-        if not self.inside and self.lock.acquire(True, GRACE):
+        if not self.close_by and not self.inside and self.lock.acquire(True, GRACE):
             try:
                 for wire in self.dialing:
                     self._drop(wire)
@@ -143,7 +182,7 @@ class Sockets:
         if self.spare:
             self.spare.cancel(request)
 
-    def _guarded(self, action: Callable[[List[Request]], None], requests: List[Request]) -> bool:
+    def _guarded(self, action: Callable[[List[Request]], None], requests: List[Request], closing: bool = False) -> bool:
         """Runs an action with the lock held. Returns False instead if this thread is in the middle of another one."""
         me, inside, lock = threading.get_ident(), self.inside, self.lock
         if me in inside:
@@ -152,7 +191,7 @@ class Sockets:
             inside[me] = True
             if not lock.acquire(False) and not lock.acquire(True, self.timeout):
                 raise Stalled
-            if self.closed:
+            if self.closed and not closing:
                 raise E.Closed("the client is closed")
             inside[me] = False
             action(requests)
@@ -167,6 +206,8 @@ class Sockets:
             except RuntimeError:  # The wait for the lock has timed out, or was interrupted.
                 pass
             if self.closed:
+                if self.closer == me:
+                    self._finish_closing(list)
                 self._end()
 
     def _unlocked(self, deadline: float, wait: Callable[[Any], T], limit: float) -> T:
@@ -183,15 +224,18 @@ class Sockets:
                 self.inside[threading.get_ident()] = True
                 raise Stalled
 
+    def _spare(self) -> "Sockets":
+        if not self.spare:
+            endpoints = list(dict.fromkeys([*self.endpoints, *self.machine.search.routers]))
+            self.spare = Sockets(endpoints, self.timeout, lambda _: None, self.safety)
+        return self.spare
+
     def _execute_nested(self, requests: List[Request]) -> None:
         if self.closed:
             raise E.Closed("the client is closed")
         machine = self.machine
-        if not self.spare:
-            endpoints = list(dict.fromkeys([*self.endpoints, *machine.search.routers]))
-            self.spare = Sockets(endpoints, self.timeout, lambda _: None, self.safety)
         try:
-            self.spare.run((requests, len))
+            self._spare().run((requests, len))
         finally:
             if machine.on_invalidate and any(request.writes for request in requests):
                 machine.on_invalidate(None, None)  # The near cache does not see the spare's writes.
@@ -201,17 +245,31 @@ class Sockets:
             self._read(self.selector.select(0), monotonic())
 
     def _execute(self, requests: List[Request]) -> None:
-        now = monotonic()
-        if self.leading or self.sleepers:
-            self._wait(requests, now)
-            return
-        if now - self.read_at > IDLE or self.damaged:
-            self._read(self.selector.select(0), now)  # Has a server gone meanwhile?
-        data = self.machine.ask_one(requests[0], now) if len(requests) == 1 else None
-        if data is None:
-            self._wait(requests, now)
-        elif not self._exchange(requests[0], data, now):
-            self._wait(requests, now, True)
+        now, first, data = monotonic(), requests[0], None
+        try:
+            if not (self.leading or self.sleepers):
+                if now - self.read_at > IDLE or self.damaged:
+                    self._read(self.selector.select(0), now)  # Has a server gone meanwhile?
+                if len(requests) == 1:
+                    data = self.machine.ask_one(first, now)
+            if data is None or not self._exchange(first, data, now):
+                self._wait(requests, now, data is not None)
+        except BaseException:
+            if first.acquires:
+                self._disown(first)
+            raise
+
+    def _disown(self, request: Request) -> None:
+        """Gives back the lock or job of a call that ends with an exception."""
+        if self.lock.acquire(True, GRACE):
+            try:
+                if request.status == E.OK:
+                    self.machine.give_back(request, monotonic())
+                elif request.call:
+                    self.machine.abandon(request.call, monotonic())
+            finally:
+                self.lock.release()
+            self._start_withdrawing()
 
     def _wait(self, requests: List[Request], now: float, asked: bool = False) -> None:
         """Leads or follows until all are done."""
@@ -225,12 +283,15 @@ class Sockets:
                 machine.abandon(call, now)
             self._act(now)
             while call.left:
-                if self.closed:
-                    raise E.Closed("the client was closed during the request")
+                if self.closed and (requests[0].ends_on_close or monotonic() >= self.close_by):
+                    break
                 if self.leading and monotonic() < self.until + GRACE:
                     self._follow(call)
                 else:
                     self._lead(call)
+            if self.closed and (call.left or requests[0].ends_on_close):
+                self.inside[threading.get_ident()] = True
+                raise E.Closed("the client was closed during the request")
         finally:
             if self.lock.acquire(True, GRACE):  # It is held already, unless the wait for it has failed.
                 try:
@@ -240,12 +301,18 @@ class Sockets:
                         self._leave()
                 finally:
                     self.lock.release()
-            if requests[0].kind == WAITS and requests[0].status == E.MAYBE and not self.withdrawing:
-                self.withdrawing = True
-                in_background("unlock", self._withdraw)
+        if requests[0].status == E.MAYBE and requests[0].acquires:
+            self._start_withdrawing()
+
+    def _start_withdrawing(self) -> None:
+        if self.closed:
+            self._ring()  # The closing thread does it.
+        elif not self.withdrawing:
+            self.withdrawing = True
+            in_background("unlock", self._withdraw)
 
     def _withdraw(self) -> None:
-        """Keeps the connections moving until no lock can be left with a caller that has stopped waiting for it."""
+        """Keeps the connections moving until no lock or job can be left with a caller that has stopped waiting for it."""
         while True:
             with contextlib.suppress(E.Error):
                 self.run(ping())
@@ -315,7 +382,8 @@ class Sockets:
     def _lead(self, call: Call) -> None:
         """Waits for the sockets once."""
         now = monotonic()
-        self.until = now if self.damaged or self.cancelling else max(now, min(self.machine.next_at(), now + TURN))
+        due = min(self.machine.next_at(), now + TURN, self.close_by)
+        self.until = now if self.damaged or self.cancelling else max(now, due)
         self.leading, self.narrow = call, False
         try:
             ready = self._unlocked(call.deadline, self.selector.select, self.until - now)

@@ -8,14 +8,17 @@ from functools import partial
 from typing import Any, Awaitable, Callable, List, Optional, Sequence, Set, TypeVar
 
 from . import errors as E
-from ._core import CONNECT_MIN, NEVER, WAITS, Call, Link, Machine, Request
+from ._core import CONNECT_MIN, Machine
 from ._network import Resolver, dial, discard
+from ._ordering import SentWrites
 from ._plans import Plan
+from ._requests import NEVER, Call, Link, Request
 from ._safety import Safety
 from ._url import address
 
 T = TypeVar("T")
 BLOCKED = 0.02  # Seconds of delay that show that the program has blocked the loop
+DRAIN_CHECK = 0.002  # Seconds between two checks whether a closing client has finished its requests
 
 
 class Wire(asyncio.Protocol):
@@ -69,7 +72,8 @@ class Streams:
     def __init__(self, endpoints: Sequence[str], timeout: float, greet: Callable[[Machine], None],
                  safety: Safety = Safety()) -> None:
         self.endpoints, self.timeout, self.greet, self.safety = endpoints, timeout, greet, safety
-        self.closed = False
+        self.closing = False  # New calls are rejected.
+        self.closed = False   # The connections are gone.
         self.loop: Any = None
         self.process = 0
 
@@ -79,6 +83,7 @@ class Streams:
             raise RuntimeError("the client is in use by another event loop")
         self.loop, self.process = loop, os.getpid()
         self.machine = Machine(self.endpoints, self.timeout, self.safety.user)
+        self.machine.sent_writes = SentWrites(self.machine.open)
         self.greet(self.machine)
         self.resolver = Resolver()
         self.fresh: List[Call] = []  # Asked since the last flush
@@ -89,7 +94,7 @@ class Streams:
     async def run(self, plan: Plan[T]) -> T:
         """Executes a plan and returns its result."""
         requests, result = plan
-        if self.closed:
+        if self.closing:
             raise E.Closed("the client is closed")
         loop = asyncio.get_running_loop()
         if loop is not self.loop:
@@ -103,8 +108,10 @@ class Streams:
             self.fresh.append(call)
             try:
                 await call.waiter
-            except asyncio.CancelledError:
-                if requests[0].kind == WAITS and requests[0].status == E.OK and not self.closed:
+                if self.closing and requests[0].ends_on_close:
+                    raise E.Closed("the client was closed during the request")
+            except (asyncio.CancelledError, E.Closed):
+                if requests[0].acquires and requests[0].status == E.OK and not self.closed:
                     self.machine.give_back(requests[0], loop.time())
                     self.act()
                 raise
@@ -187,13 +194,37 @@ class Streams:
                 self.timer.cancel()
             self.timer, self.timer_at = loop.call_at(due, self._tick, due), due
 
-    async def close(self) -> None:
-        """Returns when the connections are gone."""
-        if self.closed:
-            return
+    def is_current(self) -> bool:
+        """Whether the connections belong to this process and event loop."""
+        return self.process == os.getpid() and self.loop is asyncio.get_running_loop()
+
+    async def close(self, releases: Callable[[], List[Request]]) -> None:
+        """Lets pending requests finish and then sends `releases()`, all within the timeout."""
+        was_closing, self.closing = self.closing, True
+        if not self.is_current():
+            self.closed = True
+        elif was_closing:
+            while not self.closed:
+                await asyncio.sleep(DRAIN_CHECK)
+        else:
+            end = self.loop.time() + self.timeout
+            try:
+                self.machine.wind_down(self.loop.time())
+                await self._drain(end)
+                if requests := releases():
+                    self.machine.ask(Call(requests), self.loop.time())
+                    await self._drain(end)
+            finally:
+                await self._disconnect()
+
+    async def _drain(self, end: float) -> None:
+        self.act()
+        await asyncio.sleep(0)  # A task whose lock or job has just arrived gives it back.
+        while not self.machine.is_idle() and self.loop.time() < end:
+            await asyncio.sleep(DRAIN_CHECK)
+
+    async def _disconnect(self) -> None:
         self.closed = True
-        if self.loop is not asyncio.get_running_loop():
-            return
         if self.timer:
             self.timer.cancel()
         tasks: List[Any] = list(self.dialing)

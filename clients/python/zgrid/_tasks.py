@@ -5,11 +5,13 @@ SPDX-License-Identifier: MPL-2.0
 import asyncio
 import inspect
 import logging
+import os
 from typing import Any, Callable, Coroutine, Optional, Set, TypeVar
 
-from ._core import NEVER, Machine, Request
+from ._core import Machine
 from ._near import Near
 from ._plans import Plan
+from ._requests import NEVER, Request
 from ._runtime import Runtime, StateCallback
 from ._settings import Settings
 from ._streams import Streams
@@ -39,9 +41,10 @@ class TaskRuntime(Runtime):
         super().attach(machine)
 
     async def shut_down(self) -> None:
-        self.close()
-        await self.streams.close()
-        if self.tasks and self.streams.loop is asyncio.get_running_loop():
+        if self.streams.process in (0, os.getpid()):  # A forked child must not wake its parent's tasks.
+            self.close()
+        await self.streams.close(self.releases)
+        if self.tasks and self.streams.is_current():
             await asyncio.wait(self.tasks)
 
     def report(self, state: str) -> None:

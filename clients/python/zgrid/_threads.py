@@ -11,9 +11,10 @@ from typing import Any, Callable, Coroutine, TypeVar
 
 from . import _plans as P
 from . import errors as E
-from ._core import Machine, Request
+from ._core import Machine
 from ._near import Near
 from ._plans import Plan
+from ._requests import Request
 from ._runtime import Runtime, StateCallback, complete
 from ._settings import Settings
 from ._sockets import Sockets

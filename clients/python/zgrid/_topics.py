@@ -11,8 +11,8 @@ from time import monotonic
 from typing import Deque, Dict, List, Optional, Sequence, Tuple
 
 from . import errors as E
-from ._core import NEVER, Request
 from ._plans import Key, Plan, bytes_of, first, text_of
+from ._requests import NEVER, Request
 from ._wire import SIGNATURE, Broken, Denied, Frames, User, frame, unpacker
 
 QUIET = 1.0   # Then it asks

@@ -9,8 +9,8 @@ from typing import Any, Deque, Dict, List, NamedTuple, Optional
 
 from . import _plans as P
 from . import errors as E
-from ._core import NEVER, POLL_SLOT, POLLS, Request
 from ._plans import Key
+from ._requests import NEVER, POLL_SLOT, POLLS, Request
 from ._runtime import OVERRUN, RETRY_PAUSE, TRANSIENT, Runtime
 from .codecs import Codec, decode
 
@@ -52,6 +52,7 @@ class WatchState:
             self.opened = True
 
     async def _fetch(self, key: Optional[bytes], options: Dict[str, Any], timeout: float) -> None:
+        options["checkpoints"] = True
         request = self.request = Request(("CHANGES", self.name, key, self.cursor, options), POLL_SLOT, POLLS)
         request.timeout = timeout
         self._check_open()  # Only now can `close` find the request.
@@ -71,8 +72,8 @@ class WatchState:
 
     def take(self) -> Change:
         """The cursor moves first, so that the program can continue after a value that cannot be decoded."""
-        kind, key, value, version, ttl, mark = self.pending.popleft()[:6]
-        self.cursor, self.in_snapshot = (self.cursor + mark, self.in_snapshot) if self.pending else self.final
+        kind, key, value, version, ttl, mark, checkpoint = (*self.pending.popleft(), None)[:7]
+        self.cursor, self.in_snapshot = (checkpoint or self.cursor + mark, self.in_snapshot) if self.pending else self.final
         if kind == "collection":
             value = P.text_of(P.bytes_of(value))
         else:

@@ -9,21 +9,25 @@ SPDX-License-Identifier: MPL-2.0
 import asyncio
 import contextlib
 import copy
+import inspect
+import sys
 from time import monotonic
-from typing import (Any, AsyncIterator, Awaitable, Callable, Dict, Generator, Iterable, Mapping, Optional, Protocol, Tuple,
-                    Type, TypeVar, Union)
+from typing import (Any, AsyncIterator, Awaitable, Callable, Coroutine, Dict, Generator, Iterable, Mapping, Optional, Tuple,
+                    Type, TypeVar, Union, overload)
 
 from . import _plans as P
 from . import errors as E
-from ._async import Job, Observer, Queue, Transaction, TransactionMap, Watch
-from ._core import NEVER
+from ._async import Job, Observer, Queue, Transaction, TransactionMap, TransactionQueue, Watch
+from ._async_collections import Hash, List as List, Set as Set, SortedSet
+from ._commands import AsyncRun
 from ._elections import Candidate, Leader, ObserverState, leader
-from ._loading import load
+from ._loading import load, load_deadline
 from ._locks import LockState
 from ._near import Near
 from ._plans import MISSING, Entry, Key, Plan, Reply
 from ._queues import QueueState
-from ._runtime import StateCallback
+from ._requests import NEVER
+from ._runtime import NO_FENCE, StateCallback
 from ._settings import File, settings_of
 from ._tasks import TaskRuntime
 from ._topics import AGAIN, Attempts, Failure, Topics
@@ -34,10 +38,6 @@ from ._wire import Broken
 from .codecs import Codec, codec_of, decode, encode
 
 T = TypeVar("T")
-
-
-class Run(Protocol):
-    async def __call__(self, plan: Plan[T]) -> T: ...
 
 
 class Grid:
@@ -68,9 +68,11 @@ class Grid:
         released, and sets `lost` if it cannot."""
         return Lock(self, map, name, lease, wait, renew)
 
-    def queue(self, name: Key, *, codec: Union[str, Codec, None] = None, lease: float = 30.0) -> Queue:
-        """A reliable queue in the map "default". lease: seconds until a job that was taken returns to the queue."""
-        return self.map(P.DEFAULT_MAP, codec=codec).queue(name, lease=lease)
+    def queue(self, name: Key, *, codec: Union[str, Codec, None] = None, lease: float = 30.0,
+              max_attempts: Optional[int] = None) -> Queue:
+        """A reliable queue in the map "default". lease: seconds until a job that was taken returns to the queue.
+        A job that has been delivered `max_attempts` times moves to the queue's `dead` queue instead."""
+        return self.map(P.DEFAULT_MAP, codec=codec).queue(name, lease=lease, max_attempts=max_attempts)
 
     def election(self, name: Key, *, identity: Optional[str] = None, lease: float = 10.0, wait: Optional[float] = None,
                  map: str = "elections") -> "Election":
@@ -86,22 +88,24 @@ class Grid:
         """Iterates over the current leader of an election and every later one, with None while there is no leader."""
         return Observer(ObserverState(self._runtime, map, name))
 
-    async def transact(self, function: Callable[[Transaction], Awaitable[T]], *, timeout: float = 30.0) -> T:
+    async def transact(self, function: Callable[[Transaction], Awaitable[T]], *, timeout: float = 30.0,
+                       fence: Optional[int] = NO_FENCE) -> T:
         """Runs a function as one transaction over any keys and maps, and returns its result. The function runs again
         if a key that it read has changed, so it should have no other effects. If it raises, nothing is written.
-        Raises Conflict if it has not succeeded after `timeout` seconds."""
+        `timeout` limits the whole call, which raises Conflict if conflicts have used it up. The fence applies to every
+        key that is written."""
         async def run(attempt: Attempt) -> T:
             result: T = await self._runtime.call(function, Transaction(self, attempt))
             return result
-        return await transact(self._runtime, run, timeout)
+        return await transact(self._runtime, run, timeout, self._runtime.fence(fence))
 
     async def commit(self, *, expect: Iterable[Record] = (), put: Iterable[Record] = (), delete: Iterable[Record] = (),
-                     timeout: Optional[float] = None) -> bool:
+                     timeout: Optional[float] = None, fence: Optional[int] = NO_FENCE) -> bool:
         """Applies all writes atomically if all conditions hold, and returns whether they did.
 
         expect has (map, key, version), where version 0 means that the key must not exist. put has (map, key, value) or
         (map, key, value, ttl), and delete has (map, key). A map is a Map or a name."""
-        return await self._run(P.with_timeout(commit(self._plans_of, expect, put, delete), timeout))
+        return await self._run(P.with_timeout(commit(self._plans_of, expect, put, delete, self._runtime.fence(fence)), timeout))
 
     def _plans_of(self, target: Union[str, "Map"], codec: Union[str, Codec, None] = None,
                   ttl: Optional[float] = None) -> P.Plans:
@@ -126,7 +130,8 @@ class Grid:
         return await self._run(P.request(op, map, key, value, options))
 
     async def close(self) -> None:
-        """Ends the connections. Calls of other tasks raise Closed."""
+        """Gives pending requests up to the timeout to finish, releases renewing locks and leaderships, and disconnects.
+        New calls, and those that wait for a lock, job or change, raise Closed."""
         await self._runtime.shut_down()
 
     async def __aenter__(self) -> "Grid":
@@ -183,8 +188,9 @@ class Map:
     def __init__(self, grid: Grid, name: str, codec: Codec, ttl: Optional[float], near: Optional[float]) -> None:
         self.name = name
         self._grid, self._near = grid, near
-        self._run: Run = grid._streams.run
-        self._load_timeout = 60.0
+        self._run: AsyncRun = grid._streams.run
+        self._timeout: Optional[float] = None
+        self._fence = grid._runtime.fence
         self._plans = P.Plans(name, codec, ttl, grid._near)
         if near is not None:
             grid._near.use()
@@ -199,11 +205,12 @@ class Map:
 
         async def run(plan: Plan[T]) -> T:
             return await self._grid._run(P.with_timeout(plan, seconds))
-        other._run, other._load_timeout = run, seconds
+        other._run, other._timeout = run, seconds
         return other
 
-    async def get(self, key: Key, default: Any = None, *, fence: Optional[int] = None) -> Any:
+    async def get(self, key: Key, default: Any = None, *, fence: Optional[int] = NO_FENCE) -> Any:
         """With a fence, earlier holders of the lock can no longer write the key, and the near cache is not used."""
+        fence = self._fence(fence)
         if self._near is None or fence is not None:
             return await self._run(self._plans.get(key, default, fence))
         value = self._plans.copy(key, default, monotonic(), self._near)
@@ -223,58 +230,77 @@ class Map:
     def items(self) -> AsyncIterator[Tuple[str, Any]]:
         return self.scan()
 
-    async def set(self, key: Key, value: Any, *, ttl: Optional[float] = None, keep_ttl: bool = False,
-                  if_absent: bool = False, if_present: bool = False, fence: Optional[int] = None) -> bool:
-        """Stores a value. False: the condition does not hold, and nothing has changed."""
-        return await self._run(self._plans.set(key, value, ttl, keep_ttl, if_absent, if_present, fence))
+    @overload
+    def set(self, key: Key) -> Set: ...
+
+    @overload
+    def set(self, key: Key, value: Any, *, ttl: Optional[float] = ..., keep_ttl: bool = ..., if_absent: bool = ...,
+            if_present: bool = ..., fence: Optional[int] = ...) -> Coroutine[Any, Any, bool]: ...
+
+    def set(self, key: Key, value: Any = MISSING, *, ttl: Optional[float] = None, keep_ttl: bool = False,
+            if_absent: bool = False, if_present: bool = False, fence: Optional[int] = NO_FENCE) -> Any:
+        """Stores a value, or returns False if the condition does not hold. With only a key, returns the Set under it."""
+        if value is MISSING:
+            if ttl is not None or keep_ttl or if_absent or if_present or fence is not NO_FENCE:
+                raise TypeError("set() needs a value if it is given options")
+            return Set(self._run, self._plans, key)
+
+        async def store() -> bool:
+            return await self._run(self._plans.set(key, value, ttl, keep_ttl, if_absent, if_present, self._fence(fence)))
+        return store()
+
+    if sys.version_info >= (3, 12):
+        inspect.markcoroutinefunction(set)  # Mocks and decorators must still treat it as async.
 
     async def get_or_load(self, key: Key, loader: Callable[..., Any], *, ttl: Optional[float] = None,
                           timeout: Optional[float] = None) -> Any:
         """Returns the value of a key. If it is missing, one caller in the cluster runs its loader and stores the result,
-        while the others wait for up to `timeout` seconds: by default 60, or the time given to with_timeout.
+        unless the key was written or deleted meanwhile. Callers in this process share the loader's error. `timeout` limits
+        everything but the caller's own loader, and defaults to 60 seconds or the time given to with_timeout.
         The loader gets the key if it requires an argument, and may be async."""
-        value = await self.get(key, P.GONE)
+        deadline = load_deadline(self._grid._runtime, timeout, self._timeout)
+        seconds = deadline.request_timeout()
+        value = await (self.with_timeout(seconds) if seconds else self).get(key, P.GONE)
         if value is not P.GONE:
             return value
-        timeout = self._load_timeout if timeout is None else timeout
-        return await load(self._grid._runtime, self._run, self._plans, key, loader, ttl, timeout)
+        return await load(deadline, self._plans, key, loader, ttl)
 
-    async def get_many(self, keys: Iterable[Key], *, fence: Optional[int] = None) -> Dict[Key, Any]:
+    async def get_many(self, keys: Iterable[Key], *, fence: Optional[int] = NO_FENCE) -> Dict[Key, Any]:
         """Those that exist, in one message for each server."""
-        return await self._run(self._plans.get_many(keys, fence))
+        return await self._run(self._plans.get_many(keys, self._fence(fence)))
 
     async def set_many(self, values: Mapping[Key, Any], *, ttl: Optional[float] = None,
-                       fence: Optional[int] = None) -> None:
+                       fence: Optional[int] = NO_FENCE) -> None:
         """Stores all, each on its own, in one message for each server."""
-        await self._run(self._plans.set_many(values, ttl, fence))
+        await self._run(self._plans.set_many(values, ttl, self._fence(fence)))
 
     async def update(self, *values: Any, **more: Any) -> None:
         await self.set_many(dict(*values, **more))
 
-    async def delete_many(self, keys: Iterable[Key], *, fence: Optional[int] = None) -> int:
+    async def delete_many(self, keys: Iterable[Key], *, fence: Optional[int] = NO_FENCE) -> int:
         """Returns how many there were."""
-        return await self._run(self._plans.delete_many(keys, fence))
+        return await self._run(self._plans.delete_many(keys, self._fence(fence)))
 
-    async def entry(self, key: Key, *, fence: Optional[int] = None) -> Entry:
+    async def entry(self, key: Key, *, fence: Optional[int] = NO_FENCE) -> Entry:
         """Value and version; None and 0 if there is none."""
-        return await self._run(self._plans.entry(key, fence))
+        return await self._run(self._plans.entry(key, self._fence(fence)))
 
     async def replace(self, key: Key, value: Any, *, version: Optional[int] = None, equals: Any = MISSING,
-                      ttl: Optional[float] = None, keep_ttl: bool = False, fence: Optional[int] = None) -> int:
+                      ttl: Optional[float] = None, keep_ttl: bool = False, fence: Optional[int] = NO_FENCE) -> int:
         """Stores a value if the entry still has this version (0: is absent), or equals this. Returns the new version;
         else raises Conflict. equals=None matches a stored None as well as an absent entry."""
         if equals is None and self._plans.stores_none():
             with contextlib.suppress(E.Conflict):
-                return await self._run(self._plans.replace(key, value, version, None, ttl, keep_ttl, fence))
+                return await self._run(self._plans.replace(key, value, version, None, ttl, keep_ttl, self._fence(fence)))
         equals = P.GONE if equals is None else equals
-        return await self._run(self._plans.replace(key, value, version, equals, ttl, keep_ttl, fence))
+        return await self._run(self._plans.replace(key, value, version, equals, ttl, keep_ttl, self._fence(fence)))
 
-    async def delete(self, key: Key, *, version: Optional[int] = None, fence: Optional[int] = None) -> bool:
+    async def delete(self, key: Key, *, version: Optional[int] = None, fence: Optional[int] = NO_FENCE) -> bool:
         """False: there was none."""
-        return await self._run(self._plans.delete(key, version, fence))
+        return await self._run(self._plans.delete(key, version, self._fence(fence)))
 
-    async def pop(self, key: Key, default: Any = MISSING, *, fence: Optional[int] = None) -> Any:
-        return await self._run(self._plans.pop(key, default, fence))
+    async def pop(self, key: Key, default: Any = MISSING, *, fence: Optional[int] = NO_FENCE) -> Any:
+        return await self._run(self._plans.pop(key, default, self._fence(fence)))
 
     async def popitem(self) -> Tuple[str, Any]:
         async for key in self:
@@ -290,31 +316,31 @@ class Map:
                 return value
         return default
 
-    async def exchange(self, key: Key, value: Any, *, ttl: Optional[float] = None, fence: Optional[int] = None) -> Any:
+    async def exchange(self, key: Key, value: Any, *, ttl: Optional[float] = None, fence: Optional[int] = NO_FENCE) -> Any:
         """Stores a value and returns the one before, or None."""
-        return await self._run(self._plans.exchange(key, value, ttl, fence))
+        return await self._run(self._plans.exchange(key, value, ttl, self._fence(fence)))
 
     async def add(self, key: Key, amount: Union[int, float] = 1, *, initial: Union[int, float] = 0,
                   ttl: Optional[float] = None, initial_ttl: Optional[float] = None,
-                  fence: Optional[int] = None) -> Union[int, float]:
+                  fence: Optional[int] = NO_FENCE) -> Union[int, float]:
         """Adds to a number, which may be absent, and returns the sum. Counts once, whatever fails. Unlike ttl,
         initial_ttl applies only if this call creates the entry."""
-        return await self._run(self._plans.add(key, amount, initial, ttl, initial_ttl, fence))
+        return await self._run(self._plans.add(key, amount, initial, ttl, initial_ttl, self._fence(fence)))
 
-    async def append(self, key: Key, data: Union[str, bytes], *, fence: Optional[int] = None) -> int:
+    async def append(self, key: Key, data: Union[str, bytes], *, fence: Optional[int] = NO_FENCE) -> int:
         """Adds bytes to the end, without the codec; returns the new length."""
-        return await self._run(self._plans.append(key, data, fence))
+        return await self._run(self._plans.append(key, data, self._fence(fence)))
 
-    async def ttl(self, key: Key, *, fence: Optional[int] = None) -> Optional[float]:
+    async def ttl(self, key: Key, *, fence: Optional[int] = NO_FENCE) -> Optional[float]:
         """Seconds that the entry has left; None: it stays."""
-        return await self._run(self._plans.ttl(key, fence))
+        return await self._run(self._plans.ttl(key, self._fence(fence)))
 
-    async def expire(self, key: Key, ttl: Optional[float], *, fence: Optional[int] = None) -> bool:
+    async def expire(self, key: Key, ttl: Optional[float], *, fence: Optional[int] = NO_FENCE) -> bool:
         """Sets the seconds left; None: it stays. False: there is no entry."""
-        return await self._run(self._plans.expire(key, ttl, fence))
+        return await self._run(self._plans.expire(key, ttl, self._fence(fence)))
 
-    async def exists(self, key: Key, *, fence: Optional[int] = None) -> bool:
-        return await self._run(self._plans.simple("EXISTS", key, fence))
+    async def exists(self, key: Key, *, fence: Optional[int] = NO_FENCE) -> bool:
+        return await self._run(self._plans.simple("EXISTS", key, self._fence(fence)))
 
     async def touch(self, key: Key) -> bool:
         """Marks an entry as used."""
@@ -343,9 +369,21 @@ class Map:
         entries come first. With the cursor of an earlier watch, it resumes that watch instead."""
         return Watch(WatchState(self._grid._runtime, self.name, self._plans.codec, key, prefix, snapshot, cursor))
 
-    def queue(self, key: Key, *, lease: float = 30.0) -> Queue:
+    def queue(self, key: Key, *, lease: float = 30.0, max_attempts: Optional[int] = None) -> Queue:
         """A reliable queue under one key of this map; see Grid.queue. The map's `ttl` does not apply to it."""
-        return Queue(QueueState(self._grid._runtime, self._run, self._plans, key, lease))
+        return Queue(QueueState(self._grid._runtime, self._run, self._plans, key, lease, max_attempts))
+
+    def hash(self, key: Key) -> Hash:
+        """The hash under this key."""
+        return Hash(self._run, self._plans, key)
+
+    def list(self, key: Key) -> List:
+        """The list under this key."""
+        return List(self._run, self._plans, key)
+
+    def sorted_set(self, key: Key) -> SortedSet:
+        """The sorted set under this key."""
+        return SortedSet(self._run, self._plans, key)
 
     def lock(self, key: Key, *, lease: float = 30.0, wait: Optional[float] = None, renew: bool = False) -> "Lock":
         """A lock for one key of this map; see Grid.lock."""
@@ -362,9 +400,9 @@ class Lock:
         self._state = LockState(grid._runtime, name, key, lease, wait, renew)
 
     @property
-    def token(self) -> int:
-        """The fencing token. Raises LockLost if the lock was released or never acquired."""
-        return self._state.token()
+    def token(self) -> Optional[int]:
+        """The fencing token. While the lock is not held, it is None, or raises LockLost if the lock has renew=True."""
+        return self._state.optional_token()
 
     @property
     def held(self) -> bool:
@@ -585,5 +623,5 @@ class Subscription:
         await self.close()
 
 
-__all__ = ["Election", "Grid", "Job", "Lock", "Map", "Observer", "Queue", "Subscription", "Transaction",
-           "TransactionMap", "Watch", "connect"]
+__all__ = ["Election", "Grid", "Hash", "Job", "Lock", "Map", "Observer", "Queue", "SortedSet", "Subscription",
+           "Transaction", "TransactionMap", "TransactionQueue", "Watch", "connect"]

@@ -45,6 +45,10 @@ class LockLost(Error):
     """The lock is not held any more: its lease had ended."""
 
 
+class LeaseLost(Error):
+    """A transaction acknowledged a job whose lease had ended. Nothing was changed."""
+
+
 class Full(Error):
     """The servers have no memory left for it. The old value stays."""
 
@@ -53,12 +57,20 @@ class Refused(Error):
     """The servers do not do this: a value of the wrong type or size, an operation that the map does not have."""
 
 
+class ServerTooOld(Refused):
+    """The call needs a newer release of the server, or an upgrade has not been finished. Nothing was changed."""
+
+
 class InvalidCursor(Refused):
     """The cursor of a watch is garbled, or belongs to another cluster, map or filter."""
 
 
 class CursorExpired(Refused):
     """The changes after the cursor are no longer kept. Open a new watch with a snapshot."""
+
+
+class ForeignCursor(InvalidCursor, CursorExpired):
+    """The cursor is from another cluster, or from a server that has restarted without its data."""
 
 
 class CodecError(Error, ValueError):

@@ -1,0 +1,123 @@
+"""requests: the calls, requests and links that the state machine works on.
+
+SPDX-License-Identifier: MPL-2.0
+"""
+from typing import Any, Callable, List, Optional, Sequence, Tuple
+
+from ._wire import Frames
+
+NEVER = float("inf")
+QUEUED, FLYING, LATER, DONE = range(4)
+IDLE, CONNECTING, OPEN = range(3)
+READ, WRITE, UNGUARDED, WAITS, POLLS = range(5)  # UNGUARDED: a write without a session; WAITS: LOCK; POLLS: CHANGES, WAIT
+POLL_SLOT = -2  # CHANGES goes to the router, but its retries must not delay the other requests without a slot.
+
+
+class Call:
+    """Requests that somebody waits for together."""
+
+    __slots__ = ("requests", "left", "waiter", "deadline")
+
+    def __init__(self, requests: Sequence["Request"], waiter: Any = None) -> None:
+        self.requests, self.left, self.waiter, self.deadline = requests, len(requests), waiter, NEVER
+
+
+class Request:
+    """One record and its state. The class has the values that most requests never change."""
+
+    id = 0
+    first_id = 0  # The original id of a request that was moved to a new session
+    data = b""
+    state = QUEUED
+    link: Optional["Link"] = None
+    guard: Optional[bytes] = None  # The session that it was sent under
+    call: Optional[Call] = None
+    then: Optional[Callable[["Link", "Request"], None]] = None  # Of the client's own questions
+    losses = moves = refusals = 0
+    sent_at = 0.0
+    doubt = False      # An attempt without an answer may have been executed
+    forsaken = 0.0     # A LOCK or TAKE that nobody waits for any more: until when it is asked for
+    cancelled = False  # Another thread has asked that it be given up
+    timeout = 0.0      # Seconds, or 0 for the client's timeout
+    renew = False      # It needs another id, under another session
+    cause = ""         # Of the last refusal
+    refused = 0
+    stamp = -1         # Of the copy that is made of its reply; -1: none
+    written: Sequence[Tuple[str, bytes]] = ()  # The maps and keys that a TRANSACT writes, if they are known
+    reply: Sequence[Any] = (0, -1, None, 0, None)  # id, status, value, version, meta
+
+    def __init__(self, record: Tuple[Any, ...], slot: int = -1, kind: int = READ) -> None:
+        self.record, self.slot, self.kind = record, slot, kind
+
+    def __lt__(self, other: "Request") -> bool:
+        """Requests sort in the order in which the program made them."""
+        return (self.first_id or self.id) < (other.first_id or other.id)
+
+    def set_timeout(self, seconds: float) -> None:
+        """Replaces the client's timeout, and tells the server."""
+        *head, options = (self.record + (None,) * 4)[:5]
+        self.record = (*head, {**(options or {}), "deadline": max(1, round(seconds * 1000))})
+        self.timeout = seconds
+
+    @property
+    def writes(self) -> bool:
+        return READ < self.kind < POLLS
+
+    @property
+    def acquires(self) -> bool:
+        return self.record[0] in ("LOCK", "TAKE")
+
+    @property
+    def ends_on_close(self) -> bool:
+        return self.kind >= WAITS or self.record[0] in ("TAKE", "PING")
+
+    @property
+    def silent_until(self) -> float:
+        """Until then, a missing reply is expected."""
+        wait: float = self.record[4].get("wait", 0) if self.kind == POLLS else 0
+        return self.sent_at + wait / 1000
+
+    @property
+    def status(self) -> int:
+        status: int = self.reply[1]
+        return status
+
+    @property
+    def value(self) -> Any:
+        return self.reply[2]
+
+    @property
+    def version(self) -> int:
+        version: int = self.reply[3]
+        return version
+
+    @property
+    def meta(self) -> Any:
+        return self.reply[4]
+
+
+class Link:
+    """A connection to an endpoint, open or not."""
+
+    def __init__(self, endpoint: str) -> None:
+        self.endpoint = endpoint
+        self.state = IDLE
+        self.frames = Frames()
+        self.queue: List[Request] = []
+        self.flying = 0         # Requests in flight, except for LOCK, CHANGES and WAIT
+        self.bytes = 0          # Theirs
+        self.dirty = False      # It is in Machine.busy
+        self.mixed = False      # There is a LOCK, CHANGES or WAIT in its queue, or something that is not to be sent any more
+        self.out: List[bytes] = []
+        self.since = 0.0        # When it began to connect
+        self.heard_at = 0.0
+        self.shunned_until = 0.0
+        self.shuns = 0
+        self.pushes = 0         # Number of the last push INVALIDATE
+        self.tells = False      # It owns partitions, and tells when keys change
+        self.confirmed_at = 0.0  # When the latest tracked read that it has answered was sent
+        self.transport: Any = None  # The front end's
+
+    def awaits_handshake(self) -> bool:
+        """Whether one of the client's own questions is waiting for the connection to open."""
+        return self.state == CONNECTING and bool(self.queue) and self.queue[0].then is not None
