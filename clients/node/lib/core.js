@@ -14,6 +14,7 @@
 const { S } = require('./errors.js');
 const { Decoder, encode, encodeRecord } = require('./msgpack.js');
 const { Ordering } = require('./ordering.js');
+const { Runs } = require('./runs.js');
 const { Search } = require('./search.js');
 const { Broken, Frames, SIGNATURE, frame } = require('./wire.js');
 
@@ -31,7 +32,7 @@ const LEARN_ISOLATED = 1000; // While the router has no quorum
 const SHUN = 2000; // An owner that was silent is avoided for so long
 const BATCH = 256; // Requests in a message: more gain nothing
 const BODY = 1 << 20; // Bytes in a message, unless a single request is larger
-const CHARGE = 48; // Bytes of a WITH record
+const CHARGE = 112; // Bytes of a WITH record, and of the options that a run adds
 const NOTHING = Buffer.alloc(0);
 
 const isBody = (data, at) => data[at] === 0x5a && data[at + 1] === 0x47 && data[at + 2] === 1;
@@ -99,6 +100,7 @@ class Link {
     this.state = IDLE;
     this.frames = new Frames();
     this.queue = [];
+    this.runs = new Runs();
     this.flying = 0; // Requests in flight, except for LOCK, CHANGES and WAIT
     this.bytes = 0; // Theirs
     this.dirty = false; // It is in Machine.busy
@@ -132,6 +134,7 @@ class Machine {
     this.heads = new Map(); // Encoded WITH records, by session
     this.era = this.lockEra = -1;
     this.window = this.batch = 1;
+    this.hasRuns = false; // The servers know the option `after`.
     this.windowBytes = this.frameMax = 1 << 16;
     this.now = 0; // As the front end said last
     this.lastId = 1; // 1 is the id of WITH
@@ -353,7 +356,8 @@ class Machine {
       if (parts.length > 2 && (another || size + cost > BODY || request.kind >= WAITS)) break;
       waits = request.kind >= WAITS;
       guard ??= request.guard;
-      parts.push(request.data);
+      const inRun = this.hasRuns && link !== this.router && request.slot >= 0 && !waits; // A router forms its own runs.
+      parts.push(inRun ? link.runs.send(request, this.open) : request.data);
       request.state = FLYING;
       request.sentAt = this.now;
       if (waits) continue; // A LOCK, CHANGES or WAIT is alone: its reply may take a minute
@@ -521,6 +525,7 @@ class Machine {
   land(request) {
     if (request.state === FLYING && request.kind < WAITS && request.link) {
       request.link.flying--;
+      if (request.guard) request.link.runs.land(request);
       request.link.bytes -= request.data.length + CHARGE;
       const lane = this.later.size ? this.later.get(request.slot) : undefined;
       if (lane?.flying?.delete(request) && !lane.flying.size) this.laterAt = Math.min(this.laterAt, lane.due);
@@ -760,6 +765,7 @@ class Machine {
     [this.window, this.windowBytes] = hello.window;
     this.batch = Math.min(hello.batch, BATCH);
     this.frameMax = hello.frame;
+    this.hasRuns = Boolean(hello.server) && !/^\D*0\.[0-3]\./.test(hello.server);
     const era = hello.era ?? 0;
     const session = Buffer.from(hello.session);
     if (!this.session || era > this.era) {

@@ -236,6 +236,29 @@ const checks = {
     same([await named.push(1), await jobs.size()], [1, 1]);
   },
 
+  //  The other client's transactions lock the queue now and then, so the primary rejects some of the pushes.
+  async pipelinedPushes(grid) {
+    const other = await connect();
+    const jobs = grid.queue('js pipelined');
+    const lockQueue = (tx) => {
+      tx.queue('js pipelined').push(0);
+      for (const key of ['x', 'y']) tx.map('js pipelined').set(key, 1);
+    };
+    for (let round = 0; round < 10; round++) {
+      const locking = other.transact(lockQueue);
+      const pushes = [];
+      for (let count = 0; count < 30; count++) {
+        pushes.push(jobs.push(count));
+        await sleep(1);
+      }
+      const [lengths] = await Promise.all([Promise.all(pushes), locking]);
+      same(lengths, [...lengths].sort((one, another) => one - another));
+    }
+    await other.close();
+    const loose = grid.map('loose'); // An AP map has no sessions, but must accept a pipeline too.
+    same(await Promise.all([loose.set('js', 1), loose.set('js', 2), loose.get('js')]), [true, true, 2]);
+  },
+
   async leases(grid) {
     const jobs = grid.map('js leases').queue('jobs', { lease: 600 });
     await jobs.push('slow');
