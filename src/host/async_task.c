@@ -8,6 +8,7 @@ static void *
 s_run (void *arg)
 {
     async_task_t *self = arg;
+    threads_set_name ("task");
     self->run (self->arg);
     self->ended = true;
     return NULL;

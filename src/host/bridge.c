@@ -83,6 +83,7 @@ static void *
 s_run (void *arg)
 {
     bridge_t *self = arg;
+    threads_set_name ("bridge");
     zmq_pollitem_t *bell = &self->events[2 * self->count];
     //  Another error: one of the contexts is ending, and waits for its sockets
     while (zmq_poll (self->events, (int) (2 * self->count) + 1, -1) >= 0 || errno == EINTR) {

@@ -142,6 +142,7 @@ static void *
 s_run_lookup (void *arg)
 {
     s_name_t *name = arg;
+    threads_set_name ("resolver");
     const struct addrinfo hints = { .ai_socktype = SOCK_STREAM };
     struct addrinfo *infos = NULL;
     int error = getaddrinfo (name->host, NULL, &hints, &infos);

@@ -5,7 +5,9 @@
 #include <errno.h>
 #include <linux/membarrier.h>
 #include <poll.h>
+#include <stdarg.h>
 #include <stdint.h>
+#include <stdio.h>
 #include <sys/mman.h>
 #include <sys/syscall.h>
 #include <unistd.h>
@@ -16,6 +18,8 @@
 #define S_ARENA ((size_t) 64 << 20)
 #define S_ARENAS 8
 #define S_GONE_MS 100
+#define S_NAME_PREFIX "zg-"
+#define S_NAME_SIZE 16 // The limit of Linux, including the final zero
 
 void
 threads_mask (sigset_t *before)
@@ -55,6 +59,18 @@ threads_start (pthread_t *thread, void *(*run) (void *arg), void *arg)
     threads_unmask (&before);
     pthread_attr_destroy (&attributes);
     return error;
+}
+
+void
+threads_set_name (const char *format, ...)
+{
+    char name[S_NAME_SIZE] = S_NAME_PREFIX;
+    const size_t prefix = sizeof S_NAME_PREFIX - 1;
+    va_list args;
+    va_start (args, format);
+    vsnprintf (name + prefix, sizeof name - prefix, format, args);
+    va_end (args);
+    (void) pthread_setname_np (pthread_self (), name);
 }
 
 void

@@ -18,6 +18,11 @@
 int
 threads_start (pthread_t *thread, void *(*run) (void *arg), void *arg);
 
+//  Names the calling thread for `top -H` and debuggers. The name gets the prefix "zg-", and is cut off after
+//  12 characters.
+void
+threads_set_name (const char *format, ...) __attribute__ ((format (printf, 1, 2)));
+
 //  Gives the same stack to threads that other libraries start. This affects the whole process, so only
 //  programs may call it.
 void

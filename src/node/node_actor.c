@@ -6,6 +6,7 @@
 #include "base/tsan_annotate.h"
 #include "client/subscriber_inner.h"
 #include "host/czmq_actor.h"
+#include "host/threads.h"
 #include "node_impl.h"
 
 #define S_BACKLOG_MAX 100000 // Commands that can wait behind a START; one more cancels it
@@ -187,6 +188,7 @@ s_serve (node_actor_t *self)
 void
 zgrid_node_actor (zsock_t *pipe, void *config)
 {
+    threads_set_name ("node");
     czmq_actor_begin (pipe);
     zsock_set_sndtimeo (pipe, 0); // The host may have closed its end
     node_actor_t self = { .pipe = pipe, .node = zgrid_node_new (), .backlog = zlist_new () };

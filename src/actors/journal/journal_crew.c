@@ -60,6 +60,7 @@ static void *
 s_run (void *arg)
 {
     s_hand_t *hand = arg;
+    threads_set_name ("disk-io");
     journal_crew_t *crew = hand->crew;
     pthread_mutex_lock (&crew->gate);
     while (hand->done < crew->given || !crew->ends) {

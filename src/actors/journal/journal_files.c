@@ -53,6 +53,7 @@ static void *
 s_run (void *arg)
 {
     journal_files_t *self = arg;
+    threads_set_name ("disk-files");
     pthread_mutex_lock (&self->gate);
     while (self->done < self->given || !self->ends)
         if (self->done < self->given)

@@ -32,6 +32,7 @@ static void *
 s_run (void *arg)
 {
     journal_votes_t *self = arg;
+    threads_set_name ("disk-votes");
     pthread_mutex_lock (&self->mutex);
     while (self->state == S_WRITING || !self->stopping) {
         if (self->state != S_WRITING) {

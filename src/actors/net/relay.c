@@ -393,6 +393,7 @@ static void *
 s_run (void *arg)
 {
     port_relay_t *self = arg;
+    threads_set_name ("relay");
     struct epoll_event events[S_EVENTS];
     time_t swept = s_now ();
     for (;;) {

@@ -3,6 +3,7 @@
 #include "router_impl.h"
 
 #include "host/context.h"
+#include "host/threads.h"
 #include "base/mem.h"
 
 #define S_TICKETS_MAX 4096
@@ -101,6 +102,7 @@ static void *
 s_create (const void *args, buf_t *why)
 {
     const router_actor_args_t *given = args;
+    threads_set_name ("router-%u", given->index);
     router_t *self = mem_alloc_zero (1, sizeof (router_t));
     if (!self)
         return NULL;

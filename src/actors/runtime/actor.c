@@ -18,6 +18,7 @@
 
 #include "host/clocks.h"
 #include "host/context.h"
+#include "host/threads.h"
 #include "actor_pipe.h"
 #include "base/mem.h"
 #include "base/text.h"
@@ -355,6 +356,7 @@ s_actor (zsock_t *pipe, void *args)
 {
     actor_t *actor = args;
     s_run_t self = { .spec = actor->spec, .actor = actor, .pipe = pipe };
+    threads_set_name ("%s", actor->spec->name);
     zsock_signal (pipe, 0);
     //  Numbers are parsed and printed as in C, independent of the host's locale; affects only this thread
     locale_t before = uselocale (actor->neutral);

@@ -3,6 +3,7 @@
 #include "storage_actor_impl.h"
 
 #include "host/context.h"
+#include "host/threads.h"
 #include "base/mem.h"
 #include "storage/parked_requests.h"
 
@@ -130,6 +131,7 @@ static void *
 s_create (const void *args, buf_t *why)
 {
     const storage_actor_args_t *given = args;
+    threads_set_name ("storage-%u", given->index);
     storage_actor_t *self = mem_alloc_zero (1, sizeof (storage_actor_t));
     if (!self) {
         buf_add_text (why, "out of memory");
