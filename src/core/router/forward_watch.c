@@ -24,7 +24,9 @@
 #define S_GATHER_FROM 3   // After a reply with this many changes, the next ones are gathered
 #define S_GATHER_MIN_MS 4
 #define S_GATHER_MAX_MS 16
-#define S_GATHER_PER_MS 4 // Changes in a reply that add a millisecond
+#define S_GATHER_PER_MS 4  // Changes in a reply that add a millisecond
+#define S_MARKS_BYTES 2048 // A checkpoint replaces the client's cursor once its marks exceed this size
+#define S_MARKS_SHARE 4 // They must also exceed this share of the rest, or long cursors would flood the reply
 
 //  The state of a partition in a watcher.
 enum {
@@ -40,6 +42,7 @@ typedef struct poll {
     buf_t items;
     bytes_t unread;
     uint64_t answered_at;
+    bool parks;
     uint32_t count;
     uint16_t spans[]; // Indexes in the cursor
 } poll_t;
@@ -55,6 +58,7 @@ struct watcher {
     buf_t text; // The cursor of the last reply
     polls_t sent, answered;
     bool opening, in_snapshot;
+    bool has_skipped;   // Since the last reply, a parked poll has moved the cursor past changes of other keys
     uint64_t poll_at;   // No poll is sent before this time
     uint64_t gather_at; // A request that may wait does nothing before this time
     uint8_t retries;
@@ -67,6 +71,8 @@ struct watcher {
     uint64_t confirm_by; // The request fails unless all primaries have answered by then; UINT64_MAX: no limit
     uint32_t most;
     bool has_progress;
+    bool wants_checkpoints;
+    size_t base_size, marks_size; // The two parts of the cursor that the client has built so far
     bytes_t map;
     uint8_t states[]; // By span; the map's name follows
 };
@@ -181,8 +187,10 @@ s_accept_items (forward_t *self, poll_t *poll, bytes_t items, uint64_t now)
     for (uint32_t at = 0; at < poll->count; at++)
         watcher->states[poll->spans[at]] = S_POLLED | S_CHECKED;
     if (!s_note_statuses (watcher, items, now)) {
-        while (watch_item_next (&items, &item))
+        while (watch_item_next (&items, &item)) {
             s_apply_item (watcher, &item);
+            watcher->has_skipped |= poll->parks && item.kind == WATCH_ITEM_END;
+        }
         return false;
     }
     buf_add (&poll->items, items.data, items.size);
@@ -238,7 +246,7 @@ s_send_poll (forward_t *self, watcher_t *watcher, const uint16_t *spans, uint32_
     poll_t *poll = value->failed ? NULL : mem_alloc (sizeof *poll + count * sizeof *spans);
     if (!poll)
         return false;
-    *poll = (poll_t) { .watcher = watcher, .count = count };
+    *poll = (poll_t) { .watcher = watcher, .parks = parks, .count = count };
     poll_request_t request = { .map = watcher->map,
                                .value = buf_bytes (value),
                                .partition = cursor->first + spans[0],
@@ -423,6 +431,24 @@ s_add_code (buf_t *out, uint8_t code)
 enum { S_NIL = 0xc0, S_FALSE = 0xc2, S_TRUE = 0xc3, S_MINUS_ONE = 0xff }; // MessagePack
 
 static void
+s_write_text (const watcher_t *watcher, buf_t *out)
+{
+    out->failed = out->failed || watcher->text.failed;
+    wire_add_str (out, buf_bytes (&watcher->text));
+}
+
+static void
+s_write_checkpoint (watcher_t *watcher, buf_t *out)
+{
+    buf_reset (&watcher->text);
+    watch_cursor_encode (watcher->cursor, &watcher->text);
+    watcher->base_size = watcher->text.size;
+    watcher->marks_size = 0;
+    s_write_text (watcher, out);
+}
+
+//  The item must have been applied to the cursor.
+static void
 s_write_change (watcher_t *watcher, const watch_item_t *item, uint64_t age, buf_t *out)
 {
     static const char *const kinds[] = { [HISTORY_PUT] = "put",
@@ -430,7 +456,9 @@ s_write_change (watcher_t *watcher, const watch_item_t *item, uint64_t age, buf_
                                          [HISTORY_EXPIRE] = "expire",
                                          [HISTORY_EVICT] = "evict",
                                          [HISTORY_COLLECTION] = "collection" };
-    wire_add_array (out, 6);
+    bool has_checkpoint = watcher->wants_checkpoints && watcher->marks_size > S_MARKS_BYTES
+                          && watcher->marks_size > watcher->base_size / S_MARKS_SHARE;
+    wire_add_array (out, has_checkpoint ? 7 : 6);
     wire_add_text (out, kinds[item->kind]);
     wire_add_bytes (out, item->key);
     if (item->kind == HISTORY_PUT || item->kind == HISTORY_COLLECTION)
@@ -445,8 +473,10 @@ s_write_change (watcher_t *watcher, const watch_item_t *item, uint64_t age, buf_
         s_add_code (out, S_MINUS_ONE);
     buf_reset (&watcher->text);
     watch_cursor_encode_mark (watcher->cursor, &item->span, &watcher->text);
-    out->failed = out->failed || watcher->text.failed;
-    wire_add_str (out, buf_bytes (&watcher->text));
+    watcher->marks_size += watcher->text.size;
+    s_write_text (watcher, out);
+    if (has_checkpoint)
+        s_write_checkpoint (watcher, out);
 }
 
 //  Moves changes from the answered polls to `out`, and advances the cursor. Returns their number.
@@ -458,13 +488,15 @@ s_take_changes (forward_t *self, watcher_t *watcher, uint64_t now, buf_t *out)
         watch_item_t item;
         next = TAILQ_NEXT (poll, link);
         for (bytes_t rest = poll->unread; watch_item_next (&rest, &item); poll->unread = rest) {
-            if (item.kind < WATCH_ITEM_END) {
-                if (count == watcher->most || (count && out->size + item.value.size > WATCH_REPLY_BYTES))
-                    return count;
+            bool is_change = item.kind < WATCH_ITEM_END;
+            if (is_change
+                && (count == watcher->most || (count && out->size + item.value.size > WATCH_REPLY_BYTES)))
+                return count;
+            s_apply_item (watcher, &item);
+            if (is_change) {
                 s_write_change (watcher, &item, now - poll->answered_at, out);
                 count++;
             }
-            s_apply_item (watcher, &item);
         }
         s_free_poll (self, &watcher->answered, poll, now);
     }
@@ -529,7 +561,7 @@ s_reply (forward_t *self, watcher_t *watcher, uint64_t now)
     self->stats.changes += count;
     bool gathers = count >= S_GATHER_FROM && !more && !watcher->in_snapshot;
     watcher->gather_at = gathers ? now + s_gather_ms (count) : 0;
-    watcher->opening = false;
+    watcher->opening = watcher->has_skipped = false;
     watcher->in_snapshot = summary.in_snapshot;
     s_end_request (self, watcher, true, now);
 }
@@ -546,7 +578,9 @@ s_can_reply (const watcher_t *watcher, uint64_t now)
     if (watcher->in_snapshot)
         return !summary.in_snapshot
                || (watcher->has_progress && !watcher->failure && now >= watcher->since + S_PROGRESS_MS);
-    return summary.checked && now >= watcher->until;
+    //  The cursor that the client has saved could expire before the wait ends.
+    bool refreshes = watcher->wants_checkpoints && watcher->has_skipped;
+    return summary.checked && (now >= watcher->until || refreshes);
 }
 
 //  Replies to the watcher's request if possible. Otherwise it sends the missing polls, and sets the timer.
@@ -804,6 +838,10 @@ forward_watch_request (forward_t *self, group_t *group, const request_t *request
     watcher->until = now + wait;
     watcher->deadline = watcher->until + record_timeout (self, group, options);
     watcher->has_progress = false;
+    watcher->wants_checkpoints = options->given & OPT_checkpoints;
+    bytes_t sent = request->value.kind == VALUE_BYTES ? request->value.bytes : bytes_of (NULL, 0);
+    watcher->base_size = watch_cursor_base_size (sent);
+    watcher->marks_size = sent.size - watcher->base_size;
     watcher->failure = watcher->is_fatal ? watcher->failure : ZGRID_OK;
     group->pending++;
     self->count++;

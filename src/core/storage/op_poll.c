@@ -10,6 +10,9 @@
 #define S_STEPS 16384       // Records or buckets that one poll examines, so that other requests wait little
 #define S_UNUSED_MS 600000  // At the limit of watched maps, one that was not read for this long gives way
 #define S_KEEP (256u << 10) // Buffer size that is kept between polls
+#define S_REFRESH_SHARE 4   // Cursors are refreshed whenever this share of the history has been replaced
+#define S_REFRESH_MS 50
+#define S_REFRESH_POLL_MS 4 // Each parked poll adds this delay, which limits the CPU time for refreshes
 
 typedef struct {
     storage_t *storage;
@@ -383,17 +386,39 @@ s_answer_parked (storage_t *self, parked_poll_t *parked, uint64_t now)
     buf_trim (body, S_KEEP);
 }
 
+//  Wakes the parked polls before changes of other keys push their clients' cursors out of the history. If
+//  the whole history is replaced even within the delay, they stay parked, because they could expire on their
+//  way back. Returns the milliseconds until the next call.
+static uint64_t
+s_refresh_cursors (storage_t *self, uint64_t now)
+{
+    uint64_t appended = self->histories.appended - self->refresh.appended, due = self->refresh.due;
+    if (!due && appended <= self->histories.limit / S_REFRESH_SHARE)
+        return UINT64_MAX;
+    if (now < due)
+        return due - now;
+    self->refresh.appended = self->histories.appended;
+    if (due && appended < self->histories.limit) {
+        self->refresh.due = 0;
+        replica_wake_polls (self, UINT64_MAX);
+        return UINT64_MAX;
+    }
+    self->refresh.due = now + S_REFRESH_MS + (uint64_t) self->polls.envelopes.count * S_REFRESH_POLL_MS;
+    return self->refresh.due - now;
+}
+
 uint64_t
 polls_answer (storage_t *self, uint64_t now)
 {
     if (self->polls.envelopes.count == 0)
         return UINT64_MAX;
     self->cluster.now = now;
+    uint64_t refresh = s_refresh_cursors (self, now);
     replica_wake_polls (self, now);
     for (parked_poll_t *poll; (poll = TAILQ_FIRST (&self->polls.due));) {
         s_answer_parked (self, poll, now);
         parked_polls_remove (&self->polls, poll);
     }
     const parked_poll_t *first = parked_polls_first (&self->polls);
-    return first ? first->timeout.at - now : UINT64_MAX;
+    return first ? sooner (first->timeout.at - now, refresh) : UINT64_MAX;
 }

@@ -102,7 +102,11 @@ struct storage {
     //  Watches
     histories_t histories;
     parked_polls_t polls;
-    uint64_t replay_lag; // While a member reads its disk: how long ago the present record was written
+    struct {
+        uint64_t appended; // histories.appended at the last refresh, or when the present delay began
+        uint64_t due;      // When that delay ends; 0: there is none
+    } refresh;             // Of the cursors of parked polls (op_poll.c)
+    uint64_t replay_lag;   // While a member reads its disk: how long ago the present record was written
     //  Collections
     tree_draft_t draft;   // Of the current command
     tree_draft_t cleanup; // Frees nodes, which an eviction may have to do while a command's draft is open

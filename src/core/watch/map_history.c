@@ -296,7 +296,9 @@ histories_append (histories_t *self, map_history_t *history, uint64_t seq, const
     history->ring[(history->first + history->count++) & (history->room - 1)] = record;
     self->records++;
     //  Reading the sizes from the record would wait until it has been written
-    s_account (self, history, (uint64_t) HISTORY_RECORD_OVERHEAD + change->key.size + change->value.size);
+    uint64_t weight = (uint64_t) HISTORY_RECORD_OVERHEAD + change->key.size + change->value.size;
+    s_account (self, history, weight);
+    self->appended += weight;
     if (history->count == 1)
         s_note_oldest (history);
     s_note_change (self, history);

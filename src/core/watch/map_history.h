@@ -81,7 +81,8 @@ typedef struct {
 
 typedef struct {
     uint64_t limit, bytes, records;
-    uint64_t dropped; // Records removed because of the limit
+    uint64_t appended; // Bytes of all changes that were ever appended
+    uint64_t dropped;  // Records removed because of the limit
     uint64_t serial;
     uint64_t time; // Of the last change that was appended
     hash_table_t maps;

@@ -176,6 +176,13 @@ s_apply_mark (s_reader_t *reader, watch_cursor_t *self)
     s_check_sum (reader, self, begin);
 }
 
+size_t
+watch_cursor_base_size (bytes_t text)
+{
+    const uint8_t *mark = text.size ? memchr (text.data, S_MARK, text.size) : NULL;
+    return mark ? (size_t) (mark - text.data) : text.size;
+}
+
 unsigned
 watch_cursor_decode (bytes_t text, watch_cursor_t **cursor_p)
 {
