@@ -69,6 +69,7 @@ libzgrid_core_la_SOURCES += src/core/storage/alarm.c src/core/storage/alarm.h sr
     src/core/storage/intents.c src/core/storage/footprint.c src/core/storage/footprint.h src/core/storage/eviction.c \
     src/core/storage/eviction.h src/core/storage/intents.h src/core/storage/op_context.h \
     src/core/storage/storage_limits.h src/core/storage/map.h src/core/storage/missing_keys.c \
+    src/core/storage/load_ticket.c src/core/storage/load_ticket.h \
     src/core/storage/missing_keys.h src/core/storage/op_context.c src/core/storage/op_copy.c \
     src/core/storage/exec_jobs.c src/core/storage/exec_jobs.h src/core/storage/exec_room.c src/core/storage/exec_room.h \
     src/core/storage/job_schedule.c src/core/storage/job_schedule.h src/core/wire/queue_keys.c src/core/wire/queue_keys.h \

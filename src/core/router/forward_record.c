@@ -150,7 +150,7 @@ s_served_by (const forward_t *self, const request_t *request, const options_t *o
 {
     if (view_map (self->view, request->map)->mode == MAP_AP)
         return SERVED_BY_ANY;
-    bool is_stale = !writes && (options->given & (OPT_read | OPT_fence)) == OPT_read
+    bool is_stale = !writes && (options->given & (OPT_read | OPT_fence | OPT_load)) == OPT_read
                     && bytes_equal (options->read, bytes_str ("stale"));
     return is_stale ? SERVED_BY_BACKUP : SERVED_BY_PRIMARY;
 }

@@ -9,6 +9,7 @@
 #include "replication/session_id.h"
 #include "wire/status.h"
 #include "job_lease.h"
+#include "load_ticket.h"
 #include "storage_limits.h"
 
 #define S_RESULT 160               // Upper bound for a reply without a value
@@ -55,7 +56,8 @@ s_may_serve (op_context_t *call)
         return call_again (call, 100);
     //  A read with a fence may write a log entry
     bool writes = op_info (call->request->op)->writes || (call->options.given & OPT_fence);
-    if (part->role == ROLE_BACKUP && !writes && s_option_is (call, "stale")) {
+    if (part->role == ROLE_BACKUP && !writes && s_option_is (call, "stale")
+        && !(call->options.given & OPT_load)) {
         call->stale = true;
         return true;
     }
@@ -780,9 +782,11 @@ s_announce (op_context_t *call, bool is_new, uint32_t before)
     storage_t *self = call->storage;
     if (is_new && self->missing_keys.slots && !LEFT_OUT (intent_watch))
         missing_keys_forget (&self->missing_keys, call_missing_id (call));
-    if (is_new)
+    if (is_new) {
+        load_ticket_revoke (call);
         eviction_added (self, call->map->eviction ? call->map->eviction : &self->eviction, call->store,
                         call->place.entry, call->place.hash);
+    }
     CALL_COUNT (call, puts);
     uint64_t size = call->type ? s_size_if_doubled (call->place.entry, before)
                                : call->place.key.size + entry_value (call->place.entry).size;
@@ -888,6 +892,8 @@ call_erase (op_context_t *call, tree_draft_t *draft, uint64_t *version_p)
         archive_keep (call->storage, call->store, call->place.entry);
     if (call->place.entry)
         store_remove (call->store, &call->place);
+    else
+        load_ticket_revoke (call);
     if (version_p)
         *version_p = part->sequence;
     return true;

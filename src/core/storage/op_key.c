@@ -1,5 +1,6 @@
 //  op_key: reading, storing and removing one entry.
 //  SPDX-License-Identifier: MPL-2.0
+#include "load_ticket.h"
 #include "op_collection.h"
 #include "queue_mark.h"
 
@@ -49,6 +50,8 @@ s_present (op_context_t *call)
 static uint64_t
 s_missing_version (op_context_t *call)
 {
+    if (call->options.given & OPT_load)
+        return load_ticket_issue (call);
     if (!(call->options.given & OPT_watch) || call->stale)
         return 0;
     return missing_keys_watch (&call->storage->missing_keys, call_missing_id (call),
@@ -103,6 +106,10 @@ call_dispatch (op_context_t *call, op_fn *handler)
 void
 op_get (op_context_t *call)
 {
+    if ((call->options.given & (OPT_load | OPT_watch)) == (OPT_load | OPT_watch)) {
+        call_malformed (call, "load and watch exclude each other");
+        return;
+    }
     if ((call->options.given & OPT_track) && call->batch->track && !call->stale)
         call->batch->track (call->batch->node_arg, call->request->map, call->request->key, call->place.hash,
                             call->partition->id);
@@ -133,7 +140,8 @@ static unsigned
 s_conditions (const op_context_t *call)
 {
     const options_t *options = &call->options;
-    if ((options->given & OPT_ifversion) && options->ifversion != s_version (call))
+    if ((options->given & OPT_ifversion) && options->ifversion != s_version (call)
+        && !(options->given & OPT_load && load_ticket_is_valid (call, options->ifversion)))
         return ZGRID_MISMATCH;
     if (options->given & OPT_ifeq) {
         bool same = options->ifeq.kind == VALUE_NIL
@@ -181,6 +189,10 @@ op_put (op_context_t *call)
         return;
     if ((given & OPT_nx) && (given & OPT_xx)) {
         call_malformed (call, "nx and xx exclude each other");
+        return;
+    }
+    if ((given & (OPT_load | OPT_ifversion)) == OPT_load) {
+        call_malformed (call, "the option load needs the ticket in ifversion");
         return;
     }
     uint64_t otherwise = given & OPT_keepttl ? call_kept_deadline (call) : call_usual_deadline (call);
@@ -285,6 +297,7 @@ void
 op_del (op_context_t *call)
 {
     if (!call->place.entry) {
+        load_ticket_revoke (call);
         CALL_COUNT (call, del_misses);
         call_answer (call, ZGRID_NOTFOUND, value_nil (), 0);
         return;
@@ -304,6 +317,7 @@ void
 op_getdel (op_context_t *call)
 {
     if (!call->place.entry) {
+        load_ticket_revoke (call);
         CALL_COUNT (call, del_misses);
         call_answer (call, ZGRID_NOTFOUND, value_nil (), 0);
         return;
@@ -432,6 +446,8 @@ op_expire (op_context_t *call)
         return;
     past = past || over;
     if (!call->place.entry) {
+        if (past)
+            load_ticket_revoke (call);
         call_answer (call, ZGRID_NOTFOUND, value_nil (), 0);
         return;
     }

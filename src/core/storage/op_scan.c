@@ -4,6 +4,7 @@
 #include "replication/archive.h"
 #include "replication/replica.h"
 #include "intents.h"
+#include "load_ticket.h"
 
 //  The source of a page's entries.
 typedef struct {
@@ -136,6 +137,7 @@ s_destroy_partition (op_context_t *call, uint32_t local, uint64_t *removed)
     bytes_t none = bytes_of (NULL, 0);
     if ((call->options.given & OPT_locks) && !s_free_locks (call, part))
         return false;
+    load_ticket_revoke_map (call);
     store_t *nodes = companion_store (call->storage, part, call->request->map);
     if (!store && !(nodes && store_entries (nodes)))
         return true;

@@ -181,6 +181,7 @@ storage_destroy (storage_t **self_p)
     buf_clear (&self->scratch);
     scan_regex_clear (&self->regex);
     missing_keys_clear (&self->missing_keys);
+    missing_keys_clear (&self->loads);
     mem_free (self->partitions);
     mem_free (self->words);
     mem_free (self->tallies);

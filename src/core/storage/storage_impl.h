@@ -43,6 +43,8 @@ struct storage {
     buf_t related_key;            // Of a schedule or a dead-letter queue (job_schedule.h)
     promise_t promised;           // The sum over the partitions' lock indexes
     missing_keys_t missing_keys;
+    missing_keys_t loads; // load_ticket.h
+    uint64_t load_serial;
     stats_t stats;
     //  Limits
     uint64_t random;

@@ -751,6 +751,21 @@ s_repeat (rehearsal_t *self, const request_t *request)
             s_add_change (self, &record);
 }
 
+//  Deleting a missing key changes no copy, but has to reach the primary to revoke the key's load ticket.
+static bool
+s_deletes_missing_key (const rehearsal_t *self, const request_t *request, const reply_t *reply)
+{
+    if (reply->status != ZGRID_NOTFOUND)
+        return false;
+    if (request->op >= OP_EXPIRE && request->op <= OP_PEXPIREAT) {
+        uint64_t wall = self->script->moment.wall;
+        uint64_t now = request->op == OP_PEXPIREAT ? wall : request->op == OP_EXPIREAT ? wall / 1000 : 0;
+        return request->value.kind == VALUE_INT && request->value.integer <= (int64_t) now;
+    }
+    unsigned command = self->last->command->id;
+    return command == COMMAND_ID_DEL || command == COMMAND_ID_UNLINK || command == COMMAND_ID_GETDEL;
+}
+
 //  Notes the records that have changed something. False: one cannot be part of a transaction.
 static bool
 s_note (rehearsal_t *self, bytes_t body)
@@ -766,7 +781,8 @@ s_note (rehearsal_t *self, bytes_t body)
             return false;
         const op_info_t *info = op_info (request.op);
         self->was_too_big = self->was_too_big || reply.status == ZGRID_TOOBIG;
-        if (!info->writes || info->routing != ROUTING_KEY || reply.status != ZGRID_OK)
+        if (!info->writes || info->routing != ROUTING_KEY
+            || (reply.status != ZGRID_OK && !s_deletes_missing_key (self, &request, &reply)))
             continue;
         if (request.op != OP_UPDATE)
             s_repeat (self, &request);
