@@ -16,6 +16,7 @@
 #include "cluster/migration.h"
 #include "print-commands.h"
 #include "stats/stats_table.h"
+#include "wire/op_options.h"
 #include "wire/slot.h"
 #include "wire/status.h"
 #include "wire/wire.h"
@@ -163,11 +164,6 @@ s_collection_commands (void)
     }
 }
 
-//  The options that only routers and gateways send.
-#define INTERNAL_OPTIONS                                                                                     \
-    (OPT_fwd | OPT_epoch | OPT_relayed | OPT_detach | OPT_far | OPT_split | OPT_result | OPT_nodes           \
-     | OPT_plain | OPT_cause | OPT_park | OPT_after)
-
 static void
 s_options (bool internal)
 {
@@ -184,7 +180,7 @@ s_options (bool internal)
         bool internal;
         const char *purpose;
     } s_list[] = {
-#define OPTION(name, bit, type, purpose) { #name, type, (OPT_##name & INTERNAL_OPTIONS) != 0, purpose },
+#define OPTION(name, bit, type, purpose) { #name, type, (OPT_##name & OPT_INTERNAL) != 0, purpose },
 #include "wire/option.def"
 #undef OPTION
     };

@@ -93,6 +93,7 @@ libzgrid_core_la_SOURCES += src/core/watch/map_history.c src/core/watch/map_hist
     src/core/watch/watch_cursor.c src/core/watch/watch_cursor.h src/core/watch/watch_poll.c \
     src/core/watch/watch_poll.h src/core/router/forward_watch.c src/core/storage/op_poll.c
 libzgrid_core_la_SOURCES += src/core/wire/curve.c src/core/wire/curve.h \
+    src/core/wire/op_options.c src/core/wire/op_options.h \
     src/core/wire/op.def src/core/wire/option.def src/core/wire/slot.c \
     src/core/wire/slot.h src/core/wire/status.h src/core/wire/wire.h src/core/wire/wire_impl.h \
     src/core/wire/wire_reply.c src/core/wire/wire_request.c src/core/wire/zap.c \

@@ -4,6 +4,7 @@
 #include "router_impl.h"
 
 #include "host/files.h"
+#include "wire/op_options.h"
 
 //  Checks a record and its options. 0: valid.
 static unsigned
@@ -12,7 +13,7 @@ s_fault (router_t *self, const request_t *request, options_t *options, const cha
     unsigned status = request->faulty;
     *why = request->fault;
     if (!status
-        && (!options_decode (request->options, options, why)
+        && (!op_options_decode (request, options, why)
             || (request->op == OP_WITH && !forward_check_session (options, why))))
         status = ZGRID_MALFORMED;
     if (status)
@@ -42,11 +43,9 @@ s_broken (router_t *self, const client_msg_t *arrival, const mp_reader_t *reader
 static void
 s_answer_node (router_t *self, const client_msg_t *arrival, const request_t *request, buf_t *out)
 {
-    size_t from = out->size;
     self->here_ops[request->op]++;
     if (request->op != OP_HELLO) {
         node_info_reply (&self->info, request, out);
-        wire_add_ignored (out, from, request->options);
         return;
     }
     if (arrival->first && !files_serve_another ()) {
@@ -58,7 +57,6 @@ s_answer_node (router_t *self, const client_msg_t *arrival, const request_t *req
     uint8_t session[SESSION_SIZE];
     node_info_hello (&self->info, request, router_make_session (self, session) ? session : NULL,
                      arrival->user, out);
-    wire_add_ignored (out, from, request->options);
     uint32_t wants = node_info_wants (request);
     self->maintenance_due = true;
     if (wants & OPT_views)
@@ -96,7 +94,7 @@ s_pass_to_beacon (router_t *self, group_t *group, const request_t *request)
     self->here_ops[request->op]++;
     if (s_answer_during_replay (self, group, request))
         return;
-    uint64_t number = forward_outside (self->forward, group, request->id, ROUTER_BEACON_MS, false, self->now);
+    uint64_t number = forward_outside (self->forward, group, request, ROUTER_BEACON_MS, false, self->now);
     node_msg_t message = { .kind = NODE_MSG_RECORD,
                            .index = NODE_MSG_ROUTER + self->index,
                            .number = number,
@@ -141,6 +139,7 @@ s_dispatch (router_t *self, group_t *group, const client_msg_t *arrival, const r
     if (audit_covers (request->op) && arrival->route.size) // The gateway logs its own commands
         client_socket_audit (self->clients, request);
     bool open = self->serving;
+    size_t from = forward_replies (group)->size;
     switch (request->op) {
         case OP_CLUSTER:
         case OP_ADMIN:
@@ -186,6 +185,8 @@ s_dispatch (router_t *self, group_t *group, const client_msg_t *arrival, const r
             else
                 router_too_early (self, group, request->id);
     }
+    if (options.unknown || options.ignored)
+        op_options_report (request, &options, forward_replies (group), from);
     return true;
 }
 

@@ -7,6 +7,7 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "router_impl.h"
 
+#include "wire/op_options.h"
 #include "wire/slot.h"
 
 #define S_SERIES_MAX 64   // Messages in a series
@@ -39,7 +40,7 @@ s_is_valid_with (const request_t *request)
 {
     options_t options;
     const char *why;
-    return request->op == OP_WITH && !request->faulty && options_decode (request->options, &options, &why)
+    return request->op == OP_WITH && !request->faulty && op_options_decode (request, &options, &why)
            && forward_check_session (&options, &why);
 }
 

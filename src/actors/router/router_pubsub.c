@@ -29,7 +29,7 @@ router_pubsub_add (router_t *self, group_t *group, const client_msg_t *arrival, 
     uint64_t within = (options->given & OPT_deadline) && options->deadline < S_DEADLINE_MS ? options->deadline
                                                                                            : S_DEADLINE_MS;
     bool writes = op_info (request->op)->writes;
-    uint64_t number = forward_outside (self->forward, group, request->id, within, writes, self->now);
+    uint64_t number = forward_outside (self->forward, group, request, within, writes, self->now);
     if (number == 0)
         return;
     buf_t *body = &self->pubsub_body;

@@ -111,7 +111,7 @@ static void
 s_ask_storages (router_t *self, group_t *group, const request_t *request, const stats_request_t *report)
 {
     router_send_forwarded (self); // The figures should include the client's earlier requests
-    uint64_t number = forward_outside (self->forward, group, request->id, ROUTER_BEACON_MS, false, self->now);
+    uint64_t number = forward_outside (self->forward, group, request, ROUTER_BEACON_MS, false, self->now);
     if (number == 0)
         return;
     buf_t body = BUF_INIT;

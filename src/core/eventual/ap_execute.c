@@ -5,6 +5,7 @@
 
 #include "ap_impl.h"
 #include "storage/scan_page.h"
+#include "wire/op_options.h"
 
 //  A record being executed.
 typedef struct {
@@ -281,7 +282,7 @@ s_refused (const ap_call_t *call)
     const options_t *options = call->options;
     if (op_info (call->request->op)->routing == ROUTING_KEY && !s_ops[call->request->op])
         return "this operation needs a single current value; use a CP map";
-    if (options->given & (OPT_nx | OPT_xx | OPT_gt | OPT_lt | OPT_ifversion | OPT_ifeq | OPT_get))
+    if (options->given & (OPT_nx | OPT_xx | OPT_gt | OPT_lt | OPT_ifversion | OPT_ifeq | OPT_get | OPT_load))
         return "conditions need a single current value; use a CP map";
     if (options->given & OPT_fence)
         return "fencing tokens need a single current value; use a CP map";
@@ -442,6 +443,17 @@ s_count (stats_t *stats, map_counts_t *counts, unsigned op, unsigned status)
     stats->malformed += status == ZGRID_MALFORMED;
 }
 
+//  Sets aside the options of reads that only CP maps honor. Returns false after replying.
+static bool
+s_ignore_options (op_context_t *call)
+{
+    unsigned op = call->request->op;
+    uint64_t unused = OPT_track | OPT_watch | (op == OP_GET ? OPT_load : OPT_withttl);
+    const char *why;
+    return !(call->options.given & unused) || op_options_ignore (op, &call->options, unused, &why)
+           || call_refuse (call, ZGRID_NOT_IN_AP_MODE, why);
+}
+
 bool
 ap_try_execute (ap_t *self, const view_t *view, struct op_context *call)
 {
@@ -476,7 +488,7 @@ ap_try_execute (ap_t *self, const view_t *view, struct op_context *call)
         call_moved (call, wanted.partition);
         return true;
     }
-    if (request->op == OP_PUT && !call_value (call, &wanted.value))
+    if (!s_ignore_options (call) || (request->op == OP_PUT && !call_value (call, &wanted.value)))
         return true;
     //  Removals bypass the journal's own check, so that they can use the reserve of a full disk
     if ((request->op == OP_DEL || request->op == OP_DESTROY) && call_is_halted (call)) {

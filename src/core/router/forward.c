@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "forward_impl.h"
+#include "wire/op_options.h"
 #include "base/mem.h"
 #include "split.h"
 
@@ -386,11 +387,29 @@ forward_record (forward_t *self, group_t *group, const request_t *request, const
     record_free (self, record);
 }
 
+//  The actor that answers the record may never see its options, so the record keeps the ignored ones.
+static forward_record_t *
+s_copy_with_ignored (forward_t *self, const forward_record_t *model, const request_t *request)
+{
+    buf_t names = BUF_INIT;
+    options_t options;
+    const char *why;
+    if (op_options_decode (request, &options, &why))
+        options_list_ignored (request->options, &options, &names);
+    forward_record_t *record = record_copy (self, model, names.size);
+    if (record && names.size) {
+        memcpy (record->data, names.data, names.size);
+        record->pairs_size = names.size;
+    }
+    buf_clear (&names);
+    return record;
+}
+
 //  Adds a copy of a record that is answered through forward_give. Returns its number, or 0 after replying.
 static uint64_t
-s_place_outside (forward_t *self, const forward_record_t *model)
+s_place_outside (forward_t *self, const forward_record_t *model, const request_t *request)
 {
-    forward_record_t *record = record_copy (self, model, 0);
+    forward_record_t *record = s_copy_with_ignored (self, model, request);
     if (record) {
         uint64_t number = ++self->last_number;
         record_set_kind (record, RECORD_DELEGATED);
@@ -408,10 +427,13 @@ s_place_outside (forward_t *self, const forward_record_t *model)
 }
 
 uint64_t
-forward_outside (forward_t *self, group_t *group, uint64_t id, uint64_t within, bool writes, uint64_t now)
+forward_outside (forward_t *self, group_t *group, const request_t *request, uint64_t within, bool writes,
+                 uint64_t now)
 {
-    forward_record_t record = { .group = group, .client_id = id, .deadline = now + within, .write = writes };
-    return s_place_outside (self, &record);
+    forward_record_t record = {
+        .group = group, .client_id = request->id, .deadline = now + within, .write = writes
+    };
+    return s_place_outside (self, &record, request);
 }
 
 uint64_t
@@ -429,5 +451,5 @@ forward_transaction (forward_t *self, group_t *group, const request_t *request, 
     commit->has_session = commit->brief && record.session_owner == SESSION_OWNER_CLIENT;
     commit->request_key = (request_key_t) { .id = request->id, .ack = record.ack };
     memcpy (commit->request_key.session, record.session, SESSION_SIZE);
-    return s_place_outside (self, &record);
+    return s_place_outside (self, &record, request);
 }

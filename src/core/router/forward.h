@@ -133,7 +133,8 @@ forward_record (forward_t *self, group_t *group, const request_t *request, const
 //  Adds a record that another actor answers, through forward_give with the returned number, within so many
 //  milliseconds; otherwise the reply is TIMEOUT, or MAYBE if it `writes`. 0: no room, and BUSY was replied.
 uint64_t
-forward_outside (forward_t *self, group_t *group, uint64_t id, uint64_t within, bool writes, uint64_t now);
+forward_outside (forward_t *self, group_t *group, const request_t *request, uint64_t within, bool writes,
+                 uint64_t now);
 
 //  Like forward_outside, for a TRANSACT, which counts against its client's window. Sets the time limit and
 //  the session in *commit.

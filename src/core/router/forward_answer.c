@@ -372,7 +372,10 @@ forward_give (forward_t *self, uint64_t number, bytes_t raw, uint64_t now)
 {
     forward_record_t *record = s_find (self, number, number);
     if (record && record->kind == RECORD_DELEGATED) {
+        buf_t *out = &record->group->replies;
+        size_t from = out->size;
         group_reply_raw (self, record->group, record->client_id, raw, false);
+        wire_add_ignored (out, from, record->client_id, bytes_of (record->data, record->pairs_size));
         record_end (self, record, now);
     } else
         self->stats.late++;

@@ -71,6 +71,7 @@ struct watcher {
     uint64_t confirm_by; // The request fails unless all primaries have answered by then; UINT64_MAX: no limit
     uint32_t most;
     bool has_progress;
+    buf_t ignored; // meta.ignored
     bool wants_checkpoints;
     size_t base_size, marks_size; // The two parts of the cursor that the client has built so far
     bytes_t map;
@@ -396,6 +397,7 @@ s_end_request (forward_t *self, watcher_t *watcher, bool keeps, uint64_t now)
 {
     group_t *group = watcher->group;
     watcher->group = NULL;
+    buf_clear (&watcher->ignored);
     self->count--;
     self->waiting--;
     group->said++;
@@ -543,6 +545,7 @@ s_reply (forward_t *self, watcher_t *watcher, uint64_t now)
         s_reply_error (self, watcher, ZGRID_NOMEM, "out of memory", now);
         return;
     }
+    size_t from = out->size;
     wire_add_array (out, 5); // The record is written in place, because the changes may be large
     wire_add_uint (out, watcher->id);
     wire_add_uint (out, ZGRID_OK);
@@ -557,6 +560,7 @@ s_reply (forward_t *self, watcher_t *watcher, uint64_t now)
     s_add_code (out, more ? S_TRUE : S_FALSE);
     wire_add_uint (out, 0);
     s_add_code (out, S_NIL);
+    wire_add_ignored (out, from, watcher->id, buf_bytes (&watcher->ignored));
     buf_trim (changes, 2 * WATCH_REPLY_BYTES);
     self->stats.changes += count;
     bool gathers = count >= S_GATHER_FROM && !more && !watcher->in_snapshot;
@@ -833,6 +837,7 @@ forward_watch_request (forward_t *self, group_t *group, const request_t *request
     uint64_t wait = (options->given & OPT_wait) && !watcher->opening ? options->wait : 0;
     watcher->group = group;
     watcher->id = request->id;
+    options_list_ignored (request->options, options, &watcher->ignored);
     watcher->most = options->given & OPT_count ? (uint32_t) options->count : WATCH_COUNT_DEFAULT;
     watcher->since = now;
     watcher->until = now + wait;

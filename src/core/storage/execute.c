@@ -8,6 +8,7 @@
 
 #include "collection/collection.h"
 #include "commit/intent.h"
+#include "wire/op_options.h"
 #include "wire/slot.h"
 #include "eventual/ap.h"
 #include "replication/replica.h"
@@ -109,6 +110,19 @@ s_is_read (bytes_t word)
            || bytes_equal (word, bytes_str ("stale"));
 }
 
+static bool
+s_check_options (op_context_t *call, const char **why)
+{
+    options_t *options = &call->options;
+    if ((options->given & OPT_read) && !s_is_read (options->read)) {
+        *why = "read is none of lease, confirm and stale";
+        return false;
+    }
+    return op_options_check (call->request->op, options, why)
+           && (!(options->given & OPT_track) || call->batch->track
+               || op_options_ignore (call->request->op, options, OPT_track, why));
+}
+
 //  Common checks for operations on entries. False: failed, and replied.
 static bool
 s_check (op_context_t *call)
@@ -126,10 +140,8 @@ s_check (op_context_t *call)
         call->options = *call->batch->options;
     else
         (void) options_decode (request->options, &call->options, &why);
-    if (why)
+    if (why || (call->options.given && !s_check_options (call, &why)))
         ;
-    else if ((call->options.given & OPT_read) && !s_is_read (call->options.read))
-        why = "read is none of lease, confirm and stale";
     else if (op_info (request->op)->routing == ROUTING_NODE)
         return true;
     else if (is_companion (request->map)
@@ -262,12 +274,12 @@ s_perform (op_context_t *call, s_item_t *item)
 
 //  Notes the reply's offsets if it has to wait for a commit.
 static void
-s_name_ignored (op_context_t *call)
+s_name_ignored (op_context_t *call, const request_t *request)
 {
     replication_t *cluster = &call->storage->cluster;
     reply_dep_t *mark = cluster->mark_count ? &cluster->marks[cluster->mark_count - 1] : NULL;
     bool marked = mark && mark->offset == call->out_first && mark->end == call->out->size;
-    wire_add_ignored (call->out, call->out_first, call->request->options);
+    op_options_report (request, &call->options, call->out, call->out_first);
     if (marked)
         mark->end = (uint32_t) call->out->size;
 }
@@ -285,7 +297,7 @@ s_execute (storage_t *self, request_batch_t *batch, s_item_t *item, buf_t *out)
     call.store = item->store;
     call.place = (lookup_t) { .entry = NULL };
     call.out = out;
-    call.options.given = call.options.unknown = 0;
+    call.options.given = call.options.ignored = call.options.unknown = 0;
     call.status = ZGRID_OK;
     call.out_at = call.out_first = out->size;
     call.saw = 0;
@@ -295,8 +307,8 @@ s_execute (storage_t *self, request_batch_t *batch, s_item_t *item, buf_t *out)
     self->stats.records++;
     batch->records++;
     s_perform (&call, item);
-    if (call.options.unknown)
-        s_name_ignored (&call);
+    if (item->request.options.size && (call.options.unknown || call.options.ignored))
+        s_name_ignored (&call, &item->request);
     item->status = call.status;
     item->bytes_out = out->size - call.out_first;
 }

@@ -5,6 +5,7 @@
 #include "base/mem.h"
 #include "collection/collection.h"
 #include "commit/intent.h"
+#include "wire/op_options.h"
 #include "wire/slot.h"
 #include "replication/replica.h"
 #include "intents.h"
@@ -186,6 +187,13 @@ exec_check_place (op_context_t *call, const request_t *request)
 #define S_NOT_HERE                                                                                           \
     (OPT_attach | OPT_track | OPT_read | OPT_session | OPT_ack | OPT_fwd | OPT_deadline | OPT_epoch)
 
+static bool
+s_decode_options (const request_t *record, options_t *options, const char **why)
+{
+    return op_options_decode (record, options, why)
+           && (!(options->given & S_NOT_HERE) || op_options_ignore (record->op, options, S_NOT_HERE, why));
+}
+
 //  Checks a record of EXEC and leaves its options in the call. False: replied.
 static bool
 s_check_record (op_context_t *call, const request_t *request)
@@ -203,13 +211,12 @@ s_check_record (op_context_t *call, const request_t *request)
         return s_refuse (call, ZGRID_BADOP, COLLECTION_TOO_EARLY);
     if (request->value.kind == VALUE_ATTACHED)
         return s_refuse (call, ZGRID_MALFORMED, "values inside EXEC cannot be attachments");
-    if (!options_decode (request->options, &call->options, &why))
+    if (!s_decode_options (request, &call->options, &why))
         return s_refuse (call, ZGRID_MALFORMED, why);
     if (call->options.given & OPT_fence)
         return s_refuse (call, ZGRID_MALFORMED, "give the option fence to the EXEC, not to its records");
     if (is_ack && call->options.given & (OPT_TTLS | OPT_release))
         return s_refuse (call, ZGRID_MALFORMED, "a transaction cannot extend or release a job");
-    call->options.given &= ~(uint64_t) S_NOT_HERE;
     return true;
 }
 
@@ -457,8 +464,8 @@ s_run_record (const s_exec_t *self, const request_t *request, buf_t *replies)
     buf_t *out = call->out;
     const partition_t *previous = call->partition;
     const char *why;
-    (void) options_decode (request->options, &call->options, &why); // Was checked before
-    call->options.given &= ~(uint64_t) S_NOT_HERE;
+    size_t start = replies->size;
+    (void) s_decode_options (request, &call->options, &why); // Was checked before
     call->out = replies;
     call_turn_to (call, request);
     if (call->partition != previous) // A standalone node must accept what separate primaries would
@@ -467,6 +474,8 @@ s_run_record (const s_exec_t *self, const request_t *request, buf_t *replies)
         s_refuse (call, ZGRID_TOOBIG, "the replies together are longer than limits.value_max");
     else
         call_dispatch (call, self->handlers[request->op]);
+    if (call->options.unknown || call->options.ignored)
+        op_options_report (request, &call->options, replies, start);
     call->out = out;
     call->request = self->asked;
 }

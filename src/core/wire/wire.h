@@ -133,8 +133,10 @@ typedef struct {
 
 //  Options of one record, decoded.
 typedef struct {
-    uint64_t given;   // OPT_… bits of the options present (for a flag: and true)
-    uint32_t unknown; // Number of unknown options
+    uint64_t given;    // OPT_… bits of the options present (for a flag: and true)
+    uint32_t unknown;  // Number of unknown options
+    uint64_t ignored;  // Known options that do not apply (op_options.h)
+    uint64_t required; // The options that `must` lists, after decoding
     union {
         uint64_t time, ex, px, exat, pxat; // At most one of these options is given
     };
@@ -174,6 +176,14 @@ wire_next_request (mp_reader_t *reader, request_t *request);
 bool
 options_decode (bytes_t encoded, options_t *options, const char **why);
 
+//  The name of one of the options in a mask, which must not be empty.
+const char *
+option_name (uint64_t mask);
+
+//  Writes the value of meta.ignored to an empty buffer. It stays empty if no option is unknown or ignored.
+void
+options_list_ignored (bytes_t encoded, const options_t *options, buf_t *names);
+
 //  Appends the signature, with which a body begins.
 void
 wire_begin (buf_t *out);
@@ -212,7 +222,7 @@ typedef struct {
     bytes_t missed;    // PARTIAL: encoded array of partitions without a reply
     uint64_t seq;      // Stale reads: last write that the backup knows to be committed
     uint64_t age;      // Stale reads: milliseconds since the backup last heard from its primary
-    bytes_t ignored;   // Encoded array of the names of unknown options
+    bytes_t ignored;   // Encoded array of the names of ignored options
     uint64_t at;       // TTL: when the entry expires, Unix time in milliseconds by the owner's clock
     uint64_t attempts; // TAKE: deliveries of the job including this one, if there was an earlier one
 } meta_t;
@@ -248,10 +258,9 @@ meta_decode (bytes_t encoded, meta_t *meta);
 void
 wire_reply (buf_t *out, uint64_t id, unsigned status, value_t value, uint64_t version, const meta_t *meta);
 
-//  Adds to the meta of the single reply at out[from…] the names of the unknown options in its request's
-//  encoded options. Does nothing if there are none.
+//  Adds the result of options_list_ignored to the reply with this ID, if that is the only one at out[from…].
 void
-wire_add_ignored (buf_t *out, size_t from, bytes_t options);
+wire_add_ignored (buf_t *out, size_t from, uint64_t id, bytes_t names);
 
 //  For merging several replies into one: keeps the ignored options of the first meta that has any.
 void

@@ -323,7 +323,7 @@ s_shown (bytes_t name, char text[S_SHOWN + 1])
 
 //  False, and s_why: one of the names is unknown.
 static bool
-s_must (bytes_t list)
+s_must (bytes_t list, uint64_t *required)
 {
     mp_reader_t reader = mp_of (list);
     uint32_t count;
@@ -335,11 +335,13 @@ s_must (bytes_t list)
         bytes_t name;
         if (!mp_bytes (&reader, &name))
             return false;
-        if (!s_find (name)) {
+        const s_option_t *option = s_find (name);
+        if (!option) {
             snprintf (s_why, sizeof s_why, "the required option %s is not supported by this server",
                       s_shown (name, text));
             return false;
         }
+        *required |= option->bit;
     }
     return true;
 }
@@ -424,7 +426,7 @@ s_pair (options_t *options, bytes_t name, value_t value)
     else if ((option->bit & S_TIMES) && (options->given & S_TIMES))
         snprintf (s_why, sizeof s_why, "the option %s cannot be combined with another TTL option",
                   option->name);
-    else if (option->type == LIST && value.kind == VALUE_TREE && !s_must (value.bytes))
+    else if (option->type == LIST && value.kind == VALUE_TREE && !s_must (value.bytes, &options->required))
         return false;
     else if (s_set_option (options, option, value))
         return true;
@@ -438,6 +440,7 @@ options_decode (bytes_t encoded, options_t *options, const char **why)
 {
     options->given = 0; // Other fields are only valid if their bit is set
     options->unknown = 0;
+    options->ignored = 0;
     if (encoded.size == 0)
         return true;
     *options = (options_t) { .given = 0 };
@@ -466,33 +469,54 @@ options_decode (bytes_t encoded, options_t *options, const char **why)
     return true;
 }
 
-//  Collects the unknown names. Returns their number.
-static uint32_t
-s_unknown (bytes_t options, bytes_t names[S_IGNORED_MAX])
+const char *
+option_name (uint64_t mask)
 {
-    mp_reader_t reader = mp_of (options);
-    uint32_t pairs, count = 0;
-    bytes_t name, value;
-    if (options.size && mp_map (&reader, &pairs))
-        while (pairs-- && count < S_IGNORED_MAX && mp_bytes (&reader, &name) && mp_raw (&reader, &value))
-            if (!s_find (name))
-                names[count++] = name;
-    return count;
+    size_t at = 0;
+    while (at + 1 < S_COUNT && !(s_options[at].bit & mask))
+        at++;
+    return s_options[at].name;
 }
 
 void
-wire_add_ignored (buf_t *out, size_t from, bytes_t options)
+options_list_ignored (bytes_t encoded, const options_t *options, buf_t *names)
 {
-    bytes_t names[S_IGNORED_MAX], raw;
-    uint32_t count = s_unknown (options, names), elements, pairs = 0;
-    if (count == 0 || out->failed || out->size == from)
+    mp_reader_t reader = mp_of (encoded);
+    uint32_t pairs, count = 0;
+    bytes_t found[S_IGNORED_MAX], name;
+    if (!encoded.size || !(options->unknown || options->ignored) || !mp_map (&reader, &pairs))
+        return;
+    while (pairs-- && count < S_IGNORED_MAX && mp_bytes (&reader, &name) && mp_skip (&reader)) {
+        const s_option_t *option = s_find (name);
+        if (!option || option->bit & options->ignored)
+            found[count++] = name;
+    }
+    wire_add_array (names, count);
+    for (uint32_t at = 0; at < count; at++) {
+        char text[S_SHOWN + 1];
+        wire_add_text (names, s_shown (found[at], text));
+    }
+    if (names->failed || count == 0)
+        buf_clear (names);
+}
+
+void
+wire_add_ignored (buf_t *out, size_t from, uint64_t id, bytes_t names)
+{
+    bytes_t raw;
+    uint32_t elements, pairs = 0;
+    uint64_t replied;
+    meta_t present;
+    if (names.size == 0 || out->failed || out->size <= from)
         return;
     mp_reader_t reader = mp_of (bytes_of (out->data + from, out->size - from));
-    bool read = mp_array (&reader, &elements) && elements == 5;
-    for (int at = 0; read && at < 4; at++)
+    bool read = mp_array (&reader, &elements) && elements == 5 && mp_uint (&reader, &replied)
+                && replied == id;
+    for (int at = 1; read && at < 4; at++)
         read = mp_raw (&reader, &raw);
     size_t meta = (size_t) (reader.at - out->data);
-    if (!read || !mp_raw (&reader, &raw) || !mp_at_end (&reader))
+    if (!read || !mp_raw (&reader, &raw) || !mp_at_end (&reader)
+        || (meta_decode (raw, &present) && present.given & META_ignored))
         return;
     buf_t kept = BUF_INIT;
     reader = mp_of (raw);
@@ -502,11 +526,7 @@ wire_add_ignored (buf_t *out, size_t from, bytes_t options)
     wire_add_map (out, pairs + 1);
     buf_add (out, kept.data, kept.size);
     wire_add_text (out, "ignored");
-    wire_add_array (out, count);
-    for (uint32_t at = 0; at < count; at++) {
-        char text[S_SHOWN + 1];
-        wire_add_text (out, s_shown (names[at], text));
-    }
+    buf_add (out, names.data, names.size);
     out->failed = out->failed || kept.failed;
     buf_clear (&kept);
 }

@@ -316,9 +316,9 @@ TEST (what_others_answer_is_passed_on_or_too_late)
 {
     buf_t reply = BUF_INIT;
     group_t *group = forward_open (net->forward, bytes_str ("ann"), NULL, 0);
-    uint64_t one = forward_outside (net->forward, group, 7, 1000, false, net->now);
-    uint64_t two = forward_outside (net->forward, group, 8, 1000, false, net->now);
-    uint64_t three = forward_outside (net->forward, group, 9, 1000, true, net->now);
+    uint64_t one = forward_outside (net->forward, group, &(request_t) { .id = 7 }, 1000, false, net->now);
+    uint64_t two = forward_outside (net->forward, group, &(request_t) { .id = 8 }, 1000, false, net->now);
+    uint64_t three = forward_outside (net->forward, group, &(request_t) { .id = 9 }, 1000, true, net->now);
     ck_assert (one && two && three && one != two);
     forward_close (net->forward, group, net->now);
     wire_reply (&reply, 99, ZGRID_OK, value_int (5), 0, NULL);

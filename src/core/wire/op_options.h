@@ -1,0 +1,49 @@
+//  op_options: which options each operation honors, and what happens to the others. A write is refused if
+//  such an option could have been meant to restrict or alter it. All others are listed in meta.ignored.
+//  SPDX-License-Identifier: MPL-2.0
+#ifndef OP_OPTIONS_H_INCLUDED
+#define OP_OPTIONS_H_INCLUDED
+
+#include "wire.h"
+
+//  Only routers and gateways send these.
+#define OPT_INTERNAL                                                                                         \
+    (OPT_fwd | OPT_epoch | OPT_relayed | OPT_detach | OPT_far | OPT_split | OPT_result | OPT_nodes           \
+     | OPT_plain | OPT_cause | OPT_park | OPT_after)
+
+//  Every operation accepts these.
+#define OPT_COMMON (OPT_INTERNAL | OPT_session | OPT_ack | OPT_deadline | OPT_attach | OPT_must)
+
+typedef struct {
+    uint64_t honored; // Besides OPT_COMMON
+    uint64_t refused;
+} op_options_t;
+
+extern const op_options_t op_options[OP_LIMIT];
+
+//  Moves the `unused` options from options->given to options->ignored. Returns false if the request must be
+//  refused instead; *why is then valid until the next call on this thread.
+bool
+op_options_ignore (unsigned op, options_t *options, uint64_t unused, const char **why);
+
+//  Does that for all options that the operation does not honor.
+static inline bool
+op_options_check (unsigned op, options_t *options, const char **why)
+{
+    uint64_t unused = options->given & ~(op_options[op].honored | OPT_COMMON);
+    options->ignored = 0;
+    return !unused || op_options_ignore (op, options, unused, why);
+}
+
+//  Decodes and checks the options of a request.
+static inline bool
+op_options_decode (const request_t *request, options_t *options, const char **why)
+{
+    return options_decode (request->options, options, why) && op_options_check (request->op, options, why);
+}
+
+//  Adds the unknown and ignored options to the request's reply, if that is the only one at out[from…].
+void
+op_options_report (const request_t *request, const options_t *options, buf_t *out, size_t from);
+
+#endif
