@@ -25,6 +25,7 @@ import rules_flow
 import rules_frames
 import rules_locks
 import rules_maps
+import rules_options
 import rules_queue
 import rules_routes
 import rules_sessions
@@ -83,6 +84,7 @@ def checks():
         rules_topics,
         rules_watch,
         rules_queue,
+        rules_options,
     ):
         assert module.rule is rules.rule  # It adds to the one list
     for number, title, function in rules.RULES:

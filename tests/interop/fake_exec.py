@@ -2,20 +2,43 @@
 
 SPDX-License-Identifier: MPL-2.0
 """
+import fake_queue
+from fake_options import set_aside
 from fake_store import VALUE_MAX, Refused
 from zgp import EXISTS, MALFORMED, MISMATCH, NOTFOUND, OK, TOOBIG, partition_of
 
 OPS = ("EXEC", "SETRANGE", "RENAME", "COPY")
+#  The operations of a TRANSACT, with the type of their value and their options
+STEPS = {
+    b"GET": (type(None), {"watch", "withttl"}),
+    b"PUT": (bytes, {"ex", "px", "exat", "pxat", "keepttl"}),
+    b"DEL": (type(None), set()),
+    b"UPDATE": (list, {"queue", "delay"}),
+    b"ACK": (bytes, set()),
+}
 
 
 class Exec:
-    def __init__(self, store, parts, options_of):
+    def __init__(self, store, queues, locks, parts, options_of):
+        self.queues, self.locks = queues, locks
         self.store, self.parts, self.options_of = store, parts, options_of
         self.wrong = store.wrong
 
     def execute(self, op, name, key, value, options):
         entry = self.store.find(name, key)
         return getattr(self, "do_" + op.lower())(name, key, value, options, entry)
+
+    def run(self, op, *request):
+        """The reply to one record of a transaction."""
+        executor = self if op in OPS else self.queues if op in fake_queue.OPS else self.store
+        try:
+            return executor.execute(op, *request)
+        except Refused as refusal:
+            return refusal.answer
+
+    def fence(self, records, options):
+        for record in records if 97 not in self.wrong else ():
+            self.locks.fence(record[2:4], options)
 
     def here(self, key, other):
         partitions = self.store.partitions
@@ -30,9 +53,9 @@ class Exec:
         options = self.options_of(given, self.wrong)
         op = op.decode()
         if op not in self.parts or inner is None or "fence" in options:
-            raise Refused(MALFORMED, "no part of EXEC")
+            raise Refused(MALFORMED, "this operation, or a fence, cannot be part of EXEC")
         self.here(key, inner)
-        return number, op, name, inner, value, options
+        return number, op, name, inner, value, options, set_aside(op, options, ("read", "track"))
 
     def do_exec(self, name, key, value, options, entry):
         good = isinstance(value, list) and len(value) == 2 and all(isinstance(one, list) for one in value)
@@ -43,21 +66,18 @@ class Exec:
         for _, inner, _ in value[0]:
             self.here(key, inner)
         records = [self.part(key, record) for record in value[1]]
+        self.fence(records, options)
         for where, inner, version in value[0]:
             found = self.store.find(where, inner)
             if (found.version if found else 0) != version and 77 not in self.wrong:
                 raise Refused(MISMATCH)
         replies = []
         before = self.store.clock
-        for number, op, where, inner, given, chosen in records:
+        for number, op, where, inner, given, chosen, ignored in records:
             if 76 not in self.wrong:
                 self.store.clock = before
-            run = self if op in OPS else self.store
-            try:
-                answer = run.execute(op, where, inner, given, chosen)
-            except Refused as refusal:
-                answer = refusal.answer
-            replies.append([number, *answer])
+            *answer, meta = self.run(op, where, inner, given, chosen)
+            replies.append([number, *answer, dict(meta or {}, ignored=ignored) if ignored else meta])
         self.store.clock = max(self.store.clock, before + 1)
         return OK, replies, 0, None
 
@@ -67,11 +87,17 @@ class Exec:
             raise Refused(MALFORMED, "no record")
         number, op, name, key, value, given = (record + [None] * 2)[:6]
         options = self.options_of(given, self.wrong)
-        if op not in (b"GET", b"PUT", b"DEL") or (op == b"PUT") != isinstance(value, bytes) or "nx" in options:
+        if op not in STEPS or not isinstance(value, STEPS[op][0]) or options.keys() - STEPS[op][1]:
             raise Refused(MALFORMED, "not allowed in a transaction")
+        if op == b"UPDATE":
+            if value[0] != b"RPUSH" or "queue" not in options:
+                raise Refused(MALFORMED, "not a push")
+            self.queues.read(name, key)
+        if op == b"ACK" and (name, key, value) not in self.queues.leases:
+            raise Refused(NOTFOUND)
         return number, op.decode(), name, key, value, options
 
-    def transact(self, value, changed):
+    def transact(self, value, options, changed):
         good = isinstance(value, list) and len(value) == 2 and all(isinstance(one, list) for one in value)
         if not good or not all(len(one) == 3 and one[0] != b"zgrid.intents" for one in value[0]):
             raise Refused(MALFORMED, "no conditions and records")
@@ -81,16 +107,14 @@ class Exec:
         reads = {record[1] == "GET" for record in records}
         if len(reads) > 1 and 84 not in self.wrong:
             raise Refused(MALFORMED, "reads and writes")
+        self.fence(records, options)
         for name, key, version in value[0]:
             found = self.store.find(name, key)
             if (found.version if found else 0) != version and 82 not in self.wrong:
                 raise Refused(MISMATCH)
         replies = []
-        for number, op, name, key, given, options in records:
-            try:
-                replies.append([number, *self.store.execute(op, name, key, given, options)])
-            except Refused as refusal:
-                replies.append([number, *refusal.answer])
+        for number, op, name, key, given, chosen in records:
+            replies.append([number, *self.run(op, name, key, given, chosen)])
             if op != "GET":
                 changed(name, key)
         return OK, replies if reads == {True} and 83 not in self.wrong else None, 0, None

@@ -9,10 +9,6 @@ from zgp import FENCED, LOCKED, MALFORMED, NOSUCHLOCK, OK, SIGNATURE, TOOBIG, pa
 
 LEASE, LEASE_MAX, WAIT_MAX = 30000, 3600000, 60000
 OPS = ("LOCK", "TRYLOCK", "UNLOCK", "LEASE")
-FENCED_OPS = (
-    *("PUT", "DEL", "GETPUT", "GETDEL", "CAS", "APPEND", "INCR", "DECR", "INCRBYFLOAT"),
-    *("EXPIRE", "PEXPIRE", "EXPIREAT", "PEXPIREAT", "PERSIST"),
-)
 
 
 def now():
@@ -36,9 +32,9 @@ class Locks:
         self.last = 0
         self.parked = []  # By the present message
 
-    def fence(self, op, name, options):
-        """Refuses a write whose fence is too small."""
-        if op not in FENCED_OPS or "fence" not in options or 65 in self.wrong:
+    def fence(self, name, options):
+        """Refuses a request whose fence is too small."""
+        if "fence" not in options or 65 in self.wrong:
             return
         if options["fence"] < self.floors.get(name, 0):
             raise Refused(FENCED)

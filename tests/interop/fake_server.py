@@ -26,36 +26,20 @@ import fake_topics
 import fake_tracking
 import fake_watch
 from fake_msgpack import Attached, Broken, Twice
+from fake_options import set_aside
 from fake_store import KEY_MAX, VALUE_MAX, Refused, Store, TIMES
+from option_table import TYPES
 from zgp import BADOP, BUSY, MALFORMED, MOVED, OK, SIGNATURE, TOOBIG, pack, partition_of
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 PARTITIONS, ACTORS, BATCH, WINDOW = 32, 2, 4096, 2048
 KEY_OPS = """GET PUT DEL EXISTS TTL EXPIRE PEXPIRE EXPIREAT PEXPIREAT PERSIST TOUCH INCR DECR INCRBYFLOAT GETPUT GETDEL CAS
-APPEND EXEC SETRANGE RENAME COPY IDLE QUERY UPDATE TAKE ACK WAIT""".split()
+APPEND EXEC SETRANGE RENAME COPY IDLE QUERY UPDATE TAKE ACK WAIT JOBS""".split()
 NEED_VALUE = ("PUT", "GETPUT", "CAS", "APPEND")
-FLAGS = ("nx", "xx", "keepttl", "get", "withttl", "gt", "lt", "withvalues", "fwd", "views", "events", "track", "locks")
-FLAGS += ("newttl",)
-FLAGS += ("prefix", "snapshot", "release")
-UINTS = (
-    "ex",
-    "px",
-    "exat",
-    "pxat",
-    "offset",
-    "ifversion",
-    "cursor",
-    "count",
-    "partition",
-    "deadline",
-    "ack",
-    "attach",
-    "wait",
-    "fence",
+FLAGS, UINTS, BYTES = (
+    tuple(name for name in TYPES if TYPES[name] == kind) for kind in ("flag", "unsigned integer", "bin or str")
 )
-BYTES = ("match", "read", "into", "type")
-
-
+FLAGS += ("fwd",)
 KNOWN = FLAGS + UINTS + BYTES + ("ifeq", "initial", "session", "must")
 
 
@@ -108,14 +92,14 @@ class Fake:
         self.wrong = wrong
         self.context = zmq.Context()
         self.store = Store(PARTITIONS, wrong)
-        parts = [op for op in KEY_OPS if op != "EXEC" and op not in fake_queue.OPS]
-        self.exec = fake_exec.Exec(self.store, parts, options_of)
         self.sessions = fake_sessions.Sessions(wrong)
         self.locks = fake_locks.Locks(wrong, self.sessions)
         self.topics = fake_topics.Topics(self.context, wrong)
         self.tracking = fake_tracking.Tracking(wrong, PARTITIONS)
         self.watches = fake_watch.Watches(self.store)
         self.queues = fake_queue.Queues(self.store)
+        parts = [op for op in KEY_OPS if op not in ("EXEC", "TAKE", "ACK", "WAIT", "JOBS")]
+        self.exec = fake_exec.Exec(self.store, self.queues, self.locks, parts, options_of)
         self.epoch = 1
         self.began = time.monotonic()
         with open(os.path.join(HERE, "..", "..", "doc", "reference", "statistics.md"), encoding="utf-8") as file:
@@ -216,6 +200,7 @@ class Fake:
                 self.count["malformed"] += 1
                 break
             count += 1
+            self.ignored = ignored_of(record)
             if count > BATCH and 41 not in self.wrong or 43 in self.wrong and count > 250:
                 answer = (BUSY, None, 0, None)
             else:
@@ -224,8 +209,8 @@ class Fake:
             if answer is None:
                 continue
             shaped = [number] + self.attached(answer, record, extra)
-            if ignored_of(record):
-                shaped[4] = dict(shaped[4] or {}, ignored=ignored_of(record))
+            if self.ignored:
+                shaped[4] = dict(shaped[4] or {}, ignored=self.ignored)
             if self.tree and shaped[1] == OK and record[1] == b"PING":  # Which answers arrays and maps as they came
                 out.append(b"\x95" + pack(number) + b"\x00" + self.tree + b"\x00\xc0")
                 continue
@@ -289,6 +274,8 @@ class Fake:
         if isinstance(given, Twice):
             given = 0
         options = options_of(given, self.wrong)
+        if 101 not in self.wrong:
+            self.ignored += set_aside(op, options)
         if op == "WITH":
             return self.sessions.take_with(options)
         if op in ("CLUSTER", "ADMIN") and index < 0:
@@ -330,7 +317,7 @@ class Fake:
 
     def transact(self, number, value, options):
         def execute():
-            return self.exec.transact(value, self.tracking.changed)
+            return self.exec.transact(value, options, self.tracking.changed)
 
         return execute() if 85 in self.wrong else self.sessions.once(number, 0, "TRANSACT", options, execute)
 
@@ -350,7 +337,8 @@ class Fake:
         def execute():
             if op in fake_locks.OPS:
                 return self.locks.execute(op, (name, key), value, options, number, self.arrival)
-            self.locks.fence(op, (name, key), options)
+            if op != "EXEC":
+                self.locks.fence((name, key), options)
             if op in fake_queue.OPS:
                 return self.queues.execute(op, name, key, value, options, (number, self.arrival))
             if op in fake_exec.OPS:
@@ -396,6 +384,7 @@ class Fake:
         if op == "SCAN":
             return self.store.scan(name, chosen, options)
         if op == "DESTROY":
+            self.queues.destroy(name)
             self.tracking.destroyed(name, chosen)
         return getattr(self.store, op.lower())(name, chosen)
 

@@ -62,6 +62,7 @@ class Store:
         self.partitions, self.wrong = partitions, wrong
         self.maps = {}
         self.clock = 0
+        self.tickets, self.last_ticket = {}, 1 << 63
 
     def find(self, name, key):
         entry = self.maps.get(name, {}).get(key)
@@ -95,6 +96,7 @@ class Store:
     def put(self, name, key, value, end):
         if len(value) > VALUE_MAX:
             raise Refused(TOOBIG, "value_max" if 18 not in self.wrong else "too long")
+        self.tickets.pop((name, key), None)
         entry = Entry(value, self.version(), end)
         self.maps.setdefault(name, {})[key] = entry
         return entry
@@ -120,6 +122,10 @@ class Store:
         entry = self.find(name, key)
         if entry and entry.is_list and op in STRING_OPS:
             raise Refused(WRONGTYPE, "not a string")
+        if entry and options.get("type") not in (None, b"list" if entry.is_list else b"string"):
+            raise Refused(WRONGTYPE, "another type")
+        if (op in ("DEL", "GETDEL") or ("EXPIRE" in op and value == 0)) and 102 not in self.wrong:
+            self.tickets.pop((name, key), None)
         answer = getattr(self, "do_" + op.lower())(name, key, value, options, entry)
         if entry and op not in ("TTL", "EXISTS", "IDLE") and 81 not in self.wrong:
             entry.used = time.monotonic()
@@ -127,6 +133,9 @@ class Store:
 
     def do_get(self, name, key, value, options, entry):
         if not entry:
+            if "load" in options:
+                self.last_ticket += 1
+                return NOTFOUND, None, self.tickets.setdefault((name, key), self.last_ticket), None
             if 20 in self.wrong:
                 self.maps.setdefault(name, {})
             return NOTFOUND, None, 7 if 21 in self.wrong else 0, None
@@ -163,6 +172,8 @@ class Store:
     def do_put(self, name, key, value, options, entry):
         if "nx" in options and "xx" in options:
             raise Refused(MALFORMED, "nx and xx")
+        if "load" in options and options.get("ifversion") == self.tickets.get((name, key), 0):
+            options = dict(options, ifversion=0)
         self.condition(options, entry)
         end = self.end_of_life(options, entry, "keepttl" in options)
         made = self.put(name, key, value, end)
@@ -196,7 +207,7 @@ class Store:
         present = entry.value if entry else None
         if 27 in self.wrong:
             present = present or None
-        if present != options["ifeq"]:
+        if present != options["ifeq"] or options.get("ifversion") not in (None, entry.version if entry else 0):
             raise Refused(MISMATCH, None, present, entry.version if entry else 0)
         return OK, None, self.put(name, key, value, self.end_of_life(options, entry, True)).version, None
 
@@ -294,6 +305,7 @@ class Store:
         return OK, len(self.keys(name, partitions)) + (37 in self.wrong), 0, None
 
     def destroy(self, name, partitions):
+        self.tickets = {place: ticket for place, ticket in self.tickets.items() if place[0] != name}
         keys = self.keys(name, partitions)
         for key in keys:
             del self.maps[name][key]

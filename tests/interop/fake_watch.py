@@ -45,13 +45,14 @@ class Watches:
         if not watch or watch[0] != name or (key is not None and scope != watch[1]):
             raise Refused(MALFORMED, "the cursor")
         wait = 0 if 90 in self.wrong else options.get("wait", 0)
-        request = (int(match[1]), int(match[2]), options.get("count", 4096), time.monotonic() + wait / 1000)
+        checkpoints = "checkpoints" in options and 103 not in self.wrong
+        request = (int(match[1]), int(match[2]), options.get("count", 4096), time.monotonic() + wait / 1000, checkpoints)
         answer = self.read(*request)
         if not answer:
             self.waiting.append((number, arrival, request))
         return answer
 
-    def read(self, index, position, count, until):
+    def read(self, index, position, count, until, checkpoints):
         name, (wanted, is_prefix), existing, start = self.watches[index]
         later = self.history[name][start:]
         changed = set() if 89 in self.wrong else {change[1] for change in later}
@@ -64,6 +65,8 @@ class Watches:
             if (key.startswith(wanted) if is_prefix else key == wanted) and (position > len(existing) or key not in changed):
                 ttl = -1 if end is None else max(1, int(end - time.time() * 1000))
                 found.append([kind, key, value, version, ttl, ".%d_" % (position - (88 in self.wrong))])
+                if checkpoints and position % 300 == 0:
+                    found[-1].append("%d-%d_" % (index, position))
         if not found and time.monotonic() < until:
             return None
         state = {"snapshot": position < len(existing), "more": position < len(items)}

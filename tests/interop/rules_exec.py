@@ -1,4 +1,4 @@
-"""rules_exec: checks of several records as one, and of entries that get another key (R76 to R80, R82 to R85).
+"""rules_exec: checks of several records as one, and of entries that get another key (R76 to R80, R82 to R85, R97).
 
 SPDX-License-Identifier: MPL-2.0
 """
@@ -8,6 +8,7 @@ from rules_sessions import guarded, places, session, told
 from zgp import (
     BADOP,
     EXISTS,
+    FENCED,
     MALFORMED,
     MISMATCH,
     NOTFOUND,
@@ -165,6 +166,11 @@ def writes(server):
     status(peer.ask("GET", server.map, b"{t}a"), NOTFOUND, "GET of the deleted key")
     value(peer.ask("GET", server.map, other), b"2", "GET of the stored key")
     check(told(reader, server.map, 1) == b"{t}a", "another key was invalidated")
+    value(transact(peer, server, [["UPDATE", b"q", ["RPUSH", "job"], {"queue": True}], ["DEL", other]]), None, "a push")
+    finish = [["ACK", b"q", peer.ask("TAKE", server.map, b"q").value[0]], ["PUT", other, b"done"]]
+    status(transact(peer, server, finish, [[other, version]]), MISMATCH, "an ACK with a wrong version")
+    value(transact(peer, server, finish), None, "an ACK")
+    status(peer.ask("ACK", server.map, *finish[0][1:]), NOTFOUND, "ACK after the transaction")
 
 
 @rule(83, "TRANSACT reads")
@@ -183,6 +189,18 @@ def no_transaction(server):
         status(transact(peer, server, [put, bad]), MALFORMED, "TRANSACT of %r" % (bad,))
     for tree in (None, b"x", [], [[]], [[], [5]], [[[server.map, b"{t}"]], []], [[["zgrid.intents", b"k", 0]], []]):
         status(peer.ask("TRANSACT", None, None, tree), MALFORMED, "TRANSACT of %r" % (tree,))
+    peer.batch([("PUT", server.map, b"text", b"v"), ("UPDATE", server.map, b"q", ["RPUSH", "job"])])
+    receipt = peer.ask("TAKE", server.map, b"q").value[0]
+    peer.ask("ACK", server.map, b"q", receipt)
+    for bad, wanted in (
+        (["UPDATE", b"q", ["RPUSH", "job"]], MALFORMED),
+        (["UPDATE", b"q", ["LPOP"], {"queue": True}], MALFORMED),
+        (["UPDATE", b"q", ["LPUSH", "job"], {"queue": True, "delay": 5}], MALFORMED),
+        (["ACK", b"q", receipt, {"release": True}], MALFORMED),
+        (["ACK", b"q", receipt], NOTFOUND),
+        (["UPDATE", b"text", ["RPUSH", "job"], {"queue": True}], WRONGTYPE),
+    ):
+        status(transact(peer, server, [put, bad]), wanted, "TRANSACT of %r" % (bad,))
     status(transact(peer, server, [put] * 10001), TOOBIG, "TRANSACT of 10,001 records")
     status(transact(server.peer(routes(server)[1][0]), server, [put]), BADOP, "TRANSACT at a storage endpoint")
     status(peer.ask("GET", server.map, b"{t}a"), NOTFOUND, "what TRANSACT refused")
@@ -199,3 +217,17 @@ def once(server):
     for number, wanted in ((5, OK), (6, MISMATCH)):
         status(guarded(second, None, given, [number, "TRANSACT", None, None, tree]), wanted, "retry of %d" % number)
     status(peer.ask("GET", server.map, other), NOTFOUND, "GET after the retries")
+
+
+@rule(97, "the fence of a transaction")
+def fenced(server):
+    peer = server.peer()
+    for op, key, other in (("EXEC", b"{t}", b"{t}b"), ("TRANSACT", None, elsewhere(peer))):
+        version = peer.ask("PUT", server.map, b"{t}a", b"new", {"fence": 10}).version
+        both = transaction(server, [["PUT", other, b"1"], ["PUT", b"{t}a", b"1"]])
+        status(peer.ask(op, server.map, key, both, {"fence": 9}), FENCED, op + " with a stale fence")
+        status(peer.ask("GET", server.map, other), NOTFOUND, "GET after FENCED")
+        condition = transaction(server, [["PUT", b"{t}c", b"1"]], [[b"{t}a", version]])
+        status(peer.ask(op, server.map, key, condition, {"fence": 9}), OK, op + " with a condition on the fenced key")
+        status(peer.ask(op, server.map, key, both, {"fence": 10}), OK, op + " with the current fence")
+        status(peer.ask("DEL", server.map, other, None, {"fence": 9}), FENCED, "a stale fence after " + op)

@@ -1,4 +1,4 @@
-"""rules_queue: checks of collections and the reliable queue (R91 to R96).
+"""rules_queue: checks of collections and the reliable queue (R91 to R96, R98 to R100).
 
 SPDX-License-Identifier: MPL-2.0
 """
@@ -135,3 +135,53 @@ def watching(server):
     found = read_all(peer, server.map, cursor)
     check([change[:4] for change in found[:2]] == wanted, "the writes: %r" % (found,))
     check([change[:3] for change in found[2:]] == [["delete", b"q", None]], "the removal: %r" % (found,))
+
+
+def release(peer, name, receipt, **options):
+    status(peer.ask("ACK", name, b"q", receipt, dict(options, release=True)), OK, "a release")
+
+
+@rule(98, "attempts and dead letters")
+def attempts(server):
+    peer = server.peer()
+    for key, dead in ((b"q", b"{q}.dead"), (b"{a}q", b"{a}q:dead")):
+        peer.ask("UPDATE", server.map, key, ["RPUSH", "bad", "good"])
+        for count, unseen in ((None, False), (2, True), (2, False), (3, False)):
+            reply = peer.ask("TAKE", server.map, key, None, {"attempts": 3})
+            check(reply.value[1] == b"bad" and reply.meta.get("attempts") == count, "delivery %r: %r" % (count, reply))
+            peer.ask("ACK", server.map, key, reply.value[0], {"release": True, "unseen": unseen})
+        value(peer.ask("QUERY", server.map, key, ALL), [b"good"], "the queue after the last attempt")
+        reply = peer.ask("TAKE", server.map, dead)
+        check(reply.value[1] == b"bad" and "attempts" not in reply.meta, "the dead letter: %r" % (reply,))
+    take(peer, server.map, b"good", px=1, attempts=1)
+    check(any(peer.ask("WAIT", server.map, b"{q}.dead").status == OK for _ in range(10)), "no dead letter after the lease")
+
+
+@rule(99, "delayed jobs")
+def delays(server):
+    peer = server.peer()
+    value(peer.ask("UPDATE", server.map, b"q", ["RPUSH", "late"], {"queue": True, "delay": LONG}), 1, "a delayed push")
+    status(peer.ask("TAKE", server.map, b"q"), NOTFOUND, "TAKE during the delay")
+    push(peer, server.map, b"soon")
+    begin = time.monotonic()
+    release(peer, server.map, take(peer, server.map, b"soon"), delay=200)
+    check(any(peer.ask("WAIT", server.map, b"q").status == OK for _ in range(10)), "WAIT misses a job that is due")
+    check(time.monotonic() - begin > 0.19, "the job was due too early")
+    push(peer, server.map, b"first")
+    take(peer, server.map, b"first")
+    take(peer, server.map, b"soon")
+    for key, options in ((b"q", {"delay": 5}), (b"a}b", {"queue": True, "delay": 5})):
+        status(peer.ask("UPDATE", server.map, key, ["RPUSH", "x"], options), MALFORMED, "RPUSH to %r with %r" % (key, options))
+
+
+@rule(100, "JOBS counts jobs")
+def counts(server):
+    peer = server.peer()
+    value(peer.ask("JOBS", server.map, b"q"), {"ready": 0, "leased": 0, "delayed": 0, "dead": 0}, "a missing queue")
+    push(peer, server.map, *[b"job"] * 10)
+    release(peer, server.map, take(peer, server.map, b"job", attempts=1))
+    receipts = [take(peer, server.map, b"job", px=LONG) for _ in range(6)]
+    for receipt, delay in zip(receipts, (LONG, LONG, 1)):
+        release(peer, server.map, receipt, delay=delay)
+    time.sleep(0.02)
+    value(peer.ask("JOBS", server.map, b"q"), {"ready": 4, "leased": 3, "delayed": 2, "dead": 1}, "JOBS")

@@ -1,4 +1,4 @@
-"""rules_watch: checks of CHANGES (R87 to R90).
+"""rules_watch: checks of CHANGES (R87 to R90, R103).
 
 SPDX-License-Identifier: MPL-2.0
 """
@@ -83,3 +83,20 @@ def waiting(server):
     reply = peer.wait([request[0]])[0]
     check(reply.status == OK and [change[1] for change in reply.value[1]] == [b"k"], "%r" % (reply,))
     status(peer.ask("CHANGES", server.map, None, cursor, {"wait": 60001}), MALFORMED, "a longer wait")
+
+
+@rule(103, "checkpoints keep cursors short")
+def checkpoints(server):
+    peer, keys = server.peer(), sorted(b"k%d" % number for number in range(1800))
+    peer.batch([("PUT", server.map, key, b"v") for key in keys])
+    cursor = start = changes(peer, server.map, snapshot=True)[0]
+    check(all(len(change) == 6 for change in read_all(peer, server.map, start)), "a checkpoint without the option")
+    seen = []
+    while len(seen) < len(keys):  # It never uses a reply's cursor, like a program that restarts within each batch
+        for change in changes(peer, server.map, None, cursor, checkpoints=True, count=50 if len(seen) < 900 else 900)[1]:
+            seen.append(change[1])
+            cursor = change[6] if len(change) > 6 else cursor + change[5]
+            check(len(cursor) < 8192, "a cursor of %d bytes" % len(cursor))
+            if len(change) > 6:
+                rest = [later[1] for later in read_all(peer, server.map, cursor)]
+                check(sorted(seen + rest) == keys, "the checkpoint after %d changes leaves %d" % (len(seen), len(rest)))

@@ -85,20 +85,32 @@ s_needs_string (const op_context_t *call)
         case OP_GETDEL:
         case OP_CAS:
             return entry_is_collection (call->place.entry);
-        default: // GETEX changes the TTL only of a string
-            return entry_is_collection (call->place.entry) && call->options.given & OPT_type;
+        default:
+            return false;
     }
+}
+
+//  GETEX uses the option `type` to change the TTL only of a string.
+static bool
+s_has_wanted_type (const op_context_t *call)
+{
+    if (!(call->options.given & OPT_type))
+        return true;
+    bool is_collection = entry_is_collection (call->place.entry);
+    return bytes_is (call->options.type, is_collection ? collection_type_name (call_type (call)) : "string");
 }
 
 void
 call_dispatch (op_context_t *call, op_fn *handler)
 {
-    if (!call->place.entry || !s_needs_string (call)) {
+    if (!call->place.entry || (!s_needs_string (call) && s_has_wanted_type (call))) {
         handler (call);
         return;
     }
     const meta_t meta = { .given = META_error,
-                          .error = bytes_str ("the key holds a collection, not a string") };
+                          .error = bytes_str (s_needs_string (call)
+                                                  ? "the key holds a collection, not a string"
+                                                  : "the key holds another type") };
     call->status = ZGRID_WRONGTYPE;
     wire_reply (call->out, call->request->id, ZGRID_WRONGTYPE, s_type_name (call), s_version (call), &meta);
 }

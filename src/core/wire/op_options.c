@@ -24,7 +24,6 @@
 
 #define S_TTL (OPT_TTLS | OPT_keepttl)
 #define S_LEASE (OPT_ex | OPT_px)
-//  The gateway's GETEX sends `type`, here and with PERSIST.
 #define S_EXPIRE S_KEY_WRITE (OPT_nx | OPT_xx | OPT_gt | OPT_lt | OPT_type, 0)
 #define S_INCR S_KEY_WRITE (S_EXPIRY | OPT_initial, 0)
 

@@ -762,8 +762,9 @@ s_deletes_missing_key (const rehearsal_t *self, const request_t *request, const 
         uint64_t now = request->op == OP_PEXPIREAT ? wall : request->op == OP_EXPIREAT ? wall / 1000 : 0;
         return request->value.kind == VALUE_INT && request->value.integer <= (int64_t) now;
     }
-    unsigned command = self->last->command->id;
-    return command == COMMAND_ID_DEL || command == COMMAND_ID_UNLINK || command == COMMAND_ID_GETDEL;
+    //  Commands such as SUNIONSTORE also begin with a DEL, and would count as half done if they failed.
+    const char *command = self->last->command->name;
+    return request->op == OP_GETDEL || strcmp (command, "DEL") == 0 || strcmp (command, "UNLINK") == 0;
 }
 
 //  Notes the records that have changed something. False: one cannot be part of a transaction.
