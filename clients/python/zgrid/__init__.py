@@ -9,7 +9,7 @@ The same for asyncio is in zgrid.aio.
 SPDX-License-Identifier: MPL-2.0
 """
 from ._blocking import Job, Observer, Queue, Transaction, TransactionMap, TransactionQueue, Watch
-from ._blocking_collections import Hash, List as List, Set as Set, SortedSet
+from ._blocking_collections import Hash, List as List, Set as Set, SortedSet  # noqa: F401
 from ._elections import Leader
 from ._grid import Election, Grid, Lock, Map, Subscription, connect
 from ._plans import Entry, Reply
