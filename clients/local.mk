@@ -27,7 +27,7 @@ EXTRA_DIST += $(NODE_CLIENT:%=clients/node/%)
 JAVA_CLIENT = AsyncMap Call Callbacks Change Codec ConnectOptions Connection ConnectionState ElectionOptions Feed \
     Grid GridCollection GridHash GridList GridLock GridMap GridQueue GridSet GridSortedSet Holdings Job Json KeyOrder \
     Leader LeaderObserver LeaderRecord Leadership Link Load Loader Machine Message Near Operations Pack Pem \
-    PollingIterator QueueStats ReadTurn Release Renewal Request Resolver Safety Scan Scored Sealed Search Session \
+    PollingIterator QueueStats ReadTurn Release Renewal Request Resolver Runs Safety Scan Scored Sealed Search Session \
     Settings Sockets StateFeed Status Step Subscriber Subscription Take Transaction TransactionMap TransactionOptions \
     TransactionQueue Url Versioned Views Watch WatchBuilder Wire Workers ZgridException
 JAVA_CLIENT_TESTS = Bank CasesTest FeatureCases Features History Kill Server Service Worker

@@ -9,6 +9,7 @@ final class Link {
     enum State { IDLE, CONNECTING, OPEN }
 
     final String endpoint;
+    final Runs runs = new Runs();
     State state = State.IDLE;
     Wire.Frames frames = new Wire.Frames("DEALER", Safety.NONE);
     List<Request> queue = new ArrayList<>();

@@ -36,7 +36,7 @@ final class Machine {
     private static final int SHUN = 2000; // An owner that was silent is avoided for so long
     private static final int BATCH = 256; // Requests in a message: more gain nothing
     private static final int BODY = 1 << 20; // Bytes in a message, unless a single request is larger
-    private static final int CHARGE = 48; // Bytes of a WITH record
+    private static final int CHARGE = 112; // Bytes of a WITH record, and of the options that Runs adds
 
     /** Requests of a slot that wait for another attempt. */
     private static final class Lane {
@@ -70,6 +70,7 @@ final class Machine {
     private final KeyOrder order = new KeyOrder(this::place);
     private final int[] inFlight = new int[1 << 14]; // Requests by slot, except those that the server parks
     private boolean closing;
+    private boolean hasRuns;
     private Link[] owners = {}; // By partition
     private int older; // Tables in a row that were older than this one
     private Session session;
@@ -313,7 +314,8 @@ final class Machine {
             if (parts.size() > 1 && (another || size + cost > BODY || request.parks())) break;
             waits = request.parks();
             if (guard == null) guard = request.guard;
-            parts.add(request.data);
+            boolean inRun = hasRuns && link != router && request.slot >= 0 && !waits; // A router forms its own runs
+            parts.add(inRun ? link.runs.send(request, open) : request.data);
             request.state = State.FLYING;
             request.sentAt = now;
             if (waits) continue; // A LOCK, CHANGES or WAIT is alone: its reply may take a minute
@@ -489,6 +491,7 @@ final class Machine {
     private void land(Request request) {
         if (request.state == State.FLYING && !request.parks() && request.link != null) {
             request.link.flying--;
+            request.link.runs.land(request);
             request.link.bytes -= request.data.length + CHARGE;
             if (request.slot >= 0 && --inFlight[request.slot] == 0 && !later.isEmpty()
                 && later.containsKey(request.slot)) laterAt = Math.min(laterAt, later.get(request.slot).due);
@@ -743,6 +746,7 @@ final class Machine {
         windowBytes = (Long) limits[1];
         batch = Math.min((Long) hello.get("batch"), BATCH);
         frameMax = (Long) hello.get("frame");
+        hasRuns = Runs.areSupportedBy(hello);
         long its = hello.get("era") instanceof Long number ? number : 0;
         Session given = new Session((byte[]) hello.get("session"));
         if (session == null || its > era) {

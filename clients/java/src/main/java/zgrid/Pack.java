@@ -34,6 +34,22 @@ final class Pack {
         return pack.at == pack.out.length ? pack.out : Arrays.copyOf(pack.out, pack.at);
     }
 
+    /** Adds options to an encoded record. Its key and value are copied, as the program may have reused its arrays. */
+    static byte[] withOptions(byte[] data, Object[] elements, Map<String, Object> more) {
+        Map<Object, Object> options = new LinkedHashMap<>();
+        Pack pack = new Pack(data.length + 64);
+        pack.raw(data);
+        pack.out[0] = (byte) 0x96;
+        if (elements.length > 4) {
+            pack.at -= record(elements[4]).length - (ID + 8);
+            if (elements[4] instanceof Map<?, ?> given) options.putAll(given);
+        }
+        for (int count = elements.length; count < 4; count++) pack.any(null);
+        options.putAll(more);
+        pack.any(options);
+        return Arrays.copyOf(pack.out, pack.at);
+    }
+
     static void setId(byte[] record, long id) {
         LONG.set(record, ID, id);
     }

@@ -5,7 +5,7 @@ import java.util.Arrays;
 
 /** Under which the server executes each write once, and the record WITH that names it. */
 final class Session {
-    private final byte[] name;
+    final byte[] name;
     private final byte[] head;
 
     Session(byte[] name) {

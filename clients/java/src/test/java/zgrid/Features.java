@@ -8,6 +8,7 @@ import static zgrid.Server.same;
 import java.lang.reflect.Field;
 import java.time.Duration;
 import java.util.ArrayList;
+import java.util.Collections;
 import java.util.List;
 import java.util.Map;
 import java.util.Scanner;
@@ -53,7 +54,7 @@ final class Features {
         List<Check> checks = List.of(Features::watch, Features::badWatches, Features::transactions,
             Features::badTransactions, Features::election, Features::cutOff, Features::loader,
             Features::failingLoaders, Features::countersAndDeadlines, Features::queue, Features::waitingTakes,
-            Features::collections, Features::loneCaller);
+            Features::collections, Features::loneCaller, Features::pipelines);
         for (Future<?> one : checks.stream().map(Features::start).toList()) result(one);
         result(start(Features::failover));
         System.out.printf("Java: %d checks passed%n", checks.size() + 1);
@@ -327,6 +328,25 @@ final class Features {
         fails(IllegalArgumentException.class, () -> jobs.withLease(Duration.ZERO));
         fails(ZgridException.Refused.class, grid.map("loose").queue("java queue")::take);
         fails(ZgridException.Refused.class, () -> grid.map("java queues").withFence(1).queue("fenced"));
+    }
+
+    /** Another client's transactions lock the queue now and then, so the primary refuses some of the pushes. */
+    private static void pipelines(Grid grid) throws Exception {
+        GridMap<String, String> map = grid.map("java pipelines", Codec.TEXT);
+        GridQueue<String> jobs = map.queue("jobs");
+        try (Grid other = Grid.connect(url)) {
+            for (int round = 0; round < 10; round++) {
+                Future<?> locking = other.commitAsync(jobs.thenPush(""), map.thenSet("x", ""), map.thenSet("y", ""));
+                List<CompletableFuture<Long>> pushes = new ArrayList<>();
+                for (; pushes.size() < 30; Thread.sleep(1)) pushes.add(jobs.pushAsync(""));
+                List<Long> lengths = pushes.stream().map(CompletableFuture::join).toList();
+                same(lengths.stream().sorted().toList(), lengths);
+                result(locking);
+            }
+        }
+        //  Writes that change nothing, and those to an AP map, must not hold up the rest of a pipeline
+        for (String name : List.of(map.name(), "loose"))
+            same(0, grid.map(name).deleteAll(Collections.nCopies(1000, "java missing")));
     }
 
     /** Waits until the client has this many WAIT or CHANGES requests open. */
