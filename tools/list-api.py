@@ -147,6 +147,10 @@ def java_members(scope: str, code: str, in_interface: bool) -> Lines:
         if not (re.match("public |protected ", head) or in_interface and not head.startswith("private ")):
             continue
         yield "JAVA %s: %s" % (scope, head)
+        #  A class keeps its promise if a new superclass is inserted below the old one
+        start, _, parent = head.rpartition(" extends ")
+        if start and (above := re.search(r"\bclass %s extends (\w+)" % re.escape(parent), code)):
+            yield "JAVA %s: %s extends %s" % (scope, start, above[1])
         if block is not None and (match := re.match(r"(?:\w+ )*?(class|interface|record|enum) (\w+)", head)):
             yield from java_members(scope + "." + match[2], block, match[1] == "interface")
 
