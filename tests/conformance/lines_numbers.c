@@ -27,6 +27,20 @@ incr_and_decr_count (subject_t *self)
     }
 }
 
+void
+unsupported_conditions_are_refused (subject_t *self)
+{
+    zgrid_bytes_t key = subject_key (self, 0);
+    zgrid_options_t absent = ZGRID_OPTIONS_INIT, timed = ZGRID_OPTIONS_INIT;
+    int64_t value;
+    absent.if_absent = timed.ttl_if_new = true;
+    timed.ttl_ms = 600000;
+    EXPECT_INT (self, zgrid_client_incr (self->client, self->map, key, 1, &timed, &value), ZGRID_OK);
+    EXPECT_INT (self, zgrid_client_incr (self->client, self->map, key, 1, &absent, &value), ZGRID_MALFORMED);
+    subject_holds (self, self->other, key, "1");
+    EXPECT_INT (self, zgrid_client_del (self->client, self->map, key, &timed, NULL), ZGRID_OK);
+}
+
 //  Many at once, half of them at each of two members; every answer is another number.
 static void
 s_count_at_once (subject_t *self, int64_t delta)

@@ -7,7 +7,7 @@ import hashlib
 from fake_store import Refused
 from zgp import MALFORMED, OK, SESSION_EXPIRED, SIGNATURE, STALE_REQUEST, pack
 
-READS = ("GET", "EXISTS", "TTL", "IDLE", "TOUCH", "QUERY", "WAIT")
+READS = ("GET", "EXISTS", "TTL", "IDLE", "TOUCH", "QUERY", "WAIT", "JOBS")
 
 
 class Sessions:

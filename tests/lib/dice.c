@@ -5,6 +5,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "wire/op_options.h"
+
 uint32_t
 dice_roll (dice_t *self, uint32_t sides)
 {
@@ -152,6 +154,8 @@ dice_ask (dice_t *self, uint32_t partitions)
         ask.key = s_key (self);
     ask.value = s_value (self);
     s_options (self, &ask);
+    if (dice_roll (self, 8)) // Most requests should reach their handler
+        ask.options.given &= ~op_options[ask.op].refused;
     return ask;
 }
 

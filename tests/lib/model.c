@@ -7,6 +7,7 @@
 
 #include "base/glob.h"
 #include "model_impl.h"
+#include "wire/op_options.h"
 #include "wire/slot.h"
 
 //  ------------------------------------------------------------------------------------------------
@@ -229,6 +230,8 @@ model_check (model_t *self, const rig_request_t *ask, timestamps_t moment, const
     routing_t routing = op_info (ask->op)->routing;
     if (!s_is_name (ask->map) || (routing == ROUTING_KEY && !ask->has_key))
         return answer->status == ZGRID_MALFORMED ? NULL : "a map's name or key is missing";
+    if (ask->options.given & op_options[ask->op].refused)
+        return answer->status == ZGRID_MALFORMED ? NULL : "the reply to an unsupported option";
     if (ask->key.size > self->limits.key_max)
         return answer->status == ZGRID_TOOBIG ? NULL : "the key is too big";
     if (ask->op == OP_SCAN)

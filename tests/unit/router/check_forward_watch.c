@@ -310,11 +310,26 @@ TEST (a_waiting_request_wakes_only_for_its_prefix_and_is_not_resent)
     s_put_many ("us:", 1000); // Several times the limit of the history
     s_put ("eu", "too short");
     s_run (3000);
+    sent++; // The cursor is refreshed once
     ck_assert (s_got.count == 0 && forward_stats (s_forward)->sent == sent
                && rig_stats (&s_rig).watch_polls == 1);
     s_put ("eu:1", "x");
     s_run (0);
     ck_assert_str_eq (s_got.changes, "put eu:1=x");
+    s_expect ("");
+}
+
+TEST (checkpoints_bring_a_fresh_cursor_when_other_keys_fill_the_history)
+{
+    const options_t options = { .given = OPT_wait | OPT_checkpoints, .wait = 60000 };
+    s_open ("eu:", OPT_prefix);
+    ck_assert_int_eq (s_ask_in ("m", NULL, s_got.cursor, options), -1);
+    s_run (10000);
+    ck_assert_uint_eq (s_got.count, 0);
+    s_put_many ("us:", 1000);
+    s_run (200);
+    ck_assert (s_got.count == 1 && s_got.status == ZGRID_OK && !s_got.changes[0]);
+    s_run (10000); // The router forgets the watcher
     s_expect ("");
 }
 

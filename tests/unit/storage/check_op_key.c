@@ -438,3 +438,27 @@ TEST (decimal_numbers)
     ask.value.real = (double) NAN;
     ck_assert_uint_eq (rig_ask (&s_rig, &ask).status, ZGRID_OVERFLOW);
 }
+
+static unsigned
+s_store_loaded (const char *key, uint64_t ticket)
+{
+    rig_request_t ask = rig_words (OP_PUT, key, "loaded", "load ifversion=0");
+    ask.options.ifversion = ticket;
+    return rig_ask (&s_rig, &ask).status;
+}
+
+TEST (a_revoked_load_ticket_stays_invalid_when_the_table_overflows)
+{
+    uint64_t revoked = rig_do (&s_rig, OP_GET, "a", NULL, "load").version;
+    rig_do (&s_rig, OP_DEL, "a", NULL, "");
+    for (unsigned number = 0; number < 100000; number++) {
+        char key[16];
+        snprintf (key, sizeof key, "%u", number);
+        rig_do (&s_rig, OP_GET, key, NULL, "load");
+    }
+    ck_assert_uint_eq (s_store_loaded ("a", revoked), ZGRID_MISMATCH);
+    uint64_t ticket = rig_do (&s_rig, OP_GET, "a", NULL, "load").version;
+    ck_assert_uint_eq (s_store_loaded ("a", revoked), ZGRID_MISMATCH);
+    ck_assert_uint_eq (s_store_loaded ("b", ticket), ZGRID_MISMATCH);
+    ck_assert_uint_eq (s_store_loaded ("a", ticket), ZGRID_OK);
+}

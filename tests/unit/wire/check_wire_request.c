@@ -4,7 +4,7 @@
 
 #include "lib/block.h"
 #include "lib/test.h"
-#include "wire/wire.h"
+#include "wire/op_options.h"
 
 typedef enum { FLAG, UINT, INT, BYTES, VALUE, NUMBER, LIST } s_type_t;
 
@@ -262,4 +262,20 @@ TEST (each_of_the_four_times_travels_alone)
         ck_assert_uint_eq (got.time, 1000 + at);
         block_free (encoded);
     }
+}
+
+TEST (no_write_ignores_a_condition_on_the_stored_value)
+{
+    for (unsigned op = 1; op < OP_LIMIT; op++)
+        for (uint64_t bit = 1; bit; bit <<= 1) {
+            options_t options = { .given = bit };
+            const char *why = NULL;
+            if (!op_options_check (op, &options, &why)) {
+                ck_assert (op_info (op)->writes || op == OP_WITH);
+                ck_assert (strstr (why, op_info (op)->name) && strstr (why, option_name (bit)));
+                continue;
+            }
+            ck_assert_uint_eq (options.given ^ options.ignored, bit);
+            ck_assert (!op_info (op)->writes || !(options.ignored & (OPT_ifversion | OPT_ifeq)));
+        }
 }
