@@ -23,7 +23,8 @@ def request_for(op: str, name: str) -> tuple[Any, Any, dict[str, Any]]:
     """The key, value and options of a valid request."""
     transaction = [[], [[1, "PUT", name, KEY, b"7"]]]
     values = dict.fromkeys("PUT GETPUT CAS APPEND SETRANGE PUBLISH INCRBYFLOAT UNLOCK LEASE".split(), b"7")
-    values.update(EXPIRE=100, PEXPIRE=100000, EXPIREAT=LATER, PEXPIREAT=LATER * 1000, RENAME=OTHER, COPY=OTHER, ACK="0" * 15 + "1")
+    values.update(EXPIRE=100, PEXPIRE=100000, EXPIREAT=LATER, PEXPIREAT=LATER * 1000)
+    values.update(RENAME=OTHER, COPY=OTHER, ACK="0" * 15 + "1")
     values.update(EXEC=transaction, TRANSACT=transaction, QUERY=["LLEN"], UPDATE=["RPUSH", "x"], NUMSUB=["c"])
     needed = {"CAS": {"ifeq": b"1"}, "LOCK": {"wait": 0}}.get(op, {})
     return b"{t}lock" if "LOCK" in op else KEY, values.get(op), needed

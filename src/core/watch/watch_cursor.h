@@ -22,25 +22,25 @@ typedef struct {
 } watch_cursor_t;
 
 uint32_t
-watch_cursor_map_id (bytes_t map);
+    watch_cursor_map_id (bytes_t map);
 
 //  A cursor whose spans are not opened yet. Copies the filter. NULL without memory; free it with mem_free.
 watch_cursor_t *
-watch_cursor_new (uint64_t cluster, uint32_t map, const watch_filter_t *filter, uint32_t first,
-                  uint32_t count);
+    watch_cursor_new (uint64_t cluster, uint32_t map, const watch_filter_t *filter, uint32_t first,
+                      uint32_t count);
 
 //  Returns ZGRID_OK, ZGRID_MALFORMED or ZGRID_NOMEM. *cursor_p is NULL unless it succeeds.
 unsigned
-watch_cursor_decode (bytes_t text, watch_cursor_t **cursor_p);
+    watch_cursor_decode (bytes_t text, watch_cursor_t **cursor_p);
 
 //  The size of a cursor's text without its marks.
 size_t
-watch_cursor_base_size (bytes_t text);
+    watch_cursor_base_size (bytes_t text);
 
 //  These append text to `out`.
 void
-watch_cursor_encode (const watch_cursor_t *self, buf_t *out);
+    watch_cursor_encode (const watch_cursor_t *self, buf_t *out);
 void
-watch_cursor_encode_mark (const watch_cursor_t *self, const watch_span_t *span, buf_t *out);
+    watch_cursor_encode_mark (const watch_cursor_t *self, const watch_span_t *span, buf_t *out);
 
 #endif
