@@ -558,8 +558,11 @@ s_close_unused (op_context_t *call)
 
 //  Results that a retry must repeat; anything else was refused before execution and may be retried.
 static bool
-s_is_decided (unsigned status)
+s_is_decided (const op_context_t *call)
 {
+    unsigned status = call->status;
+    if (status == ZGRID_MALFORMED) // Otherwise each invalid write would make the rest of its run start over
+        return call->options.given & OPT_after;
     return status == ZGRID_OK || status == ZGRID_NOTFOUND || status == ZGRID_EXISTS
            || status == ZGRID_MISMATCH || status == ZGRID_WRONGTYPE || status == ZGRID_OVERFLOW
            || status == ZGRID_LOCKED || status == ZGRID_NOSUCHLOCK || status == ZGRID_FENCED
@@ -583,7 +586,7 @@ s_record (op_context_t *call)
 {
     partition_t *part = call->partition;
     //  Evictions in search of room have advanced the sequence, but in separate log entries.
-    if (s_is_final_refusal (call->status) && !call->open)
+    if ((s_is_final_refusal (call->status) || call->status == ZGRID_MALFORMED) && !call->open)
         call->before = part->sequence;
     bool changed = part->sequence != call->before;
     if (!changed && LEFT_OUT (record_failures))
@@ -644,7 +647,7 @@ void
 call_finish (op_context_t *call)
 {
     s_close_unused (call);
-    if (!call->parked && call->has_session && s_is_decided (call->status) && !call->out->failed
+    if (!call->parked && call->has_session && s_is_decided (call) && !call->out->failed
         && !LEFT_OUT (dedupe))
         s_record (call);
     if (call->open)

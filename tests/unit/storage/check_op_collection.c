@@ -345,3 +345,20 @@ TEST_LOOP (stale_index_items_stay_invisible_and_are_discarded, 0, 2)
         ck_assert_int_lt (rig_command (&s_rig, "USAGE k").value.integer, bytes * 3 / 2);
     }
 }
+
+TEST (an_invalid_write_does_not_interrupt_its_run)
+{
+    static const unsigned statuses[] = { ZGRID_OK, ZGRID_MALFORMED, ZGRID_OK };
+    char lines[][20] = { "ZADD z 1 a", "ZADD z bad b", "ZADD z 3 c" };
+    options_t options = { .given = OPT_session, .session = value_bytes (bytes_str ("0123456789abcdef")) };
+    buf_reset (&s_rig.body);
+    wire_begin (&s_rig.body);
+    for (; options.after < 3; options.after++, options.given |= OPT_after) {
+        rig_request_t add = rig_command_request (lines[options.after]);
+        wire_request (&s_rig.body, options.after + 1, add.op, add.map, &add.key, &add.value, &options);
+    }
+    ck_assert_uint_eq (rig_run (&s_rig, 0), 3);
+    mp_reader_t replies = mp_of (buf_bytes (&s_rig.out));
+    for (reply_t reply; wire_next_reply (&replies, &reply) == WIRE_RECORD;)
+        ck_assert_uint_eq (reply.status, statuses[reply.id - 1]);
+}

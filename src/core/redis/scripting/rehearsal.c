@@ -19,6 +19,7 @@
 #include "wire/slot.h"
 #include "replication/log_entry.h"
 
+#define S_REVOCATIONS_MAX 10000  // After this many changes, deletions of missing keys are left out
 #define S_MEMORY (1u << 30)      // Of the copies; what is in them came through limits.value_max
 #define S_KEEP_ROOM (256u << 10) // Of a buffer between two scripts
 #define S_DELETED_MAX 4          // Deleting more copies one by one takes longer than dropping their stores
@@ -752,10 +753,11 @@ s_repeat (rehearsal_t *self, const request_t *request)
 }
 
 //  Deleting a missing key changes no copy, but has to reach the primary to revoke the key's load ticket.
+//  A script that removes a backlog names several missing keys for each job, which would multiply its commit.
 static bool
 s_deletes_missing_key (const rehearsal_t *self, const request_t *request, const reply_t *reply)
 {
-    if (reply->status != ZGRID_NOTFOUND)
+    if (reply->status != ZGRID_NOTFOUND || self->script->changes->records_count >= S_REVOCATIONS_MAX)
         return false;
     if (request->op >= OP_EXPIRE && request->op <= OP_PEXPIREAT) {
         uint64_t wall = self->script->moment.wall;
