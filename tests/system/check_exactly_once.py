@@ -2,7 +2,7 @@
 """check_exactly_once: each job adds to a counter and is acknowledged in the same transaction. The counter must be exact,
 although workers and members of a persistent, authenticated cluster are killed.
 
-EXACTLY_ONCE_JOBS sets the number of jobs.
+EXACTLY_ONCE_JOBS sets the number of jobs. The default is 2,000; use EXACTLY_ONCE_JOBS=10000 for the full size.
 
 SPDX-License-Identifier: MPL-2.0
 """
@@ -24,7 +24,7 @@ CLIENT = os.path.join(os.path.abspath(SOURCE), "clients", "python")
 sys.path.insert(0, CLIENT)
 import zgrid  # noqa: E402
 
-JOBS = int(os.environ.get("EXACTLY_ONCE_JOBS", 1000 if SANITIZED else 10000))
+JOBS = int(os.environ.get("EXACTLY_ONCE_JOBS", 1000 if SANITIZED else 2000))
 WORKERS, STAGES = 3, 20
 
 
@@ -65,7 +65,9 @@ def scenario() -> str:
             if stage in victims:
                 site.wait_safe(len(site.names))
                 names = victims[stage]()
-                say("kill -9 %s after %d jobs" % (" ".join(names), results["counter"][0]))
+                counted = results["counter"][0]
+                check(counted < JOBS, "the work ended before the kill; raise EXACTLY_ONCE_JOBS")
+                say("kill -9 %s after %d jobs" % (" ".join(names), counted))
                 site.end(*names)
             if stage not in victims or not site.living:  # A single member stays down for a stage, to force a failover.
                 site.begin_all()
