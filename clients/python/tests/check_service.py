@@ -15,6 +15,7 @@ import time
 import unittest
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any, Callable, Iterator
+from unittest import mock
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path[:0] = [os.path.join(HERE, ".."), os.path.join(HERE, "..", "..", "..", "tests", "system")]
@@ -313,6 +314,14 @@ class Asyncio(ServerCase, unittest.IsolatedAsyncioTestCase):
             return self.aio.queue("jobs").push(number)
         await asyncio.gather(*map(push, range(3000)))
         self.assertEqual(self.grid.map("default").list("jobs").range(), list(range(3000)))
+
+    async def test_set_is_mocked_as_async(self) -> None:
+        data = self.aio.map("m")
+        for fake in (mock.create_autospec(zgrid.aio.Map, instance=True), mock.Mock(spec=data)):
+            await fake.set("k", 1)
+            fake.set.assert_awaited_once_with("k", 1)
+        with mock.patch.object(data, "set", return_value=False):
+            self.assertFalse(await data.set("k", 1))
 
     async def test_cancellation_at_any_step(self) -> None:
         for steps in range(1, 30):

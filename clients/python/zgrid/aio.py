@@ -249,8 +249,11 @@ class Map:
             return await self._run(self._plans.set(key, value, ttl, keep_ttl, if_absent, if_present, self._fence(fence)))
         return store()
 
+    #  Mocks and decorators must still treat it as async. Before Python 3.12, the only marker is asyncio's private one.
     if sys.version_info >= (3, 12):
-        inspect.markcoroutinefunction(set)  # Mocks and decorators must still treat it as async.
+        inspect.markcoroutinefunction(set)
+    else:
+        vars(set)["_is_coroutine"] = vars(asyncio.coroutines)["_is_coroutine"]
 
     async def get_or_load(self, key: Key, loader: Callable[..., Any], *, ttl: Optional[float] = None,
                           timeout: Optional[float] = None) -> Any:
