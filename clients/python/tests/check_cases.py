@@ -287,12 +287,13 @@ def near():
 
 
 def random_rejections(start, seed):
-    """Pipelined writes and transactions keep their order, although the server rejects the rest of a message at any point."""
+    """Pipelined writes and transactions keep their order, although the server rejects some, and some are cancelled."""
     player, dice, executed, replies, asked = Player(), random.Random(seed), {"k": [], "l": []}, [], 0
     for step in start["steps"]:
         player.step(step, start["name"])
     machine = player.machine
-    machine.sent_writes, machine.timeout, machine.window = _ordering.SentWrites(machine.open), 600, dice.choice((5, 8192))
+    machine.runs, machine.timeout, machine.window = _ordering.Runs(machine.open), 600, dice.choice((5, 8192))
+    machine.runs.supported, done, cancelled = True, set(), set()
     machine.learn_soon = machine.search.refused = machine._look = lambda: setattr(machine, "look_at", _core.NEVER)
     while asked < 600 or not machine.is_idle():
         assert player.now < 60, "seed %d: requests are stuck" % seed
@@ -304,18 +305,24 @@ def random_rejections(start, seed):
             player.step({"ask": asked, "record": record}, "")
         player.step({"wait": 2}, "")
         for endpoint, *records in player.did["send"]:
-            accepted = dice.choice((0, dice.randrange(len(records)), len(records)))
-            for index, record in enumerate(records[1:]):
-                if index < accepted:
+            for record in records[1:]:
+                options = record[5] if len(record) > 5 else {}
+                follows = "after" not in options or options["after"] in done or options["after"] < options["ack"]
+                accepted = follows and dice.random() < 0.95
+                if record[1] == "PUT" and seed % 4 == 0 and dice.random() < 0.05:
+                    cancelled.add(record[4])
+                    machine.abandon(machine.open[record[0]].call, machine.now)
+                if accepted:
+                    done.add(record[0])
                     write = record[4][1][0] if record[1] == "TRANSACT" else record
                     executed[write[3]].append(write[4])
-                replies.append({"reply": endpoint, "records": [[record[0], 0 if index < accepted else 12, None, 0, None]]})
+                replies.append({"reply": endpoint, "records": [[record[0], 0 if accepted else 12, None, 0, None]]})
         player.begin_anew()
         dice.shuffle(replies)
         for _ in range(dice.randint(0, len(replies))):
             player.step(replies.pop(), "")
-    assert all(values == sorted(values) for values in executed.values()), "seed %d: writes were reordered" % seed
-    assert sum(map(len, executed.values())) == asked and machine.gate is None
+    assert all(values == sorted(set(values)) for values in executed.values()), "seed %d: writes were reordered" % seed
+    assert len(cancelled.union(*executed.values())) == asked and machine.gate is None
 
 
 def main():

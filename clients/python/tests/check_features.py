@@ -398,6 +398,27 @@ async def check_queue_aio(grid):
             await taker
 
 
+async def check_order_while_locked_aio(grid):
+    """Another client's transactions lock the queue again and again, so the primary rejects some of the pipelined pushes."""
+    jobs, pushes = grid.queue("contended"), []
+
+    async def lock_queue(tx):
+        await tx.queue("contended").push(-1)
+        for key in "abcd":
+            await tx.map("contenders").set(key, 1)
+
+    async with zgrid.aio.connect(URL) as other:
+        for _ in range(20):
+            commit = asyncio.create_task(other.transact(lock_queue))
+            for _ in range(10):
+                for _ in range(10):
+                    pushes.append(asyncio.create_task(jobs.push(len(pushes))))
+                await asyncio.sleep(0.001)
+            await commit
+    await asyncio.gather(*pushes)
+    same([value for value in await grid.map("default").list("contended").range() if value >= 0], list(range(len(pushes))))
+
+
 async def check_examples_aio(grid):
     users = grid.map("aio users")
     await users.set("eu:ann", 1)

@@ -13,7 +13,7 @@ import copy
 from typing import Any, Callable, Dict, List, Optional, Sequence
 
 from . import errors as E
-from ._ordering import Lane, SentWrites, TransactionGate
+from ._ordering import Lane, Runs, TransactionGate
 from ._requests import (CONNECTING, DONE, FLYING, IDLE, LATER, NEVER, OPEN, POLL_SLOT, POLLS, QUEUED, READ, UNGUARDED, WAITS,
                         WRITE, Call, Link, Request)
 from ._search import Search
@@ -43,6 +43,7 @@ class Machine:
         self.older = 0              # Tables in a row that were older than this one
         self.pubsub: List[str] = []
         self.session: Optional[bytes] = None
+        self.session_from = 0       # Requests up to this id may belong to an earlier session
         self.heads: Dict[bytes, bytes] = {}  # Encoded WITH records, by session
         self.lock_session: Optional[bytes] = None  # LOCK waits, and would hold back the ack of the others
         self.era = self.lock_era = -1
@@ -55,7 +56,7 @@ class Machine:
         self.questions: Dict[int, Request] = {}  # The client's own
         self.later: Dict[int, Lane] = {}
         self.gate: Optional[TransactionGate] = None    # Exists only while a TRANSACT is unanswered
-        self.sent_writes: Optional[SentWrites] = None  # Set by a front end whose calls do not wait for each other
+        self.runs: Optional[Runs] = None  # Set by a front end whose calls do not wait for each other
         self.later_at = self.look_at = self.learn_at = NEVER
         self.learned_at = -NEVER
         self.asked_at = NEVER       # When the router was asked for routes, until it answers
@@ -291,7 +292,7 @@ class Machine:
         """Whether an earlier request for its key was rejected after this one was queued, or may still be rejected."""
         if request.slot < 0 or request.kind >= WAITS:
             return False
-        return self._is_behind_lane(request) or (self.sent_writes is not None and self.sent_writes.blocks(request))
+        return self._is_behind_lane(request) or (self.runs is not None and self.runs.blocks(request))
 
     def _open_gate(self, answered: Request) -> None:
         """Sends the requests that were held only for this one."""
@@ -330,22 +331,20 @@ class Machine:
     def _write(self, link: Link) -> None:
         """As many messages as the window has room for."""
         queue, now = link.queue, self.now
-        parts = [request.data for request in queue]
-        size = sum(map(len, parts)) + CHARGE * len(parts)
+        size = sum([len(request.data) for request in queue]) + CHARGE * len(queue)
         guards = {request.guard for request in queue if request.guard}
-        if not link.mixed and len(guards) < 2 and len(parts) <= min(self.batch, self.window - link.flying) \
+        unsettled = self.later or (self.runs and next(iter(self.open), 0) <= self.session_from)
+        if not link.mixed and len(guards) < 2 and len(queue) <= min(self.batch, self.window - link.flying) \
                 and size <= min(BODY, self.window_bytes - link.bytes) \
-                and not ((self.later or (self.sent_writes and link.flying)) and any(map(self._might_overtake, queue))):
+                and not (unsettled and any(map(self._might_overtake, queue))):
             #  The usual case: all fit into one message
             link.queue = []
-            link.flying += len(parts)
+            link.flying += len(queue)
             link.bytes += size
             for request in queue:
                 request.state, request.sent_at = FLYING, now
-            if self.sent_writes:
-                self.sent_writes.add(queue)
-            if parts:
-                self._post(link, parts, guards.pop() if guards else None, False)
+            if queue:
+                self._post(link, queue, guards.pop() if guards else None, False)
         else:
             at = 0
             while at < len(queue):
@@ -361,7 +360,7 @@ class Machine:
 
     def _write_some(self, link: Link, queue: List[Request], first: int) -> int:
         """A message of what fits, from this place on. Returns the place behind it."""
-        parts: List[bytes] = []
+        parts: List[Request] = []
         guard, waits, size, at = None, False, 0, first
         for request in queue[first:first + self.batch]:
             cost = len(request.data) + CHARGE
@@ -381,7 +380,7 @@ class Machine:
                 self._postpone(request)
                 continue
             guard, waits = guard or request.guard, request.kind >= WAITS
-            parts.append(request.data)
+            parts.append(request)
             request.state, request.sent_at = FLYING, self.now
             if waits:
                 break  # A LOCK, CHANGES or WAIT is alone: its reply may take a minute
@@ -389,14 +388,16 @@ class Machine:
             link.flying += 1
             link.bytes += cost
         if parts:
-            if self.sent_writes:
-                self.sent_writes.add(queue[first:at])
             self._post(link, parts, guard, waits)
         return at
 
-    def _post(self, link: Link, parts: List[bytes], guard: Optional[bytes], waits: bool) -> None:
+    def _post(self, link: Link, requests: List[Request], guard: Optional[bytes], waits: bool) -> None:
         """A message of these records. Behind WITH, all belong to a session; the server may forget its results of
         requests before `ack`."""
+        if self.runs and self.runs.supported and link is not self.router:  # A router forms its own runs.
+            parts = self.runs.send(requests)
+        else:
+            parts = [request.data for request in requests]
         if guard:
             parts.insert(0, self._head(guard, self.locks if waits else self.open))
         link.out.append(frame(SIGNATURE + b"".join(parts)))
@@ -614,7 +615,7 @@ class Machine:
         Lane.survey(due, self.open.values())
         requests: List[Request] = []
         for slot, lane in due.items():
-            requests += lane.take(BATCH if slot >= 0 else None)
+            requests += lane.take()
             if not lane.waiting:
                 del self.later[slot]
         self.later_at = min((lane.due for lane in self.later.values() if lane.due > self.now), default=NEVER)
@@ -744,6 +745,8 @@ class Machine:
         if request.acquires and (flying or request.doubt) and not request.forsaken:
             self._forsake(request)
             return
+        if flying and self.runs and request.slot >= 0:
+            self.runs.abandon(request)
         if request.writes and (flying or request.doubt):
             status = E.MAYBE
         elif request.refused in (E.UNAVAILABLE, E.BUSY, E.TRYAGAIN):
@@ -821,9 +824,11 @@ class Machine:
             self.learn_at = min(self.learn_at, self.now + LEARN_ISOLATED)
         self.window, self.window_bytes = hello["window"]
         self.batch, self.frame_max = min(hello["batch"], BATCH), hello["frame"]
+        if self.runs:
+            self.runs.greeted(hello)
         era, session = hello.get("era", 0), hello["session"]
         if self.session is None or era > self.era:
-            self.session, self.era = session, era
+            self.session, self.era, self.session_from = session, era, self.last_id
             if self.lock_session is None:
                 self.learn_soon()
         elif self.lock_session is None or era > self.lock_era:

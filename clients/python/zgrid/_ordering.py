@@ -5,9 +5,11 @@ The server keeps that order on one connection, except for transactions and for r
 SPDX-License-Identifier: MPL-2.0
 """
 import heapq
+import re
 from typing import Any, Dict, Iterable, List, Optional, Set, Tuple
 
 from ._requests import FLYING, LATER, WAITS, WRITE, Request
+from ._wire import packer
 
 Name = Tuple[Any, Any]  # A map and a key
 
@@ -42,43 +44,75 @@ class Lane:
     def precedes(self, request: Request) -> bool:
         return bool(self.waiting) and self.waiting[0] < request
 
-    def take(self, limit: Optional[int]) -> List[Request]:
-        """Removes the next requests to send. There are none until those ahead have been answered."""
+    def take(self) -> List[Request]:
+        """Removes the requests to send. There are none until those ahead have been answered."""
         if self.ahead and any(map(_is_under_way, self.ahead)):
             return []
-        taken: List[Request] = []
-        self.ahead = []
-        while self.waiting and len(self.ahead) != limit:
-            request = heapq.heappop(self.waiting)
-            if request.state == LATER:
-                taken.append(request)
-                if request.kind < WAITS:
-                    self.ahead.append(request)
+        taken = [request for request in self.waiting if request.state == LATER]
+        self.waiting = []
         moves = max((request.moves for request in taken), default=0)
         for request in taken:
             request.moves = moves  # This count selects the connection, which must be the same for all.
         return taken
 
 
-class SentWrites:
-    """The last write that was sent for each key. The server may reject one message and accept the next, so a key's later
-    requests either share a message with that write or wait for its reply."""
+class Runs:
+    """Keeps pipelined requests in order when a primary rejects one write and would execute the next. Each request names its
+    key's previous write in the option `after`, and the primary rejects it unless that write has been executed."""
 
     def __init__(self, unanswered: Dict[int, Request]) -> None:
-        self.unanswered = unanswered
-        self.ids: Dict[Tuple[Any, ...], int] = {}
+        self.unanswered, self.pack = unanswered, packer()
+        self.supported = False
+        self.last: Dict[Tuple[Any, ...], int] = {}  # The id of the last write that was sent, by map and key
+        self.abandoned: Dict[int, Optional[bytes]] = {}  # The sessions of those that were cancelled or timed out in flight
 
-    def add(self, message: List[Request]) -> None:
-        if len(self.ids) > 2 * len(self.unanswered) + 1024:
-            self.ids = {name: number for name, number in self.ids.items() if number in self.unanswered}
-        for request in message:
-            #  The workers of a queue are independent, so they need not wait for each other.
-            if request.kind == WRITE and request.state == FLYING and request.record[0] not in ("TAKE", "ACK"):
-                self.ids[request.record[1:3]] = request.id
+    def greeted(self, hello: Dict[str, Any]) -> None:
+        self.supported = "server" in hello and not re.match(r"\D*0\.[0-3]\.", hello["server"])
+
+    def abandon(self, request: Request) -> None:
+        """The next request must still name this one, which links it to the earlier writes."""
+        if self.last.get(request.record[1:3]) == request.id:
+            self.abandoned[request.id] = request.guard
 
     def blocks(self, request: Request) -> bool:
-        write = self.unanswered.get(self.ids.get(request.record[1:3], 0))
-        return write is not None and write.state == FLYING
+        """Whether it must wait for a reply, because `after` cannot name a write of another session."""
+        write = self.unanswered.get(self.last.get(request.record[1:3], 0))
+        return write is not None and write.state == FLYING and request.guard not in (None, write.guard)
+
+    def send(self, requests: List[Request]) -> List[bytes]:
+        """Returns the bytes to send for the requests of one message."""
+        unanswered, ack, parts = self.unanswered, next(iter(self.unanswered), 0), []
+        if len(self.last) + len(self.abandoned) > 2 * len(unanswered) + 1024:
+            self.abandoned = {number: session for number, session in self.abandoned.items() if number > ack}
+            self.last = {name: number for name, number in self.last.items() if number in unanswered or number in self.abandoned}
+        last = self.last
+        for request in requests:
+            op, name, data = request.record[0], request.record[1:3], request.data
+            if request.slot >= 0 and request.kind <= WRITE and op not in ("ACK", "LEASE"):  # These two only concern a lease.
+                before = last.get(name, 0)
+                if ack <= before < request.id:
+                    data = self._follow(request, before, ack)
+                if request.guard and op != "TAKE":  # Any worker may get any job, so takes need no order among themselves.
+                    last[name] = request.id
+            parts.append(data)
+        return parts
+
+    def _follow(self, request: Request, before: int, ack: int) -> bytes:
+        write, record, data = self.unanswered.get(before), request.record, request.data
+        if write is not None:
+            session = write.guard if write.state == FLYING else None
+        else:  # A retry has waited for the earlier writes, and the abandoned one may never be executed.
+            session = None if request.refusals else self.abandoned.get(before)
+        if session is None:
+            return data
+        #  The server accepts `after` only with the record's own session, which in turn needs its own ack.
+        options = {"after": before, "session": request.guard or session, "ack": ack}
+        end = len(data)
+        if len(record) > 4:
+            end -= len(self.pack(record[4]))
+            options.update(record[4] or ())
+        #  The encoded id, key and value are reused in an array of six elements, with nil for a missing value.
+        return b"".join((b"\x96", data[1:end], b"\xc0" * (4 - len(record)), self.pack(options)))
 
 
 def _names(request: Request) -> Set[Name]:
