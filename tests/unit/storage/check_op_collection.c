@@ -357,7 +357,8 @@ TEST (an_invalid_write_does_not_interrupt_its_run)
         rig_request_t add = rig_command_request (lines[options.after]);
         wire_request (&s_rig.body, options.after + 1, add.op, add.map, &add.key, &add.value, &options);
     }
-    ck_assert_uint_eq (rig_run (&s_rig, 0), 3);
+    rig_request_t any = rig_words (OP_GET, "z", NULL, "");
+    ck_assert_uint_eq (rig_run (&s_rig, rig_owner (&s_rig, &any)), 3);
     mp_reader_t replies = mp_of (buf_bytes (&s_rig.out));
     for (reply_t reply; wire_next_reply (&replies, &reply) == WIRE_RECORD;)
         ck_assert_uint_eq (reply.status, statuses[reply.id - 1]);
