@@ -303,7 +303,7 @@ class Asyncio(ServerCase, unittest.IsolatedAsyncioTestCase):
             await self.aio.transact(lambda tx: tx.ack(job))
         await (await jobs.take()).release(delay=30)
         self.assertEqual((await jobs.stats(), (await jobs.dead.take()).value), ((0, 0, 1, 1), "18"))
-        views = game.sorted_set("z"), game.set("s"), game.list("l"), game.hash("h")
+        views = game.sorted_set("z"), await game.set("s"), game.list("l"), game.hash("h")
         await asyncio.gather(views[0].add("ann", 42), views[1].add(1), views[2].append(2), views[3].set("f", 3))
         self.assertEqual([item for view in views async for item in view], [("ann", 42.0), 1, 2, "f"])
 

@@ -9,17 +9,14 @@ SPDX-License-Identifier: MPL-2.0
 import asyncio
 import contextlib
 import copy
-import inspect
-import sys
 from time import monotonic
-from typing import (Any, AsyncIterator, Awaitable, Callable, Coroutine, Dict, Generator, Iterable, Mapping, Optional, Tuple,
+from typing import (Any, AsyncIterator, Awaitable, Callable, Dict, Generator, Iterable, Mapping, Optional, Protocol, Tuple,
                     Type, TypeVar, Union, overload)
 
 from . import _plans as P
 from . import errors as E
 from ._async import Job, Observer, Queue, Transaction, TransactionMap, TransactionQueue, Watch
 from ._async_collections import Hash, List as List, Set as Set, SortedSet
-from ._commands import AsyncRun
 from ._elections import Candidate, Leader, ObserverState, leader
 from ._loading import load, load_deadline
 from ._locks import LockState
@@ -38,6 +35,10 @@ from ._wire import Broken
 from .codecs import Codec, codec_of, decode, encode
 
 T = TypeVar("T")
+
+
+class Run(Protocol):
+    async def __call__(self, plan: P.Plan[T]) -> T: ...
 
 
 class Grid:
@@ -188,7 +189,7 @@ class Map:
     def __init__(self, grid: Grid, name: str, codec: Codec, ttl: Optional[float], near: Optional[float]) -> None:
         self.name = name
         self._grid, self._near = grid, near
-        self._run: AsyncRun = grid._streams.run
+        self._run: Run = grid._streams.run
         self._timeout: Optional[float] = None
         self._fence = grid._runtime.fence
         self._plans = P.Plans(name, codec, ttl, grid._near)
@@ -231,29 +232,20 @@ class Map:
         return self.scan()
 
     @overload
-    def set(self, key: Key) -> Set: ...
+    async def set(self, key: Key) -> Set: ...
 
     @overload
-    def set(self, key: Key, value: Any, *, ttl: Optional[float] = ..., keep_ttl: bool = ..., if_absent: bool = ...,
-            if_present: bool = ..., fence: Optional[int] = ...) -> Coroutine[Any, Any, bool]: ...
+    async def set(self, key: Key, value: Any, *, ttl: Optional[float] = ..., keep_ttl: bool = ..., if_absent: bool = ...,
+                  if_present: bool = ..., fence: Optional[int] = ...) -> bool: ...
 
-    def set(self, key: Key, value: Any = MISSING, *, ttl: Optional[float] = None, keep_ttl: bool = False,
-            if_absent: bool = False, if_present: bool = False, fence: Optional[int] = NO_FENCE) -> Any:
+    async def set(self, key: Key, value: Any = MISSING, *, ttl: Optional[float] = None, keep_ttl: bool = False,
+                  if_absent: bool = False, if_present: bool = False, fence: Optional[int] = NO_FENCE) -> Any:
         """Stores a value, or returns False if the condition does not hold. With only a key, returns the Set under it."""
         if value is MISSING:
             if ttl is not None or keep_ttl or if_absent or if_present or fence is not NO_FENCE:
                 raise TypeError("set() needs a value if it is given options")
             return Set(self._run, self._plans, key)
-
-        async def store() -> bool:
-            return await self._run(self._plans.set(key, value, ttl, keep_ttl, if_absent, if_present, self._fence(fence)))
-        return store()
-
-    #  Mocks and decorators must still treat it as async. Before Python 3.12, the only marker is asyncio's private one.
-    if sys.version_info >= (3, 12):
-        inspect.markcoroutinefunction(set)
-    else:
-        vars(set)["_is_coroutine"] = vars(asyncio.coroutines)["_is_coroutine"]
+        return await self._run(self._plans.set(key, value, ttl, keep_ttl, if_absent, if_present, self._fence(fence)))
 
     async def get_or_load(self, key: Key, loader: Callable[..., Any], *, ttl: Optional[float] = None,
                           timeout: Optional[float] = None) -> Any:
