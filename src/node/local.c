@@ -13,9 +13,11 @@
 #define S_RUN_BYTES 32768   // The same
 #define S_EXEC_RECORDS 1024 // The limits for a transaction, which may consist of many joined scripts
 #define S_EXEC_BYTES 262144
+#define S_CLIENTS_END_MS 1000
 
 struct local {
     const zgrid_node_t *node;
+    _Atomic unsigned *clients;     // The node's count, if this belongs to a client
     uint64_t most;                 // Records of a body that is executed here; 0: none is
     buf_t bodies[NODE_ACTORS_MAX]; // The present body, split by storage actor
     struct {
@@ -56,7 +58,25 @@ local_open (zgrid_node_t *node)
     local_t *self = local_new (node);
     if (self && !local_attach (self))
         local_close (&self);
+    if (self) {
+        self->clients = &node->local_clients;
+        ++*self->clients;
+    }
     return self;
+}
+
+void
+local_assert_no_clients (const zgrid_node_t *node)
+{
+    //  A signal makes zactor_destroy return while a client actor is still ending.
+    for (int waited_ms = 0; node->local_clients && waited_ms < S_CLIENTS_END_MS; waited_ms += 10)
+        zclock_sleep (10);
+    if (!node->local_clients)
+        return;
+    (void) fputs ("zgrid_node_destroy: assertion failed: the node still has clients; "
+                  "destroy them and their actors first\n",
+                  stderr);
+    abort ();
 }
 
 void
@@ -68,6 +88,8 @@ local_close (local_t **self_p)
     storage_reader_destroy (&self->reader);
     //  The host may next tell zgrid_node_actor to free the node, through an uninstrumented pipe
     tsan_publish (self->node->reload);
+    if (self->clients)
+        --*self->clients;
     for (size_t actor = 0; actor < NODE_ACTORS_MAX; actor++) {
         buf_clear (&self->bodies[actor]);
         buf_clear (&self->execs[actor].conditions);

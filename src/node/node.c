@@ -542,6 +542,7 @@ zgrid_node_destroy (zgrid_node_t **self_p)
     *self_p = NULL;
     if (node_inherited (self))
         return; // After a fork: the memory belongs to threads that do not exist here
+    local_assert_no_clients (self);
     if (self->running) {
         node_leave_cluster (self);
         log_line (self->log, LEVEL_INFO, "stopping", NULL);

@@ -109,6 +109,7 @@ struct zgrid_node {
     void (*while_waiting) (void *arg); // Unless NULL, called repeatedly while the start waits for a cluster
     void *while_waiting_arg;
     bool maps_compared; // Used by the beacon: the configured maps were compared with the cluster's
+    _Atomic unsigned local_clients;
     bool running;
     unsigned life; // Identifies the process that started it (context_life)
     bool readers;  // Storage actors expect local readers
@@ -454,5 +455,9 @@ bool
 local_attach (local_t *self);
 local_t *
 local_open (zgrid_node_t *node);
+
+//  Aborts the program if a client from local_open still exists, because it would use freed memory.
+void
+local_assert_no_clients (const zgrid_node_t *node);
 
 #endif

@@ -128,6 +128,28 @@ START_TEST (programs_that_it_executes_inherit_nothing)
 }
 END_TEST
 
+static void
+s_on_abort (int number)
+{
+    _exit (number);
+}
+
+static int
+s_destroys_the_node_first (void)
+{
+    zgrid_client_t *client;
+    zgrid_node_t *node = host_node (HOST_TCP);
+    HOLDS (node && zgrid_node_client (node, &client) == ZGRID_OK && signal (SIGABRT, s_on_abort) != SIG_ERR);
+    zgrid_node_destroy (&node);
+    return 0;
+}
+
+START_TEST (destroying_a_node_before_its_clients_aborts)
+{
+    ck_assert_int_eq (host_process (s_destroys_the_node_first), SIGABRT);
+}
+END_TEST
+
 Suite *
 test_suite (void)
 {
@@ -136,6 +158,7 @@ test_suite (void)
     tcase_set_timeout (all, TEST_TIMEOUT);
     tcase_add_test (all, the_process_is_as_before);
     tcase_add_test (all, programs_that_it_executes_inherit_nothing);
+    tcase_add_test (all, destroying_a_node_before_its_clients_aborts);
     suite_add_tcase (suite, all);
     return suite;
 }
