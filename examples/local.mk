@@ -3,7 +3,8 @@
 #  check_c_features.py run them.
 EXAMPLES = examples/hello_embedded examples/pipeline examples/event_loop examples/lock \
     examples/bare_zsock examples/publisher examples/subscriber examples/czmq_cert examples/czmq_worker \
-    examples/czmq_zloop examples/watch examples/transfer examples/election examples/get_or_load
+    examples/czmq_zloop examples/watch examples/transfer examples/election examples/get_or_load \
+    examples/czmq_jobs
 check_PROGRAMS += $(EXAMPLES)
 
 examples_hello_embedded_CPPFLAGS = $(USER_CPPFLAGS)
@@ -41,6 +42,10 @@ examples_get_or_load_LDADD = libzgrid.la
 examples_czmq_cert_CPPFLAGS = $(USER_CPPFLAGS) $(CZMQ_CFLAGS) $(ZMQ_CFLAGS)
 examples_czmq_cert_SOURCES = examples/czmq_cert.c
 examples_czmq_cert_LDADD = libzgrid.la $(CZMQ_LIBS) $(ZMQ_LIBS)
+
+examples_czmq_jobs_CPPFLAGS = $(USER_CPPFLAGS) $(CZMQ_CFLAGS) $(ZMQ_CFLAGS)
+examples_czmq_jobs_SOURCES = examples/czmq_jobs.c
+examples_czmq_jobs_LDADD = libzgrid.la $(CZMQ_LIBS) $(ZMQ_LIBS)
 
 examples_czmq_worker_CPPFLAGS = $(USER_CPPFLAGS) $(CZMQ_CFLAGS) $(ZMQ_CFLAGS)
 examples_czmq_worker_SOURCES = examples/czmq_worker.c

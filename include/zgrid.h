@@ -16,6 +16,7 @@
 #include <zgrid_transaction.h>
 #include <zgrid_lock.h>
 #include <zgrid_queue.h>
+#include <zgrid_collection.h>
 #include <zgrid_node.h>
 
 #endif

@@ -22,6 +22,7 @@
 
     Operations on one key are executed in the order in which they were started on the handle, as long as
     no server refuses one. While an operation waits for a retry, later ones on its key wait too.
+    Transactions keep their place on each of their keys, even if they are retried.
 
     After a fork the child may use the handles that it has inherited, unless another thread was using them at
     that moment. Each connects anew with its first call, under a session of its own and with an empty near
@@ -121,9 +122,10 @@ zgrid_client_new (zgrid_client_t **self_p, const zgrid_client_options_t *options
 ZGRID_EXPORT ZGRID_CHECKED int
 zgrid_client_check_key (const char *file, char *why, size_t room);
 
-//  Destroys a client. Unfinished futures end with ZGRID_MAYBE (writes that were sent) or ZGRID_TIMEOUT, and
-//  stay valid until they are destroyed; pipelines must be destroyed before. Sets *self_p to NULL. Accepts
-//  NULL.
+//  Destroys a client, after giving its requests up to its timeout to finish. It does not wait for a lock, a
+//  job or a change. Futures that are still unfinished end with ZGRID_MAYBE (writes that were sent) or
+//  ZGRID_TIMEOUT. All futures stay valid until they are destroyed; pipelines must be destroyed before. Sets
+//  *self_p to NULL. Accepts NULL.
 ZGRID_EXPORT void
 zgrid_client_destroy (zgrid_client_t **self_p);
 
@@ -210,9 +212,11 @@ zgrid_client_get (zgrid_client_t *self, const char *map, zgrid_bytes_t key, cons
 typedef int (zgrid_loader_fn) (void *arg, zgrid_bytes_t key, zgrid_bytes_t *value);
 
 //  Reads an entry. If it is missing, one caller in the whole cluster runs its loader and stores the result
-//  with options->ttl_ms or expire_at_ms, while the others wait up to options->timeout_ms (0: 60,000). A value
-//  that was stored in the meantime wins. If a loader fails or its process dies, nothing is stored and the
-//  next caller loads. A miss takes a renewing lock (zgrid_lock.h), so it needs the `lock` permission.
+//  with options->ttl_ms or expire_at_ms, while the others wait. options->timeout_ms (0: 60,000) limits the
+//  whole call, except for the time in the caller's own loader. A value that was stored in the meantime wins.
+//  If the key was deleted in the meantime, the loaded value is returned but not stored. If a loader fails,
+//  the threads of its process that were waiting for it fail too, and a caller in another process loads next.
+//  A miss takes a renewing lock (zgrid_lock.h), so it needs the `lock` permission.
 //  Returns ZGRID_OK; the number with which the loader failed; ZGRID_TIMEOUT.
 ZGRID_EXPORT int
 zgrid_client_get_or_load (zgrid_client_t *self, const char *map, zgrid_bytes_t key, zgrid_loader_fn *loader,
@@ -446,7 +450,8 @@ typedef void (zgrid_future_fn) (zgrid_future_t *future, void *arg);
 ZGRID_EXPORT void
 zgrid_future_then (zgrid_future_t *self, zgrid_future_fn *fn, void *arg);
 
-//  Destroys a future, done or not. An unfinished operation may still be executed. Accepts NULL.
+//  Destroys a future, done or not. An unfinished operation may still be executed, but a lock or a job that
+//  it gets is released. Accepts NULL.
 ZGRID_EXPORT void
 zgrid_future_destroy (zgrid_future_t **self_p);
 

@@ -114,18 +114,33 @@ zgrid_czmq_topic_new (zgrid_topic_t **self_p, const zgrid_topic_options_t *optio
 //    zstr_recvx (client, &tag, &status, &value, NULL);
 //
 //  Operations have their names from doc/reference/protocol.md, and numbers are decimal text. The actor
-//  accepts these of the protocol's options: nx, xx, ex, px, exat, pxat, keepttl, newttl, ifversion, ifeq,
-//  get, gt, lt, initial, deadline, read, wait, fence, offset, into, watch, release and queue. An option
-//  other than a flag is followed by its value; `deadline` is the request's timeout in milliseconds.
-//  Leave a frame empty if the operation does not use it, or omit it at the end. PUBLISH takes the channel as
-//  its key. Use a zgrid_iterator_t instead of SCAN, and zgrid_czmq_watch_actor instead of CHANGES. Arrays,
-//  such as the value of QUERY and UPDATE and the reply to TAKE, are encoded in MessagePack.
+//  accepts the protocol's options, except those for watches, sessions, routing and caches. An option other
+//  than a flag is followed by its value; `deadline` is the request's timeout in milliseconds. Leave a frame
+//  empty if the operation does not use it, or omit it at the end. PUBLISH takes the channel as its key. Use
+//  zgrid_czmq_watch_actor instead of CHANGES.
 //
-//  TRANSACT is followed by its tag and any number of these steps, and replies OK or MISMATCH:
+//  QUERY, UPDATE and TAKE use MessagePack, and the following requests replace them. The first result on the
+//  right is in the reply's value frame, and the others follow the error message:
+//
+//    "PUSH", tag, map, key, job, options...                      The length of the queue
+//    "JOB", tag, map, key, "", options...                        The job that was taken, receipt, attempts
+//    "JOBS", tag, map, key                                       Ready, leased, delayed and dead jobs
+//    "GET", tag, map, key, "", "withttl"                         Value, TTL in milliseconds or -1
+//    "SCAN", tag, map, cursor, options...                        Next cursor, keys...
+//    "COMMAND", tag, map, key, options..., name, arguments...    Result, or shape and elements...
+//
+//  A scan starts and ends with the cursor 0. With "withvalues", each key is followed by its value. COMMAND
+//  works like zgrid_client_command, but reports a nil result as "NOTFOUND". The shape of an array has a
+//  letter for each frame: s for bytes, i for an integer, f for a score and z for nil, as in "[[sf][sf]]".
+//
+//  TRANSACT is followed by its tag, optionally by "fence" and "deadline" with their values, and then by any
+//  number of these steps. It replies as zgrid_transaction_commit does:
 //
 //    "IF", map, key, version           A condition. The version 0 means that the key is absent
-//    "PUT", map, key, value            A write, which can be followed by "px" and a TTL in milliseconds
+//    "PUT", map, key, value            Can be followed by the option ex, px, exat, pxat or keepttl
 //    "DEL", map, key
+//    "PUSH", map, key, job             Can be followed by the option delay
+//    "ACK", map, key, receipt
 //
 //  STATE with a tag subscribes to the connection state. The present state and each change are sent as
 //  replies with that tag, the status "OK" and the value "connected" or "disconnected".
@@ -133,7 +148,10 @@ zgrid_czmq_topic_new (zgrid_topic_t **self_p, const zgrid_topic_options_t *optio
 //  Every other request gets one reply, even if it is invalid. Replies for different keys can arrive in any
 //  order, so each carries the tag of its request, which can be any bytes. The status is a name such as "OK"
 //  or "NOTFOUND". Do not send more than 1,048,576 requests without reading replies.
-//  zactor_destroy waits for outstanding requests other than LOCK and WAIT, unless zsys_interrupted is set.
+//  Requests for one key, including transactions, take effect in the order in which you sent them.
+//
+//  zactor_destroy cancels LOCK, WAIT, TAKE and JOB, and waits for the other requests. If zsys_interrupted is
+//  set, it waits no longer than the client's timeout.
 ZGRID_EXPORT zactor_t *
 zgrid_czmq_client_actor (zgrid_client_t *client);
 
@@ -150,14 +168,53 @@ ZGRID_EXPORT zactor_t *
 zgrid_czmq_topic_actor (zgrid_topic_t *topic);
 
 //  ----------------------------------------------------------------------------------------------
+//  Queue workers
+
+typedef struct {
+    size_t size;           // sizeof (zgrid_worker_options_t)
+    uint32_t lease_ms;     // The lease of each job (0: 30,000)
+    uint32_t max_attempts; // As for zgrid_take_counted (0: no limit)
+    uint32_t max_jobs;     // How many unfinished jobs you can have at a time (0: 1; at most 1,000)
+} zgrid_worker_options_t;
+
+#define ZGRID_WORKER_OPTIONS_INIT                                                                            \
+    {                                                                                                        \
+        sizeof (zgrid_worker_options_t), 0, 0, 0                                                             \
+    }
+
+//  Creates an actor that delivers the jobs of a queue, and keeps trying through outages. It owns the client,
+//  even after a failure. `options` may be NULL. Returns NULL as zgrid_czmq_client_actor does, or if an
+//  argument is invalid. You send:
+//
+//    "ACK", receipt                    Removes the job
+//    "ACK", receipt, steps...          Does that in one transaction with the options and steps of TRANSACT
+//    "RELEASE", receipt, delay         Returns the job, after a delay in milliseconds if you give one
+//    "EXTEND", receipt, lease          Renews the lease, by default for lease_ms
+//
+//  You receive:
+//
+//    "JOB", receipt, value, attempts
+//    command, receipt, status, error message      The status is "NOTFOUND" if the lease has ended
+//    "ERROR", status, error message               The actor takes no more jobs
+//
+//  Finish every job with ACK or RELEASE, because the actor waits for that. After a failed transaction or a
+//  rejected command, the job is still unfinished unless the status is "NOTFOUND". With a client from this
+//  header, no job is taken while zsys_interrupted is set. zactor_destroy waits up to the client's timeout for
+//  your commands, and releases the unfinished jobs without counting their attempt.
+ZGRID_EXPORT zactor_t *
+zgrid_czmq_worker_actor (zgrid_client_t *client, const char *map, zgrid_bytes_t key,
+                         const zgrid_worker_options_t *options);
+
+//  ----------------------------------------------------------------------------------------------
 //  Watches, observers and locks as actors
 
 //  Turns a watch into an actor, which owns both the watch and its client from then on, even after a failure.
-//  Returns NULL as zgrid_czmq_client_actor does. The actor takes no commands, and pauses the watch while its
-//  pipe is full. You receive:
+//  Returns NULL as zgrid_czmq_client_actor does. The actor pauses the watch while its pipe is full. To save
+//  your progress while nothing changes, send it "CURSOR" from time to time. You receive:
 //
 //    "CHANGE", kind, key, value, version, TTL, cursor
 //    "SYNCED", cursor                  The snapshot is complete
+//    "CURSOR", cursor                  The position after all earlier messages
 //    "ERROR", status, error message    The watch has ended
 //
 //  The kind is "put", "delete", "expire", "evict" or "collection", and the TTL is in milliseconds or -1.

@@ -11,6 +11,8 @@
     They also return ZGRID_WRONGTYPE if the key holds something other than a list, ZGRID_NOT_IN_AP_MODE for a
     map in AP mode, and ZGRID_BADOP if the servers are too old or their upgrade is not finished. Pushing needs
     the `write` permission, and a worker needs both `read` and `write`.
+
+    Delays, attempt limits and statistics need servers of release 0.4.
 */
 #ifndef ZGRID_QUEUE_H_INCLUDED
 #define ZGRID_QUEUE_H_INCLUDED
@@ -33,15 +35,28 @@ ZGRID_EXPORT int
 zgrid_push (zgrid_client_t *client, const char *map, zgrid_bytes_t key, const zgrid_bytes_t *values,
             size_t count, uint64_t *length);
 
+//  Like zgrid_push, but the jobs join the queue only after delay_ms. With a delay, *length is the number of
+//  delayed jobs.
+ZGRID_EXPORT int
+zgrid_push_delayed (zgrid_client_t *client, const char *map, zgrid_bytes_t key, const zgrid_bytes_t *values,
+                    size_t count, uint64_t delay_ms, uint64_t *length);
+
 //  Takes the job at the front of a queue, with a lease of lease_ms (0: 30,000). While the queue is empty or
 //  the cluster is unavailable, it waits up to wait_ms, or without a limit if that is -1. During an outage,
 //  the last request can add the client's timeout to this. The client's futures make progress meanwhile, but
 //  their callbacks can be up to 2 s late. A signal ends the wait only for a client from zgrid_czmq.h.
 //  Returns ZGRID_OK; ZGRID_NOTFOUND if the queue stayed empty; or the last error if the wait ended during an
-//  outage. After ZGRID_MAYBE a job may have been taken, and it returns to the queue when its lease ends.
+//  outage. After ZGRID_MAYBE a job may have been taken, which the client releases once it finds out.
 ZGRID_EXPORT ZGRID_CHECKED int
 zgrid_take (zgrid_client_t *client, const char *map, zgrid_bytes_t key, uint32_t lease_ms, int wait_ms,
             zgrid_job_t *job);
+
+//  Like zgrid_take, and sets *attempts, unless it is NULL, to the number of the job's deliveries so far. If
+//  that has reached max_attempts (0: no limit; at most 65,535), a release or the end of the lease moves the
+//  job to the dead-letter queue.
+ZGRID_EXPORT ZGRID_CHECKED int
+zgrid_take_counted (zgrid_client_t *client, const char *map, zgrid_bytes_t key, uint32_t lease_ms,
+                    int wait_ms, uint32_t max_attempts, zgrid_job_t *job, uint32_t *attempts);
 
 //  Acknowledges a job, which removes it. Returns ZGRID_OK; ZGRID_NOTFOUND if the lease has ended or
 //  the receipt is unknown, in which case the job may run again; ZGRID_MALFORMED if the receipt is garbled.
@@ -58,10 +73,29 @@ zgrid_extend (zgrid_client_t *client, const char *map, zgrid_bytes_t key, const 
 ZGRID_EXPORT int
 zgrid_release (zgrid_client_t *client, const char *map, zgrid_bytes_t key, const char *receipt);
 
+//  Like zgrid_release, but with a delay the job joins the back of the queue after delay_ms.
+ZGRID_EXPORT int
+zgrid_release_delayed (zgrid_client_t *client, const char *map, zgrid_bytes_t key, const char *receipt,
+                       uint64_t delay_ms);
+
 //  Sets *length to the number of jobs that are waiting, which excludes leased jobs. A queue that does not
 //  exist has the length 0.
 ZGRID_EXPORT int
 zgrid_queue_length (zgrid_client_t *client, const char *map, zgrid_bytes_t key, uint64_t *length);
+
+typedef struct {
+    uint64_t ready, leased, delayed, dead;
+} zgrid_queue_stats_t;
+
+//  Counts the jobs of a queue.
+ZGRID_EXPORT int
+zgrid_queue_stats (zgrid_client_t *client, const char *map, zgrid_bytes_t key, zgrid_queue_stats_t *stats);
+
+//  Returns the key of a queue's dead-letter queue, which is an ordinary queue in the same map. The key is
+//  stored in `buffer` with a terminating zero, which needs key.size + 8 bytes. Its data is NULL if the buffer
+//  is too small, or if the queue's name is empty or contains "}" without a hash tag.
+ZGRID_EXPORT zgrid_bytes_t
+zgrid_queue_dead (zgrid_bytes_t key, char *buffer, size_t size);
 
 #ifdef __cplusplus
 }

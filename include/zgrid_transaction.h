@@ -67,6 +67,22 @@ zgrid_transaction_get_int (zgrid_transaction_t *self, const char *map, const cha
 ZGRID_EXPORT int
 zgrid_transaction_put_int (zgrid_transaction_t *self, const char *map, const char *key, int64_t value);
 
+//  Adds a job to a queue (zgrid_queue.h), which is ready delay_ms after the commit. The transaction cannot
+//  put or delete the queue's key afterward. This and the next two functions need servers of release 0.4.
+ZGRID_EXPORT int
+zgrid_transaction_push (zgrid_transaction_t *self, const char *map, zgrid_bytes_t key, zgrid_bytes_t value,
+                        uint64_t delay_ms);
+
+//  Acknowledges a job with the commit, so that its results are stored exactly once. If its lease has ended,
+//  the commit returns ZGRID_NOTFOUND, changes nothing and is not repeated.
+ZGRID_EXPORT int
+zgrid_transaction_ack (zgrid_transaction_t *self, const char *map, zgrid_bytes_t key, const char *receipt);
+
+//  Makes the commit fail with ZGRID_FENCED if a key that it writes has seen a larger token. The token 0, of a
+//  lock that was never held, is ZGRID_MALFORMED. Set the fence again for each commit.
+ZGRID_EXPORT int
+zgrid_transaction_fence (zgrid_transaction_t *self, uint64_t token);
+
 //  Adds the condition that the key has this version, or is absent if the version is 0. To detect that a
 //  missing key was created and deleted again, take its version from a GET with the option `watch`.
 ZGRID_EXPORT int
@@ -88,8 +104,8 @@ zgrid_transaction_destroy (zgrid_transaction_t **self_p);
 ZGRID_EXPORT ZGRID_CHECKED int
 zgrid_transaction_commit (zgrid_transaction_t *self, uint32_t timeout_ms);
 
-//  Commits without blocking. The transaction can be reused or destroyed at once. The commit is not ordered
-//  with other futures that are in flight. Returns NULL if out of memory.
+//  Commits without blocking. The transaction can be reused or destroyed at once. The commit takes effect
+//  after the client's earlier requests for its keys, and before later ones. Returns NULL if out of memory.
 ZGRID_EXPORT zgrid_future_t *
 zgrid_transaction_commit_future (zgrid_transaction_t *self, uint32_t timeout_ms);
 

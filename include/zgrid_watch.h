@@ -7,8 +7,8 @@
     permission. A slow watcher does not slow down writers, and buffers at most two batches.
 
     The cursor is the position after the last change that the program has received. Save it to resume later,
-    in any process and at any member. The servers keep a bounded history, so a cursor that is too old fails
-    with ZGRID_CURSOR_EXPIRED; open a new watch with a snapshot then.
+    in any process and at any member. It also advances while nothing changes, so save it after a receive has
+    timed out, too. The servers keep a bounded history; zgrid_cursor_expired tells when to start again.
 
     A watch uses its client's connection and thread, and must be destroyed before the client. A client can
     have many watches and make other calls in between. In a forked child, an inherited watch continues from
@@ -60,6 +60,11 @@ typedef struct {
 //  Returns "put", "delete", "expire", "evict" or "collection".
 ZGRID_EXPORT const char *
 zgrid_change_kind_name (int kind);
+
+//  Returns true if a watch that failed with this status must start again from a snapshot. That is the case
+//  for ZGRID_CURSOR_EXPIRED, and for ZGRID_CLUSTER_MISMATCH, which follows a restart without persistence.
+ZGRID_EXPORT bool
+zgrid_cursor_expired (int status);
 
 //  Opens a watch, and waits up to the client's timeout for its first cursor. Every change that commits after
 //  the call returns is delivered. `options` may be NULL, and is copied. Returns ZGRID_OK; ZGRID_MALFORMED for

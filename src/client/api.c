@@ -8,8 +8,6 @@
 
 #include "lock/lock.h"
 
-#define S_NUMBER_SIZE 64 // Long enough for a decimal number of 17 digits, in any locale
-
 //  Metadata that a read returns beside the entry; programs of zgrid 0.1.0 have neither field.
 static int64_t *
 s_age (const zgrid_options_t *options, int *read)
@@ -38,7 +36,7 @@ s_get (zgrid_client_t *self, const char *map, zgrid_bytes_t key, const zgrid_opt
     if (age)
         *age = -1;
     //  Reads of an embedded node's own keys need no request
-    if (near && here && read == ZGRID_READ_LEASE && !s_needs_primary (options)) {
+    if (near && here && read == ZGRID_READ_LEASE && !s_needs_primary (options) && !self->order.active) {
         zgrid_entry_t unseen;
         zgrid_entry_t *found = entry ? entry : &unseen;
         if (near_get (self, bytes_str (map), key, options && options->want_ttl, found))
@@ -64,7 +62,7 @@ zgrid_client_get (zgrid_client_t *self, const char *map, zgrid_bytes_t key, cons
                   zgrid_entry_t *entry)
 {
     //  The usual read of an embedded node: each instruction here delays the cache misses of the next one
-    if (!self->near || options || !entry || self->inside || fork_is_inherited (self)
+    if (!self->near || options || !entry || self->inside || fork_is_inherited (self) || self->order.active
         || near_needs_other_copy (self, key))
         return s_get (self, map, key, options, entry, self->near);
     local_entry_t found;
@@ -175,12 +173,11 @@ zgrid_client_incr (zgrid_client_t *self, const char *map, zgrid_bytes_t key, int
     return status;
 }
 
-//  The shortest decimal text that converts back to the same number, with a point in any locale.
-static void
-s_print (double number, char text[S_NUMBER_SIZE])
+void
+client_print_real (double number, char text[CLIENT_REAL_SIZE])
 {
     for (int digits = 15; digits <= 17; digits++) {
-        snprintf (text, S_NUMBER_SIZE, "%.*g", digits, number);
+        snprintf (text, CLIENT_REAL_SIZE, "%.*g", digits, number);
         if (strtod (text, NULL) == number)
             break;
     }
@@ -201,8 +198,8 @@ zgrid_client_incr_float (zgrid_client_t *self, const char *map, zgrid_bytes_t ke
             *entry = entry_of (ZGRID_OVERFLOW);
         return client_fail (self, ZGRID_OVERFLOW, "INCRBYFLOAT", bytes_str (map), "the number is not finite");
     }
-    char text[S_NUMBER_SIZE];
-    s_print (delta, text);
+    char text[CLIENT_REAL_SIZE];
+    client_print_real (delta, text);
     bytes_t named = request_bytes (key);
     value_t added = value_bytes (bytes_str (text));
     return call_run (self, (record_t) { OP_INCRBYFLOAT, bytes_str (map), &named, &added, NULL }, options,

@@ -33,6 +33,7 @@ s_new (const zgrid_client_options_t *options, context_t *context)
     self->later_at = self->expire_at = self->look_at = self->learn_at = TIME_NEVER;
     for (size_t at = 0; at < sizeof self->lanes / sizeof self->lanes[0]; at++)
         STAILQ_INIT (&self->lanes[at].items);
+    TAILQ_INIT (&self->order.ready);
     self->epoll = DESCRIPTOR_CLOSED;
     self->one.kept = self->many.kept = &self->kept;
     return self;
@@ -243,6 +244,8 @@ zgrid_client_destroy (zgrid_client_t **self_p)
         return;
     if (fork_is_inherited (self))
         fork_end_requests (self);
+    else
+        wait_for_requests (self);
     self->closing = true;
     if (self->connection_count)
         future_abandon (self);
@@ -260,6 +263,7 @@ zgrid_client_destroy (zgrid_client_t **self_p)
     mem_free (self->endpoints);
     routes_clear (&self->routes);
     pending_clear (&self->pending);
+    hash_table_clear (&self->order.keys, NULL);
     self->one.entries = self->many.entries = NULL;
     batch_clear (&self->one);
     batch_clear (&self->many);

@@ -21,13 +21,16 @@
 
 #include <czmq.h>
 #include <zgrid_client.h>
+#include <zgrid_collection.h>
 #include <zgrid_lock.h>
+#include <zgrid_queue.h>
 #include <zgrid_watch.h>
 
 #include "descriptor.h"
 #include "host/clocks.h"
 #include "host/czmq_actor.h"
 #include "local.h"
+#include "order.h"
 #include "stream.h"
 #include "wire/status.h"
 #include "wire/wire.h"
@@ -87,6 +90,7 @@ struct client_request {
     STAILQ_ENTRY (client_request) place; // In the queue of its connection, or in a lane
     connection_t *connection;            // Its destination, while QUEUED and SENT
     uint8_t *data;                       // The encoded record
+    order_ticket_t *ticket;              // NULL unless order.c tracks it
     uint64_t id; // Identifies the request at servers, from the first sending until DONE; else 0
     uint32_t size;
     uint32_t index;      // In its batch
@@ -108,6 +112,9 @@ struct client_request {
     bool doubt;   // It may have been executed, but the reply is missing
     bool waits;   // LOCK, CHANGES and WAIT: the server may hold back the reply for a long time
     bool apart;   // Sent under the session for locks: not counted in the ack of the other
+    bool needs_order; // Starting it activates order.c
+    bool joined;      // It must be sent in the same message as the request before it
+    bool is_encoded;  // Once DONE: the value of the result is MessagePack
 };
 
 //  The content of a record.
@@ -307,6 +314,7 @@ struct zgrid_client {
     size_t connection_count;
     routes_t routes;
     pending_t pending;
+    order_t order;
     retry_queue_t lanes[CLIENT_LANES + 1]; // Items to be retried; the last lane: items without slot
     retry_queue_t *waiting;                // Lanes with items
     uint64_t later_at;                     // Earliest time at which one of them is due
@@ -349,7 +357,7 @@ struct zgrid_client {
     buf_t copy;           // Values from local reads
     buf_t replied;        // Replies of local_run
     buf_t called[2];      // Replies of local_call: the last one, and the one before
-    buf_t listed;         // Result of a query for names
+    buf_t listed;         // Result of a query for names, or of a command
     buf_t job;            // The value that zgrid_take returned last
     descriptor_t epoll;   // Closed: no descriptor was requested
     zgrid_event_fn *on_event; // NULL: no handler
@@ -361,6 +369,7 @@ struct zgrid_client {
     void (*stop_renewer) (renewer_t *renewer);
     client_counters_t counters;
     int64_t age;          // Of the last result of a blocking call, if it came from a copy; else -1
+    bool is_encoded;      // The value of that result is MessagePack
     uint8_t cause_status; // Status of the last refusal,
     char cause[160];      // and its text
     char error[320];
@@ -577,6 +586,17 @@ request_bytes (zgrid_bytes_t bytes)
 uint32_t
 request_open_transaction (bytes_t value, mp_reader_t *reader);
 
+//  Reads the result of a TAKE, which the job's value then points into. Returns false if it has no job.
+bool
+reply_parse_job (const zgrid_entry_t *entry, zgrid_job_t *job);
+
+//  Returns how often the job in such a result has been delivered.
+static inline uint32_t
+reply_attempts (const zgrid_entry_t *entry)
+{
+    return entry->integer ? (uint32_t) entry->integer : 1;
+}
+
 //  The status of an item that ends without a reply.
 int
 reply_overdue (const client_request_t *item);
@@ -657,6 +677,10 @@ wait_deadline (int timeout_ms)
 void
 wait_turn (zgrid_client_t *self, uint64_t until);
 
+//  Gives open requests up to the client's timeout to finish, even after an interrupt. Runs no callbacks.
+void
+wait_for_requests (zgrid_client_t *self);
+
 //  Receives pushes that may invalidate the near cache.
 void
 wait_pushes (zgrid_client_t *self);
@@ -709,6 +733,20 @@ call_run (zgrid_client_t *self, record_t record, const zgrid_options_t *given, z
 int
 call_wire (zgrid_client_t *self, const record_t *record, uint32_t timeout_ms, zgrid_entry_t *entry);
 
+//  Prints the shortest decimal text that converts back to the same number, with a point in any locale.
+#define CLIENT_REAL_SIZE 64
+void
+client_print_real (double number, char text[CLIENT_REAL_SIZE]);
+
+//  Returns true if the value of a finished future is MessagePack.
+bool
+future_is_encoded (const zgrid_future_t *self);
+
+//  Returns true if a client that is closing should wait for one of its futures. `with_abandoned` includes
+//  the requests that only look for a lock or a job whose caller has given up.
+bool
+future_any_worth_waiting (const zgrid_client_t *client, bool with_abandoned);
+
 //  Finishes an item of kind ITEM_OF_FUTURE. The entry points into the reply and is copied.
 void
 future_finish (zgrid_client_t *client, client_request_t *item, const zgrid_entry_t *entry, bytes_t error);
@@ -735,8 +773,8 @@ future_timer (zgrid_client_t *client, uint32_t delay_ms);
 zgrid_client_t *
 future_client (const zgrid_future_t *self, uint64_t *until);
 
-//  Ends an item without a reply. A lock that may still be granted is tracked for some time, and released if
-//  it was. The caller sweeps queues.
+//  Ends an item without a reply. A lock or a job that may still be granted is tracked for some time, and
+//  released if it was. The caller sweeps queues.
 void
 future_give_up (zgrid_client_t *client, client_request_t *item);
 
@@ -805,6 +843,48 @@ zgrid_client_t *
 watch_client (const zgrid_watch_t *self);
 zgrid_client_t *
 observer_client (const zgrid_observer_t *self);
+
+//  ------------------------------------------------------------------------------------------------
+//  lock.c
+
+//  Like zgrid_lock_acquire, but returns ZGRID_TIMEOUT at the deadline even during an outage.
+int
+lock_acquire_until (zgrid_lock_t **self_p, zgrid_client_t *client, const char *map, zgrid_bytes_t key,
+                    const zgrid_lock_options_t *options, uint64_t until);
+
+//  Like zgrid_lock_release with a deadline, after which the release continues in the background.
+int
+lock_release_until (zgrid_lock_t *self, uint64_t until, bool interruptible);
+
+//  ------------------------------------------------------------------------------------------------
+//  command.c, queue.c
+
+#define QUEUE_LEASE_ENDED "the job's lease has ended, or the job was already finished"
+
+//  Returns OP_QUERY or OP_UPDATE for the name of a collection command, and otherwise OP_NONE.
+op_t
+command_operation (bytes_t name);
+
+//  Decodes a result. The reply points into the entry and into `memory`. Returns a status.
+int
+command_decode (const zgrid_entry_t *entry, bool is_encoded, buf_t *memory, zgrid_reply_t *reply);
+
+void
+queue_encode_command (buf_t *out, const char *command, const zgrid_bytes_t *values, uint32_t count);
+
+//  These leave out a limit or a delay of 0, so that release 0.3 accepts the request.
+options_t
+queue_lease_options (uint64_t lease_ms, uint32_t max_attempts);
+options_t
+queue_delay_options (uint64_t flag, uint64_t delay_ms);
+
+//  Adds the timeout of a queue request to its options, and returns it.
+uint32_t
+queue_set_timeout (const zgrid_client_t *client, op_t op, options_t *options);
+
+//  Reads the result of JOBS. Returns false if it is malformed.
+bool
+queue_parse_stats (const zgrid_entry_t *entry, zgrid_queue_stats_t *stats);
 
 #include "client_batch.h"
 #include "client_near_cache.h"

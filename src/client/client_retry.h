@@ -216,16 +216,35 @@ int
 
 //  Queues an item for its owner, or behind waiting ones.
 static inline void
-wait_start (zgrid_client_t *self, client_request_t *item)
+wait_dispatch (zgrid_client_t *self, client_request_t *item)
 {
-    if (self->cached)
-        near_cache_started (self, item);
     if (retry_waits (self, item->slot))
         retry_behind (self, item);
     else if (self->awaits_session && item->guarded)
         retry_later (self, item, CLIENT_LEARN_MS);
     else
         connection_queue (routes_of (self, item), item);
+}
+
+//  Queues the items that order.c no longer holds back.
+static inline void
+wait_resume (zgrid_client_t *self)
+{
+    while (!TAILQ_EMPTY (&self->order.ready))
+        wait_dispatch (self, order_next (&self->order));
+}
+
+static inline void
+wait_start (zgrid_client_t *self, client_request_t *item)
+{
+    if (self->cached)
+        near_cache_started (self, item);
+    if (self->order.active || item->needs_order) {
+        wait_resume (self);
+        if (!order_admit (self, item))
+            return;
+    }
+    wait_dispatch (self, item);
 }
 
 //  Removes finished items from all queues.

@@ -160,12 +160,14 @@ typedef struct {
 static s_plan_t
 s_plan (const connection_t *self, const zgrid_client_t *client)
 {
-    s_plan_t plan = { .count = 0 };
+    s_plan_t plan = { .count = 0 }, whole = plan; // `whole` does not end between joined items
     size_t charged = self->flying_bytes, flying = self->flying - self->waiting;
     bool narrow = false;
     const client_request_t *item;
     STAILQ_FOREACH (item, &self->queue, place)
     {
+        if (!item->joined)
+            whole = plan;
         if (plan.count == client->batch_records)
             break;
         uint16_t guard = session_of (client, item);
@@ -185,6 +187,8 @@ s_plan (const connection_t *self, const zgrid_client_t *client)
         charged += s_charge (item);
         plan.count++;
     }
+    if (item && (whole.count || (narrow && flying)))
+        plan = whole;
     if (narrow && flying > client->window_records / 2)
         plan.count = 0;
     return plan;
@@ -388,6 +392,8 @@ connection_end (zgrid_client_t *client, client_request_t *item)
 {
     if (client->cached)
         near_cache_ended (client, item);
+    if (item->ticket)
+        order_end (client, item);
     if (item->state == ITEM_SENT)
         connection_land (item->connection, item);
     if (item->id)

@@ -5,13 +5,15 @@
 
 #define S_POLL_MAX 64 // Sockets polled together; further ones take turns of S_SHORT_MS
 #define S_SHORT_MS 5
-#define S_SETTLE_MS 20 // Longest wait of a flush for a connection that is being made
-#define S_GLANCE_MS 50 // Interval for receiving pushes where no reply is expected
+#define S_SETTLE_MS 20     // Longest wait of a flush for a connection that is being made
+#define S_GLANCE_MS 50     // Interval for receiving pushes where no reply is expected
+#define S_ABANDONED_MS 500 // A call that has already failed must not delay the close by another timeout
 
 //  Sends what can be sent; `all`: also incomplete batches.
 static void
 wait_flush (zgrid_client_t *self, bool all)
 {
+    wait_resume (self);
     for (size_t at = 0; at < self->connection_count; at++)
         if (self->connections[at]->queued || self->connections[at]->has_unsent)
             retry_flush (self, self->connections[at], all);
@@ -152,6 +154,15 @@ wait_turn (zgrid_client_t *self, uint64_t until)
     }
 }
 
+void
+wait_for_requests (zgrid_client_t *self)
+{
+    uint64_t start = wait_clock (), until = start + self->timeout_ms;
+    for (uint64_t now = start; now < until && future_any_worth_waiting (self, now < start + S_ABANDONED_MS);
+         now = wait_clock ())
+        wait_turn (self, until);
+}
+
 //  Receives from all connections, also where no reply is expected.
 static void
 wait_glance (zgrid_client_t *self)
@@ -273,7 +284,7 @@ zgrid_client_timeout (const zgrid_client_t *self)
         if (connection_ready (self->connections[at], self))
             return 0;
     }
-    if (!LIST_EMPTY (&self->ready) || (flying && self->poked))
+    if (!LIST_EMPTY (&self->ready) || !TAILQ_EMPTY (&self->order.ready) || (flying && self->poked))
         return 0;
     uint64_t next = wait_next (self);
     for (size_t at = 0; at < self->connection_count; at++) {

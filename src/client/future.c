@@ -75,17 +75,32 @@ s_hold (zgrid_future_t *self, bytes_t error)
     }
 }
 
-//  Releases the lock that a late reply has granted.
+static bool
+s_acquires (const client_request_t *item)
+{
+    return item->op == OP_LOCK || item->op == OP_TRYLOCK || item->op == OP_TAKE;
+}
+
+//  Releases the lock or the job that a late reply has granted.
 static void
-s_give_back (zgrid_client_t *client, const client_request_t *item, int64_t token)
+s_give_back (zgrid_client_t *client, const client_request_t *item, const zgrid_entry_t *entry)
 {
     mp_reader_t reader = mp_of (bytes_of (item->data, item->size));
     request_t request;
     if (wire_next_request (&reader, &request) != WIRE_RECORD || request.faulty || client->closing)
         return;
-    value_t held = value_int (token);
+    value_t held = value_int (entry->integer);
     record_t record = { OP_UNLOCK, request.map, &request.key, &held, NULL };
-    zgrid_future_t *future = future_make (client, record, NULL);
+    options_t options = { .given = OPT_deadline, .deadline = client->timeout_ms };
+    zgrid_job_t job;
+    if (item->op == OP_TAKE) {
+        if (!reply_parse_job (entry, &job))
+            return;
+        record.op = OP_ACK;
+        held = value_bytes (bytes_str (job.receipt));
+        options.given |= OPT_release | OPT_unseen;
+    }
+    zgrid_future_t *future = future_start (client, record, &options, client->timeout_ms, ZGRID_OK);
     zgrid_future_destroy (&future);
 }
 
@@ -96,8 +111,8 @@ future_finish (zgrid_client_t *client, client_request_t *item, const zgrid_entry
     self->entry = *entry;
     if (!self->orphan)
         s_hold (self, error);
-    else if ((item->op == OP_LOCK || item->op == OP_TRYLOCK) && entry->status == ZGRID_OK)
-        s_give_back (client, item, entry->integer);
+    else if (s_acquires (item) && entry->status == ZGRID_OK)
+        s_give_back (client, item, entry);
     s_done (client, self);
 }
 
@@ -170,6 +185,21 @@ future_call_ready (zgrid_client_t *client)
     }
 }
 
+bool
+future_any_worth_waiting (const zgrid_client_t *client, bool with_abandoned)
+{
+    const zgrid_future_t *self;
+    LIST_FOREACH (self, &client->open, place) {
+        const client_request_t *item = &self->item;
+        if (self->orphan && s_acquires (item) && (self->abandoned || item->waits)) {
+            if (with_abandoned)
+                return true;
+        } else if (item->op != OP_NONE && !item->waits && (item->writes || !self->orphan))
+            return true;
+    }
+    return false;
+}
+
 void
 future_abandon (zgrid_client_t *client)
 {
@@ -222,8 +252,8 @@ s_start (zgrid_client_t *client, zgrid_future_t *self)
         return;
     }
     connection_t *connection = routes_of (client, &self->item);
-    size_t queued = connection->queued + client->later_count;
-    size_t queued_bytes = connection->queued_bytes + client->later_bytes;
+    size_t queued = connection->queued + client->later_count + client->order.held;
+    size_t queued_bytes = connection->queued_bytes + client->later_bytes + client->order.held_bytes;
     const char *why = s_refuse (client, &self->item, queued, queued_bytes);
     if (why) {
         s_end (self, entry_of (ZGRID_BUSY));
@@ -320,15 +350,19 @@ void
 future_give_up (zgrid_client_t *client, client_request_t *item)
 {
     client_request_t kept = *item;
-    bool asked = (item->op == OP_LOCK || item->op == OP_TRYLOCK) && reply_overdue (item) == ZGRID_MAYBE
+    //  A program's last writes after SIGTERM must not be lost just because their calls return early.
+    bool interrupted = item->kind == ITEM_OF_BATCH && client->batch == &client->one && item->op != OP_TRANSACT
+                       && wait_is_over (client, TIME_NEVER);
+    bool asked = (s_acquires (item) || interrupted) && reply_overdue (item) == ZGRID_MAYBE
                  && retry_safe (client, item) && !client->closing && client->abandoned < CLIENT_FORSAKEN_MAX;
     connection_end (client, item);
     zgrid_future_t *self = asked ? s_new (client, bytes_of (kept.data, kept.size)) : NULL;
     if (!self)
         return;
     self->orphan = self->abandoned = true;
-    self->until = wait_clock () + CLIENT_FORSAKEN_MS;
+    self->until = wait_clock () + (s_acquires (&kept) ? CLIENT_FORSAKEN_MS : client->timeout_ms);
     self->item = kept;
+    self->item.ticket = NULL;
     self->item.kind = ITEM_OF_FUTURE;
     self->item.data = self->data;
     self->item.sends = self->item.tries = 0;
@@ -428,6 +462,12 @@ bool
 zgrid_future_done (const zgrid_future_t *self)
 {
     return self->item.state == ITEM_DONE;
+}
+
+bool
+future_is_encoded (const zgrid_future_t *self)
+{
+    return self->item.is_encoded && self->entry.value.data;
 }
 
 zgrid_client_t *

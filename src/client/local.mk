@@ -12,4 +12,7 @@ libzgrid_inner_la_SOURCES += src/client/adopt.c src/client/api.c src/client/batc
     src/client/session.c src/client/stream.c src/client/stream.h src/client/subscriber.c src/client/subscriber_impl.h \
     src/client/subscriber_actor.c src/client/subscriber_inner.h src/client/watch.c src/client/watch_actor.c \
     src/client/transaction.c src/client/loader.c src/client/lock.c src/client/lock_steps.c src/client/observer.c \
-    src/client/lock_steps.h src/client/queue.c src/client/renewer.c src/client/renewer.h
+    src/client/lock_steps.h src/client/queue.c src/client/renewer.c src/client/renewer.h \
+    src/client/actor_reply.c src/client/actor_reply.h src/client/actor_request.c src/client/actor_request.h \
+    src/client/command.c src/client/order.c src/client/order.h src/client/shared_load.c src/client/shared_load.h \
+    src/client/worker_actor.c

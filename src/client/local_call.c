@@ -12,7 +12,7 @@ s_is_quiet (const zgrid_client_t *self)
     for (size_t at = 0; at < self->connection_count; at++)
         if (self->connections[at]->queued || self->connections[at]->flying > self->connections[at]->waiting)
             return false;
-    return self->later_count == 0;
+    return self->later_count == 0 && !self->order.active;
 }
 
 bool

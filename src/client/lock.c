@@ -131,20 +131,27 @@ s_give_up (zgrid_lock_t *self)
 }
 
 int
-zgrid_lock_release (zgrid_lock_t *self)
+lock_release_until (zgrid_lock_t *self, uint64_t until, bool interruptible)
 {
     if (!s_enter (self))
         return ZGRID_UNAVAILABLE;
     int status = self->status;
     s_give_up (self);
     if (status == ZGRID_OK || status == ZGRID_TRYAGAIN) {
-        //  The thread's requests have deadlines, so this wait needs none
-        while (self->step != LOCK_STEP_FINISHED && !s_is_over (self->renewer, TIME_NEVER))
-            s_sleep (self->renewer, TIME_NEVER);
+        while (self->step != LOCK_STEP_FINISHED
+               && !(interruptible ? s_is_over (self->renewer, until) : wait_clock () >= until))
+            s_sleep (self->renewer, until);
         status = self->step == LOCK_STEP_FINISHED ? self->release_status : ZGRID_MAYBE;
     }
     s_leave (self);
     return status;
+}
+
+//  The thread's requests have deadlines, so this wait needs none.
+int
+zgrid_lock_release (zgrid_lock_t *self)
+{
+    return lock_release_until (self, TIME_NEVER, true);
 }
 
 void
@@ -243,13 +250,14 @@ s_start (zgrid_lock_t **self_p, zgrid_client_t *client, const char *map, zgrid_b
 
 //  Like other blocking calls, this lets the client's futures make progress.
 static int
-s_await_grant (zgrid_lock_t **self_p, zgrid_client_t *client)
+s_await_grant (zgrid_lock_t **self_p, zgrid_client_t *client, uint64_t until)
 {
     int status = ZGRID_TRYAGAIN;
-    while (status == ZGRID_TRYAGAIN && !wait_is_over (client, TIME_NEVER)) {
+    while (status == ZGRID_TRYAGAIN && !wait_is_over (client, until)) {
         if (!LIST_EMPTY (&client->open))
             (void) zgrid_client_process (client);
-        status = zgrid_lock_wait (*self_p, LIST_EMPTY (&client->open) ? -1 : (int) CLIENT_BACKOFF_MS);
+        bool is_idle = LIST_EMPTY (&client->open) && until == TIME_NEVER;
+        status = zgrid_lock_wait (*self_p, is_idle ? -1 : (int) CLIENT_BACKOFF_MS);
     }
     if (status == ZGRID_OK)
         return status;
@@ -267,7 +275,15 @@ s_acquire (zgrid_lock_t **self_p, zgrid_client_t *client, const char *map, zgrid
     if (client->inside)
         return client_fail (client, ZGRID_MALFORMED, "LOCK", bytes_str (map), "cannot block in a callback");
     int status = s_start (self_p, client, map, key, options, election);
-    return *self_p ? s_await_grant (self_p, client) : status;
+    return *self_p ? s_await_grant (self_p, client, TIME_NEVER) : status;
+}
+
+int
+lock_acquire_until (zgrid_lock_t **self_p, zgrid_client_t *client, const char *map, zgrid_bytes_t key,
+                    const zgrid_lock_options_t *options, uint64_t until)
+{
+    int status = s_start (self_p, client, map, key, options, false);
+    return *self_p ? s_await_grant (self_p, client, until) : status;
 }
 
 int

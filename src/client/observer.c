@@ -1,5 +1,6 @@
 //  observer: reads and follows the entry in which the leader of an election publishes "TOKEN IDENTITY".
 //  SPDX-License-Identifier: MPL-2.0
+#include "base/hash.h"
 #include "base/mem.h"
 #include "client_impl.h"
 #include "base/args.h"
@@ -13,6 +14,7 @@ struct zgrid_observer {
     bool known;    // The current watch has shown whether there is a leader
     bool reported; // The program has been told `token`
     uint64_t token;
+    uint64_t identity_hash; // A server without persistence may reuse a token after a restart
     zgrid_observer_fn *on_ready;
     void *arg;
 };
@@ -115,7 +117,9 @@ static bool
 s_note (zgrid_observer_t *self, zgrid_bytes_t value, zgrid_leader_t *leader)
 {
     *leader = s_parse (value);
-    bool changed = !self->reported || leader->token != self->token;
+    uint64_t hash = hash_bytes (request_bytes (leader->identity));
+    bool changed = !self->reported || leader->token != self->token || hash != self->identity_hash;
+    self->identity_hash = hash;
     self->known = self->reported = true;
     self->token = leader->token;
     return changed;
@@ -137,7 +141,7 @@ zgrid_observer_next (zgrid_observer_t *self, zgrid_leader_t *leader, int timeout
         uint64_t now = wait_clock ();
         int left_ms = timeout_ms < 0 ? -1 : until > now ? (int) (until - now) : 0;
         status = zgrid_watch_next_batch (self->watch, &self->changes, &self->count, left_ms);
-        if (status == ZGRID_CURSOR_EXPIRED)
+        if (zgrid_cursor_expired (status))
             status = s_reopen (self);
     }
     return status;

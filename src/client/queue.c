@@ -18,6 +18,17 @@ s_enter (zgrid_client_t *client, op_t op, bytes_t map)
                : client_fail (client, status, op_info (op)->name, map, "cannot block in a callback");
 }
 
+uint32_t
+queue_set_timeout (const zgrid_client_t *client, op_t op, options_t *options)
+{
+    bool persists = op == OP_ACK && !(options->given & OPT_release);
+    uint32_t timeout_ms = MAX (client->timeout_ms, persists ? S_ACK_MS : 0);
+    options->given |= OPT_deadline;
+    options->deadline = timeout_ms;
+    request_wait (client, op, options, &timeout_ms);
+    return timeout_ms;
+}
+
 //  Sends a record, and waits for the reply.
 static int
 s_call (zgrid_client_t *client, record_t record, options_t options, zgrid_entry_t *entry)
@@ -27,37 +38,47 @@ s_call (zgrid_client_t *client, record_t record, options_t options, zgrid_entry_
         *entry = entry_of (status);
         return status;
     }
-    bool persists = record.op == OP_ACK && !(options.given & OPT_release);
-    uint32_t timeout_ms = MAX (client->timeout_ms, persists ? S_ACK_MS : 0);
-    options.given |= OPT_deadline;
-    options.deadline = timeout_ms;
-    request_wait (client, record.op, &options, &timeout_ms);
+    uint32_t timeout_ms = queue_set_timeout (client, record.op, &options);
     record.options = &options;
     return call_wire (client, &record, timeout_ms, entry);
 }
 
-static options_t
-s_lease (uint32_t lease_ms)
+options_t
+queue_lease_options (uint64_t lease_ms, uint32_t max_attempts)
 {
-    return (options_t) { .given = OPT_px, .px = lease_ms ? lease_ms : S_LEASE_MS };
+    return (options_t) { .given = OPT_px | (max_attempts ? OPT_attempts : 0),
+                         .px = lease_ms ? lease_ms : S_LEASE_MS,
+                         .attempts = max_attempts };
 }
 
-//  Runs a list command whose result is the length of the list.
-static int
-s_run_command (zgrid_client_t *client, op_t op, const char *map, bytes_t key, const char *command,
-               const zgrid_bytes_t *values, uint32_t count, uint64_t *length)
+options_t
+queue_delay_options (uint64_t flag, uint64_t delay_ms)
 {
-    buf_t words = BUF_INIT;
-    wire_add_array (&words, count + 1);
-    wire_add_text (&words, command);
+    return (options_t) { .given = flag | (delay_ms ? OPT_delay : 0), .delay = delay_ms };
+}
+
+void
+queue_encode_command (buf_t *out, const char *command, const zgrid_bytes_t *values, uint32_t count)
+{
+    wire_add_array (out, count + 1);
+    wire_add_text (out, command);
     for (uint32_t at = 0; at < count; at++)
-        wire_add_bytes (&words, request_bytes (values[at]));
+        wire_add_bytes (out, request_bytes (values[at]));
+}
+
+//  Pushes the values, if there are any, and sets the length of the list.
+static int
+s_run_command (zgrid_client_t *client, const char *map, bytes_t key, const zgrid_bytes_t *values,
+               uint32_t count, options_t options, uint64_t *length)
+{
+    op_t op = count ? OP_UPDATE : OP_QUERY;
+    buf_t words = BUF_INIT;
+    queue_encode_command (&words, count ? "RPUSH" : "LLEN", values, count);
     value_t value = { .kind = VALUE_TREE, .bytes = buf_bytes (&words) };
     record_t record = { op, bytes_str (map), &key, &value, NULL };
     zgrid_entry_t entry = entry_of (ZGRID_NOMEM);
     int status = words.failed ? client_fail (client, ZGRID_NOMEM, op_info (op)->name, record.map, NULL)
-                              : s_call (client, record,
-                                        (options_t) { .given = op == OP_UPDATE ? OPT_queue : 0 }, &entry);
+                              : s_call (client, record, options, &entry);
     buf_clear (&words);
     if (length)
         *length = (uint64_t) entry.integer;
@@ -67,6 +88,13 @@ s_run_command (zgrid_client_t *client, op_t op, const char *map, bytes_t key, co
 int
 zgrid_push (zgrid_client_t *client, const char *map, zgrid_bytes_t key, const zgrid_bytes_t *values,
             size_t count, uint64_t *length)
+{
+    return zgrid_push_delayed (client, map, key, values, count, 0, length);
+}
+
+int
+zgrid_push_delayed (zgrid_client_t *client, const char *map, zgrid_bytes_t key, const zgrid_bytes_t *values,
+                    size_t count, uint64_t delay_ms, uint64_t *length)
 {
     if (length)
         *length = 0;
@@ -79,14 +107,64 @@ zgrid_push (zgrid_client_t *client, const char *map, zgrid_bytes_t key, const zg
     if (!valid)
         return client_fail (client, ZGRID_MALFORMED, "UPDATE", bytes_str (map),
                             "a push needs at least one value, and none may be NULL");
-    return s_run_command (client, OP_UPDATE, map, request_bytes (key), "RPUSH", values, (uint32_t) count,
-                          length);
+    return s_run_command (client, map, request_bytes (key), values, (uint32_t) count,
+                          queue_delay_options (OPT_queue, delay_ms), length);
 }
 
 int
 zgrid_queue_length (zgrid_client_t *client, const char *map, zgrid_bytes_t key, uint64_t *length)
 {
-    return s_run_command (client, OP_QUERY, map, request_bytes (key), "LLEN", NULL, 0, length);
+    return s_run_command (client, map, request_bytes (key), NULL, 0, (options_t) { .given = 0 }, length);
+}
+
+bool
+queue_parse_stats (const zgrid_entry_t *entry, zgrid_queue_stats_t *stats)
+{
+    mp_reader_t reader = mp_of (request_bytes (entry->value));
+    uint32_t pairs;
+    bytes_t name;
+    *stats = (zgrid_queue_stats_t) { .ready = 0 };
+    if (!mp_map (&reader, &pairs))
+        return false;
+    for (; pairs && mp_bytes (&reader, &name); pairs--) {
+        uint64_t *count = bytes_equal (name, bytes_str ("ready"))     ? &stats->ready
+                          : bytes_equal (name, bytes_str ("leased"))  ? &stats->leased
+                          : bytes_equal (name, bytes_str ("delayed")) ? &stats->delayed
+                          : bytes_equal (name, bytes_str ("dead"))    ? &stats->dead
+                                                                      : NULL;
+        if (!(count ? mp_uint (&reader, count) : mp_skip (&reader)))
+            return false;
+    }
+    return pairs == 0;
+}
+
+int
+zgrid_queue_stats (zgrid_client_t *client, const char *map, zgrid_bytes_t key, zgrid_queue_stats_t *stats)
+{
+    bytes_t name = request_bytes (key);
+    zgrid_entry_t entry;
+    *stats = (zgrid_queue_stats_t) { .ready = 0 };
+    int status = call_run (client, (record_t) { OP_JOBS, bytes_str (map), &name, NULL, NULL }, NULL, &entry);
+    if (status == ZGRID_OK && !queue_parse_stats (&entry, stats))
+        return client_fail (client, ZGRID_WRONGTYPE, "JOBS", bytes_str (map),
+                            "the server's reply is invalid");
+    return status;
+}
+
+zgrid_bytes_t
+zgrid_queue_dead (zgrid_bytes_t key, char *buffer, size_t size)
+{
+    const char *name = key.data;
+    if (!name || key.size == 0 || size < key.size + sizeof "{}.dead")
+        return zgrid_str (NULL);
+    const char *open = memchr (name, '{', key.size);
+    const char *close = open ? memchr (open, '}', key.size - (size_t) (open - name)) : NULL;
+    bool has_tag = close && close > open + 1;
+    if (!has_tag && memchr (name, '}', key.size))
+        return zgrid_str (NULL);
+    char *end = mempcpy (stpcpy (buffer, has_tag ? "" : "{"), name, key.size);
+    end = stpcpy (end, has_tag ? ":dead" : "}.dead");
+    return (zgrid_bytes_t) { buffer, (size_t) (end - buffer) };
 }
 
 //  ------------------------------------------------------------------------------------------------
@@ -96,18 +174,13 @@ zgrid_queue_length (zgrid_client_t *client, const char *map, zgrid_bytes_t key, 
 static int
 s_read_job (zgrid_client_t *client, bytes_t map, const zgrid_entry_t *entry, zgrid_job_t *job)
 {
-    mp_reader_t reader = mp_of (request_bytes (entry->value));
-    uint32_t count;
-    bytes_t receipt, value;
-    if (!mp_array (&reader, &count) || count < 2 || !mp_bytes (&reader, &receipt)
-        || receipt.size >= sizeof job->receipt || !mp_bytes (&reader, &value))
+    if (!reply_parse_job (entry, job))
         return client_fail (client, ZGRID_WRONGTYPE, "TAKE", map, "the server's reply is not a job");
+    zgrid_bytes_t value = job->value;
     buf_add (&client->job, value.data, value.size);
     if (client->job.failed)
         return client_fail (client, ZGRID_NOMEM, "TAKE", map, NULL);
     job->value = value.size ? (zgrid_bytes_t) { client->job.data, value.size } : zgrid_str ("");
-    memcpy (job->receipt, receipt.data, receipt.size);
-    job->lease_ms = entry->ttl_ms;
     return ZGRID_OK;
 }
 
@@ -137,15 +210,17 @@ s_pause (zgrid_client_t *client, uint64_t until)
 }
 
 static int
-s_take (zgrid_client_t *client, bytes_t map, bytes_t key, uint32_t lease_ms, uint64_t until, zgrid_job_t *job)
+s_take (zgrid_client_t *client, bytes_t map, bytes_t key, options_t options, uint64_t until, zgrid_job_t *job,
+        uint32_t *attempts)
 {
     for (;;) {
-        //  An interrupted call would not wait for the reply, and the job would stay leased to nobody.
+        //  An interrupted call would not wait for the reply, so the job would only be released again.
         if (wait_is_over (client, TIME_NEVER))
             return client_fail (client, ZGRID_TIMEOUT, "TAKE", map, "the call was interrupted");
         zgrid_entry_t entry;
-        int status = s_call (client, (record_t) { OP_TAKE, map, &key, NULL, NULL }, s_lease (lease_ms),
-                             &entry);
+        int status = s_call (client, (record_t) { OP_TAKE, map, &key, NULL, NULL }, options, &entry);
+        if (status == ZGRID_OK && attempts)
+            *attempts = reply_attempts (&entry);
         if (status == ZGRID_OK)
             return s_read_job (client, map, &entry, job);
         if (status == ZGRID_NOTFOUND)
@@ -165,6 +240,15 @@ int
 zgrid_take (zgrid_client_t *client, const char *map, zgrid_bytes_t key, uint32_t lease_ms, int wait_ms,
             zgrid_job_t *job)
 {
+    return zgrid_take_counted (client, map, key, lease_ms, wait_ms, 0, job, NULL);
+}
+
+int
+zgrid_take_counted (zgrid_client_t *client, const char *map, zgrid_bytes_t key, uint32_t lease_ms,
+                    int wait_ms, uint32_t max_attempts, zgrid_job_t *job, uint32_t *attempts)
+{
+    if (attempts)
+        *attempts = 0;
     *job = (zgrid_job_t) { .lease_ms = 0 };
     //  A handle that cannot be used after a fork must fail here, or the loop would treat it as an outage.
     int status = s_enter (client, OP_TAKE, bytes_str (map));
@@ -177,8 +261,9 @@ zgrid_take (zgrid_client_t *client, const char *map, zgrid_bytes_t key, uint32_t
     buf_add (&name, key.data, key.size);
     buf_clear (&client->job);
     status = name.failed ? client_fail (client, ZGRID_NOMEM, "TAKE", bytes_str (map), NULL)
-                         : s_take (client, bytes_str (map), buf_bytes (&name), lease_ms,
-                                   wait_deadline (wait_ms), job);
+                         : s_take (client, bytes_str (map), buf_bytes (&name),
+                                   queue_lease_options (lease_ms, max_attempts), wait_deadline (wait_ms), job,
+                                   attempts);
     buf_clear (&name);
     return status;
 }
@@ -206,11 +291,18 @@ int
 zgrid_extend (zgrid_client_t *client, const char *map, zgrid_bytes_t key, const char *receipt,
               uint32_t lease_ms)
 {
-    return s_send_ack (client, map, key, receipt, s_lease (lease_ms));
+    return s_send_ack (client, map, key, receipt, queue_lease_options (lease_ms, 0));
 }
 
 int
 zgrid_release (zgrid_client_t *client, const char *map, zgrid_bytes_t key, const char *receipt)
 {
-    return s_send_ack (client, map, key, receipt, (options_t) { .given = OPT_release });
+    return zgrid_release_delayed (client, map, key, receipt, 0);
+}
+
+int
+zgrid_release_delayed (zgrid_client_t *client, const char *map, zgrid_bytes_t key, const char *receipt,
+                       uint64_t delay_ms)
+{
+    return s_send_ack (client, map, key, receipt, queue_delay_options (OPT_release, delay_ms));
 }

@@ -37,6 +37,7 @@ static void *
 s_run (void *arg)
 {
     renewer_t *self = arg;
+    threads_set_name ("renewer");
     for (;;) {
         eventfd_t ignored;
         (void) eventfd_read (self->wake.number, &ignored);

@@ -12,6 +12,7 @@ typedef struct {
     meta_t meta;
     uint8_t real[S_REAL_SIZE]; // For a value that is not in the reply as bytes
     bool copied;               // entry.value points to `real`
+    bool is_encoded;           // entry.value is MessagePack
 } answer_t;
 
 static bool
@@ -48,6 +49,16 @@ s_read_real (answer_t *answer, double real)
     answer->copied = true;
 }
 
+//  Recognizes how release 0.3 rejects JOBS, and the requests that request_encode marks for release 0.4.
+static bool
+s_is_too_old (unsigned op, int status, const meta_t *meta)
+{
+    static const char text[] = "required option delay";
+    return (op == OP_JOBS && status == ZGRID_BADOP)
+           || (status == ZGRID_MALFORMED && (meta->given & META_error)
+               && memmem (meta->error.data, meta->error.size, text, sizeof text - 1));
+}
+
 static void
 s_fill_meta (answer_t *answer, unsigned op, const reply_t *reply)
 {
@@ -61,6 +72,13 @@ s_fill_meta (answer_t *answer, unsigned op, const reply_t *reply)
         entry->ttl_ms = answer->meta.ttl;
     if (op == OP_SCAN && (answer->meta.given & META_cursor))
         entry->integer = (int64_t) answer->meta.cursor;
+    if (op == OP_TAKE && (answer->meta.given & META_attempts))
+        entry->integer = (int64_t) answer->meta.attempts;
+    if (s_is_too_old (op, entry->status, &answer->meta)) {
+        entry->status = ZGRID_BADOP;
+        answer->meta.given |= META_error;
+        answer->meta.error = bytes_str ("this request needs release 0.4 or later; upgrade the servers");
+    }
 }
 
 //  The record was sent twice, and the first reply was too large to be recorded.
@@ -76,7 +94,7 @@ static void
 s_fill (answer_t *answer, unsigned op, const reply_t *reply)
 {
     zgrid_entry_t *entry = &answer->entry;
-    answer->copied = false;
+    answer->copied = answer->is_encoded = false;
     answer->meta.given = 0;
     if (!s_fits (op, reply) && !s_dropped (reply)) {
         *entry = entry_of (ZGRID_WRONGTYPE);
@@ -84,6 +102,7 @@ s_fill (answer_t *answer, unsigned op, const reply_t *reply)
     }
     *entry = (zgrid_entry_t) { .status = (int) reply->status, .version = reply->version, .ttl_ms = -2 };
     entry->has_value = reply->value.kind != VALUE_NIL;
+    answer->is_encoded = reply->value.kind == VALUE_TREE || reply->value.kind == VALUE_REAL;
     switch (reply->value.kind) {
         case VALUE_BYTES:
         case VALUE_TREE:
@@ -112,6 +131,7 @@ s_finish_batch (zgrid_client_t *client, const client_request_t *item, answer_t *
     zgrid_entry_t *entry = &batch->entries[item->index];
     *entry = answer->entry;
     client->age = answer->meta.given & META_age ? (int64_t) answer->meta.age : -1;
+    client->is_encoded = answer->is_encoded;
     batch->left--;
     if (entry->status != ZGRID_OK && entry->status != ZGRID_NOTFOUND)
         batch->failed++;
@@ -144,6 +164,7 @@ reply_read (zgrid_client_t *client, op_t op, bytes_t body, zgrid_entry_t *entry)
     s_fill (&answer, op, &reply);
     *entry = answer.entry;
     client->age = answer.meta.given & META_age ? (int64_t) answer.meta.age : -1;
+    client->is_encoded = answer.is_encoded;
     if (answer.copied)
         entry->value.data = kept_copy (&client->kept, bytes_of (answer.real, S_REAL_SIZE));
     if (answer.copied && !entry->value.data)
@@ -159,6 +180,9 @@ s_finish (zgrid_client_t *client, client_request_t *item, answer_t *answer)
 {
     if (client->cached)
         near_cache_answered (client, item, &answer->entry);
+    if (item->ticket)
+        order_end (client, item);
+    item->is_encoded = answer->is_encoded;
     pending_remove (&client->pending, item);
     item_set_state (item, ITEM_DONE);
     if (answer->entry.status == ZGRID_WRONGTYPE && !answer->meta.given)

@@ -165,11 +165,27 @@ request_check (const zgrid_client_t *client, const record_t *record)
     return ZGRID_OK;
 }
 
+//  Returns true if release 0.3 would ignore one of these options, and so give a wrong result.
+static bool
+s_needs_release_4 (op_t op, uint64_t given)
+{
+    return (given & (OPT_delay | OPT_attempts)) || (op == OP_UPDATE && (given & OPT_TTLS))
+           || ((op == OP_TRANSACT || op == OP_EXEC) && (given & OPT_fence));
+}
+
 void
 request_encode (buf_t *out, const record_t *record)
 {
     size_t at = out->size;
-    wire_request (out, S_ID_ROOM, record->op, record->map, record->key, record->value, record->options);
+    const options_t *options = record->options;
+    options_t marked;
+    if (options && s_needs_release_4 (record->op, options->given)) {
+        marked = *options;
+        marked.given |= OPT_must;
+        marked.must_delay = true;
+        options = &marked;
+    }
+    wire_request (out, S_ID_ROOM, record->op, record->map, record->key, record->value, options);
     //  request_copy depends on this layout: an array head of one byte, then a number of nine
     assert (out->failed || ((out->data[at] & 0xf0) == 0x90 && out->data[at + 1] == 0xcf));
 }
@@ -231,6 +247,8 @@ request_item (const zgrid_client_t *client, const record_t *record, bytes_t enco
     if (item->waits)
         item->wait_until = (uint32_t) (wait_clock () + wait);
     item->guarded = item->writes && item->slot != SLOT_NONE && !item->routed;
+    item->needs_order = client->order.strict || record->op == OP_TRANSACT
+                        || (record->options && (record->options->given & OPT_queue));
     if (record->op == OP_TRANSACT)
         s_classify_transaction (record, item);
 }
@@ -268,6 +286,22 @@ reply_cause (const zgrid_client_t *client, const client_request_t *item, int sta
         return bytes_str (client->cause);
     //  The keys of a server may change while a handle lives
     return bytes_str (item->connection ? connection_denial (item->connection) : NULL);
+}
+
+bool
+reply_parse_job (const zgrid_entry_t *entry, zgrid_job_t *job)
+{
+    if (entry->status != ZGRID_OK || !entry->value.data)
+        return false;
+    mp_reader_t reader = mp_of (request_bytes (entry->value));
+    uint32_t count;
+    bytes_t receipt, value;
+    if (!mp_array (&reader, &count) || count < 2 || !mp_bytes (&reader, &receipt)
+        || receipt.size >= sizeof job->receipt || !mp_bytes (&reader, &value))
+        return false;
+    *job = (zgrid_job_t) { .value = { value.data, value.size }, .lease_ms = entry->ttl_ms };
+    memcpy (job->receipt, receipt.data, receipt.size);
+    return true;
 }
 
 int

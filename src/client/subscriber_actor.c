@@ -4,6 +4,7 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include <zgrid_czmq.h>
 
+#include "host/threads.h"
 #include "subscriber_impl.h"
 
 #define S_TURN_MESSAGES 256 // Messages that are forwarded before the actor looks for commands again
@@ -50,6 +51,7 @@ static void
 s_run (zsock_t *pipe, void *arg)
 {
     zgrid_topic_t *topic = arg;
+    threads_set_name ("subscriber");
     czmq_actor_begin (pipe);
     zsock_set_sndhwm (pipe, S_PIPE_MESSAGES);
     zsock_signal (pipe, 0);

@@ -22,8 +22,9 @@ typedef struct transaction_key {
     bytes_t map, key;
     zgrid_entry_t stored; // What the servers have, if `fetched`
     bool fetched;
-    bool read;  // This attempt depends on `stored`
-    op_t write; // OP_NONE, OP_PUT or OP_DEL
+    bool is_queue; // This attempt has pushed to it or acknowledged one of its jobs
+    bool read;     // This attempt depends on `stored`
+    op_t write;    // OP_NONE, OP_PUT or OP_DEL
     bytes_t value;
     uint64_t ttl_option, time;
     uint8_t names[]; // The bytes of map and key
@@ -35,8 +36,11 @@ struct zgrid_transaction {
     STAILQ_HEAD (, transaction_key) keys; // In the order of first use
     kept_t values;                        // Copies of all values, which reads point to
     buf_t required;                       // The encoded conditions of zgrid_transaction_require
+    buf_t jobs;                           // The encoded pushes and ACKs, which follow the other writes
     buf_t encoded;                        // The value of the request
-    uint32_t required_count, read_count, write_count;
+    uint32_t required_count, read_count;
+    uint32_t write_count, job_count; // write_count includes job_count
+    uint64_t fence;
     bool scattered; // Not all reads of this attempt came from the same moment
     uint64_t until; // The deadline of zgrid_client_transact, or 0 outside of it
     int failure;    // The first error, which prevents the commit
@@ -125,7 +129,7 @@ s_reset (zgrid_transaction_t *self, bool keep_read)
     for (transaction_key_t *next; key; key = next) {
         next = STAILQ_NEXT (key, place);
         if (keep_read && key->read) {
-            key->fetched = key->read = false;
+            key->fetched = key->read = key->is_queue = false;
             key->write = OP_NONE;
             STAILQ_INSERT_TAIL (&self->keys, key, place);
         } else {
@@ -135,28 +139,32 @@ s_reset (zgrid_transaction_t *self, bool keep_read)
     }
     kept_release (&self->values);
     buf_reset (&self->required);
-    self->required_count = self->read_count = self->write_count = 0;
+    buf_reset (&self->jobs);
+    self->required_count = self->read_count = self->write_count = self->job_count = 0;
+    self->fence = 0;
     self->scattered = false;
     self->failure = ZGRID_OK;
 }
 
 //  Returns the options and the timeout of a request. Within zgrid_client_transact it gets all remaining time.
 static options_t
-s_options (const zgrid_transaction_t *self, uint32_t *timeout_ms)
+s_options (const zgrid_transaction_t *self, uint64_t flags, uint32_t *timeout_ms)
 {
     zgrid_options_t given = ZGRID_OPTIONS_INIT;
     options_t options;
     uint64_t now = wait_clock ();
     given.timeout_ms = !self->until ? *timeout_ms : self->until > now ? (uint32_t) (self->until - now) : 1;
     (void) request_options (self->client, &given, &options, timeout_ms);
+    options.given |= flags;
+    options.fence = self->fence;
+    options.must_delay = flags & OPT_must;
     return options;
 }
 
 static int
 s_call (zgrid_transaction_t *self, record_t record, uint64_t flags, uint32_t timeout_ms, zgrid_entry_t *entry)
 {
-    options_t options = s_options (self, &timeout_ms);
-    options.given |= flags;
+    options_t options = s_options (self, flags, &timeout_ms);
     record.options = &options;
     int status = client_enter (self->client);
     if (status != ZGRID_OK)
@@ -271,6 +279,8 @@ s_write (zgrid_transaction_t *self, const char *map, zgrid_bytes_t key, op_t op,
     int status = s_find (self, map, key, &found);
     if (status != ZGRID_OK)
         return status;
+    if (found->is_queue)
+        return s_fail (self, ZGRID_MALFORMED, "cannot replace or delete a queue after using it");
     if (!found->write && self->write_count == S_RECORDS_MAX)
         return s_fail (self, ZGRID_TOOBIG, "a transaction can have at most 10,000 writes");
     const char *copy = op == OP_PUT ? kept_copy (&self->values, value) : "";
@@ -317,6 +327,51 @@ zgrid_transaction_del (zgrid_transaction_t *self, const char *map, zgrid_bytes_t
     return s_write (self, map, key, OP_DEL, bytes_str (""), &(options_t) { .given = 0 });
 }
 
+static int
+s_add_job (zgrid_transaction_t *self, const char *map, zgrid_bytes_t key, op_t op, value_t value,
+           options_t options)
+{
+    transaction_key_t *found = NULL;
+    int status = s_find (self, map, key, &found);
+    if (status != ZGRID_OK)
+        return status;
+    if (self->write_count == S_RECORDS_MAX)
+        return s_fail (self, ZGRID_TOOBIG, "a transaction can have at most 10,000 writes");
+    found->is_queue = true;
+    self->write_count++;
+    wire_request (&self->jobs, ++self->job_count, op, found->map, &found->key, &value, &options);
+    return self->jobs.failed ? s_fail (self, ZGRID_NOMEM, NULL) : ZGRID_OK;
+}
+
+int
+zgrid_transaction_push (zgrid_transaction_t *self, const char *map, zgrid_bytes_t key, zgrid_bytes_t value,
+                        uint64_t delay_ms)
+{
+    if (value.size && !value.data)
+        return s_fail (self, ZGRID_MALFORMED, "the value must not be NULL");
+    buf_reset (&self->encoded);
+    queue_encode_command (&self->encoded, "RPUSH", &value, 1);
+    if (self->encoded.failed)
+        return s_fail (self, ZGRID_NOMEM, NULL);
+    value_t words = { .kind = VALUE_TREE, .bytes = buf_bytes (&self->encoded) };
+    return s_add_job (self, map, key, OP_UPDATE, words, queue_delay_options (OPT_queue, delay_ms));
+}
+
+int
+zgrid_transaction_ack (zgrid_transaction_t *self, const char *map, zgrid_bytes_t key, const char *receipt)
+{
+    return s_add_job (self, map, key, OP_ACK, value_bytes (bytes_str (receipt)), (options_t) { .given = 0 });
+}
+
+int
+zgrid_transaction_fence (zgrid_transaction_t *self, uint64_t token)
+{
+    if (!token || (self->fence && self->fence != token))
+        return s_fail (self, ZGRID_MALFORMED, "a transaction takes one fence, the token of a held lock");
+    self->fence = token;
+    return ZGRID_OK;
+}
+
 static void
 s_add_condition (buf_t *out, bytes_t map, bytes_t key, uint64_t version)
 {
@@ -348,7 +403,7 @@ s_encode (zgrid_transaction_t *self, bool with_writes)
 {
     buf_t *out = &self->encoded;
     const transaction_key_t *key;
-    uint32_t id = 0;
+    uint32_t id = self->job_count;
     buf_reset (out);
     wire_add_array (out, 2);
     wire_add_array (out, self->required_count + self->read_count);
@@ -364,7 +419,15 @@ s_encode (zgrid_transaction_t *self, bool with_writes)
         if (with_writes && key->write)
             wire_request (out, ++id, key->write, key->map, &key->key, &value, &options);
     }
+    if (with_writes)
+        buf_add (out, self->jobs.data, self->jobs.size);
     return out->failed ? value_nil () : (value_t) { .kind = VALUE_TREE, .bytes = buf_bytes (out) };
+}
+
+static uint64_t
+s_commit_flags (const zgrid_transaction_t *self)
+{
+    return (self->fence && self->write_count ? OPT_fence : 0) | (self->job_count ? OPT_must : 0);
 }
 
 static int
@@ -376,7 +439,9 @@ s_commit (zgrid_transaction_t *self, bool with_writes, uint32_t timeout_ms)
     value_t value = s_encode (self, with_writes);
     if (value.kind == VALUE_NIL)
         return s_fail (self, ZGRID_NOMEM, NULL);
-    return s_call (self, (record_t) { .op = OP_TRANSACT, .value = &value }, 0, timeout_ms, NULL);
+    int status = s_call (self, (record_t) { .op = OP_TRANSACT, .value = &value },
+                         with_writes ? s_commit_flags (self) : 0, timeout_ms, NULL);
+    return status == ZGRID_NOTFOUND ? s_fail (self, status, QUEUE_LEASE_ENDED) : status;
 }
 
 static int
@@ -400,7 +465,7 @@ zgrid_transaction_commit_future (zgrid_transaction_t *self, uint32_t timeout_ms)
 {
     if (self->until)
         return future_known (self->client, entry_of (s_refuse_commit (self)));
-    options_t options = s_options (self, &timeout_ms);
+    options_t options = s_options (self, s_commit_flags (self), &timeout_ms);
     value_t value = s_encode (self, true);
     int status = self->failure ? s_report_failure (self) : value.kind == VALUE_NIL ? ZGRID_NOMEM : ZGRID_OK;
     zgrid_future_t *future = future_start (self->client, (record_t) { .op = OP_TRANSACT, .value = &value },
@@ -430,6 +495,7 @@ zgrid_transaction_destroy (zgrid_transaction_t **self_p)
     hash_table_clear (&self->index, mem_free);
     kept_clear (&self->values);
     buf_clear (&self->required);
+    buf_clear (&self->jobs);
     buf_clear (&self->encoded);
     mem_free (self);
 }

@@ -14,11 +14,17 @@ static const char *const s_kinds[] = { [ZGRID_CHANGE_PUT] = "put",
                                        [ZGRID_CHANGE_COLLECTION] = "collection" };
 #define S_KINDS ((int) (sizeof s_kinds / sizeof s_kinds[0]))
 
+//  How a change moves the cursor.
+typedef struct {
+    bytes_t text;
+    bool is_checkpoint; // The text replaces the cursor instead of extending it
+} watch_mark_t;
+
 //  A decoded reply. Everything in it points into the future.
 typedef struct {
     zgrid_future_t *future;
     buf_t changes; // Array of zgrid_change_t
-    buf_t marks;   // Array of bytes_t: what each change appends to the cursor
+    buf_t marks;   // Array of watch_mark_t
     size_t count, taken;
     bytes_t cursor; // The position after the whole batch
     bool snapshot, more;
@@ -48,6 +54,12 @@ const char *
 zgrid_change_kind_name (int kind)
 {
     return kind >= 0 && kind < S_KINDS ? s_kinds[kind] : "unknown";
+}
+
+bool
+zgrid_cursor_expired (int status)
+{
+    return status == ZGRID_CURSOR_EXPIRED || status == ZGRID_CLUSTER_MISMATCH;
 }
 
 static void
@@ -136,14 +148,21 @@ s_skip (mp_reader_t *reader, uint32_t count)
 }
 
 static bool
-s_parse_change (mp_reader_t *reader, zgrid_change_t *change, bytes_t *mark)
+s_parse_change (mp_reader_t *reader, zgrid_change_t *change, watch_mark_t *mark)
 {
     uint32_t fields;
     bytes_t kind, key;
     mp_token_t value, ttl;
     if (!mp_array (reader, &fields) || fields < S_CHANGE_FIELDS || !mp_bytes (reader, &kind)
         || !mp_bytes (reader, &key) || !mp_next (reader, &value) || !mp_uint (reader, &change->version)
-        || !mp_next (reader, &ttl) || !mp_bytes (reader, mark) || !s_skip (reader, fields - S_CHANGE_FIELDS))
+        || !mp_next (reader, &ttl) || !mp_bytes (reader, &mark->text))
+        return false;
+    mp_reader_t rest = *reader;
+    bytes_t checkpoint;
+    mark->is_checkpoint = fields > S_CHANGE_FIELDS && mp_bytes (&rest, &checkpoint);
+    if (mark->is_checkpoint)
+        mark->text = checkpoint;
+    if (!s_skip (reader, fields - S_CHANGE_FIELDS))
         return false;
     change->kind = 0;
     while (change->kind < S_KINDS && !bytes_equal (kind, bytes_str (s_kinds[change->kind])))
@@ -191,12 +210,12 @@ s_parse_batch (zgrid_watch_t *self, bytes_t reply)
         return ZGRID_WRONGTYPE;
     for (uint32_t at = 0; at < count; at++) {
         zgrid_change_t change;
-        bytes_t mark;
+        watch_mark_t mark;
         if (!s_parse_change (&reader, &change, &mark))
             return ZGRID_WRONGTYPE;
         buf_add (&batch->changes, &change, sizeof change);
         buf_add (&batch->marks, &mark, sizeof mark);
-        marks_size += mark.size;
+        marks_size += mark.text.size;
     }
     if (!s_parse_state (&reader, batch))
         return ZGRID_WRONGTYPE;
@@ -235,7 +254,7 @@ s_accept_reply (zgrid_watch_t *self)
     }
     batch->unread = self->opened = true;
     self->has_key = false;
-    self->options.given = (self->options.given & OPT_count) | OPT_wait;
+    self->options.given = (self->options.given & OPT_count) | OPT_wait | OPT_checkpoints;
     self->options.wait = self->heartbeat_ms;
     self->in_snapshot = self->in_snapshot || batch->snapshot;
     if (batch->count == 0)
@@ -299,7 +318,7 @@ s_configure (zgrid_watch_t *self, const zgrid_watch_options_t *given)
     self->heartbeat_ms = options.heartbeat_ms ? options.heartbeat_ms : S_HEARTBEAT_MS;
     self->options.count = options.batch;
     self->options.given = (options.prefix.data ? OPT_prefix : 0) | (self->in_snapshot ? OPT_snapshot : 0)
-                          | (options.batch ? OPT_count : 0);
+                          | (options.batch ? OPT_count : 0) | OPT_checkpoints;
     if (given && given->size < sizeof given->size)
         s_fail (self, ZGRID_MALFORMED, "initialize the options with ZGRID_WATCH_OPTIONS_INIT");
     else if (options.key.data && options.prefix.data)
@@ -379,7 +398,10 @@ zgrid_watch_next (zgrid_watch_t *self, zgrid_change_t *change, int timeout_ms)
     if (status != ZGRID_OK)
         return status;
     *change = *s_first_unread (batch);
-    s_extend_cursor (self, ((const bytes_t *) (const void *) batch->marks.data)[batch->taken++]);
+    watch_mark_t mark = ((const watch_mark_t *) (const void *) batch->marks.data)[batch->taken++];
+    if (mark.is_checkpoint)
+        buf_reset (&self->cursor);
+    s_extend_cursor (self, mark.text);
     if (batch->taken == batch->count)
         s_finish_batch (self);
     return ZGRID_OK;

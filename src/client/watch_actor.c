@@ -4,6 +4,7 @@
 #include <zgrid_czmq.h>
 
 #include "client_impl.h"
+#include "host/threads.h"
 
 #define S_TURN_MESSAGES 256 // Messages that are forwarded before the actor looks for $TERM again
 #define S_PIPE_MESSAGES 1000
@@ -13,21 +14,24 @@
 typedef int (forward_fn) (zsock_t *pipe, void *source);
 
 static void
-s_begin (zsock_t *pipe)
+s_begin (zsock_t *pipe, const char *name)
 {
+    threads_set_name ("%s", name);
     czmq_actor_begin (pipe);
     zsock_set_sndhwm (pipe, S_PIPE_MESSAGES);
     zsock_signal (pipe, 0);
 }
 
-//  Returns false when the actor must end. Other commands are ignored.
+//  Returns false when the actor must end. Answers CURSOR if there is a watch, and ignores other commands.
 static bool
-s_wait (zsock_t *pipe, int descriptor, int timeout_ms)
+s_wait (zsock_t *pipe, const zgrid_watch_t *watch, int descriptor, int timeout_ms)
 {
     if (!czmq_actor_wait (pipe, descriptor, timeout_ms))
         return false;
     zmsg_t *message = czmq_actor_receive (pipe);
     bool terminated = message && zframe_streq (zmsg_first (message), "$TERM");
+    if (watch && message && zframe_streq (zmsg_first (message), "CURSOR"))
+        (void) zsock_send (pipe, "ss", "CURSOR", zgrid_watch_cursor (watch));
     zmsg_destroy (&message);
     return !terminated;
 }
@@ -41,21 +45,23 @@ s_end (zsock_t *pipe)
 }
 
 static void
-s_follow (zsock_t *pipe, zgrid_client_t *client, forward_fn *forward, void *source)
+s_follow (zsock_t *pipe, zgrid_client_t *client, const zgrid_watch_t *watch, forward_fn *forward,
+          void *source)
 {
-    s_begin (pipe);
+    s_begin (pipe, watch ? "watch" : "observer");
     for (bool running = true; running;) {
         int status = ZGRID_OK;
         for (int count = 0; count < S_TURN_MESSAGES && status == ZGRID_OK; count++)
             status = forward (pipe, source);
         if (status == ZGRID_OK || status == ZGRID_TIMEOUT) {
             int descriptor = zgrid_client_fd (client);
-            running = s_wait (pipe, descriptor, status == ZGRID_OK ? 0 : zgrid_client_timeout (client));
+            running = s_wait (pipe, watch, descriptor,
+                              status == ZGRID_OK ? 0 : zgrid_client_timeout (client));
             continue;
         }
         (void) zsock_send (pipe, "sss", "ERROR", zgrid_status_name (status), zgrid_client_error (client));
         while (running)
-            running = s_wait (pipe, -1, -1);
+            running = s_wait (pipe, watch, -1, -1);
     }
     czmq_actor_stopping ();
 }
@@ -92,7 +98,7 @@ s_run_watch (zsock_t *pipe, void *watch)
 {
     watch_source_t source = { watch, zgrid_watch_in_snapshot (watch) };
     zgrid_client_t *client = watch_client (watch);
-    s_follow (pipe, client, s_forward_change, &source);
+    s_follow (pipe, client, watch, s_forward_change, &source);
     zgrid_watch_destroy (&source.watch);
     zgrid_client_destroy (&client);
     s_end (pipe);
@@ -127,7 +133,7 @@ s_run_observer (zsock_t *pipe, void *arg)
 {
     zgrid_observer_t *observer = arg;
     zgrid_client_t *client = observer_client (observer);
-    s_follow (pipe, client, s_forward_leader, observer);
+    s_follow (pipe, client, NULL, s_forward_leader, observer);
     zgrid_observer_destroy (&observer);
     zgrid_client_destroy (&client);
     s_end (pipe);
@@ -153,7 +159,7 @@ s_run_lock (zsock_t *pipe, void *arg)
 {
     zgrid_lock_t *lock = arg;
     int reported = ZGRID_TRYAGAIN, descriptor = zgrid_lock_fd (lock);
-    s_begin (pipe);
+    s_begin (pipe, "lock");
     do {
         int status = zgrid_lock_status (lock);
         if (status != reported && status == ZGRID_OK)
@@ -163,9 +169,9 @@ s_run_lock (zsock_t *pipe, void *arg)
             descriptor = -1; // It stays readable from now on
         }
         reported = status;
-    } while (s_wait (pipe, descriptor, -1));
+    } while (s_wait (pipe, NULL, descriptor, -1));
     czmq_actor_stopping ();
-    (void) zgrid_lock_release (lock);
+    (void) lock_release_until (lock, TIME_NEVER, false);
     zgrid_lock_destroy (&lock);
     s_end (pipe);
 }

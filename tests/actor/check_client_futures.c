@@ -238,14 +238,15 @@ TEST (futures_outlive_their_client)
     s_tally_t ended = { .calls = 0, .wanted = 0 };
     zgrid_future_then (s_put (5), s_on_done, &ended);
 
-    tally.calls = UINT32_MAX; // The version of an answer that never came is 0
+    tally.calls = UINT32_MAX;                       // The version of an answer that never came is 0
+    (void) zgrid_client_set_timeout (s_client, 50); // This limits how long the client waits for them
     zgrid_client_destroy (&s_client);
 
     ck_assert_uint_eq (tally.calls, 0);
     ck_assert_uint_eq (ended.calls, 1);
     ck_assert_int_eq (s_status (sent), ZGRID_MAYBE);
     ck_assert_int_eq (s_status (asked), ZGRID_TIMEOUT);
-    ck_assert_int_eq (s_status (unsent), ZGRID_TIMEOUT);
+    ck_assert_int_eq (s_status (unsent), ZGRID_MAYBE);
     ck_assert (zgrid_future_wait (sent, 0));
     zgrid_future_destroy (&sent);
     zgrid_future_destroy (&asked);

@@ -231,6 +231,107 @@ TEST_LOOP (a_failed_loader_stores_nothing_and_the_next_one_loads, 0, 2)
     one_node_expect_bytes (entry.value, "newer");
 }
 
+static int
+s_load_and_delete (void *client, zgrid_bytes_t key, zgrid_bytes_t *value)
+{
+    *value = zgrid_str ("stale");
+    ck_assert_int_eq (zgrid_client_del (client, "m", key, NULL, NULL), ZGRID_NOTFOUND);
+    return ZGRID_OK;
+}
+
+TEST_LOOP (a_delete_during_a_load_wins, 0, 2)
+{
+    zgrid_client_t *client = one_node_clients[_i], *other = one_node_clients[1 - _i];
+    zgrid_entry_t entry;
+    ck_assert_int_eq (
+        zgrid_client_get_or_load (client, "m", zgrid_str ("k"), s_load_and_delete, other, NULL, &entry),
+        ZGRID_OK);
+    one_node_expect_bytes (entry.value, "stale");
+    ck_assert_int_eq (zgrid_client_exists (client, "m", zgrid_str ("k")), ZGRID_NOTFOUND);
+}
+
+typedef struct {
+    zgrid_client_t *client;
+    pthread_t thread;
+    _Atomic bool waiting;
+    int expected, status;
+} waiter_t;
+
+//  A request runs callbacks only after it has ended, so the second of two timers runs during the wait.
+static void
+s_on_second_timer (zgrid_future_t *timer, void *waiter)
+{
+    ((waiter_t *) waiter)->waiting = true;
+    zgrid_future_destroy (&timer);
+}
+
+static void
+s_on_first_timer (zgrid_future_t *timer, void *waiter)
+{
+    zgrid_future_then (future_timer (((waiter_t *) waiter)->client, 0), s_on_second_timer, waiter);
+    zgrid_future_destroy (&timer);
+}
+
+static void *
+s_wait_for_load (void *arg)
+{
+    static char unused[] = "unused";
+    waiter_t *self = arg;
+    zgrid_future_then (future_timer (self->client, 0), s_on_first_timer, self);
+    self->status = zgrid_client_get_or_load (self->client, "m", zgrid_str ("k"), s_load, unused, NULL, NULL);
+    return NULL;
+}
+
+static int
+s_load_with_waiter (void *arg, zgrid_bytes_t key, zgrid_bytes_t *value)
+{
+    waiter_t *waiter = arg;
+    ck_assert_int_eq (pthread_create (&waiter->thread, NULL, s_wait_for_load, waiter), 0);
+    while (!waiter->waiting)
+        (void) poll (NULL, 0, 1);
+    *value = key;
+    return waiter->expected;
+}
+
+TEST_LOOP (threads_share_one_load_and_its_error, 0, 2)
+{
+    waiter_t waiter = { .client = one_node_connect (), .expected = _i ? S_FAILED : ZGRID_OK };
+    ck_assert_int_eq (zgrid_client_get_or_load (one_node_clients[1], "m", zgrid_str ("k"), s_load_with_waiter,
+                                                &waiter, NULL, NULL),
+                      waiter.expected);
+    pthread_join (waiter.thread, NULL);
+    ck_assert_int_eq (waiter.status, waiter.expected);
+    ck_assert_msg (!waiter.client->renewer, "the waiter asked for the lock");
+    zgrid_client_destroy (&waiter.client);
+}
+
+static int
+s_read_key (zgrid_transaction_t *transaction, void *unused)
+{
+    return zgrid_transaction_get (transaction, "m", zgrid_str ("k"), NULL);
+}
+
+static int
+s_stop_the_node (void *unused, zgrid_bytes_t key, zgrid_bytes_t *value)
+{
+    zgrid_client_destroy (&one_node_clients[0]);
+    zgrid_node_destroy (&one_node);
+    return ZGRID_OK;
+}
+
+TEST (timeouts_limit_loads_and_transactions_during_an_outage)
+{
+    zgrid_client_t *client = one_node_clients[1];
+    zgrid_options_t options = ZGRID_OPTIONS_INIT;
+    options.timeout_ms = 500;
+    (void) zgrid_client_set_timeout (client, 4000);
+    uint64_t start = wait_clock ();
+    ck_assert (reply_is_transient (
+        zgrid_client_get_or_load (client, "m", zgrid_str ("k"), s_stop_the_node, NULL, &options, NULL)));
+    ck_assert_int_ne (zgrid_client_transact (client, s_read_key, NULL, 50), ZGRID_OK);
+    ck_assert_uint_lt (wait_clock () - start, 4000);
+}
+
 //  A loader that has died leaves behind a lock that nobody renews.
 TEST (a_caller_waits_for_another_loader_until_its_lease_ends)
 {

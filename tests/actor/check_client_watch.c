@@ -269,7 +269,7 @@ TEST (an_outage_is_reported_once_and_a_watch_of_the_old_server_fails)
     one_node_start (endpoint, NULL, NULL);
     free (endpoint);
     int status = zgrid_watch_next (watch, &change, -1);
-    ck_assert (status == ZGRID_CLUSTER_MISMATCH || status == ZGRID_CURSOR_EXPIRED);
+    ck_assert (zgrid_cursor_expired (status));
     ck_assert_int_eq (zgrid_watch_next (watch, &change, 0), status);
     while (!strstr (s_states, " connected"))
         one_node_turn (client);
@@ -278,4 +278,61 @@ TEST (an_outage_is_reported_once_and_a_watch_of_the_old_server_fails)
     zgrid_watch_destroy (&watch);
     zgrid_client_destroy (&one_node_clients[1]);
     ck_assert_str_eq (s_states, "disconnected connected closed ");
+}
+
+TEST (an_observer_survives_a_restart_without_persistence)
+{
+    zgrid_client_t *client = one_node_clients[1];
+    zgrid_observer_t *observer;
+    zgrid_leader_t leader;
+    s_put (client, "e", "1 first");
+    ck_assert_int_eq (zgrid_observer_new (&observer, client, "m", "e"), ZGRID_OK);
+    ck_assert (zgrid_observer_next (observer, &leader, -1) == ZGRID_OK && leader.token == 1);
+    char *endpoint = strdup (zgrid_node_endpoint (one_node));
+    zgrid_client_destroy (&one_node_clients[0]);
+    zgrid_node_destroy (&one_node);
+    one_node_start (endpoint, NULL, NULL);
+    free (endpoint);
+    s_put (one_node_clients[0] = one_node_connect (), "e", "1 second");
+    ck_assert_int_eq (zgrid_observer_next (observer, &leader, -1), ZGRID_OK);
+    one_node_expect_bytes (leader.identity, "second");
+    zgrid_observer_destroy (&observer);
+}
+
+TEST (a_cursor_stays_short_and_exact_within_a_large_batch)
+{
+    zgrid_client_t *client = one_node_clients[0];
+    zgrid_watch_t *watch = s_open (client, NULL);
+    zgrid_change_t change;
+    for (int at = 0; at < 4000; at++)
+        (void) zgrid_client_put_int (client, "m", "k", at);
+    for (int at = 0; at < 3000; at++)
+        ck_assert (zgrid_watch_next (watch, &change, -1) == ZGRID_OK
+                   && strlen (zgrid_watch_cursor (watch)) < 8192);
+    zgrid_watch_options_t options = ZGRID_WATCH_OPTIONS_INIT;
+    options.cursor = zgrid_watch_cursor (watch);
+    zgrid_watch_t *resumed = s_open (client, &options);
+    ck_assert_int_eq (zgrid_watch_next (resumed, &change, -1), ZGRID_OK);
+    one_node_expect_bytes (change.value, "3000");
+    zgrid_watch_destroy (&resumed);
+    zgrid_watch_destroy (&watch);
+}
+
+TEST (the_actor_of_a_quiet_watch_reports_its_progress)
+{
+    zgrid_watch_options_t options = ZGRID_WATCH_OPTIONS_INIT;
+    options.prefix = zgrid_str ("quiet");
+    options.heartbeat_ms = 10;
+    zgrid_watch_t *watch = s_open (one_node_connect (), &options);
+    char *first = strdup (zgrid_watch_cursor (watch)), *cursor = NULL;
+    zactor_t *actor = zgrid_czmq_watch_actor (watch);
+    do {
+        zstr_free (&cursor);
+        s_put (one_node_clients[1], "busy", "v");
+        zstr_send (actor, "CURSOR");
+        ck_assert (zsock_recv (actor, "ss", NULL, &cursor) == 0 && *cursor);
+    } while (streq (cursor, first));
+    zstr_free (&cursor);
+    zstr_free (&first);
+    zactor_destroy (&actor);
 }

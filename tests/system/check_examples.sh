@@ -50,6 +50,18 @@ python=/usr/bin/python3
 $python -c 'import zmq, msgpack' \
     && hears $python "$ZGRID_SOURCE/examples/python/subscriber.py" "$endpoint" news 10
 
+#  Reading six lines waits until the example has done its work.
+mkfifo "$folder/lines"
+"$ZGRID_BUILD/examples/czmq_jobs" "$endpoint" > "$folder/lines" &
+shop=$!
+is "what czmq_jobs prints" "ACK: OK,ACK: OK,ACK: OK,order 1: OK,order 2: OK,order 3: OK," \
+    "$(timeout 60 head -n 6 "$folder/lines" | sort | tr '\n' ,)"
+kill -TERM "$shop"
+wait "$shop"
+is "czmq_jobs exits cleanly after a signal" 0 "$?"
+is "czmq_jobs has stored its result" mailed "$("$ZGRID" --server "$endpoint" --map orders get 3)"
+is "czmq_jobs has resigned" '{"token":null}' "$("$ZGRID" --server "$endpoint" --json leader shop)"
+
 #  The request is queued until the example has bound its socket.
 if $python -c 'import zmq'; then
     "$ZGRID_BUILD/examples/czmq_zloop" "ipc://$folder/counter" &

@@ -148,6 +148,7 @@ typedef struct {
     uint64_t wait;
     uint64_t fence, offset, far, result, cause, after, delay, attempts;
     value_t session;
+    bool must_delay; // For encoding: `must` names delay, so that only release 0.4 and later accept the record
 } options_t;
 
 static inline uint64_t

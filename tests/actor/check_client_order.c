@@ -1,0 +1,118 @@
+//  check_client_order: one client's requests for a key take effect in the order in which they were started.
+//  SPDX-License-Identifier: MPL-2.0
+#include "client/client_impl.h"
+#include "one_node.h"
+
+#define S_KEY zgrid_str ("k")
+#define S_PUSHES 20000
+
+TEST_CASE ("order", .setup = one_node_setup, .teardown = one_node_teardown, .timeout = TEST_TIMEOUT);
+
+static zgrid_future_t *
+s_commit (zgrid_client_t *client, int64_t value)
+{
+    zgrid_transaction_t *transaction = zgrid_transaction_new (client);
+    zgrid_transaction_put_int (transaction, "m", "other", value);
+    zgrid_transaction_put_int (transaction, "m", "k", value);
+    zgrid_future_t *future = zgrid_transaction_commit_future (transaction, 0);
+    zgrid_transaction_destroy (&transaction);
+    return future;
+}
+
+static int64_t
+s_await (zgrid_future_t *future, int status)
+{
+    ck_assert (zgrid_future_wait (future, 0));
+    ck_assert_int_eq (zgrid_future_entry (future)->status, status);
+    int64_t result = zgrid_future_entry (future)->integer;
+    zgrid_future_destroy (&future);
+    return result;
+}
+
+TEST_LOOP (transactions_and_increments_alternate, 0, 2)
+{
+    zgrid_client_t *client = one_node_clients[_i];
+    zgrid_future_t *increments[100], *commits[100];
+    for (int64_t at = 0; at < 100; at++) {
+        increments[at] = zgrid_client_incr_future (client, "m", S_KEY, 1, NULL);
+        commits[at] = s_commit (client, 10 * (at + 1));
+    }
+    int64_t last;
+    ck_assert (zgrid_client_get_int (client, "m", "k", &last) == ZGRID_OK && last == 1000);
+    for (int64_t at = 0; at < 100; at++) {
+        ck_assert_int_eq (s_await (increments[at], ZGRID_OK), 10 * at + 1);
+        s_await (commits[at], ZGRID_OK);
+    }
+    ck_assert (!client->order.active && client->order.keys.count == 0 && client->order.held_bytes == 0);
+}
+
+TEST (conditions_wait_but_other_keys_and_long_polls_do_not)
+{
+    zgrid_client_t *client = one_node_clients[1];
+    zgrid_bytes_t key = S_KEY;
+    zgrid_future_t *put = zgrid_client_put_future (client, "m", key, key, NULL);
+    zgrid_transaction_t *transaction = zgrid_transaction_new (client);
+    zgrid_transaction_require (transaction, "m", key, 0);
+    zgrid_future_t *commit = zgrid_transaction_commit_future (transaction, 0);
+    zgrid_transaction_destroy (&transaction);
+    zgrid_future_t *wait = zgrid_client_call_future (client, "WAIT", "m", &key, NULL, NULL);
+    zgrid_future_t *other = zgrid_client_get_future (client, "n", key, NULL);
+    ck_assert_uint_eq (client->order.held, 1);
+    s_await (commit, ZGRID_MISMATCH);
+    s_await (put, ZGRID_OK);
+    s_await (other, ZGRID_NOTFOUND);
+    zgrid_future_destroy (&wait);
+}
+
+TEST (a_request_that_times_out_while_it_is_held_is_never_sent)
+{
+    zgrid_client_t *client = one_node_clients[1];
+    zgrid_options_t brief = ZGRID_OPTIONS_INIT;
+    brief.timeout_ms = 1;
+    zgrid_future_t *commit = s_commit (client, 10);
+    zgrid_future_t *late = zgrid_client_incr_future (client, "m", S_KEY, 100, &brief);
+    zgrid_future_t *next = zgrid_client_incr_future (client, "m", S_KEY, 1, NULL);
+    future_expire (client, wait_clock () + 1);
+    s_await (late, ZGRID_TIMEOUT);
+    ck_assert_int_eq (s_await (next, ZGRID_OK), 11);
+    s_await (commit, ZGRID_OK);
+}
+
+TEST_LOOP (destroying_a_client_finishes_its_requests_in_order, 0, 2)
+{
+    zgrid_future_t *commit = s_commit (one_node_clients[_i], 10);
+    zgrid_future_t *next = zgrid_client_incr_future (one_node_clients[_i], "m", S_KEY, 1, NULL);
+    zgrid_future_destroy (&commit);
+    zgrid_client_destroy (&one_node_clients[_i]);
+    ck_assert_int_eq (s_await (next, ZGRID_OK), 11);
+}
+
+//  The other client's transactions lock the queue now and then, so the server rejects some of the pushes.
+TEST_LOOP (pushes_keep_their_order_through_rejections, 0, 2)
+{
+    zactor_t *rival = zgrid_czmq_client_actor (one_node_connect ());
+    zactor_t *producer = zgrid_czmq_client_actor (one_node_clients[_i]);
+    one_node_clients[_i] = NULL;
+    for (int at = 0; at < S_PUSHES; at++) {
+        if (at % 50 == 0)
+            zstr_sendx (rival, "TRANSACT", "", "PUT", "m", "a", "", "PUT", "m", "b", "", "PUSH", "m", "k", "",
+                        NULL);
+        if (at < S_PUSHES / 2)
+            zsock_send (producer, "ssssi", "PUSH", "", "m", "k", at);
+        else
+            zsock_send (producer, "sssssi", "COMMAND", "", "m", "k", "RPUSH", at);
+    }
+    zactor_destroy (&producer);
+    zactor_destroy (&rival);
+    zgrid_bytes_t words[] = { zgrid_str ("LRANGE"), zgrid_str ("0"), zgrid_str ("-1") };
+    zgrid_reply_t reply;
+    ck_assert_int_eq (zgrid_client_command (one_node_clients[1 - _i], "m", S_KEY, words, 3, NULL, &reply),
+                      ZGRID_OK);
+    int in_order = 0;
+    for (size_t at = 0; at < reply.count; at++) {
+        char expected[16];
+        (void) snprintf (expected, sizeof expected, "%d", in_order);
+        in_order += bytes_equal (request_bytes (reply.elements[at].bytes), bytes_str (expected));
+    }
+    ck_assert_int_eq (in_order, S_PUSHES);
+}
