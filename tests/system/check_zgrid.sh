@@ -114,6 +114,15 @@ does 1 "" --map jobs queue ack q "$receipt"
 taken=$(tool --map jobs queue take q --lease 10m --json)
 matches "take as JSON" '\{"receipt":"[0-9a-f]{16}","lease_ms":600000,"value":"a"\}' "$taken"
 does 0 "" --map jobs queue ack q "$(echo "$taken" | cut -d '"' -f 4)"
+does 0 "1" --map jobs queue push retries later --delay 1h
+does 0 "2" --map jobs queue push retries slow bad
+does 0 "" --map jobs queue release retries "$(tool --map jobs queue take retries | head -n 1)" --delay 1h
+taken=$(tool --map jobs queue take retries --max-attempts 1 --json)
+matches "take with an attempt limit" '.*"value":"bad","attempts":1\}' "$taken"
+does 0 "" --map jobs queue release retries "$(echo "$taken" | cut -d '"' -f 4)"
+does 0 '{"ready":0,"leased":0,"delayed":2,"dead":1}' --map jobs queue stats retries --json
+does 2 "" --map jobs queue take retries --delay 1s
+does 2 "" --map jobs queue push retries x --max-attempts 1
 tool --map jobs queue take q --lease 1 > /dev/null
 is "a job returns when its lease ends" b "$(tool --map jobs queue take q --wait 1m --lease 10m | tail -n +2)"
 printf 'a\000\nb' > "$folder/job"

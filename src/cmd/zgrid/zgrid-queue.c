@@ -42,8 +42,8 @@ s_flush (const tool_t *self, push_batch_t *batch)
 {
     if (batch->count == 0)
         return ZGRID_OK;
-    int status = zgrid_push (self->client, self->map, s_key (self), batch->values, batch->count,
-                             &batch->length);
+    int status = zgrid_push_delayed (self->client, self->map, s_key (self), batch->values, batch->count,
+                                     self->delay_ms, &batch->length);
     if (status == ZGRID_OK)
         batch->pushed += batch->count;
     batch->count = batch->size = 0;
@@ -124,7 +124,8 @@ s_push (const tool_t *self)
     int code = EXIT_USAGE;
     if (valid) {
         uint64_t length;
-        int status = zgrid_push (self->client, self->map, s_key (self), values, count, &length);
+        int status = zgrid_push_delayed (self->client, self->map, s_key (self), values, count, self->delay_ms,
+                                         &length);
         code = status == ZGRID_OK ? s_print_pushed (self, count, length) : tool_fail_client (self, status);
     }
     free (input);
@@ -139,8 +140,9 @@ static int
 s_take (const tool_t *self)
 {
     zgrid_job_t job;
-    int status = zgrid_take (self->client, self->map, s_key (self), self->lease_ms, (int) self->wait_ms,
-                             &job);
+    uint32_t attempts;
+    int status = zgrid_take_counted (self->client, self->map, s_key (self), self->lease_ms,
+                                     (int) self->wait_ms, (uint32_t) self->max_attempts, &job, &attempts);
     if (status == ZGRID_NOTFOUND)
         return tool_report (self, status, "the queue is empty");
     if (status != ZGRID_OK)
@@ -153,7 +155,8 @@ s_take (const tool_t *self)
         return EXIT_DONE;
     }
     json_t *object = json_pack ("{s:s, s:I}", "receipt", job.receipt, "lease_ms", (json_int_t) job.lease_ms);
-    if (object && json_set_bytes (object, "value", job.value))
+    if (object && json_set_bytes (object, "value", job.value)
+        && (!self->max_attempts || json_object_set_new (object, "attempts", json_integer (attempts)) == 0))
         return tool_print_json (object);
     json_decref (object);
     return tool_fail (self, ZGRID_NOMEM, NULL);
@@ -196,7 +199,8 @@ s_ack (const tool_t *self)
 static int
 s_release (const tool_t *self)
 {
-    return s_report (self, zgrid_release (self->client, self->map, s_key (self), self->operands[2]));
+    return s_report (self, zgrid_release_delayed (self->client, self->map, s_key (self), self->operands[2],
+                                                  self->delay_ms));
 }
 
 static int
@@ -222,6 +226,22 @@ s_length (const tool_t *self)
     return EXIT_DONE;
 }
 
+static int
+s_stats (const tool_t *self)
+{
+    zgrid_queue_stats_t stats;
+    int status = zgrid_queue_stats (self->client, self->map, s_key (self), &stats);
+    if (status != ZGRID_OK)
+        return tool_fail_client (self, status);
+    if (self->json)
+        return tool_print_json (json_pack ("{s:I, s:I, s:I, s:I}", "ready", (json_int_t) stats.ready,
+                                           "leased", (json_int_t) stats.leased, "delayed",
+                                           (json_int_t) stats.delayed, "dead", (json_int_t) stats.dead));
+    printf ("ready %" PRIu64 "\nleased %" PRIu64 "\ndelayed %" PRIu64 "\ndead %" PRIu64 "\n", stats.ready,
+            stats.leased, stats.delayed, stats.dead);
+    return EXIT_DONE;
+}
+
 int
 command_queue (tool_t *self)
 {
@@ -230,7 +250,8 @@ command_queue (tool_t *self)
         int operands; // Including the name. The subcommand push accepts more
         int (*run) (const tool_t *self);
     } subcommands[] = { { "push", 2, s_push },     { "take", 2, s_take },       { "ack", 3, s_ack },
-                        { "extend", 4, s_extend }, { "release", 3, s_release }, { "length", 2, s_length } };
+                        { "extend", 4, s_extend }, { "release", 3, s_release }, { "length", 2, s_length },
+                        { "stats", 2, s_stats } };
     for (size_t at = 0; at < sizeof subcommands / sizeof subcommands[0]; at++) {
         if (strcmp (self->operands[0], subcommands[at].name) != 0)
             continue;
@@ -238,10 +259,14 @@ command_queue (tool_t *self)
         if (extra < 0 || (extra > 0 && subcommands[at].run != s_push))
             return tool_complain (self, "wrong number of arguments for queue %s; see zgrid help queue",
                                   subcommands[at].name);
-        if (subcommands[at].run != s_take && (self->lease_ms || self->wait_ms || self->raw))
-            return tool_complain (self, "only queue take accepts --lease, --wait and --raw");
+        if (subcommands[at].run != s_take
+            && (self->lease_ms || self->wait_ms || self->max_attempts || self->raw))
+            return tool_complain (self, "only queue take accepts --lease, --wait, --max-attempts and --raw");
+        if (subcommands[at].run != s_push && subcommands[at].run != s_release && self->delay_ms)
+            return tool_complain (self, "only queue push and queue release accept --delay");
         return subcommands[at].run (self);
     }
-    return tool_complain (self, "expected push, take, ack, extend, release or length after queue, not %s",
+    return tool_complain (self,
+                          "expected push, take, ack, extend, release, length or stats after queue, not %s",
                           self->operands[0]);
 }

@@ -49,6 +49,8 @@ typedef struct {
     uint64_t ttl_ms;                // put, incr; 0: none
     uint64_t fence;                 // put, incr, expire; 0: none
     uint32_t lease_ms;              // lock, trylock; 0: not given
+    uint64_t delay_ms;              // queue push, queue release
+    uint64_t max_attempts;          // queue take
     const char *mode, *min_sync;    // map create; NULL: not given
     bool no_wait;                   // drain, rebalance: return at once
     bool cancel;                    // drain: cancel it

@@ -15,8 +15,9 @@
 
 #define CURSOR_FILE_MAX (4u << 20) // Far more than the longest cursor
 #define LOOK_MS 200
-#define FIRST_LOOK_MS 5 // While it is not known yet whether the key exists
-#define SHOWN_MAX 1000  // Bytes of a value; more with --json
+#define PROGRESS_MS 1000 // How often a cursor file advances while nothing changes
+#define FIRST_LOOK_MS 5  // While it is not known yet whether the key exists
+#define SHOWN_MAX 1000   // Bytes of a value; more with --json
 
 //  What was printed last.
 typedef struct {
@@ -312,7 +313,7 @@ s_receive (s_watcher_t *self)
             return ZGRID_OK;
         change = (zgrid_change_t) { .kind = ZGRID_CHANGE_DELETE };
     } else if (status != ZGRID_OK)
-        return status == ZGRID_CURSOR_EXPIRED && self->plain ? s_reopen (self) : status;
+        return zgrid_cursor_expired (status) && self->plain ? s_reopen (self) : status;
     return s_print_change (self, &change) ? ZGRID_OK : ZGRID_NOMEM;
 }
 
@@ -320,7 +321,7 @@ static int
 s_fail (const tool_t *self, int status)
 {
     int code = tool_fail_client (self, status);
-    if (self->cursor_file && (status == ZGRID_CURSOR_EXPIRED || status == ZGRID_CLUSTER_MISMATCH))
+    if (self->cursor_file && zgrid_cursor_expired (status))
         tool_warn (self, "to start over, delete %s and use --snapshot", self->cursor_file);
     return code;
 }
@@ -367,6 +368,7 @@ s_watch (s_watcher_t *self)
     self->options.prefix = zgrid_str (tool->prefix);
     self->options.cursor = tool->cursor ? tool->cursor : self->saved;
     self->options.snapshot = tool->snapshot || tool->operand_count;
+    self->options.heartbeat_ms = tool->cursor_file ? PROGRESS_MS : 0;
     self->state_unknown = tool->operand_count && !self->options.cursor;
     self->plain = !tool->prefix && !tool->snapshot && !tool->cursor && !tool->cursor_file
                   && (!tool->values || tool->operand_count);
