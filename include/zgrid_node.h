@@ -33,9 +33,9 @@ typedef struct zgrid_node zgrid_node_t;
 ZGRID_EXPORT zgrid_node_t *
     zgrid_node_new (void);
 
-//  Stops and frees a node. It aborts the program if a client made from it still exists. Other members take
-//  over its data (limits.leave), and received requests are answered before it returns. Sets *self_p to NULL.
-//  Accepts NULL.
+//  Stops and frees a node. Destroy its clients first, because using or destroying one afterward aborts the
+//  program. Other members take over its data (limits.leave), and received requests are answered before it
+//  returns. Sets *self_p to NULL. Accepts NULL.
 ZGRID_EXPORT void
     zgrid_node_destroy (zgrid_node_t **self_p);
 

@@ -1,6 +1,7 @@
 //  local: executes requests of the host's threads and of the gateway on a node's own entries, without a
 //  message to an actor. Reads need no lock; changes borrow the sleeping actor's state (actor_borrow).
 //  SPDX-License-Identifier: MPL-2.0
+#include <stdatomic.h>
 #include <zgrid_error.h>
 
 #include "actors/storage/storage_actor.h"
@@ -66,15 +67,21 @@ local_open (zgrid_node_t *node)
 }
 
 void
-local_assert_no_clients (const zgrid_node_t *node)
+local_orphan_clients (zgrid_node_t *node)
 {
     //  A signal makes zactor_destroy return while a client actor is still ending.
     for (int waited_ms = 0; node->local_clients && waited_ms < S_CLIENTS_END_MS; waited_ms += 10)
         zclock_sleep (10);
-    if (!node->local_clients)
+    node->has_orphans = node->local_clients > 0;
+}
+
+static inline void
+s_assert_node_exists (const local_t *self)
+{
+    if (!self->clients || !atomic_load_explicit (&self->node->has_orphans, memory_order_relaxed))
         return;
-    (void) fputs ("zgrid_node_destroy: assertion failed: the node still has clients; "
-                  "destroy them and their actors first\n",
+    (void) fputs ("zgrid: assertion failed: a node was destroyed before its client; "
+                  "destroy clients and their actors first\n",
                   stderr);
     abort ();
 }
@@ -85,6 +92,7 @@ local_close (local_t **self_p)
     local_t *self = *self_p;
     if (!self)
         return;
+    s_assert_node_exists (self);
     storage_reader_destroy (&self->reader);
     //  The host may next tell zgrid_node_actor to free the node, through an uninstrumented pipe
     tsan_publish (self->node->reload);
@@ -103,6 +111,7 @@ void
 local_read (local_t *self, bytes_t map, const bytes_t *keys, size_t count, buf_t *copy,
             local_entry_t *entries)
 {
+    s_assert_node_exists (self);
     if (count == 1)
         storage_reader_get (self->reader, map, keys, copy, entries);
     else
@@ -174,6 +183,7 @@ s_actor_of (const local_t *self, bytes_t key)
 bool
 local_run (local_t *self, bytes_t body, buf_t *reply)
 {
+    s_assert_node_exists (self);
     mp_reader_t records;
     if (!self->most || body.size > S_RUN_BYTES || !wire_open (body, &records))
         return false;
@@ -203,6 +213,7 @@ local_run (local_t *self, bytes_t body, buf_t *reply)
 bool
 local_call (local_t *self, const request_t *request, const options_t *options, buf_t *reply)
 {
+    s_assert_node_exists (self);
     if (!self->most || request->key.size + request->value.bytes.size > S_RUN_BYTES || !s_is_small (request)
         || request->op == OP_EXEC)
         return false;

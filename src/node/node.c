@@ -542,7 +542,7 @@ zgrid_node_destroy (zgrid_node_t **self_p)
     *self_p = NULL;
     if (node_inherited (self))
         return; // After a fork: the memory belongs to threads that do not exist here
-    local_assert_no_clients (self);
+    local_orphan_clients (self);
     if (self->running) {
         node_leave_cluster (self);
         log_line (self->log, LEVEL_INFO, "stopping", NULL);
@@ -555,7 +555,8 @@ zgrid_node_destroy (zgrid_node_t **self_p)
     buf_clear (&self->why);
     free (self->name);
     wait_reason_end (&self->waiting);
-    mem_free (self);
+    if (!self->has_orphans)
+        mem_free (self);
 }
 
 //  ------------------------------------------------------------------------------------------------

@@ -110,6 +110,7 @@ struct zgrid_node {
     void *while_waiting_arg;
     bool maps_compared; // Used by the beacon: the configured maps were compared with the cluster's
     _Atomic unsigned local_clients;
+    _Atomic bool has_orphans; // It was destroyed before its clients, which still read this field
     bool running;
     unsigned life; // Identifies the process that started it (context_life)
     bool readers;  // Storage actors expect local readers
@@ -456,8 +457,9 @@ local_attach (local_t *self);
 local_t *
 local_open (zgrid_node_t *node);
 
-//  Aborts the program if a client from local_open still exists, because it would use freed memory.
+//  Sets has_orphans if a client from local_open still exists. A program may forget such a client, but using
+//  or destroying it aborts.
 void
-local_assert_no_clients (const zgrid_node_t *node);
+local_orphan_clients (zgrid_node_t *node);
 
 #endif

@@ -269,7 +269,7 @@ TEST (bytes_count_in_the_window_too)
         zgrid_future_destroy (&futures[at]);
     zgrid_client_destroy (&s_client);
     //  A value larger than the window goes alone
-    fake_server_set (s_server, FAKE_HOLD, 0);
+    fake_server_set (s_server, FAKE_HOLD, 1); // Closing the client waits for these replies
     fake_server_set (s_server, FAKE_WINDOW_BYTES, 2000);
     s_connect (0, 0);
     ck_assert_int_eq (zgrid_client_put (s_client, "map", key, bytes, NULL, NULL), ZGRID_OK);

@@ -141,6 +141,7 @@ s_destroys_the_node_first (void)
     zgrid_node_t *node = host_node (HOST_TCP);
     HOLDS (node && zgrid_node_client (node, &client) == ZGRID_OK && signal (SIGABRT, s_on_abort) != SIG_ERR);
     zgrid_node_destroy (&node);
+    zgrid_client_destroy (&client);
     return 0;
 }
 
