@@ -267,9 +267,10 @@ TEST (bytes_count_in_the_window_too)
     ck_assert_uint_eq (fake_server_get (s_server, FAKE_HELD), 3);
     for (unsigned at = 0; at < 40; at++)
         zgrid_future_destroy (&futures[at]);
+    (void) zgrid_client_set_timeout (s_client, 1); // Otherwise closing would wait for the replies
     zgrid_client_destroy (&s_client);
     //  A value larger than the window goes alone
-    fake_server_set (s_server, FAKE_HOLD, 1); // Closing the client waits for these replies
+    fake_server_set (s_server, FAKE_HOLD, 0);
     fake_server_set (s_server, FAKE_WINDOW_BYTES, 2000);
     s_connect (0, 0);
     ck_assert_int_eq (zgrid_client_put (s_client, "map", key, bytes, NULL, NULL), ZGRID_OK);

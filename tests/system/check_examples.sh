@@ -60,7 +60,8 @@ kill -TERM "$shop"
 wait "$shop"
 is "czmq_jobs exits cleanly after a signal" 0 "$?"
 is "czmq_jobs has stored its result" mailed "$("$ZGRID" --server "$endpoint" --map orders get 3)"
-is "czmq_jobs has resigned" '{"token":null}' "$("$ZGRID" --server "$endpoint" --json leader shop)"
+run "$ZGRID" --server "$endpoint" leader shop
+is "czmq_jobs has resigned" 1 "$code"
 
 #  The request is queued until the example has bound its socket.
 if $python -c 'import zmq'; then
