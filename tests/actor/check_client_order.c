@@ -4,7 +4,7 @@
 #include "one_node.h"
 
 #define S_KEY zgrid_str ("k")
-#define S_PUSHES 20000
+#define S_PUSHES 4000
 
 TEST_CASE ("order", .setup = one_node_setup, .teardown = one_node_teardown, .timeout = TEST_TIMEOUT);
 

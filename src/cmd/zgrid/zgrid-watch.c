@@ -15,7 +15,6 @@
 
 #define CURSOR_FILE_MAX (4u << 20) // Far more than the longest cursor
 #define LOOK_MS 200
-#define PROGRESS_MS 1000 // How often a cursor file advances while nothing changes
 #define FIRST_LOOK_MS 5  // While it is not known yet whether the key exists
 #define SHOWN_MAX 1000   // Bytes of a value; more with --json
 
@@ -368,7 +367,6 @@ s_watch (s_watcher_t *self)
     self->options.prefix = zgrid_str (tool->prefix);
     self->options.cursor = tool->cursor ? tool->cursor : self->saved;
     self->options.snapshot = tool->snapshot || tool->operand_count;
-    self->options.heartbeat_ms = tool->cursor_file ? PROGRESS_MS : 0;
     self->state_unknown = tool->operand_count && !self->options.cursor;
     self->plain = !tool->prefix && !tool->snapshot && !tool->cursor && !tool->cursor_file
                   && (!tool->values || tool->operand_count);
