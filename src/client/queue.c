@@ -4,6 +4,7 @@
 #include <zgrid_queue.h>
 
 #include "client_impl.h"
+#include "wire/queue_keys.h"
 
 #define S_LEASE_MS 30000u
 #define S_ACK_MS 30000u // An ACK that fails makes its job run again, so it is retried through a slow failover
@@ -154,17 +155,13 @@ zgrid_queue_stats (zgrid_client_t *client, const char *map, zgrid_bytes_t key, z
 zgrid_bytes_t
 zgrid_queue_dead (zgrid_bytes_t key, char *buffer, size_t size)
 {
-    const char *name = key.data;
-    if (!name || key.size == 0 || size < key.size + sizeof "{}.dead")
+    //  The size check ensures that this buffer never has to grow.
+    buf_t out = { .data = (uint8_t *) buffer, .room = size };
+    if (!key.data || size < key.size + sizeof "{}." QUEUE_DEAD
+        || !queue_key_with (request_bytes (key), QUEUE_DEAD, &out))
         return zgrid_str (NULL);
-    const char *open = memchr (name, '{', key.size);
-    const char *close = open ? memchr (open, '}', key.size - (size_t) (open - name)) : NULL;
-    bool has_tag = close && close > open + 1;
-    if (!has_tag && memchr (name, '}', key.size))
-        return zgrid_str (NULL);
-    char *end = mempcpy (stpcpy (buffer, has_tag ? "" : "{"), name, key.size);
-    end = stpcpy (end, has_tag ? ":dead" : "}.dead");
-    return (zgrid_bytes_t) { buffer, (size_t) (end - buffer) };
+    buffer[out.size] = 0;
+    return (zgrid_bytes_t) { buffer, out.size };
 }
 
 //  ------------------------------------------------------------------------------------------------
