@@ -20,9 +20,9 @@
     If the reply to a write was lost and requested again, a large value in it (of getput, getdel) may be
     missing: ZGRID_OK with has_value false. Servers store replies of up to 64 KiB.
 
-    Operations on one key are executed in the order in which they were started on the handle, as long as
-    no server refuses one. While an operation waits for a retry, later ones on its key wait too.
-    Transactions keep their place on each of their keys, even if they are retried.
+    Operations on one key, including transactions, take effect in the order in which they were started on
+    the handle, even if a server rejects one and it is retried. The exceptions are stale reads, and retries
+    in AP maps or on servers older than release 0.4.
 
     After a fork the child may use the handles that it has inherited, unless another thread was using them at
     that moment. Each connects anew with its first call, under a session of its own and with an empty near

@@ -54,7 +54,7 @@ s_adopt_settle (zgrid_client_t *client)
             continue;
         }
         if (item->state == ITEM_SENT)
-            connection_land (item->connection, item);
+            connection_land (client, item);
         reply_fail (client, item, ZGRID_MAYBE, S_WHY);
     }
     wait_sweep (client);

@@ -36,7 +36,8 @@ s_get (zgrid_client_t *self, const char *map, zgrid_bytes_t key, const zgrid_opt
     if (age)
         *age = -1;
     //  Reads of an embedded node's own keys need no request
-    if (near && here && read == ZGRID_READ_LEASE && !s_needs_primary (options) && !self->order.active) {
+    if (near && here && read == ZGRID_READ_LEASE && !s_needs_primary (options)
+        && (LIST_EMPTY (&self->open) || near_is_quiet (self))) {
         zgrid_entry_t unseen;
         zgrid_entry_t *found = entry ? entry : &unseen;
         if (near_get (self, bytes_str (map), key, options && options->want_ttl, found))
@@ -62,8 +63,8 @@ zgrid_client_get (zgrid_client_t *self, const char *map, zgrid_bytes_t key, cons
                   zgrid_entry_t *entry)
 {
     //  The usual read of an embedded node: each instruction here delays the cache misses of the next one
-    if (!self->near || options || !entry || self->inside || fork_is_inherited (self) || self->order.active
-        || near_needs_other_copy (self, key))
+    if (!self->near || options || !entry || self->inside || fork_is_inherited (self)
+        || !LIST_EMPTY (&self->open) || near_needs_other_copy (self, key))
         return s_get (self, map, key, options, entry, self->near);
     local_entry_t found;
     bytes_t named = request_bytes (key);

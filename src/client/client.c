@@ -49,6 +49,10 @@ s_settle (zgrid_client_t *self)
         self->batch_records = self->window_records;
     //  A frame must have room for the last record and for WITH
     size_t most = self->frame_max - WIRE_SIGNATURE_SIZE - CLIENT_CHARGE_GUARD;
+    //  A message must still fit into a frame if every record gets the option `after`.
+    if (self->batch_records > most / 2 / RUNS_OPTIONS_MAX)
+        self->batch_records = (uint32_t) (most / 2 / RUNS_OPTIONS_MAX);
+    most -= (size_t) self->batch_records * RUNS_OPTIONS_MAX;
     if (self->batch_bytes > most)
         self->batch_bytes = (uint32_t) most;
 }

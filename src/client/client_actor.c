@@ -98,7 +98,6 @@ static void
 s_run (zsock_t *pipe, void *client)
 {
     client_actor_t self = { .pipe = pipe, .client = client };
-    self.client->order.strict = true;
     threads_set_name ("client");
     czmq_actor_begin (pipe);
     zsock_signal (pipe, 0);

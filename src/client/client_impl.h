@@ -32,6 +32,7 @@
 #include "local.h"
 #include "order.h"
 #include "stream.h"
+#include "wire/slot.h"
 #include "wire/status.h"
 #include "wire/wire.h"
 
@@ -67,6 +68,7 @@
 #define CLIENT_LANES 256u            // Groups of slots whose records are retried together
 #define CLIENT_SCOUTS 3u             // Candidates asked at once when another router is needed
 #define CLIENT_COPY_MAX (16u << 20)  // A larger buffer for local reads is freed at the next call
+#define CLIENT_RUN_BUCKETS 1024u     // Size of the hash table in runs_t
 #define CLIENT_GUARDS 8u             // Sessions remembered for requests in flight
 
 //  Overhead of a record in the window, as if it were alone in its body
@@ -91,8 +93,12 @@ struct client_request {
     connection_t *connection;            // Its destination, while QUEUED and SENT
     uint8_t *data;                       // The encoded record
     order_ticket_t *ticket;              // NULL unless order.c tracks it
-    uint64_t id; // Identifies the request at servers, from the first sending until DONE; else 0
+    uint64_t id;       // Identifies the request at servers, from the first sending until DONE; else 0
+    uint64_t rank;     // Its first id, which gives its place among retries; 0 until it is sent
+    uint64_t key_hash; // 0 until runs.c needs it
+    LIST_ENTRY (client_request) run; // In a run_bucket_t, unless le_prev is NULL
     uint32_t size;
+    uint32_t charge;     // What it costs in the window
     uint32_t index;      // In its batch
     uint32_t sent_at;    // While SENT: milliseconds, modulo 2^32
     uint32_t wait_until; // LOCK: time until which it is retried if the queue is full; modulo 2^32
@@ -107,13 +113,13 @@ struct client_request {
     uint32_t asked_at;    // Then: time of the request in milliseconds of the boot clock, modulo 2^32
     uint32_t sent_on;     // While SENT: the stream_number of its connection when it was sent
     bool writes;
-    bool guarded; // Under a session: repeating it is safe
-    bool routed;  // It goes to the router; the slot only keeps its order among others
-    bool doubt;   // It may have been executed, but the reply is missing
-    bool waits;   // LOCK, CHANGES and WAIT: the server may hold back the reply for a long time
-    bool apart;   // Sent under the session for locks: not counted in the ack of the other
+    bool guarded;     // Under a session: repeating it is safe
+    bool routed;      // It goes to the router; the slot only keeps its order among others
+    bool doubt;       // It may have been executed, but the reply is missing
+    bool waits;       // LOCK, CHANGES and WAIT: the server may hold back the reply for a long time
+    bool apart;       // Sent under the session for locks: not counted in the ack of the other
     bool needs_order; // Starting it activates order.c
-    bool joined;      // It must be sent in the same message as the request before it
+    bool in_run;      // runs.c keeps it in order with other requests for its key
     bool is_encoded;  // Once DONE: the value of the result is MessagePack
 };
 
@@ -231,12 +237,12 @@ typedef struct {
     char *routers; // Comma-separated public endpoints of the members; NULL: none
 } routes_t;
 
-//  Items of some slots that wait to be retried. They are sent in the order of their ids, followed by those
+//  Items of some slots that wait to be retried. They are sent in the order of their ranks, followed by those
 //  started meanwhile.
 typedef struct lane {
     struct lane *next; // List of the lanes with items
     struct items items;
-    client_request_t *last_sent; // The last item with an id; these come first. NULL: none
+    client_request_t *last_sent; // The last item with a rank; these come first. NULL: none
     uint64_t due;
 } retry_queue_t;
 
@@ -258,6 +264,17 @@ typedef struct {
     uint64_t low_apart; // All smaller ids that are apart are answered
     size_t waiting;     // Those that wait for a lock or a change
 } pending_t;
+
+typedef struct {
+    LIST_HEAD (run_list, client_request) reads, writes; // Writes are sorted by rank, highest first
+} run_bucket_t;
+
+//  The requests in flight, by key.
+typedef struct {
+    //  RUNS_ALONE with the low bits of the only request's id, or the number of the slot's requests in buckets
+    uint32_t slots[SLOT_COUNT];
+    run_bucket_t buckets[CLIENT_RUN_BUCKETS];
+} runs_t;
 
 #include "client_failover.h"
 
@@ -373,6 +390,7 @@ struct zgrid_client {
     uint8_t cause_status; // Status of the last refusal,
     char cause[160];      // and its text
     char error[320];
+    runs_t runs;
 };
 
 //  Reports a change of the connection state.
@@ -465,7 +483,7 @@ connection_ready (const connection_t *self, const zgrid_client_t *client);
 
 //  Removes a SENT item from the window.
 void
-connection_land (connection_t *self, const client_request_t *item);
+connection_land (zgrid_client_t *client, client_request_t *item);
 
 //  Ends an item: removes it from window and pending table. The caller sweeps queues and lanes.
 void
@@ -820,6 +838,10 @@ near_fill (zgrid_entry_t *entry, const local_entry_t *found, const buf_t *copy, 
                                ttl_ms,        NULL };
 }
 
+//  Returns true if no request is under way that a local read or call could overtake.
+bool
+near_is_quiet (const zgrid_client_t *self);
+
 //  Local reads. True if the entry is filled.
 bool
 near_get (zgrid_client_t *self, bytes_t map, zgrid_bytes_t key, bool want_ttl, zgrid_entry_t *entry);
@@ -889,5 +911,6 @@ queue_parse_stats (const zgrid_entry_t *entry, zgrid_queue_stats_t *stats);
 #include "client_batch.h"
 #include "client_near_cache.h"
 #include "client_retry.h"
+#include "client_runs.h"
 
 #endif

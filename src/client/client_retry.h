@@ -218,9 +218,11 @@ int
 static inline void
 wait_dispatch (zgrid_client_t *self, client_request_t *item)
 {
-    if (retry_waits (self, item->slot))
+    if (retry_waits (self, item->slot)) {
+        if (self->divert)
+            retry_divert (self);
         retry_behind (self, item);
-    else if (self->awaits_session && item->guarded)
+    } else if (self->awaits_session && item->guarded)
         retry_later (self, item, CLIENT_LEARN_MS);
     else
         connection_queue (routes_of (self, item), item);

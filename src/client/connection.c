@@ -10,7 +10,9 @@
 #include "host/files.h"
 #include "base/mem.h"
 
-#define S_FILES 2 // The socket's own, and its connection
+#define S_FILES 2          // The socket's own, and its connection
+#define S_BLOCKED_MS 5     // How long a request that waits for another may hold up those for other keys
+#define S_QUEUED_PER_MS 64 // So many queued requests add a millisecond to that
 
 connection_t *
 connection_new (zgrid_client_t *client, const char *endpoint, size_t frame_max, uint32_t replies_max)
@@ -144,30 +146,22 @@ connection_sweep (connection_t *self)
     STAILQ_CONCAT (&self->queue, &kept);
 }
 
-//  What an item costs in the window.
-static inline size_t
-s_charge (const client_request_t *item)
-{
-    return item->waits ? 0 : item->size + CLIENT_CHARGE + (item->guarded ? CLIENT_CHARGE_GUARD : 0);
-}
-
 //  What the next message takes.
 typedef struct {
     size_t count, bytes; // Records; 0: the window is full, or so nearly that waiting gives fewer messages
     uint16_t guard;      // Under which session; 0: under none
+    const client_request_t *blocker; // The next record waits for the reply to this one
 } s_plan_t;
 
 static s_plan_t
-s_plan (const connection_t *self, const zgrid_client_t *client)
+s_plan (const connection_t *self, zgrid_client_t *client)
 {
-    s_plan_t plan = { .count = 0 }, whole = plan; // `whole` does not end between joined items
+    s_plan_t plan = { .count = 0 };
     size_t charged = self->flying_bytes, flying = self->flying - self->waiting;
     bool narrow = false;
-    const client_request_t *item;
+    client_request_t *item;
     STAILQ_FOREACH (item, &self->queue, place)
     {
-        if (!item->joined)
-            whole = plan;
         if (plan.count == client->batch_records)
             break;
         uint16_t guard = session_of (client, item);
@@ -178,26 +172,49 @@ s_plan (const connection_t *self, const zgrid_client_t *client)
         bool alone = flying + plan.count == 0; // One larger than the window goes alone
         if (!alone
             && (flying + plan.count >= client->window_records
-                || charged + s_charge (item) > client->window_bytes)) {
+                || charged + item->charge > client->window_bytes)) {
             narrow = true;
             break;
         }
+        if (runs_may_follow (client, item) && (plan.blocker = runs_blocker (client, item)))
+            break;
         plan.guard = guard ? guard : plan.guard;
         plan.bytes += item->size;
-        charged += s_charge (item);
+        charged += item->charge;
         plan.count++;
     }
-    if (item && (whole.count || (narrow && flying)))
-        plan = whole;
     if (narrow && flying > client->window_records / 2)
         plan.count = 0;
     return plan;
 }
 
+//  Stepping aside takes a pass over the queue, so a long queue does it less often.
+static bool
+s_blocks_too_long (const connection_t *self, const client_request_t *blocker)
+{
+    return (uint32_t) wait_clock () - blocker->sent_at >= S_BLOCKED_MS + self->queued / S_QUEUED_PER_MS;
+}
+
+//  Moves the first queued request to its lane, so that those for other keys can be sent.
+static void
+s_step_aside (connection_t *self, zgrid_client_t *client)
+{
+    client_request_t *item = STAILQ_FIRST (&self->queue);
+    STAILQ_REMOVE_HEAD (&self->queue, place);
+    self->queued--;
+    self->queued_bytes -= item->size;
+    retry_later (client, item, S_BLOCKED_MS);
+    retry_divert (client);
+}
+
 bool
 connection_ready (const connection_t *self, const zgrid_client_t *client)
 {
-    return self->queued && !self->has_unsent && connection_usable (self) && s_plan (self, client).count > 0;
+    if (!self->queued || self->has_unsent || !connection_usable (self))
+        return false;
+    //  Planning changes only how the requests in flight are indexed.
+    s_plan_t plan = s_plan (self, (zgrid_client_t *) (uintptr_t) client);
+    return plan.count || (plan.blocker && s_blocks_too_long (self, plan.blocker));
 }
 
 bool
@@ -233,12 +250,11 @@ s_send (connection_t *self)
     return false;
 }
 
-//  Moves the first queued records into the message `unsent`.
-static void
+//  Moves the first queued records into a message, and returns its end.
+static uint8_t *
 s_pack (connection_t *self, zgrid_client_t *client, const s_plan_t *plan, const client_session_t *guard,
-        bool small)
+        bool small, uint8_t *at)
 {
-    uint8_t *at = zmq_msg_data (&self->unsent);
     uint64_t now = wait_clock ();
     uint32_t stream = self->stream ? stream_number (self->stream) : 0;
     memcpy (at, WIRE_SIGNATURE, WIRE_SIGNATURE_SIZE);
@@ -253,21 +269,53 @@ s_pack (connection_t *self, zgrid_client_t *client, const s_plan_t *plan, const 
         client_request_t *item = STAILQ_FIRST (&self->queue);
         if (!item->id)
             pending_add (&client->pending, item);
+        if (!item->rank)
+            item->rank = item->id;
         if (item->guarded) {
             item->guard = plan->guard;
             item->apart = guard && guard->apart;
         }
-        at = request_copy (at, item, small);
+        at = runs_send (client, item, at, request_copy (at, item, small));
         STAILQ_REMOVE_HEAD (&self->queue, place);
         item_set_state (item, ITEM_SENT);
         item->sent_at = (uint32_t) now;
         item->sent_on = stream;
         item->sends += item->sends < UINT8_MAX;
         self->queued_bytes -= item->size;
-        self->flying_bytes += s_charge (item);
+        self->flying_bytes += item->charge;
         self->waiting += item->waits;
         retry_expect (client, item, now);
     }
+    return at;
+}
+
+static void
+s_free_message (void *data, void *hint)
+{
+    (void) hint;
+    mem_free (data);
+}
+
+//  Creates the message `unsent`. Returns false if out of memory.
+static bool
+s_compose (connection_t *self, zgrid_client_t *client, const s_plan_t *plan)
+{
+    const client_session_t *guard = session_find (client, plan->guard);
+    bool small = client->pending.last + client->pending.size * 2 + plan->count < UINT32_MAX;
+    size_t size = WIRE_SIGNATURE_SIZE + plan->bytes - (small ? plan->count * REQUEST_SPARE : 0)
+                  + (guard ? sizeof guard->with : 0);
+    bool is_exact = plan->count == 1 && !runs_may_follow (client, STAILQ_FIRST (&self->queue));
+    if (is_exact && zmq_msg_init_size (&self->unsent, size) != 0)
+        return false;
+    uint8_t *data = is_exact ? zmq_msg_data (&self->unsent)
+                             : mem_alloc (size + plan->count * RUNS_OPTIONS_MAX);
+    if (!data)
+        return false;
+    size = (size_t) (s_pack (self, client, plan, guard, small, data) - data);
+    if (is_exact || zmq_msg_init_data (&self->unsent, data, size, s_free_message, NULL) == 0)
+        return true;
+    mem_free (data); // The records are then treated like those of a lost message
+    return false;
 }
 
 //  Executes the batch in `unsent` on this thread, if the node that embeds this client has its records and its
@@ -302,15 +350,17 @@ s_send_batch (connection_t *self, zgrid_client_t *client)
     s_plan_t plan = { .count = 0 };
     if (self->queued)
         plan = s_plan (self, client);
-    const client_session_t *guard = session_find (client, plan.guard);
-    bool small = client->pending.last + client->pending.size * 2 + plan.count < UINT32_MAX;
-    size_t size = WIRE_SIGNATURE_SIZE + plan.bytes - (small ? plan.count * REQUEST_SPARE : 0)
-                  + (guard ? sizeof guard->with : 0);
-    //  Without memory the records stay where they are
+    if (plan.count == 0 && plan.blocker) {
+        if (s_blocks_too_long (self, plan.blocker)) {
+            s_step_aside (self, client);
+            return true;
+        }
+        uint64_t due = wait_clock () + S_BLOCKED_MS;
+        client->later_at = due < client->later_at ? due : client->later_at;
+    }
     if (plan.count == 0 || !pending_reserve (&client->pending, plan.count)
-        || zmq_msg_init_size (&self->unsent, size) != 0)
+        || !s_compose (self, client, &plan))
         return false;
-    s_pack (self, client, &plan, guard, small);
     client->poked = true;
     return s_run (self, client, plan.count) || s_send (self);
 }
@@ -379,12 +429,14 @@ connection_flush (connection_t *self, zgrid_client_t *client, bool all)
 }
 
 void
-connection_land (connection_t *self, const client_request_t *item)
+connection_land (zgrid_client_t *client, client_request_t *item)
 {
-    assert (item->state == ITEM_SENT && item->connection == self && self->flying);
+    connection_t *self = item->connection;
+    assert (item->state == ITEM_SENT && self->flying);
+    runs_land (client, item);
     self->flying--;
     self->waiting -= item->waits;
-    self->flying_bytes -= s_charge (item);
+    self->flying_bytes -= item->charge;
 }
 
 void
@@ -395,7 +447,7 @@ connection_end (zgrid_client_t *client, client_request_t *item)
     if (item->ticket)
         order_end (client, item);
     if (item->state == ITEM_SENT)
-        connection_land (item->connection, item);
+        connection_land (client, item);
     if (item->id)
         pending_remove (&client->pending, item);
     item_set_state (item, ITEM_DONE);

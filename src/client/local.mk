@@ -15,4 +15,4 @@ libzgrid_inner_la_SOURCES += src/client/adopt.c src/client/api.c src/client/batc
     src/client/lock_steps.h src/client/queue.c src/client/renewer.c src/client/renewer.h \
     src/client/actor_reply.c src/client/actor_reply.h src/client/actor_request.c src/client/actor_request.h \
     src/client/command.c src/client/order.c src/client/order.h src/client/shared_load.c src/client/shared_load.h \
-    src/client/worker_actor.c
+    src/client/client_runs.h src/client/runs.c src/client/worker_actor.c

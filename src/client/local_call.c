@@ -6,8 +6,8 @@
 #define S_KEEP_MAX (1u << 20) // A larger buffer is freed at the next call
 #define S_HEADS 24u           // What a record has in a message beside its name, map, key and value
 
-static bool
-s_is_quiet (const zgrid_client_t *self)
+bool
+near_is_quiet (const zgrid_client_t *self)
 {
     for (size_t at = 0; at < self->connection_count; at++)
         if (self->connections[at]->queued || self->connections[at]->flying > self->connections[at]->waiting)
@@ -19,7 +19,7 @@ bool
 near_call (zgrid_client_t *self, const record_t *record, zgrid_entry_t *entry)
 {
     const options_t *options = record->options;
-    if (!self->near || self->cached || !record->key || (options->given & OPT_read) || !s_is_quiet (self)
+    if (!self->near || self->cached || !record->key || (options->given & OPT_read) || !near_is_quiet (self)
         || request_check (self, record) != ZGRID_OK)
         return false;
     request_t request = { .id = 1,

@@ -141,7 +141,7 @@ static bool
 s_mget_here (zgrid_client_t *self, const s_many_t *many, size_t count, buf_t *stale)
 {
     size_t filled = 0;
-    if (self->near && !self->order.active)
+    if (self->near && (LIST_EMPTY (&self->open) || near_is_quiet (self)))
         filled = near_mget (self, many->map, many->keys, count, many->entries, stale);
     else
         s_fail_all (many->entries, count, ZGRID_TRYAGAIN);

@@ -4,7 +4,7 @@
 #include "base/mem.h"
 #include "client_impl.h"
 
-typedef enum { ORDER_SHARED, ORDER_BATCHED, ORDER_EXCLUSIVE } order_mode_t;
+typedef enum { ORDER_SHARED, ORDER_EXCLUSIVE } order_mode_t;
 
 //  A key is known only by its hash, because a collision merely makes a request wait longer.
 typedef struct {
@@ -31,13 +31,10 @@ struct order_ticket {
     order_claim_t claims[];
 };
 
-//  Locks have their own table on the servers, so they do not share keys with entries.
 static bool
 s_is_ordered (const client_request_t *item)
 {
-    const op_info_t *info = op_info (item->op);
-    return item->op == OP_TRANSACT
-           || (info->routing == ROUTING_KEY && !item->waits && info->rights != RIGHT_LOCK);
+    return item->op == OP_TRANSACT || order_applies (item->op);
 }
 
 static void
@@ -183,9 +180,7 @@ order_admit (zgrid_client_t *client, client_request_t *item)
     bool is_only_request = client->batch == &client->one && LIST_EMPTY (&client->open);
     if (is_only_request || !s_is_ordered (item))
         return true;
-    bool has_many_keys = item->op == OP_TRANSACT || item->op == OP_EXEC || item->op == OP_RENAME
-                         || item->op == OP_COPY;
-    order_mode_t mode = has_many_keys ? ORDER_EXCLUSIVE : item->needs_order ? ORDER_BATCHED : ORDER_SHARED;
+    order_mode_t mode = item->needs_order ? ORDER_EXCLUSIVE : ORDER_SHARED;
     if (!(self->active || s_activate (client)) || !s_track (client, item, mode))
         return false;
     if (!item->ticket->blocked)
@@ -215,17 +210,13 @@ order_next (order_t *self)
     return ticket ? ticket->item : NULL;
 }
 
-//  Admits the next requests for a key. Batched ones go together for as long as they fit into one message.
+//  Admits the next requests for a key.
 static void
 s_advance (zgrid_client_t *client, order_key_t *key)
 {
-    size_t count = 0, bytes = 0;
-    for (order_claim_t *claim; (claim = TAILQ_FIRST (&key->waiting)); count++) {
+    for (order_claim_t *claim; (claim = TAILQ_FIRST (&key->waiting));) {
         order_ticket_t *ticket = claim->ticket;
-        bytes += ticket->item->size;
-        ticket->item->joined = count && ticket->mode == ORDER_BATCHED && key->mode == ORDER_BATCHED
-                               && count < client->batch_records && bytes <= client->batch_bytes;
-        if (!ticket->item->joined && !s_is_free_for (key, ticket->mode))
+        if (!s_is_free_for (key, ticket->mode))
             return;
         TAILQ_REMOVE (&key->waiting, claim, place);
         s_admit (claim);

@@ -1,9 +1,9 @@
 //  order: holds back requests that the servers could execute before an earlier request for the same key.
 //
-//  Servers do not order a TRANSACT with other requests, so it runs alone on each of its keys. A push that a
-//  server rejects loses its place, so only one message with pushes to a queue is in flight at a time. Each
-//  key admits requests in the order in which they were started, which rules out deadlocks. Nothing is tracked
-//  until a transaction or a push starts, and tracking ends when the client is idle again.
+//  Servers do not order a request for several keys, such as TRANSACT, with other requests, so it runs alone
+//  on each of its keys. Each key admits requests in the order in which they were started, which rules out
+//  deadlocks. Nothing is tracked until such a request starts, and tracking ends when the client is idle
+//  again. runs.c orders the requests for a single key among themselves.
 //  SPDX-License-Identifier: MPL-2.0
 #ifndef ORDER_H_INCLUDED
 #define ORDER_H_INCLUDED
@@ -12,6 +12,7 @@
 #include <zgrid_client.h>
 
 #include "base/hash_table.h"
+#include "wire/wire.h"
 
 struct client_request;
 typedef struct order_ticket order_ticket_t;
@@ -21,8 +22,16 @@ typedef struct {
     TAILQ_HEAD (, order_ticket) ready; // Requests that were held and may be sent now
     size_t tracked, held, held_bytes;
     bool active; // Every open request for a key is tracked
-    bool strict; // Treat every request like a push. The client actor can afford that
 } order_t;
+
+//  Returns true if the operation keeps its place among those for its key. Locks have their own table on the
+//  servers, so they do not share keys with entries.
+static inline bool
+order_applies (unsigned op)
+{
+    const op_info_t *info = op_info (op);
+    return info->routing == ROUTING_KEY && info->rights != RIGHT_LOCK && op != OP_WAIT;
+}
 
 //  Returns true if the request may be sent now. Otherwise order_next returns it later, or, if there was no
 //  memory to track it, it times out unsent.

@@ -230,7 +230,7 @@ s_receive_reply (zgrid_client_t *client, connection_t *connection, const reply_t
         client->counters.ignored++;
         return false;
     }
-    connection_land (item->connection, item);
+    connection_land (client, item);
     if (refuse_wants (reply->status) && item->kind != ITEM_OF_SCOUT) {
         int status = refuse_receive (client, item, reply);
         if (status < 0)
@@ -316,7 +316,7 @@ s_receive_body (zgrid_client_t *client, connection_t *connection, bytes_t body)
         client->counters.broken++;
         client_request_t *item = pending_find (&client->pending, reply.id);
         if (item && item->connection == connection && item->state == ITEM_SENT) {
-            connection_land (connection, item);
+            connection_land (client, item);
             s_fail (client, item, ZGRID_WRONGTYPE);
         }
         return held;
@@ -415,7 +415,11 @@ s_move (zgrid_client_t *client, client_request_t *item, const meta_t *meta)
     connection_t *owner = s_owner (client, meta);
     if (owner)
         routes_correct (client, item->slot, meta->given & META_epoch ? meta->epoch : 0, owner);
-    connection_queue (owner ? owner : client->connections[0], item);
+    //  The lane puts it back in front of later requests for its key.
+    if (item->in_run && owner && routes_of (client, item) == owner)
+        retry_later (client, item, 0);
+    else
+        connection_queue (owner ? owner : client->connections[0], item);
     return S_AGAIN;
 }
 
@@ -512,6 +516,11 @@ refuse_receive (zgrid_client_t *client, client_request_t *item, const reply_t *r
         case ZGRID_UNAVAILABLE:
             if (node)
                 return (int) status;
+            break;
+        case ZGRID_TRYAGAIN:
+            //  Only the first write of a run is told that the session has expired.
+            if (item->in_run && item->guard && !item->doubt && session_find (client, item->guard)->expired)
+                return s_rename (client, item);
             break;
         case ZGRID_BUSY:
             if (item->waits && s_patience (item) == 0)

@@ -230,12 +230,9 @@ s_classify_transaction (const record_t *record, client_request_t *item)
     item->routed = true;
 }
 
-void
-request_item (const zgrid_client_t *client, const record_t *record, bytes_t encoded, client_request_t *item)
+static __attribute__ ((noinline)) void
+s_classify (const zgrid_client_t *client, const record_t *record, client_request_t *item)
 {
-    item->data = (uint8_t *) (uintptr_t) encoded.data;
-    item->size = (uint32_t) encoded.size;
-    item->op = (uint8_t) record->op;
     item->slot = s_slot (client, record);
     item->writes = op_info (record->op)->writes;
     //  These requests go through the router: several owners execute them, or any copy may answer
@@ -247,10 +244,30 @@ request_item (const zgrid_client_t *client, const record_t *record, bytes_t enco
     if (item->waits)
         item->wait_until = (uint32_t) (wait_clock () + wait);
     item->guarded = item->writes && item->slot != SLOT_NONE && !item->routed;
-    item->needs_order = client->order.strict || record->op == OP_TRANSACT
-                        || (record->options && (record->options->given & OPT_queue));
+    item->in_run = record->key && !item->routed && order_applies (record->op);
+    item->needs_order = record->op == OP_TRANSACT || record->op == OP_EXEC || record->op == OP_RENAME
+                        || record->op == OP_COPY;
     if (record->op == OP_TRANSACT)
         s_classify_transaction (record, item);
+}
+
+void
+request_item (const zgrid_client_t *client, const record_t *record, bytes_t encoded, client_request_t *item)
+{
+    op_t op = record->op;
+    item->data = (uint8_t *) (uintptr_t) encoded.data;
+    item->size = (uint32_t) encoded.size;
+    item->op = (uint8_t) op;
+    //  The most common requests need none of the checks in s_classify.
+    if ((op == OP_GET || op == OP_PUT || op == OP_DEL || op == OP_INCR) && record->key
+        && !(record->options && (record->options->given & OPT_read))) {
+        item->writes = item->guarded = op != OP_GET;
+        item->in_run = true;
+        item->slot = (uint16_t) slot_of_key (*record->key);
+    } else
+        s_classify (client, record, item);
+    uint32_t added = (item->guarded ? CLIENT_CHARGE_GUARD : 0) + (item->in_run ? RUNS_OPTIONS_MAX : 0);
+    item->charge = item->waits ? 0 : item->size + CLIENT_CHARGE + added;
 }
 
 int

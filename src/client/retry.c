@@ -12,7 +12,7 @@ s_lane (zgrid_client_t *client, uint16_t slot)
     return &client->lanes[slot == SLOT_NONE ? CLIENT_LANES : slot / (SLOT_COUNT / CLIENT_LANES)];
 }
 
-//  Inserts by id, or at the end without one.
+//  Inserts by rank, or at the end without one.
 static void
 s_put (zgrid_client_t *client, retry_queue_t *lane, client_request_t *item)
 {
@@ -20,13 +20,14 @@ s_put (zgrid_client_t *client, retry_queue_t *lane, client_request_t *item)
         lane->next = client->waiting;
         client->waiting = lane;
     }
-    if (!item->id)
+    if (!item->rank)
         STAILQ_INSERT_TAIL (&lane->items, item, place);
     else {
-        client_request_t *before = lane->last_sent && lane->last_sent->id < item->id ? lane->last_sent : NULL;
+        client_request_t *before = lane->last_sent && lane->last_sent->rank < item->rank ? lane->last_sent
+                                                                                         : NULL;
         if (!before) {
             client_request_t *at = STAILQ_FIRST (&lane->items);
-            for (; at && at->id && at->id < item->id; at = STAILQ_NEXT (at, place))
+            for (; at && at->rank && at->rank < item->rank; at = STAILQ_NEXT (at, place))
                 before = at;
         }
         if (before)
@@ -87,6 +88,8 @@ s_target (zgrid_client_t *client, const client_request_t *item)
 void
 retry_due (zgrid_client_t *client, uint64_t now)
 {
+    if (client->divert)
+        retry_divert (client);
     retry_queue_t **link = &client->waiting;
     client->later_at = TIME_NEVER;
     while (*link) {
@@ -131,7 +134,7 @@ retry_sweep (zgrid_client_t *client)
             if (item->state == ITEM_DONE)
                 continue;
             STAILQ_INSERT_TAIL (&lane->items, item, place);
-            lane->last_sent = item->id ? item : lane->last_sent;
+            lane->last_sent = item->rank ? item : lane->last_sent;
             client->later_count++;
             client->later_bytes += item->size;
         }
@@ -178,7 +181,7 @@ retry_safe (const zgrid_client_t *client, const client_request_t *item)
 void
 retry_resend (zgrid_client_t *client, client_request_t *item)
 {
-    connection_land (item->connection, item);
+    connection_land (client, item);
     item->doubt = item->writes;
     client->counters.resent++;
     retry_later (client, item, 0);

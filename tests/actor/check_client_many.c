@@ -252,11 +252,14 @@ TEST (bytes_count_in_the_window_too)
     zgrid_client_destroy (&s_client);
     fake_server_set (s_server, FAKE_WINDOW_BYTES, 100000);
     s_connect (0, 0);
-    zgrid_bytes_t key = zgrid_str ("k");
     fake_server_set (s_server, FAKE_HOLD, 1000000);
 
-    for (unsigned at = 0; at < 40; at++)
-        futures[at] = zgrid_client_put_future (s_client, "map", key, bytes, NULL);
+    //  Without a session, writes to one key would wait for each other. The hash tag gives these one owner.
+    for (unsigned at = 0; at < 40; at++) {
+        char key[16];
+        (void) snprintf (key, sizeof key, "{k}%u", at);
+        futures[at] = zgrid_client_put_future (s_client, "map", zgrid_str (key), bytes, NULL);
+    }
     zgrid_client_flush (s_client);
 
     //  Three of 30,000 fit
@@ -273,7 +276,7 @@ TEST (bytes_count_in_the_window_too)
     fake_server_set (s_server, FAKE_HOLD, 0);
     fake_server_set (s_server, FAKE_WINDOW_BYTES, 2000);
     s_connect (0, 0);
-    ck_assert_int_eq (zgrid_client_put (s_client, "map", key, bytes, NULL, NULL), ZGRID_OK);
+    ck_assert_int_eq (zgrid_client_put (s_client, "map", zgrid_str ("k"), bytes, NULL, NULL), ZGRID_OK);
     free (value);
 }
 

@@ -116,3 +116,70 @@ TEST_LOOP (pushes_keep_their_order_through_rejections, 0, 2)
     }
     ck_assert_int_eq (in_order, S_PUSHES);
 }
+
+static int64_t
+s_await_read (zgrid_future_t *future)
+{
+    char text[24] = "";
+    ck_assert (zgrid_future_wait (future, 0));
+    zgrid_bytes_t value = zgrid_future_entry (future)->value;
+    ck_assert (value.size && value.size < sizeof text);
+    memcpy (text, value.data, value.size);
+    zgrid_future_destroy (&future);
+    return strtoll (text, NULL, 10);
+}
+
+//  The rival's transactions lock the counter and only ever raise it, so the results must never go down.
+TEST_LOOP (futures_keep_their_order_through_rejections, 0, 4)
+{
+    static zgrid_future_t *futures[S_PUSHES];
+    zgrid_client_t *client = one_node_clients[_i % 2];
+    zactor_t *rival = zgrid_czmq_client_actor (one_node_connect ());
+    zgrid_options_t patient = ZGRID_OPTIONS_INIT;
+    patient.timeout_ms = 30000;
+    bool with_reads = _i >= 2;
+    int64_t last = 0;
+    uint64_t raised = 0;
+    for (int round = 0; round < 10 || !client->counters.retried; round++) {
+        for (int at = 0; at < S_PUSHES; at++) {
+            if (at % 200 == 0)
+                zsock_send (rival, "sssssssss8", "TRANSACT", "", "PUT", "m", "a", "", "PUT", "m", "k",
+                            raised += UINT32_MAX);
+            futures[at] = with_reads && at % 8 == 7
+                              ? zgrid_client_get_future (client, "m", S_KEY, NULL)
+                              : zgrid_client_incr_future (client, "m", S_KEY, 1, at % 2 ? &patient : NULL);
+            if (at % 10 == 0)
+                zgrid_client_flush (client);
+        }
+        for (int at = 0; at < S_PUSHES; at++) {
+            bool is_read = with_reads && at % 8 == 7;
+            int64_t seen = is_read ? s_await_read (futures[at]) : s_await (futures[at], ZGRID_OK);
+            ck_assert_int_ge (seen, last + !is_read);
+            last = seen;
+        }
+    }
+    zactor_destroy (&rival);
+}
+
+TEST (writes_to_one_key_do_not_wait_for_replies)
+{
+    zgrid_client_t *client = one_node_clients[1];
+    zgrid_future_t *futures[1000];
+    for (int at = 0; at < 1000; at++)
+        futures[at] = zgrid_client_incr_future (client, "m", S_KEY, 1, NULL);
+    zgrid_client_flush (client);
+    ck_assert_uint_ge (client->pending.used, 1000);
+    for (int at = 0; at < 1000; at++)
+        ck_assert_int_eq (s_await (futures[at], ZGRID_OK), at + 1);
+    ck_assert_uint_eq (client->counters.retried, 0);
+}
+
+TEST_LOOP (a_blocking_read_sees_an_earlier_future, 0, 2)
+{
+    zgrid_client_t *client = one_node_clients[_i];
+    for (int64_t count = 1, seen; count < 4; count++) {
+        zgrid_future_t *future = zgrid_client_incr_future (client, "m", S_KEY, 1, NULL);
+        ck_assert (zgrid_client_get_int (client, "m", "k", &seen) == ZGRID_OK && seen == count);
+        s_await (future, ZGRID_OK);
+    }
+}

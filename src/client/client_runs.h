@@ -1,0 +1,47 @@
+//  client_runs: the fast paths of runs.c. A part of client_impl.h.
+//  SPDX-License-Identifier: MPL-2.0
+#ifndef CLIENT_RUNS_H_INCLUDED
+#define CLIENT_RUNS_H_INCLUDED
+
+#define RUNS_OPTIONS_MAX 57u   // The most bytes that runs_send adds to a record
+#define RUNS_ALONE 0x80000000u // See runs_t.slots
+
+//  Returns true if the request must keep its order with one in flight, judging by its slot alone.
+static inline bool
+runs_may_follow (const zgrid_client_t *client, const client_request_t *item)
+{
+    return item->in_run && client->runs.slots[item->slot];
+}
+
+//  Returns a request whose reply must arrive before this one is sent, or NULL. Requires runs_may_follow.
+const client_request_t *
+runs_blocker (zgrid_client_t *client, client_request_t *item);
+
+uint8_t *
+runs_join (zgrid_client_t *client, client_request_t *item, uint8_t *record, uint8_t *end);
+
+//  Notes that a request is in flight, and adds `after` to its copy in the message if it needs that. Returns
+//  the new end of the copy.
+static inline uint8_t *
+runs_send (zgrid_client_t *client, client_request_t *item, uint8_t *record, uint8_t *end)
+{
+    if (runs_may_follow (client, item))
+        return runs_join (client, item, record, end);
+    if (item->in_run)
+        client->runs.slots[item->slot] = RUNS_ALONE | (uint32_t) item->id;
+    return end;
+}
+
+//  Notes that a request is no longer in flight.
+static inline void
+runs_land (zgrid_client_t *client, client_request_t *item)
+{
+    if (item->run.le_prev) {
+        LIST_REMOVE (item, run);
+        item->run.le_prev = NULL;
+        client->runs.slots[item->slot]--;
+    } else if (item->in_run)
+        client->runs.slots[item->slot] = 0;
+}
+
+#endif
