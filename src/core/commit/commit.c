@@ -45,8 +45,7 @@ struct commit {
     bool committed, answered, troubled;
     bool brief, has_session; // As in commit_request_t
     request_key_t request_key;
-    bool has_fence;
-    uint64_t fence;
+    uint64_t options, fence;
     bool recorded;  // The outcome is the one that the home has recorded
     bool duplicate; // Another attempt has committed
     bool keeps_replies;
@@ -114,8 +113,8 @@ s_send (commit_t *self, const commit_part_t *part, const uint64_t *result)
         ask.options = &options;
         ask.id = self->has_session ? self->request_key.id : 0;
     }
-    if (self->has_fence && urgent) {
-        options.given |= OPT_fence;
+    if (self->options && urgent) {
+        options.given |= self->options;
         options.fence = self->fence;
         ask.options = &options;
     }
@@ -709,7 +708,7 @@ commit_new (const commit_port_t *port, uint64_t serial, const commit_request_t *
     self->brief = request->brief;
     self->has_session = request->has_session;
     self->request_key = request->request_key;
-    self->has_fence = request->has_fence;
+    self->options = request->options;
     self->fence = request->fence;
     self->keeps_replies = !request->brief && !request->parts;
     if (request->parts) {

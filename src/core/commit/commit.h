@@ -60,7 +60,7 @@ typedef struct {
     bool brief;
     bool has_session; // Requires `brief`
     request_key_t request_key;
-    bool has_fence;
+    uint64_t options; // OPT_fence and OPT_acks, for the steps that prepare it
     uint64_t fence;       // Checked for the key of each record when it is prepared
     bool may_probe;       // The cluster has FEATURE_MISSING_KEY_VERSIONS
     bool is_stale;        // A condition is known to fail, so only the session has to be consulted

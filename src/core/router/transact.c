@@ -38,7 +38,7 @@ typedef struct {
     uint32_t partition; // Of the last key, plus 1
     bool spread;        // The keys are in several partitions
     bool reads, writes;
-    bool has_jobs;
+    bool has_acks;
     uint64_t push_bytes;
     unsigned status;
     char why[WIRE_ERROR_MAX];
@@ -121,7 +121,7 @@ s_check_record (s_check_t *check, const request_t *record)
         return s_fail (check, record->faulty == ZGRID_TOOBIG ? ZGRID_TOOBIG : ZGRID_MALFORMED, record->fault);
     check->reads = check->reads || record->op == OP_GET;
     check->writes = check->writes || record->op != OP_GET;
-    check->has_jobs = check->has_jobs || record->op == OP_UPDATE || record->op == OP_ACK;
+    check->has_acks = check->has_acks || record->op == OP_ACK;
     if (!forms[record->op].usage || (check->reads && check->writes))
         return s_fail (check, ZGRID_MALFORMED,
                        "a transaction must contain either only PUT, DEL, pushes and ACK, or only GET");
@@ -199,7 +199,8 @@ s_check (const transact_t *self, s_check_t *check, const request_t *request, com
     uint64_t size = commit->records.bytes.size + 2 * commit->conditions.bytes.size;
     if (size <= self->config.value_max && !s_check_lists (check, commit))
         return false;
-    if ((check->has_jobs || commit->has_fence) && view->level < FEATURE_JOBS)
+    commit->options |= check->has_acks ? OPT_acks : 0;
+    if ((check->push_bytes || commit->options) && view->level < FEATURE_JOBS)
         return s_fail (check, ZGRID_BADOP,
                        "queues and fences in transactions need release 0.4 on all members; "
                        "then run `zgrid upgrade finish`");
@@ -265,8 +266,8 @@ transact_record (transact_t *self, group_t *group, const request_t *request, con
     s_check_t check = { .view = forward_view (self->forward), .wall = wall };
     committer_job_t job = { .expires = true };
     const char *why;
-    job.request.has_fence = options->given & OPT_fence;
-    job.request.fence = job.request.has_fence ? options->fence : 0;
+    job.request.options = options->given & OPT_fence;
+    job.request.fence = job.request.options ? options->fence : 0;
     self->now = now;
     bool valid = forward_check_session (options, &why) ? s_check (self, &check, request, &job.request)
                                                        : s_fail (&check, ZGRID_MALFORMED, why);

@@ -84,6 +84,15 @@ s_growth_of_map (op_context_t *call, const exec_item_t *records, uint32_t count,
     return sum;
 }
 
+//  Workers must be able to store the results of a backlog that has filled the memory. The space that their
+//  jobs free is often in another partition, where it cannot be counted.
+static bool
+s_may_overdraw (const op_context_t *call, const map_t *map, promise_t growth)
+{
+    return call->options.given & OPT_acks
+           && storage_can_overdraw (call->storage, map, (room_t) { growth.entries, growth.bytes });
+}
+
 //  A map's limits apply to all slices of a transaction together, although the earlier ones are not stored
 //  yet.
 static const char *
@@ -124,11 +133,12 @@ exec_make_room (op_context_t *call, const exec_item_t *records, uint32_t count, 
         promise->deferred_bytes += growth.deferred_bytes;
         if (!key_index_add (&seen_maps, 0, name, first))
             why = "out of memory";
-        else if (map)
+        else if (map && !s_may_overdraw (call, map, growth))
             why = s_make_map_room (call, map, growth, is_slice);
     }
     key_index_clear (&seen_maps);
-    return why ? why
-               : storage_make_room_of_node (storage, (room_t) { promise->entries, promise->bytes },
-                                            call->moment.now);
+    if (why || s_may_overdraw (call, NULL, *promise))
+        return why;
+    return storage_make_room_of_node (storage, (room_t) { promise->entries, promise->bytes },
+                                      call->moment.now);
 }

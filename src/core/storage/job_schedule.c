@@ -46,6 +46,8 @@ job_turn_to_related (op_context_t *call, const request_t *related)
 bool
 job_schedule_request (op_context_t *call, const request_t *queue, request_t *schedule)
 {
+    if (queue_key_of_schedule (queue->key).size != queue->key.size) // The two would not share a lock
+        return call_malformed (call, "a queue whose name ends with " QUEUE_SCHEDULE " cannot have delays");
     return job_related_request (call, queue, QUEUE_SCHEDULE, schedule) && call_has_jobs (call)
            && (call->options.delay <= WIRE_TTL_MAX
                || call_refuse (call, ZGRID_TOOBIG, "the delay is longer than 100 years"));

@@ -107,9 +107,10 @@ static bool
 s_check_sizes (op_context_t *call, const collection_op_t *op)
 {
     uint64_t most = call->storage->config.value_max;
+    size_t prefix = options_delay (&call->options) ? JOB_SCHEDULED_SIZE : 0;
     for (uint32_t at = 0; at < op->count; at++)
-        if (op->args[at].size > most && op->command != &collection_commands[COLLECTION_UNPACK])
-            return call_too_big (call, "value", op->args[at].size, "limits.value_max", most);
+        if (prefix + op->args[at].size > most && op->command != &collection_commands[COLLECTION_UNPACK])
+            return call_too_big (call, "value", prefix + op->args[at].size, "limits.value_max", most);
     return true;
 }
 

@@ -547,6 +547,8 @@ s_exec (s_exec_t *self)
     if (!s_read (self) || !s_check (self))
         return;
     call->options = options;
+    if (!bytes_equal (self->asked->map, intent_map ())) // Only a router knows that
+        call->options.given &= ~(uint64_t) OPT_acks;
     if (!s_is_free (self) || !s_pass_fence (self) || !s_expire (self) || !s_fits_reply (self)
         || !s_make_room (self) || !s_make_maps (self))
         return;

@@ -623,15 +623,27 @@ storage_make_room (storage_t *self, const map_t *map, const entry_t *keep, size_
     return why ? why : s_make_node_room (self, keep, more, needed, now);
 }
 
+static bool
+s_nearly_fits (const portion_t *entries, const portion_t *bytes, s_usage_t usage, room_t room)
+{
+    return s_left (entries, usage.entries) >= (int64_t) room.entries
+           && s_left (bytes, usage.bytes)
+                  >= (int64_t) room.bytes - (int64_t) (portion_most (bytes) / S_BORROW);
+}
+
+bool
+storage_can_overdraw (const storage_t *self, const map_t *map, room_t room)
+{
+    const eviction_t *own = map ? map->eviction : NULL;
+    return s_nearly_fits (&self->entries, &self->bytes, s_usage (self, NULL), room)
+           && (!own || s_nearly_fits (&own->entries, &own->bytes, s_usage (self, own), room));
+}
+
 bool
 storage_can_evict_later (storage_t *self, const map_t *map)
 {
-    const eviction_t *own = map->eviction;
-    return (own ? own : &self->eviction)->policy != MAP_POLICY_NONE
-           && !(own && own->bytes.share
-                && s_left (&own->bytes, own->all.used_bytes)
-                       < -(int64_t) (portion_most (&own->bytes) / S_BORROW))
-           && !s_is_far_over (self);
+    return (map->eviction ? map->eviction : &self->eviction)->policy != MAP_POLICY_NONE
+           && storage_can_overdraw (self, map, (room_t) { 0, 0 });
 }
 
 const char *

@@ -15,6 +15,10 @@ const char *
 storage_make_room_of_map (storage_t *self, const map_t *map, room_t room, uint64_t now);
 const char *
 storage_make_room_of_node (storage_t *self, room_t room, uint64_t now);
+//  True if this growth stays within the limits on entries, and exceeds those on bytes by a sixteenth at most.
+//  The map may be NULL.
+bool
+storage_can_overdraw (const storage_t *self, const map_t *map, room_t room);
 //  True if every limit on the map's bytes is enforced by eviction, and eviction is keeping up.
 bool
 storage_can_evict_later (storage_t *self, const map_t *map);

@@ -767,3 +767,22 @@ TEST (a_stale_fence_on_any_key_prevents_the_transaction)
     }
     ck_assert_uint_eq (rig_do (&s_rig, OP_PUT, "a", "late", "fence=7").status, ZGRID_FENCED);
 }
+
+TEST (workers_drain_a_backlog_that_fills_the_memory)
+{
+    storage_config_t config = rig_config (1, S_PARTITIONS);
+    config.memory_limit = 1U << 20;
+    s_tear_down ();
+    s_open_with (&config);
+    s_set_view (s_one, 2, FEATURE_JOBS);
+    while (rig_command (&s_rig, "RPUSH b x*1000").status == ZGRID_OK)
+        ;
+    memcpy (s_receipt, answer_text (rig_do (&s_rig, OP_TAKE, "b", NULL, "")) + 1, sizeof s_receipt - 1);
+    char key[16] = "0";
+    for (unsigned count = 1; rig_do (&s_rig, OP_PUT, key, "", "").status == ZGRID_OK; count++)
+        snprintf (key, sizeof key, "%u", count);
+    s_put_all ("result");
+    s_expect_error (ZGRID_NOMEM, "memory");
+    s_finish_job ("queue");
+    ck_assert_uint_eq (s_ask (s_one, 500), ZGRID_OK);
+}

@@ -169,6 +169,7 @@ TEST (bad_options_change_nothing)
     ck_assert_uint_eq (s_update ("RPUSH q a", "delay=5"), ZGRID_MALFORMED);
     ck_assert_uint_eq (s_update ("LPUSH q a", "queue delay=5"), ZGRID_MALFORMED);
     ck_assert_uint_eq (s_update ("RPUSH q a", "queue delay=5 ex=5"), ZGRID_MALFORMED);
+    ck_assert_uint_eq (s_update ("RPUSH {q}.zgrid-delayed a", "queue delay=5"), ZGRID_MALFORMED);
     ck_assert_uint_eq (s_update ("RPUSH q} a", "queue delay=5"), ZGRID_MALFORMED);
     ck_assert_uint_eq (s_update ("RPUSH q a", "queue delay=18446744073709551615"), ZGRID_TOOBIG);
     ck_assert_uint_eq (s_update ("RPUSH q a", "px=0"), ZGRID_MALFORMED);
