@@ -151,7 +151,8 @@ zgrid_czmq_topic_new (zgrid_topic_t **self_p, const zgrid_topic_options_t *optio
 //  Requests for one key, including transactions, take effect in the order in which you sent them.
 //
 //  zactor_destroy cancels LOCK, WAIT, TAKE and JOB, and waits for the other requests. If zsys_interrupted is
-//  set, it waits no longer than the client's timeout.
+//  set, it waits no longer than the client's timeout. A job whose reply is already in the pipe keeps its
+//  lease, even if you never read it; the worker actor releases those too.
 ZGRID_EXPORT zactor_t *
 zgrid_czmq_client_actor (zgrid_client_t *client);
 

@@ -182,7 +182,7 @@ class Machine {
     if (request.state === DONE || request.forsaken) return;
     if (request.record[0] === 'TAKE' && (request.state === FLYING || request.doubt)) {
       //  It stays open, because only its reply has the receipt with which the job can be released.
-      this.finished.push(Object.assign(request, { forsaken: true, status: S.MAYBE }));
+      this.finished.push(Object.assign(request, { forsaken: true, status: S.MAYBE, deadline: now + 2 * this.timeout }));
     } else this.giveUp(request);
   }
 

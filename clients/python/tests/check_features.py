@@ -248,7 +248,7 @@ def check_loader(grid):
     same(cache.get_or_load("raced", lambda: cache.set("raced", "newer")), "newer")
     same((cache.get_or_load("none", lambda: None), cache.get_or_load("none", fail)), (None, None))
     with cache.lock("zgrid.load:slow"), raises(zgrid.Timeout, "still loading"):
-        cache.get_or_load("slow", fail, timeout=0.05)
+        cache.get_or_load("slow", fail, timeout=3)  # The first read must fit into this time too.
 
 
 def check_loader_timeout(grid):
@@ -480,6 +480,8 @@ async def check_holder_cut_off_aio(grid):
         holder._streams.timeout = 0.5  # This limits how long closing waits.
         async with grid.lock("aio cut"):
             assert lock.lost.is_set()
+        while states[-1] != "disconnected":  # The lease may end before the client gives up on its connection.
+            await asyncio.sleep(0.05)
     same((states[0], states[-2:]), ("connected", ["disconnected", "closed"]))
 
 

@@ -19,6 +19,7 @@ from ._requests import (CONNECTING, DONE, FLYING, IDLE, LATER, NEVER, OPEN, POLL
 from ._search import Search
 from ._wire import SIGNATURE, Broken, Frames, User, frame, packer, unpacker
 
+RELEASE_TIME = 0.5  # Seconds that closing still has for releasing locks if other requests use up its timeout
 SILENCE = 0.5       # Without a reply for so long, a request is lost; then twice as long, up to eight times
 CONNECT_MIN = 5.0   # A connection attempt gets the timeout, but at least this long
 LEARN_SILENCE = 0.25

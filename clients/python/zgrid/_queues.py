@@ -79,10 +79,10 @@ class QueueState:
         end = NEVER if timeout is None else monotonic() + timeout
         lease = self.lease if lease is None else lease
         while True:
-            self._check_open()
             try:
-                taken = await self.run(self.plans.take(self.key, lease, self.max_attempts))
+                taken = await self._run_until_closed(self.run, self.plans.take(self.key, lease, self.max_attempts))
             except (E.Maybe, *TRANSIENT):  # If the TAKE was executed after all, the client releases its job.
+                self._check_open()
                 if monotonic() >= end:
                     raise
                 await self.runtime.sleep(RETRY_PAUSE)
@@ -97,18 +97,22 @@ class QueueState:
         while (left := end - monotonic()) > 0:
             seconds = min(left, P.QUEUE_WAIT / 1000)
             plan = self.plans.wait(self.key, math.ceil(seconds * 1000))
-            request = plan[0][0]
-            request.timeout = min(self.runtime.timeout, left - seconds + OVERRUN)
-            self.waits.add(request)
+            plan[0][0].timeout = min(self.runtime.timeout, left - seconds + OVERRUN)
             try:
-                self._check_open()  # Only now can `close` find the request.
-                if await self.runtime.run(plan):
+                if await self._run_until_closed(self.runtime.run, plan):
                     return True
             except TRANSIENT:
                 return True  # The TAKE waits for the failover, or reports the outage.
-            finally:
-                self.waits.discard(request)
         return False
+
+    async def _run_until_closed(self, run: Callable[[Plan[Any]], Awaitable[Any]], plan: Plan[Any]) -> Any:
+        request = plan[0][0]
+        self.waits.add(request)
+        try:
+            self._check_open()  # Only now can `close` find the request.
+            return await run(plan)
+        finally:
+            self.waits.discard(request)
 
     def _check_open(self) -> None:
         if self.closed:

@@ -22,7 +22,7 @@ from time import monotonic, sleep
 from typing import Any, Callable, Dict, List, Optional, Sequence, Set, TypeVar
 
 from . import errors as E
-from ._core import CONNECT_MIN, Machine
+from ._core import CONNECT_MIN, RELEASE_TIME, Machine
 from ._network import Resolver, dial, discard, in_background, is_numeric, start_connecting
 from ._plans import Plan, ping
 from ._requests import DONE, NEVER, Call, Link, Request
@@ -104,7 +104,7 @@ class Sockets:
         self.rope.close()
 
     def close(self, releases: Callable[[], List[Request]] = list) -> None:
-        """Lets pending requests finish and then sends `releases()`, all within the timeout."""
+        """Gives pending requests the timeout to finish, and then sends `releases()`."""
         if self.closed:
             return
         self.close_by, self.closed = monotonic() + self.timeout, True
@@ -123,6 +123,7 @@ class Sockets:
             self.machine.wind_down(monotonic())
             self._drain()
             if requests := releases():
+                self.close_by = max(self.close_by, monotonic() + RELEASE_TIME)
                 self.machine.ask(Call(requests), monotonic())
                 self._drain()
         self.closer = None
@@ -176,7 +177,7 @@ class Sockets:
                 self._guarded(self._glance, [])
 
     def cancel(self, request: Request) -> None:
-        """Ends the wait of a LOCK, CHANGES or WAIT. It takes no lock, so that a signal handler can call it."""
+        """Ends the wait of a LOCK, TAKE, CHANGES or WAIT. It takes no lock, so that a signal handler can call it."""
         request.cancelled = self.cancelling = True
         self._ring()
         if self.spare:
@@ -415,7 +416,7 @@ class Sockets:
                     self._readable(wire, now)
         if self.cancelling:
             self.cancelling = False
-            for request in [*machine.locks.values(), *machine.polls.values()]:
+            for request in machine.unfinished():
                 if request.cancelled and request.call:
                     machine.abandon(request.call, now)
         if machine.next_at() <= now:

@@ -8,7 +8,7 @@ from functools import partial
 from typing import Any, Awaitable, Callable, List, Optional, Sequence, Set, TypeVar
 
 from . import errors as E
-from ._core import CONNECT_MIN, Machine
+from ._core import CONNECT_MIN, RELEASE_TIME, Machine
 from ._network import Resolver, dial, discard
 from ._ordering import Runs
 from ._plans import Plan
@@ -122,7 +122,7 @@ class Streams:
         return result(requests)
 
     def cancel(self, request: Request) -> None:
-        """Ends the wait of a LOCK, CHANGES or WAIT. Other threads may call it."""
+        """Ends the wait of a LOCK, TAKE, CHANGES or WAIT. Other threads may call it."""
         def abandon() -> None:
             if request.call and not self.closed:
                 self.machine.abandon(request.call, self.loop.time())
@@ -199,7 +199,7 @@ class Streams:
         return self.process == os.getpid() and self.loop is asyncio.get_running_loop()
 
     async def close(self, releases: Callable[[], List[Request]]) -> None:
-        """Lets pending requests finish and then sends `releases()`, all within the timeout."""
+        """Gives pending requests the timeout to finish, and then sends `releases()`."""
         was_closing, self.closing = self.closing, True
         if not self.is_current():
             self.closed = True
@@ -213,7 +213,7 @@ class Streams:
                 await self._drain(end)
                 if requests := releases():
                     self.machine.ask(Call(requests), self.loop.time())
-                    await self._drain(end)
+                    await self._drain(max(end, self.loop.time() + RELEASE_TIME))
             finally:
                 await self._disconnect()
 

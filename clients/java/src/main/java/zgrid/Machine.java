@@ -670,7 +670,7 @@ final class Machine {
     private void forsakeTake(Request request) {
         Request other = request.withoutWaiting();
         other.forsaken = true;
-        other.deadline = request.deadline;
+        other.deadline = now + 2 * timeout;
         other.state = request.state;
         other.link = request.link;
         other.sentAt = request.sentAt;
