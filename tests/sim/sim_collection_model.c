@@ -275,11 +275,29 @@ s_delete (model_key_t *key)
     s_remove (key, 0, key->count);
 }
 
+//  Counts the returned jobs at one end that were first taken earlier. Pushes may have come between them, and
+//  then the result depends on which ones are examined, so this probes the same ranks as the server.
+static uint32_t
+s_count_earlier (const model_key_t *key, bool back, uint32_t taken)
+{
+    uint32_t count = 0;
+    for (uint32_t end = key->count; count < end;) {
+        uint32_t probe = 3 * count < end ? 2 * count : (count + end) / 2;
+        uint32_t other = key->elements[back ? key->count - 1 - probe : probe].taken;
+        if (other && other < taken)
+            count = probe + 1;
+        else
+            end = probe;
+    }
+    return count;
+}
+
 //  Hashes are kept in the order of their fields, like sorted sets in that of their scores.
 static void
 s_insert (model_key_t *key, collection_type_t type, bool back, element_t element)
 {
-    uint32_t at = back || type != COLLECTION_LIST ? key->count : 0;
+    uint32_t earlier = type == COLLECTION_LIST ? s_count_earlier (key, back, element.taken) : 0;
+    uint32_t at = back || type != COLLECTION_LIST ? key->count - earlier : earlier;
     const element_t *elements = key->elements;
     while (at && type != COLLECTION_LIST
            && (elements[at - 1].label > element.label
@@ -303,7 +321,7 @@ s_add (model_key_t *key, const step_t *step, s_digest_t *digest)
     for (uint32_t id = step->first; id < step->first + step->count; id++) {
         uint32_t label = type == COLLECTION_STREAM ? key->appended++ : s_label (type, id);
         s_insert (key, type, step->back,
-                  (element_t) { id, step->size, label, hash_bytes (s_content (id, step->size)) });
+                  (element_t) { id, step->size, label, 0, hash_bytes (s_content (id, step->size)) });
     }
     if (type == COLLECTION_STREAM)
         s_mix_label (digest, "1-", key->appended - 1);
@@ -362,7 +380,9 @@ s_take (collection_model_t *self, const step_t *step, s_digest_t *digest)
         return false;
     assert (self->leases_count < MODEL_LEASES_MAX);
     s_mix (digest, hash_bytes (s_receipt (step->receipt, receipt)));
-    self->leases[self->leases_count++] = (model_lease_t) { *step, s_pop (key, step, digest) };
+    element_t job = s_pop (key, step, digest);
+    job.taken = job.taken ? job.taken : ++self->takes;
+    self->leases[self->leases_count++] = (model_lease_t) { *step, job };
     return true;
 }
 

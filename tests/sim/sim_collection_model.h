@@ -47,6 +47,7 @@ typedef struct {
 typedef struct {
     uint32_t id, size;
     uint32_t label; // The number of its field, its score, or the sequence number of its stream ID
+    uint32_t taken; // The number of its first TAKE, or 0
     uint64_t digest;
 } element_t;
 
@@ -66,7 +67,7 @@ typedef struct {
 typedef struct collection_model {
     model_key_t keys[MODEL_KEYS];
     model_lease_t leases[MODEL_LEASES_MAX];
-    uint32_t leases_count;
+    uint32_t leases_count, takes;
 } collection_model_t;
 
 bytes_t

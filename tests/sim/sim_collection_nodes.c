@@ -28,8 +28,8 @@ s_count_below (s_walk_t *walk, bytes_t node, unsigned height)
         s_count_below (walk, bytes_of (child.data, child.size), height - 1);
     }
     for (size_t size; !height && (size = tree_item_size (pages->width, item, end)); item += size)
-        if (item[pages->width] == TREE_BLOB
-            && pages_read (pages, pages_load6 (item + pages->width + 1), &child)) {
+        if (item[tree_key_size (pages->width, item)] == TREE_BLOB
+            && pages_read (pages, pages_load6 (item + size - PAGES_NUMBER_SIZE), &child)) {
             walk->nodes++;
             walk->sim->totals.blobs++;
         }

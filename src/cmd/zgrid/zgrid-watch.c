@@ -15,8 +15,8 @@
 
 #define CURSOR_FILE_MAX (4u << 20) // Far more than the longest cursor
 #define LOOK_MS 200
-#define FIRST_LOOK_MS 5  // While it is not known yet whether the key exists
-#define SHOWN_MAX 1000   // Bytes of a value; more with --json
+#define FIRST_LOOK_MS 5 // While it is not known yet whether the key exists
+#define SHOWN_MAX 1000  // Bytes of a value; more with --json
 
 //  What was printed last.
 typedef struct {

@@ -647,8 +647,7 @@ void
 call_finish (op_context_t *call)
 {
     s_close_unused (call);
-    if (!call->parked && call->has_session && s_is_decided (call) && !call->out->failed
-        && !LEFT_OUT (dedupe))
+    if (!call->parked && call->has_session && s_is_decided (call) && !call->out->failed && !LEFT_OUT (dedupe))
         s_record (call);
     if (call->open)
         s_close (call);
