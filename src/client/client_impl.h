@@ -68,6 +68,7 @@
 #define CLIENT_LANES 256u            // Groups of slots whose records are retried together
 #define CLIENT_SCOUTS 3u             // Candidates asked at once when another router is needed
 #define CLIENT_COPY_MAX (16u << 20)  // A larger buffer for local reads is freed at the next call
+#define CLIENT_BLOCKED_MS 5u         // How long a request that waits for another may hold up other keys
 #define CLIENT_RUN_BUCKETS 1024u     // Size of the hash table in runs_t
 #define CLIENT_GUARDS 8u             // Sessions remembered for requests in flight
 
@@ -331,7 +332,7 @@ struct zgrid_client {
     size_t connection_count;
     routes_t routes;
     pending_t pending;
-    order_t order;
+    key_order_t order;
     retry_queue_t lanes[CLIENT_LANES + 1]; // Items to be retried; the last lane: items without slot
     retry_queue_t *waiting;                // Lanes with items
     uint64_t later_at;                     // Earliest time at which one of them is due
@@ -474,7 +475,8 @@ int
 connection_wait_limit (const connection_t *self, int wait_ms);
 
 //  Sends what fits into the window; `all`: also incomplete batches.
-void
+//  Returns NULL, or a request that was removed from the queue because it held up those for other keys.
+client_request_t *
 connection_flush (connection_t *self, zgrid_client_t *client, bool all);
 
 //  True if connection_flush would send something.
@@ -607,6 +609,15 @@ request_open_transaction (bytes_t value, mp_reader_t *reader);
 //  Reads the result of a TAKE, which the job's value then points into. Returns false if it has no job.
 bool
 reply_parse_job (const zgrid_entry_t *entry, zgrid_job_t *job);
+
+//  Returns true if the operation keeps its place among those for its key. Locks have their own table on the
+//  servers, so they do not share keys with entries.
+static inline bool
+op_keeps_order (unsigned op)
+{
+    const op_info_t *info = op_info (op);
+    return info->routing == ROUTING_KEY && info->rights != RIGHT_LOCK && op != OP_WAIT;
+}
 
 //  Returns how often the job in such a result has been delivered.
 static inline uint32_t

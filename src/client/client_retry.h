@@ -187,7 +187,10 @@ retry_flush (zgrid_client_t *client, connection_t *connection, bool all)
 {
     if (client->divert)
         retry_divert (client);
-    connection_flush (connection, client, all);
+    for (client_request_t *blocked; (blocked = connection_flush (connection, client, all));) {
+        retry_later (client, blocked, CLIENT_BLOCKED_MS);
+        retry_divert (client);
+    }
 }
 
 //  Sends queued items and those in flight to their new owners.

@@ -11,8 +11,7 @@
 #include "base/mem.h"
 
 #define S_FILES 2          // The socket's own, and its connection
-#define S_BLOCKED_MS 5     // How long a request that waits for another may hold up those for other keys
-#define S_QUEUED_PER_MS 64 // So many queued requests add a millisecond to that
+#define S_QUEUED_PER_MS 64 // So many queued requests add a millisecond to CLIENT_BLOCKED_MS
 
 connection_t *
 connection_new (zgrid_client_t *client, const char *endpoint, size_t frame_max, uint32_t replies_max)
@@ -192,19 +191,17 @@ s_plan (const connection_t *self, zgrid_client_t *client)
 static bool
 s_blocks_too_long (const connection_t *self, const client_request_t *blocker)
 {
-    return (uint32_t) wait_clock () - blocker->sent_at >= S_BLOCKED_MS + self->queued / S_QUEUED_PER_MS;
+    return (uint32_t) wait_clock () - blocker->sent_at >= CLIENT_BLOCKED_MS + self->queued / S_QUEUED_PER_MS;
 }
 
-//  Moves the first queued request to its lane, so that those for other keys can be sent.
-static void
-s_step_aside (connection_t *self, zgrid_client_t *client)
+static client_request_t *
+s_dequeue (connection_t *self)
 {
     client_request_t *item = STAILQ_FIRST (&self->queue);
     STAILQ_REMOVE_HEAD (&self->queue, place);
     self->queued--;
     self->queued_bytes -= item->size;
-    retry_later (client, item, S_BLOCKED_MS);
-    retry_divert (client);
+    return item;
 }
 
 bool
@@ -343,7 +340,7 @@ s_run (connection_t *self, zgrid_client_t *client, size_t count)
 
 //  False if nothing more can be sent now.
 static bool
-s_send_batch (connection_t *self, zgrid_client_t *client)
+s_send_batch (connection_t *self, zgrid_client_t *client, client_request_t **blocked_p)
 {
     if (self->has_unsent && !s_send (self))
         return false;
@@ -352,10 +349,10 @@ s_send_batch (connection_t *self, zgrid_client_t *client)
         plan = s_plan (self, client);
     if (plan.count == 0 && plan.blocker) {
         if (s_blocks_too_long (self, plan.blocker)) {
-            s_step_aside (self, client);
-            return true;
+            *blocked_p = s_dequeue (self);
+            return false;
         }
-        uint64_t due = wait_clock () + S_BLOCKED_MS;
+        uint64_t due = wait_clock () + CLIENT_BLOCKED_MS;
         client->later_at = due < client->later_at ? due : client->later_at;
     }
     if (plan.count == 0 || !pending_reserve (&client->pending, plan.count)
@@ -416,16 +413,18 @@ connection_wait_limit (const connection_t *self, int wait_ms)
     return left < (uint64_t) wait_ms ? (int) left : wait_ms;
 }
 
-void
+client_request_t *
 connection_flush (connection_t *self, zgrid_client_t *client, bool all)
 {
+    client_request_t *blocked = NULL;
     while (connection_usable (self) && (self->queued || self->has_unsent)) {
         bool full = self->queued >= client->batch_records || self->queued_bytes >= client->batch_bytes;
         if (!all && !full)
             break;
-        if (!s_send_batch (self, client))
+        if (!s_send_batch (self, client, &blocked))
             break;
     }
+    return blocked;
 }
 
 void

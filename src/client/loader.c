@@ -21,17 +21,17 @@ typedef struct {
     uint64_t until;
     int failure; // The number with which the loader failed
     zgrid_entry_t *entry;
-} load_t;
+} load_call_t;
 
 static int
-s_fail (const load_t *self, int status, const char *why)
+s_fail (const load_call_t *self, int status, const char *why)
 {
     return client_fail (self->client, status, "GET", bytes_str (self->map), why);
 }
 
 //  Sends a request that bypasses the near cache, and ends by the deadline.
 static int
-s_call (const load_t *self, op_t op, value_t value, options_t options)
+s_call (const load_call_t *self, op_t op, value_t value, options_t options)
 {
     uint64_t now = wait_clock (), left = self->until > now ? self->until - now : 1;
     bytes_t key = request_bytes (self->key);
@@ -45,14 +45,14 @@ s_call (const load_t *self, op_t op, value_t value, options_t options)
 }
 
 static int
-s_get (const load_t *self, uint64_t flags)
+s_get (const load_call_t *self, uint64_t flags)
 {
     return s_call (self, OP_GET, value_nil (), (options_t) { .given = flags });
 }
 
 //  The ticket makes the PUT fail if the key was stored or deleted since. Older servers hand out none.
 static int
-s_store (const load_t *self, bytes_t value, uint64_t ticket)
+s_store (const load_call_t *self, bytes_t value, uint64_t ticket)
 {
     const zgrid_options_t *given = self->given;
     options_t options = { .given = ticket ? OPT_load | OPT_ifversion : OPT_nx,
@@ -74,7 +74,7 @@ s_store (const load_t *self, bytes_t value, uint64_t ticket)
 }
 
 static int
-s_load (load_t *self)
+s_load (load_call_t *self)
 {
     int status = s_get (self, OPT_load);
     if (status != ZGRID_NOTFOUND)
@@ -94,7 +94,7 @@ s_load (load_t *self)
 }
 
 static int
-s_lock_and_load (load_t *self)
+s_lock_and_load (load_call_t *self)
 {
     zgrid_lock_options_t options = ZGRID_LOCK_OPTIONS_INIT;
     options.lease_ms = S_LEASE_MS;
@@ -110,7 +110,7 @@ s_lock_and_load (load_t *self)
 
 //  Reads what another thread has loaded from the server, because the key may have been deleted meanwhile.
 static int
-s_await_other_thread (load_t *self, shared_load_t *shared)
+s_await_other_thread (load_call_t *self, shared_load_t *shared)
 {
     while (!wait_is_over (self->client, self->until)) {
         uint64_t soon = wait_clock () + CZMQ_INTERRUPT_MS;
@@ -123,7 +123,7 @@ s_await_other_thread (load_t *self, shared_load_t *shared)
 }
 
 static int
-s_get_or_load (load_t *self)
+s_get_or_load (load_call_t *self)
 {
     zgrid_options_t first = ZGRID_OPTIONS_INIT;
     first.timeout_ms = self->given->timeout_ms;
@@ -163,14 +163,14 @@ zgrid_client_get_or_load (zgrid_client_t *self, const char *map, zgrid_bytes_t k
     else if (lock_name.failed)
         status = client_fail (self, ZGRID_NOMEM, "GET", bytes_str (map), NULL);
     else
-        status = s_get_or_load (&(load_t) { .client = self,
-                                            .map = map,
-                                            .key = { lock_name.data + strlen (S_LOCK_PREFIX), key.size },
-                                            .lock_name = { lock_name.data, lock_name.size },
-                                            .loader = loader,
-                                            .arg = arg,
-                                            .given = &given,
-                                            .entry = &found });
+        status = s_get_or_load (&(load_call_t) { .client = self,
+                                                 .map = map,
+                                                 .key = { lock_name.data + strlen (S_LOCK_PREFIX), key.size },
+                                                 .lock_name = { lock_name.data, lock_name.size },
+                                                 .loader = loader,
+                                                 .arg = arg,
+                                                 .given = &given,
+                                                 .entry = &found });
     buf_clear (&lock_name);
     if (entry) {
         *entry = valid && status == ZGRID_OK ? found : entry_of (status);

@@ -34,7 +34,7 @@ struct order_ticket {
 static bool
 s_is_ordered (const client_request_t *item)
 {
-    return item->op == OP_TRANSACT || order_applies (item->op);
+    return item->op == OP_TRANSACT || op_keeps_order (item->op);
 }
 
 static void
@@ -94,7 +94,7 @@ s_admit (order_claim_t *claim)
 }
 
 static bool
-s_claim (order_t *self, order_ticket_t *ticket, uint64_t hash)
+s_claim (key_order_t *self, order_ticket_t *ticket, uint64_t hash)
 {
     order_key_t *key = (order_key_t *) hash_table_find (&self->keys, hash);
     if (!key) {
@@ -176,7 +176,7 @@ s_activate (zgrid_client_t *client)
 bool
 order_admit (zgrid_client_t *client, client_request_t *item)
 {
-    order_t *self = &client->order;
+    key_order_t *self = &client->order;
     bool is_only_request = client->batch == &client->one && LIST_EMPTY (&client->open);
     if (is_only_request || !s_is_ordered (item))
         return true;
@@ -192,7 +192,7 @@ order_admit (zgrid_client_t *client, client_request_t *item)
 }
 
 static void
-s_stop_holding (order_t *self, order_ticket_t *ticket)
+s_stop_holding (key_order_t *self, order_ticket_t *ticket)
 {
     if (!ticket->blocked)
         TAILQ_REMOVE (&self->ready, ticket, place);
@@ -202,7 +202,7 @@ s_stop_holding (order_t *self, order_ticket_t *ticket)
 }
 
 client_request_t *
-order_next (order_t *self)
+order_next (key_order_t *self)
 {
     order_ticket_t *ticket = TAILQ_FIRST (&self->ready);
     if (ticket)
@@ -228,7 +228,7 @@ s_advance (zgrid_client_t *client, order_key_t *key)
 void
 order_end (zgrid_client_t *client, client_request_t *item)
 {
-    order_t *self = &client->order;
+    key_order_t *self = &client->order;
     order_ticket_t *ticket = item->ticket;
     if (ticket->held)
         s_stop_holding (self, ticket);

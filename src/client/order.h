@@ -12,7 +12,6 @@
 #include <zgrid_client.h>
 
 #include "base/hash_table.h"
-#include "wire/wire.h"
 
 struct client_request;
 typedef struct order_ticket order_ticket_t;
@@ -22,16 +21,7 @@ typedef struct {
     TAILQ_HEAD (, order_ticket) ready; // Requests that were held and may be sent now
     size_t tracked, held, held_bytes;
     bool active; // Every open request for a key is tracked
-} order_t;
-
-//  Returns true if the operation keeps its place among those for its key. Locks have their own table on the
-//  servers, so they do not share keys with entries.
-static inline bool
-order_applies (unsigned op)
-{
-    const op_info_t *info = op_info (op);
-    return info->routing == ROUTING_KEY && info->rights != RIGHT_LOCK && op != OP_WAIT;
-}
+} key_order_t;
 
 //  Returns true if the request may be sent now. Otherwise order_next returns it later, or, if there was no
 //  memory to track it, it times out unsent.
@@ -40,7 +30,7 @@ order_admit (zgrid_client_t *client, struct client_request *item);
 
 //  Returns a request that no longer has to wait, or NULL.
 struct client_request *
-order_next (order_t *self);
+order_next (key_order_t *self);
 
 //  Forgets a request that has a ticket, and lets those behind it proceed.
 void

@@ -244,7 +244,7 @@ s_classify (const zgrid_client_t *client, const record_t *record, client_request
     if (item->waits)
         item->wait_until = (uint32_t) (wait_clock () + wait);
     item->guarded = item->writes && item->slot != SLOT_NONE && !item->routed;
-    item->in_run = record->key && !item->routed && order_applies (record->op);
+    item->in_run = record->key && !item->routed && op_keeps_order (record->op);
     item->needs_order = record->op == OP_TRANSACT || record->op == OP_EXEC || record->op == OP_RENAME
                         || record->op == OP_COPY;
     if (record->op == OP_TRANSACT)

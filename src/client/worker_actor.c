@@ -22,16 +22,16 @@ typedef struct {
     bool failed; // The program was sent ERROR
     size_t count;
     zgrid_job_t jobs[]; // The unfinished jobs, without their values
-} worker_t;
+} job_worker_t;
 
 typedef struct {
-    worker_t *worker;
+    job_worker_t *worker;
     zframe_t *name, *receipt;
     bool is_transaction;
 } worker_command_t;
 
 static zgrid_future_t *
-s_send (const worker_t *self, op_t op, value_t value, options_t options)
+s_send (const job_worker_t *self, op_t op, value_t value, options_t options)
 {
     bytes_t key = buf_bytes (&self->key);
     uint32_t timeout_ms = queue_set_timeout (self->client, op, &options);
@@ -43,7 +43,7 @@ s_send (const worker_t *self, op_t op, value_t value, options_t options)
 //  Taking jobs
 
 static void
-s_fail (worker_t *self, zgrid_entry_t entry)
+s_fail (job_worker_t *self, zgrid_entry_t entry)
 {
     self->failed = true;
     zsock_send (self->pipe, "sss", "ERROR", zgrid_status_name (entry.status), actor_reply_error (&entry));
@@ -51,7 +51,7 @@ s_fail (worker_t *self, zgrid_entry_t entry)
 
 //  Returns the next step.
 static op_t
-s_handle_result (worker_t *self, const zgrid_entry_t *entry)
+s_handle_result (job_worker_t *self, const zgrid_entry_t *entry)
 {
     zgrid_job_t job;
     if (self->step == OP_TAKE && reply_parse_job (entry, &job)) {
@@ -70,7 +70,7 @@ s_handle_result (worker_t *self, const zgrid_entry_t *entry)
 }
 
 static void
-s_take_jobs (worker_t *self)
+s_take_jobs (job_worker_t *self)
 {
     while (!self->request || zgrid_future_done (self->request)) {
         if (self->request)
@@ -108,7 +108,7 @@ s_finishes_job (const worker_command_t *command, int status)
 static void
 s_reply (worker_command_t *command, zgrid_entry_t entry)
 {
-    worker_t *self = command->worker;
+    job_worker_t *self = command->worker;
     bytes_t receipt = czmq_bytes (command->receipt);
     size_t at = 0;
     while (at < self->count && !bytes_equal (receipt, bytes_str (self->jobs[at].receipt)))
@@ -132,7 +132,7 @@ s_complete (zgrid_future_t *future, void *command)
 }
 
 static zgrid_future_t *
-s_commit (const worker_t *self, zframe_t *receipt, zmsg_t *steps, zgrid_entry_t *failure)
+s_commit (const job_worker_t *self, zframe_t *receipt, zmsg_t *steps, zgrid_entry_t *failure)
 {
     zgrid_transaction_t *transaction = zgrid_transaction_new (self->client);
     zgrid_bytes_t key = { self->key.data, self->key.size };
@@ -147,7 +147,7 @@ s_commit (const worker_t *self, zframe_t *receipt, zmsg_t *steps, zgrid_entry_t 
 static zgrid_future_t *
 s_start (worker_command_t *command, zmsg_t *rest, zgrid_entry_t *failure)
 {
-    const worker_t *self = command->worker;
+    const job_worker_t *self = command->worker;
     bool releases = zframe_streq (command->name, "RELEASE"), extends = zframe_streq (command->name, "EXTEND");
     if (!releases && !extends && !zframe_streq (command->name, "ACK")) {
         *failure = (zgrid_entry_t) { .status = ZGRID_BADOP, .error = "expected ACK, RELEASE or EXTEND" };
@@ -171,7 +171,7 @@ s_start (worker_command_t *command, zmsg_t *rest, zgrid_entry_t *failure)
 }
 
 static void
-s_handle_command (worker_t *self, zmsg_t *message)
+s_handle_command (job_worker_t *self, zmsg_t *message)
 {
     worker_command_t command = { .worker = self, .name = zmsg_pop (message) };
     command.receipt = zmsg_pop (message);
@@ -189,7 +189,7 @@ s_handle_command (worker_t *self, zmsg_t *message)
 
 //  Returns false after $TERM.
 static bool
-s_read_commands (worker_t *self)
+s_read_commands (job_worker_t *self)
 {
     bool running = true;
     zmsg_t *message;
@@ -207,7 +207,7 @@ s_read_commands (worker_t *self)
 
 //  The actor cannot tell which jobs are still unread in the pipe, so no attempt is counted for any of them.
 static void
-s_give_back_jobs (worker_t *self)
+s_give_back_jobs (job_worker_t *self)
 {
     uint64_t until = wait_clock () + self->client->timeout_ms;
     zgrid_future_destroy (&self->request); // The client releases the job of a cancelled TAKE
@@ -223,7 +223,7 @@ s_give_back_jobs (worker_t *self)
 }
 
 static void
-s_destroy (worker_t *self)
+s_destroy (job_worker_t *self)
 {
     zgrid_client_destroy (&self->client);
     buf_clear (&self->key);
@@ -234,7 +234,7 @@ s_destroy (worker_t *self)
 static void
 s_run (zsock_t *pipe, void *arg)
 {
-    worker_t *self = arg;
+    job_worker_t *self = arg;
     self->pipe = pipe;
     threads_set_name ("worker");
     czmq_actor_begin (pipe);
@@ -261,7 +261,8 @@ zgrid_czmq_worker_actor (zgrid_client_t *client, const char *map, zgrid_bytes_t 
     given.max_jobs = MAX (given.max_jobs, 1);
     bool valid = client && map && (key.data || key.size == 0) && given.max_jobs <= S_JOBS_MAX
                  && (!options || options->size >= sizeof options->size) && zgrid_client_fd (client) >= 0;
-    worker_t *self = valid ? mem_alloc_zero (1, sizeof *self + given.max_jobs * sizeof self->jobs[0]) : NULL;
+    job_worker_t *self = valid ? mem_alloc_zero (1, sizeof *self + given.max_jobs * sizeof self->jobs[0])
+                               : NULL;
     if (!self) {
         zgrid_client_destroy (&client);
         return NULL;

@@ -264,6 +264,13 @@ s_options (copies_t *self, const copies_ask_t *ask, uint8_t session[SESSION_SIZE
     return options;
 }
 
+//  Without a tracker, the storage would ignore the option track.
+static void
+s_track (void *arg, bytes_t map, bytes_t key, uint64_t hash, uint32_t partition)
+{
+    (void) arg, (void) map, (void) key, (void) hash, (void) partition;
+}
+
 void
 copies_ask (copies_t *self, int index, const copies_ask_t *ask)
 {
@@ -283,6 +290,7 @@ copies_ask (copies_t *self, int index, const copies_ask_t *ask)
     request_batch_t batch = { .attached = &attached,
                               .moment = { self->now, 1700000000000 },
                               .body_size = body.size,
+                              .track = s_track,
                               .tag = 7,
                               .before = &route,
                               .before_count = 1 };
