@@ -172,6 +172,7 @@ static bytes_t
 s_retain (s_result_t *self, const uint8_t *start, bytes_t member)
 {
     size_t size = (size_t) (member.data + member.size - start);
+    // NOLINTNEXTLINE(clang-analyzer-core.NonNullParamChecker): the member was read from this buffer
     memmove (self->members.data + self->members.size, start, size);
     self->members.size += size;
     self->count++;
