@@ -79,7 +79,9 @@ def build_collections(client, tag):
     expect(client, True, "COPY", renamed, copy)
     expect(client, False, "COPY", renamed, copy)
     expect(client, True, "COPY", renamed, copy, "DB", 5, "REPLACE")
-    expect(client, ELEMENTS, "EVAL", "redis.call('SELECT', 5) return redis.call('ZCARD', KEYS[1])", 1, copy, name="counting")
+    other = redis.Redis(connection_pool=redis.ConnectionPool(client.connection_pool.connection_class,
+                                                             **dict(client.connection_pool.connection_kwargs, db=5)))
+    expect(other, ELEMENTS, "ZCARD", copy)
     check(client.zmscore(copy, sample) == [number // 2 for number in sample] and client.ttl(copy) > 0, "the copy differs")
     expect(client, ELEMENTS - 2, "ZREMRANGEBYRANK", copy, 1, -2)
     check(client.zmscore(copy, [0, 1, ELEMENTS - 2, ELEMENTS - 1]) == [0, None, None, ELEMENTS // 2 - 1], "wrong members remain")

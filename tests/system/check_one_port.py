@@ -163,7 +163,7 @@ def check_series(port):
         if kind < 0.01:
             record, reply = [number, "SIZE", "m"], None
         elif kind < 0.02:  # Its options end with its message
-            record, reply = [number, "WITH", None, None, None, {"nx": True}], "none"
+            record, reply = [number, "WITH", None, None, None, {"deadline": 1}], "none"
         elif kind < 0.5:
             model[key] = b"%d" % number * (20000 if kind < 0.025 else 1)
             record, reply = [number, "PUT", "m", key, model[key]], (0, None)
