@@ -414,6 +414,7 @@ typedef enum { OWN_ABSENT, OWN_PRESENT, OWN_UNKNOWN } own_state_t;
 typedef struct {
     own_state_t ttl_state;
     int64_t ttl_value;
+    int64_t ttl_late_value; // Of a PUT that ended with MAYBE and may still take effect once; 0: none
     uint64_t ttl_not_before; // Earliest time at which it may expire
     uint64_t ttl_counter;
     bool ttl_put;       // The last operation was PUT

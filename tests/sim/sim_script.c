@@ -299,6 +299,10 @@ s_answer_ttl (sim_t *sim, sim_client_t *client, pending_t *pending, const reply_
         own->ttl_not_before = pending->called + pending->ttl * 980 - 4000;
     } else if (reply->status == ZGRID_OK) {
         int64_t value = s_number (reply->value);
+        if (value == own->ttl_late_value) {
+            own->ttl_state = OWN_UNKNOWN;
+            own->ttl_late_value = 0;
+        }
         if (own->ttl_state == OWN_ABSENT)
             s_wrong (sim, client, pending, "an entry that was gone is back", value);
         if (own->ttl_state == OWN_PRESENT && value != own->ttl_value)
@@ -409,9 +413,11 @@ script_doubt (sim_t *sim, sim_client_t *client, pending_t *pending)
         exec_doubt (client);
     else if (!pending->own)
         s_record (sim, client, pending, LINEAR_OK, 0, LINEAR_NEVER);
-    else if (pending->key == S_OWN_KEYS)
+    else if (pending->key == S_OWN_KEYS) {
         own->ttl_state = OWN_UNKNOWN;
-    else {
+        if (pending->wire == OP_PUT)
+            own->ttl_late_value = pending->value;
+    } else {
         uint64_t all = (UINT64_C (1) << S_OWN_KEYS) - 1, bit = UINT64_C (1) << pending->key;
         own->unknown |= pending->wire == OP_DESTROY ? all : bit;
         //  Without a session it may be on its way to a member that stands still
