@@ -11,7 +11,7 @@
 #include "base/mem.h"
 
 #define S_FILES 2          // The socket's own, and its connection
-#define S_QUEUED_PER_MS 64 // So many queued requests add a millisecond to CLIENT_BLOCKED_MS
+#define S_QUEUED_PER_MS 64 // This many queued requests add a millisecond to CLIENT_BLOCKED_MS
 
 connection_t *
 connection_new (zgrid_client_t *client, const char *endpoint, size_t frame_max, uint32_t replies_max)

@@ -415,7 +415,7 @@ s_move (zgrid_client_t *client, client_request_t *item, const meta_t *meta)
     connection_t *owner = s_owner (client, meta);
     if (owner)
         routes_correct (client, item->slot, meta->given & META_epoch ? meta->epoch : 0, owner);
-    //  The lane puts it back in front of later requests for its key.
+    //  The lane puts it back before later requests for its key.
     if (item->in_run && owner && routes_of (client, item) == owner)
         retry_later (client, item, 0);
     else

@@ -183,5 +183,7 @@ def counts(server):
     receipts = [take(peer, server.map, b"job", px=LONG) for _ in range(6)]
     for receipt, delay in zip(receipts, (LONG, LONG, 1)):
         release(peer, server.map, receipt, delay=delay)
-    time.sleep(0.02)
+    end = time.monotonic() + peer.timeout
+    while peer.ask("JOBS", server.map, b"q").value["delayed"] > 2:
+        check(time.monotonic() < end, "a job that is due still counts as delayed")
     value(peer.ask("JOBS", server.map, b"q"), {"ready": 4, "leased": 3, "delayed": 2, "dead": 1}, "JOBS")

@@ -16,7 +16,7 @@ const OVERRUN = 1000; // Milliseconds by which a WAIT may exceed the timeout of 
 const ACK_TIMEOUT = 30000; // An ACK that fails makes its job run again, so it is retried through a slow failover.
 const ATTEMPTS_MAX = 65535;
 
-//  The options that keep a job from workers for so many seconds.
+//  The options that keep a job from workers for this many seconds.
 function delayOf(seconds) {
   if (!Number.isFinite(seconds) || seconds < 0) throw new RangeError(`delay must be 0 or more seconds, not ${seconds}`);
   return seconds ? { delay: milliseconds(seconds, 'delay') } : undefined;

@@ -8,7 +8,7 @@
 const { Buffer } = require('node:buffer');
 const { encode } = require('./msgpack.js');
 
-const MAPS_KEPT = 64; // Empty tables are kept for so many maps, which saves an allocation for each write.
+const MAPS_KEPT = 64; // Empty tables are kept for this many maps, which saves an allocation for each write.
 const FULL_RECORD = Buffer.from([0x96]); // The header of an array with the id and all five elements
 const NILS = Buffer.alloc(2, 0xc0);
 const INDEPENDENT = new Set(['ACK', 'LEASE']); // They concern a lease, not the contents of the key.

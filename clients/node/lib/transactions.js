@@ -63,7 +63,7 @@ function readOf(reply) {
 //  One run of a transaction's function.
 class Attempt {
   reads = new Map();
-  writes = new Map(); // The last PUT or DEL of each entry by its name, and queue records under keys of their own
+  writes = new Map(); // The last PUT or DEL of each entry by its name, and queue records under separate keys
   jobs = new Set(); // Those that the commit acknowledges
   pushed = new Set(); // The names of the queues that get jobs
   ended = false;

@@ -14,7 +14,7 @@ POLL_SLOT = -2  # CHANGES goes to the router, but its retries must not delay the
 
 
 class Call:
-    """Requests that somebody waits for together."""
+    """Requests that one caller waits for together."""
 
     __slots__ = ("requests", "left", "waiter", "deadline")
 

@@ -104,7 +104,7 @@ s_move_due (op_context_t *call, const request_t *schedule, const request_t *queu
     buf_clear (&popped);
 }
 
-//  Moves some due jobs to the queue. They get a log entry of their own, because the largest job would not fit
+//  Moves some due jobs to the queue. They get a separate log entry, because the largest job would not fit
 //  into one twice, in the queue and in its lease. Returns false after replying.
 static bool
 s_promote (op_context_t *call)
