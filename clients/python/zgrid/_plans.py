@@ -58,7 +58,7 @@ def text_of(key: bytes) -> str:
 def milliseconds(seconds: float, what: str = "ttl") -> int:
     if not seconds > 0:
         raise ValueError("%s must be more than 0 seconds, not %r" % (what, seconds))
-    return max(1, round(seconds * 1000))
+    return round(seconds * 1000) or 1
 
 
 def delay_options(delay: Optional[float]) -> Dict[str, Any]:
@@ -83,10 +83,10 @@ def with_timeout(plan: Plan[T], seconds: Optional[float]) -> Plan[T]:
 
 def first(requests: List[Request]) -> Any:
     """The value of one that must succeed."""
-    request = requests[0]
-    if request.status:
-        raise failure(request)
-    return request.value
+    reply = requests[0].reply
+    if reply[1]:
+        raise failure(requests[0])
+    return reply[2]
 
 
 def _needs_newer_server(request: Request) -> bool:
@@ -113,9 +113,17 @@ def failure(request: Request) -> E.Error:
 
 def found(requests: List[Request]) -> bool:
     """True if there was an entry."""
-    if requests[0].status > E.NOTFOUND:
+    status: int = requests[0].reply[1]
+    if status > E.NOTFOUND:
         raise failure(requests[0])
-    return requests[0].status == E.OK
+    return status == E.OK
+
+
+def _taken(requests: List[Request]) -> Optional[Tuple[str, bytes, int]]:
+    if not found(requests):
+        return None
+    _, _, value, _, meta = requests[0].reply
+    return value[0], value[1], meta.get("attempts", 1) if meta else 1
 
 
 def distinct(keys: Iterable[Key]) -> List[Key]:
@@ -397,13 +405,8 @@ class Plans:
 
     def take(self, key: bytes, lease: float, max_attempts: Optional[int]) -> Plan[Optional[Tuple[str, bytes, int]]]:
         """The result is the receipt, the element and the number of its deliveries, or None if the queue is empty."""
-        def result(requests: List[Request]) -> Optional[Tuple[str, bytes, int]]:
-            if not found(requests):
-                return None
-            receipt, data = requests[0].value[:2]
-            return receipt, data, (requests[0].meta or {}).get("attempts", 1)
-        limit = required({"attempts": max_attempts} if max_attempts else {})
-        return [self._write("TAKE", key, px=milliseconds(lease, "lease"), **limit)], result
+        limit = required({"attempts": max_attempts}) if max_attempts else {}
+        return [self._write("TAKE", key, px=milliseconds(lease, "lease"), **limit)], _taken
 
     def ack(self, key: bytes, receipt: str, options: Dict[str, Any]) -> Plan[bool]:
         if not isinstance(receipt, str):

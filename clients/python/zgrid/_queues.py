@@ -30,7 +30,10 @@ class QueueStats(NamedTuple):
 
 
 def push_words(plans: Plans, values: Sequence[Any]) -> List[Any]:
-    return ["RPUSH", *(encode(plans.codec, value) for value in values)]
+    words: List[Any] = ["RPUSH"]
+    for value in values:
+        words.append(encode(plans.codec, value))
+    return words
 
 
 def _dead_letter_key(key: bytes) -> bytes:
@@ -59,7 +62,9 @@ class QueueState:
         return QueueState(self.runtime, self.run, self.plans, _dead_letter_key(self.key), self.lease)
 
     async def push(self, values: Sequence[Any], delay: Optional[float]) -> int:
-        options = {"queue": True, **P.required(P.delay_options(delay))}
+        options = {"queue": True}
+        if delay is not None:
+            options.update(P.required(P.delay_options(delay)))
         if not values:
             return await self.size()
         length: int = await self.run(self.plans.update(self.key, push_words(self.plans, values), options))
@@ -130,7 +135,7 @@ class QueueState:
     async def ack(self, receipt: str, **options: Any) -> bool:
         plan = self.plans.ack(self.key, receipt, options)
         if "release" not in options:
-            P.with_timeout(plan, max(self.runtime.timeout, ACK_TIMEOUT))  # A map's own timeout replaces it.
+            plan[0][0].set_timeout(max(self.runtime.timeout, ACK_TIMEOUT))  # A map's own timeout replaces it.
         leased: bool = await self.run(plan)
         return leased
 
