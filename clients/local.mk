@@ -12,7 +12,7 @@ PYTHON_CLIENT = __init__.py _caches.py _core.py _grid.py _locks.py _near.py _net
     flask.py py.typed _async.py _blocking.py _elections.py _loading.py _renewal.py _runtime.py _tasks.py _threads.py \
     _transactions.py _watches.py _queues.py _async_collections.py _blocking_collections.py _commands.py _ordering.py \
     _requests.py
-PYTHON_CLIENT_TESTS = cachelib cases django features frameworks history kill server service settings
+PYTHON_CLIENT_TESTS = cachelib cases django features frameworks history kill ordering server service settings
 EXTRA_DIST += clients/cases.json clients/packages.sh clients/python/README.md clients/python/pyproject.toml \
     clients/python/tests/bank.py clients/python/tests/worker.py clients/python/tests/counting_worker.py \
     $(PYTHON_CLIENT:%=clients/python/zgrid/%) $(PYTHON_CLIENT_TESTS:%=clients/python/tests/check_%.py)
@@ -22,7 +22,7 @@ NODE_CLIENT = README.md eslint.config.js index.cjs index.d.cts index.d.ts index.
     lib/wire.js test/cases.js test/history.js test/keyv.test.js test/kill.js test/server.js test/settings.js \
     test/types.ts lib/calls.js lib/elections.js lib/loading.js lib/locks.js lib/renewal.js lib/timing.js \
     lib/transactions.js lib/watch.js test/bank.js test/features.js lib/queues.js test/worker.js \
-    lib/collections.js lib/options.js lib/ordering.js lib/runs.js test/service.js
+    lib/collections.js lib/options.js lib/ordering.js lib/runs.js test/ordering.js test/service.js
 EXTRA_DIST += $(NODE_CLIENT:%=clients/node/%)
 JAVA_CLIENT = AsyncMap Call Callbacks Change Codec ConnectOptions Connection ConnectionState ElectionOptions Feed \
     Grid GridCollection GridHash GridList GridLock GridMap GridQueue GridSet GridSortedSet Holdings Job Json KeyOrder \
@@ -30,7 +30,7 @@ JAVA_CLIENT = AsyncMap Call Callbacks Change Codec ConnectOptions Connection Con
     PollingIterator QueueStats ReadTurn Release Renewal Request Resolver Runs Safety Scan Scored Sealed Search Session \
     Settings Sockets StateFeed Status Step Subscriber Subscription Take Transaction TransactionMap TransactionOptions \
     TransactionQueue Url Versioned Views Watch WatchBuilder Wire Workers ZgridException
-JAVA_CLIENT_TESTS = Bank CasesTest FeatureCases Features History Kill Server Service Worker
+JAVA_CLIENT_TESTS = Bank CasesTest FeatureCases Features History KeyOrderTest Kill Server Service Worker
 EXTRA_DIST += clients/java/README.md clients/java/checkstyle.xml clients/java/pom.xml \
     $(JAVA_CLIENT:%=clients/java/src/main/java/zgrid/%.java) \
     $(JAVA_CLIENT_TESTS:%=clients/java/src/test/java/zgrid/%.java)
@@ -41,5 +41,5 @@ GO_CLIENT = README.md bank_test.go cases_test.go codec.go commit.go contracts_te
     socket_unix.go sockets.go state.go subscriber.go timeout_linux.go timeout_other.go topics.go transaction.go url.go \
     watch.go wire.go worker_test.go \
     collection.go collection_test.go hash.go jobs_test.go list.go loader_test.go order.go set.go shutdown.go \
-    shutdown_test.go sorted_set.go watch_test.go
+    order_test.go shutdown_test.go sorted_set.go watch_test.go
 EXTRA_DIST += $(GO_CLIENT:%=clients/go/%)

@@ -82,6 +82,10 @@ func (m *Map[V]) checkTransactional() error {
 // Commit applies all of the writes, atomically and exactly once, if all of the conditions hold. It reports whether they
 // held. The keys may be in any maps.
 func (g *Grid) Commit(ctx context.Context, steps ...Step) (bool, error) {
+	return g.commit(ctx, steps, false)
+}
+
+func (g *Grid) commit(ctx context.Context, steps []Step, optimistic bool) (bool, error) {
 	var conditions, records []any
 	var options []pair
 	usesQueue := false
@@ -111,7 +115,7 @@ func (g *Grid) Commit(ctx context.Context, steps ...Step) (bool, error) {
 	if usesQueue || options != nil {
 		options = append(options, needsRelease04)
 	}
-	r, err := g.sendTransaction(ctx, conditions, records, StatusMismatch, options...)
+	r, err := g.sendTransaction(ctx, conditions, records, optimistic, StatusMismatch, options...)
 	if err != nil || r.status != StatusOK {
 		return false, explainOldServer(err, options)
 	}
@@ -123,9 +127,11 @@ func (g *Grid) Commit(ctx context.Context, steps ...Step) (bool, error) {
 	return true, nil
 }
 
-func (g *Grid) sendTransaction(ctx context.Context, conditions, records []any, allowed Status, options ...pair) (*request, error) {
+func (g *Grid) sendTransaction(ctx context.Context, conditions, records []any, optimistic bool, allowed Status,
+	options ...pair) (*request, error) {
 	r, err := newRequest(read, -1, "TRANSACT", nil, nil, []any{conditions, records}, options)
 	if err == nil {
+		r.optimistic = optimistic
 		err = g.sockets.run(ctx, r)
 	}
 	if err != nil {

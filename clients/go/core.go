@@ -101,6 +101,7 @@ type request struct {
 	behind     *request
 
 	named       []nearKey // The distinct keys of a TRANSACT's conditions and records
+	optimistic  bool      // It is a read or a conditional commit of Transact, which retries after a conflict
 	chained     bool      // It is in the chains of its keys
 	blockedKeys int       // The number of chains in which it still has to wait
 }

@@ -5,8 +5,8 @@ package zgrid
 import "slices"
 
 // The server does not order a TRANSACT with other requests, so the client does. Each key that an open transaction names
-// has a chain of its open requests, oldest first. A transaction is sent when it is first in all of its chains, and any
-// other request when no transaction precedes it. Without transactions there are no chains, and requests skip this work.
+// has a chain of its open requests, oldest first. A request is sent when it belongs to the first turn in all of its
+// chains. Without transactions there are no chains, and requests skip this work.
 
 // orderedKeys returns the keys on which a request must keep its place, each of them once.
 func (r *request) orderedKeys() []nearKey {
@@ -18,6 +18,20 @@ func (r *request) orderedKeys() []nearKey {
 
 func isTransaction(r *request) bool { return r.named != nil }
 
+// firstTurn returns how many requests at the front of a chain may be in flight together. Ordinary requests share a turn,
+// because the server orders them. Optimistic ones do too, because a conflict can reorder them anyway, and commits that
+// are bound to fail would delay all others. Any other transaction has its own turn.
+func firstTurn(chain []*request) int {
+	ordinary, optimistic := true, true
+	for at, r := range chain {
+		ordinary, optimistic = ordinary && !isTransaction(r), optimistic && r.optimistic
+		if !ordinary && !optimistic {
+			return max(at, 1)
+		}
+	}
+	return len(chain)
+}
+
 // hold adds a new request to the chains of its keys, and reports whether it has to wait.
 func (m *machine) hold(r *request) bool {
 	if isTransaction(r) {
@@ -27,8 +41,9 @@ func (m *machine) hold(r *request) bool {
 	}
 	for _, name := range r.orderedKeys() {
 		if chain, ok := m.chains[name]; ok {
-			m.chains[name] = append(chain, r)
-			if r.chained = true; len(chain) > 0 {
+			chain = append(chain, r)
+			m.chains[name], r.chained = chain, true
+			if firstTurn(chain) < len(chain) {
 				r.state = held
 				r.blockedKeys++
 			}
@@ -77,24 +92,19 @@ func (m *machine) unchain(r *request) {
 // leaveChain returns the requests whose turn on this key has come.
 func (m *machine) leaveChain(name nearKey, r *request) []*request {
 	chain := m.chains[name]
-	at := slices.Index(chain, r)
+	at, admitted := slices.Index(chain, r), firstTurn(chain)
+	if at < admitted {
+		admitted--
+	}
 	chain = slices.Delete(chain, at, at+1)
 	m.chains[name] = chain
-	barrier := slices.IndexFunc(chain, isTransaction)
-	if barrier == 0 && at == 0 {
-		return chain[:1]
-	}
-	if barrier < 0 {
-		barrier = len(chain)
+	if !slices.ContainsFunc(chain, isTransaction) {
 		delete(m.chains, name)
 		for _, other := range chain {
 			other.chained = false
 		}
 	}
-	if isTransaction(r) && at < barrier {
-		return chain[at:barrier]
-	}
-	return nil
+	return chain[admitted:firstTurn(chain)]
 }
 
 // replaceInChain gives a single-key request's place to its copy.

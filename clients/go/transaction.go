@@ -94,7 +94,7 @@ func (tx *Tx) fetch(keys []nearKey) error {
 	for at, name := range keys {
 		records[at] = []any{at + 1, "GET", name.table, bin(name.key), nil, []pair{{"watch", true}}}
 	}
-	r, err := tx.grid.sendTransaction(tx.ctx, nil, records, StatusTooBig)
+	r, err := tx.grid.sendTransaction(tx.ctx, nil, records, true, StatusTooBig)
 	if err != nil || r.status == StatusTooBig { // Values that do not fit into one reply are read one by one
 		return err
 	}
@@ -123,7 +123,7 @@ func (tx *Tx) attempt(fn func(*Tx) error, fence []Step) (conflict bool, err erro
 	if err := tx.finish(); err != nil || len(tx.writes) == 0 && tx.isConsistent() {
 		return false, err
 	}
-	held, err := tx.grid.Commit(tx.ctx, slices.Concat(tx.conditions(), tx.writes, fence)...)
+	held, err := tx.grid.commit(tx.ctx, slices.Concat(tx.conditions(), tx.writes, fence), len(tx.reads) > 0)
 	return err == nil && !held, err
 }
 
@@ -145,7 +145,7 @@ func (tx *Tx) isOutdated() bool {
 	if tx.finish() != nil || tx.isConsistent() {
 		return false
 	}
-	held, err := tx.grid.Commit(tx.ctx, tx.conditions()...)
+	held, err := tx.grid.commit(tx.ctx, tx.conditions(), true)
 	return err == nil && !held
 }
 
@@ -177,6 +177,7 @@ func (tx *Tx) read(name nearKey, invalid error) ([]byte, error) {
 	found, ok := tx.fetched[name]
 	if !ok {
 		r, _ := newRequest(read, slotOf(name.key), "GET", name.table, bin(name.key), nil, []pair{{"watch", true}})
+		r.optimistic = true
 		err := tx.grid.sockets.run(tx.ctx, r)
 		if err = tx.admit(cmp.Or(err, check(r, "GET", name.table, name.key, StatusNotFound))); err != nil {
 			return nil, err

@@ -11,7 +11,7 @@ import sys
 import tempfile
 
 from client_builds import CLIENTS, build_java
-from clients import Sealed, play
+from clients import Sealed, play, run
 from cluster import BUILD, check, main, stand_still
 
 
@@ -41,6 +41,7 @@ def scenario():
         if not java:
             print("no javac of Java 17 or later is installed")
             sys.exit(77)
+        run([*java, "zgrid.KeyOrderTest"])
         run_service(java, folder)
         old = os.path.join(BUILD, "release-0.3")
         if os.path.exists(os.path.join(old, "done")):  # The release tests build it, which takes too long for this one

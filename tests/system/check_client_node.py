@@ -23,6 +23,7 @@ TESTS = os.path.join(os.path.abspath(SOURCE), "clients", "node", "test")
 
 def scenario():
     run([NODE, os.path.join(TESTS, "settings.js")])
+    run([NODE, os.path.join(TESTS, "ordering.js")])
     run([NODE, os.path.join(TESTS, "service.js"), os.path.join(BUILD, "zgridd")])
     return play(*([NODE, os.path.join(TESTS, name)] for name in ("cases.js", "server.js", "kill.js", "history.js")))
 

@@ -21,6 +21,7 @@ TESTS = os.path.join(os.path.abspath(SOURCE), "clients", "python", "tests")
 
 def scenario():
     run([sys.executable, "-B", os.path.join(TESTS, "check_settings.py")])
+    run([sys.executable, "-B", os.path.join(TESTS, "check_ordering.py")])
     old = os.path.join(BUILD, "release-0.3")
     builds = [BUILD, old] if os.path.exists(os.path.join(old, "done")) else [BUILD]
     run([sys.executable, "-B", os.path.join(TESTS, "check_service.py"), *(os.path.join(one, "zgridd") for one in builds)])

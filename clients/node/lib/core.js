@@ -66,6 +66,7 @@ class Request {
     this.value = null;
     this.version = 0;
     this.meta = null;
+    this.optimistic = false; // It is a read or a conditional commit of transact(), which retries after a conflict
     this.written = null; // The maps and keys that a TRANSACT writes, if they are known
   }
 

@@ -1,14 +1,17 @@
 //  ordering: keeps transactions in order with the other requests for their keys, which the server does not do.
 //
-//  Each key has a line of turns. A turn is either one transaction or the ordinary requests between two transactions, and a
-//  request may be sent once its turn is first in all of its lines. Nothing is tracked while there are no transactions.
+//  Each key has a line of turns, and a request may be sent once its turn is first in all of its lines. Ordinary requests share
+//  a turn, because the server orders them. Optimistic ones do too, because a conflict can reorder them anyway, and commits that
+//  are bound to fail would delay all others. Any other transaction has its own turn. Nothing is tracked without transactions.
 //  SPDX-License-Identifier: MPL-2.0
 'use strict';
 
 const { Buffer } = require('node:buffer');
 const { nameOf } = require('./wire.js');
 
-/** @typedef {{ name: string, exclusive: boolean, requests: Set<object>, next: Turn | null }} Turn */
+/** @typedef {{ name: string, groups: number, requests: Set<object>, next: Turn | null }} Turn */
+
+const [ORDINARY, OPTIMISTIC] = [1, 2]; // Bits for the groups whose requests may share a turn
 
 const isTransaction = (request) => request.record[0] === 'TRANSACT';
 const isBytes = (word) => typeof word === 'string' || word instanceof Uint8Array;
@@ -30,6 +33,7 @@ class Ordering {
   /** @type {Map<object, { turns: Turn[], waits: number }>} */
   #places = new Map();
   #transactions = 0;
+  #held = 0;
   #sinceTransaction = 0;
   #open;
   #send;
@@ -50,8 +54,8 @@ class Ordering {
       this.#transactions++;
       this.#sinceTransaction = 0;
     } else if (!this.#places.size) return true;
-    else if (!this.#transactions && ++this.#sinceTransaction >= this.#open.size) { // Starting again is now the cheaper way.
-      this.#lines.clear();
+    else if (!this.#transactions && !this.#held && ++this.#sinceTransaction >= this.#open.size) {
+      this.#lines.clear(); // Starting again is now the cheaper way.
       this.#places.clear();
       return true;
     }
@@ -59,21 +63,23 @@ class Ordering {
   }
 
   #join(request) {
-    const exclusive = isTransaction(request);
+    const groups = (isTransaction(request) ? 0 : ORDINARY) | (request.optimistic ? OPTIMISTIC : 0);
     const place = { turns: [], waits: 0 };
     for (const name of namesOf(request.record)) {
       let line = this.#lines.get(name);
-      if (!line || exclusive || line.last.exclusive) {
-        const turn = { name, exclusive, requests: new Set(), next: null };
+      if (!line || !(line.last.groups & groups)) {
+        const turn = { name, groups, requests: new Set(), next: null };
         if (line) line.last.next = turn;
         else this.#lines.set(name, line = { first: turn, last: turn });
         line.last = turn;
       }
+      line.last.groups &= groups;
       line.last.requests.add(request);
       place.turns.push(line.last);
       if (line.last !== line.first) place.waits++;
     }
     this.#places.set(request, place);
+    if (place.waits) this.#held++;
     return !place.waits;
   }
 
@@ -82,6 +88,7 @@ class Ordering {
     if (!place) return;
     this.#places.delete(request);
     if (isTransaction(request)) this.#transactions--;
+    if (place.waits) this.#held--;
     const ready = [];
     for (const { name, requests } of place.turns) {
       const line = this.#lines.get(name);
@@ -92,6 +99,7 @@ class Ordering {
       }
       if (!line.first) this.#lines.delete(name);
     }
+    this.#held -= ready.length;
     for (const next of ready.sort((one, other) => one.rank - other.rank)) this.#send(next);
   }
 }

@@ -83,6 +83,7 @@ class Attempt {
   }
 
   send(request) {
+    request.optimistic = !request.writes || this.reads.size > 0;
     const left = Math.max(GRACE, Math.ceil(this.deadline - performance.now()));
     if (left < this.grid.timeout) request.setTimeout(left);
     return this.grid.run(request);

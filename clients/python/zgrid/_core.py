@@ -56,7 +56,7 @@ class Machine:
         self.polls: Dict[int, Request] = {}     # Those that wait for changes or jobs; they hold back no ack
         self.questions: Dict[int, Request] = {}  # The client's own
         self.later: Dict[int, Lane] = {}
-        self.gate: Optional[TransactionGate] = None    # Exists only while a TRANSACT is unanswered
+        self.gate: Optional[TransactionGate] = None    # Exists only while a TRANSACT is unanswered or a request is held
         self.runs: Optional[Runs] = None  # Set by a front end whose calls do not wait for each other
         self.later_at = self.look_at = self.learn_at = NEVER
         self.learned_at = -NEVER
@@ -300,7 +300,7 @@ class Machine:
         assert self.gate
         for request in self.gate.finish(answered):
             self._place(request)
-        if not self.gate.transactions:
+        if not self.gate.is_needed():
             self.gate = None
 
     def _place(self, request: Request) -> None:

@@ -6,12 +6,14 @@ SPDX-License-Identifier: MPL-2.0
 """
 import heapq
 import re
-from typing import Any, Dict, Iterable, List, Optional, Set, Tuple
+from collections import deque
+from typing import Any, Deque, Dict, Iterable, List, Optional, Set, Tuple
 
 from ._requests import FLYING, LATER, WAITS, WRITE, Request
 from ._wire import packer
 
 Name = Tuple[Any, Any]  # A map and a key
+ORDINARY, OPTIMISTIC = 1, 2  # Bits for the groups whose requests may share a turn
 
 
 def _is_under_way(request: Request) -> bool:
@@ -127,22 +129,24 @@ def _names(request: Request) -> Set[Name]:
 
 
 class _Turn:
-    """A request's place among the others for its keys."""
+    """Consecutive requests for one key that may be in flight together."""
 
-    def __init__(self, request: Request) -> None:
-        self.request, self.names = request, _names(request)
-        self.is_transaction = request.record[0] == "TRANSACT"
-        self.blockers = 0
-        self.followers: List[_Turn] = []
+    def __init__(self, name: Name, groups: int) -> None:
+        self.name, self.groups = name, groups
+        self.requests: Set[Request] = set()
 
 
 class TransactionGate:
-    """Holds a TRANSACT until the earlier requests for its keys are answered, and later requests until it is answered."""
+    """Orders transactions with the other requests for their keys. Each key has a line of turns, and a request may be sent
+    once its turn is first in all of its lines.
+
+    Ordinary requests share a turn, because the server orders them. Optimistic ones do too, because a conflict can reorder
+    them anyway, and commits that are bound to fail would delay all others. Any other transaction has its own turn."""
 
     def __init__(self, unanswered: Iterable[Request]) -> None:
-        self.turns: Dict[Request, _Turn] = {}
-        self.last: Dict[Name, _Turn] = {}        # Each key's latest transaction
-        self.since: Dict[Name, Set[_Turn]] = {}  # Each key's other requests after that transaction
+        self.lines: Dict[Name, Deque[_Turn]] = {}
+        self.turns: Dict[Request, List[_Turn]] = {}
+        self.held: Dict[Request, int] = {}  # The number of lines in which each still has to wait
         self.transactions = 0
         for request in unanswered:
             self.admit(request)
@@ -150,48 +154,53 @@ class TransactionGate:
     def unanswered(self) -> List[Request]:
         return list(self.turns)
 
+    def is_needed(self) -> bool:
+        return bool(self.transactions or self.held)
+
     def admit(self, request: Request) -> bool:
         """Returns whether the request may be sent now. Otherwise `finish` returns it later."""
         if request.kind >= WAITS:
             return True
-        turn = self.turns[request] = _Turn(request)
-        self.transactions += turn.is_transaction
-        blockers = {self.last[name] for name in turn.names if name in self.last}
-        for name in turn.names:
-            if turn.is_transaction:
-                blockers.update(self.since.pop(name, ()))
-                self.last[name] = turn
-            else:
-                self.since.setdefault(name, set()).add(turn)
-        for blocker in blockers:
-            blocker.followers.append(turn)
-        turn.blockers = len(blockers)
-        return not blockers
+        is_transaction = request.record[0] == "TRANSACT"
+        groups = (0 if is_transaction else ORDINARY) | (OPTIMISTIC if request.optimistic else 0)
+        turns = self.turns[request] = []
+        self.transactions += is_transaction
+        for name in _names(request):
+            line = self.lines.setdefault(name, deque())
+            if not line or not line[-1].groups & groups:
+                line.append(_Turn(name, groups))
+            turn = line[-1]
+            turns.append(turn)
+            turn.groups &= groups
+            turn.requests.add(request)
+            if len(line) > 1:
+                self.held[request] = self.held.get(request, 0) + 1
+        return request not in self.held
 
     def finish(self, request: Request) -> List[Request]:
-        """Returns the requests that may be sent now. One that ends while it is held keeps its place until its turn comes,
-        because its followers must still wait for the requests before it."""
-        turn = self.turns.pop(request, None)
-        ended, ready = [turn] if turn and not turn.blockers else [], []
-        while ended:
-            turn = ended.pop()
-            self._remove(turn)
-            for follower in turn.followers:
-                follower.blockers -= 1
-                if follower.blockers:
-                    continue
-                if follower.request in self.turns:
-                    ready.append(follower.request)
-                else:
-                    ended.append(follower)
+        """Removes a request that was answered or given up, and returns those that may be sent now."""
+        if request not in self.turns:
+            return []
+        self.transactions -= request.record[0] == "TRANSACT"
+        self.held.pop(request, None)
+        ready = []
+        for turn in self.turns.pop(request):
+            turn.requests.discard(request)
+            for follower in self._advance(turn.name):
+                self.held[follower] -= 1
+                if not self.held[follower]:
+                    del self.held[follower]
+                    ready.append(follower)
         return sorted(ready)
 
-    def _remove(self, turn: _Turn) -> None:
-        self.transactions -= turn.is_transaction
-        for name in turn.names:
-            if self.last.get(name) is turn:
-                del self.last[name]
-            elif name in self.since:
-                self.since[name].discard(turn)
-                if not self.since[name]:
-                    del self.since[name]
+    def _advance(self, name: Name) -> Iterable[Request]:
+        """Drops the finished turns at the front of a line, and returns the requests whose turn has come."""
+        line = self.lines[name]
+        while not line[0].requests:
+            line.popleft()
+            if not line:
+                del self.lines[name]
+                break
+            if line[0].requests:
+                return line[0].requests
+        return ()

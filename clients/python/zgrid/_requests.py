@@ -43,6 +43,7 @@ class Request:
     cause = ""         # Of the last refusal
     refused = 0
     stamp = -1         # Of the copy that is made of its reply; -1: none
+    optimistic = False  # It is a read or a conditional commit of `transact`, which retries after a conflict
     written: Sequence[Tuple[str, bytes]] = ()  # The maps and keys that a TRANSACT writes, if they are known
     reply: Sequence[Any] = (0, -1, None, 0, None)  # id, status, value, version, meta
 
@@ -55,8 +56,8 @@ class Request:
 
     def set_timeout(self, seconds: float) -> None:
         """Replaces the client's timeout, and tells the server."""
-        *head, options = (self.record + (None,) * 4)[:5]
-        self.record = (*head, {**(options or {}), "deadline": max(1, round(seconds * 1000))})
+        op, name, key, value, options = (self.record + (None,) * 4)[:5]
+        self.record = (op, name, key, value, {**(options or {}), "deadline": max(1, round(seconds * 1000))})
         self.timeout = seconds
 
     @property

@@ -45,6 +45,12 @@ def _commit(conditions: Sequence[Record], writes: Sequence[Record], fence: Optio
     return requests, result
 
 
+def _optimistic(plan: Plan[T]) -> Plan[T]:
+    for request in plan[0]:
+        request.optimistic = True
+    return plan
+
+
 def _put(plans: Plans, key: bytes, value: Any, options: Dict[str, Any]) -> Record:
     return ("PUT", plans.name, key, encode(plans.codec, value)) + ((options,) if options else ())
 
@@ -99,7 +105,7 @@ class Attempt:
         unknown = [name for name in unknown if name not in self.prefetched]
         if unknown:
             requests = [Request(_get(name), slot_of(name[1])) for name in unknown]
-            await self.deadline.run((requests, len))
+            await self.deadline.run(_optimistic((requests, len)))
             for name, request in zip(unknown, requests):
                 self.reads.setdefault(name, _read_of(name, request.reply))  # Another task may have read it meanwhile.
         return [self._value(name) for name in names]
@@ -159,7 +165,7 @@ class Attempt:
         plan = _commit([(*name, version) for name, (_, version) in self.reads.items()], writes, fence)
         if writes and self.acks:  # Like any ACK, it is retried through a slow failover.
             plan[0][0].timeout = max(self.deadline.per_request, min(self.deadline.left(), ACK_TIMEOUT))
-        return await self.deadline.run(plan)
+        return await self.deadline.run(_optimistic(plan) if self.reads else plan)
 
     async def commit(self, fence: Optional[int]) -> bool:
         """Returns False after a conflict."""
@@ -180,7 +186,7 @@ class Attempt:
         """Reads the same keys at one moment. If one reply cannot hold them, the next attempt reads them one by one."""
         names = list(self.reads)
         try:
-            replies = await self.deadline.run((_request([], map(_get, names), READ), P.first))
+            replies = await self.deadline.run(_optimistic((_request([], map(_get, names), READ), P.first)))
         except E.Refused as fault:
             if fault.status != E.TOOBIG:
                 raise

@@ -2,7 +2,6 @@
 package zgrid;
 
 import java.util.Arrays;
-import java.util.Collection;
 import java.util.LinkedHashMap;
 import java.util.Map;
 import java.util.concurrent.locks.LockSupport;
@@ -29,7 +28,7 @@ final class Request {
     long timeout; // In milliseconds, or 0 for the client's
     long notAfter = Machine.NEVER; // The deadline of the call that it is part of
     boolean upkeep; // It renews or releases something, so a client that is closing still sends it
-    Collection<Near.Name> keys; // null unless KeyOrder tracks it
+    boolean optimistic; // It is a read or a conditional commit of transact, which retries after a conflict
     long id;
     long sequence; // Its first ID, which keeps its place in the order when a new session changes the ID
     State state = State.QUEUED;

@@ -109,6 +109,7 @@ public final class Transaction {
 
     private Request ask(Request request) {
         request.notAfter = deadline;
+        request.optimistic = request.kind == Kind.READ || !reads.isEmpty();
         if (Sockets.now() < deadline) return transport.apply(request);
         request.status = Status.TIMEOUT;
         return request;
