@@ -101,7 +101,9 @@ s_ask_all (storage_t *self, uint64_t now)
     int64_t left = limits_bytes_left (self);
     double fraction = 0;
     if (s_is_crowded_out (footprint) || self->cannot_evict) {
-        double bytes = s_fraction (self, &self->bytes, left, footprint->backups.bytes);
+        double bytes = limits_have_grace (self, left, now)
+                           ? 0
+                           : s_fraction (self, &self->bytes, left, footprint->backups.bytes);
         double entries = s_fraction (self, &self->entries, limits_entries_left (self),
                                      footprint->backups.entries);
         fraction = bytes > entries ? bytes : entries;

@@ -14,6 +14,11 @@
 #define S_WORKING_COPIES 4        // Working memory also passes through interpreters, messages and logs
 #define S_WORKING_LINGER_MS 10000 // The allocator takes about this long to return it
 
+#define S_GRACE_LEAST 16384 // Smaller intents are not worth a write to shared memory
+#define S_GRACE_FACTOR 6    // A stored collection is up to this many times as large as its intents
+#define S_GRACE_MS 2000
+#define S_GRACE_BYTES_PER_MS 32768 // Deleted collections are freed faster than this
+
 void
 budget_set (budget_t *self, uint64_t limit)
 {
@@ -154,6 +159,7 @@ struct budgets {
     _Atomic uint64_t working;             // See budgets_add_working
     uint64_t working_peak, working_until; // Its recent maximum, and for how long that counts
     uint64_t overhead;                    // What the process needed beyond its entries before that
+    _Atomic uint64_t grace_bytes, grace_until;
     atomic_flag busy; // Guards the list; held only for a few steps, when a view has changed
     s_map_t *maps;
 };
@@ -211,6 +217,26 @@ budgets_add_working (budgets_t *self, uint64_t bytes)
 {
     if (self && bytes)
         self->working += bytes;
+}
+
+uint64_t
+budgets_grace (const budgets_t *self, uint64_t now)
+{
+    return self && now < self->grace_until ? self->grace_bytes : 0;
+}
+
+//  Actors may overwrite each other's values, but each reports again in its next turn.
+void
+budgets_report_intents (budgets_t *self, uint64_t bytes, uint64_t now)
+{
+    if (!self || bytes < S_GRACE_LEAST)
+        return;
+    uint64_t grace = budgets_grace (self, now);
+    bytes *= S_GRACE_FACTOR;
+    if (bytes < grace / S_SLACK) // Small transactions must not prolong the grace of a large one
+        return;
+    self->grace_bytes = grace = bytes > grace ? bytes : grace;
+    self->grace_until = now + S_GRACE_MS + grace / S_GRACE_BYTES_PER_MS;
 }
 
 //  The part of the process's growth that working memory explains.

@@ -105,6 +105,14 @@ pressure_t
 void
     budgets_add_working (budgets_t *self, uint64_t bytes);
 
+//  A large commit often replaces data that is freed only afterward, perhaps by another actor or member. Each
+//  actor therefore reports the size of its intents once a turn, and budgets_grace returns the excess over a
+//  limit for which nothing should be evicted yet. Both accept NULL.
+void
+    budgets_report_intents (budgets_t *self, uint64_t bytes, uint64_t now);
+uint64_t
+    budgets_grace (const budgets_t *self, uint64_t now);
+
 //  The budget of a map: created by its first user, destroyed with the last. NULL without memory.
 budget_pair_t *
     budgets_join (budgets_t *self, bytes_t map);

@@ -25,7 +25,6 @@ s_withdraw_promises (storage_t *self, const partition_t *part)
 {
     self->promised.entries -= part->locked_keys.promised.entries;
     self->promised.bytes -= part->locked_keys.promised.bytes;
-    self->promised.deferred_bytes -= part->locked_keys.promised.deferred_bytes;
 }
 
 static const lock_index_t *
@@ -37,7 +36,6 @@ s_update_index (storage_t *self, partition_t *part)
         lock_index_update (&part->locked_keys, store, &self->secret);
         self->promised.entries += part->locked_keys.promised.entries;
         self->promised.bytes += part->locked_keys.promised.bytes;
-        self->promised.deferred_bytes += part->locked_keys.promised.deferred_bytes;
     }
     return &part->locked_keys;
 }

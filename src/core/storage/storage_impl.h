@@ -41,7 +41,7 @@ struct storage {
     uint32_t spare_at;            // Number of the next map to be checked for emptiness
     _Atomic uint32_t maps_gone;   // Number of names given up: results found earlier may be invalid
     buf_t related_key;            // Of a schedule or a dead-letter queue (job_schedule.h)
-    promise_t promised;           // The sum over the partitions' lock indexes
+    room_t promised;              // The sum over the partitions' lock indexes
     missing_keys_t missing_keys;
     missing_keys_t loads; // load_ticket.h
     uint64_t load_serial;

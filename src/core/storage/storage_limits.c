@@ -312,6 +312,13 @@ limits_entries_left (const storage_t *self)
     return s_left (&self->entries, s_usage (self, NULL).entries);
 }
 
+bool
+limits_have_grace (const storage_t *self, int64_t bytes_left, uint64_t now)
+{
+    int64_t grace = (int64_t) budgets_grace (self->config.budgets, now);
+    return grace && bytes_left >= -grace;
+}
+
 static bool
 s_fits (const s_limit_t *limit, s_usage_t usage, s_usage_t more)
 {
@@ -697,7 +704,9 @@ s_shrink (storage_t *self, const s_limit_t *limit, unsigned *budget, uint64_t no
 {
     s_usage_t usage = s_usage (self, limit->eviction);
     uint64_t entries = usage.entries - portion_owes (limit->entries, usage.entries);
-    uint64_t bytes = usage.bytes - portion_owes (limit->bytes, usage.bytes);
+    uint64_t bytes = usage.bytes;
+    if (!limits_have_grace (self, s_left (limit->bytes, usage.bytes), now))
+        bytes -= portion_owes (limit->bytes, usage.bytes);
     if (usage.entries == entries && usage.bytes == bytes)
         return false;
     bool left = true;
@@ -715,8 +724,6 @@ s_shrink (storage_t *self, const s_limit_t *limit, unsigned *budget, uint64_t no
 bool
 storage_shrink (storage_t *self, uint64_t now)
 {
-    if (self->promised.deferred_bytes) // The commit may still delete as much as it has stored
-        return false;
     unsigned budget = S_EVICT_TICK;
     s_limit_t limit = s_node_limit (self);
     bool more = s_shrink (self, &limit, &budget, now);

@@ -43,6 +43,9 @@ int64_t
 limits_bytes_left (const storage_t *self);
 int64_t
 limits_entries_left (const storage_t *self);
+//  True if a recent large commit explains the shortage, so that it may end without evictions.
+bool
+limits_have_grace (const storage_t *self, int64_t bytes_left, uint64_t now);
 //  Evicts from this actor's own partitions for data that another member has sent. Returns the number of bytes
 //  that are still missing.
 uint64_t

@@ -307,3 +307,35 @@ TEST (queues_cannot_outgrow_the_limit_of_a_map_that_evicts)
     }
     ck_assert_uint_le (s_entries (), 100 + 2 * ACTORS);
 }
+
+TEST (the_grace_of_a_large_commit_ends_although_small_ones_continue)
+{
+    s_open (0, 0, MAP_POLICY_NONE);
+    budgets_report_intents (s_budgets, 100, 1000);
+    ck_assert_uint_eq (budgets_grace (s_budgets, 1000), 0);
+    budgets_report_intents (s_budgets, 10000000, 1000);
+    budgets_report_intents (s_budgets, 0, 1100);
+    ck_assert_uint_ge (budgets_grace (s_budgets, 3000), 10000000);
+    for (uint64_t now = 3000; now < 10000; now += 100)
+        budgets_report_intents (s_budgets, 20000, now);
+    ck_assert_uint_lt (budgets_grace (s_budgets, 10000), 200000);
+    ck_assert_uint_eq (budgets_grace (s_budgets, 20000), 0);
+}
+
+//  Another actor has stored a collection, and has yet to free the one that this replaces.
+TEST_LOOP (a_large_commit_causes_evictions_only_if_its_excess_lasts, 0, 2)
+{
+    portion_t other = { 0 };
+    s_open (0, 4000000, MAP_POLICY_LRU);
+    for (unsigned number = 0; number < 2000; number++)
+        s_do (OP_PUT, number, 1000);
+    portion_set (&other, &budgets_node (s_budgets)->bytes, 1);
+    budgets_report_intents (s_budgets, 1000000, s_rig.moment.now);
+    portion_follow (&other, 3000000);
+    rig_pass (&s_rig, 1500);
+    ck_assert_uint_eq (s_entries (), 2000);
+    portion_follow (&other, _i ? 3000000 : 0);
+    rig_pass (&s_rig, 10000);
+    ck_assert (_i ? s_entries () < 1100 : s_entries () == 2000);
+    portion_set (&other, NULL, 0);
+}
