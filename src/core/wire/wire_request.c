@@ -297,13 +297,17 @@ static const s_option_t s_options[] = {
 #define S_COUNT (sizeof s_options / sizeof s_options[0])
 #define S_TIMES (OPT_ex | OPT_px | OPT_exat | OPT_pxat)
 
+//  Unlike a loop over the table, this lets the compiler compare with constants.
 static const s_option_t *
-s_find (bytes_t name)
+s_find (bytes_t text)
 {
-    for (size_t at = 0; at < S_COUNT; at++)
-        if (s_options[at].size == name.size && (uint8_t) s_options[at].name[0] == name.data[0]
-            && memcmp (s_options[at].name, name.data, name.size) == 0)
-            return &s_options[at];
+    const s_option_t *option = s_options;
+#define OPTION(name, bit, type, purpose)                                                                     \
+    if (text.size == sizeof #name - 1 && memcmp (text.data, #name, sizeof #name - 1) == 0)                   \
+        return option;                                                                                       \
+    option++;
+#include "option.def"
+#undef OPTION
     return NULL;
 }
 
