@@ -398,7 +398,8 @@ def check_no_subscribers(_):
 
         def _run(self, plan):
             self.asked += 1
-            return plan[1]([types.SimpleNamespace(status=0, value={})])
+            plan[0][0].reply = 0, 0, {}, 0, None
+            return plan[1](plan[0])
 
     members = Members()
     raises(zgrid.Unavailable, lambda: zgrid.Subscription(members, ("news",)), "no server accepts subscriptions")
