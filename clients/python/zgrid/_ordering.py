@@ -89,8 +89,9 @@ class Runs:
             self.last = {name: number for name, number in self.last.items() if number in unanswered or number in self.abandoned}
         last = self.last
         for request in requests:
-            op, name, data = request.record[0], request.record[1:3], request.data
+            op, data = request.record[0], request.data
             if request.slot >= 0 and request.kind <= WRITE and op not in ("ACK", "LEASE"):  # These two only concern a lease.
+                name = request.record[1:3]
                 before = last.get(name, 0)
                 if ack <= before < request.id:
                     data = self._follow(request, before, ack)

@@ -8,7 +8,7 @@ import math
 import os
 from functools import cached_property
 from time import monotonic
-from typing import Any, Awaitable, Callable, List, NamedTuple, Optional, Sequence, Set
+from typing import Any, Awaitable, Callable, Coroutine, List, NamedTuple, Optional, Sequence, Set, TypeVar
 
 from . import _plans as P
 from . import errors as E
@@ -16,6 +16,9 @@ from ._plans import Key, Plan, Plans
 from ._requests import NEVER, Request
 from ._runtime import OVERRUN, RETRY_PAUSE, TRANSIENT, Runtime
 from .codecs import decode, encode
+
+T = TypeVar("T")
+Pending = Coroutine[Any, Any, T]
 
 ACK_TIMEOUT = 30.0  # An ACK that fails makes its job run again, so it is retried through a slow failover.
 
@@ -47,7 +50,7 @@ def _dead_letter_key(key: bytes) -> bytes:
 
 
 class QueueState:
-    def __init__(self, runtime: Runtime, run: Callable[[Plan[Any]], Awaitable[Any]], plans: Plans, key: Key,
+    def __init__(self, runtime: Runtime, run: Callable[[Plan[Any]], Pending[Any]], plans: Plans, key: Key,
                  lease: float, max_attempts: Optional[int] = None) -> None:
         """`run` executes a plan with the timeout of the queue's map."""
         P.milliseconds(lease, "lease")
@@ -61,18 +64,16 @@ class QueueState:
     def dead(self) -> "QueueState":
         return QueueState(self.runtime, self.run, self.plans, _dead_letter_key(self.key), self.lease)
 
-    async def push(self, values: Sequence[Any], delay: Optional[float]) -> int:
+    def push(self, values: Sequence[Any], delay: Optional[float]) -> Pending[int]:
         options = {"queue": True}
         if delay is not None:
             options.update(P.required(P.delay_options(delay)))
         if not values:
-            return await self.size()
-        length: int = await self.run(self.plans.update(self.key, push_words(self.plans, values), options))
-        return length
+            return self.size()
+        return self.run(self.plans.update(self.key, push_words(self.plans, values), options))
 
-    async def size(self) -> int:
-        length: int = await self.run(self.plans.query(self.key, ["LLEN"]))
-        return length
+    def size(self) -> Pending[int]:
+        return self.run(self.plans.query(self.key, ["LLEN"]))
 
     async def stats(self) -> QueueStats:
         counts = await self.run(self.plans.jobs(self.key))
@@ -132,18 +133,18 @@ class QueueState:
                 raise
             return None
 
-    async def ack(self, receipt: str, **options: Any) -> bool:
+    def ack(self, receipt: str, **options: Any) -> Pending[bool]:
+        seconds = max(self.runtime.timeout, ACK_TIMEOUT)  # A map's own timeout replaces it.
+        options["deadline"] = round(seconds * 1000)
         plan = self.plans.ack(self.key, receipt, options)
-        if "release" not in options:
-            plan[0][0].set_timeout(max(self.runtime.timeout, ACK_TIMEOUT))  # A map's own timeout replaces it.
-        leased: bool = await self.run(plan)
-        return leased
+        plan[0][0].timeout = seconds
+        return self.run(plan)
 
-    async def release(self, receipt: str, delay: Optional[float]) -> bool:
-        return await self.ack(receipt, release=True, **P.required(P.delay_options(delay)))
+    def release(self, receipt: str, delay: Optional[float]) -> Pending[bool]:
+        return self.run(self.plans.ack(self.key, receipt, {"release": True, **P.required(P.delay_options(delay))}))
 
-    async def extend(self, receipt: str, lease: Optional[float]) -> bool:
-        return await self.ack(receipt, px=P.milliseconds(self.lease if lease is None else lease, "lease"))
+    def extend(self, receipt: str, lease: Optional[float]) -> Pending[bool]:
+        return self.ack(receipt, px=P.milliseconds(self.lease if lease is None else lease, "lease"))
 
     def close(self) -> None:
         self.closed = True
