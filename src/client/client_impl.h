@@ -100,6 +100,7 @@ struct client_request {
     LIST_ENTRY (client_request) run; // In a run_bucket_t, unless le_prev is NULL
     uint32_t size;
     uint32_t charge;     // What it costs in the window
+    uint32_t queued_as;  // While QUEUED: its position in the queue, modulo 2^32
     uint32_t index;      // In its batch
     uint32_t sent_at;    // While SENT: milliseconds, modulo 2^32
     uint32_t wait_until; // LOCK: time until which it is retried if the queue is full; modulo 2^32
@@ -177,6 +178,7 @@ struct connection {
     uint32_t watched;         // Its descriptor's number (stream_number) in the client's epoll set; 0: none
     short watched_events;
     cluster_id_t cluster; // From its last HELLO
+    uint32_t position;    // The queued_as of the request that was queued last
     uint32_t number;      // Unique in this client
     uint64_t invalidated; // Number of the last push INVALIDATE
     uint32_t received_on; // The stream_number of the last attempt to receive
@@ -270,11 +272,18 @@ typedef struct {
     LIST_HEAD (run_list, client_request) reads, writes; // Writes are sorted by rank, highest first
 } run_bucket_t;
 
+//  Where the most recent request for a slot was queued.
+typedef struct {
+    uint32_t connection; // Its number, or 0 if there is none
+    uint32_t position;
+} run_tail_t;
+
 //  The requests in flight, by key.
 typedef struct {
     //  RUNS_ALONE with the low bits of the only request's id, or the number of the slot's requests in buckets
     uint32_t slots[SLOT_COUNT];
     run_bucket_t buckets[CLIENT_RUN_BUCKETS];
+    run_tail_t tails[SLOT_COUNT];
 } runs_t;
 
 #include "client_failover.h"
@@ -922,6 +931,5 @@ queue_parse_stats (const zgrid_entry_t *entry, zgrid_queue_stats_t *stats);
 #include "client_batch.h"
 #include "client_near_cache.h"
 #include "client_retry.h"
-#include "client_runs.h"
 
 #endif

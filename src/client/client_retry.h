@@ -3,6 +3,8 @@
 #ifndef CLIENT_RETRY_H_INCLUDED
 #define CLIENT_RETRY_H_INCLUDED
 
+#include "client_runs.h"
+
 //  ------------------------------------------------------------------------------------------------
 //  discovery.c
 
@@ -173,6 +175,10 @@ bool
 void
     retry_resend (zgrid_client_t *client, client_request_t *item);
 
+//  Lets a new item wait for a session, behind the queued items of its lane.
+void
+    retry_await_session (zgrid_client_t *client, client_request_t *item);
+
 //  Lets an item wait behind others of its lane.
 void
     retry_behind (zgrid_client_t *client, client_request_t *item);
@@ -226,9 +232,9 @@ wait_dispatch (zgrid_client_t *self, client_request_t *item)
             retry_divert (self);
         retry_behind (self, item);
     } else if (self->awaits_session && item->guarded)
-        retry_later (self, item, CLIENT_LEARN_MS);
+        retry_await_session (self, item);
     else
-        connection_queue (routes_of (self, item), item);
+        runs_queue (self, routes_of (self, item), item);
 }
 
 //  Queues the items that order.c no longer holds back.

@@ -17,6 +17,25 @@ runs_may_follow (const zgrid_client_t *client, const client_request_t *item)
 const client_request_t *
 runs_blocker (zgrid_client_t *client, client_request_t *item);
 
+//  Returns the connection in whose queue the slot's most recent request still waits, or NULL.
+connection_t *
+runs_queued_on (const zgrid_client_t *client, uint16_t slot);
+
+//  Queues a request for `target`. If the route has changed while earlier requests for its slot are still
+//  queued, it follows those instead, because the new queue could be sent first.
+static inline void
+runs_queue (zgrid_client_t *client, connection_t *target, client_request_t *item)
+{
+    if (item->in_run) {
+        run_tail_t *tail = &client->runs.tails[item->slot];
+        bool is_same_route = tail->connection == target->number;
+        connection_t *earlier = is_same_route ? NULL : runs_queued_on (client, item->slot);
+        target = earlier ? earlier : target;
+        *tail = (run_tail_t) { target->number, target->position + 1 };
+    }
+    connection_queue (target, item);
+}
+
 uint8_t *
 runs_join (zgrid_client_t *client, client_request_t *item, uint8_t *record, uint8_t *end);
 

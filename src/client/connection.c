@@ -125,6 +125,7 @@ connection_queue (connection_t *self, client_request_t *item)
 {
     item_set_state (item, ITEM_QUEUED);
     item->connection = self;
+    item->queued_as = ++self->position;
     STAILQ_INSERT_TAIL (&self->queue, item, place);
     self->queued++;
     self->queued_bytes += item->size;

@@ -416,10 +416,12 @@ s_move (zgrid_client_t *client, client_request_t *item, const meta_t *meta)
     if (owner)
         routes_correct (client, item->slot, meta->given & META_epoch ? meta->epoch : 0, owner);
     //  The lane puts it back before later requests for its key.
-    if (item->in_run && owner && routes_of (client, item) == owner)
+    if (item->in_run
+        && (runs_may_follow (client, item) || retry_waits (client, item->slot)
+            || runs_queued_on (client, item->slot)))
         retry_later (client, item, 0);
     else
-        connection_queue (owner ? owner : client->connections[0], item);
+        runs_queue (client, owner ? owner : client->connections[0], item);
     return S_AGAIN;
 }
 

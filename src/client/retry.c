@@ -109,7 +109,7 @@ retry_due (zgrid_client_t *client, uint64_t now)
         s_move_items (client, lane, &items);
         for (client_request_t *item; (item = STAILQ_FIRST (&items));) {
             STAILQ_REMOVE_HEAD (&items, place);
-            connection_queue (s_target (client, item), item);
+            runs_queue (client, s_target (client, item), item);
         }
     }
 }
@@ -159,7 +159,7 @@ s_unqueue (zgrid_client_t *client, connection_t *connection, bool divert)
         if (divert && retry_waits (client, item->slot))
             retry_behind (client, item);
         else
-            connection_queue (divert ? connection : s_target (client, item), item);
+            runs_queue (client, divert ? connection : s_target (client, item), item);
     }
 }
 
@@ -170,6 +170,17 @@ retry_divert (zgrid_client_t *client)
     for (size_t at = 0; client->waiting && at < client->connection_count; at++)
         if (client->connections[at]->queued)
             s_unqueue (client, client->connections[at], true);
+}
+
+void
+retry_await_session (zgrid_client_t *client, client_request_t *item)
+{
+    //  Queued items move only to a lane that is not empty, so the new item enters first and then steps back.
+    struct items *items = &s_lane (client, item->slot)->items;
+    retry_later (client, item, CLIENT_LEARN_MS);
+    retry_divert (client);
+    STAILQ_REMOVE (items, item, client_request, place);
+    STAILQ_INSERT_TAIL (items, item, place);
 }
 
 bool

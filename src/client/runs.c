@@ -77,12 +77,28 @@ runs_blocker (zgrid_client_t *client, client_request_t *item)
     s_share_slot (client, item->slot);
     const run_bucket_t *bucket = s_bucket (client, item);
     const client_request_t *write = s_find_earlier (&bucket->writes, item);
-    //  A router replaces `after` with its own, so the option cannot refer to another connection.
+    //  A router replaces `after` with its own, and continues with the next write when it gives up on one. So
+    //  each message to a router must begin with the key's oldest unanswered write.
     if (write
         && (!write->guard || write->connection != item->connection
+            || item->connection == client->connections[0]
             || (item->guarded && session_of (client, item) != write->guard)))
         return write;
     return s_is_write (item) ? s_find_earlier (&bucket->reads, item) : NULL;
+}
+
+connection_t *
+runs_queued_on (const zgrid_client_t *client, uint16_t slot)
+{
+    const run_tail_t *tail = &client->runs.tails[slot];
+    for (size_t at = 0; tail->connection && at < client->connection_count; at++) {
+        connection_t *connection = client->connections[at];
+        const client_request_t *first = STAILQ_FIRST (&connection->queue);
+        if (connection->number == tail->connection && first
+            && tail->position - first->queued_as <= connection->position - first->queued_as)
+            return connection;
+    }
+    return NULL;
 }
 
 //  Makes the record end with a map that has three more options than before. Returns where they belong.
