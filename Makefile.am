@@ -55,7 +55,7 @@ include packaging/local.mk
 #  Checks of the tree itself
 CHECKS = tools/check-layers.sh tools/check-sizes.sh tools/check-words.sh tools/check-headers.sh \
     tools/check-format.sh tools/check-tree.sh tools/check-scripts.sh tools/check-types.sh tools/check-circles.py \
-    tools/check-promises.sh tools/check-page.py tools/check-tidy.sh
+    tools/check-promises.sh tools/check-page.py tools/check-situations.py tools/check-tidy.sh
 dist_check_SCRIPTS += $(CHECKS)
 TESTS += $(CHECKS)
 EXTRA_DIST += tools/named-tests.mk tools/lint-exempt.txt tools/circles.txt tools/size-debt.txt tools/promises-0.1.txt tools/promises-0.2.txt \

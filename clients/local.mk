@@ -22,7 +22,7 @@ NODE_CLIENT = README.md eslint.config.js index.cjs index.d.cts index.d.ts index.
     lib/wire.js test/cases.js test/history.js test/keyv.test.js test/kill.js test/server.js test/settings.js \
     test/types.ts lib/calls.js lib/elections.js lib/loading.js lib/locks.js lib/renewal.js lib/timing.js \
     lib/transactions.js lib/watch.js test/bank.js test/features.js lib/queues.js test/worker.js \
-    lib/collections.js lib/options.js lib/ordering.js lib/runs.js test/ordering.js test/service.js
+    lib/collections.js lib/options.js lib/ordering.js lib/runs.js test/ordering.js test/service.js test/old-server.js test/quiet-watch.js
 EXTRA_DIST += $(NODE_CLIENT:%=clients/node/%)
 JAVA_CLIENT = AsyncMap Call Callbacks Change Codec ConnectOptions Connection ConnectionState ElectionOptions Feed \
     Grid GridCollection GridHash GridList GridLock GridMap GridQueue GridSet GridSortedSet Holdings Job Json KeyOrder \
@@ -41,5 +41,5 @@ GO_CLIENT = README.md bank_test.go cases_test.go codec.go commit.go contracts_te
     socket_unix.go sockets.go state.go subscriber.go timeout_linux.go timeout_other.go topics.go transaction.go url.go \
     watch.go wire.go worker_test.go \
     collection.go collection_test.go hash.go jobs_test.go list.go loader_test.go order.go set.go shutdown.go \
-    order_test.go shutdown_test.go sorted_set.go watch_test.go
+    order_test.go shutdown_test.go sorted_set.go watch_test.go quiet_watch_test.go
 EXTRA_DIST += $(GO_CLIENT:%=clients/go/%)

@@ -219,6 +219,7 @@ zgrid_czmq_worker_actor (zgrid_client_t *client, const char *map, zgrid_bytes_t 
 //    "ERROR", status, error message    The watch has ended
 //
 //  The kind is "put", "delete", "expire", "evict" or "collection", and the TTL is in milliseconds or -1.
+//  After the status "CURSOR_EXPIRED" or "CLUSTER_MISMATCH", start again from a snapshot.
 ZGRID_EXPORT zactor_t *
 zgrid_czmq_watch_actor (zgrid_watch_t *watch);
 

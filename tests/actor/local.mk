@@ -24,6 +24,7 @@ LIBRARY_TESTS += tests/actor/check_client_queue
 LIBRARY_TESTS += tests/actor/check_client_renewing
 LIBRARY_TESTS += tests/actor/check_client_scouts
 LIBRARY_TESTS += tests/actor/check_client_sessions
+LIBRARY_TESTS += tests/actor/check_client_situations
 LIBRARY_TESTS += tests/actor/check_client_transactions
 LIBRARY_TESTS += tests/actor/check_client_watch
 LIBRARY_TESTS += tests/actor/check_curve_sockets

@@ -15,7 +15,7 @@ if not NODE or int(re.findall(r"\d+", subprocess.check_output([NODE, "--version"
     print("Node.js 18 or later is not installed")
     sys.exit(77)
 
-from clients import play, run  # noqa: E402
+from clients import play, run, sealed  # noqa: E402
 from cluster import BUILD, SOURCE, main  # noqa: E402
 
 TESTS = os.path.join(os.path.abspath(SOURCE), "clients", "node", "test")
@@ -25,6 +25,8 @@ def scenario():
     run([NODE, os.path.join(TESTS, "settings.js")])
     run([NODE, os.path.join(TESTS, "ordering.js")])
     run([NODE, os.path.join(TESTS, "service.js"), os.path.join(BUILD, "zgridd")])
+    with sealed() as server:
+        run([NODE, os.path.join(TESTS, "quiet-watch.js"), server.url])
     return play(*([NODE, os.path.join(TESTS, name)] for name in ("cases.js", "server.js", "kill.js", "history.js")))
 
 

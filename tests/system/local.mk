@@ -90,6 +90,11 @@ EXTRA_DIST += tests/system/sandbox.py tests/system/secured.py
 
 #  Earlier releases, from the repository's history
 RELEASE_TESTS = tests/release/check_release.py tests/release/check_release_0_2.py tests/release/check_release_0_3.py
+RELEASE_TESTS += tests/release/check_new_options.py
+check_PROGRAMS += tests/release/new_options
+tests_release_new_options_SOURCES = tests/release/new_options.c
+tests_release_new_options_CPPFLAGS = $(USER_CPPFLAGS) $(CZMQ_CFLAGS) $(ZMQ_CFLAGS)
+tests_release_new_options_LDADD = libzgrid.la $(CZMQ_LIBS) $(ZMQ_LIBS)
 dist_check_SCRIPTS += $(RELEASE_TESTS)
 TESTS += $(RELEASE_TESTS)
 EXTRA_DIST += tests/release/releases.py tests/release/deployment.py tests/release/build.sh tests/release/packages.sh
@@ -133,6 +138,11 @@ STORAGE_TESTS = tests/system/check_storage.py tests/system/check_storage_ap.py t
     tests/system/check_storage_disks.py tests/system/check_storage_power_cluster.py \
     tests/system/check_storage_power_later.py tests/system/check_storage_damage.py \
     tests/system/check_storage_hang.py tests/system/check_storage_space.py tests/system/check_storage_clock.py
+STORAGE_TESTS += tests/system/check_c_order.py
+check_PROGRAMS += tests/system/ordered_writer
+tests_system_ordered_writer_SOURCES = tests/system/ordered_writer.c
+tests_system_ordered_writer_CPPFLAGS = $(USER_CPPFLAGS) $(CZMQ_CFLAGS) $(ZMQ_CFLAGS)
+tests_system_ordered_writer_LDADD = libzgrid.la $(CZMQ_LIBS) $(ZMQ_LIBS)
 dist_check_SCRIPTS += $(STORAGE_TESTS)
 TESTS += $(STORAGE_TESTS)
 EXTRA_DIST += tests/system/storage.py tests/system/storage-format-1.tar.gz \

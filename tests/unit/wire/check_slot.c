@@ -1,5 +1,7 @@
 //  check_slot: from a key to its slot and partition.
 //  SPDX-License-Identifier: MPL-2.0
+#include <jansson.h>
+
 #include "lib/block.h"
 #include "lib/test.h"
 #include "wire/slot.h"
@@ -24,6 +26,26 @@ s_crc_slow (const uint8_t *data, size_t size)
 }
 
 TEST_CASE ("slot", .timeout = TEST_TIMEOUT);
+
+TEST (the_cases_of_the_other_clients_pass)
+{
+    char path[4096];
+    const char *source = getenv ("ZGRID_SOURCE");
+    (void) snprintf (path, sizeof path, "%s/clients/cases.json", source ? source : ".");
+    json_t *all = json_load_file (path, JSON_ALLOW_NUL, NULL), *cases = json_object_get (all, "slots");
+    ck_assert_uint_gt (json_array_size (cases), 0);
+    for (size_t at = 0; at < json_array_size (cases); at++) {
+        const char *hex;
+        int slot;
+        ck_assert_int_eq (json_unpack (json_array_get (cases, at), "[si]", &hex, &slot), 0);
+        uint8_t key[256] = { 0 };
+        size_t size = 0;
+        for (; *hex && size < sizeof key; hex += 2)
+            key[size++] = (uint8_t) strtoul ((char[]) { hex[0], hex[1], 0 }, NULL, 16);
+        ck_assert_int_eq (slot_of_key (bytes_of (key, size)), slot);
+    }
+    json_decref (all);
+}
 
 TEST (the_crc_has_the_published_check_value)
 {
