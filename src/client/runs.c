@@ -77,11 +77,9 @@ runs_blocker (zgrid_client_t *client, client_request_t *item)
     s_share_slot (client, item->slot);
     const run_bucket_t *bucket = s_bucket (client, item);
     const client_request_t *write = s_find_earlier (&bucket->writes, item);
-    //  A router replaces `after` with its own, and continues with the next write when it gives up on one. So
-    //  each message to a router must begin with the key's oldest unanswered write.
+    //  Over another connection, the request could arrive first and be rejected.
     if (write
         && (!write->guard || write->connection != item->connection
-            || item->connection == client->connections[0]
             || (item->guarded && session_of (client, item) != write->guard)))
         return write;
     return s_is_write (item) ? s_find_earlier (&bucket->reads, item) : NULL;

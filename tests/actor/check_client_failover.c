@@ -296,8 +296,7 @@ TEST (nothing_floods_a_single_server_that_is_silent)
     zgrid_future_t *futures[1000];
     uint64_t before = one_count (FAKE_RECORDS);
     for (unsigned at = 0; at < 1000; at++)
-        futures[at] = zgrid_client_incr_future (one_client, "map", (zgrid_bytes_t) { &at, sizeof at }, 1,
-                                                &options);
+        futures[at] = zgrid_client_incr_future (one_client, "map", zgrid_str ("n"), 1, &options);
     for (unsigned at = 0; at < 1000; at++) {
         ck_assert (zgrid_future_wait (futures[at], 0));
         ck_assert_int_eq (zgrid_future_entry (futures[at])->status, ZGRID_MAYBE);

@@ -103,7 +103,7 @@ def scenario() -> str:
     with SecuredSite(sets, profile="lan", power=True) as site, contextlib.ExitStack() as stack:
         site.serve()
         writers = [stack.enter_context(contextlib.closing(Writer(site, interface, kind)))
-                   for interface in ("futures", "actor") for kind in ("push", "append", "transact")]
+                   for interface in ("futures", "actor", "indirect") for kind in ("push", "append", "transact")]
         wait_for_progress(writers)
         lose_quorum(site, writers)
         for fault in ("pause", "kill") * rounds(1) + ("drain", "slow"):

@@ -2,9 +2,9 @@
 //  until its input ends. It prints the number and the status of each write.
 //  SPDX-License-Identifier: MPL-2.0
 //
-//      ordered_writer URL KEY futures|actor push|append|transact
+//      ordered_writer URL KEY futures|actor|indirect push|append|transact
 //
-//  With "transact", some of the pushes are transactions.
+//  With "transact", some of the pushes are transactions. With "indirect", futures go through a router.
 #include <poll.h>
 #include <zgrid_czmq.h>
 
@@ -53,13 +53,14 @@ static void
 s_write (zgrid_client_t *client, zactor_t *actor, const char *key, const char *kind, unsigned number)
 {
     const char *op = streq (kind, "append") ? "APPEND" : "PUSH";
-    if (streq (kind, "transact") && number % TRANSACTION_INTERVAL == 0)
+    bool is_transaction = streq (kind, "transact") && number % TRANSACTION_INTERVAL == 0;
+    if (is_transaction)
         op = "TRANSACT";
     char text[16];
     (void) snprintf (text, sizeof text, "%u ", number);
     if (!actor)
         zgrid_future_then (s_start (client, op, zgrid_str (key), text), s_complete, strdup (text));
-    else if (streq (op, "TRANSACT"))
+    else if (is_transaction)
         zstr_sendx (actor, op, text, "PUSH", "m", key, text, NULL);
     else
         zstr_sendx (actor, op, text, "m", key, text, NULL);
@@ -81,6 +82,7 @@ main (int argc, char **argv)
     zgrid_client_options_t options = ZGRID_CLIENT_OPTIONS_INIT;
     zgrid_client_t *client;
     options.endpoints = argv[1];
+    options.indirect = argc == 5 && streq (argv[3], "indirect");
     if (argc != 5 || zgrid_client_new (&client, &options) != ZGRID_OK)
         return 2;
     zactor_t *actor = streq (argv[3], "actor") ? zgrid_czmq_client_actor (client) : NULL;

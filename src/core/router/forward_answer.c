@@ -286,6 +286,15 @@ s_is_refusal (unsigned status)
            || status == ZGRID_UNAVAILABLE;
 }
 
+//  The record may be waiting for a write that only its client can send again. A retry here would hold that
+//  write up.
+static bool
+s_client_must_retry (const forward_record_t *record, unsigned status)
+{
+    return status == ZGRID_TRYAGAIN && record->after && !record_predecessor (record)
+           && !(record->write && record->unknown);
+}
+
 static void
 s_answer (forward_t *self, forward_record_t *record, const reply_t *reply, bytes_t raw, uint64_t now)
 {
@@ -298,7 +307,7 @@ s_answer (forward_t *self, forward_record_t *record, const reply_t *reply, bytes
     }
     if (status != ZGRID_UNAVAILABLE)
         record->refused_since = 0;
-    if (!record->policy.is_retried)
+    if (!record->policy.is_retried || s_client_must_retry (record, status))
         s_finish (self, record, reply, raw, now);
     else if (s_is_refusal (status) && !(record->path == PATH_LOCAL && status == ZGRID_MOVED))
         s_refused (self, record, reply, now);

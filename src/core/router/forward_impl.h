@@ -179,6 +179,7 @@ struct forward_record {
     uint64_t epoch;          // Of the partition, when it was sent
     uint64_t refused_since;  // First UNAVAILABLE in a row; 0: none
     uint64_t ack;            // From the client, with its session
+    uint64_t after;          // The write that the client has named as its predecessor; 0: none
     uint64_t cursor;         // SCAN through all partitions
     uint64_t stride;         // split_cursor
     node_id_t sent_to, hint; // hint: from MOVED; 0: as in the view

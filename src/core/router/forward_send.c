@@ -136,6 +136,18 @@ s_name (forward_t *self, forward_record_t *record)
 //  ------------------------------------------------------------------------------------------------
 //  Encoding
 
+//  Returns the ID of the write that must be executed first, or 0. The client may name one that this router
+//  has already refused, or has never seen.
+static uint64_t
+s_after (const forward_record_t *record, const forward_record_t *predecessor)
+{
+    if (!predecessor)
+        return record->after;
+    bool is_later = record->after > predecessor->wire_id
+                    && memcmp (predecessor->session, record->session, SESSION_SIZE) == 0;
+    return is_later ? record->after : predecessor->wire_id;
+}
+
 static void
 s_encode (const forward_t *self, const forward_record_t *record, bool relayed, uint64_t now, buf_t *out)
 {
@@ -144,7 +156,8 @@ s_encode (const forward_t *self, const forward_record_t *record, bool relayed, u
     bool parks = record_may_park (record, now);
     uint32_t pairs = record->pair_count + record->by_partition + record->by_cursor + relayed + marked + parks;
     const forward_record_t *predecessor = record_predecessor (record);
-    if (predecessor)
+    uint64_t after = s_after (record, predecessor);
+    if (after)
         pairs += has_session ? 1 : 2;
     if (has_session)
         pairs += record->served_by == SERVED_BY_ANY ? 4 : 3;
@@ -176,9 +189,9 @@ s_encode (const forward_t *self, const forward_record_t *record, bool relayed, u
         wire_add_named_uint (out, "park", 1);
     if (marked)
         wire_add_named_uint (out, "fwd", 1);
-    if (predecessor)
-        wire_add_named_uint (out, "after", predecessor->wire_id);
-    if (has_session || predecessor) {
+    if (after)
+        wire_add_named_uint (out, "after", after);
+    if (has_session || after) {
         wire_add_text (out, "session");
         wire_add_bytes (out, bytes_of ((predecessor ? predecessor : record)->session, SESSION_SIZE));
     }
@@ -254,7 +267,7 @@ s_keep (forward_t *self, target_t *target, bool detour, uint64_t now)
             && !record_predecessor (record))
             continue;
         TAILQ_REMOVE (&target->due, record, in_due);
-        if (record_predecessor (record)) { // Another router would not pass on the option `after`
+        if (record_predecessor (record)) { // A detour carries only the head of a run
             record_hold (self, record);
             continue;
         }

@@ -480,3 +480,19 @@ TEST_LOOP (whatever_happens_each_record_is_answered_once_and_run_once_in_order, 
     const char *given = getenv ("ZGRID_SEED");
     s_soak (given ? strtoull (given, NULL, 10) : (uint64_t) _i + 1);
 }
+
+TEST (a_write_does_not_overtake_one_that_its_client_will_retry)
+{
+    options_t first = { .given = OPT_session, .session = value_bytes (bytes_str ("0123456789abcdef")) };
+    options_t second = first;
+    second.given |= OPT_after;
+    second.after = 1;
+    owners_ask (net, "ann", 2, OP_INCR, 3, 0, &second);
+    owners_run (net);
+    net_answered ("ann", 2, ZGRID_TRYAGAIN, 0);
+    owners_ask (net, "bob", 1, OP_INCR, 3, 0, &first);
+    owners_ask (net, "bob", 2, OP_INCR, 3, 0, &second);
+    owners_run (net);
+    net_answered ("bob", 2, ZGRID_OK, 2);
+    net_all_gone ();
+}
