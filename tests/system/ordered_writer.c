@@ -86,9 +86,10 @@ main (int argc, char **argv)
     if (argc != 5 || zgrid_client_new (&client, &options) != ZGRID_OK)
         return 2;
     zactor_t *actor = streq (argv[3], "actor") ? zgrid_czmq_client_actor (client) : NULL;
+    int burst = streq (argv[4], "append") ? 2 : BURST; // Each APPEND replicates the whole string
     struct pollfd input = { STDIN_FILENO, POLLIN, 0 };
     for (unsigned sent = 0; input.fd >= 0 || s_answered < sent;) {
-        for (int at = 0; input.fd >= 0 && at < BURST && sent - s_answered < DEPTH; at++)
+        for (int at = 0; input.fd >= 0 && at < burst && sent - s_answered < DEPTH; at++)
             s_write (client, actor, argv[2], argv[4], sent++);
         if (actor)
             s_read_replies (actor);

@@ -14,8 +14,7 @@
 #define S_WORKING_COPIES 4        // Working memory also passes through interpreters, messages and logs
 #define S_WORKING_LINGER_MS 10000 // The allocator takes about this long to return it
 
-#define S_GRACE_LEAST 16384 // Smaller intents are not worth a write to shared memory
-#define S_GRACE_FACTOR 6    // A stored collection is up to this many times as large as its intents
+#define S_GRACE_FACTOR 6 // A stored collection is up to this many times as large as its intents
 #define S_GRACE_MS 2000
 #define S_GRACE_BYTES_PER_MS 32768 // Deleted collections are freed faster than this
 
@@ -229,7 +228,7 @@ budgets_grace (const budgets_t *self, uint64_t now)
 void
 budgets_report_intents (budgets_t *self, uint64_t bytes, uint64_t now)
 {
-    if (!self || bytes < S_GRACE_LEAST)
+    if (!self || bytes < BUDGET_GRACE_LEAST)
         return;
     uint64_t grace = budgets_grace (self, now);
     bytes *= S_GRACE_FACTOR;
@@ -237,6 +236,13 @@ budgets_report_intents (budgets_t *self, uint64_t bytes, uint64_t now)
         return;
     self->grace_bytes = grace = bytes > grace ? bytes : grace;
     self->grace_until = now + S_GRACE_MS + grace / S_GRACE_BYTES_PER_MS;
+}
+
+void
+budgets_end_grace (budgets_t *self)
+{
+    if (self)
+        self->grace_until = 0;
 }
 
 //  The part of the process's growth that working memory explains.

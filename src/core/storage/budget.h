@@ -107,11 +107,14 @@ void
 
 //  A large commit often replaces data that is freed only afterward, perhaps by another actor or member. Each
 //  actor therefore reports the size of its intents once a turn, and budgets_grace returns the excess over a
-//  limit for which nothing should be evicted yet. Both accept NULL.
+//  limit for which nothing should be evicted yet. These functions accept NULL.
+#define BUDGET_GRACE_LEAST 16384 // Smaller intents are not worth a write to shared memory
 void
     budgets_report_intents (budgets_t *self, uint64_t bytes, uint64_t now);
 uint64_t
     budgets_grace (const budgets_t *self, uint64_t now);
+void
+    budgets_end_grace (budgets_t *self);
 
 //  The budget of a map: created by its first user, destroyed with the last. NULL without memory.
 budget_pair_t *

@@ -33,7 +33,7 @@ storage_turn (storage_t *self, uint64_t now)
     if (working != self->working_bytes)
         budgets_add_working (self->config.budgets, working - self->working_bytes);
     self->working_bytes = working;
-    budgets_report_intents (self->config.budgets, self->pool.transient_bytes, now);
+    limits_report_intents (self, now);
     reclaim_turn (self->pool.reclaim);
     storage_follow (self);
 }

@@ -653,6 +653,30 @@ storage_can_evict_later (storage_t *self, const map_t *map)
            && storage_can_overdraw (self, map, (room_t) { 0, 0 });
 }
 
+static bool
+s_all_limits_nearly_hold (const storage_t *self)
+{
+    for (uint32_t at = 0; at < self->evictors_count; at++)
+        if (!storage_can_overdraw (self, self->evictors[at]->map, (room_t) { 0, 0 }))
+            return false;
+    return storage_can_overdraw (self, NULL, (room_t) { 0, 0 });
+}
+
+//  A commit that begins well above a limit ends the grace. Otherwise a series of them would prolong it forever.
+void
+limits_report_intents (storage_t *self, uint64_t now)
+{
+    bool is_large = self->pool.transient_bytes >= BUDGET_GRACE_LEAST;
+    if (is_large && !self->has_large_intents) {
+        self->grants_grace = s_all_limits_nearly_hold (self);
+        if (!self->grants_grace)
+            budgets_end_grace (self->config.budgets);
+    }
+    self->has_large_intents = is_large;
+    if (is_large && self->grants_grace)
+        budgets_report_intents (self->config.budgets, self->pool.transient_bytes, now);
+}
+
 const char *
 storage_check_evictable (storage_t *self, const map_t *map, uint64_t bytes, uint64_t now)
 {

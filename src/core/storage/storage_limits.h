@@ -43,6 +43,9 @@ int64_t
 limits_bytes_left (const storage_t *self);
 int64_t
 limits_entries_left (const storage_t *self);
+//  Asks all actors for a grace (budget.h) while this one takes part in a large commit. Called once a turn.
+void
+limits_report_intents (storage_t *self, uint64_t now);
 //  True if a recent large commit explains the shortage, so that it may end without evictions.
 bool
 limits_have_grace (const storage_t *self, int64_t bytes_left, uint64_t now);
