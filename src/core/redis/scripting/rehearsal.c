@@ -26,6 +26,7 @@
 #define S_TICK 64                // Scripts between two rounds of the storage's housekeeping
 #define S_NAME_MAX 64            // Bytes of a command's name that an error repeats
 #define S_KEY_GROWTH 8           // A run continues until it lacks this many times the keys that it knows
+#define S_BACKLOG_KEYS 16384     // A script with this many keys is working through a backlog
 #define S_WHOLE_ITEMS 16384      // Larger commits are sliced, so that they do not hold up a primary
 #define S_WHOLE_BYTES (UINT64_C (8) << 20)
 #define S_LISTED_MAX 20000000 // Keys that the listings of one run may examine
@@ -578,6 +579,15 @@ s_destination (const rehearsal_t *self, const bytes_t *args, uint32_t count)
     return database;
 }
 
+//  A run that lacks keys works with wrong data, and might never end. But each run over a backlog takes
+//  seconds, so one of them should find all the keys.
+static uint32_t
+s_misses_allowed (const rehearsal_script_t *script)
+{
+    uint32_t known = script->keys->count, least = known < S_BACKLOG_KEYS ? 0 : script->keys_max / 2;
+    return S_KEY_GROWTH * known > least ? S_KEY_GROWTH * known : least;
+}
+
 //  Copies the keys of a command that are not there yet, and notes those that are missing. False: no memory.
 static bool
 s_load (rehearsal_t *self, const command_t *command, const bytes_t *args, uint32_t count)
@@ -593,7 +603,7 @@ s_load (rehearsal_t *self, const command_t *command, const bytes_t *args, uint32
         if (!key && self->script->fetch)
             key = self->script->fetch (self->script->arg, database, name);
         if (!key) {
-            self->lacks_enough = ++self->misses >= S_KEY_GROWTH * self->script->keys->count;
+            self->lacks_enough = ++self->misses >= s_misses_allowed (self->script);
             wire_add_uint (&self->missing, database);
             wire_add_bytes (&self->missing, name);
             continue;
