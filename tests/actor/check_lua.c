@@ -203,6 +203,27 @@ TEST (compiling_is_limited)
     buf_clear (&text);
 }
 
+//  Compiling it takes longer than a short script may run. One success is enough, because it is then cached.
+TEST (a_long_text_can_be_a_short_script)
+{
+    gateway_config_t config = redis_rig_config ();
+    config.interpreter = lua_interpreter ();
+    config.script_steps = 20000;
+    config.script_bytes = 8u << 20;
+    redis_rig_close (&s_rig);
+    redis_rig_open (&s_rig, &config);
+    buf_t text = BUF_INIT;
+    buf_add_text (&text, "do return 1 end local a ");
+    while (text.size < 80000)
+        buf_add_text (&text, "a = a + 1 ");
+    buf_add (&text, "", 1);
+    for (unsigned attempts = 0; strcmp (s_said (0), ":1\r\n") != 0; attempts++) {
+        ck_assert_uint_lt (attempts, 100);
+        s_say (0, (const char *) text.data, "0");
+    }
+    buf_clear (&text);
+}
+
 TEST (extreme_arguments_are_errors)
 {
     s_fails ("return unpack({}, 0, 2147483647)", "too many results to unpack");

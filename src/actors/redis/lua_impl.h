@@ -60,6 +60,10 @@ machine_start (machine_t *self, uint64_t steps);
 //  Allows extra time for copying data that the script receives, up to the size of its memory.
 void
 machine_allow_bytes (machine_t *self, uint64_t bytes);
+//  Allows extra time for compiling the script. Otherwise a long text would never get into the cache of a
+//  thread for short scripts, however quickly it runs.
+void
+machine_allow_compiling (machine_t *self, uint64_t bytes);
 //  Extends the limits of a long script after a command whose reply has that size.
 void
 machine_note_progress (machine_t *self, uint64_t reply_bytes);

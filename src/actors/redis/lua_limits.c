@@ -16,6 +16,8 @@
 #    define S_STEP_NS 50            // CPU time that is allowed for each instruction of the limit
 #    define S_BYTE_NS 2             // Extra time for each byte that a script receives
 #    define S_TIMED_STEPS_MIN 20000 // Less than a millisecond cannot be measured reliably
+#    define S_COMPILE_BYTE_NS 150
+#    define S_COMPILE_NS_MAX 10000000
 #    define S_SAMPLE_NS 500000
 #    define S_STEPS_MAX (UINT64_C (1) << 50)
 #    define S_INTERVAL_MAX 1000 // Instructions between two checks
@@ -96,6 +98,12 @@ machine_allow_bytes (machine_t *self, uint64_t bytes)
     bytes = bytes < self->limit - self->extra_bytes ? bytes : self->limit - self->extra_bytes;
     self->extra_bytes += bytes;
     self->deadline += bytes * S_BYTE_NS;
+}
+
+void
+machine_allow_compiling (machine_t *self, uint64_t bytes)
+{
+    self->deadline += sooner (bytes * S_COMPILE_BYTE_NS, S_COMPILE_NS_MAX);
 }
 
 void

@@ -498,6 +498,7 @@ s_push_function (lua_State *lua, bytes_t text, const char *id)
     lua_getfield (lua, -1, id);
     if (lua_isnil (lua, -1)) {
         lua_pop (lua, 1);
+        machine_allow_compiling (self, text.size);
         if (s_compile (lua, (const char *) text.data, text.size, S_CHUNK) != 0) {
             lua_remove (lua, -2);
             return false;
