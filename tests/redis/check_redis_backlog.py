@@ -203,6 +203,24 @@ def replace_in_full_cache():
         wait("the excess to be evicted", lambda: client.exists("list", "b", "third") < 3, 30)
 
 
+def move_permanent_keys():
+    """A map's default TTL applies to new keys, but not to permanent ones that get another name."""
+    with servers.one_node(shared=True) as grid:
+        client = redis.Redis(*grid.up().address)
+        client.set("string", 1)
+        client.rpush("short", 1)
+        client.rpush("long", *[b"x" * 100] * 30000)
+        grid.admin("map", "default", "ttl", "3600000")
+        wait("the default TTL", lambda: client.set("new", 1) and client.ttl("new") > 0, 30)
+        for key in ("string", "short", "long"):
+            for route in ((), ("EVAL", "return redis.call(unpack(ARGV))", 0)):
+                for command in (("COPY", key, "copy", "REPLACE"), ("RENAME", "copy", "{copy}2"), ("RENAME", "{copy}2", key)):
+                    client.execute_command(*route, *command)
+                    check(client.ttl(command[2]) == -1, "%r has set a TTL" % (route + command,))
+        client.pipeline().set("fresh", 1).rename("fresh", "a").expire("string", 600).rename("string", "b").execute()
+        check(client.ttl("a") > 600 >= client.ttl("b") > 0, "a TTL was lost")
+
+
 def share_working_memory():
     """Together these commands read far more than gateway.transaction_bytes, so they have to take turns."""
     with servers.one_node(**{"gateway.transaction_bytes": 64 << 20}) as grid:
@@ -246,6 +264,7 @@ def scenario():
     read_and_remove_ranges()
     fetch_similar_messages()
     replace_in_full_cache()
+    move_permanent_keys()
     share_working_memory()
     read_without_logging()
     if sys.argv[1:] == ["standalone"]:

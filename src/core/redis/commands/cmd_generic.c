@@ -12,6 +12,7 @@
 #include "redis/connection/far_expiry.h"
 #include "base/args.h"
 #include "replacement.h"
+#include "replication/log_entry.h"
 
 #define S_TRIES 1000
 
@@ -215,6 +216,10 @@ s_compute (optimistic_t *attempt)
                        removal = { OP_DEL, request_map (request), request_arg (request, 1),
                                    true,   value_nil (),          &renamed };
         exec_value_record (&attempt->changes, &put);
+        options_t step = request_with_cause (request, (options_t) { 0 }, LOG_CAUSE_STEP);
+        if (source->ttl < 0) // The PUT would give it the map's default TTL
+            exec_value_record (&attempt->changes,
+                               &(grid_request_t) { OP_PERSIST, put.map, put.key, true, value_nil (), &step });
         if (!way->copies)
             exec_value_record (&attempt->changes, &removal);
     }

@@ -27,7 +27,8 @@
 #define S_NAME_MAX 64            // Bytes of a command's name that an error repeats
 #define S_KEY_GROWTH 8           // A run continues until it lacks this many times the keys that it knows
 #define S_BACKLOG_KEYS 16384     // A script with this many keys is working through a backlog
-#define S_WHOLE_ITEMS 16384      // Larger commits are sliced, so that they do not hold up a primary
+#define S_RECENT_MISSES 256
+#define S_WHOLE_ITEMS 16384 // Larger commits are sliced, so that they do not hold up a primary
 #define S_WHOLE_BYTES (UINT64_C (8) << 20)
 #define S_LISTED_MAX 20000000 // Keys that the listings of one run may examine
 
@@ -45,6 +46,8 @@ struct rehearsal {
     buf_t request, replies; // Of the storage
     buf_t missing;
     uint32_t misses;
+    uint32_t repeated_misses; // In a row
+    uint64_t recent_misses[S_RECENT_MISSES];
     uint32_t node_misses;
     read_key_t *lacking; // The collection whose node the current record lacks, and that node
     uint64_t lacked;
@@ -580,12 +583,17 @@ s_destination (const rehearsal_t *self, const bytes_t *args, uint32_t count)
 }
 
 //  A run that lacks keys works with wrong data, and might never end. But each run over a backlog takes
-//  seconds, so one of them should find all the keys.
-static uint32_t
-s_misses_allowed (const rehearsal_script_t *script)
+//  seconds, so it continues for as long as it finds new keys.
+static void
+s_count_miss (rehearsal_t *self, bytes_t name)
 {
-    uint32_t known = script->keys->count, least = known < S_BACKLOG_KEYS ? 0 : script->keys_max / 2;
-    return S_KEY_GROWTH * known > least ? S_KEY_GROWTH * known : least;
+    uint64_t hash = hash_bytes (name), *recent = &self->recent_misses[hash % S_RECENT_MISSES];
+    uint32_t known = self->script->keys->count;
+    self->repeated_misses = *recent == hash && self->misses ? self->repeated_misses + 1 : 0;
+    *recent = hash;
+    bool is_in_backlog = known >= S_BACKLOG_KEYS && self->repeated_misses < S_RECENT_MISSES
+                         && self->misses < self->script->keys_max / 2;
+    self->lacks_enough = ++self->misses >= S_KEY_GROWTH * known && !is_in_backlog;
 }
 
 //  Copies the keys of a command that are not there yet, and notes those that are missing. False: no memory.
@@ -603,7 +611,7 @@ s_load (rehearsal_t *self, const command_t *command, const bytes_t *args, uint32
         if (!key && self->script->fetch)
             key = self->script->fetch (self->script->arg, database, name);
         if (!key) {
-            self->lacks_enough = ++self->misses >= s_misses_allowed (self->script);
+            s_count_miss (self, name);
             wire_add_uint (&self->missing, database);
             wire_add_bytes (&self->missing, name);
             continue;
@@ -870,6 +878,29 @@ s_run (rehearsal_t *self, redis_request_t *request)
     return request_is_done (request) && !request->reply.failed;
 }
 
+//  A RENAME or COPY that is committed as ordinary writes would give a permanent key its map's default TTL.
+static void
+s_keep_permanent (rehearsal_t *self, uint32_t records)
+{
+    const bytes_t *args = self->last->args;
+    const read_key_t *source = read_set_find (self->script->keys, self->caller.database, args[1]);
+    bool is_single_record = records == 1 && slot_of_key (args[1]) == slot_of_key (args[2]);
+    if (is_single_record || !source || !source->version || source->ttl >= 0)
+        return;
+    options_t step = request_with_cause (self->last, (options_t) { 0 }, LOG_CAUSE_STEP);
+    bool has_map = gateway_map (self->gateway, s_destination (self, args, request_count (self->last)),
+                                &self->map);
+    grid_request_t record = { OP_TTL, buf_bytes (&self->map), args[2], true, value_nil (), NULL };
+    reply_t ttl;
+    if (!has_map || !s_execute_one (self, &record, &self->moved, &ttl))
+        self->script->changes->records.failed = true;
+    else if (ttl.status == ZGRID_OK && ttl.value.integer < 0) {
+        record.op = OP_PERSIST;
+        record.options = &step;
+        exec_value_record (self->script->changes, &record);
+    }
+}
+
 //  A command such as SUNIONSTORE makes several changes. The copies cannot be rolled back, so if it fails
 //  after the first, nothing of the run may be committed.
 static bool
@@ -890,7 +921,10 @@ s_run_whole (rehearsal_t *self, bytes_t *reply)
     if (text[0] == '-' && changes->records_count != before) {
         snprintf (self->failure, sizeof self->failure, "%.*s", (int) strcspn (text + 1, "\r"), text + 1);
         self->fault = self->failure;
-    }
+    } else if (changes->records_count != before
+               && (self->last->command->id == COMMAND_ID_COPY
+                   || self->last->command->id == COMMAND_ID_RENAME))
+        s_keep_permanent (self, changes->records_count - before);
     return true;
 }
 
