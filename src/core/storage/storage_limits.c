@@ -662,7 +662,7 @@ s_all_limits_nearly_hold (const storage_t *self)
     return storage_can_overdraw (self, NULL, (room_t) { 0, 0 });
 }
 
-//  A commit that begins well above a limit ends the grace. Otherwise a series of them would prolong it forever.
+//  A commit that begins well above a limit ends the grace, or a series of them would prolong it forever.
 void
 limits_report_intents (storage_t *self, uint64_t now)
 {
