@@ -119,7 +119,7 @@ collection_unpack (collection_op_t *op)
 }
 
 //  ------------------------------------------------------------------------------------------------
-//  New sets
+//  New collections
 
 bool
 packer_read_member (mp_reader_t *reader, bytes_t *member, double *score)
@@ -217,6 +217,17 @@ s_add_next (packer_t *self, buf_t *piece)
         s_add_item (piece, ZSET_INDEX | s_hash (self, member), bytes_of (&key, sizeof key));
 }
 
+static void
+s_add_next_element (packer_t *self, buf_t *piece)
+{
+    mp_reader_t reader = mp_of (bytes_after (self->members, self->offset));
+    bytes_t element = { NULL, 0 };
+    (void) mp_bytes (&reader, &element);
+    s_add_item (piece, 0, element);
+    self->offset = (size_t) (reader.at - self->members.data);
+    self->next++;
+}
+
 static bool
 s_is_done (const packer_t *self)
 {
@@ -227,18 +238,20 @@ bool
 packer_next (packer_t *self, size_t bytes, buf_t *piece)
 {
     uint8_t head[HEAD_SIZE] = { [HEAD_TYPE] = self->has_scores ? COLLECTION_ZSET : COLLECTION_SET,
-                                [HEAD_FLAGS] = self->has_scores ? 0 : HEAD_SORTED };
+                                [HEAD_FLAGS] = self->has_scores || self->is_list ? 0 : HEAD_SORTED };
+    if (self->is_list)
+        head[HEAD_TYPE] = COLLECTION_LIST;
     buf_reset (piece);
     if (s_is_done (self))
         return false;
-    if (!self->order && !s_find_members (self)) {
+    if (!self->is_list && !self->order && !s_find_members (self)) {
         piece->failed = true;
         return false;
     }
     memcpy (head + HEAD_SEED, &self->seed, sizeof self->seed);
     buf_add (piece, head, sizeof head);
     do
-        s_add_next (self, piece);
+        (self->is_list ? s_add_next_element : s_add_next) (self, piece);
     while (!s_is_done (self) && piece->size < bytes);
     return !piece->failed;
 }
@@ -246,5 +259,6 @@ packer_next (packer_t *self, size_t bytes, buf_t *piece)
 void
 packer_clear (packer_t *self)
 {
-    mem_discard (self->order, self->count * sizeof *self->order);
+    if (self->order)
+        mem_discard (self->order, self->count * sizeof *self->order);
 }

@@ -20,16 +20,18 @@ packed_count (bytes_t piece);
 bool
 packer_read_member (mp_reader_t *reader, bytes_t *member, double *score);
 
-//  Packs a new set or sorted set. Appending items in their order is several times faster than adding members.
+//  Packs a new list, set or sorted set. Appending items in their order is several times faster than adding
+//  members.
 typedef struct {
     //  Set by the caller
-    bytes_t members; // As for packer_read_member. Only a set may have duplicates
-    uint32_t count;  // The first call of packer_next subtracts the duplicates
-    bool has_scores, is_descending;
+    bytes_t members; // As for packer_read_member. A sorted set must not have duplicates
+    uint32_t count;  // The first call of packer_next subtracts a set's duplicates
+    bool has_scores, is_descending, is_list;
     uint64_t seed;
     //  Private
     uint64_t *order; // The offset of each member, and in the upper half the top of its hash
     uint64_t next;
+    size_t offset; // Where a list's next element begins
 } packer_t;
 
 //  Replaces `piece` by the next one, of about that size. Returns false at the end, or if `piece` has failed.

@@ -270,7 +270,7 @@ s_store (const s_result_t *self, unsigned cause, packer_t set)
 {
     set.members = buf_bytes (&self->members);
     set.count = self->count;
-    if (replacement_store (self->request, cause, &set))
+    if (replacement_store (self->request, request_arg (self->request, 1), cause, &set))
         request_int (self->request, set.count);
 }
 

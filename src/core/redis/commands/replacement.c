@@ -76,7 +76,7 @@ s_add_at_once (const replaced_key_t *self, const packer_t *set)
     buf_t *words = request_words (self->request);
     buf_reset (words);
     wire_add_array (words, 1 + set->count * (set->has_scores ? 2 : 1));
-    wire_add_text (words, set->has_scores ? "ZADD" : "SADD");
+    wire_add_text (words, set->is_list ? "RPUSH" : set->has_scores ? "ZADD" : "SADD");
     mp_reader_t reader = mp_of (set->members);
     double score = 0;
     for (bytes_t member; packer_read_member (&reader, &member, set->has_scores ? &score : NULL);) {
@@ -111,10 +111,9 @@ replacement_packs (const redis_request_t *request, size_t bytes)
 }
 
 bool
-replacement_store (redis_request_t *request, unsigned cause, packer_t *set)
+replacement_store (redis_request_t *request, bytes_t key, unsigned cause, packer_t *set)
 {
-    replaced_key_t target = { request, request_map (request), request_arg (request, 1), .cause = cause,
-                              .has_all = true };
+    replaced_key_t target = { request, request_map (request), key, .cause = cause, .has_all = true };
     if (set->count == 0)
         return s_remove (&target, OP_DEL);
     set->seed = hash_key (request_secret (request), target.key);

@@ -105,6 +105,9 @@ typedef struct {
     //  read its key any more. With `has_read_all` the copies of other keys are freed too. False: it has to be
     //  executed.
     bool (*record_only) (void *arg, const struct grid_request *record, bool has_read_all);
+    //  Only in a sandbox: see request_load_key and request_spend.
+    bool (*load_key) (void *arg, bytes_t key);
+    bool (*spend) (void *arg, int64_t work);
     //  Adds or removes a ZeroMQ subscription at the node's pubsub actor (subscriptions.h). NULL: there is
     //  none.
     void (*follow) (void *arg, bytes_t topic, bool on);
