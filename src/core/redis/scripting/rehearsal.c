@@ -725,7 +725,8 @@ s_repeat_update (rehearsal_t *self, const request_t *request, const reply_t *rep
 {
     buf_t *pinned = &self->moved;
     buf_reset (pinned);
-    if (!collection_pin (request->value, reply->value, pinned)) {
+    const collection_inputs_t inputs = { self->script->moment.wall, self->gateway->config.value_max };
+    if (!collection_pin (request->value, reply->value, inputs, pinned)) {
         exec_value_repeat (self->script->changes, request);
         return;
     }
