@@ -320,7 +320,10 @@ zgrid_client_flush (zgrid_client_t *self)
     //  Without an event loop, the caller may not return soon, and expects that the requests leave now. A
     //  connection to a dead member may still hold messages whose requests have since gone elsewhere.
     for (size_t at = 0; self->epoll.number == -1 && at < self->connection_count; at++)
-        if (self->connections[at]->stream && self->connections[at]->flying)
+        if (self->connections[at]->stream && self->connections[at]->flying) {
             stream_settle (self->connections[at]->stream, S_SETTLE_MS);
+            //  A stream holds only a few messages until its handshake is complete.
+            retry_flush (self, self->connections[at], true);
+        }
     s_watch_all (self);
 }

@@ -165,6 +165,8 @@ TEST (writes_to_one_key_do_not_wait_for_replies)
 {
     zgrid_client_t *client = one_node_clients[1];
     zgrid_future_t *futures[1000];
+    //  Requests also wait for their connection's handshake, so that is completed first.
+    s_await (zgrid_client_get_future (client, "m", S_KEY, NULL), ZGRID_NOTFOUND);
     for (int at = 0; at < 1000; at++)
         futures[at] = zgrid_client_incr_future (client, "m", S_KEY, 1, NULL);
     zgrid_client_flush (client);
