@@ -12,6 +12,13 @@ s_local (const storage_t *self, const partition_t *part)
     return (uint32_t) (part - self->partitions);
 }
 
+//  The only nodes with a deadline are the lists of subtrees that remain to be freed.
+static bool
+s_is_garbage (const change_t *change)
+{
+    return change->left && change->key.size == PAGES_KEY_SIZE && is_companion (change->map);
+}
+
 static map_t *
 s_map (storage_t *self, bytes_t name)
 {
@@ -275,6 +282,8 @@ replica_apply_entry (storage_t *self, partition_t *part, bytes_t entry, uint64_t
         map_t *map = change.kind == CHANGE_FLOOR ? NULL : s_map (self, change.map);
         if (change.kind != CHANGE_FLOOR && !map)
             return false;
+        if (s_is_garbage (&change))
+            budgets_report_garbage (self->config.budgets, now);
         if (change.kind == CHANGE_PUT)
             done = s_put (self, part, map, &change, seq, now);
         else if (change.kind == CHANGE_PATCH)

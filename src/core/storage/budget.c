@@ -16,6 +16,7 @@
 
 #define S_GRACE_FACTOR 6 // A stored collection is up to this many times as large as its intents
 #define S_GRACE_MS 2000
+#define S_GARBAGE_MS 250           // Steps are a millisecond apart, but may reach a replica in bursts
 #define S_GRACE_BYTES_PER_MS 32768 // Deleted collections are freed faster than this
 
 void
@@ -158,7 +159,7 @@ struct budgets {
     _Atomic uint64_t working;             // See budgets_add_working
     uint64_t working_peak, working_until; // Its recent maximum, and for how long that counts
     uint64_t overhead;                    // What the process needed beyond its entries before that
-    _Atomic uint64_t grace_bytes, grace_until;
+    _Atomic uint64_t grace_bytes, grace_until, garbage_until;
     atomic_flag busy; // Guards the list; held only for a few steps, when a view has changed
     s_map_t *maps;
 };
@@ -243,6 +244,19 @@ budgets_end_grace (budgets_t *self)
 {
     if (self)
         self->grace_until = 0;
+}
+
+void
+budgets_report_garbage (budgets_t *self, uint64_t now)
+{
+    if (self)
+        self->garbage_until = now + S_GARBAGE_MS;
+}
+
+bool
+budgets_are_freeing_garbage (const budgets_t *self, uint64_t now)
+{
+    return self && now < self->garbage_until;
 }
 
 //  The part of the process's growth that working memory explains.

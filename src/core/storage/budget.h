@@ -116,6 +116,13 @@ uint64_t
 void
     budgets_end_grace (budgets_t *self);
 
+//  Actors report each step in which they free a deleted collection, as its primary or as a replica. While
+//  such reports keep coming, an excess over a limit may still go away without evictions. Both accept NULL.
+void
+    budgets_report_garbage (budgets_t *self, uint64_t now);
+bool
+    budgets_are_freeing_garbage (const budgets_t *self, uint64_t now);
+
 //  The budget of a map: created by its first user, destroyed with the last. NULL without memory.
 budget_pair_t *
     budgets_join (budgets_t *self, bytes_t map);

@@ -349,6 +349,8 @@ draft_publish (tree_draft_t *self, uint64_t version, uint64_t now)
         if (page->freed && !place.entry)
             continue;
         s_log (self, page, key, version, now);
+        if (page->is_garbage)
+            budgets_report_garbage (storage->config.budgets, now);
         if (place.entry && storage->archive)
             archive_keep (storage, self->store, place.entry);
         if (page->freed)

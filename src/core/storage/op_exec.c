@@ -10,6 +10,7 @@
 #include "replication/replica.h"
 #include "intents.h"
 #include "exec_jobs.h"
+#include "storage_limits.h"
 #include "base/utf8.h"
 
 #define S_ITEMS_MAX (EXEC_RECORDS_LARGE + 2) // Leaves room for the records on an intent and a reservation
@@ -18,6 +19,7 @@
 #define S_DECISION_BYTES (256u << 10)
 #define S_SNAPSHOT_RETRY_MS 250
 #define S_REPLY_HEAD 64
+#define S_GARBAGE_RETRY_MS 20
 
 typedef struct {
     op_context_t *call;
@@ -318,6 +320,11 @@ s_make_room (s_exec_t *self)
 {
     op_context_t *call = self->call;
     promise_t promise = { 0 };
+    //  Making room now would evict live keys for memory that is about to be freed.
+    if (self->is_slice && self->later && storage_is_returning_to_limits (call->storage, call->moment.now)) {
+        call->request = self->asked;
+        return call_again (call, S_GARBAGE_RETRY_MS);
+    }
     const char *why = call->decided ? NULL
                                     : exec_make_room (call, self->items + self->conditions,
                                                       self->records + self->later, self->is_slice, &promise);

@@ -100,7 +100,7 @@ struct storage {
     } follower; // The backup that reads the partitions' changes, and when another one may take over
     write_set_t write_set;
     uint64_t working_bytes;               // What it has reported with budgets_add_working
-    bool has_large_intents, grants_grace; // See limits_report_intents
+    bool grants_grace;                    // See limits_report_intents
     intent_waiters_t intent_waiters;
     //  Watches
     histories_t histories;

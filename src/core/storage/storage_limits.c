@@ -662,19 +662,23 @@ s_all_limits_nearly_hold (const storage_t *self)
     return storage_can_overdraw (self, NULL, (room_t) { 0, 0 });
 }
 
-//  A commit that begins well above a limit ends the grace, or a series of them would prolong it forever.
+bool
+storage_is_returning_to_limits (const storage_t *self, uint64_t now)
+{
+    return budgets_grace (self->config.budgets, now)
+           && budgets_are_freeing_garbage (self->config.budgets, now) && !s_all_limits_nearly_hold (self);
+}
+
+//  A commit that finds a lasting excess ends the grace, or a series of them would prolong it forever.
 void
 limits_report_intents (storage_t *self, uint64_t now)
 {
     bool is_large = self->pool.transient_bytes >= BUDGET_GRACE_LEAST;
-    if (is_large && !self->has_large_intents) {
-        self->grants_grace = s_all_limits_nearly_hold (self);
-        if (!self->grants_grace)
-            budgets_end_grace (self->config.budgets);
-    }
-    self->has_large_intents = is_large;
-    if (is_large && self->grants_grace)
+    self->grants_grace = is_large && (self->grants_grace || s_all_limits_nearly_hold (self));
+    if (self->grants_grace)
         budgets_report_intents (self->config.budgets, self->pool.transient_bytes, now);
+    else if (is_large && !budgets_are_freeing_garbage (self->config.budgets, now))
+        budgets_end_grace (self->config.budgets);
 }
 
 const char *

@@ -22,6 +22,9 @@ storage_can_overdraw (const storage_t *self, const map_t *map, room_t room);
 //  True if every limit on the map's bytes is enforced by eviction, and eviction is keeping up.
 bool
 storage_can_evict_later (storage_t *self, const map_t *map);
+//  True while a large commit's excess over a limit is going away, because what it replaced is being freed.
+bool
+storage_is_returning_to_limits (const storage_t *self, uint64_t now);
 //  Evicts nothing. Returns NULL, or the limit that this many new bytes would exceed even after eviction.
 const char *
 storage_check_evictable (storage_t *self, const map_t *map, uint64_t bytes, uint64_t now);

@@ -339,3 +339,21 @@ TEST_LOOP (a_large_commit_causes_evictions_only_if_its_excess_lasts, 0, 2)
     ck_assert (_i ? s_entries () < 1100 : s_entries () == 2000);
     portion_set (&other, NULL, 0);
 }
+
+TEST (an_excess_counts_as_passing_only_while_garbage_is_being_freed)
+{
+    portion_t other = { 0 };
+    s_open (0, 4000000, MAP_POLICY_LRU);
+    const storage_t *storage = s_rig.storage[0];
+    uint64_t now = s_rig.moment.now;
+    portion_set (&other, &budgets_node (s_budgets)->bytes, 1);
+    budgets_report_intents (s_budgets, 1000000, now);
+    budgets_report_garbage (s_budgets, now);
+    ck_assert (!storage_is_returning_to_limits (storage, now));
+    portion_follow (&other, 5000000);
+    ck_assert (storage_is_returning_to_limits (storage, now));
+    ck_assert (!storage_is_returning_to_limits (storage, now + 1000));
+    budgets_report_garbage (s_budgets, now + 60000); // The grace has ended by then, so eviction takes over
+    ck_assert (!storage_is_returning_to_limits (storage, now + 60000));
+    portion_set (&other, NULL, 0);
+}
