@@ -127,6 +127,7 @@ libzgrid_core_la_SOURCES += src/core/collection/collection.c src/core/collection
     src/core/collection/stream.c src/core/collection/tree.h src/core/collection/tree_edit.c \
     src/core/collection/tree_seek.c
 libzgrid_core_la_SOURCES += src/core/collection/packed.c src/core/collection/packed.h
+libzgrid_core_la_SOURCES += src/core/collection/packer.c src/core/collection/packer.h
 libzgrid_core_la_SOURCES += src/core/cluster/about.c src/core/cluster/admin.c src/core/cluster/bootstrap.c \
     src/core/cluster/byte_balance.c src/core/cluster/byte_balance.h src/core/cluster/capacity.c \
     src/core/cluster/capacity.h src/core/cluster/clock.c src/core/cluster/cluster.c src/core/cluster/cluster.h \

@@ -176,6 +176,28 @@ def read_and_remove_ranges():
               "members are lost")
 
 
+def copy_mixed_elements():
+    """The gateway frees its copy of the source while it walks through it, so nothing may be read twice."""
+    chance = random.Random(2)
+    values = [chance.randbytes(chance.choice((0, 1, 9, 9, 9, 40, 600)) if number % 9000 else 200000) for number in range(60000)]
+    with servers.one_node(shared=True) as grid:
+        client = redis.Redis(*grid.up().address)
+        for ids in batches(len(values)):
+            client.rpush("list", *values[ids.start:ids.stop])
+            client.hset("hash", mapping={number: values[number] for number in ids})
+            client.zadd("zset", {b"%d:" % number + values[number]: -number for number in ids})
+        readers = {"list": lambda key: client.lrange(key, 0, -1), "hash": client.hgetall,
+                   "zset": lambda key: client.zrange(key, 0, -1, withscores=True)}
+        for key, read in readers.items():
+            original = read(key)
+            check(client.copy(key, "copy", replace=True) and client.rename("copy", "renamed"), "the %s was not copied" % key)
+            check(read("renamed") == original == read(key) and not client.exists("copy"), "the %s has changed" % key)
+        check(client.zrangestore("copy", "zset", 0, -1, desc=True) == len(values) and read("copy") == original,
+              "a descending range was stored wrongly")
+        check(client.zmscore("copy", [member for member, _ in original[::7]]) == [score for _, score in original[::7]],
+              "the index of a stored range is incomplete")
+
+
 def fetch_similar_messages():
     """These differ only in bytes that Lua's string hash skips."""
     with servers.one_node(shared=True) as grid:
@@ -196,7 +218,9 @@ def replace_in_full_cache():
         client.mset({number: b"x" * 1000 for number in range(2000)})
         for _ in range(16):
             client.rpush("list", *[b"x" * 100] * 10000)
-        for command in [("COPY", "list", "copy", "REPLACE")] * 2 + [("RENAME", "copy", "{copy}2"), ("RENAME", "{copy}2", "b")]:
+        #  Each command begins while the list that the previous one has deleted is still being freed.
+        renames = [("RENAME", *pair) for pair in zip(("copy", "{copy}2", "b", "c", "d"), ("{copy}2", "b", "c", "d", "b"))]
+        for command in [("COPY", "list", "copy", "REPLACE")] * 4 + renames:
             expect(client, True, *command)
             check(client.dbsize() == 2002, "%s has evicted %d keys" % (command[0], 2002 - client.dbsize()))
         expect(client, True, "COPY", "list", "third")
@@ -262,6 +286,7 @@ def exercise(url):
 def scenario():
     reach_limits()
     read_and_remove_ranges()
+    copy_mixed_elements()
     fetch_similar_messages()
     replace_in_full_cache()
     move_permanent_keys()

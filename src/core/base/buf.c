@@ -37,6 +37,17 @@ buf_grow (buf_t *self, size_t more)
 }
 
 void
+buf_add_and_release (buf_t *self, bytes_t bytes)
+{
+    const size_t step = 1u << 20;
+    for (; bytes.size > step; bytes = bytes_after (bytes, step)) {
+        buf_add (self, bytes.data, step);
+        mem_release ((void *) (uintptr_t) bytes.data, step);
+    }
+    buf_add (self, bytes.data, bytes.size);
+}
+
+void
 buf_discard (buf_t *self)
 {
     mem_discard (self->data, self->room);

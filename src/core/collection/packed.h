@@ -4,39 +4,41 @@
 //
 //  A large collection travels in *pieces* of the same form. `PACK rank bytes` returns the piece that starts
 //  at an item, and `UNPACK piece APPEND` adds a piece to the end.
+//
+//  The pieces of a list without tags are *compact*: each item is only its payload, as a MessagePack string.
+//  The full form would be several times as large as a list of short elements.
 //  SPDX-License-Identifier: MPL-2.0
 #ifndef PACKED_H_INCLUDED
 #define PACKED_H_INCLUDED
 
-#include "pages.h"
-#include "base/msgpack_reader.h"
+#include "tree.h"
+
+#define PACKED_COMPACT 128u // In HEAD_FLAGS. A stored head never has it
+#define PACKED_ITEM_HEADER (sizeof (uint64_t) + sizeof (uint32_t))
+
+//  These two read and write one item in the full form, without checking any bounds.
+static inline tree_item_t
+packed_read_item (const uint8_t *at)
+{
+    return (tree_item_t) { bytes_load8 (at),
+                           bytes_of (at + PACKED_ITEM_HEADER, bytes_load4 (at + sizeof (uint64_t))) };
+}
+
+static inline void
+packed_write_item (uint8_t *at, tree_item_t item)
+{
+    uint32_t size = (uint32_t) item.payload.size;
+    memcpy (at, &item.key, sizeof item.key);
+    memcpy (at + sizeof item.key, &size, sizeof size);
+    if (size)
+        memcpy (at + PACKED_ITEM_HEADER, item.payload.data, size);
+}
+
+void
+packed_add_item (buf_t *out, tree_item_t item, bool is_compact);
 
 //  The number of items in a piece.
 uint32_t
 packed_count (bytes_t piece);
-
-//  Reads the next member from results such as those of SMEMBERS, ignoring their array headers. Also reads the
-//  score after it, unless `score` is NULL. Returns false at the end.
-bool
-packer_read_member (mp_reader_t *reader, bytes_t *member, double *score);
-
-//  Packs a new set or sorted set. Appending items in their order is several times faster than adding members.
-typedef struct {
-    //  Set by the caller
-    bytes_t members; // As for packer_read_member. Only a set may have duplicates
-    uint32_t count;  // The first call of packer_next subtracts the duplicates
-    bool has_scores, is_descending;
-    uint64_t seed;
-    //  Private
-    uint64_t *order; // The offset of each member, and in the upper half the top of its hash
-    uint64_t next;
-} packer_t;
-
-//  Replaces `piece` by the next one, of about that size. Returns false at the end, or if `piece` has failed.
-bool
-packer_next (packer_t *self, size_t bytes, buf_t *piece);
-
-void
-packer_clear (packer_t *self);
 
 #endif

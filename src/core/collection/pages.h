@@ -46,7 +46,7 @@ enum {
 #define HEAD_DEFAULT_TTL 8u  // The list was created with its map's default TTL
 #define HEAD_INDEX_STATE 16u // The sorted set has HEAD_STALE and HEAD_UNMOVED
 #define HEAD_LOW_INDEX 32u   // Its index is in the lower of the two ranges
-#define HEAD_TAGGED 64u      // Items of the list may have tags (tree.h)
+#define HEAD_TAGGED 64u      // Items of the list may have tags (tree.h); packed.h uses the next bit
 
 #define PAGES_ID_SIZE 11
 #define PAGES_NUMBER_SIZE 6

@@ -144,7 +144,12 @@ s_begin (op_context_t *call, collection_op_t *op, bool writes)
 static void
 s_answer (op_context_t *call, const collection_op_t *op, uint64_t version)
 {
-    call_answer (call, ZGRID_OK, (value_t) { .kind = VALUE_TREE, .bytes = buf_bytes (op->reply) }, version);
+    if (call->storage->sandbox.read_node && op->reply->size > S_KEEP) { // It may be a whole collection
+        call->status = ZGRID_OK;
+        wire_reply_and_discard (call->out, call->request->id, op->reply, version);
+    } else
+        call_answer (call, ZGRID_OK, (value_t) { .kind = VALUE_TREE, .bytes = buf_bytes (op->reply) },
+                     version);
     buf_trim (op->reply, S_KEEP);
     pages_close (op->pages);
 }

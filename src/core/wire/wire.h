@@ -258,6 +258,9 @@ meta_decode (bytes_t encoded, meta_t *meta);
 //  Appends a reply; meta may be NULL. For VALUE_TREE the bytes are copied as they are.
 void
 wire_reply (buf_t *out, uint64_t id, unsigned status, value_t value, uint64_t version, const meta_t *meta);
+//  The same for a successful reply with a large encoded value, which is freed while it is being copied.
+void
+    wire_reply_and_discard (buf_t *out, uint64_t id, buf_t *tree, uint64_t version);
 
 //  Adds the result of options_list_ignored to the reply with this ID, if that is the only one at out[from…].
 void

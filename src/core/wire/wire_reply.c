@@ -1,7 +1,11 @@
 //  wire_reply: decodes and encodes replies and their meta.
 //  SPDX-License-Identifier: MPL-2.0
 #include "wire.h"
+
+#include <zgrid_error.h>
 #include "wire_impl.h"
+
+#define S_TAIL_ROOM 16 // For the version and an empty meta
 
 //  Appends the meta map.
 static void
@@ -117,6 +121,18 @@ wire_reply (buf_t *out, uint64_t id, unsigned status, value_t value, uint64_t ve
     s_head (&packer, id, status);
     wire_pack_value (&packer, out, value);
     s_tail (&packer, out, version, meta);
+}
+
+void
+wire_reply_and_discard (buf_t *out, uint64_t id, buf_t *tree, uint64_t version)
+{
+    msgpack_packer packer;
+    msgpack_packer_init (&packer, out, wire_write);
+    s_head (&packer, id, ZGRID_OK);
+    (void) buf_reserve (out, tree->size + S_TAIL_ROOM);
+    buf_add_and_release (out, buf_bytes (tree));
+    buf_discard (tree);
+    s_tail (&packer, out, version, NULL);
 }
 
 void

@@ -152,8 +152,8 @@ s_append (s_result_t *self, collection_command_id_t command, bytes_t key, const 
         return request_fail (self->request,
                              "ERR the sets together are larger than gateway.transaction_bytes");
     mp_reader_t reader = mp_of (result.bytes);
-    if (mp_array (&reader, &added))
-        buf_add (&self->members, reader.at, (size_t) (reader.end - reader.at));
+    if (mp_array (&reader, &added) && buf_reserve (&self->members, result.bytes.size))
+        buf_add_and_release (&self->members, bytes_of (reader.at, (size_t) (reader.end - reader.at)));
     self->count += added;
     return !self->members.failed || request_fail (self->request, REDIS_OOM);
 }
@@ -266,10 +266,10 @@ s_filter (s_result_t *self, bytes_t key, bool keeps_members)
 }
 
 static void
-s_store (const s_result_t *self, unsigned cause, packer_t set)
+s_store (s_result_t *self, unsigned cause, collection_type_t type, bool is_descending)
 {
-    set.members = buf_bytes (&self->members);
-    set.count = self->count;
+    packer_t set = { type, self->members, self->count, .is_descending = is_descending };
+    self->members = (buf_t) BUF_INIT;
     if (replacement_store (self->request, cause, &set))
         request_int (self->request, set.count);
 }
@@ -310,7 +310,7 @@ s_combine_sets (redis_request_t *request, s_algebra_t algebra, bool stores)
                 resp_write_bulk (request_writer (request), member);
             request_done (request);
         } else
-            s_store (&result, algebra, (packer_t) { 0 });
+            s_store (&result, algebra, COLLECTION_SET, false);
     }
     buf_discard (&result.members);
 }
@@ -409,7 +409,6 @@ cmd_zrangestore (redis_request_t *request)
     if (s_has_option (request, "WITHSCORES"))
         request_fail_syntax (request);
     else if (combined_enter (request) && s_read_range (&range))
-        s_store (&range, LOG_CAUSE_ZRANGESTORE,
-                 (packer_t) { .has_scores = true, .is_descending = s_has_option (request, "REV") });
+        s_store (&range, LOG_CAUSE_ZRANGESTORE, COLLECTION_ZSET, s_has_option (request, "REV"));
     buf_discard (&range.members);
 }

@@ -4,6 +4,7 @@
 
 #include <stdio.h>
 
+#include "collection/packed.h"
 #include "collection_reply.h"
 #include "redis/connection/far_expiry.h"
 #include "replication/log_entry.h"
@@ -17,7 +18,6 @@ typedef struct {
     bytes_t map, key;
     unsigned cause;
     bool is_started; // It has its first piece
-    bool has_all;    // The command will not read its sources again
 } replaced_key_t;
 
 static bool
@@ -48,9 +48,13 @@ s_piece_bytes (const redis_request_t *request)
     return sooner (S_PIECE_BYTES, request_config (request)->value_max / 4);
 }
 
+//  The cost of a piece decides how many share a slice, so a compact one counts with the size of its full form.
 static bool
 s_add_piece (replaced_key_t *self, bytes_t piece)
 {
+    uint64_t cost = head_list_flags (piece) & PACKED_COMPACT
+                        ? piece.size + packed_count (piece) * PACKED_ITEM_HEADER
+                        : piece.size;
     const bytes_t args[] = { piece, bytes_str ("APPEND") };
     grid_request_t unpack = collection_record (self->request, COLLECTION_UNPACK, self->key, args,
                                                self->is_started ? 2 : 1, request_words (self->request));
@@ -60,7 +64,7 @@ s_add_piece (replaced_key_t *self, bytes_t piece)
     unpack.map = self->map;
     //  Only executing a piece with a huge element shows whether it is within the limits.
     if (self->is_started && unpack.value.kind == VALUE_TREE && piece.size <= 2 * s_piece_bytes (self->request)
-        && request_record_only (self->request, &unpack, self->has_all))
+        && request_record_only (self->request, &unpack, cost / 4 * 5))
         return true;
     self->is_started = true;
     return s_change (self, OP_UPDATE, unpack.value, (options_t) { 0 }, cause);
@@ -75,13 +79,14 @@ s_add_at_once (const replaced_key_t *self, const packer_t *set)
 {
     buf_t *words = request_words (self->request);
     buf_reset (words);
-    wire_add_array (words, 1 + set->count * (set->has_scores ? 2 : 1));
-    wire_add_text (words, set->has_scores ? "ZADD" : "SADD");
-    mp_reader_t reader = mp_of (set->members);
+    bool has_scores = set->type == COLLECTION_ZSET;
+    wire_add_array (words, 1 + set->count * (has_scores ? 2 : 1));
+    wire_add_text (words, has_scores ? "ZADD" : "SADD");
+    mp_reader_t reader = mp_of (buf_bytes (&set->members));
     double score = 0;
-    for (bytes_t member; packer_read_member (&reader, &member, set->has_scores ? &score : NULL);) {
+    for (bytes_t member; packer_read_member (&reader, &member, has_scores ? &score : NULL);) {
         char text[S_NUMBER_SIZE];
-        if (set->has_scores)
+        if (has_scores)
             wire_add_bytes (words, bytes_of (text, (size_t) snprintf (text, sizeof text, "%.17g", score)));
         wire_add_bytes (words, member);
     }
@@ -96,11 +101,13 @@ s_add_in_pieces (replaced_key_t *self, packer_t *set)
 {
     buf_t piece = BUF_INIT;
     bool ok = true;
+    if (request_will_run_again (self->request))
+        return true;
+    request_release_copies (self->request, NULL);
     while (ok && packer_next (set, s_piece_bytes (self->request), &piece))
         ok = s_add_piece (self, buf_bytes (&piece));
     ok = ok && (!piece.failed || request_fail (self->request, REDIS_OOM));
     buf_clear (&piece);
-    packer_clear (set);
     return ok;
 }
 
@@ -113,14 +120,14 @@ replacement_packs (const redis_request_t *request, size_t bytes)
 bool
 replacement_store (redis_request_t *request, unsigned cause, packer_t *set)
 {
-    replaced_key_t target = { request, request_map (request), request_arg (request, 1), .cause = cause,
-                              .has_all = true };
-    if (set->count == 0)
-        return s_remove (&target, OP_DEL);
+    replaced_key_t target = { request, request_map (request), request_arg (request, 1), .cause = cause };
     set->seed = hash_key (request_secret (request), target.key);
-    return s_remove (&target, LOG_CAUSE_STEP)
-           && (replacement_packs (request, set->members.size) ? s_add_in_pieces (&target, set)
-                                                              : s_add_at_once (&target, set));
+    bool stored = s_remove (&target, set->count ? LOG_CAUSE_STEP : OP_DEL);
+    if (stored && set->count)
+        stored = replacement_packs (request, set->members.size) ? s_add_in_pieces (&target, set)
+                                                                : s_add_at_once (&target, set);
+    packer_clear (set);
+    return stored;
 }
 
 //  ------------------------------------------------------------------------------------------------
@@ -144,6 +151,7 @@ s_copy_pieces (const replaced_key_t *source, replaced_key_t *target)
         rank += packed_count (reply.value.bytes);
         if (!s_add_piece (target, reply.value.bytes))
             return false;
+        request_release_copies (request, &source->key);
     }
     return true;
 }
@@ -164,6 +172,16 @@ s_copy_ttl (const replaced_key_t *source, const replaced_key_t *target)
     return s_change (target, OP_PEXPIRE, value_int ((int64_t) options.time), options, LOG_CAUSE_STEP);
 }
 
+//  Executing the removal would read nodes whose copies may have been released.
+static bool
+s_remove_source (const replaced_key_t *source)
+{
+    options_t options = request_with_cause (source->request, (options_t) { 0 }, source->cause);
+    grid_request_t removal = { OP_DEL, source->map, source->key, true, value_nil (), &options };
+    return request_record_only (source->request, &removal, source->key.size)
+           || s_remove (source, source->cause);
+}
+
 bool
 replacement_move (redis_request_t *request, const grid_request_t *record, reply_t *reply)
 {
@@ -182,6 +200,5 @@ replacement_move (redis_request_t *request, const grid_request_t *record, reply_
     *reply = (reply_t) { .status = is_taken ? ZGRID_EXISTS : ZGRID_OK };
     return is_taken
            || (s_remove (&target, LOG_CAUSE_STEP) && s_copy_pieces (&source, &target)
-               && s_copy_ttl (&source, &target)
-               && (record->op == OP_COPY || s_remove (&source, source.cause)));
+               && s_copy_ttl (&source, &target) && (record->op == OP_COPY || s_remove_source (&source)));
 }

@@ -7,14 +7,14 @@
 #define REPLACEMENT_H_INCLUDED
 
 #include "redis/connection/redis_request.h"
-#include "collection/packed.h"
+#include "collection/packer.h"
 
 //  True if a set with this many bytes of members will be packed, which also removes duplicates.
 bool
 replacement_packs (const redis_request_t *request, size_t bytes);
 
 //  Stores a set or sorted set under the command's first key. The command must not read anything afterward.
-//  The cause is as in log_entry.h.
+//  The cause is as in log_entry.h. It clears the packer.
 bool
 replacement_store (redis_request_t *request, unsigned cause, packer_t *set);
 

@@ -100,9 +100,13 @@ typedef struct {
     //  memory.
     bool (*call) (void *arg, const struct grid_request *record, reply_t *reply);
     //  Only in a sandbox: adds a record that cannot fail to the changes without executing it, if nothing will
-    //  read its key any more. With `has_read_all` the copies of other keys are freed too. False: it has to be
-    //  executed.
-    bool (*record_only) (void *arg, const struct grid_request *record, bool has_read_all);
+    //  read its key any more. `cost` estimates the bytes that it adds to the log. False: it has to be executed.
+    bool (*record_only) (void *arg, const struct grid_request *record, uint64_t cost);
+    //  Only in a sandbox: the command is done with the part of a collection that it has walked through, or
+    //  with all collections if `key` is NULL. Their copies are freed, unless something else may need them.
+    void (*release_copies) (void *arg, const bytes_t *key);
+    //  Only in a sandbox: true if the run has lacked data, so that its results will be thrown away.
+    bool (*will_run_again) (void *arg);
     //  Adds or removes a ZeroMQ subscription at the node's pubsub actor (subscriptions.h). NULL: there is
     //  none.
     void (*follow) (void *arg, bytes_t topic, bool on);

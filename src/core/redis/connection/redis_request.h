@@ -205,8 +205,12 @@ request_in_sandbox (const redis_request_t *request);
 //  Executes a record immediately, which only a sandbox can do. Returns false if out of memory.
 bool
 request_call (const redis_request_t *request, const grid_request_t *record, reply_t *reply);
-//  See gateway_port_t.record_only.
+//  See the members of gateway_port_t that have these names.
 bool
-request_record_only (const redis_request_t *request, const grid_request_t *record, bool has_read_all);
+request_record_only (const redis_request_t *request, const grid_request_t *record, uint64_t cost);
+void
+request_release_copies (const redis_request_t *request, const bytes_t *key);
+bool
+request_will_run_again (const redis_request_t *request);
 
 #endif

@@ -106,7 +106,19 @@ request_call (const redis_request_t *request, const grid_request_t *record, repl
 }
 
 bool
-request_record_only (const redis_request_t *request, const grid_request_t *record, bool has_read_all)
+request_record_only (const redis_request_t *request, const grid_request_t *record, uint64_t cost)
 {
-    return request->gateway->port.record_only (request->gateway->port.arg, record, has_read_all);
+    return request->gateway->port.record_only (request->gateway->port.arg, record, cost);
+}
+
+void
+request_release_copies (const redis_request_t *request, const bytes_t *key)
+{
+    request->gateway->port.release_copies (request->gateway->port.arg, key);
+}
+
+bool
+request_will_run_again (const redis_request_t *request)
+{
+    return request->gateway->port.will_run_again (request->gateway->port.arg);
 }

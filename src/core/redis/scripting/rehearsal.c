@@ -54,6 +54,7 @@ struct rehearsal {
     size_t published; // Bytes of all messages
     bool lacks_enough;
     bool has_skipped;  // See s_record_only
+    bool has_released; // See s_release_copies
     const char *fault; // See rehearsal_fault
     buf_t plain;       // A reply of the rehearsal itself
     buf_t moved;       // What RENAME or COPY has stored, or a page of a listing
@@ -236,23 +237,47 @@ s_call (void *arg, const grid_request_t *record, reply_t *reply)
     return noted;
 }
 
-//  For gateway_port_t.record_only. A run with a budget may be repeated on the same copies, so it needs them.
-//  Nodes that are filled in order take little more log than their items.
 static bool
-s_record_only (void *arg, const grid_request_t *record, bool has_read_all)
+s_will_run_again (void *arg)
+{
+    return rehearsal_lacks (arg);
+}
+
+//  True if the job ends with this command, and will not have to run again for lack of data.
+static bool
+s_is_final (const rehearsal_t *self)
+{
+    return self->caller.is_last && self->script->may_slice && !rehearsal_lacks (self);
+}
+
+//  For gateway_port_t.record_only.
+static bool
+s_record_only (void *arg, const grid_request_t *record, uint64_t cost)
 {
     rehearsal_t *self = arg;
-    if (!self->caller.is_last || !self->script->may_slice || (has_read_all && self->script->work)
-        || rehearsal_lacks (self))
+    if (!s_is_final (self))
         return false;
-    if (has_read_all && !self->has_skipped) {
+    self->has_skipped = true;
+    exec_value_record (self->script->changes, record);
+    exec_value_set_cost (self->script->changes, cost);
+    return true;
+}
+
+//  For gateway_port_t.release_copies. A run with a budget may be repeated on the same copies.
+static void
+s_release_copies (void *arg, const bytes_t *name)
+{
+    rehearsal_t *self = arg;
+    if (!s_is_final (self) || self->script->work)
+        return;
+    const read_key_t *key = name ? read_set_find (self->script->keys, self->caller.database, *name) : NULL;
+    self->has_released = true;
+    if (key && key->nodes)
+        node_cache_release_passed (key->nodes);
+    else if (!name) {
         read_set_forget_nodes (self->script->keys);
         buf_discard (&self->replies);
     }
-    self->has_skipped = true;
-    exec_value_record (self->script->changes, record);
-    exec_value_set_cost (self->script->changes, record->value.bytes.size / 4 * 5);
-    return true;
 }
 
 //  ------------------------------------------------------------------------------------------------
@@ -263,7 +288,11 @@ rehearsal_new (const gateway_config_t *config)
 {
     rehearsal_t *self = mem_alloc_zero (1, sizeof (rehearsal_t));
     gateway_config_t own = *config;
-    gateway_port_t port = { .arg = self, .call = s_call, .record_only = s_record_only };
+    gateway_port_t port = { .arg = self,
+                            .call = s_call,
+                            .record_only = s_record_only,
+                            .release_copies = s_release_copies,
+                            .will_run_again = s_will_run_again };
     storage_config_t storage = { .actors = 1,
                                  .partitions = 1,
                                  .maps_max = 2 * (config->databases + 1), // With their companions
@@ -339,7 +368,7 @@ rehearsal_begin (rehearsal_t *self, const rehearsal_script_t *script)
     self->work = script->work ? script->work : INT64_MAX;
     self->cost = self->name_bytes = 0;
     self->last_hash = self->published = 0;
-    self->lacks_enough = self->has_skipped = false;
+    self->lacks_enough = self->has_skipped = self->has_released = false;
     self->fault = NULL;
     commit_size_reset (self->commit_size);
     script->listing->work = 0;
@@ -392,6 +421,8 @@ rehearsal_end (rehearsal_t *self)
 {
     self->script->changes->is_sliced = self->script->may_slice && s_needs_slices (self);
     key_index_clear (&self->owners);
+    if (self->has_released)
+        read_set_forget_nodes (self->script->keys);
     s_leave_last (self);
     bool has_many = self->script->keys->count + self->misses > S_DELETED_MAX;
     if (!has_many)

@@ -19,8 +19,16 @@ typedef struct {
     uint32_t size;
     bool is_in_chunk;
     bool is_expanded; // Its children have been listed
+    bool is_walked;   // It is in the list `walked`
+    bool is_current;  // The last step of the walk has read it
     uint8_t data[];
 } cached_node_t;
+
+//  The start of a block of S_CHUNK bytes, which is aligned to its size.
+typedef struct chunk {
+    struct chunk *previous;
+    size_t nodes;
+} chunk_t;
 
 typedef struct {
     hash_link_t link;
@@ -32,8 +40,10 @@ struct node_cache {
     uint64_t version, bytes;
     buf_t commands; // Triples of a node number, a radius and a command
     buf_t listed;   // The subtrees that remain to be fetched, as in garbage.h
-    void **chunk;   // The newest. Each starts with a pointer to the previous one
+    chunk_t *chunk; // The newest
     size_t chunk_left;
+    buf_t walked; // Pointers to the nodes that a walk has read and not yet released
+    bool is_walking;
     uint32_t wanted_count;
     uint32_t fetched_count; // How many of the wanted nodes have been asked for
     uint32_t rounds;        // Reads that have asked for more
@@ -59,11 +69,13 @@ node_cache_forget (node_cache_t *self)
     if (!self)
         return;
     hash_table_clear (&self->nodes, s_free_node);
-    for (void **previous; self->chunk; self->chunk = previous) {
-        previous = *self->chunk;
+    for (chunk_t *previous; self->chunk; self->chunk = previous) {
+        previous = self->chunk->previous;
         mem_unmap (self->chunk, S_CHUNK);
     }
     buf_clear (&self->listed);
+    buf_clear (&self->walked);
+    self->is_walking = false;
     self->version = self->bytes = self->chunk_left = 0;
 }
 
@@ -87,15 +99,46 @@ s_find (const node_cache_t *self, uint64_t number)
 }
 
 node_answer_t
-node_cache_find (const node_cache_t *self, uint64_t number, bytes_t *value)
+node_cache_find (node_cache_t *self, uint64_t number, bytes_t *value)
 {
-    const cached_node_t *node = s_find (self, number);
+    cached_node_t *node = s_find (self, number);
     if (node) {
+        if (self->is_walking && !node->is_walked)
+            buf_add (&self->walked, &node, sizeof (cached_node_t *));
+        node->is_walked = node->is_current = self->is_walking;
         *value = bytes_of (node->data, node->size);
         return NODE_FOUND;
     }
     const wanted_node_t *wanted = (const wanted_node_t *) hash_table_find (&self->wanted, hash_mix (number));
     return wanted && wanted->position < self->fetched_count ? NODE_ABSENT : NODE_UNKNOWN;
+}
+
+static void
+s_release (node_cache_t *self, cached_node_t *node)
+{
+    hash_table_remove (&self->nodes, &node->link);
+    if (!node->is_in_chunk) {
+        mem_discard (node, sizeof *node + node->size);
+        return;
+    }
+    chunk_t *chunk = (chunk_t *) ((uintptr_t) node & ~(uintptr_t) (S_CHUNK - 1));
+    if (--chunk->nodes == 0)
+        mem_release (chunk + 1, S_CHUNK - sizeof *chunk);
+}
+
+void
+node_cache_release_passed (node_cache_t *self)
+{
+    cached_node_t **nodes = (void *) self->walked.data;
+    size_t count = self->walked.size / sizeof (cached_node_t *), kept = 0;
+    for (size_t at = 0; at < count; at++)
+        if (nodes[at]->is_current) {
+            nodes[at]->is_current = false;
+            nodes[kept++] = nodes[at];
+        } else
+            s_release (self, nodes[at]);
+    self->walked.size = kept * sizeof (cached_node_t *);
+    self->is_walking = true;
 }
 
 //  Looking up a tenth of the members reads nearly every node, and takes much longer than walking through
@@ -181,17 +224,18 @@ node_cache_request (const node_cache_t *self, buf_t *room)
 static cached_node_t *
 s_allocate_in_chunk (node_cache_t *self, size_t size)
 {
-    size_t words = (size + sizeof (void *) - 1) / sizeof (void *);
-    if (self->chunk_left <= words) {
-        void **chunk = mem_map (S_CHUNK);
+    size = (size + sizeof (void *) - 1) / sizeof (void *) * sizeof (void *);
+    if (self->chunk_left < sizeof (chunk_t) + size) {
+        chunk_t *chunk = mem_map_aligned (S_CHUNK);
         if (!chunk)
             return NULL;
-        *chunk = self->chunk;
+        chunk->previous = self->chunk;
         self->chunk = chunk;
-        self->chunk_left = S_CHUNK / sizeof (void *);
+        self->chunk_left = S_CHUNK;
     }
-    self->chunk_left -= words;
-    return (cached_node_t *) (self->chunk + self->chunk_left);
+    self->chunk->nodes++;
+    self->chunk_left -= size;
+    return (void *) ((uint8_t *) self->chunk + self->chunk_left);
 }
 
 static bool

@@ -24,7 +24,12 @@ node_cache_forget (node_cache_t *self);
 
 //  A node that was asked for and did not come is absent.
 node_answer_t
-node_cache_find (const node_cache_t *self, uint64_t number, bytes_t *value);
+node_cache_find (node_cache_t *self, uint64_t number, bytes_t *value);
+
+//  For a command that walks through the collection in steps, and calls this between them. It frees the nodes
+//  that an earlier step has read and the last one has not. Only node_cache_forget makes the cache whole again.
+void
+node_cache_release_passed (node_cache_t *self);
 
 //  Notes that a command, given as the value of its record, needs a node. An empty command needs all nodes.
 //  Returns true once a run lacks so much more than it has that it should stop and fetch.
