@@ -232,6 +232,8 @@ libzgrid_core_la_SOURCES += src/core/redis/scripting/commit_size.c src/core/redi
     src/core/redis/scripting/evaluation.c src/core/redis/scripting/evaluation.h src/core/redis/scripting/interpreter.h \
     src/core/redis/scripting/listing.c src/core/redis/scripting/listing.h src/core/redis/scripting/primary_script.c \
     src/core/redis/scripting/primary_script.h src/core/redis/scripting/rehearsal.c \
+    src/core/redis/scripting/rehearsal_changes.c src/core/redis/scripting/rehearsal_impl.h \
+    src/core/redis/scripting/rehearsal_storage.c \
     src/core/redis/scripting/rehearsal.h src/core/redis/scripting/script.c src/core/redis/scripting/script.def \
     src/core/redis/scripting/script.h src/core/redis/scripting/script_runner.c \
     src/core/redis/scripting/script_runner.h src/core/redis/scripting/script_text.c \

@@ -68,8 +68,8 @@ buf_bytes (const buf_t *self)
     return bytes_of (self->data, self->size);
 }
 
-//  Like buf_add, but returns the memory of `bytes` to the system while it copies them, so that a large block is
-//  never held twice. They must have been allocated, and their content is undefined afterward.
+//  Like buf_add, but returns the memory of `bytes` to the system while it copies them, so that a large block
+//  is never held twice. They must have been allocated, and their content is undefined afterward.
 void
     buf_add_and_release (buf_t *self, bytes_t bytes);
 

@@ -48,7 +48,7 @@ s_piece_bytes (const redis_request_t *request)
     return sooner (S_PIECE_BYTES, request_config (request)->value_max / 4);
 }
 
-//  The cost of a piece decides how many share a slice, so a compact one counts with the size of its full form.
+//  The cost of a piece decides how many share a slice, so a compact one counts with its full size.
 static bool
 s_add_piece (replaced_key_t *self, bytes_t piece)
 {

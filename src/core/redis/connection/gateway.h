@@ -100,7 +100,7 @@ typedef struct {
     //  memory.
     bool (*call) (void *arg, const struct grid_request *record, reply_t *reply);
     //  Only in a sandbox: adds a record that cannot fail to the changes without executing it, if nothing will
-    //  read its key any more. `cost` estimates the bytes that it adds to the log. False: it has to be executed.
+    //  read its key any more. `cost` estimates its size in the log. False: it has to be executed.
     bool (*record_only) (void *arg, const struct grid_request *record, uint64_t cost);
     //  Only in a sandbox: the command is done with the part of a collection that it has walked through, or
     //  with all collections if `key` is NULL. Their copies are freed, unless something else may need them.

@@ -1,6 +1,6 @@
 //  rehearsal: see rehearsal.h.
 //  SPDX-License-Identifier: MPL-2.0
-#include "rehearsal.h"
+#include "rehearsal_impl.h"
 
 #include <stdio.h>
 
@@ -10,7 +10,6 @@
 #include "base/args.h"
 #include "base/mem.h"
 #include "collection/collection.h"
-#include "commit_size.h"
 #include "redis/connection/far_expiry.h"
 #include "redis/connection/connection_impl.h"
 #include "redis/connection/gateway_impl.h"
@@ -19,7 +18,6 @@
 #include "wire/slot.h"
 #include "replication/log_entry.h"
 
-#define S_REVOCATIONS_MAX 10000  // After this many changes, deletions of missing keys are left out
 #define S_MEMORY (1u << 30)      // Of the copies; what is in them came through limits.value_max
 #define S_KEEP_ROOM (256u << 10) // Of a buffer between two scripts
 #define S_DELETED_MAX 4          // Deleting more copies one by one takes longer than dropping their stores
@@ -27,178 +25,15 @@
 #define S_NAME_MAX 64            // Bytes of a command's name that an error repeats
 #define S_KEY_GROWTH 8           // A run continues until it lacks this many times the keys that it knows
 #define S_BACKLOG_KEYS 16384     // A script with this many keys is working through a backlog
-#define S_RECENT_MISSES 256
-#define S_WHOLE_ITEMS 16384 // Larger commits are sliced, so that they do not hold up a primary
+#define S_WHOLE_ITEMS 16384      // Larger commits are sliced, so that they do not hold up a primary
 #define S_WHOLE_BYTES (UINT64_C (8) << 20)
 #define S_LISTED_MAX 20000000 // Keys that the listings of one run may examine
 
-static const char s_too_large[] = "ERR the changes and messages of a script are larger than limits.value_max";
 static const char s_unknown[] = "ERR Unknown Redis command called from script";
 static const char s_too_many_listed[] = "ERR a script or transaction lists too many keys; split it up";
 
-struct rehearsal {
-    gateway_t *gateway;
-    redis_connection_t *connection;
-    storage_t *storage;
-    const rehearsal_script_t *script; // NULL: none is running
-    rehearsal_caller_t caller;
-    redis_request_t *last;  // Holds the reply of the last command
-    buf_t request, replies; // Of the storage
-    buf_t missing;
-    uint32_t misses;
-    uint32_t repeated_misses; // In a row
-    uint64_t recent_misses[S_RECENT_MISSES];
-    uint32_t node_misses;
-    read_key_t *lacking; // The collection whose node the current record lacks, and that node
-    uint64_t lacked;
-    size_t published; // Bytes of all messages
-    bool lacks_enough;
-    bool has_skipped;  // See s_record_only
-    bool has_released; // See s_release_copies
-    const char *fault; // See rehearsal_fault
-    buf_t plain;       // A reply of the rehearsal itself
-    buf_t moved;       // What RENAME or COPY has stored, or a page of a listing
-    buf_t map;
-    size_t last_hash; // Offset of the last change plus 1, if that change has stored a hash
-    commit_size_t *commit_size;
-    bool counts_changes;          // The storage is executing a command, and not copying a key
-    char failure[WIRE_ERROR_MAX]; // The error of a command that has failed halfway
-    bool was_too_big;             // The storage has refused a record of the last command for its size
-    int64_t work;                 // Left for this run
-    uint32_t level;               // The format level of this run
-    uint64_t cost;                // Of the changes since the last record was noted
-    uint64_t name_bytes;          // What the conditions on the used keys will take
-    key_index_t owners;           // The collections that were copied, by slot and ID
-    uint32_t ended;               // Scripts
-};
-
 //  ------------------------------------------------------------------------------------------------
 //  The storage
-
-//  PUBLISH waits until the script's changes are made. Its subscribers are not counted.
-static void
-s_publish (void *arg, const request_t *request, buf_t *out)
-{
-    rehearsal_t *self = arg;
-    buf_t tree = BUF_INIT;
-    bytes_t name;
-    uint32_t count;
-    if (request->op == OP_PUBLISH) {
-        buf_add (self->caller.messages, request->raw.data, request->raw.size);
-        self->published += request->raw.size;
-        wire_reply (out, request->id, ZGRID_OK, value_int (0), 0, NULL);
-        return;
-    }
-    mp_reader_t names = mp_of (request->value.bytes); // NUMSUB of one channel
-    if (request->value.kind != VALUE_TREE || !mp_array (&names, &count) || !mp_bytes (&names, &name))
-        name = bytes_of (NULL, 0);
-    wire_add_array (&tree, 2);
-    wire_add_bytes (&tree, name);
-    wire_add_uint (&tree, 0);
-    wire_reply (out, request->id, ZGRID_OK, (value_t) { .kind = VALUE_TREE, .bytes = buf_bytes (&tree) }, 0,
-                NULL);
-    buf_clear (&tree);
-}
-
-//  A collection may have been renamed since it was copied, so it is found by the ID in the node's key.
-static read_key_t *
-s_owner_of (const rehearsal_t *self, bytes_t node_key)
-{
-    uint32_t position = key_index_find (&self->owners, slot_of_key (node_key),
-                                        bytes_of (node_key.data + PAGES_TAG_SIZE, PAGES_ID_SIZE));
-    return position == KEY_INDEX_NONE ? NULL : &self->script->keys->keys[position];
-}
-
-static bool
-s_add_owner (rehearsal_t *self, const read_key_t *key)
-{
-    if (!key->nodes || !key->is_collection || !head_may_have_nodes (buf_bytes (&key->value)))
-        return true;
-    return key_index_add (&self->owners, slot_of_key (buf_bytes (&key->name)),
-                          bytes_of (key->value.data + HEAD_ID, PAGES_ID_SIZE),
-                          (uint32_t) (key - self->script->keys->keys));
-}
-
-static node_answer_t
-s_read_node (void *arg, bytes_t map, bytes_t node_key, bytes_t *value)
-{
-    rehearsal_t *self = arg;
-    if (self->script->read_node)
-        return self->script->read_node (self->script->arg, map, node_key, value);
-    read_key_t *key = s_owner_of (self, node_key);
-    uint64_t number = pages_load6 (node_key.data + PAGES_TAG_SIZE + PAGES_ID_SIZE);
-    node_answer_t answer = key ? node_cache_find (key->nodes, number, value) : NODE_ABSENT;
-    if (answer == NODE_UNKNOWN && !self->lacking) {
-        self->lacking = key;
-        self->lacked = number;
-    }
-    return answer;
-}
-
-static void
-s_count_change (void *arg, bytes_t key, uint64_t bytes, uint64_t limit)
-{
-    rehearsal_t *self = arg;
-    if (!self->counts_changes)
-        return;
-    commit_size_add_change (self->commit_size, key, bytes, limit);
-    self->cost += bytes;
-}
-
-//  Asks for the node that a body has lacked. PACK and records other than QUERY and UPDATE read all nodes.
-static void
-s_want_node (rehearsal_t *self, bytes_t body)
-{
-    bytes_t command = { NULL, 0 };
-    read_key_t *key = self->lacking;
-    mp_reader_t reader;
-    request_t request;
-    bool found = false;
-    for ((void) wire_open (body, &reader); !found && wire_next_request (&reader, &request) == WIRE_RECORD;)
-        if ((request.op == OP_QUERY || request.op == OP_UPDATE)
-            && collection_command_of (request.value) != &collection_commands[COLLECTION_PACK]) {
-            command = request.value.bytes;
-            found = bytes_equal (request.key, buf_bytes (&key->name));
-        }
-    if (node_cache_want (key->nodes, buf_bytes (&key->value), self->lacked, command))
-        self->lacks_enough = true;
-    key->known = false;
-    self->node_misses++;
-    self->lacking = NULL;
-}
-
-//  Once the replies fill `room` bytes, the remaining records are refused: MGET may name one large value
-//  thousands of times.
-static void
-s_execute (rehearsal_t *self, bytes_t body, buf_t *replies, size_t room)
-{
-    request_batch_t batch = {
-        .moment = self->script->moment, .body_size = body.size, .node = s_publish, .node_arg = self
-    };
-    buf_reset (replies);
-    wire_begin (replies);
-    if (!wire_open (body, &batch.reader))
-        return;
-    if (storage_batch (self->storage, &batch, replies, room))
-        storage_refuse (self->storage, &batch, replies, ZGRID_TOOBIG,
-                        "the command reads more than gateway.script_bytes allows");
-    if (self->lacking)
-        s_want_node (self, body);
-}
-
-//  Executes one record, and leaves its reply in `replies`. Returns false if out of memory.
-static bool
-s_execute_one (rehearsal_t *self, const grid_request_t *record, buf_t *replies, reply_t *reply)
-{
-    mp_reader_t reader;
-    buf_reset (&self->request);
-    wire_begin (&self->request);
-    wire_request (&self->request, 1, record->op, record->map, &record->key, &record->value, record->options);
-    if (self->request.failed)
-        return false;
-    s_execute (self, buf_bytes (&self->request), replies, SIZE_MAX);
-    return wire_open (buf_bytes (replies), &reader) && wire_next_reply (&reader, reply) == WIRE_RECORD;
-}
 
 //  Applies PUT, DEL or EXISTS to the copy of a key. Returns true if the status is OK.
 static bool
@@ -215,23 +50,20 @@ s_apply (rehearsal_t *self, op_t op, const read_key_t *key)
                                     true,
                                     op == OP_PUT ? value_bytes (buf_bytes (&key->value)) : value_nil (),
                                     op == OP_PUT && options.given ? &options : NULL };
-    return s_execute_one (self, &record, &self->replies, &reply) && reply.status == ZGRID_OK;
+    return rehearsal_execute_one (self, &record, &self->replies, &reply) && reply.status == ZGRID_OK;
 }
-
-static bool
-s_note (rehearsal_t *self, bytes_t body);
 
 //  For gateway_port_t.call.
 static bool
 s_call (void *arg, const grid_request_t *record, reply_t *reply)
 {
     rehearsal_t *self = arg;
-    if (!s_execute_one (self, record, &self->replies, reply))
+    if (!rehearsal_execute_one (self, record, &self->replies, reply))
         return false;
     //  Noting a RENAME or COPY executes further records, which must not overwrite this one.
     buf_t executed = self->request;
     self->request = (buf_t) BUF_INIT;
-    bool noted = s_note (self, buf_bytes (&executed));
+    bool noted = rehearsal_note (self, buf_bytes (&executed));
     buf_clear (&self->request);
     self->request = executed;
     return noted;
@@ -309,8 +141,8 @@ rehearsal_new (const gateway_config_t *config)
     self->storage = storage_new (&storage, NULL);
     if (self->storage)
         storage_set_sandbox (self->storage,
-                             (storage_sandbox_t) { s_read_node, self, s_count_change, &self->work,
-                                                   config->transaction_bytes, &self->level });
+                             (storage_sandbox_t) { rehearsal_read_node, self, rehearsal_count_change,
+                                                   &self->work, config->transaction_bytes, &self->level });
     self->commit_size = commit_size_new (config->partitions, config->value_max);
     self->gateway = gateway_new (&own, &port);
     if (self->gateway)
@@ -466,10 +298,10 @@ rehearsal_fault (const rehearsal_t *self)
         if (changes->total_cost > most || changes->records.size > most)
             return MULTI_TOO_LARGE;
         return self->published > self->gateway->config.value_max + self->gateway->config.script_bytes
-                   ? s_too_large
+                   ? REHEARSAL_TOO_LARGE
                    : NULL;
     }
-    return s_is_too_large (self) || commit_size_is_exceeded (self->commit_size) ? s_too_large : NULL;
+    return s_is_too_large (self) || commit_size_is_exceeded (self->commit_size) ? REHEARSAL_TOO_LARGE : NULL;
 }
 
 static bool
@@ -618,11 +450,11 @@ s_destination (const rehearsal_t *self, const bytes_t *args, uint32_t count)
 static void
 s_count_miss (rehearsal_t *self, bytes_t name)
 {
-    uint64_t hash = hash_bytes (name), *recent = &self->recent_misses[hash % S_RECENT_MISSES];
+    uint64_t hash = hash_bytes (name), *recent = &self->recent_misses[hash % REHEARSAL_RECENT_MISSES];
     uint32_t known = self->script->keys->count;
     self->repeated_misses = *recent == hash && self->misses ? self->repeated_misses + 1 : 0;
     *recent = hash;
-    bool is_in_backlog = known >= S_BACKLOG_KEYS && self->repeated_misses < S_RECENT_MISSES
+    bool is_in_backlog = known >= S_BACKLOG_KEYS && self->repeated_misses < REHEARSAL_RECENT_MISSES
                          && self->misses < self->script->keys_max / 2;
     self->lacks_enough = ++self->misses >= S_KEY_GROWTH * known && !is_in_backlog;
 }
@@ -647,210 +479,12 @@ s_load (rehearsal_t *self, const command_t *command, const bytes_t *args, uint32
             wire_add_bytes (&self->missing, name);
             continue;
         }
-        if (!key->used && key->version && !(s_apply (self, OP_PUT, key) && s_add_owner (self, key)))
+        if (!key->used && key->version && !(s_apply (self, OP_PUT, key) && rehearsal_add_owner (self, key)))
             return false;
         self->name_bytes += key->used ? 0 : name.size + self->connection->map.size + sizeof key->version;
         key->used = true;
     }
     return true;
-}
-
-//  Adds the changes that give a key the collection that its copy has.
-static bool
-s_repeat_collection (rehearsal_t *self, grid_request_t record, int64_t ttl)
-{
-    exec_value_t *changes = self->script->changes;
-    options_t options = request_with_cause (self->last, far_expiry_keep_ttl (ttl), LOG_CAUSE_STEP);
-    options_t step = request_with_cause (self->last, (options_t) { 0 }, LOG_CAUSE_STEP);
-    const grid_request_t removal = { OP_DEL, record.map, record.key, true, value_nil (), &step }, expiry = {
-        OP_PEXPIRE, record.map, record.key, true, value_int ((int64_t) options.time), &options
-    };
-    buf_t words = BUF_INIT;
-    reply_t reply;
-    wire_add_array (&words, 1);
-    wire_add_text (&words, "PACK");
-    record.op = OP_QUERY;
-    record.value = (value_t) { .kind = VALUE_TREE, .bytes = buf_bytes (&words) };
-    bool packed = !words.failed && s_execute_one (self, &record, &self->moved, &reply);
-    buf_reset (&words);
-    wire_add_array (&words, 2);
-    wire_add_text (&words, "UNPACK");
-    wire_add_bytes (&words, packed ? reply.value.bytes : bytes_of (NULL, 0));
-    record.op = OP_UPDATE;
-    record.value.bytes = buf_bytes (&words);
-    options.given &= OPT_far | OPT_cause;
-    exec_value_record (changes, &removal);
-    exec_value_record (changes, &record);
-    if (ttl > 0)
-        exec_value_record (changes, &expiry);
-    if (packed && reply.status != ZGRID_OK)
-        self->fault = s_too_large;
-    packed = packed && !words.failed;
-    buf_clear (&words);
-    return packed;
-}
-
-//  Between slots, RENAME and COPY are no record: the other key gets what its copy has.
-static void
-s_repeat_move (rehearsal_t *self, const request_t *request)
-{
-    options_t asked = { .given = OPT_withttl | OPT_far | OPT_nodes }, given;
-    const char *why;
-    bool elsewhere = options_decode (request->options, &given, &why) && given.given & OPT_into;
-    grid_request_t record = {
-        OP_GET, elsewhere ? given.into : request->map, request->value.bytes, true, value_nil (), &asked
-    };
-    options_t named = request_with_cause (self->last, (options_t) { 0 }, request->op);
-    const grid_request_t removal = { OP_DEL, request->map, request->key, true, value_nil (), &named };
-    exec_value_t *changes = self->script->changes;
-    reply_t reply;
-    meta_t meta;
-    if (!s_execute_one (self, &record, &self->moved, &reply)
-        || (reply.status != ZGRID_OK && !self->node_misses)) {
-        changes->records.failed = true;
-        return;
-    }
-    int64_t ttl = meta_decode (reply.meta, &meta) && meta.given & META_ttl && meta.ttl > 0 ? meta.ttl : -1;
-    options_t options = request_with_cause (self->last, far_expiry_keep_ttl (ttl), request->op);
-    record.options = &named;
-    if (reply.value.kind != VALUE_TREE)
-        exec_value_record (changes, &(grid_request_t) { OP_PUT, record.map, record.key, true, reply.value,
-                                                        options.given ? &options : NULL });
-    else if (!s_repeat_collection (self, record, ttl))
-        changes->records.failed = true;
-    if (request->op == OP_RENAME)
-        exec_value_record (changes, &removal);
-}
-
-//  Commands that depend on chance or on the clock are repeated in a form that gives the same result.
-static void
-s_repeat_update (rehearsal_t *self, const request_t *request, const reply_t *reply)
-{
-    buf_t *pinned = &self->moved;
-    buf_reset (pinned);
-    if (!collection_pin (request->value, reply->value, pinned)) {
-        exec_value_repeat (self->script->changes, request);
-        return;
-    }
-    options_t named = { 0 };
-    if (collection_command_of (request->value) == &collection_commands[COLLECTION_SPOP])
-        named = request_with_cause (self->last, named, LOG_CAUSE_COLLECTION + COLLECTION_SPOP);
-    const grid_request_t record = {
-        OP_UPDATE, request->map, request->key, true, { .kind = VALUE_TREE, .bytes = buf_bytes (pinned) },
-        &named
-    };
-    exec_value_record (self->script->changes, &record);
-    self->script->changes->records.failed |= pinned->failed;
-}
-
-//  Each change of a hash stores the whole hash, so only the last of consecutive changes needs to be sent.
-static void
-s_add_change (rehearsal_t *self, const request_t *record)
-{
-    exec_value_t *changes = self->script->changes;
-    bool stores_hash = record->op == OP_PUT && self->last->command->group == COMMAND_GROUP_HASH;
-    request_t before;
-    if (stores_hash && self->last_hash && !changes->records.failed) {
-        size_t offset = self->last_hash - 1;
-        mp_reader_t reader = mp_of (
-            bytes_of (changes->records.data + offset, changes->records.size - offset));
-        if (wire_next_request (&reader, &before) == WIRE_RECORD && mp_at_end (&reader)
-            && bytes_equal (before.key, record->key) && bytes_equal (before.map, record->map)) {
-            changes->records.size = offset;
-            changes->records_count--;
-        }
-    }
-    self->last_hash = stores_hash ? changes->records.size + 1 : 0;
-    exec_value_repeat (changes, record);
-}
-
-//  An EXPIRE is repeated without its condition. The condition held for the copy, but might not for the real
-//  key, which can have its map's default TTL. Returns false if the record is not a conditional EXPIRE.
-static bool
-s_repeat_expire (rehearsal_t *self, const request_t *request)
-{
-    const uint64_t conditions = OPT_nx | OPT_xx | OPT_gt | OPT_lt;
-    op_t op = request->op;
-    options_t options;
-    const char *why;
-    if ((op != OP_EXPIRE && op != OP_PEXPIRE && op != OP_EXPIREAT && op != OP_PEXPIREAT)
-        || !options_decode (request->options, &options, &why) || !(options.given & conditions))
-        return false;
-    options.given &= ~conditions;
-    const grid_request_t record = { op, request->map, request->key, true, request->value, &options };
-    exec_value_record (self->script->changes, &record);
-    return true;
-}
-
-//  Adds a record to the changes, or those within EXEC, whose conditions held.
-static void
-s_repeat (rehearsal_t *self, const request_t *request)
-{
-    mp_reader_t reader = mp_of (request->value.bytes);
-    request_t record;
-    uint32_t parts;
-    if (s_repeat_expire (self, request))
-        return;
-    if ((request->op == OP_RENAME || request->op == OP_COPY)
-        && slot_of_key (request->key) != slot_of_key (request->value.bytes))
-        s_repeat_move (self, request);
-    else if (request->op != OP_EXEC)
-        s_add_change (self, request);
-    else if (mp_array (&reader, &parts) && mp_skip (&reader) && mp_array (&reader, &parts))
-        while (parts-- && wire_next_request (&reader, &record) == WIRE_RECORD)
-            s_add_change (self, &record);
-}
-
-//  Deleting a missing key changes no copy, but has to reach the primary to revoke the key's load ticket.
-//  A script that removes a backlog names several missing keys for each job, which would multiply its commit.
-static bool
-s_deletes_missing_key (const rehearsal_t *self, const request_t *request, const reply_t *reply)
-{
-    if (reply->status != ZGRID_NOTFOUND || self->script->changes->records_count >= S_REVOCATIONS_MAX)
-        return false;
-    if (request->op >= OP_EXPIRE && request->op <= OP_PEXPIREAT) {
-        uint64_t wall = self->script->moment.wall;
-        uint64_t now = request->op == OP_PEXPIREAT ? wall : request->op == OP_EXPIREAT ? wall / 1000 : 0;
-        return request->value.kind == VALUE_INT && request->value.integer <= (int64_t) now;
-    }
-    //  Commands such as SUNIONSTORE also begin with a DEL, and would count as half done if they failed.
-    const char *command = self->last->command->name;
-    return request->op == OP_GETDEL || strcmp (command, "DEL") == 0 || strcmp (command, "UNLINK") == 0;
-}
-
-//  Notes the records that have changed something. False: one cannot be part of a transaction.
-static bool
-s_note (rehearsal_t *self, bytes_t body)
-{
-    mp_reader_t requests, replies;
-    request_t request;
-    reply_t reply;
-    if (!wire_open (body, &requests) || !wire_open (buf_bytes (&self->replies), &replies))
-        return false;
-    while (wire_next_request (&requests, &request) == WIRE_RECORD) {
-        const uint8_t *start = replies.at;
-        if (wire_next_reply (&replies, &reply) != WIRE_RECORD)
-            return false;
-        const op_info_t *info = op_info (request.op);
-        self->was_too_big = self->was_too_big || reply.status == ZGRID_TOOBIG;
-        if (!info->writes || info->routing != ROUTING_KEY
-            || (reply.status != ZGRID_OK && !s_deletes_missing_key (self, &request, &reply)))
-            continue;
-        if (request.op != OP_UPDATE)
-            s_repeat (self, &request);
-        else if (reply.version)
-            s_repeat_update (self, &request, &reply);
-        else // It has changed nothing
-            continue;
-        //  SPOP is repeated as SREM, whose reply does not list the members.
-        bool is_spop = request.op == OP_UPDATE
-                       && collection_command_of (request.value) == &collection_commands[COLLECTION_SPOP];
-        size_t reply_bytes = (size_t) (replies.at - start) - (is_spop ? reply.value.bytes.size : 0);
-        commit_size_add_reply (self->commit_size, request.key, reply_bytes);
-        exec_value_set_cost (self->script->changes, self->cost + reply_bytes);
-        self->cost = 0;
-    }
-    return !self->script->changes->records.failed;
 }
 
 static bool
@@ -899,9 +533,9 @@ s_run (rehearsal_t *self, redis_request_t *request)
                 return false;
             continue;
         }
-        s_execute (self, body.body, &self->replies, room);
+        rehearsal_execute (self, body.body, &self->replies, room);
         room -= self->replies.size < room ? self->replies.size : room;
-        if (!s_note (self, body.body))
+        if (!rehearsal_note (self, body.body))
             return false;
         gateway_receive (self->gateway, buf_bytes (&self->replies));
     }
@@ -923,7 +557,7 @@ s_keep_permanent (rehearsal_t *self, uint32_t records)
                                 &self->map);
     grid_request_t record = { OP_TTL, buf_bytes (&self->map), args[2], true, value_nil (), NULL };
     reply_t ttl;
-    if (!has_map || !s_execute_one (self, &record, &self->moved, &ttl))
+    if (!has_map || !rehearsal_execute_one (self, &record, &self->moved, &ttl))
         self->script->changes->records.failed = true;
     else if (ttl.status == ZGRID_OK && ttl.value.integer < 0) {
         record.op = OP_PERSIST;

@@ -25,10 +25,10 @@ typedef struct {
 } cached_node_t;
 
 //  The start of a block of S_CHUNK bytes, which is aligned to its size.
-typedef struct chunk {
-    struct chunk *previous;
+typedef struct node_chunk {
+    struct node_chunk *previous;
     size_t nodes;
-} chunk_t;
+} node_chunk_t;
 
 typedef struct {
     hash_link_t link;
@@ -38,9 +38,9 @@ typedef struct {
 struct node_cache {
     hash_table_t nodes, wanted;
     uint64_t version, bytes;
-    buf_t commands; // Triples of a node number, a radius and a command
-    buf_t listed;   // The subtrees that remain to be fetched, as in garbage.h
-    chunk_t *chunk; // The newest
+    buf_t commands;      // Triples of a node number, a radius and a command
+    buf_t listed;        // The subtrees that remain to be fetched, as in garbage.h
+    node_chunk_t *chunk; // The newest
     size_t chunk_left;
     buf_t walked; // Pointers to the nodes that a walk has read and not yet released
     bool is_walking;
@@ -69,7 +69,7 @@ node_cache_forget (node_cache_t *self)
     if (!self)
         return;
     hash_table_clear (&self->nodes, s_free_node);
-    for (chunk_t *previous; self->chunk; self->chunk = previous) {
+    for (node_chunk_t *previous; self->chunk; self->chunk = previous) {
         previous = self->chunk->previous;
         mem_unmap (self->chunk, S_CHUNK);
     }
@@ -121,7 +121,7 @@ s_release (node_cache_t *self, cached_node_t *node)
         mem_discard (node, sizeof *node + node->size);
         return;
     }
-    chunk_t *chunk = (chunk_t *) ((uintptr_t) node & ~(uintptr_t) (S_CHUNK - 1));
+    node_chunk_t *chunk = (node_chunk_t *) ((uintptr_t) node & ~(uintptr_t) (S_CHUNK - 1));
     if (--chunk->nodes == 0)
         mem_release (chunk + 1, S_CHUNK - sizeof *chunk);
 }
@@ -225,8 +225,8 @@ static cached_node_t *
 s_allocate_in_chunk (node_cache_t *self, size_t size)
 {
     size = (size + sizeof (void *) - 1) / sizeof (void *) * sizeof (void *);
-    if (self->chunk_left < sizeof (chunk_t) + size) {
-        chunk_t *chunk = mem_map_aligned (S_CHUNK);
+    if (self->chunk_left < sizeof (node_chunk_t) + size) {
+        node_chunk_t *chunk = mem_map_aligned (S_CHUNK);
         if (!chunk)
             return NULL;
         chunk->previous = self->chunk;

@@ -27,7 +27,7 @@ node_answer_t
 node_cache_find (node_cache_t *self, uint64_t number, bytes_t *value);
 
 //  For a command that walks through the collection in steps, and calls this between them. It frees the nodes
-//  that an earlier step has read and the last one has not. Only node_cache_forget makes the cache whole again.
+//  that an earlier step has read and the last one has not. Call node_cache_forget afterward.
 void
 node_cache_release_passed (node_cache_t *self);
 

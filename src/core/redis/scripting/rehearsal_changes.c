@@ -1,0 +1,209 @@
+//  rehearsal_changes: turns the records that have changed the copies into those that change the real keys.
+//  SPDX-License-Identifier: MPL-2.0
+#include <zgrid_error.h>
+
+#include "collection/collection.h"
+#include "redis/connection/far_expiry.h"
+#include "redis/connection/request_impl.h"
+#include "rehearsal_impl.h"
+#include "replication/log_entry.h"
+#include "wire/slot.h"
+
+#define S_REVOCATIONS_MAX 10000 // After this many changes, deletions of missing keys are left out
+
+//  Adds the changes that give a key the collection that its copy has.
+static bool
+s_repeat_collection (rehearsal_t *self, grid_request_t record, int64_t ttl)
+{
+    exec_value_t *changes = self->script->changes;
+    options_t options = request_with_cause (self->last, far_expiry_keep_ttl (ttl), LOG_CAUSE_STEP);
+    options_t step = request_with_cause (self->last, (options_t) { 0 }, LOG_CAUSE_STEP);
+    const grid_request_t removal = { OP_DEL, record.map, record.key, true, value_nil (), &step }, expiry = {
+        OP_PEXPIRE, record.map, record.key, true, value_int ((int64_t) options.time), &options
+    };
+    buf_t words = BUF_INIT;
+    reply_t reply;
+    wire_add_array (&words, 1);
+    wire_add_text (&words, "PACK");
+    record.op = OP_QUERY;
+    record.value = (value_t) { .kind = VALUE_TREE, .bytes = buf_bytes (&words) };
+    bool packed = !words.failed && rehearsal_execute_one (self, &record, &self->moved, &reply);
+    buf_reset (&words);
+    wire_add_array (&words, 2);
+    wire_add_text (&words, "UNPACK");
+    wire_add_bytes (&words, packed ? reply.value.bytes : bytes_of (NULL, 0));
+    record.op = OP_UPDATE;
+    record.value.bytes = buf_bytes (&words);
+    options.given &= OPT_far | OPT_cause;
+    exec_value_record (changes, &removal);
+    exec_value_record (changes, &record);
+    if (ttl > 0)
+        exec_value_record (changes, &expiry);
+    if (packed && reply.status != ZGRID_OK)
+        self->fault = REHEARSAL_TOO_LARGE;
+    packed = packed && !words.failed;
+    buf_clear (&words);
+    return packed;
+}
+
+//  Between slots, RENAME and COPY are no record: the other key gets what its copy has.
+static void
+s_repeat_move (rehearsal_t *self, const request_t *request)
+{
+    options_t asked = { .given = OPT_withttl | OPT_far | OPT_nodes }, given;
+    const char *why;
+    bool elsewhere = options_decode (request->options, &given, &why) && given.given & OPT_into;
+    grid_request_t record = {
+        OP_GET, elsewhere ? given.into : request->map, request->value.bytes, true, value_nil (), &asked
+    };
+    options_t named = request_with_cause (self->last, (options_t) { 0 }, request->op);
+    const grid_request_t removal = { OP_DEL, request->map, request->key, true, value_nil (), &named };
+    exec_value_t *changes = self->script->changes;
+    reply_t reply;
+    meta_t meta;
+    if (!rehearsal_execute_one (self, &record, &self->moved, &reply)
+        || (reply.status != ZGRID_OK && !self->node_misses)) {
+        changes->records.failed = true;
+        return;
+    }
+    int64_t ttl = meta_decode (reply.meta, &meta) && meta.given & META_ttl && meta.ttl > 0 ? meta.ttl : -1;
+    options_t options = request_with_cause (self->last, far_expiry_keep_ttl (ttl), request->op);
+    record.options = &named;
+    if (reply.value.kind != VALUE_TREE)
+        exec_value_record (changes, &(grid_request_t) { OP_PUT, record.map, record.key, true, reply.value,
+                                                        options.given ? &options : NULL });
+    else if (!s_repeat_collection (self, record, ttl))
+        changes->records.failed = true;
+    if (request->op == OP_RENAME)
+        exec_value_record (changes, &removal);
+}
+
+//  Commands that depend on chance or on the clock are repeated in a form that gives the same result.
+static void
+s_repeat_update (rehearsal_t *self, const request_t *request, const reply_t *reply)
+{
+    buf_t *pinned = &self->moved;
+    buf_reset (pinned);
+    if (!collection_pin (request->value, reply->value, pinned)) {
+        exec_value_repeat (self->script->changes, request);
+        return;
+    }
+    options_t named = { 0 };
+    if (collection_command_of (request->value) == &collection_commands[COLLECTION_SPOP])
+        named = request_with_cause (self->last, named, LOG_CAUSE_COLLECTION + COLLECTION_SPOP);
+    const grid_request_t record = {
+        OP_UPDATE, request->map, request->key, true, { .kind = VALUE_TREE, .bytes = buf_bytes (pinned) },
+        &named
+    };
+    exec_value_record (self->script->changes, &record);
+    self->script->changes->records.failed |= pinned->failed;
+}
+
+//  Each change of a hash stores the whole hash, so only the last of consecutive changes needs to be sent.
+static void
+s_add_change (rehearsal_t *self, const request_t *record)
+{
+    exec_value_t *changes = self->script->changes;
+    bool stores_hash = record->op == OP_PUT && self->last->command->group == COMMAND_GROUP_HASH;
+    request_t before;
+    if (stores_hash && self->last_hash && !changes->records.failed) {
+        size_t offset = self->last_hash - 1;
+        mp_reader_t reader = mp_of (
+            bytes_of (changes->records.data + offset, changes->records.size - offset));
+        if (wire_next_request (&reader, &before) == WIRE_RECORD && mp_at_end (&reader)
+            && bytes_equal (before.key, record->key) && bytes_equal (before.map, record->map)) {
+            changes->records.size = offset;
+            changes->records_count--;
+        }
+    }
+    self->last_hash = stores_hash ? changes->records.size + 1 : 0;
+    exec_value_repeat (changes, record);
+}
+
+//  An EXPIRE is repeated without its condition. The condition held for the copy, but might not for the real
+//  key, which can have its map's default TTL. Returns false if the record is not a conditional EXPIRE.
+static bool
+s_repeat_expire (rehearsal_t *self, const request_t *request)
+{
+    const uint64_t conditions = OPT_nx | OPT_xx | OPT_gt | OPT_lt;
+    op_t op = request->op;
+    options_t options;
+    const char *why;
+    if ((op != OP_EXPIRE && op != OP_PEXPIRE && op != OP_EXPIREAT && op != OP_PEXPIREAT)
+        || !options_decode (request->options, &options, &why) || !(options.given & conditions))
+        return false;
+    options.given &= ~conditions;
+    const grid_request_t record = { op, request->map, request->key, true, request->value, &options };
+    exec_value_record (self->script->changes, &record);
+    return true;
+}
+
+//  Adds a record to the changes, or those within EXEC, whose conditions held.
+static void
+s_repeat (rehearsal_t *self, const request_t *request)
+{
+    mp_reader_t reader = mp_of (request->value.bytes);
+    request_t record;
+    uint32_t parts;
+    if (s_repeat_expire (self, request))
+        return;
+    if ((request->op == OP_RENAME || request->op == OP_COPY)
+        && slot_of_key (request->key) != slot_of_key (request->value.bytes))
+        s_repeat_move (self, request);
+    else if (request->op != OP_EXEC)
+        s_add_change (self, request);
+    else if (mp_array (&reader, &parts) && mp_skip (&reader) && mp_array (&reader, &parts))
+        while (parts-- && wire_next_request (&reader, &record) == WIRE_RECORD)
+            s_add_change (self, &record);
+}
+
+//  Deleting a missing key changes no copy, but has to reach the primary to revoke the key's load ticket.
+//  A script that removes a backlog names several missing keys for each job, which would multiply its commit.
+static bool
+s_deletes_missing_key (const rehearsal_t *self, const request_t *request, const reply_t *reply)
+{
+    if (reply->status != ZGRID_NOTFOUND || self->script->changes->records_count >= S_REVOCATIONS_MAX)
+        return false;
+    if (request->op >= OP_EXPIRE && request->op <= OP_PEXPIREAT) {
+        uint64_t wall = self->script->moment.wall;
+        uint64_t now = request->op == OP_PEXPIREAT ? wall : request->op == OP_EXPIREAT ? wall / 1000 : 0;
+        return request->value.kind == VALUE_INT && request->value.integer <= (int64_t) now;
+    }
+    //  Commands such as SUNIONSTORE also begin with a DEL, and would count as half done if they failed.
+    const char *command = self->last->command->name;
+    return request->op == OP_GETDEL || strcmp (command, "DEL") == 0 || strcmp (command, "UNLINK") == 0;
+}
+
+bool
+rehearsal_note (rehearsal_t *self, bytes_t body)
+{
+    mp_reader_t requests, replies;
+    request_t request;
+    reply_t reply;
+    if (!wire_open (body, &requests) || !wire_open (buf_bytes (&self->replies), &replies))
+        return false;
+    while (wire_next_request (&requests, &request) == WIRE_RECORD) {
+        const uint8_t *start = replies.at;
+        if (wire_next_reply (&replies, &reply) != WIRE_RECORD)
+            return false;
+        const op_info_t *info = op_info (request.op);
+        self->was_too_big = self->was_too_big || reply.status == ZGRID_TOOBIG;
+        if (!info->writes || info->routing != ROUTING_KEY
+            || (reply.status != ZGRID_OK && !s_deletes_missing_key (self, &request, &reply)))
+            continue;
+        if (request.op != OP_UPDATE)
+            s_repeat (self, &request);
+        else if (reply.version)
+            s_repeat_update (self, &request, &reply);
+        else // It has changed nothing
+            continue;
+        //  SPOP is repeated as SREM, whose reply does not list the members.
+        bool is_spop = request.op == OP_UPDATE
+                       && collection_command_of (request.value) == &collection_commands[COLLECTION_SPOP];
+        size_t reply_bytes = (size_t) (replies.at - start) - (is_spop ? reply.value.bytes.size : 0);
+        commit_size_add_reply (self->commit_size, request.key, reply_bytes);
+        exec_value_set_cost (self->script->changes, self->cost + reply_bytes);
+        self->cost = 0;
+    }
+    return !self->script->changes->records.failed;
+}

@@ -1,0 +1,77 @@
+//  rehearsal_impl: the state that the files of a rehearsal (rehearsal.h) share.
+//  SPDX-License-Identifier: MPL-2.0
+#ifndef REHEARSAL_IMPL_H_INCLUDED
+#define REHEARSAL_IMPL_H_INCLUDED
+
+#include "commit_size.h"
+#include "rehearsal.h"
+
+#define REHEARSAL_RECENT_MISSES 256
+#define REHEARSAL_TOO_LARGE "ERR the changes and messages of a script are larger than limits.value_max"
+
+struct rehearsal {
+    gateway_t *gateway;
+    redis_connection_t *connection;
+    storage_t *storage;
+    const rehearsal_script_t *script; // NULL: none is running
+    rehearsal_caller_t caller;
+    redis_request_t *last;  // Holds the reply of the last command
+    buf_t request, replies; // Of the storage
+    buf_t missing;
+    uint32_t misses;
+    uint32_t repeated_misses; // In a row
+    uint64_t recent_misses[REHEARSAL_RECENT_MISSES];
+    uint32_t node_misses;
+    read_key_t *lacking; // The collection whose node the current record lacks, and that node
+    uint64_t lacked;
+    size_t published; // Bytes of all messages
+    bool lacks_enough;
+    bool has_skipped;  // See s_record_only
+    bool has_released; // See s_release_copies
+    const char *fault; // See rehearsal_fault
+    buf_t plain;       // A reply of the rehearsal itself
+    buf_t moved;       // What RENAME or COPY has stored, or a page of a listing
+    buf_t map;
+    size_t last_hash; // Offset of the last change plus 1, if that change has stored a hash
+    commit_size_t *commit_size;
+    bool counts_changes;          // The storage is executing a command, and not copying a key
+    char failure[WIRE_ERROR_MAX]; // The error of a command that has failed halfway
+    bool was_too_big;             // The storage has refused a record of the last command for its size
+    int64_t work;                 // Left for this run
+    uint32_t level;               // The format level of this run
+    uint64_t cost;                // Of the changes since the last record was noted
+    uint64_t name_bytes;          // What the conditions on the used keys will take
+    key_index_t owners;           // The collections that were copied, by slot and ID
+    uint32_t ended;               // Scripts
+};
+
+//  ------------------------------------------------------------------------------------------------
+//  rehearsal_storage.c
+
+//  Lets rehearsal_read_node find the nodes of a collection that has just been copied. False: out of memory.
+bool
+rehearsal_add_owner (rehearsal_t *self, const read_key_t *key);
+
+//  For storage_sandbox_t.
+node_answer_t
+rehearsal_read_node (void *arg, bytes_t map, bytes_t node_key, bytes_t *value);
+void
+rehearsal_count_change (void *arg, bytes_t key, uint64_t bytes, uint64_t limit);
+
+//  Once the replies fill `room` bytes, the remaining records are refused: MGET may name one large value
+//  thousands of times.
+void
+rehearsal_execute (rehearsal_t *self, bytes_t body, buf_t *replies, size_t room);
+
+//  Executes one record, and leaves its reply in `replies`. Returns false if out of memory.
+bool
+rehearsal_execute_one (rehearsal_t *self, const grid_request_t *record, buf_t *replies, reply_t *reply);
+
+//  ------------------------------------------------------------------------------------------------
+//  rehearsal_changes.c
+
+//  Notes the records that have changed something. Returns false if one cannot be part of a transaction.
+bool
+rehearsal_note (rehearsal_t *self, bytes_t body);
+
+#endif
