@@ -11,6 +11,7 @@
 #include "base/decimal.h"
 #include "collection_impl.h"
 
+#define S_LIST_BATCH 64
 #define S_LONG_FIELD 0xff
 
 typedef struct {
@@ -277,15 +278,16 @@ void
 hash_list (collection_op_t *op)
 {
     tree_walk_t walk;
-    tree_item_t item;
+    tree_item_t items[S_LIST_BATCH];
     s_pair_t pair;
     if (!op_open (op))
         return;
     wire_add_array (op->reply, op_length (op) * s_results_per_item (op));
     tree_list_begin (&walk, op->pages, 0, op_length (op), false);
-    while (tree_walk_next (&walk, &item) && s_split (op->pages, item.payload, &pair)
-           && s_reply_pair (op, &pair))
-        ;
+    for (uint32_t count; (count = tree_walk_read (&walk, items, S_LIST_BATCH));)
+        for (uint32_t at = 0; at < count; at++)
+            if (!s_split (op->pages, items[at].payload, &pair) || !s_reply_pair (op, &pair))
+                return;
 }
 
 static bool

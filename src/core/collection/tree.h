@@ -129,6 +129,9 @@ void
 tree_list_begin (tree_walk_t *self, pages_t *pages, uint32_t first, uint32_t count, bool backward);
 bool
 tree_walk_next (tree_walk_t *self, tree_item_t *item);
+//  Reads up to `most` items, which is much faster for short ones. Returns their number, or 0 at the end.
+uint32_t
+tree_walk_read (tree_walk_t *self, tree_item_t *items, uint32_t most);
 
 //  Reads the child that an inner node's link refers to, and checks its size.
 bool

@@ -389,3 +389,30 @@ tree_walk_next (tree_walk_t *self, tree_item_t *item)
     self->started = true;
     return tree_read (cursor, item) || s_damaged (cursor->pages);
 }
+
+uint32_t
+tree_walk_read (tree_walk_t *self, tree_item_t *items, uint32_t most)
+{
+    if (!tree_walk_next (self, items))
+        return 0;
+    tree_cursor_t *cursor = &self->cursor;
+    tree_level_t *leaf = &cursor->levels[cursor->leaf];
+    const size_t width = cursor->pages->width;
+    const uint8_t *last = leaf->node.data + leaf->at, *next = last + cursor->item_size;
+    const uint8_t *end = leaf->node.data + leaf->node.size;
+    uint32_t more = 0;
+    most = self->backward ? 0 : most - 1 < self->left ? most - 1 : self->left;
+    //  Tags and longer payloads begin with a byte of 0x80 or more, and are left to the next call.
+    while (more < most && (size_t) (end - next) > width && next[width] < 0x80
+           && next[width] < (size_t) (end - next) - width) {
+        items[++more] = (tree_item_t) { width ? bytes_load8 (next) : 0,
+                                        bytes_of (next + width + 1, next[width]) };
+        last = next;
+        next += width + 1 + next[width];
+    }
+    leaf->at = (size_t) (last - leaf->node.data);
+    cursor->item_size = (size_t) (next - last);
+    self->rank += more;
+    self->left -= more;
+    return pages_charge (cursor->pages, more * WORK_READ) ? 1 + more : 0;
+}
