@@ -149,7 +149,7 @@ runs_join (zgrid_client_t *client, client_request_t *item, uint8_t *record, uint
     client->runs.slots[item->slot]++;
     if (!write || !write->guard)
         return end;
-    //  The server accepts `after` only with the record's own session, which in turn needs its own ack.
+    //  `after` needs the predecessor's session, which the message's WITH may lack. That needs its own ack.
     const client_session_t *guard = session_find (client, write->guard);
     end = s_add_name (s_extend_options (record, end), "session", 0xc4);
     *end++ = sizeof guard->session;

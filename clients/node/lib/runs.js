@@ -34,7 +34,7 @@ class Runs {
       writes.set(slot, request);
     }
     if (!before || (guard && guard !== before.guard)) return request.data;
-    //  The server accepts `after` only with the record's own session, which in turn needs its own ack.
+    //  `after` needs the predecessor's session, which the message's WITH may lack. A session in turn needs its own ack.
     return withOptions(request, { after: before.id, session: before.guard, ack: open.keys().next().value });
   }
 

@@ -108,8 +108,8 @@ class Runs:
             session = None if request.refusals else self.abandoned.get(before)
         if session is None:
             return data
-        #  The server accepts `after` only with the record's own session, which in turn needs its own ack.
-        options = {"after": before, "session": request.guard or session, "ack": ack}
+        #  A write gets its session from the WITH at the start of its message.
+        options = {"after": before} if request.guard else {"after": before, "session": session, "ack": ack}
         end = len(data)
         if len(record) > 4:
             end -= len(self.pack(record[4]))

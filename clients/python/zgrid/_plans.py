@@ -9,7 +9,7 @@ from typing import Any, Callable, Dict, Iterable, List, Mapping, NamedTuple, Opt
 from . import errors as E
 from ._near import Near
 from ._requests import POLL_SLOT, POLLS, READ, UNGUARDED, WAITS, WRITE, Request
-from ._wire import slot_of
+from ._wire import BRACE, slot_of
 from .codecs import Codec, decode, encode
 
 Key = Union[str, bytes]
@@ -120,9 +120,9 @@ def found(requests: List[Request]) -> bool:
 
 
 def _taken(requests: List[Request]) -> Optional[Tuple[str, bytes, int]]:
-    if not found(requests):
+    _, status, value, _, meta = requests[0].reply
+    if status != E.OK and not found(requests):
         return None
-    _, _, value, _, meta = requests[0].reply
     return value[0], value[1], meta.get("attempts", 1) if meta else 1
 
 
@@ -139,7 +139,7 @@ def names_of(keys: Iterable[Key]) -> List[Tuple[bytes, int]]:
         names = [key.encode() for key in keys]  # type: ignore
     except (AttributeError, UnicodeEncodeError):
         names = [bytes_of(key) for key in keys]
-    if b"{" in b"".join(names):
+    if BRACE in b"".join(names):
         return [(name, slot_of(name)) for name in names]
     return [(name, crc_hqx(name, 0) & 16383) for name in names]
 
@@ -168,12 +168,12 @@ class Plans:
         if fence is not None:
             options["fence"] = fence
         record = (op, self.name, data, value, options) if options else (op, self.name, data, value)
-        return Request(record, crc_hqx(data, 0) & 16383 if b"{" not in data else slot_of(data), WRITE)
+        return Request(record, crc_hqx(data, 0) & 16383 if BRACE not in data else slot_of(data), WRITE)
 
     def _read(self, op: str, key: Key, fence: Optional[int]) -> Request:
         data = bytes_of(key)
         record = (op, self.name, data) if fence is None else (op, self.name, data, None, {"fence": fence})
-        return Request(record, crc_hqx(data, 0) & 16383 if b"{" not in data else slot_of(data))
+        return Request(record, crc_hqx(data, 0) & 16383 if BRACE not in data else slot_of(data))
 
     def times(self, ttl: Optional[float] = None, keep_ttl: bool = False) -> Dict[str, Any]:
         if keep_ttl:
@@ -255,7 +255,7 @@ class Plans:
             if self.near.used:
                 self.near.forget(self.name, data)
             return [Request(("PUT", self.name, data, encode(self.codec, value)),
-                            crc_hqx(data, 0) & 16383 if b"{" not in data else slot_of(data), WRITE)], held
+                            crc_hqx(data, 0) & 16383 if BRACE not in data else slot_of(data), WRITE)], held
         options = self.times(ttl, keep_ttl)
         if if_absent:
             if if_present:
@@ -397,21 +397,28 @@ class Plans:
     def query(self, key: bytes, words: List[Any]) -> Plan[Any]:
         return [Request(("QUERY", self.name, key, words), slot_of(key))], first
 
+    def _change_collection(self, op: str, key: bytes, value: Any, options: Dict[str, Any]) -> List[Request]:
+        if self.near.used:
+            self.near.forget(self.name, key)
+        return [Request((op, self.name, key, value, options) if options else (op, self.name, key, value), slot_of(key), WRITE)]
+
     def update(self, key: bytes, words: List[Any], options: Dict[str, Any]) -> Plan[Any]:
-        return [self._write("UPDATE", key, words, **options)], first
+        return self._change_collection("UPDATE", key, words, options), first
 
     def jobs(self, key: bytes) -> Plan[Dict[str, int]]:
         return [self._read("JOBS", key, None)], first
 
     def take(self, key: bytes, lease: float, max_attempts: Optional[int]) -> Plan[Optional[Tuple[str, bytes, int]]]:
         """The result is the receipt, the element and the number of its deliveries, or None if the queue is empty."""
-        limit = required({"attempts": max_attempts}) if max_attempts else {}
-        return [self._write("TAKE", key, px=milliseconds(lease, "lease"), **limit)], _taken
+        options: Dict[str, Any] = {"px": milliseconds(lease, "lease")}
+        if max_attempts:
+            options.update(required({"attempts": max_attempts}))
+        return self._change_collection("TAKE", key, None, options), _taken
 
     def ack(self, key: bytes, receipt: str, options: Dict[str, Any]) -> Plan[bool]:
         if not isinstance(receipt, str):
             raise TypeError("expected the str in job.receipt, not %s" % type(receipt).__name__)
-        return [self._write("ACK", key, receipt, **options)], found
+        return self._change_collection("ACK", key, receipt, options), found
 
     def wait(self, key: bytes, wait_ms: int) -> Plan[bool]:
         """The result is whether the key came to exist in time."""

@@ -143,9 +143,12 @@ class Frames:
             self.answer += _command(b"PONG", body[7:23])
 
 
+BRACE = ord("{")  # Searching bytes for an int is several times faster than searching them for bytes.
+
+
 def slot_of(key: bytes) -> int:
     """Where a key belongs: the part in braces counts, if there is one."""
-    if b"{" in key:
+    if BRACE in key:
         start = key.index(b"{") + 1
         end = key.find(b"}", start)
         if end > start:

@@ -200,8 +200,8 @@ record_new (forward_t *self, group_t *group, const request_t *request, const opt
     } else if (!whole)
         record->partition = (uint32_t) options->partition;
     record_set_session (group, options, record);
-    if ((options->given & OPT_after) && (options->given & OPT_session)
-        && record->session_owner == SESSION_OWNER_CLIENT && record->served_by == SERVED_BY_PRIMARY)
+    if ((options->given & OPT_after) && record->session_owner == SESSION_OWNER_CLIENT
+        && record->served_by == SERVED_BY_PRIMARY)
         record->after = options->after;
     //  As a write it would get a session, and recording its result would take a log entry.
     if (record->session_owner != SESSION_OWNER_CLIENT

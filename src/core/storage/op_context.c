@@ -84,17 +84,23 @@ s_may_serve (op_context_t *call)
 //  ------------------------------------------------------------------------------------------------
 //  Sessions
 
-//  Reads the session of the record, or of WITH before it. False, and replied, if it is malformed.
+//  The session of the record, or else of the WITH before it. It is empty if there is none.
+static bytes_t
+s_session (const op_context_t *call)
+{
+    const options_t *options = &call->options;
+    if (!(options->given & OPT_session))
+        return call->batch->session;
+    return options->session.kind == VALUE_BYTES ? options->session.bytes : bytes_of (NULL, 0);
+}
+
+//  Returns false, after replying, if the session is malformed.
 static bool
 s_accept_session (op_context_t *call)
 {
     const options_t *options = &call->options;
-    bytes_t session = call->batch->session;
-    call->request_key.ack = call->batch->ack;
-    if (options->given & OPT_session) {
-        session = options->session.kind == VALUE_BYTES ? options->session.bytes : bytes_of (NULL, 0);
-        call->request_key.ack = 0;
-    }
+    bytes_t session = s_session (call);
+    call->request_key.ack = options->given & OPT_session ? 0 : call->batch->ack;
     if (options->given & OPT_ack)
         call->request_key.ack = options->ack;
     if (session.size == 0)
@@ -308,11 +314,11 @@ static bool
 s_follows_predecessor (op_context_t *call)
 {
     const options_t *options = &call->options;
-    if (!(options->given & OPT_session) || options->session.kind != VALUE_BYTES
-        || options->session.bytes.size != SESSION_SIZE)
+    bytes_t session = s_session (call);
+    if (session.size != SESSION_SIZE)
         return call_malformed (call, "the option after needs the option session");
     request_key_t predecessor = { .id = options->after };
-    memcpy (predecessor.session, options->session.bytes.data, SESSION_SIZE);
+    memcpy (predecessor.session, session.data, SESSION_SIZE);
     request_done_t done;
     request_verdict_t verdict = dedup_find (&call->partition->sessions, &predecessor, &done);
     return HOLDS (run_order, verdict == REQUEST_KNOWN || verdict == REQUEST_STALE) || call_again (call, 1);
