@@ -58,8 +58,6 @@ class QueueState:
             raise ValueError("max_attempts must be a positive integer, not %r" % (max_attempts,))
         self.max_attempts = max_attempts
         self.runtime, self.run, self.plans, self.key, self.lease = runtime, run, plans, P.bytes_of(key), lease
-        self.ack_timeout = max(runtime.timeout, ACK_TIMEOUT)  # A map's own timeout replaces it.
-        self.ack_deadline = round(self.ack_timeout * 1000)
         self.waits: Set[Request] = set()
         self.closed = False
 
@@ -136,9 +134,10 @@ class QueueState:
             return None
 
     def ack(self, receipt: str, **options: Any) -> Pending[bool]:
-        options["deadline"] = self.ack_deadline
+        seconds = max(self.runtime.timeout, ACK_TIMEOUT)  # A map's own timeout replaces it.
+        options["deadline"] = round(seconds * 1000)
         plan = self.plans.ack(self.key, receipt, options)
-        plan[0][0].timeout = self.ack_timeout
+        plan[0][0].timeout = seconds
         return self.run(plan)
 
     def release(self, receipt: str, delay: Optional[float]) -> Pending[bool]:
