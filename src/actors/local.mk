@@ -31,6 +31,7 @@ libzgrid_inner_la_SOURCES += src/actors/rebalancer/compress.c src/actors/rebalan
 libzgrid_inner_la_SOURCES += src/actors/redis/gateway_host.c src/actors/redis/gateway_host.h \
     src/actors/redis/lua_bit.c src/actors/redis/lua_impl.h src/actors/redis/lua_json.c src/actors/redis/lua_limits.c src/actors/redis/lua_machine.c \
     src/actors/redis/lua_machine.h src/actors/redis/lua_msgpack.c src/actors/redis/lua_redis.c \
+    src/actors/redis/lua_relay.c \
     src/actors/redis/lua_coroutine.c src/actors/redis/lua_struct.c src/actors/redis/lua_table.c src/actors/redis/lua_text.c \
     src/actors/redis/script_actor.c src/actors/redis/script_actor.h \
     src/actors/redis/redis_subscriber.c src/actors/redis/redis_subscriber.h src/actors/redis/redis_tcp.c \

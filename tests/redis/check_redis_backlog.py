@@ -207,6 +207,17 @@ def fetch_similar_messages():
             client.hset("bodies", mapping={number: bodies[number] for number in ids})
             client.rpush("queue", *ids)
         expect(client, bodies, "EVAL", FETCH, 2, "queue", "bodies", len(bodies), name="fetching similar messages")
+        #  A reply that is only returned bypasses Lua. Scripts that do anything else with it must still see all of it.
+        fetch = "redis.call('HMGET', KEYS[1], 'missing', unpack(ARGV))"
+        found = [None, *bodies[:300]]
+        for text, expected in (("return %s", found), ("return #%s", 301), ("return %s[2]", found[1]), ("return {%s}", [found]),
+                               ("local r = %s r[1] = 7 return r", [7, *found[1:]]), ("return unpack(%s, 2)", found[1]),
+                               ("return (function() return %s end)()", found), ("%s", None), ("return 1, %s", 1),
+                               ("local ok, r = pcall(loadstring([[return %s]])) return #r", 301),
+                               ("return coroutine.wrap(function() return %s end)()", found)):
+            runs = int(client.get("runs") or 0)
+            reply = client.eval("redis.call('INCR', 'runs') " + text % fetch, 1, "bodies", *range(300))
+            check(reply == expected and int(client.get("runs")) == runs + 1, "%r returned %.100r" % (text, reply))
 
 
 def replace_in_full_cache():

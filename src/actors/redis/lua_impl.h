@@ -39,6 +39,10 @@ typedef struct {
     uint64_t runs;     // Number of scripts so far
     unsigned protocol; // Chosen with redis.setresp
     buf_t *reply;
+    struct {
+        bytes_t reply;
+        const void *table; // What the script has received in its place. NULL: no reply is being relayed
+    } relay;
     uint64_t random; // State of math.random
     bytes_t *args;   // Of redis.call
     uint32_t args_room;
@@ -73,6 +77,15 @@ machine_may_continue (machine_t *self);
 //  Makes the next instruction or call of `running` check the limits.
 void
 machine_check_soon (machine_t *self);
+//  The same, but one instruction may be executed first.
+void
+machine_check_after_one (machine_t *self);
+//  The limit on the size of the script's reply, which grows along with that on its memory.
+static inline uint64_t
+machine_reply_max (const machine_t *self)
+{
+    return self->run->reply_max + self->limit - self->base_limit;
+}
 
 //  Ends the script: no pcall can catch it.
 int
@@ -115,6 +128,13 @@ void
 machine_write_reply (lua_State *lua);
 void
 machine_write_error (lua_State *lua);
+
+//  lua_relay.c: pushes a stand-in for the reply of a command and returns true, if that is worth trying.
+bool
+machine_begin_relay (lua_State *lua, bytes_t reply);
+//  Like machine_write_reply, if the value on top of the stack is that stand-in. Otherwise returns false.
+bool
+machine_finish_relay (lua_State *lua);
 
 //  lua_text.c, lua_table.c, lua_coroutine.c: replace the functions that could escape the limits, in the
 //  library on top of the stack.

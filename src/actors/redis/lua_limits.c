@@ -200,6 +200,8 @@ static void
 s_hook (lua_State *lua, lua_Debug *where)
 {
     machine_t *self = machine_of (lua);
+    if (self->relay.table && self->end == SCRIPT_ENDED)
+        machine_stop (lua, SCRIPT_AGAIN);
     if (where->event != LUA_HOOKCOUNT) {
         machine_work (lua, 1);
         return;
@@ -218,6 +220,12 @@ machine_check_soon (machine_t *self)
     self->credit = 0;
     if (self->running)
         lua_sethook (self->running, s_hook, LUA_MASKCOUNT | LUA_MASKCALL, 1);
+}
+
+void
+machine_check_after_one (machine_t *self)
+{
+    lua_sethook (self->state, s_hook, LUA_MASKCOUNT | LUA_MASKCALL, 2);
 }
 
 //  ------------------------------------------------------------------------------------------------

@@ -558,12 +558,14 @@ s_run (lua_State *lua)
         self->running = NULL;
         lua_sethook (lua, NULL, 0, 0);
     }
+    if (status != 0 && self->relay.table && self->end == SCRIPT_ENDED) // The stand-in may be the cause
+        self->end = SCRIPT_AGAIN;
     if (self->end != SCRIPT_ENDED && status != LUA_ERRRUN) // It ended before it could be stopped
         machine_push_stop (lua, self->end);
-    if (status == 0 && self->end == SCRIPT_ENDED)
-        machine_write_reply (lua);
-    else
+    if (status != 0 || self->end != SCRIPT_ENDED)
         machine_write_error (lua);
+    else if (!machine_finish_relay (lua))
+        machine_write_reply (lua);
     s_forget_words (lua);
     return 0;
 }
@@ -646,6 +648,7 @@ s_run_script (void *machine, const script_run_t *run, buf_t *reply)
     self->runs++;
     self->reply = reply;
     self->protocol = 2;
+    self->relay.table = NULL;
     s_seed (self, run->seed);
     machine_start (self, run->steps);
     self->allowance = run->allowance;

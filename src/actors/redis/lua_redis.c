@@ -288,8 +288,7 @@ s_write (lua_State *lua, resp_writer_t writer, unsigned depth)
     size_t size;
     const char *text;
     machine_work (lua, 1);
-    if (depth > S_DEPTH || writer.out->size > self->run->reply_max + self->limit - self->base_limit
-        || !lua_checkstack (lua, 12))
+    if (depth > S_DEPTH || writer.out->size > machine_reply_max (self) || !lua_checkstack (lua, 12))
         luaL_error (lua, depth > S_DEPTH ? "reached lua stack limit"
                                          : "the reply is longer than limits.value_max");
     switch (lua_type (lua, -1)) {
@@ -403,7 +402,8 @@ s_command (lua_State *lua, bool raises)
     machine_note_progress (self, reply.size);
     machine_allow_bytes (self, reply.size);
     lua_settop (lua, 0); // The arguments may have filled the stack
-    s_push_reply (lua, &at);
+    if (!machine_begin_relay (lua, reply))
+        s_push_reply (lua, &at);
     return *reply.data == '-' && raises ? lua_error (lua) : 1;
 }
 

@@ -28,6 +28,7 @@ typedef struct {
     uint32_t seed;      // Of random numbers
     uint64_t steps;     // Most instructions
     uint64_t reply_max; // Most bytes of the reply
+    bool may_relay;     // It may end with SCRIPT_AGAIN
     void *arg;
     //  redis.call: executes a command. *reply: in RESP, valid until the next call. False: the script must end
     //  at once, because its result would be of no use.
@@ -46,6 +47,7 @@ typedef struct {
 typedef enum {
     SCRIPT_ENDED, // Its result, or its error, is the reply
     SCRIPT_LEFT,  // `call` has ended it
+    SCRIPT_AGAIN, // It reads a reply that was to bypass the interpreter, and must run without may_relay
     SCRIPT_LONG,  // More instructions than allowed, or probably so; the reply is the error
     SCRIPT_LARGE  // More memory than allowed; the same
 } script_end_t;

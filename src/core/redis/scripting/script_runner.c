@@ -128,6 +128,7 @@ s_run_script (script_runner_t *self, const script_job_t *job, script_step_t *ste
                          .seed = job->seed + (uint32_t) (step - job->steps),
                          .steps = s_steps_of_each (self, job),
                          .reply_max = self->reply_max,
+                         .may_relay = !job->reads_long_replies,
                          .arg = self->rehearsal,
                          .call = s_call,
                          .permits = s_permits,
@@ -179,8 +180,8 @@ s_run_step (script_runner_t *self, script_job_t *job, script_step_t *step)
     return job->end == SCRIPT_ENDED && job->status == ZGRID_OK && job->error.size == 0;
 }
 
-void
-script_runner_run (script_runner_t *self, script_job_t *job)
+static void
+s_run_job (script_runner_t *self, script_job_t *job)
 {
     uint64_t reply_bytes = 0;
     exec_value_reset (job->sandbox.changes);
@@ -202,6 +203,7 @@ script_runner_run (script_runner_t *self, script_job_t *job)
             break;
         }
     }
+    job->reads_long_replies = job->reads_long_replies || job->end == SCRIPT_AGAIN;
     if (rehearsal_lacks (self->rehearsal)) {
         job->end = SCRIPT_LEFT;
         rehearsal_list_missing (self->rehearsal, &job->missing);
@@ -209,6 +211,14 @@ script_runner_run (script_runner_t *self, script_job_t *job)
     if (rehearsal_is_exhausted (self->rehearsal))
         job->end = SCRIPT_LONG;
     rehearsal_end (self->rehearsal);
+}
+
+void
+script_runner_run (script_runner_t *self, script_job_t *job)
+{
+    s_run_job (self, job);
+    if (job->end == SCRIPT_AGAIN)
+        s_run_job (self, job);
     if (job->digest)
         job->digest (job->sandbox.arg);
 }

@@ -43,6 +43,7 @@ typedef struct script_job {
     struct user *own_user;      // See script_job_keep_user
     uint64_t time_left;         // Of gateway.script_time; 0: no limit
     script_allowance_t allowance;
+    bool reads_long_replies; // An earlier run has ended with SCRIPT_AGAIN
     //  Called with sandbox.arg after each run, on the same thread, for work that grows with the run. May be
     //  NULL.
     void (*digest) (void *arg);
