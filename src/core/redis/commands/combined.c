@@ -2,6 +2,8 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "combined.h"
 
+#include <inttypes.h>
+#include <stdio.h>
 #include <zgrid_error.h>
 
 #include "base/args.h"
@@ -227,16 +229,16 @@ typedef struct {
     mp_reader_t answers; // One for each member
 } s_batch_t;
 
-//  Runs a command such as SMISMEMBER on the next members. Returns false at the end, or after an error.
+//  Looks up the next members in a set. Returns false at the end, or after an error.
 static bool
-s_look_up (redis_request_t *request, collection_command_id_t command, bytes_t key, mp_reader_t *members,
-           s_batch_t *batch)
+s_look_up (redis_request_t *request, bytes_t key, mp_reader_t *members, s_batch_t *batch)
 {
     value_t result;
     uint32_t answered;
     for (batch->count = 0; batch->count < S_BATCH && mp_bytes (members, &batch->members[batch->count]);)
         batch->count++;
-    if (batch->count == 0 || !combined_call (request, command, key, batch->members, batch->count, &result))
+    if (batch->count == 0
+        || !combined_call (request, COLLECTION_SMISMEMBER, key, batch->members, batch->count, &result))
         return false;
     batch->answers = mp_of (result.bytes);
     return mp_array (&batch->answers, &answered) || request_fail (request, REDIS_OOM);
@@ -256,7 +258,7 @@ s_filter (s_result_t *self, bytes_t key, bool keeps_members)
         return s_filter_by_scan (self, key, keeps_members);
     mp_reader_t reader = s_take_members (self);
     const uint8_t *start = reader.at;
-    for (s_batch_t batch; s_look_up (self->request, COLLECTION_SMISMEMBER, key, &reader, &batch);)
+    for (s_batch_t batch; s_look_up (self->request, key, &reader, &batch);)
         for (uint32_t at = 0; at < batch.count && mp_uint (&batch.answers, &is_member); at++) {
             if ((is_member != 0) == keeps_members)
                 s_retain (self, start, batch.members[at]);
@@ -365,24 +367,31 @@ s_has_option (const redis_request_t *request, const char *option)
     return false;
 }
 
-//  A score is nil only if the sandbox lacks nodes, and then the run is repeated anyway.
+//  Replaces the members, which are a range of the sorted set, by the same members with their scores.
 static bool
-s_add_scores (s_result_t *self, bytes_t key)
+s_add_scores (s_result_t *self, bytes_t key, bool is_descending)
 {
-    buf_t pairs = BUF_INIT;
     mp_reader_t reader = mp_of (buf_bytes (&self->members));
-    bytes_t score;
-    for (s_batch_t batch; s_look_up (self->request, COLLECTION_ZMSCORE, key, &reader, &batch);)
-        for (uint32_t at = 0; at < batch.count && mp_raw (&batch.answers, &score); at++) {
-            wire_add_bytes (&pairs, batch.members[at]);
-            buf_add (&pairs, score.data, score.size);
-        }
+    char first[sizeof "-9223372036854775808"], last[sizeof first];
+    bytes_t member;
+    value_t rank;
+    if (!mp_bytes (&reader, &member))
+        return true;
+    if (!combined_call (self->request, is_descending ? COLLECTION_ZREVRANK : COLLECTION_ZRANK, key, &member,
+                        1, &rank))
+        return false;
+    //  The rank is nil only if the sandbox lacks nodes, and then the run is repeated anyway.
+    int64_t start = rank.kind == VALUE_INT ? rank.integer : 0;
+    snprintf (first, sizeof first, "%" PRId64, start);
+    snprintf (last, sizeof last, "%" PRId64, rank.kind == VALUE_INT ? start + self->count - 1 : 0);
+    const bytes_t args[] = { bytes_str (first), bytes_str (last), bytes_str ("WITHSCORES"),
+                             bytes_str ("REV") };
     buf_discard (&self->members);
-    self->members = pairs;
-    return !request_is_done (self->request) && (!pairs.failed || request_fail (self->request, REDIS_OOM));
+    self->count = 0;
+    return s_append (self, COLLECTION_ZRANGE, key, args, is_descending ? 4 : 3);
 }
 
-//  BYLEX does not allow WITHSCORES, so those scores have to be looked up.
+//  BYLEX does not allow WITHSCORES, so such a range is read twice.
 static bool
 s_read_range (s_result_t *self)
 {
@@ -399,7 +408,7 @@ s_read_range (s_result_t *self)
         return request_fail (request, REDIS_OOM);
     return s_append (self, COLLECTION_ZRANGE, source, (const bytes_t *) (void *) args->data,
                      (uint32_t) (args->size / sizeof (bytes_t)))
-           && (!is_by_lex || s_add_scores (self, source));
+           && (!is_by_lex || s_add_scores (self, source, s_has_option (request, "REV")));
 }
 
 void
