@@ -3,7 +3,7 @@
 SPDX-License-Identifier: MPL-2.0
 """
 from functools import cached_property
-from typing import TYPE_CHECKING, Any, Dict, Generator, Iterable, Optional, Type, Union
+from typing import TYPE_CHECKING, Any, Awaitable, Dict, Generator, Iterable, Optional, Type, Union
 
 from ._elections import Leader, ObserverState
 from ._plans import DEFAULT_MAP, Key, Plans
@@ -174,6 +174,13 @@ class Queue:
         return Job(job)
 
 
+class _Done:
+    """The result of a call that may be awaited like its neighbors, but takes effect even if it is not."""
+
+    def __await__(self) -> Generator[None, None, None]:
+        yield from ()
+
+
 class Transaction:
     """The argument of the function that Grid.transact runs."""
 
@@ -193,9 +200,10 @@ class Transaction:
             raise ValueError("a Queue has its own codec; pass its name to use another")
         return TransactionQueue(self._attempt, name._state.plans, name._state.key)
 
-    async def ack(self, job: Job) -> None:
+    def ack(self, job: Job) -> Awaitable[None]:
         """Acknowledges the job with the commit. If its lease has ended, Grid.transact raises LeaseLost."""
         self._attempt.ack(job)
+        return _Done()
 
 
 class TransactionQueue:
@@ -204,8 +212,9 @@ class TransactionQueue:
     def __init__(self, attempt: Attempt, plans: Plans, key: Key) -> None:
         self._attempt, self._plans, self._key = attempt, plans, key
 
-    async def push(self, *values: Any, delay: Optional[float] = None) -> None:
+    def push(self, *values: Any, delay: Optional[float] = None) -> Awaitable[None]:
         self._attempt.push(self._plans, self._key, values, delay)
+        return _Done()
 
 
 class TransactionMap:
