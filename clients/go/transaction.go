@@ -17,6 +17,10 @@ const (
 	transactTimeout  = 30 * time.Second
 	conflictPauseMin = 4 * time.Millisecond
 	conflictPauseMax = 500 * time.Millisecond
+
+	// After this many conflicts, attempts come in bursts with only the shortest pause, so that no transaction keeps losing.
+	patientConflicts = 10
+	conflictBurst    = 5
 )
 
 var errTxOver = errors.New("zgrid: the transaction has ended; use a Tx only inside the function that received it")
@@ -77,7 +81,11 @@ func (g *Grid) transact(ctx context.Context, fn func(tx *Tx) error, fence ...Ste
 		if !conflict && !ranOut {
 			return err
 		}
-		if ranOut || pause(ctx, backoff/2+rand.N(backoff/2)) != nil || !time.Now().Before(deadline) {
+		wait := backoff
+		if conflicts := attempt + 1; conflicts > patientConflicts && conflicts%conflictBurst != 0 {
+			wait = conflictPauseMin
+		}
+		if ranOut || pause(ctx, wait/2+rand.N(wait/2)) != nil || !time.Now().Before(deadline) {
 			return &Error{Op: "TRANSACT", Status: StatusMismatch, kind: ErrConflict, ended: endOf(ctx),
 				Detail: "other clients kept changing the keys that the transaction read; nothing was changed"}
 		}

@@ -12,6 +12,10 @@
 #define S_TIMEOUT_MS 30000u
 #define S_PAUSE_MIN_MS 4u
 #define S_PAUSE_MAX_MS 500u
+//  After this many conflicts, attempts come in bursts with only the shortest pause, so that no transaction
+//  keeps losing.
+#define S_PATIENT_CONFLICTS 10
+#define S_BURST 5
 #define S_RECORDS_MAX 10000u // The servers' limit for conditions, and also for records
 #define S_TTL_OPTIONS (OPT_px | OPT_pxat | OPT_keepttl)
 
@@ -535,11 +539,12 @@ zgrid_client_transact (zgrid_client_t *self, zgrid_transaction_fn *fn, void *arg
     transaction->until = wait_clock () + timeout_ms;
     //  An attempt that began just before the deadline would turn a plain conflict into ZGRID_MAYBE
     uint64_t last_start = transaction->until - timeout_ms / 10;
-    uint64_t random = clocks_ns (CLOCK_MONOTONIC) ^ (uintptr_t) transaction, pause = S_PAUSE_MIN_MS;
+    uint64_t random = clocks_ns (CLOCK_MONOTONIC) ^ (uintptr_t) transaction, backoff = S_PAUSE_MIN_MS;
     int result;
-    while (!s_attempt (transaction, fn, arg, &result)) {
+    for (unsigned conflicts = 1; !s_attempt (transaction, fn, arg, &result); conflicts++) {
+        uint64_t pause = conflicts > S_PATIENT_CONFLICTS && conflicts % S_BURST ? S_PAUSE_MIN_MS : backoff;
         uint64_t resume_at = wait_clock () + pause - hash_random (&random) % (pause / 2 + 1);
-        pause = sooner (4 * pause, sooner (S_PAUSE_MAX_MS, timeout_ms / 20));
+        backoff = sooner (4 * backoff, sooner (S_PAUSE_MAX_MS, timeout_ms / 20));
         while (resume_at < last_start && !wait_is_over (self, resume_at))
             wait_turn (self, resume_at);
         if (resume_at >= last_start || wait_is_over (self, last_start)) {

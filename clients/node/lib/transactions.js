@@ -12,6 +12,8 @@ const { fulfilledBy, isTransient, sleep } = require('./timing.js');
 const { nameOf, slotOf } = require('./wire.js');
 
 const [PAUSE_MIN, PAUSE_MAX] = [4, 500]; // Milliseconds between two attempts
+//  After that many conflicts, attempts come in bursts with only the shortest pause, so that no transaction keeps losing.
+const [PATIENT_CONFLICTS, BURST] = [10, 5];
 const GRACE = 250; // A request near the deadline still gets these milliseconds, because a commit that is cut short is in doubt.
 
 const getRecord = (map, key) => ['GET', map, key, null, { watch: true }];
@@ -238,11 +240,12 @@ async function transact(grid, run, options) {
   const end = performance.now() + limit;
   const deadline = options?.timeout ? end : Infinity; // The default limits only the retries, so a slow function can finish.
   let attempt = new Attempt(grid, new Map(), fence, deadline);
-  for (let pause = PAUSE_MIN; ; pause = Math.min(4 * pause, PAUSE_MAX, limit / 20)) {
+  for (let conflicts = 1, backoff = PAUSE_MIN; ; conflicts++, backoff = Math.min(4 * backoff, PAUSE_MAX, limit / 20)) {
     const { status, value, reason } = await attempt.execute(run);
     if (status === 'fulfilled') {
       if (await attempt.commit()) return value;
     } else if (isTransient(reason) || !await attempt.sawInconsistentState()) throw reason;
+    const pause = conflicts > PATIENT_CONFLICTS && conflicts % BURST ? PAUSE_MIN : backoff;
     await sleep(Math.max(0, Math.min((1 + Math.random()) * pause / 2, end - performance.now())));
     if (performance.now() >= end)
       throw new Conflict(`the transaction still conflicted with other writes after ${timeout} s; nothing was changed`, S.MISMATCH);

@@ -20,6 +20,8 @@ Name = Tuple[str, bytes]               # A map and a key
 Read = Tuple[Optional[bytes], int]     # The stored value, or None, and the version
 Record = Tuple[Any, ...]               # A request without its id
 PAUSE_MIN, PAUSE_MAX = 0.004, 0.5      # Seconds between two attempts
+# After that many conflicts, attempts come in bursts with only the shortest pause, so that no transaction keeps losing.
+PATIENT_CONFLICTS, BURST = 10, 5
 
 
 def _request(conditions: Sequence[Record], records: Iterable[Record], kind: int) -> List[Request]:
@@ -197,7 +199,7 @@ class Attempt:
 async def transact(runtime: Runtime, function: Callable[[Attempt], Awaitable[T]], timeout: float, fence: Optional[int]) -> T:
     if not timeout > 0:
         raise ValueError("timeout must be more than 0 seconds, not %r" % timeout)
-    deadline, pause = Deadline(runtime, timeout), PAUSE_MIN
+    deadline, backoff, conflicts = Deadline(runtime, timeout), PAUSE_MIN, 0
     attempt = Attempt(deadline, {})
     while True:
         try:
@@ -211,9 +213,11 @@ async def transact(runtime: Runtime, function: Callable[[Attempt], Awaitable[T]]
         else:
             if await attempt.commit(fence):
                 return result
+        conflicts += 1
+        pause = PAUSE_MIN if conflicts > PATIENT_CONFLICTS and conflicts % BURST else backoff
         if deadline.left() <= pause:
             raise E.Conflict("the transaction still conflicted with other writes after %g s; nothing was changed" % timeout,
                              E.MISMATCH)
         await runtime.sleep(random.uniform(pause / 2, pause))
-        pause = min(4 * pause, PAUSE_MAX, timeout / 20)
+        backoff = min(4 * backoff, PAUSE_MAX, timeout / 20)
         attempt = Attempt(deadline, await attempt.read_again())

@@ -22,6 +22,9 @@ public final class Transaction {
     private static final long ATTEMPT_MIN = 500;
     private static final long PAUSE_MIN = 4_000_000; // Nanoseconds after a conflict
     private static final long PAUSE_MAX = 500_000_000;
+    // After this many conflicts, attempts come in bursts with only the shortest pause, so that no transaction keeps losing.
+    private static final int PATIENT_CONFLICTS = 10;
+    private static final int BURST = 5;
 
     private final Grid grid;
     private final UnaryOperator<Request> transport;
@@ -86,7 +89,7 @@ public final class Transaction {
         long deadline = Sockets.now() + limit;
         long longest = (long) Math.min(PAUSE_MAX, Math.max(PAUSE_MIN, limit * 1e6 / 20));
         Collection<Near.Name> previous = List.of();
-        for (long pause = PAUSE_MIN;; pause = Math.min(4 * pause, longest)) {
+        for (long conflicts = 1, backoff = PAUSE_MIN;; conflicts++, backoff = Math.min(4 * backoff, longest)) {
             Transaction attempt = new Transaction(grid, ask,
                 timeout == null ? Machine.NEVER : Math.max(deadline, Sockets.now() + ATTEMPT_MIN));
             attempt.fetch(previous);
@@ -102,6 +105,7 @@ public final class Transaction {
             if (Sockets.now() >= deadline)
                 throw ZgridException.of(Status.MISMATCH, "TRANSACT",
                     "other clients kept changing the keys that the transaction read; nothing was changed");
+            long pause = conflicts > PATIENT_CONFLICTS && conflicts % BURST != 0 ? PAUSE_MIN : backoff;
             LockSupport.parkNanos(ThreadLocalRandom.current().nextLong(pause / 2, pause));
             previous = attempt.reads.keySet();
         }
