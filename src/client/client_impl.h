@@ -57,6 +57,7 @@
 //  A record without a reply is sent again after so long, then after twice the time…
 #define CLIENT_SILENCE_MS 500u
 #define CLIENT_SILENCE_LEARN_MS 250u // The same for HELLO and ROUTES: another router may know more
+#define CLIENT_CUT_OFF_MS 200u       // The same for a first attempt whose connection has closed
 #define CLIENT_DOUBT_MS 2000u        // A storage endpoint that did not answer is avoided for so long
 #define CLIENT_LEARN_MS 100u         // Shortest interval between two ROUTES
 #define CLIENT_CONFIRM_MS 10000u     // While the router is used, its cluster is checked at this interval

@@ -347,8 +347,8 @@ reply_receive (zgrid_client_t *client, connection_t *connection, int wait_ms)
     }
     uint32_t stream = connection->received_on;
     bool received = connection_receive (connection, message, wait_ms);
-    //  The server has dropped the requests that were waiting on the previous connection
-    if (connection->waiting && stream != connection->received_on)
+    //  No reply will come for the requests that were sent on the previous connection.
+    if (connection->flying && stream != connection->received_on)
         client->look_at = 0;
     if (client->on_state && stream != connection->received_on && connection == client->connections[0])
         learn_soon (client);

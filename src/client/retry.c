@@ -224,6 +224,14 @@ retry_reroute (zgrid_client_t *client)
     retry_due (client, wait_clock ());
 }
 
+//  Returns true if the socket that carried the request has closed since.
+static bool
+s_is_cut_off (const client_request_t *item)
+{
+    const stream_t *stream = item->connection->stream;
+    return stream && stream_number (stream) != item->sent_on;
+}
+
 //  Milliseconds until a reply is overdue.
 static uint32_t
 s_patience (const zgrid_client_t *client, const client_request_t *item)
@@ -231,19 +239,14 @@ s_patience (const zgrid_client_t *client, const client_request_t *item)
     if (item->kind == ITEM_OF_ROUTES || item->kind == ITEM_OF_HELLO)
         return CLIENT_SILENCE_LEARN_MS << (client->scouting.cycles < 3 ? client->scouting.cycles : 3);
     unsigned again = item->sends ? item->sends - 1u : 0;
+    //  Its server has probably been killed, and the router may have to be replaced as well.
+    if (again == 0 && s_is_cut_off (item))
+        return CLIENT_CUT_OFF_MS;
     //  A router first requests the state of other members, one of which may be silent; another router
     //  would reply from its own view
     if (item->op == OP_CLUSTER)
         again += 2;
     return CLIENT_SILENCE_MS << (again < 3 ? again : 3);
-}
-
-//  Returns true if the socket that carried the request has closed since.
-static bool
-s_is_cut_off (const client_request_t *item)
-{
-    const stream_t *stream = item->connection->stream;
-    return stream && stream_number (stream) != item->sent_on;
 }
 
 static bool
