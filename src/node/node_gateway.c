@@ -166,6 +166,8 @@ node_gateway_config (const zgrid_node_t *self)
         .window_bytes = s_number (self, SETTING_limits_window_bytes),
         .deadline = s_number (self, SETTING_gateway_deadline),
         .pop_lease = s_number (self, SETTING_gateway_pop_lease),
+        .sentinel_names = node_text (self, SETTING_gateway_sentinel_names),
+        .sentinel_anonymous = settings_bool (self->settings, SETTING_gateway_sentinel_anonymous),
         .execute = commands_execute,
         .interpreter = lua_interpreter (),
         .script_steps = s_number (self, SETTING_gateway_script_steps),

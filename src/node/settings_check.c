@@ -11,6 +11,7 @@
 #include "base/mem.h"
 #include "base/port_map.h"
 #include "base/text.h"
+#include "redis/connection/sentinel_names.h"
 
 #define PREFIX "ZGRID_"
 
@@ -277,6 +278,13 @@ s_check_cluster (const settings_t *self, buf_t *why)
         && !*settings_text (self, SETTING_gateway_endpoint)) {
         text_printf (why, "%sgateway.redirect: the value endpoint requires gateway.endpoint",
                      why && why->size ? "\n" : "");
+        result = ZGRID_MALFORMED;
+    }
+    if (!sentinel_names_are_valid (settings_text (self, SETTING_gateway_sentinel_names))) {
+        text_printf (why,
+                     "%sgateway.sentinel_names: expected comma-separated names of 1 to %d ASCII "
+                     "characters, without spaces",
+                     why && why->size ? "\n" : "", SENTINEL_NAME_MAX);
         result = ZGRID_MALFORMED;
     }
     if (settings_bool (self, SETTING_cluster_bootstrap) && settings_uint (self, SETTING_cluster_expect)) {

@@ -27,6 +27,7 @@ EXTRA_DIST += tests/redis/queues/node/package.json tests/redis/queues/node/packa
     tests/redis/queues/rq_app.py tests/redis/queues/bullmq_app.js tests/redis/queues/sidekiq_app.rb
 REDIS_TESTS += tests/redis/check_redis_queues.py tests/redis/check_redis_queue_kills.py
 REDIS_TESTS += tests/redis/check_redis_isolation.py
+REDIS_TESTS += tests/redis/check_redis_discovery.py
 REDIS_TESTS += tests/redis/check_redis_routers.py
 REDIS_TESTS += tests/redis/check_redis_routes.py tests/redis/check_redis_script_pipelines.py
 REDIS_TESTS += tests/redis/check_redis_tls.py

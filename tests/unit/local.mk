@@ -124,6 +124,7 @@ CORE_TESTS += tests/unit/redis/check_evaluation
 CORE_TESTS += tests/unit/redis/check_info
 CORE_TESTS += tests/unit/redis/check_gateway_group
 CORE_TESTS += tests/unit/redis/check_isolation
+CORE_TESTS += tests/unit/redis/check_sentinel
 CORE_TESTS += tests/unit/redis/check_keyspace_event
 CORE_TESTS += tests/unit/redis/check_pause
 CORE_TESTS += tests/unit/redis/check_prefix_table

@@ -216,6 +216,7 @@ s_follow_lease (gateway_host_t *self, uint64_t now)
 {
     if (!self->lease || self->waiting || !self->open)
         return UINT64_MAX;
+    gateway_set_leased (self->gateway, lease_is_current (self->lease, now));
     gateway_set_isolated (self->gateway, lease_is_isolated (self->lease, now));
     const char *why = tcp_server_listen (self->server, gateway_wants_clients (self->gateway));
     if (why && !self->cannot_listen && self->logger.line) {

@@ -10,6 +10,7 @@
 #include "redis/transactions/multi.h"
 #include "info.h"
 #include "redis/connection/proof.h"
+#include "redis/connection/sentinel.h"
 #include "base/args.h"
 
 void
@@ -192,7 +193,7 @@ static void
 s_greet (redis_request_t *request, const s_hello_t *hello)
 {
     redis_connection_t *connection = request_connection (request);
-    if (!connection->authenticated) {
+    if (!connection->authenticated && !sentinel_allows_anonymous (request)) {
         request_fail (
             request, "NOAUTH HELLO must be called with the client already authenticated, otherwise the HELLO "
                      "AUTH <user> <pass> option can be used to authenticate the client and select the RESP "
@@ -228,7 +229,7 @@ cmd_hello (redis_request_t *request)
 {
     const gateway_t *gateway = request_gateway (request);
     s_hello_t hello = { 0 };
-    if (!s_read_hello (request, &hello))
+    if (!s_read_hello (request, &hello) || !sentinel_check_handshake (request))
         return;
     if (hello.has_user && !s_is_plain (gateway, hello.user)) {
         proof_check (request, hello.user, hello.password, s_hello_proven);

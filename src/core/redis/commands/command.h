@@ -116,6 +116,7 @@ typedef struct command {
     size_t size;      // Length of the name
     //  Optional fields
     command_id_t id;
+    bool is_for_sentinels;        // gateway.sentinel_anonymous allows it before AUTH
     uint8_t categories;           // COMMAND_CATEGORY_… bits
     uint8_t map_position;         // The argument that names the map, or 0 to use the selected database
     uint8_t numkeys_position;     // With MOVABLEKEYS, the argument that counts the keys, or 0 for STREAMS

@@ -8,6 +8,7 @@
 #include "gateway_impl.h"
 #include "redis/notifications/tracking.h"
 #include "redis/notifications/keyspace_event.h"
+#include "sentinel_names.h"
 
 #define S_OVER_MAP (RIGHT_READ | RIGHT_WRITE | RIGHT_LOCK)
 
@@ -44,7 +45,8 @@ static bool
 s_may_subscribe (const gateway_t *gateway, const user_t *user, subscription_kind_t kind, bytes_t name)
 {
     bool invalidations = kind == SUBSCRIPTION_CHANNEL && bytes_equal (name, bytes_str (TRACKING_CHANNEL));
-    return (invalidations && users_may_some (user, RIGHT_READ)) || s_may_receive (gateway, user, kind, name);
+    return (invalidations && users_may_some (user, RIGHT_READ)) || sentinel_is_event_name (kind, name)
+           || s_may_receive (gateway, user, kind, name);
 }
 
 bool
@@ -52,6 +54,11 @@ acl_may_receive (const redis_connection_t *connection, const received_message_t 
 {
     subscription_kind_t kind = message->kind == SUBSCRIPTION_SHARD ? SUBSCRIPTION_SHARD
                                                                    : SUBSCRIPTION_CHANNEL;
+    if (message->is_announcement)
+        return true;
+    //  A forged event would make Sentinel clients send their passwords to any address.
+    if (!connection->authenticated || bytes_equal (message->channel, bytes_str (SENTINEL_SWITCH_CHANNEL)))
+        return false;
     return !connection->gateway->users
            || s_may_receive (connection->gateway, connection->user, kind, message->channel);
 }

@@ -95,6 +95,19 @@ cluster_place (const redis_request_t *request, const member_t *member, cluster_p
     s_strip (place);
 }
 
+cluster_place_t
+cluster_plain_place (const gateway_t *gateway, const member_t *member)
+{
+    cluster_place_t place = { .port = 0 };
+    if (!member->gateway_port || !*member->host || s_is_wildcard (member->host))
+        return place;
+    place.port = gateway->config.redirect == REDIRECT_ENDPOINT ? member->router_port
+                                                               : slots_plain_port (member);
+    memcpy (place.host, member->host, sizeof place.host);
+    s_strip (&place);
+    return place;
+}
+
 bool
 cluster_shown (const gateway_t *gateway)
 {

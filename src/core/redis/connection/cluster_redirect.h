@@ -13,6 +13,10 @@ typedef struct {
 void
     cluster_place (const redis_request_t *request, const member_t *member, cluster_place_t *place);
 
+//  A member's advertised address for clients that expect no redirects. The port is 0 if it has none.
+cluster_place_t
+    cluster_plain_place (const gateway_t *gateway, const member_t *member);
+
 //  Called before a command runs or is queued. False: an error was sent and the request is done: CROSSSLOT if
 //  its keys are in several slots, MOVED if another member serves the slot, CLUSTERDOWN if no member does.
 //  Only clients that gateway_redirect_t applies to get these errors; for others the gateway forwards.

@@ -77,6 +77,7 @@ struct connection {
     client_info_t info;
     bool clustered; // Cluster-aware client, see cluster_redirect.h
     bool readonly;
+    bool uses_sentinel; // It has sent SENTINEL, so it stays open when the master changes
     bool adds_up; // READONLY or READWRITE was sent, or the client is at gateway.endpoint: see cluster_adds_up
     bool mute, skip; // CLIENT REPLY OFF; SKIP: no reply to the next command
     multi_t multi;

@@ -15,6 +15,7 @@
 #include "request_impl.h"
 #include "upstream.h"
 #include "isolation.h"
+#include "sentinel.h"
 #include "redis/transactions/transaction.h"
 #include "base/endpoint.h"
 #include "base/mem.h"
@@ -215,7 +216,7 @@ static bool
 s_is_allowed (redis_request_t *request)
 {
     uint32_t which;
-    if (!request->gateway->users || !request->command->rights)
+    if (!request->gateway->users || !request->command->rights || sentinel_allows_anonymous (request))
         return true;
     acl_verdict_t verdict = acl_check (request->gateway, request->connection->user, request->command,
                                        request->args, request->count, request_map (request), &which);
@@ -268,7 +269,8 @@ s_may (redis_request_t *request, const command_t *command, const command_t *inne
         s_fail_exec (request);
     else if (!command_has_arity (inner, count))
         request_fail_arity (request);
-    else if (!connection->authenticated && !(inner->flags & COMMAND_NO_AUTH))
+    else if (!connection->authenticated && !(inner->flags & COMMAND_NO_AUTH)
+             && !sentinel_allows_anonymous (request))
         request_fail (request, "NOAUTH Authentication required.");
     else if (request->gateway->waiting && s_needs_cluster (inner))
         s_fail_waiting (request);

@@ -16,6 +16,7 @@
 #include "request_impl.h"
 #include "upstream.h"
 #include "isolation.h"
+#include "sentinel.h"
 
 #define S_POSTPONED_MS 10
 #define S_FREED_PER_TURN 4096
@@ -65,7 +66,9 @@ s_message (void *arg, void *owner, const received_message_t *message)
     if (encoded->size == 0)
         s_write_message ((resp_writer_t) { encoded, protocol }, message);
     if (encoded->failed)
-        buf_reset (encoded); // Out of memory: the message is lost, as with a full queue
+        buf_reset (encoded);  // Out of memory: the message is lost, as with a full queue
+    else if (message->waiter) // s_settled sends it after the confirmation
+        buf_add (request_scratch (message->waiter), encoded->data, encoded->size);
     else
         redis_connection_push (connection, buf_bytes (encoded));
 }
@@ -211,9 +214,11 @@ gateway_set_view (gateway_t *self, view_t **view_p)
         gateway_note_upgrade (self);
     if (self->tracking && !s_has_same_owners (self->view, *view_p))
         tracking_lost (self->tracking); // Changes that a member had not reported yet are lost
-    view_destroy (&self->view);
+    view_t *before = self->view;
     self->view = *view_p;
     *view_p = NULL;
+    sentinel_view_changed (self, before);
+    view_destroy (&before);
     commits_set_view (self->commits, self->view, self->moment.now);
     gateway_check_notify (self);
     if (self->tracking)
@@ -229,9 +234,17 @@ gateway_set_waiting (gateway_t *self, const char *reason)
 void
 gateway_set_isolated (gateway_t *self, bool isolated)
 {
-    if (isolated && !self->isolated)
+    if (isolated && !self->isolated) {
         isolation_begin (self);
+        sentinel_isolated (self);
+    }
     self->isolated = isolated;
+}
+
+void
+gateway_set_leased (gateway_t *self, bool is_leased)
+{
+    self->lacks_lease = !is_leased;
 }
 
 bool

@@ -65,6 +65,8 @@ typedef struct {
     bool script_steps_grow, script_bytes_grow;  // Default limits grow with a script's work
     uint64_t script_time;                       // Milliseconds; 0: no limit
     uint64_t transaction_bytes;                 // 0: commits are never sliced
+    const char *sentinel_names;                 // Comma-separated; NULL or "": not configured
+    bool sentinel_anonymous;                    // Sentinel clients need no AUTH
 } gateway_config_t;
 
 //  Result of a local read (client/local.h has the same shape).
@@ -160,6 +162,10 @@ gateway_set_waiting (gateway_t *self, const char *reason);
 //  While the member has no quorum (lease_is_isolated), the gateway sends its clients elsewhere.
 void
 gateway_set_isolated (gateway_t *self, bool isolated);
+
+//  Without a lease the view may be outdated, so the gateway names no master to Sentinel clients.
+void
+gateway_set_leased (gateway_t *self, bool is_leased);
 
 //  False if a new client could do nothing here, because the member is isolated and there are no AP maps.
 bool

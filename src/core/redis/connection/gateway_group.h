@@ -8,6 +8,7 @@
 #include "commit/committer.h"
 #include "redis/notifications/subscriptions.h"
 #include "redis/transactions/working_memory.h"
+#include "sentinel_names.h"
 
 #define GATEWAY_GROUP_MAX 64                // Gateways
 #define GATEWAY_INBOX_BYTES_MAX (16u << 20) // Of the invalidations that wait for one gateway
@@ -44,6 +45,8 @@ typedef struct {
     working_memory_t working_memory;
     subscriptions_totals_t subscriptions;
     gateway_inbox_t inboxes[GATEWAY_GROUP_MAX];
+    _Atomic bool has_sentinel_clients; // SENTINEL has been used since the start
+    sentinel_names_t sentinel_names;
 } gateway_group_t;
 
 //  Frees the notices that were never delivered.

@@ -9,6 +9,7 @@
 #include "base/hash_table.h"
 #include "blocking.h"
 #include "delivery.h"
+#include "sentinel.h"
 #include "redis/commands/info.h"
 #include "redis/notifications/celery_results.h"
 #include "redis/scripting/script_text.h"
@@ -58,6 +59,7 @@ struct gateway {
     view_t *view;
     const char *waiting; // See gateway_set_waiting
     bool isolated;       // See gateway_set_isolated
+    bool lacks_lease;    // See gateway_set_leased
     struct upstream *upstream;
     struct commits *commits;
     subscriptions_t *subscriptions;
@@ -99,6 +101,7 @@ struct gateway {
     info_errors_t error_codes;
     info_sample_t samples[2]; // The last one and the one before it, at least a second apart
     uint64_t probe_at;        // When a plain INFO looks at all databases again
+    sentinel_master_t sentinel_master; // The last one that was announced
 };
 
 //  Finds a connection by its id. Returns NULL if there is none.

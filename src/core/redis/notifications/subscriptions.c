@@ -342,6 +342,29 @@ subscriber_deliver (subscriber_t *self, bytes_t channel, bytes_t message)
     port->message (port->arg, self->owner, &received);
 }
 
+void
+subscriber_announce (subscriber_t *self, bytes_t channel, bytes_t message)
+{
+    if (!self)
+        return;
+    const subscriptions_port_t *port = &self->subscriptions->port;
+    received_message_t received = { .kind = SUBSCRIPTION_CHANNEL,
+                                    .channel = channel,
+                                    .message = message,
+                                    .is_announcement = true,
+                                    .waiter = self->waits ? self->waiter : NULL };
+    if (subscriber_has (self, SUBSCRIPTION_CHANNEL, channel))
+        port->message (port->arg, self->owner, &received);
+    received.kind = SUBSCRIPTION_PATTERN;
+    const subscription_t *subscription;
+    TAILQ_FOREACH (subscription, &self->lists[SUBSCRIPTION_PATTERN], list) {
+        uint64_t steps = 0;
+        received.pattern = subscriptions_name (subscription->entry);
+        if (glob_match (received.pattern, channel, &steps))
+            port->message (port->arg, self->owner, &received);
+    }
+}
+
 bool
 subscriber_every (const subscriber_t *self,
                   bool (*test) (void *owner, subscription_kind_t kind, bytes_t name))

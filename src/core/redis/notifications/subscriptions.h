@@ -33,6 +33,8 @@ typedef struct {
     bytes_t pattern; // For SUBSCRIPTION_PATTERN
     bytes_t channel, message;
     bool again; // The same message as in the previous call, for another connection
+    bool is_announcement; // From subscriber_announce, so no client has published it
+    void *waiter;         // Of subscriber_wait, if the announcement must follow a pending confirmation
 } received_message_t;
 
 typedef struct subscriptions subscriptions_t;
@@ -113,6 +115,9 @@ bool
 //  Delivers a message on such a channel to this subscriber only.
 void
     subscriber_deliver (subscriber_t *self, bytes_t channel, bytes_t message);
+//  Delivers a message from this server to each matching subscription, even an unconfirmed one. Accepts NULL.
+void
+    subscriber_announce (subscriber_t *self, bytes_t channel, bytes_t message);
 
 //  Returns true if the test accepts all of its subscriptions. Accepts NULL.
 bool
