@@ -22,6 +22,7 @@ ONLY_IN_ALL = \
 ONLY_IN_ASAN = \
     tests/conformance/conformance \
     tests/redis/check_redis_backlog.py \
+    tests/redis/check_redis_sorting.py \
     tests/redis/check_redis_collections.py \
     tests/redis/check_redis_import.py \
     tests/redis/check_redis_lines.py \

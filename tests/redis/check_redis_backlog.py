@@ -281,6 +281,7 @@ def read_without_logging():
         for _ in range(50):
             check(client.eval("return redis.call('SCARD', KEYS[1])", 1, "{log}set") == 1, "wrong reply")
             check(client.sinter("{log}set", "elsewhere") == {b"a"}, "wrong intersection")
+            check(client.sort("{log}set", alpha=True) == client.zunion(["{log}set"]) == [b"a"], "wrong members")
         check(log_position() - before < 10, "reads have added to the log")
         disguised = "local write = redis.call redis.call('GET', KEYS[1]) return write('INCR', KEYS[1])"
         check([client.eval(disguised, 1, "n") for _ in range(2)] == [1, 2], "a script that seems to read cannot write")

@@ -33,6 +33,8 @@ EXAMPLES = """
     RPOPLPUSH $list2 $new; BLPOP $new $list 1; BRPOP $list 1; BLMOVE $list $new LEFT LEFT 1; BRPOPLPUSH $list $list2 1
     SADD $set z; SREM $set a; SPOP $set; SMOVE $set $set2 a; SUNIONSTORE $set $set $set2; SUNIONSTORE $set $set2 $text
     SINTERSTORE $text $set $set2; SDIFFSTORE $set2 $set $set; ZADD $zset 4 d; ZINCRBY $zset 2 a; ZREM $zset a
+    ZUNIONSTORE $zset 2 $zset $set2 WEIGHTS 2 3; ZINTERSTORE $text 2 $zset $set AGGREGATE MAX; ZDIFFSTORE $names 2 $zset $set
+    ZUNIONSTORE $zset 2 $names $list; SORT $set ALPHA DESC STORE $list; SORT $list STORE $list2; SORT $new STORE $list
     ZREMRANGEBYRANK $zset 0 1; ZREMRANGEBYSCORE $zset 1 2; ZREMRANGEBYLEX $names - [b; ZPOPMIN $zset; ZPOPMAX $zset 2
     BZPOPMIN $zset 1; BZPOPMAX $zset 1; ZRANGESTORE $names $zset 0 1; XADD $stream 2-* g w; XDEL $stream 1-1
     XTRIM $stream MAXLEN 0; XSETID $stream 9-9

@@ -33,6 +33,7 @@ REDIS_TESTS += tests/redis/check_redis_routes.py tests/redis/check_redis_script_
 REDIS_TESTS += tests/redis/check_redis_tls.py
 REDIS_TESTS += tests/redis/check_redis_blocking.py tests/redis/check_redis_delivery.py tests/redis/check_redis_outage.py
 REDIS_TESTS += tests/redis/check_redis_celery_results.py tests/redis/check_redis_backlog.py
+REDIS_TESTS += tests/redis/check_redis_sorting.py
 REDIS_TESTS += tests/redis/check_redis_collections.py
 EXTRA_DIST += tests/redis/random_commands.py
 EXTRA_DIST += tests/redis/go/tls.go tests/redis/node/tls_script.js

@@ -38,6 +38,7 @@ typedef enum {
     FEATURE_SLICES = 4,          // Large commits in bounded steps (ADR 69)
     FEATURE_NODE_PAGES = 4,      // A GET with `nodes` lists the nodes that do not fit into its reply
     FEATURE_CAUSES = 4,          // The option `cause`, and UNPACK in pieces
+    FEATURE_SORTING = 4,         // SORT, ZUNION, ZINTER and ZDIFF, and their log causes
     FEATURE_PARKING = 4,         // The option `park`, and RUN with the option `read`
     FEATURE_READ_LEASE = 4,      // A failover waits only for the read lease (ADR 71)
     FEATURE_RUNS = 4,            // The option `after` (ADR 72)

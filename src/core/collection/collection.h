@@ -121,4 +121,8 @@ collection_execute (collection_op_t *op);
 bool
 collection_pin (value_t words, value_t result, buf_t *pinned);
 
+//  Parses a double as Redis does. `lenient` allows what the ends of a range may be.
+bool
+word_double (bytes_t word, bool lenient, double *number_p);
+
 #endif

@@ -85,9 +85,6 @@ op_int (collection_op_t *op, uint32_t index, int64_t *number_p);
 //  Fails with that error if the argument is no number, or is negative.
 bool
 op_count (collection_op_t *op, uint32_t index, const char *error, int64_t *number_p);
-//  Parses a double as Redis does. `lenient` allows what the ends of a range may be.
-bool
-word_double (bytes_t word, bool lenient, double *number_p);
 
 typedef struct {
     uint32_t first, count;

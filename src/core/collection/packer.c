@@ -59,7 +59,7 @@ s_read (const packer_t *self, size_t *offset, bytes_t *member, uint64_t *key)
     if (!packer_read_member (&reader, member, self->type == COLLECTION_ZSET ? &score : NULL))
         return false;
     *offset = (size_t) (reader.at - self->members.data);
-    *key = zset_key_of (score);
+    *key = self->type == COLLECTION_ZSET ? zset_key_of (score) : 0;
     return true;
 }
 
@@ -158,30 +158,33 @@ static bool
 s_next_item (packer_t *self, size_t *offset, tree_item_t *item)
 {
     s_use_up (self, *offset);
-    return s_read (self, offset, &item->payload, &item->key) || s_next_hashed_item (self, item);
+    return s_read (self, offset, &item->payload, &item->key)
+           || (self->hashed && s_next_hashed_item (self, item));
 }
 
 bool
 packer_next (packer_t *self, size_t bytes, buf_t *piece)
 {
-    uint8_t head[HEAD_SIZE] = {
-        [HEAD_TYPE] = self->type, [HEAD_FLAGS] = self->type == COLLECTION_SET ? HEAD_SORTED : 0
-    };
-    memcpy (head + HEAD_SEED, &self->seed, sizeof self->seed);
+    bool is_list = self->type == COLLECTION_LIST;
+    uint8_t head[HEAD_SIZE] = { [HEAD_TYPE] = self->type,
+                                [HEAD_FLAGS] = self->type == COLLECTION_SET ? HEAD_SORTED
+                                               : is_list                    ? PACKED_COMPACT
+                                                                            : 0 };
+    if (!is_list) // A list has another field in that place
+        memcpy (head + HEAD_SEED, &self->seed, sizeof self->seed);
     buf_reset (piece);
     buf_add (piece, head, sizeof head);
-    if (!self->has_begun) {
+    if (!self->has_begun && !is_list) {
         if (self->is_descending)
             s_reverse_members (&self->members);
         piece->failed = piece->failed || !s_fill_buckets (self);
         self->has_begun = true;
     }
     size_t offset = self->read;
-    for (tree_item_t item; !piece->failed && s_next_item (self, &offset, &item);) {
-        packed_add_item (piece, item, false);
-        if (piece->size >= bytes)
-            break;
-    }
+    tree_item_t item;
+    for (size_t size = 0; size < bytes && !piece->failed && s_next_item (self, &offset, &item);
+         size += PACKED_ITEM_HEADER + item.payload.size)
+        packed_add_item (piece, item, is_list);
     s_use_up (self, offset);
     piece->failed = piece->failed || self->order.failed;
     return !piece->failed && piece->size > sizeof head;

@@ -1,5 +1,5 @@
-//  packer: turns the result of a command into the pieces of a new set or sorted set (packed.h). Appending
-//  items in their order is several times faster than adding members.
+//  packer: turns the result of a command into the pieces of a new list, set or sorted set (packed.h).
+//  Appending items in their order is several times faster than adding members.
 //
 //  It returns its input to the system as it goes, so the input and the pieces together never take much more
 //  memory than the result.
@@ -20,8 +20,8 @@ packer_read_member (mp_reader_t *reader, bytes_t *member, double *score);
 typedef struct {
     //  Set by the caller
     collection_type_t type;
-    buf_t members;  // As for packer_read_member. The packer owns them. Only a set may have duplicates
-    uint32_t count; // Has been reduced by the duplicates when the last piece is complete
+    buf_t members;  // As for packer_read_member, and owned by the packer. A sorted set has no duplicates
+    uint32_t count; // Has been reduced by a set's duplicates when the last piece is complete
     bool is_descending;
     uint64_t seed;
     //  Private

@@ -218,8 +218,28 @@ s_read_bound (collection_op_t *op, unsigned by, uint32_t index, s_bound_t *bound
     return true;
 }
 
+//  Returns the rank of the first member that is greater than this one, or equal to it unless `after` is set.
+static uint32_t
+s_bisect_members (collection_op_t *op, bytes_t member, bool after)
+{
+    uint32_t low = 0, high = op_length (op);
+    while (low < high) {
+        uint32_t middle = low + (high - low) / 2;
+        tree_cursor_t cursor;
+        tree_item_t item;
+        if (!tree_read_rank (&cursor, op->pages, middle, &item))
+            return 0;
+        int order = bytes_compare (item.payload, member);
+        if (order < 0 || (order == 0 && after))
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    return low;
+}
+
 //  Returns the rank at which a range begins, or the one after its end. As in Redis, ranges of members assume
-//  that all scores are equal.
+//  that the scores put the members in alphabetical order. If all scores are equal, one descent is enough.
 static uint32_t
 s_rank_of (collection_op_t *op, unsigned by, const s_bound_t *bound, bool is_end)
 {
@@ -230,8 +250,11 @@ s_rank_of (collection_op_t *op, unsigned by, const s_bound_t *bound, bool is_end
         return tree_rank_of_key (op->pages, bound->key + after);
     if (bound->mark == '-' || bound->mark == '+' || op_length (op) == 0)
         return bound->mark == '+' ? op_length (op) : 0;
-    if (!tree_read_rank (&cursor, op->pages, 0, &item)
-        || !tree_seek_item (&cursor, op->pages, (tree_item_t) { item.key, bound->member }, &found))
+    if (!tree_read_rank (&cursor, op->pages, 0, &item))
+        return 0;
+    if (tree_rank_of_key (op->pages, item.key + 1) < op_length (op))
+        return s_bisect_members (op, bound->member, after);
+    if (!tree_seek_item (&cursor, op->pages, (tree_item_t) { item.key, bound->member }, &found))
         return 0;
     return tree_rank (&cursor) + (found && after);
 }

@@ -70,10 +70,11 @@ s_key (buf_t *out, const change_feed_change_t *change)
 static const char *
 s_cause_name (unsigned cause)
 {
-    static const char *const combined[] = { "SUNIONSTORE", "SINTERSTORE", "SDIFFSTORE", "ZRANGESTORE",
-                                            "STEP" };
-    if (cause >= LOG_CAUSE_SUNIONSTORE && cause <= LOG_CAUSE_STEP)
-        return combined[cause - LOG_CAUSE_SUNIONSTORE];
+    static const char *const combined[] = { "SORT",       "ZUNIONSTORE", "ZINTERSTORE",
+                                            "ZDIFFSTORE", "SUNIONSTORE", "SINTERSTORE",
+                                            "SDIFFSTORE", "ZRANGESTORE", "STEP" };
+    if (cause >= LOG_CAUSE_SORT && cause <= LOG_CAUSE_STEP)
+        return combined[cause - LOG_CAUSE_SORT];
     bool is_command = cause >= LOG_CAUSE_COLLECTION && cause < LOG_CAUSE_COLLECTION + COLLECTION_COMMANDS;
     return is_command ? collection_commands[cause - LOG_CAUSE_COLLECTION].name : op_info (cause)->name;
 }

@@ -88,6 +88,10 @@ log_entry_change (buf_t *out, change_kind_t kind, bytes_t map, bytes_t key, byte
 //  Commands that a gateway executes with several records. Only one of those has the command as its cause, and
 //  the others are a STEP.
 enum {
+    LOG_CAUSE_SORT = 118,
+    LOG_CAUSE_ZUNIONSTORE,
+    LOG_CAUSE_ZINTERSTORE,
+    LOG_CAUSE_ZDIFFSTORE,
     LOG_CAUSE_SUNIONSTORE = 122,
     LOG_CAUSE_SINTERSTORE,
     LOG_CAUSE_SDIFFSTORE,

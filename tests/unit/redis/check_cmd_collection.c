@@ -134,10 +134,21 @@ TEST (commands_that_are_left_out_say_so)
         { "XGROUP CREATE s g $", "-ERR unknown command 'XGROUP': zgrid does not support this Redis command" },
         { "hexpire h 1 FIELDS 1 f",
           "-ERR unknown command 'HEXPIRE': zgrid does not support this Redis command" },
-        { "SORT l", "-ERR unknown command 'SORT': zgrid does not support this Redis command" },
         { "XINFO STREAM s FULL", "-ERR zgrid does not support XINFO STREAM with FULL" },
     };
     REDIS_PLAY (&s_rig, lines);
+}
+
+TEST (sorting_needs_format_level_4)
+{
+    static const char too_early[] = "-ERR this command needs format level 4; run `zgrid upgrade finish`";
+    s_do ("ZADD a 1 x 2 y");
+    redis_rig_set_view (&s_rig, 1, 3, 1);
+    redis_rig_words (&s_rig, "ZUNIONSTORE b 1 a", too_early);
+    redis_rig_words (&s_rig, "SORT a ALPHA", too_early);
+    redis_rig_set_view (&s_rig, 2, 4, 1);
+    redis_rig_words (&s_rig, "ZINTERCARD 2 a a", ":2");
+    redis_rig_words (&s_rig, "SORT a ALPHA DESC LIMIT 0 1", "*1\r\n$1\r\ny");
 }
 
 TEST (a_watched_collection_aborts_a_transaction)

@@ -188,7 +188,7 @@ TEST (the_table_is_whole)
         ck_assert_msg (!command->first || (command->step && command->last), "%s", command->name);
         ck_assert_msg (command_group_name (command->group), "%s", command->name);
         if (command->flags & COMMAND_MOVABLEKEYS && command->group != COMMAND_GROUP_STREAM)
-            ck_assert_msg (command->numkeys_position, "%s", command->name);
+            ck_assert_msg (command->numkeys_position || command->id == COMMAND_ID_SORT, "%s", command->name);
         //  Without this, permissions would be checked against the selected database instead of the named map.
         if (runs && strncmp (command->name, "DM.", 3) == 0)
             ck_assert_msg (command->map_position, "%s", command->name);

@@ -100,14 +100,15 @@ s_categories (const command_t *command)
 {
     bool write = command->flags & COMMAND_WRITE, readonly = command->flags & COMMAND_READONLY;
     bool admin = command->flags & COMMAND_ADMIN || command->categories & COMMAND_CATEGORY_ADMIN;
-    bool uses_keys = command->group == COMMAND_GROUP_GENERIC && (write || readonly);
+    bool sorts = command->id == COMMAND_ID_SORT;
+    bool uses_keys = command->group == COMMAND_GROUP_GENERIC && (write || readonly) && !sorts;
     texts_t texts = { .count = 0 };
     s_add (&texts, uses_keys || command->categories & COMMAND_CATEGORY_KEYSPACE, "@keyspace");
     s_add (&texts, readonly, "@read");
     s_add (&texts, write, "@write");
-    s_add (&texts, command->group == COMMAND_GROUP_SET, "@set");
-    s_add (&texts, command->group == COMMAND_GROUP_SORTED_SET, "@sortedset");
-    s_add (&texts, command->group == COMMAND_GROUP_LIST, "@list");
+    s_add (&texts, command->group == COMMAND_GROUP_SET || sorts, "@set");
+    s_add (&texts, command->group == COMMAND_GROUP_SORTED_SET || sorts, "@sortedset");
+    s_add (&texts, command->group == COMMAND_GROUP_LIST || sorts, "@list");
     s_add (&texts, command->group == COMMAND_GROUP_HASH, "@hash");
     s_add (&texts, command->group == COMMAND_GROUP_STRING, "@string");
     s_add (&texts, command->group == COMMAND_GROUP_BITMAP, "@bitmap");
@@ -194,11 +195,32 @@ s_write_streams_spec (resp_writer_t writer)
     s_write_number (writer, "limit", 2);
 }
 
+//  Tells clients that they need COMMAND GETKEYS to find these keys.
+static void
+s_write_unknown_spec (resp_writer_t writer, const char *flags)
+{
+    resp_write_map (writer, 3);
+    resp_write_text (writer, "flags");
+    s_write_key_flags (writer, flags);
+    s_begin_step (writer, "begin_search", "unknown", 0);
+    s_begin_step (writer, "find_keys", "unknown", 0);
+}
+
 static void
 s_write_key_specs (resp_writer_t writer, const command_t *command)
 {
     const char *second = command->second_key_flags;
-    if (command->flags & COMMAND_MOVABLEKEYS) {
+    if (command->id == COMMAND_ID_SORT) {
+        resp_write_set (writer, second ? 3 : 2);
+        s_write_key_spec (writer, command_key_flags (command), command->first, 0, 1);
+        s_write_unknown_spec (writer, command_key_flags (command));
+        if (second)
+            s_write_unknown_spec (writer, second);
+    } else if (command->numkeys_position && second) {
+        resp_write_set (writer, 2);
+        s_write_key_spec (writer, command_key_flags (command), command->first, 0, 1);
+        s_write_key_spec (writer, second, command->numkeys_position, 0, 0);
+    } else if (command->flags & COMMAND_MOVABLEKEYS) {
         resp_write_set (writer, 1);
         if (!command->numkeys_position)
             s_write_streams_spec (writer);
@@ -472,7 +494,7 @@ cmd_command_getkeys (redis_request_t *request)
     resp_writer_t writer = request_writer (request);
     resp_write_array (writer, keys.count);
     for (uint32_t at = 0; at < keys.count; at++)
-        resp_write_bulk (writer, request_arg (request, 2 + keys.first + at * keys.step));
+        resp_write_bulk (writer, request_arg (request, 2 + command_key_at (&keys, at)));
     request_done (request);
 }
 
@@ -491,7 +513,7 @@ cmd_command_getkeysandflags (redis_request_t *request)
     for (uint32_t at = 0; at < keys.count; at++) {
         const char *second = command->second_key_flags;
         resp_write_array (writer, 2);
-        resp_write_bulk (writer, request_arg (request, 2 + keys.first + at * keys.step));
+        resp_write_bulk (writer, request_arg (request, 2 + command_key_at (&keys, at)));
         s_write_key_flags (writer, command->id == COMMAND_ID_SET ? reads ? "RW access update" : "OW update"
                                    : at && second                ? second
                                                                  : command_key_flags (command));

@@ -272,7 +272,7 @@ s_store (s_result_t *self, unsigned cause, collection_type_t type, bool is_desce
 {
     packer_t set = { type, self->members, self->count, .is_descending = is_descending };
     self->members = (buf_t) BUF_INIT;
-    if (replacement_store (self->request, cause, &set))
+    if (replacement_store (self->request, request_arg (self->request, 1), cause, &set))
         request_int (self->request, set.count);
 }
 

@@ -162,13 +162,38 @@ s_find_streams (const bytes_t *args, uint32_t count, command_keys_t *keys)
     while (at < count && !word_is (args[at], "STREAMS"))
         at += 2;
     if (at < count && (count - at) % 2)
-        *keys = (command_keys_t) { at + 1, 1, (count - at) / 2 };
+        *keys = (command_keys_t) { at + 1, 1, (count - at) / 2, 0 };
+}
+
+//  Returns the position of the key after the last STORE of a SORT, or 0.
+static uint32_t
+s_find_destination (const bytes_t *args, uint32_t count)
+{
+    uint32_t found = 0;
+    for (uint32_t at = 2; at + 1 < count; at++)
+        if (word_is (args[at], "STORE"))
+            found = ++at;
+        else if (word_is (args[at], "BY") || word_is (args[at], "GET"))
+            at++;
+    return found;
+}
+
+bool
+command_writes (const command_t *command, const bytes_t *args, uint32_t count)
+{
+    return command->flags & COMMAND_WRITE
+           && (command->id != COMMAND_ID_SORT || s_find_destination (args, count));
 }
 
 void
 command_keys (const command_t *command, const bytes_t *args, uint32_t count, command_keys_t *keys)
 {
-    *keys = (command_keys_t) { 0, 1, 0 };
+    *keys = (command_keys_t) { .step = 1 };
+    if (command->id == COMMAND_ID_SORT) {
+        uint32_t destination = command->flags & COMMAND_WRITE ? s_find_destination (args, count) : 0;
+        *keys = destination ? (command_keys_t) { 1, 1, 2, destination - 2 } : (command_keys_t) { 1, 1, 1, 0 };
+        return;
+    }
     if (command->flags & COMMAND_MOVABLEKEYS) {
         uint32_t first = command->numkeys_position + 1u;
         int64_t number;
@@ -176,7 +201,9 @@ command_keys (const command_t *command, const bytes_t *args, uint32_t count, com
             s_find_streams (args, count, keys);
         else if (count > first && word_int (args[first - 1], &number) && number > 0
                  && number <= count - first)
-            *keys = (command_keys_t) { first, 1, (uint32_t) number };
+            *keys = (command_keys_t) { first, 1, (uint32_t) number, 0 };
+        if (command->first && keys->count) // A destination precedes the number of keys
+            *keys = (command_keys_t) { (uint32_t) command->first, 1, keys->count + 1, 1 };
         return;
     }
     if (!command->first || count <= (uint32_t) command->first)

@@ -44,7 +44,6 @@ enum {
     COMMAND_TOPOLOGY = 1u << 27,       // Cluster clients route their requests by its reply
     COMMAND_ALL_DATABASES = 1u << 28,  // Requires write permission for every database
     COMMAND_CHAINS = 1u << 30,         // Despite ALONE, it is prepared while earlier scripts are running
-    COMMAND_ANY_COLLECTION = 1u << 29  // Operates on collections, although its group is GENERIC
 };
 
 //  ACL categories, for commands whose flags and group do not already imply them.
@@ -91,6 +90,7 @@ typedef enum {
     COMMAND_ID_PSUBSCRIBE,
     COMMAND_ID_SELECT,
     COMMAND_ID_SET,
+    COMMAND_ID_SORT, // Also SORT_RO
     COMMAND_ID_SSUBSCRIBE,
     COMMAND_ID_WATCH
 } command_id_t;
@@ -145,7 +145,15 @@ command_find_sub (const command_t *container, bytes_t sub);
 //  Which arguments of a command are keys.
 typedef struct {
     uint32_t first, step, count; // Indices of arguments, the name is 0. The last step may lack its value.
+    uint32_t gap;                // Additional arguments between the first key and the second
 } command_keys_t;
+
+//  Returns the position of a key among the arguments.
+static inline uint32_t
+command_key_at (const command_keys_t *keys, uint32_t index)
+{
+    return keys->first + index * keys->step + (index ? keys->gap : 0);
+}
 
 //  Writes the name in lower case, as Redis reports it, and returns `name`.
 #define COMMAND_NAME_SIZE 64
@@ -162,6 +170,10 @@ command_has_arity (const command_t *command, uint32_t count)
 //  For `count` arguments, already checked against the arity. No keys, or an invalid number of them: count 0.
 void
 command_keys (const command_t *command, const bytes_t *args, uint32_t count, command_keys_t *keys);
+
+//  True if the command has COMMAND_WRITE, unless these arguments make it a read.
+bool
+command_writes (const command_t *command, const bytes_t *args, uint32_t count);
 
 //  Returns the flags of the command's keys as COMMAND reports them, such as "RW access update".
 const char *

@@ -81,7 +81,7 @@ s_add_at_once (const replaced_key_t *self, const packer_t *set)
     buf_reset (words);
     bool has_scores = set->type == COLLECTION_ZSET;
     wire_add_array (words, 1 + set->count * (has_scores ? 2 : 1));
-    wire_add_text (words, has_scores ? "ZADD" : "SADD");
+    wire_add_text (words, set->type == COLLECTION_LIST ? "RPUSH" : has_scores ? "ZADD" : "SADD");
     mp_reader_t reader = mp_of (buf_bytes (&set->members));
     double score = 0;
     for (bytes_t member; packer_read_member (&reader, &member, has_scores ? &score : NULL);) {
@@ -118,9 +118,9 @@ replacement_packs (const redis_request_t *request, size_t bytes)
 }
 
 bool
-replacement_store (redis_request_t *request, unsigned cause, packer_t *set)
+replacement_store (redis_request_t *request, bytes_t key, unsigned cause, packer_t *set)
 {
-    replaced_key_t target = { request, request_map (request), request_arg (request, 1), .cause = cause };
+    replaced_key_t target = { request, request_map (request), key, .cause = cause };
     set->seed = hash_key (request_secret (request), target.key);
     bool stored = s_remove (&target, set->count ? LOG_CAUSE_STEP : OP_DEL);
     if (stored && set->count)

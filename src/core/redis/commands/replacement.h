@@ -13,10 +13,10 @@
 bool
 replacement_packs (const redis_request_t *request, size_t bytes);
 
-//  Stores a set or sorted set under the command's first key. The command must not read anything afterward.
+//  Stores a list, set or sorted set under a key. The command must not read anything afterward.
 //  The cause is as in log_entry.h. It clears the packer.
 bool
-replacement_store (redis_request_t *request, unsigned cause, packer_t *set);
+replacement_store (redis_request_t *request, bytes_t key, unsigned cause, packer_t *set);
 
 //  Executes the record of a COPY or RENAME.
 bool

@@ -131,7 +131,7 @@ s_slot (const redis_request_t *request, bool *cross)
     *cross = false;
     command_keys (request_command (request), request->args, count, &keys);
     for (uint32_t at = 0; at < keys.count; at++) {
-        uint32_t own = slot_of_key (request_arg (request, keys.first + at * keys.step));
+        uint32_t own = slot_of_key (request_arg (request, command_key_at (&keys, at)));
         *cross = *cross || (slot != S_NO_SLOT && own != slot);
         slot = own;
     }

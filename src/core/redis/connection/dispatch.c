@@ -69,7 +69,7 @@ s_is_for_collections (const command_t *command)
         case COMMAND_GROUP_STREAM:
             return true;
         default:
-            return command->flags & COMMAND_ANY_COLLECTION;
+            return false;
     }
 }
 

@@ -109,6 +109,9 @@ typedef struct {
     void (*release_copies) (void *arg, const bytes_t *key);
     //  Only in a sandbox: true if the run has lacked data, so that its results will be thrown away.
     bool (*will_run_again) (void *arg);
+    //  Only in a sandbox: see request_load_key and request_spend.
+    bool (*load_key) (void *arg, bytes_t key);
+    bool (*spend) (void *arg, int64_t work);
     //  Adds or removes a ZeroMQ subscription at the node's pubsub actor (subscriptions.h). NULL: there is
     //  none.
     void (*follow) (void *arg, bytes_t topic, bool on);

@@ -205,6 +205,14 @@ request_in_sandbox (const redis_request_t *request);
 //  Executes a record immediately, which only a sandbox can do. Returns false if out of memory.
 bool
 request_call (const redis_request_t *request, const grid_request_t *record, reply_t *reply);
+//  Copies a key that is not among the command's arguments into the sandbox. If it has to be fetched first, it
+//  appears to be missing, and the command is repeated later. Returns false if the command must give up.
+bool
+request_load_key (const redis_request_t *request, bytes_t key);
+//  Counts work against the sandbox's budget (pages_source_t). If that is used up, it ends the request and
+//  returns false, and the command is repeated on the thread for long scripts.
+bool
+request_spend (redis_request_t *request, int64_t work);
 //  See the members of gateway_port_t that have these names.
 bool
 request_record_only (const redis_request_t *request, const grid_request_t *record, uint64_t cost);

@@ -106,6 +106,19 @@ request_call (const redis_request_t *request, const grid_request_t *record, repl
 }
 
 bool
+request_load_key (const redis_request_t *request, bytes_t key)
+{
+    return request->gateway->port.load_key (request->gateway->port.arg, key);
+}
+
+bool
+request_spend (redis_request_t *request, int64_t work)
+{
+    return request->gateway->port.spend (request->gateway->port.arg, work)
+           || request_fail (request, "ERR the command has used up its work budget");
+}
+
+bool
 request_record_only (const redis_request_t *request, const grid_request_t *record, uint64_t cost)
 {
     return request->gateway->port.record_only (request->gateway->port.arg, record, cost);

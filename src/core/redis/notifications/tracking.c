@@ -574,7 +574,8 @@ tracking_watches (const gateway_t *gateway, uint32_t database)
 static bool
 s_reads (const command_t *command)
 {
-    return command->flags & (COMMAND_READONLY | COMMAND_MOVABLEKEYS) && multi_has_keys (command);
+    return (command->flags & COMMAND_READONLY || command->group == COMMAND_GROUP_SCRIPTING)
+           && multi_has_keys (command);
 }
 
 //  BCAST needs no list of reads, except while some members may not publish events yet.
@@ -601,7 +602,7 @@ tracker_begin (redis_request_t *request, bool queued)
         if (!queued && request_keep (request))
             request->tracked = self->tracking->events + 1;
         for (uint32_t at = 0; queued && at < keys.count; at++)
-            s_add_name (&self->queued, request->args[keys.first + at * keys.step]);
+            s_add_name (&self->queued, request->args[command_key_at (&keys, at)]);
     } else if (executes)
         request->tracked = self->tracking->events + 1;
     else if (ends)
@@ -659,7 +660,7 @@ s_replied (redis_request_t *request)
         return;
     command_keys (command, request->args, request->count, &keys);
     for (uint32_t index = 0; index < keys.count; index++)
-        s_register (self, request->args[keys.first + index * keys.step], request->tracked);
+        s_register (self, request->args[command_key_at (&keys, index)], request->tracked);
 }
 
 static void

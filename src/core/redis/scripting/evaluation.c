@@ -587,7 +587,9 @@ s_suits_primary (const evaluation_t *self)
     for (const script_step_t *step = job->steps; step < job->steps + job->count; step++) {
         if (step->database != database)
             return false;
-        writes = writes || (step->is_script ? !step->reads : step->request->command->flags & COMMAND_WRITE);
+        writes = writes
+                 || (step->is_script ? !step->reads
+                                     : command_writes (step->request->command, step->args, step->count));
     }
     uint64_t hash = s_script_hash (self);
     return writes
@@ -877,7 +879,7 @@ s_add_step (evaluation_t *self, redis_request_t *request)
     };
     command_keys (request->command, request->args, request->count, &keys);
     for (uint32_t at = 0; at < keys.count && self->attempt.keys.count <= job->sandbox.keys_max; at++)
-        optimistic_declare (&self->attempt, self->database, request->args[keys.first + at * keys.step]);
+        optimistic_declare (&self->attempt, self->database, request->args[command_key_at (&keys, at)]);
     return &job->steps[job->count++];
 }
 

@@ -53,6 +53,55 @@ s_apply (rehearsal_t *self, op_t op, const read_key_t *key)
     return rehearsal_execute_one (self, &record, &self->replies, &reply) && reply.status == ZGRID_OK;
 }
 
+//  A run that lacks keys works with wrong data, and might never end. But each run over a backlog takes
+//  seconds, so it continues for as long as it finds new keys.
+static void
+s_count_miss (rehearsal_t *self, bytes_t name)
+{
+    uint64_t hash = hash_bytes (name), *recent = &self->recent_misses[hash % REHEARSAL_RECENT_MISSES];
+    uint32_t known = self->script->keys->count;
+    self->repeated_misses = *recent == hash && self->misses ? self->repeated_misses + 1 : 0;
+    *recent = hash;
+    bool is_in_backlog = known >= S_BACKLOG_KEYS && self->repeated_misses < REHEARSAL_RECENT_MISSES
+                         && self->misses < self->script->keys_max / 2;
+    self->lacks_enough = ++self->misses >= S_KEY_GROWTH * known && !is_in_backlog;
+}
+
+static bool
+s_load_key (rehearsal_t *self, uint32_t database, bytes_t name)
+{
+    read_key_t *key = read_set_find (self->script->keys, database, name);
+    if (!key && self->script->fetch)
+        key = self->script->fetch (self->script->arg, database, name);
+    if (!key) {
+        s_count_miss (self, name);
+        wire_add_uint (&self->missing, database);
+        wire_add_bytes (&self->missing, name);
+        return true;
+    }
+    if (!key->used && key->version && !(s_apply (self, OP_PUT, key) && rehearsal_add_owner (self, key)))
+        return false;
+    self->name_bytes += key->used ? 0 : name.size + self->connection->map.size + sizeof key->version;
+    key->used = true;
+    return true;
+}
+
+static bool
+s_load_for_command (void *arg, bytes_t name)
+{
+    rehearsal_t *self = arg;
+    self->counts_changes = false;
+    bool loaded = self->misses < self->script->keys_max && s_load_key (self, self->caller.database, name);
+    self->counts_changes = true;
+    return loaded;
+}
+
+static bool
+s_spend (void *arg, int64_t work)
+{
+    return (((rehearsal_t *) arg)->work -= work) >= 0;
+}
+
 //  For gateway_port_t.call.
 static bool
 s_call (void *arg, const grid_request_t *record, reply_t *reply)
@@ -124,7 +173,9 @@ rehearsal_new (const gateway_config_t *config)
                             .call = s_call,
                             .record_only = s_record_only,
                             .release_copies = s_release_copies,
-                            .will_run_again = s_will_run_again };
+                            .will_run_again = s_will_run_again,
+                            .load_key = s_load_for_command,
+                            .spend = s_spend };
     storage_config_t storage = { .actors = 1,
                                  .partitions = 1,
                                  .maps_max = 2 * (config->databases + 1), // With their companions
@@ -445,20 +496,6 @@ s_destination (const rehearsal_t *self, const bytes_t *args, uint32_t count)
     return database;
 }
 
-//  A run that lacks keys works with wrong data, and might never end. But each run over a backlog takes
-//  seconds, so it continues for as long as it finds new keys.
-static void
-s_count_miss (rehearsal_t *self, bytes_t name)
-{
-    uint64_t hash = hash_bytes (name), *recent = &self->recent_misses[hash % REHEARSAL_RECENT_MISSES];
-    uint32_t known = self->script->keys->count;
-    self->repeated_misses = *recent == hash && self->misses ? self->repeated_misses + 1 : 0;
-    *recent = hash;
-    bool is_in_backlog = known >= S_BACKLOG_KEYS && self->repeated_misses < REHEARSAL_RECENT_MISSES
-                         && self->misses < self->script->keys_max / 2;
-    self->lacks_enough = ++self->misses >= S_KEY_GROWTH * known && !is_in_backlog;
-}
-
 //  Copies the keys of a command that are not there yet, and notes those that are missing. False: no memory.
 static bool
 s_load (rehearsal_t *self, const command_t *command, const bytes_t *args, uint32_t count)
@@ -467,22 +504,11 @@ s_load (rehearsal_t *self, const command_t *command, const bytes_t *args, uint32
     if (!(command->flags & COMMAND_PUBSUB)) // Channels are no keys
         command_keys (command, args, count, &keys);
     for (uint32_t at = 0; at < keys.count; at++) {
-        bytes_t name = args[keys.first + at * keys.step];
+        bytes_t name = args[command_key_at (&keys, at)];
         bool is_destination = at == 1 && command->id == COMMAND_ID_COPY;
         uint32_t database = is_destination ? s_destination (self, args, count) : self->caller.database;
-        read_key_t *key = read_set_find (self->script->keys, database, name);
-        if (!key && self->script->fetch)
-            key = self->script->fetch (self->script->arg, database, name);
-        if (!key) {
-            s_count_miss (self, name);
-            wire_add_uint (&self->missing, database);
-            wire_add_bytes (&self->missing, name);
-            continue;
-        }
-        if (!key->used && key->version && !(s_apply (self, OP_PUT, key) && rehearsal_add_owner (self, key)))
+        if (!s_load_key (self, database, name))
             return false;
-        self->name_bytes += key->used ? 0 : name.size + self->connection->map.size + sizeof key->version;
-        key->used = true;
     }
     return true;
 }

@@ -254,7 +254,7 @@ commits_lock_keys (const commits_t *self, const command_t *command, const bytes_
         return false;
     command_keys (command, args, count, &keys);
     for (uint32_t at = 0; at < keys.count; at++) {
-        uint16_t hash = committer_hash (args[keys.first + at * keys.step]);
+        uint16_t hash = committer_hash (args[command_key_at (&keys, at)]);
         if (unknown || reserved >> hash % 64 & 1 || committer_may_lock (self->committer, hash, self->now))
             return true;
     }

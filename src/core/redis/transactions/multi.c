@@ -55,7 +55,7 @@ static bool
 s_take_all (uint32_t *slot, const bytes_t *args, const command_keys_t *keys)
 {
     for (uint32_t at = 0; at < keys->count; at++)
-        if (!s_take_slot (slot, args[keys->first + at * keys->step]))
+        if (!s_take_slot (slot, args[command_key_at (keys, at)]))
             return false;
     return true;
 }

@@ -1,0 +1,275 @@
+//  cmd_sort: SORT and SORT_RO. They run in a sandbox (combined.h), which treats the keys that BY and GET name
+//  like the undeclared keys of a script. All keys are therefore read atomically, in any partition.
+//  SPDX-License-Identifier: MPL-2.0
+#include <ctype.h>
+#include <zgrid_error.h>
+
+#include "base/args.h"
+#include "base/timer_heap.h"
+#include "collection/small_hash.h"
+#include "commands.h"
+#include "elements.h"
+#include "replacement.h"
+#include "replication/log_entry.h"
+
+//  For request_spend
+#define S_LOOKUP_WORK 200
+#define S_BYTES_PER_WORK 16
+
+#define S_LABEL_HEADER sizeof (uint32_t) // The label's size plus 1, or 0 if its key is missing
+
+typedef struct {
+    redis_request_t *request;
+    const bytes_t *by, *destination; // May be NULL
+    buf_t gets;                      // An array of bytes_t
+    int64_t offset, limit;
+    bool is_descending, is_alpha, keeps_order;
+    elements_t elements;
+    buf_t labels;
+    buf_t output; // MessagePack values
+    uint64_t output_count;
+} sort_t;
+
+static bool
+s_has_star (bytes_t pattern)
+{
+    return pattern.size && memchr (pattern.data, '*', pattern.size);
+}
+
+static bool
+s_read_options (sort_t *self)
+{
+    redis_request_t *request = self->request;
+    const bytes_t *args = request_args (request);
+    bool may_store = request_command (request)->flags & COMMAND_WRITE;
+    for (uint32_t at = 2; at < request_count (request); at++) {
+        uint32_t following = request_count (request) - at - 1;
+        if (word_is (args[at], "ASC") || word_is (args[at], "DESC"))
+            self->is_descending = word_is (args[at], "DESC");
+        else if (word_is (args[at], "ALPHA"))
+            self->is_alpha = true;
+        else if (following >= 2 && word_is (args[at], "LIMIT")) {
+            if (!word_int (args[at + 1], &self->offset) || !word_int (args[at + 2], &self->limit))
+                return request_fail_integer (request);
+            at += 2;
+        } else if (following && may_store && word_is (args[at], "STORE"))
+            self->destination = &args[++at];
+        else if (following && word_is (args[at], "BY")) {
+            self->by = &args[++at];
+            self->keeps_order |= !s_has_star (*self->by);
+        } else if (following && word_is (args[at], "GET"))
+            buf_add (&self->gets, &args[++at], sizeof *args);
+        else
+            return request_fail_syntax (request);
+    }
+    if (self->gets.size == 0) {
+        const bytes_t element = bytes_str ("#");
+        buf_add (&self->gets, &element, sizeof element);
+    }
+    return !self->gets.failed || request_fail (request, REDIS_OOM);
+}
+
+//  ------------------------------------------------------------------------------------------------
+//  Patterns
+
+//  Builds the key that a pattern names for an element. Returns the hash field, which is empty for a string.
+static bytes_t
+s_expand (bytes_t pattern, bytes_t element, buf_t *key)
+{
+    bytes_t prefix = bytes_cut (&pattern, '*');
+    const uint8_t *arrow = memmem (pattern.data, pattern.size, "->", 2);
+    bytes_t field = bytes_after (pattern, arrow ? (size_t) (arrow - pattern.data) + 2 : pattern.size);
+    buf_reset (key);
+    buf_add (key, prefix.data, prefix.size);
+    buf_add (key, element.data, element.size);
+    buf_add (key, pattern.data, pattern.size - (field.size ? field.size + 2 : 0));
+    return field;
+}
+
+//  The value is nil if the key is missing or has another type. It is valid until the next call.
+static bool
+s_look_up (redis_request_t *request, bytes_t pattern, bytes_t element, value_t *value)
+{
+    *value = bytes_is (pattern, "#") ? value_bytes (element) : value_nil ();
+    if (!s_has_star (pattern))
+        return true;
+    buf_t *name = request_scratch (request);
+    const bytes_t field = s_expand (pattern, element, name), key = buf_bytes (name);
+    if (!elements_check_buffer (request, name) || !request_spend (request, S_LOOKUP_WORK))
+        return false;
+    grid_request_t read = { OP_GET, request_map (request), key, true, value_nil (), NULL };
+    reply_t reply;
+    if (field.size)
+        read = collection_record (request, COLLECTION_HGET, key, &field, 1, request_words (request));
+    if (!request_load_key (request, key) || !request_call (request, &read, &reply))
+        return request_fail (request, REDIS_OOM);
+    if (reply.status == ZGRID_NOTFOUND || reply.status == ZGRID_WRONGTYPE)
+        return true;
+    if (reply.value.kind == VALUE_BYTES && (field.size || !small_hash_is_one (reply.value.bytes)))
+        *value = reply.value;
+    return collection_has_result (request, &reply);
+}
+
+//  Accounts for a value that was just added to a buffer.
+static bool
+s_check_added (const sort_t *self, const buf_t *buffer, bytes_t value)
+{
+    return elements_check_buffer (self->request, buffer)
+           && request_spend (self->request, 1 + (int64_t) (value.size / S_BYTES_PER_WORK));
+}
+
+//  ------------------------------------------------------------------------------------------------
+//  Sorting. The array is always in ascending order, and DESC reads it backward.
+
+static bool
+s_parse_score (bytes_t text, double *score)
+{
+    *score = 0;
+    while (text.size > 1 && isspace (text.data[0]))
+        text = bytes_after (text, 1);
+    return text.size == 0 || word_double (text, false, score);
+}
+
+static bool
+s_sort_by_scores (sort_t *self)
+{
+    for (uint32_t at = 0; at < self->elements.count; at++) {
+        element_t *item = &self->elements.items[at];
+        value_t weight = value_bytes (item->value);
+        if (self->by && !s_look_up (self->request, *self->by, item->value, &weight))
+            return false;
+        if (!s_parse_score (weight.bytes, &item->score))
+            return request_fail (self->request, "ERR One or more scores can't be converted into double");
+    }
+    elements_sort (&self->elements, element_compare_scores);
+    return true;
+}
+
+static bytes_t
+s_label_text (const uint8_t *label)
+{
+    uint32_t header = bytes_load4 (label);
+    return bytes_of (label + S_LABEL_HEADER, header ? header - 1 : 0);
+}
+
+//  A missing label comes before an empty one. Equal labels keep the order in which they were stored.
+static int
+s_compare_labels (const void *left, const void *right)
+{
+    const uint8_t *a = ((const element_t *) left)->label, *b = ((const element_t *) right)->label;
+    int order = bytes_compare (s_label_text (a), s_label_text (b));
+    if (order == 0)
+        order = (bytes_load4 (a) != 0) - (bytes_load4 (b) != 0);
+    return order ? order : (a > b) - (a < b);
+}
+
+static element_t *
+s_element_at (const sort_t *self, uint32_t index)
+{
+    return &self->elements.items[self->is_descending ? self->elements.count - 1 - index : index];
+}
+
+//  DESC stores the labels backward, so that elements with equal labels still keep their original order.
+static bool
+s_sort_by_labels (sort_t *self, bytes_t pattern)
+{
+    for (uint32_t at = 0; at < self->elements.count; at++) {
+        value_t text;
+        if (!s_look_up (self->request, pattern, s_element_at (self, at)->value, &text))
+            return false;
+        uint32_t header = text.kind == VALUE_NIL ? 0 : (uint32_t) text.bytes.size + 1;
+        buf_add (&self->labels, &header, sizeof header);
+        buf_add (&self->labels, text.bytes.data, text.bytes.size);
+        if (!s_check_added (self, &self->labels, text.bytes))
+            return false;
+    }
+    const uint8_t *label = self->labels.data;
+    for (uint32_t at = 0; at < self->elements.count; at++) {
+        s_element_at (self, at)->label = label;
+        label += S_LABEL_HEADER + s_label_text (label).size;
+    }
+    elements_sort (&self->elements, s_compare_labels);
+    return true;
+}
+
+//  Reads and sorts the elements, and clamps the offset and the limit.
+static bool
+s_sort (sort_t *self)
+{
+    element_source_t source;
+    if (!elements_open (self->request, request_arg (self->request, 1), &source))
+        return false;
+    self->offset = self->offset < 0 ? 0 : (int64_t) sooner ((uint64_t) self->offset, source.count);
+    if (self->limit < 0 || self->limit > source.count - self->offset)
+        self->limit = source.count - self->offset;
+    if (self->keeps_order && source.type != COLLECTION_SET) {
+        int64_t after = source.count - self->offset - self->limit;
+        source.first = (uint32_t) (self->is_descending ? after : self->offset);
+        source.count = (uint32_t) self->limit;
+        self->offset = 0;
+        return elements_read (&self->elements, &source, 1);
+    }
+    if (!elements_read (&self->elements, &source, 1))
+        return false;
+    //  A set has no order to keep. Redis sorts it alphabetically too if the result must be repeatable.
+    if (self->keeps_order || (self->is_alpha && !self->by)) {
+        elements_sort (&self->elements, element_compare_values);
+        return true;
+    }
+    return self->is_alpha ? s_sort_by_labels (self, *self->by) : s_sort_by_scores (self);
+}
+
+//  ------------------------------------------------------------------------------------------------
+//  The result
+
+static bool
+s_collect (sort_t *self)
+{
+    const bytes_t *patterns = (const bytes_t *) (void *) self->gets.data;
+    for (int64_t at = self->offset; at < self->offset + self->limit && at < self->elements.count; at++)
+        for (size_t get = 0; get < self->gets.size / sizeof *patterns; get++) {
+            value_t value;
+            if (!s_look_up (self->request, patterns[get], s_element_at (self, (uint32_t) at)->value, &value))
+                return false;
+            if (value.kind == VALUE_NIL && !self->destination)
+                wire_add_nil (&self->output);
+            else
+                wire_add_bytes (&self->output, value.bytes);
+            self->output.failed |= ++self->output_count > UINT32_MAX;
+            if (!s_check_added (self, &self->output, value.bytes))
+                return false;
+        }
+    return true;
+}
+
+static void
+s_finish (sort_t *self)
+{
+    redis_request_t *request = self->request;
+    if (self->destination) {
+        packer_t list = { COLLECTION_LIST, self->output, .count = (uint32_t) self->output_count };
+        self->output = (buf_t) BUF_INIT;
+        if (replacement_store (request, *self->destination, LOG_CAUSE_SORT, &list))
+            request_int (request, list.count);
+        return;
+    }
+    mp_reader_t reader = mp_of (buf_bytes (&self->output));
+    resp_write_array (request_writer (request), self->output_count);
+    for (uint64_t at = 0; at < self->output_count; at++)
+        collection_write_next (request_writer (request), &reader);
+    request_done (request);
+}
+
+void
+cmd_sort (redis_request_t *request)
+{
+    sort_t self = { request, .limit = -1, .elements.request = request };
+    bool has_result = s_read_options (&self) && elements_enter (request) && s_sort (&self)
+                      && s_collect (&self);
+    elements_clear (&self.elements);
+    buf_discard (&self.labels);
+    buf_clear (&self.gets);
+    if (has_result)
+        s_finish (&self);
+    buf_discard (&self.output);
+}
