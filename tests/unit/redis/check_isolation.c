@@ -85,6 +85,23 @@ TEST (a_command_that_began_earlier_ends_with_the_same_error)
     ck_assert_ptr_null (s_rig.talks[0]);
 }
 
+TEST_LOOP (an_unacknowledged_job_returns_to_its_queue, 0, 2)
+{
+    redis_rig_words (&s_rig, "LPUSH q job", ":1");
+    s_rig.hold = OP_ACK;
+    redis_rig_send (&s_rig, 1, bytes_str ("BRPOP q 0\r\n"));
+    ck_assert (s_has_said (1, "job"));
+    if (_i) // The next command starts the ACK
+        redis_rig_send (&s_rig, 1, bytes_str ("PING\r\n"));
+    s_isolate ();
+    for (unsigned step = 0; step < 60; step++)
+        redis_rig_pass (&s_rig, 100);
+    gateway_set_isolated (s_rig.gateway, false);
+    s_rig.hold = 0;
+    redis_rig_pass (&s_rig, 1000);
+    redis_rig_words (&s_rig, "LLEN q", ":1");
+}
+
 TEST (diagnosis_works_and_service_returns_with_the_quorum)
 {
     s_isolate ();

@@ -86,10 +86,19 @@ s_extend (const s_delivery_t *self)
         mem_free (asker);
 }
 
+//  The commands that follow a pop fail on an isolated member, and some workers then drop the job. It must
+//  therefore return to its queue, even though the reply has arrived.
+static void
+s_release_if_isolated (s_delivery_t *self)
+{
+    self->releases = self->releases || self->asker.gateway->isolated;
+}
+
 static void
 s_retry_later (s_delivery_t *self)
 {
     uint64_t now = self->asker.gateway->moment.now;
+    s_release_if_isolated (self);
     if (now - self->decided_at < S_GIVE_UP_MS)
         s_set_timer (self, now + S_RETRY_MS);
     else
@@ -111,6 +120,7 @@ s_acknowledged (redis_request_t *asker, const reply_t *reply, uint64_t mark)
 static void
 s_send_decision (s_delivery_t *self)
 {
+    s_release_if_isolated (self);
     timer_heap_unset (&self->asker.gateway->deliveries.timers, &self->timer);
     if (!s_send_ack (self, &self->asker, self->releases ? OPT_release : 0, s_acknowledged))
         s_retry_later (self);
