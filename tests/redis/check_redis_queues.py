@@ -2,7 +2,7 @@
 """check_redis_queues: job queues and other libraries that need collections work unchanged (queues/): on one node, and on
 three members with persistence and authentication, where the worker and its client use different members.
 
-queues/install.sh installs Celery and BullMQ, and `make interop` the others. LIBRARIES="rq huey" selects some, and the
+queues/install.sh installs Celery, BullMQ and Sidekiq, and `make interop` the others. LIBRARIES="rq huey" selects some, and the
 argument `redis` runs them against redis-server instead.
 
 SPDX-License-Identifier: MPL-2.0

@@ -1,6 +1,6 @@
 """job_queues: runs the applications in queues/, each of which uses one library as its users would.
 
-An application finds its server in JOBS_URL, and has up to three roles:
+An application finds its server in JOBS_URL (or through Sentinel: see sentinel_apps.py), and has up to three roles:
 
     the worker   is the library's own program, if it has one
     features     enqueues jobs of several kinds, checks their results, and exits
@@ -124,7 +124,8 @@ class JobSite(SecuredSite):
         tool("keys", "user", "jobs", "read,write,publish,subscribe:*", "monitor", "--folder", self.keys, "--members", HOSTS,
              "--key", key)
         with open(key, encoding="ascii") as file:
-            self.login = "jobs:%s@" % next(line.split()[1] for line in file if line.startswith("secret"))
+            self.password = next(line.split()[1] for line in file if line.startswith("secret"))
+        self.login = "jobs:%s@" % self.password
 
     def url_for(self, library, name):
         """A Redis client knows only this member. A native client finds the others."""

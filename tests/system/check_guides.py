@@ -91,8 +91,8 @@ def play():
 
 if __name__ == "__main__":
     net.enter()
-    if os.environ.get("CUTS") != "namespaces" or not shutil.which("redis-cli") \
+    if os.environ.get("CUTS") != "namespaces" or not shutil.which("redis-cli") or not shutil.which("haproxy") \
             or not os.path.exists(os.path.join(BUILD, ".libs", "libzgrid.so")):
-        print("the examples need network namespaces, redis-tools and the shared library")
+        print("the examples need network namespaces, redis-tools, HAProxy and the shared library")
         sys.exit(77)
     main("the examples in the guides", play)

@@ -9,6 +9,10 @@ const { FlowProducer, Queue, QueueEvents, Worker } = require('bullmq');
 
 const { JOBS_URL, JOBS_PREFIX, JOBS_RUNS, JOBS_SECONDS } = process.env;
 const options = { connection: { url: JOBS_URL }, ...(JOBS_PREFIX && { prefix: JOBS_PREFIX }) };
+if (process.env.SENTINEL_HOSTS) {
+  // By default, a job whose worker lost its connection can take more than a minute to return.
+  Object.assign(options, { connection: require('../sentinel/ioredis_settings'), lockDuration: 5000, stalledInterval: 2000 });
+}
 const DELAY_MS = 1000;
 const log = (error) => console.error(new Date().toISOString(), error.message);
 

@@ -2,6 +2,8 @@
 
 SPDX-License-Identifier: MPL-2.0
 """
+import os
+import ssl
 import time
 
 from celery import Celery, chord
@@ -15,6 +17,12 @@ if common.RUNS:
     # and the search for them pauses for five minutes if a worker was cut off in the middle of it.
     app.conf.broker_transport_options = {"visibility_timeout": 3, "unacked_restore_interval": 1,
                                          "unacked_restore_throttle": 1, "unacked_mutex_expire": 3}
+if "SENTINEL_HOSTS" in os.environ:
+    password, port = os.environ["SENTINEL_PASSWORD"], os.environ["SENTINEL_PORT"]
+    app.conf.broker_url = ";".join(f"sentinel://jobs:{password}@{host}:{port}" for host in os.environ["SENTINEL_HOSTS"].split())
+    app.conf.broker_use_ssl = {"ssl_cert_reqs": ssl.CERT_REQUIRED}
+    app.conf.broker_transport_options.update(master_name="mymaster",
+                                             sentinel_kwargs={"username": "jobs", "password": password, "ssl": True})
 
 
 @app.task

@@ -1,6 +1,6 @@
 #!/bin/sh
-#  install.sh DIRECTORY [all]: installs Celery and BullMQ into DIRECTORY. With "all", it also installs the
-#  other libraries of ../job_queues.py; Sidekiq only if Ruby and apt-get are available. Nothing is
+#  install.sh DIRECTORY [all]: installs Celery, BullMQ and, if Ruby and apt-get are available, Sidekiq into
+#  DIRECTORY. With "all", it also installs the other libraries of ../job_queues.py. Nothing is
 #  downloaded twice.
 #  SPDX-License-Identifier: MPL-2.0
 set -e
@@ -52,12 +52,6 @@ END
 
 install celery from_pypi celery==5.7.0 kombu==5.7.0 redis==8.2.1
 sh "$here/../node/install.sh" node "$here/node"
-[ "$2" = all ] || exit 0
-
-install python from_pypi rq==3.1.0 dramatiq==2.2.1 huey==3.5.5 channels==4.3.2 channels-redis==4.3.0 \
-    redis==8.2.1
-#  Flask-Limiter does not accept redis-py 8 yet
-install limiter from_pypi flask-limiter==4.1.1 limits==5.8.0 redis==7.4.1
 if [ -x "$(command -v ruby)" ] && [ -x "$(command -v apt-get)" ]; then
     gems='ruby-sidekiq ruby-redis-client ruby-connection-pool ruby-rack'
     if ruby -e 'exit Gem.ruby_version >= Gem::Version.new("3.2")'; then
@@ -71,3 +65,9 @@ if [ -x "$(command -v ruby)" ] && [ -x "$(command -v apt-get)" ]; then
 else
     echo "Sidekiq is not installed, because that needs Ruby 2.7 or later and apt-get"
 fi
+[ "$2" = all ] || exit 0
+
+install python from_pypi rq==3.1.0 dramatiq==2.2.1 huey==3.5.5 channels==4.3.2 channels-redis==4.3.0 \
+    redis==8.2.1
+#  Flask-Limiter does not accept redis-py 8 yet
+install limiter from_pypi flask-limiter==4.1.1 limits==5.8.0 redis==7.4.1

@@ -5,6 +5,12 @@ require "sidekiq"
 require "sidekiq/api"
 require "sidekiq/metrics/query"
 
+if ENV.key?("SENTINEL_HOSTS")
+  require_relative "../sentinel/redis_client_app"
+  ENV.delete("REDIS_URL")
+  Sidekiq.default_configuration.redis = SENTINEL_SETTINGS
+end
+
 DELAY = 1
 
 # Sidekiq has no results, so these jobs store theirs in a hash.

@@ -19,6 +19,7 @@ if [ "$(cat "$folder/python.installed" 2>/dev/null)" != "$python" ]; then
 fi
 sh "$here/../node/install.sh" "$folder/node" "$here/node"
 sh "$here/../queues/install.sh" "$folder/queues" "$2"
+sh "$here/../sentinel/install.sh" "$folder/sentinel"
 export GOFLAGS=-mod=readonly GOTOOLCHAIN=local
 if [ -x "$(command -v go)" ] && [ "$(go env GOVERSION | cut -d. -f2)" -ge 23 ]; then
     (cd "$here/asynq" && go build -buildvcs=false -o "$folder/asynq_recipes" .)
