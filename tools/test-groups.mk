@@ -47,6 +47,7 @@ GROUP_TIMED = $(filter-out $(GROUP_BATCH) $(GROUP_SYSTEM),$(GROUP_PLAIN))
 GROUP_ASAN_BATCH = $(filter tests/unit/% tests/fuzz/%,$(GROUP_BATCH))
 GROUP_ASAN_TIMED = $(TIMED_UNITS) $(ONLY_IN_ASAN) \
     tests/redis/check_redis_blocking.py \
+    tests/redis/check_redis_waiters.py \
     tests/redis/check_redis_transactions.py \
     tests/system/check_cluster_kill.py \
     tests/system/check_cluster_watch.py \

@@ -46,6 +46,7 @@ libzgrid_core_la_SOURCES += src/core/archive/archive_file.c src/core/archive/arc
     src/core/storage/op_archive.c src/core/archive/archive_cut.c src/core/archive/archive_cut.h \
     src/core/archive/archive_merge.c src/core/archive/archive_merge.h
 libzgrid_core_la_SOURCES += src/core/storage/intent_waiters.c src/core/storage/intent_waiters.h
+libzgrid_core_la_SOURCES += src/core/storage/tickets.c src/core/storage/tickets.h
 libzgrid_core_la_SOURCES += src/core/storage/resume.c
 libzgrid_core_la_SOURCES += src/core/storage/write_set.c src/core/storage/write_set.h
 libzgrid_core_la_SOURCES += src/core/storage/lock_index.c src/core/storage/lock_index.h
@@ -197,6 +198,7 @@ libzgrid_core_la_SOURCES += src/core/redis/commands/cmd_sort.c src/core/redis/co
 libzgrid_core_la_SOURCES += src/core/redis/commands/replacement.c src/core/redis/commands/replacement.h
 libzgrid_core_la_SOURCES += src/core/redis/compat/cmd_hash.c
 libzgrid_core_la_SOURCES += src/core/redis/connection/acl.c src/core/redis/connection/acl.h \
+    src/core/redis/connection/ticket_wait.c src/core/redis/connection/ticket_wait.h \
     src/core/redis/connection/blocking.c src/core/redis/connection/blocking.h src/core/redis/connection/client_info.c \
     src/core/redis/connection/client_info.h src/core/redis/connection/cluster_redirect.c \
     src/core/redis/connection/cluster_redirect.h src/core/redis/connection/delivery.c \

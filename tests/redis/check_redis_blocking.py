@@ -128,16 +128,20 @@ def check_join_and_leave(grid):
 def check_failover(grid):
     """The member that dies is the primary of some waiters' keys, and has delivered a job that nobody has confirmed."""
     waiters = Waiters(grid, "n1", "failed")
-    with connect(grid, "n3") as worker, connect(grid, "n4") as other:
+    with connect(grid, "n3") as worker, connect(grid, "n3") as second, connect(grid, "n4") as other:
         other.value("PING")  # The shared port closes a connection that stays silent from the start
         worker.value("LPUSH", "jobs", "first")
         check(worker.value("BRPOP", "jobs", 0) == [b"jobs", b"first"], "the job is not delivered")
+        other.value("RPUSH", "batch", "a", "b")
+        batch = ("BLMPOP", 0, 1, "batch", "LEFT", "COUNT", 5)
+        check(second.value(*batch) == [b"batch", [b"a", b"b"]], "the batch is not delivered")
         grid.nodes["n3"].kill()
         with contextlib.suppress(Closed):
             worker.is_closed()
         grid.wait_healed(2)
         waiters.serve(other)
         check(other.value("BRPOP", "jobs", 0) == [b"jobs", b"first"], "the job is not delivered again")
+        check(other.value(*batch) == [b"batch", [b"a", b"b"]], "the batch is not delivered again")
 
 
 def scenario():

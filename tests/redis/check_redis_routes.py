@@ -31,6 +31,7 @@ EXAMPLES = """
     LPUSH $list z; LPUSH $text z; RPUSH $new z; LPUSHX $list z; RPUSHX $new z; LPOP $list 2; RPOP $list2; LSET $list 1 z
     LINSERT $list BEFORE b z; LREM $list 0 b; LTRIM $list 1 1; LMOVE $list $list2 LEFT RIGHT; LMOVE $list $text LEFT LEFT
     RPOPLPUSH $list2 $new; BLPOP $new $list 1; BRPOP $list 1; BLMOVE $list $new LEFT LEFT 1; BRPOPLPUSH $list $list2 1
+    LMPOP 2 $new $list LEFT COUNT 2; BLMPOP 1 1 $list RIGHT COUNT 2; ZMPOP 2 $new $zset MIN; BZMPOP 1 1 $zset MAX COUNT 2
     SADD $set z; SREM $set a; SPOP $set; SMOVE $set $set2 a; SUNIONSTORE $set $set $set2; SUNIONSTORE $set $set2 $text
     SINTERSTORE $text $set $set2; SDIFFSTORE $set2 $set $set; ZADD $zset 4 d; ZINCRBY $zset 2 a; ZREM $zset a
     ZUNIONSTORE $zset 2 $zset $set2 WEIGHTS 2 3; ZINTERSTORE $text 2 $zset $set AGGREGATE MAX; ZDIFFSTORE $names 2 $zset $set

@@ -34,6 +34,7 @@ REDIS_TESTS += tests/redis/check_redis_routers.py
 REDIS_TESTS += tests/redis/check_redis_routes.py tests/redis/check_redis_script_pipelines.py
 REDIS_TESTS += tests/redis/check_redis_tls.py
 REDIS_TESTS += tests/redis/check_redis_blocking.py tests/redis/check_redis_delivery.py tests/redis/check_redis_outage.py
+REDIS_TESTS += tests/redis/check_redis_waiters.py
 REDIS_TESTS += tests/redis/check_redis_celery_results.py tests/redis/check_redis_backlog.py
 REDIS_TESTS += tests/redis/check_redis_sorting.py
 REDIS_TESTS += tests/redis/check_redis_collections.py

@@ -28,6 +28,10 @@ s_is_quick (const request_t *request)
     if (request->faulty || !request->has_key || op_info (request->op)->routing != ROUTING_KEY
         || op_is_archive (request->op) || request->op == OP_WAIT)
         return false;
+    //  It may be parked. Searching is cheaper than decoding, and a false match only takes the longer way.
+    if (request->options.size
+        && memmem (request->options.data, request->options.size, "yield", strlen ("yield")))
+        return false;
     if (request->op == OP_EXEC)
         return request->value.bytes.size <= S_EXEC_MAX;
     return request->op != OP_LOCK

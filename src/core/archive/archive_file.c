@@ -279,7 +279,8 @@ s_count_entries (archive_part_t *self, bytes_t chunk)
         self->has_collections = self->has_collections || entry.is_collection || is_companion (map.name);
         self->needs_level_4 = self->needs_level_4 || (entry.is_collection && head_needs_level_4 (entry.value))
                               || (is_companion (map.name) && entry.key.size == LEASE_KEY_SIZE
-                                  && entry.value.size && *entry.value.data & LEASE_HAS_ATTEMPTS);
+                                  && entry.value.size
+                                  && *entry.value.data & (LEASE_HAS_ATTEMPTS | LEASE_IS_BATCH));
     }
 }
 

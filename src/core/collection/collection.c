@@ -65,6 +65,18 @@ collection_command_of (value_t words)
     return s_read_command (words, &reader, &count);
 }
 
+bool
+collection_may_lose_elements (unsigned op, value_t value)
+{
+    const collection_command_t *command = op == OP_UPDATE ? collection_command_of (value) : NULL;
+    if (command)
+        return command->access & ACCESS_REMOVES;
+    if (op == OP_EXPIRE || op == OP_PEXPIRE)
+        return value.kind != VALUE_INT || value.integer <= 0;
+    return op == OP_DEL || op == OP_PUT || op == OP_RENAME || op == OP_COPY || op == OP_EXPIREAT
+           || op == OP_PEXPIREAT;
+}
+
 //  ZADD with INCR is ZINCRBY. Its options come before the first score.
 bool
 collection_reveals (value_t words)

@@ -125,4 +125,9 @@ collection_pin (value_t words, value_t result, buf_t *pinned);
 bool
 word_double (bytes_t word, bool lenient, double *number_p);
 
+//  True if a request with this operation and value could take elements away from blocked clients. A TAKE does
+//  not count, because its sender may have waited too.
+bool
+collection_may_lose_elements (unsigned op, value_t value);
+
 #endif

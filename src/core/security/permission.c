@@ -190,6 +190,8 @@ permission_check_options (const user_t *user, const request_t *request, const op
         rights |= RIGHT_READ;
     if (request->op == OP_UPDATE && collection_reveals (request->value))
         rights |= RIGHT_READ;
+    if (request->op == OP_WAIT && options->given & OPT_ticket) // A ticket holds up writers
+        rights |= RIGHT_WRITE;
     if (options->given & OPT_locks)
         rights |= RIGHT_LOCK;
     //  A fence on a read shuts out writers, so a user who may only read must not set one

@@ -212,6 +212,11 @@ s_execute_key (op_context_t *call, s_item_t *item)
     }
     if (self->intents && !intents_admit (call, item->request.key))
         return;
+    if (self->tickets.lines.count && !tickets_admit (call)) {
+        if (call->status == ZGRID_NOTFOUND)
+            call_finish (call);
+        return;
+    }
     //  The hint belongs to the store of the group's beginning
     if (!s_find (call, item->hash, call->store == item->store ? &item->hint : NULL))
         return;

@@ -87,7 +87,7 @@ s_park (op_context_t *call)
 bool
 intent_waiters_add (op_context_t *call)
 {
-    bool asks = call->options.given & OPT_park && !call->batch->is_resumed;
+    bool asks = call->options.given & (OPT_park | OPT_yield) && !call->batch->is_resumed;
     call->status = ZGRID_TRYAGAIN;
     if (asks && call->batch->before && call->batch->before_count && s_park (call)) {
         call->batch->parked++;

@@ -1,6 +1,7 @@
 //  intent_waiters: requests that have met a key which a transaction has locked. With the option `park` they
 //  wait at the primary, and are executed in order of arrival as soon as the key is free (ADR 70). To everyone
-//  else this looks like a delay in the network, so nothing about it is replicated.
+//  else this looks like a delay in the network, so nothing about it is replicated. Requests that yield to
+//  blocked clients (tickets.h) wait here too.
 //  SPDX-License-Identifier: MPL-2.0
 #ifndef INTENT_WAITERS_H_INCLUDED
 #define INTENT_WAITERS_H_INCLUDED

@@ -88,6 +88,8 @@ bool
 intents_admit (op_context_t *call, bytes_t key)
 {
     bool writes = op_info (call->request->op)->writes;
+    if (call->request->op == OP_WAIT && call->options.given & OPT_ticket) // It must keep its place in line
+        return true;
     if (call->stale || (writes ? LEFT_OUT (intent_writes) : LEFT_OUT (intent_reads)))
         return true;
     return intents_allow (call, NULL, &key, 1) || intent_waiters_add (call);

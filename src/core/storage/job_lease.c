@@ -54,11 +54,38 @@ lease_decode (bytes_t value, job_lease_t *lease)
         return false;
     if (!bytes_take (&value, &size, sizeof size) || size > value.size)
         return false;
-    lease->command &= LEASE_HAS_ATTEMPTS - 1;
+    lease->is_batch = lease->command & LEASE_IS_BATCH;
+    lease->command &= LEASE_IS_BATCH - 1;
     lease->is_queue = !lease_has_score (lease->command) && lease->score > 0;
     lease->queue = bytes_of (value.data, size);
     lease->element = bytes_after (value, size);
     return lease_is_pop (lease->command);
+}
+
+bool
+lease_split (job_lease_t *batch, job_lease_t *single)
+{
+    mp_reader_t reader = mp_of (batch->element);
+    mp_token_t score = { .real = 0 };
+    uint32_t pair;
+    *single = *batch;
+    single->is_batch = false;
+    if ((lease_has_score (batch->command) && !mp_array (&reader, &pair))
+        || !mp_bytes (&reader, &single->element)
+        || (lease_has_score (batch->command) && !mp_next (&reader, &score)))
+        return false;
+    single->score = score.real;
+    batch->element = bytes_of (reader.at, (size_t) (reader.end - reader.at));
+    return true;
+}
+
+uint32_t
+lease_count (job_lease_t lease)
+{
+    uint32_t count = !lease.is_batch;
+    for (job_lease_t single; lease.is_batch && lease_split (&lease, &single);)
+        count++;
+    return count;
 }
 
 static void
@@ -125,8 +152,9 @@ void
 lease_encode_head (const job_lease_t *lease, buf_t *out)
 {
     bool has_attempts = lease->tag || lease->max_attempts;
+    unsigned flags = (has_attempts ? LEASE_HAS_ATTEMPTS : 0) | (lease->is_batch ? LEASE_IS_BATCH : 0);
     buf_reset (out);
-    buf_add (out, &(uint8_t) { lease->command | (has_attempts ? LEASE_HAS_ATTEMPTS : 0) }, 1);
+    buf_add (out, &(uint8_t) { (uint8_t) (lease->command | flags) }, 1);
     buf_add (out, lease->is_queue ? &(double) { 1 } : &lease->score, sizeof lease->score);
     if (has_attempts) {
         buf_add (out, &lease->tag, sizeof lease->tag);
@@ -154,10 +182,13 @@ lease_answer_taken (op_context_t *call, const job_lease_t *lease, uint64_t versi
     char receipt[LEASE_RECEIPT_DIGITS];
     s_print_receipt (lease_receipt (call->storage, version), receipt);
     buf_reset (tree);
-    wire_add_array (tree, 2 + lease_has_score (lease->command));
+    wire_add_array (tree, 1 + lease_count (*lease) + (!lease->is_batch && lease_has_score (lease->command)));
     wire_add_str (tree, bytes_of (receipt, sizeof receipt));
-    wire_add_bytes (tree, lease->element);
-    if (lease_has_score (lease->command))
+    if (lease->is_batch)
+        buf_add (tree, lease->element.data, lease->element.size);
+    else
+        wire_add_bytes (tree, lease->element);
+    if (!lease->is_batch && lease_has_score (lease->command))
         wire_add_real (tree, lease->score);
     if (tree->failed) // The element returns when its lease ends
         call_refuse_no_memory (call);

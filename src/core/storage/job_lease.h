@@ -7,6 +7,8 @@
 //  An element of a list has no score, so there the field is 1 if the list is a queue, and otherwise 0.
 //  If bit 7 of the command is set, the job's tag u64 (collection/job_list.h) and its most attempts u16 follow
 //  the score. They are left out for a first attempt without a limit.
+//  If bit 6 is set, the lease is a batch: in place of the element it has several in MessagePack, in the order
+//  in which they were popped. A member of a sorted set is an array with its score.
 //  SPDX-License-Identifier: MPL-2.0
 #ifndef JOB_LEASE_H_INCLUDED
 #define JOB_LEASE_H_INCLUDED
@@ -18,6 +20,7 @@
 typedef struct {
     uint8_t command; // collection_command_id_t
     bool is_queue;   // The list is a native queue (queue_mark.h)
+    bool is_batch;
     double score;
     uint64_t tag;          // What the job had in its list, so 0 on the first attempt
     uint16_t max_attempts; // 0: no limit
@@ -42,6 +45,12 @@ lease_encode_head (const job_lease_t *lease, buf_t *out);
 //  Returns false if the value is malformed. The lease points into it.
 bool
 lease_decode (bytes_t value, job_lease_t *lease);
+//  Moves the first element of a batch into `single`. Returns false if none is left.
+bool
+lease_split (job_lease_t *batch, job_lease_t *single);
+//  The number of its elements.
+uint32_t
+lease_count (job_lease_t lease);
 
 //  The receipt for the TAKE with that version.
 uint64_t

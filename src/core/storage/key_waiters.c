@@ -15,13 +15,13 @@
     64 // Behind more Redis clients than this, a worker finds a due job only with its next WAIT
 
 typedef struct key_waiter {
-    heap_timer_t timer; // Must be first
+    ticket_holder_t holder; // Must be first
     TAILQ_ENTRY (key_waiter) link;
-    struct waiter_queue *queue; // NULL once it has been woken
+    struct waiter_queue *queue; // NULL once it has been woken, and with a ticket
     lock_waiter_t *envelope;
     partition_t *part;
     uint64_t until, version;
-    bool has_version;
+    bool has_version, has_ticket;
     bool takes; // It will send a native TAKE, which also finds delayed jobs
     bytes_t map, key;
 } s_waiter_t;
@@ -65,7 +65,7 @@ static void
 s_remove (key_waiters_t *self, s_waiter_t *waiter)
 {
     s_leave_queue (self, waiter);
-    timer_heap_unset (&self->timers, &waiter->timer);
+    timer_heap_unset (&self->timers, &waiter->holder.timer);
     lock_waiters_destroy (&self->envelopes, &waiter->envelope);
     self->bytes -= s_size (waiter->map, waiter->key);
     mem_free (waiter);
@@ -98,7 +98,7 @@ s_make_queue (key_waiters_t *self, uint64_t hash)
 static bool
 s_takes (const op_context_t *call)
 {
-    return !(call->options.given & (OPT_ifversion | OPT_plain));
+    return !(call->options.given & (OPT_ifversion | OPT_plain | OPT_ticket));
 }
 
 //  The one waiter of a queue that wakes up for delayed jobs, so that they do not all compete for each.
@@ -133,17 +133,22 @@ s_park (op_context_t *call, uint64_t wait, uint64_t due)
     waiter->takes = s_takes (call);
     waiter->version = has_version ? call->options.ifversion : 0;
     self->bytes += s_size (map, key);
-    timer_heap_set (&self->timers, &waiter->timer, waiter->until);
+    timer_heap_set (&self->timers, &waiter->holder.timer, waiter->until);
     waiter->envelope = lock_waiters_new (&self->envelopes, batch->tag, batch->before, batch->before_count,
                                          call->request->id);
-    waiter->queue = waiter->envelope ? s_make_queue (self, s_queue_hash (call, has_version)) : NULL;
+    waiter->has_ticket = call->options.given & OPT_ticket;
+    if (waiter->has_ticket && waiter->envelope && tickets_attach (call, &waiter->holder))
+        return true;
+    waiter->queue = waiter->envelope && !waiter->has_ticket
+                        ? s_make_queue (self, s_queue_hash (call, has_version))
+                        : NULL;
     if (!waiter->queue) {
         s_remove (self, waiter);
         return false;
     }
     TAILQ_INSERT_TAIL (&waiter->queue->waiters, waiter, link);
     if (due < wait && waiter == s_first_taker (TAILQ_FIRST (&waiter->queue->waiters)))
-        timer_heap_set (&self->timers, &waiter->timer, call->moment.now + due);
+        timer_heap_set (&self->timers, &waiter->holder.timer, call->moment.now + due);
     return true;
 }
 
@@ -168,7 +173,11 @@ op_wait (op_context_t *call)
                        ? UINT64_MAX
                        : job_schedule_wait (call->storage, call->partition, call->request->map,
                                             call->request->key, call->moment.wall);
-    if (version != (options->given & OPT_ifversion ? options->ifversion : 0))
+    bool has_ticket = options->given & OPT_ticket;
+    if (has_ticket && options->given & OPT_release) {
+        (void) tickets_remove (call);
+        call_answer (call, ZGRID_NOTFOUND, value_nil (), version);
+    } else if (!has_ticket && version != (options->given & OPT_ifversion ? options->ifversion : 0))
         call_answer (call, ZGRID_OK, s_count (entry), version);
     else if (due == 0)
         call_answer (call, ZGRID_OK, value_int (1), 0);
@@ -189,8 +198,8 @@ op_wait (op_context_t *call)
 static void
 s_recheck (key_waiters_t *self, s_waiter_t *waiter, uint64_t now)
 {
-    if (waiter && now + S_RECHECK_MS < waiter->timer.at)
-        timer_heap_set (&self->timers, &waiter->timer, now + S_RECHECK_MS);
+    if (waiter && now + S_RECHECK_MS < waiter->holder.timer.at)
+        timer_heap_set (&self->timers, &waiter->holder.timer, now + S_RECHECK_MS);
 }
 
 static void
@@ -200,7 +209,7 @@ s_wake_queue (op_context_t *call, bool has_version, uint32_t most)
     const s_queue_t *queue = (s_queue_t *) hash_table_find (&self->queues, s_queue_hash (call, has_version));
     s_waiter_t *waiter = queue ? TAILQ_FIRST (&queue->waiters) : NULL;
     for (; waiter && most; most--) {
-        timer_heap_set (&self->timers, &waiter->timer, 0);
+        timer_heap_set (&self->timers, &waiter->holder.timer, 0);
         waiter = s_leave_queue (self, waiter);
     }
     s_recheck (self, waiter, call->moment.now);
@@ -220,7 +229,7 @@ key_waiters_reschedule (op_context_t *call)
     const s_queue_t *queue = (s_queue_t *) hash_table_find (&self->queues, s_queue_hash (call, false));
     s_waiter_t *waiter = queue ? s_first_taker (TAILQ_FIRST (&queue->waiters)) : NULL;
     if (waiter)
-        timer_heap_set (&self->timers, &waiter->timer, 0);
+        timer_heap_set (&self->timers, &waiter->holder.timer, 0);
 }
 
 //  Writes the waiter's reply. Returns false if it should keep waiting.
@@ -237,7 +246,7 @@ s_write_reply (storage_t *storage, const s_waiter_t *waiter, uint64_t now, buf_t
     const entry_t *entry =
         store ? store_find (store, hash_key (&storage->secret, waiter->key), waiter->key).entry : NULL;
     uint64_t version = entry ? entry_version (entry) : 0;
-    if (version != waiter->version)
+    if (waiter->has_ticket ? ticket_is_called (waiter->holder.ticket) : version != waiter->version)
         wire_reply (out, id, ZGRID_OK, s_count (entry), version, NULL);
     else if (replica_reads_locally (storage, waiter->part, now))
         wire_reply (out, id, ZGRID_NOTFOUND, value_nil (), version, NULL);
@@ -247,8 +256,9 @@ s_write_reply (storage_t *storage, const s_waiter_t *waiter, uint64_t now, buf_t
 }
 
 static void
-s_answer (storage_t *storage, s_waiter_t *waiter, uint64_t now)
+s_answer (storage_t *storage, ticket_holder_t *holder, uint64_t now)
 {
+    s_waiter_t *waiter = (s_waiter_t *) holder;
     key_waiters_t *self = &storage->waiters;
     buf_t *body = &storage->cluster.body;
     buf_reset (body);
@@ -260,7 +270,7 @@ s_answer (storage_t *storage, s_waiter_t *waiter, uint64_t now)
     if (due == 0)
         wire_reply (body, lock_waiters_id (waiter->envelope), ZGRID_OK, value_int (1), 0, NULL);
     else if (!s_write_reply (storage, waiter, now, body)) {
-        timer_heap_set (&self->timers, &waiter->timer, now + sooner (due, waiter->until - now));
+        timer_heap_set (&self->timers, &waiter->holder.timer, now + sooner (due, waiter->until - now));
         if (!waiter->takes && !waiter->has_version && waiter == TAILQ_FIRST (&waiter->queue->waiters))
             s_recheck (self, s_first_taker (waiter), now);
         return;
@@ -273,14 +283,16 @@ s_answer (storage_t *storage, s_waiter_t *waiter, uint64_t now)
         storage->cluster.port.release (storage->cluster.port.arg, lock_waiters_tag (waiter->envelope), before,
                                        count, &frame, 1, 1);
     s_recheck (self, s_leave_queue (self, waiter), now);
+    tickets_detach (storage, holder, now);
     s_remove (self, waiter);
 }
 
 //  Removing a timer moves others in the heap, so a pass can miss some. The next waiter of a key checks for an
 //  element, in case the dropped one had been woken for it.
 void
-key_waiters_drop (key_waiters_t *self, key_waiters_fn *answers, void *arg)
+key_waiters_drop (storage_t *storage, key_waiters_fn *answers, void *arg)
 {
+    key_waiters_t *self = &storage->waiters;
     for (bool has_dropped = true; has_dropped;) {
         has_dropped = false;
         for (uint32_t at = self->timers.count; at-- > 0;) {
@@ -288,6 +300,7 @@ key_waiters_drop (key_waiters_t *self, key_waiters_fn *answers, void *arg)
             if (!answers (arg, waiter->envelope, waiter->map))
                 continue;
             s_recheck (self, s_leave_queue (self, waiter), 0);
+            tickets_detach (storage, &waiter->holder, 0);
             s_remove (self, waiter);
             has_dropped = true;
         }
@@ -308,12 +321,14 @@ key_waiters_answer (storage_t *storage, uint64_t now)
 {
     key_waiters_t *self = &storage->waiters;
     const view_t *view = storage->cluster.view;
-    if (self->timers.count == 0)
+    if (self->timers.count == 0 && storage->tickets.lines.count == 0)
         return UINT64_MAX;
+    tickets_turn (storage, now, s_answer);
     if (view && view->version != self->view)
         s_wake_moved (self);
     self->view = view ? view->version : 0;
     while (self->timers.count && self->timers.timers[0]->at <= now)
-        s_answer (storage, (s_waiter_t *) self->timers.timers[0], now);
-    return self->timers.count ? self->timers.timers[0]->at - now : UINT64_MAX;
+        s_answer (storage, (ticket_holder_t *) self->timers.timers[0], now);
+    return sooner (self->timers.count ? self->timers.timers[0]->at - now : UINT64_MAX,
+                   tickets_next_turn (&storage->tickets, now));
 }

@@ -1,5 +1,6 @@
 //  key_waiters: the WAIT requests that are parked at a storage actor. A reply is only a hint that a TAKE or a
-//  read is worth trying, so waiters are not replicated and nothing waits for a commit.
+//  read is worth trying, so waiters are not replicated and nothing waits for a commit. A WAIT with a ticket
+//  is woken by tickets.h instead of by a change of its key.
 //  SPDX-License-Identifier: MPL-2.0
 #ifndef KEY_WAITERS_H_INCLUDED
 #define KEY_WAITERS_H_INCLUDED
@@ -33,7 +34,7 @@ key_waiters_answer (struct storage *storage, uint64_t now);
 //  Forgets the waiters that `answers` has answered, which it reports by returning true.
 typedef bool (key_waiters_fn) (void *arg, const lock_waiter_t *envelope, bytes_t map);
 void
-key_waiters_drop (key_waiters_t *self, key_waiters_fn *answers, void *arg);
+key_waiters_drop (struct storage *storage, key_waiters_fn *answers, void *arg);
 
 static inline bool
 key_waiters_are_due (const key_waiters_t *self)

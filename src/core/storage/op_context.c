@@ -803,6 +803,8 @@ s_announce (op_context_t *call, bool is_new, uint32_t before)
                          call->place.key, size);
     if (self->feeding)
         s_feed (call, CHANGE_FEED_PUT);
+    if (self->tickets.lines.count && call->type)
+        tickets_note_change (call);
     if (self->waiters.queues.count) {
         uint32_t after = s_elements (call->place.entry);
         key_waiters_wake (call, after > before ? after - before : 0);

@@ -238,12 +238,28 @@ s_check (s_exec_t *self)
     return true;
 }
 
+//  A transaction that has locked its keys already does not yield, because the blocked clients wait for it.
+static bool
+s_yields_to_tickets (const s_exec_t *self)
+{
+    op_context_t *call = self->call;
+    if (!call->storage->tickets.lines.count || call->decided || self->reservation.size || self->is_slice)
+        return false;
+    for (uint32_t at = 0; at < self->records + self->later; at++)
+        if (tickets_delay (call, &self->items[self->conditions + at].request,
+                           self->later && !(self->patient && self->at_home)))
+            return true;
+    return false;
+}
+
 //  Checks that no other transaction has prepared something with these keys. False: replied.
 static bool
 s_is_free (s_exec_t *self)
 {
     op_context_t *call = self->call;
     uint32_t items = self->conditions + self->records + self->later + self->later_conditions, count = 0;
+    if (s_yields_to_tickets (self))
+        return call->batch->wide ? intents_refuse (call, true) : intent_waiters_add (call);
     //  Those of other partitions are not looked for: it has to go the longer way
     if (call->batch->wide)
         return !call->storage->intents || !call->storage->intents->tally.entries

@@ -16,8 +16,9 @@ s_count_lease (void *arg, slot_t *slot, entry_t *entry)
     lease_count_t *leases = arg;
     job_lease_t lease;
     (void) slot;
-    leases->count += entry_key (entry).size == LEASE_KEY_SIZE && lease_decode (entry_value (entry), &lease)
-                     && bytes_equal (lease.queue, leases->queue);
+    if (entry_key (entry).size == LEASE_KEY_SIZE && lease_decode (entry_value (entry), &lease)
+        && bytes_equal (lease.queue, leases->queue))
+        leases->count += lease_count (lease);
 }
 
 //  A counter would cost every TAKE and ACK another change in the log. The table shows which entries have a

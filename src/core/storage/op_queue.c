@@ -2,6 +2,7 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include <stdio.h>
 
+#include "base/mem.h"
 #include "job_lease.h"
 #include "op_collection.h"
 #include "queue_mark.h"
@@ -10,6 +11,8 @@
 #include "job_schedule.h"
 
 #define S_LEASE_MS 30000
+#define S_RETURN_BYTES 8192 // What returning one element of a batch may add to the log, besides the element
+#define S_SCORE_SIZE 32
 #define S_RECORDED_MAX 128 // A larger element is not logged again as the result, because the lease has it
 
 //  Reads ex or px. False: replied.
@@ -33,6 +36,11 @@ s_read_popped (const collection_op_t *op, job_lease_t *lease)
     mp_reader_t result = mp_of (buf_bytes (op->reply));
     mp_token_t score;
     uint32_t count;
+    if (lease->is_batch) {
+        bool is_array = mp_array (&result, &count);
+        lease->element = bytes_of (result.at, (size_t) (result.end - result.at));
+        return is_array;
+    }
     lease->tag = op->tag;
     if (!lease_has_score (lease->command))
         return mp_bytes (&result, &lease->element);
@@ -140,6 +148,30 @@ s_read_attempts (op_context_t *call, job_lease_t *lease, bool is_native)
     return call_has_jobs (call) && job_related_request (call, call->request, QUEUE_DEAD, &dead);
 }
 
+//  A batch is cut short so that it can always return in one log entry. Returns false after replying.
+static bool
+s_pop (op_context_t *call, collection_op_t *op, job_lease_t *lease)
+{
+    uint64_t limit = call->storage->config.value_max;
+    uint64_t count = call->options.given & OPT_count ? sooner (call->options.count, WIRE_TAKE_MAX) : 1;
+    if (count > 1 && (!(call->options.given & OPT_plain) || storage_level (call->storage) < FEATURE_TICKETS))
+        return call_malformed (call, "only BLMPOP and BZMPOP can take several elements");
+    for (count = sooner (count, limit / 2 / S_RETURN_BYTES); count > 1; count /= 2) {
+        char digits[24];
+        const bytes_t argument = bytes_of (digits,
+                                           (size_t) snprintf (digits, sizeof digits, "%u", (unsigned) count));
+        collection_op_t batch = { .command = op->command, .args = &argument, .count = 1 };
+        call_try_command (call, &batch);
+        if (batch.status == ZGRID_OK && batch.reply->size <= limit / 8) {
+            *op = batch;
+            op->args = NULL;
+            lease->is_batch = true;
+            return true;
+        }
+    }
+    return call_run_command (call, op);
+}
+
 void
 op_take (op_context_t *call)
 {
@@ -158,7 +190,7 @@ op_take (op_context_t *call)
     bool is_native = !(call->options.given & OPT_plain) && !lease_has_score (lease.command);
     if (!call_has_collections (call) || !s_read_deadline (call, &deadline)
         || !s_read_attempts (call, &lease, is_native) || (is_native && !s_promote (call))
-        || !call_run_command (call, &op))
+        || !s_pop (call, &op, &lease))
         return;
     lease.is_queue = (is_native && queue_mark_request (call)) || entry_is_queue (call->place.entry);
     if (op.changed && s_read_popped (&op, &lease)) {
@@ -240,14 +272,44 @@ s_put_back (op_context_t *call, job_return_t *plan, bool is_queue)
     return call_commit_command (call, op, queue_mark_apply (call, op, is_queue), &version);
 }
 
+static bytes_t
+s_print_score (double score, char text[S_SCORE_SIZE])
+{
+    return bytes_of (text, (size_t) snprintf (text, S_SCORE_SIZE, "%.17g", score));
+}
+
+//  The last element is pushed first, which restores their order. Returns false after replying.
+static bool
+s_put_back_batch (op_context_t *call, const request_t *queue, job_lease_t batch)
+{
+    bool has_score = lease_has_score (batch.command);
+    uint32_t count = lease_count (batch), words = has_score ? 1 + 2 * count : count;
+    bytes_t *args = mem_alloc ((words + 1) * sizeof *args + (size_t) count * S_SCORE_SIZE);
+    if (!args)
+        return call_refuse_no_memory (call);
+    bytes_t *arg = args + words;
+    char *score = (char *) arg;
+    args[0] = bytes_str ("NX");
+    for (job_lease_t single; lease_split (&batch, &single); score += S_SCORE_SIZE) {
+        *--arg = single.element;
+        if (has_score)
+            *--arg = s_print_score (single.score, score);
+    }
+    collection_command_id_t push = batch.command == COLLECTION_LPOP ? COLLECTION_LPUSH : COLLECTION_RPUSH;
+    job_return_t plan = { *queue, { .args = args, .count = words }, has_score ? COLLECTION_ZADD : push };
+    plan.op.command = &collection_commands[plan.event];
+    bool is_back = s_put_back (call, &plan, batch.is_queue);
+    call->request = queue;
+    mem_free (args);
+    return is_back;
+}
+
 static void
 s_release (op_context_t *call, const request_t *queue, const lease_address_t *address,
            const job_lease_t *lease)
 {
-    char score[32];
-    const bytes_t zadd[] = { bytes_str ("NX"),
-                             bytes_of (score, (size_t) snprintf (score, sizeof score, "%.17g", lease->score)),
-                             lease->element };
+    char score[S_SCORE_SIZE];
+    const bytes_t zadd[] = { bytes_str ("NX"), s_print_score (lease->score, score), lease->element };
     job_return_t plan = { *queue, { .args = &lease->element, .count = 1 }, COLLECTION_ZADD };
     uint64_t version;
     if (lease_has_score (lease->command))
@@ -257,7 +319,8 @@ s_release (op_context_t *call, const request_t *queue, const lease_address_t *ad
     else if (!s_plan_return (call, queue, lease, lease_version (call->storage, address->key), &plan))
         return;
     write_set_begin (call);
-    if (!s_put_back (call, &plan, lease->is_queue || options_delay (&call->options)))
+    if (lease->is_batch ? !s_put_back_batch (call, queue, *lease)
+                        : !s_put_back (call, &plan, lease->is_queue || options_delay (&call->options)))
         return;
     call_turn_to (call, &address->request);
     if (!call_erase (call, NULL, &version))
@@ -301,7 +364,7 @@ op_ack (op_context_t *call)
     call->saw = call->partition->sequence;
     if (!lease_find (call, &address, receipt, &lease))
         call_answer (call, ZGRID_NOTFOUND, value_nil (), 0);
-    else if (options_delay (&call->options) && lease_has_score (lease.command))
+    else if (options_delay (&call->options) && (lease_has_score (lease.command) || lease.is_batch))
         call_malformed (call, "only a job from a list can be delayed");
     else if (releases)
         s_release (call, asked, &address, &lease);

@@ -81,5 +81,5 @@ parked_requests_check (storage_t *storage, permission_fn *may, void *arg, uint64
         replica_lock_wake (storage, check.part);
     }
     s_check_polls (&check);
-    key_waiters_drop (&storage->waiters, s_deny_wait, &check);
+    key_waiters_drop (storage, s_deny_wait, &check);
 }

@@ -68,8 +68,8 @@ s_run_intent_waiters (storage_t *storage, uint64_t now)
 uint64_t
 storage_answer_polls (storage_t *self, uint64_t now)
 {
-    uint64_t next = s_run_intent_waiters (self, now);
-    next = sooner (next, key_waiters_answer (self, now));
+    uint64_t next = key_waiters_answer (self, now);
+    next = sooner (next, s_run_intent_waiters (self, now));
     return sooner (next, polls_answer (self, now));
 }
 
@@ -77,5 +77,5 @@ bool
 storage_has_due_polls (const storage_t *self)
 {
     return !TAILQ_EMPTY (&self->polls.due) || key_waiters_are_due (&self->waiters)
-           || !SLIST_EMPTY (&self->intent_waiters.due);
+           || !SLIST_EMPTY (&self->intent_waiters.due) || !LIST_EMPTY (&self->tickets.due);
 }

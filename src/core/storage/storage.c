@@ -133,6 +133,7 @@ s_clear_collections (storage_t *self)
     buf_clear (&self->due.leases);
     buf_clear (&self->due.garbage);
     key_waiters_clear (&self->waiters);
+    tickets_clear (&self->tickets);
     write_set_clear (self);
     intent_waiters_clear (&self->intent_waiters);
 }

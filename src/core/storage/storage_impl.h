@@ -14,6 +14,7 @@
 #include "eviction.h"
 #include "footprint.h"
 #include "key_waiters.h"
+#include "tickets.h"
 #include "missing_keys.h"
 #include "scan_filter.h"
 #include "lock_index.h"
@@ -117,6 +118,7 @@ struct storage {
     buf_t arguments, result;
     companion_due_t due;
     key_waiters_t waiters;
+    tickets_t tickets;
     storage_sandbox_t sandbox;
     void *scripts; // The state of config.scripts
     //  Locks

@@ -129,6 +129,7 @@ typedef struct {
 
 #define WIRE_TTL_MAX (UINT64_C (100) * 366 * 24 * 3600 * 1000) // 100 years, without the option `far`
 #define WIRE_WAIT_MAX 2000                                     // Milliseconds that a WAIT is parked at most
+#define WIRE_TAKE_MAX 1000 // Elements of one blocking pop
 #define WIRE_FAR_LEVEL FEATURE_FAR_EXPIRY
 
 //  Options of one record, decoded.
@@ -146,7 +147,7 @@ typedef struct {
     uint64_t cursor, count, partition, deadline, ack, attach, epoch;
     bytes_t match, read, regex, into, type;
     uint64_t wait;
-    uint64_t fence, offset, far, result, cause, after, delay, attempts;
+    uint64_t fence, offset, far, result, cause, after, delay, attempts, ticket;
     value_t session;
     bool must_delay; // For encoding: `must` names delay, so that only release 0.4 and later accept the record
 } options_t;

@@ -1,6 +1,7 @@
 //  check_blocking: blocked Redis clients, and the leases of the elements that they receive.
 //  SPDX-License-Identifier: MPL-2.0
 #include "base/mem.h"
+#include "cluster/feature.h"
 #include "lib/redis_rig.h"
 #include "lib/test.h"
 
@@ -10,18 +11,19 @@
 static redis_rig_t s_rig;
 
 static void
-s_open (uint64_t lease)
+s_open (uint64_t lease, uint8_t level)
 {
     gateway_config_t config = redis_rig_config ();
     config.pop_lease = lease;
     redis_rig_open (&s_rig, &config);
     s_rig.parks = true;
+    redis_rig_set_view (&s_rig, 1, level, 1);
 }
 
 static void
 s_set_up (void)
 {
-    s_open (S_LEASE);
+    s_open (S_LEASE, FEATURE_TICKETS);
 }
 
 static void
@@ -63,10 +65,10 @@ s_leases (void)
 
 TEST_CASE ("blocking", .setup = s_set_up, .teardown = s_tear_down, .timeout = TEST_TIMEOUT);
 
-TEST_LOOP (clients_are_served_in_the_order_of_their_arrival, 0, 2)
+TEST_LOOP (clients_are_served_in_the_order_of_their_arrival, 0, 4)
 {
     redis_rig_close (&s_rig);
-    s_open (_i ? S_LEASE : 0);
+    s_open (_i % 2 ? S_LEASE : 0, _i < 2 ? FEATURE_TICKETS : FEATURE_COLLECTIONS);
     s_send (3, "BLPOP q 0");
     s_send (1, "BLPOP other q 0");
     s_send (2, "BRPOP q 0");
@@ -91,13 +93,13 @@ TEST (a_timeout_never_ends_early_and_later_commands_wait_for_it)
     ck_assert_uint_eq (storage_stats (s_rig.storage)->key_waiters, 0);
 }
 
-TEST (waiting_costs_one_request_for_each_key_every_two_seconds)
+TEST (waiting_costs_one_request_for_each_client_every_two_seconds)
 {
     for (unsigned talk = 1; talk < REDIS_RIG_TALKS; talk++)
         s_send (talk, "BLPOP q 0");
     uint64_t records = s_rig.records;
     s_pass (20000);
-    ck_assert_uint_le (s_rig.records - records, 11);
+    ck_assert_uint_le (s_rig.records - records, 11 * (REDIS_RIG_TALKS - 1));
 }
 
 TEST_LOOP (a_pop_is_acknowledged_by_the_next_command_by_a_disconnect_or_by_time, 0, 3)
@@ -279,4 +281,60 @@ TEST (a_wait_can_be_interrupted)
     gateway_stop (s_rig.gateway);
     s_pass (1);
     ck_assert_ptr_null (s_rig.talks[3]);
+}
+
+TEST_LOOP (a_removal_waits_for_the_blocked_client_and_keeps_its_place_in_the_pipeline, 0, 2)
+{
+    redis_rig_close (&s_rig);
+    s_open (_i ? S_LEASE : 0, FEATURE_TICKETS);
+    s_send (1, "BLPOP q 0");
+    s_send (2, "RPUSH q a b\r\nDEL q\r\nRPUSH q c\r\nLLEN q");
+    s_pass (20);
+    s_expect (1, S_POPPED ("a"));
+    s_expect (2, ":2\r\n:1\r\n:1\r\n:1\r\n");
+}
+
+TEST (a_ticket_keeps_its_place_while_its_wait_is_renewed)
+{
+    s_send (1, "BLPOP q 0");
+    s_pass (1000);
+    s_send (2, "BLPOP q 0");
+    s_rig.hold = OP_WAIT;
+    s_pass (1100);
+    s_send (3, "RPUSH q a\r\nDEL q");
+    s_pass (100);
+    s_rig.hold = 0;
+    s_pass (100);
+    s_expect (1, S_POPPED ("a"));
+    s_expect (2, "");
+    s_expect (3, ":1\r\n:0\r\n");
+}
+
+TEST (a_pop_that_never_arrives_delays_others_only_briefly)
+{
+    s_send (1, "BLPOP q 0");
+    s_rig.hold = OP_TAKE;
+    redis_rig_words (&s_rig, "RPUSH q a", ":1");
+    s_pass (440);
+    s_send (2, "DEL q");
+    s_pass (40);
+    s_expect (2, "");
+    s_pass (40);
+    s_expect (2, ":1\r\n");
+}
+
+TEST_LOOP (a_batch_that_does_not_arrive_returns_in_order, 0, 3)
+{
+    static const char *const pops[] = { "BLMPOP 0 1 q LEFT COUNT 2", "BLMPOP 0 1 q RIGHT COUNT 9",
+                                        "BZMPOP 0 1 z MAX COUNT 2" };
+    redis_rig_words (&s_rig, "RPUSH q a b c", ":3");
+    redis_rig_words (&s_rig, "ZADD z 1.5 a inf b", ":2");
+    s_rig.in_transit = 1;
+    s_send (1, pops[_i]);
+    ck_assert_uint_eq (s_leases (), 1);
+    redis_connection_destroy (&s_rig.talks[1]);
+    s_pass (1);
+    redis_rig_words (&s_rig, "LRANGE q 0 -1", "*3\r\n$1\r\na\r\n$1\r\nb\r\n$1\r\nc");
+    redis_rig_words (&s_rig, "ZMSCORE z a b", "*2\r\n$3\r\n1.5\r\n$3\r\ninf");
+    ck_assert_uint_eq (s_leases (), 0);
 }

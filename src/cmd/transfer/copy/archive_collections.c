@@ -8,6 +8,7 @@
 
 typedef struct {
     job_lease_t lease;
+    uint32_t position; // Within its lease
     uint64_t version;
     bool is_returned;
 } s_job_t;
@@ -72,7 +73,19 @@ s_compare_jobs (const void *a, const void *b)
 {
     const s_job_t *one = a, *other = b;
     int order = bytes_compare (one->lease.queue, other->lease.queue);
+    if (!order && one->version == other->version)
+        return (one->position > other->position) - (one->position < other->position);
     return order ? order : (one->version > other->version) - (one->version < other->version);
+}
+
+static void
+s_index_lease (s_reader_t *self, s_job_t job)
+{
+    job_lease_t whole = job.lease;
+    if (!whole.is_batch)
+        buf_add (&self->jobs, &job, sizeof job);
+    for (; whole.is_batch && lease_split (&whole, &job.lease); job.position++)
+        buf_add (&self->jobs, &job, sizeof job);
 }
 
 //  Returns false if out of memory.
@@ -82,7 +95,7 @@ s_index_companion (s_reader_t *self, bytes_t entries)
     for (snapshot_chunk_entry_t entry; s_next_entry (&entries, &entry);) {
         s_job_t job = { .version = entry.version };
         if (entry.key.size == LEASE_KEY_SIZE && lease_decode (entry.value, &job.lease))
-            buf_add (&self->jobs, &job, sizeof job);
+            s_index_lease (self, job);
         else if (key_index_add (&self->nodes, 0, entry.key, self->nodes.count))
             buf_add (&self->values, &entry.value, sizeof entry.value);
         else

@@ -28,6 +28,10 @@ combined_call (redis_request_t *request, collection_command_id_t command, bytes_
                uint32_t count, value_t *result)
 {
     grid_request_t record = collection_record (request, command, key, args, count, request_words (request));
+    //  A blocking move has waited for its turn, and must not yield to its own ticket (storage/tickets.h).
+    static const options_t ticket = { .given = OPT_ticket };
+    if (request_command (request)->flags & COMMAND_BLOCKING && request_has_feature (request, FEATURE_TICKETS))
+        record.options = &ticket;
     reply_t reply;
     *result = value_nil ();
     if (!request_call (request, &record, &reply))

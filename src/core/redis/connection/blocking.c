@@ -19,7 +19,8 @@ typedef struct queue s_queue_t;
 //  A blocked command's place in the queue of one key.
 typedef struct queue_place {
     TAILQ_ENTRY (queue_place) link;
-    s_queue_t *queue; // NULL: it is in none
+    s_queue_t *queue;      // NULL: it is in none
+    ticket_wait_t *ticket; // Instead of a queue; may be NULL
     struct blocked *blocked;
 } s_place_t;
 
@@ -30,7 +31,9 @@ typedef struct blocked {
     redis_request_t *request;
     blocking_attempt_fn *attempt;
     s_state_t state;
-    bool has_waited;
+    bool has_waited, has_had_ticket;
+    ticket_demand_t demand; // Its count is 0 for a reader
+    s_place_t *called;      // Whose ticket the current attempt is for; may be NULL
     uint64_t arrival, until;
     s_queue_t *woken_by;
     uint32_t first, count;
@@ -144,6 +147,8 @@ s_leave_queues (s_blocked_t *self)
 {
     for (s_place_t *place = self->places; place < self->places + self->count; place++) {
         s_queue_t *queue = place->queue;
+        if (place != self->called)
+            ticket_wait_destroy (&place->ticket);
         if (!queue)
             continue;
         TAILQ_REMOVE (&queue->places, place, link);
@@ -154,10 +159,19 @@ s_leave_queues (s_blocked_t *self)
 }
 
 static void
+s_drop_called_ticket (s_blocked_t *self)
+{
+    if (self->called)
+        ticket_wait_destroy (&self->called->ticket);
+    self->called = NULL;
+}
+
+static void
 s_end_attempt (s_blocked_t *self)
 {
     s_queue_t *queue = self->woken_by;
     self->woken_by = NULL;
+    s_drop_called_ticket (self);
     if (queue && --queue->woken == 0)
         s_attend (queue);
 }
@@ -209,12 +223,27 @@ s_hinted (redis_request_t *asker, const reply_t *reply, uint64_t mark)
 }
 
 static void
+s_ticket_ended (void *arg, bool is_called)
+{
+    s_place_t *place = arg;
+    s_blocked_t *self = place->blocked;
+    if (is_called) {
+        self->called = place;
+        s_attempt (self);
+    } else {
+        s_leave_queues (self);
+        s_sleep (self, S_RETRYING, self->request->gateway->moment.now + S_RETRY_MS);
+    }
+}
+
+static void
 s_forget (redis_request_t *request)
 {
     s_blocked_t *self = request->connection->blocked;
     if (self->request != request)
         return;
     request->connection->blocked = NULL;
+    request->connection->has_backlog = !self->has_waited;
     s_leave_queues (self);
     s_end_attempt (self);
     timer_heap_unset (&s_of (request)->timers, &self->timer);
@@ -233,6 +262,13 @@ void
 blocking_begin (redis_request_t *request, uint32_t first, uint32_t count, uint64_t timeout_ms,
                 blocking_attempt_fn *attempt)
 {
+    blocking_begin_pop (request, first, count, timeout_ms, attempt, (ticket_demand_t) { .count = 0 });
+}
+
+void
+blocking_begin_pop (redis_request_t *request, uint32_t first, uint32_t count, uint64_t timeout_ms,
+                    blocking_attempt_fn *attempt, ticket_demand_t demand)
+{
     blocking_t *blocking = s_of (request);
     uint64_t now = request->gateway->moment.now;
     if (count > S_KEYS_MAX)
@@ -248,6 +284,7 @@ blocking_begin (redis_request_t *request, uint32_t first, uint32_t count, uint64
     }
     self->request = request;
     self->attempt = attempt;
+    self->demand = demand;
     self->arrival = ++blocking->arrivals;
     //  The clock is rounded down, and a timeout must never end early.
     self->until = timeout_ms < BLOCKING_FOREVER - now - 1 ? now + timeout_ms + 1 : BLOCKING_FOREVER;
@@ -271,6 +308,26 @@ s_is_over (const s_blocked_t *self)
     return self->request->gateway->moment.now >= self->until || self->request->connection->finished;
 }
 
+//  Returns false if out of memory.
+static bool
+s_wait_for_key (s_blocked_t *self, uint32_t index, const uint64_t *version)
+{
+    s_place_t *place = &self->places[index];
+    bytes_t key = self->request->args[self->first + index];
+    place->blocked = self;
+    if (self->demand.count && request_has_feature (self->request, FEATURE_TICKETS)) {
+        self->has_had_ticket = true;
+        place->ticket = ticket_wait_new (self->request, key, self->demand, s_ticket_ended, place);
+        return place->ticket != NULL;
+    }
+    s_queue_t *queue = s_make_queue (self->request, key, version);
+    if (!queue)
+        return false;
+    s_enqueue (queue, place);
+    s_attend (queue);
+    return true;
+}
+
 void
 blocking_wait (redis_request_t *request, const uint64_t *versions)
 {
@@ -280,17 +337,12 @@ blocking_wait (redis_request_t *request, const uint64_t *versions)
         return;
     }
     s_sleep (self, S_WAITING, s_of (request)->stopped ? 0 : BLOCKING_FOREVER);
-    for (uint32_t at = 0; at < self->count; at++) {
-        s_queue_t *queue = s_make_queue (request, request->args[self->first + at],
-                                         versions ? &versions[at] : NULL);
-        if (!queue) {
+    s_drop_called_ticket (self);
+    for (uint32_t at = 0; at < self->count; at++)
+        if (!s_wait_for_key (self, at, versions ? &versions[at] : NULL)) {
             request_fail (request, REDIS_OOM);
             return;
         }
-        self->places[at].blocked = self;
-        s_enqueue (queue, &self->places[at]);
-        s_attend (queue);
-    }
     s_end_attempt (self);
 }
 
@@ -309,12 +361,31 @@ blocking_retry (redis_request_t *request, const reply_t *failure)
     return true;
 }
 
-bool
-blocking_is_behind (const redis_request_t *request)
+uint32_t
+blocking_called_key (const redis_request_t *request)
 {
     const s_blocked_t *self = request->connection->blocked;
-    const s_queue_t *queue = self->woken_by ? NULL : s_find_queue (request, request->args[self->first], NULL);
-    return queue && queue->is_asking;
+    return self->called ? self->first + (uint32_t) (self->called - self->places) : 0;
+}
+
+void
+blocking_add_ticket (const redis_request_t *request, options_t *options)
+{
+    const s_blocked_t *self = request->connection->blocked;
+    options->given |= request_has_feature (request, FEATURE_TICKETS) ? OPT_ticket : 0;
+    options->ticket = self->called ? ticket_wait_use (self->called->ticket) : 0;
+}
+
+bool
+blocking_has_had_ticket (const redis_request_t *request)
+{
+    return request->connection->blocked->has_had_ticket;
+}
+
+bool
+blocking_has_backlog (const redis_request_t *request)
+{
+    return request->connection->has_backlog && !request->connection->blocked->has_waited;
 }
 
 bool

@@ -1,7 +1,6 @@
 //  blocking: the clients of a gateway that wait for a key (ADR 57). A blocked command makes attempts that do
-//  not block. Between them it waits in a queue for each of its keys, and the gateway keeps one WAIT
-//  outstanding for each queue. The primary holds no other state, so after a failover the gateway simply asks
-//  again.
+//  not block. Between them a pop or move holds a ticket for each of its keys (ticket_wait.h). Readers of
+//  streams instead wait in a queue for each key, which shares one WAIT. So do pops below FEATURE_TICKETS.
 //  SPDX-License-Identifier: MPL-2.0
 #ifndef BLOCKING_H_INCLUDED
 #define BLOCKING_H_INCLUDED
@@ -9,6 +8,7 @@
 #include "base/hash_table.h"
 #include "base/timer_heap.h"
 #include "redis_request.h"
+#include "ticket_wait.h"
 
 #define BLOCKING_FOREVER UINT64_MAX
 
@@ -17,7 +17,7 @@ typedef struct {
     hash_table_t queues;
     timer_heap_t timers; // Of all blocked commands
     uint32_t waits;      // Outstanding WAIT requests
-    uint64_t arrivals;
+    uint64_t arrivals, last_ticket;
     bool stopped;
 } blocking_t;
 
@@ -35,6 +35,19 @@ typedef void (blocking_attempt_fn) (redis_request_t *request);
 void
 blocking_begin (redis_request_t *request, uint32_t first, uint32_t count, uint64_t timeout_ms,
                 blocking_attempt_fn *attempt);
+//  The same for a command that removes elements, and so has to wait for its turn.
+void
+blocking_begin_pop (redis_request_t *request, uint32_t first, uint32_t count, uint64_t timeout_ms,
+                    blocking_attempt_fn *attempt, ticket_demand_t demand);
+//  The position among the arguments of the key whose ticket has been called, or 0.
+uint32_t
+blocking_called_key (const redis_request_t *request);
+//  Adds the option `ticket` to a probe or pop, if the format level allows it. A called ticket is used up.
+void
+blocking_add_ticket (const redis_request_t *request, options_t *options);
+//  True if the command has waited in line, so that a key of another type is no longer an error.
+bool
+blocking_has_had_ticket (const redis_request_t *request);
 //  The attempt has found nothing. Waits until a key exists, or with `versions` until one has another version.
 void
 blocking_wait (redis_request_t *request, const uint64_t *versions);
@@ -42,9 +55,9 @@ blocking_wait (redis_request_t *request, const uint64_t *versions);
 //  The command then times out as usual rather than failing, because some workers exit on any error.
 bool
 blocking_retry (redis_request_t *request, const reply_t *failure);
-//  True if the command is about to queue behind other clients, so that its key is probably empty.
+//  True if the command will probably find an element, because its connection's last one did not wait.
 bool
-blocking_is_behind (const redis_request_t *request);
+blocking_has_backlog (const redis_request_t *request);
 //  True if the client has disconnected after the command began to wait.
 bool
 blocking_is_abandoned (const redis_request_t *request);

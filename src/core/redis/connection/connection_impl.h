@@ -49,6 +49,7 @@ struct connection {
     uint64_t sent;                         // All bytes ever written
     uint64_t arrived;                      // Those known to have reached the client (delivery.c)
     struct blocked *blocked;               // Its first command is a blocking one; may be NULL
+    bool has_backlog; // Its last blocking command did not have to wait
     const blocking_hooks_t *blocked_hooks; // Valid while `blocked` is set
     delivery_list_t deliveries;            // Elements that are not known to have arrived
     shared_buffer_t *shared_input;         // Keeps the input buffer alive; NULL: no part of it is shared

@@ -2,6 +2,7 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "delivery.h"
 
+#include <stdio.h>
 #include <zgrid_error.h>
 
 #include "base/mem.h"
@@ -27,7 +28,7 @@ typedef struct delivery {
     redis_request_t asker; // Receives the replies to TAKE and to the final ACK
     TAILQ_ENTRY (delivery) link;
     uint64_t connection_id;
-    bool has_score;
+    delivery_pop_t pop;
     uint64_t end;                   // Position after the reply in the connection's output
     uint64_t progress, progress_at; // How much of that output had arrived at the last check, and since when
     uint64_t renew_at;
@@ -253,17 +254,28 @@ delivery_clear (deliveries_t *self)
 //  Taking
 
 void
-delivery_write (resp_writer_t writer, bytes_t key, mp_reader_t result, bool has_score)
+delivery_write (resp_writer_t writer, delivery_pop_t pop, bytes_t key, mp_reader_t result, uint32_t items)
 {
-    resp_write_array (writer, has_score ? 3 : 2);
+    bool has_score = collection_commands[pop.command].type == COLLECTION_ZSET;
+    mp_reader_t pair = result;
+    uint32_t size;
+    bool is_flat = has_score && !mp_array (&pair, &size); // A TAKE of one member returns no pair
+    resp_write_array (writer, has_score && !pop.is_nested ? 3 : 2);
     resp_write_bulk (writer, key);
-    collection_write_next (writer, &result);
-    if (has_score)
+    if (pop.is_nested)
+        resp_write_array (writer, is_flat ? 1 : items);
+    if (pop.is_nested && is_flat)
+        resp_write_array (writer, 2);
+    else if (!pop.is_nested && has_score && !is_flat) {
+        result = pair;
+        items = 2;
+    }
+    while (items--)
         collection_write_next (writer, &result);
 }
 
-//  Reads the receipt, and leaves the reader at the element. Returns false if there is no element.
-static bool
+//  Reads the receipt, and leaves the reader at the first element. Returns the number of items after it.
+static uint32_t
 s_open_result (s_delivery_t *self, const reply_t *reply, mp_reader_t *result)
 {
     uint32_t count;
@@ -271,10 +283,10 @@ s_open_result (s_delivery_t *self, const reply_t *reply, mp_reader_t *result)
     *result = mp_of (reply->value.bytes);
     if (reply->status != ZGRID_OK || reply->value.kind != VALUE_TREE || !mp_array (result, &count)
         || count == 0)
-        return false;
+        return 0;
     if (self->asker.gateway->config.pop_lease && mp_bytes (result, &receipt) && receipt.size <= S_RECEIPT_MAX)
         self->receipt = bytes_of (memcpy (self->receipt_bytes, receipt.data, receipt.size), receipt.size);
-    return true;
+    return count - (self->receipt.size != 0);
 }
 
 //  A TAKE in doubt can be repeated, because its element returns when the lease ends.
@@ -284,6 +296,7 @@ s_found_nothing (redis_request_t *request, reply_t reply)
     if (reply.status == ZGRID_MAYBE && request->gateway->config.pop_lease)
         reply.status = ZGRID_TIMEOUT;
     if (reply.status == ZGRID_NOTFOUND
+        || (reply.status == ZGRID_WRONGTYPE && blocking_has_had_ticket (request))
         || (!blocking_retry (request, &reply) && collection_has_result (request, &reply)))
         blocking_wait (request, NULL);
 }
@@ -295,7 +308,7 @@ s_taken (redis_request_t *asker, const reply_t *reply, uint64_t mark)
     redis_connection_t *connection = gateway_connection (asker->gateway, self->connection_id);
     redis_request_t *request = connection ? connection->first : NULL;
     mp_reader_t result;
-    bool found = s_open_result (self, reply, &result);
+    uint32_t found = s_open_result (self, reply, &result);
     (void) mark;
     self->asker.lane ^= S_ACK_LANE;
     if (!found || !request || (self->receipt.size && blocking_is_abandoned (request))) {
@@ -307,7 +320,7 @@ s_taken (redis_request_t *asker, const reply_t *reply, uint64_t mark)
             s_found_nothing (request, found ? (reply_t) { .status = ZGRID_NOTFOUND } : *reply);
         return;
     }
-    delivery_write (request_writer (request), self->key, result, self->has_score);
+    delivery_write (request_writer (request), self->pop, self->key, result, found);
     self->end = connection->sent + redis_connection_output (connection).size;
     if (self->receipt.size) {
         self->progress = connection->sent;
@@ -322,32 +335,35 @@ s_taken (redis_request_t *asker, const reply_t *reply, uint64_t mark)
 
 //  Without a lease, a count makes a pop reply with an array like TAKE's.
 static grid_request_t
-s_record (redis_request_t *request, collection_command_id_t pop, bytes_t key, bool has_score,
-          options_t *options)
+s_record (redis_request_t *request, delivery_pop_t pop, bytes_t key, options_t *options)
 {
-    const bytes_t one = bytes_str ("1");
-    *options = (options_t) { .given = OPT_px | OPT_plain, .time = request->gateway->config.pop_lease };
-    if (options->time == 0)
-        return collection_record (request, pop, key, &one, !has_score, request_scratch (request));
-    return (grid_request_t) {
-        OP_TAKE, request_map (request), key, true, value_bytes (bytes_str (collection_commands[pop].name)),
-        options
-    };
+    *options = (options_t) { .time = request->gateway->config.pop_lease, .count = pop.count };
+    if (options->time) {
+        value_t name = value_bytes (bytes_str (collection_commands[pop.command].name));
+        options->given = OPT_px | OPT_plain | (pop.count > 1 ? OPT_count : 0);
+        return (grid_request_t) { OP_TAKE, request_map (request), key, true, name, options };
+    }
+    char digits[12];
+    const bytes_t count = bytes_of (digits, (size_t) snprintf (digits, sizeof digits, "%u", pop.count));
+    grid_request_t record = collection_record (request, pop.command, key, &count, 1,
+                                               request_scratch (request));
+    record.options = options;
+    return record;
 }
 
 void
-delivery_take (redis_request_t *request, collection_command_id_t pop, bytes_t key)
+delivery_take (redis_request_t *request, delivery_pop_t pop, bytes_t key)
 {
     gateway_t *gateway = request->gateway;
-    bool has_score = collection_commands[pop].type == COLLECTION_ZSET;
     options_t options;
-    grid_request_t record = s_record (request, pop, key, has_score, &options);
+    grid_request_t record = s_record (request, pop, key, &options);
     acl_verdict_t verdict = gateway->users ? acl_check_record (request->connection->user, &record)
                                            : ACL_ALLOWED;
     if (verdict != ACL_ALLOWED) {
         request_refuse (request, verdict);
         return;
     }
+    blocking_add_ticket (request, &options);
     s_delivery_t *self = timer_heap_reserve (&gateway->deliveries.timers, gateway->deliveries.count + 1)
                              ? mem_alloc_zero (1, sizeof *self + record.map.size + key.size)
                              : NULL;
@@ -357,7 +373,7 @@ delivery_take (redis_request_t *request, collection_command_id_t pop, bytes_t ke
             .gateway = gateway, .system = true, .memory = self, .lane = (uint32_t) request->connection->id
         };
         self->connection_id = request->connection->id;
-        self->has_score = has_score;
+        self->pop = pop;
         self->map = bytes_of (memcpy (names, record.map.data, record.map.size), record.map.size);
         self->key = bytes_of (memcpy (names + record.map.size, key.data, key.size), key.size);
     }

@@ -23,12 +23,18 @@ typedef struct {
     uint32_t count; // From the TAKE until the ACK has succeeded
 } deliveries_t;
 
-//  Makes one attempt of a blocked pop (blocking.h) on a key. `pop` is LPOP, RPOP, ZPOPMIN or ZPOPMAX.
+typedef struct {
+    collection_command_id_t command; // LPOP, RPOP, ZPOPMIN or ZPOPMAX
+    uint32_t count;
+    bool is_nested; // The reply has an array of elements, like that of LMPOP
+} delivery_pop_t;
+
+//  Makes one attempt of a blocked pop (blocking.h) on a key.
 void
-delivery_take (redis_request_t *request, collection_command_id_t pop, bytes_t key);
-//  Writes the reply of a blocking pop, given the result of the plain one.
+delivery_take (redis_request_t *request, delivery_pop_t pop, bytes_t key);
+//  Writes the reply of a pop. `result` is at the first of the `items` in the primary's reply.
 void
-delivery_write (resp_writer_t writer, bytes_t key, mp_reader_t result, bool has_score);
+delivery_write (resp_writer_t writer, delivery_pop_t pop, bytes_t key, mp_reader_t result, uint32_t items);
 
 //  Acknowledges the elements that have arrived. If the connection is closing or the node is stopping, the
 //  others are checked frequently from now on.

@@ -5,6 +5,7 @@
 #ifndef GATEWAY_GROUP_H_INCLUDED
 #define GATEWAY_GROUP_H_INCLUDED
 
+#include "base/hash.h"
 #include "commit/committer.h"
 #include "redis/notifications/subscriptions.h"
 #include "redis/transactions/working_memory.h"
@@ -39,6 +40,7 @@ typedef struct {
     _Atomic bool is_stopping;                   // That thread is being stopped, which ends its scripts
     _Atomic uint64_t log_second, log_lines;     // Lines of redis.log in that second
     _Atomic uint32_t watchers[64];              // By database, the gateways whose tracking uses its events
+    _Atomic uint32_t tickets, tickets_by_key[4096]; // Of blocked clients (ticket_wait.h)
     _Atomic bool has_widened_events;            // Tracking has turned on all events of database 0
     _Atomic uint64_t *queued_ms;                // See committer_config_t
     committer_locks_t locks;
@@ -59,5 +61,13 @@ bool
 //  Removes all notices and returns them, oldest first. The caller frees each with mem_free.
 gateway_notice_t *
     gateway_inbox_take (gateway_inbox_t *self);
+
+//  Counts the tickets for this key, and for others with a similar hash.
+static inline _Atomic uint32_t *
+gateway_group_tickets_for (gateway_group_t *self, bytes_t key)
+{
+    size_t count = sizeof self->tickets_by_key / sizeof *self->tickets_by_key;
+    return &self->tickets_by_key[hash_bytes (key) % count];
+}
 
 #endif

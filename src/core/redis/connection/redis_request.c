@@ -31,7 +31,7 @@ s_allocate (gateway_t *gateway)
     self->next = NULL;
     self->gateway = gateway;
     self->state = REQUEST_UNSTARTED;
-    self->in_multi = self->is_chained = self->mute = false;
+    self->in_multi = self->is_chained = self->yields = self->mute = false;
     self->only_partition = 0;
     self->tracked = 0;
     return self;
@@ -618,6 +618,23 @@ request_send (redis_request_t *request, const grid_request_t *record, redis_repl
            && request_send_as_server (request, record, then, mark);
 }
 
+//  A standalone node delays a request for blocked clients only if nothing can overtake it (ADR 57).
+static void
+s_offer_to_yield (redis_request_t *request, grid_request_t *record, options_t *options)
+{
+    const gateway_t *gateway = request->gateway;
+    if ((gateway->view && gateway->view->members_count > 1) || request->in_multi || !request->connection
+        || request->connection->last != request || !record->has_key
+        || !*gateway_group_tickets_for (gateway->group, record->key)
+        || !collection_may_lose_elements (record->op, record->value))
+        return;
+    if (record->options != options)
+        *options = record->options ? *record->options : (options_t) { 0 };
+    options->given |= OPT_yield;
+    record->options = options;
+    request->yields = true;
+}
+
 bool
 request_send_as_server (redis_request_t *request, const grid_request_t *record, redis_reply_fn *then,
                         uint64_t mark)
@@ -634,6 +651,8 @@ request_send_as_server (redis_request_t *request, const grid_request_t *record, 
     }
     //  Publishing changes no entry
     bool writes = op_info (record->op)->writes && record->op != OP_PUBLISH;
+    if (writes && gateway->group->tickets)
+        s_offer_to_yield (request, &adapted, &options);
     //  Earlier queued reads may have to go to the grid: they must be sent before this write
     for (uint32_t at = 0; writes && !gateway->reading && at < gateway->reads_count; at++)
         if (gateway->reads[at].request->connection == request->connection)

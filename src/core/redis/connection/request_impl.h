@@ -34,6 +34,7 @@ struct request {
     redis_request_state_t state;
     bool in_multi;           // A command within EXEC
     uint16_t only_partition; // For a script that can touch just one partition, its number plus 1; otherwise 0
+    bool yields;             // It may be delayed for blocked clients, so later commands wait for it
     bool is_chained;         // A script that starts when the earlier commands of its connection are done
     bool mute;               // CLIENT REPLY OFF or SKIP: the reply is discarded
     bool system;      // Of the gateway itself: it has no connection, and its replies are passed on always
