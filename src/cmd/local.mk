@@ -6,6 +6,7 @@ libzgrid_transfer_la_CPPFLAGS = -I$(top_srcdir)/src $(CORE_CPPFLAGS)
 libzgrid_transfer_la_SOURCES = src/cmd/transfer/copy/archive_collections.c src/cmd/transfer/copy/archive_collections.h \
     src/cmd/transfer/copy/copy_batch.c src/cmd/transfer/copy/copy_batch.h src/cmd/transfer/copy/copy_elements.c \
     src/cmd/transfer/copy/copy_elements.h src/cmd/transfer/copy/copy_error.h src/cmd/transfer/copy/copy_reader.c \
+    src/cmd/transfer/copy/copy_connection.h src/cmd/transfer/copy/copy_groups.c src/cmd/transfer/copy/copy_groups.h \
     src/cmd/transfer/copy/copy_reader.h src/cmd/transfer/copy/mirror_status.c src/cmd/transfer/copy/mirror_status.h \
     src/cmd/transfer/copy/source_format.c src/cmd/transfer/copy/source_format.h src/cmd/transfer/table/csv.c \
     src/cmd/transfer/table/csv.h src/cmd/transfer/table/table_columns.c src/cmd/transfer/table/table_columns.h \

@@ -127,6 +127,9 @@ libzgrid_core_la_SOURCES += src/core/collection/collection.c src/core/collection
     src/core/collection/pages.h src/core/collection/small_hash.h src/core/collection/sorted_set.c \
     src/core/collection/stream.c src/core/collection/tree.h src/core/collection/tree_edit.c \
     src/core/collection/tree_seek.c
+libzgrid_core_la_SOURCES += src/core/collection/consumer_group.c src/core/collection/consumer_group.h \
+    src/core/collection/group_admin.c src/core/collection/group_delivery.c src/core/collection/group_items.c \
+    src/core/collection/group_items.h src/core/collection/stream.h src/core/collection/stream_info.c
 libzgrid_core_la_SOURCES += src/core/collection/packed.c src/core/collection/packed.h
 libzgrid_core_la_SOURCES += src/core/collection/packer.c src/core/collection/packer.h
 libzgrid_core_la_SOURCES += src/core/cluster/about.c src/core/cluster/admin.c src/core/cluster/bootstrap.c \
@@ -186,7 +189,8 @@ libzgrid_core_la_SOURCES += src/core/redis/commands/cmd_acl.c src/core/redis/com
     src/core/redis/commands/cmd_lcs.c src/core/redis/commands/cmd_many.c src/core/redis/commands/cmd_multi.c \
     src/core/redis/commands/cmd_olric.c src/core/redis/commands/cmd_olric_stats.c src/core/redis/commands/cmd_pubsub.c \
     src/core/redis/commands/cmd_scan.c src/core/redis/commands/cmd_script.c src/core/redis/commands/cmd_server.c \
-    src/core/redis/commands/cmd_string.c src/core/redis/commands/cmd_tracking.c src/core/redis/commands/cmd_xread.c \
+    src/core/redis/commands/cmd_string.c src/core/redis/commands/cmd_tracking.c src/core/redis/commands/cmd_xgroup.c \
+    src/core/redis/commands/cmd_xread.c \
     src/core/redis/commands/collection_reply.c src/core/redis/commands/collection_reply.h \
     src/core/redis/commands/combined.c src/core/redis/commands/combined.h src/core/redis/commands/command.c \
     src/core/redis/commands/command.def src/core/redis/commands/command.h src/core/redis/commands/commands.c \

@@ -59,10 +59,10 @@ def copies_types_databases_and_ttls(grid, target):
                           ("HSET", "wide", "field", "x" * (VALUE_MAX + 1)), ("DEL", "key:0")])
         again = start_import(grid, url_of(redis)).ends(6)
         skipped = again.listed("skipped")
-        check(len(skipped) == 4 and "consumer groups" in skipped["stream"] and "value_max" in skipped["huge"]
+        check(len(skipped) == 3 and "value_max" in skipped["huge"]
               and "key_max" in skipped["k" * 70000] and "value_max" in skipped["wide"], "skipped: %s" % skipped.values())
         check(not again.listed("different") and target.value("EXISTS", "key:0"), "other keys in the target stay")
-        check(target.value("EXISTS", "stream") and not target.value("EXISTS", "wide"), "only the groups are left out")
+        check(target.value("XINFO", "GROUPS", "stream") and not target.value("EXISTS", "wide"), "the wrong keys are copied")
         start_import(grid, url_of(redis), "--replace").ends(6)
         check(not target.value("EXISTS", "key:0"), "--replace deletes the keys that the source lacks")
 

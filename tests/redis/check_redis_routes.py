@@ -20,6 +20,8 @@ VALUE_MAX = 65536
 DATA = {"$text": "SET hello", "$number": "SET 10", "$hash": "HSET a 1 b 2", "$list": "RPUSH a b c", "$list2": "RPUSH x",
         "$set": "SADD a b c", "$set2": "SADD c d", "$zset": "ZADD 1 a 2 b 3 c", "$names": "ZADD 0 a 0 b 0 c",
         "$stream": "XADD 1-1 f v"}
+#  The stream also has a group with a pending entry, and one that has read nothing.
+GROUPS = ("XGROUP CREATE $stream busy 0", "XGROUP CREATE $stream fresh 0", "XREADGROUP GROUP busy ann STREAMS $stream >")
 EXAMPLES = """
     SET $text v; SET $text v KEEPTTL GET; SET $new v NX EX 50000; SET $list v; GETDEL $text; GETEX $text PERSIST
     GETSET $text v; SETEX $new 50000 v; PSETEX $new 50000000 v; SETNX $new v; MSET $text a $new b; MSETNX $new a $new2 b
@@ -38,7 +40,9 @@ EXAMPLES = """
     ZUNIONSTORE $zset 2 $names $list; SORT $set ALPHA DESC STORE $list; SORT $list STORE $list2; SORT $new STORE $list
     ZREMRANGEBYRANK $zset 0 1; ZREMRANGEBYSCORE $zset 1 2; ZREMRANGEBYLEX $names - [b; ZPOPMIN $zset; ZPOPMAX $zset 2
     BZPOPMIN $zset 1; BZPOPMAX $zset 1; ZRANGESTORE $names $zset 0 1; XADD $stream 2-* g w; XDEL $stream 1-1
-    XTRIM $stream MAXLEN 0; XSETID $stream 9-9
+    XTRIM $stream MAXLEN 0; XSETID $stream 9-9; XREADGROUP GROUP fresh bob STREAMS $stream >; XACK $stream busy 1-1
+    XCLAIM $stream busy bob 0 1-1; XAUTOCLAIM $stream busy ann 0 0; XGROUP CREATE $new g 0 MKSTREAM; XGROUP DESTROY $stream busy
+    XGROUP SETID $stream busy 0; XGROUP CREATECONSUMER $stream busy bob; XGROUP DELCONSUMER $stream busy ann
 """
 COMMANDS = [line.split() for line in re.split(r"[;\n]", EXAMPLES.strip())]
 #  doc/reference/redis.md describes these differences.
@@ -72,6 +76,8 @@ class Trial:
         self.keys = {name: b"{%d}%d%s" % (at * route.spread, number, name.encode()) for at, name in enumerate(names)}
         pipeline(client, [step for name, key in self.keys.items() if name in DATA
                           for step in (on_key(DATA[name], key), ["EXPIRE", key, 30000])])
+        if "$stream" in self.keys:
+            pipeline(client, [[self.keys.get(word, word) for word in step.split()] for step in GROUPS])
 
     def run(self, prologue=""):
         """`prologue` is Lua code that a script runs first."""
@@ -88,6 +94,8 @@ class Trial:
     def read(self, key):
         kind, ttl = pipeline(self.client, [["TYPE", key], ["TTL", key]])
         value = self.client.value(*on_key(READERS[kind], key))
+        if kind == b"stream":
+            value = value, self.client.value("XINFO", "GROUPS", key)
         if kind == b"set":
             value = len(value) if self.command[0] == "SPOP" else sorted(value)
         return kind, dict(zip(value[::2], value[1::2])) if kind == b"hash" else value, round(ttl, -4)

@@ -33,20 +33,17 @@ typedef struct {
 } s_connection_t;
 
 static void
-s_send (void *arg, bytes_t key, const char *const *words)
+s_send (void *arg, bytes_t key, const bytes_t *words, uint32_t count)
 {
     s_connection_t *self = arg;
     if (self->received)
         zgrid_pipeline_reset (self->pipeline);
     self->received = 0;
-    const char *op = strcmp (*words, "TYPE") == 0 ? "EXISTS" : strcmp (*words, "PTTL") == 0 ? "TTL" : NULL;
-    uint32_t count = 0;
-    while (words[count])
-        count++;
+    const char *op = bytes_is (*words, "TYPE") ? "EXISTS" : bytes_is (*words, "PTTL") ? "TTL" : NULL;
     buf_reset (&self->words);
     wire_add_array (&self->words, count);
-    while (*words)
-        wire_add_text (&self->words, *words++);
+    while (count--)
+        wire_add_bytes (&self->words, *words++);
     zgrid_bytes_t name = s_public (key), value = s_public (buf_bytes (&self->words));
     self->out_of_memory |= self->words.failed
                            || zgrid_pipeline_call (self->pipeline, op ? op : "QUERY", self->map, &name,
@@ -140,7 +137,9 @@ s_add_stream_entries (collections_writer_t *self, bytes_t key, bytes_t elements,
                 wire_add_text (&self->words, words[at]);
             s_end_update (self, key);
         }
-        s_begin_update (self, element.count == 1 ? "XSETID" : "XADD", element.count);
+        copy_element_t first = element;
+        bool is_group = copy_group_kind (copy_element_word (&first)) != COPY_NO_GROUP;
+        s_begin_update (self, is_group ? "XRESTORE" : element.count == 1 ? "XSETID" : "XADD", element.count);
         while (element.count--)
             wire_add_bytes (&self->words, copy_element_word (&element));
         s_end_update (self, key);
@@ -226,11 +225,22 @@ s_leading_elements (const collections_writer_t *self, const copy_entry_t *page, 
 //  ------------------------------------------------------------------------------------------------
 //  Writing
 
+static bool
+s_has_groups (const copy_entry_t *entry)
+{
+    bytes_t rest = entry->value;
+    for (copy_element_t element; entry->type == COPY_STREAM && copy_element_next (&rest, &element);)
+        if (copy_group_kind (copy_element_word (&element)) != COPY_NO_GROUP)
+            return true;
+    return false;
+}
+
 bool
 collections_is_small (const collections_writer_t *self, const copy_entry_t *entry)
 {
-    //  If the server refused an oversized element, the EXEC would already have deleted the old value.
-    return !entry->continued && !entry->more && entry->value.size <= self->value_max
+    //  If the server refused an oversized element or a group, the EXEC would already have deleted the old
+    //  value.
+    return !entry->continued && !entry->more && entry->value.size <= self->value_max && !s_has_groups (entry)
            && s_leading_elements (self, entry, entry->value).size == entry->value.size;
 }
 

@@ -135,8 +135,14 @@ s_set_elements (json_t *line, const copy_entry_t *page)
     for (copy_element_t element; good && copy_element_next (&rest, &element);) {
         if (page->type == COPY_STREAM && element.count == 1) {
             bytes_t id = copy_element_word (&element);
-            return json_set_bytes (line, "last_id", (zgrid_bytes_t) { id.data, id.size });
+            good = json_set_bytes (line, "last_id", (zgrid_bytes_t) { id.data, id.size });
+            continue;
         }
+        copy_element_t first = element;
+        if (page->type == COPY_STREAM && copy_group_kind (copy_element_word (&first)) != COPY_NO_GROUP
+            && !json_object_get (line, "groups")
+            && json_object_set_new (line, "groups", array = json_array ()) != 0)
+            return false;
         json_t *words = element.count == 1 ? array : json_array ();
         good = words == array || json_array_append_new (array, words) == 0;
         while (good && element.count--) {

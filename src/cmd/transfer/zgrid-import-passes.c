@@ -97,6 +97,26 @@ s_flush (s_pass_t *self)
 }
 
 static bool
+s_remember_stream (s_pass_t *self, bytes_t key)
+{
+    import_map_t *map = self->map;
+    if (map->streams.count > 2 * map->distinct_streams) {
+        //  Deduplicating frees no memory, so the keys move to a new batch.
+        copy_batch_t distinct = { .count = 0 };
+        bool good = copy_batch_deduplicate (&map->streams, &self->import->target.secret);
+        for (uint32_t at = 0; good && at < map->streams.count; at++)
+            good = copy_batch_add (&distinct,
+                                   &(copy_entry_t) { .key = copy_batch_get (&map->streams, at).key });
+        copy_batch_clear (&map->streams);
+        map->streams = distinct;
+        map->distinct_streams = distinct.count;
+        if (!good)
+            return false;
+    }
+    return copy_batch_add (&map->streams, &(copy_entry_t) { .key = key });
+}
+
+static bool
 s_on_entry (void *arg, const copy_entry_t *found, const char *unsupported)
 {
     s_pass_t *self = arg;
@@ -117,9 +137,12 @@ s_on_entry (void *arg, const copy_entry_t *found, const char *unsupported)
     }
     if (entry.more)
         return true;
-    if (reason || (entry.present && entry.has_groups))
+    if (import->following && entry.present && entry.type == COPY_STREAM
+        && !s_remember_stream (self, entry.key))
+        return copy_out_of_memory (&import->error);
+    if (reason || (entry.present && entry.has_groups && self->map->skips_groups))
         s_skip (self, entry.key,
-                reason ? reason : "consumer groups are not supported; the entries are copied");
+                reason ? reason : "consumer groups need format level 4; the entries are copied");
     bool wants_present = self->kind == PASS_COPY || self->kind == PASS_COMPARE;
     import->done += wants_present || self->kind == PASS_COUNT_EXTRA;
     if (self->kind != PASS_COPY_CHANGES && entry.present != wants_present)
@@ -159,6 +182,7 @@ s_begin (s_pass_t *self, import_t *import, import_map_t *map, s_kind_t kind)
     *self = (s_pass_t) { .import = import, .map = map, .kind = kind };
     bool needs_elements = kind <= PASS_COPY_CHANGES || kind == PASS_COMPARE;
     copy_read_options_t collections = { .keys_only = !needs_elements || map->refusal,
+                                        .skips_groups = map->skips_groups,
                                         .element_max = import->target.value_max };
     self->sink = (source_sink_t) { s_on_entry, s_on_page, !import->following, self, collections };
 }
@@ -239,6 +263,18 @@ import_copy_deferred (import_t *self)
         if (!s_copy_keys (self, map, &map->deferred, NULL))
             return false;
         copy_batch_reset (&map->deferred);
+    }
+    return true;
+}
+
+bool
+import_copy_streams (import_t *self)
+{
+    for (import_map_t *map = self->maps; map < self->maps + self->map_count; map++) {
+        if (!copy_batch_deduplicate (&map->streams, &self->target.secret))
+            return copy_out_of_memory (&self->error);
+        if (!s_copy_keys (self, map, &map->streams, NULL))
+            return false;
     }
     return true;
 }

@@ -66,6 +66,7 @@ s_check_map (import_t *self, import_map_t *map)
     if (!s_name_map (self, map) || !target_check_map (&self->target, map->name, &size))
         return false;
     map->refusal = target_collection_refusal (&self->target, map->name);
+    map->skips_groups = !target_has_groups (&self->target, map->name);
     map->needs_prune = size > 0 && (tool->follow || tool->replace);
     //  If the source has restarted without its data, the target may hold the only copy
     if (map->needs_prune && source_key_count (self->source) == 0)
@@ -208,7 +209,7 @@ s_drain (import_t *self)
             return false;
     self->following = false;
     source_unfollow (self->source);
-    if (!import_copy_deferred (self))
+    if (!import_copy_deferred (self) || !import_copy_streams (self))
         return false;
     s_say (self, "verifying", "copied all changes, and will write no more; verifying");
     return true;
@@ -315,8 +316,10 @@ command_import (tool_t *tool)
     progress_end (&self.progress);
     int code = good ? s_report (&self, progress_now () - start) : s_report_failure (&self);
     copy_batch_clear (&self.changes.keys);
-    for (uint32_t at = 0; at < self.map_count; at++)
+    for (uint32_t at = 0; at < self.map_count; at++) {
         copy_batch_clear (&self.maps[at].deferred);
+        copy_batch_clear (&self.maps[at].streams);
+    }
     mem_free (self.maps);
     target_close (&self.target);
     source_destroy (&self.source);

@@ -19,6 +19,10 @@ typedef struct {
     bool has_collections; // The digest does not cover their elements
     const char *refusal;  // Why the map cannot hold collections, or NULL
     copy_batch_t deferred; // Large collections that have changed and must be copied again
+    //  Redis does not report changes of consumer groups, so --follow copies all streams again at its end.
+    copy_batch_t streams;
+    uint32_t distinct_streams; // When they were last counted
+    bool skips_groups;         // The target is below format level 4
 } import_map_t;
 
 typedef struct {
@@ -54,6 +58,10 @@ bool
     import_copy_changes (import_t *self, int wait_ms);
 bool
     import_copy_deferred (import_t *self);
+
+//  Copies the streams that were seen while following.
+bool
+    import_copy_streams (import_t *self);
 
 //  Compares the map with the source, key by key, and lists the differences.
 bool

@@ -118,16 +118,14 @@ s_ttl (const s_reader_t *self, uint32_t position)
 //  Keys that are not strings
 
 static void
-s_send (void *arg, bytes_t key, const char *const *words)
+s_send (void *arg, bytes_t key, const bytes_t *words, uint32_t count)
 {
     s_reader_t *self = arg;
     resp_writer_t writer = resp_client_writer (self->client);
-    size_t count = 0, before_key = strcmp (*words, "XINFO") == 0 ? 2 : 1;
-    while (words[count])
-        count++;
+    size_t before_key = bytes_is (*words, "XINFO") ? 2 : 1;
     resp_write_array (writer, count + 1);
     for (size_t at = 0; at < count; at++) {
-        resp_write_text (writer, words[at]);
+        resp_write_bulk (writer, words[at]);
         if (at + 1 == before_key)
             resp_write_bulk (writer, key);
     }
@@ -178,6 +176,7 @@ s_receive (void *arg, const char *command, copy_reply_t *reply)
         return true;
     reply->status = ZGRID_NOTFOUND;
     return s_is_wrong_type (&token) || bytes_is (token.text, "ERR no such key")
+           || bytes_strip_prefix (&token.text, "NOGROUP ")
            || resp_client_reject (self->client, command, &token);
 }
 

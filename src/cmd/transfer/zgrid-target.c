@@ -91,6 +91,14 @@ target_collection_refusal (copy_target_t *self, const char *map)
     return status == ZGRID_NOT_IN_AP_MODE ? "an AP map cannot hold collections; use a CP map" : NULL;
 }
 
+bool
+target_has_groups (copy_target_t *self, const char *map)
+{
+    zgrid_bytes_t key = zgrid_str ("-"),
+                  words = zgrid_str ("\x93\xa6XREADY\xa1-\xa1>"); // ["XREADY", "-", ">"]
+    return zgrid_client_call (self->client, "QUERY", map, &key, &words, NULL, NULL) != ZGRID_MALFORMED;
+}
+
 const char *
 target_refusal (const copy_target_t *self, const copy_entry_t *entry)
 {

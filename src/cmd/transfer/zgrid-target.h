@@ -45,6 +45,10 @@ target_check_map (copy_target_t *self, const char *map, uint64_t *size);
 const char *
 target_collection_refusal (copy_target_t *self, const char *map);
 
+//  Returns false if the format level is too low for consumer groups.
+bool
+    target_has_groups (copy_target_t *self, const char *map);
+
 //  Returns the reason why the target cannot store an entry, or NULL.
 const char *
 target_refusal (const copy_target_t *self, const copy_entry_t *entry);

@@ -94,6 +94,18 @@ collection_reveals (value_t words)
     return false;
 }
 
+static void
+s_read_pinned (collection_op_t *op, mp_reader_t *reader)
+{
+    mp_reader_t rest = *reader;
+    if (op_has (op, VARIANT_PINNED) && op->count >= 2 && mp_uint (&rest, &op->pinned.wall)
+        && mp_uint (&rest, &op->pinned.value_max)) {
+        op->count -= 2;
+        *reader = rest;
+    } else
+        op->pinned = (collection_inputs_t) { 0, 0 };
+}
+
 bool
 collection_decode (collection_op_t *op, value_t words, buf_t *scratch)
 {
@@ -103,6 +115,7 @@ collection_decode (collection_op_t *op, value_t words, buf_t *scratch)
     if (!op->command)
         return op_reject (op,
                           "the value must be an array that starts with a supported command, such as RPUSH");
+    s_read_pinned (op, &reader);
     int arity = op->command->arity;
     if (arity < 0 ? op->count < (uint32_t) -arity - 2 : op->count != (uint32_t) arity - 2)
         return op_reject (op, "wrong number of arguments");
@@ -145,6 +158,10 @@ collection_count (bytes_t head)
     if (head_type (head) == COLLECTION_NONE)
         return 0;
     uint32_t items = bytes_load4 (head.data + HEAD_COUNT), stale = 0;
+    if (head.data[HEAD_FLAGS] & HEAD_GROUPS && head_type (head) == COLLECTION_STREAM) {
+        uint32_t others = bytes_load4 (head.data + HEAD_GROUP_ITEMS);
+        return others < items ? items - others : 0;
+    }
     if (head_type (head) != COLLECTION_ZSET)
         return items;
     if (head_fixed_size (head) == HEAD_INDEX_SIZE && head.size >= HEAD_INDEX_SIZE)
@@ -188,6 +205,7 @@ collection_execute (collection_op_t *op)
     pages_t *pages = op->pages;
     op->status = ZGRID_OK;
     op->error = NULL;
+    op->created_consumer = false;
     pages_close (pages);
     op->is_converted = s_open_small_hash (op);
     op->command->function (op);
@@ -204,9 +222,19 @@ collection_execute (collection_op_t *op)
 }
 
 bool
-collection_pin (value_t words, value_t result, buf_t *pinned)
+collection_pin (value_t words, value_t result, collection_inputs_t inputs, buf_t *pinned)
 {
-    const collection_command_t *command = collection_command_of (words);
+    mp_reader_t args;
+    uint32_t arg_count;
+    const collection_command_t *command = s_read_command (words, &args, &arg_count);
+    if (command && command->variant & VARIANT_PINNED) {
+        wire_add_array (pinned, 3 + arg_count);
+        wire_add_text (pinned, command->name);
+        wire_add_uint (pinned, inputs.wall);
+        wire_add_uint (pinned, inputs.value_max);
+        buf_add (pinned, args.at, (size_t) (args.end - args.at));
+        return true;
+    }
     if (command == &collection_commands[COLLECTION_SPOP]) {
         mp_reader_t members = mp_of (result.bytes);
         uint32_t count = 1;

@@ -1,7 +1,8 @@
 //  collection: executes one Redis command on the pages of a collection, and writes its result as MessagePack.
 //
-//  Five commands are zgrid's own. PACK and UNPACK copy a whole collection, USAGE estimates its memory,
-//  ISQUEUE tells whether a list is a native queue, and XAFTER is XREAD for one stream.
+//  Some commands are zgrid's own. PACK and UNPACK copy a whole collection, USAGE estimates its memory,
+//  ISQUEUE tells whether a list is a native queue, and XAFTER is XREAD for one stream. XREADY and XRESTORE
+//  serve consumer groups.
 //  SPDX-License-Identifier: MPL-2.0
 #ifndef COLLECTION_H_INCLUDED
 #define COLLECTION_H_INCLUDED
@@ -15,6 +16,7 @@
 #define COLLECTION_WRONG_TYPE "Operation against a key holding the wrong kind of value"
 #define COLLECTION_TOO_EARLY                                                                                 \
     "hashes, lists, sets, sorted sets and streams need format level 3; run `zgrid upgrade finish`"
+#define COLLECTION_GROUPS_TOO_EARLY "consumer groups need format level 4; run `zgrid upgrade finish`"
 
 typedef enum {
     ACCESS_READS = 0,
@@ -87,6 +89,12 @@ collection_count (bytes_t head);
 uint64_t
 collection_estimate_bytes (pages_t *pages);
 
+//  What the effect of a command on a consumer group depends on, apart from the stream. When a sandbox's
+//  command is replayed, these follow its name as two integers.
+typedef struct {
+    uint64_t wall, value_max;
+} collection_inputs_t;
+
 struct collection_op {
     //  Set by the caller
     const collection_command_t *command;
@@ -98,15 +106,17 @@ struct collection_op {
     uint64_t wall;    // Unix time in milliseconds
     uint64_t *random; // State for hash_random
     buf_t *reply;
-    size_t reply_max;
-    bool omits_elements; // The command runs only to find the nodes that it reads
-    bool is_converted;   // `pages` is already open, with the fields of a small hash
-    uint64_t due, tag;   // For job_list.h. Popping one element of a list sets `tag`
+    size_t reply_max, value_max;
+    collection_inputs_t pinned; // Set by collection_decode; zeros unless the command is replayed
+    bool omits_elements;        // The command runs only to find the nodes that it reads
+    bool is_converted;          // `pages` is already open, with the fields of a small hash
+    uint64_t due, tag;          // For job_list.h. Popping one element of a list sets `tag`
     //  Results
     unsigned status;
     const char *error;
     bool changed; // The pages have to be stored
     bool emptied; // And the key has to be removed
+    bool created_consumer;
 };
 
 //  Decodes the value of a QUERY or UPDATE into `command`, `args` and `count`. The arguments are kept in
@@ -116,10 +126,10 @@ collection_decode (collection_op_t *op, value_t words, buf_t *scratch);
 void
 collection_execute (collection_op_t *op);
 
-//  SPOP and XADD depend on chance or on the clock. Given such a command and its result, this writes a command
-//  that always has the same effect. Returns false for all others.
+//  SPOP, XADD and consumer groups depend on chance or on the clock. Given such a command and its result, this
+//  writes a command that always has the same effect. Returns false for all others.
 bool
-collection_pin (value_t words, value_t result, buf_t *pinned);
+collection_pin (value_t words, value_t result, collection_inputs_t inputs, buf_t *pinned);
 
 //  Parses a double as Redis does. `lenient` allows what the ends of a range may be.
 bool

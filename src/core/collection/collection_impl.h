@@ -16,7 +16,8 @@ enum {
     VARIANT_FIELDS = 8,
     VARIANT_VALUES = 16,
     VARIANT_SCORE = 32,
-    VARIANT_LEX = 64
+    VARIANT_LEX = 64,
+    VARIANT_PINNED = 1024 // It accepts collection_inputs_t
 };
 
 #define COLLECTION_HASH_LIMIT (UINT64_C (1) << 51) // Hashes fit among the NaNs, see score_index.h
@@ -32,6 +33,9 @@ collection_fn list_push, list_pop, list_set, list_insert, list_remove, list_trim
 collection_fn zset_add, zset_remove, zset_remove_range, zset_pop, zset_score, zset_rank, zset_count,
     zset_range, zset_random_members, zset_scan;
 collection_fn stream_add, stream_remove, stream_trim, stream_set_id, stream_range, stream_info, stream_after;
+collection_fn stream_create_group, stream_set_group_id, stream_destroy_group, stream_create_consumer,
+    stream_delete_consumer, stream_restore, stream_is_ready, stream_read_group, stream_acknowledge,
+    stream_claim, stream_autoclaim, stream_pending;
 
 //  collection_args.c: checks the key's type and opens its pages. Commands call it where Redis looks up the
 //  key, so that the same error comes first. Like the functions below, it returns false if the command has

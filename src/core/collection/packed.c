@@ -81,7 +81,7 @@ static bool
 s_start_over (collection_op_t *op, bytes_t packed)
 {
     pages_t *pages = op->pages;
-    const uint8_t flags = packed.data[HEAD_FLAGS] & ~PACKED_COMPACT;
+    const uint8_t flags = packed.data[HEAD_FLAGS] & ~(head_list_flags (packed) & PACKED_COMPACT);
     return pages_open (pages, op->key, op->stored.is_collection ? &op->stored.value : NULL,
                        head_type (packed))
            && garbage_add_all (pages, head_type (packed))
@@ -109,7 +109,7 @@ collection_unpack (collection_op_t *op)
         op_reject (op, invalid);
         return;
     }
-    if ((head_needs_level_4 (packed) || packed.data[HEAD_FLAGS] & PACKED_COMPACT)
+    if ((head_needs_level_4 (packed) || head_list_flags (packed) & PACKED_COMPACT)
         && !op->pages->source.allows_stale_index) {
         op_reject (op, "the packed collection needs format level 4; run `zgrid upgrade finish`");
         return;

@@ -13,7 +13,7 @@
 
 #include "tree.h"
 
-#define PACKED_COMPACT 128u // In HEAD_FLAGS. A stored head never has it
+#define PACKED_COMPACT 128u // In HEAD_FLAGS. A stored list never has it
 #define PACKED_ITEM_HEADER (sizeof (uint64_t) + sizeof (uint32_t))
 
 //  These two read and write one item in the full form, without checking any bounds.

@@ -34,6 +34,8 @@ enum {
     HEAD_ID = 13,
     HEAD_SEED = 24,
     HEAD_JOB_SIZE = 24, // Lists need no seed, so a queue keeps the typical size of its jobs there, as a u32
+    HEAD_GROUP_ITEMS = 24, // Nor do streams. With HEAD_GROUPS, a u32 counts the items that are not entries,
+    HEAD_LAST_GROUP = 28,  // and another is the number of the newest group
     HEAD_SIZE = 32,
     HEAD_STALE = 32,   // Stale items in a sorted set's index, as a u32 (score_index.h)
     HEAD_UNMOVED = 36, // Members below this rank, a u32, may still have their items in the old range
@@ -46,7 +48,8 @@ enum {
 #define HEAD_DEFAULT_TTL 8u  // The list was created with its map's default TTL
 #define HEAD_INDEX_STATE 16u // The sorted set has HEAD_STALE and HEAD_UNMOVED
 #define HEAD_LOW_INDEX 32u   // Its index is in the lower of the two ranges
-#define HEAD_TAGGED 64u      // Items of the list may have tags (tree.h); packed.h uses the next bit
+#define HEAD_TAGGED 64u      // Items of the list may have tags (tree.h)
+#define HEAD_GROUPS 128u     // The stream has consumer groups (group_items.h). For lists, see packed.h
 
 #define PAGES_ID_SIZE 11
 #define PAGES_NUMBER_SIZE 6
@@ -92,6 +95,7 @@ typedef struct {
     size_t memory_max;         // For all changed pages together
     int64_t *budget;           // Work that is left, in items read; below 0, commands fail. May be NULL
     bool allows_stale_index;   // All members can read HEAD_INDEX_STATE
+    bool allows_groups;        // The cluster has FEATURE_CONSUMER_GROUPS
     bool is_rehearsal;         // The changes will be discarded, so housekeeping would only waste work
     //  Notes that a command needs a whole subtree, with a level as in garbage.h. May be NULL.
     void (*note_subtree) (void *arg, uint64_t number, unsigned level);
@@ -224,7 +228,8 @@ head_fixed_size (bytes_t head)
 static inline bool
 head_needs_level_4 (bytes_t head)
 {
-    return head_type (head) != COLLECTION_NONE && head.data[HEAD_FLAGS] & (HEAD_INDEX_STATE | HEAD_TAGGED);
+    return head_type (head) != COLLECTION_NONE
+           && head.data[HEAD_FLAGS] & (HEAD_INDEX_STATE | HEAD_TAGGED | HEAD_GROUPS);
 }
 
 //  Returns 0 for other types.

@@ -5,15 +5,10 @@
 //
 //  Fields and values are one MessagePack array, which replies copy as it is.
 //  SPDX-License-Identifier: MPL-2.0
-#include <stdio.h>
+#include "stream.h"
 
-#include "collection_impl.h"
-
-#define S_LAST_ID HEAD_SIZE // Fields of a stream's head
-#define S_ADDED (HEAD_SIZE + 16)
-#define S_DELETED_ID (HEAD_SIZE + 24)
-#define S_SEQUENCE_MAX 9
-#define S_TRIM_STEP 100 // Approximate trimming removes a multiple of this many entries, like Redis's nodes
+#define S_TRIM_STEP 100 // Like Redis's nodes, a step of approximate trimming ends after this many entries
+#define S_TRIM_STEP_BYTES 4096
 #define S_TRIM_LIMIT 10000
 
 static const char s_invalid_id[] = "Invalid stream ID specified as stream command argument";
@@ -21,43 +16,28 @@ static const char s_invalid_id[] = "Invalid stream ID specified as stream comman
 //  ------------------------------------------------------------------------------------------------
 //  IDs
 
-typedef struct {
-    uint64_t time, sequence;
-} s_id_t;
-
-static const s_id_t s_highest = { UINT64_MAX, UINT64_MAX };
-
-static bool
-s_is_before (s_id_t one, s_id_t other)
-{
-    return one.time != other.time ? one.time < other.time : one.sequence < other.sequence;
-}
-
-//  Returns false if there is no next ID.
-static bool
-s_increment (s_id_t *id)
-{
-    return ++id->sequence || ++id->time;
-}
-
 static bool
 s_parse_number (bytes_t digits, uint64_t *number_p)
 {
     return digits.size && word_uint (digits, number_p);
 }
 
-//  `sequence` applies if the ID has none. Unless `strict`, it may also be - or +.
-static bool
-s_parse_id (collection_op_t *op, bytes_t word, uint64_t sequence, bool strict, s_id_t *id)
+bool
+stream_word_id (bytes_t word, uint64_t sequence, stream_id_t *id)
 {
-    *id = bytes_is (word, "+") ? s_highest : (s_id_t) { 0, 0 };
-    if (!strict && (bytes_is (word, "+") || bytes_is (word, "-")))
-        return true;
     size_t size = word.size;
     bytes_t time = bytes_cut (&word, '-');
     id->sequence = sequence;
-    return (s_parse_number (time, &id->time) && (time.size == size || s_parse_number (word, &id->sequence)))
-           || op_reject (op, s_invalid_id);
+    return s_parse_number (time, &id->time) && (time.size == size || s_parse_number (word, &id->sequence));
+}
+
+bool
+stream_parse_id (collection_op_t *op, bytes_t word, uint64_t sequence, bool strict, stream_id_t *id)
+{
+    *id = bytes_is (word, "+") ? STREAM_ID_MAX : STREAM_ID_MIN;
+    if (!strict && (bytes_is (word, "+") || bytes_is (word, "-")))
+        return true;
+    return stream_word_id (word, sequence, id) || op_reject (op, s_invalid_id);
 }
 
 static char *
@@ -69,8 +49,8 @@ s_print_backward (char *end, uint64_t number)
     return end;
 }
 
-static void
-s_reply_id (collection_op_t *op, s_id_t id)
+void
+stream_reply_id (collection_op_t *op, stream_id_t id)
 {
     char text[48], *end = text + sizeof text, *at = s_print_backward (end, id.sequence);
     *--at = '-';
@@ -78,45 +58,34 @@ s_reply_id (collection_op_t *op, s_id_t id)
     wire_add_bytes (op->reply, bytes_of (at, (size_t) (end - at)));
 }
 
-static s_id_t
-s_head_id (const collection_op_t *op, size_t field)
+stream_id_t
+stream_head_id (const collection_op_t *op, size_t field)
 {
-    return (s_id_t) { bytes_load8 (pages_head (op->pages) + field),
-                      bytes_load8 (pages_head (op->pages) + field + 8) };
+    return (stream_id_t) { bytes_load8 (pages_head (op->pages) + field),
+                           bytes_load8 (pages_head (op->pages) + field + 8) };
 }
 
-static bytes_t
-s_encode_sequence (uint64_t sequence, uint8_t encoded[S_SEQUENCE_MAX])
+bytes_t
+stream_encode_number (uint64_t number, uint8_t encoded[STREAM_NUMBER_MAX])
 {
-    uint8_t size = encoded[0] = (uint8_t) (sequence ? (71 - __builtin_clzll (sequence)) / 8 : 0);
-    for (uint8_t at = size; at; at--, sequence >>= 8)
-        encoded[at] = (uint8_t) sequence;
+    uint8_t size = encoded[0] = (uint8_t) (number ? (71 - __builtin_clzll (number)) / 8 : 0);
+    for (uint8_t at = size; at; at--, number >>= 8)
+        encoded[at] = (uint8_t) number;
     return bytes_of (encoded, 1u + size);
 }
 
 //  ------------------------------------------------------------------------------------------------
 //  Entries
 
-typedef struct {
-    s_id_t id;
-    bytes_t fields;
-} s_entry_t;
-
 static bool
-s_decode (pages_t *pages, const tree_item_t *item, s_entry_t *entry)
+s_decode (pages_t *pages, const tree_item_t *item, stream_entry_t *entry)
 {
-    size_t size = item->payload.size ? item->payload.data[0] : S_SEQUENCE_MAX;
-    *entry = (s_entry_t) { .id.time = item->key };
-    if (size >= S_SEQUENCE_MAX || size >= item->payload.size)
-        return pages_fail (pages, PAGES_DAMAGED);
-    for (size_t at = 1; at <= size; at++)
-        entry->id.sequence = entry->id.sequence << 8 | item->payload.data[at];
-    entry->fields = bytes_after (item->payload, 1 + size);
-    return true;
+    *entry = (stream_entry_t) { .id.time = item->key, .fields = item->payload };
+    return stream_take_number (&entry->fields, &entry->id.sequence) || pages_fail (pages, PAGES_DAMAGED);
 }
 
-static bool
-s_read_entry (collection_op_t *op, uint32_t rank, tree_cursor_t *cursor, s_entry_t *entry)
+bool
+stream_read_entry (collection_op_t *op, uint32_t rank, tree_cursor_t *cursor, stream_entry_t *entry)
 {
     tree_item_t item;
     return tree_read_rank (cursor, op->pages, rank, &item) && s_decode (op->pages, &item, entry);
@@ -124,47 +93,64 @@ s_read_entry (collection_op_t *op, uint32_t rank, tree_cursor_t *cursor, s_entry
 
 //  Returns the number of entries with a smaller ID.
 static uint32_t
-s_rank_of (collection_op_t *op, s_id_t id)
+s_rank_of (collection_op_t *op, stream_id_t id)
 {
-    uint8_t sequence[S_SEQUENCE_MAX];
-    tree_item_t probe = { id.time, s_encode_sequence (id.sequence, sequence) };
+    uint8_t sequence[STREAM_NUMBER_MAX];
+    tree_item_t probe = { id.time, stream_encode_number (id.sequence, sequence) };
     tree_cursor_t cursor;
     bool found;
-    if (s_is_before (s_head_id (op, S_LAST_ID), id))
+    if (stream_is_before (stream_head_id (op, STREAM_LAST_ID), id))
         return op_length (op);
     return tree_seek_item (&cursor, op->pages, probe, &found) ? tree_rank (&cursor) : 0;
 }
 
-static uint32_t
-s_rank_after (collection_op_t *op, s_id_t id)
+uint32_t
+stream_rank_after (collection_op_t *op, stream_id_t id)
 {
-    return s_increment (&id) ? s_rank_of (op, id) : op_length (op);
+    return stream_increment (&id) ? s_rank_of (op, id) : op_length (op);
 }
 
-static bool
-s_reply_entry (collection_op_t *op, const s_entry_t *entry)
+bool
+stream_find_entry (collection_op_t *op, stream_id_t id, stream_entry_t *entry)
+{
+    uint32_t rank = s_rank_of (op, id);
+    tree_cursor_t cursor;
+    return rank < op_length (op) && stream_read_entry (op, rank, &cursor, entry)
+           && !stream_is_before (id, entry->id);
+}
+
+stream_id_t
+stream_first_id (collection_op_t *op)
+{
+    tree_cursor_t cursor;
+    stream_entry_t entry;
+    return op_length (op) && stream_read_entry (op, 0, &cursor, &entry) ? entry.id : STREAM_ID_MIN;
+}
+
+bool
+stream_reply_entry (collection_op_t *op, const stream_entry_t *entry)
 {
     mp_reader_t fields = mp_of (entry->fields);
     if (!mp_skip (&fields) || !mp_at_end (&fields))
         return pages_fail (op->pages, PAGES_DAMAGED);
     wire_add_array (op->reply, 2);
-    s_reply_id (op, entry->id);
+    stream_reply_id (op, entry->id);
     buf_add (op->reply, entry->fields.data, entry->fields.size);
     return op_reply_fits (op);
 }
 
-//  Replies with the entries from rank `first` to before `end`, or with the first `most` if that is positive.
-static void
-s_reply_entries (collection_op_t *op, uint32_t first, uint32_t end, int64_t most, bool backward)
+void
+stream_reply_entries (collection_op_t *op, uint32_t first, uint32_t end, int64_t most, bool backward)
 {
     uint32_t count = end > first ? end - first : 0;
     tree_walk_t walk;
     tree_item_t item;
-    s_entry_t entry;
+    stream_entry_t entry;
     count = most > 0 && most < count ? (uint32_t) most : count;
     wire_add_array (op->reply, count);
     tree_list_begin (&walk, op->pages, backward ? end - 1 : first, count, backward);
-    while (tree_walk_next (&walk, &item) && s_decode (op->pages, &item, &entry) && s_reply_entry (op, &entry))
+    while (tree_walk_next (&walk, &item) && s_decode (op->pages, &item, &entry)
+           && stream_reply_entry (op, &entry))
         ;
 }
 
@@ -174,7 +160,7 @@ s_reply_entries (collection_op_t *op, uint32_t first, uint32_t end, int64_t most
 typedef struct {
     bool by_length, by_id, approximate, may_create;
     int64_t length, limit; // A negative limit: none was given
-    s_id_t id;
+    stream_id_t id;
 } s_trim_t;
 
 static bool
@@ -217,7 +203,7 @@ s_read_trim_option (collection_op_t *op, uint32_t at, uint32_t size, s_trim_t *t
     trim->by_id = word_is (op->args[at], "MINID");
     trim->by_length = !trim->by_id;
     if (trim->by_id)
-        return s_parse_id (op, op->args[at + size - 1], 0, true, &trim->id);
+        return stream_parse_id (op, op->args[at + size - 1], 0, true, &trim->id);
     return op_int (op, at + size - 1, &trim->length)
            && (trim->length >= 0 || op_reject (op, "The MAXLEN argument must be >= 0."));
 }
@@ -248,6 +234,23 @@ s_check_trim (collection_op_t *op, const s_trim_t *trim, bool is_required)
            || op_reject (op, "syntax error, LIMIT cannot be used without the special ~ option");
 }
 
+//  Rounds a number of leading entries down to whole steps. Below format level 4 they are not bounded in
+//  bytes, because a script may be replayed by a primary of release 0.3.
+static uint32_t
+s_whole_steps (pages_t *pages, uint32_t count)
+{
+    uint32_t whole = count - count % S_TRIM_STEP;
+    tree_walk_t walk;
+    tree_item_t item;
+    tree_walk_begin (&walk, pages, whole, pages->source.allows_groups ? count - whole : 0, false);
+    for (size_t bytes = 0; tree_walk_next (&walk, &item);)
+        if ((bytes += item.payload.size) >= S_TRIM_STEP_BYTES) {
+            whole = walk.rank;
+            bytes = 0;
+        }
+    return whole;
+}
+
 static uint32_t
 s_trim (collection_op_t *op, const s_trim_t *trim)
 {
@@ -259,7 +262,7 @@ s_trim (collection_op_t *op, const s_trim_t *trim)
     if (trim->approximate && limit && limit < count)
         count = (uint32_t) limit;
     if (trim->approximate && count < length)
-        count -= count % S_TRIM_STEP;
+        count = s_whole_steps (op->pages, count);
     tree_remove_range (op->pages, 0, count);
     return count;
 }
@@ -279,7 +282,7 @@ stream_trim (collection_op_t *op)
 //  XADD
 
 typedef struct {
-    s_id_t id;
+    stream_id_t id;
     bool has_time, has_sequence;
 } s_new_id_t;
 
@@ -292,30 +295,30 @@ s_read_new_id (collection_op_t *op, bytes_t word, s_new_id_t *wanted)
     if (ends_in_star)
         return s_parse_number (bytes_of (word.data, word.size - 2), &wanted->id.time)
                || op_reject (op, s_invalid_id);
-    return !wanted->has_time || s_parse_id (op, word, 0, true, &wanted->id);
+    return !wanted->has_time || stream_parse_id (op, word, 0, true, &wanted->id);
 }
 
 static bool
 s_choose_id (collection_op_t *op, s_new_id_t *wanted)
 {
-    s_id_t last = s_head_id (op, S_LAST_ID), next = last, *id = &wanted->id;
-    if (!s_increment (&next))
+    stream_id_t last = stream_head_id (op, STREAM_LAST_ID), next = last, *id = &wanted->id;
+    if (!stream_increment (&next))
         return op_mismatch (op, "The stream has exhausted the last possible ID, unable to add more items");
     if (!wanted->has_time)
-        *id = op->wall > last.time ? (s_id_t) { op->wall, 0 } : next;
+        *id = op->wall > last.time ? (stream_id_t) { op->wall, 0 } : next;
     else if (!wanted->has_sequence && id->time == next.time)
         *id = next;
-    return s_is_before (last, *id)
+    return stream_is_before (last, *id)
            || op_mismatch (op,
                            "The ID specified in XADD is equal or smaller than the target stream top item");
 }
 
 //  The reply's buffer holds the encoded fields until they are in the tree.
 static bool
-s_append (collection_op_t *op, s_id_t id, uint32_t first_field)
+s_append (collection_op_t *op, stream_id_t id, uint32_t first_field)
 {
-    const uint64_t head[] = { id.time, id.sequence, bytes_load8 (pages_head (op->pages) + S_ADDED) + 1 };
-    uint8_t sequence[S_SEQUENCE_MAX];
+    const uint64_t head[] = { id.time, id.sequence, bytes_load8 (pages_head (op->pages) + STREAM_ADDED) + 1 };
+    uint8_t sequence[STREAM_NUMBER_MAX];
     buf_t *fields = op->reply;
     size_t begin = fields->size;
     tree_cursor_t cursor;
@@ -324,10 +327,10 @@ s_append (collection_op_t *op, s_id_t id, uint32_t first_field)
         wire_add_bytes (fields, op->args[at]);
     if (!op_reply_fits (op))
         return false;
-    const bytes_t parts[] = { s_encode_sequence (id.sequence, sequence),
+    const bytes_t parts[] = { stream_encode_number (id.sequence, sequence),
                               bytes_after (buf_bytes (fields), begin) };
     fields->size = begin;
-    return pages_set (op->pages, S_LAST_ID, head, sizeof head)
+    return pages_set (op->pages, STREAM_LAST_ID, head, sizeof head)
            && tree_seek_rank (&cursor, op->pages, op_length (op), id.time)
            && tree_insert (&cursor, id.time, parts, 2);
 }
@@ -349,7 +352,7 @@ stream_add (collection_op_t *op)
         wire_add_nil (op->reply);
     else if (op_is_sound (op) && s_choose_id (op, &wanted) && s_append (op, wanted.id, at + 1)) {
         s_trim (op, &trim);
-        s_reply_id (op, wanted.id);
+        stream_reply_id (op, wanted.id);
     }
 }
 
@@ -360,23 +363,24 @@ void
 stream_remove (collection_op_t *op)
 {
     uint32_t removed = 0;
-    s_id_t id;
+    stream_id_t id;
     op_open (op);
     for (uint32_t at = 0; op->stored.exists && at < op->count && op_is_sound (op); at++) {
         tree_cursor_t cursor;
-        s_entry_t entry;
-        uint32_t rank = s_parse_id (op, op->args[at], 0, true, &id) ? s_rank_of (op, id) : UINT32_MAX;
-        if (rank >= op_length (op) || !s_read_entry (op, rank, &cursor, &entry) || s_is_before (id, entry.id))
+        stream_entry_t entry;
+        uint32_t rank = stream_parse_id (op, op->args[at], 0, true, &id) ? s_rank_of (op, id) : UINT32_MAX;
+        if (rank >= op_length (op) || !stream_read_entry (op, rank, &cursor, &entry)
+            || stream_is_before (id, entry.id))
             continue;
         removed += tree_remove (&cursor);
-        if (s_is_before (s_head_id (op, S_DELETED_ID), id))
-            pages_set (op->pages, S_DELETED_ID, &id, sizeof id);
+        if (stream_is_before (stream_head_id (op, STREAM_DELETED_ID), id))
+            pages_set (op->pages, STREAM_DELETED_ID, &id, sizeof id);
     }
     wire_add_uint (op->reply, removed);
 }
 
 static bool
-s_read_set_id_options (collection_op_t *op, s_id_t id, int64_t *added_p, s_id_t *deleted)
+s_read_set_id_options (collection_op_t *op, stream_id_t id, int64_t *added_p, stream_id_t *deleted)
 {
     for (uint32_t at = 1; at < op->count && op->status == ZGRID_OK; at += 2)
         if (at + 1 < op->count && word_is (op->args[at], "ENTRIESADDED")) {
@@ -384,7 +388,7 @@ s_read_set_id_options (collection_op_t *op, s_id_t id, int64_t *added_p, s_id_t 
                 op_reject (op, "entries_added must be positive");
         } else if (at + 1 == op->count || !word_is (op->args[at], "MAXDELETEDID"))
             op_reject (op, COLLECTION_SYNTAX);
-        else if (s_parse_id (op, op->args[at + 1], 0, true, deleted) && s_is_before (id, *deleted))
+        else if (stream_parse_id (op, op->args[at + 1], 0, true, deleted) && stream_is_before (id, *deleted))
             op_reject (op, "The ID specified in XSETID is smaller than the provided max_deleted_entry_id");
     return op->status == ZGRID_OK;
 }
@@ -392,38 +396,38 @@ s_read_set_id_options (collection_op_t *op, s_id_t id, int64_t *added_p, s_id_t 
 void
 stream_set_id (collection_op_t *op)
 {
-    s_id_t id, deleted = { 0, 0 };
+    stream_id_t id, deleted = { 0, 0 };
     int64_t added = -1;
     tree_cursor_t cursor;
-    s_entry_t top;
-    if (!s_parse_id (op, op->args[0], 0, true, &id) || !s_read_set_id_options (op, id, &added, &deleted)
+    stream_entry_t top;
+    if (!stream_parse_id (op, op->args[0], 0, true, &id) || !s_read_set_id_options (op, id, &added, &deleted)
         || !op_open (op))
         return;
     uint32_t length = op_length (op);
     if (!op->stored.exists)
         op_mismatch (op, "no such key");
-    else if (length && s_read_entry (op, length - 1, &cursor, &top) && s_is_before (id, top.id))
+    else if (length && stream_read_entry (op, length - 1, &cursor, &top) && stream_is_before (id, top.id))
         op_mismatch (op, "The ID specified in XSETID is smaller than the target stream top item");
     else if (added >= 0 && added < length)
         op_mismatch (op, "The entries_added specified in XSETID is smaller than the target stream length");
-    pages_set (op->pages, S_LAST_ID, &id, sizeof id);
+    pages_set (op->pages, STREAM_LAST_ID, &id, sizeof id);
     if (added >= 0)
-        pages_set (op->pages, S_ADDED, &added, sizeof added);
+        pages_set (op->pages, STREAM_ADDED, &added, sizeof added);
     if (deleted.time || deleted.sequence)
-        pages_set (op->pages, S_DELETED_ID, &deleted, sizeof deleted);
+        pages_set (op->pages, STREAM_DELETED_ID, &deleted, sizeof deleted);
     wire_add_text (op->reply, "OK");
 }
 
 //  ------------------------------------------------------------------------------------------------
 //  Reading
 
-static bool
-s_read_bound (collection_op_t *op, bytes_t word, bool is_end, s_id_t *id)
+bool
+stream_read_bound (collection_op_t *op, bytes_t word, bool is_end, stream_id_t *id)
 {
     bool excluded = word.size > 1 && bytes_strip_prefix (&word, "(");
-    if (!s_parse_id (op, word, is_end ? UINT64_MAX : 0, excluded, id))
+    if (!stream_parse_id (op, word, is_end ? UINT64_MAX : 0, excluded, id))
         return false;
-    if (!excluded || (is_end ? id->sequence-- || id->time-- : s_increment (id)))
+    if (!excluded || (is_end ? id->sequence-- || id->time-- : stream_increment (id)))
         return true;
     return op_reject (op, is_end ? "invalid end ID for the interval" : "invalid start ID for the interval");
 }
@@ -433,8 +437,9 @@ stream_range (collection_op_t *op)
 {
     bool back = op_has (op, VARIANT_BACK);
     int64_t most = INT64_MAX;
-    s_id_t low, high;
-    if (!s_read_bound (op, op->args[back], false, &low) || !s_read_bound (op, op->args[!back], true, &high))
+    stream_id_t low, high;
+    if (!stream_read_bound (op, op->args[back], false, &low)
+        || !stream_read_bound (op, op->args[!back], true, &high))
         return;
     for (uint32_t at = 2; at < op->count; at += 2)
         if (at + 1 == op->count || !word_is (op->args[at], "COUNT") ? !op_reject (op, COLLECTION_SYNTAX)
@@ -445,7 +450,7 @@ stream_range (collection_op_t *op)
     if (most <= 0 && op->stored.exists)
         wire_add_nil (op->reply);
     else
-        s_reply_entries (op, s_rank_of (op, low), s_rank_after (op, high), most, back);
+        stream_reply_entries (op, s_rank_of (op, low), stream_rank_after (op, high), most, back);
 }
 
 //  XAFTER id count. The reply has the ID too, which is the stream's last one if `$` was given.
@@ -455,67 +460,13 @@ stream_after (collection_op_t *op)
     int64_t most;
     if (!op_int (op, 1, &most) || !op_open (op))
         return;
-    s_id_t id = s_head_id (op, S_LAST_ID);
-    if (!bytes_is (op->args[0], "$") && !s_parse_id (op, op->args[0], 0, true, &id))
+    stream_id_t id = stream_head_id (op, STREAM_LAST_ID);
+    if (bytes_is (op->args[0], ">"))
+        op_reject (op, "The > ID can be specified only when calling XREADGROUP using the GROUP "
+                       "<group> <consumer> option.");
+    if (!bytes_is (op->args[0], "$") && !stream_parse_id (op, op->args[0], 0, true, &id))
         return;
     wire_add_array (op->reply, 2);
-    s_reply_id (op, id);
-    s_reply_entries (op, s_rank_after (op, id), op_length (op), most, false);
-}
-
-static void
-s_name (collection_op_t *op, const char *name)
-{
-    wire_add_bytes (op->reply, bytes_str (name));
-}
-
-static void
-s_reply_named_number (collection_op_t *op, const char *name, uint64_t number)
-{
-    s_name (op, name);
-    wire_add_uint (op->reply, number);
-}
-
-static void
-s_reply_named_id (collection_op_t *op, const char *name, s_id_t id)
-{
-    s_name (op, name);
-    s_reply_id (op, id);
-}
-
-static void
-s_reply_named_entry (collection_op_t *op, const char *name, const s_entry_t *entry)
-{
-    s_name (op, name);
-    if (entry->fields.size)
-        s_reply_entry (op, entry);
-    else
-        wire_add_nil (op->reply);
-}
-
-void
-stream_info (collection_op_t *op)
-{
-    s_entry_t first = { .id.time = 0 }, last = first;
-    tree_cursor_t cursor;
-    if (op->count > 1 || !word_is (op->args[0], "STREAM"))
-        op_reject (op, "only XINFO STREAM without FULL is supported");
-    else if (op_open (op) && !op->stored.exists)
-        op_mismatch (op, "no such key");
-    if (!op_is_sound (op))
-        return;
-    uint32_t length = op_length (op);
-    if (length && s_read_entry (op, 0, &cursor, &first))
-        s_read_entry (op, length - 1, &cursor, &last);
-    wire_add_array (op->reply, 20);
-    s_reply_named_number (op, "length", length);
-    s_reply_named_number (op, "radix-tree-keys", 0);
-    s_reply_named_number (op, "radix-tree-nodes", 0);
-    s_reply_named_id (op, "last-generated-id", s_head_id (op, S_LAST_ID));
-    s_reply_named_id (op, "max-deleted-entry-id", s_head_id (op, S_DELETED_ID));
-    s_reply_named_number (op, "entries-added", bytes_load8 (pages_head (op->pages) + S_ADDED) & INT64_MAX);
-    s_reply_named_id (op, "recorded-first-entry-id", first.id);
-    s_reply_named_number (op, "groups", 0);
-    s_reply_named_entry (op, "first-entry", &first);
-    s_reply_named_entry (op, "last-entry", &last);
+    stream_reply_id (op, id);
+    stream_reply_entries (op, stream_rank_after (op, id), op_length (op), most, false);
 }

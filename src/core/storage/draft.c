@@ -121,8 +121,9 @@ draft_begin (tree_draft_t *self, storage_t *storage, partition_t *part, bytes_t 
     source->arg = self;
     source->budget = storage->sandbox.budget;
     source->is_rehearsal = storage->sandbox.read_node != NULL;
-    source->allows_stale_index = (storage->sandbox.level ? *storage->sandbox.level : storage_level (storage))
-                                 >= FEATURE_STALE_INDEX;
+    uint64_t level = storage->sandbox.level ? *storage->sandbox.level : storage_level (storage);
+    source->allows_stale_index = level >= FEATURE_STALE_INDEX;
+    source->allows_groups = level >= FEATURE_CONSUMER_GROUPS;
     source->seed = hash_key (&storage->secret, bytes_of (id, sizeof id));
     source->memory_max = 2 * storage->config.value_max + S_MEMORY_SLACK;
     memcpy (source->id, id, PAGES_ID_SIZE);
@@ -162,6 +163,8 @@ draft_guess_size (const entry_t *entry)
     if (!s_has_nodes (entry))
         return size;
     uint64_t created = pages_load6 (value.data + HEAD_NEXT), elements = collection_count (value);
+    if (head_type (value) == COLLECTION_STREAM) // Its pending entries take room too
+        elements = bytes_load4 (value.data + HEAD_COUNT);
     return size + (created < elements ? created : elements) * PAGE_SIZE_MAX;
 }
 

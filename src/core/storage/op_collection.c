@@ -32,6 +32,7 @@ s_prepare (op_context_t *call, collection_op_t *op)
     op->wall = call->moment.wall;
     op->random = &storage->random;
     op->reply = &storage->result;
+    op->value_max = storage->config.value_max;
     op->reply_max = storage->config.value_max + S_REPLY_SLACK;
     if (call->request->op == OP_QUERY) // A write is repeated at the primary, where its reply has to fit too
         op->reply_max += storage->sandbox.reply_slack;
@@ -232,6 +233,8 @@ op_update (op_context_t *call)
     call->command = (uint8_t) (LOG_CAUSE_COLLECTION + (op.command - collection_commands));
     if ((!options_delay (&call->options) || s_turn_to_schedule (call, &op, &schedule))
         && call_run_command (call, &op) && s_make_room (call, &op)) {
+        if (op.created_consumer)
+            call->command = LOG_CAUSE_COLLECTION + COLLECTION_XGROUP_CREATECONSUMER;
         call->keeps_result = call->keeps_result || op.command->access & ACCESS_REVEALS;
         if (s_store (call, &op, &version))
             s_answer (call, &op, version);
@@ -250,7 +253,7 @@ s_prefetch (pages_t *pages)
     uint32_t count = tree_count (pages),
              length = collection_count (bytes_of (pages_head (pages), pages->root));
     const uint32_t ranks[] = { 0, count - 1, length - (length > 0) };
-    size_t ends = pages_type (pages) == COLLECTION_ZSET ? 3 : 2;
+    size_t ends = length < count ? 3 : 2;
     tree_walk_t walk;
     tree_item_t item;
     for (size_t at = 0; count && at < ends; at++)

@@ -1,7 +1,7 @@
 #!/bin/sh
-#  install.sh DIRECTORY [all]: installs Celery, BullMQ and, if Ruby and apt-get are available, Sidekiq into
-#  DIRECTORY. With "all", it also installs the other libraries of ../job_queues.py. Nothing is
-#  downloaded twice.
+#  install.sh DIRECTORY [all]: installs Celery, FastStream, BullMQ and, if Ruby and apt-get are available,
+#  Sidekiq into DIRECTORY. With "all", it also installs the other libraries of ../job_queues.py.
+#  Nothing is downloaded twice.
 #  SPDX-License-Identifier: MPL-2.0
 set -e
 here=$(cd "$(dirname "$0")" && pwd)
@@ -51,6 +51,7 @@ END
 }
 
 install celery from_pypi celery==5.7.0 kombu==5.7.0 redis==8.2.1
+install faststream from_pypi faststream==0.7.8 redis==7.4.1
 sh "$here/../node/install.sh" node "$here/node"
 if [ -x "$(command -v ruby)" ] && [ -x "$(command -v apt-get)" ]; then
     gems='ruby-sidekiq ruby-redis-client ruby-connection-pool ruby-rack'

@@ -10,7 +10,7 @@
 #include "lib/test.h"
 #include "storage/map.h"
 
-#define S_COMMANDS 12
+#define S_COMMANDS 16
 
 //  Each format takes a number, twice at most.
 static const struct {
@@ -33,6 +33,11 @@ static const struct {
     { "XADD k %u-1 field v*200",
       { "XDEL k %u-1", "XTRIM k MAXLEN 300", "XADD k MAXLEN 350 * f v*900", "XRANGE k - +",
         "XREVRANGE k + - COUNT 9", "XINFO k STREAM", "XAFTER k %u-0 5" } },
+    { "XADD k %u-1 field v*20",
+      { "XREADGROUP k g b > 30", "XREADGROUP k g a %u 5", "XACK k g %u-1", "XDEL k 80-1",
+        "XCLAIM k g b 0 %u-1 FORCE", "XAUTOCLAIM k g c 0 %u", "XPENDING k g", "XGROUP_DELCONSUMER k g a",
+        "XPENDING k g - + 500", "XINFO k STREAM FULL", "XGROUP_SETID k g %u", "XREADGROUP k g d > 50",
+        "XGROUP_CREATE k h 0", "XGROUP_DESTROY k h" } },
 };
 #define S_TYPES (sizeof s_types / sizeof s_types[0])
 
@@ -60,6 +65,17 @@ static answer_t
 s_run (const char *format, unsigned number)
 {
     return rig_command (&s_rig, format, number, number);
+}
+
+//  The last type is a stream in which two consumers have interleaved pending entries.
+static void
+s_add_groups (size_t type)
+{
+    if (type + 1 < S_TYPES)
+        return;
+    RIG_EXPECT (&s_rig, "OK", "XGROUP_CREATE k g 0");
+    for (unsigned turn = 0; turn < 100; turn++)
+        s_run (turn % 2 ? "XREADGROUP k g a > 5" : "XREADGROUP k g b > 2", 0);
 }
 
 static uint64_t
@@ -120,6 +136,7 @@ TEST_LOOP (a_command_without_memory_changes_nothing, 0, S_TYPES)
     unsigned refused = 0;
     for (unsigned number = 1; number <= 400; number++)
         refused += s_run_without_memory (s_types[_i].add, number);
+    s_add_groups ((size_t) _i);
     for (const char *const *format = s_types[_i].others; *format; format++)
         refused += s_run_without_memory (*format, 70);
     ck_assert_uint_gt (refused, 800);
@@ -180,6 +197,7 @@ TEST_LOOP (damaged_nodes_cause_errors_and_the_key_can_be_deleted, 0, S_TYPES)
     for (uint64_t round = dice_rounds (60); round--;) {
         for (unsigned number = 1, count = round % 10 ? 400 : 2500; number <= count; number++)
             s_run (s_types[_i].add, number);
+        s_add_groups ((size_t) _i);
         s_damage (&dice);
         for (unsigned pass = 0; pass < 3; pass++) {
             s_run ("PACK k", 0);

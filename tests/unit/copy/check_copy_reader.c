@@ -1,7 +1,6 @@
 //  check_copy_reader: reads a list from a server that changes it, deletes it, or limits its replies.
 //  SPDX-License-Identifier: MPL-2.0
-#include <stdlib.h>
-
+#include "cmd/transfer/copy/copy_groups.h"
 #include "cmd/transfer/copy/copy_reader.h"
 #include "lib/test.h"
 #include "wire/wire.h"
@@ -21,13 +20,13 @@ typedef struct {
 } s_fixture_t;
 
 static void
-s_send (void *arg, bytes_t key, const char *const *words)
+s_send (void *arg, bytes_t key, const bytes_t *words, uint32_t count)
 {
     s_fixture_t *self = arg;
     ck_assert (bytes_is (key, "jobs"));
-    if (strcmp (words[0], "LRANGE") == 0) {
-        self->first = strtoull (words[1], NULL, 10);
-        self->last = strtoull (words[2], NULL, 10);
+    if (count == 3 && bytes_is (words[0], "LRANGE")) {
+        ck_assert (copy_number_parse (words[1], &self->first));
+        ck_assert (copy_number_parse (words[2], &self->last));
     }
 }
 
@@ -126,4 +125,14 @@ TEST (only_large_collections_are_deferred)
     ck_assert (s_read ((s_fixture_t) { .length = 5 }, options).elements == 5 && deferred.count == 0);
     ck_assert (s_read ((s_fixture_t) { .length = 500 }, options).pages == 0 && deferred.count == 1);
     copy_batch_clear (&deferred);
+}
+
+TEST (a_stream_from_redis_6_has_no_counters)
+{
+    buf_t info = BUF_INIT, elements = BUF_INIT;
+    wire_add_array (&info, 2);
+    wire_add_named_uint (&info, "groups", 1);
+    copy_groups_add_counters (&elements, buf_bytes (&info));
+    ck_assert_uint_eq (elements.size, 0);
+    buf_clear (&info);
 }

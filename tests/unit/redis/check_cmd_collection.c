@@ -128,13 +128,22 @@ TEST (a_small_hash_is_converted_by_its_first_write)
     REDIS_PLAY (&s_rig, after);
 }
 
+TEST (consumer_groups_need_format_level_4)
+{
+    static const redis_line_t lines[] = {
+        { "XGROUP CREATE s g $ MKSTREAM",
+          "-ERR consumer groups need format level 4; run `zgrid upgrade finish`" },
+        { "EXISTS s", ":0" },
+    };
+    redis_rig_set_view (&s_rig, 1, 3, 1);
+    REDIS_PLAY (&s_rig, lines);
+}
+
 TEST (commands_that_are_left_out_say_so)
 {
     static const redis_line_t lines[] = {
-        { "XGROUP CREATE s g $", "-ERR unknown command 'XGROUP': zgrid does not support this Redis command" },
         { "hexpire h 1 FIELDS 1 f",
           "-ERR unknown command 'HEXPIRE': zgrid does not support this Redis command" },
-        { "XINFO STREAM s FULL", "-ERR zgrid does not support XINFO STREAM with FULL" },
     };
     REDIS_PLAY (&s_rig, lines);
 }

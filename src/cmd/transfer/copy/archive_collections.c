@@ -4,6 +4,7 @@
 
 #include <stdlib.h>
 
+#include "host/clocks.h"
 #include "storage/job_lease.h"
 
 typedef struct {
@@ -129,19 +130,16 @@ s_read_node (void *arg, bytes_t key, page_view_t *view)
 //  A copy_connection_t that executes commands on the current head
 
 static void
-s_send (void *arg, bytes_t key, const char *const *words)
+s_send (void *arg, bytes_t key, const bytes_t *words, uint32_t count)
 {
     s_reader_t *self = arg;
-    uint32_t count = 0;
     (void) key;
     if (self->received)
         buf_reset (&self->commands);
     self->received = 0;
-    while (words[count])
-        count++;
     wire_add_array (&self->commands, count);
-    while (*words)
-        wire_add_text (&self->commands, *words++);
+    while (count--)
+        wire_add_bytes (&self->commands, *words++);
 }
 
 static bool
@@ -162,6 +160,7 @@ s_receive (void *arg, const char *command, copy_reply_t *reply)
     collection_op_t op = { .pages = &self->pages,
                            .key = head->key,
                            .stored = { true, true, { .data = head->value.data, .size = head->value.size } },
+                           .wall = clocks_ms (CLOCK_REALTIME),
                            .reply = &self->reply,
                            .reply_max = UINT32_MAX };
     buf_reset (&self->reply);

@@ -20,6 +20,22 @@ const copy_type_info_t copy_types[COPY_TYPES] = {
     [COPY_ZSET] = { "zset", "ZSCAN", "ZADD", 2 },   [COPY_STREAM] = { "stream", "XRANGE", "XADD", 0 },
 };
 
+const copy_group_info_t copy_group_kinds[COPY_NO_GROUP] = {
+    [COPY_COUNTERS] = { "counters", 3, "sni" },
+    [COPY_GROUP] = { "group", 4, "ssir" },
+    [COPY_CONSUMER] = { "consumer", 4, "sssn" },
+    [COPY_PENDING] = { "pending", 6, "sssinn" },
+};
+
+copy_group_kind_t
+copy_group_kind (bytes_t word)
+{
+    copy_group_kind_t kind = COPY_COUNTERS;
+    while (kind < COPY_NO_GROUP && !bytes_is (word, copy_group_kinds[kind].name))
+        kind++;
+    return kind;
+}
+
 copy_type_t
 copy_type_find (bytes_t name)
 {
@@ -90,14 +106,32 @@ copy_stream_id_parse (bytes_t text, copy_stream_id_t *id)
     return copy_number_parse (ms, &id->ms) && copy_number_parse (text, &id->sequence);
 }
 
+//  Idle times keep changing, and Redis 6 has no counters, so neither can be compared.
+static bytes_t
+s_comparable_part (copy_type_t type, copy_element_t element)
+{
+    copy_group_kind_t kind = type == COPY_STREAM ? copy_group_kind (copy_element_word (&element))
+                                                 : COPY_NO_GROUP;
+    if (kind == COPY_COUNTERS)
+        return bytes_of (NULL, 0);
+    if (kind != COPY_CONSUMER && kind != COPY_PENDING)
+        return element.encoded;
+    for (uint32_t at = 2; at < element.count; at++)
+        (void) copy_element_word (&element);
+    return bytes_of (element.encoded.data, (size_t) (element.words.at - element.encoded.data));
+}
+
 uint64_t
 copy_elements_checksum (uint64_t checksum, const copy_entry_t *page)
 {
     bool ordered = page->type == COPY_LIST || page->type == COPY_STREAM;
     bytes_t elements = page->value;
     checksum = page->continued ? checksum : 0;
-    for (copy_element_t element; copy_element_next (&elements, &element);)
-        checksum = (ordered ? hash_mix (checksum) : checksum) + hash_bytes (element.encoded);
+    for (copy_element_t element; copy_element_next (&elements, &element);) {
+        bytes_t part = s_comparable_part (page->type, element);
+        if (part.size)
+            checksum = (ordered ? hash_mix (checksum) : checksum) + hash_bytes (part);
+    }
     return checksum;
 }
 

@@ -2,7 +2,13 @@
 //
 //  The value is a series of MessagePack arrays of bin, one for each element: [field, value] for a hash,
 //  [value] for a list or set, [member, score] for a sorted set, and [ID, field, value, ...] for a stream.
-//  A stream ends with [ID], which is the last ID that it has generated.
+//  After its entries, a stream has [ID], which is the last ID that it has generated. If it has consumer
+//  groups, the arguments of XRESTORE follow:
+//
+//      ["counters", entries added, highest deleted ID]
+//      ["group", name, last delivered ID, entries read or -1]
+//      ["consumer", group, name, idle milliseconds]
+//      ["pending", group, consumer, ID, deliveries, idle milliseconds]
 //  SPDX-License-Identifier: MPL-2.0
 #ifndef COPY_ELEMENTS_H_INCLUDED
 #define COPY_ELEMENTS_H_INCLUDED
@@ -36,6 +42,20 @@ bool
 //  Returns the element's next word.
 bytes_t
     copy_element_word (copy_element_t *element);
+
+typedef enum { COPY_COUNTERS, COPY_GROUP, COPY_CONSUMER, COPY_PENDING, COPY_NO_GROUP } copy_group_kind_t;
+
+typedef struct {
+    const char *name;
+    uint32_t words;
+    const char *types; // Of the words: s for a string, i for an ID, n for a count, and r for a count or -1
+} copy_group_info_t;
+
+extern const copy_group_info_t copy_group_kinds[COPY_NO_GROUP];
+
+//  Classifies an element of a stream by its first word.
+copy_group_kind_t
+    copy_group_kind (bytes_t word);
 
 //  Appends a score in a form that does not depend on who has printed it. It must not be NaN.
 void

@@ -5,11 +5,13 @@
 #include <inttypes.h>
 
 #include "base/mem.h"
+#include "copy_groups.h"
 #include "wire/wire.h"
 
 #define FIRST_PAGE_ELEMENTS 256
 #define PAGE_ELEMENTS_MAX 10000
 #define PAGE_BYTES (1u << 20)
+#define WORDS_MAX 5
 #define PTTL_MISSING (-2)
 
 //  The position in one collection.
@@ -30,20 +32,22 @@ typedef struct {
     uint32_t count; // Of those elements
 } s_reader_t;
 
-#define s_send(self, key, ...)                                                                               \
-    (self)->connection->send ((self)->connection->arg, key, (const char *const[]) { __VA_ARGS__, NULL })
+static void
+s_send_words (s_reader_t *self, bytes_t key, const char *const texts[WORDS_MAX])
+{
+    bytes_t words[WORDS_MAX] = { { NULL, 0 } };
+    uint32_t count = 0;
+    for (; count < WORDS_MAX && texts[count]; count++)
+        words[count] = bytes_str (texts[count]);
+    self->connection->send (self->connection->arg, key, words, count);
+}
+
+#define s_send(self, key, ...) s_send_words (self, key, (const char *const[WORDS_MAX]) { __VA_ARGS__ })
 
 static bool
 s_receive (s_reader_t *self, const char *command, copy_reply_t *reply)
 {
     return self->connection->receive (self->connection->arg, command, reply);
-}
-
-static bool
-s_fail_reply (s_reader_t *self, const char *command)
-{
-    return copy_fail (self->error, ZGRID_WRONGTYPE,
-                      "the reply to %s is invalid; check that the server is Redis, Valkey or zgrid", command);
 }
 
 //  ------------------------------------------------------------------------------------------------
@@ -130,6 +134,12 @@ s_parse_page (s_reader_t *self, s_cursor_t *cursor, bytes_t value)
 }
 
 static bool
+s_needs_groups (const s_reader_t *self, const s_cursor_t *cursor)
+{
+    return cursor->page.has_groups && !self->options->skips_groups;
+}
+
+static bool
 s_parse_stream_info (s_reader_t *self, s_cursor_t *cursor, bytes_t value)
 {
     mp_reader_t reply = mp_of (value);
@@ -152,6 +162,8 @@ s_parse_stream_info (s_reader_t *self, s_cursor_t *cursor, bytes_t value)
             wire_add_bytes (&self->elements, text);
         }
     }
+    if (s_needs_groups (self, cursor))
+        copy_groups_add_counters (&self->elements, value);
     return true;
 }
 
@@ -189,6 +201,20 @@ s_request_page (s_reader_t *self, const s_cursor_t *cursor)
     s_send (self, page->key, "PTTL");
 }
 
+//  Receives the reply to PTTL, which also shows whether the key still exists.
+static bool
+s_finish_page (s_reader_t *self, copy_entry_t *page, int *status)
+{
+    copy_reply_t reply;
+    if (!s_receive (self, "PTTL", &reply))
+        return false;
+    if (reply.status != ZGRID_OK || reply.integer == PTTL_MISSING)
+        *status = ZGRID_NOTFOUND;
+    page->expires_at = copy_expiry (reply.integer, reply.sent_at);
+    page->value = buf_bytes (&self->elements);
+    return !self->elements.failed || copy_out_of_memory (self->error);
+}
+
 //  Receives the replies for s_request_page, and advances the cursor. *status is that of copy_reply_t.
 static bool
 s_receive_page (s_reader_t *self, s_cursor_t *cursor, int *status)
@@ -202,7 +228,7 @@ s_receive_page (s_reader_t *self, s_cursor_t *cursor, int *status)
         return false;
     *status = reply.status;
     if (*status == ZGRID_OK && !s_parse_page (self, cursor, reply.value))
-        return s_fail_reply (self, command);
+        return copy_fail_reply (self->error, command);
     page->version = page->continued ? page->version : reply.version;
     page->changed |= *status == ZGRID_OK && reply.version != page->version;
     if (page->type == COPY_STREAM) {
@@ -210,20 +236,14 @@ s_receive_page (s_reader_t *self, s_cursor_t *cursor, int *status)
             return false;
         *status = *status == ZGRID_OK ? reply.status : *status;
         if (*status == ZGRID_OK && !page->more && !s_parse_stream_info (self, cursor, reply.value))
-            return s_fail_reply (self, "XINFO");
+            return copy_fail_reply (self->error, "XINFO");
     }
     if (s_may_be_queue (self, page)) {
         if (!s_receive (self, "ISQUEUE", &reply))
             return false;
         page->is_queue = reply.status == ZGRID_OK && reply.integer == 1;
     }
-    if (!s_receive (self, "PTTL", &reply))
-        return false;
-    if (reply.status != ZGRID_OK || reply.integer == PTTL_MISSING)
-        *status = ZGRID_NOTFOUND;
-    page->expires_at = copy_expiry (reply.integer, reply.sent_at);
-    page->value = buf_bytes (&self->elements);
-    return !self->elements.failed || copy_out_of_memory (self->error);
+    return s_finish_page (self, page, status);
 }
 
 static bool
@@ -246,7 +266,7 @@ s_emit_page (s_reader_t *self, s_cursor_t *cursor, int status)
         unsupported = "an element is larger than the target's limits.value_max";
     page->present = status == ZGRID_OK && !unsupported;
     page->more &= page->present;
-    if (page->more && self->count == 0) // A scan can return empty pages
+    if (page->more && page->value.size == 0) // A scan can return empty pages
         return true;
     bool good = self->visit (self->arg, page, unsupported);
     page->continued = true;
@@ -264,6 +284,45 @@ s_next_count (const s_reader_t *self, uint32_t count, int status, uint32_t limit
     return fitting < limit ? (uint32_t) fitting : limit;
 }
 
+typedef struct {
+    s_reader_t *reader;
+    s_cursor_t *cursor;
+} s_stream_t;
+
+//  Once a page has turned out to be unsupported, the rest is discarded.
+static bool
+s_flush_groups (void *arg)
+{
+    const s_stream_t *stream = arg;
+    s_reader_t *self = stream->reader;
+    if (self->elements.failed)
+        return copy_out_of_memory (self->error);
+    if (self->elements.size < PAGE_BYTES)
+        return true;
+    stream->cursor->page.value = buf_bytes (&self->elements);
+    bool good = !stream->cursor->page.more || s_emit_page (self, stream->cursor, ZGRID_OK);
+    buf_reset (&self->elements);
+    return good;
+}
+
+//  Emits the last entries of a stream, followed by its groups.
+static bool
+s_read_groups (s_reader_t *self, s_cursor_t *cursor)
+{
+    copy_entry_t *page = &cursor->page;
+    s_stream_t stream = { self, cursor };
+    int status = ZGRID_OK;
+    page->more = true;
+    if (!copy_groups_read (&(copy_groups_t) { self->connection, page->key, &self->elements, s_flush_groups,
+                                              &stream, self->error }))
+        return false;
+    if (!page->more)
+        return true;
+    page->more = false;
+    s_send (self, page->key, "PTTL");
+    return s_finish_page (self, page, &status) && s_emit_page (self, cursor, status);
+}
+
 static bool
 s_read_large (s_reader_t *self, s_cursor_t *cursor)
 {
@@ -276,6 +335,8 @@ s_read_large (s_reader_t *self, s_cursor_t *cursor)
         s_request_page (self, cursor);
         if (!s_receive_page (self, cursor, &status))
             return false;
+        if (status == ZGRID_OK && s_needs_groups (self, cursor))
+            return s_read_groups (self, cursor);
         if (status == ZGRID_TOOBIG && cursor->count > 1)
             *cursor = before;
         else if (!s_emit_page (self, cursor, status))
@@ -293,7 +354,8 @@ s_receive_first_page (s_reader_t *self, s_cursor_t *cursor)
     int status;
     if (!s_receive_page (self, cursor, &status))
         return false;
-    if (status == ZGRID_NOTFOUND || (status == ZGRID_OK && !cursor->page.more))
+    if (status == ZGRID_NOTFOUND
+        || (status == ZGRID_OK && !cursor->page.more && !s_needs_groups (self, cursor)))
         return s_emit_page (self, cursor, status);
     *cursor = start;
     cursor->count = s_next_count (self, start.count, status, PAGE_ELEMENTS_MAX);

@@ -4,25 +4,9 @@
 #ifndef COPY_READER_H_INCLUDED
 #define COPY_READER_H_INCLUDED
 
+#include "copy_connection.h"
 #include "copy_elements.h"
 #include "copy_error.h"
-
-typedef struct {
-    int status;       // ZGRID_OK; ZGRID_NOTFOUND if the key is gone or has another type; or ZGRID_TOOBIG
-    bytes_t value;    // A string, or an array as MessagePack. It is valid until the next call
-    int64_t integer;  // An integer
-    uint64_t version; // Of the key, or 0 if the server has no versions
-    uint64_t sent_at; // When the request was sent, on the clock of copy_entry_t
-} copy_reply_t;
-
-//  A pipelined connection. All replies are received before further commands are sent.
-typedef struct {
-    //  Queues a Redis command. `words` ends with NULL and lacks the key.
-    void (*send) (void *arg, bytes_t key, const char *const *words);
-    //  Returns false after recording an error.
-    bool (*receive) (void *arg, const char *command, copy_reply_t *reply);
-    void *arg;
-} copy_connection_t;
 
 //  Receives an entry, or a page of a collection. `unsupported` says why an existing key cannot be copied, or
 //  is NULL. A collection that disappears or cannot be copied ends with a page that is not `present`. Returns
@@ -32,6 +16,7 @@ typedef bool (copy_entry_fn) (void *arg, const copy_entry_t *entry, const char *
 typedef struct {
     bool keys_only;         // Collections are reported without their elements and TTLs
     bool finds_queues;      // The connection supports zgrid's ISQUEUE
+    bool skips_groups;      // Consumer groups are not read
     uint64_t element_max;   // A collection with a larger element is unsupported; 0 for no limit
     copy_batch_t *deferred; // If set, it receives the keys of large collections, which are not read
 } copy_read_options_t;

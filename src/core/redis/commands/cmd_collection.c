@@ -42,20 +42,3 @@ cmd_collection (redis_request_t *request)
             request_arg (request, 1), request_args (request) + 2, request_count (request) - 2);
     buf_trim (words, REQUEST_WORDS_KEEP);
 }
-
-void
-cmd_xinfo_stream (redis_request_t *request)
-{
-    if (request_count (request) > 3)
-        request_fail (request, "ERR zgrid does not support XINFO STREAM with FULL");
-    else
-        s_send (request, &collection_commands[COLLECTION_XINFO], request_arg (request, 2),
-                request_args (request) + 1, 1);
-}
-
-void
-cmd_xinfo_help (redis_request_t *request)
-{
-    static const char *const lines[] = { "STREAM <key>", "    Describe a stream." };
-    request_help (request, "XINFO", lines, sizeof lines / sizeof lines[0]);
-}

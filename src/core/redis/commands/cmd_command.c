@@ -180,7 +180,7 @@ s_write_key_spec (resp_writer_t writer, const char *flags, int first, int last, 
 
 //  The keys of XREAD are the first half of the arguments after a keyword.
 static void
-s_write_streams_spec (resp_writer_t writer)
+s_write_streams_spec (resp_writer_t writer, const command_t *command)
 {
     resp_write_map (writer, 3);
     resp_write_text (writer, "flags");
@@ -188,7 +188,7 @@ s_write_streams_spec (resp_writer_t writer)
     s_begin_step (writer, "begin_search", "keyword", 2);
     resp_write_text (writer, "keyword");
     resp_write_text (writer, "STREAMS");
-    s_write_number (writer, "startfrom", 1);
+    s_write_number (writer, "startfrom", -command->arity - 3);
     s_begin_step (writer, "find_keys", "range", 3);
     s_write_number (writer, "lastkey", -1);
     s_write_number (writer, "keystep", 1);
@@ -223,7 +223,7 @@ s_write_key_specs (resp_writer_t writer, const command_t *command)
     } else if (command->flags & COMMAND_MOVABLEKEYS) {
         resp_write_set (writer, 1);
         if (!command->numkeys_position)
-            s_write_streams_spec (writer);
+            s_write_streams_spec (writer, command);
         else
             s_write_key_spec (writer, command_key_flags (command), command->numkeys_position, 0, 0);
     } else if (!command->first)

@@ -30,6 +30,19 @@ collection_is_available (redis_request_t *request)
 }
 
 bool
+collection_has_groups (redis_request_t *request)
+{
+    return request_has_feature (request, FEATURE_CONSUMER_GROUPS)
+           || request_fail (request, "ERR " COLLECTION_GROUPS_TOO_EARLY);
+}
+
+static bool
+s_has_error_code (bytes_t text)
+{
+    return bytes_strip_prefix (&text, "NOGROUP ") || bytes_strip_prefix (&text, "BUSYGROUP ");
+}
+
+bool
 collection_has_result (redis_request_t *request, const reply_t *reply)
 {
     char text[WIRE_ERROR_MAX], error[sizeof "ERR " + WIRE_ERROR_MAX];
@@ -41,7 +54,7 @@ collection_has_result (redis_request_t *request, const reply_t *reply)
         || reply->status == ZGRID_TOOBIG) {
         wire_reply_text (reply, text);
         snprintf (error, sizeof error, "ERR %s", text);
-        return request_fail (request, error);
+        return request_fail (request, s_has_error_code (bytes_str (text)) ? text : error);
     }
     request_fail_status (request, reply->status == ZGRID_OK ? &(reply_t) { .status = ZGRID_MAYBE } : reply);
     return false;
@@ -61,7 +74,10 @@ s_write_values (resp_writer_t writer, mp_reader_t *result, uint64_t count)
             resp_write_double (writer, token.real);
         else if (token.kind == MP_ARRAY || token.kind == MP_MAP) {
             uint64_t elements = (uint64_t) token.integer << (token.kind == MP_MAP);
-            resp_write_array (writer, elements);
+            if (token.kind == MP_MAP)
+                resp_write_map (writer, elements / 2);
+            else
+                resp_write_array (writer, elements);
             count += elements;
         } else
             resp_write_nil (writer);

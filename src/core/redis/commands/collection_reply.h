@@ -14,6 +14,9 @@ collection_record (const redis_request_t *request, collection_command_id_t comma
 //  Checks that the cluster has collections. False: an error was sent.
 bool
 collection_is_available (redis_request_t *request);
+//  The same for consumer groups.
+bool
+collection_has_groups (redis_request_t *request);
 //  Checks that a reply has a result. False: the error was sent.
 bool
 collection_has_result (redis_request_t *request, const reply_t *reply);

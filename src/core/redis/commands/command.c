@@ -154,13 +154,13 @@ command_lower_name (const command_t *command, char name[COMMAND_NAME_SIZE])
 //  ------------------------------------------------------------------------------------------------
 //  Keys
 
-//  The keys of XREAD are the first half of what follows STREAMS. The options before it have one value each.
+//  The keys of XREAD and XREADGROUP are the first half of what follows STREAMS.
 static void
 s_find_streams (const bytes_t *args, uint32_t count, command_keys_t *keys)
 {
     uint32_t at = 1;
     while (at < count && !word_is (args[at], "STREAMS"))
-        at += 2;
+        at += word_is (args[at], "GROUP") ? 3 : word_is (args[at], "NOACK") ? 1 : 2;
     if (at < count && (count - at) % 2)
         *keys = (command_keys_t) { at + 1, 1, (count - at) / 2, 0 };
 }

@@ -56,7 +56,7 @@ s_event (bytes_t name, bytes_t by, keyspace_event_t *change)
                  { "evict", NULL, "evicted", KEYSPACE_EVICTED } };
     const collection_command_t *command = bytes_is (name, "put") ? collection_find (by) : NULL;
     change->event = command ? command->event : NULL;
-    change->class = command ? s_classes[command->type] : 0;
+    change->class = command && *command->event ? s_classes[command->type] : 0;
     for (size_t at = 0; at < sizeof rows / sizeof rows[0] && !change->event; at++)
         if (bytes_equal (name, bytes_str (rows[at].name))
             && (!rows[at].by || bytes_equal (by, bytes_str (rows[at].by)))) {

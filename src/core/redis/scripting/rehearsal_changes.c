@@ -4,6 +4,7 @@
 
 #include "collection/collection.h"
 #include "redis/connection/far_expiry.h"
+#include "redis/connection/gateway_impl.h"
 #include "redis/connection/request_impl.h"
 #include "rehearsal_impl.h"
 #include "replication/log_entry.h"
@@ -84,7 +85,8 @@ s_repeat_update (rehearsal_t *self, const request_t *request, const reply_t *rep
 {
     buf_t *pinned = &self->moved;
     buf_reset (pinned);
-    if (!collection_pin (request->value, reply->value, pinned)) {
+    const collection_inputs_t inputs = { self->script->moment.wall, self->gateway->config.value_max };
+    if (!collection_pin (request->value, reply->value, inputs, pinned)) {
         exec_value_repeat (self->script->changes, request);
         return;
     }

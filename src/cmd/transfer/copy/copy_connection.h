@@ -1,0 +1,33 @@
+//  copy_connection: how collections are read from Redis, from zgrid or from a backup.
+//  SPDX-License-Identifier: MPL-2.0
+#ifndef COPY_CONNECTION_H_INCLUDED
+#define COPY_CONNECTION_H_INCLUDED
+
+#include "base/buf.h"
+#include "copy_error.h"
+
+typedef struct {
+    int status;       // ZGRID_OK; ZGRID_NOTFOUND if the key is gone or has another type; or ZGRID_TOOBIG
+    bytes_t value;    // A string, or an array as MessagePack. It is valid until the next call
+    int64_t integer;  // An integer
+    uint64_t version; // Of the key, or 0 if the server has no versions
+    uint64_t sent_at; // When the request was sent, on the clock of copy_entry_t
+} copy_reply_t;
+
+//  A pipelined connection. All replies are received before further commands are sent.
+typedef struct {
+    //  Queues a Redis command. `words` lacks the key.
+    void (*send) (void *arg, bytes_t key, const bytes_t *words, uint32_t count);
+    //  Returns false after recording an error.
+    bool (*receive) (void *arg, const char *command, copy_reply_t *reply);
+    void *arg;
+} copy_connection_t;
+
+static inline bool
+copy_fail_reply (copy_error_t *error, const char *command)
+{
+    return copy_fail (error, ZGRID_WRONGTYPE,
+                      "the reply to %s is invalid; check that the server is Redis, Valkey or zgrid", command);
+}
+
+#endif
