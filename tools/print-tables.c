@@ -152,8 +152,8 @@ s_collection_commands_cell (collection_type_t type, bool reads)
 static void
 s_collection_commands (void)
 {
-    static const collection_type_t s_types[] = { COLLECTION_HASH, COLLECTION_LIST, COLLECTION_SET,
-                                                 COLLECTION_ZSET, COLLECTION_STREAM };
+    static const collection_type_t s_types[] = { COLLECTION_HASH, COLLECTION_LIST,   COLLECTION_SET,
+                                                 COLLECTION_ZSET, COLLECTION_STREAM, COLLECTION_STRING };
     printf ("| Type | `QUERY` | `UPDATE` |\n|---|---|---|\n");
     for (size_t at = 0; at < sizeof s_types / sizeof s_types[0]; at++) {
         printf ("|");

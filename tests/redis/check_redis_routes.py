@@ -19,6 +19,7 @@ VALUE_MAX = 65536
 #  A word that begins with $ is a key, which holds the data of that name and has a TTL. $new and $new2 do not exist.
 DATA = {"$text": "SET hello", "$number": "SET 10", "$hash": "HSET a 1 b 2", "$list": "RPUSH a b c", "$list2": "RPUSH x",
         "$set": "SADD a b c", "$set2": "SADD c d", "$zset": "ZADD 1 a 2 b 3 c", "$names": "ZADD 0 a 0 b 0 c",
+        "$bitmap": "SETBIT 900 1", "$visitors": "PFADD a b", "$visitors2": "PFADD b c",
         "$stream": "XADD 1-1 f v"}
 #  The stream also has a group with a pending entry, and one that has read nothing.
 GROUPS = ("XGROUP CREATE $stream busy 0", "XGROUP CREATE $stream fresh 0", "XREADGROUP GROUP busy ann STREAMS $stream >")
@@ -27,6 +28,7 @@ EXAMPLES = """
     GETSET $text v; SETEX $new 50000 v; PSETEX $new 50000000 v; SETNX $new v; MSET $text a $new b; MSETNX $new a $new2 b
     MSETNX $new a $text b; APPEND $text more; SETRANGE $text 2 xy; INCR $number; INCR $text; DECR $new; INCRBY $number 5
     DECRBY $number 5; INCRBYFLOAT $number 0.5; BITFIELD $text INCRBY u8 0 1; DEL $text $list $new; UNLINK $set $hash
+    SETBIT $bitmap 9 1; BITOP XOR $list $text $number; PFADD $visitors c; PFMERGE $visitors $visitors2 $new
     EXPIRE $text 50000 GT; PEXPIRE $list 50000000; EXPIREAT $text 1; PEXPIREAT $set 1; PERSIST $hash
     RENAME $text $list; RENAME $list $text; RENAME $new $text; RENAMENX $set $new; COPY $text $new; COPY $zset $set REPLACE
     HSET $hash c 3; HMSET $new a 1; HSETNX $hash c 3; HDEL $hash a; HINCRBY $hash a 2; HINCRBYFLOAT $hash a 0.5

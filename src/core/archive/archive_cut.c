@@ -213,7 +213,7 @@ s_finishes_part (archive_cut_t *self, uint32_t partition, const change_t *change
 static bool
 s_is_selected (const archive_cut_t *self, const change_t *change)
 {
-    if (change->kind > CHANGE_DESTROY)
+    if (change->kind > CHANGE_DESTROY && change->kind != CHANGE_STRING_PATCH)
         return self->map.size == 0 && !self->finishing;
     return self->map.size == 0 || bytes_equal (companion_owner (change->map), self->map)
            || bytes_equal (change->map, intent_map ());

@@ -2,6 +2,7 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "archive_merge.h"
 
+#include "base/string_patch.h"
 #include "collection/companion_name.h"
 #include "commit/intent.h"
 #include "lock/lock.h"
@@ -10,9 +11,31 @@
 #define S_HASHES (UINT64_C (1) << 32)
 #define S_DESTROYED 0 // The index scope for map names. For keys, the scope is the length of their map's name
 
+typedef struct {
+    buf_t list;             // bytes_t
+    uint64_t version, left; // After the last patch
+} patches_t;
+
+static patches_t *
+s_patches_at (const archive_merge_t *self, uint32_t position)
+{
+    return (patches_t *) (void *) self->patches.data + position;
+}
+
+static void
+s_forget_patches (archive_merge_t *self)
+{
+    for (uint32_t at = 0; at < self->patched.count; at++)
+        buf_clear (&s_patches_at (self, at)->list);
+    key_index_clear (&self->patched);
+    buf_clear (&self->patches);
+}
+
 void
 archive_merge_clear (archive_merge_t *self)
 {
+    s_forget_patches (self);
+    buf_clear (&self->value);
     key_index_clear (&self->index);
     buf_clear (&self->latest);
     buf_clear (&self->name);
@@ -64,6 +87,43 @@ s_set_latest (archive_merge_t *self, uint32_t scope, bytes_t name, const uint8_t
     self->failed = self->latest.failed || !key_index_add (&self->index, scope, name, self->index.count);
 }
 
+//  The TTL of the current change, counted from the snapshot's time.
+static uint64_t
+s_left (const archive_merge_t *self, const archive_changes_t *reader)
+{
+    uint64_t expiry = reader->time + reader->change.left;
+    if (!reader->change.left)
+        return 0;
+    return expiry > self->moment ? expiry - self->moment : 1;
+}
+
+static void
+s_index_key (archive_merge_t *self, const archive_changes_t *reader)
+{
+    const change_t *change = &reader->change;
+    uint32_t scope = (uint32_t) change->map.size;
+    uint32_t position = key_index_find (&self->patched, scope, s_name_of (change));
+    if (change->kind != CHANGE_STRING_PATCH) {
+        if (position != KEY_INDEX_NONE)
+            buf_clear (&s_patches_at (self, position)->list);
+        s_set_latest (self, scope, s_name_of (change), reader->item.data);
+        return;
+    }
+    if (position == KEY_INDEX_NONE) {
+        position = self->patched.count;
+        buf_add (&self->patches, &(patches_t) { .list = BUF_INIT }, sizeof (patches_t));
+        self->failed = self->patches.failed
+                       || !key_index_add (&self->patched, scope, s_name_of (change), position);
+        if (self->failed)
+            return;
+    }
+    patches_t *patches = s_patches_at (self, position);
+    buf_add (&patches->list, &change->value, sizeof change->value);
+    patches->version = reader->number;
+    patches->left = s_left (self, reader);
+    self->failed = patches->list.failed;
+}
+
 //  Returns false if the pass has too many keys.
 static bool
 s_build_index (archive_merge_t *self)
@@ -73,15 +133,17 @@ s_build_index (archive_merge_t *self)
     uint32_t maps = 0;
     key_index_reset (&self->index);
     buf_reset (&self->latest);
+    s_forget_patches (self);
     while (!self->failed && archive_changes_next (&reader)) {
-        if (change->kind > CHANGE_DESTROY || !s_keeps_map (self, change->map))
+        if ((change->kind > CHANGE_DESTROY && change->kind != CHANGE_STRING_PATCH)
+            || !s_keeps_map (self, change->map))
             continue;
         if (change->kind == CHANGE_DESTROY) {
             maps += !s_latest (self, S_DESTROYED, change->map);
             s_set_latest (self, S_DESTROYED, change->map, reader.item.data);
         } else if (s_is_in_pass (self, s_name_of (change)))
-            s_set_latest (self, (uint32_t) change->map.size, s_name_of (change), reader.item.data);
-        if (self->index.count - maps >= self->keys_max && self->span > 1)
+            s_index_key (self, &reader);
+        if (self->index.count + self->patched.count - maps >= self->keys_max && self->span > 1)
             return false;
     }
     self->failed = self->failed || reader.rest.size;
@@ -93,7 +155,7 @@ archive_merge_next_pass (archive_merge_t *self)
 {
     self->first += self->span;
     self->span = self->span ? self->span : S_HASHES;
-    self->index.secret = self->secret;
+    self->index.secret = self->patched.secret = self->secret;
     self->reader = (archive_changes_t) { .rest = self->changes };
     if (self->first >= S_HASHES)
         return false;
@@ -105,6 +167,24 @@ archive_merge_next_pass (archive_merge_t *self)
 //  ------------------------------------------------------------------------------------------------
 //  Entries
 
+//  The entry's new value is valid until the next call.
+static void
+s_apply_patches (archive_merge_t *self, bytes_t map, bytes_t name, snapshot_chunk_entry_t *entry)
+{
+    uint32_t position = key_index_find (&self->patched, (uint32_t) map.size, name);
+    const patches_t *patches = position == KEY_INDEX_NONE ? NULL : s_patches_at (self, position);
+    if (!patches || !patches->list.size)
+        return;
+    buf_reset (&self->value);
+    buf_add (&self->value, entry->value.data, entry->value.size);
+    for (bytes_t list = buf_bytes (&patches->list), patch;
+         !self->failed && bytes_take (&list, &patch, sizeof patch);)
+        self->failed = !string_patch_apply_to_buffer (patch, &self->value);
+    entry->value = buf_bytes (&self->value);
+    entry->version = patches->version;
+    entry->left = patches->left;
+}
+
 //  *current is the map that the output has named last.
 static void
 s_add_entry (bytes_t map, const snapshot_chunk_entry_t *entry, bytes_t *current, buf_t *out)
@@ -115,6 +195,7 @@ s_add_entry (bytes_t map, const snapshot_chunk_entry_t *entry, bytes_t *current,
     snapshot_chunk_add_entry (out, entry);
 }
 
+//  Patches do not count. Leaves the map and key in self->name if there are any changes.
 static bool
 s_is_unchanged (archive_merge_t *self, bytes_t map, bytes_t key)
 {
@@ -142,8 +223,10 @@ archive_merge_filter (archive_merge_t *self, bytes_t chunk, buf_t *out)
             self->failed = true;
         else if (item == SNAPSHOT_CHUNK_IS_MAP)
             keeps = s_keeps_map (self, map.name) && !s_latest (self, S_DESTROYED, map.name);
-        else if (keeps && s_is_unchanged (self, map.name, entry.key))
+        else if (keeps && s_is_unchanged (self, map.name, entry.key)) {
+            s_apply_patches (self, map.name, buf_bytes (&self->name), &entry);
             s_add_entry (map.name, &entry, &current, out);
+        }
     }
 }
 
@@ -161,13 +244,12 @@ archive_merge_add_changed (archive_merge_t *self, size_t most, buf_t *out)
         const uint8_t *destroyed = s_latest (self, S_DESTROYED, change->map);
         if (destroyed && destroyed > reader->item.data)
             continue;
-        uint64_t expiry = reader->time + change->left;
         snapshot_chunk_entry_t entry = { .key = change->key,
                                          .value = change->value,
                                          .version = reader->number,
                                          .is_collection = change->type != 0 };
-        if (change->left)
-            entry.left = expiry > self->moment ? expiry - self->moment : 1;
+        entry.left = s_left (self, reader);
+        s_apply_patches (self, change->map, s_name_of (change), &entry);
         s_add_entry (change->map, &entry, &current, out);
     }
     return out->size > begin;

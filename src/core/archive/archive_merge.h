@@ -29,7 +29,9 @@ typedef struct {
     uint64_t first, span; // The key hashes of this pass
     key_index_t index;    // Positions in `latest`, by map and key; by map alone for DESTROY
     buf_t latest;         // Pointers to changes
-    buf_t name;
+    key_index_t patched;  // Positions in `patches`, by map and key
+    buf_t patches;        // For each of these strings, its patches since the change in `latest`
+    buf_t name, value;
     archive_changes_t reader;
 } archive_merge_t;
 
@@ -40,7 +42,7 @@ archive_merge_clear (archive_merge_t *self);
 bool
 archive_merge_next_pass (archive_merge_t *self);
 
-//  Appends the entries of a snapshot chunk that belong to this pass and have not changed.
+//  Appends the entries of a snapshot chunk that belong to this pass and were at most patched.
 void
 archive_merge_filter (archive_merge_t *self, bytes_t chunk, buf_t *out);
 

@@ -43,6 +43,7 @@ typedef enum {
     FEATURE_READ_LEASE = 4,      // A failover waits only for the read lease (ADR 71)
     FEATURE_TICKETS = 4,         // Blocked clients wait in line, and leases hold several elements (ADR 57)
     FEATURE_CONSUMER_GROUPS = 4, // Also trimming steps that are bounded in bytes (ADR 76)
+    FEATURE_STRING_PATCHES = 4,  // Bitmaps and HyperLogLogs
     FEATURE_RUNS = 4,            // The option `after` (ADR 72)
     FEATURE_STALE_INDEX = 4,     // Index items of removed members may remain (ADR 73)
     FEATURE_JOBS = 4, // Attempts, delays and dead letters; queues and fences in transactions (ADR 74)

@@ -3,6 +3,7 @@
 #include "collection_impl.h"
 #include "garbage.h"
 #include "small_hash.h"
+#include "string_commands.h"
 
 #define S_FREED_AT_ONCE 8 // Nodes that a command frees itself
 #define S_NAME_MAX 16

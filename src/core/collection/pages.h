@@ -22,7 +22,8 @@ typedef enum {
     COLLECTION_LIST,
     COLLECTION_SET,
     COLLECTION_ZSET,
-    COLLECTION_STREAM
+    COLLECTION_STREAM,
+    COLLECTION_STRING // Never stored: the type of the commands in string_commands.h
 } collection_type_t;
 
 enum {

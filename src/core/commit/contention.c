@@ -5,9 +5,10 @@
 #include <zgrid_error.h>
 
 #include "base/hash.h"
-#include "collection/collection.h"
+#include "collection/string_commands.h"
 
 #define S_RECORDS_SEARCHED 32
+#define S_NEW_STRING_MAX (128U << 10) // A SETBIT that creates its string logs all of it
 
 static bool
 s_has_bounded_effect (const request_t *record)
@@ -20,6 +21,8 @@ s_has_bounded_effect (const request_t *record)
         return record->op == OP_PUT || record->op == OP_DEL || record->op == OP_INCR || record->op == OP_DECR;
     const collection_command_t *command = collection_command_of (record->value);
     if (!command)
+        return false;
+    if (command->type == COLLECTION_STRING && string_command_size_after (record->value, 0) > S_NEW_STRING_MAX)
         return false;
     collection_command_id_t id = (collection_command_id_t) (command - collection_commands);
     return command->access & ACCESS_ADDS || id == COLLECTION_HDEL || id == COLLECTION_SREM

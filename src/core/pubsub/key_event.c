@@ -75,6 +75,8 @@ s_cause_name (unsigned cause)
                                             "SDIFFSTORE", "ZRANGESTORE", "STEP" };
     if (cause >= LOG_CAUSE_SORT && cause <= LOG_CAUSE_STEP)
         return combined[cause - LOG_CAUSE_SORT];
+    if (cause >= LOG_CAUSE_SETBIT && cause <= LOG_CAUSE_PFMERGE)
+        return collection_commands[COLLECTION_SETBIT + (cause - LOG_CAUSE_SETBIT)].name;
     bool is_command = cause >= LOG_CAUSE_COLLECTION && cause < LOG_CAUSE_COLLECTION + COLLECTION_COMMANDS;
     return is_command ? collection_commands[cause - LOG_CAUSE_COLLECTION].name : op_info (cause)->name;
 }

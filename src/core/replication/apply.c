@@ -1,5 +1,6 @@
 //  apply: applies log entries to the tables, with the same result on every copy.
 //  SPDX-License-Identifier: MPL-2.0
+#include "base/string_patch.h"
 #include "collection/companion_name.h"
 #include "collection/pages.h"
 #include "snapshot_chunk.h"
@@ -151,6 +152,24 @@ s_patch (storage_t *self, partition_t *part, map_t *map, const change_t *change,
     return true;
 }
 
+//  Replay may repeat the later patches of a log entry on that entry's own result. Unlike splices, they then
+//  produce the same string again, so they need no checksum.
+static bool
+s_patch_string (storage_t *self, partition_t *part, map_t *map, const change_t *change, uint64_t seq,
+                uint64_t now)
+{
+    store_t *store = map_store (map, s_local (self, part));
+    lookup_t place = { .entry = NULL };
+    if (store)
+        place = store_find (store, hash_key (&self->secret, change->key), change->key);
+    if (place.entry && !entry_is_collection (place.entry)
+        && entry_version (place.entry) == string_patch_base (change->value))
+        return store_patch (store, &place, change->value, seq, replica_deadline (now, change->left),
+                            storage_access_clock (self));
+    s_note_misfit (self, part, seq);
+    return true;
+}
+
 static bool
 s_remove (storage_t *self, partition_t *part, map_t *map, const change_t *change, uint64_t seq)
 {
@@ -288,6 +307,8 @@ replica_apply_entry (storage_t *self, partition_t *part, bytes_t entry, uint64_t
             done = s_put (self, part, map, &change, seq, now);
         else if (change.kind == CHANGE_PATCH)
             done = s_patch (self, part, map, &change, seq, now);
+        else if (change.kind == CHANGE_STRING_PATCH)
+            done = s_patch_string (self, part, map, &change, seq, now);
         else if (change.kind == CHANGE_REMOVE)
             done = s_remove (self, part, map, &change, seq);
         else if (change.kind == CHANGE_DEADLINE)

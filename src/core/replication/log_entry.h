@@ -33,7 +33,8 @@ typedef enum {
     CHANGE_LIMIT = CHANGE_LOCK + LOCK_KINDS,
     CHANGE_RESTORE = 64, // value: entries of a backup, with their versions (replica_restore); left: `passed`
     CHANGE_WATCH, // Starts the map's history if `left` is 1, and otherwise ends it; without a map, ends all
-    CHANGE_PATCH  // Changes a part of a collection's head or node
+    CHANGE_PATCH, // Changes a part of a collection's head or node
+    CHANGE_STRING_PATCH // value: as in base/string_patch.h
 } change_kind_t;
 
 #define LOG_ENTRY_WATCHED 0x80u
@@ -43,7 +44,7 @@ typedef enum {
 static inline bool
 change_sets_ttl (change_kind_t kind)
 {
-    return kind == CHANGE_PUT || kind == CHANGE_DEADLINE || kind == CHANGE_PATCH;
+    return kind == CHANGE_PUT || kind == CHANGE_DEADLINE || kind == CHANGE_PATCH || kind == CHANGE_STRING_PATCH;
 }
 
 //  Why an entry was removed.
@@ -85,6 +86,7 @@ log_entry_change (buf_t *out, change_kind_t kind, bytes_t map, bytes_t key, byte
 //  The cause of a change: an operation, and whether the request gave a TTL.
 #define LOG_CAUSE_TTL 0x80u
 #define LOG_CAUSE_COLLECTION 64 // Instead of an operation: this plus a collection_command_id_t
+enum { LOG_CAUSE_SETBIT = 110, LOG_CAUSE_PFADD, LOG_CAUSE_PFMERGE };
 //  Commands that a gateway executes with several records. Only one of those has the command as its cause, and
 //  the others are a STEP.
 enum {

@@ -80,7 +80,8 @@ log_tail_add (storage_t *self, partition_t *part, const change_t *change, uint64
     else if (change->kind == CHANGE_DESTROY)
         log_entry_change (items, CHANGE_DESTROY, change->map, none, none, none, 0);
     else {
-        log_entry_change (items, CHANGE_PUT, change->map, change->key, change->value, none, change->left);
+        change_kind_t kind = change->kind == CHANGE_STRING_PATCH ? CHANGE_STRING_PATCH : CHANGE_PUT;
+        log_entry_change (items, kind, change->map, change->key, change->value, none, change->left);
         log_entry_set_type (items, entry_at + LOG_ENTRY_HEAD, change->type);
     }
     s_end_item (self, part, size, entry_at);

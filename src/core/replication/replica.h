@@ -276,6 +276,10 @@ void
 replica_report_damage (storage_t *self, uint64_t now);
 
 //  snapshot_sender.c: sends the snapshot --------------------------------------------------
+//  True if a running snapshot may omit an entry of this version once it changes. A newer entry has already
+//  been logged whole since the snapshot began.
+bool
+replica_snapshot_needs_value (const storage_t *self, const partition_t *part, uint64_t version);
 void
 replica_snapshot_tick (storage_t *self, partition_t *part, uint64_t now);
 void

@@ -34,7 +34,7 @@ replica_feed_entry (storage_t *self, const partition_t *part, uint64_t seq, byte
     if (seq <= part->primary.reported || !log_entry_open (entry, &decoded))
         return;
     while (log_entry_next (&decoded, &change)) {
-        if (change.kind > CHANGE_DESTROY && change.kind != CHANGE_PATCH)
+        if (change.kind > CHANGE_DESTROY && change.kind != CHANGE_PATCH && change.kind != CHANGE_STRING_PATCH)
             continue;
         change_feed_kind_t kind = change.kind == CHANGE_REMOVE    ? CHANGE_FEED_REMOVE
                                   : change.kind == CHANGE_DESTROY ? CHANGE_FEED_DESTROY

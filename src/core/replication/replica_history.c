@@ -117,7 +117,7 @@ s_record (storage_t *self, map_history_t *history, const change_t *change, uint6
         s_append (self, history, seq, &record);
     } else if (change->kind == CHANGE_DESTROY)
         s_append_destroyed (self, history, change->value, seq, record.time);
-    else // A new TTL whose value did not fit into the log entry
+    else // A new TTL or a string patch whose value did not fit into the log entry
         s_skip (self, history, seq);
 }
 

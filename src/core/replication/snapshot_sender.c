@@ -338,3 +338,14 @@ replica_snapshot_tick (storage_t *self, partition_t *part, uint64_t now)
              || (self->cluster.halt >= HALT_FULL && part->primary.others_count))
         replica_request (self, part, PEER_DROP_LEARNER, copy->id, now);
 }
+
+//  The checkpoint of a cluster member includes entries that change while it is written.
+bool
+replica_snapshot_needs_value (const storage_t *self, const partition_t *part, uint64_t version)
+{
+    if (part->journal.state == DISK_CHECKPOINTING && !self->config.member
+        && version <= self->cluster.cut->base)
+        return true;
+    return part->primary.sender && part->primary.move.state <= MOVE_SNAPSHOT
+           && version <= part->primary.sender->reader.base;
+}

@@ -3,7 +3,7 @@
 #include "exec_room.h"
 
 #include "base/key_index.h"
-#include "collection/collection.h"
+#include "collection/string_commands.h"
 #include "commit/intent.h"
 #include "storage_limits.h"
 
@@ -16,6 +16,43 @@ s_room_of_update (const op_context_t *call, const request_t *request)
         return (room_t) { 0, 0 };
     size_t head = call->place.entry ? 0 : entry_size_for (request->key.size, HEAD_STREAM_SIZE);
     return (room_t) { .entries = !call->place.entry, .bytes = head + request->value.bytes.size * 3 / 2 };
+}
+
+//  The sizes that strings will have after the records so far, because many SETBITs grow a string only once.
+typedef struct {
+    key_index_t keys;
+    buf_t sizes; // size_t
+} string_sizes_t;
+
+static bool
+s_patches_string (const request_t *request)
+{
+    const collection_command_t *command = request->op == OP_UPDATE ? collection_command_of (request->value)
+                                                                   : NULL;
+    return command && command->type == COLLECTION_STRING && command->access != ACCESS_READS;
+}
+
+//  Without memory for `strings`, the estimate is merely too high.
+static room_t
+s_room_of_patch (op_context_t *call, const request_t *request, string_sizes_t *strings)
+{
+    call_turn_to (call, request);
+    size_t before = call->place.entry ? entry_value (call->place.entry).size : 0;
+    uint32_t offset = key_index_find (&strings->keys, 0, request->key);
+    uint8_t *known = offset < strings->sizes.size ? strings->sizes.data + offset : NULL;
+    if (known)
+        memcpy (&before, known, sizeof before);
+    size_t after = string_command_size_after (request->value, before);
+    if (after > call->storage->config.value_max) // It will be refused
+        return (room_t) { 0, 0 };
+    if (known)
+        memcpy (known, &after, sizeof after);
+    else if (buf_reserve (&strings->sizes, sizeof after)
+             && key_index_add (&strings->keys, 0, request->key, (uint32_t) strings->sizes.size))
+        buf_add (&strings->sizes, &after, sizeof after);
+    size_t taken = known || call->place.entry ? slab_block_size (entry_size_for (request->key.size, before))
+                                              : 0;
+    return (room_t) { !taken, slab_block_size (entry_size_for (request->key.size, after)) - taken };
 }
 
 //  Estimated growth of the map by a record.
@@ -63,12 +100,14 @@ static promise_t
 s_growth_of_map (op_context_t *call, const exec_item_t *records, uint32_t count, bool may_defer)
 {
     promise_t sum = { 0 };
+    string_sizes_t strings = { .keys.secret = &call->storage->secret };
     const request_t *creator = NULL; // The last UPDATE that creates its key
     for (uint32_t at = 0; at < count; at++) {
         const request_t *request = &records[at].request;
         if (!bytes_equal (request->map, records->request.map))
             continue;
-        room_t more = s_room_of (call, request);
+        room_t more = s_patches_string (request) ? s_room_of_patch (call, request, &strings)
+                                                 : s_room_of (call, request);
         //  Successive additions to a new collection create only one entry.
         if (request->op == OP_UPDATE && more.entries) {
             more.entries = !creator || !bytes_equal (creator->key, request->key);
@@ -81,6 +120,8 @@ s_growth_of_map (op_context_t *call, const exec_item_t *records, uint32_t count,
         else
             sum.bytes += more.bytes;
     }
+    key_index_clear (&strings.keys);
+    buf_clear (&strings.sizes);
     return sum;
 }
 

@@ -6,7 +6,9 @@
 #include "queue_mark.h"
 #include "cluster/feature.h"
 #include "collection/job_list.h"
+#include "collection/string_commands.h"
 #include "job_schedule.h"
+#include "string_write.h"
 
 #define S_KEEP (256u << 10) // Buffer size that is kept between commands
 #define S_REPLY_SLACK 65536 // A reply may exceed limits.value_max by this much, so that any element fits
@@ -129,6 +131,10 @@ s_begin (op_context_t *call, collection_op_t *op, bool writes)
     if (writes != (op->command->access != ACCESS_READS))
         return call_malformed (call, writes ? "this command only reads; send it with QUERY"
                                             : "this command writes; send it with UPDATE");
+    //  A gateway may learn of the new level first, and its transaction must not fail in part.
+    if (op->command->type == COLLECTION_STRING && !call->grouped
+        && storage_level (call->storage) < FEATURE_STRING_PATCHES)
+        return call_refuse (call, ZGRID_BADOP, STRING_COMMANDS_TOO_EARLY);
     if (call->options.given & OPT_queue && (!writes || op->command->type != COLLECTION_LIST))
         return call_malformed (call, "the option queue needs a command that changes a list, such as RPUSH");
     if (call->options.given & OPT_ifversion && call->options.ifversion != version) {
@@ -208,6 +214,35 @@ s_store (op_context_t *call, const collection_op_t *op, uint64_t *version_p)
     return call_set_deadline (call, deadline);
 }
 
+static bool
+s_store_patch (op_context_t *call, const buf_t *patch, uint64_t *version_p)
+{
+    uint64_t deadline;
+    bool is_past;
+    if (patch->failed)
+        return call_refuse_no_memory (call);
+    return call_deadline (call, call_kept_deadline (call), &deadline, &is_past)
+           && (is_past ? !call->place.entry || call_remove (call, version_p)
+                       : call_patch_string (call, buf_bytes (patch), deadline, version_p));
+}
+
+static void
+s_update_string (op_context_t *call, collection_op_t op)
+{
+    buf_t patch = BUF_INIT;
+    uint64_t version = 0;
+    op.patch = &patch;
+    call->command = (uint8_t) (LOG_CAUSE_SETBIT + (op.command - &collection_commands[COLLECTION_SETBIT]));
+    if (call->place.entry) // A counter that rarely changes any more is still in use
+        store_touch (call->store, call->place.entry, storage_access_clock (call->storage));
+    if (call_run_command (call, &op) && s_make_room (call, &op)
+        && (patch.size || patch.failed ? s_store_patch (call, &patch, &version)
+                                       : s_store (call, &op, &version)))
+        s_answer (call, &op, version);
+    call->command = 0;
+    buf_clear (&patch);
+}
+
 //  Turns a push into an addition to the queue's schedule.
 static bool
 s_turn_to_schedule (op_context_t *call, collection_op_t *op, request_t *schedule)
@@ -230,6 +265,10 @@ op_update (op_context_t *call)
     uint64_t version = 0;
     if (!s_begin (call, &op, true))
         return;
+    if (op.command->type == COLLECTION_STRING) {
+        s_update_string (call, op);
+        return;
+    }
     call->command = (uint8_t) (LOG_CAUSE_COLLECTION + (op.command - collection_commands));
     if ((!options_delay (&call->options) || s_turn_to_schedule (call, &op, &schedule))
         && call_run_command (call, &op) && s_make_room (call, &op)) {

@@ -811,6 +811,17 @@ s_announce (op_context_t *call, bool is_new, uint32_t before)
     }
 }
 
+static bool
+s_set_value (op_context_t *call, const call_value_t *value, uint64_t version, uint64_t deadline)
+{
+    uint32_t clock = storage_access_clock (call->storage);
+    if (value->type)
+        return store_set_typed (call->store, &call->place, value->first, true, version, deadline, clock);
+    if (value->is_string_patch)
+        return store_patch (call->store, &call->place, value->first, version, deadline, clock);
+    return store_set (call->store, &call->place, value->first, value->second, version, deadline, clock);
+}
+
 bool
 call_put (op_context_t *call, const call_value_t *value, uint64_t deadline, uint64_t *version_p)
 {
@@ -820,19 +831,16 @@ call_put (op_context_t *call, const call_value_t *value, uint64_t deadline, uint
     bool is_new = call->place.entry == NULL;
     uint32_t before = self->waiters.queues.count ? s_elements (call->place.entry) : 0;
     uint64_t version = call_next_version (call);
+    change_kind_t kind = value->is_string_patch ? CHANGE_STRING_PATCH : CHANGE_PUT;
     call->type = (uint8_t) value->type;
     if ((!draft && !s_free_nodes (call, &draft))
         || !(patch ? call_open (call, CHANGE_PATCH, patch->first, patch->second, deadline)
-                   : call_open (call, CHANGE_PUT, value->first, value->second, deadline))
+                   : call_open (call, kind, value->first, value->second, deadline))
         || (draft && !s_reserve_nodes (call, draft, version)))
         return false;
     if (self->archive && !is_new)
         archive_keep (self, call->store, call->place.entry);
-    uint32_t clock = storage_access_clock (self);
-    if (!(value->type
-              ? store_set_typed (call->store, &call->place, value->first, true, version, deadline, clock)
-              : store_set (call->store, &call->place, value->first, value->second, version, deadline,
-                           clock))) {
+    if (!s_set_value (call, value, version, deadline)) {
         if (self->archive) // Its entry stays, and was kept already
             archive_give_up (self, call->store->partition);
         if (draft)
@@ -844,7 +852,8 @@ call_put (op_context_t *call, const call_value_t *value, uint64_t deadline, uint
     if (draft)
         draft_publish (draft, version, call->moment.now);
     if (call->watched || call->partition->tail)
-        call_record_change (call, entry_value (call->place.entry), deadline);
+        call_record_change (call, value->is_string_patch ? value->first : entry_value (call->place.entry),
+                            deadline);
     if (!call->store->hidden)
         s_announce (call, is_new, before);
     *version_p = version;

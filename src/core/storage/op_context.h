@@ -140,6 +140,7 @@ typedef struct {
     collection_type_t type;      // Not COLLECTION_NONE for the head of a collection
     tree_draft_t *draft;         // The nodes that change with it. NULL: those of the old value are freed
     const draft_change_t *patch; // Logged instead of the value; may be NULL
+    bool is_string_patch;        // `first` is not the value but a patch to it (string_write.h)
 } call_value_t;
 bool
 call_put (op_context_t *call, const call_value_t *value, uint64_t deadline, uint64_t *version_p);

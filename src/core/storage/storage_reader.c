@@ -174,7 +174,7 @@ s_read (const storage_reader_t *self, const s_spot_t *spot, bytes_t key, buf_t *
     uint64_t deadline = atomic_load_explicit (&entry->life, memory_order_acquire) >> ENTRY_ACCESS_BITS;
     uint64_t version = atomic_load_explicit (&entry->version, memory_order_acquire);
     uint32_t clock = atomic_load_explicit (&self->storage->clock, memory_order_relaxed);
-    if (entry_is_collection (entry) || s_is_idle (spot->store, entry, clock)
+    if (entry_has_flag (entry, ENTRY_COLLECTION | ENTRY_MUTABLE) || s_is_idle (spot->store, entry, clock)
         || !read_guard_end (spot->guard, spot->word, version))
         return LOCAL_ASK;
     //  How a TTL beyond the usual limit is reported depends on the request's options

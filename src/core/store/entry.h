@@ -16,6 +16,7 @@
 //
 //  Key, value and their sizes never change once the entry can be found; version, life and marks may, and
 //  are therefore atomic: local readers look at entries without the owner's knowledge (reclaim.h).
+//  The exception is the value of an entry with ENTRY_MUTABLE, which local readers leave to the owner.
 //  SPDX-License-Identifier: MPL-2.0
 #ifndef ENTRY_H_INCLUDED
 #define ENTRY_H_INCLUDED
@@ -41,6 +42,7 @@ _Static_assert(offsetof (entry_t, data) == ENTRY_HEAD, "the layout of entries");
 #define ENTRY_WIDE 0x80000000u
 #define ENTRY_FAR 1u        // Only together with ENTRY_WIDE
 #define ENTRY_COLLECTION 2u // The same. The value is the head of a collection (collection/pages.h)
+#define ENTRY_MUTABLE 4u    // The same. The value is a string that is patched in place
 #define ENTRY_FAR_HEAD (ENTRY_HEAD + 16)
 #define ENTRY_FRESH 0x40000000u // In the S3-FIFO queue of new entries (storage/eviction.h)
 #define ENTRY_HIT 0x10000000u
@@ -97,6 +99,21 @@ entry_is_collection (const entry_t *self)
     return (sizes & (ENTRY_WIDE | ENTRY_COLLECTION)) == (ENTRY_WIDE | ENTRY_COLLECTION);
 }
 
+//  True if the entry is wide and has one of these flags.
+static inline bool
+entry_has_flag (const entry_t *self, uint32_t flags)
+{
+    uint32_t sizes = atomic_load_explicit (&((entry_t *) (uintptr_t) self)->sizes, memory_order_relaxed);
+    return sizes & ENTRY_WIDE && sizes & flags;
+}
+
+//  Only for an entry with ENTRY_MUTABLE.
+static inline void
+entry_resize_value (entry_t *self, uint32_t size)
+{
+    memcpy (self->data + sizeof size, &size, sizeof size);
+}
+
 static inline void
 entry_parts (const entry_t *self, bytes_t *key, bytes_t *value)
 {
@@ -111,12 +128,14 @@ entry_parts (const entry_t *self, bytes_t *key, bytes_t *value)
     *value = bytes_of (at + sizes[0], sizes[1]);
 }
 
+//  Does not load the size of the value, which the owner may be changing.
 static inline bytes_t
 entry_key (const entry_t *self)
 {
-    bytes_t key, value;
-    entry_parts (self, &key, &value);
-    return key;
+    uint32_t packed = atomic_load_explicit (&((entry_t *) (uintptr_t) self)->sizes, memory_order_relaxed);
+    if (!(packed & ENTRY_WIDE))
+        return bytes_of (self->data, packed >> 20 & 0xff);
+    return bytes_of (self->data + (packed & ENTRY_FAR ? 16 : 8), bytes_load4 (self->data));
 }
 
 static inline bytes_t

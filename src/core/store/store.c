@@ -5,6 +5,7 @@
 #include <assert.h>
 
 #include "base/mem.h"
+#include "base/string_patch.h"
 
 store_t *
 store_new (pool_t *pool)
@@ -431,6 +432,62 @@ store_set_deadline (store_t *self, lookup_t *place, uint64_t version, uint64_t d
     return true;
 }
 
+bool
+store_patch_fits (const entry_t *entry, size_t size, uint64_t deadline)
+{
+    size_t before = entry_size (entry), after = before - entry_value (entry).size + size;
+    return deadline <= ENTRY_DEADLINE_MAX && slab_block_size (after) == slab_block_size (before);
+}
+
+static void
+s_patch_in_place (store_t *self, const lookup_t *place, bytes_t patch, uint64_t version, uint64_t deadline)
+{
+    entry_t *entry = place->entry;
+    size_t before = entry_value (entry).size, after = string_patch_size (patch);
+    string_patch_apply (patch, (uint8_t *) entry + entry_size (entry) - before, before);
+    entry_resize_value (entry, (uint32_t) after);
+    s_add_up (self, after - before, 0, 0);
+    s_retime (self, place, version, deadline);
+}
+
+static bool
+s_note_patched (store_t *self, entry_t *entry, bytes_t patch)
+{
+    undo_log_t *undo = &self->pool->undo;
+    size_t start = undo->keys.size;
+    string_patch_invert (&undo->keys, patch, entry_value (entry));
+    if (undo->keys.failed) {
+        undo->keys.failed = false;
+        undo->keys.size = start;
+        return false;
+    }
+    undo_log_push (undo, (undo_t) { UNDO_PATCHED, (uint32_t) (undo->keys.size - start), self, entry,
+                                    entry_version (entry), entry_deadline (entry) });
+    return true;
+}
+
+bool
+store_patch (store_t *self, lookup_t *place, bytes_t patch, uint64_t version, uint64_t deadline,
+             uint32_t clock)
+{
+    if (entry_has_flag (place->entry, ENTRY_MUTABLE)
+        && store_patch_fits (place->entry, string_patch_size (patch), deadline)) {
+        if (self->pool->undo.is_open && !s_note_patched (self, place->entry, patch))
+            return false;
+        store_touch (self, place->entry, clock);
+        s_patch_in_place (self, place, patch, version, deadline);
+        return true;
+    }
+    bytes_t old = entry_value (place->entry);
+    buf_t value = BUF_INIT;
+    buf_add (&value, old.data, old.size);
+    bool is_stored = string_patch_apply_to_buffer (patch, &value)
+                     && s_set (self, place, buf_bytes (&value), bytes_of (NULL, 0), version, deadline, clock,
+                               ENTRY_MUTABLE);
+    buf_clear (&value);
+    return is_stored;
+}
+
 void
 store_remove (store_t *self, lookup_t *place)
 {
@@ -491,6 +548,10 @@ store_roll_back (pool_t *pool)
             store_remove (item.store, &place);
         else if (item.kind == UNDO_RETIMED)
             s_retime (item.store, &place, item.version, item.deadline);
+        else if (item.kind == UNDO_PATCHED)
+            s_patch_in_place (item.store, &place,
+                              bytes_of (pool->undo.keys.data + pool->undo.keys.size, item.key_size),
+                              item.version, item.deadline);
         else
             s_put_back (item.store, &place, item.entry);
     }

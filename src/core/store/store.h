@@ -113,6 +113,14 @@ bool
 store_set_typed (store_t *self, lookup_t *place, bytes_t value, bool is_collection, uint64_t version,
                  uint64_t deadline, uint32_t clock);
 
+//  The same for a patch (base/string_patch.h) to an existing string. The first patch copies the string into
+//  an entry that local readers avoid, and later ones change it in place if they fit.
+bool
+store_patch (store_t *self, lookup_t *place, bytes_t patch, uint64_t version, uint64_t deadline,
+             uint32_t clock);
+bool
+store_patch_fits (const entry_t *entry, size_t size, uint64_t deadline);
+
 //  Replace a value in two steps, of which only the first can fail. They are for narrow entries without a far
 //  deadline, in stores that local readers never look at. *spare_p is set to a new block, or to NULL if the
 //  present one fits; in that case store_overwrite needs only place->entry.

@@ -9,14 +9,14 @@
 #include "base/buf.h"
 #include "index.h"
 
-typedef enum { UNDO_ADDED, UNDO_REPLACED, UNDO_REMOVED, UNDO_RETIMED } undo_kind_t;
+typedef enum { UNDO_ADDED, UNDO_REPLACED, UNDO_REMOVED, UNDO_RETIMED, UNDO_PATCHED } undo_kind_t;
 
 typedef struct {
     undo_kind_t kind;
-    uint32_t key_size; // UNDO_ADDED: the key is in undo_log_t.keys
+    uint32_t key_size; // UNDO_ADDED: the key is in undo_log_t.keys. UNDO_PATCHED: the inverse patch is
     struct store *store;
     entry_t *entry;             // The old one
-    uint64_t version, deadline; // UNDO_RETIMED: the old ones
+    uint64_t version, deadline; // UNDO_RETIMED and UNDO_PATCHED: the old ones
 } undo_t;
 
 //  Initialize with zeros.

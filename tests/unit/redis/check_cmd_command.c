@@ -41,7 +41,7 @@ TEST (facts_of_commands_are_those_of_redis)
         { "COMMAND INFO COMMAND|COUNT",
           "*1\r\n*10\r\n$13\r\ncommand|count\r\n:2\r\n*2\r\n+loading\r\n+stale\r\n:0"
           "\r\n:0\r\n:0\r\n*2\r\n+@slow\r\n+@connection\r\n*0\r\n*0\r\n*0" },
-        { "COMMAND INFO pfadd", "*1\r\n$-1" }, // Absent
+        { "COMMAND INFO geoadd", "*1\r\n$-1" }, // Absent
         { "COMMAND INFO command|lpush", "*1\r\n$-1" },
         { "COMMAND INFO |", "*1\r\n$-1" },
         { "COMMAND DOCS nosuch", "*0" },
@@ -91,7 +91,7 @@ TEST (lists_of_names_can_be_narrowed)
         { "COMMAND LIST FILTERBY ACLCAT nosuch", "*0" },
         { "COMMAND LIST FILTERBY PATTERN gets*", "*1\r\n$6\r\ngetset" },
         { "COMMAND LIST FILTERBY PATTERN command|c*", "*1\r\n$13\r\ncommand|count" },
-        { "COMMAND LIST FILTERBY PATTERN pfadd", "*0" },
+        { "COMMAND LIST FILTERBY PATTERN geoadd", "*0" },
         { "COMMAND LIST x", "-ERR syntax error" },
         { "COMMAND LIST FILTERBY x y", "-ERR syntax error" },
         { "COMMAND LIST FILTERBY PATTERN", "-ERR syntax error" },

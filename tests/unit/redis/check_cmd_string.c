@@ -345,3 +345,19 @@ TEST (an_old_value_that_was_not_kept_for_a_retry_is_not_reported_as_nil)
     bytes_t said = buf_bytes (&s_rig.said[0]);
     ck_assert (bytes_strip_prefix (&said, "-MAYBE"));
 }
+
+TEST (bitmaps_and_hyperloglogs_need_format_level_4)
+{
+    static const redis_line_t lines[] = {
+        { "SETBIT a 300 1", ":0" }, { "SETBIT a 7 1", ":0" },   { "GETBIT a 7", ":1" },
+        { "BITPOS a 1 1", ":300" }, { "BITOP NOT b a", ":38" }, { "BITCOUNT b", ":302" },
+        { "PFADD h x y", ":1" },    { "PFADD h x", ":0" },      { "PFADD i y z", ":1" },
+        { "PFCOUNT h i", ":3" },    { "PFMERGE h i", "+OK" },   { "PFCOUNT h", ":3" },
+    };
+    redis_rig_set_view (&s_rig, 1, 3, 1);
+    for (size_t at = 0; at < sizeof lines / sizeof lines[0]; at++)
+        redis_rig_words (&s_rig, lines[at].words,
+                         "-ERR bitmaps and HyperLogLogs need format level 4; run `zgrid upgrade finish`");
+    redis_rig_set_view (&s_rig, 2, 4, 1);
+    REDIS_PLAY (&s_rig, lines);
+}

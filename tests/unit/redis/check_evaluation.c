@@ -477,7 +477,7 @@ TEST (only_commands_of_keys_are_possible)
     static const struct {
         const char *command, *reply;
     } rows[] = { { "NOTHING", "-ERR Unknown Redis command called from script: 'NOTHING'\r\n" },
-                 { "pfadd a b", "-ERR Unknown Redis command called from script: 'pfadd'\r\n" },
+                 { "geoadd a b", "-ERR Unknown Redis command called from script: 'geoadd'\r\n" },
                  { "OBJECT no a", "-ERR Unknown Redis command called from script: 'OBJECT no'\r\n" },
                  { "GET", "-ERR Wrong number of args calling Redis command from script\r\n" },
                  { "MULTI", "-ERR This Redis command is not allowed from script\r\n" },

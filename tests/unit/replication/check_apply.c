@@ -180,6 +180,87 @@ TEST_LOOP (a_log_entry_that_runs_out_of_memory_is_applied_again, 1, 8)
     copies_close (&s_copies);
 }
 
+//  Sets the bits in one log entry, and returns by how much the log has grown.
+static size_t
+s_set_bits (const char *const *offsets, uint32_t count)
+{
+    buf_t words = BUF_INIT, tree = BUF_INIT;
+    bytes_t key = bytes_str ("queue");
+    size_t before = oplog_size (&s_replica (0)->log);
+    wire_add_array (&tree, 2);
+    wire_add_array (&tree, 0);
+    wire_add_array (&tree, count);
+    for (uint32_t at = 0; at < count; at++) {
+        buf_reset (&words);
+        wire_add_array (&words, 3);
+        wire_add_text (&words, "SETBIT");
+        wire_add_text (&words, offsets[at]);
+        wire_add_text (&words, "1");
+        wire_request (&tree, at + 1, OP_UPDATE, bytes_str ("map"), &key,
+                      &(value_t) { .kind = VALUE_TREE, .bytes = buf_bytes (&words) }, NULL);
+    }
+    s_ask ((copies_ask_t) { .op = OP_EXEC, .tree = buf_bytes (&tree) });
+    buf_clear (&words);
+    buf_clear (&tree);
+    return oplog_size (&s_replica (0)->log) - before;
+}
+
+static size_t
+s_set_bit (const char *offset)
+{
+    size_t logged = s_set_bits (&offset, 1);
+    copies_run (&s_copies, 200);
+    return logged;
+}
+
+TEST (a_learner_gets_a_bitmap_once_and_then_patches)
+{
+    s_open (1);
+    s_set_bit ("80000");
+    s_copies.room = 0; // No chunk is sent
+    s_change_view (1, 2);
+    ck_assert_uint_gt (s_set_bit ("1"), 10000);
+    ck_assert_uint_lt (s_set_bit ("2"), 100);
+    s_copies.room = SIZE_MAX;
+    copies_run (&s_copies, 200);
+    s_change_view (2, 0);
+    ck_assert_uint_lt (s_set_bit ("160000"), 100);
+    s_assert_equal ();
+    copies_close (&s_copies);
+}
+
+TEST (replay_leaves_a_newer_bitmap_as_it_is)
+{
+    static const char *const offsets[] = { "1", "2", "3", "90000", "4", "160000" };
+    buf_t entry = BUF_INIT;
+    s_open (2);
+    s_set_bit ("80000");
+    s_set_bits (offsets, 6);
+    uint64_t seq = s_replica (0)->sequence;
+    bytes_t logged = oplog_entry (&s_replica (0)->log, seq);
+    buf_add (&entry, logged.data, logged.size);
+    copies_run (&s_copies, 200);
+    s_replica (1)->recovery.replayed = seq;
+    for (int round = 0; round < 2; round++) {
+        ck_assert (
+            replica_apply_entry (s_copies.storage[1], s_replica (1), buf_bytes (&entry), seq, s_copies.now));
+        s_assert_equal ();
+        s_set_bit ("5");
+    }
+    buf_clear (&entry);
+    copies_close (&s_copies);
+}
+
+TEST_LOOP (a_backup_notices_a_bitmap_that_differs, 0, S_HARMS)
+{
+    s_open (2);
+    s_set_bit ("80000");
+    s_harm_backup (_i);
+    s_set_bit ("1");
+    ck_assert (replica_is (s_replica (1), REPLICA_BROKEN));
+    copies_close (&s_copies);
+}
+
 //  ------------------------------------------------------------------------------------------------
 //  Tombstones
 

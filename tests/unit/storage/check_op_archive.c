@@ -6,6 +6,7 @@
 #include "archive/archive_file.h"
 #include "archive/archive_merge.h"
 #include "collection/pages.h"
+#include "lib/command_rig.h"
 #include "lib/copies.h"
 #include "lib/dice.h"
 #include "lib/rig.h"
@@ -80,6 +81,15 @@ s_change (dice_t *dice, uint64_t number)
     else if (ask.op == OP_PUT || ask.op == OP_APPEND)
         ask.value = value_bytes (bytes_str (value));
     rig_ask (&s_rig, &ask);
+    if (dice_roll (dice, 4))
+        return;
+    //  Only a string that is longer than its patch is patched. The bit is in the part that s_compare checks.
+    for (unsigned at = 0; at < 2; at++) {
+        snprintf (value, sizeof value, "SETBIT k%u %u %u", (unsigned) (number % 100),
+                  at ? dice_roll (dice, 8) : 400, dice_roll (dice, 2));
+        ask = rig_command_request (value);
+        ck_assert_uint_eq (rig_ask (&s_rig, &ask).status, ZGRID_OK);
+    }
 }
 
 static answer_t

@@ -7,6 +7,7 @@
 #include "lib/dice.h"
 #include "lib/test.h"
 #include "storage/map.h"
+#include "storage/storage_reader.h"
 
 static rig_t s_rig;
 static change_feed_t *s_feed;
@@ -46,7 +47,7 @@ s_add_random_change (dice_t *dice)
     unsigned number = dice_roll (dice, 40);
     snprintf (key, sizeof key, "%c%u", number < 3 ? 'l' : 's', number);
     snprintf (other, sizeof other, "%c%u", key[0], number < 3 ? (number + 1) % 3 : dice_roll (dice, 40));
-    switch (dice_roll (dice, 8)) {
+    switch (dice_roll (dice, 11)) {
         case 0:
             s_add (rig_words (OP_DEL, key, NULL, ""));
             return;
@@ -59,6 +60,13 @@ s_add_random_change (dice_t *dice)
         case 3:
             s_add (rig_words (OP_APPEND, number < 3 ? "s" : key, "more", ""));
             return;
+        case 8:
+        case 9:
+            snprintf (line, sizeof line, "SETBIT s%u %u 1", 3 + number % 4, dice_roll (dice, 2000));
+            break;
+        case 10:
+            snprintf (line, sizeof line, "PFADD visitors %u", dice_roll (dice, 100000));
+            break;
         case 4:
             snprintf (line, sizeof line, "LTRIM l%u 2 -3", number % 3);
             break;
@@ -169,4 +177,36 @@ TEST_LOOP (removed_entries_always_fit_back, 1, 30)
     s_add_failure ();
     rig_request_t exec = s_exec (OPT_result);
     ck_assert_uint_eq (s_try (&exec, 0), ZGRID_WRONGTYPE);
+}
+
+static uint64_t
+s_now (void)
+{
+    return s_rig.moment.now;
+}
+
+TEST (a_bitmap_is_copied_once_and_then_hidden_from_local_readers)
+{
+    char lines[][20] = { "SETBIT b 800000 1", "SETBIT b 1 1", "SETBIT b 800008 1" };
+    storage_config_t config = rig_config (1, 1);
+    epochs_t *epochs = epochs_new (1);
+    rig_t rig;
+    ck_assert (rig_open_with (&rig, &config, epochs));
+    storage_t *storage = rig.storage[0];
+    storage_set_readers (storage, true);
+    storage_reader_t *reader = storage_reader_new (rig.storage, 1, 1, epochs, s_now);
+    uintptr_t addresses[3];
+    for (unsigned at = 0; at < 3; at++) {
+        rig_request_t set = rig_command_request (lines[at]);
+        local_entry_t found;
+        ck_assert_uint_eq (rig_ask (&rig, &set).status, ZGRID_OK);
+        storage_reader_get (reader, set.map, &set.key, &s_value, &found);
+        ck_assert_int_eq (found.status, at ? LOCAL_ASK : ZGRID_OK);
+        const store_t *store = map_store (map_find (storage, set.map), 0);
+        addresses[at] = (uintptr_t) store_find (store, storage_hash (storage, set.key), set.key).entry;
+    }
+    ck_assert (addresses[0] != addresses[1] && addresses[1] == addresses[2]);
+    storage_reader_destroy (&reader);
+    rig_close (&rig);
+    epochs_destroy (&epochs);
 }

@@ -112,6 +112,7 @@ s_categories (const command_t *command)
     s_add (&texts, command->group == COMMAND_GROUP_HASH, "@hash");
     s_add (&texts, command->group == COMMAND_GROUP_STRING, "@string");
     s_add (&texts, command->group == COMMAND_GROUP_BITMAP, "@bitmap");
+    s_add (&texts, command->group == COMMAND_GROUP_HYPERLOGLOG, "@hyperloglog");
     s_add (&texts, command->group == COMMAND_GROUP_STREAM, "@stream");
     s_add (&texts, command->flags & COMMAND_PUBSUB, "@pubsub");
     s_add (&texts, admin, "@admin");
@@ -231,7 +232,7 @@ s_write_key_specs (resp_writer_t writer, const command_t *command)
     else if (second) {
         resp_write_set (writer, 2);
         s_write_key_spec (writer, command_key_flags (command), command->first, 0, 1);
-        s_write_key_spec (writer, second, command->last, 0, 1);
+        s_write_key_spec (writer, second, command->first + 1, command->last < 0 ? command->last : 0, 1);
     } else {
         resp_write_set (writer, 1);
         s_write_key_spec (writer, command_key_flags (command), command->first,

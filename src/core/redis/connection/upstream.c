@@ -6,6 +6,7 @@
 #include <zgrid_error.h>
 
 #include "base/mem.h"
+#include "collection/string_commands.h"
 #include "connection_impl.h"
 #include "gateway_impl.h"
 #include "request_impl.h"
@@ -440,7 +441,8 @@ s_is_upgrade_pending (const reply_t *reply)
 {
     meta_t meta;
     return reply->status == ZGRID_BADOP && meta_decode (reply->meta, &meta) && meta.given & META_error
-           && bytes_is (meta.error, COLLECTION_TOO_EARLY);
+           && (bytes_is (meta.error, COLLECTION_TOO_EARLY)
+               || bytes_is (meta.error, STRING_COMMANDS_TOO_EARLY));
 }
 
 void

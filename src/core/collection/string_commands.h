@@ -1,0 +1,19 @@
+//  string_commands: the commands of QUERY and UPDATE that use a string as a bitmap or a HyperLogLog. A write
+//  describes its change in collection_op_t.patch, and leaves that empty if nothing changes.
+//  SPDX-License-Identifier: MPL-2.0
+#ifndef STRING_COMMANDS_H_INCLUDED
+#define STRING_COMMANDS_H_INCLUDED
+
+#include "collection.h"
+
+#define STRING_COMMANDS_TOO_EARLY "bitmaps and HyperLogLogs need format level 4; run `zgrid upgrade finish`"
+
+collection_fn bitmap_set, bitmap_get, bitmap_count, bitmap_find;
+//  The argument of PFMERGE is not a key but a HyperLogLog, which the gateway has made from the sources.
+collection_fn distinct_add, distinct_merge, distinct_count;
+
+//  Estimates the size of a string of `size` bytes after an UPDATE with this value.
+size_t
+string_command_size_after (value_t words, size_t size);
+
+#endif
