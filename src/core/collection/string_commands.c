@@ -7,6 +7,7 @@
 #include "base/string_patch.h"
 #include "collection_impl.h"
 #include "hyperloglog.h"
+#include "small_hash.h"
 
 #define S_WORD_BITS 64
 #define S_FIRST_BIT 0x80U
@@ -31,7 +32,7 @@ s_check_type (collection_op_t *op, const char *error)
 static bool
 s_is_string (collection_op_t *op)
 {
-    return collection_type_of (s_value (op), op->stored.is_collection) == COLLECTION_NONE
+    return (!op->stored.is_collection && !small_hash_is_one (s_value (op)))
            || s_check_type (op, COLLECTION_WRONG_TYPE);
 }
 
@@ -55,7 +56,7 @@ static bool
 s_bit (bytes_t value, int64_t offset)
 {
     size_t index = (size_t) (offset / CHAR_BIT);
-    return index < value.size && value.data[index] & S_FIRST_BIT >> offset % CHAR_BIT;
+    return index < value.size && value.data[index] & S_FIRST_BIT >> (uint64_t) offset % CHAR_BIT;
 }
 
 void

@@ -44,7 +44,8 @@ typedef enum {
 static inline bool
 change_sets_ttl (change_kind_t kind)
 {
-    return kind == CHANGE_PUT || kind == CHANGE_DEADLINE || kind == CHANGE_PATCH || kind == CHANGE_STRING_PATCH;
+    return kind == CHANGE_PUT || kind == CHANGE_DEADLINE || kind == CHANGE_PATCH
+           || kind == CHANGE_STRING_PATCH;
 }
 
 //  Why an entry was removed.

@@ -18,8 +18,8 @@ s_is_wanted_by_watch (op_context_t *call, size_t size)
     return true;
 }
 
-//  A running backup applies patches within the chunks of its snapshot, which must not grow without a limit. So
-//  it gets the whole value whenever the size reaches a power of two.
+//  A running backup applies patches within the chunks of its snapshot, which must not grow without a limit.
+//  So it gets the whole value whenever the size reaches a power of two.
 static bool
 s_is_wanted_by_backup (const op_context_t *call, size_t size)
 {
