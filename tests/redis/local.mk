@@ -26,7 +26,7 @@ EXTRA_DIST += tests/redis/queues/node/package.json tests/redis/queues/node/packa
     tests/redis/queues/huey_app.py tests/redis/queues/limiter_app.py tests/redis/queues/native_app.py \
     tests/redis/queues/rq_app.py tests/redis/queues/bullmq_app.js tests/redis/queues/sidekiq_app.rb
 REDIS_TESTS += tests/redis/check_redis_queues.py tests/redis/check_redis_queue_kills.py
-REDIS_TESTS += tests/redis/check_redis_sentinel_apps.py
+REDIS_TESTS += tests/redis/check_redis_sentinel_apps.py tests/redis/check_redis_one_partition.py
 EXTRA_DIST += tests/redis/sentinel_apps.py tests/redis/sentinel_sites.py tests/redis/sentinel tests/system/latency.py
 REDIS_TESTS += tests/redis/check_redis_isolation.py
 REDIS_TESTS += tests/redis/check_redis_discovery.py

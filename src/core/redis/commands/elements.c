@@ -73,7 +73,7 @@ s_append (elements_t *self, const element_source_t *source)
     uint32_t count = 0;
     mp_reader_t reader = mp_of (result.bytes);
     if (mp_array (&reader, &count))
-        buf_add (&self->values, reader.at, (size_t) (reader.end - reader.at));
+        buf_add_and_release (&self->values, bytes_of (reader.at, (size_t) (reader.end - reader.at)));
     if (__builtin_add_overflow (self->capacity, count, &self->capacity))
         self->values.failed = true;
     return elements_check_buffer (self->request, &self->values);
