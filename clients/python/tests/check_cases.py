@@ -306,7 +306,7 @@ def random_rejections(start, seed):
         player.step({"wait": 2}, "")
         for endpoint, *records in player.did["send"]:
             for record in records[1:]:
-                options = record[5] if len(record) > 5 else {}
+                options = {**records[0][5], **(record[5] if len(record) > 5 else {})}  # The first record is WITH.
                 follows = "after" not in options or options["after"] in done or options["after"] < options["ack"]
                 accepted = follows and dice.random() < 0.95
                 if record[1] == "PUT" and seed % 4 == 0 and dice.random() < 0.05:
