@@ -109,7 +109,9 @@ class Runs:
         if session is None:
             return data
         #  A write gets its session from the WITH at the start of its message.
-        options = {"after": before} if request.guard else {"after": before, "session": session, "ack": ack}
+        options: Dict[str, Any] = {"after": before}
+        if not request.guard:
+            options.update(session=session, ack=ack)
         end = len(data)
         if len(record) > 4:
             end -= len(self.pack(record[4]))

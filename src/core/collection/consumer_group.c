@@ -72,13 +72,13 @@ group_create (consumer_group_t *self)
 void
 group_delete (consumer_group_t *self)
 {
-    for (item_kind_t kind = ITEM_CONSUMER; kind < ITEM_KINDS; kind++)
+    for (group_item_kind_t kind = ITEM_CONSUMER; kind < ITEM_KINDS; kind++)
         group_items_remove_range (&self->items, group_range (self, kind, 0));
     group_items_remove (&self->items, &self->state);
 }
 
 static group_item_t
-s_key (const consumer_group_t *self, item_kind_t kind, uint64_t consumer, stream_id_t id)
+s_key (const consumer_group_t *self, group_item_kind_t kind, uint64_t consumer, stream_id_t id)
 {
     return (group_item_t) { .kind = kind, .group = self->state.group, .consumer = consumer, .id = id };
 }
@@ -271,7 +271,7 @@ group_remove_pending (consumer_group_t *self, const group_item_t *pending)
 }
 
 static bool
-s_read_in_group (consumer_group_t *self, item_kind_t kind, uint32_t rank, group_item_t *item)
+s_read_in_group (consumer_group_t *self, group_item_kind_t kind, uint32_t rank, group_item_t *item)
 {
     return group_items_read (&self->items, kind, rank, item) && item->group == self->state.group;
 }

@@ -41,7 +41,7 @@ void
 group_close (consumer_group_t *self);
 
 static inline ranks_t
-group_range (consumer_group_t *self, item_kind_t kind, uint64_t consumer)
+group_range (consumer_group_t *self, group_item_kind_t kind, uint64_t consumer)
 {
     return group_items_range (&self->items, kind, self->state.group, consumer);
 }

@@ -35,7 +35,7 @@ s_decode (bytes_t payload, group_item_t *item)
 {
     if (payload.size == 0 || payload.data[0] < S_FIRST_KIND || payload.data[0] >= S_FIRST_KIND + ITEM_KINDS)
         return false;
-    item->kind = (item_kind_t) (payload.data[0] - S_FIRST_KIND);
+    item->kind = (group_item_kind_t) (payload.data[0] - S_FIRST_KIND);
     payload = bytes_after (payload, 1);
     for (const size_t *field = s_layouts[item->kind].fields; *field; field++) {
         uint64_t number;
@@ -92,7 +92,7 @@ s_read (group_items_t *self, item_position_t *position, uint32_t rank, group_ite
 }
 
 bool
-group_items_read (group_items_t *self, item_kind_t kind, uint32_t rank, group_item_t *item)
+group_items_read (group_items_t *self, group_item_kind_t kind, uint32_t rank, group_item_t *item)
 {
     return s_read (self, &self->positions[kind], rank, item) && item->kind == kind;
 }
@@ -123,7 +123,7 @@ group_items_rank (group_items_t *self, const group_item_t *key)
 }
 
 ranks_t
-group_items_range (group_items_t *self, item_kind_t kind, uint64_t group, uint64_t consumer)
+group_items_range (group_items_t *self, group_item_kind_t kind, uint64_t group, uint64_t consumer)
 {
     group_item_t key = { .kind = kind, .group = group, .consumer = consumer };
     uint32_t first = group_items_rank (self, &key);

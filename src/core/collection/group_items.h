@@ -16,12 +16,12 @@
 #include "stream.h"
 
 //  These numbers are stored.
-typedef enum { ITEM_GROUP, ITEM_CONSUMER, ITEM_NAME, ITEM_PENDING, ITEM_OWNED, ITEM_KINDS } item_kind_t;
+typedef enum { ITEM_GROUP, ITEM_CONSUMER, ITEM_NAME, ITEM_PENDING, ITEM_OWNED, ITEM_KINDS } group_item_kind_t;
 
 #define ENTRIES_READ_UNKNOWN UINT64_MAX
 
 typedef struct {
-    item_kind_t kind;
+    group_item_kind_t kind;
     uint64_t group;
     uint64_t consumer; // In a group, the highest number that any of its consumers has had
     stream_id_t id;    // In a group, the last one that was delivered
@@ -56,10 +56,10 @@ group_items_rank (group_items_t *self, const group_item_t *key);
 //  Returns the ranks of all groups, or of one group's items of another kind. For NAME and OWNED, a consumer
 //  other than 0 narrows the range.
 ranks_t
-group_items_range (group_items_t *self, item_kind_t kind, uint64_t group, uint64_t consumer);
+group_items_range (group_items_t *self, group_item_kind_t kind, uint64_t group, uint64_t consumer);
 //  Returns false unless an item of that kind has the rank.
 bool
-group_items_read (group_items_t *self, item_kind_t kind, uint32_t rank, group_item_t *item);
+group_items_read (group_items_t *self, group_item_kind_t kind, uint32_t rank, group_item_t *item);
 //  Completes an item, given the fields that it is ordered by. Returns false if it does not exist.
 bool
 group_items_find (group_items_t *self, group_item_t *item);

@@ -27,7 +27,7 @@ s_reply_optional (buf_t *out, const char *name, bool is_known, int64_t number)
 
 //  Reads and removes the first item of a range.
 static bool
-s_next (consumer_group_t *group, item_kind_t kind, ranks_t *ranks, group_item_t *item)
+s_next (consumer_group_t *group, group_item_kind_t kind, ranks_t *ranks, group_item_t *item)
 {
     if (ranks->count == 0 || !op_reply_fits (group->op))
         return false;

@@ -36,10 +36,10 @@ struct ticket {
     bool is_called, moves;
 };
 
-static ticket_t *
+static wait_ticket_t *
 s_earliest (const tickets_t *self)
 {
-    return (ticket_t *) (void *) ((char *) self->timers.timers[0] - offsetof (ticket_t, timer));
+    return (wait_ticket_t *) (void *) ((char *) self->timers.timers[0] - offsetof (wait_ticket_t, timer));
 }
 
 //  ------------------------------------------------------------------------------------------------
@@ -125,10 +125,10 @@ s_ticket_hash (const op_context_t *call)
            ^ hash_mix (call->options.ticket);
 }
 
-static ticket_t *
+static wait_ticket_t *
 s_find_ticket (const op_context_t *call)
 {
-    return (ticket_t *) hash_table_find (&call->storage->tickets.tickets, s_ticket_hash (call));
+    return (wait_ticket_t *) hash_table_find (&call->storage->tickets.tickets, s_ticket_hash (call));
 }
 
 static uint32_t
@@ -138,24 +138,24 @@ s_wanted (const options_t *options)
                                                         : 1;
 }
 
-static ticket_t *
+static wait_ticket_t *
 s_new_ticket (const op_context_t *call)
 {
     tickets_t *self = &call->storage->tickets;
     if (self->bytes > S_BYTES_MAX || !hash_table_reserve (&self->tickets)
         || !timer_heap_reserve (&self->timers, self->timers.count + 1))
         return NULL;
-    ticket_t *ticket = mem_alloc (sizeof *ticket);
+    wait_ticket_t *ticket = mem_alloc (sizeof *ticket);
     ticket_line_t *line = ticket ? s_make_line (call) : NULL;
     if (!line) {
         mem_free (ticket);
         return NULL;
     }
-    *ticket = (ticket_t) { .link.hash = s_ticket_hash (call),
-                           .line = line,
-                           .gateway = (uint32_t) (call->options.ticket >> 32),
-                           .moves = !(call->options.given & OPT_plain),
-                           .wanted = s_wanted (&call->options) };
+    *ticket = (wait_ticket_t) { .link.hash = s_ticket_hash (call),
+                                .line = line,
+                                .gateway = (uint32_t) (call->options.ticket >> 32),
+                                .moves = !(call->options.given & OPT_plain),
+                                .wanted = s_wanted (&call->options) };
     hash_table_add (&self->tickets, &ticket->link);
     TAILQ_INSERT_TAIL (&line->tickets, ticket, in_line);
     line->wanted += ticket->wanted;
@@ -166,7 +166,7 @@ s_new_ticket (const op_context_t *call)
 
 //  Its WAIT is answered with NOTFOUND.
 static void
-s_dismiss_holder (storage_t *storage, const ticket_t *ticket)
+s_dismiss_holder (storage_t *storage, const wait_ticket_t *ticket)
 {
     if (!ticket->holder)
         return;
@@ -175,7 +175,7 @@ s_dismiss_holder (storage_t *storage, const ticket_t *ticket)
 }
 
 static void
-s_remove (storage_t *storage, ticket_t *ticket)
+s_remove (storage_t *storage, wait_ticket_t *ticket)
 {
     tickets_t *self = &storage->tickets;
     s_dismiss_holder (storage, ticket);
@@ -192,7 +192,7 @@ s_remove (storage_t *storage, ticket_t *ticket)
 bool
 tickets_attach (op_context_t *call, ticket_holder_t *holder)
 {
-    ticket_t *ticket = s_find_ticket (call);
+    wait_ticket_t *ticket = s_find_ticket (call);
     ticket = ticket ? ticket : s_new_ticket (call);
     if (!ticket)
         return false;
@@ -216,7 +216,7 @@ tickets_detach (storage_t *storage, ticket_holder_t *holder, uint64_t now)
 }
 
 bool
-ticket_is_called (const ticket_t *ticket)
+ticket_is_called (const wait_ticket_t *ticket)
 {
     return ticket && ticket->is_called;
 }
@@ -224,7 +224,7 @@ ticket_is_called (const ticket_t *ticket)
 bool
 tickets_remove (op_context_t *call)
 {
-    ticket_t *ticket = s_find_ticket (call);
+    wait_ticket_t *ticket = s_find_ticket (call);
     if (!ticket)
         return false;
     s_remove (call->storage, ticket);
@@ -286,7 +286,7 @@ s_call (storage_t *storage, const ticket_line_t *line, uint64_t elements, uint64
         ticket_answer_fn *answer)
 {
     bool is_next = true;
-    for (ticket_t *ticket = TAILQ_FIRST (&line->tickets); ticket && elements;
+    for (wait_ticket_t *ticket = TAILQ_FIRST (&line->tickets); ticket && elements;
          ticket = TAILQ_NEXT (ticket, in_line)) {
         elements -= sooner (elements, ticket->wanted);
         is_next = is_next && ticket->gateway == TAILQ_FIRST (&line->tickets)->gateway
@@ -331,7 +331,7 @@ s_update (storage_t *storage, ticket_line_t *line, uint64_t now, ticket_answer_f
 static void
 s_remove_gateway (storage_t *storage, const ticket_line_t *line, uint32_t gateway)
 {
-    for (ticket_t *ticket = TAILQ_FIRST (&line->tickets), *next; ticket; ticket = next) {
+    for (wait_ticket_t *ticket = TAILQ_FIRST (&line->tickets), *next; ticket; ticket = next) {
         next = TAILQ_NEXT (ticket, in_line);
         if (ticket->gateway == gateway)
             s_remove (storage, ticket);
@@ -343,7 +343,7 @@ tickets_turn (storage_t *storage, uint64_t now, ticket_answer_fn *answer)
 {
     tickets_t *self = &storage->tickets;
     while (self->timers.count && s_earliest (self)->timer.at <= now) {
-        ticket_t *ticket = s_earliest (self);
+        wait_ticket_t *ticket = s_earliest (self);
         if (ticket->holder) {
             timer_heap_set (&self->timers, &ticket->timer, UINT64_MAX);
             s_make_due (self, ticket->line);

@@ -14,18 +14,18 @@
 struct storage;
 struct op_context;
 
-typedef struct ticket ticket_t;
+typedef struct ticket wait_ticket_t;
 
 //  The part of a parked WAIT that its ticket knows. The timer is in the heap of key_waiters_t.
 typedef struct {
-    heap_timer_t timer; // Must be first
-    ticket_t *ticket;   // NULL: it has none, or has lost it
+    heap_timer_t timer;    // Must be first
+    wait_ticket_t *ticket; // NULL: it has none, or has lost it
 } ticket_holder_t;
 
 //  Initialize with zeros.
 typedef struct {
     hash_table_t lines, tickets;
-    timer_heap_t timers;          // Of all tickets
+    timer_heap_t timers;           // Of all tickets
     LIST_HEAD (, ticket_line) due; // Lines whose key or tickets have changed
     size_t bytes;
 } tickets_t;
@@ -41,7 +41,7 @@ tickets_attach (struct op_context *call, ticket_holder_t *holder);
 void
 tickets_detach (struct storage *storage, ticket_holder_t *holder, uint64_t now);
 bool
-ticket_is_called (const ticket_t *ticket);
+ticket_is_called (const wait_ticket_t *ticket);
 //  Removes the ticket that the call names. Returns false if there is none.
 bool
 tickets_remove (struct op_context *call);

@@ -17,11 +17,11 @@ typedef enum {
     S_UNION = LOG_CAUSE_ZUNIONSTORE,
     S_INTERSECTION = LOG_CAUSE_ZINTERSTORE,
     S_DIFFERENCE = LOG_CAUSE_ZDIFFSTORE
-} operation_t;
+} set_operation_t;
 
 typedef struct {
     redis_request_t *request;
-    operation_t operation;
+    set_operation_t operation;
     enum { S_SUM, S_MIN, S_MAX } aggregate;
     bool stores, only_counts, with_scores;
     int64_t limit;
@@ -249,7 +249,7 @@ s_reply (const combination_t *self)
 
 //  As in Redis, a key of the wrong type is reported before an invalid option.
 static void
-s_combine (redis_request_t *request, operation_t operation, bool only_counts)
+s_combine (redis_request_t *request, set_operation_t operation, bool only_counts)
 {
     combination_t self = { request, operation, .only_counts = only_counts, .result.request = request,
                            .stores = request_command (request)->flags & COMMAND_WRITE };

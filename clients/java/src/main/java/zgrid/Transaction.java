@@ -22,7 +22,8 @@ public final class Transaction {
     private static final long ATTEMPT_MIN = 500;
     private static final long PAUSE_MIN = 4_000_000; // Nanoseconds after a conflict
     private static final long PAUSE_MAX = 500_000_000;
-    // After this many conflicts, attempts come in bursts with only the shortest pause, so that no transaction keeps losing.
+    //  After this many conflicts, attempts come in bursts with only the shortest pause, so that no transaction
+    //  keeps losing.
     private static final int PATIENT_CONFLICTS = 10;
     private static final int BURST = 5;
 
