@@ -295,7 +295,7 @@ class Asyncio(ServerCase, unittest.IsolatedAsyncioTestCase):
 
         async def place(tx: zgrid.aio.Transaction) -> None:
             await tx.map("orders").set("17", 5)
-            await tx.queue("emails").push("17")
+            await asyncio.create_task(tx.queue("emails").push("17"))
             tx.queue("emails").push("18")  # A forgotten await must not lose the job.
         async with self.aio.election("shop") as leader:
             await self.aio.transact(place, fence=leader.token)

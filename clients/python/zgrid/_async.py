@@ -3,7 +3,7 @@
 SPDX-License-Identifier: MPL-2.0
 """
 from functools import cached_property
-from typing import TYPE_CHECKING, Any, Awaitable, Dict, Generator, Iterable, Optional, Type, Union
+from typing import TYPE_CHECKING, Any, Coroutine, Dict, Generator, Iterable, Optional, Type, Union
 
 from ._elections import Leader, ObserverState
 from ._plans import DEFAULT_MAP, Key, Plans
@@ -174,11 +174,21 @@ class Queue:
         return Job(job)
 
 
-class _Done:
-    """The result of a call that may be awaited like its neighbors, but takes effect even if it is not."""
+class _Done(Coroutine[None, None, None]):
+    """The result of a call that may be awaited like its neighbors, but takes effect even if it is not. Unlike the result of
+    an `async def`, it causes no warning then."""
 
     def __await__(self) -> Generator[None, None, None]:
         yield from ()
+
+    def send(self, value: None) -> None:
+        raise StopIteration
+
+    def throw(self, error: Any, *details: Any) -> None:
+        raise error
+
+    def close(self) -> None:
+        pass
 
 
 class Transaction:
@@ -200,7 +210,7 @@ class Transaction:
             raise ValueError("a Queue has its own codec; pass its name to use another")
         return TransactionQueue(self._attempt, name._state.plans, name._state.key)
 
-    def ack(self, job: Job) -> Awaitable[None]:
+    def ack(self, job: Job) -> Coroutine[None, None, None]:
         """Acknowledges the job with the commit. If its lease has ended, Grid.transact raises LeaseLost."""
         self._attempt.ack(job)
         return _Done()
@@ -212,7 +222,7 @@ class TransactionQueue:
     def __init__(self, attempt: Attempt, plans: Plans, key: Key) -> None:
         self._attempt, self._plans, self._key = attempt, plans, key
 
-    def push(self, *values: Any, delay: Optional[float] = None) -> Awaitable[None]:
+    def push(self, *values: Any, delay: Optional[float] = None) -> Coroutine[None, None, None]:
         self._attempt.push(self._plans, self._key, values, delay)
         return _Done()
 
