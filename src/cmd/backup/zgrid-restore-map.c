@@ -187,7 +187,8 @@ s_write_collections (s_restore_t *self)
     randombytes_buf (seed, sizeof seed);
     hash_secret (&secret, seed);
     zgrid_pipeline_reset (self->pipeline);
-    bool good = archive_collections_read (&self->collections, &secret, s_write_page, self, &error)
+    bool good = archive_collections_read (&self->collections, &secret, archive_now (), s_write_page, self,
+                                          &error)
                 && s_flush_collections (self);
     archive_collections_clear (&self->collections);
     return error.status == ZGRID_OK ? good : s_fail (self, error.status, error.text);

@@ -73,7 +73,7 @@ static bool
 s_read (void)
 {
     static const hash_secret_t secret = { { 1, 2, 3 } };
-    return archive_collections_read (&s_collections, &secret, s_visit, NULL, &s_error);
+    return archive_collections_read (&s_collections, &secret, 0, s_visit, NULL, &s_error);
 }
 
 TEST_CASE ("archive_collections", .setup = s_set_up, .teardown = s_tear_down, .timeout = TEST_TIMEOUT);

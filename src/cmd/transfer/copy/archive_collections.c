@@ -4,7 +4,6 @@
 
 #include <stdlib.h>
 
-#include "host/clocks.h"
 #include "storage/job_lease.h"
 
 typedef struct {
@@ -18,6 +17,7 @@ typedef struct {
     copy_entry_fn *visit;
     void *arg;
     copy_error_t *error;
+    uint64_t wall;
     key_index_t nodes, queues; // Positions in `values`, and of a queue's first job in `jobs`
     buf_t values;              // bytes_t
     buf_t jobs;                // s_job_t, by queue and then by age
@@ -160,7 +160,7 @@ s_receive (void *arg, const char *command, copy_reply_t *reply)
     collection_op_t op = { .pages = &self->pages,
                            .key = head->key,
                            .stored = { true, true, { .data = head->value.data, .size = head->value.size } },
-                           .wall = clocks_ms (CLOCK_REALTIME),
+                           .wall = self->wall,
                            .reply = &self->reply,
                            .reply_max = UINT32_MAX };
     buf_reset (&self->reply);
@@ -258,10 +258,10 @@ s_read_remaining_jobs (s_reader_t *self)
 }
 
 bool
-archive_collections_read (const archive_collections_t *self, const hash_secret_t *secret,
+archive_collections_read (const archive_collections_t *self, const hash_secret_t *secret, uint64_t wall,
                           copy_entry_fn *visit, void *arg, copy_error_t *error)
 {
-    s_reader_t reader = { visit, arg, error, .nodes.secret = secret, .queues.secret = secret };
+    s_reader_t reader = { visit, arg, error, wall, .nodes.secret = secret, .queues.secret = secret };
     reader.pages.source = (pages_source_t) { .read = s_read_node, .arg = &reader, .memory_max = SIZE_MAX };
     bool good = !self->heads.failed && !self->companion.failed
                         && s_index_companion (&reader, buf_bytes (&self->companion))

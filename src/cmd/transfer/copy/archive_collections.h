@@ -21,8 +21,9 @@ void
 archive_collections_add_companion (archive_collections_t *self, const snapshot_chunk_entry_t *entry);
 
 //  Passes each collection to `visit`, page by page. Returns false if `visit` did, or after setting `error`.
+//  `wall` is the Unix time in milliseconds, from which the idle times of consumer groups are computed.
 bool
-archive_collections_read (const archive_collections_t *self, const hash_secret_t *secret,
+archive_collections_read (const archive_collections_t *self, const hash_secret_t *secret, uint64_t wall,
                           copy_entry_fn *visit, void *arg, copy_error_t *error);
 
 //  Frees the memory. The object can be used again.
