@@ -159,8 +159,8 @@ def check_backlog(client: Wire) -> None:
     turns = BACKLOG // 200
     run(client, ";".join(["XREADGROUP GROUP g gone COUNT 39 STREAMS backlog >; XREADGROUP GROUP g kept COUNT 1 STREAMS backlog >"]
                          * turns))
-    while run(client, "XREADGROUP GROUP g gone STREAMS backlog >")[0]:
-        pass
+    while streams := run(client, "XREADGROUP GROUP g gone STREAMS backlog >")[0]:
+        check(len(streams[0][1]) <= 4096, "a batch of %d entries would stall other keys" % len(streams[0][1]))
     _, _, deleted, pending, claimed, destroyed, length = run(client, """COPY backlog copy; RENAME copy backlog2;
         XGROUP DELCONSUMER backlog g gone; XPENDING backlog g - + 9999999; XAUTOCLAIM backlog g new 0 0 COUNT 9999999 JUSTID;
         XGROUP DESTROY backlog2 g; XLEN backlog2""")

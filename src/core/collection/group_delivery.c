@@ -3,9 +3,10 @@
 #include "consumer_group.h"
 
 #define S_BATCH_MAX (4u << 20)
-#define S_SKIPPED_BYTES 64   // Estimates of the changes that one pending entry causes: if it is passed over,
-#define S_ADJACENT_BYTES 192 // if it is changed along with its neighbors,
-#define S_SCATTERED_BYTES 1024 // and if it may be the only change in its node
+//  What a pending entry counts toward that limit. A changed one may be the only change in its node, and it
+//  takes about 20 microseconds, during which the storage actor serves no other key.
+#define S_CHANGED_BYTES 1024
+#define S_SKIPPED_BYTES 64
 #define S_AUTOCLAIM_COUNT 100
 #define S_AUTOCLAIM_COUNT_MAX (INT64_MAX / 16)
 #define S_AUTOCLAIM_ATTEMPTS 10 // Pending entries that are examined for each one that is wanted
@@ -92,7 +93,7 @@ s_read_new (s_batch_t *self, int64_t most, bool needs_ack)
     for (uint32_t rank = stream_rank_after (op, self->group.state.id);
          rank < op_length (op) && self->count < most; rank++) {
         if (!stream_read_entry (op, rank, &cursor, &entry)
-            || !s_reserve (self, S_ADJACENT_BYTES + entry.fields.size) || !stream_reply_entry (op, &entry))
+            || !s_reserve (self, S_CHANGED_BYTES + entry.fields.size) || !stream_reply_entry (op, &entry))
             return;
         self->count++;
         s_consumer (self);
@@ -112,7 +113,7 @@ s_read_history (s_batch_t *self, stream_id_t after, int64_t most)
     for (; self->count < most && group_next_pending (&self->group, &walk, &pending); self->count++) {
         stream_entry_t entry;
         bool exists = stream_find_entry (op, pending.id, &entry);
-        if (!s_reserve (self, S_SCATTERED_BYTES + (exists ? entry.fields.size : 0)))
+        if (!s_reserve (self, S_CHANGED_BYTES + (exists ? entry.fields.size : 0)))
             return;
         if (exists) {
             stream_reply_entry (op, &entry);
@@ -295,7 +296,7 @@ s_choose (s_batch_t *self, const s_claim_t *claim, stream_id_t from, int64_t mos
         size_t fields = exists && !claim->just_id ? entry.fields.size : 0;
         //  Some libraries ignore the cursor, so skipped entries must not use up the room of the first claim.
         if ((!is_skipped || self->bytes)
-            && !s_reserve (self, is_skipped ? S_SKIPPED_BYTES : S_ADJACENT_BYTES + fields))
+            && !s_reserve (self, is_skipped ? S_SKIPPED_BYTES : S_CHANGED_BYTES + fields))
             return pending.id;
         if (!is_skipped) {
             buf_add (exists ? idle : deleted, &pending.id, sizeof pending.id);
@@ -339,7 +340,7 @@ stream_autoclaim (collection_op_t *op)
         || !stream_read_bound (op, op->args[3], false, &from) || !s_read_autoclaim_options (op, &claim, &most)
         || !s_open (&batch, op, GROUP_OR_KEY_MISSING))
         return;
-    most = most < S_BATCH_MAX / S_ADJACENT_BYTES ? most : S_BATCH_MAX / S_ADJACENT_BYTES;
+    most = most < S_BATCH_MAX / S_CHANGED_BYTES ? most : S_BATCH_MAX / S_CHANGED_BYTES;
     wire_add_array (op->reply, 3);
     stream_reply_id (op, s_choose (&batch, &claim, from, most, &idle, &deleted));
     s_take_chosen (&batch, &claim, &idle);
