@@ -163,6 +163,8 @@ def check_commands(port, secrets):
         commands = [[name, b"k", *[b"1"] * 5][:abs(arity)] for name, arity, flags, *_ in ask(b"COMMAND")
                     if flag in flags and not name.startswith((b"eval", b"dm.", b"lolwut"))]
         check(len(commands) > 15, commands)
+        #  Bit 1 of the value is set already
+        commands = [[b"setbit", b"k", b"0", b"1"] if words[0] == b"setbit" else words for words in commands]
         for words in commands:
             said = [ask(*words), ask(b"MULTI"), ask(*words), ask(b"EXEC")]
             check(said[0][:7] == said[2][:7] == b"-NOPERM" and said[3].startswith(b"-EXECABORT"), (words, said))
