@@ -154,9 +154,8 @@ s_pop (op_context_t *call, collection_op_t *op, job_lease_t *lease)
 {
     uint64_t limit = call->storage->config.value_max;
     uint64_t count = call->options.given & OPT_count ? sooner (call->options.count, WIRE_TAKE_MAX) : 1;
-    if (count > 1
-        && (!(call->options.given & OPT_plain) || storage_level (call->storage) < FEATURE_TICKETS)) {
-        call_malformed (call, "only BLMPOP and BZMPOP can take several elements");
+    if (count > 1 && storage_level (call->storage) < FEATURE_TICKETS) {
+        call_malformed (call, "taking several elements needs format level 4");
         return false;
     }
     for (count = sooner (count, limit / 2 / S_RETURN_BYTES); count > 1; count /= 2) {

@@ -79,9 +79,9 @@ const op_options_t op_options[OP_LIMIT] = {
     [OP_BARRIER] = S_READ (OPT_read | OPT_ifversion),
     [OP_QUERY] = S_KEY_READ (OPT_ifversion | OPT_track),
     [OP_UPDATE] = S_KEY_WRITE (S_TTL | OPT_ifversion | OPT_queue | OPT_delay, 0),
-    [OP_TAKE] = S_KEY_WRITE (S_LEASE | OPT_attempts | OPT_count, OPT_xx | OPT_keepttl),
+    [OP_TAKE] = S_KEY_WRITE (S_LEASE | OPT_attempts, OPT_xx | OPT_keepttl),
     [OP_ACK] = S_KEY_WRITE (S_LEASE | OPT_release | OPT_delay | OPT_unseen, OPT_keepttl),
-    [OP_WAIT] = S_KEY_READ (OPT_wait | OPT_ifversion | OPT_type | OPT_count | OPT_release),
+    [OP_WAIT] = S_KEY_READ (OPT_wait | OPT_ifversion),
     [OP_RUN] = S_WRITE (OPT_read, 0),
     [OP_JOBS] = S_KEY_READ (0),
 };

@@ -26,11 +26,22 @@ extern const op_options_t op_options[OP_LIMIT];
 bool
 op_options_ignore (unsigned op, options_t *options, uint64_t unused, const char **why);
 
-//  Does that for all options that the operation does not honor.
+//  The further options of a blocked Redis client's request. Native clients do not have them.
+static inline uint64_t
+op_options_of_blocked (unsigned op, uint64_t given)
+{
+    if (op == OP_WAIT && given & OPT_ticket)
+        return OPT_type | OPT_count | OPT_release;
+    return op == OP_TAKE && given & OPT_plain ? OPT_count : 0;
+}
+
+//  Calls op_options_ignore for all options that the operation does not honor.
 static inline bool
 op_options_check (unsigned op, options_t *options, const char **why)
 {
     uint64_t unused = options->given & ~(op_options[op].honored | OPT_COMMON);
+    if (unused)
+        unused &= ~op_options_of_blocked (op, options->given);
     options->ignored = 0;
     return !unused || op_options_ignore (op, options, unused, why);
 }
