@@ -21,9 +21,9 @@
 
 //  Written by one thread, read by many.
 typedef struct {
-    _Atomic uint64_t word; // until (milliseconds of the boot clock) << 20 | generation
+    _Atomic uint64_t word;        // until (milliseconds of the boot clock) << 20 | generation
     _Atomic uint64_t isolated_at; // When the member becomes isolated unless the lease is renewed; 0: never
-    _Atomic uint64_t read_gap; // The read lease ends this much earlier. It is set before the first renewal
+    _Atomic uint64_t read_gap;    // The read lease ends this much earlier. It is set before the first renewal
 } lease_t;
 
 //  For lease_valid: a node alone in its cluster always has a lease.
@@ -89,12 +89,18 @@ lease_covers_reads (const lease_t *self, uint64_t generation, uint64_t now)
     return lease_valid (self, generation, now + lease_read_gap (self));
 }
 
+static inline uint64_t
+lease_end (const lease_t *self)
+{
+    uint64_t word = atomic_load_explicit (&((lease_t *) (uintptr_t) self)->word, memory_order_acquire);
+    return word >> LEASE_GENERATION_BITS;
+}
+
 //  True if the lease has not expired, whichever generation it belongs to.
 static inline bool
 lease_is_current (const lease_t *self, uint64_t now)
 {
-    uint64_t word = atomic_load_explicit (&((lease_t *) (uintptr_t) self)->word, memory_order_acquire);
-    return now < word >> LEASE_GENERATION_BITS;
+    return now < lease_end (self);
 }
 
 //  True if the lease is valid without reading a clock: the node is alone in its cluster.

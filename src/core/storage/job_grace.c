@@ -5,11 +5,24 @@
 #include "replication/replica.h"
 #include "job_lease.h"
 
+//  When a paused process resumes, the beacon may renew the member's lease before this actor sees that it had
+//  ended. Ticks are frequent while entries can expire, so one that comes after that end reveals the pause.
+static bool
+s_was_paused (storage_t *storage, uint64_t now)
+{
+    uint64_t end = storage->seen_lease_end;
+    storage->seen_lease_end = storage->pool.expiring && !storage->cluster.alone ? lease_end (storage->lease)
+                                                                                : 0;
+    return end && now >= end;
+}
+
 //  A disk that is merely full still accepts ACKs.
 void
 job_grace_tick (storage_t *storage, uint64_t now)
 {
-    if (!storage->cluster.view || (replica_lease (storage, now) && storage->cluster.halt <= HALT_FULL))
+    if (!storage->cluster.view)
+        return;
+    if (!s_was_paused (storage, now) && replica_lease (storage, now) && storage->cluster.halt <= HALT_FULL)
         return;
     for (uint32_t local = 0; local < storage->local_partitions; local++) {
         partition_t *part = &storage->partitions[local];

@@ -100,8 +100,8 @@ struct storage {
         uint64_t id, until;
     } follower; // The backup that reads the partitions' changes, and when another one may take over
     write_set_t write_set;
-    uint64_t working_bytes;               // What it has reported with budgets_add_working
-    bool grants_grace;                    // See limits_report_intents
+    uint64_t working_bytes; // What it has reported with budgets_add_working
+    bool grants_grace;      // See limits_report_intents
     intent_waiters_t intent_waiters;
     //  Watches
     histories_t histories;
@@ -117,6 +117,7 @@ struct storage {
     uint64_t drafts;      // How many have been begun
     buf_t arguments, result;
     companion_due_t due;
+    uint64_t seen_lease_end; // Of the member's lease at the last job_grace_tick; 0: no entry was expiring
     key_waiters_t waiters;
     tickets_t tickets;
     storage_sandbox_t sandbox;

@@ -103,6 +103,17 @@ s_lose_quorum (void)
     atomic_store (&s_copies.lease[0].word, word);
 }
 
+//  No tick sees the member without its lease.
+static void
+s_pause (void)
+{
+    uint64_t word = atomic_load (&s_copies.lease[0].word);
+    lease_set (&s_copies.lease[0], s_copies.now + 1000, word & LEASE_GENERATION_MASK);
+    s_pass (20);
+    s_copies.now += 30000;
+    atomic_store (&s_copies.lease[0].word, word);
+}
+
 static void
 s_lack_replicas (void)
 {
@@ -113,9 +124,9 @@ s_lack_replicas (void)
 
 TEST_CASE ("job_grace", .setup = s_set_up, .teardown = s_tear_down, .timeout = TEST_TIMEOUT);
 
-TEST_LOOP (a_lease_outlasts_an_outage_by_the_grace_period, 0, 3)
+TEST_LOOP (a_lease_outlasts_an_outage_by_the_grace_period, 0, 4)
 {
-    void (*const outages[]) (void) = { s_fail_over, s_lose_quorum, s_lack_replicas };
+    void (*const outages[]) (void) = { s_fail_over, s_lose_quorum, s_pause, s_lack_replicas };
     uint64_t finished = s_take (), abandoned = s_take ();
     outages[_i]();
     s_pass (JOB_GRACE_MS - 2000);
