@@ -1,5 +1,5 @@
 #!/bin/sh
-#  operator-tools.sh FOLDER: downloads Prometheus, HAProxy and the Kubernetes schemas into FOLDER, unless they
+#  operator-tools.sh DIRECTORY: downloads Prometheus, HAProxy and the Kubernetes schemas into it, unless they
 #  are there. The Debian packages are only unpacked, because installing them would start their services.
 #  SPDX-License-Identifier: MPL-2.0
 set -e
