@@ -176,6 +176,48 @@ def read_and_remove_ranges():
               "members are lost")
 
 
+def combine_in_windows():
+    """A command pauses for each window of its sources. In a script it cannot, and must give the same result."""
+    chance = random.Random(3)
+    with servers.one_node(shared=True) as grid:
+        client = redis.Redis(*grid.up().address)
+        sizes = {"a": 70000, "b": 50000, "few": 700, "some": 20000}
+        scores = {key: {b"%d" % number: chance.randrange(100) for number in chance.sample(range(100000), size)}
+                  for key, size in sizes.items()}
+        for key, members in scores.items():
+            client.pipeline(transaction=False).sadd(key, *members).zadd("z" + key, members).rpush("l" + key, *members).execute()
+        a, b, few, some = (set(members) for members in scores.values())
+
+        def summed(members, *keys):
+            return sorted(((member, sum(scores[key].get(member, 0) for key in keys)) for member in members),
+                          key=lambda pair: pair[::-1])
+
+        for command, expected in (("SUNIONSTORE result few a b a", few | a | b), ("SINTERSTORE result a b some", a & b & some),
+                                  ("SINTERSTORE result a few", a & few), ("SDIFFSTORE result a few none b", a - few - b),
+                                  ("ZUNIONSTORE result 3 za zfew zb", summed(a | b | few, "a", "b", "few")),
+                                  ("ZINTERSTORE result 3 za zb some WEIGHTS 1 1 0", summed(a & b & some, "a", "b")),
+                                  ("ZINTERSTORE result 2 za zfew", summed(a & few, "a", "few")),
+                                  ("ZDIFFSTORE result 2 za b", summed(a - b, "a")),
+                                  ("SORT la DESC STORE result", sorted(a, key=int, reverse=True)),
+                                  ("SORT a ALPHA LIMIT 5 60000 STORE result", sorted(a)[5:60005]),
+                                  ("SORT la BY nosort DESC LIMIT 9 60000 STORE result", list(scores["a"])[::-1][9:60009])):
+            for route in ((), ("EVAL", "return redis.call(unpack(ARGV))", 0)):
+                client.delete("result")
+                expect(client, len(expected), *route, *command.split())
+                stored = (client.lrange("result", 0, -1) if command.startswith("SORT") else
+                          client.smembers("result") if command[0] == "S" else client.zrange("result", 0, -1, withscores=True))
+                check(stored == expected, "%s has stored a wrong result" % command)
+
+        #  Members move between the sets meanwhile, so the union changes if its windows come from different moments.
+        movers = sorted(a - b)[:300]
+        for _ in range(3):
+            connection = start(client, "SUNIONSTORE", "result", "a", "b")
+            while not connection.can_read(0):
+                member = chance.choice(movers)
+                check(client.smove("a", "b", member) or client.smove("b", "a", member), "a member is lost")
+            check(connection.read_response() == len(a | b), "the union has mixed two versions of its sources")
+
+
 def copy_mixed_elements():
     """The gateway frees its copy of the source while it walks through it, so nothing may be read twice."""
     chance = random.Random(2)
@@ -298,6 +340,7 @@ def exercise(url):
 def scenario():
     reach_limits()
     read_and_remove_ranges()
+    combine_in_windows()
     copy_mixed_elements()
     fetch_similar_messages()
     replace_in_full_cache()

@@ -108,6 +108,7 @@ CORE_TESTS += tests/unit/redis/check_client_info
 CORE_TESTS += tests/unit/redis/check_blocking
 CORE_TESTS += tests/unit/redis/check_cmd_acl
 CORE_TESTS += tests/unit/redis/check_cmd_collection
+CORE_TESTS += tests/unit/redis/check_element_sort
 CORE_TESTS += tests/unit/redis/check_cmd_command
 CORE_TESTS += tests/unit/redis/check_cmd_connection
 CORE_TESTS += tests/unit/redis/check_cmd_generic

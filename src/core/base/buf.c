@@ -47,6 +47,21 @@ buf_add_and_release (buf_t *self, bytes_t bytes)
     buf_add (self, bytes.data, bytes.size);
 }
 
+bool
+buf_reserve_and_release (buf_t *self, size_t more)
+{
+    buf_t larger = BUF_INIT;
+    if (self->size < MEM_PAGE_MAX || self->room - self->size >= more || self->failed)
+        return buf_reserve (self, more);
+    self->failed = !buf_reserve (&larger, self->size + more);
+    if (self->failed)
+        return false;
+    buf_add_and_release (&larger, buf_bytes (self));
+    buf_discard (self);
+    *self = larger;
+    return true;
+}
+
 void
 buf_discard (buf_t *self)
 {

@@ -9,6 +9,7 @@
 #define S_SKIPPED_BYTES 64
 #define S_AUTOCLAIM_COUNT 100
 #define S_AUTOCLAIM_COUNT_MAX (INT64_MAX / 16)
+#define S_AUTOCLAIM_BATCH 1000  // Entries are claimed all over the tree, which makes each one expensive
 #define S_AUTOCLAIM_ATTEMPTS 10 // Pending entries that are examined for each one that is wanted
 
 //  The entries that one command gives to the consumer in its second argument.
@@ -340,7 +341,7 @@ stream_autoclaim (collection_op_t *op)
         || !stream_read_bound (op, op->args[3], false, &from) || !s_read_autoclaim_options (op, &claim, &most)
         || !s_open (&batch, op, GROUP_OR_KEY_MISSING))
         return;
-    most = most < S_BATCH_MAX / S_CHANGED_BYTES ? most : S_BATCH_MAX / S_CHANGED_BYTES;
+    most = most < S_AUTOCLAIM_BATCH ? most : S_AUTOCLAIM_BATCH;
     wire_add_array (op->reply, 3);
     stream_reply_id (op, s_choose (&batch, &claim, from, most, &idle, &deleted));
     s_take_chosen (&batch, &claim, &idle);

@@ -140,15 +140,12 @@ s_next_hashed_item (packer_t *self, tree_item_t *item)
     while (!self->order.failed) {
         const uint8_t *const *order = (void *) self->order.data;
         if (self->cursor < self->order.size / sizeof *order) {
-            size_t at = self->cursor++;
-            *item = packed_read_item (order[at]);
-            if (self->type != COLLECTION_SET || at == 0 || s_compare_items (&order[at - 1], &order[at]) != 0)
-                return true;
-            self->count--;
-        } else if (self->next_bucket < PACKER_BUCKETS)
-            s_open_next_bucket (self);
-        else
+            *item = packed_read_item (order[self->cursor++]);
+            return true;
+        }
+        if (self->next_bucket == PACKER_BUCKETS)
             break;
+        s_open_next_bucket (self);
     }
     return false;
 }

@@ -20,8 +20,8 @@ packer_read_member (mp_reader_t *reader, bytes_t *member, double *score);
 typedef struct {
     //  Set by the caller
     collection_type_t type;
-    buf_t members;  // As for packer_read_member, and owned by the packer. A sorted set has no duplicates
-    uint32_t count; // Has been reduced by a set's duplicates when the last piece is complete
+    buf_t members; // As for packer_read_member, and owned by the packer. Only a list may have duplicates
+    uint32_t count;
     bool is_descending;
     uint64_t seed;
     //  Private

@@ -1,22 +1,24 @@
 //  cmd_sort: SORT and SORT_RO. They run in a sandbox (combined.h), which treats the keys that BY and GET name
 //  like the undeclared keys of a script. All keys are therefore read atomically, in any partition.
 //  SPDX-License-Identifier: MPL-2.0
-#include <ctype.h>
 #include <zgrid_error.h>
 
 #include "base/args.h"
+#include "base/mem.h"
 #include "base/timer_heap.h"
 #include "collection/small_hash.h"
 #include "commands.h"
+#include "element_sort.h"
 #include "elements.h"
 #include "replacement.h"
 #include "replication/log_entry.h"
 
 //  For request_spend
 #define S_LOOKUP_WORK 200
+#define S_SORT_WORK 24 // For each element
 #define S_BYTES_PER_WORK 16
 
-#define S_LABEL_HEADER sizeof (uint32_t) // The label's size plus 1, or 0 if its key is missing
+#define S_RELEASE_BYTES (1U << 20)
 
 typedef struct {
     redis_request_t *request;
@@ -24,9 +26,10 @@ typedef struct {
     buf_t gets;                      // An array of bytes_t
     int64_t offset, limit;
     bool is_descending, is_alpha, keeps_order;
+    bool names_keys; // A pattern does
     elements_t elements;
-    buf_t labels;
-    buf_t output; // MessagePack values
+    bool has_weights; // Each element is followed by what BY has found for it
+    buf_t output;     // MessagePack values
     uint64_t output_count;
 } sort_t;
 
@@ -57,9 +60,11 @@ s_read_options (sort_t *self)
         else if (following && word_is (args[at], "BY")) {
             self->by = &args[++at];
             self->keeps_order |= !s_has_star (*self->by);
-        } else if (following && word_is (args[at], "GET"))
+            self->names_keys |= s_has_star (*self->by);
+        } else if (following && word_is (args[at], "GET")) {
             buf_add (&self->gets, &args[++at], sizeof *args);
-        else
+            self->names_keys |= s_has_star (args[at]);
+        } else
             return request_fail_syntax (request);
     }
     if (self->gets.size == 0) {
@@ -119,77 +124,64 @@ s_check_added (const sort_t *self, const buf_t *buffer, bytes_t value)
 }
 
 //  ------------------------------------------------------------------------------------------------
-//  Sorting. The array is always in ascending order, and DESC reads it backward.
+//  Sorting
 
 static bool
-s_parse_score (bytes_t text, double *score)
+s_parse_weight (const sort_t *self, bytes_t text, double *weight)
 {
-    *score = 0;
-    while (text.size > 1 && isspace (text.data[0]))
-        text = bytes_after (text, 1);
-    return text.size == 0 || word_double (text, false, score);
+    return element_parse_number (text, weight)
+           || request_fail (self->request, "ERR One or more scores can't be converted into double");
 }
 
 static bool
-s_sort_by_scores (sort_t *self)
+s_check_numbers (const sort_t *self)
 {
-    for (uint32_t at = 0; at < self->elements.count; at++) {
-        element_t *item = &self->elements.items[at];
-        value_t weight = value_bytes (item->value);
-        if (self->by && !s_look_up (self->request, *self->by, item->value, &weight))
+    bytes_t value;
+    double number;
+    for (size_t offset = 0; elements_next (&self->elements, &offset, &value, &number);)
+        if (!s_parse_weight (self, value, &number))
             return false;
-        if (!s_parse_score (weight.bytes, &item->score))
-            return request_fail (self->request, "ERR One or more scores can't be converted into double");
-    }
-    elements_sort (&self->elements, element_compare_scores);
     return true;
 }
 
-static bytes_t
-s_label_text (const uint8_t *label)
-{
-    uint32_t header = bytes_load4 (label);
-    return bytes_of (label + S_LABEL_HEADER, header ? header - 1 : 0);
-}
-
-//  A missing label comes before an empty one. Equal labels keep the order in which they were stored.
-static int
-s_compare_labels (const void *left, const void *right)
-{
-    const uint8_t *a = ((const element_t *) left)->label, *b = ((const element_t *) right)->label;
-    int order = bytes_compare (s_label_text (a), s_label_text (b));
-    if (order == 0)
-        order = (bytes_load4 (a) != 0) - (bytes_load4 (b) != 0);
-    return order ? order : (a > b) - (a < b);
-}
-
-static element_t *
-s_element_at (const sort_t *self, uint32_t index)
-{
-    return &self->elements.items[self->is_descending ? self->elements.count - 1 - index : index];
-}
-
-//  DESC stores the labels backward, so that elements with equal labels still keep their original order.
 static bool
-s_sort_by_labels (sort_t *self, bytes_t pattern)
+s_add_weight (const sort_t *self, bytes_t element, buf_t *weighted)
 {
-    for (uint32_t at = 0; at < self->elements.count; at++) {
-        value_t text;
-        if (!s_look_up (self->request, pattern, s_element_at (self, at)->value, &text))
-            return false;
-        uint32_t header = text.kind == VALUE_NIL ? 0 : (uint32_t) text.bytes.size + 1;
-        buf_add (&self->labels, &header, sizeof header);
-        buf_add (&self->labels, text.bytes.data, text.bytes.size);
-        if (!s_check_added (self, &self->labels, text.bytes))
-            return false;
-    }
-    const uint8_t *label = self->labels.data;
-    for (uint32_t at = 0; at < self->elements.count; at++) {
-        s_element_at (self, at)->label = label;
-        label += S_LABEL_HEADER + s_label_text (label).size;
-    }
-    elements_sort (&self->elements, s_compare_labels);
-    return true;
+    value_t weight;
+    double number = 0;
+    if (!s_look_up (self->request, *self->by, element, &weight)
+        || (!self->is_alpha && !s_parse_weight (self, weight.bytes, &number)))
+        return false;
+    wire_add_bytes (weighted, element);
+    if (!self->is_alpha)
+        wire_add_real (weighted, number);
+    else if (weight.kind == VALUE_NIL)
+        wire_add_nil (weighted);
+    else
+        wire_add_bytes (weighted, weight.bytes);
+    return s_check_added (self, weighted, weight.bytes);
+}
+
+static bool
+s_add_weights (sort_t *self)
+{
+    buf_t weighted = BUF_INIT;
+    bool added = true;
+    bytes_t value;
+    double unused;
+    for (size_t offset = 0; added && elements_next (&self->elements, &offset, &value, &unused);)
+        added = s_add_weight (self, value, &weighted);
+    buf_discard (&self->elements.values);
+    self->elements.values = weighted;
+    self->has_weights = true;
+    return added;
+}
+
+static bool
+s_sort_by (sort_t *self, element_order_t order)
+{
+    return element_sort (&self->elements.values, order, self->is_descending)
+           || request_fail (self->request, REDIS_OOM);
 }
 
 //  Reads and sorts the elements, and clamps the offset and the limit.
@@ -202,43 +194,69 @@ s_sort (sort_t *self)
     self->offset = self->offset < 0 ? 0 : (int64_t) sooner ((uint64_t) self->offset, source.count);
     if (self->limit < 0 || self->limit > source.count - self->offset)
         self->limit = source.count - self->offset;
-    if (self->keeps_order && source.type != COLLECTION_SET) {
+    bool is_range = self->keeps_order && source.type != COLLECTION_SET;
+    if (is_range) {
         int64_t after = source.count - self->offset - self->limit;
         source.first = (uint32_t) (self->is_descending ? after : self->offset);
         source.count = (uint32_t) self->limit;
         self->offset = 0;
-        return elements_read (&self->elements, &source, 1);
     }
-    if (!elements_read (&self->elements, &source, 1))
+    elements_begin (&self->elements, self->request, false, !self->names_keys);
+    if (!request_spend (self->request, (int64_t) source.count * S_SORT_WORK)
+        || !elements_append_source (&self->elements, &source))
         return false;
+    if (is_range)
+        return s_sort_by (self, ORDER_BY_POSITION);
     //  A set has no order to keep. Redis sorts it alphabetically too if the result must be repeatable.
-    if (self->keeps_order || (self->is_alpha && !self->by)) {
-        elements_sort (&self->elements, element_compare_values);
-        return true;
-    }
-    return self->is_alpha ? s_sort_by_labels (self, *self->by) : s_sort_by_scores (self);
+    if (self->keeps_order || (self->is_alpha && !self->by))
+        return s_sort_by (self, ORDER_BY_VALUE);
+    if (!self->by)
+        return s_check_numbers (self) && s_sort_by (self, ORDER_BY_NUMBER);
+    return s_add_weights (self) && s_sort_by (self, self->is_alpha ? ORDER_BY_LABEL : ORDER_BY_SCORE);
 }
 
 //  ------------------------------------------------------------------------------------------------
 //  The result
 
 static bool
-s_collect (sort_t *self)
+s_add_output (sort_t *self, bytes_t element)
 {
     const bytes_t *patterns = (const bytes_t *) (void *) self->gets.data;
-    for (int64_t at = self->offset; at < self->offset + self->limit && at < self->elements.count; at++)
-        for (size_t get = 0; get < self->gets.size / sizeof *patterns; get++) {
-            value_t value;
-            if (!s_look_up (self->request, patterns[get], s_element_at (self, (uint32_t) at)->value, &value))
-                return false;
-            if (value.kind == VALUE_NIL && !self->destination)
-                wire_add_nil (&self->output);
-            else
-                wire_add_bytes (&self->output, value.bytes);
-            self->output.failed |= ++self->output_count > UINT32_MAX;
-            if (!s_check_added (self, &self->output, value.bytes))
-                return false;
+    for (size_t get = 0; get < self->gets.size / sizeof *patterns; get++) {
+        value_t value;
+        if (!s_look_up (self->request, patterns[get], element, &value))
+            return false;
+        if (value.kind == VALUE_NIL && !self->destination)
+            wire_add_nil (&self->output);
+        else
+            wire_add_bytes (&self->output, value.bytes);
+        self->output.failed |= ++self->output_count > UINT32_MAX;
+        if (!s_check_added (self, &self->output, value.bytes))
+            return false;
+    }
+    return true;
+}
+
+//  The sorted elements are returned to the system while the output grows.
+static bool
+s_collect (sort_t *self)
+{
+    const buf_t *sorted = &self->elements.values;
+    mp_reader_t reader = mp_of (buf_bytes (sorted));
+    size_t released = 0;
+    bytes_t element;
+    (void) buf_reserve (&self->output, sorted->size); // A failure shows when something is added
+    for (int64_t at = 0; at < self->offset + self->limit && !mp_at_end (&reader); at++) {
+        if (!mp_bytes (&reader, &element) || (self->has_weights && !mp_skip (&reader)))
+            break;
+        if (at >= self->offset && !s_add_output (self, element))
+            return false;
+        size_t used = (size_t) (reader.at - sorted->data);
+        if (used - released >= S_RELEASE_BYTES) {
+            mem_release_within (sorted->data + released, used - released, sorted->data, used);
+            released = used;
         }
+    }
     return true;
 }
 
@@ -263,11 +281,10 @@ s_finish (sort_t *self)
 void
 cmd_sort (redis_request_t *request)
 {
-    sort_t self = { request, .limit = -1, .elements.request = request };
+    sort_t self = { request, .limit = -1 };
     bool has_result = s_read_options (&self) && elements_enter (request) && s_sort (&self)
                       && s_collect (&self);
     elements_clear (&self.elements);
-    buf_discard (&self.labels);
     buf_clear (&self.gets);
     if (has_result)
         s_finish (&self);

@@ -112,20 +112,15 @@ s_add_in_pieces (replaced_key_t *self, packer_t *set)
 }
 
 bool
-replacement_packs (const redis_request_t *request, size_t bytes)
-{
-    return bytes > (size_t) 2 * PAGE_SIZE_MAX && request_has_feature (request, FEATURE_CAUSES);
-}
-
-bool
 replacement_store (redis_request_t *request, bytes_t key, unsigned cause, packer_t *set)
 {
     replaced_key_t target = { request, request_map (request), key, .cause = cause };
     set->seed = hash_key (request_secret (request), target.key);
     bool stored = s_remove (&target, set->count ? LOG_CAUSE_STEP : OP_DEL);
+    bool packs = set->members.size > (size_t) 2 * PAGE_SIZE_MAX
+                 && request_has_feature (request, FEATURE_CAUSES);
     if (stored && set->count)
-        stored = replacement_packs (request, set->members.size) ? s_add_in_pieces (&target, set)
-                                                                : s_add_at_once (&target, set);
+        stored = packs ? s_add_in_pieces (&target, set) : s_add_at_once (&target, set);
     packer_clear (set);
     return stored;
 }

@@ -9,10 +9,6 @@
 #include "redis/connection/redis_request.h"
 #include "collection/packer.h"
 
-//  True if a set with this many bytes of members will be packed, which also removes duplicates.
-bool
-replacement_packs (const redis_request_t *request, size_t bytes);
-
 //  Stores a list, set or sorted set under a key. The command must not read anything afterward.
 //  The cause is as in log_entry.h. It clears the packer.
 bool

@@ -109,6 +109,9 @@ typedef struct {
     void (*release_copies) (void *arg, const bytes_t *key);
     //  Only in a sandbox: true if the run has lacked data, so that its results will be thrown away.
     bool (*will_run_again) (void *arg);
+    //  Only in a sandbox: the keys of a run that consists of this command alone, which may then release their
+    //  nodes and pause (read_set_pause). Otherwise NULL.
+    struct read_set *(*own_keys) (void *arg);
     //  Only in a sandbox: see request_load_key and request_spend.
     bool (*load_key) (void *arg, bytes_t key);
     bool (*spend) (void *arg, int64_t work);

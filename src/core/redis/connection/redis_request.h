@@ -220,5 +220,7 @@ void
 request_release_copies (const redis_request_t *request, const bytes_t *key);
 bool
 request_will_run_again (const redis_request_t *request);
+struct read_set *
+request_own_keys (const redis_request_t *request);
 
 #endif

@@ -135,3 +135,9 @@ request_will_run_again (const redis_request_t *request)
 {
     return request->gateway->port.will_run_again (request->gateway->port.arg);
 }
+
+struct read_set *
+request_own_keys (const redis_request_t *request)
+{
+    return request->gateway->port.own_keys (request->gateway->port.arg);
+}

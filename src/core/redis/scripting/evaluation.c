@@ -360,7 +360,7 @@ s_add_missing (evaluation_t *self)
             why = REDIS_OOM;
     }
     self->fault = why;
-    self->progress = keys->count;
+    self->progress = keys->count + keys->pauses;
     for (uint32_t at = 0; at < keys->count; at++)
         self->progress += node_cache_wanted (keys->keys[at].nodes);
     buf_discard (&self->job.missing);

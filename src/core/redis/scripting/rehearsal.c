@@ -131,6 +131,16 @@ s_is_final (const rehearsal_t *self)
     return self->caller.is_last && self->script->may_slice && !rehearsal_lacks (self);
 }
 
+//  For gateway_port_t.own_keys. A run with a budget may be cut off at any point.
+static read_set_t *
+s_own_keys (void *arg)
+{
+    const rehearsal_t *self = arg;
+    return self->caller.is_first && s_is_final (self) && !self->script->work && !self->script->read_node
+               ? self->script->keys
+               : NULL;
+}
+
 //  For gateway_port_t.record_only.
 static bool
 s_record_only (void *arg, const grid_request_t *record, uint64_t cost)
@@ -174,6 +184,7 @@ rehearsal_new (const gateway_config_t *config)
                             .record_only = s_record_only,
                             .release_copies = s_release_copies,
                             .will_run_again = s_will_run_again,
+                            .own_keys = s_own_keys,
                             .load_key = s_load_for_command,
                             .spend = s_spend };
     storage_config_t storage = { .actors = 1,

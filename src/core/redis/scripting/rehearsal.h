@@ -58,6 +58,7 @@ typedef struct {
     bool reads;      // Commands that write are refused
     buf_t *messages; // Gets requests of PUBLISH, which have reached nobody yet
     bool is_last;    // Only one command is left in the run
+    bool is_first;   // Nothing has come before it
 } rehearsal_caller_t;
 bool
 rehearsal_enter (rehearsal_t *self, const rehearsal_caller_t *caller);

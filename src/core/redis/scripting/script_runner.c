@@ -163,8 +163,12 @@ s_has_failed_at_limit (const script_runner_t *self, const script_step_t *step)
 static bool
 s_run_step (script_runner_t *self, script_job_t *job, script_step_t *step)
 {
-    rehearsal_caller_t caller = { step->database, step->is_script, step->reads, &step->messages,
-                                  .is_last = !step->is_script && step == job->steps + job->count - 1 };
+    rehearsal_caller_t caller = { step->database,
+                                  step->is_script,
+                                  step->reads,
+                                  &step->messages,
+                                  .is_last = !step->is_script && step == job->steps + job->count - 1,
+                                  .is_first = step == job->steps };
     buf_reset (&step->reply);
     buf_reset (&step->messages);
     if (!rehearsal_enter (self->rehearsal, &caller))

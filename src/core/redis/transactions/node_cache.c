@@ -80,15 +80,21 @@ node_cache_forget (node_cache_t *self)
 }
 
 void
-node_cache_destroy (node_cache_t **self_p)
+node_cache_reset (node_cache_t *self)
 {
-    node_cache_t *self = *self_p;
     if (!self)
         return;
     node_cache_forget (self);
     hash_table_clear (&self->wanted, mem_free);
     buf_clear (&self->commands);
-    mem_free (self);
+    *self = (node_cache_t) { 0 };
+}
+
+void
+node_cache_destroy (node_cache_t **self_p)
+{
+    node_cache_reset (*self_p);
+    mem_free (*self_p);
     *self_p = NULL;
 }
 

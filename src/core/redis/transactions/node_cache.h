@@ -22,6 +22,10 @@ node_cache_destroy (node_cache_t **self_p);
 void
 node_cache_forget (node_cache_t *self);
 
+//  Frees the nodes and forgets what was wanted, so the key need not be read again. Accepts NULL.
+void
+node_cache_reset (node_cache_t *self);
+
 //  A node that was asked for and did not come is absent.
 node_answer_t
 node_cache_find (node_cache_t *self, uint64_t number, bytes_t *value);

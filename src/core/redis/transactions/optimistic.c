@@ -542,7 +542,8 @@ s_read (optimistic_t *self)
     else if (!self->reservation
              && (self->reservation = reservation_new (self->request, &self->keys, s_store_key)))
         s_forget_values (self);
-    self->bytes = self->next_read = 0;
+    self->bytes = self->keys.paused.bytes;
+    self->next_read = 0;
     self->reads_again = false;
     for (uint32_t at = 0; at < self->keys.count; at++) {
         read_key_t *key = &self->keys.keys[at];

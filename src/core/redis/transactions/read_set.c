@@ -74,9 +74,39 @@ read_set_prune (read_set_t *self)
     self->count = kept;
 }
 
+static void
+s_drop_paused (read_set_t *self)
+{
+    if (self->paused.state)
+        self->paused.destroy (self->paused.state);
+    self->paused = (paused_command_t) { 0 };
+}
+
+void
+read_set_pause (read_set_t *self, paused_command_t command)
+{
+    s_drop_paused (self);
+    self->paused = command;
+    self->pauses++;
+    for (uint32_t at = 0; at < self->count; at++)
+        self->keys[at].paused_version = self->keys[at].version;
+}
+
+void *
+read_set_resume (read_set_t *self)
+{
+    for (uint32_t at = 0; self->paused.state && at < self->count; at++)
+        if (self->keys[at].paused_version != self->keys[at].version)
+            s_drop_paused (self);
+    void *state = self->paused.state;
+    self->paused = (paused_command_t) { 0 };
+    return state;
+}
+
 void
 read_set_forget_nodes (read_set_t *self)
 {
+    s_drop_paused (self);
     for (uint32_t at = 0; at < self->count; at++)
         if (node_cache_wanted (self->keys[at].nodes)) {
             node_cache_forget (self->keys[at].nodes);
@@ -87,6 +117,7 @@ read_set_forget_nodes (read_set_t *self)
 void
 read_set_reset (read_set_t *self)
 {
+    s_drop_paused (self);
     if (self->capacity > S_KEPT_KEYS)
         read_set_clear (self);
     while (self->count)
@@ -97,6 +128,7 @@ read_set_reset (read_set_t *self)
 void
 read_set_clear (read_set_t *self)
 {
+    s_drop_paused (self);
     for (uint32_t at = 0; at < self->count; at++)
         s_clear_key (&self->keys[at]);
     key_index_clear (&self->index);

@@ -15,6 +15,7 @@ typedef struct {
     uint32_t database;
     uint64_t version;         // 0: the key does not exist
     uint64_t watched_version; // As WATCH saw it
+    uint64_t paused_version;  // When the command paused
     int64_t ttl;              // Milliseconds left; -1: none
     node_cache_t *nodes;      // Of a collection, whose head is the value; NULL: it has never had any
     bool is_collection;
@@ -28,11 +29,20 @@ typedef struct {
     bool reserved;  // The command's reservation covers it
 } read_key_t;
 
-//  Initialize with the secret of the index, and otherwise zeros.
+//  What a command has computed from the keys so far, while it waits for more of their nodes.
 typedef struct {
+    void *state; // NULL if no command has paused
+    void (*destroy) (void *state);
+    uint64_t bytes;
+} paused_command_t;
+
+//  Initialize with the secret of the index, and otherwise zeros.
+typedef struct read_set {
     key_index_t index;
     read_key_t *keys;
     uint32_t count, capacity;
+    paused_command_t paused;
+    uint32_t pauses; // How many there have been
 } read_set_t;
 
 //  Returns NULL if the key is not in the set. Pointers to keys are valid until a key is added or removed.
@@ -44,9 +54,16 @@ read_set_add (read_set_t *self, uint32_t database, bytes_t name);
 //  Removes the keys that are not declared, used or reserved.
 void
 read_set_prune (read_set_t *self);
-//  Frees the nodes of large collections, which become unknown but keep their versions.
+//  Frees the nodes of large collections, which become unknown but keep their versions. A paused command
+//  has to start over.
 void
 read_set_forget_nodes (read_set_t *self);
+//  Takes over a command's state until read_set_resume.
+void
+read_set_pause (read_set_t *self, paused_command_t command);
+//  Gives that state back to the caller. Returns NULL if there is none, or if a key has changed meanwhile.
+void *
+read_set_resume (read_set_t *self);
 //  Removes all keys. The set can be used again.
 void
 read_set_clear (read_set_t *self);
@@ -71,6 +88,6 @@ read_key_watches_absence (const read_key_t *key)
 
 //  Removes all keys, but keeps small tables for the next use.
 void
-    read_set_reset (read_set_t *self);
+read_set_reset (read_set_t *self);
 
 #endif
