@@ -51,6 +51,7 @@ const (
 	learnSilence  = 250
 	learnPause    = 100   // Between two questions for routes
 	learnAgain    = 10000 // While in use
+	learnWaiting  = 1500  // While a LOCK waits, because its silence does not show whether the router is alive
 	shunned       = 2000  // An owner that was silent is avoided for so long
 	batchMost     = 256   // Requests in a message: more gain nothing
 	bodyMost      = 1 << 20

@@ -352,9 +352,21 @@ func (m *machine) look() {
 				late = m.overdue(r)
 			}
 			due = min(due, late)
+			if r.kind == waits {
+				due = min(due, m.checkRouter())
+			}
 		}
 		m.lookAt = min(m.lookAt, due)
 	}
+}
+
+// checkRouter returns when to do so again.
+func (m *machine) checkRouter() int64 {
+	if m.learnedAt+learnWaiting > m.now {
+		return m.learnedAt + learnWaiting
+	}
+	m.learnSoon()
+	return m.now + learnWaiting
 }
 
 func (m *machine) lookAtLink(link *link) {

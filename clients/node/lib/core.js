@@ -28,6 +28,7 @@ const CONNECT_MIN = 5000; // A connection attempt gets the timeout, but at least
 const LEARN_SILENCE = 250;
 const LEARN_PAUSE = 100; // Between two questions for routes
 const LEARN_AGAIN = 10000; // While in use
+const LEARN_WAITING = 1500; // While a LOCK waits, because its silence does not show whether the router is alive
 const LEARN_ISOLATED = 1000; // While the router has no quorum
 const SHUN = 2000; // An owner that was silent is avoided for so long
 const BATCH = 256; // Requests in a message: more gain nothing
@@ -643,10 +644,17 @@ class Machine {
       if (request.state === FLYING) {
         let late = request.silentUntil + SILENCE * 2 ** Math.min(request.losses, 3);
         if (late <= this.now) late = this.overdue(request);
-        due = Math.min(due, late);
+        due = Math.min(due, late, request.kind === WAITS ? this.checkRouter() : Infinity);
       }
       this.lookAt = Math.min(this.lookAt, due);
     }
+  }
+
+  //  Returns when to do so again.
+  checkRouter() {
+    if (this.learnedAt + LEARN_WAITING > this.now) return this.learnedAt + LEARN_WAITING;
+    this.learnSoon();
+    return this.now + LEARN_WAITING;
   }
 
   lookAtLink(link) {

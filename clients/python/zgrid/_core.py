@@ -25,6 +25,7 @@ CONNECT_MIN = 5.0   # A connection attempt gets the timeout, but at least this l
 LEARN_SILENCE = 0.25
 LEARN_PAUSE = 0.1   # Between two questions for routes
 LEARN_AGAIN = 10.0  # While in use
+LEARN_WAITING = 1.5  # While a LOCK waits, because its silence does not show whether the router is alive
 LEARN_ISOLATED = 1.0  # While the router has no quorum
 SHUN = 2.0          # An owner that was silent is avoided for so long
 BATCH = 256         # Requests in a message: more gain nothing
@@ -695,8 +696,15 @@ class Machine:
                 late = request.silent_until + SILENCE * 2 ** min(request.losses, 3)
                 if late <= self.now:
                     late = self._overdue(request)
-                due = min(due, late)
+                due = min(due, late, self._check_router() if request.kind == WAITS else NEVER)
             self.look_at = min(self.look_at, due)
+
+    def _check_router(self) -> float:
+        """Returns when to do so again."""
+        if self.learned_at + LEARN_WAITING > self.now:
+            return self.learned_at + LEARN_WAITING
+        self.learn_soon()
+        return self.now + LEARN_WAITING
 
     def _look_at_link(self, link: Link) -> None:
         if link.state == CONNECTING:

@@ -33,6 +33,8 @@ final class Machine {
     private static final int LEARN_SILENCE = 250;
     private static final int LEARN_PAUSE = 100; // Between two questions for routes
     private static final int LEARN_AGAIN = 10000; // While in use
+    //  While a LOCK waits, because its silence does not show whether the router is alive
+    private static final int LEARN_WAITING = 1500;
     private static final int SHUN = 2000; // An owner that was silent is avoided for so long
     private static final int BATCH = 256; // Requests in a message: more gain nothing
     private static final int BODY = 1 << 20; // Bytes in a message, unless a single request is larger
@@ -607,9 +609,17 @@ final class Machine {
                 if (request.poll) late += request.patience();
                 if (late <= now) late = overdue(request);
                 due = Math.min(due, late);
+                if (request.kind == Kind.WAITS) due = Math.min(due, checkRouter());
             }
             lookAt = Math.min(lookAt, due);
         }
+    }
+
+    /** Returns when to do so again. */
+    private long checkRouter() {
+        if (learnedAt + LEARN_WAITING > now) return learnedAt + LEARN_WAITING;
+        learnSoon();
+        return now + LEARN_WAITING;
     }
 
     private void lookAtLink(Link link) {
