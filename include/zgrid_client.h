@@ -124,7 +124,8 @@ ZGRID_EXPORT ZGRID_CHECKED int
 zgrid_client_check_key (const char *file, char *why, size_t room);
 
 //  Destroys a client, after giving its requests up to its timeout to finish. It does not wait for a lock, a
-//  job or a change. Futures that are still unfinished end with ZGRID_MAYBE (writes that were sent) or
+//  job or a change, and gives back the locks and jobs that unfinished futures are still granted.
+//  Futures that are still unfinished end with ZGRID_MAYBE (writes that were sent) or
 //  ZGRID_TIMEOUT. All futures stay valid until they are destroyed; pipelines must be destroyed before. Sets
 //  *self_p to NULL. Accepts NULL.
 ZGRID_EXPORT void

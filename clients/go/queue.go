@@ -261,7 +261,7 @@ func (q *Queue[V]) Job(receipt string) *Job[V] {
 // delivered again, or the job was already acknowledged or released.
 //
 // During an outage it keeps trying until the context's deadline, and without one for at least 30 seconds.
-// It is sent even if the context has already ended, as it has when a worker shuts down, and then waits at most 250 ms.
+// If the context is cancelled, as it is when a worker shuts down, the request still gets the client's timeout.
 func (j *Job[V]) Ack(ctx context.Context) (bool, error) {
 	return j.finish(ctx)
 }
@@ -280,13 +280,31 @@ func (j *Job[V]) finish(ctx context.Context, options ...pair) (bool, error) {
 	if j.committed.Load() {
 		return false, nil
 	}
-	if endOf(ctx) != nil {
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(context.Background(), releaseGrace)
-		defer cancel()
-	}
+	ctx, cancel := lingering(ctx, j.queue.source.grid.timeout)
+	defer cancel()
 	_, err := j.queue.call(ctx, write, "ACK", j.Receipt, options...)
 	return existed(err)
+}
+
+// lingering returns a context that outlasts the cancellation of ctx by grace, but keeps its deadline unless that has passed.
+func lingering(ctx context.Context, grace time.Duration) (context.Context, context.CancelFunc) {
+	if ctx.Done() == nil {
+		return ctx, func() {}
+	}
+	detached := context.WithoutCancel(ctx)
+	var cancel context.CancelFunc
+	if deadline, ok := ctx.Deadline(); !ok {
+		detached, cancel = context.WithCancel(detached)
+	} else if time.Now().Before(deadline) {
+		detached, cancel = context.WithDeadline(detached, deadline)
+	} else {
+		return context.WithTimeout(detached, releaseGrace)
+	}
+	stop := context.AfterFunc(ctx, func() { time.AfterFunc(grace, cancel) })
+	return detached, func() {
+		stop()
+		cancel()
+	}
 }
 
 // Extend makes the lease end this long from now. It returns false if the lease is gone.

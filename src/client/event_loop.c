@@ -5,9 +5,10 @@
 
 #define S_POLL_MAX 64 // Sockets polled together; further ones take turns of S_SHORT_MS
 #define S_SHORT_MS 5
-#define S_SETTLE_MS 20     // Longest wait of a flush for a connection that is being made
-#define S_GLANCE_MS 50     // Interval for receiving pushes where no reply is expected
-#define S_ABANDONED_MS 500 // A call that has already failed must not delay the close by another timeout
+#define S_SETTLE_MS 20 // Longest wait of a flush for a connection that is being made
+#define S_GLANCE_MS 50 // Interval for receiving pushes where no reply is expected
+//  How long a close waits for calls that have already failed. It covers a failover, but not another timeout.
+#define S_ABANDONED_MS 2500
 
 //  Sends what can be sent; `all`: also incomplete batches.
 static void
@@ -158,6 +159,7 @@ void
 wait_for_requests (zgrid_client_t *self)
 {
     uint64_t start = wait_clock (), until = start + self->timeout_ms;
+    future_cancel_acquisitions (self);
     for (uint64_t now = start; now < until && future_any_worth_waiting (self, now < start + S_ABANDONED_MS);
          now = wait_clock ())
         wait_turn (self, until);

@@ -135,6 +135,15 @@ s_overdue (zgrid_client_t *client, zgrid_future_t *self)
 
 //  Futures must leave all queues before they are freed.
 static void
+s_finish_ended (zgrid_client_t *client, struct futures *ended)
+{
+    if (!LIST_EMPTY (ended))
+        wait_sweep (client);
+    while (!LIST_EMPTY (ended))
+        s_done (client, LIST_FIRST (ended));
+}
+
+static void
 s_end_overdue (zgrid_client_t *client, uint64_t now)
 {
     struct futures ended = LIST_HEAD_INITIALIZER (ended);
@@ -149,10 +158,7 @@ s_end_overdue (zgrid_client_t *client, uint64_t now)
         s_unlink (self);
         LIST_INSERT_HEAD (&ended, self, place);
     }
-    if (!LIST_EMPTY (&ended))
-        wait_sweep (client);
-    while (!LIST_EMPTY (&ended))
-        s_done (client, LIST_FIRST (&ended));
+    s_finish_ended (client, &ended);
 }
 
 void
@@ -198,6 +204,23 @@ future_any_worth_waiting (const zgrid_client_t *client, bool with_abandoned)
             return true;
     }
     return false;
+}
+
+void
+future_cancel_acquisitions (zgrid_client_t *client)
+{
+    struct futures ended = LIST_HEAD_INITIALIZER (ended);
+    for (zgrid_future_t *self = LIST_FIRST (&client->open), *next; self; self = next) {
+        client_request_t *item = &self->item;
+        next = LIST_NEXT (self, place);
+        if (self->orphan || !(item->op == OP_TAKE || (item->op == OP_LOCK && item->waits)))
+            continue;
+        self->entry = entry_of (reply_overdue (item));
+        future_give_up (client, item);
+        s_unlink (self);
+        LIST_INSERT_HEAD (&ended, self, place);
+    }
+    s_finish_ended (client, &ended);
 }
 
 void

@@ -299,6 +299,20 @@ TEST (what_nobody_waits_for_any_more_is_given_back)
     }
 }
 
+TEST (destroying_a_client_gives_back_the_lock_of_an_unfinished_future)
+{
+    zgrid_client_t *client = client_clone (s_clients[2]);
+    uint64_t token;
+    ck_assert_int_eq (zgrid_client_trylock (client, "m", s_key (0), S_HOUR, &token), ZGRID_OK);
+    zgrid_future_t *future = zgrid_client_lock_future (client, "m", s_key (1), S_HOUR, S_LONG);
+    zgrid_client_flush (client);
+    zgrid_client_destroy (&client);
+    ck_assert (zgrid_future_done (future));
+    zgrid_future_destroy (&future);
+    ck_assert_int_eq (zgrid_client_trylock (s_clients[0], "m", s_key (0), 0, &token), ZGRID_LOCKED);
+    ck_assert_int_eq (zgrid_client_trylock (s_clients[0], "m", s_key (1), 0, &token), ZGRID_OK);
+}
+
 //  As if the answer did not come in time: the item is given up as a deadline gives it up.
 TEST (what_was_given_up_in_doubt_is_asked_about_and_given_back)
 {
