@@ -15,7 +15,9 @@
 
 #define S_WINDOW 16384
 //  For request_spend. It sends a command with more than two windows to the thread on which it can pause.
+//  Small sources are exempt, because many commands can share one budget.
 #define S_ELEMENT_WORK 16
+#define S_EXEMPT_ELEMENTS 4096
 #define S_FLOAT64 0xcb // MessagePack's tag. Scores always have this form, so that they can be overwritten
 #define S_SCORE_SIZE (1 + sizeof (double))
 #define S_NUMBER_SIZE sizeof "18446744073709551615"
@@ -163,7 +165,8 @@ elements_read_window (elements_t *self, const element_source_t *source, element_
 {
     *window = (element_window_t) { .has_scores = self->has_scores && source->type == COLLECTION_ZSET };
     if (source->count) {
-        if (!request_spend (self->request, (int64_t) source->count * S_ELEMENT_WORK)
+        int64_t work = source->count > S_EXEMPT_ELEMENTS ? (int64_t) source->count * S_ELEMENT_WORK : 0;
+        if (!request_spend (self->request, work)
             || !(source->type == COLLECTION_SET ? s_read_set (self, source, &window->reader)
                                                 : s_read_range (self, source, window)))
             return false;
