@@ -189,6 +189,8 @@ libzgrid_core_la_SOURCES += src/core/redis/commands/cmd_acl.c src/core/redis/com
     src/core/redis/commands/cmd_collection.c src/core/redis/commands/cmd_command.c \
     src/core/redis/commands/cmd_config.c src/core/redis/commands/cmd_connection.c src/core/redis/commands/cmd_expire.c \
     src/core/redis/commands/cmd_generic.c src/core/redis/commands/cmd_info.c src/core/redis/commands/cmd_latency.c \
+    src/core/redis/commands/cmd_slowlog.c src/core/redis/connection/command_stats.c src/core/redis/connection/command_stats.h \
+    src/core/redis/connection/slow_command.c src/core/redis/connection/slow_command.h \
     src/core/redis/commands/cmd_lcs.c src/core/redis/commands/cmd_many.c src/core/redis/commands/cmd_multi.c \
     src/core/redis/commands/cmd_olric.c src/core/redis/commands/cmd_olric_stats.c src/core/redis/commands/cmd_pubsub.c \
     src/core/redis/commands/cmd_scan.c src/core/redis/commands/cmd_script.c src/core/redis/commands/cmd_server.c \

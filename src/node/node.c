@@ -182,6 +182,7 @@ s_start_router (zgrid_node_t *self, uint32_t index)
         .partitions = self->partitions,
         .batch_max = settings_uint (self->settings, SETTING_limits_batch_records),
         .value_max = settings_uint (self->settings, SETTING_limits_value_max),
+        .slow_ms = (settings_uint (self->settings, SETTING_stats_slow) + 999) / 1000,
         .resolves = first && !has_gateway && (node_has_peers (self) || node_has_disk (self)),
         .queue_max = S_QUEUE_MAX,
         .node = self->id,

@@ -168,6 +168,8 @@ node_gateway_config (const zgrid_node_t *self)
         .pop_lease = s_number (self, SETTING_gateway_pop_lease),
         .sentinel_names = node_text (self, SETTING_gateway_sentinel_names),
         .sentinel_anonymous = settings_bool (self->settings, SETTING_gateway_sentinel_anonymous),
+        .clock = actor_nanoseconds,
+        .slow = s_number (self, SETTING_stats_slow) * 1000,
         .execute = commands_execute,
         .interpreter = lua_interpreter (),
         .script_steps = s_number (self, SETTING_gateway_script_steps),

@@ -110,17 +110,15 @@ def slow(address):
         check(wire.value("CONFIG", "SET", "latency-monitor-threshold", "1", "hz", "20") == b"OK", "CONFIG SET")
         wire.value("DM.PUT", "map", "key", "x" * 5000000)
         wire.value("SET", "large", "x" * 5000000)
-        #  At this threshold, the node's own search for unfinished transactions is logged too
-        entries = [entry for entry in wire.value("SLOWLOG", "GET", "-1") if entry[3][:2] != [b"SCAN", b"zgrid.intents"]]
-        number, when, took, words, *_ = entries[0]
-        check(number > 0 and when > 1e9 and took > 0 and words[0] == b"PUT", "SLOWLOG GET")
+        number, when, took, words, *_ = wire.value("SLOWLOG", "GET", "-1")[0]
+        check(number > 0 and when > 1e9 and took > 0 and words[:2] == [b"SET", b"large"], "SLOWLOG GET")
         check(len(wire.value("SLOWLOG", "GET", "1")) == 1, "SLOWLOG GET 1")
         check(1 <= wire.value("SLOWLOG", "LEN") <= 128, "SLOWLOG LEN")
         event, when, took, most = wire.value("LATENCY", "LATEST")[0]
         check((event, when > 1e9, 1 <= took <= most) == (b"command", True, True), "LATENCY LATEST")
         check(wire.value("LATENCY", "HISTORY", "command")[-1] == [when, took], "LATENCY HISTORY")
         name, (_, calls, _, buckets) = wire.value("LATENCY", "HISTOGRAM", "SET")
-        check(name == b"set" and buckets[-1] == calls >= 2 and buckets[::2] == sorted(buckets[::2]), "HISTOGRAM")
+        check(name == b"set" and buckets[-1] == calls == 1 and buckets[::2] == sorted(buckets[::2]), "HISTOGRAM")
         check(wire.value("LATENCY", "RESET") == 1, "LATENCY RESET")
         wire.value("SLOWLOG", "RESET")
         check(number not in [entry[0] for entry in wire.value("SLOWLOG", "GET", "-1")], "SLOWLOG RESET")

@@ -17,6 +17,7 @@ REDIS_TESTS = tests/redis/check_redis_lines.py tests/redis/check_redis_clients.p
     tests/redis/check_redis_load.py tests/redis/check_redis_olric.py tests/redis/check_redis_recipes.py \
     tests/redis/check_redis_caches.py tests/redis/check_redis_events.py tests/redis/check_redis_sums.py tests/redis/check_redis_transactions.py
 REDIS_TESTS += tests/redis/check_redis_asynq.py
+REDIS_TESTS += tests/redis/check_redis_slow.py
 EXTRA_DIST += tests/redis/recipes/asynq/go.mod tests/redis/recipes/asynq/go.sum tests/redis/recipes/asynq/main.go
 REDIS_TESTS += tests/redis/check_redis_import.py tests/redis/check_redis_mirror.py
 EXTRA_DIST += tests/redis/imports.py

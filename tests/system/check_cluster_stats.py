@@ -101,8 +101,8 @@ def everything_else(cluster):
     check(rows(node, "hot")[0]["map"] == "m", "hot keys")
     slow = rows(node, "slow")
     check({row["node"] for row in slow} == set(names), "slow records are of %s" % {row["node"] for row in slow})
-    check(any(row["op"] == "PUT" and row["map"] == "m" for row in slow), "no slow PUT")
-    clients = rows(node, "clients")
+    check(any(row["op"] == "PUT" and row["map"] == "m" and row["address"] for row in slow), "no slow PUT")
+    clients = rows(node, "clients", "--all")
     check({row["node"] for row in clients if row["door"] == "router"} == set(names), "clients: %s" % clients)
     #  Routers of other members are clients of storage actors
     check(any(row["door"].startswith("storage") and row["records"] for row in clients), "clients: %s" % clients)

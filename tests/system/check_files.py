@@ -223,8 +223,8 @@ def check_collections(endpoint):
 
     done = tool(endpoint, "--map", "types", "dump", "--format", "csv")
     assert done.returncode == 6 and done.stderr.count(b"CSV cannot hold") == 6 and b"plain" in done.stdout, done
-    for command in "get", "incr":
-        done = tool(endpoint, "--map", "types", command, "zset")
+    for command in ("get", "--raw"), ("incr",):
+        done = tool(endpoint, "--map", "types", *command, "zset")
         assert done.returncode == 5 and b"holds a sorted set" in done.stderr, done
     assert tool(endpoint, "--map", "types", "scan", "h*", "--values").stdout == b"hash\t(hash)\n"
     assert json.loads(tool(endpoint, "--map", "types", "--json", "scan", "h*", "--values").stdout)["type"] == "hash"

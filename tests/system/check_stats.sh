@@ -76,7 +76,7 @@ matches "HELLO counted" '[1-9][0-9]*' "$(cell records HELLO < "$folder/operation
 is "GET timed" "5" "$(tool latency | cell records GET)"
 is "the largest entry first" "large" "$(tool big | awk 'NR == 2 { print $2 }')"
 is "its bytes" "5005" "$(tool big | awk 'NR == 2 { print $6 }')"
-matches "slow records" 'PUT' "$(tool slow | awk '$4 == "PUT" { print $4; exit }')"
+matches "slow records" 'PUT' "$(tool slow --count 500 | grep -o PUT | sed 1q)"
 #  Uses fade within seconds: one key is used until it stands above all others
 uses=0
 hottest=$(tool hot | awk 'NR == 2 { print $2 }')
@@ -110,6 +110,7 @@ is "top is plain where there is no terminal" "0" "$(grep -c "$(printf '\033')" "
 python=$(command -v python3)
 if [ -n "$python" ]; then
     for words in "stats" "stats --all" "stats process" "stats process --all" "stats operations" \
+        "stats commands" \
         "stats latency" "stats maps" "stats partitions" "stats hot" "stats big" "stats slow" \
         "stats clients" "stats maps --all" "stats partitions --node n1" "hot" "big" "slow" "latency" \
         "clients" "stats storage" "storage" "top --once --interval 20"; do
@@ -140,7 +141,7 @@ wrong top --once --count 2
 wrong top --interval 0
 wrong top maps
 wrong hot k1
-wrong hot --all
+wrong latency --all
 wrong big --interval 5
 wrong clients --node
 does 1 "" latency --node n2

@@ -127,7 +127,7 @@ def check_secrets(node, keys, admin):
         with open(name, encoding="utf-8", errors="replace") as file:
             texts[name] = file.read()
     texts["the slow records"] = tool("-s", node.endpoint, "--key", admin, "slow")
-    check("SCAN" in texts["the slow records"], "nothing is slow: %s" % texts["the slow records"])
+    check("KEYS" in texts["the slow records"], "nothing is slow: %s" % texts["the slow records"])
     texts["--print-config"] = subprocess.run([BUILD + "/zgridd", "--set", "node.keys=" + keys, "--print-config"],
                                              stdout=subprocess.PIPE, text=True, timeout=60, check=True).stdout
     with open("/proc/%d/limits" % node.process.pid, encoding="ascii") as lines:

@@ -114,6 +114,7 @@ CORE_TESTS += tests/unit/redis/check_cmd_connection
 CORE_TESTS += tests/unit/redis/check_cmd_generic
 CORE_TESTS += tests/unit/redis/check_cmd_hash
 CORE_TESTS += tests/unit/redis/check_cmd_latency
+CORE_TESTS += tests/unit/redis/check_command_stats
 CORE_TESTS += tests/unit/redis/check_cmd_many
 CORE_TESTS += tests/unit/redis/check_cmd_multi
 CORE_TESTS += tests/unit/redis/check_cmd_olric

@@ -186,6 +186,12 @@ tcp_server_reset (void *owner)
     server_reset (&((tcp_conn_t *) owner)->base);
 }
 
+bytes_t
+tcp_server_id (const void *owner)
+{
+    return bytes_of (((const tcp_conn_t *) owner)->base.entry.id, CONN_ID_SIZE);
+}
+
 bool
 tcp_server_idle (const tcp_server_t *self)
 {

@@ -100,6 +100,13 @@ s_reset (void *arg, const redis_connection_t *connection)
     tcp_server_reset (redis_connection_owner (connection));
 }
 
+static bytes_t
+s_identify (void *arg, const redis_connection_t *connection)
+{
+    (void) arg;
+    return tcp_server_id (redis_connection_owner (connection));
+}
+
 static void
 s_random (void *arg, uint8_t *bytes, size_t size)
 {
@@ -311,6 +318,7 @@ s_make (gateway_host_t *self, const gateway_host_args_t *given, buf_t *why)
                             .follow = self->xpub ? s_follow : NULL,
                             .in_transit = s_in_transit,
                             .reset = s_reset,
+                            .identify = s_identify,
                             .random = s_random,
                             .setting = s_setting,
                             .log = given->logger.line ? s_log : NULL,

@@ -73,6 +73,7 @@ s_destroy (void **self_p)
     gateway_host_destroy (&self->gateway);
     client_socket_destroy (&self->clients);
     fan_in_destroy (&self->fan_in);
+    slow_log_destroy (&self->slow);
     for (uint32_t actor = 0; actor < self->actors; actor++)
         buf_clear (&self->batches[actor].requests);
     buf_t *buffers[] = { &self->with,       &self->series, &self->joined,

@@ -147,7 +147,7 @@ s_dispatch (router_t *self, group_t *group, const client_msg_t *arrival, const r
                 s_pass_to_beacon (self, group, request);
             break;
         case OP_STATS:
-            router_request_stats (self, group, request);
+            router_request_stats (self, group, arrival, request);
             break;
         case OP_PUBLISH:
         case OP_CHANNELS:

@@ -178,7 +178,8 @@ static uint64_t
 s_execute_batch (router_t *self, uint32_t actor, const client_msg_t *message, const reply_route_t *back)
 {
     buf_t *requests = &self->batches[actor].requests;
-    client_msg_t batch = { .requests = (const request_t *) (void *) requests->data,
+    client_msg_t batch = { .sender = message->sender,
+                           .requests = (const request_t *) (void *) requests->data,
                            .request_count = requests->size / sizeof (request_t),
                            .attachments = message->attachments,
                            .attachment_count = message->attachment_count };
@@ -261,7 +262,9 @@ router_handle_series (router_t *self, client_msg_t *message)
         return;
     }
     memcpy (route, message->route.data, sizeof route);
-    const client_msg_t series = { .route = bytes_of (route, sizeof route), .user = message->user };
+    const client_msg_t series = { .route = bytes_of (route, sizeof route),
+                                  .sender = message->sender,
+                                  .user = message->user };
     client_socket_step_t step = CLIENT_SOCKET_TAKEN;
     bool executes = s_begin (self, message), writes = false;
     wire_begin (&self->series);

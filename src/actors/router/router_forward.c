@@ -234,6 +234,7 @@ bool
 router_join (router_t *self, const router_actor_args_t *given, buf_t *why)
 {
     forward_config_t config = { .self = given->node,
+                                .slow = given->slow_ms,
                                 .window_records = given->client_socket.flow.window_records,
                                 .window_bytes = given->client_socket.flow.window_bytes };
     forward_port_t port = { self,
@@ -243,7 +244,8 @@ router_join (router_t *self, const router_actor_args_t *given, buf_t *why)
                             s_is_ready,
                             router_detour,
                             router_execute_forwarded,
-                            s_reply_singly };
+                            s_reply_singly,
+                            router_log_slow };
     owner_connections_config_t owners = { .most = S_OWNERS_MAX,
                                           .frame_max = (uint64_t) given->client_socket.frame_max
                                                        + given->client_socket.flow.window_bytes,

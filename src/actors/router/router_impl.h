@@ -48,7 +48,9 @@ typedef struct router {
     uint64_t maintain_at, flush_at; // When router_maintain and router_flush must run again; UINT64_MAX: never
     stats_t counters;
     uint64_t here_ops[OP_LIMIT]; // Records answered by the router or the beacon
-    multipart_t frames;          // The last message from another actor
+    slow_log_t *slow;            // NULL: it is empty
+    uint64_t slow_quiet_until[OP_LIMIT];
+    multipart_t frames; // The last message from another actor
     //  Clients
     client_socket_t *clients;
     conn_table_t *connections; // Of all clients of the node; not owned
@@ -60,9 +62,9 @@ typedef struct router {
     //  This node's storage actors
     void *storages;
     router_batch_t batches[VIEW_ACTORS_MAX];
-    uint64_t batched, unflushed; // One bit for each that has a batch, and that needs storage_actor_flush
-    buf_t with;                  // The WITH records of the present message, as request_t
-    buf_t series;                // The bodies of the present series
+    uint64_t batched, unflushed;      // One bit for each that has a batch, and that needs storage_actor_flush
+    buf_t with;                       // The WITH records of the present message, as request_t
+    buf_t series;                     // The bodies of the present series
     buf_t joined, unexecuted, single; // Bodies that router_execute.c builds
     storage_output_t output;
     uint64_t held;  // Executed messages of clients whose replies wait for a commit
@@ -123,6 +125,12 @@ router_give_busy (router_t *self, uint64_t number, const char *text);
 void
 router_too_early (const router_t *self, group_t *group, uint64_t id);
 
+//  router_slow.c
+
+//  Is forward_port_t.slow.
+void
+router_log_slow (void *arg, unsigned op, slow_log_record_t *record);
+
 //  router_storage.c
 
 bool
@@ -145,7 +153,7 @@ router_handle_replies (router_t *self, bytes_t replies);
 //  router_stats.c
 
 void
-router_request_stats (router_t *self, group_t *group, const request_t *request);
+router_request_stats (router_t *self, group_t *group, const client_msg_t *arrival, const request_t *request);
 //  Answers the STATS requests that are complete or late. Returns the milliseconds until the next call.
 uint64_t
 router_finish_stats (router_t *self);

@@ -5,13 +5,16 @@
 #include <sys/param.h>
 
 #include "actors/runtime/process_info.h"
+#include "redis/connection/command_stats.h"
 
 #define S_TIMEOUT_MS 5000
-#define S_CHECK_MS 100 // Interval of the checks for that timeout
+#define S_CHECK_MS 100     // Interval of the checks for that timeout
+#define S_FIRST_ROUTER 256 // In the column `actor` of the table `slow`
 
 typedef struct {
     stats_t counters;
     stats_table_t *table; // NULL: the counters are wanted
+    slow_log_viewer_t viewer;
     uint64_t now;
     bool failed;
 } s_totals_t;
@@ -63,6 +66,32 @@ s_add_router (void *arg, router_t *router)
         totals->failed |= !s_add_operations (router, totals->table);
 }
 
+static void
+s_add_requests (void *arg, router_t *router)
+{
+    s_totals_t *totals = arg;
+    uint32_t actor = S_FIRST_ROUTER + router->index;
+    if (stats_table_which (totals->table) == TABLE_slow)
+        totals->failed |= !slow_log_report (router->slow, actor, totals->viewer, totals->table);
+    if (router->gateway)
+        totals->failed |= !command_stats_report (gateway_host_gateway (router->gateway), actor,
+                                                 totals->viewer, totals->table);
+}
+
+//  Adds what routers and gateways know about clients and their requests. That happens when the request
+//  arrives, because its user decides which arguments are shown. Rows are missing if memory runs out.
+static void
+s_add_own_rows (router_t *self, const client_msg_t *arrival, stats_table_t *table)
+{
+    stats_table_id_t which = table ? stats_table_which (table) : STATS_TABLE_NONE;
+    if (which != TABLE_slow && which != TABLE_commands && which != TABLE_clients)
+        return;
+    s_totals_t totals = { .table = table, .viewer = { arrival->user, arrival->route.size != CONN_ID_SIZE } };
+    router_visit (self, s_add_requests, &totals, false);
+    if (totals.failed)
+        stats_table_more (table);
+}
+
 //  A fan_in_stats_fn.
 static void
 s_encode (void *arg, const stats_t *sum, const stats_t *parts, stats_table_t *table, buf_t *out)
@@ -108,7 +137,8 @@ s_describe_process (router_t *self, group_t *group, uint64_t id)
 }
 
 static void
-s_ask_storages (router_t *self, group_t *group, const request_t *request, const stats_request_t *report)
+s_ask_storages (router_t *self, group_t *group, const client_msg_t *arrival, const request_t *request,
+                const stats_request_t *report)
 {
     router_send_forwarded (self); // The figures should include the client's earlier requests
     uint64_t number = forward_outside (self->forward, group, request, ROUTER_BEACON_MS, false, self->now);
@@ -117,18 +147,21 @@ s_ask_storages (router_t *self, group_t *group, const request_t *request, const 
     buf_t body = BUF_INIT;
     wire_begin (&body);
     buf_add (&body, request->raw.data, request->raw.size);
-    if (body.failed
-        || !fan_in_open (self->fan_in, number, report->which, report->most, self->now + S_TIMEOUT_MS))
-        router_give_busy (self, number, "too many pending requests that involve all storage actors");
-    else // One whose queue is full is reported as missing
-        for (uint32_t actor = 0; actor < self->actors; actor++)
+    ticket_t *ticket = body.failed ? NULL
+                                   : fan_in_open (self->fan_in, number, report->which, report->most,
+                                                  self->now + S_TIMEOUT_MS);
+    if (ticket) {
+        s_add_own_rows (self, arrival, fan_in_table (ticket));
+        for (uint32_t actor = 0; actor < self->actors; actor++) // One whose queue is full is reported missing
             router_send_to_storage (self, actor, REQUESTER_STATS, number, buf_bytes (&body));
+    } else
+        router_give_busy (self, number, "too many pending requests that involve all storage actors");
     buf_clear (&body);
     self->maintenance_due = true;
 }
 
 void
-router_request_stats (router_t *self, group_t *group, const request_t *request)
+router_request_stats (router_t *self, group_t *group, const client_msg_t *arrival, const request_t *request)
 {
     stats_request_t report;
     const char *why;
@@ -140,5 +173,5 @@ router_request_stats (router_t *self, group_t *group, const request_t *request)
     else if (!self->serving) // The storage actors answer nothing before their first view
         router_too_early (self, group, request->id);
     else
-        s_ask_storages (self, group, request, &report);
+        s_ask_storages (self, group, arrival, request, &report);
 }

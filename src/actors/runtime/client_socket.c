@@ -334,6 +334,7 @@ s_parse (client_socket_t *self, client_msg_t *arrival, uint64_t now)
         bytes += frames->frames[frame].size;
     self->counters->bytes_in += bytes;
     arrival->first = s_meet (self, arrival->route, bytes, now);
+    arrival->sender = self->sender;
     backpressure_verdict_t verdict = backpressure_arrival (self->flow, arrival->route, now);
     if (verdict == BACKPRESSURE_DISCARD)
         return false;
@@ -403,6 +404,10 @@ s_admit (client_socket_t *self, client_msg_t *arrival, uint64_t now)
     self->user[0] = 0;
     if (user && !guest)
         memcpy (self->user, user->name, sizeof self->user);
+    if (self->sender && !*self->sender->user) {
+        memcpy (self->sender->user, self->user, sizeof self->user);
+        self->sender->is_member = user == &user_member && !guest;
+    }
     if (user == &user_member)
         return;
     buf_reset (&self->admitted);
@@ -504,6 +509,12 @@ client_socket_reply (client_socket_t *self, bytes_t route, const bytes_t *envelo
         self->counters->dropped++;
 }
 
+const client_stat_t *
+client_socket_find (client_socket_t *self, bytes_t route)
+{
+    return self->client_stats ? client_stats_find (self->client_stats, route) : NULL;
+}
+
 void
 client_socket_records (client_socket_t *self, uint64_t records)
 {
@@ -548,7 +559,10 @@ client_socket_report (client_socket_t *self, stats_table_t *rows, uint64_t now)
             [CELL_clients_waiting_bytes] = { .number = waiting },
             [CELL_clients_muted] = { .number = muted },
             [CELL_clients_age_ms] = { .number = now > client->first ? now - client->first : 0 },
-            [CELL_clients_idle_ms] = { .number = now > client->last ? now - client->last : 0 }
+            [CELL_clients_idle_ms] = { .number = now > client->last ? now - client->last : 0 },
+            [CELL_clients_user] = { .bytes = bytes_str (client->is_member ? CLIENT_STATS_MEMBER
+                                                                          : client->user) },
+            [CELL_clients_closed] = { .number = !zmtp_server_is_connected (self->server, route) }
         };
         if (!stats_table_add (rows, cells))
             return false;

@@ -21,8 +21,11 @@ static execute_outcome_t
 s_execute (storage_actor_t *self, bytes_t client, const client_msg_t *message, const timestamps_t *moment,
            const reply_route_t *back, storage_output_t *output)
 {
-    if (self->op_stats)
+    if (self->op_stats) {
         op_stats_begin (self->op_stats, client);
+        self->op_stats->sender = message->sender;
+        self->op_stats->is_forwarded = back->way == REPLY_TO_ROUTER && client.size == 0;
+    }
     execute_outcome_t outcome = storage_actor_execute (self, message, moment, back, output);
     storage_actor_read_feed (self);
     storage_turn (self->storage, self->now);

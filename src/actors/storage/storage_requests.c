@@ -129,8 +129,10 @@ storage_actor_receive_client (storage_actor_t *self, bool plain, const timestamp
                                .before_count = arrival.envelope_count + 1 };
         storage_output_t *output = &self->output;
         self->arrival = &arrival;
-        if (self->op_stats)
+        if (self->op_stats) {
             op_stats_begin (self->op_stats, arrival.route);
+            self->op_stats->sender = arrival.sender;
+        }
         execute_outcome_t outcome = storage_actor_execute (self, &arrival, moment, &back, output);
         client_socket_records (self->clients, output->records);
         if (outcome == EXECUTE_HELD)
@@ -191,8 +193,10 @@ storage_actor_receive_router (storage_actor_t *self, const timestamps_t *moment)
     client_msg_t arrival = { .body = in->frames[2] };
     reply_route_t back = { .way = REPLY_TO_ROUTER, .late = true, .before = requester, .before_count = 1 };
     storage_output_t *output = &self->output;
-    if (self->op_stats)
+    if (self->op_stats) {
         op_stats_begin (self->op_stats, bytes_of (NULL, 0));
+        self->op_stats->is_forwarded = true;
+    }
     if (wire_open (arrival.body, &arrival.records)
         && storage_actor_execute (self, &arrival, moment, &back, output) == EXECUTE_ANSWERED)
         s_collect_reply (self,

@@ -74,7 +74,11 @@ s_offer_names (s_line_t *self, bool maps)
     if (tree)
         list = maps ? map_list (&self->tool, tree, NULL) : json_incref (json_object_get (tree, "members"));
     json_array_foreach (list, index, one)
-        s_offer (self, zgrid_str (cluster_text (one, "name")), maps ? "map" : cluster_text (one, "status"));
+    {
+        zgrid_bytes_t name = zgrid_str (cluster_text (one, "name"));
+        if (!maps || !map_is_internal (name) || map_is_internal (zgrid_str (self->typed)))
+            s_offer (self, name, maps ? "map" : cluster_text (one, "status"));
+    }
     json_decref (list);
     json_decref (tree);
     zgrid_client_destroy (&self->tool.client);

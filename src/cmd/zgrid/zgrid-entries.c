@@ -5,18 +5,13 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "cmd/transfer/copy/copy_elements.h"
-#include "zgrid-tool.h"
+#include "zgrid-get-collection.h"
 
-//  Reports a failed command on the key in the first operand. If it is a collection, says how to read it.
+//  Reports a failed command on the key in the first operand. If that holds a collection, and `options` is not
+//  NULL, it prints the collection instead.
 static int
-s_fail_on_key (const tool_t *self, int status)
+s_handle_failure (const tool_t *self, int status, const zgrid_options_t *options)
 {
-    static const char *const readers[COPY_TYPES] = { [COPY_HASH] = "HGETALL",
-                                                     [COPY_LIST] = "LRANGE",
-                                                     [COPY_SET] = "SMEMBERS",
-                                                     [COPY_ZSET] = "ZRANGE",
-                                                     [COPY_STREAM] = "XRANGE" };
     zgrid_bytes_t key = zgrid_str (self->operands[0]);
     zgrid_entry_t entry;
     char text[1024];
@@ -29,10 +24,10 @@ s_fail_on_key (const tool_t *self, int status)
                            : COPY_STRING;
     if (type == COPY_STRING)
         return tool_fail (self, status, text);
-    snprintf (text, sizeof text,
-              "the key holds a %s, not a string; read it with `zgrid dump`, or with %s in a Redis client%s",
-              type == COPY_ZSET ? "sorted set" : copy_types[type].name, readers[type],
-              type == COPY_LIST ? ", or use `zgrid queue`" : "");
+    if (options)
+        return get_collection (self, type, options);
+    snprintf (text, sizeof text, "the key holds a %s, not a string; show it with `zgrid get`%s",
+              type == COPY_ZSET ? "sorted set" : copy_types[type].name, self->raw ? " without --raw" : "");
     return tool_report (self, status, text);
 }
 
@@ -66,8 +61,10 @@ command_get (tool_t *self)
         return EXIT_USAGE;
     zgrid_entry_t entry;
     int status = zgrid_client_get (self->client, self->map, key, &options, &entry);
+    options.want_ttl = false;
+    options.age_ms = NULL;
     if (status != ZGRID_OK)
-        return s_fail_on_key (self, status);
+        return s_handle_failure (self, status, self->raw && !self->json ? NULL : &options);
     if (!self->json) {
         terminal_write (stdout, entry.value);
         if (!self->raw)
@@ -143,7 +140,7 @@ command_incr (tool_t *self)
     int status = zgrid_client_incr (self->client, self->map, zgrid_str (self->operands[0]), delta, &options,
                                     &result);
     if (status != ZGRID_OK)
-        return s_fail_on_key (self, status);
+        return s_handle_failure (self, status, NULL);
     if (self->json)
         return tool_print_json (json_pack ("{s:I}", "value", (json_int_t) result));
     printf ("%" PRId64 "\n", result);

@@ -167,6 +167,13 @@ s_add_known (const tool_t *tool, json_t *tree, json_t *list)
     return whole;
 }
 
+bool
+map_is_internal (zgrid_bytes_t name)
+{
+    static const char prefix[] = "zgrid.";
+    return name.size >= strlen (prefix) && memcmp (name.data, prefix, strlen (prefix)) == 0;
+}
+
 json_t *
 map_list (const tool_t *tool, json_t *tree, bool *complete)
 {
@@ -193,6 +200,9 @@ s_show (tool_t *self, const char *name)
     if (!complete)
         tool_warn (self, "a member did not answer, so sizes are unknown and maps may be missing");
     size_t index;
+    for (index = json_array_size (list); !name && !self->all && index-- > 0;)
+        if (map_is_internal (zgrid_str (cluster_text (json_array_get (list, index), "name"))))
+            json_array_remove (list, index);
     if (self->json) {
         json_t *answer = json_array ();
         json_array_foreach (list, index, map) json_array_append_new (answer, s_map_json (map));
@@ -270,6 +280,8 @@ command_map (tool_t *self)
     bool create = strcmp (verb, "create") == 0, one = self->operand_count == 2;
     if (!create && (self->mode || self->min_sync))
         return tool_complain (self, "--mode and --min-sync are only valid with map create");
+    if (self->all && strcmp (verb, "list") != 0)
+        return tool_complain (self, "--all is only valid with map list");
     if (create && one) {
         const char *pairs[] = { "mode", self->mode ? self->mode : "cp", "min_sync",
                                 self->min_sync ? self->min_sync : "1" };

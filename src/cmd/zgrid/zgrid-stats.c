@@ -5,8 +5,13 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "clients/client_stats.h"
 #include "storage/storage.h"
+#include "zgrid-activity.h"
 #include "zgrid-all-stats.h"
+#include "zgrid-cluster.h"
+
+#define S_SLOW_ROWS 20 // That `zgrid slow` prints without --count
 
 //  Columns about a single member: such rows are not added up, but shown with the member's name.
 static bool
@@ -53,8 +58,8 @@ s_json_row (const stats_table_info_t *info, const cell_t *cells, const char *nod
     return row;
 }
 
-static void
-s_json_rows (json_t *rows, stats_table_t *merged, const char *node)
+void
+activity_add_rows (json_t *rows, stats_table_t *merged, const char *node)
 {
     stats_table_info_t info = stats_table_info (stats_table_which (merged));
     uint32_t count = stats_table_settle (merged);
@@ -167,7 +172,35 @@ typedef struct {
     stats_table_t *sum; // Total of all members that were asked
     json_t *rows;       // Of tables that are not added up, with --json or for storage_print
     json_t *names;      // Of members that answered
+    bool is_raw;        // For `zgrid stats`: all rows and columns
 } s_table_t;
+
+//  True for the tables that have a layout of their own, across all members.
+static bool
+s_has_layout (const s_table_t *table)
+{
+    return table->which == TABLE_storage
+           || (!table->is_raw && (table->which == TABLE_slow || table->which == TABLE_clients));
+}
+
+static bool
+s_is_hidden (const s_table_t *table, const cell_t *cells)
+{
+    if (table->is_raw || (table->which != TABLE_hot && table->which != TABLE_big))
+        return false;
+    bytes_t map = cells[table->which == TABLE_hot ? CELL_hot_map : CELL_big_map].bytes;
+    return map_is_internal ((zgrid_bytes_t) { map.data, map.size });
+}
+
+static void
+s_keep_open_clients (json_t *rows)
+{
+    for (size_t index = json_array_size (rows); index-- > 0;) {
+        json_t *row = json_array_get (rows, index);
+        if (cluster_number (row, "closed") || strcmp (cluster_text (row, "user"), CLIENT_STATS_MEMBER) == 0)
+            json_array_remove (rows, index);
+    }
+}
 
 static int
 s_merge_member (tool_t *tool, s_table_t *table, zgrid_client_t *client, const char *name, bool several)
@@ -180,8 +213,8 @@ s_merge_member (tool_t *tool, s_table_t *table, zgrid_client_t *client, const ch
         json_array_append_new (table->names, json_string (name));
     uint32_t rows = stats_table_settle (merged);
     int code = EXIT_DONE;
-    if (s_is_own (table->which) && (tool->json || table->which == TABLE_storage))
-        s_json_rows (table->rows, merged, name);
+    if (s_is_own (table->which) && (tool->json || s_has_layout (table)))
+        activity_add_rows (table->rows, merged, name);
     else if (s_is_own (table->which)) {
         if (several && name)
             terminal_printf (stdout, "%s:\n", name);
@@ -189,21 +222,46 @@ s_merge_member (tool_t *tool, s_table_t *table, zgrid_client_t *client, const ch
     } else {
         bool added = true;
         for (uint32_t row = 0; row < rows && added; row++)
-            added = stats_table_add (table->sum, stats_table_row (merged, row));
+            added = s_is_hidden (table, stats_table_row (merged, row))
+                    || stats_table_add (table->sum, stats_table_row (merged, row));
         code = added ? EXIT_DONE : tool_fail (tool, ZGRID_NOMEM, NULL);
     }
-    if (stats_table_has_more (merged))
+    //  Closed connections come last, so if one of them is listed, no open one is missing.
+    bool has_all_open = table->which == TABLE_clients && !table->is_raw && rows
+                        && stats_table_row (merged, rows - 1)[CELL_clients_closed].number;
+    if (stats_table_has_more (merged) && !has_all_open)
         stats_table_more (table->sum);
     stats_table_destroy (&merged);
     return code;
 }
 
+static void
+s_print_slow (const tool_t *tool, json_t *rows, size_t omitted)
+{
+    if (json_array_size (rows))
+        activity_print_slow (stdout, rows);
+    else
+        puts ("no command has taken longer than stats.slow");
+    fflush (stdout);
+    if (omitted && !tool->count)
+        tool_warn (tool, "%zu older entries are not shown; use --count N to see more", omitted);
+}
+
 static int
 s_show (tool_t *tool, s_table_t *table)
 {
+    size_t omitted = 0;
+    if (table->which == TABLE_clients && !table->is_raw)
+        s_keep_open_clients (table->rows);
+    else if (table->which == TABLE_slow && !table->is_raw)
+        omitted = activity_keep_newest (table->rows, tool->count  ? tool->count
+                                                     : tool->json ? SIZE_MAX
+                                                                  : S_SLOW_ROWS);
+    if (omitted)
+        stats_table_more (table->sum);
     if (tool->json) {
         if (!s_is_own (table->which))
-            s_json_rows (table->rows, table->sum, NULL);
+            activity_add_rows (table->rows, table->sum, NULL);
         return tool_print_json (json_pack ("{s:s, s:O, s:O, s:b}", "table",
                                            stats_table_info (table->which).word, "nodes", table->names,
                                            "rows", table->rows, "more", stats_table_has_more (table->sum)));
@@ -212,16 +270,22 @@ s_show (tool_t *tool, s_table_t *table)
         s_print (table->sum);
     else if (table->which == TABLE_storage)
         storage_print (table->rows);
+    else if (s_has_layout (table) && table->which == TABLE_slow)
+        s_print_slow (tool, table->rows, omitted);
+    else if (s_has_layout (table)) {
+        activity_print_clients (stdout, table->rows);
+        fputs (stats_table_has_more (table->sum) ? "and more\n" : "", stdout);
+    }
     return EXIT_DONE;
 }
 
 //  From all members; NULL: from the connected one.
 static int
-s_table (tool_t *tool, stats_table_id_t which, all_stats_t *all_stats)
+s_table (tool_t *tool, stats_table_id_t which, all_stats_t *all_stats, bool is_raw)
 {
     int code = EXIT_DONE;
     s_table_t table = { which, stats_table_new (which, s_is_own (which) ? 0 : UINT32_MAX), json_array (),
-                        json_array () };
+                        json_array (), is_raw };
     if (!table.sum || !table.rows || !table.names)
         code = tool_fail (tool, ZGRID_NOMEM, NULL);
     else if (!all_stats)
@@ -328,9 +392,9 @@ command_stats (tool_t *self)
     if (!tree && which == STATS_TABLE_NONE)
         return tool_complain (self, "no statistics table named %s; see zgrid help stats", word);
     if (!crowded)
-        return tree ? s_tree (self, word) : s_table (self, which, NULL);
+        return tree ? s_tree (self, word) : s_table (self, which, NULL, true);
     if (all_stats_begin (&all_stats, self, &code))
-        code = tree ? s_trees (self, word, &all_stats) : s_table (self, which, &all_stats);
+        code = tree ? s_trees (self, word, &all_stats) : s_table (self, which, &all_stats, true);
     all_stats_end (&all_stats);
     return code;
 }
@@ -342,7 +406,7 @@ s_of_all (tool_t *self, stats_table_id_t which)
     all_stats_t all_stats;
     int code = EXIT_DONE;
     if (all_stats_begin (&all_stats, self, &code))
-        code = s_table (self, which, &all_stats);
+        code = s_table (self, which, &all_stats, self->all);
     all_stats_end (&all_stats);
     return code;
 }

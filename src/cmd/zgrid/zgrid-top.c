@@ -8,18 +8,23 @@
 #include <unistd.h>
 
 #include "storage/storage.h"
+#include "zgrid-activity.h"
 #include "zgrid-cluster.h"
 #include "zgrid-all-stats.h"
 #include "zgrid-progress.h"
 #include "zgrid-screen.h"
 
 #define INTERVAL_MS 1000
+#define COMMANDS_MAX 10  // Rows of Redis commands
+#define SLOW_MAX 3       // Rows of the slow log
+#define SLOW_AGE_MAX 300 // Seconds for which such a row is shown
 
 //  A sample of a member's counters.
 typedef struct {
     double at; // Seconds; 0: no answer
     stats_t stats;
     stats_table_t *operations;
+    stats_table_t *commands; // NULL: the member's release does not have them
     uint64_t cpu_ms, rss_bytes;
 } s_moment_t;
 
@@ -27,6 +32,7 @@ static void
 s_clear (s_moment_t *self)
 {
     stats_table_destroy (&self->operations);
+    stats_table_destroy (&self->commands);
     *self = (s_moment_t) { 0 };
 }
 
@@ -42,6 +48,7 @@ s_request (zgrid_client_t *client, s_moment_t *moment)
         || !stats_decode ((bytes_t) { entry.value.data, entry.value.size }, &moment->stats))
         return false;
     moment->at = progress_now ();
+    moment->commands = all_stats_table (client, TABLE_commands, &status);
     json_t *process = all_stats_request (client, "process", &entry) == ZGRID_OK ? tree_to_json (entry.value)
                                                                                 : NULL;
     if (!process)
@@ -83,34 +90,50 @@ s_node (const char *name, const s_moment_t *before, const s_moment_t *now)
                         .entries = now->stats.entries };
 }
 
-//  The counters of an operation in a sample; zeros if there are none.
+//  The row with this name in its first column; zeros if there is none.
 static const cell_t *
-s_find (const s_moment_t *moment, bytes_t op)
+s_find (const stats_table_t *table, uint32_t rows, bytes_t name)
 {
     static const cell_t s_none[STATS_TABLE_COLUMNS_MAX];
-    uint32_t rows = stats_table_settle (moment->operations);
     for (uint32_t row = 0; row < rows; row++)
-        if (bytes_equal (stats_table_row (moment->operations, row)[CELL_operations_op].bytes, op))
-            return stats_table_row (moment->operations, row);
+        if (bytes_equal (stats_table_row (table, row)[0].bytes, name))
+            return stats_table_row (table, row);
     return s_none;
 }
 
-//  Adds the difference of a member's samples to the sum of all. Rates are per thousand seconds, because they
-//  are integers.
+//  Adds the difference of a member's samples to the sum of all. The tables have a name in their first column,
+//  and counters in the others. Rates are per thousand seconds, because they are integers.
 static void
-s_add_rates (stats_table_t *sum, const s_moment_t *before, const s_moment_t *now)
+s_add_rates (stats_table_t *sum, stats_table_t *before, stats_table_t *now, double seconds)
 {
-    double seconds = (now->at - before->at) / 1000;
-    for (uint32_t row = 0; row < stats_table_settle (now->operations); row++) {
-        const cell_t *cells = stats_table_row (now->operations, row);
-        const cell_t *old = s_find (before, cells[CELL_operations_op].bytes);
-        cell_t rates[STATS_TABLE_COLUMNS_MAX] = { 0 };
-        rates[CELL_operations_op].bytes = cells[CELL_operations_op].bytes;
-        for (unsigned at = CELL_operations_records; at <= CELL_operations_time_ns; at++)
-            rates[at].number = (uint64_t) s_rate (old[at].number, cells[at].number, seconds);
-        if (rates[CELL_operations_records].number)
+    if (!before || !now)
+        return;
+    uint32_t old_rows = stats_table_settle (before), rows = stats_table_settle (now);
+    for (uint32_t row = 0; row < rows; row++) {
+        const cell_t *cells = stats_table_row (now, row), *old = s_find (before, old_rows, cells[0].bytes);
+        cell_t rates[STATS_TABLE_COLUMNS_MAX] = { { .bytes = cells[0].bytes } };
+        bool has_changed = false;
+        for (unsigned at = 1; at < stats_table_info (stats_table_which (sum)).columns_count; at++) {
+            rates[at].number = (uint64_t) s_rate (old[at].number, cells[at].number, seconds / 1000);
+            has_changed = has_changed || rates[at].number;
+        }
+        if (has_changed)
             stats_table_add (sum, rates);
     }
+}
+
+static void
+s_add_slow (json_t *rows, zgrid_client_t *client, const char *name)
+{
+    int status;
+    stats_table_t *table = all_stats_table (client, TABLE_slow, &status);
+    if (table)
+        activity_add_rows (rows, table, name);
+    stats_table_destroy (&table);
+    for (size_t index = json_array_size (rows); index-- > 0;)
+        if (cluster_number (json_array_get (rows, index), "at") / 1000 < time (NULL) - SLOW_AGE_MAX)
+            json_array_remove (rows, index);
+    activity_keep_newest (rows, SLOW_MAX);
 }
 
 //  ----------------------------------------------------------------------------------------------
@@ -122,6 +145,8 @@ typedef struct {
     s_node_t *nodes;
     size_t count;
     stats_table_t *rates;                   // s_add_rates of all members
+    stats_table_t *commands;                // The same for Redis commands
+    json_t *slow;                           // The newest rows of the slow log
     const char *silent[MEMBER_CLIENTS_MAX]; // Members that did not answer
     size_t silent_count;
 } s_picture_t;
@@ -138,6 +163,31 @@ s_mean (const cell_t *cells)
 {
     double records = (double) cells[CELL_operations_records].number;
     return records > 0 ? (double) cells[CELL_operations_time_ns].number / records / 1000 : 0;
+}
+
+static double
+s_command_mean_ns (const cell_t *cells)
+{
+    double calls = (double) cells[CELL_commands_calls].number;
+    return calls > 0 ? (double) cells[CELL_commands_time_ns].number / calls : 0;
+}
+
+static json_t *
+s_json_commands (stats_table_t *rates)
+{
+    json_t *commands = json_array ();
+    for (uint32_t row = 0, rows = stats_table_settle (rates); row < rows; row++) {
+        const cell_t *cells = stats_table_row (rates, row);
+        bytes_t name = cells[CELL_commands_command].bytes;
+        json_array_append_new (commands, json_pack ("{s:s%, s:f, s:f, s:f, s:f, s:f}", "command",
+                                                    (const char *) name.data, name.size, "calls_per_s",
+                                                    s_each (cells, CELL_commands_calls), "failed_per_s",
+                                                    s_each (cells, CELL_commands_failed), "rejected_per_s",
+                                                    s_each (cells, CELL_commands_rejected), "slow_per_s",
+                                                    s_each (cells, CELL_commands_slow), "mean_us",
+                                                    s_command_mean_ns (cells) / 1000));
+    }
+    return commands;
 }
 
 static int
@@ -162,8 +212,45 @@ s_show_json (const s_picture_t *self)
                                    s_each (cells, CELL_operations_bytes_in), "bytes_out_per_s",
                                    s_each (cells, CELL_operations_bytes_out), "mean_us", s_mean (cells)));
     }
-    int code = tool_print_json (json_pack ("{s:o, s:o}", "nodes", nodes, "operations", operations));
+    int code = tool_print_json (json_pack ("{s:o, s:o, s:o, s:O}", "nodes", nodes, "operations", operations,
+                                           "commands", s_json_commands (self->commands), "slow", self->slow));
     return fflush (stdout) ? EXIT_PARTLY : code;
+}
+
+static int
+s_most_time_first (const void *one_p, const void *other_p)
+{
+    uint64_t one = (*(const cell_t *const *) one_p)[CELL_commands_time_ns].number;
+    uint64_t other = (*(const cell_t *const *) other_p)[CELL_commands_time_ns].number;
+    return one > other ? -1 : one < other;
+}
+
+static void
+s_print_commands (stats_table_t *rates, FILE *out)
+{
+    uint32_t rows = stats_table_settle (rates);
+    const cell_t **sorted = rows ? calloc (rows, sizeof (const cell_t *)) : NULL;
+    double total = 0;
+    if (!sorted)
+        return;
+    for (uint32_t row = 0; row < rows; row++) {
+        sorted[row] = stats_table_row (rates, row);
+        total += s_each (sorted[row], CELL_commands_time_ns);
+    }
+    qsort (sorted, rows, sizeof (const cell_t *), s_most_time_first);
+    fprintf (out, "\n%-20s %11s %10s %10s %10s %6s\n", "REDIS COMMAND", "CALLS/S", "ERRORS/S", "SLOW/S",
+             "MEAN", "TIME");
+    for (uint32_t row = 0; row < rows && row < COMMANDS_MAX; row++) {
+        char mean[ACTIVITY_TIME_SIZE];
+        const cell_t *cells = sorted[row];
+        bytes_t name = cells[CELL_commands_command].bytes;
+        fprintf (out, "%-20.*s %11.1f %10.1f %10.1f %10s %5.0f%%\n", (int) name.size,
+                 (const char *) name.data, s_each (cells, CELL_commands_calls),
+                 s_each (cells, CELL_commands_failed) + s_each (cells, CELL_commands_rejected),
+                 s_each (cells, CELL_commands_slow), activity_duration (s_command_mean_ns (cells), mean),
+                 total > 0 ? 100 * s_each (cells, CELL_commands_time_ns) / total : 0);
+    }
+    free (sorted);
 }
 
 static void
@@ -184,6 +271,11 @@ s_print (const s_picture_t *self, FILE *out)
     for (size_t at = 0; self->screen && at < self->silent_count; at++) {
         cluster_write_column (out, self->silent[at], width);
         fputs ("not responding\n", out);
+    }
+    s_print_commands (self->commands, out);
+    if (json_array_size (self->slow)) {
+        fputs ("\nLatest slow commands (see zgrid slow):\n", out);
+        activity_print_slow (out, self->slow);
     }
     fprintf (out, "\n%-11s %11s %10s %10s %10s %10s\n", "OPERATION", "RECORDS/S", "FAILED/S", "IN MB/S",
              "OUT MB/S", "MEAN US");
@@ -241,15 +333,18 @@ s_round (all_stats_t *all_stats, s_moment_t *before, screen_t *screen, bool show
     s_node_t nodes[MEMBER_CLIENTS_MAX];
     s_picture_t picture = { .tool = all_stats->tool, .screen = screen, .nodes = nodes };
     picture.rates = stats_table_new (TABLE_operations, 0);
-    if (!picture.rates)
-        return tool_fail (all_stats->tool, ZGRID_NOMEM, NULL);
-    int code = EXIT_DONE;
-    for (size_t at = 0; at < all_stats_count (all_stats); at++) {
+    picture.commands = stats_table_new (TABLE_commands, 0);
+    picture.slow = json_array ();
+    bool has_memory = picture.rates && picture.commands && picture.slow;
+    int code = has_memory ? EXIT_DONE : tool_fail (all_stats->tool, ZGRID_NOMEM, NULL);
+    for (size_t at = 0; has_memory && at < all_stats_count (all_stats); at++) {
         s_moment_t now = { 0 };
         bool answered = s_request (all_stats_client (all_stats, at), &now);
         if (answered && before[at].at > 0) {
             nodes[picture.count++] = s_node (all_stats_name (all_stats, at), &before[at], &now);
-            s_add_rates (picture.rates, &before[at], &now);
+            s_add_rates (picture.rates, before[at].operations, now.operations, now.at - before[at].at);
+            s_add_rates (picture.commands, before[at].commands, now.commands, now.at - before[at].at);
+            s_add_slow (picture.slow, all_stats_client (all_stats, at), all_stats_name (all_stats, at));
         } else if (!answered) {
             picture.silent[picture.silent_count++] = all_stats_name (all_stats, at);
             if (!screen)
@@ -263,7 +358,9 @@ s_round (all_stats_t *all_stats, s_moment_t *before, screen_t *screen, bool show
         else
             s_clear (&now);
     }
-    int shown = show ? s_show (&picture) : EXIT_DONE;
+    int shown = show && has_memory ? s_show (&picture) : EXIT_DONE;
+    stats_table_destroy (&picture.commands);
+    json_decref (picture.slow);
     stats_table_destroy (&picture.rates);
     return shown != EXIT_DONE ? shown : code;
 }

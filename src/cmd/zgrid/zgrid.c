@@ -255,9 +255,10 @@ s_check (tool_plan_t *plan)
         return tool_reject (tool, "usage: zgrid %s %s", command->name, command->usage);
     if (tool->no_wait && tool->wait_ms)
         return tool_reject (tool, "--no-wait and --wait cannot be used together");
-    if ((tool->node && tool->all) || (tool->once && tool->count))
-        return tool_reject (tool, tool->node && tool->all ? "--node and --all cannot be used together"
-                                                          : "--once and --count cannot be used together");
+    if (tool->node && tool->all && plan->command->run == command_stats)
+        return tool_reject (tool, "--node and --all cannot be used together");
+    if (tool->once && tool->count)
+        return tool_reject (tool, "--once and --count cannot be used together");
     if ((tool->warning || tool->critical) && !tool->nagios)
         return tool_reject (tool, "--warning and --critical require --nagios");
     if (tool->if_absent && tool->if_present)

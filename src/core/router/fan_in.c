@@ -80,6 +80,12 @@ fan_in_open (fan_in_t *self, uint64_t id, stats_table_id_t which, uint32_t most,
     return ticket;
 }
 
+stats_table_t *
+fan_in_table (ticket_t *ticket)
+{
+    return ticket->table;
+}
+
 void
 fan_in_receive (fan_in_t *self, uint64_t id, uint32_t actor, bytes_t body)
 {

@@ -25,6 +25,7 @@
 #include "commit/commit.h"
 #include "replication/dedup.h"
 #include "security/permission.h"
+#include "stats/slow_log.h"
 #include "wire/wire.h"
 
 typedef struct forward forward_t;
@@ -44,6 +45,7 @@ typedef struct {
     uint64_t silence;        // Until a record without reply is sent again: 500
     uint64_t patience;       // How long UNAVAILABLE is expected during a failover: 3,000
     uint64_t linger;         // How long replies wait for others of their group: 2
+    uint64_t slow;           // Requests that take this long are passed to forward_port_t.slow. 0: none is
     uint8_t seed[HASH_SEED_SIZE]; // Random
 } forward_config_t;
 
@@ -77,6 +79,8 @@ typedef struct {
     bool (*execute) (void *arg, uint32_t actor, uint64_t mark, bytes_t body);
     //  Sends each record of a body as a message. Needed only for forward_reply_singly.
     void (*reply_singly) (void *arg, bytes_t route, bytes_t body, uint64_t records);
+    //  Reports a slow request of a client that has a route. Needed only with forward_config_t.slow.
+    void (*slow) (void *arg, unsigned op, slow_log_record_t *record);
 } forward_port_t;
 
 //  NULL without memory. The caller owns it.

@@ -135,6 +135,7 @@ s_finish (forward_t *self, forward_record_t *record, const reply_t *reply, bytes
                            "the user lost the lock permission while the request was waiting");
     else
         group_reply_raw (self, record->group, record->client_id, raw, !record->write);
+    record_check_slow (self, record, reply->status, now);
     record_end (self, record, now);
 }
 
@@ -385,6 +386,10 @@ forward_give (forward_t *self, uint64_t number, bytes_t raw, uint64_t now)
         size_t from = out->size;
         group_reply_raw (self, record->group, record->client_id, raw, false);
         wire_add_ignored (out, from, record->client_id, bytes_of (record->data, record->pairs_size));
+        mp_reader_t reader = mp_of (raw);
+        reply_t reply;
+        if (record->arrived && wire_next_reply (&reader, &reply) == WIRE_RECORD)
+            record_check_slow (self, record, reply.status, now);
         record_end (self, record, now);
     } else
         self->stats.late++;

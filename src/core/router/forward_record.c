@@ -4,6 +4,7 @@
 #include "base/mem.h"
 #include "commit/intent.h"
 #include "wire/slot.h"
+#include "wire/status.h"
 #include "base/fault_rules.h"
 #include "cluster/feature.h"
 
@@ -115,6 +116,7 @@ record_set_times (const forward_t *self, const group_t *group, const options_t *
     record->mark = parks && blocks ? FORWARD_PARKED : 0;
     if (blocks && within < wait + WAIT_SLACK_MS)
         within = wait + WAIT_SLACK_MS;
+    record->arrived = blocks || group->step || record->op == OP_POLL ? 0 : now;
     record->wait_until = now + wait;
     record->deadline = now + within;
     record->margin = within / 8 < MARGIN_MOST_MS ? within / 8 : MARGIN_MOST_MS;
@@ -538,6 +540,30 @@ record_end (forward_t *self, forward_record_t *record, uint64_t now)
 }
 
 void
+record_check_slow (const forward_t *self, const forward_record_t *record, unsigned status, uint64_t now)
+{
+    if (!self->config.slow || !record->arrived || now < record->arrived + self->config.slow
+        || !record->group->client->route_size)
+        return;
+    const forward_client_t *client = record->group->client;
+    unsigned op = record->kind == RECORD_DELEGATED ? OP_TRANSACT : record->op;
+    slow_log_record_t slow = { .op = bytes_str (op_info (op)->name),
+                               .status = bytes_str (status_name ((int) status)),
+                               .took = (now - record->arrived) * 1000000,
+                               .group = 1,
+                               .bytes_in = record->elements_size,
+                               .client = bytes_of (client->route, client->route_size) };
+    mp_reader_t elements = mp_of (bytes_of (record->data, op == OP_TRANSACT ? 0 : record->elements_size));
+    bytes_t name;
+    if (mp_skip (&elements) && mp_bytes (&elements, &name)) {
+        slow.map = name;
+        slow.key = mp_bytes (&elements, &name) ? name : bytes_of (NULL, 0);
+    }
+    if (op != OP_RUN && !bytes_equal (slow.map, intent_map ()))
+        self->port.slow (self->port.arg, op, &slow);
+}
+
+void
 record_fail (forward_t *self, forward_record_t *record, unsigned status, const char *text, uint64_t now)
 {
     if (record->done)
@@ -546,6 +572,7 @@ record_fail (forward_t *self, forward_record_t *record, unsigned status, const c
         sum_answer (record->sum, record->partition, NULL);
     else
         group_reply_error (record->group, record->client_id, status, text);
+    record_check_slow (self, record, status, now);
     record_end (self, record, now);
 }
 

@@ -76,6 +76,8 @@ op_stats_begin (op_stats_t *self, bytes_t client)
     self->body_ops = 0;
     self->began = self->lapped = self->config.clock ();
     self->client = client;
+    self->sender = NULL;
+    self->is_forwarded = false;
 }
 
 void
@@ -117,6 +119,11 @@ op_stats_lap (op_stats_t *self)
 void
 op_stats_slow (op_stats_t *self, slow_log_record_t *record, uint64_t took, uint32_t group, uint64_t wall)
 {
+    const client_stat_t *sender = self->sender;
+    if (self->is_forwarded || (sender && sender->is_member))
+        return;
+    record->address = bytes_str (sender ? sender->address : "");
+    record->user = bytes_str (sender ? sender->user : "");
     record->at = wall;
     record->took = took;
     record->group = group;
@@ -138,6 +145,7 @@ op_stats_answer (op_stats_t *self)
     }
     self->body_ops = 0;
     self->client = bytes_of (NULL, 0);
+    self->sender = NULL;
 }
 
 size_t
@@ -155,6 +163,7 @@ op_stats_pack (op_stats_t *self, uint8_t packed[OP_STATS_PACKED_MAX])
     }
     self->body_ops = 0;
     self->client = bytes_of (NULL, 0);
+    self->sender = NULL;
     return (size_t) (at - packed);
 }
 

@@ -40,6 +40,8 @@ typedef struct row {
     const column_t *columns;
     unsigned columns_count, order;
     bool down;
+    bool is_last;     // It is the first to be dropped, whatever the order
+    size_t text_size; // Of all cells
     cell_t cells[];
 } row_t;
 
@@ -128,6 +130,8 @@ s_copy (const stats_table_t *self, const cell_t *cells)
     row->columns_count = count;
     row->order = self->info.order;
     row->down = self->info.down;
+    row->is_last = self->which == TABLE_clients && cells[CELL_clients_closed].number;
+    row->text_size = size - head;
     uint8_t *to = (uint8_t *) row + head;
     for (unsigned at = 0; at < count; at++) {
         row->cells[at] = (cell_t) { .number = cells[at].number };
@@ -192,16 +196,21 @@ s_compare_ids (const row_t *one, const row_t *other)
     return order;
 }
 
+//  A merged row has the texts of the first of its parts, so that has to be the one that knows the most.
 static int
-s_by_id (const void *one, const void *other)
+s_by_id (const void *one_p, const void *other_p)
 {
-    return s_compare_ids (*(row_t *const *) one, *(row_t *const *) other);
+    const row_t *one = *(row_t *const *) one_p, *other = *(row_t *const *) other_p;
+    int order = s_compare_ids (one, other);
+    return order ? order : s_compare_numbers (other->text_size, one->text_size);
 }
 
 static int
 s_by_order (const void *one_p, const void *other_p)
 {
     const row_t *one = *(row_t *const *) one_p, *other = *(row_t *const *) other_p;
+    if (one->is_last != other->is_last)
+        return one->is_last ? 1 : -1;
     const cell_t *a = &one->cells[one->order], *b = &other->cells[other->order];
     int order = bytes_compare (a->bytes, b->bytes);
     order = order ? order : s_compare_numbers (a->number, b->number);

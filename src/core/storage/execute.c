@@ -361,8 +361,13 @@ s_slow (storage_t *self, const request_batch_t *batch, const s_item_t *items, un
             largest = item;
     }
     assert (largest); // A group of WITH records only is not timed
-    slow_log_record_t record = { .op = largest->request.op < OP_LIMIT ? largest->request.op : OP_NONE,
-                                 .status = largest->status,
+    //  These are steps of commands, which are logged where their clients are connected.
+    const request_t *request = &largest->request;
+    if (request->op == OP_RUN || request->op == OP_POLL || bytes_equal (request->map, intent_map ()))
+        return;
+    const char *name = op_info (request->op < OP_LIMIT ? request->op : OP_NONE)->name;
+    slow_log_record_t record = { .op = bytes_str (name ? name : "unknown"),
+                                 .status = bytes_str (status_name ((int) largest->status)),
                                  .bytes_in = largest->request.raw.size,
                                  .bytes_out = largest->bytes_out,
                                  .map = largest->request.map,

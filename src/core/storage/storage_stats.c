@@ -2,6 +2,8 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "base/mem.h"
 #include "base/utf8.h"
+#include "collection/collection.h"
+#include "collection/small_hash.h"
 #include "eventual/ap.h"
 #include "map.h"
 #include "wire/status.h"
@@ -347,6 +349,21 @@ s_find_big (storage_t *self, const big_entries_key_t *key, map_t **map)
     return search.entry;
 }
 
+static uint64_t
+s_length (const entry_t *entry, collection_type_t type)
+{
+    bytes_t value = entry_value (entry);
+    if (entry_is_collection (entry))
+        return collection_count (value);
+    if (type == COLLECTION_NONE)
+        return value.size;
+    uint64_t fields = 0;
+    small_hash_field_t field;
+    for (size_t at = 0; small_hash_next (value, &at, &field);)
+        fields++;
+    return fields;
+}
+
 //  Lists only the entries of primaries, so that each entry is reported by one member.
 static bool
 s_big (storage_t *self, stats_table_t *table, uint64_t now)
@@ -364,6 +381,7 @@ s_big (storage_t *self, stats_table_t *table, uint64_t now)
         key->bytes = draft_measure_size (self, &self->partitions[key->partition], map_name (map), entry);
         if (self->partitions[key->partition].role != ROLE_PRIMARY)
             continue;
+        collection_type_t type = collection_type_of (entry_value (entry), entry_is_collection (entry));
         uint64_t deadline = entry_deadline (entry);
         cell_t cells[STATS_TABLE_COLUMNS_MAX] = {
             [CELL_big_map] = { .bytes = map_name (map) },
@@ -372,42 +390,14 @@ s_big (storage_t *self, stats_table_t *table, uint64_t now)
             [CELL_big_tag] = s_number (s_tag (key->hash)),
             [CELL_big_partition] = s_number (self->partitions[key->partition].id),
             [CELL_big_bytes] = s_number (key->bytes),
-            [CELL_big_ttl_ms] = s_number (deadline ? deadline - now : 0)
+            [CELL_big_ttl_ms] = s_number (deadline ? deadline - now : 0),
+            [CELL_big_type] = s_text (type == COLLECTION_NONE ? "string" : collection_type_name (type)),
+            [CELL_big_length] = s_number (s_length (entry, type))
         };
         if (!stats_table_add (table, cells))
             return false;
     }
     big_entries_settle (big);
-    return true;
-}
-
-//  ------------------------------------------------------------------------------------------------
-//  Slow records
-
-static bool
-s_slow (storage_t *self, stats_table_t *table)
-{
-    for (uint32_t at = 0; at < slow_log_count (self->op_stats->slow); at++) {
-        slow_log_record_t record = slow_log_at (self->op_stats->slow, at);
-        char client[2 * SLOW_LOG_CLIENT_MAX + 1];
-        cell_t cells[STATS_TABLE_COLUMNS_MAX] = {
-            [CELL_slow_at] = s_number (record.at),
-            [CELL_slow_actor] = s_number (self->config.index),
-            [CELL_slow_number] = s_number (record.number),
-            [CELL_slow_op] = s_op (record.op),
-            [CELL_slow_map] = s_name (record.map),
-            [CELL_slow_key] = { .bytes = record.key },
-            [CELL_slow_key_size] = s_number (record.key_size),
-            [CELL_slow_status] = s_text (status_name ((int) record.status)),
-            [CELL_slow_took_ns] = s_number (record.took),
-            [CELL_slow_group] = s_number (record.group),
-            [CELL_slow_bytes_in] = s_number (record.bytes_in),
-            [CELL_slow_bytes_out] = s_number (record.bytes_out),
-            [CELL_slow_client] = s_text (stats_request_hex (record.client, client, sizeof client))
-        };
-        if (!stats_table_add (table, cells))
-            return false;
-    }
     return true;
 }
 
@@ -428,7 +418,9 @@ storage_report (storage_t *self, stats_table_t *table, const stats_request_t *re
         case TABLE_big:
             return !self->op_stats || s_big (self, table, moment.now);
         case TABLE_slow:
-            return !self->op_stats || s_slow (self, table);
+            return !self->op_stats
+                   || slow_log_report (self->op_stats->slow, self->config.index,
+                                       (slow_log_viewer_t) { .is_proxy = true }, table);
         default: // clients: in the actor
             return true;
     }

@@ -51,17 +51,17 @@ s_add_slow (void)
         s_add_word ("op", "PUT");
         s_add_word ("map", "m");
         s_add_word ("key", number == 2 ? "b" : "a");
-        s_add_word ("client", "c");
+        s_add_word ("address", "c");
     }
     s_rig.rows = buf_bytes (&s_rows);
 }
 
-#define S_SECOND "*6\r\n:513\r\n:2\r\n:3000\r\n*3\r\n$3\r\nPUT\r\n$1\r\nm\r\n$1\r\nb\r\n$1\r\nc\r\n$0\r\n"
-#define S_FIRST "*6\r\n:257\r\n:1\r\n:5000\r\n*3\r\n$3\r\nPUT\r\n$1\r\nm\r\n$1\r\na\r\n$1\r\nc\r\n$0\r\n"
+#define S_SECOND "*6\r\n:2000002\r\n:2\r\n:3000\r\n*3\r\n$3\r\nPUT\r\n$1\r\nm\r\n$1\r\nb\r\n$1\r\nc\r\n$0\r\n"
+#define S_FIRST "*6\r\n:1000001\r\n:1\r\n:5000\r\n*3\r\n$3\r\nPUT\r\n$1\r\nm\r\n$1\r\na\r\n$1\r\nc\r\n$0\r\n"
 
 TEST_CASE ("statistics", .setup = s_set_up, .teardown = s_tear_down, .timeout = TEST_TIMEOUT);
 
-TEST (slow_records_are_the_slow_log)
+TEST (slow_native_requests_are_in_the_slow_log)
 {
     static const redis_line_t lines[] = {
         { "SLOWLOG LEN", ":0" }, // This node keeps none: stats.slow is 0
@@ -95,30 +95,4 @@ TEST (slow_records_are_samples_of_latency)
     };
     s_add_slow ();
     REDIS_PLAY (&s_rig, lines);
-}
-
-//  One took 0.5 us, two 1.5 us, one 9 us.
-TEST (histograms_add_up_by_powers_of_two)
-{
-    static const char times[] = "$3\r\nset\r\n*4\r\n$5\r\ncalls\r\n:4\r\n$14\r\nhistogram_usec\r\n*6\r\n"
-                                ":1\r\n:1\r\n:2\r\n:3\r\n:16\r\n:4\r\n";
-    static const uint64_t buckets[] = { 500, 1, 1500, 2, 9000, 1 };
-    char all[300];
-    wire_add_array (&s_rows, 1);
-    wire_add_map (&s_rows, 2);
-    s_add_word ("op", "PUT");
-    wire_add_text (&s_rows, "answer");
-    wire_add_map (&s_rows, 3);
-    s_add_number ("count", 4);
-    s_add_number ("p50", 1500);
-    wire_add_text (&s_rows, "buckets");
-    wire_add_array (&s_rows, 6);
-    for (size_t at = 0; at < 6; at++)
-        wire_add_uint (&s_rows, buckets[at]);
-    s_rig.rows = buf_bytes (&s_rows);
-
-    snprintf (all, sizeof all, "*2\r\n%s", times);
-    redis_rig_says (&s_rig, "LATENCY HISTOGRAM\r\n", all);
-    redis_rig_says (&s_rig, "LATENCY HISTOGRAM get SET\r\n", all);
-    redis_rig_says (&s_rig, "LATENCY HISTOGRAM get\r\n", "*0\r\n");
 }

@@ -18,7 +18,7 @@ TEST (the_newest_slow_records_are_told_newest_first)
         char key[16];
         snprintf (key, sizeof key, "%llu", (unsigned long long) at);
         slow_log_record_t record = { .at = at,
-                                     .op = 3,
+                                     .op = bytes_str ("DEL"),
                                      .took = at * 1000,
                                      .map = bytes_str ("map"),
                                      .key = bytes_str (key),

@@ -308,6 +308,11 @@ s_tune (void *arg, gateway_t *gateway)
     memcpy (text, tuning->value.data, tuning->value.size);
     mem_free (gateway->tuned[tuning->place]);
     gateway->tuned[tuning->place] = text;
+    int64_t slow; // A negative threshold turns the slow log off
+    if (strcmp (s_settings[tuning->place].name, "slowlog-log-slower-than") == 0
+        && word_int (tuning->value, &slow))
+        gateway->command_stats.threshold = (uint64_t) slow < UINT64_MAX / 1000 ? (uint64_t) slow * 1000
+                                                                               : UINT64_MAX;
 }
 
 static void
@@ -388,6 +393,7 @@ s_reset_stats (void *arg, gateway_t *gateway)
     (void) arg;
     gateway_stats_t *stats = &gateway->stats;
     gateway->error_codes = (info_errors_t) { 0 };
+    command_stats_reset (&gateway->command_stats);
     gateway->samples[0].commands = gateway->samples[1].commands = 0;
     stats->commands = stats->errors = stats->accepted = stats->rejected = stats->hits = stats->misses = 0;
 }
@@ -412,7 +418,7 @@ cmd_config_help (redis_request_t *request)
         "GET <pattern> [<pattern> ...]",
         "    Return the settings that match.",
         "SET <name> <value> [<name> <value> ...]",
-        "    Change notify-keyspace-events. Redis tuning parameters are accepted but have no effect.",
+        "    Change notify-keyspace-events or the slow log's settings. Other tuning parameters have no effect.",
         "RESETSTAT",
         "    Reset the INFO counters.",
         "REWRITE",

@@ -146,7 +146,12 @@ s_answer (redis_request_t *request, const s_info_t *info)
     buf_t *out = request_scratch (request);
     info_gateway_t about;
     s_fill (request, &about);
+    command_stats_t sum = { 0 };
+    if (s_wants (info, INFO_commandstats, INFO_latencystats, INFO_latencystats))
+        out->failed = !command_stats_sum (request_gateway (request), &sum) || out->failed;
+    about.commands = sum.commands;
     info_write (&info->facts, &about, info->sections, out);
+    command_stats_clear (&sum);
     request_text (request);
 }
 

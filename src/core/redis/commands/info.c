@@ -337,6 +337,35 @@ s_errors (const info_gateway_t *gateway, buf_t *out)
 }
 
 static void
+s_commands (const info_gateway_t *gateway, buf_t *out)
+{
+    for (uint32_t at = 0; gateway->commands && at < commands_count; at++) {
+        char name[COMMAND_NAME_SIZE];
+        const command_stat_t *stat = &gateway->commands[at];
+        uint64_t time = stat->times ? (uint64_t) stat->times->sum : 0;
+        if (stat->calls || stat->rejected)
+            LINE ("cmdstat_%s:calls=%llu,usec=%llu,usec_per_call=%.2f,rejected_calls=%llu,failed_calls=%llu",
+                  command_lower_name (&commands[at], name), (unsigned long long) stat->calls,
+                  (unsigned long long) time / 1000, s_ratio (time, stat->calls) / 1000,
+                  (unsigned long long) stat->rejected, (unsigned long long) stat->failed);
+    }
+}
+
+static void
+s_latencies (const info_gateway_t *gateway, buf_t *out)
+{
+    for (uint32_t at = 0; gateway->commands && at < commands_count; at++) {
+        char name[COMMAND_NAME_SIZE];
+        const histogram_t *times = gateway->commands[at].times;
+        if (times)
+            LINE ("latency_percentiles_usec_%s:p50=%.3f,p99=%.3f,p99.9=%.3f",
+                  command_lower_name (&commands[at], name), (double) histogram_percentile (times, 50) / 1000,
+                  (double) histogram_percentile (times, 99) / 1000,
+                  (double) histogram_percentile (times, 99.9) / 1000);
+    }
+}
+
+static void
 s_keyspace (const info_facts_t *facts, buf_t *out)
 {
     for (unsigned at = 0; at < INFO_DATABASES_MAX; at++)
@@ -370,6 +399,10 @@ info_write (const info_facts_t *facts, const info_gateway_t *gateway, uint32_t s
             s_replication (gateway, out);
         else if (at == INFO_cpu)
             s_cpu (facts, out);
+        else if (at == INFO_commandstats)
+            s_commands (gateway, out);
+        else if (at == INFO_latencystats)
+            s_latencies (gateway, out);
         else if (at == INFO_errorstats)
             s_errors (gateway, out);
         else if (at == INFO_cluster)

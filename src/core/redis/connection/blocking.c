@@ -184,6 +184,8 @@ s_attempt (s_blocked_t *self)
 {
     s_leave_queues (self);
     self->state = S_ATTEMPTING;
+    if (self->has_waited)
+        command_stats_restart (self->request);
     timer_heap_set (&s_of (self->request)->timers, &self->timer, BLOCKING_FOREVER);
     self->attempt (self->request);
 }
@@ -193,6 +195,7 @@ s_sleep (s_blocked_t *self, s_state_t state, uint64_t until)
 {
     self->state = state;
     self->has_waited = true;
+    self->request->timing.began = 0;
     timer_heap_set (&s_of (self->request)->timers, &self->timer, sooner (until, self->until));
 }
 

@@ -296,6 +296,7 @@ s_note_refusal (redis_connection_t *self, const command_t *command, const bytes_
     if (!self->multi.open && count > 1 && command && command->id == COMMAND_ID_WATCH)
         multi_note_failed_watch (&self->multi, args[1]);
     tracker_refused (self);
+    command_stats_reject (self->gateway, command);
 }
 
 //  Starts a command. Returns RUNNING, or BEHIND or PAUSED if it must wait.
@@ -330,7 +331,7 @@ s_execute (redis_connection_t *self, const bytes_t *args, uint32_t count)
         if (queues)
             s_queue (request);
         else if (!request_is_done (request))
-            self->gateway->config.execute (request);
+            command_stats_execute (request);
     }
     request_release (request);
     return CONNECTION_RUNNING;
@@ -426,6 +427,7 @@ redis_connection_run (redis_connection_t *self)
     if (self->state == CONNECTION_PAUSED)
         return;
     redis_connection_set_state (self, CONNECTION_RUNNING);
+    command_stats_tick (&self->gateway->command_stats);
     redis_connection_state_t next = s_execute_all (self);
     request_flush_reads (self->gateway); // Their keys point into the input
     s_tidy (self);

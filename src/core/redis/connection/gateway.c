@@ -104,6 +104,7 @@ gateway_new (const gateway_config_t *config, const gateway_port_t *port)
     hash_secret (&self->secret, config->seed);
     self->config = *config;
     self->port = *port;
+    self->command_stats.threshold = config->slow ? config->slow : UINT64_MAX;
     self->group = self->port.group = port->group ? port->group : &self->own_group;
     self->upstream = upstream_new (&self->config, &self->stats);
     self->commits = self->upstream ? commits_new (&self->config, &self->port, self->upstream, request_reply)
@@ -166,6 +167,7 @@ gateway_destroy (gateway_t **self_p)
     lazy_finish (&self->garbage);
     gateway_free_tuned (self);
     script_texts_clear (&self->texts);
+    command_stats_clear (&self->command_stats);
     buf_clear (&self->copy);
     mem_free (self);
     *self_p = NULL;
@@ -187,6 +189,7 @@ void
 gateway_clock (gateway_t *self, timestamps_t moment)
 {
     self->moment = moment;
+    command_stats_tick (&self->command_stats);
     gateway_sample (self, moment.now);
 }
 
@@ -368,6 +371,7 @@ gateway_body (gateway_t *self, gateway_body_t *body)
 void
 gateway_receive (gateway_t *self, bytes_t body)
 {
+    command_stats_tick (&self->command_stats);
     upstream_receive (self->upstream, body, request_reply, self->moment.now);
 }
 

@@ -67,6 +67,8 @@ typedef struct {
     uint64_t transaction_bytes;                 // 0: commits are never sliced
     const char *sentinel_names;                 // Comma-separated; NULL or "": not configured
     bool sentinel_anonymous;                    // Sentinel clients need no AUTH
+    uint64_t (*clock) (void); // Nanoseconds, for timing commands; NULL: gateway_clock's time
+    uint64_t slow;            // Threshold of the slow log in nanoseconds; 0: it is off
 } gateway_config_t;
 
 //  Result of a local read (client/local.h has the same shape).
@@ -122,6 +124,8 @@ typedef struct {
     uint64_t (*in_transit) (void *arg, const redis_connection_t *connection);
     //  Discards those bytes when the connection is closed. May be NULL.
     void (*reset) (void *arg, const redis_connection_t *connection);
+    //  Returns the connection's ID in the table `clients`. May be NULL.
+    bytes_t (*identify) (void *arg, const redis_connection_t *connection);
     //  Random bytes.
     void (*random) (void *arg, uint8_t *bytes, size_t size);
     //  Writes a line of a script to the node's log. level: 2: a notice, 3: a warning. NULL: there is no log.

@@ -34,6 +34,7 @@ s_allocate (gateway_t *gateway)
     self->in_multi = self->is_chained = self->yields = self->mute = false;
     self->only_partition = 0;
     self->tracked = 0;
+    self->timing.is_timed = self->timing.has_failed = false;
     return self;
 }
 
@@ -347,11 +348,13 @@ request_done (redis_request_t *request)
     redis_connection_t *connection = request->connection;
     s_set_state (request, request->state == REQUEST_RUNNING ? REQUEST_ANSWERED : REQUEST_DONE);
     if (request->in_multi) {
+        command_stats_finish (request);
         transaction_done (connection->multi.transaction);
         return;
     }
     if (connection->multi.transaction)
         transaction_answered (connection->multi.transaction, request);
+    command_stats_finish (request);
     if (connection->first == request)
         s_advance (connection);
     redis_connection_touch (connection);
@@ -388,6 +391,7 @@ static void
 s_fail (redis_request_t *request)
 {
     request->gateway->stats.errors++;
+    request->timing.has_failed = true;
     request_done (request);
 }
 
@@ -717,6 +721,7 @@ s_read (gateway_t *gateway, const read_t *reads, uint32_t count)
     buf_reset (&gateway->copy);
     gateway->port.read (gateway->port.arg, request_map (reads[0].request), keys, count, &gateway->copy,
                         found);
+    command_stats_tick (&gateway->command_stats);
     for (uint32_t at = 0; at < count; at++) {
         redis_request_t *request = reads[at].request;
         request->pending--;

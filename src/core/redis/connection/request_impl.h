@@ -4,6 +4,7 @@
 #ifndef REQUEST_IMPL_H_INCLUDED
 #define REQUEST_IMPL_H_INCLUDED
 
+#include "command_stats.h"
 #include "redis_request.h"
 
 #define GATEWAY_MARK_WRITES (UINT64_C (1) << 63) // In a mark: the record writes
@@ -49,6 +50,7 @@ struct request {
     void (*forget) (redis_request_t *request); // Called when the request ends; NULL: nothing to do
     command_fn *on_confirmed;                  // Completes it after subscriber_wait; NULL: request_done
     redis_reply_fn *on_orphan_reply;           // Gets replies once its connection has closed; may be NULL
+    command_timing_t timing;
 };
 
 redis_request_t *

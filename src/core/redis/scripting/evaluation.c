@@ -172,7 +172,8 @@ s_published (redis_request_t *request, const reply_t *reply, uint64_t mark)
     script_step_t *step = &self->job.steps[self->answered - 1];
     buf_t *out = request_writer (request).out;
     request->gateway->stats.scripts += step->is_script;
-    request->gateway->stats.errors += step->reply.size && *step->reply.data == '-';
+    request->timing.has_failed = step->reply.size && *step->reply.data == '-';
+    request->gateway->stats.errors += request->timing.has_failed;
     if (out->size == 0 && !out->failed
         && step->reply.size > SCRIPT_SHORT_BYTES) { // Copying would delay other clients
         buf_clear (out);

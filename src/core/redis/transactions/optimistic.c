@@ -66,6 +66,7 @@ s_begin (redis_request_t *request, const reply_t *reply, uint64_t mark)
         return;
     }
     self->has_begun = true;
+    command_stats_restart (request);
     optimistic_renew_deadline (self);
     self->ops->begin (self);
 }

@@ -69,6 +69,7 @@ s_end (transaction_t *self)
 {
     redis_connection_t *connection = self->connection;
     redis_request_t *outer = self->outer;
+    command_stats_describe_exec (outer);
     transaction_destroy (&connection->multi.transaction);
     multi_clear (&connection->multi);
     return outer;
