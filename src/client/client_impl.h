@@ -836,7 +836,7 @@ future_call (zgrid_client_t *client)
 void
 future_disown (zgrid_client_t *client, const char *why);
 
-//  Ends the futures that wait for a lock or take a job. The client gives back whatever they are still granted.
+//  Ends the futures that wait for a lock or take a job. The client gives back what they are still granted.
 void
 future_cancel_acquisitions (zgrid_client_t *client);
 

@@ -1,5 +1,5 @@
-//  combined: commands on several collections, such as LMOVE and ZRANGESTORE. Each runs like a script, in a sandbox
-//  (evaluation.h), where it is a short sequence of commands on single keys.
+//  combined: commands on several collections, such as LMOVE and ZRANGESTORE. Each runs like a script, in a
+//  sandbox (evaluation.h), where it is a short sequence of commands on single keys.
 //  SPDX-License-Identifier: MPL-2.0
 #ifndef COMBINED_H_INCLUDED
 #define COMBINED_H_INCLUDED
