@@ -34,19 +34,24 @@ typedef struct {
     uint32_t batch;        // Maximum number of changes in a batch (0: 256; at most 10,000)
     const char *cursor;    // Resume here. The cursor remembers the key, the prefix and the snapshot
     uint32_t heartbeat_ms; // Interval of empty batches while nothing changes (0: 5,000; at most 60,000)
+    uint32_t reserved;     // Unused. Programs that were built for release 0.3 have padding here
+    bool elements;         // Report what has changed in a collection, and leased jobs. Also set it to resume
 } zgrid_watch_options_t;
 
 #define ZGRID_WATCH_OPTIONS_INIT                                                                             \
     {                                                                                                        \
-        sizeof (zgrid_watch_options_t), { NULL, 0 }, { NULL, 0 }, false, 0, NULL, 0                          \
+        sizeof (zgrid_watch_options_t), { NULL, 0 }, { NULL, 0 }, false, 0, NULL, 0, 0, false                \
     }
 
 typedef enum {
-    ZGRID_CHANGE_PUT = 0,       // The value or the TTL was set
-    ZGRID_CHANGE_DELETE = 1,    // A client removed the entry
-    ZGRID_CHANGE_EXPIRE = 2,    // Its TTL or idle time ran out
-    ZGRID_CHANGE_EVICT = 3,     // It was removed to free memory
-    ZGRID_CHANGE_COLLECTION = 4 // A hash, list, set, sorted set or stream was written
+    ZGRID_CHANGE_PUT = 0,        // The value or the TTL was set
+    ZGRID_CHANGE_DELETE = 1,     // A client removed the entry
+    ZGRID_CHANGE_EXPIRE = 2,     // Its TTL or idle time ran out
+    ZGRID_CHANGE_EVICT = 3,      // It was removed to free memory
+    ZGRID_CHANGE_COLLECTION = 4, // A hash, list, set, sorted set or stream was written
+    //  Only with the option `elements`. The value is a MessagePack map, as in protocol.md (R104).
+    ZGRID_CHANGE_ELEMENTS = 5, // The commands that have changed a collection
+    ZGRID_CHANGE_LEASE = 6     // A job of a queue was leased, or its lease has ended
 } zgrid_change_kind_t;
 
 typedef struct {
@@ -57,7 +62,7 @@ typedef struct {
     int64_t ttl_ms; // Milliseconds left, or -1 if there is no TTL
 } zgrid_change_t;
 
-//  Returns "put", "delete", "expire", "evict" or "collection".
+//  Returns "put", "delete", "expire", "evict", "collection", "elements" or "lease".
 ZGRID_EXPORT const char *
 zgrid_change_kind_name (int kind);
 

@@ -101,6 +101,10 @@ request_options (const zgrid_client_t *client, const zgrid_options_t *given, opt
             options->given |= OPT_fence;
             options->fence = given->fence;
         }
+        if (given->as_of) {
+            options->given |= OPT_asof;
+            options->asof = *given->as_of;
+        }
         if (given->fresh) { // The default without a near cache; with one it bypasses the copies
             options->given |= OPT_read;
             options->read = bytes_str ("lease");

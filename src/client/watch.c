@@ -11,7 +11,9 @@ static const char *const s_kinds[] = { [ZGRID_CHANGE_PUT] = "put",
                                        [ZGRID_CHANGE_DELETE] = "delete",
                                        [ZGRID_CHANGE_EXPIRE] = "expire",
                                        [ZGRID_CHANGE_EVICT] = "evict",
-                                       [ZGRID_CHANGE_COLLECTION] = "collection" };
+                                       [ZGRID_CHANGE_COLLECTION] = "collection",
+                                       [ZGRID_CHANGE_ELEMENTS] = "elements",
+                                       [ZGRID_CHANGE_LEASE] = "lease" };
 #define S_KINDS ((int) (sizeof s_kinds / sizeof s_kinds[0]))
 
 //  How a change moves the cursor.
@@ -151,13 +153,17 @@ static bool
 s_parse_change (mp_reader_t *reader, zgrid_change_t *change, watch_mark_t *mark)
 {
     uint32_t fields;
-    bytes_t kind, key;
+    bytes_t kind, key, encoded;
     mp_token_t value, ttl;
     if (!mp_array (reader, &fields) || fields < S_CHANGE_FIELDS || !mp_bytes (reader, &kind)
-        || !mp_bytes (reader, &key) || !mp_next (reader, &value) || !mp_uint (reader, &change->version)
+        || !mp_bytes (reader, &key) || !mp_raw (reader, &encoded) || !mp_uint (reader, &change->version)
         || !mp_next (reader, &ttl) || !mp_bytes (reader, &mark->text))
         return false;
-    mp_reader_t rest = *reader;
+    mp_reader_t rest = *reader, inner = mp_of (encoded);
+    if (!mp_next (&inner, &value))
+        return false;
+    if (value.kind == MP_MAP)
+        value = (mp_token_t) { MP_BYTES, .bytes = encoded };
     bytes_t checkpoint;
     mark->is_checkpoint = fields > S_CHANGE_FIELDS && mp_bytes (&rest, &checkpoint);
     if (mark->is_checkpoint)
@@ -254,7 +260,7 @@ s_accept_reply (zgrid_watch_t *self)
     }
     batch->unread = self->opened = true;
     self->has_key = false;
-    self->options.given = (self->options.given & OPT_count) | OPT_wait | OPT_checkpoints;
+    self->options.given = (self->options.given & (OPT_count | OPT_elements)) | OPT_wait | OPT_checkpoints;
     self->options.wait = self->heartbeat_ms;
     self->in_snapshot = self->in_snapshot || batch->snapshot;
     if (batch->count == 0)
@@ -318,7 +324,8 @@ s_configure (zgrid_watch_t *self, const zgrid_watch_options_t *given)
     self->heartbeat_ms = options.heartbeat_ms ? options.heartbeat_ms : S_HEARTBEAT_MS;
     self->options.count = options.batch;
     self->options.given = (options.prefix.data ? OPT_prefix : 0) | (self->in_snapshot ? OPT_snapshot : 0)
-                          | (options.batch ? OPT_count : 0) | OPT_checkpoints;
+                          | (options.batch ? OPT_count : 0) | (options.elements ? OPT_elements : 0)
+                          | OPT_checkpoints;
     if (given && given->size < sizeof given->size)
         s_fail (self, ZGRID_MALFORMED, "initialize the options with ZGRID_WATCH_OPTIONS_INIT");
     else if (options.key.data && options.prefix.data)

@@ -6,7 +6,7 @@ import re
 import time
 
 from fake_store import Refused
-from zgp import MALFORMED, MISMATCH, NOTFOUND, OK, SIGNATURE, WRONGTYPE, pack
+from zgp import CURSOR_EXPIRED, MALFORMED, MISMATCH, NOTFOUND, OK, SIGNATURE, WRONGTYPE, pack
 
 OPS = ("QUERY", "UPDATE", "TAKE", "ACK", "WAIT", "JOBS")
 LEASE, WAIT_MAX = 30000, 2000
@@ -43,6 +43,7 @@ class Queues:
         self.leases, self.waiting = {}, []  # Leases are (end, element), by (map, key, receipt)
         self.receipts = 0
         self.delayed = {}  # Lists of (due time, element), by (map, key)
+        self.kept = {}  # Lists, by (map, key, version)
 
     def read(self, name, key):
         entry = self.store.find(name, key)
@@ -74,6 +75,13 @@ class Queues:
         if not isinstance(value, list) or not value:
             raise Refused(MALFORMED, "no command")
         elements, version = self.read(name, key)
+        if options.get("asof") == 0 and 105 not in self.wrong:
+            self.kept[name, key, version] = elements
+        elif options.get("asof", version) not in (0, version):
+            version = options["asof"]
+            if (name, key, version) not in self.kept:
+                raise Refused(CURSOR_EXPIRED, "that version is not kept")
+            elements = self.kept[name, key, version]
         if options.get("ifversion", version) != version:
             raise Refused(MISMATCH, None, None, version)
         if (op, value) == ("QUERY", [b"LLEN"]):
@@ -87,6 +95,8 @@ class Queues:
                 return OK, self.delay(name, key, value[1:], options["delay"]), 0, None
             end = self.store.end_of_life(options, self.store.find(name, key), True)
             return OK, len(elements) + len(value) - 1, self.write(name, key, elements + tuple(value[1:]), end), None
+        if (op, value[0], value[2:]) == ("UPDATE", b"LTRIM", [b"-1"]):
+            return OK, "OK", self.write(name, key, elements[int(value[1]):]), None
         if (op, value[:2]) == ("UPDATE", [b"LSET", b"0"]):
             if not elements:
                 raise Refused(MISMATCH, "ERR no such key")

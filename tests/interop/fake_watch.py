@@ -9,12 +9,25 @@ from fake_store import Refused
 from zgp import MALFORMED, OK, SIGNATURE, pack
 
 
+def describe(before, elements):
+    """The value of a change of kind "elements", or None unless the list has only been pushed to or only popped from."""
+    old, previous, _ = before if before and isinstance(before[0], tuple) else ((), 0, None)
+    if elements[:len(old)] == old:
+        commands = [["RPUSH", *elements[len(old):]]] if elements != old else []
+    elif elements == old[-len(elements):]:
+        commands = [["LTRIM", str(len(old) - len(elements)), "-1"]]
+    else:
+        return None
+    return {"type": "list", "previous": previous, "queue": True, "commands": commands}
+
+
 class Watches:
     """A cursor is "WATCH-POSITION_", and a mark ".POSITION_". Positions count the watch's snapshot, then its changes."""
 
-    def __init__(self, store):
-        self.store, self.wrong = store, store.wrong
-        self.known, self.history = {}, {}  # By map
+    def __init__(self, store, queues):
+        self.store, self.queues, self.wrong = store, queues, store.wrong
+        self.known, self.history, self.leases = {}, {}, {}  # By map
+        self.notes = {}  # By map, key and version
         self.watches, self.waiting = [], []
 
     def record(self):
@@ -26,7 +39,20 @@ class Watches:
                 expired = end is not None and end <= time.time() * 1000 and 87 not in self.wrong
                 self.history[name].append(("expire" if expired else "delete", key, None, self.store.clock, None))
             self.history[name] += [("put", key, *entry) for key, entry in present.items() if known.get(key) != entry]
+            for key, (value, version, _) in present.items():
+                if isinstance(value, tuple) and known.get(key) != present[key]:
+                    self.notes[name, key, version] = describe(known.get(key), value)
             self.known[name] = present
+            self.record_leases(name)
+
+    def record_leases(self, name):
+        known = self.leases.get(name, {})
+        present = {place[1:]: bytes(job) for place, (_, job) in self.queues.leases.items() if place[0] == name}
+        self.history[name] += [self.lease(place, present.get(place)) for place in sorted(known.keys() ^ present.keys())]
+        self.leases[name] = present
+
+    def lease(self, place, job):
+        return "lease", place[0], {"receipt": place[1].decode(), "job": job}, self.store.clock, None
 
     def execute(self, number, name, key, cursor, options, arrival):
         """The answer, or None if it comes later."""
@@ -38,6 +64,7 @@ class Watches:
             self.history.setdefault(name, [])
             self.record()
             existing = [("put", key, *entry) for key, entry in self.known[name].items()] if "snapshot" in options else []
+            existing += [self.lease(*item) for item in self.leases[name].items() if "snapshot" in options]
             self.watches.append((name, scope, existing, len(self.history[name])))
             return OK, ["%d-0_" % (len(self.watches) - 1), [], {"snapshot": "snapshot" in options, "more": False}], 0, None
         match = re.fullmatch(rb"(\d+)-(?:\d+_\.)*(\d+)_", cursor)
@@ -46,13 +73,14 @@ class Watches:
             raise Refused(MALFORMED, "the cursor")
         wait = 0 if 90 in self.wrong else options.get("wait", 0)
         checkpoints = "checkpoints" in options and 103 not in self.wrong
-        request = (int(match[1]), int(match[2]), options.get("count", 4096), time.monotonic() + wait / 1000, checkpoints)
+        request = (int(match[1]), int(match[2]), options.get("count", 4096), time.monotonic() + wait / 1000, checkpoints,
+                   "elements" in options and 104 not in self.wrong)
         answer = self.read(*request)
         if not answer:
             self.waiting.append((number, arrival, request))
         return answer
 
-    def read(self, index, position, count, until, checkpoints):
+    def read(self, index, position, count, until, checkpoints, elements):
         name, (wanted, is_prefix), existing, start = self.watches[index]
         later = self.history[name][start:]
         changed = set() if 89 in self.wrong else {change[1] for change in later}
@@ -60,7 +88,11 @@ class Watches:
         while position < len(items) and len(found) < count:
             kind, key, value, version, end = items[position]
             position += 1
-            if isinstance(value, tuple):
+            if kind == "lease" and not elements:
+                continue
+            if elements and position > len(existing) and self.notes.get((name, key, version)) and kind == "put":
+                kind, value = "elements", self.notes[name, key, version]
+            elif isinstance(value, tuple):
                 kind, value = "put" if 96 in self.wrong else "collection", b"list"
             if (key.startswith(wanted) if is_prefix else key == wanted) and (position > len(existing) or key not in changed):
                 ttl = -1 if end is None else max(1, int(end - time.time() * 1000))

@@ -1,11 +1,11 @@
-"""rules_watch: checks of CHANGES (R87 to R90, R103).
+"""rules_watch: checks of CHANGES (R87 to R90, R103, R104), and of reading past versions (R105).
 
 SPDX-License-Identifier: MPL-2.0
 """
 import re
 
 from rules import rule, status, until_gone
-from zgp import MALFORMED, OK, body, check
+from zgp import CURSOR_EXPIRED, MALFORMED, OK, body, check
 
 
 def changes(peer, name, key=None, cursor=None, **options):
@@ -100,3 +100,32 @@ def checkpoints(server):
             if len(change) > 6:
                 rest = [later[1] for later in read_all(peer, server.map, cursor)]
                 check(sorted(seen + rest) == keys, "the checkpoint after %d changes leaves %d" % (len(seen), len(rest)))
+
+
+@rule(104, "a watch reports the changes of elements, and leases")
+def elements(server):
+    peer = server.peer()
+    cursor = changes(peer, server.map, elements=True)[0]
+    version = peer.ask("UPDATE", server.map, b"k", ["RPUSH", "a", "b"], {"queue": True}).version
+    status(peer.ask("TAKE", server.map, b"k", None, {"px": 600000}), OK, "TAKE")
+    found = read_all(peer, server.map, cursor, elements=True, count=1)
+    pushed, popped = (change[2] for change in found if change[0] == "elements")
+    check((pushed["type"], pushed["previous"], pushed["queue"], popped["previous"]) == ("list", 0, True, version), found)
+    for command in pushed["commands"] + popped["commands"]:
+        peer.ask("UPDATE", server.map, b"copy", command)
+    check(peer.ask("QUERY", server.map, b"copy", ["LRANGE", "0", "-1"]).value == [b"b"], "the commands: %r" % (found,))
+    snapshot = read_all(peer, server.map, changes(peer, server.map, snapshot=True, elements=True)[0], elements=True)
+    for source in found, snapshot:
+        check([change[2]["job"] for change in source if change[0] == "lease"] == [b"a"], "the leases: %r" % (source,))
+    check({change[0] for change in read_all(peer, server.map, cursor)} == {"collection"}, "a watch without the option")
+
+
+@rule(105, "QUERY reads a past version")
+def past_version(server):
+    peer = server.peer()
+    first = peer.ask("UPDATE", server.map, b"k", ["RPUSH", "a"]).version
+    peer.ask("UPDATE", server.map, b"k", ["RPUSH", "b"])
+    kept = peer.ask("QUERY", server.map, b"k", ["LLEN"], {"asof": 0}).version
+    peer.ask("DEL", server.map, b"k")
+    check(peer.ask("QUERY", server.map, b"k", ["LRANGE", "0", "-1"], {"asof": kept}).value == [b"a", b"b"], "the kept version")
+    status(peer.ask("QUERY", server.map, b"k", ["LLEN"], {"asof": first}), CURSOR_EXPIRED, "a version that was not kept")

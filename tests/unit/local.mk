@@ -75,6 +75,7 @@ CORE_TESTS += tests/unit/copy/check_archive_collections
 CORE_TESTS += tests/unit/copy/check_copy_batch
 CORE_TESTS += tests/unit/copy/check_copy_elements
 CORE_TESTS += tests/unit/copy/check_copy_reader
+CORE_TESTS += tests/unit/copy/check_mirror_plan
 CORE_TESTS += tests/unit/copy/check_mirror_status
 CORE_TESTS += tests/unit/copy/check_source_format
 
@@ -201,6 +202,7 @@ CORE_TESTS += tests/unit/redis/check_working_memory
 CORE_TESTS += tests/unit/storage/check_intent_waiters
 CORE_TESTS += tests/unit/storage/check_write_set
 CORE_TESTS += tests/unit/storage/check_op_queue
+CORE_TESTS += tests/unit/storage/check_past_versions
 CORE_TESTS += tests/unit/storage/check_job_grace
 CORE_TESTS += tests/unit/storage/check_job_schedule
 CORE_TESTS += tests/unit/storage/check_queue_mark

@@ -46,6 +46,7 @@ typedef enum {
     FEATURE_STRING_PATCHES = 4,  // Bitmaps and HyperLogLogs
     FEATURE_RUNS = 4,            // The option `after` (ADR 72)
     FEATURE_STALE_INDEX = 4,     // Index items of removed members may remain (ADR 73)
+    FEATURE_ELEMENT_CHANGES = 4, // Watches report the changes of elements, and leases (ADR 77)
     FEATURE_JOBS = 4, // Attempts, delays and dead letters; queues and fences in transactions (ADR 74)
 } feature_t;
 

@@ -1,6 +1,7 @@
 //  collection: see collection.h.
 //  SPDX-License-Identifier: MPL-2.0
 #include "collection_impl.h"
+#include "effects.h"
 #include "garbage.h"
 #include "small_hash.h"
 #include "string_commands.h"
@@ -207,6 +208,10 @@ collection_execute (collection_op_t *op)
     op->status = ZGRID_OK;
     op->error = NULL;
     op->created_consumer = false;
+    if (op->effects) {
+        buf_reset (&op->effects->commands);
+        op->effects->count = 0;
+    }
     pages_close (pages);
     op->is_converted = s_open_small_hash (op);
     op->command->function (op);

@@ -2,7 +2,7 @@
 //
 //  Some commands are zgrid's own. PACK and UNPACK copy a whole collection, USAGE estimates its memory,
 //  ISQUEUE tells whether a list is a native queue, and XAFTER is XREAD for one stream. XREADY and XRESTORE
-//  serve consumer groups.
+//  serve consumer groups, and LINSERTAT describes where a job has returned to.
 //  SPDX-License-Identifier: MPL-2.0
 #ifndef COLLECTION_H_INCLUDED
 #define COLLECTION_H_INCLUDED
@@ -106,7 +106,8 @@ struct collection_op {
     uint64_t wall;    // Unix time in milliseconds
     uint64_t *random; // State for hash_random
     buf_t *reply;
-    buf_t *patch; // For commands that change a string
+    buf_t *patch;            // For commands that change a string
+    struct effects *effects; // NULL unless the map is watched
     size_t reply_max, value_max;
     collection_inputs_t pinned; // Set by collection_decode; zeros unless the command is replayed
     bool omits_elements;        // The command runs only to find the nodes that it reads

@@ -28,8 +28,8 @@ enum {
 collection_fn collection_length, collection_pack, collection_unpack, collection_usage, collection_is_queue;
 collection_fn hash_set, hash_set_new, hash_remove, hash_increment, hash_increment_float, hash_get,
     hash_contains, hash_value_size, hash_list, hash_random_fields, hash_scan, set_add, set_pop;
-collection_fn list_push, list_pop, list_set, list_insert, list_remove, list_trim, list_range, list_get,
-    list_find;
+collection_fn list_push, list_pop, list_set, list_insert, list_insert_at, list_remove, list_trim, list_range,
+    list_get, list_find;
 collection_fn zset_add, zset_remove, zset_remove_range, zset_pop, zset_score, zset_rank, zset_count,
     zset_range, zset_random_members, zset_scan;
 collection_fn stream_add, stream_remove, stream_trim, stream_set_id, stream_range, stream_info, stream_after;

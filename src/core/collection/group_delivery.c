@@ -1,6 +1,10 @@
 //  group_delivery: the commands that deliver, acknowledge and claim the entries of a consumer group.
 //  SPDX-License-Identifier: MPL-2.0
+#include <inttypes.h>
+#include <stdio.h>
+
 #include "consumer_group.h"
+#include "effects.h"
 
 #define S_BATCH_MAX (4u << 20)
 //  What a pending entry counts toward that limit. A changed one may be the only change in its node, and it
@@ -27,12 +31,56 @@ s_open (s_batch_t *self, collection_op_t *op, const char *error)
     return group_open_stream (&self->group, op) && group_select (&self->group, op->args[0], error);
 }
 
+//  What these commands do depends on the clock, so they describe their effects for watches.
+static effects_t *
+s_begin_restore (const s_batch_t *self, const char *kind, uint32_t arguments)
+{
+    const collection_op_t *op = self->group.op;
+    effects_begin (op->effects, "XRESTORE", 2 + arguments);
+    effects_add (op->effects, bytes_str (kind));
+    effects_add (op->effects, op->args[0]);
+    return op->effects;
+}
+
+static void
+s_describe_id (effects_t *effects, stream_id_t id)
+{
+    char text[2 * sizeof "18446744073709551615"];
+    if (effects)
+        effects_add (effects, bytes_of (text, (size_t) snprintf (text, sizeof text, "%" PRIu64 "-%" PRIu64,
+                                                                 id.time, id.sequence)));
+}
+
+static void
+s_close (s_batch_t *self)
+{
+    effects_t *effects = s_begin_restore (self, "group", 2);
+    s_describe_id (effects, self->group.state.id);
+    effects_add_number (effects, (int64_t) self->group.state.entries_read);
+    group_close (&self->group);
+}
+
 static uint64_t
 s_consumer (s_batch_t *self)
 {
-    if (!self->consumer)
-        self->consumer = group_touch_consumer (&self->group, self->group.op->args[1], self->group.now);
-    return self->consumer;
+    bytes_t name = self->group.op->args[1];
+    if (self->consumer)
+        return self->consumer;
+    effects_t *effects = s_begin_restore (self, "consumer", 2);
+    effects_add (effects, name);
+    effects_add_number (effects, 0);
+    return self->consumer = group_touch_consumer (&self->group, name, self->group.now);
+}
+
+//  Drops a pending entry that has been deleted from the stream.
+static void
+s_drop (s_batch_t *self, const group_item_t *pending)
+{
+    const collection_op_t *op = self->group.op;
+    effects_begin (op->effects, "XACK", 2);
+    effects_add (op->effects, op->args[0]);
+    s_describe_id (op->effects, pending->id);
+    group_remove_pending (&self->group, pending);
 }
 
 //  The changes and the reply must fit into one log entry. A worker could never get past an error, so a large
@@ -57,6 +105,35 @@ s_assign (s_batch_t *self, stream_id_t id, uint64_t time, uint64_t deliveries)
                                    .time = time,
                                    .deliveries = deliveries };
     group_put_pending (&self->group, &pending);
+}
+
+static void
+s_reassign (s_batch_t *self, stream_id_t id, uint64_t time, uint64_t deliveries)
+{
+    s_assign (self, id, time, deliveries);
+    effects_t *effects = s_begin_restore (self, "pending", 4);
+    effects_add (effects, self->group.op->args[1]);
+    s_describe_id (effects, id);
+    effects_add_number (effects, (int64_t) deliveries);
+    effects_add_number (effects, (int64_t) (self->group.now - time));
+}
+
+//  One command describes all first deliveries, because a batch may have more than fit into an EXEC.
+static void
+s_describe_deliveries (const s_batch_t *self, uint32_t first)
+{
+    static const char *const options[] = { "FORCE", "JUSTID", "RETRYCOUNT", "1" };
+    collection_op_t *op = self->group.op;
+    tree_cursor_t cursor;
+    stream_entry_t entry;
+    effects_begin (op->effects, "XCLAIM", 3 + self->count + sizeof options / sizeof *options);
+    effects_add (op->effects, op->args[0]);
+    effects_add (op->effects, op->args[1]);
+    effects_add_number (op->effects, 0);
+    for (uint32_t at = 0; at < self->count && stream_read_entry (op, first + at, &cursor, &entry); at++)
+        s_describe_id (op->effects, entry.id);
+    for (size_t at = 0; at < sizeof options / sizeof *options; at++)
+        effects_add (op->effects, bytes_str (options[at]));
 }
 
 //  ------------------------------------------------------------------------------------------------
@@ -91,17 +168,19 @@ s_read_new (s_batch_t *self, int64_t most, bool needs_ack)
     stream_id_t first = stream_first_id (op);
     tree_cursor_t cursor;
     stream_entry_t entry;
-    for (uint32_t rank = stream_rank_after (op, self->group.state.id);
-         rank < op_length (op) && self->count < most; rank++) {
+    uint32_t start = stream_rank_after (op, self->group.state.id);
+    for (uint32_t rank = start; rank < op_length (op) && self->count < most; rank++) {
         if (!stream_read_entry (op, rank, &cursor, &entry)
             || !s_reserve (self, S_CHANGED_BYTES + entry.fields.size) || !stream_reply_entry (op, &entry))
-            return;
+            break;
         self->count++;
         s_consumer (self);
         group_advance (&self->group, entry.id, first);
         if (needs_ack)
             s_assign (self, entry.id, self->group.now, 1);
     }
+    if (op->effects && needs_ack && self->count)
+        s_describe_deliveries (self, start);
 }
 
 static void
@@ -118,7 +197,7 @@ s_read_history (s_batch_t *self, stream_id_t after, int64_t most)
             return;
         if (exists) {
             stream_reply_entry (op, &entry);
-            s_assign (self, pending.id, self->group.now, pending.deliveries + 1);
+            s_reassign (self, pending.id, self->group.now, pending.deliveries + 1);
         } else {
             wire_add_array (op->reply, 2);
             stream_reply_id (op, pending.id);
@@ -145,7 +224,7 @@ stream_read_group (collection_op_t *op)
     else
         s_read_history (&batch, after, most);
     op_end_array (op, begin, batch.count);
-    group_close (&batch.group);
+    s_close (&batch);
 }
 
 void
@@ -189,8 +268,8 @@ s_claim (s_batch_t *self, const s_claim_t *claim, const stream_entry_t *entry, u
         stream_reply_id (self->group.op, entry->id);
     else
         stream_reply_entry (self->group.op, entry);
-    s_assign (self, entry->id, (uint64_t) claim->time < now ? (uint64_t) claim->time : now,
-              claim->deliveries >= 0 ? (uint64_t) claim->deliveries : deliveries + !claim->just_id);
+    s_reassign (self, entry->id, (uint64_t) claim->time < now ? (uint64_t) claim->time : now,
+                claim->deliveries >= 0 ? (uint64_t) claim->deliveries : deliveries + !claim->just_id);
     self->count++;
 }
 
@@ -234,7 +313,7 @@ s_claim_by_id (s_batch_t *self, const s_claim_t *claim, stream_id_t id)
     bool is_pending = group_find_pending (&self->group, id, &pending);
     if (!stream_find_entry (self->group.op, id, &entry)) {
         if (is_pending)
-            group_remove_pending (&self->group, &pending);
+            s_drop (self, &pending);
     } else if (is_pending ? group_idle (&self->group, &pending) >= claim->min_idle : claim->force) {
         if (!claim->just_id && !s_reserve (self, entry.fields.size))
             return false;
@@ -261,7 +340,7 @@ stream_claim (collection_op_t *op)
         if (!s_claim_by_id (&batch, &claim, id))
             break;
     op_end_array (op, begin, batch.count);
-    group_close (&batch.group);
+    s_close (&batch);
 }
 
 //  ------------------------------------------------------------------------------------------------
@@ -324,7 +403,7 @@ s_take_chosen (s_batch_t *self, const s_claim_t *claim, buf_t *chosen)
             s_claim (self, claim, &entry, pending.deliveries);
         else {
             stream_reply_id (op, id);
-            group_remove_pending (&self->group, &pending);
+            s_drop (self, &pending);
         }
     buf_clear (chosen);
 }
@@ -346,5 +425,5 @@ stream_autoclaim (collection_op_t *op)
     stream_reply_id (op, s_choose (&batch, &claim, from, most, &idle, &deleted));
     s_take_chosen (&batch, &claim, &idle);
     s_take_chosen (&batch, &claim, &deleted);
-    group_close (&batch.group);
+    s_close (&batch);
 }

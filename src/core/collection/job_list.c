@@ -6,6 +6,7 @@
 #include <stdio.h>
 
 #include "collection_impl.h"
+#include "effects.h"
 
 #define S_TIME_DIGITS 14
 #define S_ATTEMPTS_DIGITS 5
@@ -74,8 +75,10 @@ s_count_at_end (pages_t *pages, bool is_back, job_test_fn *test, uint64_t limit)
 }
 
 static bool
-s_insert (pages_t *pages, uint32_t rank, uint64_t tag, const bytes_t *parts, size_t count)
+s_insert (collection_op_t *op, uint32_t rank, uint64_t tag, const bytes_t *parts, size_t count)
 {
+    pages_t *pages = op->pages;
+    effects_add_insertion (op, rank, parts, count);
     uint8_t flags = (uint8_t) (pages_head (pages)[HEAD_FLAGS] | (tag ? HEAD_TAGGED : 0));
     tree_cursor_t cursor;
     return (flags == pages_head (pages)[HEAD_FLAGS] || pages_set (pages, HEAD_FLAGS, &flags, sizeof flags))
@@ -89,7 +92,7 @@ s_return (collection_op_t *op)
         return;
     bool is_back = op_has (op, VARIANT_BACK);
     uint32_t earlier = s_count_at_end (op->pages, is_back, s_was_taken_before, job_order (op->tag));
-    s_insert (op->pages, is_back ? op_length (op) - earlier : earlier, op->tag, op->args, 1);
+    s_insert (op, is_back ? op_length (op) - earlier : earlier, op->tag, op->args, 1);
     wire_add_uint (op->reply, op_length (op));
 }
 
@@ -109,7 +112,7 @@ s_schedule (collection_op_t *op)
               job_attempts (op->tag));
     uint32_t rank = s_count_due_by (op, op->due);
     for (uint32_t at = 0; at < op->count && op_is_sound (op); at++)
-        s_insert (op->pages, rank + at, 0, (bytes_t[]) { bytes_str (text), op->args[at] }, 2);
+        s_insert (op, rank + at, 0, (bytes_t[]) { bytes_str (text), op->args[at] }, 2);
     wire_add_uint (op->reply, op_length (op));
 }
 
@@ -145,7 +148,7 @@ s_push_due (collection_op_t *op)
         return;
     for (bytes_t element; op_is_sound (op) && !mp_at_end (&elements) && mp_bytes (&elements, &element);) {
         scheduled_job_t parsed = s_parse (element);
-        s_insert (op->pages, op_length (op), job_tag (parsed.attempts, 0), &parsed.job, 1);
+        s_insert (op, op_length (op), job_tag (parsed.attempts, 0), &parsed.job, 1);
     }
     wire_add_uint (op->reply, op_length (op));
 }

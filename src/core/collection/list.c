@@ -138,6 +138,21 @@ s_next_equal (tree_walk_t *walk, bytes_t wanted, uint32_t *rank_p)
     return false;
 }
 
+//  LINSERTAT index element. The index may equal the length.
+void
+list_insert_at (collection_op_t *op)
+{
+    tree_cursor_t cursor;
+    int64_t index;
+    if (!op_count (op, 0, COLLECTION_NOT_POSITIVE, &index) || !op_open (op))
+        return;
+    if (index > op_length (op))
+        op_mismatch (op, "index out of range");
+    else if (tree_seek_rank (&cursor, op->pages, (uint32_t) index, 0)
+             && tree_insert (&cursor, 0, &op->args[1], 1))
+        wire_add_uint (op->reply, op_length (op));
+}
+
 void
 list_insert (collection_op_t *op)
 {

@@ -286,7 +286,7 @@ replica_apply_entry (storage_t *self, partition_t *part, bytes_t entry, uint64_t
         bool done = true;
         lock_change_t lock;
         watched = watched || change.watched;
-        if (change.kind == CHANGE_WATCH)
+        if (change.kind == CHANGE_WATCH || change.kind == CHANGE_NOTE)
             continue;
         if (log_entry_lock_change (&change, &lock)) {
             if (!replica_learn_lock (self, part, &lock, seq, now))

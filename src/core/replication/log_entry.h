@@ -34,7 +34,8 @@ typedef enum {
     CHANGE_RESTORE = 64, // value: entries of a backup, with their versions (replica_restore); left: `passed`
     CHANGE_WATCH, // Starts the map's history if `left` is 1, and otherwise ends it; without a map, ends all
     CHANGE_PATCH, // Changes a part of a collection's head or node
-    CHANGE_STRING_PATCH // value: as in base/string_patch.h
+    CHANGE_STRING_PATCH, // value: as in base/string_patch.h
+    CHANGE_NOTE // Changes nothing, but describes the previous change for the history (storage/watch_notes.h)
 } change_kind_t;
 
 #define LOG_ENTRY_WATCHED 0x80u
@@ -45,7 +46,7 @@ static inline bool
 change_sets_ttl (change_kind_t kind)
 {
     return kind == CHANGE_PUT || kind == CHANGE_DEADLINE || kind == CHANGE_PATCH
-           || kind == CHANGE_STRING_PATCH;
+           || kind == CHANGE_STRING_PATCH || kind == CHANGE_NOTE;
 }
 
 //  Why an entry was removed.
@@ -101,7 +102,7 @@ enum {
     LOG_CAUSE_ZRANGESTORE,
     LOG_CAUSE_STEP
 };
-#define LOG_CAUSE_CREATED 127   // Instead of an operation: the PUT creates an entry of a companion
+#define LOG_CAUSE_CREATED 127 // Instead of an operation: the PUT creates an entry of a companion
 //  Sets it, for the change that begins at that offset of out.
 void
 log_entry_cause (buf_t *out, size_t at, uint8_t cause);

@@ -110,6 +110,11 @@ s_record (storage_t *self, map_history_t *history, const change_t *change, uint6
         record.value = change->type ? bytes_str (collection_type_name (change->type)) : change->value;
         record.deadline = replica_deadline (now, change->left);
         s_append (self, history, seq, &record);
+    } else if (change->kind == CHANGE_NOTE) {
+        record.kind = HISTORY_COLLECTION;
+        record.value = change->value;
+        record.deadline = replica_deadline (now, change->left);
+        s_append (self, history, seq, &record);
     } else if (change->kind == CHANGE_REMOVE) {
         record.kind = change->reason == REMOVAL_DELETED   ? HISTORY_DELETE
                       : change->reason == REMOVAL_EVICTED ? HISTORY_EVICT
@@ -139,7 +144,7 @@ s_change_watch (storage_t *self, uint32_t local, const change_t *change, uint64_
 void
 replica_record_change (storage_t *self, partition_t *part, const change_t *change, uint64_t seq, uint64_t now)
 {
-    if (part->tail && change->kind != CHANGE_WATCH)
+    if (part->tail && change->kind != CHANGE_WATCH && change->kind != CHANGE_NOTE)
         log_tail_add (self, part, change, seq, now);
     map_history_t *history = change->watched ? replica_history (self, part, change->map) : NULL;
     if (change->kind == CHANGE_WATCH)

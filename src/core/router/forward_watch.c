@@ -73,6 +73,7 @@ struct watcher {
     bool has_progress;
     buf_t ignored; // meta.ignored
     bool wants_checkpoints;
+    bool wants_notes;             // The option `elements`. It never changes, because the polls depend on it
     size_t base_size, marks_size; // The two parts of the cursor that the client has built so far
     bytes_t map;
     uint8_t states[]; // By span; the map's name follows
@@ -239,7 +240,8 @@ s_send_poll (forward_t *self, watcher_t *watcher, const uint16_t *spans, uint32_
     bool parks = watcher->until > now && !watcher->opening && !watcher->in_snapshot;
     buf_t *value = &self->watchers.scratch;
     buf_reset (value);
-    watch_poll_begin (value, &cursor->filter, share > S_POLL_BYTES_MIN ? share : S_POLL_BYTES_MIN);
+    watch_poll_begin (value, &cursor->filter, share > S_POLL_BYTES_MIN ? share : S_POLL_BYTES_MIN,
+                      watcher->wants_notes);
     for (uint32_t at = 0; at < count; at++) {
         buf_add (value, &cursor->spans[spans[at]], sizeof (watch_span_t));
         parks = parks && watcher->states[spans[at]] & S_CHECKED;
@@ -380,12 +382,13 @@ s_make_room (forward_t *self, uint64_t now)
 }
 
 static watcher_t *
-s_find_idle (const forward_t *self, bytes_t map, bytes_t text)
+s_find_idle (const forward_t *self, bytes_t map, bytes_t text, bool wants_notes)
 {
     for (hash_link_t *link = hash_table_find (&self->watchers.by_cursor, hash_key (&self->secret, text));
          link; link = hash_table_next (link)) {
         watcher_t *watcher = (watcher_t *) link;
-        if (bytes_equal (buf_bytes (&watcher->text), text) && bytes_equal (watcher->map, map))
+        if (bytes_equal (buf_bytes (&watcher->text), text) && bytes_equal (watcher->map, map)
+            && watcher->wants_notes == wants_notes)
             return watcher;
     }
     return NULL;
@@ -461,9 +464,13 @@ s_write_change (watcher_t *watcher, const watch_item_t *item, uint64_t age, buf_
     bool has_checkpoint = watcher->wants_checkpoints && watcher->marks_size > S_MARKS_BYTES
                           && watcher->marks_size > watcher->base_size / S_MARKS_SHARE;
     wire_add_array (out, has_checkpoint ? 7 : 6);
-    wire_add_text (out, kinds[item->kind]);
+    bytes_t type, note = item->kind == HISTORY_COLLECTION ? history_split_note (item->value, &type)
+                                                          : bytes_of (NULL, 0);
+    wire_add_text (out, !note.size ? kinds[item->kind] : type.size ? "elements" : "lease");
     wire_add_bytes (out, item->key);
-    if (item->kind == HISTORY_PUT || item->kind == HISTORY_COLLECTION)
+    if (note.size)
+        buf_add (out, note.data, note.size);
+    else if (item->kind == HISTORY_PUT || item->kind == HISTORY_COLLECTION)
         wire_add_bytes (out, item->value);
     else
         s_add_code (out, S_NIL);
@@ -491,8 +498,10 @@ s_take_changes (forward_t *self, watcher_t *watcher, uint64_t now, buf_t *out)
         next = TAILQ_NEXT (poll, link);
         for (bytes_t rest = poll->unread; watch_item_next (&rest, &item); poll->unread = rest) {
             bool is_change = item.kind < WATCH_ITEM_END;
-            if (is_change
-                && (count == watcher->most || (count && out->size + item.value.size > WATCH_REPLY_BYTES)))
+            const watch_span_t *span = &watcher->cursor->spans[item.span.partition - watcher->cursor->first];
+            bool is_same_entry = watcher->wants_notes && !watcher->in_snapshot && span->seq == item.span.seq;
+            if (is_change && !is_same_entry
+                && (count >= watcher->most || (count && out->size + item.value.size > WATCH_REPLY_BYTES)))
                 return count;
             s_apply_item (watcher, &item);
             if (is_change) {
@@ -799,7 +808,8 @@ s_open_watcher (forward_t *self, const request_t *request, const options_t *opti
 {
     bool opens = request->value.kind == VALUE_NIL;
     watch_cursor_t *cursor = NULL;
-    *watcher_p = opens ? NULL : s_find_idle (self, request->map, request->value.bytes);
+    bool wants_notes = options->given & OPT_elements && self->view->level >= FEATURE_ELEMENT_CHANGES;
+    *watcher_p = opens ? NULL : s_find_idle (self, request->map, request->value.bytes, wants_notes);
     if (*watcher_p) {
         unsigned status = s_check_cursor (self, request, options, (*watcher_p)->cursor, why);
         if (status == ZGRID_OK)
@@ -817,6 +827,7 @@ s_open_watcher (forward_t *self, const request_t *request, const options_t *opti
     if (!*watcher_p)
         return ZGRID_NOMEM;
     (*watcher_p)->opening = opens;
+    (*watcher_p)->wants_notes = wants_notes;
     (*watcher_p)->in_snapshot = !opens && s_summarize (*watcher_p).in_snapshot;
     return ZGRID_OK;
 }

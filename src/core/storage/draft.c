@@ -88,13 +88,15 @@ s_read (void *arg, bytes_t key, page_view_t *view)
     if (!self->store)
         self->store = companion_store (self->storage, self->part, self->map);
     entry_t *entry = self->store ? s_find (self, key).entry : NULL;
-    if (!entry)
-        return s_read_outside (self, key, view);
+    if (!entry) {
+        view->data = NULL;
+        return self->past ? past_version_read (self->past, view) : s_read_outside (self, key, view);
+    }
     bytes_t value = entry_value (entry);
     *view = (page_view_t) { view->number, value.data, value.size, entry_version (entry), entry };
     if (self->trace)
         s_trace (self->trace, view);
-    return true;
+    return !self->past || past_version_read (self->past, view);
 }
 
 page_view_t
@@ -356,6 +358,9 @@ draft_publish (tree_draft_t *self, uint64_t version, uint64_t now)
             budgets_report_garbage (storage->config.budgets, now);
         if (place.entry && storage->archive)
             archive_keep (storage, self->store, place.entry);
+        if (place.entry && storage->past_versions.count)
+            past_versions_save_node (&storage->past_versions, self->part->id, key, entry_value (place.entry),
+                                     entry_version (place.entry));
         if (page->freed)
             store_remove (self->store, &place);
         else if (place.entry)

@@ -306,6 +306,7 @@ s_execute (storage_t *self, request_batch_t *batch, s_item_t *item, buf_t *out)
     call.status = ZGRID_OK;
     call.out_at = call.out_first = out->size;
     call.saw = 0;
+    call.note = NULL;
     call.has_session = call.open = call.settled = call.stale = call.parked = call.grouped = false;
     call.decided = call.frees = call.keeps_result = call.forgets_result = false;
     call.command = call.type = 0;

@@ -88,8 +88,8 @@ lease_count (job_lease_t lease)
     return count;
 }
 
-static void
-s_print_receipt (uint64_t receipt, char text[LEASE_RECEIPT_DIGITS])
+void
+lease_print_receipt (uint64_t receipt, char text[LEASE_RECEIPT_DIGITS])
 {
     for (int at = LEASE_RECEIPT_DIGITS; at--; receipt >>= 4)
         text[at] = s_digits[receipt & 15];
@@ -170,7 +170,7 @@ lease_identify (const entry_t *entry, bytes_t *queue_p, char receipt[LEASE_RECEI
     job_lease_t lease;
     if (entry_key (entry).size != LEASE_KEY_SIZE || !lease_decode (entry_value (entry), &lease))
         return false;
-    s_print_receipt (bytes_load8 (entry_key (entry).data + PAGES_TAG_SIZE), receipt);
+    lease_print_receipt (bytes_load8 (entry_key (entry).data + PAGES_TAG_SIZE), receipt);
     *queue_p = lease.queue;
     return true;
 }
@@ -180,7 +180,7 @@ lease_answer_taken (op_context_t *call, const job_lease_t *lease, uint64_t versi
 {
     buf_t *tree = &call->storage->scratch;
     char receipt[LEASE_RECEIPT_DIGITS];
-    s_print_receipt (lease_receipt (call->storage, version), receipt);
+    lease_print_receipt (lease_receipt (call->storage, version), receipt);
     buf_reset (tree);
     wire_add_array (tree, 1 + lease_count (*lease) + (!lease->is_batch && lease_has_score (lease->command)));
     wire_add_str (tree, bytes_of (receipt, sizeof receipt));

@@ -34,6 +34,13 @@ typedef struct {
     uint8_t key[LEASE_KEY_SIZE];
 } lease_address_t;
 
+//  True for one job of a native queue, which watches report.
+static inline bool
+lease_is_job (const job_lease_t *lease)
+{
+    return lease->is_queue && !lease->is_batch;
+}
+
 //  True for the commands that TAKE accepts.
 bool
 lease_is_pop (unsigned command);
@@ -58,6 +65,8 @@ lease_receipt (const storage_t *storage, uint64_t version);
 //  The version of the TAKE that created the lease with this key.
 uint64_t
 lease_version (const storage_t *storage, const uint8_t key[LEASE_KEY_SIZE]);
+void
+lease_print_receipt (uint64_t receipt, char text[LEASE_RECEIPT_DIGITS]);
 bool
 lease_parse_receipt (value_t value, uint64_t *receipt_p);
 void

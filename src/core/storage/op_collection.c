@@ -9,6 +9,7 @@
 #include "collection/string_commands.h"
 #include "job_schedule.h"
 #include "string_write.h"
+#include "watch_notes.h"
 
 #define S_KEEP (256u << 10) // Buffer size that is kept between commands
 #define S_REPLY_SLACK 65536 // A reply may exceed limits.value_max by this much, so that any element fits
@@ -39,6 +40,8 @@ s_prepare (op_context_t *call, collection_op_t *op)
     if (call->request->op == OP_QUERY) // A write is repeated at the primary, where its reply has to fit too
         op->reply_max += storage->sandbox.reply_slack;
     op->omits_elements = false;
+    bool is_watched = call->request->op != OP_QUERY && watch_notes_are_wanted (call, call->request->map);
+    op->effects = is_watched ? &storage->effects : NULL;
 }
 
 static void
@@ -99,7 +102,13 @@ call_commit_command (op_context_t *call, const collection_op_t *op, uint64_t dea
                                  .type = pages_type (&draft->pages),
                                  .draft = draft,
                                  .patch = logged.is_patch ? &logged : NULL };
-    return call_make_store (call) && call_put (call, &value, deadline, version_p);
+    //  Outside a group, nothing else keeps the note from making the log entry too large.
+    bool may_note = !op->command || (op->effects && (call->grouped || bytes <= op->value_max / 4));
+    if (may_note)
+        watch_note_collection (call, op);
+    bool is_stored = call_make_store (call) && call_put (call, &value, deadline, version_p);
+    call->note = NULL;
+    return is_stored;
 }
 
 //  ------------------------------------------------------------------------------------------------
@@ -135,6 +144,9 @@ s_begin (op_context_t *call, collection_op_t *op, bool writes)
     if (op->command->type == COLLECTION_STRING && !call->grouped
         && storage_level (call->storage) < FEATURE_STRING_PATCHES)
         return call_refuse (call, ZGRID_BADOP, STRING_COMMANDS_TOO_EARLY);
+    if (op->command == &collection_commands[COLLECTION_LINSERTAT]
+        && storage_level (call->storage) < FEATURE_ELEMENT_CHANGES)
+        return call_malformed (call, "LINSERTAT needs format level 4; run `zgrid upgrade finish`");
     if (call->options.given & OPT_queue && (!writes || op->command->type != COLLECTION_LIST))
         return call_malformed (call, "the option queue needs a command that changes a list, such as RPUSH");
     if (call->options.given & OPT_ifversion && call->options.ifversion != version) {
@@ -161,6 +173,48 @@ s_answer (op_context_t *call, const collection_op_t *op, uint64_t version)
     pages_close (op->pages);
 }
 
+//  Nodes are missing only if the version has not been kept whole.
+static void
+s_query_past (op_context_t *call, collection_op_t *op, const past_version_t *past)
+{
+    tree_draft_t *draft = &call->storage->draft;
+    if (past) {
+        s_prepare (call, op);
+        op->stored = (collection_key_t) { true, true, past_version_head (past) };
+        draft->past = past;
+        s_execute (op);
+        draft->past = NULL;
+    }
+    if (!past || op->pages->status == PAGES_DAMAGED)
+        call_refuse (call, ZGRID_CURSOR_EXPIRED, "that version is no longer kept; start again with asof 0");
+    else if (op->status != ZGRID_OK)
+        s_refuse (call, op);
+    else
+        s_answer (call, op, op->stored.value.version);
+}
+
+//  Handles the option asof. Returns false after replying.
+static bool
+s_reads_present (op_context_t *call, collection_op_t *op)
+{
+    past_versions_t *all = &call->storage->past_versions;
+    const request_t *request = call->request;
+    const entry_t *entry = call->place.entry;
+    past_address_t address = { call->partition->id, request->map, request->key, call->options.asof };
+    if (call->grouped || op->command->type == COLLECTION_STRING)
+        return call_malformed (call, "the option asof needs a command on a collection, outside EXEC");
+    if (address.version && !(entry && entry_version (entry) == address.version)) {
+        s_query_past (call, op, past_versions_find (all, &address, call->moment.now));
+        return false;
+    }
+    if (!entry || !entry_is_collection (entry))
+        return true;
+    address.version = entry_version (entry);
+    all->limit = call->storage->histories.limit;
+    return past_versions_keep (all, &address, entry_value (entry), call->moment.now)
+           || call_refuse_no_memory (call);
+}
+
 void
 op_query (op_context_t *call)
 {
@@ -169,7 +223,8 @@ op_query (op_context_t *call)
     if ((call->options.given & OPT_track) && call->batch->track && !call->stale)
         call->batch->track (call->batch->node_arg, call->request->map, call->request->key, call->place.hash,
                             call->partition->id);
-    if (!s_begin (call, &op, false) || !call_run_command (call, &op))
+    if (!s_begin (call, &op, false) || (call->options.given & OPT_asof && !s_reads_present (call, &op))
+        || !call_run_command (call, &op))
         return;
     if (entry) {
         CALL_COUNT (call, get_hits);

@@ -11,6 +11,7 @@
 #include "job_lease.h"
 #include "load_ticket.h"
 #include "storage_limits.h"
+#include "watch_notes.h"
 
 #define S_RESULT 160               // Upper bound for a reply without a value
 #define S_RESULT_REAL 5248         // Upper bound for one with a decimal number
@@ -432,20 +433,6 @@ s_left (const op_context_t *call, uint64_t deadline)
     return deadline == 0 ? 0 : deadline > call->moment.now ? deadline - call->moment.now : 1;
 }
 
-//  Watchers get the value with a new TTL, unless the entry of an EXEC would become too large for replicas.
-static bool
-s_logs_value (op_context_t *call)
-{
-    size_t size = entry_value (call->place.entry).size;
-    if (!call->grouped || !primary_logs_writes (&call->partition->primary))
-        return true;
-    if (!call->logs_values || call->group_bytes + size > call->storage->config.value_max)
-        return false;
-    call->group_bytes += size;
-    call->has_logged_value = true;
-    return true;
-}
-
 bool
 call_open (op_context_t *call, change_kind_t kind, bytes_t first, bytes_t second, uint64_t deadline)
 {
@@ -453,14 +440,15 @@ call_open (op_context_t *call, change_kind_t kind, bytes_t first, bytes_t second
     bytes_t map = call->request->map, key = call->request->key;
     if (!undo_log_reserve (&call->storage->pool.undo, 1, key.size))
         return call_refuse_no_memory (call);
-    call->watched = kind != CHANGE_RESTORE && replica_history (call->storage, part, map)
+    const change_t *note = call->note;
+    call->watched = !note && kind != CHANGE_RESTORE && replica_history (call->storage, part, map)
                     && (kind != CHANGE_REMOVE || call->place.entry);
     bytes_t none = bytes_of (NULL, 0);
     //  Replication 9, rule 3: a learner may lack the entry whose deadline changes, because a chunk omits what
-    //  is newer than the snapshot; so it gets the whole entry
+    //  is newer than the snapshot; so it gets the whole entry. So do watchers.
     if (kind == CHANGE_DEADLINE
         && ((!LEFT_OUT (log_whole) && replica_snapshot_running (part))
-            || (call->watched && s_logs_value (call)))) {
+            || (call->watched && watch_notes_reserve (call, entry_value (call->place.entry).size)))) {
         kind = CHANGE_PUT;
         first = entry_value (call->place.entry);
         second = none;
@@ -469,6 +457,7 @@ call_open (op_context_t *call, change_kind_t kind, bytes_t first, bytes_t second
     if (!primary_logs_writes (&part->primary))
         return true;
     size_t room = LOG_ENTRY_CHANGE_HEAD + map.size + key.size + first.size + second.size;
+    room += note ? LOG_ENTRY_CHANGE_HEAD + note->map.size + note->key.size + note->value.size : 0;
     if (call->grouped ? !s_open_group (call, room) : !s_open (call, room) && !call_refuse_halt (call))
         return false;
     buf_t *out = oplog_bytes (&part->log);
@@ -480,6 +469,11 @@ call_open (op_context_t *call, change_kind_t kind, bytes_t first, bytes_t second
         log_entry_set_type (out, at, call->type);
     if (call->watched)
         log_entry_set_watched (out, at);
+    if (note) {
+        at = out->size;
+        log_entry_change (out, CHANGE_NOTE, note->map, note->key, note->value, none, s_left (call, deadline));
+        log_entry_set_watched (out, at);
+    }
     return true;
 }
 
@@ -695,6 +689,12 @@ s_feed (const op_context_t *call, change_feed_kind_t kind)
                                                   .key = call->request->key });
 }
 
+static bool
+s_is_recorded (const op_context_t *call)
+{
+    return call->watched || call->note || call->partition->tail;
+}
+
 void
 call_record_change (op_context_t *call, bytes_t value, uint64_t deadline)
 {
@@ -705,8 +705,14 @@ call_record_change (op_context_t *call, bytes_t value, uint64_t deadline)
                         .key = call->request->key,
                         .value = value,
                         .left = s_left (call, deadline) };
-    write_set_record_change (call->storage, call->partition, &change, call->partition->sequence,
-                             call->moment.now);
+    partition_t *part = call->partition;
+    if (call->watched || part->tail)
+        write_set_record_change (call->storage, part, &change, part->sequence, call->moment.now);
+    if (call->note) {
+        change_t note = *call->note;
+        note.left = change.left;
+        write_set_record_change (call->storage, part, &note, part->sequence, call->moment.now);
+    }
 }
 
 bool
@@ -851,7 +857,7 @@ call_put (op_context_t *call, const call_value_t *value, uint64_t deadline, uint
     s_set_version (call, version);
     if (draft)
         draft_publish (draft, version, call->moment.now);
-    if (call->watched || call->partition->tail)
+    if (s_is_recorded (call))
         call_record_change (call, value->is_string_patch ? value->first : entry_value (call->place.entry),
                             deadline);
     if (!call->store->hidden)
@@ -903,7 +909,7 @@ call_erase (op_context_t *call, tree_draft_t *draft, uint64_t *version_p)
     read_guard_remove (part->shared, part->removed);
     if (draft)
         draft_publish (draft, version, call->moment.now);
-    if (call->watched || part->tail)
+    if (s_is_recorded (call))
         call_record_change (call, none, 0);
     if (call->storage->feeding)
         s_feed (call, CHANGE_FEED_REMOVE);
@@ -925,11 +931,10 @@ call_remove (op_context_t *call, uint64_t *version_p)
     return s_free_nodes (call, &draft) && call_erase (call, draft, version_p);
 }
 
-bool
-call_set_deadline (op_context_t *call, uint64_t deadline)
+static bool
+s_set_deadline (op_context_t *call, uint64_t deadline)
 {
     bytes_t none = bytes_of (NULL, 0);
-    call->type = (uint8_t) (entry_is_collection (call->place.entry) ? call_type (call) : COLLECTION_NONE);
     if (!call_open (call, CHANGE_DEADLINE, none, none, deadline))
         return false;
     if (call->storage->archive)
@@ -941,9 +946,20 @@ call_set_deadline (op_context_t *call, uint64_t deadline)
             archive_give_up (call->storage, call->store->partition);
         return call_refuse_no_memory (call); // The write set discards the log entry
     }
-    if (call->watched || call->partition->tail)
+    if (s_is_recorded (call))
         call_record_change (call, entry_value (call->place.entry), deadline);
     if (call->storage->feeding)
         s_feed (call, CHANGE_FEED_PUT);
     return true;
+}
+
+bool
+call_set_deadline (op_context_t *call, uint64_t deadline)
+{
+    call->type = (uint8_t) (entry_is_collection (call->place.entry) ? call_type (call) : COLLECTION_NONE);
+    if (call->type)
+        watch_note_collection (call, NULL);
+    bool is_set = s_set_deadline (call, deadline);
+    call->note = NULL;
+    return is_set;
 }

@@ -6,6 +6,7 @@
 #include "collection/collection.h"
 #include "replication/replica.h"
 #include "op_context.h"
+#include "watch_notes.h"
 
 #define S_STEPS 16384       // Records or buckets that one poll examines, so that other requests wait little
 #define S_UNUSED_MS 600000  // At the limit of watched maps, one that was not read for this long gives way
@@ -48,7 +49,7 @@ s_add_change (s_poll_t *self, const watch_span_t *span, const history_change_t *
     if (change->deadline)
         item.ttl = change->deadline > self->now ? change->deadline - self->now : 1;
     watch_item_write (self->out, &item);
-    self->changes--;
+    self->changes -= self->changes > 0;
     self->answers = true;
 }
 
@@ -104,12 +105,14 @@ s_open (s_poll_t *self, partition_t *part, watch_span_t *span)
 typedef struct {
     uint64_t hash;
     const entry_t *entry;
+    bool is_lease;
 } s_found_t;
 
 typedef struct {
     const s_poll_t *poll;
     const watch_span_t *span;
     buf_t found;
+    store_t *leases; // The map's companion, if they are wanted
 } s_scan_t;
 
 //  Entries that have changed since the watch was opened are delivered from the history instead.
@@ -122,7 +125,41 @@ s_collect (void *arg, slot_t *slot, entry_t *entry, uint64_t hash)
     if (hash >= scan->span->scan && (entry_version (entry) <= scan->span->seq || LEFT_OUT (watch_snapshot))
         && watch_filter_matches (&poll->request->filter, entry_key (entry))
         && !entry_expired (entry, poll->now))
-        buf_add (&scan->found, &(s_found_t) { hash, entry }, sizeof (s_found_t));
+        buf_add (&scan->found, &(s_found_t) { hash, entry, false }, sizeof (s_found_t));
+}
+
+//  A lease that has run out still holds its job. Its entry's version may be that of an extension.
+static void
+s_collect_lease (void *arg, slot_t *slot, entry_t *entry, uint64_t hash)
+{
+    s_scan_t *scan = arg;
+    job_lease_t lease;
+    (void) slot;
+    if (hash >= scan->span->scan && entry_key (entry).size == LEASE_KEY_SIZE
+        && lease_version (scan->poll->storage, entry_key (entry).data) <= scan->span->seq
+        && lease_decode (entry_value (entry), &lease) && lease_is_job (&lease)
+        && watch_filter_matches (&scan->poll->request->filter, lease.queue))
+        buf_add (&scan->found, &(s_found_t) { hash, entry, true }, sizeof (s_found_t));
+}
+
+static void
+s_add_entry (s_poll_t *self, const watch_span_t *span, const s_found_t *found)
+{
+    history_change_t change = { .kind = HISTORY_PUT, .deadline = entry_deadline (found->entry) };
+    uint64_t version = entry_version (found->entry);
+    buf_t *note = &self->storage->note_text;
+    job_lease_t lease;
+    entry_parts (found->entry, &change.key, &change.value);
+    if (found->is_lease && lease_decode (change.value, &lease)) {
+        version = lease_version (self->storage, change.key.data);
+        watch_note_encode_lease (note, change.key, &lease.element);
+        self->out->failed |= note->failed;
+        change = (history_change_t) { HISTORY_COLLECTION, lease.queue, buf_bytes (note), change.deadline, 0 };
+    } else if (entry_is_collection (found->entry)) {
+        change.kind = HISTORY_COLLECTION;
+        change.value = bytes_str (collection_type_name (collection_type_of (change.value, true)));
+    }
+    s_add_change (self, span, &change, version);
 }
 
 static int
@@ -132,46 +169,45 @@ s_by_hash (const void *one, const void *other)
     return left < right ? -1 : left > right;
 }
 
-//  Adds the collected entries in the order of their hashes. False: the reply is full, and some are left.
+//  Adds the collected entries below an index position, in the order of their hashes. False: the reply is
+//  full, and some are left.
 static bool
-s_add_found (s_poll_t *self, buf_t *list, watch_span_t *span)
+s_add_found (s_poll_t *self, buf_t *list, watch_span_t *span, uint64_t end)
 {
     s_found_t *found = (s_found_t *) (void *) list->data;
     size_t count = list->size / sizeof *found;
     self->out->failed = self->out->failed || list->failed;
     if (count > 1)
         qsort (found, count, sizeof *found, s_by_hash);
-    for (size_t at = 0; at < count; at++) {
+    for (size_t at = 0; at < count && index_position (found[at].hash) < end; at++) {
         if (s_is_full (self))
             return false;
-        history_change_t change = { .kind = HISTORY_PUT, .deadline = entry_deadline (found[at].entry) };
-        entry_parts (found[at].entry, &change.key, &change.value);
-        if (entry_is_collection (found[at].entry)) {
-            change.kind = HISTORY_COLLECTION;
-            change.value = bytes_str (collection_type_name (collection_type_of (change.value, true)));
-        }
         span->scan = found[at].hash + 1;
         span->in_snapshot = span->scan != 0;
-        s_add_change (self, span, &change, entry_version (found[at].entry));
+        s_add_entry (self, span, &found[at]);
     }
     buf_reset (list);
     return true;
 }
 
+//  Either store may be NULL. Their buckets differ in size, so each step ends with the smaller one.
 static void
-s_scan_store (s_poll_t *self, store_t *store, s_scan_t *scan, watch_span_t *span)
+s_scan_stores (s_poll_t *self, store_t *store, s_scan_t *scan, watch_span_t *span)
 {
     const watch_filter_t *filter = &self->request->filter;
-    if (filter->scope == WATCH_KEY) {
+    if (filter->scope == WATCH_KEY && store && !scan->leases) {
         lookup_t place = store_find (store, hash_key (&self->storage->secret, filter->key), filter->key);
         if (place.entry)
             s_collect (scan, place.slot, place.entry, place.hash);
-        span->in_snapshot = !s_add_found (self, &scan->found, span);
+        span->in_snapshot = !s_add_found (self, &scan->found, span, INDEX_END);
         return;
     }
     while (span->in_snapshot && !s_is_full (self)) {
-        uint64_t next = index_visit (&store->index, index_position (span->scan), s_collect, scan);
-        if (!s_add_found (self, &scan->found, span))
+        uint64_t at = index_position (span->scan);
+        uint64_t next = store ? index_visit (&store->index, at, s_collect, scan) : INDEX_END;
+        if (scan->leases)
+            next = sooner (next, index_visit (&scan->leases->index, at, s_collect_lease, scan));
+        if (!s_add_found (self, &scan->found, span, next))
             return;
         span->in_snapshot = next < INDEX_END;
         span->scan = next << 32;
@@ -192,8 +228,9 @@ s_read_snapshot (s_poll_t *self, partition_t *part, const map_history_t *history
     uint64_t last = history_position (history, history->count).seq;
     s_scan_t scan = { .poll = self, .span = span };
     span->seen = last > span->seq ? last : 0;
-    if (store)
-        s_scan_store (self, store, &scan, span);
+    scan.leases = self->request->wants_notes ? companion_store (storage, part, self->map) : NULL;
+    if (store || scan.leases)
+        s_scan_stores (self, store, &scan, span);
     else
         span->in_snapshot = false;
     buf_clear (&scan.found);
@@ -207,6 +244,20 @@ s_read_snapshot (s_poll_t *self, partition_t *part, const map_history_t *history
 //  ------------------------------------------------------------------------------------------------
 //  Changes
 
+//  Removes a note that the watcher has not asked for. Returns false if the change does not concern it.
+static bool
+s_select (const s_poll_t *self, history_change_t *change)
+{
+    bytes_t type;
+    if (change->kind == HISTORY_COLLECTION && !self->request->wants_notes) {
+        (void) history_split_note (change->value, &type);
+        change->value = type;
+        if (type.size == 0)
+            return false;
+    }
+    return watch_filter_matches (&self->request->filter, change->key);
+}
+
 //  `moved` is true if the span advanced while the poll was parked, so it is reported even without changes.
 static void
 s_read_changes (s_poll_t *self, const partition_t *part, const map_history_t *history, uint32_t next,
@@ -214,15 +265,16 @@ s_read_changes (s_poll_t *self, const partition_t *part, const map_history_t *hi
 {
     uint64_t visible = LEFT_OUT (watch_committed) ? part->sequence : replica_visible (self->storage, part);
     for (; next < history->count && history_record (history, next)->seq <= visible; next++) {
-        if (s_is_full (self)) {
+        bool is_same_entry = self->request->wants_notes && history_record (history, next)->seq == span->seq;
+        if (s_is_full (self) && !is_same_entry) {
             s_add_status (self, span, WATCH_ITEM_MORE);
             return;
         }
         history_change_t change = history_record_change (history_record (history, next));
         watch_span_advance (span, history_position (history, next + 1));
-        moved = !watch_filter_matches (&self->request->filter, change.key);
+        moved = !s_select (self, &change);
         if (moved)
-            self->steps--;
+            self->steps -= self->steps > 0;
         else
             s_add_change (self, span, &change, span->seq);
     }

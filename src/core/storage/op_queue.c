@@ -9,6 +9,7 @@
 #include "collection/job_list.h"
 #include "intents.h"
 #include "job_schedule.h"
+#include "watch_notes.h"
 
 #define S_LEASE_MS 30000
 #define S_RETURN_BYTES 8192 // What returning one element of a batch may add to the log, besides the element
@@ -63,9 +64,11 @@ s_store_lease (op_context_t *call, const lease_address_t *address, const job_lea
         return call_refuse_no_memory (call);
     call_turn_to (call, &address->request);
     call->command = LOG_CAUSE_CREATED;
+    watch_note_lease (call, address, lease, true);
     bool stored = call_put (call, &(call_value_t) { buf_bytes (head), .second = lease->element }, deadline,
                             &version);
     call->command = 0;
+    call->note = NULL;
     call_turn_to (call, queue);
     return stored;
 }
@@ -306,6 +309,18 @@ s_put_back_batch (op_context_t *call, const request_t *queue, job_lease_t batch)
     return is_back;
 }
 
+//  The call must be at the lease. Returns false after replying.
+static bool
+s_end_lease (op_context_t *call, const request_t *queue, const lease_address_t *address, job_lease_t lease,
+             uint64_t *version_p)
+{
+    lease.queue = queue->key; // The lease's own copy is freed with its entry
+    watch_note_lease (call, address, &lease, false);
+    bool has_ended = call_erase (call, NULL, version_p);
+    call->note = NULL;
+    return has_ended;
+}
+
 static void
 s_release (op_context_t *call, const request_t *queue, const lease_address_t *address,
            const job_lease_t *lease)
@@ -325,7 +340,7 @@ s_release (op_context_t *call, const request_t *queue, const lease_address_t *ad
                         : !s_put_back (call, &plan, lease->is_queue || options_delay (&call->options)))
         return;
     call_turn_to (call, &address->request);
-    if (!call_erase (call, NULL, &version))
+    if (!s_end_lease (call, queue, address, *lease, &version))
         return;
     call->storage->stats.requeued++;
     call_answer (call, ZGRID_OK, value_nil (), version);
@@ -372,7 +387,7 @@ op_ack (op_context_t *call)
         s_release (call, asked, &address, &lease);
     else if (extends)
         s_extend (call, asked, &address, &lease, deadline);
-    else if (call_erase (call, NULL, &version))
+    else if (s_end_lease (call, asked, &address, lease, &version))
         call_answer (call, ZGRID_OK, value_nil (), version);
     if (call->grouped && (releases || extends)) // A plain ACK may be a part of a transaction's write set
         write_set_end (call);

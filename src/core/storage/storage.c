@@ -128,6 +128,9 @@ s_clear_collections (storage_t *self)
     pages_clear (&self->draft.pages);
     pages_clear (&self->cleanup.pages);
     buf_clear (&self->arguments);
+    buf_clear (&self->effects.commands);
+    buf_clear (&self->note_text);
+    past_versions_clear (&self->past_versions);
     buf_clear (&self->related_key);
     buf_clear (&self->result);
     buf_clear (&self->due.leases);

@@ -29,7 +29,9 @@ storage_turn (storage_t *self, uint64_t now)
     access_clock_time (&self->ages, now);
     atomic_store_explicit (&self->clock, self->ages.clock, memory_order_relaxed);
     map_free_retired (self);
-    uint64_t working = self->pool.transient_bytes >> 20 << 20; // Ordinary transactions need not report
+    past_versions_expire (&self->past_versions, now);
+    //  Ordinary transactions need not report
+    uint64_t working = (self->pool.transient_bytes + self->past_versions.bytes) >> 20 << 20;
     if (working != self->working_bytes)
         budgets_add_working (self->config.budgets, working - self->working_bytes);
     self->working_bytes = working;

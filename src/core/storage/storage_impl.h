@@ -10,7 +10,9 @@
 #include "watch/parked_polls.h"
 #include "alarm.h"
 #include "companion_due.h"
+#include "collection/effects.h"
 #include "draft.h"
+#include "past_versions.h"
 #include "eviction.h"
 #include "footprint.h"
 #include "key_waiters.h"
@@ -116,6 +118,11 @@ struct storage {
     tree_draft_t cleanup; // Frees nodes, which an eviction may have to do while a command's draft is open
     uint64_t drafts;      // How many have been begun
     buf_t arguments, result;
+    past_versions_t past_versions;
+    //  For watch_notes.h
+    effects_t effects;
+    change_t note;
+    buf_t note_text;
     companion_due_t due;
     uint64_t seen_lease_end; // Of the member's lease at the last job_grace_tick; 0: no entry was expiring
     key_waiters_t waiters;

@@ -35,8 +35,17 @@ typedef enum {
     HISTORY_DELETE,
     HISTORY_EXPIRE,
     HISTORY_EVICT,
-    HISTORY_COLLECTION // A collection was written; the value is the name of its type
+    HISTORY_COLLECTION // A collection was written; the value is the name of its type, or a note
 } history_kind_t;
+
+//  A note is the name of the type, a zero byte, and the MessagePack map that a watch with the option
+//  `elements` reports. The note about a lease has no type. Returns that map, or no bytes if it is not a note.
+static inline bytes_t
+history_split_note (bytes_t value, bytes_t *type)
+{
+    *type = bytes_cut (&value, 0);
+    return value;
+}
 
 typedef struct {
     history_kind_t kind;

@@ -2,6 +2,8 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "watch_poll.h"
 
+#define S_NOTES 128U
+
 typedef struct __attribute__ ((packed)) {
     uint8_t scope;
     uint32_t key_size, bytes;
@@ -15,9 +17,10 @@ typedef struct __attribute__ ((packed)) {
 } s_item_t;
 
 void
-watch_poll_begin (buf_t *out, const watch_filter_t *filter, uint32_t bytes)
+watch_poll_begin (buf_t *out, const watch_filter_t *filter, uint32_t bytes, bool wants_notes)
 {
-    s_request_t head = { (uint8_t) filter->scope, (uint32_t) filter->key.size, bytes };
+    s_request_t head = { (uint8_t) (filter->scope | (wants_notes ? S_NOTES : 0)), (uint32_t) filter->key.size,
+                         bytes };
     buf_add (out, &head, sizeof head);
     buf_add (out, filter->key.data, filter->key.size);
 }
@@ -30,11 +33,14 @@ watch_poll_decode (bytes_t encoded, watch_poll_t *poll)
         return false;
     memcpy (&head, encoded.data, sizeof head);
     size_t rest = encoded.size - sizeof head;
+    bool wants_notes = head.scope & S_NOTES;
+    head.scope &= (uint8_t) ~S_NOTES;
     if (head.scope > WATCH_KEY || head.key_size > rest || (rest - head.key_size) % sizeof (watch_span_t))
         return false;
     const uint8_t *key = encoded.data + sizeof head;
     *poll = (watch_poll_t) { .filter = { (watch_scope_t) head.scope, bytes_of (key, head.key_size) },
                              .bytes = head.bytes,
+                             .wants_notes = wants_notes,
                              .spans = (const watch_span_t *) (key + head.key_size),
                              .count = (uint32_t) ((rest - head.key_size) / sizeof (watch_span_t)) };
     return true;

@@ -3,7 +3,7 @@
 #include <stdio.h>
 
 #include "journal/journal_block.h"
-#include "lib/rig.h"
+#include "lib/command_rig.h"
 #include "lib/test.h"
 #include "router/forward.h"
 #include "storage/parked_requests.h"
@@ -60,7 +60,8 @@ s_read_change (mp_reader_t *reader, bool is_first)
     bytes_t kind, key, mark;
     mp_token_t value, ttl;
     ck_assert (mp_array (reader, &fields) && mp_bytes (reader, &kind) && mp_bytes (reader, &key));
-    ck_assert (mp_next (reader, &value) && mp_skip (reader) && mp_next (reader, &ttl)
+    mp_reader_t field = *reader;
+    ck_assert (mp_next (&field, &value) && mp_skip (reader) && mp_skip (reader) && mp_next (reader, &ttl)
                && mp_bytes (reader, &mark));
     size_t at = strlen (s_got.changes);
     bool has_value = value.kind == MP_BYTES;
@@ -270,6 +271,20 @@ s_put_many (const char *prefix, unsigned count)
 }
 
 TEST_CASE ("watch", .setup = s_setup, .teardown = s_teardown, .timeout = TEST_TIMEOUT);
+
+TEST_LOOP (elements_are_reported_only_on_request_and_from_level_4, 3, 5)
+{
+    char cursor[sizeof s_got.cursor];
+    s_view->level = (uint8_t) _i;
+    s_publish_view ();
+    s_open (NULL, OPT_elements);
+    strcpy (cursor, s_got.cursor);
+    rig_command (&s_rig, "SADD k a b");
+    rig_command (&s_rig, "SPOP k");
+    s_expect ("collection k=set collection k=set");
+    ck_assert_int_eq (s_ask_in ("m", NULL, cursor, (options_t) { .given = OPT_elements }), ZGRID_OK);
+    ck_assert_str_eq (s_got.changes, _i == 4 ? "elements k elements k" : "collection k=set collection k=set");
+}
 
 TEST (every_kind_of_change_is_delivered)
 {

@@ -1,0 +1,101 @@
+//  watch_notes: see watch_notes.h.
+//  SPDX-License-Identifier: MPL-2.0
+#include "watch_notes.h"
+
+#include "collection/effects.h"
+#include "replication/replica_history.h"
+
+#define S_KEEP (256U << 10) // Buffer size that is kept between notes
+
+bool
+watch_notes_are_wanted (op_context_t *call, bytes_t map)
+{
+    return replica_history (call->storage, call->partition, map)
+           && storage_level (call->storage) >= FEATURE_ELEMENT_CHANGES;
+}
+
+bool
+watch_notes_reserve (op_context_t *call, size_t size)
+{
+    if (!call->grouped || !primary_logs_writes (&call->partition->primary))
+        return true;
+    if (!call->logs_values || call->group_bytes + size > call->storage->config.value_max)
+        return false;
+    call->group_bytes += size;
+    call->has_logged_value = true;
+    return true;
+}
+
+static void
+s_begin (buf_t *out, const char *type, uint32_t fields)
+{
+    buf_trim (out, S_KEEP);
+    buf_reset (out);
+    buf_add (out, type, strlen (type) + 1);
+    wire_add_map (out, fields);
+}
+
+static void
+s_attach (op_context_t *call, bytes_t map, bytes_t key)
+{
+    storage_t *storage = call->storage;
+    const buf_t *text = &storage->note_text;
+    if (text->failed || text->size > storage->config.value_max / 2
+        || !watch_notes_reserve (call, LOG_ENTRY_CHANGE_HEAD + map.size + key.size + text->size))
+        return;
+    storage->note = (change_t) { CHANGE_NOTE, .watched = true, .map = map, .key = key,
+                                 .value = buf_bytes (text) };
+    call->note = &storage->note;
+}
+
+void
+watch_note_collection (op_context_t *call, const collection_op_t *op)
+{
+    enum { S_FALSE = 0xc2, S_TRUE = 0xc3 }; // MessagePack
+    const entry_t *entry = call->place.entry;
+    const effects_t *effects = op && op->command ? op->effects : NULL;
+    buf_t *out = &call->storage->note_text;
+    if (!watch_notes_are_wanted (call, call->request->map)
+        || (op && op->command && !(effects && effects_finish (op))))
+        return;
+    bytes_t head = op ? bytes_of (pages_head (op->pages), op->pages->root) : entry_value (entry);
+    const char *type = collection_type_name (collection_type_of (head, true));
+    s_begin (out, type, 4);
+    wire_add_text (out, "type");
+    wire_add_text (out, type);
+    wire_add_named_uint (out, "previous", entry ? entry_version (entry) : 0);
+    wire_add_text (out, "queue");
+    buf_add (out, &(uint8_t) { head_is_queue (head) ? S_TRUE : S_FALSE }, 1);
+    wire_add_text (out, "commands");
+    wire_add_array (out, effects ? effects->count : 0);
+    if (effects)
+        buf_add (out, effects->commands.data, effects->commands.size);
+    buf_trim (&call->storage->effects.commands, S_KEEP);
+    s_attach (call, call->request->map, call->request->key);
+}
+
+void
+watch_note_encode_lease (buf_t *out, bytes_t lease_key, const bytes_t *job)
+{
+    char receipt[LEASE_RECEIPT_DIGITS];
+    lease_print_receipt (bytes_load8 (lease_key.data + PAGES_TAG_SIZE), receipt);
+    s_begin (out, "", 2);
+    wire_add_text (out, "receipt");
+    wire_add_str (out, bytes_of (receipt, sizeof receipt));
+    wire_add_text (out, "job");
+    if (job)
+        wire_add_bytes (out, *job);
+    else
+        wire_add_nil (out);
+}
+
+void
+watch_note_lease (op_context_t *call, const lease_address_t *address, const job_lease_t *lease, bool begins)
+{
+    bytes_t map = companion_owner (address->request.map);
+    if (!lease_is_job (lease) || !watch_notes_are_wanted (call, map))
+        return;
+    watch_note_encode_lease (&call->storage->note_text, address->request.key,
+                             begins ? &lease->element : NULL);
+    s_attach (call, map, lease->queue);
+}

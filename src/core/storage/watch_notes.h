@@ -1,0 +1,32 @@
+//  watch_notes: tells the watchers of a map which elements of a collection have changed, and which jobs are
+//  leased (ADR 77). A note is logged behind its change, and takes that change's place in the history.
+//
+//  Each function sets call->note for the next change, if the map is watched and the log entry has room.
+//  Without a note, watchers learn only that the collection has changed.
+//  SPDX-License-Identifier: MPL-2.0
+#ifndef WATCH_NOTES_H_INCLUDED
+#define WATCH_NOTES_H_INCLUDED
+
+#include "job_lease.h"
+
+//  True if the map is watched in the call's partition, and all members can read notes.
+bool
+watch_notes_are_wanted (op_context_t *call, bytes_t map);
+
+//  Counts bytes that only watchers need. Returns false if they would make the log entry too large.
+bool
+watch_notes_reserve (op_context_t *call, size_t size);
+
+//  For the collection at the call's place. `op` is NULL if only its TTL changes.
+void
+watch_note_collection (op_context_t *call, const collection_op_t *op);
+
+//  For a lease that begins or ends.
+void
+watch_note_lease (op_context_t *call, const lease_address_t *address, const job_lease_t *lease, bool begins);
+
+//  Replaces `out` by the note about a lease. `job` is NULL at its end.
+void
+watch_note_encode_lease (buf_t *out, bytes_t lease_key, const bytes_t *job);
+
+#endif
