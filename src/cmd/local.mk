@@ -8,6 +8,7 @@ libzgrid_transfer_la_SOURCES = src/cmd/transfer/copy/archive_collections.c src/c
     src/cmd/transfer/copy/copy_elements.h src/cmd/transfer/copy/copy_error.h src/cmd/transfer/copy/copy_reader.c \
     src/cmd/transfer/copy/copy_connection.h src/cmd/transfer/copy/copy_groups.c src/cmd/transfer/copy/copy_groups.h \
     src/cmd/transfer/copy/copy_reader.h src/cmd/transfer/copy/mirror_status.c src/cmd/transfer/copy/mirror_status.h \
+    src/cmd/transfer/copy/mirror_plan.c src/cmd/transfer/copy/mirror_plan.h \
     src/cmd/transfer/copy/source_format.c src/cmd/transfer/copy/source_format.h src/cmd/transfer/table/csv.c \
     src/cmd/transfer/table/csv.h src/cmd/transfer/table/table_columns.c src/cmd/transfer/table/table_columns.h \
     src/cmd/transfer/table/table_header.c src/cmd/transfer/table/table_header.h src/cmd/transfer/table/table_layout.c \
@@ -57,6 +58,8 @@ zgrid_SOURCES += src/cmd/transfer/zgrid-collections.c src/cmd/transfer/zgrid-col
     src/cmd/transfer/zgrid-input-entry.c src/cmd/transfer/zgrid-input-entry.h src/cmd/transfer/zgrid-input-json.c \
     src/cmd/transfer/zgrid-input-lines.c src/cmd/transfer/zgrid-input-lines.h src/cmd/transfer/zgrid-input-tsv.c \
     src/cmd/transfer/zgrid-load.c src/cmd/transfer/zgrid-metrics-server.c src/cmd/transfer/zgrid-metrics-server.h \
+    src/cmd/transfer/zgrid-mirror-finish.c src/cmd/transfer/zgrid-mirror-finish.h \
+    src/cmd/transfer/zgrid-mirror-jobs.c src/cmd/transfer/zgrid-mirror-jobs.h src/cmd/transfer/zgrid-target-write.c \
     src/cmd/transfer/zgrid-mirror-map.c src/cmd/transfer/zgrid-mirror-map.h src/cmd/transfer/zgrid-mirror.c \
     src/cmd/transfer/zgrid-resp-client.c src/cmd/transfer/zgrid-resp-client.h src/cmd/transfer/zgrid-source-olric.c \
     src/cmd/transfer/zgrid-source-redis-read.c src/cmd/transfer/zgrid-source-redis.c \

@@ -83,19 +83,13 @@ def send_all(wire, commands):
     return replies
 
 
-def consistent_dump(name, *target):
-    """The lines of a dump. It is repeated if a running mirror or import has replaced a list between two of its pages."""
-    def attempt():
-        tool = Tool(*target, "--map", name, "dump")
-        tool.process.wait(90 * PATIENCE)
-        return None if "the list was written during the dump" in tool.errors else tool.ends(0)
-    return wait("a consistent dump", attempt, 60).lines
-
-
 def dump(name, *target):
     """The entries of a map, as {key: (value, whether it has a TTL)}. A collection's value is its type and elements."""
     found, elements = {}, []
-    for line in consistent_dump(name, *target):
+    for line in Tool(*target, "--map", name, "dump").ends(0).lines:
+        if "type" in line and not line["elements"] and "last_id" not in line and "part" not in line:
+            found.pop(line["key"], None)  # The collection has been withdrawn
+            continue
         if "type" in line:
             elements = (elements if line.get("part", 1) > 1 else []) + line["elements"]
             ordered = elements if line["type"] in ("list", "stream") else sorted(elements, key=str)

@@ -29,7 +29,8 @@ typedef struct {
     buf_t words;
     size_t received;
     uint64_t sent_at;
-    bool out_of_memory;
+    uint64_t held_version; // 0: queries read the present state
+    bool is_holding, out_of_memory;
 } s_connection_t;
 
 static void
@@ -45,9 +46,11 @@ s_send (void *arg, bytes_t key, const bytes_t *words, uint32_t count)
     while (count--)
         wire_add_bytes (&self->words, *words++);
     zgrid_bytes_t name = s_public (key), value = s_public (buf_bytes (&self->words));
+    zgrid_options_t options = ZGRID_OPTIONS_INIT;
+    options.as_of = self->is_holding && !op ? &self->held_version : NULL;
     self->out_of_memory |= self->words.failed
                            || zgrid_pipeline_call (self->pipeline, op ? op : "QUERY", self->map, &name,
-                                                   op ? NULL : &value, NULL)
+                                                   op ? NULL : &value, &options)
                                   < 0;
 }
 
@@ -74,21 +77,46 @@ s_receive (void *arg, const char *command, copy_reply_t *reply)
     *reply = (copy_reply_t) { status, bytes_of (entry->value.data, entry->value.size), entry->integer,
                               entry->version, self->sent_at };
     return status == ZGRID_OK || status == ZGRID_NOTFOUND || status == ZGRID_TOOBIG
+           || status == ZGRID_CURSOR_EXPIRED
            || copy_fail (self->error, status, "cannot read a collection: %s",
                          entry->error ? entry->error : zgrid_status_text (status));
 }
 
+//  Release 0.3 ignores the option. The reader then notices a change by the versions of the replies.
+static bool
+s_hold (void *arg, bytes_t key, bool *is_held)
+{
+    s_connection_t *self = arg;
+    copy_reply_t reply;
+    *is_held = self->is_holding = true;
+    self->held_version = 0;
+    s_send (self, key, (const bytes_t[]) { bytes_str ("USAGE") }, 1);
+    if (!s_receive (self, "USAGE", &reply))
+        return false;
+    self->held_version = reply.status == ZGRID_OK ? reply.version : 0;
+    return true;
+}
+
+static bool
+s_release (void *arg, bool *is_intact)
+{
+    ((s_connection_t *) arg)->is_holding = false;
+    *is_intact = true;
+    return true;
+}
+
 bool
-collections_read (zgrid_client_t *client, const char *map, const copy_batch_t *keys, uint64_t element_max,
-                  copy_entry_fn *visit, void *arg, copy_error_t *error)
+collections_read (zgrid_client_t *client, const char *map, const copy_batch_t *keys,
+                  copy_read_options_t options, copy_entry_fn *visit, void *arg, copy_error_t *error)
 {
     if (keys->count == 0)
         return true;
     s_connection_t self = { .pipeline = zgrid_pipeline_new (client), .map = map, .error = error };
-    const copy_read_options_t options = { .finds_queues = true, .element_max = element_max };
+    options.finds_queues = true;
     bool good = (self.pipeline || copy_out_of_memory (error))
-                && copy_read_collections (&(copy_connection_t) { s_send, s_receive, &self }, keys, &options,
-                                          visit, arg, error);
+                && copy_read_collections (
+                    &(copy_connection_t) { s_send, s_receive, &self, s_hold, s_release, false }, keys,
+                    &options, visit, arg, error);
     zgrid_pipeline_destroy (&self.pipeline);
     buf_clear (&self.words);
     return good;
@@ -97,8 +125,8 @@ collections_read (zgrid_client_t *client, const char *map, const copy_batch_t *k
 //  ------------------------------------------------------------------------------------------------
 //  Encoding an EXEC
 
-//  The ID of a record says whether its key must exist, or that its reply is the map's default TTL.
-enum { ID_OPTIONAL = 1, ID_REQUIRED, ID_DEFAULT_TTL };
+//  The ID of a record says whether its key must exist, or what its reply is needed for.
+enum { ID_OPTIONAL = 1, ID_REQUIRED, ID_DEFAULT_TTL, ID_VERSION };
 
 static void
 s_add_record (collections_writer_t *self, op_t op, bytes_t key, value_t value, uint64_t id)
@@ -181,20 +209,22 @@ s_add_expiry (collections_writer_t *self, bytes_t key, uint64_t expires_at, uint
         s_add_record (self, OP_PERSIST, key, value_nil (), id);
 }
 
-//  Wraps the records in the value of an EXEC. `replaced` is the key that they store, or NULL if they change
-//  only the temporary one. Returns false if out of memory.
+//  Wraps the records in the value of an EXEC. `stored` is the entry that they store, or NULL if they change
+//  only the temporary key. Returns false if out of memory.
 static bool
-s_end_request (collections_writer_t *self, const bytes_t *replaced, zgrid_bytes_t *value)
+s_end_request (collections_writer_t *self, const copy_entry_t *stored, zgrid_bytes_t *value)
 {
+    if (stored)
+        s_add_record (self, OP_EXISTS, stored->key, value_nil (), ID_VERSION);
     buf_reset (&self->request);
     wire_add_array (&self->request, 2);
-    bool is_conditional = replaced && self->if_absent;
+    bool is_conditional = stored && (self->if_absent || stored->if_version);
     wire_add_array (&self->request, is_conditional);
     if (is_conditional) {
         wire_add_array (&self->request, 3);
         wire_add_text (&self->request, self->map);
-        wire_add_bytes (&self->request, *replaced);
-        wire_add_uint (&self->request, 0);
+        wire_add_bytes (&self->request, stored->key);
+        wire_add_uint (&self->request, stored->if_version);
     }
     wire_add_array (&self->request, self->record_count);
     buf_add (&self->request, self->records.data, self->records.size);
@@ -238,10 +268,21 @@ s_has_groups (const copy_entry_t *entry)
 bool
 collections_is_small (const collections_writer_t *self, const copy_entry_t *entry)
 {
+    if (copy_entry_is_change (entry))
+        return true;
     //  If the server refused an oversized element or a group, the EXEC would already have deleted the old
     //  value.
     return !entry->continued && !entry->more && entry->value.size <= self->value_max && !s_has_groups (entry)
            && s_leading_elements (self, entry, entry->value).size == entry->value.size;
+}
+
+static void
+s_add_commands (collections_writer_t *self, const copy_entry_t *entry)
+{
+    mp_reader_t reader = mp_of (entry->value);
+    for (bytes_t command; !mp_at_end (&reader) && mp_raw (&reader, &command);)
+        s_add_record (self, OP_UPDATE, entry->key, (value_t) { .kind = VALUE_TREE, .bytes = command },
+                      ID_OPTIONAL);
 }
 
 int
@@ -252,11 +293,15 @@ collections_queue (collections_writer_t *self, zgrid_pipeline_t *pipeline, const
     collections_abandon (self);
     snprintf (self->map, sizeof self->map, "%s", map);
     self->is_queue = entry->is_queue;
-    s_add_record (self, OP_DEL, entry->key, value_nil (), ID_OPTIONAL);
-    s_add_elements (self, entry->type, entry->key, entry->value, false);
+    if (!entry->if_version)
+        s_add_record (self, OP_DEL, entry->key, value_nil (), ID_OPTIONAL);
+    if (copy_entry_is_change (entry))
+        s_add_commands (self, entry);
+    else
+        s_add_elements (self, entry->type, entry->key, entry->value, false);
     if (entry->expires_at || !self->uses_default_ttl)
         s_add_expiry (self, entry->key, entry->expires_at, ID_OPTIONAL);
-    return s_end_request (self, &entry->key, &value)
+    return s_end_request (self, entry, &value)
                ? zgrid_pipeline_call (pipeline, "EXEC", map, &key, &value, NULL)
                : -1;
 }
@@ -275,6 +320,7 @@ collections_status (collections_writer_t *self, const zgrid_entry_t *reply)
     uint32_t count;
     reply_t record;
     meta_t meta;
+    self->version = 0;
     if (reply->status == ZGRID_MISMATCH && self->if_absent)
         return ZGRID_EXISTS;
     if (reply->status != ZGRID_OK)
@@ -286,6 +332,8 @@ collections_status (collections_writer_t *self, const zgrid_entry_t *reply)
          valid && wire_next_reply (&reader, &record) == WIRE_RECORD;) {
         if (record.status == ZGRID_OK && record.id == ID_DEFAULT_TTL)
             self->default_ttl_ms = record.value.integer;
+        if (record.status == ZGRID_OK && record.id == ID_VERSION)
+            self->version = record.version;
         if (record.status == ZGRID_NOTFOUND && record.id == ID_REQUIRED)
             return s_fail (self, ZGRID_MISMATCH,
                            bytes_str ("an unfinished collection has expired, or was evicted or deleted"));
@@ -298,11 +346,11 @@ collections_status (collections_writer_t *self, const zgrid_entry_t *reply)
 }
 
 static int
-s_execute (collections_writer_t *self, const bytes_t *replaced)
+s_execute (collections_writer_t *self, const copy_entry_t *stored)
 {
     zgrid_bytes_t key = zgrid_str (self->temporary), value;
     zgrid_entry_t reply = { .status = ZGRID_NOMEM };
-    if (s_end_request (self, replaced, &value))
+    if (s_end_request (self, stored, &value))
         (void) zgrid_client_call (self->client, "EXEC", self->map, &key, &value, NULL, &reply);
     return collections_status (self, &reply);
 }
@@ -346,7 +394,7 @@ collections_write (collections_writer_t *self, const char *map, const copy_entry
                                   : copy_expiry (self->default_ttl_ms, clocks_ms (CLOCK_MONOTONIC));
         s_add_expiry (self, temporary, page->expires_at ? page->expires_at : by_default, ID_REQUIRED);
         s_add_record (self, OP_RENAME, temporary, value_bytes (page->key), ID_REQUIRED);
-        status = s_execute (self, &page->key);
+        status = s_execute (self, page);
         if (status == ZGRID_OK)
             *self->temporary = 0;
     }

@@ -154,7 +154,7 @@ s_set_elements (json_t *line, const copy_entry_t *page)
     return good;
 }
 
-//  A collection that disappears after its first line is withdrawn by a line without elements.
+//  A collection that disappears or starts over after its first line is withdrawn by a line without elements.
 static bool
 s_print_page (void *arg, const copy_entry_t *page, const char *unsupported)
 {
@@ -162,13 +162,13 @@ s_print_page (void *arg, const copy_entry_t *page, const char *unsupported)
     bool last = page->present && !page->more;
     if (unsupported)
         s_warn (self, page->key, "was left out", unsupported);
-    //  The pages of a list are ranges of indexes, which shift. The other types lose no unchanged element.
-    if (last && page->changed && page->type == COPY_LIST)
-        s_warn (self, page->key, "may have missing or repeated elements",
-                "the list was written during the dump; stop its writers, or use `zgrid backup`");
+    if (last && page->changed)
+        s_warn (
+            self, page->key, "may have missing or repeated elements",
+            "it was written during the dump; upgrade the cluster, stop its writers, or use `zgrid backup`");
     if (!page->present && !page->continued)
         return true;
-    self->part = page->continued && page->present ? self->part + 1 : page->more;
+    self->part = !page->present ? 0 : page->continued ? self->part + 1 : page->more;
     //  The field is optional because the loader of release 0.3 rejects lines with unknown fields.
     bool marks = page->is_queue && self->tool->mark_queues;
     self->has_unmarked_queues |= page->is_queue && !marks;
@@ -177,7 +177,7 @@ s_print_page (void *arg, const copy_entry_t *page, const char *unsupported)
                 && json_object_set_new (line, "type", json_string (copy_types[page->type].name)) == 0
                 && (!marks || json_object_set_new (line, "queue", json_true ()) == 0)
                 && (!self->part || json_object_set_new (line, "part", json_integer (self->part)) == 0)
-                && (!page->more || json_object_set_new (line, "more", json_true ()) == 0)
+                && (!page->more || !page->present || json_object_set_new (line, "more", json_true ()) == 0)
                 && s_set_elements (line, page);
     if (good && last && page->expires_at) {
         json_int_t ttl_ms = (json_int_t) page->expires_at - (json_int_t) clocks_ms (CLOCK_MONOTONIC);
@@ -195,8 +195,9 @@ static bool
 s_print_collections (dump_t *self)
 {
     copy_error_t error = { .status = ZGRID_OK };
-    bool good = collections_read (self->tool->client, self->tool->map, &self->collections, 0, s_print_page,
-                                  self, &error);
+    bool good = collections_read (self->tool->client, self->tool->map, &self->collections,
+                                  (copy_read_options_t) { .accepts_changed = true }, s_print_page, self,
+                                  &error);
     if (error.status != ZGRID_OK)
         s_fail (self, error.status, error.text);
     return good;

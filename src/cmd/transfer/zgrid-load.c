@@ -15,8 +15,7 @@
 #include "cmd/zgrid/zgrid-progress.h"
 #include "zgrid-target.h"
 
-#define BATCH_RECORDS 4096
-#define BATCH_BYTES (1u << 20)
+#define BINARY_CONTROLS_MIN 16
 #define SHOWN_MAX 20              // Most errors that are printed one by one
 #define SAMPLE_BYTES (256u << 10) // The format and the layout are detected in this much text
 #define TRACKED_KEYS (1u << 20)   // Duplicates are detected among this many keys of a table
@@ -26,9 +25,6 @@ typedef struct {
     const char *file; // Name
     input_lines_t lines;
     format_t format;
-    zgrid_pipeline_t *pipeline;
-    size_t batch_bytes;              // In the pipeline
-    uint64_t numbers[BATCH_RECORDS]; // Line of each record in the pipeline
     uint64_t loaded, wrong, refused;
     table_options_t options;
     input_table_t table;
@@ -40,7 +36,8 @@ typedef struct {
     int first_status; // Of the first refused record
     bool stopped;     // No server answers: stop
     progress_t progress;
-    copy_target_t target; // It is opened for the first collection
+    uint64_t outcomes, unanswered; // Since the last look at them
+    copy_target_t target;          // Its limits are read for the first collection
     copy_error_t error;
     const char *refusal; // Why the map cannot hold collections, or NULL
     //  The collection whose next part is expected
@@ -77,26 +74,29 @@ s_refuse (load_t *self, uint64_t number, int status, const char *detail)
     s_report (self, number, status, detail);
 }
 
-//  Executes the pipeline and counts the results.
-static void
-s_execute (load_t *self)
+static bool
+s_on_outcome (void *arg, const copy_entry_t *entry, const target_outcome_t *outcome)
 {
-    size_t count = zgrid_pipeline_count (self->pipeline), silent = 0;
-    if (count == 0)
+    load_t *self = arg;
+    if (outcome->status == ZGRID_OK)
+        self->loaded++;
+    else
+        s_refuse (self, entry->line, outcome->status, outcome->detail);
+    self->outcomes++;
+    self->unanswered += tool_exit_code (outcome->status) == EXIT_UNREACHABLE;
+    return true;
+}
+
+//  Looks at the outcomes after a call that may have written. That can fail only for lack of memory.
+static void
+s_check_writes (load_t *self, bool good)
+{
+    if (!good)
+        s_refuse (self, self->line, self->error.status, self->error.text);
+    if (self->outcomes == 0)
         return;
-    (void) zgrid_pipeline_execute (self->pipeline, 0); // Each record has its own status
-    for (size_t at = 0; at < count; at++) {
-        int status = collections_status (&self->target.collections,
-                                         zgrid_pipeline_entry (self->pipeline, at));
-        if (status == ZGRID_OK)
-            self->loaded++;
-        else
-            s_refuse (self, self->numbers[at], status, self->target.collections.detail);
-        silent += tool_exit_code (status) == EXIT_UNREACHABLE;
-    }
-    self->stopped = silent == count;
-    self->batch_bytes = 0;
-    zgrid_pipeline_reset (self->pipeline);
+    self->stopped = self->unanswered == self->outcomes;
+    self->outcomes = self->unanswered = 0;
     progress_show (&self->progress, self->loaded, self->lines.bytes);
 }
 
@@ -119,7 +119,7 @@ s_note (const load_t *self, uint64_t line, const char *format, ...)
 //  Entries
 
 static copy_entry_t
-s_page (const input_entry_t *entry)
+s_page (const load_t *self, const input_entry_t *entry)
 {
     uint64_t expires_at = entry->ttl_ms ? copy_expiry ((int64_t) entry->ttl_ms, clocks_ms (CLOCK_MONOTONIC))
                                         : 0;
@@ -129,31 +129,16 @@ s_page (const input_entry_t *entry)
                             .expires_at = expires_at,
                             .type = entry->type,
                             .is_queue = entry->is_queue,
+                            .line = self->line,
                             .continued = entry->part > 1,
                             .more = entry->more };
 }
 
-//  Adds a string or a small collection to the pipeline.
 static void
 s_store (load_t *self, const input_entry_t *entry)
 {
-    //  A large value is sent alone, which limits the pipeline's size
-    size_t size = entry->key.size + entry->value.size;
-    if (self->batch_bytes + size > BATCH_BYTES)
-        s_execute (self);
-    zgrid_options_t options = ZGRID_OPTIONS_INIT;
-    options.ttl_ms = entry->ttl_ms;
-    copy_entry_t page = s_page (entry);
-    int at = entry->type == COPY_STRING
-                 ? zgrid_pipeline_put (self->pipeline, self->tool->map, entry->key, entry->value, &options)
-                 : collections_queue (&self->target.collections, self->pipeline, self->tool->map, &page);
-    if (at < 0)
-        s_refuse (self, self->line, ZGRID_NOMEM, zgrid_status_text (ZGRID_NOMEM));
-    else
-        self->numbers[at] = self->line;
-    self->batch_bytes += size;
-    if (zgrid_pipeline_count (self->pipeline) == BATCH_RECORDS)
-        s_execute (self);
+    copy_entry_t page = s_page (self, entry);
+    s_check_writes (self, target_add (&self->target, self->tool->map, &page));
 }
 
 //  Gives up on a collection whose next part is missing.
@@ -202,12 +187,10 @@ static void
 s_store_collection (load_t *self, const input_entry_t *entry)
 {
     copy_target_t *target = &self->target;
-    copy_entry_t page = s_page (entry);
-    if (!s_track_parts (self, entry) || (page.value.size == 0 && !page.continued))
+    if (!s_track_parts (self, entry) || (entry->value.size == 0 && entry->part <= 1))
         return;
-    if (!target->client) {
-        self->stopped = !target_open (target, self->tool->client, &self->error);
-        target->collections.uses_default_ttl = true;
+    if (!target->value_max) {
+        self->stopped = !target_read_limits (target);
         self->refusal = self->stopped ? self->error.text
                                       : target_collection_refusal (target, self->tool->map);
     }
@@ -216,18 +199,8 @@ s_store_collection (load_t *self, const input_entry_t *entry)
         self->pending.failed = true;
         return;
     }
-    if (collections_is_small (&target->collections, &page)) {
-        s_store (self, entry);
-        return;
-    }
-    s_execute (self); // An earlier line may have the same key
-    int status = collections_write (&target->collections, self->tool->map, &page);
-    self->loaded += status == ZGRID_OK && !page.more;
-    self->pending.failed = status != ZGRID_OK;
-    self->stopped = tool_exit_code (status) == EXIT_UNREACHABLE;
-    if (status != ZGRID_OK)
-        s_refuse (self, self->line, status, target->collections.detail);
-    progress_show (&self->progress, self->loaded, self->lines.bytes);
+    s_store (self, entry);
+    self->pending.failed = entry->more && target->discards_pages;
 }
 
 //  Stores the entry or reports the error, and clears the entry.
@@ -456,15 +429,39 @@ s_examine_table (load_t *self, bytes_t text, bool last)
     return good;
 }
 
+//  A value may contain a few control characters, but binary formats are full of them.
+static bool
+s_is_binary (bytes_t text)
+{
+    size_t controls = 0;
+    for (const uint8_t *at = text.data; at < text.data + text.size; at++)
+        controls += *at < ' ' && *at != '\t' && *at != '\n' && *at != '\r';
+    return controls >= BINARY_CONTROLS_MIN && controls > text.size / 16 && memchr (text.data, 0, text.size);
+}
+
+static bool
+s_is_rdb (bytes_t text)
+{
+    const size_t version_digits = 3;
+    return (bytes_strip_prefix (&text, "REDIS0") || bytes_strip_prefix (&text, "VALKEY"))
+           && text.size > version_digits && text_is_digit (text.data[version_digits - 1])
+           && text.data[version_digits] >= 0xf5;
+}
+
 static const char *
 s_explain_binary_file (bytes_t text)
 {
     if (text.size < 4)
         return NULL;
+    if (s_is_rdb (text))
+        return "this is an RDB file of Redis or Valkey; copy it with `zgrid import`";
     if (memcmp (text.data, "PK\3\4", 4) == 0 || memcmp (text.data, "\xd0\xcf\x11\xe0", 4) == 0)
         return "this is a workbook or a ZIP archive; save the sheet as CSV";
-    return memcmp (text.data, "\x1f\x8b\x08", 3) == 0 ? "this file is compressed; unpack it with gunzip"
-                                                      : NULL;
+    if (memcmp (text.data, "\x1f\x8b\x08", 3) == 0)
+        return "this file is compressed; unpack it with gunzip";
+    return s_is_binary (text)
+               ? "this is not a text file; if it does hold entries, name its --format or --encoding"
+               : NULL;
 }
 
 //  Detects the format and skips everything above the entries. Returns false if the user has to decide.
@@ -531,7 +528,7 @@ s_load (load_t *self)
         self->wrong++;
     }
     if (!self->stopped)
-        s_execute (self);
+        s_check_writes (self, target_flush (&self->target, self->tool->map));
     if (self->duplicates)
         s_note (self, self->first_duplicate,
                 "this row repeats an earlier key (duplicates found: %" PRIu64
@@ -586,15 +583,17 @@ command_load (tool_t *tool)
     self->file = standard ? "stdin" : tool->operands[0];
     self->format = tool->format;
     self->lines.file = standard ? stdin : fopen (self->file, "r");
-    self->pipeline = zgrid_pipeline_new (tool->client);
+    bool has_target = target_init (&self->target, tool->client, &self->error);
+    self->target.mode = TARGET_LOAD;
+    self->target.outcome = s_on_outcome;
+    self->target.arg = self;
     int code;
     if (!self->lines.file)
         code = tool_complain (tool, "%s: %s", self->file, strerror (errno));
-    else if (!self->pipeline)
+    else if (!has_target)
         code = tool_fail (tool, ZGRID_NOMEM, NULL);
     else
         code = s_parse_options (self) ? s_load (self) : EXIT_USAGE;
-    zgrid_pipeline_destroy (&self->pipeline);
     if (self->lines.file && !standard)
         fclose (self->lines.file);
     target_close (&self->target);

@@ -15,22 +15,15 @@
 #include "host/threads.h"
 #include "base/text.h"
 #include "http/tree.h"
-#include "zgrid-target.h"
+#include "cmd/transfer/copy/mirror_plan.h"
+#include "zgrid-mirror-jobs.h"
 
-#define LEASE_MS 3000
 #define RENEW_INTERVAL_MS 500
 #define SAVE_INTERVAL_MS 200
 #define VERIFY_INTERVAL_MS 1000 // Between reads of a saved cursor that has not moved
 #define WAIT_MS 100             // The longest wait before the thread looks for a request to stop
 #define RETRY_PAUSE_MS 250
 #define WARNINGS_MAX 20
-#define COPIED_SLOTS 1024
-#define COPIED_BYTES_MIN 4096 // A smaller collection is cheap to read again
-
-//  The version at which a large collection was read. That copy includes all earlier changes.
-typedef struct {
-    uint64_t key_hash, version;
-} s_copied_t;
 
 struct mirror_map {
     const mirror_config_t *config;
@@ -39,10 +32,12 @@ struct mirror_map {
     char source_id[MIRROR_ID_MAX];
     zgrid_pipeline_t *lookups; // In the source
     copy_target_t target;
+    copy_target_t state; // For leased jobs, whose map may differ in its default TTL
     zgrid_watch_t *watch;
     copy_batch_t batch;
     copy_batch_t collections; // The keys that must be read from the source
-    s_copied_t copied[COPIED_SLOTS];
+    copy_batch_t leases;
+    mirror_plan_t plan;
     copy_error_t error;
     bool checked;
     uint64_t extra_keys; // Counted by the check
@@ -54,7 +49,7 @@ struct mirror_map {
     //  Shared with other threads
     pthread_t thread;
     bool started;
-    atomic_bool stopping, failed;
+    atomic_bool stopping, failed, is_finished;
     pthread_mutex_t mutex;
     mirror_status_t status, published;
 };
@@ -122,10 +117,10 @@ s_lock (mirror_map_t *self)
 {
     zgrid_bytes_t key = zgrid_str (self->name);
     uint64_t now = s_now ();
-    int status = self->token
-                     ? zgrid_client_lease (self->target_client, MIRROR_STATE_MAP, key, self->token, LEASE_MS)
-                     : zgrid_client_trylock (self->target_client, MIRROR_STATE_MAP, key, LEASE_MS,
-                                             &self->token);
+    int status = self->token ? zgrid_client_lease (self->target_client, MIRROR_STATE_MAP, key, self->token,
+                                                   MIRROR_LEASE_MS)
+                             : zgrid_client_trylock (self->target_client, MIRROR_STATE_MAP, key,
+                                                     MIRROR_LEASE_MS, &self->token);
     if (status == ZGRID_OK)
         self->renewed_at = now;
     if (status != ZGRID_LOCKED && status != ZGRID_NOSUCHLOCK)
@@ -135,6 +130,15 @@ s_lock (mirror_map_t *self)
                       status == ZGRID_LOCKED ? "another mirror is writing to map %s"
                                              : "lost the lock on map %s",
                       self->name);
+}
+
+static void
+s_unlock (mirror_map_t *self)
+{
+    if (self->token)
+        (void) zgrid_client_unlock (self->target_client, MIRROR_STATE_MAP, zgrid_str (self->name),
+                                    self->token);
+    self->token = 0;
 }
 
 static bool
@@ -162,6 +166,29 @@ s_load_cursor (mirror_map_t *self)
     if (status == ZGRID_NOTFOUND)
         return s_remember_cursor (self, zgrid_str (""), 0);
     return s_check_state (self, status) && s_remember_cursor (self, entry.value, entry.version);
+}
+
+static bool
+s_is_finished_mark (zgrid_bytes_t cursor)
+{
+    return bytes_is (bytes_of (cursor.data, cursor.size), MIRROR_FINISHED);
+}
+
+//  Returns false without an error if the target has taken over while this mirror was responsible.
+static bool
+s_check_not_finished (mirror_map_t *self)
+{
+    if (!s_load_cursor (self))
+        return false;
+    if (!s_is_finished_mark (zgrid_str ((const char *) self->cursor.data)))
+        return true;
+    s_unlock (self);
+    self->is_finished = self->checked || self->config->tool->finish;
+    return !self->is_finished
+           && copy_fail (&self->error, ZGRID_EXISTS,
+                         "the target has taken over map %s; to overwrite it with this source again, "
+                         "run `zgrid --map " MIRROR_STATE_MAP " del %s` there",
+                         self->name, self->name);
 }
 
 static bool
@@ -213,28 +240,46 @@ s_repair_late_write (mirror_map_t *self)
     zgrid_entry_t entry;
     int status = zgrid_client_get (self->target_client, MIRROR_STATE_MAP, zgrid_str (self->name), NULL,
                                    &entry);
-    if (status == ZGRID_OK && entry.version != self->cursor_version)
+    if (status == ZGRID_OK && entry.version != self->cursor_version && !s_is_finished_mark (entry.value))
         status = zgrid_client_put_str (self->target_client, MIRROR_STATE_MAP, self->name, "");
     self->wrote_without_lock = status != ZGRID_OK && status != ZGRID_NOTFOUND;
     return !self->wrote_without_lock || s_check_state (self, status);
 }
 
-static void
-s_note_write (mirror_map_t *self)
+static bool
+s_note_write (mirror_map_t *self, bool good)
 {
-    self->wrote_without_lock |= s_now () - self->renewed_at >= LEASE_MS;
+    self->wrote_without_lock |= s_now () - self->renewed_at >= MIRROR_LEASE_MS;
+    return good;
 }
 
 static bool
-s_write_batch (mirror_map_t *self)
+s_flush (mirror_map_t *self)
 {
-    if (!s_keep_lock (self))
-        return false;
-    bool good = target_write (&self->target, self->name, &self->batch);
-    if (self->batch.count)
-        s_note_write (self);
-    copy_batch_reset (&self->batch);
-    return good;
+    return s_keep_lock (self)
+           && (self->target.batch.count == 0
+               || s_note_write (self, target_flush (&self->target, self->name)));
+}
+
+static bool
+s_read_later (mirror_map_t *self, bytes_t key)
+{
+    return copy_batch_add (&self->collections, &(copy_entry_t) { .key = key })
+           || copy_out_of_memory (&self->error);
+}
+
+//  A change fails if someone else has written the target's copy, or if that has expired or was evicted.
+static bool
+s_on_outcome (void *arg, const copy_entry_t *entry, const target_outcome_t *outcome)
+{
+    mirror_map_t *self = arg;
+    int status = outcome->status;
+    mirror_plan_note_write (&self->plan, entry, status == ZGRID_OK ? outcome->version : 0);
+    if (copy_entry_is_change (entry)
+        && (status == ZGRID_MISMATCH || status == ZGRID_TOOBIG || status == ZGRID_MALFORMED
+            || status == ZGRID_WRONGTYPE || status == ZGRID_BADOP))
+        return s_read_later (self, entry->key);
+    return status == ZGRID_OK || target_fail (&self->target, status, self->name, outcome->detail);
 }
 
 //  ------------------------------------------------------------------------------------------------
@@ -280,7 +325,8 @@ s_delete_extra_keys (void *arg, const copy_batch_t *keys)
     mirror_map_t *self = arg;
     char id[MIRROR_ID_MAX];
     return s_find_extra_keys (self, keys) && mirror_cluster_id (self->source, "source", id, &self->error)
-           && (strcmp (id, self->source_id) == 0 || s_fail_source_replaced (self)) && s_write_batch (self);
+           && (strcmp (id, self->source_id) == 0 || s_fail_source_replaced (self)) && s_keep_lock (self)
+           && s_note_write (self, target_write (&self->target, self->name, &self->batch));
 }
 
 //  ------------------------------------------------------------------------------------------------
@@ -304,10 +350,18 @@ s_connect (mirror_map_t *self)
         return false;
     self->lookups = self->lookups ? self->lookups : zgrid_pipeline_new (self->source);
     target_close (&self->target);
-    memset (self->copied, 0, sizeof self->copied);
-    return (self->lookups || copy_out_of_memory (&self->error))
-           && mirror_cluster_id (self->source, "source", self->source_id, &self->error)
-           && target_open (&self->target, self->target_client, &self->error);
+    target_close (&self->state);
+    mirror_plan_clear (&self->plan);
+    if (!(self->lookups || copy_out_of_memory (&self->error))
+        || !mirror_cluster_id (self->source, "source", self->source_id, &self->error)
+        || !target_open (&self->target, self->target_client, &self->error)
+        || !target_open (&self->state, self->target_client, &self->error))
+        return false;
+    self->target.outcome = s_on_outcome;
+    self->target.arg = self;
+    self->plan.secret = &self->target.secret;
+    self->plan.bytes_max = self->target.value_max / 2;
+    return true;
 }
 
 //  Resumes at the saved cursor if that is possible, and otherwise opens a watch with a snapshot.
@@ -317,9 +371,10 @@ s_open_watch (mirror_map_t *self, bool *resumed)
     zgrid_watch_options_t options = ZGRID_WATCH_OPTIONS_INIT;
     options.batch = COPY_BATCH_ENTRIES;
     options.heartbeat_ms = MIRROR_HEARTBEAT_MS;
+    options.elements = true;
     zgrid_watch_destroy (&self->watch);
     *resumed = false;
-    if (!s_load_cursor (self))
+    if (!s_check_not_finished (self))
         return false;
     options.cursor = (const char *) self->cursor.data;
     int status = *options.cursor ? zgrid_watch_new (&self->watch, self->source, self->name, &options)
@@ -369,8 +424,8 @@ s_begin_session (mirror_map_t *self)
 {
     bool resumed;
     if (!s_connect (self) || (!self->checked && !s_check (self))
-        || (self->wrote_without_lock && !s_repair_late_write (self)) || !s_lock (self)
-        || !s_open_watch (self, &resumed))
+        || (self->wrote_without_lock && !s_repair_late_write (self)) || !s_check_not_finished (self)
+        || !s_lock (self) || !s_open_watch (self, &resumed))
         return false;
     if (resumed)
         return true;
@@ -381,84 +436,55 @@ s_begin_session (mirror_map_t *self)
     }
     self->status.in_snapshot = true;
     s_publish (self);
-    return target_scan (&self->target, self->name, false, s_delete_extra_keys, self) && s_save_cursor (self);
+    return target_scan (&self->target, self->name, false, s_delete_extra_keys, self)
+           && s_note_write (self, mirror_jobs_forget (&self->state, self->name)) && s_save_cursor (self);
 }
 
 //  ------------------------------------------------------------------------------------------------
 //  Applying changes
 
-static s_copied_t *
-s_find_copied (mirror_map_t *self, bytes_t key, uint64_t *hash)
+static void
+s_warn_skipped (mirror_map_t *self, bytes_t key, const char *reason)
 {
-    *hash = hash_key (&self->target.secret, key);
-    return &self->copied[*hash % COPIED_SLOTS];
+    buf_t quoted = BUF_INIT;
+    if (self->status.skipped++ >= WARNINGS_MAX)
+        return;
+    text_quote (&quoted, key);
+    tool_warn (self->config->tool, "cannot copy %.*s into map %s: %s", (int) quoted.size,
+               quoted.size ? (const char *) quoted.data : "", self->name, reason);
+    buf_clear (&quoted);
 }
 
-//  Adds an entry to the batch, or writes a page of a large collection.
+//  Writes an entry, a change or a page of a large collection.
 static bool
-s_add_entry (mirror_map_t *self, copy_entry_t entry, const char *unsupported)
+s_write (mirror_map_t *self, copy_entry_t entry, const char *unsupported)
 {
     const char *refusal = unsupported ? unsupported : target_refusal (&self->target, &entry);
-    if (refusal && !entry.more && self->status.skipped++ < WARNINGS_MAX) {
-        buf_t quoted = BUF_INIT;
-        text_quote (&quoted, entry.key);
-        tool_warn (self->config->tool, "cannot copy %.*s into map %s: %s", (int) quoted.size,
-                   quoted.size ? (const char *) quoted.data : "", self->name, refusal);
-        buf_clear (&quoted);
+    if (refusal && !entry.more)
+        s_warn_skipped (self, entry.key, refusal);
+    if (refusal) { // A missing entry is better than an outdated one
+        collections_abandon (&self->target.collections);
+        entry = (copy_entry_t) { .key = entry.key };
     }
-    entry.present &= !refusal; // A missing entry is better than an outdated one
-    if (target_needs_pages (&self->target, &entry)) {
-        if (self->stopping || !s_keep_lock (self))
-            return false;
-        bool good = target_write_page (&self->target, self->name, &entry);
-        s_note_write (self);
-        if (!good || entry.present || entry.more)
-            return good;
-    }
-    return copy_batch_add (&self->batch, &entry) || copy_out_of_memory (&self->error);
+    return !self->stopping && s_keep_lock (self)
+           && s_note_write (self, target_add (&self->target, self->name, &entry));
 }
 
 static bool
 s_on_page (void *arg, const copy_entry_t *page, const char *unsupported)
 {
     mirror_map_t *self = arg;
-    //  The key has been deleted or replaced, which arrives as a separate change
-    if (!page->present && !unsupported) {
-        collections_abandon (&self->target.collections);
-        return true;
-    }
-    if (page->more || page->value.size >= COPIED_BYTES_MIN) {
-        uint64_t hash;
-        s_copied_t *copied = s_find_copied (self, page->key, &hash);
-        *copied = (s_copied_t) { hash, page->version };
-    }
-    return s_add_entry (self, *page, unsupported)
-           && (!copy_batch_is_full (&self->batch) || s_write_batch (self));
+    if (page->present || (unsupported && !page->changed))
+        return s_write (self, *page, unsupported);
+    //  The key has changed again, which the watch will report. Until then the target keeps its older state.
+    if (unsupported)
+        s_warn_skipped (self, page->key, unsupported);
+    collections_abandon (&self->target.collections);
+    mirror_plan_note_write (&self->plan, page, 0);
+    return true;
 }
 
-static bool
-s_add_change (mirror_map_t *self, const zgrid_change_t *change, uint64_t now)
-{
-    copy_entry_t entry = { .key = bytes_of (change->key.data, change->key.size),
-                           .value = bytes_of (change->value.data, change->value.size),
-                           .present = change->kind == ZGRID_CHANGE_PUT,
-                           .expires_at = copy_expiry (change->ttl_ms, now) };
-    uint64_t hash;
-    s_copied_t *copied = s_find_copied (self, entry.key, &hash);
-    bool was_copied = copied->key_hash == hash;
-    if (copy_key_is_temporary (entry.key))
-        return true;
-    if (change->kind == ZGRID_CHANGE_COLLECTION)
-        return (was_copied && change->version < copied->version)
-               || copy_batch_add (&self->collections, &(copy_entry_t) { .key = entry.key })
-               || copy_out_of_memory (&self->error);
-    if (was_copied) // This change overwrites the copy
-        copied->version = 0;
-    return s_add_entry (self, entry, NULL);
-}
-
-//  A change does not say what has happened to a collection, so its present state is copied. That state is at
-//  least as new as the other changes in the batch, so it is written after them.
+//  The present state of a collection is at least as new as the changes in the plan, so it is written last.
 static bool
 s_copy_collections (mirror_map_t *self)
 {
@@ -467,11 +493,57 @@ s_copy_collections (mirror_map_t *self)
     const char *refusal = target_collection_refusal (&self->target, self->name);
     if (refusal)
         return copy_fail (&self->error, ZGRID_BADOP, "map %s: %s", self->name, refusal);
-    return (copy_batch_deduplicate (&self->collections, &self->target.secret)
-            || copy_out_of_memory (&self->error))
-           && collections_read (self->source, self->name, &self->collections, self->target.value_max,
-                                s_on_page, self, &self->error)
-           && s_write_batch (self);
+    self->status.rereads += self->collections.count;
+    return collections_read (self->source, self->name, &self->collections,
+                             (copy_read_options_t) { .element_max = self->target.value_max }, s_on_page, self,
+                             &self->error)
+           && s_flush (self);
+}
+
+//  A job is stored as leased before it leaves its queue, and is back in its queue before its lease is
+//  deleted. Whenever the source is lost, the target therefore has each job at least once.
+static bool
+s_carry_out_plan (mirror_map_t *self)
+{
+    copy_entry_t entry;
+    copy_batch_reset (&self->collections);
+    bool good = (copy_batch_deduplicate (&self->leases, &self->target.secret)
+                 || copy_out_of_memory (&self->error))
+                && s_keep_lock (self) && mirror_jobs_write (&self->state, &self->leases, true);
+    for (uint32_t at = 0; good && at < self->plan.count; at++)
+        good = mirror_plan_get (&self->plan, at, &entry) ? s_write (self, entry, NULL)
+                                                         : s_read_later (self, entry.key);
+    good = good && s_flush (self) && s_copy_collections (self)
+           && mirror_jobs_write (&self->state, &self->leases, false);
+    mirror_plan_reset (&self->plan);
+    copy_batch_reset (&self->leases);
+    return good;
+}
+
+static bool
+s_add_change (mirror_map_t *self, const zgrid_change_t *change, uint64_t now)
+{
+    const size_t overhead = 32;
+    if (change->kind != ZGRID_CHANGE_LEASE)
+        return mirror_plan_add (&self->plan, change, now) || copy_out_of_memory (&self->error);
+    if (change->key.size + change->value.size + overhead <= self->target.value_max)
+        return mirror_jobs_add_change (&self->leases, self->name, change)
+               || copy_out_of_memory (&self->error);
+    s_warn_skipped (self, bytes_of (change->key.data, change->key.size),
+                    "a leased job is larger than the target's limits.value_max");
+    return true;
+}
+
+//  Changes with the same version were made together, so the target must get them together.
+static bool
+s_apply (mirror_map_t *self, const zgrid_change_t *changes, size_t count, uint64_t now)
+{
+    copy_batch_reset (&self->leases);
+    for (size_t at = 0; at < count; at++)
+        if ((self->plan.is_full && changes[at].version != changes[at - 1].version && !s_carry_out_plan (self))
+            || !s_add_change (self, &changes[at], now))
+            return false;
+    return s_carry_out_plan (self);
 }
 
 static bool
@@ -489,12 +561,7 @@ s_apply_next_batch (mirror_map_t *self)
     uint64_t now = s_now ();
     mirror_status_set_busy (&self->status, now);
     s_publish (self);
-    copy_batch_reset (&self->batch);
-    copy_batch_reset (&self->collections);
-    for (size_t at = 0; at < count; at++)
-        if (!s_add_change (self, &changes[at], now))
-            return false;
-    if (!s_write_batch (self) || !s_copy_collections (self))
+    if (!s_apply (self, changes, count, now))
         return false;
     self->status.changes += count;
     self->status.in_snapshot = zgrid_watch_in_snapshot (self->watch);
@@ -529,19 +596,25 @@ s_run (void *arg)
             good = s_apply_next_batch (self)
                    && (s_now () - self->saved_at < SAVE_INTERVAL_MS || s_save_cursor (self));
         //  If either of these fails, the next mirror repeats a few changes or waits for the lease to end
-        if (good && s_save_cursor (self))
-            (void) zgrid_client_unlock (self->target_client, MIRROR_STATE_MAP, zgrid_str (self->name),
-                                        self->token);
-        if (self->stopping || !s_is_temporary (self->error.status))
+        if (good) {
+            (void) s_save_cursor (self);
+            s_unlock (self);
+        }
+        if (self->stopping || self->is_finished || !s_is_temporary (self->error.status))
             break;
         mirror_status_set_busy (&self->status, s_now ());
         s_publish (self);
-        if (reported != self->error.status)
+        //  With --finish, the mirror that is already running can do the copying.
+        bool is_expected = self->error.status == ZGRID_LOCKED
+                               ? self->config->tool->finish
+                               : self->error.status == ZGRID_MISMATCH && s_load_cursor (self)
+                                     && s_is_finished_mark (zgrid_str ((const char *) self->cursor.data));
+        if (reported != self->error.status && !is_expected)
             tool_warn (self->config->tool, "%s. Retrying", self->error.text);
-        reported = self->error.status;
+        reported = is_expected ? reported : self->error.status;
         poll (NULL, 0, RETRY_PAUSE_MS);
     }
-    self->failed = !self->stopping;
+    self->failed = !self->stopping && !self->is_finished;
     return NULL;
 }
 
@@ -579,6 +652,9 @@ mirror_map_destroy (mirror_map_t **self_p)
     zgrid_watch_destroy (&self->watch);
     zgrid_pipeline_destroy (&self->lookups);
     target_close (&self->target);
+    target_close (&self->state);
+    mirror_plan_clear (&self->plan);
+    copy_batch_clear (&self->leases);
     zgrid_client_destroy (&self->source);
     zgrid_client_destroy (&self->target_client);
     copy_batch_clear (&self->batch);
@@ -592,7 +668,7 @@ mirror_map_destroy (mirror_map_t **self_p)
 bool
 mirror_map_check (mirror_map_t *self, copy_error_t *error)
 {
-    if (s_connect (self) && s_check (self))
+    if ((s_connect (self) && s_check (self)) || self->is_finished)
         return true;
     *error = self->error;
     return false;
@@ -610,6 +686,12 @@ const copy_error_t *
 mirror_map_failure (const mirror_map_t *self)
 {
     return self->failed ? &self->error : NULL;
+}
+
+bool
+mirror_map_is_finished (const mirror_map_t *self)
+{
+    return self->is_finished;
 }
 
 mirror_status_t

@@ -13,6 +13,8 @@
 #include "wire/wire.h"
 #include "cmd/zgrid/zgrid-cluster.h"
 #include "zgrid-metrics-server.h"
+#include "zgrid-mirror-finish.h"
+#include "zgrid-mirror-jobs.h"
 #include "zgrid-mirror-map.h"
 #include "cmd/zgrid/zgrid-progress.h"
 #include "cmd/zgrid/zgrid-server.h"
@@ -20,7 +22,9 @@
 
 #define MAPS_MAX 1024 // The default of limits.maps
 #define TICK_MS 100
-#define DISCOVERY_INTERVAL 5.0 // Seconds
+#define DISCOVERY_INTERVAL 1.0 // Seconds
+#define FINISH_WAIT_MS 3600000 // Unless --wait says otherwise
+#define WAITING_INTERVAL 10.0  // Seconds between the lines that say what --finish is waiting for
 #define LOG_INTERVAL 60.0      // Between progress lines that do not go to a terminal
 
 typedef struct {
@@ -32,6 +36,10 @@ typedef struct {
     mirror_map_t *maps[MAPS_MAX];
     atomic_size_t count; // The metrics server reads it
     size_t started;
+    const char *names[MAPS_MAX];
+    bool has_ap_maps;
+    zgrid_client_t *target_client;
+    copy_target_t target;
 } mirror_t;
 
 //  ------------------------------------------------------------------------------------------------
@@ -59,19 +67,20 @@ s_add_map (mirror_t *self, const char *name)
     self->maps[self->count] = mirror_map_new (&self->config, name);
     if (!self->maps[self->count])
         return copy_out_of_memory (&self->error);
+    self->names[self->count] = mirror_map_status (self->maps[self->count]).map;
     self->count++;
     return true;
 }
 
-//  Adds the source's maps. Only the first call fails if the source does not answer.
+//  Adds the source's maps.
 static bool
-s_discover_maps (mirror_t *self, bool first)
+s_discover_maps (mirror_t *self, bool needs_answer)
 {
     int status;
     size_t index;
     json_t *tree = cluster_fetch (self->tool->client, self->tool->map, NULL, &status), *map;
     if (!tree)
-        return !first
+        return !needs_answer
                || copy_fail (
                    &self->error, status,
                    "cannot list the source's maps: %s; name the maps after the target, or grant this "
@@ -85,7 +94,9 @@ s_discover_maps (mirror_t *self, bool first)
         if (!name || strcmp (name, MIRROR_STATE_MAP) == 0 || strcmp (name, WIRE_INTENT_MAP) == 0
             || !s_is_new (self, name))
             continue;
-        if (strcmp (cluster_text (map, "mode"), "ap") == 0)
+        bool is_ap = strcmp (cluster_text (map, "mode"), "ap") == 0;
+        self->has_ap_maps |= is_ap;
+        if (is_ap)
             tool_warn (self->tool, "map %s is not mirrored, because an AP map cannot be watched", name);
         else
             good = good && s_add_map (self, name);
@@ -107,7 +118,7 @@ s_add_maps_with_cursors (void *arg, const copy_batch_t *cursors)
         char name[TARGET_MAP_MAX];
         zgrid_watch_t *watch;
         snprintf (name, sizeof name, "%.*s", (int) entry.key.size, (const char *) entry.key.data);
-        if (json_object_get (self->seen, name))
+        if (mirror_jobs_is_key (entry.key) || json_object_get (self->seen, name))
             continue;
         buf_reset (&cursor);
         buf_add (&cursor, entry.value.data, entry.value.size);
@@ -119,7 +130,9 @@ s_add_maps_with_cursors (void *arg, const copy_batch_t *cursors)
         if (status == ZGRID_OK)
             zgrid_watch_destroy (&watch);
         //  Other sources may be mirrored into the same target
-        if (status != ZGRID_CLUSTER_MISMATCH && status != ZGRID_MALFORMED && s_is_new (self, name))
+        bool resumes_finish = self->tool->finish && bytes_is (entry.value, MIRROR_FINISHED);
+        if ((resumes_finish || (status != ZGRID_CLUSTER_MISMATCH && status != ZGRID_MALFORMED))
+            && s_is_new (self, name))
             good = s_add_map (self, name);
     }
     buf_clear (&cursor);
@@ -249,23 +262,44 @@ s_configure (mirror_t *self)
 static bool
 s_prepare (mirror_t *self)
 {
-    zgrid_client_t *client = NULL;
-    copy_target_t target = { .client = NULL };
     char source_id[MIRROR_ID_MAX], target_id[MIRROR_ID_MAX];
-    bool good = mirror_connect (&client, &self->config.target, "target", &self->error)
-                && target_open (&target, client, &self->error)
-                && mirror_cluster_id (client, "target", target_id, &self->error)
+    bool good = mirror_connect (&self->target_client, &self->config.target, "target", &self->error)
+                && target_open (&self->target, self->target_client, &self->error)
+                && mirror_cluster_id (self->target_client, "target", target_id, &self->error)
                 && mirror_cluster_id (self->tool->client, "source", source_id, &self->error)
                 && (strcmp (source_id, target_id) != 0
                     || copy_fail (&self->error, ZGRID_MALFORMED,
                                   "the source and the target are the same cluster; name the source with "
                                   "--server, and the target after `mirror`"))
-                && s_choose_maps (self, &target);
-    target_close (&target);
-    zgrid_client_destroy (&client);
+                && s_choose_maps (self, &self->target);
     for (size_t at = 0; good && at < self->count; at++)
         good = mirror_map_check (self->maps[at], &self->error);
     return good;
+}
+
+//  Starts the threads of new maps, waits a moment, and returns false if a thread has failed.
+static bool
+s_tick (mirror_t *self)
+{
+    for (; self->started < self->count; self->started++)
+        if (!mirror_map_start (self->maps[self->started], &self->error))
+            return false;
+    poll (NULL, 0, TICK_MS);
+    for (size_t at = 0; at < self->count; at++)
+        if (mirror_map_failure (self->maps[at])) {
+            self->error = *mirror_map_failure (self->maps[at]);
+            return false;
+        }
+    return true;
+}
+
+static bool
+s_has_target_taken_over (const mirror_t *self)
+{
+    for (size_t at = 0; at < self->count; at++)
+        if (!mirror_map_is_finished (self->maps[at]))
+            return false;
+    return self->count > 0;
 }
 
 static bool
@@ -273,17 +307,9 @@ s_supervise (mirror_t *self)
 {
     const char *shown = "";
     double shown_at = progress_now (), discovered_at = shown_at;
-    tool_catch_stop_signals ();
-    while (!tool_stop_requested ()) {
-        for (; self->started < self->count; self->started++)
-            if (!mirror_map_start (self->maps[self->started], &self->error))
-                return false;
-        poll (NULL, 0, TICK_MS);
-        for (size_t at = 0; at < self->count; at++)
-            if (mirror_map_failure (self->maps[at])) {
-                self->error = *mirror_map_failure (self->maps[at]);
-                return false;
-            }
+    while (!tool_stop_requested () && !s_has_target_taken_over (self)) {
+        if (!s_tick (self))
+            return false;
         s_show_progress (self, &shown, &shown_at);
         if (self->all_maps && progress_now () - discovered_at >= DISCOVERY_INTERVAL) {
             if (!s_discover_maps (self, false))
@@ -291,7 +317,56 @@ s_supervise (mirror_t *self)
             discovered_at = progress_now ();
         }
     }
+    if (!self->tool->json && self->started && isatty (STDERR_FILENO))
+        fputc ('\n', stderr);
+    if (!self->tool->json && s_has_target_taken_over (self))
+        fputs ("zgrid: the target has taken over, so mirroring has ended\n", stderr);
     return true;
+}
+
+//  Copies, or lets a running mirror copy, until all maps are complete at the same time.
+static bool
+s_wait_until_complete (mirror_t *self)
+{
+    const tool_t *tool = self->tool;
+    double shown_at = progress_now () - WAITING_INTERVAL + 3,
+           deadline = progress_now () + (double) (tool->wait_ms ? tool->wait_ms : FINISH_WAIT_MS) / 1000;
+    for (const char *waits_for = NULL;;) {
+        size_t count = self->count;
+        if (!s_tick (self)
+            || !mirror_find_incomplete (tool->client, &self->target, self->names, count, &waits_for)
+            || (!waits_for && self->all_maps && !s_discover_maps (self, true)))
+            return false;
+        if (!waits_for && count == self->count)
+            return true;
+        waits_for = waits_for ? waits_for : self->names[count];
+        if (tool_stop_requested () || progress_now () >= deadline)
+            return copy_fail (&self->error, ZGRID_TIMEOUT,
+                              "the target has not taken over, because it lacks changes to map %s; stop the "
+                              "application's writers and workers, and run this command again",
+                              waits_for);
+        if (progress_now () - shown_at >= WAITING_INTERVAL && !tool->json) {
+            terminal_printf (stderr, "zgrid: waiting until map %s is copied and is no longer written\n",
+                             waits_for);
+            shown_at = progress_now ();
+        }
+    }
+}
+
+static void
+s_stop_threads (mirror_t *self)
+{
+    for (size_t at = 0; at < self->count; at++)
+        mirror_map_stop (self->maps[at]);
+}
+
+static bool
+s_finish (mirror_t *self)
+{
+    if (!s_wait_until_complete (self))
+        return false;
+    s_stop_threads (self);
+    return mirror_take_over (self->tool, &self->target, self->names, self->count);
 }
 
 int
@@ -304,14 +379,22 @@ command_mirror (tool_t *tool)
         metrics = metrics_server_new (tool->metrics, s_write_metrics, &self, &self.error);
         good = metrics;
     }
-    good = good && s_supervise (&self);
+    if (good)
+        tool_catch_stop_signals ();
+    good = good && (tool->finish ? s_finish (&self) : s_supervise (&self));
     metrics_server_destroy (&metrics);
-    for (size_t at = 0; at < self.count; at++)
-        mirror_map_stop (self.maps[at]);
+    s_stop_threads (&self);
     for (size_t at = 0; at < self.count; at++)
         mirror_map_destroy (&self.maps[at]);
+    target_close (&self.target);
+    zgrid_client_destroy (&self.target_client);
     json_decref (self.seen);
-    if (self.started && !tool->json && isatty (STDERR_FILENO))
+    if (!good && !tool->finish && self.started && !tool->json && isatty (STDERR_FILENO))
         fputc ('\n', stderr);
-    return good ? EXIT_DONE : tool_report (tool, self.error.status, self.error.text);
+    if (!good)
+        return tool_report (tool, self.error.status, self.error.text);
+    if (!tool->finish || !self.has_ap_maps)
+        return EXIT_DONE;
+    tool_warn (tool, "the AP maps are missing from the target; copy them with `zgrid dump` and `zgrid load`");
+    return EXIT_PARTLY;
 }

@@ -10,7 +10,9 @@
 
 #define PTTL_NONE (-1)
 #define PTTL_MISSING (-2)
-#define REPLY_BYTES (64u << 20) // A reply may exceed the largest element that can be copied by this much
+//  A reply may exceed the largest element that can be copied by this much. A collection that is being written
+//  has to fit into one.
+#define REPLY_BYTES (512u << 20)
 
 //  The reads from one database of one node.
 typedef struct {
@@ -180,13 +182,39 @@ s_receive (void *arg, const char *command, copy_reply_t *reply)
            || resp_client_reject (self->client, command, &token);
 }
 
+//  Redis cannot keep a state, but WATCH tells whether it has changed. The user may lack that command.
+static bool
+s_hold (void *arg, bytes_t key, bool *is_held)
+{
+    s_reader_t *self = arg;
+    resp_token_t token;
+    s_send (self, key, (const bytes_t[]) { bytes_str ("WATCH") }, 1);
+    if (!resp_client_next (self->client, &token))
+        return false;
+    *is_held = token.type != TOKEN_ERROR;
+    return true;
+}
+
+static bool
+s_release (void *arg, bool *is_intact)
+{
+    s_reader_t *self = arg;
+    resp_token_t token;
+    resp_client_command (self->client, "MULTI");
+    resp_client_command (self->client, "EXEC");
+    if (!resp_client_skip (self->client, 1) || !resp_client_next (self->client, &token))
+        return false;
+    *is_intact = token.type == TOKEN_ARRAY && token.number == 0;
+    return true;
+}
+
 static bool
 s_read_others (s_reader_t *self)
 {
     const source_sink_t *sink = self->sink;
-    bool good = copy_read_collections (&(copy_connection_t) { s_send, s_receive, self }, &self->others,
-                                       &sink->collections, sink->entry, sink->arg,
-                                       self->source->config.error);
+    bool good = copy_read_collections (
+        &(copy_connection_t) { s_send, s_receive, self, s_hold, s_release, true }, &self->others,
+        &sink->collections, sink->entry, sink->arg, self->source->config.error);
     copy_batch_reset (&self->others);
     return good;
 }

@@ -8,7 +8,6 @@
 #include "cmd/zgrid/zgrid-cluster.h"
 
 #define SCAN_KEYS 1000
-#define PROBE_INTERVAL_MS 1000 // A map's settings can change at any time
 
 static zgrid_bytes_t
 s_public (bytes_t bytes)
@@ -34,15 +33,26 @@ s_check (copy_target_t *self, int status, const char *map)
 }
 
 bool
-target_open (copy_target_t *self, zgrid_client_t *client, copy_error_t *error)
+target_init (copy_target_t *self, zgrid_client_t *client, copy_error_t *error)
 {
     uint8_t seed[HASH_SEED_SIZE];
-    zgrid_entry_t reply;
-    *self = (copy_target_t) { .client = client, .pipeline = zgrid_pipeline_new (client), .error = error };
+    *self = (copy_target_t) { .client = client,
+                              .pipeline = zgrid_pipeline_new (client),
+                              .error = error,
+                              .collections.client = client };
     if (!self->pipeline || sodium_init () < 0)
         return copy_out_of_memory (error);
     randombytes_buf (seed, sizeof seed);
     hash_secret (&self->secret, seed);
+    return true;
+}
+
+bool
+target_read_limits (copy_target_t *self)
+{
+    zgrid_client_t *client = self->client;
+    copy_error_t *error = self->error;
+    zgrid_entry_t reply;
     int status = zgrid_client_call (client, "HELLO", "default", NULL, NULL, NULL, &reply);
     if (status != ZGRID_OK)
         return copy_fail (error, status, "the target: %s", zgrid_client_error (client));
@@ -53,16 +63,24 @@ target_open (copy_target_t *self, zgrid_client_t *client, copy_error_t *error)
     snprintf (self->gateway_map, sizeof self->gateway_map, "%s", gateway_map ? gateway_map : "default");
     self->key_max = (uint64_t) cluster_number (hello, "key_max");
     self->value_max = (uint64_t) cluster_number (hello, "value_max");
-    self->collections = (collections_writer_t) { .client = client, .value_max = self->value_max };
+    self->collections.value_max = self->value_max;
     json_decref (hello);
     return (self->key_max && self->value_max)
            || copy_fail (error, ZGRID_WRONGTYPE,
                          "the target's reply to HELLO does not state its size limits");
 }
 
+bool
+target_open (copy_target_t *self, zgrid_client_t *client, copy_error_t *error)
+{
+    return target_init (self, client, error) && target_read_limits (self);
+}
+
 void
 target_close (copy_target_t *self)
 {
+    copy_batch_clear (&self->batch);
+    buf_clear (&self->steps);
     collections_close (&self->collections);
     zgrid_pipeline_destroy (&self->pipeline);
 }
@@ -111,128 +129,28 @@ target_refusal (const copy_target_t *self, const copy_entry_t *entry)
                : NULL;
 }
 
-//  Executes the pipeline. `added` is the result of adding the last request.
-static bool
-s_execute (copy_target_t *self, const char *map, int added)
+void
+target_execute (copy_target_t *self)
 {
-    size_t count = zgrid_pipeline_count (self->pipeline);
-    if (added < 0)
-        return copy_out_of_memory (self->error);
     uint64_t started_at = clocks_ms (CLOCK_MONOTONIC);
-    int status = count ? zgrid_pipeline_execute (self->pipeline, 0) : ZGRID_OK;
+    if (zgrid_pipeline_count (self->pipeline))
+        (void) zgrid_pipeline_execute (self->pipeline, 0); // Each request has its own status
     uint64_t duration = clocks_ms (CLOCK_MONOTONIC) - started_at;
     self->slowest_ms = duration > self->slowest_ms ? duration : self->slowest_ms;
-    for (size_t at = 0; status != ZGRID_OK && at < count; at++) {
+}
+
+bool
+target_execute_all (copy_target_t *self, const char *map, int added)
+{
+    if (added < 0)
+        return copy_out_of_memory (self->error);
+    target_execute (self);
+    for (size_t at = 0; at < zgrid_pipeline_count (self->pipeline); at++) {
         const zgrid_entry_t *reply = zgrid_pipeline_entry (self->pipeline, at);
         if (reply->status != ZGRID_OK && reply->status != ZGRID_NOTFOUND && reply->status != ZGRID_WRONGTYPE)
             return target_fail (self, reply->status, map, reply->error);
     }
     return true;
-}
-
-//  Finds out whether a key that was just stored without a TTL has got one. Reading the map's settings would
-//  need the `monitor` permission.
-static bool
-s_probe_default_ttl (copy_target_t *self, const char *map, bytes_t key)
-{
-    uint64_t now = clocks_ms (CLOCK_MONOTONIC);
-    int64_t ttl = -1;
-    if (now - self->probed_at < PROBE_INTERVAL_MS && strcmp (map, self->probed_map) == 0)
-        return true;
-    int status = zgrid_client_ttl (self->client, map, s_public (key), &ttl);
-    if (status != ZGRID_NOTFOUND && !s_check (self, status, map))
-        return false;
-    self->default_ttl = status == ZGRID_NOTFOUND || ttl >= 0;
-    self->probed_at = now;
-    snprintf (self->probed_map, sizeof self->probed_map, "%s", map);
-    return true;
-}
-
-static bool
-s_remove_default_ttls (copy_target_t *self, const char *map, const copy_batch_t *batch)
-{
-    int added = 0;
-    bool probed = false;
-    zgrid_pipeline_reset (self->pipeline);
-    for (uint32_t at = 0; added >= 0 && at < batch->count; at++) {
-        copy_entry_t entry = copy_batch_get (batch, at);
-        zgrid_bytes_t key = s_public (entry.key);
-        if (!entry.present || entry.expires_at || entry.type != COPY_STRING)
-            continue;
-        if (!probed && !s_probe_default_ttl (self, map, entry.key))
-            return false;
-        if (!self->default_ttl)
-            return true;
-        probed = true;
-        added = zgrid_pipeline_call (self->pipeline, "PERSIST", map, &key, NULL, NULL);
-    }
-    return s_execute (self, map, added);
-}
-
-static bool
-s_is_stored (const copy_entry_t *entry, uint64_t now)
-{
-    return entry->present && (!entry->expires_at || entry->expires_at > now);
-}
-
-//  Reads the replies to the pipeline that target_write has executed.
-static bool
-s_check_writes (copy_target_t *self, const char *map, const copy_batch_t *batch, uint64_t now)
-{
-    size_t request = 0;
-    for (uint32_t at = 0; at < batch->count; at++) {
-        copy_entry_t entry = copy_batch_get (batch, at);
-        if (s_is_stored (&entry, now)) {
-            int status = collections_status (&self->collections,
-                                             zgrid_pipeline_entry (self->pipeline, request++));
-            if (status != ZGRID_OK)
-                return target_fail (self, status, map, self->collections.detail);
-        } else if (entry.key.size <= self->key_max)
-            self->deleted += zgrid_pipeline_entry (self->pipeline, request++)->status == ZGRID_OK;
-    }
-    return true;
-}
-
-bool
-target_write (copy_target_t *self, const char *map, copy_batch_t *batch)
-{
-    //  Two writes to one key could change places if the first had to be retried
-    if (!copy_batch_deduplicate (batch, &self->secret))
-        return copy_out_of_memory (self->error);
-    uint64_t now = clocks_ms (CLOCK_MONOTONIC);
-    zgrid_options_t options = ZGRID_OPTIONS_INIT;
-    int added = 0;
-    zgrid_pipeline_reset (self->pipeline);
-    for (uint32_t at = 0; added >= 0 && at < batch->count; at++) {
-        copy_entry_t entry = copy_batch_get (batch, at);
-        options.ttl_ms = entry.expires_at > now ? entry.expires_at - now : 0;
-        if (s_is_stored (&entry, now) && entry.type != COPY_STRING)
-            added = collections_queue (&self->collections, self->pipeline, map, &entry);
-        else if (s_is_stored (&entry, now))
-            added = zgrid_pipeline_put (self->pipeline, map, s_public (entry.key), s_public (entry.value),
-                                        options.ttl_ms ? &options : NULL);
-        else if (entry.key.size <= self->key_max)
-            added = zgrid_pipeline_del (self->pipeline, map, s_public (entry.key), NULL);
-    }
-    self->changed |= batch->count > 0;
-    return s_execute (self, map, added) && s_check_writes (self, map, batch, now)
-           && s_remove_default_ttls (self, map, batch);
-}
-
-bool
-target_needs_pages (const copy_target_t *self, const copy_entry_t *entry)
-{
-    return entry->continued
-           || (entry->present && entry->type != COPY_STRING
-               && !collections_is_small (&self->collections, entry));
-}
-
-bool
-target_write_page (copy_target_t *self, const char *map, const copy_entry_t *page)
-{
-    int status = collections_write (&self->collections, map, page);
-    self->changed = true;
-    return status == ZGRID_OK || target_fail (self, status, map, self->collections.detail);
 }
 
 typedef struct {
@@ -277,7 +195,7 @@ target_compare (copy_target_t *self, const char *map, const copy_batch_t *batch,
     zgrid_pipeline_reset (self->pipeline);
     for (uint32_t at = 0; added >= 0 && at < batch->count; at++)
         added = zgrid_pipeline_get (self->pipeline, map, s_public (copy_batch_get (batch, at).key), &options);
-    if (!s_execute (self, map, added))
+    if (!target_execute_all (self, map, added))
         return false;
     uint64_t now = clocks_ms (CLOCK_MONOTONIC);
     s_comparison_t comparison = { .tolerance_ms = tolerance_ms + 2 * self->slowest_ms,
@@ -297,8 +215,9 @@ target_compare (copy_target_t *self, const char *map, const copy_batch_t *batch,
     }
     good = ((good && copy_batch_deduplicate (&comparison.wanted, &self->secret))
             || copy_out_of_memory (self->error))
-           && collections_read (self->client, map, &comparison.wanted, 0, s_compare_page, &comparison,
-                                self->error);
+           && collections_read (self->client, map, &comparison.wanted,
+                                (copy_read_options_t) { .accepts_changed = true }, s_compare_page,
+                                &comparison, self->error);
     copy_batch_clear (&comparison.wanted);
     return good;
 }

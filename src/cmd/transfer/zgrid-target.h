@@ -1,5 +1,5 @@
-//  zgrid-target: the zgrid cluster that `import`, `mirror` and `load` write to. A function that returns false
-//  has recorded the reason in the target's error.
+//  zgrid-target: the zgrid cluster that `import`, `mirror`, `load` and `restore --map` write to, and their
+//  pipeline of writes. A function that returns false has recorded the reason in the target's error.
 //  SPDX-License-Identifier: MPL-2.0
 #ifndef ZGRID_TARGET_H_INCLUDED
 #define ZGRID_TARGET_H_INCLUDED
@@ -10,7 +10,28 @@
 
 #define TARGET_MAP_MAX 256 // Bytes of a map name with its terminating zero
 
+typedef enum {
+    TARGET_REPLACE, // An entry gets exactly its own TTL, and one that is absent or has expired is deleted
+    TARGET_LOAD,    // An entry without a TTL gets the map's default
+    TARGET_MERGE,   // An entry gets exactly its own TTL, and an existing key is kept with ZGRID_EXISTS
+    TARGET_MERGE_AP // The same for an AP map, which has no conditional writes
+} target_mode_t;
+
 typedef struct {
+    int status;
+    const char *detail; // After a failure
+    uint64_t version;   // Of a collection in the target, or 0 if it does not exist
+} target_outcome_t;
+
+//  Receives the outcome for each entry. For a large collection, that is the last page or the one that has
+//  failed. Returns false after recording an error.
+typedef bool (target_outcome_fn) (void *arg, const copy_entry_t *entry, const target_outcome_t *outcome);
+
+typedef struct {
+    //  These three may be set before the first write. Without `outcome`, every failure is an error.
+    target_mode_t mode;
+    target_outcome_fn *outcome;
+    void *arg;
     zgrid_client_t *client;
     zgrid_pipeline_t *pipeline;
     copy_error_t *error;
@@ -25,9 +46,18 @@ typedef struct {
     char probed_map[TARGET_MAP_MAX];
     uint64_t probed_at;
     bool default_ttl;
+    copy_batch_t batch;  // What target_add has not written yet
+    buf_t steps;         // A byte for each entry that is being written
+    bool discards_pages; // The outcome of the present large collection has been reported
 } copy_target_t;
 
 //  The client must outlive the target. Call target_close even if this fails.
+bool
+target_init (copy_target_t *self, zgrid_client_t *client, copy_error_t *error);
+//  Asks for the size limits, which writing collections and TARGET_REPLACE need.
+bool
+target_read_limits (copy_target_t *self);
+//  Does both.
 bool
 target_open (copy_target_t *self, zgrid_client_t *client, copy_error_t *error);
 void
@@ -47,13 +77,27 @@ target_collection_refusal (copy_target_t *self, const char *map);
 
 //  Returns false if the format level is too low for consumer groups.
 bool
-    target_has_groups (copy_target_t *self, const char *map);
+target_has_groups (copy_target_t *self, const char *map);
 
 //  Returns the reason why the target cannot store an entry, or NULL.
 const char *
 target_refusal (const copy_target_t *self, const copy_entry_t *entry);
 
-//  Stores the present entries and deletes the others. If a key occurs twice, its last entry counts.
+//  Executes the pipeline.
+void
+target_execute (copy_target_t *self);
+//  Also fails if a request has. `added` is the result of adding the last one.
+bool
+target_execute_all (copy_target_t *self, const char *map, int added);
+
+//  Writes an entry or a page of a collection, now or with the next batch. Entries with the same key take
+//  effect in order. The map may change only after target_flush.
+bool
+target_add (copy_target_t *self, const char *map, const copy_entry_t *entry);
+bool
+target_flush (copy_target_t *self, const char *map);
+
+//  Writes a batch of strings, small collections and changes at once.
 bool
 target_write (copy_target_t *self, const char *map, copy_batch_t *batch);
 

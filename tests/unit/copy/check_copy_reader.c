@@ -11,7 +11,9 @@ typedef struct {
     uint64_t length;
     uint64_t reply_max;              // In elements; 0 for no limit
     uint64_t changed_at, deleted_at; // This happens once a page starts at or after this index; 0 for never
-    uint64_t first, last;            // The requested range
+    uint64_t holds; // How often the list was held. Only the first of them is spoiled by a change
+    bool keeps_changing, reads_whole;
+    uint64_t first, last; // The requested range
     buf_t reply;
     //  What was read
     uint64_t elements, pages;
@@ -31,6 +33,12 @@ s_send (void *arg, bytes_t key, const bytes_t *words, uint32_t count)
 }
 
 static bool
+s_has_changed (const s_fixture_t *self)
+{
+    return self->changed_at && self->first >= self->changed_at && (self->holds == 1 || self->keeps_changing);
+}
+
+static bool
 s_receive (void *arg, const char *command, copy_reply_t *reply)
 {
     s_fixture_t *self = arg;
@@ -47,7 +55,23 @@ s_receive (void *arg, const char *command, copy_reply_t *reply)
         wire_add_bytes (&self->reply, bytes_of (&index, sizeof index));
     reply->value = buf_bytes (&self->reply);
     reply->status = self->reply_max && end - self->first >= self->reply_max ? ZGRID_TOOBIG : ZGRID_OK;
-    reply->version = self->changed_at && self->first >= self->changed_at ? 8 : 7;
+    reply->version = !self->reads_whole && s_has_changed (self) ? 8 : 7;
+    return true;
+}
+
+static bool
+s_hold (void *arg, bytes_t key, bool *is_held)
+{
+    (void) key;
+    ((s_fixture_t *) arg)->holds++;
+    return *is_held = true;
+}
+
+static bool
+s_release (void *arg, bool *is_intact)
+{
+    const s_fixture_t *self = arg;
+    *is_intact = !self->reads_whole || !self->keeps_changing;
     return true;
 }
 
@@ -60,6 +84,8 @@ s_visit (void *arg, const copy_entry_t *page, const char *unsupported)
     for (copy_element_t element; page->present && copy_element_next (&rest, &element); self->elements++)
         if (bytes_load8 (copy_element_word (&element).data) != self->elements)
             ck_abort_msg ("an element is missing or repeated");
+    if (!page->present && page->more)
+        self->elements = self->pages = 0;
     self->page = *page;
     self->unsupported = unsupported;
     return true;
@@ -71,8 +97,9 @@ s_read (s_fixture_t self, copy_read_options_t options)
     copy_batch_t keys = { .count = 0 };
     copy_error_t error = { .status = ZGRID_OK };
     ck_assert (copy_batch_add (&keys, &(copy_entry_t) { .key = bytes_str ("jobs") }));
-    ck_assert (copy_read_collections (&(copy_connection_t) { s_send, s_receive, &self }, &keys, &options,
-                                      s_visit, &self, &error));
+    ck_assert (copy_read_collections (
+        &(copy_connection_t) { s_send, s_receive, &self, s_hold, s_release, self.reads_whole }, &keys,
+        &options, s_visit, &self, &error));
     ck_assert (!self.page.more);
     copy_batch_clear (&keys);
     buf_clear (&self.reply);
@@ -99,11 +126,31 @@ TEST (pages_shrink_until_the_server_accepts_them)
     ck_assert (read.unsupported && !read.page.present);
 }
 
-TEST (a_change_or_a_deletion_between_pages_is_reported)
+TEST (a_list_that_changes_between_pages_starts_over)
 {
-    s_fixture_t read = s_read ((s_fixture_t) { .length = 25000, .changed_at = 1 }, s_defaults);
+    s_fixture_t server = { .length = 25000, .changed_at = 1 }, read = s_read (server, s_defaults);
+    ck_assert (read.page.present && !read.page.changed && read.elements == 25000 && read.holds == 2);
+    server.keeps_changing = true;
+    read = s_read (server, s_defaults);
+    ck_assert (!read.page.present && read.page.changed && read.unsupported && read.holds == 3);
+    read = s_read (server, (copy_read_options_t) { .accepts_changed = true });
     ck_assert (read.page.present && read.page.changed && read.page.version == 7);
-    read = s_read ((s_fixture_t) { .length = 25000, .deleted_at = 1 }, s_defaults);
+}
+
+TEST (a_server_that_cannot_keep_a_state_sends_a_changing_list_at_once)
+{
+    s_fixture_t server = { .length = 25000, .reads_whole = true }, read = s_read (server, s_defaults);
+    ck_assert (read.elements == 25000 && read.pages == 3);
+    server.keeps_changing = true;
+    read = s_read (server, s_defaults);
+    ck_assert (read.page.present && read.elements == 25000 && read.pages == 1);
+    server.reply_max = 20000;
+    ck_assert (s_read (server, s_defaults).unsupported);
+}
+
+TEST (a_deletion_between_pages_is_reported)
+{
+    s_fixture_t read = s_read ((s_fixture_t) { .length = 25000, .deleted_at = 1 }, s_defaults);
     ck_assert (read.pages == 2 && !read.page.present && !read.unsupported);
 }
 

@@ -226,7 +226,7 @@ s_visit_page (void *arg, const copy_entry_t *page, const char *unsupported)
 static bool
 s_read_heads (s_reader_t *self, bytes_t heads)
 {
-    const copy_connection_t connection = { s_send, s_receive, self };
+    const copy_connection_t connection = { s_send, s_receive, .arg = self };
     copy_batch_t key = { .count = 0 };
     bool good = true;
     while (good && s_next_entry (&heads, &self->head)) {

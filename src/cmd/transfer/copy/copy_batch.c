@@ -7,7 +7,8 @@
 
 struct copy_item {
     size_t offset, key_size, value_size;
-    uint64_t expires_at;
+    uint64_t expires_at, if_version, version, line;
+    uint32_t commands;
     bool present, is_queue;
     copy_type_t type;
 };
@@ -20,9 +21,10 @@ copy_batch_add (copy_batch_t *self, const copy_entry_t *entry)
     if (!mem_reserve (&self->items, &self->room, self->count, sizeof *self->items)
         || !buf_reserve (&self->data, entry->key.size + value_size + 1))
         return false;
-    self->items[self->count++] = (struct copy_item) { self->data.size,   entry->key.size, value_size,
-                                                      entry->expires_at, entry->present,  entry->is_queue,
-                                                      entry->type };
+    self->items[self->count++] = (struct copy_item) { self->data.size,   entry->key.size,   value_size,
+                                                      entry->expires_at, entry->if_version, entry->version,
+                                                      entry->line,       entry->commands,   entry->present,
+                                                      entry->is_queue,   entry->type };
     buf_add (&self->data, entry->key.data, entry->key.size);
     buf_add (&self->data, entry->value.data, value_size);
     return true;
@@ -38,7 +40,11 @@ copy_batch_get (const copy_batch_t *self, uint32_t position)
                             .present = item->present,
                             .expires_at = item->expires_at,
                             .type = item->type,
-                            .is_queue = item->is_queue };
+                            .is_queue = item->is_queue,
+                            .commands = item->commands,
+                            .if_version = item->if_version,
+                            .version = item->version,
+                            .line = item->line };
 }
 
 bool

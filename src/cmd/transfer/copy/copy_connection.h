@@ -7,7 +7,9 @@
 #include "copy_error.h"
 
 typedef struct {
-    int status;       // ZGRID_OK; ZGRID_NOTFOUND if the key is gone or has another type; or ZGRID_TOOBIG
+    //  ZGRID_OK; ZGRID_NOTFOUND if the key is gone or has another type; ZGRID_TOOBIG; or ZGRID_CURSOR_EXPIRED
+    //  if the held state has been lost.
+    int status;
     bytes_t value;    // A string, or an array as MessagePack. It is valid until the next call
     int64_t integer;  // An integer
     uint64_t version; // Of the key, or 0 if the server has no versions
@@ -21,6 +23,11 @@ typedef struct {
     //  Returns false after recording an error.
     bool (*receive) (void *arg, const char *command, copy_reply_t *reply);
     void *arg;
+    //  Between these two calls, replies show the state that the collection had at the first, or else the
+    //  second clears *is_intact. They are NULL if collections cannot change. False means an error.
+    bool (*hold) (void *arg, bytes_t key, bool *is_held);
+    bool (*release) (void *arg, bool *is_intact);
+    bool reads_whole; // The server cannot keep a state, but it can send a large collection in one reply
 } copy_connection_t;
 
 static inline bool

@@ -11,6 +11,8 @@
 #define FIRST_PAGE_ELEMENTS 256
 #define PAGE_ELEMENTS_MAX 10000
 #define PAGE_BYTES (1u << 20)
+#define ALL_ELEMENTS 1000000000u
+#define ATTEMPTS 3 // At reading a collection that is being changed
 #define WORDS_MAX 5
 #define PTTL_MISSING (-2)
 
@@ -235,6 +237,7 @@ s_receive_page (s_reader_t *self, s_cursor_t *cursor, int *status)
         if (!s_receive (self, "XINFO", &reply))
             return false;
         *status = *status == ZGRID_OK ? reply.status : *status;
+        page->changed |= *status == ZGRID_OK && reply.version != page->version;
         if (*status == ZGRID_OK && !page->more && !s_parse_stream_info (self, cursor, reply.value))
             return copy_fail_reply (self->error, "XINFO");
     }
@@ -278,7 +281,7 @@ static uint32_t
 s_next_count (const s_reader_t *self, uint32_t count, int status, uint32_t limit)
 {
     if (status == ZGRID_TOOBIG)
-        return (count + 3) / 4;
+        return count == ALL_ELEMENTS ? PAGE_ELEMENTS_MAX : (count + 3) / 4;
     uint64_t fitting = self->count ? (uint64_t) self->count * PAGE_BYTES / self->elements.size + 1 : limit;
     limit = limit < PAGE_ELEMENTS_MAX ? limit : PAGE_ELEMENTS_MAX;
     return fitting < limit ? (uint32_t) fitting : limit;
@@ -305,13 +308,14 @@ s_flush_groups (void *arg)
     return good;
 }
 
-//  Emits the last entries of a stream, followed by its groups.
+//  Adds a stream's groups to its last entries. Leaves `present` false if the stream has turned out to be
+//  unsupported, which has been reported.
 static bool
-s_read_groups (s_reader_t *self, s_cursor_t *cursor)
+s_read_groups (s_reader_t *self, s_cursor_t *cursor, int *status)
 {
     copy_entry_t *page = &cursor->page;
     s_stream_t stream = { self, cursor };
-    int status = ZGRID_OK;
+    copy_reply_t reply;
     page->more = true;
     if (!copy_groups_read (&(copy_groups_t) { self->connection, page->key, &self->elements, s_flush_groups,
                                               &stream, self->error }))
@@ -319,31 +323,81 @@ s_read_groups (s_reader_t *self, s_cursor_t *cursor)
     if (!page->more)
         return true;
     page->more = false;
+    //  A state that is still held now has been held while the groups were read.
+    s_send (self, page->key, "XLEN");
     s_send (self, page->key, "PTTL");
-    return s_finish_page (self, page, &status) && s_emit_page (self, cursor, status);
+    if (!s_receive (self, "XLEN", &reply))
+        return false;
+    *status = reply.status;
+    page->changed |= reply.status == ZGRID_OK && reply.version != page->version;
+    return s_finish_page (self, page, status);
+}
+
+//  Emits all pages but the last, which remains in the cursor unless `present` is false.
+static bool
+s_read_pages (s_reader_t *self, s_cursor_t *cursor, int *status, bool *is_one_page)
+{
+    for (*is_one_page = true; cursor->page.present;) {
+        s_cursor_t before = *cursor;
+        s_request_page (self, cursor);
+        if (!s_receive_page (self, cursor, status))
+            return false;
+        if (*status == ZGRID_OK && s_needs_groups (self, cursor))
+            return s_read_groups (self, cursor, status);
+        if (*status == ZGRID_TOOBIG && cursor->count > 1)
+            *cursor = before;
+        else if (*status != ZGRID_OK || !cursor->page.more)
+            return true;
+        else if (s_emit_page (self, cursor, *status))
+            *is_one_page = false;
+        else
+            return false;
+        cursor->count = s_next_count (self, cursor->count, *status, 2 * cursor->count);
+    }
+    return true;
+}
+
+//  Sets `changed` if the pages do not belong to one state.
+static bool
+s_attempt (s_reader_t *self, s_cursor_t *cursor, bool is_first, int *status)
+{
+    const copy_connection_t *connection = self->connection;
+    bool is_held = false, is_intact = true, is_one_page;
+    if (connection->hold && !connection->hold (connection->arg, cursor->page.key, &is_held))
+        return false;
+    if (connection->reads_whole && !(is_first && is_held))
+        cursor->count = ALL_ELEMENTS;
+    if (!s_read_pages (self, cursor, status, &is_one_page)
+        || (is_held && !connection->release (connection->arg, &is_intact)))
+        return false;
+    cursor->page.changed |= *status == ZGRID_CURSOR_EXPIRED || (!is_intact && !is_one_page);
+    cursor->page.changed &= *status == ZGRID_OK || *status == ZGRID_CURSOR_EXPIRED;
+    return true;
 }
 
 static bool
-s_read_large (s_reader_t *self, s_cursor_t *cursor)
+s_read_large (s_reader_t *self, const s_cursor_t *start)
 {
     if (self->options->deferred)
-        return copy_batch_add (self->options->deferred, &(copy_entry_t) { .key = cursor->page.key })
+        return copy_batch_add (self->options->deferred, &(copy_entry_t) { .key = start->page.key })
                || copy_out_of_memory (self->error);
-    while (cursor->page.more) {
-        s_cursor_t before = *cursor;
-        int status;
-        s_request_page (self, cursor);
-        if (!s_receive_page (self, cursor, &status))
+    for (unsigned attempt = 1;; attempt++) {
+        s_cursor_t cursor = *start;
+        copy_entry_t *page = &cursor.page;
+        int status = ZGRID_OK;
+        if (!s_attempt (self, &cursor, attempt == 1, &status))
             return false;
-        if (status == ZGRID_OK && s_needs_groups (self, cursor))
-            return s_read_groups (self, cursor);
-        if (status == ZGRID_TOOBIG && cursor->count > 1)
-            *cursor = before;
-        else if (!s_emit_page (self, cursor, status))
+        if (!page->present)
+            return true;
+        if (!page->changed || (attempt == ATTEMPTS && status == ZGRID_OK && self->options->accepts_changed))
+            return s_emit_page (self, &cursor, status);
+        page->present = false;
+        page->more = attempt < ATTEMPTS;
+        if (!page->more)
+            return self->visit (self->arg, page, "it changes too quickly to be read whole; stop its writers");
+        if (page->continued && !self->visit (self->arg, page, NULL))
             return false;
-        cursor->count = s_next_count (self, cursor->count, status, 2 * cursor->count);
     }
-    return true;
 }
 
 //  A large collection starts over with a page of full size, which often holds all of it at one moment.
@@ -355,7 +409,8 @@ s_receive_first_page (s_reader_t *self, s_cursor_t *cursor)
     if (!s_receive_page (self, cursor, &status))
         return false;
     if (status == ZGRID_NOTFOUND
-        || (status == ZGRID_OK && !cursor->page.more && !s_needs_groups (self, cursor)))
+        || (status == ZGRID_OK && !cursor->page.more && !cursor->page.changed
+            && !s_needs_groups (self, cursor)))
         return s_emit_page (self, cursor, status);
     *cursor = start;
     cursor->count = s_next_count (self, start.count, status, PAGE_ELEMENTS_MAX);

@@ -20,7 +20,7 @@ mirror_status_set_busy (mirror_status_t *self, uint64_t now)
     self->idle = false;
 }
 
-enum { S_LAG, S_SNAPSHOT, S_CHANGES, S_SKIPPED, S_RESYNCS, S_METRICS };
+enum { S_LAG, S_SNAPSHOT, S_CHANGES, S_SKIPPED, S_RESYNCS, S_REREADS, S_METRICS };
 
 static const struct {
     const char *name, *type, *help;
@@ -30,6 +30,7 @@ static const struct {
     [S_CHANGES] = { "changes_total", "counter", "Changes applied to the target" },
     [S_SKIPPED] = { "skipped_total", "counter", "Changes that exceeded the target's size limits" },
     [S_RESYNCS] = { "resyncs_total", "counter", "Full copies after a saved cursor had become unusable" },
+    [S_REREADS] = { "rereads_total", "counter", "Collections that were copied whole" },
 };
 
 static void
@@ -45,8 +46,9 @@ s_write_label (const char *text, buf_t *out)
 static void
 s_write_sample (const mirror_status_t *map, unsigned metric, uint64_t now, buf_t *out)
 {
-    const uint64_t values[S_METRICS] = { mirror_status_lag (map, now), map->in_snapshot, map->changes,
-                                         map->skipped, map->resyncs };
+    const uint64_t values[S_METRICS] = {
+        mirror_status_lag (map, now), map->in_snapshot, map->changes, map->skipped, map->resyncs, map->rereads
+    };
     text_printf (out, "zgrid_mirror_%s{map=\"", s_metrics[metric].name);
     s_write_label (map->map, out);
     if (metric == S_LAG)

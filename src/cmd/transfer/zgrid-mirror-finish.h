@@ -1,0 +1,20 @@
+//  zgrid-mirror-finish: makes a mirror's target take over, for `zgrid mirror --finish` and `zgrid promote`.
+//  SPDX-License-Identifier: MPL-2.0
+#ifndef ZGRID_MIRROR_FINISH_H_INCLUDED
+#define ZGRID_MIRROR_FINISH_H_INCLUDED
+
+#include "cmd/zgrid/zgrid-tool.h"
+#include "zgrid-target.h"
+
+//  Watches the source for a second. Sets *waits_for to a map that has changes after the target's saved
+//  cursor, or to NULL if the target has everything. It does not matter which mirror saves the cursors.
+//  Fails if a count shows that the target lacks keys nevertheless.
+bool
+mirror_find_incomplete (zgrid_client_t *source, copy_target_t *target, const char *const *maps, size_t count,
+                        const char **waits_for);
+
+//  Stops all mirrors of the maps for good, returns the leased jobs to their queues, and prints the result.
+bool
+mirror_take_over (const tool_t *tool, copy_target_t *target, const char *const *maps, size_t count);
+
+#endif

@@ -1,0 +1,33 @@
+//  zgrid-mirror-jobs: keeps a copy of each leased job in the target, and returns those jobs to their queues
+//  when the target takes over. They are entries of MIRROR_STATE_MAP:
+//
+//      key   = 0xff, the map, 0, a hash of the queue's key u64, the receipt
+//      value = the version of the TAKE u64, the size of the queue's key u32, that key, the job
+//  SPDX-License-Identifier: MPL-2.0
+#ifndef ZGRID_MIRROR_JOBS_H_INCLUDED
+#define ZGRID_MIRROR_JOBS_H_INCLUDED
+
+#include "zgrid-target.h"
+
+//  Returns true for the key of such an entry.
+bool
+mirror_jobs_is_key (bytes_t key);
+
+//  Adds the entry for a change of kind "lease". It is absent if the lease has ended. Returns false if out of
+//  memory.
+bool
+mirror_jobs_add_change (copy_batch_t *leases, const char *map, const zgrid_change_t *change);
+
+//  Writes either the present or the absent entries of a deduplicated batch.
+bool
+mirror_jobs_write (copy_target_t *target, const copy_batch_t *leases, bool present);
+
+//  Deletes a map's jobs.
+bool
+mirror_jobs_forget (copy_target_t *target, const char *map);
+
+//  Moves a map's jobs to the front of their queues, and adds their number to *count.
+bool
+mirror_jobs_return (copy_target_t *target, const char *map, uint64_t *count);
+
+#endif

@@ -1,0 +1,188 @@
+#!/usr/bin/python3 -B
+"""check_redis_mirror_changes: a mirror repeats the changes of collections instead of copying them again, a list that is being
+written is never torn, and leased and delayed jobs survive a switch-over.
+
+SPDX-License-Identifier: MPL-2.0
+"""
+import contextlib
+import os
+import random
+import sys
+import tempfile
+import threading
+
+import servers
+from imports import Tool, send_all
+from mirrors import Mirror, Side
+from servers import check, say, wait
+from wire import Wire, request
+
+sys.path.insert(0, os.path.join(servers.cluster.SOURCE, "clients", "python"))
+import zgrid  # noqa: E402
+
+BACKLOG = 30000
+TEMPLATES = """
+    LPUSH L w w; RPUSH L w w w; RPUSH L w; LPOP L; RPOP L n; LPOP L n; LSET L n w; LINSERT L AFTER w w; LREM L i w; LTRIM L n -2
+    RPOPLPUSH L L; LMOVE L L LEFT RIGHT; LMPOP 1 L RIGHT COUNT n; EXPIRE L 5000; PERSIST L; LPUSHX L w
+    SADD S w w w; SADD S w w; SREM S w; SPOP S; SPOP S n; SMOVE S S w
+    HSET H w w w n; HDEL H w; HINCRBY H count i; HINCRBYFLOAT H real 0.1; HSETNX H w w; EXPIRE H 5000
+    ZADD Z i w i w; ZADD Z GT i w; ZINCRBY Z 0.1 w; ZREM Z w; ZPOPMIN Z; ZPOPMAX Z n; ZREMRANGEBYSCORE Z i i; ZREMRANGEBYRANK Z n n
+    XADD X * w w; XADD X * w w; XADD X MAXLEN ~ 5 * w w; XADD X MAXLEN 9 * w w; XTRIM X MAXLEN 6; XGROUP CREATE X g 0 MKSTREAM
+    XREADGROUP GROUP g c COUNT n STREAMS X >; XREADGROUP GROUP g d NOACK COUNT 1 STREAMS X >; XREADGROUP GROUP g c STREAMS X 0
+    XAUTOCLAIM X g d 0 0 COUNT n; XGROUP DELCONSUMER X g d; XGROUP CREATECONSUMER X g e; XGROUP SETID X g 0; DEL L; DEL Z
+"""
+REPLACING = "RENAME L L; COPY S S REPLACE; ZUNIONSTORE Z 2 Z Z; SORT L ALPHA STORE L; SET H w; DEL H; SINTERSTORE S S S"
+ROTATE = "redis.call('RPUSH', KEYS[1], string.format('%099d', redis.call('LPOP', KEYS[1]) + ARGV[1]))"
+SCRIPT = "redis.call('RPUSH', KEYS[1], 'a', 'b') redis.call('SADD', KEYS[2], redis.call('LPOP', KEYS[1]))"
+
+
+def random_commands(rng, text, count):
+    def word(name):
+        if name in "LSHZX":
+            return "%s%d" % (name, rng.randrange(3))
+        return {"w": "w%d" % rng.randrange(12), "n": rng.randrange(1, 4), "i": rng.randrange(-2, 3)}.get(name, name)
+    templates = [part.split() for part in text.replace("\n", ";").split(";") if part.strip()]
+    for _ in range(count):
+        first, second = ([word(name) for name in rng.choice(templates)] for _ in range(2))
+        yield from rng.choices([[first], [["MULTI"], first, second, ["EXEC"]], [["EVAL", SCRIPT, 2, word("L"), word("S")]]],
+                               [20, 2, 1])[0]
+
+
+def send_ignoring_errors(side, commands):
+    with side.connect() as wire:
+        wire.send(b"".join(request(*command) for command in commands))
+        for _ in commands:
+            wire.reply()
+
+
+def groups(side):
+    """The dump's description of every group, without the idle times."""
+    lines = side.tool("dump").lines
+    return {line["key"]: [row[:-1] if row[0] in ("consumer", "pending") else row for row in line["groups"]]
+            for line in lines if "groups" in line}
+
+
+def repeats_changes(source, target, mirror):
+    rng = random.Random(46)
+    for text in TEMPLATES, TEMPLATES, TEMPLATES + REPLACING:
+        send_ignoring_errors(source, list(random_commands(rng, text, 1000)))
+        mirror.converges("the collections are equal")
+        check(groups(target) == groups(source), "the groups differ: %s, %s" % (groups(target), groups(source)))
+        check(text != TEMPLATES or mirror.metric("rereads_total") == 0, "a collection was copied whole")
+    source.send([("RPUSH", "shared", 1)])
+    mirror.converges("a list arrives")
+    target.send([("RPUSH", "shared", "stray")])
+    source.send([("RPUSH", "shared", 2)])
+    mirror.converges("a copy that someone else has written is replaced")
+
+
+@contextlib.contextmanager
+def rotating(wire):
+    """Keeps a list at BACKLOG consecutive numbers, which increase."""
+    def rotate():
+        while not stop.is_set():
+            send_all(wire, [("EVAL", ROTATE, 1, "backlog", BACKLOG)])
+    send_all(wire, [("RPUSH", "backlog", *("%099d" % number for number in range(first, first + 1000)))
+                    for first in range(0, BACKLOG, 1000)])
+    stop, thread = threading.Event(), threading.Thread(target=rotate)
+    thread.start()
+    try:
+        yield
+    finally:
+        stop.set()
+        thread.join()
+
+
+def first_of_backlog(elements):
+    numbers = [int(element) for element in elements]
+    check(numbers == list(range(numbers[0], numbers[0] + BACKLOG)), "the list is torn")
+    return numbers[0]
+
+
+def keeps_a_busy_list_whole(source, target):
+    target.tool("--map", "zgrid.mirror", "del", "default")
+    source.send([("DEL", "shared", *(kind + str(number) for kind in "LSHZX" for number in range(3)))])
+    with source.connect() as wire, rotating(wire), Mirror(source, target, "default", "--replace") as mirror:
+        first_of_backlog(source.entries()["backlog"][0][1])
+        mirror.until("the list arrives", lambda: target.send([("EXISTS", "backlog")])[0])
+        seen = set()
+        mirror.until("it has moved five times", lambda: seen.add(
+            first_of_backlog(target.send([("LRANGE", "backlog", 0, -1)])[0])) or len(seen) > 5)
+        check(mirror.metric("rereads_total") == 1, "the list was copied more than once")
+        unfinished = Mirror(source, target, "default", "--finish", "--wait", "1ms").ends(3, "TIMEOUT", "map default")
+        check(not unfinished.lines, "it claims to have finished")
+        mirror.stop()
+    source.send([("DEL", "backlog")])
+
+
+def imports_a_busy_list_whole(_, target):
+    with servers.Redis() as redis, Wire(redis.address) as wire, rotating(wire):
+        tool = Tool("-s", target.endpoint, "--key", target.admin, "import", "redis://%s:%d" % redis.address)
+        tool.process.wait()  # The verification may find that the list has moved on
+    first_of_backlog(target.send([("LRANGE", "backlog", 0, -1)])[0])
+
+
+def open_queue(side, stack):
+    url = "zgrids://%s/?key=%s&ca=%s/tls.crt" % (side.endpoint, side.admin, side.keys)
+    return stack.enter_context(zgrid.connect(url)).map("work", codec="text").queue("jobs", lease=600)
+
+
+def lease_some(queue, name):
+    """Leaves jobs 1 and 3 leased, 2 and 4 ready, and one delayed."""
+    queue.push(*(name + str(number) for number in range(5)))
+    queue.push(name + "later", delay=600)
+    jobs = [queue.take(timeout=0) for _ in range(4)]
+    check(jobs[0].ack() and jobs[2].release(), "the leases have ended")
+
+
+def drain(queue):
+    jobs = list(iter(lambda: queue.take(timeout=0), None))
+    check(all(job.ack() for job in jobs), "the leases have ended")
+    return [job.value for job in jobs]
+
+
+def switches_over(source, target):
+    with contextlib.ExitStack() as stack:
+        old, new = open_queue(source, stack), open_queue(target, stack)
+        old.push("early")
+        old.take(timeout=0)
+        with Mirror(source, target) as mirror:
+            mirror.converges("it follows")
+            lease_some(old, "a")
+            source.send([("DM.PUT", "last", "key", "value")])
+            result = Mirror(source, target, "--finish").ends(0).lines[-1]
+            check(result == {"stage": "finished", "maps": 3, "returned_jobs": 3}, result)
+            check(target.entries("last"), "the newest map is missing")
+            mirror.ends(0)
+        check(drain(new) == ["early", "a1", "a3", "a2", "a4"] and new.stats().delayed == 1, "the jobs after --finish")
+        Mirror(source, target, "work", "--replace").ends(1, "EXISTS", "has taken over map work")
+        check(Mirror(source, target, "--finish").ends(0).lines[-1]["returned_jobs"] == 0, "a second run returns jobs again")
+
+        target.tool("--map", "zgrid.mirror", "del", "work")
+        with Mirror(source, target, "work", "--replace") as mirror:
+            wait("the jobs arrive", lambda: len(new) == 2, 60)
+            target.tool("--map", "work", "del", "jobs")
+            Mirror(source, target, "work", "--finish").ends(1, "MISMATCH", "lacks 1 of the keys in map work")
+            check(drain(old) == ["a2", "a4"], "the source's jobs")
+            lease_some(old, "b")
+            wait("the jobs arrive", lambda: len(new) == 2 and len(target.tool("--map", "zgrid.mirror", "dump").lines) == 8, 60)
+            check(target.tool("promote", "work").lines[-1]["returned_jobs"] == 5, "the jobs that promote returns")
+            mirror.ends(0)
+        check(drain(new) == ["early", "a1", "a3", "b1", "b3", "b2", "b4"], "the jobs after promote")
+
+
+def scenario():
+    with tempfile.TemporaryDirectory() as directory, Side(directory, "source", ["read:*", "monitor"]) as source, \
+            Side(directory, "target", ["read,write:*", "lock:zgrid.mirror"]) as target:
+        source.send([("SET", "string", 1)])
+        say("repeats_changes")
+        with Mirror(source, target, "default") as mirror:
+            mirror.converges("the snapshot arrives")
+            repeats_changes(source, target, mirror)
+            mirror.stop()
+        for test in keeps_a_busy_list_whole, switches_over, imports_a_busy_list_whole:
+            say(test.__name__)
+            test(source, target)
+
+
+servers.cluster.main("mirror_changes", scenario)
