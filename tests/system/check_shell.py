@@ -70,7 +70,7 @@ def check_help():
     assert said.startswith("usage: zgrid put KEY VALUE") and "--ttl TIME" in said and "Store a value." in said, said
     assert tool("put", "--help") == said
     said = tool("help", "map")
-    assert "usage: zgrid map create MAP" in said and "\n       zgrid map list\n" in said, said
+    assert "usage: zgrid map create MAP" in said and "\n       zgrid map list [--all]\n" in said, said
     assert tool("help") == tool("--help")
     tool("help", "nonsense", code=2)
     overview = tool("--help")

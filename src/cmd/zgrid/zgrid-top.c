@@ -36,9 +36,10 @@ s_clear (s_moment_t *self)
     *self = (s_moment_t) { 0 };
 }
 
-//  False: no answer.
+//  False: no answer. A member that lacks the table `commands` is not asked for it again, because it would count
+//  each such request as malformed.
 static bool
-s_request (zgrid_client_t *client, s_moment_t *moment)
+s_request (zgrid_client_t *client, const s_moment_t *before, s_moment_t *moment)
 {
     zgrid_entry_t entry;
     int status;
@@ -48,7 +49,8 @@ s_request (zgrid_client_t *client, s_moment_t *moment)
         || !stats_decode ((bytes_t) { entry.value.data, entry.value.size }, &moment->stats))
         return false;
     moment->at = progress_now ();
-    moment->commands = all_stats_table (client, TABLE_commands, &status);
+    if (before->commands || before->at <= 0)
+        moment->commands = all_stats_table (client, TABLE_commands, &status);
     json_t *process = all_stats_request (client, "process", &entry) == ZGRID_OK ? tree_to_json (entry.value)
                                                                                 : NULL;
     if (!process)
@@ -339,7 +341,7 @@ s_round (all_stats_t *all_stats, s_moment_t *before, screen_t *screen, bool show
     int code = has_memory ? EXIT_DONE : tool_fail (all_stats->tool, ZGRID_NOMEM, NULL);
     for (size_t at = 0; has_memory && at < all_stats_count (all_stats); at++) {
         s_moment_t now = { 0 };
-        bool answered = s_request (all_stats_client (all_stats, at), &now);
+        bool answered = s_request (all_stats_client (all_stats, at), &before[at], &now);
         if (answered && before[at].at > 0) {
             nodes[picture.count++] = s_node (all_stats_name (all_stats, at), &before[at], &now);
             s_add_rates (picture.rates, before[at].operations, now.operations, now.at - before[at].at);

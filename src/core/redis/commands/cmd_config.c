@@ -418,7 +418,7 @@ cmd_config_help (redis_request_t *request)
         "GET <pattern> [<pattern> ...]",
         "    Return the settings that match.",
         "SET <name> <value> [<name> <value> ...]",
-        "    Change notify-keyspace-events or the slow log's settings. Other tuning parameters have no effect.",
+        "    Change notify-keyspace-events or the slowlog settings. Other tuning parameters have no effect.",
         "RESETSTAT",
         "    Reset the INFO counters.",
         "REWRITE",
