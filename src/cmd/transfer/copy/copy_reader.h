@@ -11,8 +11,8 @@
 
 //  Receives an entry, or a page of a collection. `unsupported` says why an existing key cannot be copied, or
 //  is NULL. A collection that disappears or cannot be copied ends with a page that is not `present`. If
-//  such a page has `more`, the collection starts over. If it has `changed`, no consistent state could be read.
-//  Returns false to stop the reading.
+//  such a page has `more`, the collection starts over. If it has `changed`, no consistent state could be
+//  read. Returns false to stop the reading.
 typedef bool (copy_entry_fn) (void *arg, const copy_entry_t *entry, const char *unsupported);
 
 typedef struct {
