@@ -2,7 +2,7 @@ module zgrid/tests/redis/recipes/olric
 
 go 1.26.0
 
-require github.com/olric-data/olric v0.7.0
+require github.com/olric-data/olric v0.7.3
 
 require (
 	github.com/RoaringBitmap/roaring v1.9.4 // indirect
