@@ -13,6 +13,8 @@ libzgrid_transfer_la_SOURCES = src/cmd/transfer/copy/archive_collections.c src/c
     src/cmd/transfer/table/csv.h src/cmd/transfer/table/table_columns.c src/cmd/transfer/table/table_columns.h \
     src/cmd/transfer/table/table_header.c src/cmd/transfer/table/table_header.h src/cmd/transfer/table/table_layout.c \
     src/cmd/transfer/table/table_layout.h
+libzgrid_transfer_la_SOURCES += src/cmd/transfer/copy/resp_dump.c src/cmd/transfer/copy/resp_dump.h \
+    src/cmd/transfer/copy/source_checks.c src/cmd/transfer/copy/source_checks.h
 
 #  The daemon, and the command-line tool
 bin_PROGRAMS += zgridd zgrid
@@ -48,6 +50,9 @@ zgrid_SOURCES += src/cmd/zgrid/command.def src/cmd/zgrid/option.def src/cmd/zgri
     src/cmd/zgrid/zgrid-tool.c src/cmd/zgrid/zgrid-tool.h src/cmd/zgrid/zgrid-top.c src/cmd/zgrid/zgrid-topics.c \
     src/cmd/zgrid/zgrid-unused-options.c src/cmd/zgrid/zgrid-upgrade.c src/cmd/zgrid/zgrid-users.c \
     src/cmd/zgrid/zgrid-watch.c src/cmd/zgrid/zgrid-words.c src/cmd/zgrid/zgrid-words.h src/cmd/zgrid/zgrid.c
+zgrid_SOURCES += src/cmd/transfer/zgrid-import-audit.c src/cmd/transfer/zgrid-import-signals.c \
+    src/cmd/transfer/zgrid-source-field-ttls.c src/cmd/transfer/zgrid-source-rdb.c src/cmd/transfer/zgrid-source-rdb.h \
+    src/cmd/transfer/zgrid-source-role.c
 zgrid_SOURCES += src/cmd/backup/zgrid-archive.c src/cmd/backup/zgrid-archive.h src/cmd/backup/zgrid-backup-follow.c \
     src/cmd/backup/zgrid-backup-follow.h src/cmd/backup/zgrid-backup.c src/cmd/backup/zgrid-prune.c \
     src/cmd/backup/zgrid-restore-map.c src/cmd/backup/zgrid-restore-plan.c src/cmd/backup/zgrid-restore.c \

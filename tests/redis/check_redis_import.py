@@ -159,6 +159,8 @@ def rejects_bad_sources(grid):
         refused(url_of(redis, "", login), 5, "DENIED", "+subscribe", "--follow")
         check(entries(grid, "bad") == {}, "a failed check changes nothing")
         start_import(grid, url_of(redis), "--map", "bad", ZGRID_IMPORT_PASSWORD=SECRET).ends(0)
+        start_import(grid, url_of(redis, "", "ann@"), "--map", "bad", "--check", ZGRID_IMPORT_PASSWORD=SECRET).ends(0)
+        start_import(grid, url_of(redis, "", SECRET + "@"), "--map", "bad", ZGRID_IMPORT_PASSWORD="other").ends(0)
         send_all(source, [("ACL", "SETUSER", "ann", "&__redis__:invalidate", "+subscribe")])
         with start_import(grid, url_of(redis, "", login), "--map", "bad", "--follow") as tool:
             tool.until_following()
@@ -167,7 +169,7 @@ def rejects_bad_sources(grid):
 
 @contextlib.contextmanager
 def failing_proxy(redis, budget):
-    """Forwards one connection, and closes it after this many bytes of replies."""
+    """Forwards two connections, and closes each after this many bytes of replies."""
     def serve(left):
         with contextlib.suppress(OSError), listener.accept()[0] as client, socket.create_connection(redis.address) as server:
             while left > 0:
@@ -176,7 +178,8 @@ def failing_proxy(redis, budget):
                 (client if ready is server else server).sendall(data)
                 left = left - len(data) * (ready is server) if data else 0
     with socket.create_server(("127.0.0.1", 0)) as listener:
-        threading.Thread(target=serve, args=(budget,), daemon=True).start()
+        for _ in range(2):
+            threading.Thread(target=serve, args=(budget,), daemon=True).start()
         yield "redis://127.0.0.1:%d" % listener.getsockname()[1]
 
 
@@ -268,6 +271,9 @@ def copies_a_cluster(grid):
         expected = {**fill(first, 1000, "{b}"), **fill(second, 1000, "{a}")}
         start_import(grid, url_of(nodes[1]), "--map", "shards").ends(0)
         check(entries(grid, "shards") == expected, "all primaries are copied")
+        first.value("CLUSTER", "SETSLOT", 1, "MIGRATING", second.value("CLUSTER", "MYID"))
+        start_import(grid, url_of(nodes[1]), "--check").ends(3, "UNAVAILABLE", "migrating a slot")
+        first.value("CLUSTER", "SETSLOT", 1, "STABLE")
         with start_import(grid, url_of(nodes[0]), "--map", "shards", "--follow") as tool:
             tool.until_following()
             send_all(first, [("DEL", "{b}:0")])
@@ -292,6 +298,32 @@ def copies_dmaps(grid, address, prefix):
     check(4000000 < line["ttl_ms"] <= 5000000, "the TTL: %s" % line)
 
 
+def copies_compacted_olric(grid, *ports):
+    """Compaction removes tables, and Olric's own scan then skips the table after each gap."""
+    def scan(wire, partition):
+        cursor, keys = wire.value("DM.SCAN", partition, "gaps", 0, "COUNT", 1000)
+        while cursor != b"0":
+            cursor, more = wire.value("DM.SCAN", partition, "gaps", cursor, "COUNT", 1000)
+            keys += more
+        return keys
+
+    names = ["key:%d" % number for number in range(7000)]
+    kept = {key for number, key in enumerate(names) if number // 1400 % 2 == 0}
+    with Wire(("127.0.0.1", ports[0])) as first, Wire(("127.0.0.1", ports[1])) as second:
+        send_all(first, (("DM.PUT", "gaps", key, "x" * 200) for key in names))
+        send_all(first, (("DM.DEL", "gaps", key) for key in names if key not in kept))
+        wait("Olric's scan misses keys",
+             lambda: kept - {key.decode() for wire in (first, second) for at in range(23) for key in scan(wire, at)}, 30)
+        #  Olric can keep a key that was deleted during a compaction
+        kept = {key: ("x" * 200, False) for key in names if isinstance(first.value("DM.GET", "gaps", key), bytes)}
+
+    def attempt():  # The compaction may still be moving keys, which the import must then report
+        tool = start_import(grid, "olric://127.0.0.1:%d/gaps" % ports[0])
+        return tool.process.wait() == 0
+    wait("a complete import", attempt, 30)
+    check(entries(grid, "gaps") == kept, "the copy differs from Olric")
+
+
 def copies_real_olric(grid):
     ports = servers.cluster.free_ports("127.0.0.1", 4)
     with tempfile.TemporaryDirectory() as directory, contextlib.ExitStack() as stack:
@@ -301,7 +333,9 @@ def copies_real_olric(grid):
                 file.write("server: {bindAddr: 127.0.0.1, bindPort: %d, partitionCount: 23, replicaCount: 2, writeQuorum: 1,"
                            " readQuorum: 1, memberCountQuorum: 1}\nlogging: {level: ERROR, output: stderr}\n"
                            "memberlist: {environment: local, bindAddr: 127.0.0.1, bindPort: %d, peers: [%s],"
-                           " joinRetryInterval: 100ms, maxJoinAttempts: 2}\n" % (port, gossip, peers))
+                           " joinRetryInterval: 100ms, maxJoinAttempts: 2}\n"
+                           "dmaps: {triggerCompactionInterval: 100ms, engine: {name: kvstore, config: {tableSize: 4096}}}\n"
+                           % (port, gossip, peers))
             process = stack.enter_context(subprocess.Popen([OLRIC, "-c", path], stderr=subprocess.DEVNULL))
             stack.callback(process.kill)
             servers.answers(("127.0.0.1", port))
@@ -312,6 +346,7 @@ def copies_real_olric(grid):
                     and len({row[1][0] for row in table}) == 2
             wait("two Olric members", settled, 90)
         copies_dmaps(grid, ("127.0.0.1", ports[2]), "real-")
+        copies_compacted_olric(grid, ports[0], ports[2])
 
 
 def scenario():

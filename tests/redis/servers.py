@@ -36,9 +36,9 @@ def need(*programs):
 class Redis:
     """A redis-server on a port of its own."""
 
-    def __init__(self, *flags, address=None):
+    def __init__(self, *flags, address=None, program=None):
         #  Debian's redis-tools holds the program under another name, and starts no service when it is installed
-        program = shutil.which("redis-server") or shutil.which("redis-check-rdb")
+        program = program or shutil.which("redis-server") or shutil.which("redis-check-rdb")
         if not program:
             need("redis-server")
         self.folder = tempfile.mkdtemp(prefix="zgrid-redis-")

@@ -77,6 +77,8 @@ CORE_TESTS += tests/unit/copy/check_copy_elements
 CORE_TESTS += tests/unit/copy/check_copy_reader
 CORE_TESTS += tests/unit/copy/check_mirror_plan
 CORE_TESTS += tests/unit/copy/check_mirror_status
+CORE_TESTS += tests/unit/copy/check_resp_dump
+CORE_TESTS += tests/unit/copy/check_source_checks
 CORE_TESTS += tests/unit/copy/check_source_format
 
 CORE_TESTS += tests/unit/eventual/check_ap

@@ -1,5 +1,5 @@
-//  zgrid-dump: a map's entries as lines that load reads. Keys come from an iterator; values and TTLs
-//  are then asked for by pipeline, since a page of a scan has no TTLs.
+//  zgrid-dump: writes a map's entries as input for `zgrid load` or `redis-cli --pipe`. The keys come from an
+//  iterator. Their values and TTLs are read with a pipeline, because a page of a scan has no TTLs.
 //  SPDX-License-Identifier: MPL-2.0
 #include <inttypes.h>
 #include <stdio.h>
@@ -9,6 +9,7 @@
 #include "host/clocks.h"
 #include "base/json.h"
 #include "base/text.h"
+#include "cmd/transfer/copy/resp_dump.h"
 #include "cmd/transfer/table/table_columns.h"
 #include "zgrid-collections.h"
 #include "cmd/zgrid/zgrid-progress.h"
@@ -24,10 +25,12 @@ typedef struct {
     zgrid_pipeline_t *pipeline;
     zgrid_bytes_t keys[BATCH_RECORDS]; // Own copies
     size_t count;
+    uint64_t read_at; // When the batch's values were requested
     uint64_t dumped, failed;
     int first_status; // Of the first failure
     progress_t progress;
-    buf_t row, base64;        // For CSV
+    buf_t row, base64; // For CSV
+    resp_dump_t resp;
     copy_batch_t collections; // The keys of the batch that are not strings
     uint32_t part;            // The number of lines of the current collection
     uint64_t incomplete;      // Collections that were left out or may be inconsistent
@@ -95,9 +98,28 @@ s_print_csv (dump_t *self, bytes_t key, bytes_t value, int64_t ttl_ms)
     return true;
 }
 
+//  Prints a string or a page of a collection as Redis commands. Returns false if that fails.
+static bool
+s_print_resp (dump_t *self, const copy_entry_t *entry)
+{
+    buf_t *out = &self->resp.out;
+    buf_reset (out);
+    resp_dump_add (&self->resp, entry, clocks_ms (CLOCK_MONOTONIC), clocks_ms (CLOCK_REALTIME));
+    if (!out->failed)
+        return out->size == 0 || terminal_write (stdout, (zgrid_bytes_t) { out->data, out->size });
+    s_fail (self, ZGRID_NOMEM, NULL);
+    return false;
+}
+
 static bool
 s_print (dump_t *self, zgrid_bytes_t key, const zgrid_entry_t *entry)
 {
+    if (self->tool->format == FORMAT_RESP)
+        return s_print_resp (self,
+                             &(copy_entry_t) { .key = bytes_of (key.data, key.size),
+                                               .value = bytes_of (entry->value.data, entry->value.size),
+                                               .present = true,
+                                               .expires_at = copy_expiry (entry->ttl_ms, self->read_at) });
     if (self->tool->format == FORMAT_CSV)
         return s_print_csv (self, bytes_of (key.data, key.size),
                             bytes_of (entry->value.data, entry->value.size), entry->ttl_ms);
@@ -172,6 +194,10 @@ s_print_page (void *arg, const copy_entry_t *page, const char *unsupported)
     //  The field is optional because the loader of release 0.3 rejects lines with unknown fields.
     bool marks = page->is_queue && self->tool->mark_queues;
     self->has_unmarked_queues |= page->is_queue && !marks;
+    if (self->tool->format == FORMAT_RESP) {
+        self->dumped += last;
+        return s_print_resp (self, page);
+    }
     json_t *line = json_object ();
     bool good = line && json_set_bytes (line, "key", (zgrid_bytes_t) { page->key.data, page->key.size })
                 && json_object_set_new (line, "type", json_string (copy_types[page->type].name)) == 0
@@ -231,6 +257,7 @@ s_batch (dump_t *self)
             break;
         }
     size_t count = zgrid_pipeline_count (self->pipeline);
+    self->read_at = clocks_ms (CLOCK_MONOTONIC);
     if (count)
         (void) zgrid_pipeline_execute (self->pipeline, 0); // Each record has its own status
     for (size_t at = 0; at < count && good; at++) {
@@ -290,6 +317,9 @@ s_dump (dump_t *self)
 int
 command_dump (tool_t *tool)
 {
+    if (tool->format == FORMAT_RESP && tool->mark_queues)
+        return tool_complain (tool,
+                              "Redis has no native queues; remove --mark-queues, or use --format jsonl");
     dump_t *self = calloc (1, sizeof *self);
     if (!self)
         return tool_fail (tool, ZGRID_NOMEM, NULL);
@@ -301,7 +331,10 @@ command_dump (tool_t *tool)
     if (self->iterator && self->pipeline) {
         s_dump (self);
         progress_end (&self->progress);
-        if (self->has_unmarked_queues)
+        if (self->has_unmarked_queues && tool->format == FORMAT_RESP)
+            tool_warn (tool,
+                       "native queues were dumped as ordinary lists, without their leased and delayed jobs");
+        else if (self->has_unmarked_queues)
             tool_warn (tool,
                        "native queues were dumped as ordinary lists, which a default TTL or eviction can "
                        "delete after loading; use --mark-queues to prevent that");
@@ -314,6 +347,7 @@ command_dump (tool_t *tool)
     zgrid_pipeline_destroy (&self->pipeline);
     zgrid_iterator_destroy (&self->iterator);
     copy_batch_clear (&self->collections);
+    buf_clear (&self->resp.out);
     buf_clear (&self->row);
     buf_clear (&self->base64);
     free (self);

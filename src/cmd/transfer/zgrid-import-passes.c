@@ -7,12 +7,14 @@
 
 #define TTL_TOLERANCE_MS 1000 // In addition to the time that reads and writes have taken
 #define WARNINGS_MAX 20
+#define ROLE_AGE_MS 500
 #define CHANGE_ROUNDS 8 // Batches of changes between two pages of a pass
 
 typedef enum {
     PASS_COPY,         // Writes the source's keys
     PASS_COPY_CHANGES, // Writes or deletes the keys that have changed
     PASS_PRUNE,        // Deletes those of the target's keys that the source lacks
+    PASS_CHECK,        // Lists the source's keys that cannot be copied
     PASS_COMPARE,      // Lists the source's keys that differ in the target
     PASS_LIST_EXTRA,   // Lists those of the target's keys that the source lacks
     PASS_COUNT_EXTRA   // Counts them
@@ -26,26 +28,26 @@ typedef struct {
     source_sink_t sink;
     uint64_t extra;
     copy_digest_t digest;
+    source_tally_t tally;
     uint64_t checksum; // Of the collection that is being compared
 } s_pass_t;
 
-//  Prints a key that was skipped or is different.
-static void
-s_list (const s_pass_t *self, const char *problem, bytes_t key, const char *reason)
+void
+import_list (import_t *self, const char *problem, const char *map, bytes_t name, const char *reason)
 {
-    zgrid_bytes_t name = { key.data, key.size };
-    if (self->import->tool->json) {
+    zgrid_bytes_t key = { name.data, name.size };
+    if (self->tool->json) {
         json_t *line = json_pack ("{s:s, s:s?}", "problem", problem, "reason", reason);
-        if (line && json_set_bytes (line, "map", zgrid_str (self->map->name)))
-            json_set_bytes (line, "key", name);
+        if (line && json_set_bytes (line, "map", zgrid_str (map)))
+            json_set_bytes (line, "key", key);
         tool_print_json (line);
         return;
     }
-    progress_end (&self->import->progress);
+    progress_end (&self->progress);
     printf ("%s\t", problem);
-    tool_print_escaped (zgrid_str (self->map->name));
+    tool_print_escaped (zgrid_str (map));
     putchar ('\t');
-    tool_print_escaped (name);
+    tool_print_escaped (key);
     putchar ('\t');
     tool_print_escaped (zgrid_str (reason));
     putchar ('\n');
@@ -57,9 +59,9 @@ static void
 s_skip (s_pass_t *self, bytes_t key, const char *reason)
 {
     import_t *import = self->import;
-    if (self->kind == (import->tool->follow ? PASS_COMPARE : PASS_COPY)) {
+    if (self->kind == PASS_CHECK || self->kind == (import->tool->follow ? PASS_COMPARE : PASS_COPY)) {
         import->skipped++;
-        s_list (self, "skipped", key, reason);
+        import_list (import, "skipped", self->map->name, key, reason);
     } else if (import->following && self->kind <= PASS_COPY_CHANGES && import->warnings < WARNINGS_MAX) {
         buf_t quoted = BUF_INIT;
         text_quote (&quoted, key);
@@ -81,13 +83,28 @@ s_on_difference (void *arg, bytes_t key, const char *how)
     }
     self->import->different++;
     self->import->verified -= self->kind == PASS_COMPARE;
-    s_list (self, "different", key, how);
+    self->tally.not_stored += self->kind == PASS_COMPARE;
+    import_list (self->import, "different", self->map->name, key, how);
+}
+
+//  A replica that resynchronizes with an empty primary looks like a source whose keys were all deleted. So
+//  whatever could destroy a good copy is written only after the source has confirmed its role and data set.
+static bool
+s_may_write (s_pass_t *self)
+{
+    const tool_t *tool = self->import->tool;
+    bool is_destructive = tool->follow || self->kind == PASS_PRUNE;
+    return source_check_roles (self->import->source, is_destructive ? 0 : ROLE_AGE_MS);
 }
 
 static bool
 s_flush (s_pass_t *self)
 {
     import_t *import = self->import;
+    if (self->kind == PASS_CHECK)
+        return true;
+    if (self->kind <= PASS_PRUNE && self->batch.count && !s_may_write (self))
+        return false;
     uint64_t tolerance = TTL_TOLERANCE_MS + 2 * import->source->slowest_ms;
     bool good = self->kind <= PASS_PRUNE ? target_write (&import->target, self->map->name, &self->batch)
                                          : target_compare (&import->target, self->map->name, &self->batch,
@@ -129,7 +146,9 @@ s_on_entry (void *arg, const copy_entry_t *found, const char *unsupported)
     self->map->has_collections |= is_collection;
     bool in_pages = self->kind <= PASS_COPY_CHANGES && target_needs_pages (&import->target, &entry);
     //  The batch may hold an older value of the same key
-    if (in_pages && !(s_flush (self) && target_write_page (&import->target, self->map->name, &entry)))
+    if (in_pages
+        && !(s_flush (self) && (entry.more || s_may_write (self))
+             && target_write_page (&import->target, self->map->name, &entry)))
         return false;
     if (is_collection && self->kind == PASS_COMPARE) {
         self->checksum = copy_elements_checksum (self->checksum, &entry);
@@ -143,6 +162,12 @@ s_on_entry (void *arg, const copy_entry_t *found, const char *unsupported)
     if (reason || (entry.present && entry.has_groups && self->map->skips_groups))
         s_skip (self, entry.key,
                 reason ? reason : "consumer groups need format level 4; the entries are copied");
+    self->tally.without_ttl += reason || (entry.present && !entry.expires_at);
+    self->tally.not_stored += reason != NULL;
+    if (self->kind == PASS_CHECK) {
+        import->done += entry.present || reason;
+        return true;
+    }
     bool wants_present = self->kind == PASS_COPY || self->kind == PASS_COMPARE;
     import->done += wants_present || self->kind == PASS_COUNT_EXTRA;
     if (self->kind != PASS_COPY_CHANGES && entry.present != wants_present)
@@ -180,7 +205,7 @@ static void
 s_begin (s_pass_t *self, import_t *import, import_map_t *map, s_kind_t kind)
 {
     *self = (s_pass_t) { .import = import, .map = map, .kind = kind };
-    bool needs_elements = kind <= PASS_COPY_CHANGES || kind == PASS_COMPARE;
+    bool needs_elements = kind <= PASS_COPY_CHANGES || kind == PASS_CHECK || kind == PASS_COMPARE;
     copy_read_options_t collections = { .keys_only = !needs_elements || map->refusal,
                                         .skips_groups = map->skips_groups,
                                         .element_max = import->target.value_max };
@@ -199,7 +224,11 @@ static bool
 s_scan_source (s_pass_t *self)
 {
     source_t *source = self->import->source;
-    return s_end (self, source->ops->scan (source, &self->map->keyspace, &self->sink));
+    uint64_t before = source->listed;
+    bool good = s_end (self, source->ops->scan (source, &self->map->keyspace, &self->sink));
+    self->map->tally = self->tally;
+    self->map->tally.listed = source->listed - before;
+    return good;
 }
 
 static bool
@@ -215,6 +244,14 @@ static bool
 s_scan_target (s_pass_t *self)
 {
     return s_end (self, target_scan (&self->import->target, self->map->name, false, s_on_target_keys, self));
+}
+
+bool
+import_check_keys (import_t *self, import_map_t *map)
+{
+    s_pass_t pass;
+    s_begin (&pass, self, map, PASS_CHECK);
+    return s_scan_source (&pass);
 }
 
 bool

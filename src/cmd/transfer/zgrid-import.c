@@ -1,5 +1,5 @@
-//  zgrid-import: copies a running Redis or Olric server or cluster (ADR 55). It checks both sides, copies the
-//  keys, optionally follows the source's changes until a signal arrives, and then verifies the result.
+//  zgrid-import: copies a Redis or Olric server or cluster, or an RDB file (ADR 55). It checks both sides,
+//  copies the keys, optionally follows the source's changes until a signal arrives, and verifies the result.
 //  SPDX-License-Identifier: MPL-2.0
 #include "zgrid-import.h"
 
@@ -108,7 +108,7 @@ s_add_empty_databases (import_t *self)
         int status = zgrid_client_size (self->target.client, map.name, &size);
         if (status != ZGRID_OK && status != ZGRID_DENIED)
             return target_fail (&self->target, status, map.name, zgrid_client_error (self->target.client));
-        if (status == ZGRID_OK && size && !source_add_keyspace (source, map.keyspace.name, 0))
+        if (status == ZGRID_OK && size && !source_add_database (source, map.keyspace.name))
             return false;
     }
     return true;
@@ -164,10 +164,11 @@ static bool
 s_follow (import_t *self)
 {
     bool worked = true;
+    import_enter_stage (self->tool, IMPORT_FOLLOWING);
     s_say (self, "following",
            "copied all keys, and now following changes; to switch over, stop the source's writers and press "
            "Ctrl-C");
-    for (double inspect_at = 0, deferred_at = 0; !tool_stop_requested ();) {
+    for (double inspect_at = 0, deferred_at = 0; !import_stop_requested ();) {
         if (worked)
             s_begin_progress (self, "followed changes to", false);
         if (progress_now () >= inspect_at) {
@@ -211,6 +212,7 @@ s_drain (import_t *self)
     source_unfollow (self->source);
     if (!import_copy_deferred (self) || !import_copy_streams (self))
         return false;
+    import_enter_stage (self->tool, IMPORT_VERIFYING);
     s_say (self, "verifying", "copied all changes, and will write no more; verifying");
     return true;
 }
@@ -218,12 +220,39 @@ s_drain (import_t *self)
 //  ------------------------------------------------------------------------------------------------
 //  The command
 
+//  A scan that misses keys would miss them again during verification, so its result is compared with the
+//  source's own count. This is also the last check of the source's role and layout.
+static bool
+s_compare_counts (import_t *self)
+{
+    source_t *source = self->source;
+    if (!source->ops->inspect (source) || !s_add_new_maps (self))
+        return false;
+    for (uint32_t at = 0; at < self->map_count; at++) {
+        const import_map_t *map = &self->maps[at];
+        const source_census_t *census = &source->keyspaces[at].census;
+        uint64_t stored = SOURCE_NOT_COUNTED;
+        if (!self->tool->check_only && !target_check_map (&self->target, map->name, &stored))
+            return false;
+        uint64_t missing = source_missing_keys (census, &map->tally, stored);
+        char reason[128];
+        snprintf (reason, sizeof reason,
+                  "the source counts %" PRIu64 " key%s, of which its scan did not return %" PRIu64,
+                  census->keys, s_plural (census->keys), missing);
+        if (missing)
+            import_list (self, "missing", map->name, bytes_str (""), reason);
+        self->missing += missing;
+    }
+    return true;
+}
+
 //  If the source has not been written since the copy began, reading it again would return the same entries,
 //  so a digest of the target is enough. Otherwise, or if the digest differs, every key is compared.
 static bool
 s_verify (import_t *self, uint64_t first_revision)
 {
     source_t *source = self->source;
+    import_enter_stage (self->tool, IMPORT_VERIFYING);
     if (!source->ops->inspect (source) || !s_add_new_maps (self))
         return false;
     bool unchanged = !self->tool->follow && first_revision && first_revision == source->revision;
@@ -233,7 +262,33 @@ s_verify (import_t *self, uint64_t first_revision)
         if ((unchanged && !import_check_digest (self, map, &same)) || (!same && !import_compare (self, map)))
             return false;
     }
-    return true;
+    return s_compare_counts (self) && import_audit (self, false);
+}
+
+static bool
+s_check (import_t *self)
+{
+    source_unfollow (self->source);
+    if (!import_audit_usage (self))
+        return false;
+    s_begin_progress (self, "checked", true);
+    for (import_map_t *map = self->maps; map < self->maps + self->map_count; map++)
+        if (!import_check_keys (self, map))
+            return false;
+    return s_compare_counts (self) && import_audit (self, false);
+}
+
+static void
+s_warn_about_source (const import_t *self)
+{
+    const source_t *source = self->source;
+    if (source->nodes[0].role.is_replica)
+        tool_warn (self->tool, "the source is a replica, so it may lack the latest writes; before you switch "
+                               "over, check that it has caught up with its primary");
+    if (source->rdb && strstr (self->tool->operands[0], ".base.rdb"))
+        tool_warn (self->tool,
+                   "this is the base of an append-only file, and lacks the writes in the other files; "
+                   "to get those too, start a server on the directory and import from its URL");
 }
 
 static bool
@@ -241,6 +296,8 @@ s_import (import_t *self)
 {
     const tool_t *tool = self->tool;
     bool worked;
+    if (tool->follow && source_rdb_is_file (tool->operands[0]))
+        return copy_fail (&self->error, ZGRID_MALFORMED, "a file has no changes to follow; remove --follow");
     self->source = source_new (tool->operands[0], tool->timeout_ms, &self->error);
     if (!self->source)
         return false;
@@ -249,12 +306,14 @@ s_import (import_t *self)
     if (!self->source->ops->inspect (self->source) || !target_open (&self->target, tool->client, &self->error)
         || ((tool->follow || tool->replace) && !s_add_empty_databases (self)) || !s_add_new_maps (self))
         return false;
-    if (tool->follow) {
-        if (!source_follow (self->source))
-            return false;
-        self->following = true;
-        tool_catch_stop_signals ();
-    }
+    s_warn_about_source (self);
+    //  The switch-over is too late to learn what will not work.
+    if (tool->follow && ((!tool->check_only && !import_audit (self, true)) || !source_follow (self->source)))
+        return false;
+    if (tool->check_only)
+        return s_check (self);
+    self->following = tool->follow;
+    import_enter_stage (tool, IMPORT_COPYING);
     uint64_t revision = self->source->revision;
     return s_synchronize (self, &worked) && (!tool->follow || (s_follow (self) && s_drain (self)))
            && s_verify (self, revision);
@@ -263,16 +322,61 @@ s_import (import_t *self)
 static int
 s_report_failure (import_t *self)
 {
-    const char *outcome = !self->target.changed ? "Nothing was changed"
-                          : self->tool->follow
-                              ? "The copy is incomplete. Check that the source still has its data "
-                                "before you run this command again with --replace, which deletes "
-                                "every key that the source lacks"
-                              : "The copy is incomplete; run this command again";
+    const char *outcome =
+        !self->target.changed ? "Nothing was changed"
+        : self->tool->follow
+            ? "The copy was kept, but may be incomplete. Check that the source still has its data "
+              "before you run this command again with --replace, which deletes "
+              "every key that the source lacks"
+            : "The copy is incomplete; run this command again";
     char text[sizeof self->error.text + 256];
     snprintf (text, sizeof text, "%s. %s", self->error.text, outcome);
     int code = tool_report (self->tool, self->error.status, text);
     return self->target.changed ? EXIT_PARTLY : code;
+}
+
+static void
+s_print_check_summary (const import_t *self, double seconds)
+{
+    if (self->tool->json)
+        tool_print_json (json_pack (
+            "{s:I, s:I, s:I, s:I, s:I, s:f}", "checked", (json_int_t) self->done, "skipped",
+            (json_int_t) self->skipped, "missing", (json_int_t) self->missing, "incompatible",
+            (json_int_t) self->incompatible, "maps", (json_int_t) self->map_count, "seconds", seconds));
+    else
+        fprintf (stderr,
+                 "zgrid: checked %" PRIu64 " key%s in %.2f s, and copied nothing: %" PRIu64
+                 " would be skipped, %" PRIu64 " missing, %" PRIu64 " incompatible\n",
+                 self->done, s_plural (self->done), seconds, self->skipped, self->missing,
+                 self->incompatible);
+}
+
+static void
+s_print_summary (const import_t *self, double seconds)
+{
+    const tool_t *tool = self->tool;
+    if (tool->json)
+        tool_print_json (json_pack (
+            "{s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:f}", "copied", (json_int_t) self->copied,
+            "changes", (json_int_t) self->changed, "deleted", (json_int_t) self->target.deleted, "verified",
+            (json_int_t) self->verified, "skipped", (json_int_t) self->skipped, "different",
+            (json_int_t) self->different, "missing", (json_int_t) self->missing, "incompatible",
+            (json_int_t) self->incompatible, "maps", (json_int_t) self->map_count, "seconds", seconds));
+    else {
+        fprintf (stderr, "zgrid: copied %" PRIu64 " key%s", self->copied, s_plural (self->copied));
+        if (tool->follow)
+            fprintf (stderr, " and %" PRIu64 " change%s", self->changed, s_plural (self->changed));
+        fprintf (stderr,
+                 " into %u map%s in %.2f s: %" PRIu64 " deleted, %" PRIu64 " verified, %" PRIu64
+                 " skipped, %" PRIu64 " different",
+                 self->map_count, s_plural (self->map_count), seconds, self->target.deleted, self->verified,
+                 self->skipped, self->different);
+        if (self->missing)
+            fprintf (stderr, ", %" PRIu64 " missing", self->missing);
+        if (self->incompatible)
+            fprintf (stderr, ", %" PRIu64 " incompatible", self->incompatible);
+        fputc ('\n', stderr);
+    }
 }
 
 static int
@@ -280,22 +384,14 @@ s_report (const import_t *self, double seconds)
 {
     const tool_t *tool = self->tool;
     fflush (stdout);
-    if (tool->json)
-        tool_print_json (json_pack (
-            "{s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:f}", "copied", (json_int_t) self->copied, "changes",
-            (json_int_t) self->changed, "deleted", (json_int_t) self->target.deleted, "verified",
-            (json_int_t) self->verified, "skipped", (json_int_t) self->skipped, "different",
-            (json_int_t) self->different, "maps", (json_int_t) self->map_count, "seconds", seconds));
-    else {
-        fprintf (stderr, "zgrid: copied %" PRIu64 " key%s", self->copied, s_plural (self->copied));
-        if (tool->follow)
-            fprintf (stderr, " and %" PRIu64 " change%s", self->changed, s_plural (self->changed));
-        fprintf (stderr,
-                 " into %u map%s in %.2f s: %" PRIu64 " deleted, %" PRIu64 " verified, %" PRIu64
-                 " skipped, %" PRIu64 " different\n",
-                 self->map_count, s_plural (self->map_count), seconds, self->target.deleted, self->verified,
-                 self->skipped, self->different);
-    }
+    if (tool->check_only)
+        s_print_check_summary (self, seconds);
+    else
+        s_print_summary (self, seconds);
+    if (self->missing)
+        tool_warn (tool,
+                   "the source counts keys that its scan did not return, so do not switch it off; stop its "
+                   "writers (without CLIENT PAUSE, which hides expired keys), and run this command again");
     if (self->different)
         tool_warn (
             tool,
@@ -303,7 +399,7 @@ s_report (const import_t *self, double seconds)
             "has evicted entries; stop the writers%s, check the target's memory limits, and run this "
             "command again with --replace",
             tool->follow || self->source->address.olric ? "" : " or use --follow");
-    return self->skipped || self->different ? EXIT_PARTLY : EXIT_DONE;
+    return self->skipped || self->different || self->missing || self->incompatible ? EXIT_PARTLY : EXIT_DONE;
 }
 
 int
@@ -312,6 +408,7 @@ command_import (tool_t *tool)
     import_t self = { .tool = tool };
     double start = progress_now ();
     signal (SIGPIPE, SIG_IGN); // OpenSSL cannot suppress it when the source closes its connection
+    import_enter_stage (tool, IMPORT_CHECKING);
     bool good = s_import (&self);
     progress_end (&self.progress);
     int code = good ? s_report (&self, progress_now () - start) : s_report_failure (&self);

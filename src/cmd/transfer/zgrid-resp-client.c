@@ -356,8 +356,9 @@ s_connect (resp_client_t *self, const endpoint_t *server)
     const char *start = server->host + (*server->host == '[');
     snprintf (host, sizeof host, "%.*s", (int) strcspn (start, "]"), start);
     uint32_t timeout = self->config.timeout_ms;
-    self->context = redisConnectWithTimeout (host, server->port,
-                                             (struct timeval) { timeout / 1000, timeout % 1000 * 1000L });
+    struct timeval limit = { timeout / 1000, timeout % 1000 * 1000L };
+    self->context = self->config.socket_path ? redisConnectUnixWithTimeout (self->config.socket_path, limit)
+                                             : redisConnectWithTimeout (host, server->port, limit);
     self->reader = redisReaderCreateWithFunctions (&s_callbacks);
     if (!self->context || !self->reader)
         return copy_out_of_memory (self->config.error);
@@ -413,7 +414,10 @@ resp_client_new (const resp_client_config_t *config, const endpoint_t *server)
         return NULL;
     }
     self->config = *config;
-    snprintf (self->name, sizeof self->name, "the source %s:%u", server->host, server->port);
+    if (config->socket_path)
+        snprintf (self->name, sizeof self->name, "the temporary server for the RDB file");
+    else
+        snprintf (self->name, sizeof self->name, "the source %s:%u", server->host, server->port);
     if (!s_connect (self, server) || !s_greet (self))
         resp_client_destroy (&self);
     return self;

@@ -1,7 +1,9 @@
 //  zgrid-source-olric: reads an Olric cluster. The routing table names the owners of each partition, and each
 //  member's statistics name its DMaps. Keys are scanned partition by partition at their owners.
 //  SPDX-License-Identifier: MPL-2.0
+#include <inttypes.h>
 #include <jansson.h>
+#include <stdlib.h>
 
 #include "host/clocks.h"
 #include "cmd/transfer/copy/source_format.h"
@@ -45,6 +47,31 @@ s_read_route (source_t *self, resp_client_t *client)
     return resp_client_skip (client, route.number - 2);
 }
 
+static uint64_t
+s_number (const json_t *object, const char *name)
+{
+    double number = json_number_value (json_object_get (object, name));
+    return number > 0 && number < 1e18 ? (uint64_t) number : 0;
+}
+
+//  Adds the part of a DMap that is in one partition. Olric counts and lists a key once for each table that
+//  has a version of it, and does not say how many keys have a TTL.
+static bool
+s_add_fragment (source_t *self, const char *name, const json_t *stats)
+{
+    uint64_t keys = s_number (stats, "length"), tables = s_number (stats, "num_tables");
+    uint64_t allocated = s_number (json_object_get (stats, "slab_info"), "allocated");
+    source_keyspace_t keyspace = { .census = { .keys = keys, .with_ttl = keys },
+                                   .table_size = tables > 1 ? allocated / tables : 0 };
+    if (*self->address.path && strcmp (name, self->address.path) != 0)
+        return true;
+    if ((size_t) snprintf (keyspace.name, sizeof keyspace.name, "%s", name) >= sizeof keyspace.name)
+        return copy_fail (
+            self->config.error, ZGRID_TOOBIG,
+            "the source has a DMap whose name is longer than 255 bytes; import the others one by one");
+    return source_add_keyspace (self, &keyspace);
+}
+
 static bool
 s_count_keys (source_t *self, resp_client_t *client)
 {
@@ -62,8 +89,7 @@ s_count_keys (source_t *self, resp_client_t *client)
     {
         json_object_foreach (json_object_get (partition, "dmaps"), name, dmap)
         {
-            double keys = json_number_value (json_object_get (dmap, "length"));
-            good = good && source_add_keyspace (self, name, keys > 0 && keys < 1e18 ? (uint64_t) keys : 0);
+            good = good && s_add_fragment (self, name, dmap);
         }
     }
     json_decref (stats);
@@ -85,7 +111,7 @@ s_inspect (source_t *self)
     if (self->partition_owners.failed)
         return copy_out_of_memory (self->config.error);
     for (uint32_t at = 0; at < self->keyspace_count; at++)
-        self->keyspaces[at].keys = 0;
+        self->keyspaces[at].census = (source_census_t) { .keys = 0 };
     for (uint32_t at = 0; at < self->node_count; at++)
         if (self->nodes[at].primary && !s_count_keys (self, self->nodes[at].client))
             return false;
@@ -145,26 +171,66 @@ s_read (source_t *self, const source_keyspace_t *keyspace, const copy_batch_t *k
     return s_read_at (self->nodes[0].client, keyspace->name, keys, sink, &bytes);
 }
 
+static uint64_t
+s_checksum (const source_page_t *page)
+{
+    uint64_t checksum = hash_bytes (bytes_str (page->cursor));
+    for (uint32_t at = 0; at < page->keys.count; at++)
+        checksum = hash_seeded (checksum, copy_batch_get (&page->keys, at).key);
+    return checksum;
+}
+
+//  Moves the cursor back if Olric may have skipped a table. Returns true if it did so.
+static bool
+s_correct_cursor (source_page_t *page, uint64_t sent, uint64_t table_size)
+{
+    uint64_t returned;
+    if (!copy_number_parse (bytes_str (page->cursor), &returned))
+        return false;
+    uint64_t next = source_olric_next_cursor (sent, returned, table_size);
+    snprintf (page->cursor, sizeof page->cursor, "%" PRIu64, next);
+    return next != returned;
+}
+
+static bool
+s_scan_partition (source_t *self, const source_keyspace_t *keyspace, s_owner_t owner, source_page_t *page,
+                  const source_sink_t *sink)
+{
+    resp_client_t *client = self->nodes[owner.node].client;
+    char partition[16];
+    uint64_t last_checksum = 0;
+    bool may_repeat = false;
+    snprintf (partition, sizeof partition, "%u", owner.partition);
+    do {
+        uint64_t bytes = 0, sent = strtoull (page->cursor, NULL, 10);
+        resp_client_command (client, "DM.SCAN", partition, keyspace->name, page->cursor, "COUNT",
+                             page->count);
+        if (!source_read_page (self, client, "DM.SCAN", page))
+            return false;
+        uint64_t checksum = s_checksum (page);
+        if (may_repeat && checksum == last_checksum) { // Counting it twice could hide missing keys
+            self->listed -= page->keys.count;
+            copy_batch_reset (&page->keys);
+        }
+        last_checksum = checksum;
+        may_repeat = s_correct_cursor (page, sent, keyspace->table_size);
+        if (!s_read_at (client, keyspace->name, &page->keys, sink, &bytes) || !sink->page (sink->arg)
+            || !source_keep_alive (self, NULL))
+            return false;
+        if (!may_repeat) // A repeated page can be recognized only if it has the same size
+            source_resize_page (page, page->keys.count, bytes);
+    } while (!page->last);
+    return true;
+}
+
 static bool
 s_scan (source_t *self, const source_keyspace_t *keyspace, const source_sink_t *sink)
 {
     source_page_t page = SOURCE_PAGE_INIT;
     bytes_t owners = buf_bytes (&self->partition_owners);
     bool good = true;
-    for (s_owner_t owner; good && bytes_take (&owners, &owner, sizeof owner);) {
-        resp_client_t *client = self->nodes[owner.node].client;
-        char partition[16];
-        snprintf (partition, sizeof partition, "%u", owner.partition);
-        do {
-            uint64_t bytes = 0;
-            resp_client_command (client, "DM.SCAN", partition, keyspace->name, page.cursor, "COUNT",
-                                 page.count);
-            good = source_read_page (self, client, "DM.SCAN", &page)
-                   && s_read_at (client, keyspace->name, &page.keys, sink, &bytes) && sink->page (sink->arg)
-                   && source_keep_alive (self, NULL);
-            source_resize_page (&page, page.keys.count, bytes);
-        } while (good && !page.last);
-    }
+    for (s_owner_t owner; good && bytes_take (&owners, &owner, sizeof owner);)
+        good = s_scan_partition (self, keyspace, owner, &page, sink);
     copy_batch_clear (&page.keys);
     return good;
 }

@@ -56,21 +56,11 @@ s_find_primaries (source_t *self)
 }
 
 static bool
-s_read_info (resp_client_t *client, bytes_t *info)
-{
-    resp_token_t token;
-    resp_client_command (client, "INFO");
-    bool good = resp_client_expect (client, TOKEN_STRING, "INFO", &token);
-    *info = token.text;
-    return good;
-}
-
-static bool
 s_identify (source_t *self)
 {
     resp_client_t *client = self->nodes[0].client;
     bytes_t info;
-    if (!s_read_info (client, &info))
+    if (!source_redis_info (client, NULL, &info))
         return false;
     if (source_info_field (info, "redis_version").size == 0)
         return copy_fail (self->config.error, ZGRID_WRONGTYPE,
@@ -86,15 +76,23 @@ s_identify (source_t *self)
     if (self->cluster && strcmp (database, "0") != 0)
         return copy_fail (self->config.error, ZGRID_MALFORMED,
                           "a Redis Cluster has only database 0; remove the number from the URL");
-    return source_redis_select (&self->nodes[0], database) && source_add_keyspace (self, database, 0);
+    return source_redis_select (&self->nodes[0], database) && source_add_database (self, database);
 }
 
 static bool
-s_count_keys (source_t *self, resp_client_t *client, bool *counts_writes)
+s_count_keys (source_t *self, source_node_t *node, bool *counts_writes)
 {
     bytes_t info;
-    if (!s_read_info (client, &info))
+    //  After this command, a zgrid member scans and counts only its own keys, whichever port it is on.
+    if (self->is_zgrid && self->cluster) {
+        resp_token_t token;
+        resp_client_command (node->client, "READWRITE");
+        if (!resp_client_expect (node->client, TOKEN_STRING, "READWRITE", &token))
+            return false;
+    }
+    if (!source_redis_info (node->client, NULL, &info) || !source_watch_role (self, node, info))
         return false;
+    bool keeps_expired = self->is_zgrid || source_keeps_expired_keys (info);
     //  Every write raises the first field, and only a save lowers it
     const bytes_t fields[] = { source_info_field (info, "rdb_changes_since_last_save"), bytes_str (" "),
                                source_info_field (info, "rdb_last_save_time"), bytes_str (" "),
@@ -102,9 +100,11 @@ s_count_keys (source_t *self, resp_client_t *client, bool *counts_writes)
     *counts_writes &= fields[0].size > 0;
     self->revision = hash_sum (self->revision, fields, sizeof fields / sizeof *fields);
     for (source_database_t database; source_info_next_database (&info, &database);) {
-        char name[16];
-        snprintf (name, sizeof name, "%u", database.number);
-        if (!source_add_keyspace (self, name, database.keys))
+        source_keyspace_t keyspace = { .census = { database.keys, database.keys_with_ttl,
+                                                   keeps_expired ? database.keys_with_ttl : 0,
+                                                   database.hashes_with_field_ttls } };
+        snprintf (keyspace.name, sizeof keyspace.name, "%u", database.number);
+        if (!source_add_keyspace (self, &keyspace))
             return false;
     }
     return true;
@@ -118,9 +118,9 @@ s_inspect (source_t *self)
     bool counts_writes = !self->is_zgrid;
     self->revision = 0;
     for (uint32_t at = 0; at < self->keyspace_count; at++)
-        self->keyspaces[at].keys = 0;
+        self->keyspaces[at].census = (source_census_t) { .keys = 0 };
     for (uint32_t at = 0; at < self->node_count; at++)
-        if (self->nodes[at].primary && !s_count_keys (self, self->nodes[at].client, &counts_writes))
+        if (self->nodes[at].primary && !s_count_keys (self, &self->nodes[at], &counts_writes))
             return false;
     if (!counts_writes)
         self->revision = 0;

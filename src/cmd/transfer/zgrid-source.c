@@ -27,7 +27,7 @@ s_connect (source_t *self, const endpoint_t *endpoint)
 }
 
 static bool
-s_open (source_t *self, const char *text, uint32_t timeout_ms)
+s_open_url (source_t *self, const char *text)
 {
     url_t *url = &self->address.url;
     const char *invalid = url_parse_source (text, &self->address),
@@ -37,30 +37,53 @@ s_open (source_t *self, const char *text, uint32_t timeout_ms)
         invalid = endpoint_read_remote (bytes_str (url->endpoints), &endpoint);
     if (invalid)
         return copy_fail (self->config.error, ZGRID_MALFORMED, "%s", invalid);
-    if (password && !*url->secret
-        && (size_t) snprintf (url->secret, sizeof url->secret, "%s", password) >= sizeof url->secret)
+    if (url->timeout_ms)
+        self->config.timeout_ms = url->timeout_ms;
+    if (!password || (*url->secret && !self->address.secret_may_be_user))
+        return s_connect (self, &endpoint);
+    //  In redis://WORD@HOST, the word is a password. If the server rejects it, it is the user whose password
+    //  is in the variable.
+    if (*url->secret) {
+        if (s_connect (self, &endpoint))
+            return true;
+        if (self->config.error->status != ZGRID_DENIED)
+            return false;
+        self->config.error->status = ZGRID_OK;
+        memcpy (url->user, url->secret, sizeof url->user);
+    }
+    if ((size_t) snprintf (url->secret, sizeof url->secret, "%s", password) >= sizeof url->secret)
         return copy_fail (self->config.error, ZGRID_MALFORMED,
                           "ZGRID_IMPORT_PASSWORD is limited to 255 bytes");
-    self->config.url = url;
-    self->config.timeout_ms = url->timeout_ms ? url->timeout_ms
-                              : timeout_ms    ? timeout_ms
-                                              : DEFAULT_TIMEOUT_MS;
-    self->nodes = calloc (SOURCE_NODES_MAX, sizeof *self->nodes);
-    if (!self->nodes)
-        return copy_out_of_memory (self->config.error);
     return s_connect (self, &endpoint);
 }
 
+static bool
+s_open (source_t *self, const char *text)
+{
+    self->nodes = calloc (SOURCE_NODES_MAX, sizeof *self->nodes);
+    if (!self->nodes)
+        return copy_out_of_memory (self->config.error);
+    if (!source_rdb_is_file (text))
+        return s_open_url (self, text);
+    self->rdb = source_rdb_new (text, self->config.error);
+    if (!self->rdb)
+        return false;
+    self->config.socket_path = source_rdb_socket (self->rdb);
+    return s_connect (self, &(endpoint_t) { .kind = ENDPOINT_INSIDE });
+}
+
 source_t *
-source_new (const char *url, uint32_t timeout_ms, copy_error_t *error)
+source_new (const char *url_or_path, uint32_t timeout_ms, copy_error_t *error)
 {
     source_t *self = calloc (1, sizeof *self);
     if (!self) {
         copy_out_of_memory (error);
         return NULL;
     }
-    self->config.error = error;
-    if (!s_open (self, url, timeout_ms))
+    self->config = (resp_client_config_t) { .url = &self->address.url,
+                                            .timeout_ms = timeout_ms ? timeout_ms : DEFAULT_TIMEOUT_MS,
+                                            .error = error };
+    if (!s_open (self, url_or_path))
         source_destroy (&self);
     return self;
 }
@@ -72,8 +95,11 @@ source_destroy (source_t **self_p)
     if (!self)
         return;
     source_unfollow (self);
-    for (uint32_t at = 0; at < self->node_count; at++)
+    for (uint32_t at = 0; at < self->node_count; at++) {
         resp_client_destroy (&self->nodes[at].client);
+        resp_client_destroy (&self->nodes[at].role_client);
+    }
+    source_rdb_destroy (&self->rdb);
     free (self->nodes);
     mem_free (self->keyspaces);
     buf_clear (&self->partition_owners);
@@ -86,7 +112,7 @@ source_key_count (const source_t *self)
 {
     uint64_t total = 0;
     for (uint32_t at = 0; at < self->keyspace_count; at++)
-        total += self->keyspaces[at].keys;
+        total += self->keyspaces[at].census.keys;
     return total;
 }
 
@@ -103,7 +129,7 @@ source_keep_alive (source_t *self, const source_node_t *busy)
         if (!resp_client_expect (node->client, TOKEN_STRING, "PING", &token))
             return false;
     }
-    return true;
+    return source_check_roles (self, PING_INTERVAL_MS);
 }
 
 bool
@@ -126,27 +152,35 @@ source_add_node (source_t *self, bytes_t host, int64_t port, uint32_t *index)
 }
 
 bool
-source_add_keyspace (source_t *self, const char *name, uint64_t keys)
+source_add_keyspace (source_t *self, const source_keyspace_t *found)
 {
+    const char *name = found->name;
     if (*self->address.path && strcmp (name, self->address.path) != 0)
         return true;
     uint32_t at = 0;
     while (at < self->keyspace_count && strcmp (self->keyspaces[at].name, name) != 0)
         at++;
     if (at == self->keyspace_count) {
-        if (at == KEYSPACES_MAX || strlen (name) >= sizeof self->keyspaces->name)
-            return copy_fail (
-                self->config.error, ZGRID_TOOBIG,
-                "the source has more than %d maps, or a map name of more than 255 bytes; import "
-                "the maps one by one",
-                KEYSPACES_MAX);
+        if (at == KEYSPACES_MAX)
+            return copy_fail (self->config.error, ZGRID_TOOBIG,
+                              "the source has more than %d maps; import them one by one", KEYSPACES_MAX);
         if (!mem_reserve (&self->keyspaces, &self->keyspace_room, at, sizeof *self->keyspaces))
             return copy_out_of_memory (self->config.error);
-        self->keyspaces[self->keyspace_count++].keys = 0;
-        snprintf (self->keyspaces[at].name, sizeof self->keyspaces->name, "%s", name);
+        self->keyspaces[self->keyspace_count++] = *found;
+        return true;
     }
-    self->keyspaces[at].keys += keys;
+    source_census_add (&self->keyspaces[at].census, &found->census);
+    if (found->table_size)
+        self->keyspaces[at].table_size = found->table_size;
     return true;
+}
+
+bool
+source_add_database (source_t *self, const char *number)
+{
+    source_keyspace_t keyspace = { .table_size = 0 };
+    snprintf (keyspace.name, sizeof keyspace.name, "%s", number);
+    return source_add_keyspace (self, &keyspace);
 }
 
 bool
@@ -182,6 +216,7 @@ source_read_page (source_t *self, resp_client_t *client, const char *command, so
         if (!copy_batch_add (&page->keys, &(copy_entry_t) { .key = token.text }))
             return copy_out_of_memory (self->config.error);
     }
+    self->listed += page->keys.count;
     return true;
 }
 

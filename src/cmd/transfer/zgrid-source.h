@@ -5,8 +5,10 @@
 #define ZGRID_SOURCE_H_INCLUDED
 
 #include "cmd/transfer/copy/copy_reader.h"
+#include "cmd/transfer/copy/source_checks.h"
 #include "wire/slot.h"
 #include "zgrid-resp-client.h"
+#include "zgrid-source-rdb.h"
 
 #define SOURCE_PAGE_KEYS 1000 // The most keys that are read with one round trip
 #define SOURCE_NODES_MAX 1024
@@ -14,7 +16,9 @@
 //  A Redis database or an Olric DMap.
 typedef struct {
     char name[URL_WORD_MAX]; // The database's number, or the DMap's name
-    uint64_t keys;           // As the servers reported it
+    //  As the servers reported it at the last `inspect`
+    source_census_t census;
+    uint64_t table_size; // For source_olric_next_cursor
 } source_keyspace_t;
 
 typedef struct {
@@ -23,6 +27,9 @@ typedef struct {
     uint64_t pinged_at;
     bool primary;                // It owns keys, which the node in the URL need not do
     char selected[URL_WORD_MAX]; // The Redis database that `client` has selected
+    //  The role of a Redis server is checked on a separate connection, which never has replies pending
+    resp_client_t *role_client;
+    source_role_t role;
     //  Only while following
     resp_client_t *tracking;
     int64_t unread_keys; // In the invalidation message that is being read
@@ -45,7 +52,7 @@ typedef struct source source_t;
 
 typedef struct {
     //  Finds the nodes and the keyspaces. Later calls add new keyspaces, and fail if keys have moved between
-    //  nodes, because a scan may then have missed them.
+    //  nodes, because a scan may then have missed them, or if a node's role has changed.
     bool (*inspect) (source_t *self);
     //  Reads every key that exists during the whole scan, at least once.
     bool (*scan) (source_t *self, const source_keyspace_t *keyspace, const source_sink_t *sink);
@@ -65,7 +72,10 @@ struct source {
     uint64_t layout;     // A checksum of which node has which keys
     uint64_t revision;   // `inspect` finds another value after any write; 0 if the servers do not tell
     uint64_t slowest_ms; // The longest read, which limits the precision of TTLs
+    uint64_t listed;     // The keys that all scans have listed, including repetitions
     //  Redis
+    source_rdb_t *rdb; // Set if the source is a file
+    uint64_t roles_checked_at;
     bool cluster, is_zgrid;
     uint16_t slot_owners[SLOT_COUNT];
     uint64_t swaps; // A checksum of the SWAPDB counters
@@ -75,10 +85,10 @@ struct source {
 
 extern const source_ops_t source_redis, source_olric;
 
-//  Parses the URL and connects to its server. The caller then sets `ops` and calls `inspect`. A timeout of 0
-//  selects the default. Returns NULL on failure.
+//  Connects to the server in a URL, or starts one for an RDB file. The caller then sets `ops` and calls
+//  `inspect`. A timeout of 0 selects the default. Returns NULL on failure.
 source_t *
-source_new (const char *url, uint32_t timeout_ms, copy_error_t *error);
+source_new (const char *url_or_path, uint32_t timeout_ms, copy_error_t *error);
 void
 source_destroy (source_t **self_p);
 
@@ -90,10 +100,29 @@ source_key_count (const source_t *self);
 bool
 source_redis_has_database (source_t *self, const char *database, bool *exists);
 
-//  Adds to the key count of a keyspace, which is created if it is new. Keyspaces that the URL does not ask
-//  for are ignored.
+//  Adds to the census of a keyspace, which is created if it is new. Keyspaces that the URL does not ask for
+//  are ignored.
 bool
-source_add_keyspace (source_t *self, const char *name, uint64_t keys);
+source_add_keyspace (source_t *self, const source_keyspace_t *found);
+
+//  Adds a Redis database without counting any keys.
+bool
+source_add_database (source_t *self, const char *number);
+
+//  Fails if a Redis server is a replica without a link, or no longer has the same role and data set. If it
+//  succeeds, everything that has been read so far came from the original data. It can be called while replies
+//  are pending, and does nothing if the last check is younger than max_age_ms.
+bool
+source_check_roles (source_t *self, uint64_t max_age_ms);
+
+//  Sends INFO. `section` may be NULL. The result is valid until the client's next token is read.
+bool
+source_redis_info (resp_client_t *client, const char *section, bytes_t *info);
+
+//  Calls `found` for each hash in a Redis database that has a field with a TTL (zgrid-source-field-ttls.c).
+typedef void (source_key_fn) (void *arg, bytes_t key);
+bool
+source_find_field_ttls (source_t *self, const source_keyspace_t *keyspace, source_key_fn *found, void *arg);
 
 //  Pings the idle connections, because servers may be configured to close them. `busy` may be NULL, or a node
 //  that has replies pending.
@@ -163,6 +192,10 @@ source_read_page (source_t *self, resp_client_t *client, const char *command, so
 //  Chooses the size of the next page from the bytes in the last one, to keep the server's reply buffer small.
 void
 source_resize_page (source_page_t *page, uint32_t keys, uint64_t bytes);
+
+//  Checks a node's role in its complete INFO, and includes the node in source_check_roles from now on.
+bool
+source_watch_role (source_t *self, source_node_t *node, bytes_t info);
 
 //  Records the duration of a read.
 void

@@ -23,7 +23,15 @@ enum {
 //  `check --nagios`
 enum { PLUGIN_OK, PLUGIN_WARNING, PLUGIN_CRITICAL, PLUGIN_UNKNOWN };
 
-typedef enum { FORMAT_AUTO, FORMAT_JSONL, FORMAT_TSV, FORMAT_CSV, FORMAT_TEXT, FORMAT_JSON } format_t;
+typedef enum {
+    FORMAT_AUTO,
+    FORMAT_JSONL,
+    FORMAT_TSV,
+    FORMAT_CSV,
+    FORMAT_RESP,
+    FORMAT_TEXT,
+    FORMAT_JSON
+} format_t;
 
 //  The meaning of quotation marks around cells of a loaded table.
 typedef enum {
@@ -68,6 +76,7 @@ typedef struct {
     format_t format;                           // load; subscribe
     quotes_t quotes;                           // load
     const char *key_column, *value_column, *header, *separator, *encoding; // load; NULL: not given
+    bool check_only;                                                       // import
     bool finish;                                                           // mirror
     bool mark_queues;                                                      // dump
     bool follow, replace;                                                  // import, mirror

@@ -64,7 +64,7 @@ s_quotes (tool_plan_t *plan, const char *name)
 static bool
 s_format (tool_plan_t *plan, const char *name)
 {
-    static const char *const names[] = { "auto", "jsonl", "tsv", "csv", "text", "json" };
+    static const char *const names[] = { "auto", "jsonl", "tsv", "csv", "resp", "text", "json" };
     for (format_t format = FORMAT_AUTO; format <= FORMAT_JSON; format++)
         if (strcmp (names[format], name) == 0) {
             plan->tool.format = format;
@@ -72,8 +72,8 @@ s_format (tool_plan_t *plan, const char *name)
         }
     return tool_reject (
         &plan->tool,
-        "--format must be auto, csv, jsonl or tsv for load, csv or jsonl for dump, and text or json "
-        "for subscribe, not %s",
+        "--format must be auto, csv, jsonl or tsv for load, csv, jsonl or resp for dump, and text or "
+        "json for subscribe, not %s",
         name);
 }
 
@@ -217,6 +217,8 @@ s_supports_format (const tool_command_t *command, format_t format)
 {
     if (format == FORMAT_TEXT || format == FORMAT_JSON)
         return command->run == command_subscribe;
+    if (format == FORMAT_RESP)
+        return command->run == command_dump;
     if (format == FORMAT_TSV)
         return command->run == command_load;
     return format == FORMAT_AUTO || command->run == command_load || command->run == command_dump;

@@ -194,14 +194,15 @@ url_parse_source (const char *text, url_source_t *self)
     self->olric = !url->tls && bytes_strip_prefix (&query, "olric://");
     if (!url->tls && !self->olric && !bytes_strip_prefix (&query, "redis://")
         && !bytes_strip_prefix (&query, "valkey://"))
-        return "the source must be a URL that starts with redis://, rediss:// or olric://; use `zgrid load` "
-               "for a file, and `zgrid mirror` for another zgrid cluster";
+        return "the source must be an existing RDB file, or a URL that starts with redis://, rediss:// or "
+               "olric://; use `zgrid mirror` for another zgrid cluster";
     //  The credentials end at the last @, so that no part of an unescaped password is mistaken for the host
     //  and shown in a message.
     size_t after = query.size;
     while (after && query.data[after - 1] != '@')
         after--;
     const char *error = after ? s_parse_source_user (url, bytes_of (query.data, after - 1)) : NULL;
+    self->secret_may_be_user = after > 1 && !memchr (query.data, ':', after);
     query = bytes_after (query, after);
     bytes_t path = bytes_cut (&query, '?'), server = bytes_cut (&path, '/');
     if (!error)

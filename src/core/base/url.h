@@ -33,6 +33,7 @@ url_parse (const char *text, url_t *self);
 typedef struct {
     url_t url; // It has exactly one endpoint
     bool olric;
+    bool secret_may_be_user; // The credentials are one word without a colon
     char path[URL_WORD_MAX]; // A database number or a DMap name; empty for all of them
 } url_source_t;
 

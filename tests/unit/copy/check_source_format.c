@@ -23,6 +23,7 @@ TEST (a_source_url_has_credentials_a_server_and_a_path)
         ck_assert_str_eq (source.url.secret, cases[at][3]);
         ck_assert_str_eq (source.path, cases[at][4]);
         ck_assert_int_eq (source.url.tls, *source.url.ca != 0);
+        ck_assert_int_eq (source.secret_may_be_user, *cases[at][0] == 'v');
         ck_assert_int_eq (source.olric, *cases[at][0] == 'o');
     }
 }
@@ -59,6 +60,52 @@ TEST (info_has_fields_and_databases)
     ck_assert (source_info_next_database (&info, &database));
     ck_assert (database.has_ttls); // It does not say, so it may have some
     ck_assert (!source_info_next_database (&info, &database));
+}
+
+TEST (info_counts_keys_with_ttls_and_hashes_with_field_ttls)
+{
+    bytes_t info = bytes_str ("maxmemory:12\r\ndb0:keys=5,expires=2,avg_ttl=0,subexpiry=1\r\n"
+                              "db1:keys=7,expires=0,avg_ttl=0,keys_with_volatile_items=3\r\ndb2:keys=4\r\n");
+    static const uint64_t expected[][2] = { { 2, 1 }, { 0, 3 }, { 4, 0 } };
+    ck_assert_uint_eq (source_info_number (info, "maxmemory"), 12);
+    ck_assert_uint_eq (source_info_number (info, "absent"), 0);
+    for (size_t at = 0; at < sizeof expected / sizeof *expected; at++) {
+        source_database_t database;
+        ck_assert (source_info_next_database (&info, &database));
+        ck_assert_uint_eq (database.keys_with_ttl, expected[at][0]);
+        ck_assert_uint_eq (database.hashes_with_field_ttls, expected[at][1]);
+    }
+}
+
+TEST (commands_that_were_only_rejected_are_left_out)
+{
+    bytes_t name, info = bytes_str ("# Commandstats\r\ncmdstat_move:calls=0,rejected_calls=1\r\n"
+                                    "cmdstat_client|list:calls=3,usec=9\r\n");
+    uint64_t calls;
+    ck_assert (source_info_next_command (&info, &name, &calls));
+    ck_assert (bytes_is (name, "client|list") && calls == 3);
+    ck_assert (!source_info_next_command (&info, &name, &calls));
+}
+
+TEST (an_olric_cursor_returns_to_a_table_that_may_have_been_skipped)
+{
+    ck_assert_uint_eq (source_olric_next_cursor (50, 400, 100), 300);
+    ck_assert_uint_eq (source_olric_next_cursor (50, 100, 100), 100);
+    ck_assert_uint_eq (source_olric_next_cursor (0, 420, 100), 420);
+    ck_assert_uint_eq (source_olric_next_cursor (350, 0, 100), 0);
+    ck_assert_uint_eq (source_olric_next_cursor (50, 400, 0), 400);
+}
+
+TEST (an_rdb_file_is_recognized_by_both_ends)
+{
+    bytes_t end = bytes_str ("\xffzzzzzzzz"), text = bytes_str ("$3\r\nabc\r\n");
+    ck_assert_int_eq (source_rdb_kind (bytes_str ("REDIS0011"), end), SOURCE_RDB_COMPLETE);
+    ck_assert_int_eq (source_rdb_kind (bytes_str ("VALKEY080"), end), SOURCE_RDB_COMPLETE);
+    ck_assert_int_eq (source_rdb_kind (bytes_str ("REDIS0003"), bytes_str ("zzzzzzzz\xff")),
+                      SOURCE_RDB_COMPLETE);
+    ck_assert_int_eq (source_rdb_kind (bytes_str ("REDIS0011"), text), SOURCE_RDB_BAD_END);
+    ck_assert_int_eq (source_rdb_kind (bytes_str ("REDIS1,ab"), end), SOURCE_RDB_OTHER_FORMAT);
+    ck_assert_int_eq (source_rdb_kind (bytes_str (""), bytes_str ("")), SOURCE_RDB_OTHER_FORMAT);
 }
 
 TEST (error_replies_have_a_status_and_advice)

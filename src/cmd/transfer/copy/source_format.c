@@ -28,16 +28,45 @@ s_take_number (bytes_t *text, const char *label, uint64_t *number)
     return true;
 }
 
+uint64_t
+source_info_number (bytes_t info, const char *name)
+{
+    bytes_t text = source_info_field (info, name);
+    uint64_t number;
+    return s_take_number (&text, "", &number) ? number : 0;
+}
+
+bool
+source_info_next_command (bytes_t *info, bytes_t *name, uint64_t *calls)
+{
+    while (info->size) {
+        bytes_t line = bytes_cut (info, '\n');
+        if (!bytes_strip_prefix (&line, "cmdstat_"))
+            continue;
+        *name = bytes_cut (&line, ':');
+        if (s_take_number (&line, "calls=", calls) && *calls > 0)
+            return true;
+    }
+    return false;
+}
+
 bool
 source_info_next_database (bytes_t *info, source_database_t *database)
 {
     while (info->size) {
         bytes_t line = bytes_cut (info, '\n');
-        uint64_t number, keys, expires;
+        uint64_t number, keys;
         if (s_take_number (&line, "db", &number) && number <= UINT32_MAX
             && s_take_number (&line, ":keys=", &keys)) {
-            bool has_ttls = !s_take_number (&line, ",expires=", &expires) || expires > 0;
-            *database = (source_database_t) { (uint32_t) number, keys, has_ttls };
+            *database = (source_database_t) { (uint32_t) number, keys, true, keys, 0 };
+            while (line.size) {
+                bytes_t field = bytes_cut (&line, ',');
+                if (s_take_number (&field, "expires=", &database->keys_with_ttl))
+                    database->has_ttls = database->keys_with_ttl > 0;
+                else if (s_take_number (&field, "subexpiry=", &number)
+                         || s_take_number (&field, "keys_with_volatile_items=", &number))
+                    database->hashes_with_field_ttls = number;
+            }
             return true;
         }
     }
@@ -105,4 +134,24 @@ source_olric_entry (bytes_t reply, bytes_t *value, uint64_t *expires_at)
         return false;
     *expires_at = s_big_endian (header, 8);
     return s_big_endian (header + 24, 4) == value->size;
+}
+
+uint64_t
+source_olric_next_cursor (uint64_t sent, uint64_t returned, uint64_t table_size)
+{
+    bool has_jumped = table_size && returned % table_size == 0
+                      && returned / table_size > sent / table_size + 1;
+    return has_jumped ? returned - table_size : returned;
+}
+
+//  From version 5 on, the end marker is followed by a checksum of 8 bytes.
+source_rdb_kind_t
+source_rdb_kind (bytes_t head, bytes_t tail)
+{
+    uint64_t version;
+    if (head.size != SOURCE_RDB_MARK_BYTES || tail.size != SOURCE_RDB_MARK_BYTES
+        || !(s_take_number (&head, "REDIS", &version) || s_take_number (&head, "VALKEY", &version))
+        || head.size)
+        return SOURCE_RDB_OTHER_FORMAT;
+    return tail.data[version < 5 ? tail.size - 1 : 0] == 0xff ? SOURCE_RDB_COMPLETE : SOURCE_RDB_BAD_END;
 }
