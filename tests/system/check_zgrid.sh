@@ -142,7 +142,7 @@ does 0 "1" --map jobs queue length partly
 { echo live; tool --map jobs queue take live --wait 1m > "$folder/job"; } \
     | tool --map jobs queue push live > /dev/null
 is "a line is pushed as it arrives" live "$(tail -n +2 "$folder/job")"
-does 5 "" --map jobs get q
+does 5 "" --map jobs get q --raw
 for wrong in "pop q" take "take q r" "ack q" "ack q x" "extend q $receipt 0" "length q --wait 1s"; do
     # shellcheck disable=SC2086
     does 2 "" --map jobs queue $wrong

@@ -36,8 +36,8 @@ s_clear (s_moment_t *self)
     *self = (s_moment_t) { 0 };
 }
 
-//  False: no answer. A member that lacks the table `commands` is not asked for it again, because it would count
-//  each such request as malformed.
+//  False: no answer. A member that lacks the table `commands` is not asked for it again, because it would
+//  count each such request as malformed.
 static bool
 s_request (zgrid_client_t *client, const s_moment_t *before, s_moment_t *moment)
 {

@@ -22,13 +22,13 @@ typedef struct {
     sort_key_t next;
     mp_reader_t rest;
     uint8_t *start, *released;
-} run_t;
+} sorted_run_t;
 
 typedef struct {
     buf_t *elements;
     element_order_t order;
     int (*compare) (const void *, const void *);
-    run_t *runs; // A binary heap during the merge
+    sorted_run_t *runs; // A binary heap during the merge
     uint32_t runs_count, runs_room;
 } sorter_t;
 
@@ -108,21 +108,23 @@ s_add_run (sorter_t *self, mp_reader_t *reader, buf_t *keys, buf_t *sorted)
     if (sorted->failed)
         return false;
     memcpy (start, sorted->data, sorted->size);
-    run_t *run = &self->runs[self->runs_count++];
-    *run = (run_t) { .rest = mp_of (bytes_of (start, sorted->size)), .start = start, .released = start };
+    sorted_run_t *run = &self->runs[self->runs_count++];
+    *run = (sorted_run_t) { .rest = mp_of (bytes_of (start, sorted->size)),
+                            .start = start,
+                            .released = start };
     return s_read_key (self, &run->rest, &run->next);
 }
 
 static void
 s_sift_down (sorter_t *self, uint32_t at)
 {
-    run_t *runs = self->runs;
+    sorted_run_t *runs = self->runs;
     for (uint32_t child; (child = 2 * at + 1) < self->runs_count; at = child) {
         if (child + 1 < self->runs_count && self->compare (&runs[child + 1].next, &runs[child].next) < 0)
             child++;
         if (self->compare (&runs[at].next, &runs[child].next) < 0)
             break;
-        run_t parent = runs[at];
+        sorted_run_t parent = runs[at];
         runs[at] = runs[child];
         runs[child] = parent;
     }
@@ -137,7 +139,7 @@ s_merge (sorter_t *self)
     for (uint32_t at = self->runs_count / 2; at--;)
         s_sift_down (self, at);
     while (self->runs_count) {
-        run_t *run = self->runs;
+        sorted_run_t *run = self->runs;
         buf_add (&merged, run->next.encoded.data, run->next.encoded.size);
         size_t used = (size_t) (run->rest.at - run->released);
         if (used >= MEM_PAGE_MAX) {
