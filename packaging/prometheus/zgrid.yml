@@ -113,6 +113,22 @@ groups:
         annotations:
           summary: "Clients of {{ $labels.instance }} do not read their replies"
           manual: doc/troubleshooting.md#zgridslowclients
+      - alert: ZgridWatcherBehind
+        #  A silent watcher may have been closed. If your watches stay open for good, add |silent to the states
+        expr: >-
+          max by (job, map) (zgrid_watcher_lag_seconds{state=~"behind"}) > 60
+          or max by (job, map) (zgrid_watcher_expiry_percent{state=~"behind"}) > 75
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "A watcher of the map {{ $labels.map }} is falling behind"
+          manual: doc/troubleshooting.md#zgridwatcherbehind
+      - alert: ZgridWatchExpired
+        expr: sum by (job) (increase(zgrid_watch_expired_total[15m])) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "A watcher's cursor has expired"
+          manual: doc/troubleshooting.md#zgridwatcherbehind
       - alert: ZgridFault
         #  <!-- table otherfaults -->
         expr: >-

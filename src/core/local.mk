@@ -50,6 +50,11 @@ libzgrid_core_la_SOURCES += src/core/storage/tickets.c src/core/storage/tickets.
 libzgrid_core_la_SOURCES += src/core/storage/resume.c
 libzgrid_core_la_SOURCES += src/core/storage/write_set.c src/core/storage/write_set.h
 libzgrid_core_la_SOURCES += src/core/storage/lock_index.c src/core/storage/lock_index.h
+libzgrid_core_la_SOURCES += src/core/http/overview.c src/core/http/overview.h \
+    src/core/router/watch_monitor.c src/core/router/watch_monitor.h src/core/stats/queue_flow.c \
+    src/core/stats/queue_flow.h src/core/stats/warnings.c src/core/stats/warnings.h \
+    src/core/storage/queue_report.c src/core/storage/queue_tracker.c src/core/storage/queue_tracker.h \
+    src/core/watch/watch_lag.c src/core/watch/watch_lag.h
 libzgrid_core_la_SOURCES += src/core/router/fan_in.c src/core/router/fan_in.h src/core/router/forward.c \
     src/core/router/forward.h src/core/router/forward_answer.c src/core/router/forward_group.c \
     src/core/router/forward_impl.h src/core/router/forward_record.c src/core/router/forward_send.c \

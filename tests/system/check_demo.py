@@ -114,6 +114,7 @@ def play():
                 with urllib.request.urlopen(said["page"], timeout=20) as page:
                     check(page.read().startswith(b"<!doctype html>"), "the page is there")
                 wait("there is a load", lambda: "orders" in zgrid("-s", said["servers"], "--map", "counters", "scan"), 30)
+                wait("a queue without workers", lambda: "no workers" in zgrid("-s", said["servers"], "queues"), 30)
                 say("the demo runs")
                 watch(said["servers"])
                 contexts(said["servers"])

@@ -23,6 +23,7 @@ SILENT = 1000  # Connections that say nothing
 CROWD = 128    # How many of them are left
 #  Only members with a data directory report these
 DISK_METRICS = {"zgrid_storage_free_bytes", "zgrid_storage_log_bytes", "zgrid_storage_snapshot_bytes"}
+WATCHER_METRICS = {"zgrid_watcher_lag_seconds", "zgrid_watcher_expiry_percent"}  # These need a watcher
 EXPIRY = "zgrid_tls_certificate_expiry_timestamp_seconds"  # Only members with a certificate report it
 
 
@@ -62,7 +63,7 @@ def pages(address):
     wait("/safez", lambda: get(address, "/safez")[0] == 200, 30)
     for path in ("cluster", "state", "stats", "stats/process", "stats/operations", "stats/latency", "stats/maps",
                  "stats/partitions", "stats/hot", "stats/big", "stats/slow", "stats/clients",
-                 "stats/storage"):
+                 "stats/storage", "stats/usage", "stats/queues", "stats/watchers"):
         status, kind, text = get(address, "/api/" + path)
         check(status == 200 and kind == "application/json" and json.loads(text)["name"] == "n1", path + ": " + text)
     process(address)
@@ -196,7 +197,8 @@ def packaging(ask):
         text = file.read()
         sections = {line[4:].strip().lower() for line in manual if line.startswith("### ")}
     for name in re.findall(r"\bzgrid_\w+", text):
-        check(name in known or "_limit" in name or name in DISK_METRICS | {EXPIRY}, "an alert asks for %s" % name)
+        check(name in known or "_limit" in name or name in DISK_METRICS | WATCHER_METRICS | {EXPIRY},
+              "an alert asks for %s" % name)
     links = re.findall(r"manual: doc/troubleshooting.md#(\w+)", text)
     check(len(links) == text.count("- alert:") and set(links) <= sections, "sections of the manual: %s" % links)
     say("%d queries of the dashboard, %d alerts" % (len(queries), len(links)))
@@ -236,6 +238,10 @@ def alerts(directory):
               case({**files, "zgrid_storage_free_bytes": "9000-1x24"}),
               case({**files, "zgrid_storage_free_bytes": "9000-100x24"}, "ZgridDiskFilling"),
               case({**files, "zgrid_storage_free_bytes": "90x24"}, "ZgridDiskFilling"),
+              case({'zgrid_watcher_lag_seconds{state="behind"}': "90x24"}, "ZgridWatcherBehind"),
+              case({'zgrid_watcher_expiry_percent{state="behind"}': "80x24"}, "ZgridWatcherBehind"),
+              case({'zgrid_watcher_lag_seconds{state="silent"}': "90x24"}),
+              case({"zgrid_watch_expired_total": "0+1x24"}, "ZgridWatchExpired"),
               case({EXPIRY: "3000000x24"}),
               case({EXPIRY: "2000000x24"}, "ZgridCertificateExpiring"),
               case({EXPIRY: "3600x24"}, "ZgridCertificateExpired"),

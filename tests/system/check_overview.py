@@ -73,7 +73,7 @@ def keyboard_and_screen_reader(page):
     """Everything that can be used has a name, and can be reached and used without a mouse."""
     page.run("document.activeElement.blur()")
     reached = []
-    for _ in range(40):
+    for _ in range(45):
         page.press("Tab", 9)
         reached.append(page.run("document.activeElement.id || document.activeElement.tagName"))
     check({"partition", "moment", "BUTTON", "events"} <= set(reached), "Tab reaches %s" % reached)
@@ -144,7 +144,26 @@ def made_up(members, partitions):
             "/api/stats": {"name": names[0], "version": "0.2.0", "uptime_ms": 9e7, "entries": 1e8, "used_bytes": 4e10,
                            "index_bytes": 1e9},
             "/api/history": {"step_ms": 5000, "reads": past, "writes": past[::-1], "p50_ns": past, "p99_ns": past},
-            "/api/stats/hot": {"rows": []}, "/api/stats/big": {"rows": []}}
+            "/api/overview": made_up_overview(names)}
+
+
+def made_up_overview(names):
+    """Large numbers and long names, a nearly full member, and rows that the viewer may not read."""
+    def table(*rows):
+        return {"rows": rows, "hidden": sum(row.get("hidden", False) for row in rows), "more": False}
+    usage = [{"member": name, "memory_bytes": 61e9 if at == 1 else 41e9, "memory_limit": 64e9, "process_bytes": 0,
+              "process_limit": 0, "entries": 1, "entries_limit": 0, "evicts": 0, "disk_bytes": 9e11, "disk_free_bytes": 5e11}
+             for at, name in enumerate(names)]
+    counts = {"type": "queue", "state": "no workers", "ready": 1200000, "leased": 0, "delayed": 0, "dead": 0, "blocked": 0,
+              "added_per_min": 600, "removed_per_min": 0}
+    named = {"hidden": False, "map": "notifications", "key": MARKUP, "address": "10.100.200.250:54321", "user": "application"}
+    return {"incomplete": [], "warnings": [{"certain": True, "text": MARKUP}], "usage": table(*usage),
+            "queues": table({**named, **counts}, {"hidden": True, **counts}),
+            "watchers": table({**named, "scope": "prefix", "state": "behind", "lag_ms": 9e4, "expiry_percent": 80}),
+            "slow": table({**named, "at": 0, "took_ns": 2e9, "op": "EVAL", "command": "EVAL " + "0123456789" * 4},
+                          {"hidden": True, "at": 0, "took_ns": 2e7, "op": "SORT"}),
+            "maps": table({**named, "entries": 1e8, "used_bytes": 4e10, "get_hits": 9, "get_misses": 1, "evicted": 0}),
+            "hot": table(), "big": table()}
 
 
 def large(browser, address):
@@ -175,6 +194,9 @@ def large(browser, address):
         tab = browser.open("http://127.0.0.1:%d/" % server.server_port, width=1280, height=900)
         wait("the large cluster is there", lambda: page_is_full(tab, 64), 30)
         wait("the charts have axes", lambda: texts(tab, ".y-axis span") == ["2K/s", "1K/s", "0/s", "10 µs", "5 µs", "0"], 30)
+        wait("the application's problems are highlighted", lambda: texts(tab, "td[data-state=warn]") == [
+            "61 GB of 64 GB (95%)", "no workers", "no workers", "behind"], 30)
+        check(texts(tab, "#queues-rows td:first-child") == [MARKUP, "(hidden)"], "the names of queues")
         #  From the text of the answer to the finished picture; the first times compile the script
         times = tab.run("""(async () => {
             const text = await (await fetch('/api/cluster')).text();

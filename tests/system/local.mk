@@ -115,6 +115,8 @@ CLUSTER_TESTS += tests/system/check_operations.py tests/system/check_five_lines.
 dist_check_SCRIPTS += $(CLUSTER_TESTS) tests/system/check_clock.py tests/system/check_http.py \
     tests/system/check_notify.py tests/system/check_overview.py tests/system/check_reload.py
 TESTS += tests/system/check_reload.py
+dist_check_SCRIPTS += tests/system/check_application.py
+TESTS += tests/system/check_application.py
 TESTS += $(CLUSTER_TESTS) tests/system/check_clock.py tests/system/check_http.py tests/system/check_notify.py \
     tests/system/check_overview.py
 EXTRA_DIST += tests/system/services.py tests/system/machines.py tests/system/browser.py tests/system/picture.py tests/system/clients.py tests/system/client_builds.py tests/system/cluster.py tests/system/confine.py tests/system/net.py tests/system/naive.py tests/system/proxy.py \

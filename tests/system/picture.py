@@ -23,13 +23,12 @@ def main(seconds):
             address = json.loads(demo.stdout.readline())["page"]
             time.sleep(seconds)  # What it did meanwhile is what the picture shows
             with Browser() as browser:
-                page = browser.open(address, width=1200, height=928)
-                while page.run("verdict.dataset.state !== 'good' || !events.children.length"):
+                page = browser.open(address, width=1200, height=1000)
+                while page.run("!overview || !events.children.length"):
                     time.sleep(0.1)
-                page.run("lookup.value = 42, showPartition()")
                 page.picture(os.path.join(SOURCE, "doc", "overview.png"))
         finally:
             demo.send_signal(signal.SIGINT)
 
 
-main(float(sys.argv[1]) if len(sys.argv) > 1 else 600)
+main(float(sys.argv[1]) if len(sys.argv) > 1 else 45)

@@ -183,6 +183,7 @@ CORE_TESTS += tests/unit/security/check_password_queue
 CORE_TESTS += tests/unit/security/check_permission
 CORE_TESTS += tests/unit/security/check_users
 
+CORE_TESTS += tests/unit/storage/check_queue_tracker
 CORE_TESTS += tests/unit/stats/check_hot_keys
 CORE_TESTS += tests/unit/stats/check_op_stats
 CORE_TESTS += tests/unit/stats/check_slow_log

@@ -597,6 +597,7 @@ s_turn (void *arg, const timestamps_t *moment)
     if (moment->now >= self->look_at) {
         s_check_files (self);
         self->status->free_bytes = journal_writer_free (self->writer);
+        self->status->disk_bytes = journal_writer_capacity (self->writer);
         s_sample_usage (self, moment->now);
         self->look_at = moment->now + S_LOOK_MS;
     }

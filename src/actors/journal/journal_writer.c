@@ -46,9 +46,9 @@ struct journal_writer {
     uint64_t dirty;  // Bytes written since
     uint64_t written;
     uint64_t log_bytes, file_bytes, snapshots;
-    uint64_t *sizes; // Of the snapshot of each place
-    uint64_t free;   // See journal_writer_free
-    uint64_t logs;   // Bytes of all files of the log
+    uint64_t *sizes;     // Of the snapshot of each place
+    uint64_t free, used; // See journal_writer_free
+    uint64_t logs;       // Bytes of all files of the log
     uint64_t synced_at, sync_ns;
     uint64_t slowest[2], minute; // Of the present minute and the one before; when it ends
     uint64_t clock, boot;
@@ -494,9 +494,17 @@ uint64_t
 journal_writer_free (journal_writer_t *self)
 {
     struct statvfs disk;
-    if (fstatvfs (self->folder->folder, &disk) == 0)
+    if (fstatvfs (self->folder->folder, &disk) == 0) {
         self->free = (uint64_t) disk.f_bavail * disk.f_frsize;
+        self->used = (uint64_t) (disk.f_blocks - disk.f_bfree) * disk.f_frsize;
+    }
     return self->free;
+}
+
+uint64_t
+journal_writer_capacity (const journal_writer_t *self)
+{
+    return self->used + self->free;
 }
 
 //  ------------------------------------------------------------------------------------------------

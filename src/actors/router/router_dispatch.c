@@ -179,6 +179,8 @@ s_dispatch (router_t *self, group_t *group, const client_msg_t *arrival, const r
             forward_answered (group, 1);
             break;
         default:
+            if (request->op == OP_CHANGES) // The watch monitor may be idle
+                self->maintain_at = sooner (self->maintain_at, self->now + WATCH_MONITOR_ROUND_MS);
             if (open)
                 forward_record (self->forward, group, request, &options, arrival->attachments,
                                 arrival->attachment_count, self->now);

@@ -135,7 +135,9 @@ router_receive_line (router_t *self)
     bytes_t body;
     if (!owner_connections_receive (self->owners, &mark, &body))
         return false;
-    if (body.size)
+    if (body.size && mark == ROUTER_RELAY_MARK)
+        router_receive_relayed (self, body);
+    else if (body.size)
         forward_receive (self->forward, mark, body, self->now);
     else {
         self->counters.foreign++;
@@ -202,6 +204,9 @@ router_maintain (router_t *self)
     next = sooner (next, push_turn (self->push, client_socket_push, self->clients, self->now));
     next = sooner (next, s_follow_isolation (self));
     next = sooner (next, router_reach (self));
+    next = sooner (next, router_send_relays (self));
+    next = sooner (next,
+                   watch_monitor_turn (self->forward, client_socket_is_connected, self->clients, self->now));
     next = sooner (next, reject_log_turn (&self->reject_log, &self->logger, "router", self->now));
     return sooner (next, push_turn (self->listeners, s_push_event, self->clients, self->now));
 }
@@ -293,4 +298,5 @@ router_leave (router_t *self)
     event_log_destroy (&self->events);
     sock_close (&self->beacon.socket);
     buf_clear (&self->info_copies);
+    buf_clear (&self->relays);
 }

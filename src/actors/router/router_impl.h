@@ -6,6 +6,7 @@
 #include "router/forward.h"
 #include "router/fan_in.h"
 #include "router/transact.h"
+#include "router/watch_monitor.h"
 #include "actors/net/owner_connections.h"
 #include "clients/event_log.h"
 #include "actors/runtime/reject_log.h"
@@ -82,6 +83,7 @@ typedef struct router {
     forward_t *forward;
     transact_t *transact;
     owner_connections_t *owners;
+    buf_t relays; // Requests of router_relay.c that have not been sent
     const lease_t *lease;
     reach_t *reach;
     uint64_t reach_at; // Time of the next check of a member
@@ -163,6 +165,19 @@ router_finish_stats (router_t *self);
 //  `wake`: the other routers take a turn afterward.
 void
 router_visit (router_t *self, void (*fn) (void *arg, router_t *router), void *arg, bool wake);
+
+//  router_relay.c
+
+#define ROUTER_RELAY_MARK (FORWARD_PARKED - 1)
+
+void
+router_relay_stats (router_t *self, group_t *group, const request_t *request, const stats_request_t *report);
+//  Sends the requests that it has queued. Returns the milliseconds until the next call; UINT64_MAX: none.
+uint64_t
+router_send_relays (router_t *self);
+//  Handles a body with that mark.
+void
+router_receive_relayed (router_t *self, bytes_t body);
 
 //  router_pubsub.c
 //  Adds a record to the next message. Its options have been decoded.

@@ -66,6 +66,25 @@ s_add_router (void *arg, router_t *router)
         totals->failed |= !s_add_operations (router, totals->table);
 }
 
+//  A watch_monitor_client_fn.
+static void
+s_describe_watcher (void *arg, bytes_t route, cell_t *cells)
+{
+    router_t *router = arg;
+    const client_stat_t *client = client_socket_find (router->clients, route);
+    cells[CELL_watchers_member].bytes = bytes_str (router->info.name);
+    cells[CELL_watchers_address].bytes = bytes_str (client ? client->address : "");
+    cells[CELL_watchers_user].bytes = bytes_str (client ? client->user : "");
+}
+
+static void
+s_add_watchers (void *arg, router_t *router)
+{
+    s_totals_t *totals = arg;
+    totals->failed |= !watch_monitor_report (router->forward, s_describe_watcher, router, totals->table,
+                                             MAX (totals->now, router->now));
+}
+
 static void
 s_add_requests (void *arg, router_t *router)
 {
@@ -81,12 +100,13 @@ s_add_requests (void *arg, router_t *router)
 //  Adds what routers and gateways know about clients and their requests. That happens when the request
 //  arrives, because its user decides which arguments are shown. Rows are missing if memory runs out.
 static void
-s_add_own_rows (router_t *self, const client_msg_t *arrival, stats_table_t *table)
+s_add_own_rows (router_t *self, const client_msg_t *arrival, bool is_relayed, stats_table_t *table)
 {
     stats_table_id_t which = table ? stats_table_which (table) : STATS_TABLE_NONE;
     if (which != TABLE_slow && which != TABLE_commands && which != TABLE_clients)
         return;
-    s_totals_t totals = { .table = table, .viewer = { arrival->user, arrival->route.size != CONN_ID_SIZE } };
+    s_totals_t totals = { .table = table,
+                          .viewer = { arrival->user, is_relayed || arrival->route.size != CONN_ID_SIZE } };
     router_visit (self, s_add_requests, &totals, false);
     if (totals.failed)
         stats_table_more (table);
@@ -101,6 +121,8 @@ s_encode (void *arg, const stats_t *sum, const stats_t *parts, stats_table_t *ta
     bool clients = table && stats_table_which (table) == TABLE_clients;
     if (!table || clients || stats_table_which (table) == TABLE_operations)
         router_visit (self, s_add_router, &totals, false);
+    else if (stats_table_which (table) == TABLE_watchers)
+        router_visit (self, s_add_watchers, &totals, false);
     if (totals.failed || (clients && !conn_table_report (self->connections, table, self->now)))
         out->failed = true;
     else if (table)
@@ -151,7 +173,7 @@ s_ask_storages (router_t *self, group_t *group, const client_msg_t *arrival, con
                                    : fan_in_open (self->fan_in, number, report->which, report->most,
                                                   self->now + S_TIMEOUT_MS);
     if (ticket) {
-        s_add_own_rows (self, arrival, fan_in_table (ticket));
+        s_add_own_rows (self, arrival, report->is_relayed, fan_in_table (ticket));
         for (uint32_t actor = 0; actor < self->actors; actor++) // One whose queue is full is reported missing
             router_send_to_storage (self, actor, REQUESTER_STATS, number, buf_bytes (&body));
     } else
@@ -172,6 +194,8 @@ router_request_stats (router_t *self, group_t *group, const client_msg_t *arriva
         s_describe_process (self, group, request->id);
     else if (!self->serving) // The storage actors answer nothing before their first view
         router_too_early (self, group, request->id);
+    else if (report.member.size && !bytes_is (report.member, self->info.name))
+        router_relay_stats (self, group, request, &report);
     else
         s_ask_storages (self, group, arrival, request, &report);
 }

@@ -29,6 +29,12 @@ s_number_in (const char *path, const char *word)
     return number;
 }
 
+uint64_t
+process_info_resident (void)
+{
+    return s_number_in ("/proc/self/status", "VmRSS:") * 1024;
+}
+
 static uint64_t
 s_open_files (void)
 {
@@ -86,7 +92,7 @@ s_numbers (const node_info_t *info, const certificate_t *certificate, uint64_t n
         { "threads", s_number_in ("/proc/self/status", "Threads:") },
         { "cpu_user_ms", s_milliseconds (usage.ru_utime) },
         { "cpu_system_ms", s_milliseconds (usage.ru_stime) },
-        { "rss_bytes", s_number_in ("/proc/self/status", "VmRSS:") * 1024 },
+        { "rss_bytes", process_info_resident () },
         { "rss_max_bytes", (uint64_t) usage.ru_maxrss * 1024 },
         { "virtual_bytes", s_number_in ("/proc/self/status", "VmSize:") * 1024 },
         { "swap_bytes", s_number_in ("/proc/self/status", "VmSwap:") * 1024 },

@@ -148,6 +148,8 @@ s_create (const void *args, buf_t *why)
     clients.door = self->name;
     self->clients = client_socket_new (&clients, endpoints, 3, self->counters, why);
     self->limits = given->limits;
+    if (given->limits)
+        self->applied_limits = *given->limits;
     self->pressure = (pressure_watch_t) { .budgets = given->budgets,
                                           .waiting = given->waiting_max,
                                           .logger = given->logger,

@@ -8,6 +8,7 @@ s_apply_limits (storage_actor_t *self)
     if (self->pressure.budgets)
         budgets_set_limits (self->pressure.budgets, self->limits);
     storage_set_limits (self->storage, self->limits);
+    self->applied_limits = *self->limits;
     self->pressure.next_at = 0;
     self->tick_at = 0; // A lower limit may call for evictions
 }

@@ -2,6 +2,8 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "storage_actor_impl.h"
 
+#include "actors/runtime/process_info.h"
+
 static void
 s_hello (storage_actor_t *self, const request_t *request, buf_t *out)
 {
@@ -13,6 +15,31 @@ s_hello (storage_actor_t *self, const request_t *request, buf_t *out)
         push_add (self->push, from->route, from->envelope, from->envelope_count, self->info.view_version);
 }
 
+static bool
+s_add_usage (storage_actor_t *self, stats_table_t *table)
+{
+    const stats_t *stats = storage_stats (self->storage);
+    const memory_limits_t *limits = &self->applied_limits;
+    cell_t cells[STATS_TABLE_COLUMNS_MAX] = {
+        [CELL_usage_member] = { .bytes = bytes_str (self->info.name) },
+        [CELL_usage_memory_bytes] = { .number = stats->used_bytes + stats->index_bytes },
+        [CELL_usage_memory_limit] = { .number = limits->bytes },
+        [CELL_usage_process_bytes] = { .number = self->index == 0 ? process_info_resident () : 0 },
+        [CELL_usage_process_limit] = { .number = limits->process },
+        [CELL_usage_entries] = { .number = stats->entries },
+        [CELL_usage_entries_limit] = { .number = limits->entries },
+        [CELL_usage_evicts] = { .number = limits->policy != MAP_POLICY_NODE
+                                          && limits->policy != MAP_POLICY_NONE }
+    };
+    if (self->journal) {
+        const journal_status_t *disk = self->journal_status;
+        cells[CELL_usage_disk_bytes].number = disk->disk_bytes;
+        cells[CELL_usage_disk_free_bytes].number = disk->free_bytes;
+        cells[CELL_usage_files_bytes].number = disk->log_bytes + disk->snapshot_bytes;
+    }
+    return stats_table_add (table, cells);
+}
+
 static void
 s_report (storage_actor_t *self, const request_t *request, const stats_request_t *report, buf_t *out)
 {
@@ -21,6 +48,7 @@ s_report (storage_actor_t *self, const request_t *request, const stats_request_t
     bool filled = table && storage_report (self->storage, table, report, self->moment)
                   && (report->which != TABLE_clients
                       || client_socket_report (self->clients, table, self->now))
+                  && (report->which != TABLE_usage || s_add_usage (self, table))
                   && (report->which != TABLE_storage
                       || journal_link_report (self->journal, self->journal_status, self->storage, self->now,
                                               table));
@@ -101,12 +129,13 @@ storage_actor_node_operation (void *arg, const request_t *request, buf_t *out)
     }
     stats_request_t report;
     const char *why;
-    if (!stats_request_decode (request, &report, &why) || report.kind == STATS_REQUEST_PROCESS) {
+    bool is_valid = stats_request_decode (request, &report, &why);
+    if (!is_valid || report.kind == STATS_REQUEST_PROCESS
+        || (report.member.size && !bytes_is (report.member, self->info.name))) {
         self->counters->malformed++;
         wire_reply_error (out, request->id, ZGRID_MALFORMED,
-                          report.kind == STATS_REQUEST_PROCESS
-                              ? "a storage actor cannot serve this request; send it to node.client"
-                              : why);
+                          is_valid ? "a storage actor cannot serve this request; send it to node.client"
+                                   : why);
         return;
     }
     if (report.kind == STATS_REQUEST_TABLE) {

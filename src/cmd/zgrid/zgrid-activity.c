@@ -47,10 +47,8 @@ s_cell (json_t *line, size_t column)
     return json_string_value (json_array_get (line, column));
 }
 
-//  Prints arrays of strings in columns, of which the first has the headings. Columns that have no values are
-//  left out. An array with a single string is a note on the line above it.
-static void
-s_print_lines (FILE *out, json_t *lines)
+void
+activity_print_lines (FILE *out, json_t *lines)
 {
     size_t widths[S_COLUMNS_MAX] = { 0 }, count = json_array_size (json_array_get (lines, 0)), index;
     json_t *line;
@@ -136,7 +134,7 @@ activity_print_slow (FILE *out, json_t *rows)
         if (strcmp (s_text (row, "source"), "-") != 0)
             json_array_append_new (lines, json_pack ("[s+]", "    script: ", s_text (row, "source")));
     }
-    s_print_lines (out, lines);
+    activity_print_lines (out, lines);
     json_decref (lines);
 }
 
@@ -172,6 +170,6 @@ activity_print_clients (FILE *out, json_t *rows)
                                           json_sprintf ("%lld", (long long) cluster_number (row, "records")),
                                           s_unread (row), s_text (row, "command")));
     }
-    s_print_lines (out, lines);
+    activity_print_lines (out, lines);
     json_decref (lines);
 }

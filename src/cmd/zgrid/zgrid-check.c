@@ -6,11 +6,13 @@
 #include <string.h>
 
 #include "cluster/sizes.h"
+#include "stats/warnings.h"
 #include "zgrid-cluster.h"
 #include "zgrid-plugin.h"
 #include "zgrid-progress.h"
 
 #define TEXT_MAX 1024
+#define WARNINGS_TIMEOUT_MS 1000
 
 __attribute__ ((format (printf, 2, 3))) static void
 s_find (json_t *findings, const char *format, ...)
@@ -126,6 +128,64 @@ s_findings (json_t *tree)
     return findings;
 }
 
+//  Returns false if the member does not answer. An older release answers, but has no such table.
+static bool
+s_fetch_table (const tool_t *self, const char *member, stats_table_t *table)
+{
+    char word[TEXT_MAX];
+    zgrid_options_t options = ZGRID_OPTIONS_INIT;
+    zgrid_entry_t reply;
+    options.timeout_ms = WARNINGS_TIMEOUT_MS;
+    snprintf (word, sizeof word, "%s@%s", stats_table_info (stats_table_which (table)).word, member);
+    zgrid_bytes_t value = zgrid_str (word);
+    int status = zgrid_client_call (self->client, "STATS", "default", NULL, &value, &options, &reply);
+    if (status == ZGRID_OK && reply.has_value)
+        (void) stats_table_merge (table, bytes_of (reply.value.data, reply.value.size));
+    return status == ZGRID_OK || status == ZGRID_MALFORMED;
+}
+
+static void
+s_find_warnings (json_t *hints, stats_table_t *table)
+{
+    buf_t text = BUF_INIT;
+    uint32_t rows = stats_table_settle (table), found = 0;
+    for (uint32_t row = 0; row < rows && found < WARNINGS_PER_TABLE; row++) {
+        buf_reset (&text);
+        if (warning_write (stats_table_which (table), stats_table_row (table, row), true, &text)
+                == WARNING_NONE
+            || text.failed)
+            continue;
+        s_find (hints, "%.*s", (int) text.size, (const char *) text.data);
+        found++;
+    }
+    buf_clear (&text);
+}
+
+//  Adds hints about full members, stuck queues and lagging watchers. Once a member has not answered, only the
+//  connected one is asked, so that an outage does not delay the findings about it for long.
+static void
+s_find_application_hints (const tool_t *self, json_t *tree, json_t *hints)
+{
+    static const stats_table_id_t tables[] = { TABLE_usage, TABLE_queues, TABLE_watchers };
+    bool asks_others = true;
+    for (size_t at = 0; cluster_flag (tree, "ready") && at < sizeof tables / sizeof *tables; at++) {
+        stats_table_t *table = stats_table_new (tables[at], UINT32_MAX);
+        size_t index;
+        json_t *member;
+        if (!table)
+            return;
+        json_array_foreach (json_object_get (tree, "members"), index, member)
+        {
+            const char *name = cluster_text (member, "name");
+            if ((asks_others || strcmp (name, cluster_text (tree, "name")) == 0)
+                && strcmp (cluster_text (member, "status"), "UP") == 0 && !cluster_flag (member, "witness"))
+                asks_others &= s_fetch_table (self, name, table);
+        }
+        s_find_warnings (hints, table);
+        stats_table_destroy (&table);
+    }
+}
+
 static void
 s_print (FILE *out, const char *before, json_t *sentences)
 {
@@ -176,8 +236,11 @@ command_check (tool_t *self)
     if (self->nagios && findings) {
         code = plugin_judge (self, tree, took_ms, findings);
         json_decref (findings);
-    } else
-        code = s_print_check (self, findings, s_server_findings (tree, "hint"));
+    } else {
+        json_t *hints = s_server_findings (tree, "hint");
+        s_find_application_hints (self, tree, hints);
+        code = s_print_check (self, findings, hints);
+    }
     json_decref (tree);
     return code;
 }

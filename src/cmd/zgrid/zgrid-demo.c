@@ -1,6 +1,7 @@
 //  zgrid-demo: three members on this machine, a load such as a shop might have, and the page that shows them.
 //  All of it ends with this process.
 //  SPDX-License-Identifier: MPL-2.0
+#include <hiredis/hiredis.h>
 #include <inttypes.h>
 #include <poll.h>
 #include <signal.h>
@@ -14,12 +15,14 @@
 #include "zgrid-tool.h"
 
 #define MEMBERS 3
-#define FLAGS 16
+#define FLAGS 18
 #define START_MS 30000 // For a member to be ready
 #define ROUND_MS 25    // From one group of requests to the next
 #define WAVE 3600      // Rounds after which the load repeats itself: 90 s
 #define PRODUCTS 2000
 #define TEXT_MAX 160
+#define INVOICES_MAX 5000
+#define REPORT_ROUNDS 320 // Between two runs of the slow script: 8 s
 
 typedef struct {
     pid_t pid;                  // 0: it has ended
@@ -31,7 +34,8 @@ typedef struct {
     s_member_t members[MEMBERS];
     zgrid_client_t *client;
     zgrid_pipeline_t *pipeline;
-    uint64_t random;
+    zgrid_watch_t *watch;
+    uint64_t random, invoices;
 } s_demo_t;
 
 static volatile sig_atomic_t s_ended;
@@ -111,13 +115,15 @@ s_start (s_member_t *self, int number, const s_member_t *first)
                                  "--set",
                                  "http.endpoint=tcp://127.0.0.1:*",
                                  "--set",
-                                 "log.level=error" };
+                                 "log.level=error",
+                                 "--set",
+                                 "memory.limit=128M" };
     int ends[2];
     snprintf (self->name, sizeof self->name, "n%d", number + 1);
     s_word (first, "peer=", seeds);
     if (number) {
-        flags[11] = "--seeds";
-        flags[12] = seeds;
+        flags[13] = "--seeds";
+        flags[14] = seeds;
     }
     if (pipe (ends) != 0)
         return false;
@@ -229,6 +235,50 @@ s_serve_customers (s_demo_t *self, unsigned round)
     s_execute (self);
 }
 
+//  The queue `emails` has a worker that keeps up, and `invoices` has none.
+static void
+s_run_jobs (s_demo_t *self, unsigned round)
+{
+    zgrid_bytes_t emails = zgrid_str ("emails"), order = zgrid_str ("order");
+    zgrid_job_t job;
+    uint64_t length;
+    if (round % 8 == 0)
+        (void) zgrid_push (self->client, "jobs", emails, &order, 1, &length);
+    if (round % 8 == 6 && zgrid_take (self->client, "jobs", emails, 0, 0, &job) == ZGRID_OK)
+        (void) zgrid_ack (self->client, "jobs", emails, job.receipt);
+    if (round % 20 == 0 && self->invoices < INVOICES_MAX)
+        (void) zgrid_push (self->client, "jobs", zgrid_str ("invoices"), &order, 1, &self->invoices);
+}
+
+//  Scripts need the Redis protocol. In a build without Lua, this one just fails.
+static void
+s_run_slow_script (const s_demo_t *self)
+{
+    static const char script[] = "local total = 0 for order = 1, 2000000 do total = total + order % 7 end "
+                                 "return redis.call('SET', KEYS[1], total)";
+    const struct timeval timeout = { .tv_sec = 1 };
+    char port[TEXT_MAX];
+    s_word (&self->members[0], "client=tcp://127.0.0.1:", port);
+    redisContext *redis = redisConnectWithTimeout ("127.0.0.1", (int) strtol (port, NULL, 10), timeout);
+    if (redis && !redis->err && redisSetTimeout (redis, timeout) == REDIS_OK) {
+        freeReplyObject (redisCommand (redis, "CLIENT SETNAME reporting"));
+        freeReplyObject (redisCommand (redis, "EVAL %s 1 sales:total", script));
+    }
+    redisFree (redis);
+}
+
+static void
+s_follow_sessions (s_demo_t *self)
+{
+    const zgrid_change_t *changes;
+    size_t count;
+    if (!self->watch)
+        self->watch = zgrid_watch_start (self->client, "sessions", NULL);
+    int status = self->watch ? zgrid_watch_next_batch (self->watch, &changes, &count, 0) : ZGRID_NOMEM;
+    if (status != ZGRID_OK && status != ZGRID_TIMEOUT)
+        zgrid_watch_destroy (&self->watch);
+}
+
 static void
 s_run (s_demo_t *self)
 {
@@ -237,6 +287,10 @@ s_run (s_demo_t *self)
     double next = progress_now ();
     for (unsigned round = 0; !s_ended; round++) {
         s_serve_customers (self, round);
+        s_run_jobs (self, round);
+        s_follow_sessions (self);
+        if (round % REPORT_ROUNDS == 0 && self->members[0].pid)
+            s_run_slow_script (self);
         if (round % 40 == 0 && !s_look (self))
             break;
         next += ROUND_MS / 1000.0;
@@ -268,6 +322,8 @@ s_print_addresses (const s_demo_t *self, const char *servers)
                 "Try this in another terminal:\n\n"
                 "    export ZGRID_SERVER=%s\n"
                 "    zgrid status\n"
+                "    zgrid queues      # one queue has no workers\n"
+                "    zgrid slow        # a script is slow\n"
                 "    zgrid --map counters watch orders\n"
                 "    kill -9 %d      # %s fails and the others keep serving\n\n"
                 "Press Ctrl-C to stop the demo.\n",
@@ -305,6 +361,7 @@ command_demo (tool_t *tool)
     sigaction (SIGINT, &action, NULL);
     sigaction (SIGTERM, &action, NULL);
     sigaction (SIGHUP, &action, NULL);
+    signal (SIGPIPE, SIG_IGN); // hiredis may write to a member that was killed
     int code = EXIT_DONE, started = 0;
     while (started < MEMBERS && s_start (&self.members[started], started, &self.members[0]))
         started++;
@@ -315,6 +372,7 @@ command_demo (tool_t *tool)
     if (code == EXIT_DONE && !s_ended)
         s_run (&self);
     s_stop (&self);
+    zgrid_watch_destroy (&self.watch);
     zgrid_pipeline_destroy (&self.pipeline);
     zgrid_client_destroy (&self.client);
     return code;

@@ -207,6 +207,10 @@ s_merge_member (tool_t *tool, s_table_t *table, zgrid_client_t *client, const ch
 {
     int status;
     stats_table_t *merged = all_stats_table (client, table->which, &status);
+    if (!merged && status == ZGRID_MALFORMED)
+        return tool_complain (tool, "%s%s does not have the table %s; upgrade it",
+                              name ? "member " : "the server", name ? name : "",
+                              stats_table_info (table->which).word);
     if (!merged)
         return tool_fail (tool, status, zgrid_client_error (client));
     if (name)
@@ -266,7 +270,9 @@ s_show (tool_t *tool, s_table_t *table)
                                            stats_table_info (table->which).word, "nodes", table->names,
                                            "rows", table->rows, "more", stats_table_has_more (table->sum)));
     }
-    if (!s_is_own (table->which))
+    if (!table->is_raw && (table->which == TABLE_queues || table->which == TABLE_watchers))
+        activity_print_backlogs (stdout, table->sum);
+    else if (!s_is_own (table->which))
         s_print (table->sum);
     else if (table->which == TABLE_storage)
         storage_print (table->rows);
@@ -445,4 +451,16 @@ int
 command_storage (tool_t *self)
 {
     return s_of_all (self, TABLE_storage);
+}
+
+int
+command_queues (tool_t *self)
+{
+    return s_of_all (self, TABLE_queues);
+}
+
+int
+command_watchers (tool_t *self)
+{
+    return s_of_all (self, TABLE_watchers);
 }

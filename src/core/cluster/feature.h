@@ -44,6 +44,7 @@ typedef enum {
     FEATURE_TICKETS = 4,         // Blocked clients wait in line, and leases hold several elements (ADR 57)
     FEATURE_CONSUMER_GROUPS = 4, // Also trimming steps that are bounded in bytes (ADR 76)
     FEATURE_STRING_PATCHES = 4,  // Bitmaps and HyperLogLogs
+    FEATURE_WATCH_LAG = 4,       // A POLL can measure a watch's lag (ADR 79)
     FEATURE_RUNS = 4,            // The option `after` (ADR 72)
     FEATURE_STALE_INDEX = 4,     // Index items of removed members may remain (ADR 73)
     FEATURE_ELEMENT_CHANGES = 4, // Watches report the changes of elements, and leases (ADR 77)

@@ -13,6 +13,8 @@
 
 #define S_NAME_MAX 96
 #define S_TABLES_MAX 32
+#define S_QUEUES_MAX 100 // Rows of these tables that become series
+#define S_WATCHERS_MAX 20
 #define S_BUCKET_FIRST 10 // Upper bounds of histograms: 2^10 ns, about a microsecond, …
 #define S_BUCKET_LAST 34  // … to 2^34 ns, 17 s
 
@@ -396,6 +398,76 @@ s_limits (s_writer_t *self, const metrics_t *from)
 }
 
 //  ------------------------------------------------------------------------------------------------
+//  Queues and watchers
+
+static const s_fact_t s_queue_facts[] = {
+    { "queue_ready", "", S_GAUGE, "ready", "Jobs that are waiting for a worker", 1 },
+    { "queue_leased", "", S_GAUGE, "leased", "Jobs that were taken but not acknowledged", 1 },
+    { "queue_delayed", "", S_GAUGE, "delayed", "Jobs that are not due yet", 1 },
+    { "queue_dead", "", S_GAUGE, "dead", "Jobs in the dead-letter queue", 1 },
+    { "queue_blocked", "", S_GAUGE, "blocked", "Workers that are waiting for a job", 1 },
+    { "queue_added", "", S_COUNTER, "added", "Jobs added", 1 },
+    { "queue_removed", "", S_COUNTER, "removed", "Jobs taken or deleted", 1 },
+    { "queue_stalled", "nanoseconds", S_GAUGE, "stalled_ms", "Time with ready jobs but none taken", 1000000 },
+};
+static const char *const s_queue_labels[] = { "map", "key", "group", "type", NULL };
+
+static const s_fact_t s_watcher_facts[] = {
+    { "watcher_lag", "nanoseconds", S_GAUGE, "lag_ms", "Age of the oldest unread change", 1000000 },
+    { "watcher_lag_changes", "", S_GAUGE, "changes", "The map's changes since the oldest unread one", 1 },
+    { "watcher_expiry_percent", "", S_GAUGE, "expiry_percent", "At 100, the watcher's cursor has expired",
+      1 },
+};
+static const char *const s_watcher_labels[] = { "map", "address", "client", "watch", "state", NULL };
+
+//  Binary keys must not share a label value, because a page with two equal series is invalid.
+static void
+s_label_value (buf_t *out, bytes_t text)
+{
+    for (size_t at = 0, size; at < text.size; at += size) {
+        size = utf8_sequence (text.data + at, text.size - at);
+        if (size && text.data[at] != '\\' && text.data[at] >= ' ')
+            s_escape (out, bytes_of (text.data + at, size));
+        else {
+            text_printf (out, "\\\\x%02x", text.data[at]);
+            size = 1;
+        }
+    }
+}
+
+static void
+s_row_sample (const s_writer_t *self, bytes_t row, const char *const *labels, uint64_t number)
+{
+    text_printf (self->out, "%s%s", self->name, self->kind == S_COUNTER ? "_total" : "");
+    for (const char *const *label = labels; *label; label++) {
+        text_printf (self->out, "%c%s=\"", label == labels ? '{' : ',', *label);
+        if (tree_number (row, *label))
+            s_decimal (self->out, tree_number (row, *label), 1);
+        else
+            s_label_value (self->out, tree_text (row, *label));
+        buf_add_text (self->out, "\"");
+    }
+    buf_add_text (self->out, "} ");
+    s_number (self, number);
+}
+
+//  Writes the first rows of a table, which are its largest.
+static void
+s_rows (s_writer_t *self, bytes_t table, uint32_t most, const char *const *labels, const s_fact_t *facts,
+        size_t fact_count)
+{
+    for (const s_fact_t *fact = facts; table.size && fact < facts + fact_count; fact++) {
+        uint32_t count;
+        bytes_t row;
+        mp_reader_t rows = tree_array (table, "rows", &count);
+        s_begin (self, "zgrid_", fact->metric, fact->unit, fact->kind);
+        s_describe (self, fact->purpose);
+        for (uint32_t at = 0; at < count && at < most && mp_raw (&rows, &row); at++)
+            s_row_sample (self, row, labels, tree_number (row, fact->fact) * fact->times);
+    }
+}
+
+//  ------------------------------------------------------------------------------------------------
 //  The cluster
 
 static void
@@ -477,6 +549,10 @@ metrics_write (const metrics_t *self, bool openmetrics, buf_t *out)
     s_table (&writer, TABLE_operations, self->operations, "zgrid_operation_");
     s_table (&writer, TABLE_latency, self->latency, "zgrid_latency_");
     s_table (&writer, TABLE_maps, self->maps, "zgrid_map_");
+    s_rows (&writer, self->queues, S_QUEUES_MAX, s_queue_labels, s_queue_facts,
+            sizeof s_queue_facts / sizeof *s_queue_facts);
+    s_rows (&writer, self->watchers, S_WATCHERS_MAX, s_watcher_labels, s_watcher_facts,
+            sizeof s_watcher_facts / sizeof *s_watcher_facts);
     if (openmetrics)
         buf_add_text (out, "# EOF\n");
 }

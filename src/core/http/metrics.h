@@ -12,7 +12,7 @@ typedef struct {
     bytes_t counters;                  // STATS
     bytes_t process;                   // STATS "process"
     bytes_t operations, latency;       // STATS with these words
-    bytes_t storage;                   // The same
+    bytes_t storage, queues, watchers; // The same
     bytes_t maps;                      // The same; one or more, each going on where the one before ends
     bytes_t state;                     // CLUSTER "moves"
     uint64_t memory_limit;             // Settings; 0: no limit
@@ -21,6 +21,6 @@ typedef struct {
 } metrics_t;
 
 void
-    metrics_write (const metrics_t *self, bool openmetrics, buf_t *out);
+metrics_write (const metrics_t *self, bool openmetrics, buf_t *out);
 
 #endif

@@ -9,7 +9,7 @@
  * @typedef {{partition: number, to: string, state: string, bytes: number, total: number}} Move
  * @typedef {{name: string, state: string, cluster: string, version: number, partitions: number, safe: boolean,
  *   ready: boolean, findings: Finding[], members: Member[],
- *   health?: {under_replicated: number, lost: number, unavailable?: number},
+ *   health?: {under_replicated: number, lost: number, unavailable?: number, last_backup?: number},
  *   moves: {total: number, left: number, paused: boolean, active: Move[]}}} State
  * @typedef {[number, number, string | null, string[], string | null]} Row partition, epoch, primary, copies, learner
  * @typedef {{version: number, copies_now: number, coordinator: string | null, cluster_name: string, table: Row[],
@@ -20,6 +20,23 @@
  * @typedef {{key: string, at: number, count: number, what: Happening, partitions: Set<number>}} Group
  * @typedef {{step_ms: number, reads: (number | null)[], writes: (number | null)[], p50_ns: (number | null)[],
  *   p99_ns: (number | null)[]}} Past
+ * @typedef {{member: string, memory_bytes: number, memory_limit: number, process_bytes: number, process_limit: number,
+ *   entries: number, entries_limit: number, evicts: number, disk_bytes: number, disk_free_bytes: number}} Usage
+ * @typedef {{hidden: boolean, map: string, key: Stored, key_size: number}} Entry Names are absent if it is hidden.
+ * @typedef {Entry & {group: Stored, type: string, state: string, ready: number, leased: number, delayed: number,
+ *   dead: number, blocked: number, added_per_min: number, removed_per_min: number}} Queue
+ * @typedef {{address: string, user?: string, name?: string}} Client
+ * @typedef {Entry & Client & {scope: string, state: string, lag_ms: number, expiry_percent: number}} Watcher
+ * @typedef {Entry & Client & {at: number, took_ns: number, op: string, command?: string, script?: string,
+ *   source?: string}} Slow
+ * @typedef {Entry & {entries: number, used_bytes: number, get_hits: number, get_misses: number, evicted: number}} MapRow
+ * @typedef {{incomplete: string[], warnings: {certain: boolean, text: string}[], usage: Rows<Usage>, queues: Rows<Queue>,
+ *   watchers: Rows<Watcher>, slow: Rows<Slow>, maps: Rows<MapRow>, hot: Rows<Entry & {per_s: number, writes: number}>,
+ *   big: Rows<Entry & {bytes: number, ttl_ms: number}>}} Overview
+ */
+/**
+ * @template T
+ * @typedef {{rows: T[], hidden: number, more: boolean}} Rows
  */
 
 const STEP = 2000; // Milliseconds between two looks
@@ -28,12 +45,16 @@ const COLOURS = 8; // Members that can be told apart
 const GROUPS = 200; // Events that are listed; similar ones are one
 const TOGETHER = 15000; // Similar events within so many milliseconds are one
 const MOVES = 8; // Moves that are listed
-const ROWS = 20; // Keys that are listed
+const FULL = 0.8; // From this share of a limit on, a meter is highlighted
+const BACKUP_MS = 26 * 3600000; // A daily backup is never older
+const HIDDEN = '(hidden)';
 
 /** @type {State | null} */
 let state = null;
 /** @type {Table | null} */
 let table = null;
+/** @type {Overview | null} */
+let overview = null;
 /** @type {Set<number>} */
 let unavailable = new Set();
 /** @type {Past | null} */
@@ -46,6 +67,7 @@ let heard = 0; // Number of the last event
 /** @type {Map<string, number>} */
 const paints = new Map(); // Colours of members, which keep them while they are there
 let uptime = 0;
+let isCollecting = false;
 let answered = Date.now();
 let tableDue = 0;
 let pitch = 0; // From one square of the map to the next
@@ -183,20 +205,21 @@ function fillRows(id, rows, kinds, none) {
 /** @param {State} now */
 function showState(now) {
   const unsafe = now.findings.filter((finding) => finding.unsafe).length;
-  const fault = now.findings.some((finding) => finding.level === 'fault');
-  let text = 'Safe: any one member can stop without data loss';
+  const findings = [...now.findings, ...warnings(now)];
+  const faults = findings.filter(({ level }) => level === 'fault' || level === 'warning').length;
+  let text = `${overview ? 'Healthy and safe' : 'Safe'}: any one member can stop without data loss`;
   if (!now.ready) text = `${now.name} is not serving requests`;
   else if (now.health?.unavailable) text = `Unavailable: no answer from ${many(now.health.unavailable, 'partition')}`;
   else if (!now.safe && unsafe) text = 'Not safe: losing a member could lose data or the quorum';
   else if (!now.safe) text = 'Not safe: the cluster state is unknown';
-  else if (fault) text = 'Safe, but a problem needs attention';
+  else if (faults) text = `Safe, but ${faults > 1 ? `${faults} problems need` : 'a problem needs'} attention`;
   say($('verdict'), text);
   $('verdict').dataset.state = !now.ready || now.health?.unavailable ? 'bad'
-    : now.safe && !fault ? 'good' : 'warn';
+    : now.safe && !faults ? 'good' : 'warn';
   document.title = `${now.ready && now.safe ? '' : '⚠ '}${table?.cluster_name || 'zgrid'}: ${text.split(':')[0]}`;
   for (const element of document.querySelectorAll('.here')) say(element, visible(now.name));
-  const words = /** @type {Record<string, string>} */ ({ fault: 'Problem', hint: 'Hint', quiet: 'Note' });
-  keep($('findings'), now.findings, (finding) => finding.name + finding.text, () => {
+  const words = /** @type {Record<string, string>} */ ({ fault: 'Problem', warning: 'Warning', hint: 'Hint', quiet: 'Note' });
+  keep($('findings'), findings, (finding) => finding.name + finding.text, () => {
     const item = make('li');
     item.append(make('b'), make('span'));
     return item;
@@ -205,7 +228,57 @@ function showState(now) {
     say(item.children[0], `${words[finding.level] ?? finding.level}: `);
     say(item.children[1], visible(finding.text));
   });
+  showBackup(now);
   showMembers(now);
+}
+
+/** @param {State} now */
+function warnings({ members }) {
+  const isUp = (/** @type {string} */ name) => members.some((member) => member.name === name && member.status === 'UP');
+  const silent = (overview?.incomplete ?? []).filter(isUp);
+  const found = (overview?.warnings ?? []).map(({ certain, text }, at) => (
+    { name: String(at), level: certain ? 'warning' : 'hint', text: text.replaceAll('`', '') }));
+  if (silent.length)
+    found.push({ name: 'incomplete', level: 'quiet', text: `some statistics of ${silent.join(', ')} are missing; `
+      + 'check for an older release, or a node.client port that this member cannot reach' });
+  return found;
+}
+
+/** @param {State} now */
+function showBackup({ health }) {
+  const age = health?.last_backup ? Math.max(0, Date.now() - health.last_backup * 1000) : null;
+  say($('backup'), !health ? '' : age === null ? 'Last backup: never' : `Last backup: ${period(age)} ago`);
+  $('backup').className = age !== null && age > BACKUP_MS ? 'old' : '';
+}
+
+/** @param {Element} cell @param {string} text @param {number | null} share @param {boolean} [mayBeFull] */
+function showMeter(cell, text, share, mayBeFull = false) {
+  const { dataset, style } = /** @type {HTMLElement} */ (cell);
+  say(cell, share === null ? text : `${text} (${Math.floor(share * 100)}%)`);
+  if (share === null) delete dataset.state;
+  else dataset.state = share >= FULL && !mayBeFull ? 'warn' : 'good';
+  style.setProperty('--share', `${Math.min(100, (share ?? 0) * 100)}%`);
+}
+
+//  Memory is shown against the limit that is closest to being reached.
+/** @param {Element} memory @param {Element} disk @param {Usage | undefined} usage */
+function showUsage(memory, disk, usage) {
+  if (!usage) {
+    for (const cell of [memory, disk]) showMeter(cell, '–', null);
+    return;
+  }
+  const [closest] = [
+    { used: usage.memory_bytes, limit: usage.memory_limit, format: size, unit: '' },
+    { used: usage.process_bytes, limit: usage.process_limit, format: size, unit: ' resident' },
+    { used: usage.entries, limit: usage.entries_limit, format: count, unit: ' entries' },
+  ].filter(({ limit }) => limit).sort((a, b) => b.used / b.limit - a.used / a.limit);
+  if (closest) {
+    const { used, limit, format, unit } = closest;
+    showMeter(memory, `${format(used)} of ${format(limit)}${unit}`, used / limit, usage.evicts > 0);
+  } else showMeter(memory, `${size(usage.memory_bytes)}, no limit`, null);
+  const used = usage.disk_bytes - usage.disk_free_bytes;
+  if (usage.disk_bytes) showMeter(disk, `${size(used)} of ${size(usage.disk_bytes)}`, used / usage.disk_bytes);
+  else showMeter(disk, 'No persistence', null);
 }
 
 /** @param {string} a @param {string} b */
@@ -246,7 +319,8 @@ function showMembers({ members, findings }) {
     button.setAttribute('type', 'button');
     button.addEventListener('click', () => choose(button.dataset.name ?? ''));
     name.append(button);
-    row.append(name, make('td'), make('td', 'number'), make('td', 'number'), make('td'), make('td'));
+    row.append(name, ...['', 'meter', 'meter', 'number minor', 'number minor', 'minor', 'minor']
+      .map((kind) => make('td', kind)));
     return row;
   }, (row, member) => {
     const button = /** @type {HTMLElement} */ (row.children[0].firstChild);
@@ -258,10 +332,114 @@ function showMembers({ members, findings }) {
     button.setAttribute('aria-pressed', String(chosen === member.name));
     if (own !== undefined) button.style.setProperty('--own', `var(--m${own})`);
     else button.style.removeProperty('--own');
-    [visible(member.name), status + role, count(member.primaries), count(member.copies),
-      visible(member.zone ?? ''), visible(member.release ?? '')]
-      .forEach((text, column) => say(column ? row.children[column] : button, text));
+    const [, stateCell, memory, disk, ...others] = row.children;
+    say(button, visible(member.name));
+    say(stateCell, status + role);
+    showUsage(memory, disk, overview?.usage.rows.find((usage) => usage.member === member.name));
+    [count(member.primaries), count(member.copies), visible(member.zone ?? ''), visible(member.release ?? '')]
+      .forEach((text, column) => say(others[column], text));
   });
+}
+
+//  ------------------------------------------------------------------------------------------------
+//  The application
+
+//  Fills a table whose columns have the classes of its header. Columns that are listed in `names` hold stored text.
+/**
+ * @template T
+ * @param {string} id
+ * @param {Rows<T>} data
+ * @param {number[]} names
+ * @param {string} none
+ * @param {(row: T) => string[]} cellsOf
+ */
+function showRows(id, { rows, hidden, more }, names, none, cellsOf) {
+  const head = /** @type {HTMLElement} */ ($(`${id}-rows`).previousElementSibling);
+  const kinds = [...head.children[0].children].map((cell, at) => cell.className + (names.includes(at) ? ' key' : ''));
+  fillRows(`${id}-rows`, rows.map(cellsOf), kinds, hidden ? 'None that you may read' : none);
+  say($(`${id}-note`), [hidden && `Names are hidden in ${many(hidden, 'row')}, because you may not read the map.`,
+    more && 'There are more.'].filter(Boolean).join(' '));
+}
+
+/** @param {string} id @param {number} column @param {boolean[]} isAlarming One for each row. */
+function highlight(id, column, isAlarming) {
+  isAlarming.forEach((yes, at) => {
+    /** @type {HTMLElement} */ ($(`${id}-rows`).children[at].children[column]).dataset.state = yes ? 'warn' : 'good';
+  });
+}
+
+/** @param {Entry} row */
+const mapOf = (row) => (row.hidden ? HIDDEN : visible(row.map));
+
+//  Long keys are cut by the member.
+/** @param {Entry} row */
+function keyOf(row) {
+  const cut = row.key_size > 64;
+  return visible(row.key, cut) + (cut ? ` … (${size(row.key_size)})` : '');
+}
+
+/** @param {Entry & Client} row */
+function clientOf({ hidden, address, user, name }) {
+  return hidden ? HIDDEN : [name, user, address].filter(Boolean).map((text) => visible(text ?? '')).join(', ');
+}
+
+//  Members of release 0.3 report only the operation and the key.
+/** @param {Slow} row */
+function commandOf(row) {
+  if (row.hidden) return `${row.op} ${HIDDEN}`;
+  if (!row.command) return `${row.op} ${keyOf(row)}`;
+  const command = row.script ? row.command.replace(row.script, `${row.script.slice(0, 8)}…`) : row.command;
+  return visible(row.source ? `${command} — ${row.source.replace(/^(.{48}).+/u, '$1…')}` : command);
+}
+
+/** @param {number} perMinute */
+const perSecond = (perMinute) => (perMinute && perMinute < 600 ? (perMinute / 60).toFixed(1) : count(perMinute / 60));
+
+/** @param {Rows<Queue>} queues */
+function showQueues(queues) {
+  const isStuck = (/** @type {Queue} */ row) => row.state === 'no workers' || row.state === 'stalled';
+  const rank = (/** @type {Queue} */ row) => (isStuck(row) ? 0 : row.state === 'not consumed' ? 2 : 1);
+  queues.rows.sort((a, b) => rank(a) - rank(b));
+  showRows('queues', queues, [0, 1], 'No queues, lists or consumer groups', (row) => [
+    row.hidden ? HIDDEN : visible(row.key) + (row.type === 'group' ? ` (${visible(row.group)})` : ''), mapOf(row), row.type,
+    row.state, ...[row.ready, row.leased, row.delayed, row.dead, row.blocked].map(count),
+    perSecond(row.added_per_min), perSecond(row.removed_per_min)]);
+  highlight('queues', 3, queues.rows.map(isStuck));
+}
+
+/** @param {Overview} now */
+function showOverview(now) {
+  overview = now;
+  showQueues(now.queues);
+  showRows('slow', now.slow, [2], 'No slow commands', (row) => [period(Math.max(0, Date.now() - row.at)),
+    duration(row.took_ns), commandOf(row), clientOf(row)]);
+  showRows('watchers', now.watchers, [0], 'No watchers', (row) => [
+    mapOf(row) + (row.hidden || row.scope === 'map' ? '' : ` ${visible(row.key)}${row.scope === 'prefix' ? '*' : ''}`),
+    clientOf(row), row.state, row.lag_ms < 1000 ? `${row.lag_ms} ms` : period(row.lag_ms),
+    row.expiry_percent < 100 ? `${row.expiry_percent}%` : 'expired']);
+  highlight('watchers', 2, now.watchers.rows.map((row) => row.state === 'behind' || row.state === 'silent'));
+  now.maps.rows.sort((a, b) => b.used_bytes - a.used_bytes);
+  showRows('maps', now.maps, [0], 'No maps', (row) => [mapOf(row), count(row.entries), size(row.used_bytes),
+    row.get_hits + row.get_misses ? `${Math.round(100 * row.get_hits / (row.get_hits + row.get_misses))}%` : '–',
+    count(row.evicted)]);
+  showRows('hot', now.hot, [0, 1], 'No hot keys', (row) => [mapOf(row), keyOf(row), count(row.per_s), count(row.writes)]);
+  showRows('big', now.big, [0, 1], 'No large entries', (row) => [mapOf(row), keyOf(row), size(row.bytes),
+    row.ttl_ms ? period(row.ttl_ms) : 'never']);
+  if (state) showState(state);
+}
+
+//  A member that does not answer delays this, so the rest of the page does not wait for it.
+async function collect() {
+  if (isCollecting) return;
+  isCollecting = true;
+  try {
+    showOverview(await ask('/api/overview'));
+  } catch (fault) {
+    overview = null; // Old figures are no evidence of health
+    console.warn(fault);
+  } finally {
+    isCollecting = false;
+  }
 }
 
 //  ------------------------------------------------------------------------------------------------
@@ -581,31 +759,9 @@ function showStats(stats) {
     groups = [];
   }
   uptime = stats.uptime_ms;
-  say($('source'), [table?.cluster_name && visible(table.cluster_name), `as seen by ${visible(stats.name)}`,
+  say($('source'), [table?.cluster_name && visible(table.cluster_name), `served by ${visible(stats.name)}`,
     `zgrid ${visible(stats.version)}, up for ${period(uptime)}`].filter(Boolean).join(' · '));
   say($('memory'), `${size(stats.used_bytes + stats.index_bytes)} used by ${count(stats.entries)} entries, including replicas`);
-}
-
-/** @typedef {{map: string, key: Stored, key_size: number}} Entry */
-
-/** @param {{rows: (Entry & {per_s: number, writes: number})[]}} hot */
-function showHot(hot) {
-  const rows = hot.rows.slice(0, ROWS).map((row) => [visible(row.map), keyOf(row), count(row.per_s), count(row.writes)]);
-  fillRows('hot-rows', rows, ['key', 'key', 'number', 'number'], 'No hot keys');
-}
-
-/** @param {{rows: (Entry & {bytes: number, ttl_ms: number})[]}} big */
-function showBig(big) {
-  const rows = big.rows.slice(0, ROWS).map((row) => [visible(row.map), keyOf(row), size(row.bytes),
-    row.ttl_ms ? period(row.ttl_ms) : 'never']);
-  fillRows('big-rows', rows, ['key', 'key', 'number', 'number'], 'No large entries');
-}
-
-//  Long keys are cut by the member.
-/** @param {Entry} row */
-function keyOf(row) {
-  const cut = row.key_size > 64;
-  return visible(row.key, cut) + (cut ? ` … (${size(row.key_size)})` : '');
 }
 
 //  The table grows with the cluster: it is read when it has changed, and a tenth of the time at most.
@@ -631,13 +787,11 @@ async function look() {
   await readTable();
   showState(state);
   showMoves();
-  const [stats, history, hot, big] = await Promise.all(
-    ['stats', 'history', 'stats/hot', 'stats/big'].map((path) => ask(`/api/${path}`)));
+  collect();
+  const [stats, history] = await Promise.all(['stats', 'history'].map((path) => ask(`/api/${path}`)));
   showStats(stats);
   past = history;
   showPast();
-  showHot(hot);
-  showBig(big);
   await listen();
   showEvents();
 }

@@ -6,10 +6,12 @@
 #include <stdio.h>
 
 #include "base/mem.h"
+#include "base/timer_heap.h"
 #include "clients/event_log.h"
 #include "history.h"
 #include "http/overview.inc"
 #include "metrics.h"
+#include "overview.h"
 #include "tree.h"
 #include "wire/status.h"
 #include "wire/wire.h"
@@ -28,6 +30,9 @@
     ASK (SLOW, OP_STATS, "slow")                                                                             \
     ASK (CLIENTS, OP_STATS, "clients")                                                                       \
     ASK (STORAGE, OP_STATS, "storage")                                                                       \
+    ASK (USAGE, OP_STATS, "usage")                                                                           \
+    ASK (QUEUES, OP_STATS, "queues")                                                                         \
+    ASK (WATCHERS, OP_STATS, "watchers")                                                                     \
     ASK (STATE, OP_CLUSTER, "moves")                                                                         \
     ASK (CLUSTER, OP_CLUSTER, NULL)
 
@@ -57,6 +62,7 @@ typedef enum {
     S_FORM_READY,
     S_FORM_SAFE,
     S_FORM_JSON,
+    S_FORM_CLUSTER, // Its answer names the members that overview.h then asks
     //  Answered from what is there
     S_FORM_OVERVIEW,
     S_FORM_INDEX,
@@ -98,6 +104,7 @@ struct site {
     uint64_t now, look; // look: when the next sample of the history is due
     uint64_t greet;     // When the router is asked for events again
     history_t *history;
+    overview_t *overview;
     event_log_t *events; // Numbered from 1 on
 };
 
@@ -111,7 +118,8 @@ site_new (const site_config_t *config, http_t *http)
     self->http = http;
     self->history = history_new ();
     self->events = event_log_new ();
-    if (!self->history || !self->events)
+    self->overview = overview_new ();
+    if (!self->history || !self->events || !self->overview)
         site_destroy (&self);
     return self;
 }
@@ -150,6 +158,7 @@ site_destroy (site_t **self_p)
     for (size_t page = 0; page < S_PAGES; page++)
         s_clear (&self->jobs[page]);
     history_destroy (&self->history);
+    overview_destroy (&self->overview);
     event_log_destroy (&self->events);
     mem_free (self);
     *self_p = NULL;
@@ -161,7 +170,7 @@ site_is_idle (const site_t *self)
     for (size_t page = 0; page < S_PAGES; page++)
         if (self->jobs[page].missing && s_pages[page].form != S_FORM_HISTORY)
             return false;
-    return true;
+    return overview_deadline (self->overview) == UINT64_MAX;
 }
 
 //  ------------------------------------------------------------------------------------------------
@@ -247,6 +256,8 @@ s_metrics (const site_t *self, const bytes_t *answers, bool openmetrics, buf_t *
                           .maps = answers[S_MAPS],
                           .storage = answers[S_STORAGE],
                           .state = answers[S_STATE],
+                          .queues = answers[S_QUEUES],
+                          .watchers = answers[S_WATCHERS],
                           .memory_limit = self->config.memory_limit,
                           .memory_process = self->config.memory_process,
                           .memory_entries = self->config.memory_entries };
@@ -303,8 +314,9 @@ s_write (const site_t *self, size_t page, bool openmetrics, buf_t *out)
             history_json (self->history, out);
             buf_add_text (out, "}\n");
             return 200;
+        case S_FORM_CLUSTER:
         case S_FORM_EVENTS:
-            return 0; // s_events
+            return 0; // These differ between clients
     }
     return 0;
 }
@@ -365,6 +377,40 @@ s_answer_all (site_t *self, size_t page)
     }
 }
 
+static void
+s_answer_json (http_connection_t *client, buf_t *json)
+{
+    http_answer_t answer = { .status = 200, .type = "application/json", .body = buf_bytes (json) };
+    if (json->failed)
+        answer = (http_answer_t) { .status = 503,
+                                   .type = "text/plain",
+                                   .body = bytes_str ("out of memory\n") };
+    http_answer (client, &answer);
+    buf_clear (json);
+}
+
+static void
+s_answer_overview (const site_t *self, http_connection_t *client)
+{
+    buf_t json = BUF_INIT;
+    overview_write (self->overview, visitor_user (&self->config.visitors, client), &json);
+    s_answer_json (client, &json);
+}
+
+//  Returns the milliseconds until the next call.
+static uint64_t
+s_collect_overview (site_t *self, buf_t *questions)
+{
+    overview_add_requests (self->overview, questions);
+    if (!overview_finish (self->overview, self->now))
+        return overview_deadline (self->overview) - self->now;
+    for (size_t page = 0; page < S_PAGES; page++)
+        for (http_connection_t *client;
+             s_pages[page].form == S_FORM_CLUSTER && (client = http_marked (self->http, S_MARK (page, 0)));)
+            s_answer_overview (self, client);
+    return UINT64_MAX;
+}
+
 //  All answers are there, or late.
 static void
 s_finish (site_t *self, size_t page)
@@ -372,6 +418,8 @@ s_finish (site_t *self, size_t page)
     s_job_t *job = &self->jobs[page];
     if (s_pages[page].form == S_FORM_HISTORY)
         history_add (self->history, self->now, buf_bytes (&job->answers[S_LATENCY]));
+    else if (s_pages[page].form == S_FORM_CLUSTER && job->answers[S_STATE].size)
+        overview_begin (self->overview, buf_bytes (&job->answers[S_STATE]), self->now);
     else
         s_answer_all (self, page);
     s_clear (job);
@@ -446,13 +494,7 @@ s_events (const site_t *self, http_connection_t *client)
     uint64_t last = event_log_json (self->events, after, &out);
     snprintf (text, sizeof text, ",\"last\":%" PRIu64 ",\"newest\":%" PRIu64 "}\n", last, newest);
     buf_add_text (&out, text);
-    http_answer_t answer = { .status = 200, .type = "application/json", .body = buf_bytes (&out) };
-    if (out.failed)
-        answer = (http_answer_t) { .status = 503,
-                                   .type = "text/plain",
-                                   .body = bytes_str ("out of memory\n") };
-    http_answer (client, &answer);
-    buf_clear (&out);
+    s_answer_json (client, &out);
 }
 
 static void
@@ -469,11 +511,13 @@ s_accept (site_t *self, http_connection_t *client, buf_t *questions)
         s_refuse (client);
     else if (form == S_FORM_EVENTS)
         s_events (self, client);
+    else if (form == S_FORM_CLUSTER && overview_is_fresh (self->overview, self->now))
+        s_answer_overview (self, client);
     else {
         http_mark (client, S_MARK (page, form == S_FORM_METRICS && request->openmetrics));
         if (form >= S_FORM_OVERVIEW)
             s_answer_all (self, page);
-        else
+        else if (form != S_FORM_CLUSTER || overview_deadline (self->overview) == UINT64_MAX)
             s_request (self, page, questions);
     }
 }
@@ -515,6 +559,7 @@ site_turn (site_t *self, uint64_t now, buf_t *questions)
     if (now >= self->greet)
         s_greet (self, questions);
     next = (self->look < self->greet ? self->look : self->greet) - now;
+    next = sooner (next, s_collect_overview (self, questions));
     for (size_t page = 0; page < S_PAGES; page++) {
         s_job_t *job = &self->jobs[page];
         if (job->after.size) {
@@ -574,6 +619,10 @@ site_receive (site_t *self, bytes_t body)
     while (wire_next_reply (&reader, &reply) == WIRE_RECORD) {
         if (reply.id == S_HELLO && reply.status == ZGRID_OK)
             self->greet = self->now + HISTORY_STEP_MS;
+        if (reply.id >= OVERVIEW_FIRST_ID) {
+            overview_receive (self->overview, &reply);
+            continue;
+        }
         size_t question = reply.id % S_QUESTIONS, page = reply.id / S_QUESTIONS % S_PAGES;
         s_job_t *job = &self->jobs[page];
         if (reply.id / S_QUESTIONS / S_PAGES != job->round || !(job->missing & 1u << question))

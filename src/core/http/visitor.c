@@ -88,3 +88,16 @@ visitor_admit (const visitors_t *self, http_connection_t *client)
         return true;
     return false;
 }
+
+const user_t *
+visitor_user (const visitors_t *self, const http_connection_t *client)
+{
+    char room[S_MAX];
+    bytes_t name, password;
+    if (!self->users)
+        return &user_member;
+    bool given = s_read (http_request_of (client)->credentials, room, &name, &password);
+    const user_t *user = given ? users_find (self->users, name) : users_default (self->users);
+    sodium_memzero (room, sizeof room);
+    return user;
+}

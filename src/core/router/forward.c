@@ -32,6 +32,8 @@ forward_new (const forward_config_t *config, const forward_port_t *port)
     TAILQ_INIT (&self->due);
     TAILQ_INIT (&self->replying);
     TAILQ_INIT (&self->watchers.idle);
+    TAILQ_INIT (&self->monitor.by_turn);
+    TAILQ_INIT (&self->monitor.by_release);
     TAILQ_INIT (&self->answered_steps);
     forward_config_t *mine = &self->config;
     mine->records_max = mine->records_max ? mine->records_max : 65536;

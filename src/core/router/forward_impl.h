@@ -268,6 +268,15 @@ typedef struct {
     buf_t scratch;
 } watchers_t;
 
+//  The state of watch_monitor.c.
+typedef struct {
+    hash_table_t by_identity;
+    TAILQ_HEAD (, monitored_watch) by_turn;    // The next one to be measured is first
+    TAILQ_HEAD (, monitored_watch) by_release; // Those without a watcher, the oldest first
+    uint32_t released;
+    uint64_t bytes, last_number, round_at;
+} watch_monitor_t;
+
 struct forward {
     forward_config_t config;
     forward_port_t port;
@@ -288,6 +297,7 @@ struct forward {
     uint64_t last_number; // Last number of a group, mark or own id
     uint32_t count, waiting;
     watchers_t watchers;
+    watch_monitor_t monitor;
     buf_t body, step;
     hash_secret_t secret;
 };

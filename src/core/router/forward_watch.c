@@ -10,6 +10,7 @@
 #include "watch/watch_cursor.h"
 #include "wire/slot.h"
 #include "forward_impl.h"
+#include "watch_monitor.h"
 
 #define S_WATCHERS_MAX 16384
 #define S_BYTES_MAX (256u << 20)
@@ -55,7 +56,8 @@ struct watcher {
     TAILQ_ENTRY (watcher) idle;
     size_t size;
     watch_cursor_t *cursor;
-    buf_t text; // The cursor of the last reply
+    monitored_watch_t *monitored; // May be NULL
+    buf_t text;                   // The cursor of the last reply
     polls_t sent, answered;
     bool opening, in_snapshot;
     bool has_skipped;   // Since the last reply, a parked poll has moved the cursor past changes of other keys
@@ -360,6 +362,7 @@ s_free_watcher (forward_t *self, watcher_t *watcher, uint64_t now)
     s_free_polls (self, &watcher->sent, now);
     s_free_polls (self, &watcher->answered, now);
     timer_heap_unset (&self->watchers.timers, &watcher->timer);
+    watch_monitor_release (self, watcher->monitored, now);
     self->watchers.bytes -= watcher->size;
     buf_clear (&watcher->text);
     mem_free (watcher->cursor);
@@ -572,6 +575,7 @@ s_reply (forward_t *self, watcher_t *watcher, uint64_t now)
     wire_add_ignored (out, from, watcher->id, buf_bytes (&watcher->ignored));
     buf_trim (changes, 2 * WATCH_REPLY_BYTES);
     self->stats.changes += count;
+    watch_monitor_note_reply (watcher->monitored, watcher->cursor, now);
     bool gathers = count >= S_GATHER_FROM && !more && !watcher->in_snapshot;
     watcher->gather_at = gathers ? now + s_gather_ms (count) : 0;
     watcher->opening = watcher->has_skipped = false;
@@ -711,6 +715,7 @@ void
 forward_watch_clear (forward_t *self)
 {
     forward_watch_end (self, NULL, NULL, 0);
+    watch_monitor_clear (self);
     hash_table_clear (&self->watchers.by_cursor, NULL);
     mem_free (self->watchers.timers.timers);
     mem_free (self->watchers.spans);
@@ -846,6 +851,9 @@ forward_watch_request (forward_t *self, group_t *group, const request_t *request
         return;
     }
     uint64_t wait = (options->given & OPT_wait) && !watcher->opening ? options->wait : 0;
+    watch_monitor_note_request (self, &watcher->monitored,
+                                bytes_of (group->client->route, group->client->route_size), watcher->map,
+                                watcher->cursor, now);
     watcher->group = group;
     watcher->id = request->id;
     options_list_ignored (request->options, options, &watcher->ignored);

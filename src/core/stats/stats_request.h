@@ -18,14 +18,16 @@ typedef struct {
     uint32_t most;          // Maximum number of rows, see stats_table_new
     bytes_t after;          // Maps: continue after this name
     uint64_t first;         // Partitions: first one to list, one after the requested key
+    bytes_t member;         // From "TABLE@MEMBER"; empty: the one that receives the request
+    bool is_relayed;        // Another member asks on behalf of somebody else
 } stats_request_t;
 
 //  Formats bytes as hex, terminated by a zero and truncated to the room. Returns text.
 const char *
-    stats_request_hex (bytes_t bytes, char *text, size_t room);
+stats_request_hex (bytes_t bytes, char *text, size_t room);
 
 //  False: invalid request, see *why.
 bool
-    stats_request_decode (const request_t *request, stats_request_t *decoded, const char **why);
+stats_request_decode (const request_t *request, stats_request_t *decoded, const char **why);
 
 #endif

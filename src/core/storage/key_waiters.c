@@ -21,7 +21,8 @@ typedef struct key_waiter {
     lock_waiter_t *envelope;
     partition_t *part;
     uint64_t until, version;
-    bool has_version, has_ticket;
+    uint32_t clients; // A gateway shares one WAIT among the readers of a stream
+    bool has_version, has_ticket, pops_list;
     bool takes; // It will send a native TAKE, which also finds delayed jobs
     bytes_t map, key;
 } s_waiter_t;
@@ -80,6 +81,17 @@ key_waiters_clear (key_waiters_t *self)
     mem_free (self->timers.timers);
 }
 
+void
+key_waiters_each (const key_waiters_t *self, uint32_t most,
+                  void (*visit) (void *arg, const key_waiter_info_t *), void *arg)
+{
+    for (uint32_t at = 0; at < self->timers.count && at < most; at++) {
+        const s_waiter_t *waiter = (const s_waiter_t *) self->timers.timers[at];
+        visit (arg, &(key_waiter_info_t) { waiter->part, waiter->map, waiter->key, waiter->clients,
+                                           waiter->pops_list, waiter->takes });
+    }
+}
+
 //  ------------------------------------------------------------------------------------------------
 //  Parking
 
@@ -131,6 +143,10 @@ s_park (op_context_t *call, uint64_t wait, uint64_t due)
     waiter->until = call->moment.now + wait;
     waiter->has_version = has_version;
     waiter->takes = s_takes (call);
+    bool is_shared = (call->options.given & (OPT_count | OPT_ticket)) == OPT_count;
+    waiter->clients = is_shared ? (uint32_t) sooner (call->options.count, LOCK_WAITERS_ALL_MAX) : 1;
+    waiter->pops_list = !has_version
+                        && (!(call->options.given & OPT_type) || bytes_is (call->options.type, "list"));
     waiter->version = has_version ? call->options.ifversion : 0;
     self->bytes += s_size (map, key);
     timer_heap_set (&self->timers, &waiter->holder.timer, waiter->until);

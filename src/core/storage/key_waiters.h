@@ -36,6 +36,18 @@ typedef bool (key_waiters_fn) (void *arg, const lock_waiter_t *envelope, bytes_t
 void
 key_waiters_drop (struct storage *storage, key_waiters_fn *answers, void *arg);
 
+typedef struct {
+    const struct partition *part;
+    bytes_t map, key;
+    uint32_t clients;
+    bool pops_list; // It waits for an element of a list
+    bool takes;     // It will send a native TAKE
+} key_waiter_info_t;
+//  Visits up to `most` waiters.
+void
+key_waiters_each (const key_waiters_t *self, uint32_t most,
+                  void (*visit) (void *arg, const key_waiter_info_t *), void *arg);
+
 static inline bool
 key_waiters_are_due (const key_waiters_t *self)
 {

@@ -6,6 +6,7 @@
 #include "collection/collection.h"
 #include "replication/replica.h"
 #include "op_context.h"
+#include "watch/watch_lag.h"
 #include "watch_notes.h"
 
 #define S_STEPS 16384       // Records or buckets that one poll examines, so that other requests wait little
@@ -321,6 +322,18 @@ s_read_partition (s_poll_t *self, watch_span_t *span, bool moved)
 //  ------------------------------------------------------------------------------------------------
 //  Requests
 
+//  A watch_lag_find_fn.
+static bool
+s_find_history (void *arg, uint32_t partition, const map_history_t **history_p)
+{
+    const s_poll_t *self = arg;
+    partition_t *part = replica_find (self->storage, partition);
+    if (!part || !replica_serves (self->storage, part))
+        return false;
+    *history_p = replica_history (self->storage, part, self->map);
+    return true;
+}
+
 static void
 s_park (op_context_t *call, const watch_poll_t *request, uint32_t most)
 {
@@ -386,7 +399,12 @@ op_poll (op_context_t *call)
                       .changes = (uint32_t) call->options.count,
                       .steps = S_STEPS };
     buf_reset (poll.out);
-    for (uint32_t at = 0; at < request.count; at++) {
+    if (request.measures) {
+        watch_lag_t lag = watch_lag_measure (&storage->histories, &request, s_find_history, &poll, poll.now);
+        buf_add (poll.out, &lag, sizeof lag);
+        poll.answers = true;
+    }
+    for (uint32_t at = 0; at < request.count && !request.measures; at++) {
         watch_span_t span = request.spans[at];
         s_read_partition (&poll, &span, false);
     }

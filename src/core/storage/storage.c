@@ -11,6 +11,7 @@
 #include "job_grace.h"
 #include "storage_limits.h"
 #include "map.h"
+#include "queue_tracker.h"
 
 //  The sweep has found an expired entry.
 static bool
@@ -89,7 +90,8 @@ storage_new (const storage_config_t *config, epochs_t *epochs)
                                          config->history_bytes ? config->history_bytes
                                                                : HISTORY_BYTES_DEFAULT);
     if (!has_histories || !self->pool.heap || !self->pool.tables || !self->pool.reclaim || !self->partitions
-        || !self->words || !self->cluster.dirty || !self->tallies || (config->op_stats && !self->op_stats)) {
+        || !self->words || !self->cluster.dirty || !self->tallies
+        || (config->op_stats && (!self->op_stats || !queue_tracker_open (self)))) {
         storage_destroy (&self);
         return NULL;
     }
@@ -166,6 +168,7 @@ storage_destroy (storage_t **self_p)
         return;
     if (self->pool.reclaim)
         reclaim_set_readers (self->pool.reclaim, false);
+    queue_tracker_close (self);
     s_clear_cluster (self);
     s_clear_collections (self);
     archive_end (self);

@@ -7,6 +7,7 @@
 #include "job_grace.h"
 #include "job_lease.h"
 #include "queue_mark.h"
+#include "queue_tracker.h"
 #include "storage_limits.h"
 #include "map.h"
 
@@ -149,8 +150,9 @@ s_compact (storage_t *self, uint32_t steps)
 }
 
 typedef struct {
+    storage_t *storage;
     big_entries_t *big;
-    const store_t *store;
+    store_t *store;
     uint32_t map;
 } s_search_t;
 
@@ -160,6 +162,7 @@ s_check_size (void *arg, slot_t *slot, entry_t *entry, uint64_t hash)
     s_search_t *search = arg;
     uint64_t size = draft_guess_size (entry);
     (void) slot;
+    queue_tracker_note_entry (search->storage, search->store, hash, entry);
     if (big_entries_wants (search->big, size))
         big_entries_add (search->big, search->map, search->store->partition, hash, entry_key (entry), size);
 }
@@ -173,7 +176,7 @@ s_find_large_entries (storage_t *self)
         store_t *store = s_next_store (self, &self->look, &steps);
         if (!store)
             return;
-        s_search_t search = { &self->op_stats->big, store, ((map_t *) store->map)->number };
+        s_search_t search = { self, &self->op_stats->big, store, ((map_t *) store->map)->number };
         self->look_position = store->hidden
                                   ? INDEX_END
                                   : index_visit (&store->index, self->look_position, s_check_size, &search);
@@ -243,6 +246,7 @@ s_tidy (storage_t *self, uint64_t now)
         limits_refresh (self);
     storage_review_alarms (self);
     queue_mark_review_alarm (self);
+    queue_report_tick (self, now);
     archive_tick (self, now);
     log_tail_tick (self, now);
     bool shrinking = storage_shrink (self, now);

@@ -6,6 +6,7 @@
 #include "collection/small_hash.h"
 #include "eventual/ap.h"
 #include "map.h"
+#include "queue_tracker.h"
 #include "wire/status.h"
 
 #define S_STORES_MAX 16384 // Approximate number of stores examined for one page of maps
@@ -409,6 +410,8 @@ storage_report (storage_t *self, stats_table_t *table, const stats_request_t *re
             return s_maps (self, table, report);
         case TABLE_partitions:
             return s_partitions (self, table, report);
+        case TABLE_queues:
+            return queue_report (self, table, moment.now);
         case TABLE_operations:
             return !self->op_stats || s_operations (self, table);
         case TABLE_latency:

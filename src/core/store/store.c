@@ -98,6 +98,7 @@ store_destroy (store_t **self_p)
         return;
     *self_p = NULL;
     pool_t *pool = self->pool;
+    hash_table_clear (&self->counters, mem_free);
     store_count (self, NULL);
     s_tally_entries (self, -self->index.live);
     if (pool->tallies) {
@@ -167,6 +168,20 @@ s_add_up (store_t *self, size_t data, size_t used, uint64_t expiring)
         at->used_bytes += used;
 }
 
+static inline void
+s_note_hidden (store_t *self, const entry_t *entry, bool exists)
+{
+    if (self->hidden && self->pool->observer)
+        self->pool->observer->note_hidden (self->pool->observer_arg, self, entry, exists);
+}
+
+static inline void
+s_note_head (store_t *self, const lookup_t *place, bool exists)
+{
+    if (entry_is_collection (place->entry) && self->pool->observer)
+        self->pool->observer->note_head (self->pool->observer_arg, self, place->hash, place->entry, exists);
+}
+
 //  Adds an entry to the accounting, or removes it.
 static void
 s_account (store_t *self, const entry_t *entry, bool add)
@@ -178,6 +193,7 @@ s_account (store_t *self, const entry_t *entry, bool add)
               sign * (entry_deadline (entry) != 0));
     if (entry_is_collection (entry) && self->pool->queue_bytes)
         self->queue_bytes += sign * self->pool->queue_bytes (value);
+    s_note_hidden (self, entry, add);
 }
 
 //  Replaces the value in place if it fits into the entry's block and no reader can be using it.
@@ -321,8 +337,11 @@ bool
 store_set_typed (store_t *self, lookup_t *place, bytes_t value, bool is_collection, uint64_t version,
                  uint64_t deadline, uint32_t clock)
 {
-    return s_set (self, place, value, bytes_of (NULL, 0), version, deadline, clock,
-                  is_collection ? ENTRY_COLLECTION : 0);
+    if (!s_set (self, place, value, bytes_of (NULL, 0), version, deadline, clock,
+                is_collection ? ENTRY_COLLECTION : 0))
+        return false;
+    s_note_head (self, place, true);
+    return true;
 }
 
 bool
@@ -383,6 +402,7 @@ store_add (store_run_t *run, uint64_t hash, const index_hint_t *hint, bytes_t da
     if (data.size)
         memcpy (at, data.data, data.size);
     index_fill (&self->index, slot, hash, entry, index_code (deadline));
+    s_note_hidden (self, entry, true);
     run->entries++;
     run->expiring += deadline != 0;
     run->data_bytes += data.size;
@@ -491,6 +511,7 @@ store_patch (store_t *self, lookup_t *place, bytes_t patch, uint64_t version, ui
 void
 store_remove (store_t *self, lookup_t *place)
 {
+    s_note_head (self, place, false);
     s_account (self, place->entry, false);
     s_tally_entries (self, -UINT64_C (1));
     index_remove (&self->index, place->slot);

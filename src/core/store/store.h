@@ -6,6 +6,7 @@
 
 #include "slab.h"
 #include "index.h"
+#include "base/hash_table.h"
 #include "base/lazy_free.h"
 #include "undo_log.h"
 
@@ -18,6 +19,14 @@ typedef struct {
     uint64_t hidden; // Entries of hidden stores
     size_t data_bytes, used_bytes;
 } store_tally_t;
+
+//  Is told when entries come and go, whatever the cause. It must not change any store.
+typedef struct {
+    //  The head of a collection was stored, or is about to be removed. Being replaced is not reported.
+    void (*note_head) (void *arg, struct store *store, uint64_t hash, const entry_t *head, bool exists);
+    //  An entry of a hidden store was added, or is about to go. store_overwrite is not reported.
+    void (*note_hidden) (void *arg, struct store *store, const entry_t *entry, bool exists);
+} store_observer_t;
 
 //  Shared by the stores of one storage actor, with their totals. Single-threaded.
 typedef struct {
@@ -40,6 +49,8 @@ typedef struct {
     //  remove.
     bool (*expire) (void *arg, struct store *store, struct place *place, uint64_t now);
     void *expire_arg;
+    const store_observer_t *observer; // May be NULL
+    void *observer_arg;
     size_t (*queue_bytes) (bytes_t head); // For store_t.queue_bytes; may be NULL
     undo_log_t undo;                      // While it is open, each change needs undo_log_reserve first
 } pool_t;
@@ -70,6 +81,7 @@ typedef struct store {
     size_t data_bytes;
     size_t used_bytes;
     size_t queue_bytes;    // Estimated memory of its queues, including their nodes in the companion
+    hash_table_t counters; // For the observer. The store frees the items
     uint64_t sweep_place;  // Position of the sweep for expired entries (index_sweep)
     uint64_t sweep_tick;   // Deadlines up to this tick were handled by the last complete round
     uint64_t sweep_next;   // Tick at which the current round began

@@ -372,6 +372,38 @@ history_seek (const map_history_t *self, history_position_t position, uint32_t *
     return position.seq && history_position_equal (history_position (self, *next), position);
 }
 
+static uint32_t
+s_count_since (const map_history_t *self, uint64_t time)
+{
+    uint32_t low = 0, high = self->count;
+    while (low < high) {
+        uint32_t middle = low + (high - low) / 2;
+        if (history_record (self, middle)->time + S_TIME_BIAS < time + S_TIME_BIAS)
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    return self->count - low;
+}
+
+//  A map can grow into the free space, and at the cost of the largest map until the two are equal.
+unsigned
+histories_percent_since (const histories_t *self, const map_history_t *history, uint64_t time)
+{
+    const watched_map_t *map = history->map;
+    uint64_t all = 0, newer = 0, largest = UINT64_MAX - self->by_size.timers[0]->at;
+    for (uint32_t at = 0; at < map->by_oldest.count; at++) {
+        const map_history_t *other = (const map_history_t *) map->by_oldest.timers[at];
+        all += other->count;
+        newer += s_count_since (other, time);
+    }
+    uint64_t unused = self->limit > self->bytes ? self->limit - self->bytes : 0;
+    uint64_t room = sooner (map->bytes + unused + (largest - map->bytes) / 2, self->limit);
+    return all && room
+               ? (unsigned) (100 * (double) newer / (double) all * (double) map->bytes / (double) room)
+               : 0;
+}
+
 //  ------------------------------------------------------------------------------------------------
 //  Histories
 

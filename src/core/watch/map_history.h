@@ -142,6 +142,11 @@ histories_prepend (histories_t *self, map_history_t *history, const history_chan
 void
 histories_trim (histories_t *self);
 
+//  Estimates the percentage of a map's room that its changes since that time take up. At 100, the oldest of
+//  them are dropped. `history` is any of the map's, and is not empty.
+unsigned
+histories_percent_since (const histories_t *self, const map_history_t *history, uint64_t time);
+
 bytes_t
 history_map_name (const map_history_t *self);
 

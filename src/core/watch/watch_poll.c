@@ -3,6 +3,7 @@
 #include "watch_poll.h"
 
 #define S_NOTES 128U
+#define S_MEASURES 64U
 
 typedef struct __attribute__ ((packed)) {
     uint8_t scope;
@@ -25,6 +26,14 @@ watch_poll_begin (buf_t *out, const watch_filter_t *filter, uint32_t bytes, bool
     buf_add (out, filter->key.data, filter->key.size);
 }
 
+void
+watch_poll_begin_measuring (buf_t *out, const watch_filter_t *filter)
+{
+    s_request_t head = { (uint8_t) (filter->scope | S_MEASURES), (uint32_t) filter->key.size, 0 };
+    buf_add (out, &head, sizeof head);
+    buf_add (out, filter->key.data, filter->key.size);
+}
+
 bool
 watch_poll_decode (bytes_t encoded, watch_poll_t *poll)
 {
@@ -33,14 +42,15 @@ watch_poll_decode (bytes_t encoded, watch_poll_t *poll)
         return false;
     memcpy (&head, encoded.data, sizeof head);
     size_t rest = encoded.size - sizeof head;
-    bool wants_notes = head.scope & S_NOTES;
-    head.scope &= (uint8_t) ~S_NOTES;
+    bool wants_notes = head.scope & S_NOTES, measures = head.scope & S_MEASURES;
+    head.scope &= (uint8_t) ~(S_NOTES | S_MEASURES);
     if (head.scope > WATCH_KEY || head.key_size > rest || (rest - head.key_size) % sizeof (watch_span_t))
         return false;
     const uint8_t *key = encoded.data + sizeof head;
     *poll = (watch_poll_t) { .filter = { (watch_scope_t) head.scope, bytes_of (key, head.key_size) },
                              .bytes = head.bytes,
                              .wants_notes = wants_notes,
+                             .measures = measures,
                              .spans = (const watch_span_t *) (key + head.key_size),
                              .count = (uint32_t) ((rest - head.key_size) / sizeof (watch_span_t)) };
     return true;

@@ -7,6 +7,7 @@
 //      span    = seq u64, index u32, scan u64, seen u64, partition u16, in snapshot u8
 //
 //  From format level 4, 128 is added to the scope to ask for notes (storage/watch_notes.h).
+//  Adding 64 instead asks only for the lag, and the reply is then a watch_lag_t.
 //  `bytes` limits the size of the reply. Each item has its partition's span as it is after that item.
 //  Partitions without an item have no changes.
 //  SPDX-License-Identifier: MPL-2.0
@@ -69,12 +70,14 @@ typedef struct {
     uint32_t bytes;
     const watch_span_t *spans;
     uint32_t count;
-    bool wants_notes;
+    bool wants_notes, measures;
 } watch_poll_t;
 
 //  Appends a request without its spans, which the caller appends.
 void
 watch_poll_begin (buf_t *out, const watch_filter_t *filter, uint32_t bytes, bool wants_notes);
+void
+watch_poll_begin_measuring (buf_t *out, const watch_filter_t *filter);
 //  The result points into `encoded`. False: malformed.
 bool
 watch_poll_decode (bytes_t encoded, watch_poll_t *poll);

@@ -32,7 +32,7 @@ op_options_of_blocked (unsigned op, uint64_t given)
 {
     if (op == OP_WAIT && given & OPT_ticket)
         return OPT_type | OPT_count | OPT_release;
-    return op == OP_TAKE && given & OPT_plain ? OPT_count : 0;
+    return (op == OP_TAKE || op == OP_WAIT) && given & OPT_plain ? OPT_count : 0;
 }
 
 //  Calls op_options_ignore for all options that the operation does not honor.

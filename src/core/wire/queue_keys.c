@@ -26,13 +26,18 @@ queue_key_with (bytes_t queue, const char *suffix, buf_t *out)
 }
 
 bytes_t
-queue_key_of_schedule (bytes_t key)
+queue_key_without (bytes_t key, const char *suffix)
 {
-    size_t suffix = strlen (QUEUE_SCHEDULE);
-    if (key.size <= suffix + strlen ("{}.")
-        || !bytes_is (bytes_after (key, key.size - suffix), QUEUE_SCHEDULE))
+    size_t size = strlen (suffix);
+    if (key.size <= size + strlen ("{}.") || !bytes_is (bytes_after (key, key.size - size), suffix))
         return key;
-    size_t separator = key.size - suffix - 1;
+    size_t separator = key.size - size - 1;
     return key.data[separator] == ':' ? bytes_of (key.data, separator)
                                       : bytes_of (key.data + 1, separator - 2);
+}
+
+bytes_t
+queue_key_of_schedule (bytes_t key)
+{
+    return queue_key_without (key, QUEUE_SCHEDULE);
 }

@@ -16,6 +16,9 @@
 bool
 queue_key_with (bytes_t queue, const char *suffix, buf_t *out);
 
+//  Returns the queue if the key ends like one with that suffix, and otherwise the key itself.
+bytes_t
+queue_key_without (bytes_t key, const char *suffix);
 //  Returns the queue if the key is a schedule, and otherwise the key itself.
 bytes_t
 queue_key_of_schedule (bytes_t key);

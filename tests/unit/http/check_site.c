@@ -184,7 +184,7 @@ TEST (many_clients_cost_the_node_one_set_of_questions)
     for (int at = 0; at < 20; at++) {
         clients[at] = http_connection_new (s_http, &clients[at]);
         s_send (clients[at], GET ("/metrics"), 1000);
-        ck_assert_uint_eq (s_turn (1000 + (uint64_t) at), at ? 0 : 7);
+        ck_assert_uint_eq (s_turn (1000 + (uint64_t) at), at ? 0 : 9);
         buf_add (&first, s_questions.data, s_questions.size);
     }
     http_connection_destroy (&clients[3]);
@@ -356,7 +356,7 @@ TEST (all_maps_have_metrics)
         wire_add_text (&s_tree, name);
         wire_add_text (&s_tree, "more");
         buf_add (&s_tree, part < 2 ? "\xc3" : "\xc2", 1);
-        ck_assert_uint_eq (s_turn (1000), part ? 1 : 7);
+        ck_assert_uint_eq (s_turn (1000), part ? 1 : 9);
         s_answer ();
     }
     s_take (client, 5000);

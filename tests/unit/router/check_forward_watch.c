@@ -5,7 +5,7 @@
 #include "journal/journal_block.h"
 #include "lib/command_rig.h"
 #include "lib/test.h"
-#include "router/forward.h"
+#include "router/watch_monitor.h"
 #include "storage/parked_requests.h"
 #include "storage/storage_impl.h"
 
@@ -598,4 +598,104 @@ TEST (an_isolated_member_soon_fails_a_watch_that_cannot_reach_its_primaries)
     forward_set_isolated (s_forward, true, s_rig.moment.now);
     s_run (600);
     ck_assert_uint_eq (s_got.status, ZGRID_UNAVAILABLE);
+}
+
+//  ------------------------------------------------------------------------------------------------
+//  Lag
+
+static struct {
+    unsigned rows;
+    char state[20];
+    uint64_t lag_ms, changes, expiry;
+} s_lag;
+
+static bool
+s_is_connected (void *arg, bytes_t route)
+{
+    (void) route;
+    return *(const bool *) arg;
+}
+
+static void
+s_describe_nobody (void *arg, bytes_t route, cell_t *cells)
+{
+    (void) arg, (void) route, (void) cells;
+}
+
+//  Lets time pass, runs a round of measurements, and reads the table's first row. Returns its state.
+static const char *
+s_measure (uint64_t milliseconds, bool is_connected)
+{
+    s_run (milliseconds);
+    watch_monitor_turn (s_forward, s_is_connected, &is_connected, s_rig.moment.now);
+    s_run (0);
+    stats_table_t *table = stats_table_new (TABLE_watchers, 0);
+    ck_assert (watch_monitor_report (s_forward, s_describe_nobody, NULL, table, s_rig.moment.now));
+    memset (&s_lag, 0, sizeof s_lag);
+    s_lag.rows = stats_table_settle (table);
+    if (s_lag.rows) {
+        const cell_t *cells = stats_table_row (table, 0);
+        memcpy (s_lag.state, cells[CELL_watchers_state].bytes.data, cells[CELL_watchers_state].bytes.size);
+        s_lag.lag_ms = cells[CELL_watchers_lag_ms].number;
+        s_lag.changes = cells[CELL_watchers_changes].number;
+        s_lag.expiry = cells[CELL_watchers_expiry_percent].number;
+    }
+    stats_table_destroy (&table);
+    return s_lag.state;
+}
+
+TEST_CASE ("lag", .setup = s_setup, .teardown = s_teardown, .timeout = TEST_TIMEOUT);
+
+TEST (a_slow_reader_is_behind_until_it_catches_up)
+{
+    s_open (NULL, 0);
+    s_put_many ("k", 30);
+    ck_assert_str_eq (s_measure (8000, true), "current");
+    ck_assert_int_eq (s_next (0, 1), ZGRID_OK);
+    ck_assert_str_eq (s_measure (12000, true), "behind");
+    ck_assert (s_lag.rows == 1 && s_lag.lag_ms == 20000 && s_lag.changes == 30);
+    ck_assert (s_lag.expiry >= 18 && s_lag.expiry <= 22); // 30 changes of 68 bytes
+    ck_assert_int_eq (s_next (0, 100), ZGRID_OK);
+    ck_assert_int_eq (s_next (5000, 100), -1);
+    ck_assert_str_eq (s_measure (1000, true), "current");
+    ck_assert (s_lag.rows == 1 && s_lag.lag_ms == 0 && s_lag.expiry == 0);
+}
+
+TEST (changes_of_other_keys_are_no_lag_but_bring_expiry_closer)
+{
+    s_open ("mine", OPT_prefix);
+    s_put_many ("other", 100);
+    ck_assert_str_eq (s_measure (1000, true), "behind");
+    ck_assert (s_lag.lag_ms == 0 && s_lag.changes == 0 && s_lag.expiry > 60 && s_lag.expiry < 80);
+    s_put_many ("other", 100);
+    (void) s_measure (1000, true);
+    ck_assert_uint_eq (s_lag.expiry, 100);
+}
+
+TEST_LOOP (a_silent_watch_is_forgotten_in_the_end, 0, 2)
+{
+    s_open (NULL, 0);
+    s_put ("a", "1");
+    ck_assert_str_eq (s_measure (20000, true), "silent");
+    ck_assert_uint_eq (s_lag.lag_ms, 20000);
+    rig_pass (&s_rig, _i ? WATCH_MONITOR_SILENT_MS : 0);
+    ck_assert_str_eq (s_measure (1000, _i), "");
+}
+
+TEST (a_watch_that_is_opened_again_leaves_no_silent_one)
+{
+    s_open (NULL, 0);
+    s_run (100);
+    s_open (NULL, 0);
+    (void) s_measure (20000, true);
+    ck_assert_uint_eq (s_lag.rows, 1);
+}
+
+TEST (older_members_are_not_asked_for_the_lag)
+{
+    s_stop ();
+    s_view->level = FEATURE_WATCH_LAG - 1;
+    s_start (bytes_of (NULL, 0), false);
+    s_open (NULL, 0);
+    ck_assert_str_eq (s_measure (1000, true), "unknown");
 }

@@ -123,9 +123,9 @@ static void
 s_attend (s_queue_t *queue)
 {
     gateway_t *gateway = queue->asker.gateway;
-    const options_t options = { .given = OPT_wait | (queue->has_version ? OPT_ifversion : OPT_plain),
-                                .wait = WIRE_WAIT_MAX,
-                                .ifversion = queue->version };
+    options_t options = { .given = OPT_wait | (queue->has_version ? OPT_ifversion : OPT_plain),
+                          .wait = WIRE_WAIT_MAX,
+                          .ifversion = queue->version };
     const grid_request_t wait = { OP_WAIT, queue->map, queue->key, true, value_nil (), &options };
     if (queue->is_asking || queue->woken)
         return;
@@ -134,6 +134,10 @@ s_attend (s_queue_t *queue)
         mem_free (queue);
         return;
     }
+    for (const s_place_t *place = TAILQ_FIRST (&queue->places); place && queue->has_version;
+         place = TAILQ_NEXT (place, link))
+        options.count++;
+    options.given |= options.count > 1 ? OPT_plain | OPT_count : 0; // For the table `queues`
     queue->is_asking = upstream_add (gateway->upstream, &queue->asker, &wait, NULL, s_hinted, 0,
                                      gateway->moment.now);
     gateway->blocking.waits += queue->is_asking;
