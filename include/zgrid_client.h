@@ -186,12 +186,12 @@ typedef struct {
     uint32_t timeout_ms;           // Timeout of this call, including retries; 0: the client's
     uint64_t fence;                // The token of the lock that protects the key; see below
     bool fresh;                    // GET: bypass the near cache; see zgrid_client_near_cache
-    int64_t *age_ms;       // zgrid_client_get: set to the time since the replying copy last heard from
-                           // the owner; -1: the owner replied. NULL: not requested
-    int read;              // GET: zgrid_read_t
-    int reserved;          // Ignored. Programs built for release 0.2 have padding here
-    bool ttl_if_new;       // INCR family: apply the TTL only if the call creates the counter
-    bool watch;            // GET: give a missing key a version too, for zgrid_transaction_require
+    int64_t *age_ms; // zgrid_client_get: set to the time since the replying copy last heard from
+                     // the owner; -1: the owner replied. NULL: not requested
+    int read;        // GET: zgrid_read_t
+    int reserved;    // Ignored. Programs built for release 0.2 have padding here
+    bool ttl_if_new; // INCR family: apply the TTL only if the call creates the counter
+    bool watch;      // GET: give a missing key a version too, for zgrid_transaction_require
     const uint64_t *as_of; // QUERY: read this version of a collection. Pointing to 0: keep the present one
 } zgrid_options_t;
 

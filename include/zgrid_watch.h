@@ -44,10 +44,10 @@ typedef struct {
     }
 
 typedef enum {
-    ZGRID_CHANGE_PUT = 0,        // The value or the TTL was set
-    ZGRID_CHANGE_DELETE = 1,     // A client removed the entry
-    ZGRID_CHANGE_EXPIRE = 2,     // Its TTL or idle time ran out
-    ZGRID_CHANGE_EVICT = 3,      // It was removed to free memory
+    ZGRID_CHANGE_PUT = 0,       // The value or the TTL was set
+    ZGRID_CHANGE_DELETE = 1,    // A client removed the entry
+    ZGRID_CHANGE_EXPIRE = 2,    // Its TTL or idle time ran out
+    ZGRID_CHANGE_EVICT = 3,     // It was removed to free memory
     ZGRID_CHANGE_COLLECTION = 4, // A hash, list, set, sorted set or stream was written
     //  Only with the option `elements`. The value is a MessagePack map, as in protocol.md (R104).
     ZGRID_CHANGE_ELEMENTS = 5, // The commands that have changed a collection

@@ -19,15 +19,15 @@ typedef struct {
 #define COUNT(name) _Atomic uint64_t name;
     JOURNAL_COUNTS (COUNT)
 #undef COUNT
-    _Atomic bool failed;                   // Nothing more will be written
-    _Atomic bool whole;                    // It has ended, and everything that it was given is on disk
-    _Atomic int halt;                      // halt_t
+    _Atomic bool failed; // Nothing more will be written
+    _Atomic bool whole;  // It has ended, and everything that it was given is on disk
+    _Atomic int halt;    // halt_t
 #define FIELD(name) _Atomic uint64_t name; // See journal_report_t
     JOURNAL_REPORT (FIELD)
 #undef FIELD
-    _Atomic uint64_t free_bytes;                     // On disk, some seconds ago
+    _Atomic uint64_t free_bytes; // On disk, some seconds ago
     _Atomic uint64_t disk_bytes;                     // That and the space in use
-    _Atomic uint64_t work[DISK_WORK_KINDS];          // See disk_watch.h
+    _Atomic uint64_t work[DISK_WORK_KINDS]; // See disk_watch.h
     _Atomic uint64_t live_bytes[JOURNAL_ACTORS_MAX]; // Written by each storage actor: storage_live_bytes
     //  Written by the first storage actor, which watches these counters
     _Atomic uint64_t pending_ms; // For how long the oldest pending call has made no progress

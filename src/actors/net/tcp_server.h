@@ -56,75 +56,75 @@ typedef struct {
     const char *endpoint;
     int backlog;                // Connections waiting to be accepted
     const conn_queue_t *passed; // Connections that the router has accepted; NULL: none. Not owned
-    uint32_t lane;              // This server's lane in `passed`
-    conn_queue_t *shared;       // Deals the accepted connections out to several servers; NULL: they stay here
+    uint32_t lane; // This server's lane in `passed`
+    conn_queue_t *shared;      // Deals the accepted connections out to several servers; NULL: they stay here
     _Atomic uint32_t *clients; // Counts the clients of those servers for clients_max; NULL: there is only one
-    uint32_t clients_max;      // The process's descriptors may allow fewer
-    conn_table_t *table;       // Lists the connections. NULL: none does. Not owned
-    denial_log_t *denials;     // For failed handshakes. NULL: they are not logged. Not owned
+    uint32_t clients_max;       // The process's descriptors may allow fewer
+    conn_table_t *table;        // Lists the connections. NULL: none does. Not owned
+    denial_log_t *denials;      // For failed handshakes. NULL: they are not logged. Not owned
 } tcp_server_config_t;
 
 //  Binds and listens. NULL: failed, see why. The caller owns it.
 tcp_server_t *
-tcp_server_new (const tcp_protocol_t *protocol, const tcp_server_config_t *config, buf_t *why);
+    tcp_server_new (const tcp_protocol_t *protocol, const tcp_server_config_t *config, buf_t *why);
 //  Closes all connections. Accepts NULL.
 void
-tcp_server_destroy (tcp_server_t **self_p);
+    tcp_server_destroy (tcp_server_t **self_p);
 
 //  With keys: clients may speak TLS, which their first byte shows. Those that do not send it soon are
 //  disconnected. To be called again after a change. The certificate must stay until then.
 void
-tcp_server_guard (tcp_server_t *self, const certificate_t *certificate);
+    tcp_server_guard (tcp_server_t *self, const certificate_t *certificate);
 
 //  "tcp://HOST:PORT" with the real port.
 const char *
-tcp_server_endpoint (const tcp_server_t *self);
+    tcp_server_endpoint (const tcp_server_t *self);
 uint16_t
-tcp_server_port (const tcp_server_t *self);
+    tcp_server_port (const tcp_server_t *self);
 //  The actual maximum number of clients.
 uint32_t
-tcp_server_most (const tcp_server_t *self);
+    tcp_server_most (const tcp_server_t *self);
 
 //  Ready when tcp_server_read has something to do.
 poll_source_t *
-tcp_server_source (tcp_server_t *self);
+    tcp_server_source (tcp_server_t *self);
 
 //  Starts accepting connections for that service, which must outlive the server.
 void
-tcp_server_open (tcp_server_t *self, void *service);
+    tcp_server_open (tcp_server_t *self, void *service);
 //  Makes the endpoint of an open server refuse new connections, or accept them again. Existing connections
 //  and those that the router passes on are not affected. Returns NULL, or why it cannot listen yet.
 const char *
-tcp_server_listen (tcp_server_t *self, bool listens);
+    tcp_server_listen (tcp_server_t *self, bool listens);
 //  Stops accepting and reading.
 void
-tcp_server_close (tcp_server_t *self);
+    tcp_server_close (tcp_server_t *self);
 
 //  Handles the events that the actor's poller has found. now: milliseconds of the boot clock.
 void
-tcp_server_read (tcp_server_t *self, uint64_t now);
+    tcp_server_read (tcp_server_t *self, uint64_t now);
 
 //  Writes output, and closes connections that have ended. False: there was none.
 bool
-tcp_server_write (tcp_server_t *self);
+    tcp_server_write (tcp_server_t *self);
 
 //  Resumes reading connections that were paused, if possible. Returns the milliseconds until the next call;
 //  UINT64_MAX: after the next event.
 uint64_t
-tcp_server_resume (tcp_server_t *self, uint64_t now);
+    tcp_server_resume (tcp_server_t *self, uint64_t now);
 
 //  As server_in_transit and server_reset, for the `owner` that tcp_protocol_t.open was given. They may
 //  still be called during tcp_protocol_t.close.
 uint64_t
-tcp_server_in_transit (void *owner);
+    tcp_server_in_transit (void *owner);
 void
-tcp_server_reset (void *owner);
+    tcp_server_reset (void *owner);
 //  The connection's ID in the table `clients`.
 bytes_t
 tcp_server_id (const void *owner);
 
 //  True if no output is pending.
 bool
-tcp_server_idle (const tcp_server_t *self);
+    tcp_server_idle (const tcp_server_t *self);
 
 #endif

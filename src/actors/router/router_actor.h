@@ -18,24 +18,24 @@ typedef struct {
     actor_directory_t *directory; // Must outlive the actor
     client_socket_config_t client_socket;
     const char *client_endpoint, *client_inproc; // Either may be NULL
-    const gateway_host_args_t *gateway;          // NULL: Redis clients are not served
+    const gateway_host_args_t *gateway; // NULL: Redis clients are not served
     const char *const *storage_inprocs; // By storage actor: its socket for routers; may be bound later
     uint32_t actors;                    // 0: a witness
     uint32_t partitions;
     uint64_t batch_max;
     uint64_t value_max;
     uint64_t slow_ms; // Forwarded requests that take this long are logged; 0: none is
-    bool resolves;    // It looks for abandoned transactions when the members change, because no gateway does
-    uint32_t queue_max;          // Most messages queued for one storage actor, or for the pubsub actor
-    node_id_t node;              // This member
-    const lease_t *lease;        // Its lease; NULL: it is never isolated
-    const char *pubsub_inproc;   // The pubsub actor's `inproc`; NULL: there is none
-    const char *beacon_inproc;   // The beacon's ROUTER "inner"; may be bound later
+    bool resolves; // It looks for abandoned transactions when the members change, because no gateway does
+    uint32_t queue_max; // Most messages queued for one storage actor, or for the pubsub actor
+    node_id_t node; // This member
+    const lease_t *lease; // Its lease; NULL: it is never isolated
+    const char *pubsub_inproc; // The pubsub actor's `inproc`; NULL: there is none
+    const char *beacon_inproc; // The beacon's ROUTER "inner"; may be bound later
     _Atomic uint64_t *queued_ms; // See committer_config_t
-    reach_t *reach;              // Updated by the first router; NULL: not needed
-    const node_info_t *info;     // Name, version, started; copied
+    reach_t *reach;            // Updated by the first router; NULL: not needed
+    const node_info_t *info;   // Name, version, started; copied
     log_fn_t logger;             // Writes to the log
-    wait_reason_t *waiting;      // Why the node does not serve yet; NULL: not known
+    wait_reason_t *waiting;    // Why the node does not serve yet; NULL: not known
     //  Adds the value of a CLUSTER reply while the node replays its data directory and has no beacon yet
     void (*describe_replay) (void *arg, buf_t *out);
     void *describe_arg;

@@ -51,7 +51,7 @@ typedef struct router {
     uint64_t here_ops[OP_LIMIT]; // Records answered by the router or the beacon
     slow_log_t *slow;            // NULL: it is empty
     uint64_t slow_quiet_until[OP_LIMIT];
-    multipart_t frames; // The last message from another actor
+    multipart_t frames;          // The last message from another actor
     //  Clients
     client_socket_t *clients;
     conn_table_t *connections; // Of all clients of the node; not owned
@@ -63,9 +63,9 @@ typedef struct router {
     //  This node's storage actors
     void *storages;
     router_batch_t batches[VIEW_ACTORS_MAX];
-    uint64_t batched, unflushed;      // One bit for each that has a batch, and that needs storage_actor_flush
-    buf_t with;                       // The WITH records of the present message, as request_t
-    buf_t series;                     // The bodies of the present series
+    uint64_t batched, unflushed; // One bit for each that has a batch, and that needs storage_actor_flush
+    buf_t with;                  // The WITH records of the present message, as request_t
+    buf_t series;                // The bodies of the present series
     buf_t joined, unexecuted, single; // Bodies that router_execute.c builds
     storage_output_t output;
     uint64_t held;  // Executed messages of clients whose replies wait for a commit

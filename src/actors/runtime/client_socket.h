@@ -22,20 +22,20 @@
 
 typedef struct {
     backpressure_config_t flow;
-    int sndhwm, rcvhwm;                // Queue lengths in messages, per connection
-    uint64_t large_max;                // Bytes of large replies in flight, per connection
-    int64_t frame_max;                 // Bytes
-    int linger;                        // Milliseconds for sending queued replies when it is closed
-    uint32_t client_stats_max;         // Clients with their own statistics; 0: none
-    const char *door;                  // Its name in the table `clients`. Not owned
-    conn_table_t *table;               // Lists its connections over TCP and ipc. NULL: none does. Not owned
+    int sndhwm, rcvhwm;        // Queue lengths in messages, per connection
+    uint64_t large_max;        // Bytes of large replies in flight, per connection
+    int64_t frame_max;         // Bytes
+    int linger;                // Milliseconds for sending queued replies when it is closed
+    uint32_t client_stats_max; // Clients with their own statistics; 0: none
+    const char *door;          // Its name in the table `clients`. Not owned
+    conn_table_t *table;       // Lists its connections over TCP and ipc. NULL: none does. Not owned
     conn_queue_t *redis, *http, *subs; // Take the connections of other clients (zmtp_server.h)
-    conn_queue_t *shared;              // This and `lane` as in zmtp_server_config_t
+    conn_queue_t *shared; // This and `lane` as in zmtp_server_config_t
     uint32_t lane;
-    const curve_config_t *curve; // Keys of the server; NULL: no encryption. Not owned
-    keyring_t *keyring;          // Keys and rights of users; NULL: there are no keys. Not owned
-    denial_log_t *denials;       // Then. Not owned
-    audit_log_t *audit;          // NULL: actions are not logged. Not owned
+    const curve_config_t *curve;             // Keys of the server; NULL: no encryption. Not owned
+    keyring_t *keyring;                      // Keys and rights of users; NULL: there are no keys. Not owned
+    denial_log_t *denials;                   // Then. Not owned
+    audit_log_t *audit;                      // NULL: actions are not logged. Not owned
 } client_socket_config_t;
 
 typedef struct client_socket client_socket_t;
@@ -57,7 +57,7 @@ client_socket_socket (client_socket_t *self);
 
 //  The TLS certificates in use, valid until the next call of another function. NULL: there are no keys.
 const certificate_t *
-client_socket_certificate (const client_socket_t *self);
+    client_socket_certificate (const client_socket_t *self);
 
 //  Ready when there may be a message over TCP or ipc.
 poll_source_t *
@@ -74,14 +74,14 @@ client_socket_find (client_socket_t *self, bytes_t route);
 
 //  A received message.
 typedef struct {
-    bytes_t route;               // Routing id
+    bytes_t route;           // Routing id
     const client_stat_t *sender; // NULL: unknown
-    const bytes_t *envelope;     // Frames to be returned before a reply
+    const bytes_t *envelope; // Frames to be returned before a reply
     size_t envelope_count;
     bytes_t body;
     const bytes_t *attachments;
     size_t attachment_count;
-    mp_reader_t records;       // After the signature
+    mp_reader_t records;      // After the signature
     const request_t *requests; // These three instead of a body, as in request_batch_t
     size_t request_count;
     const options_t *options;
@@ -119,11 +119,11 @@ client_socket_push (void *arg, bytes_t route, const bytes_t *frames, size_t coun
 
 //  Returns true if a client's user currently has these rights over a map or channel.
 bool
-client_socket_may (client_socket_t *self, bytes_t route, uint32_t rights, bytes_t name);
+    client_socket_may (client_socket_t *self, bytes_t route, uint32_t rights, bytes_t name);
 
 //  Changes whenever the users have been reloaded.
 uint64_t
-client_socket_users_version (client_socket_t *self);
+    client_socket_users_version (client_socket_t *self);
 
 //  True if the users have been reloaded since the last call. It must not be called while a message is being
 //  handled, because that refers to its user.
@@ -170,6 +170,6 @@ client_socket_is_idle (const client_socket_t *self);
 //  Logs a request of the last received message, which audit_covers. Requests from inside the process are not
 //  logged, because the gateway logs its own commands. Neither are those that another member has forwarded.
 void
-client_socket_audit (void *client_socket, const request_t *request);
+    client_socket_audit (void *client_socket, const request_t *request);
 
 #endif

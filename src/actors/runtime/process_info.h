@@ -8,7 +8,7 @@
 
 //  Adds a map of names and numbers or texts; see doc/reference/statistics.md.
 void
-process_info_add (const node_info_t *info, const certificate_t *certificate, uint64_t now, buf_t *out);
+    process_info_add (const node_info_t *info, const certificate_t *certificate, uint64_t now, buf_t *out);
 
 //  The resident memory in bytes.
 uint64_t

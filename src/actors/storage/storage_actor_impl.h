@@ -42,13 +42,13 @@ typedef struct {
     uint32_t replies_due;            // One bit for each router that has some
     bool flush_due;                  // A borrower has left work for storage_actor_finish_round
     bool holds_router;               // The present borrower is a router
-    bool serving;                    // The client sockets are open
+    bool serving; // The client sockets are open
     node_info_t info;
     buf_t info_copies; // Memory of the info
     uint64_t reply_max;
     uint64_t now; // The latest time used so far: it never goes back
     uint64_t tick_at, tick_latest;
-    bool idle; // No housekeeping is due
+    bool idle;      // No housekeeping is due
     storage_output_t output;
     cluster_link_t *cluster_link;
     migration_channel_t *stream;
@@ -74,8 +74,8 @@ typedef struct {
     change_feed_t *feed;
     invalidation_t *track;
     uint64_t track_users_version; // Of the users that the tracked keys were last checked against
-    bool tracking;                // A client tracks keys
-    void *events;                 // NULL: events of keys are not published
+    bool tracking; // A client tracks keys
+    void *events;  // NULL: events of keys are not published
     const _Atomic uint64_t *events_wanted;
     bool events_dropped;  // The pubsub actor has not been notified of dropped events yet
     uint32_t index;       // Index of this storage actor
@@ -83,7 +83,7 @@ typedef struct {
     buf_t event, publish; // The present event; PUBLISH records not sent yet
     uint64_t publish_count;
     pressure_watch_t pressure;
-    const memory_limits_t *limits;  // The node's
+    const memory_limits_t *limits; // The node's
     memory_limits_t applied_limits; // A copy that can be read at any time
 } storage_actor_t;
 
@@ -158,7 +158,7 @@ storage_actor_end_round (storage_actor_t *self);
 
 //  The actor_spec_t.command of a storage actor.
 const char *
-storage_actor_command (void *arg, const char *name);
+    storage_actor_command (void *arg, const char *name);
 
 //  storage_notify.c
 

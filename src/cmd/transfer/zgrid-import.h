@@ -16,10 +16,10 @@ typedef struct {
     char name[TARGET_MAP_MAX];
     bool exclusive; // It must end up with no other keys than the source's
     bool needs_copy, needs_prune;
-    copy_digest_t digest;  // Of what the last copy has written
+    copy_digest_t digest; // Of what the last copy has written
     source_tally_t tally;  // Of the last scan of the source
-    bool has_collections;  // The digest does not cover their elements
-    const char *refusal;   // Why the map cannot hold collections, or NULL
+    bool has_collections; // The digest does not cover their elements
+    const char *refusal;  // Why the map cannot hold collections, or NULL
     copy_batch_t deferred; // Large collections that have changed and must be copied again
     //  Redis does not report changes of consumer groups, so --follow copies all streams again at its end.
     copy_batch_t streams;
@@ -41,7 +41,7 @@ typedef struct {
     uint64_t copied, changed, verified, skipped, different;
     uint64_t missing;      // Keys that the source counts, but that were not found
     uint64_t incompatible; // Other things that will not work as before
-    uint64_t warnings;     // About keys that cannot be copied, while following
+    uint64_t warnings; // About keys that cannot be copied, while following
 } import_t;
 
 //  Prints one line of the result. `map` and `name` are empty for a problem that does not have them.
@@ -54,34 +54,34 @@ import_check_keys (import_t *self, import_map_t *map);
 
 //  Copies all keys of a keyspace.
 bool
-import_copy (import_t *self, import_map_t *map);
+    import_copy (import_t *self, import_map_t *map);
 
 //  Deletes the keys that the source does not have.
 bool
-import_prune (import_t *self, import_map_t *map);
+    import_prune (import_t *self, import_map_t *map);
 
 //  Counts those keys, and changes nothing.
 bool
-import_count_extra (import_t *self, import_map_t *map, uint64_t *count);
+    import_count_extra (import_t *self, import_map_t *map, uint64_t *count);
 
 //  Copies the keys that have changed, and waits up to wait_ms if there are none. Large collections are left
 //  for import_copy_deferred, so that one copy covers many changes.
 bool
-import_copy_changes (import_t *self, int wait_ms);
+    import_copy_changes (import_t *self, int wait_ms);
 bool
-import_copy_deferred (import_t *self);
+    import_copy_deferred (import_t *self);
 
 //  Copies the streams that were seen while following.
 bool
-import_copy_streams (import_t *self);
+    import_copy_streams (import_t *self);
 
 //  Compares the map with the source, key by key, and lists the differences.
 bool
-import_compare (import_t *self, import_map_t *map);
+    import_compare (import_t *self, import_map_t *map);
 
 //  Sets *same if the map has exactly the entries that import_copy wrote. This does not read the source.
 bool
-import_check_digest (import_t *self, import_map_t *map, bool *same);
+    import_check_digest (import_t *self, import_map_t *map, bool *same);
 
 //  ------------------------------------------------------------------------------------------------
 //  zgrid-import-audit.c

@@ -22,28 +22,28 @@ typedef struct {
 
 //  The configuration must outlive the map. Returns NULL if out of memory.
 mirror_map_t *
-mirror_map_new (const mirror_config_t *config, const char *name);
+    mirror_map_new (const mirror_config_t *config, const char *name);
 
 //  Asks the thread to save its cursor and end, without waiting for it.
 void
-mirror_map_stop (mirror_map_t *self);
+    mirror_map_stop (mirror_map_t *self);
 
 //  Stops the thread, if there is one, and waits for it.
 void
-mirror_map_destroy (mirror_map_t **self_p);
+    mirror_map_destroy (mirror_map_t **self_p);
 
 //  Connects to both clusters and checks that the map can be mirrored, without changing anything. The thread
 //  does this itself if it has not been done before.
 bool
-mirror_map_check (mirror_map_t *self, copy_error_t *error);
+    mirror_map_check (mirror_map_t *self, copy_error_t *error);
 
 //  Starts the thread, which retries for as long as either cluster is unavailable.
 bool
-mirror_map_start (mirror_map_t *self, copy_error_t *error);
+    mirror_map_start (mirror_map_t *self, copy_error_t *error);
 
 //  Returns the error that has ended the thread, or NULL.
 const copy_error_t *
-mirror_map_failure (const mirror_map_t *self);
+    mirror_map_failure (const mirror_map_t *self);
 
 //  Returns true if the thread has ended because the target has taken over.
 bool
@@ -51,17 +51,17 @@ mirror_map_is_finished (const mirror_map_t *self);
 
 //  Any thread may call this.
 mirror_status_t
-mirror_map_status (mirror_map_t *self);
+    mirror_map_status (mirror_map_t *self);
 
 //  Connects to one of the clusters. `role` is "source" or "target".
 bool
-mirror_connect (zgrid_client_t **client_p, const zgrid_client_options_t *options, const char *role,
-                copy_error_t *error);
+    mirror_connect (zgrid_client_t **client_p, const zgrid_client_options_t *options, const char *role,
+                    copy_error_t *error);
 
 #define MIRROR_ID_MAX 24
 
 //  Finds out which cluster a client is connected to.
 bool
-mirror_cluster_id (zgrid_client_t *client, const char *role, char id[MIRROR_ID_MAX], copy_error_t *error);
+    mirror_cluster_id (zgrid_client_t *client, const char *role, char id[MIRROR_ID_MAX], copy_error_t *error);
 
 #endif

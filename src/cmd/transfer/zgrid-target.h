@@ -77,7 +77,7 @@ target_collection_refusal (copy_target_t *self, const char *map);
 
 //  Returns false if the format level is too low for consumer groups.
 bool
-target_has_groups (copy_target_t *self, const char *map);
+    target_has_groups (copy_target_t *self, const char *map);
 
 //  Returns the reason why the target cannot store an entry, or NULL.
 const char *

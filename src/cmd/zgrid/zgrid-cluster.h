@@ -9,23 +9,23 @@
 //  the exit code. The caller owns it. A starting member does not know its cluster yet, so this waits for it
 //  up to the client's timeout.
 json_t *
-cluster_read (tool_t *self, int *code);
+    cluster_read (tool_t *self, int *code);
 
 //  Like cluster_read, but also accepts the reply of a starting member, which has no members, partitions or
 //  health, but only `ready`, `safe` and `findings`.
 json_t *
-cluster_read_findings (tool_t *self, int *code);
+    cluster_read_findings (tool_t *self, int *code);
 
 //  Like cluster_read with another client, for a part of it ("moves", "plan"; NULL: all). NULL, and the
 //  status, without a reply; prints nothing.
 json_t *
-cluster_fetch (zgrid_client_t *client, const char *map, const char *part, int *status);
+    cluster_fetch (zgrid_client_t *client, const char *map, const char *part, int *status);
 
 //  zgrid-map.c: all maps of a reply to CLUSTER, declared or not: their names, settings and sizes. The caller
 //  owns it. If a member did not answer, sizes are left out, undeclared maps may be missing, and *complete
 //  (which may be NULL) is false.
 json_t *
-map_list (const tool_t *tool, json_t *tree, bool *complete);
+    map_list (const tool_t *tool, json_t *tree, bool *complete);
 
 //  True for the maps that zgrid keeps for itself, which lists leave out unless --all is given.
 bool
@@ -33,53 +33,53 @@ map_is_internal (zgrid_bytes_t name);
 
 //  A setting of a map in that reply, by its number in map_setting.def.
 uint64_t
-map_setting_value (json_t *map, unsigned number);
+    map_setting_value (json_t *map, unsigned number);
 
 //  Sends an operator's request: an array of words. Returns ZGRID_OK, and the reply's text in `entry`; or
 //  another status for tool_fail.
 int
-cluster_order (tool_t *self, const char *const *words, size_t count, zgrid_entry_t *entry);
+    cluster_order (tool_t *self, const char *const *words, size_t count, zgrid_entry_t *entry);
 
 //  Sends an operator's request and prints the result. Returns an exit code.
 int
-cluster_carry_out (tool_t *self, const char *const *words, size_t count);
+    cluster_carry_out (tool_t *self, const char *const *words, size_t count);
 
 //  Prints why a request was refused. Returns the exit code.
 int
-cluster_refused (tool_t *self, int status, const zgrid_entry_t *entry);
+    cluster_refused (tool_t *self, int status, const zgrid_entry_t *entry);
 
 //  The map `health`, or an empty map: never NULL for the functions below.
 json_t *
-cluster_health (json_t *tree);
+    cluster_health (json_t *tree);
 
 //  True if the reply lists a finding with this name (finding.def).
 bool
-cluster_has_finding (json_t *tree, const char *name);
+    cluster_has_finding (json_t *tree, const char *name);
 
 //  A member of a map with the expected type; 0, false, "" or "-" if it is missing.
 json_int_t
-cluster_number (json_t *map, const char *name);
+    cluster_number (json_t *map, const char *name);
 bool
-cluster_flag (json_t *map, const char *name);
+    cluster_flag (json_t *map, const char *name);
 const char *
-cluster_text (json_t *map, const char *name);
+    cluster_text (json_t *map, const char *name);
 
 //  Prints text from a server, escaped, and pads it.
 void
-cluster_write_column (FILE *out, const char *text, size_t width);
+    cluster_write_column (FILE *out, const char *text, size_t width);
 #define cluster_column(text, width) cluster_write_column (stdout, text, width)
 
 //  The release of a member: "unknown" for 0.1, which does not report it.
 const char *
-upgrade_release (json_t *member);
+    upgrade_release (json_t *member);
 
 //  Shows the progress of migrations until the process is ended (zgrid-moves.c).
 int
-moves_watch (tool_t *self);
+    moves_watch (tool_t *self);
 
 //  Reports that the server is still starting, and why. For check, ready and safe that is a negative answer;
 //  for other commands it is a timeout. Returns the exit code.
 int
-check_report_waiting (tool_t *self, int (*command) (tool_t *), const char *reason);
+    check_report_waiting (tool_t *self, int (*command) (tool_t *), const char *reason);
 
 #endif

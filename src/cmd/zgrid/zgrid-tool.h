@@ -43,45 +43,45 @@ typedef enum {
 typedef struct {
     const char *endpoint;
     const char *map;
-    bool map_named;    // events: those of this map
+    bool map_named; // events: those of this map
     bool map_explicit; // --map is part of this command, and does not come from a context or the shell
     uint32_t timeout_ms;
-    bool json;                                 // Answers and errors as JSON
-    bool values;                               // scan: values too
-    const char *regex;                         // scan; NULL: not given
-    bool yes;                                  // destroy: confirmed
-    bool if_absent, if_present;                // put
-    bool raw;                                  // get: no newline after the value
-    const char *read;                          // get: lease, confirm or stale; NULL: not given
-    bool refound, accept_data_loss;            // recover
-    uint64_t ttl_ms;                           // put, incr; 0: none
-    uint64_t fence;                            // put, incr, expire; 0: none
-    uint32_t lease_ms;                         // lock, trylock; 0: not given
-    uint64_t delay_ms;                         // queue push, queue release
-    uint64_t max_attempts;                     // queue take
-    const char *mode, *min_sync;               // map create; NULL: not given
-    bool no_wait;                              // drain, rebalance: return at once
-    bool cancel;                               // drain: cancel it
-    bool dry_run, pause, resume;               // rebalance
-    const char *rate;                          // rebalance; NULL: not given
-    uint64_t wait_ms;                          // drain, rebalance, status, lock: timeout; 0: none
-    bool watch;                                // status, leader
-    const char *identity;                      // elect; NULL: not given
-    bool snapshot;                             // watch
+    bool json;                      // Answers and errors as JSON
+    bool values;                    // scan: values too
+    const char *regex;              // scan; NULL: not given
+    bool yes;                       // destroy: confirmed
+    bool if_absent, if_present;     // put
+    bool raw;                       // get: no newline after the value
+    const char *read;               // get: lease, confirm or stale; NULL: not given
+    bool refound, accept_data_loss; // recover
+    uint64_t ttl_ms;                // put, incr; 0: none
+    uint64_t fence;                 // put, incr, expire; 0: none
+    uint32_t lease_ms;              // lock, trylock; 0: not given
+    uint64_t delay_ms;              // queue push, queue release
+    uint64_t max_attempts;          // queue take
+    const char *mode, *min_sync;    // map create; NULL: not given
+    bool no_wait;                   // drain, rebalance: return at once
+    bool cancel;                    // drain: cancel it
+    bool dry_run, pause, resume;    // rebalance
+    const char *rate;               // rebalance; NULL: not given
+    uint64_t wait_ms;               // drain, rebalance, status, lock: timeout; 0: none
+    bool watch;                     // status, leader
+    const char *identity;           // elect; NULL: not given
+    bool snapshot;                  // watch
     const char *prefix, *cursor, *cursor_file; // watch; NULL: not given
-    const char *node;                          // stats and related commands: a member; NULL: not given
-    bool all;                                  // stats: of all members
-    bool once;                                 // top
-    uint64_t count, interval_ms;               // top, subscribe; 0: unlimited, the default
-    format_t format;                           // load; subscribe
-    quotes_t quotes;                           // load
+    const char *node;               // stats and related commands: a member; NULL: not given
+    bool all;                       // stats: of all members
+    bool once;                      // top
+    uint64_t count, interval_ms;    // top, subscribe; 0: unlimited, the default
+    format_t format;                // load; subscribe
+    quotes_t quotes;                // load
     const char *key_column, *value_column, *header, *separator, *encoding; // load; NULL: not given
     bool check_only;                                                       // import
     bool finish;                                                           // mirror
-    bool mark_queues;                                                      // dump
-    bool follow, replace;                                                  // import, mirror
-    const char *metrics;                                                   // mirror; NULL: not given
-    bool pattern;                                                          // subscribe: operands are patterns
+    bool mark_queues;               // dump
+    bool follow, replace;           // import, mirror
+    const char *metrics;            // mirror; NULL: not given
+    bool pattern;                   // subscribe: operands are patterns
     const char *members;            // keys: hosts of a new cluster's members; NULL: not given
     const char *key;                // A key file; NULL: not given
     const char *folder;             // keys: of the cluster's keys
@@ -100,91 +100,91 @@ typedef struct {
 
 //  The exit code for a status.
 int
-tool_exit_code (int status);
+    tool_exit_code (int status);
 
 //  Prints a status to stderr. detail: from the server or the library, or NULL. Returns the exit code. With
 //  `nagios` this and the next two print a plugin's line to stdout, and return its exit code.
 int
-tool_fail (const tool_t *self, int status, const char *detail);
+    tool_fail (const tool_t *self, int status, const char *detail);
 
 //  The same with another text instead of the status's.
 int
-tool_report (const tool_t *self, int status, const char *sentence);
+    tool_report (const tool_t *self, int status, const char *sentence);
 
 //  tool_fail with the client's last error as the detail.
 #define tool_fail_client(self, status) tool_fail (self, status, zgrid_client_error ((self)->client))
 
 //  Prints an error that does not come from a server, without a full stop. Returns EXIT_USAGE.
 int
-tool_complain (const tool_t *self, const char *format, ...) __attribute__ ((format (printf, 2, 3)));
+    tool_complain (const tool_t *self, const char *format, ...) __attribute__ ((format (printf, 2, 3)));
 
 //  The same, but yields false. A macro, so that static analysis sees the result.
 #define tool_reject(self, ...) (tool_complain (self, __VA_ARGS__), false)
 
 //  Prints a warning to stderr, with --json as {"warning":...}.
 void
-tool_warn (const tool_t *self, const char *format, ...) __attribute__ ((format (printf, 2, 3)));
+    tool_warn (const tool_t *self, const char *format, ...) __attribute__ ((format (printf, 2, 3)));
 
 //  Prints a value as one line of JSON to stdout, and releases it. NULL: no memory. Returns an exit code.
 int
-tool_print_json (json_t *value);
+    tool_print_json (json_t *value);
 
 //  Flushes stdout. Returns code, or EXIT_PARTLY on failure.
 int
-tool_flush (int code);
+    tool_flush (int code);
 
 //  Makes SIGINT and SIGTERM ask the command to finish, which tool_stop_requested then reports. A second
 //  signal ends the process at once.
 void
-tool_catch_stop_signals (void);
+    tool_catch_stop_signals (void);
 bool
-tool_stop_requested (void);
+    tool_stop_requested (void);
 
 //  Parses a decimal integer. False: invalid, or out of range.
 bool
-tool_integer (const char *text, int64_t min, int64_t max, int64_t *value);
+    tool_integer (const char *text, int64_t min, int64_t max, int64_t *value);
 
 //  Parses a time in milliseconds, or a size in bytes, with or without a unit (quantity.h). False: invalid, or
 //  out of range.
 bool
-tool_time (const char *text, uint64_t min, uint64_t max, uint64_t *value);
+    tool_time (const char *text, uint64_t min, uint64_t max, uint64_t *value);
 bool
-tool_size (const char *text, uint64_t max, uint64_t *value);
+    tool_size (const char *text, uint64_t max, uint64_t *value);
 
 //  The value of an operand: itself, or all of stdin for "-". *own: memory to free. False: cannot be read, and
 //  reported.
 bool
-tool_value (const tool_t *self, const char *operand, zgrid_bytes_t *value, char **own);
+    tool_value (const tool_t *self, const char *operand, zgrid_bytes_t *value, char **own);
 
 //  Prints data as text: control characters, backslashes and what is not UTF-8 as \xNN. On a terminal, so are
 //  direction marks and invisible characters.
 void
-tool_write_escaped (FILE *out, zgrid_bytes_t text);
+    tool_write_escaped (FILE *out, zgrid_bytes_t text);
 //  To stdout.
 void
-tool_print_escaped (zgrid_bytes_t text);
+    tool_print_escaped (zgrid_bytes_t text);
 
 //  ----------------------------------------------------------------------------------------------
 //  Adds bytes to a JSON object: text under `name`, other data as base64 under `name`64.
 
 //  False without memory.
 bool
-json_set_bytes (json_t *object, const char *name, zgrid_bytes_t bytes);
+    json_set_bytes (json_t *object, const char *name, zgrid_bytes_t bytes);
 
 //  Returns a string for text, {"base64":...} for other data, or NULL if out of memory.
 json_t *
-json_of_bytes (zgrid_bytes_t bytes);
+    json_of_bytes (zgrid_bytes_t bytes);
 
 //  ----------------------------------------------------------------------------------------------
 //  MessagePack, as in replies to STATS and ROUTES
 
 //  NULL: malformed, or out of memory.
 json_t *
-tree_to_json (zgrid_bytes_t encoded);
+    tree_to_json (zgrid_bytes_t encoded);
 
 //  Prints names and values in columns, nested ones as "name.inner" and "name[3]".
 void
-tree_print (json_t *tree);
+    tree_print (json_t *tree);
 
 //  ----------------------------------------------------------------------------------------------
 //  Commands; each returns an exit code
@@ -197,12 +197,12 @@ tree_print (json_t *tree);
 
 //  zgrid-events.c: prints an event as a line of text or JSON.
 void
-tool_print_event (const tool_t *self, json_t *event);
+    tool_print_event (const tool_t *self, json_t *event);
 
 //  zgrid-topics.c: subscribes and prints messages until there were enough, the time is over, or stdout is
 //  closed. Returns the exit code.
 typedef int (tool_message_fn) (const tool_t *self, const zgrid_message_t *message);
 int
-tool_receive (const tool_t *self, const char *const *names, int count, tool_message_fn *print);
+    tool_receive (const tool_t *self, const char *const *names, int count, tool_message_fn *print);
 
 #endif

@@ -12,18 +12,15 @@ typedef struct {
     bool failed; // An allocation failed since the last reset
 } buf_t;
 
-#define BUF_INIT                                                                                             \
-    {                                                                                                        \
-        NULL, 0, 0, false                                                                                    \
-    }
+#define BUF_INIT { NULL, 0, 0, false }
 
 //  Frees the memory; the buffer may be used again.
 void
-buf_clear (buf_t *self);
+    buf_clear (buf_t *self);
 
 //  Reserves `more` further bytes. False, and failed set: out of memory.
 bool
-buf_grow (buf_t *self, size_t more);
+    buf_grow (buf_t *self, size_t more);
 
 //  Empties the buffer and clears a failure, but keeps the memory.
 static inline void
@@ -74,7 +71,7 @@ buf_bytes (const buf_t *self)
 //  Like buf_add, but returns the memory of `bytes` to the system while it copies them, so that a large block
 //  is never held twice. They must have been allocated, and their content is undefined afterward.
 void
-buf_add_and_release (buf_t *self, bytes_t bytes);
+    buf_add_and_release (buf_t *self, bytes_t bytes);
 
 //  Like buf_reserve, for a buffer that may grow large. It returns the old block to the system while it moves
 //  the content, which realloc may not.
@@ -83,6 +80,6 @@ buf_reserve_and_release (buf_t *self, size_t more);
 
 //  Like buf_clear, for a buffer that may be large and is not needed again soon (see mem_discard).
 void
-buf_discard (buf_t *self);
+    buf_discard (buf_t *self);
 
 #endif

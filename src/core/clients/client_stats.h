@@ -26,21 +26,21 @@ typedef struct client_stats client_stats_t;
 
 //  most: maximum number of clients. NULL if out of memory. The caller owns it.
 client_stats_t *
-client_stats_new (uint32_t most);
+    client_stats_new (uint32_t most);
 void
-client_stats_destroy (client_stats_t **self_p);
+    client_stats_destroy (client_stats_t **self_p);
 
 //  Finds a client by its routing id; NULL: unknown. Valid until client_stats_touch.
 client_stat_t *
-client_stats_find (client_stats_t *self, bytes_t route);
+    client_stats_find (client_stats_t *self, bytes_t route);
 
 //  The same when a message was received; adds an unknown client, without address and messages.
 client_stat_t *
-client_stats_touch (client_stats_t *self, bytes_t route, uint64_t now);
+    client_stats_touch (client_stats_t *self, bytes_t route, uint64_t now);
 
 //  Iterates over all clients in no particular order: number 0, 1… NULL: no more. Removes clients that were
 //  silent for too long.
 const client_stat_t *
-client_stats_at (client_stats_t *self, uint32_t number, uint64_t now);
+    client_stats_at (client_stats_t *self, uint32_t number, uint64_t now);
 
 #endif

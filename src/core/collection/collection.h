@@ -106,7 +106,7 @@ struct collection_op {
     uint64_t wall;    // Unix time in milliseconds
     uint64_t *random; // State for hash_random
     buf_t *reply;
-    buf_t *patch;            // For commands that change a string
+    buf_t *patch; // For commands that change a string
     struct effects *effects; // NULL unless the map is watched
     size_t reply_max, value_max;
     collection_inputs_t pinned; // Set by collection_decode; zeros unless the command is replayed

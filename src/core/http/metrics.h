@@ -21,6 +21,6 @@ typedef struct {
 } metrics_t;
 
 void
-metrics_write (const metrics_t *self, bool openmetrics, buf_t *out);
+    metrics_write (const metrics_t *self, bool openmetrics, buf_t *out);
 
 #endif

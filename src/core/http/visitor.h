@@ -18,7 +18,7 @@ typedef struct {
 //  True if the client may have the page that it asks for. False: it was answered, or its password is being
 //  checked: then http_take returns it again.
 bool
-visitor_admit (const visitors_t *self, http_connection_t *client);
+    visitor_admit (const visitors_t *self, http_connection_t *client);
 
 //  The user of a client that was admitted; user_member if there are no users. NULL: it was removed since.
 const user_t *

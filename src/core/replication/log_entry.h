@@ -102,7 +102,7 @@ enum {
     LOG_CAUSE_ZRANGESTORE,
     LOG_CAUSE_STEP
 };
-#define LOG_CAUSE_CREATED 127 // Instead of an operation: the PUT creates an entry of a companion
+#define LOG_CAUSE_CREATED 127   // Instead of an operation: the PUT creates an entry of a companion
 //  Sets it, for the change that begins at that offset of out.
 void
 log_entry_cause (buf_t *out, size_t at, uint8_t cause);

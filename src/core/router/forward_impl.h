@@ -47,12 +47,12 @@ struct group {
     uint64_t since;            // When it was listed
     uint32_t pending;          // Records without a reply
     bool listed, closed;
-    bool whole;      // All replies in one message
-    bool singly;     // Each reply in a separate message
-    bool step;       // It holds one record of forward_step
+    bool whole;    // All replies in one message
+    bool singly;   // Each reply in a separate message
+    bool step;     // It holds one record of forward_step
     bool repeatable; // That step needs no session
-    uint64_t tag;    // Of that step
-    uint64_t said;   // Records in `replies`
+    uint64_t tag;  // Of that step
+    uint64_t said; // Records in `replies`
     buf_t replies;
     //  Set by WITH
     bool with_session;
@@ -115,17 +115,17 @@ typedef struct {
 
 static const record_policy_t record_policies[] = {
     //                             queued ordered retried urgent blocks window
-    [RECORD_ORDINARY] = { true, true, true, false, false, WINDOW_REQUESTS },
-    [RECORD_BLOCKING] = { true, false, true, false, true, WINDOW_NONE },
-    [RECORD_INTERNAL] = { false, true, true, true, false, WINDOW_STEPS },
-    [RECORD_INTERNAL_BLOCKING] = { false, false, true, true, true, WINDOW_NONE },
-    [RECORD_PASS_THROUGH] = { false, false, false, false, false, WINDOW_NONE },
-    [RECORD_DELEGATED] = { false, false, false, false, false, WINDOW_REQUESTS },
+    [RECORD_ORDINARY]          = { true,  true,   true,   false, false, WINDOW_REQUESTS },
+    [RECORD_BLOCKING]          = { true,  false,  true,   false, true,  WINDOW_NONE },
+    [RECORD_INTERNAL]          = { false, true,   true,   true,  false, WINDOW_STEPS },
+    [RECORD_INTERNAL_BLOCKING] = { false, false,  true,   true,  true,  WINDOW_NONE },
+    [RECORD_PASS_THROUGH]      = { false, false,  false,  false, false, WINDOW_NONE },
+    [RECORD_DELEGATED]         = { false, false,  false,  false, false, WINDOW_REQUESTS },
 };
 
 typedef enum {
-    RECORD_WAITING, // For earlier records in its queue, or for forward_give
-    RECORD_DUE,     // To be sent this turn
+    RECORD_WAITING,     // For earlier records in its queue, or for forward_give
+    RECORD_DUE,         // To be sent this turn
     RECORD_SENT,
     RECORD_HELD,        // Its run was interrupted, so it waits until an earlier record has ended
     RECORD_DELAYED,     // To be sent at `wake`
@@ -258,13 +258,13 @@ typedef struct {
 //  The state of forward_watch.c.
 typedef struct watcher watcher_t;
 typedef struct {
-    timer_heap_t timers;         // Of all watchers
-    hash_table_t by_cursor;      // Those without a request,
+    timer_heap_t timers;    // Of all watchers
+    hash_table_t by_cursor; // Those without a request,
     TAILQ_HEAD (, watcher) idle; // and the same, the oldest first
     uint64_t bytes;
     bool is_isolated; // See forward_set_isolated
-    uint32_t polls;   // In flight; they have a separate limit, so that they cannot displace requests
-    uint16_t *spans;  // Scratch space: two for each partition
+    uint32_t polls;  // In flight; they have a separate limit, so that they cannot displace requests
+    uint16_t *spans; // Scratch space: two for each partition
     buf_t scratch;
 } watchers_t;
 

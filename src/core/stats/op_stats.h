@@ -28,7 +28,7 @@ typedef struct {
     uint64_t time; // Nanoseconds
 } op_stats_op_t;
 
-_Static_assert(OP_LIMIT <= 64, "a bit for each operation");
+_Static_assert (OP_LIMIT <= 64, "a bit for each operation");
 
 typedef struct {
     op_stats_config_t config;
@@ -59,37 +59,37 @@ typedef struct {
 
 //  NULL without memory. The caller owns it.
 op_stats_t *
-op_stats_new (const op_stats_config_t *config);
+    op_stats_new (const op_stats_config_t *config);
 void
-op_stats_destroy (op_stats_t **self_p);
+    op_stats_destroy (op_stats_t **self_p);
 
 //  A message was received. client: its sender; must be valid until op_stats_answer or op_stats_pack.
 void
-op_stats_begin (op_stats_t *self, bytes_t client);
+    op_stats_begin (op_stats_t *self, bytes_t client);
 
 //  Records of the current group were executed.
 void
-op_stats_add (op_stats_t *self, const op_stats_run_t *run);
+    op_stats_add (op_stats_t *self, const op_stats_run_t *run);
 
 //  Ends the current group. Returns its duration in nanoseconds if a record is to be logged with
 //  op_stats_slow, otherwise 0.
 uint64_t
-op_stats_lap (op_stats_t *self);
+    op_stats_lap (op_stats_t *self);
 
 //  Logs a slow record; sets its at, took, group and sender.
 void
-op_stats_slow (op_stats_t *self, slow_log_record_t *record, uint64_t took, uint32_t group, uint64_t wall);
+    op_stats_slow (op_stats_t *self, slow_log_record_t *record, uint64_t took, uint32_t group, uint64_t wall);
 
 //  The reply to the message is being sent.
 void
-op_stats_answer (op_stats_t *self);
+    op_stats_answer (op_stats_t *self);
 
 //  The reply to the message is delayed: stores what op_stats_answer_later needs when it is sent.
 #define OP_STATS_PACKED_MAX (8 + 5 * OP_LIMIT)
 size_t
-op_stats_pack (op_stats_t *self, uint8_t packed[OP_STATS_PACKED_MAX]);
+    op_stats_pack (op_stats_t *self, uint8_t packed[OP_STATS_PACKED_MAX]);
 void
-op_stats_answer_later (op_stats_t *self, bytes_t packed);
+    op_stats_answer_later (op_stats_t *self, bytes_t packed);
 
 //  Statuses that are not failures.
 static inline bool
@@ -101,7 +101,7 @@ op_stats_is_decided (unsigned status)
 
 //  Chooses the distance to the next sample at random, so that regular access patterns are sampled fairly.
 void
-op_stats_set_sample (op_stats_t *self);
+    op_stats_set_sample (op_stats_t *self);
 
 //  Counts executed records. If one of them is to be sampled, returns its number, from 1: call hot_keys_add
 //  for it, and then this function again for the records after it. 0: none.

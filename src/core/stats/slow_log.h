@@ -35,21 +35,21 @@ typedef struct slow_log slow_log_t;
 
 //  NULL without memory. The caller owns it.
 slow_log_t *
-slow_log_new (void);
+    slow_log_new (void);
 void
-slow_log_destroy (slow_log_t **self_p);
+    slow_log_destroy (slow_log_t **self_p);
 
 //  Adds a copy of a record in place of the oldest. Sets its number and key_size unless they are given. The
 //  record is dropped if memory runs out.
 void
-slow_log_add (slow_log_t *self, const slow_log_record_t *record);
+    slow_log_add (slow_log_t *self, const slow_log_record_t *record);
 
 //  The number of records, and one of them; 0: the newest. Valid until the next slow_log_add. A log that is
 //  NULL is empty.
 uint32_t
-slow_log_count (const slow_log_t *self);
+    slow_log_count (const slow_log_t *self);
 slow_log_record_t
-slow_log_at (const slow_log_t *self, uint32_t at);
+    slow_log_at (const slow_log_t *self, uint32_t at);
 
 //  Appends an argument to a record's words. `prefix` is as much as is known of its `size` bytes. Arguments
 //  that may contain stored data are private.

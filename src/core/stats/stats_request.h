@@ -24,10 +24,10 @@ typedef struct {
 
 //  Formats bytes as hex, terminated by a zero and truncated to the room. Returns text.
 const char *
-stats_request_hex (bytes_t bytes, char *text, size_t room);
+    stats_request_hex (bytes_t bytes, char *text, size_t room);
 
 //  False: invalid request, see *why.
 bool
-stats_request_decode (const request_t *request, stats_request_t *decoded, const char **why);
+    stats_request_decode (const request_t *request, stats_request_t *decoded, const char **why);
 
 #endif

@@ -67,11 +67,11 @@ typedef struct {
 } stats_table_info_t;
 
 stats_table_info_t
-stats_table_info (stats_table_id_t which);
+    stats_table_info (stats_table_id_t which);
 
 //  STATS_TABLE_NONE if unknown.
 stats_table_id_t
-stats_table_find (bytes_t word);
+    stats_table_find (bytes_t word);
 
 //  Parameters of histograms in tables: precision 3.2 %, up to 18 minutes in nanoseconds.
 #define STATS_TABLE_BITS 4
@@ -89,38 +89,38 @@ typedef struct stats_table stats_table_t;
 
 //  most: maximum number of rows; 0: the limit in stats_table.def; UINT32_MAX: all. NULL if out of memory.
 stats_table_t *
-stats_table_new (stats_table_id_t which, uint32_t most);
+    stats_table_new (stats_table_id_t which, uint32_t most);
 void
-stats_table_destroy (stats_table_t **self_p);
+    stats_table_destroy (stats_table_t **self_p);
 
 stats_table_id_t
-stats_table_which (const stats_table_t *self);
+    stats_table_which (const stats_table_t *self);
 
 //  Adds a copy of a row; cells are in the order of the columns. False: out of memory.
 bool
-stats_table_add (stats_table_t *self, const cell_t *cells);
+    stats_table_add (stats_table_t *self, const cell_t *cells);
 
 //  Marks that rows were omitted, all of them after the added ones (for tables sorted by id).
 void
-stats_table_more (stats_table_t *self);
+    stats_table_more (stats_table_t *self);
 
 //  Merges rows from the output of stats_table_encode, alone or within a larger map. False: malformed, or out
 //  of memory; earlier rows are already merged.
 bool
-stats_table_merge (stats_table_t *self, bytes_t encoded);
+    stats_table_merge (stats_table_t *self, bytes_t encoded);
 
 //  Merges rows with equal ids, sorts them, and drops rows beyond the limit. Returns the number of rows, for
 //  stats_table_row.
 uint32_t
-stats_table_settle (stats_table_t *self);
+    stats_table_settle (stats_table_t *self);
 const cell_t *
-stats_table_row (const stats_table_t *self, uint32_t row);
+    stats_table_row (const stats_table_t *self, uint32_t row);
 bool
-stats_table_has_more (const stats_table_t *self);
+    stats_table_has_more (const stats_table_t *self);
 
 //  Calls stats_table_settle, then appends two pairs of a map: "rows" and "more".
 #define STATS_TABLE_PAIRS 2
 void
-stats_table_encode (stats_table_t *self, buf_t *out);
+    stats_table_encode (stats_table_t *self, buf_t *out);
 
 #endif

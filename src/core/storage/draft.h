@@ -18,7 +18,7 @@ typedef struct {
     buf_t nodes;
     uint32_t count;
     key_index_t seen;
-    size_t bytes_max;  // Nodes that would exceed it are left out
+    size_t bytes_max; // Nodes that would exceed it are left out
     size_t page_bytes; // Nodes that would exceed it get nil for a value; 0: none does
     bool has_page;     // Every page has at least one node, however large
     bool is_incomplete;
@@ -30,10 +30,10 @@ typedef struct draft {
     struct partition *part;
     bytes_t map;
     companion_name_t name;
-    store_t *store;                  // The companion's; NULL: not looked up, or there is none
-    draft_trace_t *trace;            // May be NULL
+    store_t *store;       // The companion's; NULL: not looked up, or there is none
+    draft_trace_t *trace; // May be NULL
     const struct past_version *past; // If not NULL, nodes are read as they were then
-    bool lacks;                      // In a sandbox: a node has not been fetched yet
+    bool lacks;           // In a sandbox: a node has not been fetched yet
 } tree_draft_t;
 
 //  Prepares `pages` for a collection of that map. `version` is the earliest that its changes can get.

@@ -45,11 +45,11 @@ typedef struct op_context {
     uint64_t group_bytes;   // Then: total size of stored values
     bool logs_values;       // Then: a new TTL is logged with its value for watchers, as far as there is room
     bool has_logged_value;
-    size_t change_at;   // Then: offset of the last change in the log
-    size_t entry_at;    // Offset of the entry in the log
-    size_t result_room; // Space reserved for the result in the entry
+    size_t change_at;       // Then: offset of the last change in the log
+    size_t entry_at;        // Offset of the entry in the log
+    size_t result_room;     // Space reserved for the result in the entry
     request_key_t request_key;
-    intent_conflict_t conflict;                        // Set when intents_allow returns false
+    intent_conflict_t conflict; // Set when intents_allow returns false
     void (*const *handlers) (struct op_context *call); // For RUN: those of op.def, by operation
 } op_context_t;
 

@@ -73,11 +73,11 @@ struct storage {
     uint64_t alarm_bytes;     // Size of the last write that memory.limit refused
     uint64_t alarm_map_bytes; // And of the last one that a map's limit refused
     //  Feed of committed changes
-    change_feed_t *feed;          // NULL: none
-    bool feed_all;                // Of all maps, not only of those with events
-    bool feeding;                 // Any changes at all
-    op_stats_t *op_stats;         // NULL: no statistics beside stats
-    store_tally_t *tallies;       // By local partition
+    change_feed_t *feed;    // NULL: none
+    bool feed_all;          // Of all maps, not only of those with events
+    bool feeding;           // Any changes at all
+    op_stats_t *op_stats;   // NULL: no statistics beside stats
+    store_tally_t *tallies; // By local partition
     struct queue_tracker *queues; // NULL without op_stats
     //  Housekeeping
     store_cursor_t look;    // Searches for large entries

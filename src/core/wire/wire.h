@@ -129,7 +129,7 @@ typedef struct {
 
 #define WIRE_TTL_MAX (UINT64_C (100) * 366 * 24 * 3600 * 1000) // 100 years, without the option `far`
 #define WIRE_WAIT_MAX 2000                                     // Milliseconds that a WAIT is parked at most
-#define WIRE_TAKE_MAX 1000                                     // Elements of one blocking pop
+#define WIRE_TAKE_MAX 1000 // Elements of one blocking pop
 #define WIRE_FAR_LEVEL FEATURE_FAR_EXPIRY
 
 //  Options of one record, decoded.
@@ -261,7 +261,7 @@ void
 wire_reply (buf_t *out, uint64_t id, unsigned status, value_t value, uint64_t version, const meta_t *meta);
 //  The same for a successful reply with a large encoded value, which is freed while it is being copied.
 void
-wire_reply_and_discard (buf_t *out, uint64_t id, buf_t *tree, uint64_t version);
+    wire_reply_and_discard (buf_t *out, uint64_t id, buf_t *tree, uint64_t version);
 
 //  Adds the result of options_list_ignored to the reply with this ID, if that is the only one at out[from…].
 void

@@ -278,7 +278,7 @@ TEST_LOOP (elements_are_reported_only_on_request_and_from_level_4, 3, 5)
     s_view->level = (uint8_t) _i;
     s_publish_view ();
     s_open (NULL, OPT_elements);
-    strcpy (cursor, s_got.cursor);
+    memcpy (cursor, s_got.cursor, sizeof cursor);
     rig_command (&s_rig, "SADD k a b");
     rig_command (&s_rig, "SPOP k");
     s_expect ("collection k=set collection k=set");

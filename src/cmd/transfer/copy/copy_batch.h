@@ -48,43 +48,43 @@ typedef struct {
 
 //  Copies an entry into the batch, without the fields from `continued` on. Returns false if out of memory.
 bool
-copy_batch_add (copy_batch_t *self, const copy_entry_t *entry);
+    copy_batch_add (copy_batch_t *self, const copy_entry_t *entry);
 
 //  The result points into the batch, and is valid until the batch changes.
 copy_entry_t
-copy_batch_get (const copy_batch_t *self, uint32_t position);
+    copy_batch_get (const copy_batch_t *self, uint32_t position);
 
 //  Returns true if the batch should be written before more is added.
 bool
-copy_batch_is_full (const copy_batch_t *self);
+    copy_batch_is_full (const copy_batch_t *self);
 
 //  Keeps only the last entry for each key, so that the entries can be written in any order. Returns false if
 //  out of memory.
 bool
-copy_batch_deduplicate (copy_batch_t *self, const hash_secret_t *secret);
+    copy_batch_deduplicate (copy_batch_t *self, const hash_secret_t *secret);
 
 //  Returns the position of a key, or KEY_INDEX_NONE. It requires copy_batch_deduplicate first.
 uint32_t
-copy_batch_find (const copy_batch_t *self, bytes_t key);
+    copy_batch_find (const copy_batch_t *self, bytes_t key);
 
 //  Removes all entries. The memory is kept unless a large value has inflated it.
 void
-copy_batch_reset (copy_batch_t *self);
+    copy_batch_reset (copy_batch_t *self);
 
 //  Frees the memory. The batch can be used again.
 void
-copy_batch_clear (copy_batch_t *self);
+    copy_batch_clear (copy_batch_t *self);
 
 //  Converts a TTL in milliseconds into expires_at. A negative TTL means none, and one above the limit of 100
 //  years is shortened.
 uint64_t
-copy_expiry (int64_t ttl_ms, uint64_t now);
+    copy_expiry (int64_t ttl_ms, uint64_t now);
 
 //  Returns how the target's entry differs from the source's, or NULL if they agree. The two were read at
 //  different moments, so expiry times may differ by `tolerance` milliseconds, and an entry that is about to
 //  expire may be missing from either side.
 const char *
-copy_compare (const copy_entry_t *source, const copy_entry_t *target, uint64_t now, uint64_t tolerance);
+    copy_compare (const copy_entry_t *source, const copy_entry_t *target, uint64_t now, uint64_t tolerance);
 
 //  Summarizes a set of entries, whatever their order. Initialize with zeros.
 typedef struct {
@@ -93,6 +93,6 @@ typedef struct {
 } copy_digest_t;
 
 void
-copy_digest_add (copy_digest_t *self, const copy_entry_t *entry);
+    copy_digest_add (copy_digest_t *self, const copy_entry_t *entry);
 
 #endif

@@ -26,8 +26,8 @@ typedef struct {
 
 //  Reads the keys. Those that hold strings are reported as missing.
 bool
-copy_read_collections (const copy_connection_t *connection, const copy_batch_t *keys,
-                       const copy_read_options_t *options, copy_entry_fn *visit, void *arg,
-                       copy_error_t *error);
+    copy_read_collections (const copy_connection_t *connection, const copy_batch_t *keys,
+                           const copy_read_options_t *options, copy_entry_fn *visit, void *arg,
+                           copy_error_t *error);
 
 #endif

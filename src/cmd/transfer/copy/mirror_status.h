@@ -20,14 +20,14 @@ typedef struct {
 //  Returns how many milliseconds of the source's changes the target may lack. An idle mirror has no lag,
 //  unless the source has been silent for too long.
 uint64_t
-mirror_status_lag (const mirror_status_t *self, uint64_t now);
+    mirror_status_lag (const mirror_status_t *self, uint64_t now);
 
 //  Records that the mirror is no longer idle, so its lag grows from its present value.
 void
-mirror_status_set_busy (mirror_status_t *self, uint64_t now);
+    mirror_status_set_busy (mirror_status_t *self, uint64_t now);
 
 //  Appends the metrics in Prometheus's text format.
 void
-mirror_status_write_metrics (const mirror_status_t *maps, size_t count, uint64_t now, buf_t *out);
+    mirror_status_write_metrics (const mirror_status_t *maps, size_t count, uint64_t now, buf_t *out);
 
 #endif

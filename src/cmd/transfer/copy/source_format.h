@@ -7,7 +7,7 @@
 
 //  Returns the value of a field in a reply to INFO. It is empty if there is no such field.
 bytes_t
-source_info_field (bytes_t info, const char *name);
+    source_info_field (bytes_t info, const char *name);
 
 //  Returns the value of a numeric field, or 0.
 uint64_t
@@ -28,16 +28,16 @@ typedef struct {
 
 //  Finds the next database in a reply to INFO, and removes everything up to it. Returns false at the end.
 bool
-source_info_next_database (bytes_t *info, source_database_t *database);
+    source_info_next_database (bytes_t *info, source_database_t *database);
 
 //  Classifies an error reply. Returns a status, and sets *advice to the cause and its remedy.
 int
-source_error_status (bytes_t reply, const char **advice);
+    source_error_status (bytes_t reply, const char **advice);
 
 //  Decodes a reply to `DM.GET ... RW`. *expires_at is a Unix time in milliseconds, or 0 for no TTL. Returns
 //  false if the reply is malformed.
 bool
-source_olric_entry (bytes_t reply, bytes_t *value, uint64_t *expires_at);
+    source_olric_entry (bytes_t reply, bytes_t *value, uint64_t *expires_at);
 
 //  Olric stores a partition in numbered tables, and a cursor is a table's number times the table size, plus
 //  an offset. When compaction has left a gap in the numbers, Olric 0.7 returns the cursor that follows the

@@ -19,13 +19,11 @@ enum {
 };
 
 //  Values from the node's process (STATS process) and its entries (STATS).
-#define INFO_FACTS(FACT)                                                                                     \
-    FACT (pid)                                                                                               \
-    FACT (cores)                                                                                             \
-    FACT (uptime_ms) FACT (rss_bytes) FACT (rss_max_bytes) FACT (cpu_user_ms) FACT (cpu_system_ms)           \
-        FACT (entries) FACT (data_bytes) FACT (used_bytes) FACT (index_bytes) FACT (reserved_bytes)          \
-            FACT (expiring) FACT (expired) FACT (idled) FACT (evicted) FACT (get_hits) FACT (get_misses)     \
-                FACT (records) FACT (files_max)
+#define INFO_FACTS(FACT)                                                                       \
+    FACT (pid) FACT (cores) FACT (uptime_ms) FACT (rss_bytes) FACT (rss_max_bytes)             \
+    FACT (cpu_user_ms) FACT (cpu_system_ms) FACT (entries) FACT (data_bytes) FACT (used_bytes) \
+    FACT (index_bytes) FACT (reserved_bytes) FACT (expiring) FACT (expired) FACT (idled)       \
+    FACT (evicted) FACT (get_hits) FACT (get_misses) FACT (records) FACT (files_max)
 
 typedef struct {
 #define FACT(name) uint64_t name;
@@ -49,7 +47,7 @@ typedef struct {
 } info_errors_t;
 
 void
-info_count_errors (info_errors_t *self, const char *text, uint64_t count);
+    info_count_errors (info_errors_t *self, const char *text, uint64_t count);
 
 //  Totals at one moment, from which the instantaneous rates are computed.
 typedef struct {
@@ -62,8 +60,8 @@ typedef struct {
     const char *version; // Of zgrid; "": not shown
     const char *run_id;
     const char *waiting; // Why the node does not serve yet; NULL: it serves
-    bool clustered;      // This node presents itself as a Redis cluster
-    bool slots;          // CLUSTER SLOTS is available
+    bool clustered; // This node presents itself as a Redis cluster
+    bool slots;     // CLUSTER SLOTS is available
     uint32_t port;
     int64_t wall;     // Milliseconds since 1970
     uint64_t started; // The same
@@ -75,21 +73,21 @@ typedef struct {
     const char *policy; // Redis's name of the eviction policy
     bool persists;
     info_errors_t error_codes;
-    info_sample_t recent;           // The increase of each total, and the time that it took
+    info_sample_t recent; // The increase of each total, and the time that it took
     const command_stat_t *commands; // In the order of `commands`; NULL: there are none
 } info_gateway_t;
 
 //  Reads a reply of STATS into facts; unknown names are ignored, unreadable values stay 0.
 void
-info_read (info_facts_t *facts, bytes_t tree);
+    info_read (info_facts_t *facts, bytes_t tree);
 
 //  The sections that a word selects, as bits, in any case: a section, "default", "all" or "everything". 0:
 //  unknown.
 uint32_t
-info_section (bytes_t word);
+    info_section (bytes_t word);
 
 //  Appends the selected sections.
 void
-info_write (const info_facts_t *facts, const info_gateway_t *gateway, uint32_t sections, buf_t *out);
+    info_write (const info_facts_t *facts, const info_gateway_t *gateway, uint32_t sections, buf_t *out);
 
 #endif

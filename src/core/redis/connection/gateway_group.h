@@ -37,14 +37,14 @@ typedef struct {
     _Atomic uint64_t slow_since, samples_since; // SLOWLOG RESET and LATENCY RESET, Unix time in milliseconds
     _Atomic uint64_t last_slow,
         last_slow_reset;                    // Numbers of slow commands: the newest, and that at the reset
-    _Atomic uint64_t start;                 // See intent_name_t; 0 before the first gateway exists
-    _Atomic uint32_t long_scripts;          // On the script thread, or waiting for it
-    _Atomic bool is_stopping;               // That thread is being stopped, which ends its scripts
-    _Atomic uint64_t log_second, log_lines; // Lines of redis.log in that second
-    _Atomic uint32_t watchers[64];          // By database, the gateways whose tracking uses its events
+    _Atomic uint64_t start;                     // See intent_name_t; 0 before the first gateway exists
+    _Atomic uint32_t long_scripts;              // On the script thread, or waiting for it
+    _Atomic bool is_stopping;                   // That thread is being stopped, which ends its scripts
+    _Atomic uint64_t log_second, log_lines;     // Lines of redis.log in that second
+    _Atomic uint32_t watchers[64];              // By database, the gateways whose tracking uses its events
     _Atomic uint32_t tickets, tickets_by_key[4096]; // Of blocked clients (ticket_wait.h)
-    _Atomic bool has_widened_events;                // Tracking has turned on all events of database 0
-    _Atomic uint64_t *queued_ms;                    // See committer_config_t
+    _Atomic bool has_widened_events;            // Tracking has turned on all events of database 0
+    _Atomic uint64_t *queued_ms;                // See committer_config_t
     committer_locks_t locks;
     working_memory_t working_memory;
     subscriptions_totals_t subscriptions;
@@ -55,14 +55,14 @@ typedef struct {
 
 //  Frees the notices that were never delivered.
 void
-gateway_group_clear (gateway_group_t *self);
+    gateway_group_clear (gateway_group_t *self);
 
 //  Adds a notice, from any thread. Returns true if the inbox's gateway has to be woken.
 bool
-gateway_inbox_post (gateway_inbox_t *self, uint64_t connection, uint64_t databases, bytes_t keys);
+    gateway_inbox_post (gateway_inbox_t *self, uint64_t connection, uint64_t databases, bytes_t keys);
 //  Removes all notices and returns them, oldest first. The caller frees each with mem_free.
 gateway_notice_t *
-gateway_inbox_take (gateway_inbox_t *self);
+    gateway_inbox_take (gateway_inbox_t *self);
 
 //  Counts the tickets for this key, and for others with a similar hash.
 static inline _Atomic uint32_t *

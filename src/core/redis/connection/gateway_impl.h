@@ -17,8 +17,8 @@
 #include "base/lazy_free.h"
 
 #define GATEWAY_SPARE_REQUESTS 4096
-#define GATEWAY_PROTOCOLS 2      // RESP 2 and 3
-#define GATEWAY_READ_REMOTE (-1) // gateway_found_t.status
+#define GATEWAY_PROTOCOLS 2                      // RESP 2 and 3
+#define GATEWAY_READ_REMOTE (-1)                 // gateway_found_t.status
 
 #define GATEWAY_WINDOWS 16 // Queued records, in windows, including the one in flight
 
@@ -89,11 +89,11 @@ struct gateway {
     blocking_t blocking;
     celery_results_t celery_results;
     deliveries_t deliveries;
-    buf_t words;              // The value of a QUERY or UPDATE that is being sent
+    buf_t words;             // The value of a QUERY or UPDATE that is being sent
     uint64_t upgrading_until; // Until then, other members may still be below the level of collections
-    bool lacks_collections;   // Set in a sandbox, which has no view
-    unsigned sandbox_level;   // The format level, in a sandbox
-    hash_secret_t secret;     // For tables of keys that clients choose
+    bool lacks_collections;  // Set in a sandbox, which has no view
+    unsigned sandbox_level;  // The format level, in a sandbox
+    hash_secret_t secret;    // For tables of keys that clients choose
     pause_t pause;
     char **tuned; // Values that CONFIG SET has stored, by setting; NULL: none
     uint32_t tuned_count;
@@ -101,8 +101,8 @@ struct gateway {
     const users_t *users; // NULL: there are none, and the password of the configuration holds
     uint64_t users_changes;
     info_errors_t error_codes;
-    info_sample_t samples[2];          // The last one and the one before it, at least a second apart
-    uint64_t probe_at;                 // When a plain INFO looks at all databases again
+    info_sample_t samples[2]; // The last one and the one before it, at least a second apart
+    uint64_t probe_at;        // When a plain INFO looks at all databases again
     sentinel_master_t sentinel_master; // The last one that was announced
 };
 

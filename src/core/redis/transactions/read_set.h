@@ -88,6 +88,6 @@ read_key_watches_absence (const read_key_t *key)
 
 //  Removes all keys, but keeps small tables for the next use.
 void
-read_set_reset (read_set_t *self);
+    read_set_reset (read_set_t *self);
 
 #endif
