@@ -123,8 +123,7 @@ def imports_a_busy_list_whole(_, target):
 
 
 def open_queue(side, stack):
-    url = "zgrids://%s/?key=%s&ca=%s/tls.crt" % (side.endpoint, side.admin, side.keys)
-    return stack.enter_context(zgrid.connect(url)).map("work", codec="text").queue("jobs", lease=600)
+    return stack.enter_context(zgrid.connect(side.url)).map("work", codec="text").queue("jobs", lease=600)
 
 
 def lease_some(queue, name):
@@ -171,6 +170,32 @@ def switches_over(source, target):
         check(drain(new) == ["early", "a1", "a3", "b1", "b3", "b2", "b4"], "the jobs after promote")
 
 
+def reports_what_is_missing(source, target):
+    source.send([("DM.PUT", "cache", "key:%d" % number, "value", "EX", 5000) for number in range(3)])
+    with Mirror(source, target, "cache") as mirror:
+        wait("the keys arrive", lambda: len(target.entries("cache")) == 3, 60)
+        mirror.stop()
+    target.tool("--map", "cache", "del", "key:0")
+    Mirror(source, target, "cache", "--finish").ends(1, "MISMATCH", "lacks 1 of the keys in map cache")
+    with zgrid.connect(source.url) as grid:
+        target.tool("--map", "zgrid.mirror", "put", "cache", grid.map("cache").watch(snapshot=True).cursor)
+    for _ in range(2):
+        Tool("-s", target.endpoint, "--key", target.admin, "promote", "cache").ends(6, None, "map cache lacks keys")
+    Mirror(source, target, "cache", "--finish").ends(1, "EXISTS", "zgrid promote")
+
+
+def keeps_delayed_jobs_that_the_queue_refuses(source, target):
+    with zgrid.connect(source.url) as grid, Mirror(source, target, "full") as mirror:
+        queue = grid.map("full").queue("jobs")
+        queue.push(b"1", b"2", b"3", delay=0.001)
+        mirror.until("the jobs arrive", lambda: target.entries("full"))
+        delayed = target.entries("full")
+        target.tool("map", "set", "full", "max_bytes", "1")
+        wait("a job is due", lambda: queue.take(timeout=0), 60)
+        mirror.until("the target refuses the queue", lambda: "Retrying" in mirror.errors)
+        check(target.entries("full") == delayed, "the delayed jobs are gone")
+
+
 def scenario():
     with tempfile.TemporaryDirectory() as directory, Side(directory, "source", ["read:*", "monitor"]) as source, \
             Side(directory, "target", ["read,write:*", "lock:zgrid.mirror"]) as target:
@@ -180,7 +205,8 @@ def scenario():
             mirror.converges("the snapshot arrives")
             repeats_changes(source, target, mirror)
             mirror.stop()
-        for test in keeps_a_busy_list_whole, switches_over, imports_a_busy_list_whole:
+        for test in (keeps_a_busy_list_whole, switches_over, reports_what_is_missing, keeps_delayed_jobs_that_the_queue_refuses,
+                     imports_a_busy_list_whole):
             say(test.__name__)
             test(source, target)
 

@@ -26,6 +26,7 @@ class Side:
             self.login = dict(line.split() for line in file)
         self.flags = ["--client", "tcp://" + self.endpoint, "--set", "node.keys=" + self.keys, "--set", "storage.actors=1",
                       "--set", "cluster.partitions=8", "--set", "log.level=error", *flags]
+        self.url = "zgrids://%s/?key=%s&ca=%s/tls.crt" % (self.endpoint, self.admin, self.keys)
         self.data, self.process = os.path.join(directory, name + "-data"), None
 
     def __enter__(self):

@@ -4,14 +4,19 @@
 
 #include <inttypes.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "host/clocks.h"
+#include "base/mem.h"
+#include "watch/watch_cursor.h"
 #include "zgrid-mirror-jobs.h"
 #include "zgrid-mirror-map.h"
 
 #define QUIET_MS 1000
 #define REPLY_WAIT_MS 5000
 #define LOCK_WAIT_MS 30000
+#define MARK_PROMOTED MIRROR_FINISHED " by promote"
+#define MARK_INCOMPLETE MIRROR_FINISHED " by promote during the first copy"
 
 static bool
 s_check_state (copy_target_t *target, int status)
@@ -24,7 +29,12 @@ s_check_state (copy_target_t *target, int status)
 //  Finding out whether the target has everything
 
 typedef struct {
-    bool is_finished;
+    int64_t all, without_ttl;
+} s_counts_t;
+
+typedef struct {
+    bool is_finished, was_promoted;
+    s_counts_t found;     // In the target
     zgrid_watch_t *watch; // NULL if the saved cursor is not usable yet
 } s_probe_t;
 
@@ -42,7 +52,8 @@ s_open_probe (s_probe_t *self, zgrid_client_t *source, copy_target_t *target, co
     options.heartbeat_ms = QUIET_MS / 4;
     options.batch = COPY_BATCH_ENTRIES;
     options.elements = true;
-    self->is_finished = cursor && strcmp (cursor, MIRROR_FINISHED) == 0;
+    self->is_finished = mirror_is_finished_mark (entry.value);
+    self->was_promoted = self->is_finished && entry.value.size > strlen (MIRROR_FINISHED);
     if (cursor && !self->is_finished)
         self->watch = zgrid_watch_start (source, map, &options);
     free (cursor);
@@ -67,38 +78,68 @@ s_stays_quiet (zgrid_watch_t *watch, uint64_t until)
     }
 }
 
-//  Counts the keys that have no TTL. Keys may expire between two requests, so the order of the requests
-//  decides whether the result is a lower or an upper bound.
-static int
-s_count_lasting (zgrid_client_t *client, const char *map, bool is_upper_bound, int64_t *count)
+//  Keys may expire between the two requests, so their order decides whether the number of keys without a TTL
+//  is a lower or an upper bound.
+static bool
+s_count (zgrid_client_t *client, const char *map, bool is_upper_bound, s_counts_t *counts)
 {
     zgrid_options_t options = ZGRID_OPTIONS_INIT;
-    zgrid_entry_t reply;
-    int status = ZGRID_OK;
-    *count = 0;
-    for (unsigned step = 0; status == ZGRID_OK && step < 2; step++) {
+    int64_t sizes[2] = { 0, 0 };
+    for (unsigned step = 0; step < 2; step++) {
+        zgrid_entry_t reply;
         options.want_ttl = step == is_upper_bound;
-        status = zgrid_client_call (client, "SIZE", map, NULL, NULL, &options, &reply);
-        *count += options.want_ttl ? -reply.integer : reply.integer;
+        if (zgrid_client_call (client, "SIZE", map, NULL, NULL, &options, &reply) != ZGRID_OK)
+            return false;
+        sizes[options.want_ttl] = reply.integer;
     }
-    return status;
+    *counts = (s_counts_t) { sizes[0], sizes[0] - sizes[1] };
+    return true;
+}
+
+//  The source is counted a second after the target, so that expiry cannot make the target look smaller.
+static bool
+s_compare_counts (zgrid_client_t *source, copy_error_t *error, const char *map, s_counts_t found,
+                  const char **waits_for)
+{
+    s_counts_t wanted;
+    if (!s_count (source, map, false, &wanted)) {
+        *waits_for = map;
+        return true;
+    }
+    int64_t missing = MAX (wanted.all - found.all, wanted.without_ttl - found.without_ttl);
+    return missing <= 0
+           || copy_fail (error, ZGRID_MISMATCH,
+                         "the target lacks %" PRId64
+                         " of the keys in map %s, because it has evicted, deleted "
+                         "or refused them; check its limits, and run `zgrid --map " MIRROR_STATE_MAP
+                         " del %s` there to copy the map again, or `zgrid promote` to do without them",
+                         missing, map, map);
 }
 
 static bool
-s_compare_counts (zgrid_client_t *source, copy_target_t *target, const char *map, const char **waits_for)
+s_examine (s_probe_t *probes, zgrid_client_t *source, copy_target_t *target, const char *const *maps,
+           size_t count, const char **waits_for)
 {
-    int64_t wanted, found;
-    if (s_count_lasting (source, map, false, &wanted) != ZGRID_OK
-        || s_count_lasting (target->client, map, true, &found) != ZGRID_OK)
-        *waits_for = map;
-    return *waits_for || found >= wanted
-           || copy_fail (target->error, ZGRID_MISMATCH,
-                         "the target lacks %" PRId64
-                         " of the keys in map %s, because it has evicted, deleted or refused "
-                         "them; check its limits, and run `zgrid --map " MIRROR_STATE_MAP
-                         " del %s` there to copy the "
-                         "map again, or `zgrid promote` to do without them",
-                         wanted - found, map, map);
+    for (size_t at = 0; !*waits_for && at < count; at++) {
+        s_open_probe (&probes[at], source, target, maps[at]);
+        if (probes[at].was_promoted)
+            return copy_fail (target->error, ZGRID_EXISTS,
+                              "map %s was taken over with `zgrid promote`, so it cannot be compared with the "
+                              "source any more",
+                              maps[at]);
+        if (!probes[at].is_finished
+            && !(probes[at].watch && s_count (target->client, maps[at], true, &probes[at].found)))
+            *waits_for = maps[at];
+    }
+    uint64_t until = clocks_ms (CLOCK_MONOTONIC) + QUIET_MS;
+    for (size_t at = 0; !*waits_for && at < count; at++)
+        if (probes[at].watch && !s_stays_quiet (probes[at].watch, until))
+            *waits_for = maps[at];
+    for (size_t at = 0; !*waits_for && at < count; at++)
+        if (probes[at].watch
+            && !s_compare_counts (source, target->error, maps[at], probes[at].found, waits_for))
+            return false;
+    return true;
 }
 
 bool
@@ -106,66 +147,90 @@ mirror_find_incomplete (zgrid_client_t *source, copy_target_t *target, const cha
                         const char **waits_for)
 {
     s_probe_t *probes = calloc (count + 1, sizeof *probes);
-    bool good = probes || copy_out_of_memory (target->error);
     *waits_for = NULL;
-    for (size_t at = 0; good && at < count; at++)
-        s_open_probe (&probes[at], source, target, maps[at]);
-    //  The counts come first, so that the watches show whether they are still true.
-    uint64_t until = clocks_ms (CLOCK_MONOTONIC) + QUIET_MS;
-    copy_error_t *error = target->error, shortage = { .status = ZGRID_OK };
-    target->error = &shortage;
-    for (size_t at = 0; good && !*waits_for && at < count; at++)
-        if (!probes[at].is_finished && !s_compare_counts (source, target, maps[at], waits_for))
-            break;
-    target->error = error;
-    for (size_t at = 0; good && !*waits_for && at < count; at++)
-        if (!probes[at].is_finished && !(probes[at].watch && s_stays_quiet (probes[at].watch, until)))
-            *waits_for = maps[at];
-    for (size_t at = 0; good && at < count; at++)
+    if (!probes)
+        return copy_out_of_memory (target->error);
+    bool good = s_examine (probes, source, target, maps, count, waits_for);
+    for (size_t at = 0; at < count; at++)
         zgrid_watch_destroy (&probes[at].watch);
     free (probes);
-    return good
-           && (*waits_for || shortage.status == ZGRID_OK
-               || copy_fail (error, shortage.status, "%s", shortage.text));
+    return good;
 }
 
 //  ------------------------------------------------------------------------------------------------
 //  Taking over
 
+static bool
+s_is_past_snapshot (bytes_t text)
+{
+    watch_cursor_t *cursor;
+    bool is_past = watch_cursor_decode (text, &cursor) == ZGRID_OK;
+    for (uint32_t at = 0; is_past && at < cursor->count; at++)
+        is_past = !cursor->spans[at].in_snapshot;
+    mem_free (cursor);
+    return is_past;
+}
+
+//  Replaces a map's cursor by a mark, unless that has been done.
+static bool
+s_mark (copy_target_t *target, const char *map, bool is_verified, bool *is_incomplete)
+{
+    zgrid_entry_t entry = { .status = ZGRID_OK };
+    int status = zgrid_client_get (target->client, MIRROR_STATE_MAP, zgrid_str (map), NULL, &entry);
+    if (status != ZGRID_NOTFOUND && !s_check_state (target, status))
+        return false;
+    bytes_t text = bytes_of (entry.value.data, entry.value.size);
+    if (mirror_is_finished_mark (entry.value)) {
+        *is_incomplete = bytes_is (text, MARK_INCOMPLETE);
+        return true;
+    }
+    *is_incomplete = !is_verified && !s_is_past_snapshot (text);
+    const char *mark = is_verified ? MIRROR_FINISHED : *is_incomplete ? MARK_INCOMPLETE : MARK_PROMOTED;
+    return s_check_state (target, zgrid_client_put_str (target->client, MIRROR_STATE_MAP, map, mark));
+}
+
 //  A mirror releases the lock when it sees the mark, so nothing is written to the map afterward.
 static bool
-s_return_jobs (copy_target_t *target, const char *map, uint64_t *jobs)
+s_return_jobs (copy_target_t *target, const char *map, uint64_t *returned, uint64_t *lost)
 {
     uint64_t token;
     if (!s_check_state (target, zgrid_client_lock (target->client, MIRROR_STATE_MAP, zgrid_str (map),
                                                    LOCK_WAIT_MS, LOCK_WAIT_MS, &token)))
         return false;
-    //  A mirror that has lost its lock may have emptied the cursor meanwhile.
-    bool good = s_check_state (target,
-                               zgrid_client_put_str (target->client, MIRROR_STATE_MAP, map, MIRROR_FINISHED))
-                && mirror_jobs_return (target, map, jobs);
+    bool good = mirror_jobs_return (target, map, returned, lost);
     (void) zgrid_client_unlock (target->client, MIRROR_STATE_MAP, zgrid_str (map), token); // Or it expires
     return good;
 }
 
 bool
-mirror_take_over (const tool_t *tool, copy_target_t *target, const char *const *maps, size_t count)
+mirror_take_over (const tool_t *tool, copy_target_t *target, const char *const *maps, size_t count,
+                  bool is_verified, bool *lacks_data)
 {
-    uint64_t jobs = 0;
-    for (size_t at = 0; at < count; at++)
-        if (!s_check_state (
-                target, zgrid_client_put_str (target->client, MIRROR_STATE_MAP, maps[at], MIRROR_FINISHED)))
+    uint64_t jobs = 0, lost = 0;
+    for (size_t at = 0; at < count; at++) {
+        bool is_incomplete;
+        if (!s_mark (target, maps[at], is_verified, &is_incomplete))
             return false;
+        if (is_incomplete)
+            tool_warn (tool, "map %s lacks keys, because its copy was not complete; restore it from a backup",
+                       maps[at]);
+        *lacks_data |= is_incomplete;
+    }
     for (size_t at = 0; at < count; at++)
-        if (!s_return_jobs (target, maps[at], &jobs))
+        if (!s_return_jobs (target, maps[at], &jobs, &lost))
             return false;
+    if (lost)
+        tool_warn (tool,
+                   "leased jobs are missing, because they exceed the target's limits.value_max: %" PRIu64,
+                   lost);
+    *lacks_data |= lost > 0;
     if (tool->json)
         tool_print_json (json_pack ("{s:s, s:I, s:I}", "stage", "finished", "maps", (json_int_t) count,
                                     "returned_jobs", (json_int_t) jobs));
     else
-        printf ("The target has taken over %zu map%s, and %" PRIu64 " leased job%s ready again. Point the "
-                "application to it.\n",
-                count, count == 1 ? "" : "s", jobs, jobs == 1 ? " is" : "s are");
+        printf ("The target has taken over %zu map%s, and %" PRIu64 " leased job%s ready again.%s\n", count,
+                count == 1 ? "" : "s", jobs, jobs == 1 ? " is" : "s are",
+                *lacks_data ? "" : " Point the application to it.");
     return true;
 }
 
@@ -176,6 +241,7 @@ typedef struct {
     const tool_t *tool;
     copy_target_t target;
     json_t *maps; // An object whose keys are the mirrored maps
+    bool lacks_data;
 } s_promotion_t;
 
 static bool
@@ -210,13 +276,13 @@ s_promote (s_promotion_t *self)
             "nothing has been mirrored into this cluster; name the mirror's target with --server");
     if (tool->operand_count)
         return mirror_take_over (tool, &self->target, (const char *const *) tool->operands,
-                                 (size_t) tool->operand_count);
+                                 (size_t) tool->operand_count, false, &self->lacks_data);
     const char **maps = calloc (json_object_size (self->maps), sizeof *maps);
     if (!maps)
         return copy_out_of_memory (error);
     for (void *at = json_object_iter (self->maps); at; at = json_object_iter_next (self->maps, at))
         maps[count++] = json_object_iter_key (at);
-    bool good = mirror_take_over (tool, &self->target, maps, count);
+    bool good = mirror_take_over (tool, &self->target, maps, count, false, &self->lacks_data);
     free (maps);
     return good;
 }
@@ -229,5 +295,5 @@ command_promote (tool_t *tool)
     bool good = target_open (&self.target, tool->client, &error) && s_promote (&self);
     target_close (&self.target);
     json_decref (self.maps);
-    return good ? EXIT_DONE : tool_report (tool, error.status, error.text);
+    return !good ? tool_report (tool, error.status, error.text) : self.lacks_data ? EXIT_PARTLY : EXIT_DONE;
 }

@@ -30,7 +30,8 @@ s_belongs_to (bytes_t key, const char *map)
 }
 
 bool
-mirror_jobs_add_change (copy_batch_t *leases, const char *map, const zgrid_change_t *change)
+mirror_jobs_add_change (copy_batch_t *leases, const char *map, const zgrid_change_t *change,
+                        uint64_t value_max)
 {
     bytes_t queue = bytes_of (change->key.data, change->key.size),
             note = bytes_of (change->value.data, change->value.size), receipt = tree_text (note, "receipt"),
@@ -46,6 +47,8 @@ mirror_jobs_add_change (copy_batch_t *leases, const char *map, const zgrid_chang
     buf_add (&data, &head, sizeof head);
     buf_add (&data, queue.data, queue.size);
     buf_add (&data, job.data, job.size);
+    if (data.size - key_size > value_max)
+        data.size = key_size;
     bool good = !data.failed
                 && copy_batch_add (leases, &(copy_entry_t) { bytes_of (data.data, key_size),
                                                              bytes_after (buf_bytes (&data), key_size),
@@ -165,7 +168,7 @@ s_push (copy_target_t *target, const char *map, const s_job_t *jobs, size_t coun
 }
 
 bool
-mirror_jobs_return (copy_target_t *target, const char *map, uint64_t *count)
+mirror_jobs_return (copy_target_t *target, const char *map, uint64_t *returned, uint64_t *lost)
 {
     s_search_t search = { target, .map = map };
     bool good = target_scan (target, MIRROR_STATE_MAP, true, s_collect, &search)
@@ -180,7 +183,8 @@ mirror_jobs_return (copy_target_t *target, const char *map, uint64_t *count)
         qsort (jobs, found, sizeof *jobs, s_compare_newest_first);
     for (size_t at = 0; good && at < found; at += RETURN_BATCH)
         good = s_push (target, map, jobs + at, found - at < RETURN_BATCH ? found - at : RETURN_BATCH);
-    *count += found;
+    *returned += found;
+    *lost += search.jobs.count - found;
     mem_free (jobs);
     copy_batch_clear (&search.jobs);
     return good;

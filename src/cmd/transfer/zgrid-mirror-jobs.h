@@ -3,6 +3,8 @@
 //
 //      key   = 0xff, the map, 0, a hash of the queue's key u64, the receipt
 //      value = the version of the TAKE u64, the size of the queue's key u32, that key, the job
+//
+//  The value is empty if it would be too large for the target.
 //  SPDX-License-Identifier: MPL-2.0
 #ifndef ZGRID_MIRROR_JOBS_H_INCLUDED
 #define ZGRID_MIRROR_JOBS_H_INCLUDED
@@ -16,7 +18,8 @@ mirror_jobs_is_key (bytes_t key);
 //  Adds the entry for a change of kind "lease". It is absent if the lease has ended. Returns false if out of
 //  memory.
 bool
-mirror_jobs_add_change (copy_batch_t *leases, const char *map, const zgrid_change_t *change);
+mirror_jobs_add_change (copy_batch_t *leases, const char *map, const zgrid_change_t *change,
+                        uint64_t value_max);
 
 //  Writes either the present or the absent entries of a deduplicated batch.
 bool
@@ -26,8 +29,8 @@ mirror_jobs_write (copy_target_t *target, const copy_batch_t *leases, bool prese
 bool
 mirror_jobs_forget (copy_target_t *target, const char *map);
 
-//  Moves a map's jobs to the front of their queues, and adds their number to *count.
+//  Moves a map's jobs to the front of their queues, and counts those that were too large to be kept.
 bool
-mirror_jobs_return (copy_target_t *target, const char *map, uint64_t *count);
+mirror_jobs_return (copy_target_t *target, const char *map, uint64_t *returned, uint64_t *lost);
 
 #endif

@@ -15,6 +15,7 @@
 #include "host/threads.h"
 #include "base/text.h"
 #include "http/tree.h"
+#include "wire/queue_keys.h"
 #include "cmd/transfer/copy/mirror_plan.h"
 #include "zgrid-mirror-jobs.h"
 
@@ -23,6 +24,7 @@
 #define VERIFY_INTERVAL_MS 1000 // Between reads of a saved cursor that has not moved
 #define WAIT_MS 100             // The longest wait before the thread looks for a request to stop
 #define RETRY_PAUSE_MS 250
+#define RECOVERY_MS 1000 // A session that lasts this long has overcome the last error
 #define WARNINGS_MAX 20
 
 struct mirror_map {
@@ -168,19 +170,13 @@ s_load_cursor (mirror_map_t *self)
     return s_check_state (self, status) && s_remember_cursor (self, entry.value, entry.version);
 }
 
-static bool
-s_is_finished_mark (zgrid_bytes_t cursor)
-{
-    return bytes_is (bytes_of (cursor.data, cursor.size), MIRROR_FINISHED);
-}
-
 //  Returns false without an error if the target has taken over while this mirror was responsible.
 static bool
 s_check_not_finished (mirror_map_t *self)
 {
     if (!s_load_cursor (self))
         return false;
-    if (!s_is_finished_mark (zgrid_str ((const char *) self->cursor.data)))
+    if (!mirror_is_finished_mark (zgrid_str ((const char *) self->cursor.data)))
         return true;
     s_unlock (self);
     self->is_finished = self->checked || self->config->tool->finish;
@@ -240,7 +236,7 @@ s_repair_late_write (mirror_map_t *self)
     zgrid_entry_t entry;
     int status = zgrid_client_get (self->target_client, MIRROR_STATE_MAP, zgrid_str (self->name), NULL,
                                    &entry);
-    if (status == ZGRID_OK && entry.version != self->cursor_version && !s_is_finished_mark (entry.value))
+    if (status == ZGRID_OK && entry.version != self->cursor_version && !mirror_is_finished_mark (entry.value))
         status = zgrid_client_put_str (self->target_client, MIRROR_STATE_MAP, self->name, "");
     self->wrote_without_lock = status != ZGRID_OK && status != ZGRID_NOTFOUND;
     return !self->wrote_without_lock || s_check_state (self, status);
@@ -500,21 +496,31 @@ s_copy_collections (mirror_map_t *self)
            && s_flush (self);
 }
 
-//  A job is stored as leased before it leaves its queue, and is back in its queue before its lease is
-//  deleted. Whenever the source is lost, the target therefore has each job at least once.
+//  Writes either the lists of delayed jobs, or all other keys of the plan.
+static bool
+s_write_keys (mirror_map_t *self, bool writes_schedules)
+{
+    copy_batch_reset (&self->collections);
+    for (uint32_t at = 0; at < self->plan.count; at++) {
+        copy_entry_t entry;
+        bool is_known = mirror_plan_get (&self->plan, at, &entry);
+        if ((queue_key_of_schedule (entry.key).size < entry.key.size) == writes_schedules
+            && !(is_known ? s_write (self, entry, NULL) : s_read_later (self, entry.key)))
+            return false;
+    }
+    return s_flush (self) && s_copy_collections (self);
+}
+
+//  A job is stored as leased before it leaves its queue, and is in its queue before it stops being delayed
+//  or leased. Whenever the source is lost, the target therefore has each job at least once.
 static bool
 s_carry_out_plan (mirror_map_t *self)
 {
-    copy_entry_t entry;
-    copy_batch_reset (&self->collections);
     bool good = (copy_batch_deduplicate (&self->leases, &self->target.secret)
                  || copy_out_of_memory (&self->error))
-                && s_keep_lock (self) && mirror_jobs_write (&self->state, &self->leases, true);
-    for (uint32_t at = 0; good && at < self->plan.count; at++)
-        good = mirror_plan_get (&self->plan, at, &entry) ? s_write (self, entry, NULL)
-                                                         : s_read_later (self, entry.key);
-    good = good && s_flush (self) && s_copy_collections (self)
-           && mirror_jobs_write (&self->state, &self->leases, false);
+                && s_keep_lock (self) && mirror_jobs_write (&self->state, &self->leases, true)
+                && s_write_keys (self, false) && s_write_keys (self, true)
+                && mirror_jobs_write (&self->state, &self->leases, false);
     mirror_plan_reset (&self->plan);
     copy_batch_reset (&self->leases);
     return good;
@@ -523,15 +529,10 @@ s_carry_out_plan (mirror_map_t *self)
 static bool
 s_add_change (mirror_map_t *self, const zgrid_change_t *change, uint64_t now)
 {
-    const size_t overhead = 32;
-    if (change->kind != ZGRID_CHANGE_LEASE)
-        return mirror_plan_add (&self->plan, change, now) || copy_out_of_memory (&self->error);
-    if (change->key.size + change->value.size + overhead <= self->target.value_max)
-        return mirror_jobs_add_change (&self->leases, self->name, change)
-               || copy_out_of_memory (&self->error);
-    s_warn_skipped (self, bytes_of (change->key.data, change->key.size),
-                    "a leased job is larger than the target's limits.value_max");
-    return true;
+    return (change->kind == ZGRID_CHANGE_LEASE
+                ? mirror_jobs_add_change (&self->leases, self->name, change, self->target.value_max)
+                : mirror_plan_add (&self->plan, change, now))
+           || copy_out_of_memory (&self->error);
 }
 
 //  Changes with the same version were made together, so the target must get them together.
@@ -589,12 +590,15 @@ s_run (void *arg)
     while (!self->stopping) {
         self->error.status = ZGRID_OK;
         bool good = s_begin_session (self);
-        if (good && reported != ZGRID_OK && !self->config->tool->json)
-            terminal_printf (stderr, "zgrid: resumed mirroring map %s\n", self->name);
-        reported = good ? ZGRID_OK : reported;
-        while (good && !self->stopping)
+        for (uint64_t recovered_at = s_now () + RECOVERY_MS; good && !self->stopping;) {
             good = s_apply_next_batch (self)
                    && (s_now () - self->saved_at < SAVE_INTERVAL_MS || s_save_cursor (self));
+            if (!good || reported == ZGRID_OK || s_now () < recovered_at)
+                continue;
+            if (!self->config->tool->json)
+                terminal_printf (stderr, "zgrid: resumed mirroring map %s\n", self->name);
+            reported = ZGRID_OK;
+        }
         //  If either of these fails, the next mirror repeats a few changes or waits for the lease to end
         if (good) {
             (void) s_save_cursor (self);
@@ -608,7 +612,8 @@ s_run (void *arg)
         bool is_expected = self->error.status == ZGRID_LOCKED
                                ? self->config->tool->finish
                                : self->error.status == ZGRID_MISMATCH && s_load_cursor (self)
-                                     && s_is_finished_mark (zgrid_str ((const char *) self->cursor.data));
+                                     && mirror_is_finished_mark (
+                                         zgrid_str ((const char *) self->cursor.data));
         if (reported != self->error.status && !is_expected)
             tool_warn (self->config->tool, "%s. Retrying", self->error.text);
         reported = is_expected ? reported : self->error.status;

@@ -10,8 +10,16 @@
 //  The map in the target that has a cursor and a lock for each mirrored map, under that map's name.
 #define MIRROR_STATE_MAP "zgrid.mirror"
 //  Replaces a map's cursor once the target has taken over, which stops every mirror of that map.
+//  `zgrid promote` adds further words.
 #define MIRROR_FINISHED "finished"
 #define MIRROR_LEASE_MS 3000 // Of the lock
+
+static inline bool
+mirror_is_finished_mark (zgrid_bytes_t cursor)
+{
+    bytes_t text = bytes_of (cursor.data, cursor.size);
+    return bytes_strip_prefix (&text, MIRROR_FINISHED);
+}
 
 typedef struct mirror_map mirror_map_t;
 

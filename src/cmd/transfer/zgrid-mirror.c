@@ -37,7 +37,7 @@ typedef struct {
     atomic_size_t count; // The metrics server reads it
     size_t started;
     const char *names[MAPS_MAX];
-    bool has_ap_maps;
+    bool has_ap_maps, lacks_data;
     zgrid_client_t *target_client;
     copy_target_t target;
 } mirror_t;
@@ -130,7 +130,9 @@ s_add_maps_with_cursors (void *arg, const copy_batch_t *cursors)
         if (status == ZGRID_OK)
             zgrid_watch_destroy (&watch);
         //  Other sources may be mirrored into the same target
-        bool resumes_finish = self->tool->finish && bytes_is (entry.value, MIRROR_FINISHED);
+        bool resumes_finish = self->tool->finish
+                              && mirror_is_finished_mark (
+                                  (zgrid_bytes_t) { entry.value.data, entry.value.size });
         if ((resumes_finish || (status != ZGRID_CLUSTER_MISMATCH && status != ZGRID_MALFORMED))
             && s_is_new (self, name))
             good = s_add_map (self, name);
@@ -366,7 +368,15 @@ s_finish (mirror_t *self)
     if (!s_wait_until_complete (self))
         return false;
     s_stop_threads (self);
-    return mirror_take_over (self->tool, &self->target, self->names, self->count);
+    if (self->has_ap_maps)
+        tool_warn (self->tool,
+                   "the AP maps are missing from the target; copy them with `zgrid dump` and `zgrid load`");
+    self->lacks_data = self->has_ap_maps;
+    //  Watches have reported leases for as long as there have been consumer groups.
+    if (self->count && !target_has_groups (&(copy_target_t) { .client = self->tool->client }, self->names[0]))
+        tool_warn (self->tool,
+                   "the source is below format level 4, so jobs that are leased there are not copied");
+    return mirror_take_over (self->tool, &self->target, self->names, self->count, true, &self->lacks_data);
 }
 
 int
@@ -393,8 +403,5 @@ command_mirror (tool_t *tool)
         fputc ('\n', stderr);
     if (!good)
         return tool_report (tool, self.error.status, self.error.text);
-    if (!tool->finish || !self.has_ap_maps)
-        return EXIT_DONE;
-    tool_warn (tool, "the AP maps are missing from the target; copy them with `zgrid dump` and `zgrid load`");
-    return EXIT_PARTLY;
+    return self.lacks_data ? EXIT_PARTLY : EXIT_DONE;
 }
