@@ -13,7 +13,7 @@ bool
 mirror_find_incomplete (zgrid_client_t *source, copy_target_t *target, const char *const *maps, size_t count,
                         const char **waits_for);
 
-//  Stops all mirrors of the maps for good, returns the leased jobs to their queues, and prints the result.
+//  Stops all mirrors of the maps permanently, returns leased jobs to their queues, and prints the result.
 //  `is_verified` says that mirror_find_incomplete has found nothing. Sets *lacks_data after a warning.
 bool
 mirror_take_over (const tool_t *tool, copy_target_t *target, const char *const *maps, size_t count,

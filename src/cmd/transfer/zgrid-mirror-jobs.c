@@ -120,7 +120,7 @@ s_parse_job (copy_entry_t entry, s_job_t *job)
     return true;
 }
 
-//  Each job is pushed in front of the previous one, so the one that was taken first has to come last.
+//  Each job is pushed ahead of the previous one, so the one that was taken first has to come last.
 static int
 s_compare_newest_first (const void *left, const void *right)
 {

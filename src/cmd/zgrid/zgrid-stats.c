@@ -175,7 +175,7 @@ typedef struct {
     bool is_raw;        // For `zgrid stats`: all rows and columns
 } s_table_t;
 
-//  True for the tables that have a layout of their own, across all members.
+//  True for the tables that have a dedicated layout, across all members.
 static bool
 s_has_layout (const s_table_t *table)
 {

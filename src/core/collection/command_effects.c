@@ -20,7 +20,7 @@ s_add_words (effects_t *self, const bytes_t *words, uint32_t count)
         effects_add (self, words[at]);
 }
 
-//  A pop would send the elements back to whoever repeats it.
+//  A pop would send the elements back to the client that repeats it.
 static void
 s_describe_list_pop (const collection_op_t *op, bool is_from_back)
 {

@@ -37,7 +37,7 @@ overview_finish (overview_t *self, uint64_t now);
 bool
 overview_is_fresh (const overview_t *self, uint64_t now);
 
-//  Writes the last collection. `viewer` is NULL for somebody who may read no map.
+//  Writes the last collection. `viewer` is NULL for a visitor who may read no map.
 void
 overview_write (const overview_t *self, const user_t *viewer, buf_t *out);
 

@@ -21,7 +21,7 @@ fan_in_destroy (fan_in_t **self_p);
 ticket_t *
 fan_in_open (fan_in_t *self, uint64_t id, stats_table_id_t which, uint32_t most, uint64_t deadline);
 
-//  The table of a ticket, to which the router may add rows of its own. NULL: it is for the counters.
+//  The table of a ticket, to which the router may add its rows. NULL: it is for the counters.
 stats_table_t *
 fan_in_table (ticket_t *ticket);
 

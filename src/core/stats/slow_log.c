@@ -157,7 +157,7 @@ s_add_command (buf_t *out, const slow_log_record_t *record, bool reveals)
         s_add_printable (out, record->key);
     }
     for (unsigned at = 0; out->size < S_LINE_MAX && slow_log_next_word (&words, reveals, &word); at++) {
-        if (at == 1 && record->script.size) // Its text has a column of its own
+        if (at == 1 && record->script.size) // Its text has a separate column
             word = record->script;
         buf_add_text (out, out->size ? " " : "");
         s_add_printable (out, word.size ? word : bytes_str ("\"\""));

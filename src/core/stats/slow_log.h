@@ -59,7 +59,7 @@ slow_log_add_word (buf_t *words, bytes_t prefix, uint64_t size, bool is_private)
 bool
 slow_log_next_word (bytes_t *words, bool reveals, bytes_t *word);
 
-//  Whoever reads the log.
+//  The client that reads the log.
 typedef struct {
     const user_t *user; // NULL: there are no users
     bool is_proxy;      // It passes the rows on to others, as the HTTP listener does

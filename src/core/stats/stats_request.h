@@ -19,7 +19,7 @@ typedef struct {
     bytes_t after;          // Maps: continue after this name
     uint64_t first;         // Partitions: first one to list, one after the requested key
     bytes_t member;         // From "TABLE@MEMBER"; empty: the one that receives the request
-    bool is_relayed;        // Another member asks on behalf of somebody else
+    bool is_relayed;        // Another member asks on behalf of a client
 } stats_request_t;
 
 //  Formats bytes as hex, terminated by a zero and truncated to the room. Returns text.

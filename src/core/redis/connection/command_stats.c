@@ -151,7 +151,8 @@ s_is_repetition (const redis_request_t *request, command_stat_t *stat)
     return false;
 }
 
-static void
+//  Inlining this would slow down every command.
+__attribute__ ((noinline)) static void
 s_log (redis_request_t *request, command_stat_t *stat, uint64_t took)
 {
     command_stats_t *self = &request->gateway->command_stats;
