@@ -156,6 +156,8 @@ def switches_over(source, target):
         check(drain(new) == ["early", "a1", "a3", "a2", "a4"] and new.stats().delayed == 1, "the jobs after --finish")
         Mirror(source, target, "work", "--replace").ends(1, "EXISTS", "has taken over map work")
         check(Mirror(source, target, "--finish").ends(0).lines[-1]["returned_jobs"] == 0, "a second run returns jobs again")
+        source.send([("DM.PUT", "last", "key", "too late")])
+        Mirror(source, target, "--finish").ends(1, "EXISTS", "already taken over map last")
 
         target.tool("--map", "zgrid.mirror", "del", "work")
         with Mirror(source, target, "work", "--replace") as mirror:

@@ -332,8 +332,10 @@ command_dump (tool_t *tool)
         s_dump (self);
         progress_end (&self->progress);
         if (self->has_unmarked_queues && tool->format == FORMAT_RESP)
-            tool_warn (tool,
-                       "native queues were dumped as ordinary lists, without their leased and delayed jobs");
+            tool_warn (
+                tool,
+                "native queues were dumped as ordinary lists, without their leased jobs; Redis will not "
+                "deliver their delayed jobs");
         else if (self->has_unmarked_queues)
             tool_warn (tool,
                        "native queues were dumped as ordinary lists, which a default TTL or eviction can "

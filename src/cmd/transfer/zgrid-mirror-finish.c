@@ -15,6 +15,7 @@
 #define QUIET_MS 1000
 #define REPLY_WAIT_MS 5000
 #define LOCK_WAIT_MS 30000
+#define MARK_VERIFIED MIRROR_FINISHED " at " // The last cursor follows
 #define MARK_PROMOTED MIRROR_FINISHED " by promote"
 #define MARK_INCOMPLETE MIRROR_FINISHED " by promote during the first copy"
 
@@ -46,15 +47,16 @@ s_open_probe (s_probe_t *self, zgrid_client_t *source, copy_target_t *target, co
     if (zgrid_client_get (target->client, MIRROR_STATE_MAP, zgrid_str (map), NULL, &entry) != ZGRID_OK
         || entry.value.size == 0)
         return;
-    char *cursor = strndup (entry.value.data, entry.value.size);
+    bytes_t text = bytes_of (entry.value.data, entry.value.size);
+    self->is_finished = bytes_strip_prefix (&text, MARK_VERIFIED);
+    self->was_promoted = !self->is_finished && mirror_is_finished_mark (entry.value);
+    char *cursor = strndup ((const char *) text.data, text.size);
     zgrid_watch_options_t options = ZGRID_WATCH_OPTIONS_INIT;
     options.cursor = cursor;
     options.heartbeat_ms = QUIET_MS / 4;
     options.batch = COPY_BATCH_ENTRIES;
     options.elements = true;
-    self->is_finished = mirror_is_finished_mark (entry.value);
-    self->was_promoted = self->is_finished && entry.value.size > strlen (MIRROR_FINISHED);
-    if (cursor && !self->is_finished)
+    if (cursor && !self->was_promoted)
         self->watch = zgrid_watch_start (source, map, &options);
     free (cursor);
 }
@@ -127,16 +129,22 @@ s_examine (s_probe_t *probes, zgrid_client_t *source, copy_target_t *target, con
                               "map %s was taken over with `zgrid promote`, so it cannot be compared with the "
                               "source any more",
                               maps[at]);
-        if (!probes[at].is_finished
-            && !(probes[at].watch && s_count (target->client, maps[at], true, &probes[at].found)))
+        if (!probes[at].watch || !s_count (target->client, maps[at], true, &probes[at].found))
             *waits_for = maps[at];
     }
     uint64_t until = clocks_ms (CLOCK_MONOTONIC) + QUIET_MS;
+    for (size_t at = 0; !*waits_for && at < count; at++) {
+        *waits_for = s_stays_quiet (probes[at].watch, until) ? NULL : maps[at];
+        if (*waits_for && probes[at].is_finished)
+            return copy_fail (
+                target->error, ZGRID_EXISTS,
+                "the target has already taken over map %s, and the source's changes since then are "
+                "not copied; check that no client still uses the source",
+                maps[at]);
+    }
+    //  After taking over, the target may have been changed by the application.
     for (size_t at = 0; !*waits_for && at < count; at++)
-        if (probes[at].watch && !s_stays_quiet (probes[at].watch, until))
-            *waits_for = maps[at];
-    for (size_t at = 0; !*waits_for && at < count; at++)
-        if (probes[at].watch
+        if (!probes[at].is_finished
             && !s_compare_counts (source, target->error, maps[at], probes[at].found, waits_for))
             return false;
     return true;
@@ -185,8 +193,15 @@ s_mark (copy_target_t *target, const char *map, bool is_verified, bool *is_incom
         return true;
     }
     *is_incomplete = !is_verified && !s_is_past_snapshot (text);
-    const char *mark = is_verified ? MIRROR_FINISHED : *is_incomplete ? MARK_INCOMPLETE : MARK_PROMOTED;
-    return s_check_state (target, zgrid_client_put_str (target->client, MIRROR_STATE_MAP, map, mark));
+    buf_t mark = BUF_INIT;
+    buf_add_text (&mark, is_verified ? MARK_VERIFIED : *is_incomplete ? MARK_INCOMPLETE : MARK_PROMOTED);
+    buf_add (&mark, text.data, is_verified ? text.size : 0);
+    bool good = (!mark.failed || copy_out_of_memory (target->error))
+                && s_check_state (target,
+                                  zgrid_client_put (target->client, MIRROR_STATE_MAP, zgrid_str (map),
+                                                    (zgrid_bytes_t) { mark.data, mark.size }, NULL, NULL));
+    buf_clear (&mark);
+    return good;
 }
 
 //  A mirror releases the lock when it sees the mark, so nothing is written to the map afterward.

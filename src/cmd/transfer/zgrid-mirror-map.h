@@ -10,7 +10,7 @@
 //  The map in the target that has a cursor and a lock for each mirrored map, under that map's name.
 #define MIRROR_STATE_MAP "zgrid.mirror"
 //  Replaces a map's cursor once the target has taken over, which stops every mirror of that map.
-//  `zgrid promote` adds further words.
+//  Further words follow (zgrid-mirror-finish.c).
 #define MIRROR_FINISHED "finished"
 #define MIRROR_LEASE_MS 3000 // Of the lock
 

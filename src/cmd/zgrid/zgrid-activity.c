@@ -7,6 +7,7 @@
 #include <sys/param.h>
 #include <time.h>
 
+#include "stats/slow_log.h"
 #include "zgrid-cluster.h"
 
 #define S_COLUMNS_MAX 12
@@ -82,7 +83,7 @@ s_newest_first (const void *one_p, const void *other_p)
 }
 
 size_t
-activity_keep_newest (json_t *rows, size_t limit)
+activity_keep_newest (json_t *rows, size_t limit, bool adds_outliers)
 {
     size_t count = json_array_size (rows);
     json_t **sorted = count ? calloc (count, sizeof (json_t *)) : NULL;
@@ -92,9 +93,13 @@ activity_keep_newest (json_t *rows, size_t limit)
         sorted[at] = json_incref (json_array_get (rows, at));
     qsort (sorted, count, sizeof (json_t *), s_newest_first);
     json_array_clear (rows);
+    uint64_t slowest = 0;
     for (size_t at = 0; at < count; at++) {
-        if (at < limit)
+        uint64_t took = (uint64_t) cluster_number (sorted[at], "took_ns");
+        if (at < limit || (adds_outliers && slow_log_stands_out (took, slowest))) {
             json_array_append (rows, sorted[at]);
+            slowest = MAX (slowest, took);
+        }
         json_decref (sorted[at]);
     }
     free (sorted);

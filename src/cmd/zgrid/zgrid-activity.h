@@ -11,10 +11,10 @@
 void
 activity_add_rows (json_t *rows, stats_table_t *table, const char *node);
 
-//  Sorts the rows of the table `slow` by time, newest first, and keeps at most `limit`. Returns how many were
-//  removed.
+//  Sorts the rows of the table `slow` by time, newest first, and keeps `limit` of them, and optionally
+//  older ones that were much slower. Returns how many were removed.
 size_t
-activity_keep_newest (json_t *rows, size_t limit);
+activity_keep_newest (json_t *rows, size_t limit, bool adds_outliers);
 
 //  Prints arrays of strings in columns, of which the first has the headings. Columns that have no values are
 //  left out. An array with a single string is a note on the line above it.

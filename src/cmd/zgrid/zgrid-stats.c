@@ -258,9 +258,11 @@ s_show (tool_t *tool, s_table_t *table)
     if (table->which == TABLE_clients && !table->is_raw)
         s_keep_open_clients (table->rows);
     else if (table->which == TABLE_slow && !table->is_raw)
-        omitted = activity_keep_newest (table->rows, tool->count  ? tool->count
-                                                     : tool->json ? SIZE_MAX
-                                                                  : S_SLOW_ROWS);
+        omitted = activity_keep_newest (table->rows,
+                                        tool->count  ? tool->count
+                                        : tool->json ? SIZE_MAX
+                                                     : S_SLOW_ROWS,
+                                        !tool->count);
     if (omitted)
         stats_table_more (table->sum);
     if (tool->json) {

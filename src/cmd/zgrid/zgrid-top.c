@@ -135,7 +135,7 @@ s_add_slow (json_t *rows, zgrid_client_t *client, const char *name)
     for (size_t index = json_array_size (rows); index-- > 0;)
         if (cluster_number (json_array_get (rows, index), "at") / 1000 < time (NULL) - SLOW_AGE_MAX)
             json_array_remove (rows, index);
-    activity_keep_newest (rows, SLOW_MAX);
+    activity_keep_newest (rows, SLOW_MAX, true);
 }
 
 //  ----------------------------------------------------------------------------------------------

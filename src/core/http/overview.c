@@ -10,11 +10,13 @@
 #include "base/text.h"
 #include "base/utf8.h"
 #include "cluster/view.h"
+#include "stats/slow_log.h"
 #include "stats/warnings.h"
 #include "tree.h"
 #include "wire/status.h"
 
 #define S_MEMBERS_MAX 128
+#define S_NEWEST_SLOW 10 // Older slow commands are written only if they stand out
 #define S_INTERNAL_MAPS "zgrid."
 
 static const struct {
@@ -24,7 +26,7 @@ static const struct {
 } s_tables[] = { { TABLE_usage, S_MEMBERS_MAX, true },
                  { TABLE_queues, 100, true },
                  { TABLE_watchers, 20, true },
-                 { TABLE_slow, 20, true },
+                 { TABLE_slow, SLOW_LOG_ROOM, true },
                  { TABLE_maps, 100, false },
                  { TABLE_hot, 20, false },
                  { TABLE_big, 20, false } };
@@ -231,6 +233,7 @@ s_write_table (const overview_t *self, size_t table, const user_t *viewer, buf_t
 {
     stats_table_info_t info = stats_table_info (s_tables[table].which);
     uint32_t row = 0, written = 0, hidden = 0;
+    uint64_t slowest = 0;
     text_printf (out, ",\"%s\":{\"rows\":[", info.word);
     for (; row < self->rows[table] && written < s_tables[table].rows; row++) {
         const cell_t *cells = stats_table_row (self->tables[table], row);
@@ -238,6 +241,12 @@ s_write_table (const overview_t *self, size_t table, const user_t *viewer, buf_t
         bool shows_names = s_may_see (viewer, map);
         if (s_is_internal (map) && !s_tables[table].keeps_rows)
             continue;
+        if (s_tables[table].which == TABLE_slow) {
+            uint64_t took = cells[CELL_slow_took_ns].number;
+            if (written >= S_NEWEST_SLOW && !slow_log_stands_out (took, slowest))
+                continue;
+            slowest = took > slowest ? took : slowest;
+        }
         hidden += !shows_names;
         if (!shows_names && !s_tables[table].keeps_rows)
             continue;

@@ -17,7 +17,7 @@
 
 struct slow_log {
     uint64_t added;
-    slow_log_record_t *records[SLOW_LOG_ROOM]; // Each is followed by the bytes that it points to
+    slow_log_record_t *records[SLOW_LOG_ROOM]; // Oldest first. Each is followed by its bytes
 };
 
 slow_log_t *
@@ -33,6 +33,19 @@ slow_log_destroy (slow_log_t **self_p)
         mem_free ((*self_p)->records[at]);
     mem_free (*self_p);
     *self_p = NULL;
+}
+
+//  Up to half of the log is spared, so that many slightly slow commands cannot displace a rare, very slow one.
+static void
+s_make_room (slow_log_t *self, uint64_t took)
+{
+    uint32_t victim = 0;
+    while (victim < SLOW_LOG_ROOM / 2 && slow_log_stands_out (self->records[victim]->took, took))
+        victim++;
+    victim = victim < SLOW_LOG_ROOM / 2 ? victim : 0;
+    mem_free (self->records[victim]);
+    for (; victim + 1 < SLOW_LOG_ROOM; victim++)
+        self->records[victim] = self->records[victim + 1];
 }
 
 void
@@ -72,9 +85,13 @@ slow_log_add (slow_log_t *self, const slow_log_record_t *record)
         to += bytes->size;
     }
     *kept = copy;
-    slow_log_record_t **place = &self->records[self->added++ % SLOW_LOG_ROOM];
-    mem_free (*place);
-    *place = kept;
+    uint32_t place = slow_log_count (self);
+    if (place == SLOW_LOG_ROOM) {
+        s_make_room (self, copy.took);
+        place--;
+    }
+    self->records[place] = kept;
+    self->added++;
 }
 
 uint32_t
@@ -87,7 +104,7 @@ slow_log_record_t
 slow_log_at (const slow_log_t *self, uint32_t at)
 {
     assert (at < slow_log_count (self));
-    return *self->records[(self->added - 1 - at) % SLOW_LOG_ROOM];
+    return *self->records[slow_log_count (self) - 1 - at];
 }
 
 //  ------------------------------------------------------------------------------------------------

@@ -39,7 +39,14 @@ slow_log_t *
 void
     slow_log_destroy (slow_log_t **self_p);
 
-//  Adds a copy of a record in place of the oldest. Sets its number and key_size unless they are given. The
+//  True if a record is so much slower than newer ones that it should be kept, and shown, beside them.
+static inline bool
+slow_log_stands_out (uint64_t took, uint64_t newer_took)
+{
+    return took / 2 > newer_took;
+}
+
+//  Adds a copy of a record in place of an old one. Sets its number and key_size unless they are given. The
 //  record is dropped if memory runs out.
 void
     slow_log_add (slow_log_t *self, const slow_log_record_t *record);

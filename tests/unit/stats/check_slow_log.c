@@ -123,3 +123,13 @@ TEST (a_place_that_is_given_back_takes_small_entries_again)
     big_entries_add (&big, 1, 1, 999, bytes_str ("key"), 1);
     ck_assert (s_has (&big, 999, 1));
 }
+
+TEST (a_very_slow_record_outlasts_many_others)
+{
+    slow_log_t *slow = slow_log_new ();
+    for (uint64_t at = 0; at < 1000; at++)
+        slow_log_add (slow, &(slow_log_record_t) { .at = at, .took = at == 5 ? 120 : 15 });
+    ck_assert_uint_eq (slow_log_at (slow, SLOW_LOG_ROOM - 1).at, 5);
+    ck_assert_uint_eq (slow_log_at (slow, 0).at, 999);
+    slow_log_destroy (&slow);
+}
