@@ -6,6 +6,7 @@ SPDX-License-Identifier: MPL-2.0
 """
 import base64
 import ctypes
+import glob
 import os
 import shutil
 import signal
@@ -105,7 +106,13 @@ def play_in(folder):
 def play():
     need_filter()
     with tempfile.TemporaryDirectory(prefix="zgrid-confine-") as folder:
-        play_in(folder)
+        try:
+            play_in(folder)
+        except Exception:
+            for path in glob.glob(os.path.join(folder, "*.log")):
+                with open(path, encoding="utf-8", errors="replace") as file:
+                    print("==== %s\n%s" % (path, file.read()[-4000:]))
+            raise
 
 
 if __name__ == "__main__":

@@ -37,6 +37,7 @@ COMMANDS = {
     "publish news hello": "^0$", "subscribe weather": FOLLOWS, "channels": "", "numsub news": "0", "numpat": "^0$",
     "ping": "answered", "stats": r"^entries +[1-9]", "stats --all": r"^entries +[1-9]", "stats process": "rss_bytes",
     "top --once": "^n1 ", "hot": "key", "big": "key", "slow": "TOOK|no command has taken", "latency": "GET|PUT", "clients": "[1-9]",
+    "queues": "READY|no queues", "watchers": "LAG|no watchers", "promote unmirrored": NEVER,
     "storage": "^n1 ", "disconnect 999999": NEVER, "routes": r"^partitions +32$",
     "members": "^n1 ", "partitions": r"^ +31 ", "owner key0": r"^n\d: ", "status": r"^partitions +32:",
     "status --watch": FOLLOWS, "events": FOLLOWS, "watch key0 --count 1": "x{100}", "watch": FOLLOWS,

@@ -26,7 +26,7 @@ static const struct {
 } s_tables[] = { { TABLE_usage, S_MEMBERS_MAX, true },
                  { TABLE_queues, 100, true },
                  { TABLE_watchers, 20, true },
-                 { TABLE_slow, SLOW_LOG_ROOM, true },
+                 { TABLE_slow, 4 * SLOW_LOG_ROOM, true },
                  { TABLE_maps, 100, false },
                  { TABLE_hot, 20, false },
                  { TABLE_big, 20, false } };

@@ -35,7 +35,7 @@ slow_log_destroy (slow_log_t **self_p)
     *self_p = NULL;
 }
 
-//  Up to half of the log is spared, so that many slightly slow commands cannot displace a rare, very slow one.
+//  Up to half of the log is spared, so that many slightly slow commands cannot displace a very slow one.
 static void
 s_make_room (slow_log_t *self, uint64_t took)
 {
