@@ -45,7 +45,8 @@ def check_culprits(site, app, admin):
     check(found["EXEC"]["command"] == "EXEC [SET a] [EVALSHA %s b]" % DIGEST, found["EXEC"])
     check(not [row for row in rows(site, "slow") if row["map"] == "zgrid.intents" or row["op"] == "RUN"], "internal steps")
     for text in site.tool("slow", "--count", "500"), site.tool("top", "--once", "--interval", "10"):
-        check(re.search(r"^\d{4}-\d\d-\d\d \d\d:\d\d:\d\d +[\d.]+m?s +n2 +[\d.]+:\d+ +jobs +billing +default +EXEC", text, re.M), text)
+        check(re.search(r"^\d{4}-\d\d-\d\d \d\d:\d\d:\d\d +[\d.]+m?s +n2 +[\d.]+:\d+ +jobs +billing +default +EXEC",
+                        text, re.M), text)
     entry = next(entry for entry in admin.value("SLOWLOG", "GET", "-1") if entry[3][0] == b"EVAL")
     check(entry[3] == [b"EVAL", SCRIPT.encode(), b"1", b"total", b"private"] and entry[5] == b"billing", entry)
     check(re.search(rb"cmdstat_eval:calls=1,usec=\d{5}", admin.value("INFO", "commandstats")), "INFO commandstats")
@@ -96,7 +97,8 @@ def check_keys(site, app):
     site.tool("--map", "zgrid.mirror", "put", "state", "x" * 5000)
     big = {row["key"]: (row["type"], row["length"]) for row in rows(site, "big")}
     check(all(big[key] == (key, 1500) for key in ("hash", "set", "list", "zset")) and "state" not in big, big)
-    check([(row["type"], row["length"]) for row in rows(site, "big", "--all") if row["key"] == "state"] == [("string", 5000)], "--all")
+    check([(row["type"], row["length"]) for row in rows(site, "big", "--all") if row["key"] == "state"] == [("string", 5000)],
+          "--all")
     check("zgrid.mirror" not in site.tool("map", "list") and "zgrid.mirror" in site.tool("map", "list", "--all"), "map list")
 
 

@@ -288,7 +288,7 @@ s_compute (combination_t *self)
     elements_t *result = &self->result;
     bool is_union = self->operation == S_UNION,
          has_scores = self->type == COLLECTION_ZSET && !self->only_counts;
-    if (self->operation == S_INTERSECTION || (is_union && has_scores))
+    if (self->sources_count > 1 && (self->operation == S_INTERSECTION || (is_union && has_scores)))
         qsort (self->sources, self->sources_count, sizeof *self->sources, s_compare_sizes);
     elements_begin (result, self->request, has_scores, self->sources_count <= S_PAUSING_SOURCES_MAX);
     if (result->sources_done == 0 && !elements_append_source (result, self->sources))

@@ -105,7 +105,7 @@ s_add_run (sorter_t *self, mp_reader_t *reader, buf_t *keys, buf_t *sorted)
     qsort (order, count, sizeof *order, self->compare);
     for (uint32_t at = 0; at < count; at++)
         buf_add (sorted, order[at].encoded.data, order[at].encoded.size);
-    if (sorted->failed)
+    if (sorted->failed || !sorted->data)
         return false;
     memcpy (start, sorted->data, sorted->size);
     sorted_run_t *run = &self->runs[self->runs_count++];
