@@ -10,8 +10,8 @@
 typedef struct {
     size_t hidden_growth; // The pool's value at the last tick
     size_t allowance;     // The free memory that may be kept
-    size_t keep;          // The last argument of slab_keep
-    uint64_t ticked_at;
+    size_t keep;          // The memory in use and the allowance, at the last tick
+    uint64_t ticked_at, churn_until;
 } memory_release_t;
 
 //  Returns a small amount of memory. At most `room` free bytes are kept. Returns true if it should be called

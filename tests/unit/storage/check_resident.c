@@ -3,6 +3,7 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/resource.h>
 #include <unistd.h>
 
 #include "storage/memory_limits.h"
@@ -176,4 +177,30 @@ TEST (free_memory_is_not_kept_beyond_the_memory_limit)
     storage_set_limits (s_rig.storage[0], &(memory_limits_t) { .bytes = 1 << 20 });
     rig_pass (&s_rig, 200);
     ck_assert_uint_lt (s_resident (), full - S_LIST_BYTES / 2);
+}
+
+//  Pushes and pops jobs, with housekeeping in between. Returns the page faults that this has caused.
+static long
+s_cycle_queue (unsigned rounds)
+{
+    struct rusage before, after;
+    getrusage (RUSAGE_SELF, &before);
+    for (unsigned round = 0; round < rounds; round++) {
+        for (unsigned job = 0; job < 200; job++) {
+            ck_assert_uint_eq (rig_command (&s_rig, job < 100 ? "RPUSH jobs v*100" : "LPOP jobs").status,
+                               ZGRID_OK);
+            if (job % 50 == 0)
+                rig_pass (&s_rig, 100);
+        }
+    }
+    getrusage (RUSAGE_SELF, &after);
+    return after.ru_minflt - before.ru_minflt;
+}
+
+TEST (a_busy_queue_keeps_the_pages_that_it_reuses)
+{
+    s_cycle_queue (10);
+    long faults = s_cycle_queue (100);
+
+    ck_assert_msg (TEST_SANITIZED || faults < 300, "%ld page faults", faults);
 }
