@@ -835,7 +835,7 @@ call_put (op_context_t *call, const call_value_t *value, uint64_t deadline, uint
     const draft_change_t *patch = value->patch;
     tree_draft_t *draft = value->draft;
     bool is_new = call->place.entry == NULL;
-    uint32_t before = self->waiters.queues.count ? s_elements (call->place.entry) : 0;
+    uint32_t before = value->type || self->waiters.queues.count ? s_elements (call->place.entry) : 0;
     uint64_t version = call_next_version (call);
     change_kind_t kind = value->is_string_patch ? CHANGE_STRING_PATCH : CHANGE_PUT;
     call->type = (uint8_t) value->type;

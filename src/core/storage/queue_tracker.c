@@ -83,13 +83,9 @@ s_add (queue_tracker_t *self, const s_name_t *name, tracked_class_t kind, uint64
     return queue;
 }
 
-//  Finds or adds a queue that has at least this size. Returns NULL if it is too small to be tracked.
-static tracked_queue_t *
-s_track (queue_tracker_t *self, const s_name_t *name, tracked_class_t kind, uint64_t size)
+static inline tracked_queue_t *
+s_promote (queue_tracker_t *self, tracked_queue_t *queue, tracked_class_t kind, uint64_t size)
 {
-    tracked_queue_t *queue = s_find (self, name);
-    if (!queue)
-        return s_add (self, name, kind, size);
     size = size > queue->size.at ? size : queue->size.at;
     if (kind > queue->size.kind && s_make_room (self, kind, size)) {
         timer_heap_unset (&self->by_size[queue->size.kind], &queue->size);
@@ -98,6 +94,14 @@ s_track (queue_tracker_t *self, const s_name_t *name, tracked_class_t kind, uint
     if (size > queue->size.at || !queue->size.place)
         timer_heap_set (&self->by_size[queue->size.kind], &queue->size, size);
     return queue;
+}
+
+//  Finds or adds a queue that has at least this size. Returns NULL if it is too small to be tracked.
+static tracked_queue_t *
+s_track (queue_tracker_t *self, const s_name_t *name, tracked_class_t kind, uint64_t size)
+{
+    tracked_queue_t *queue = s_find (self, name);
+    return queue ? s_promote (self, queue, kind, size) : s_add (self, name, kind, size);
 }
 
 //  ------------------------------------------------------------------------------------------------
@@ -133,8 +137,10 @@ s_note_list (storage_t *storage, const s_name_t *name, bool is_native, uint64_t 
         if (found)
             found->is_native = true;
         queue = s_find (self, name); // It may have been displaced
-    } else if (length)
-        queue = s_track (self, name, is_native ? TRACKED_WORK : TRACKED_PLAIN, length);
+    } else if (length) {
+        tracked_class_t kind = is_native ? TRACKED_WORK : TRACKED_PLAIN;
+        queue = queue ? s_promote (self, queue, kind, length) : s_add (self, name, kind, length);
+    }
     if (!queue)
         return;
     queue->length = length;
@@ -196,11 +202,13 @@ s_note_hidden (void *arg, store_t *store, const entry_t *entry, bool exists)
     if (entry_key (entry).size != LEASE_KEY_SIZE || !lease_decode (entry_value (entry), &lease)
         || lease_has_score (lease.command))
         return;
-    uint64_t leased = s_change_lease_count (&store->counters, hash_key (&storage->secret, lease.queue),
-                                            lease_count (lease), exists);
+    uint64_t hash = hash_key (&storage->secret, lease.queue);
+    uint64_t leased = s_change_lease_count (&store->counters, hash, lease_count (lease), exists);
     if (!exists)
         return;
-    s_name_t name = s_name (storage, companion_owner (map_name (store->map)), lease.queue, store->partition);
+    bytes_t map = companion_owner (map_name (store->map));
+    s_name_t name = { map, lease.queue, hash ^ hash_mix (hash_key (&storage->secret, map)),
+                      store->partition };
     tracked_queue_t *queue = s_track (storage->queues, &name, TRACKED_WORK, leased);
     if (queue) {
         queue->has_had_workers = true;
