@@ -277,30 +277,32 @@ pages_free (pages_t *self, uint64_t number)
 //  ------------------------------------------------------------------------------------------------
 //  Patches
 
+//  Replaces a part of `*content`, which is either in `data` already or moves there.
 static bool
-s_splice (uint8_t data[PAGE_ROOM], size_t *size_p, size_t at, size_t removed, bytes_t added)
+s_splice (uint8_t data[PAGE_ROOM], bytes_t *content, size_t at, size_t removed, bytes_t added)
 {
-    size_t size = *size_p;
+    const uint8_t *from = content->data;
+    size_t size = content->size;
     if (at > size || removed > size - at || size - removed + added.size > PAGE_ROOM)
         return false;
-    if (added.size != removed)
-        memmove (data + at + added.size, data + at + removed, size - at - removed);
+    if (from != data && at)
+        memcpy (data, from, at);
+    if ((from != data || added.size != removed) && at + removed < size)
+        memmove (data + at + added.size, from + at + removed, size - at - removed);
     if (added.size)
         memcpy (data + at, added.data, added.size);
-    *size_p = size - removed + added.size;
+    *content = bytes_of (data, size - removed + added.size);
     return true;
 }
 
 bool
 pages_splice (pages_t *self, tree_page_t *page, size_t at, size_t removed, bytes_t added)
 {
-    page_view_t *view = &page->view;
-    if (view->size > PAGE_ROOM)
+    bytes_t content = bytes_of (page->view.data, page->view.size);
+    if (content.size > PAGE_ROOM || !s_splice (page->bytes, &content, at, removed, added))
         return pages_fail (self, PAGES_DAMAGED);
-    if (view->data != page->bytes)
-        view->data = memcpy (page->bytes, view->data, view->size);
-    if (!s_splice (page->bytes, &view->size, at, removed, added))
-        return pages_fail (self, PAGES_DAMAGED);
+    page->view.data = content.data;
+    page->view.size = content.size;
     self->changed = true;
     size_t end = page->patch_size + S_SPLICE_HEAD + added.size;
     if (end <= PAGE_PATCH_MAX) {
@@ -325,14 +327,16 @@ bool
 page_apply_patch (bytes_t value, bytes_t patch, uint8_t result[PAGE_ROOM], size_t *size_p)
 {
     uint16_t head[3];
-    *size_p = 0;
-    if (!s_splice (result, size_p, 0, 0, value))
+    if (value.size > PAGE_ROOM)
         return false;
+    if (!patch.size && value.size)
+        memcpy (result, value.data, value.size);
     while (patch.size) {
         if (!bytes_take (&patch, head, sizeof head) || patch.size < head[2]
-            || !s_splice (result, size_p, head[0], head[1], bytes_of (patch.data, head[2])))
+            || !s_splice (result, &value, head[0], head[1], bytes_of (patch.data, head[2])))
             return false;
         patch = bytes_after (patch, head[2]);
     }
+    *size_p = value.size;
     return true;
 }
