@@ -163,42 +163,53 @@ mp_next (mp_reader_t *self, mp_token_t *token)
     }
 }
 
+//  Returns the size of a common value without elements, or 0 for any other. It may exceed `left`, which is at
+//  least 1.
+static inline size_t
+s_scalar_size (const uint8_t *at, size_t left)
+{
+    if ((*at & 0xe0) == 0xa0) // A short string
+        return 1 + (*at & 0x1fu);
+    if (*at == 0xc4 && left >= 2) // A short binary value
+        return 2u + at[1];
+    if (*at >= 0xcc && *at <= 0xcf) // An unsigned integer
+        return 1 + (1u << (*at - 0xcc));
+    return *at < 0x80 || *at == 0xc0 || *at == 0xc2 || *at == 0xc3; // A small number, nil or a Boolean
+}
+
 bool
 mp_skip (mp_reader_t *self)
 {
-    uint64_t left[MP_DEPTH_MAX + 1]; // Values still to skip, by depth
+    uint64_t outer[MP_DEPTH_MAX], values = 1; // Still to be skipped at each outer depth, and at this one
     int depth = 0;
-    mp_reader_t walk = *self;
-    left[0] = 1;
-    for (;;) {
-        while (left[depth] == 0) {
-            if (depth-- == 0) {
-                *self = walk;
-                return true;
-            }
-        }
-        left[depth]--;
-        if (walk.at < walk.end && (*walk.at < 0x80 || *walk.at == 0xc0)) { // A small number, or nil
-            walk.at++;
+    const uint8_t *at = self->at, *end = self->end;
+    while (values || depth) {
+        if (!values) {
+            values = outer[--depth];
             continue;
         }
-        if (walk.at < walk.end && (*walk.at & 0xe0) == 0xa0 && (*walk.at & 0x1f) < walk.end - walk.at) {
-            walk.at += 1 + (*walk.at & 0x1f); // A short string, such as the name of an option
-            continue;
-        }
-        if (walk.end - walk.at >= 2 && *walk.at == 0xc4 && walk.at[1] <= walk.end - walk.at - 2) {
-            walk.at += 2 + walk.at[1]; // A short binary value, such as the argument of a command
-            continue;
-        }
-        mp_token_t token;
-        if (!mp_next (&walk, &token))
+        values--;
+        size_t left = (size_t) (end - at), size = left ? s_scalar_size (at, left) : 1;
+        if (size > left)
             return false;
+        if (size) {
+            at += size;
+            continue;
+        }
+        mp_reader_t rest = { at, end };
+        mp_token_t token;
+        if (!mp_next (&rest, &token))
+            return false;
+        at = rest.at;
         if (token.kind == MP_ARRAY || token.kind == MP_MAP) {
             if (depth == MP_DEPTH_MAX)
                 return false;
-            left[++depth] = (uint64_t) token.integer * (token.kind == MP_MAP ? 2 : 1);
+            outer[depth++] = values;
+            values = (uint64_t) token.integer * (token.kind == MP_MAP ? 2 : 1);
         }
     }
+    self->at = at;
+    return true;
 }
 
 bool
@@ -223,7 +234,7 @@ mp_whole (double real, int64_t *integer)
 bool
 mp_uint_slow (mp_reader_t *self, uint64_t *value)
 {
-    mp_reader_t before = *self;
+    const uint8_t *before = self->at;
     mp_token_t token;
     bool read = mp_next (self, &token);
     if (read && ((token.kind == MP_INT && token.integer >= 0) || token.kind == MP_UINT)) {
@@ -234,33 +245,33 @@ mp_uint_slow (mp_reader_t *self, uint64_t *value)
         *value = (uint64_t) token.integer;
         return true;
     }
-    *self = before;
+    self->at = before;
     return false;
 }
 
 bool
 mp_bytes_slow (mp_reader_t *self, bytes_t *bytes)
 {
-    mp_reader_t before = *self;
+    const uint8_t *before = self->at;
     mp_token_t token;
     if (mp_next (self, &token) && token.kind == MP_BYTES) {
         *bytes = token.bytes;
         return true;
     }
-    *self = before;
+    self->at = before;
     return false;
 }
 
 static bool
 s_container (mp_reader_t *self, mp_kind_t kind, uint32_t *count)
 {
-    mp_reader_t before = *self;
+    const uint8_t *before = self->at;
     mp_token_t token;
     if (mp_next (self, &token) && token.kind == kind) {
         *count = (uint32_t) token.integer;
         return true;
     }
-    *self = before;
+    self->at = before;
     return false;
 }
 

@@ -109,10 +109,14 @@ static inline bool
 mp_bytes (mp_reader_t *self, bytes_t *bytes)
 {
     const uint8_t *at = self->at;
-    if (self->end - at < 2 || at[0] != 0xc4 || at[1] > self->end - at - 2) // Not a short binary value
+    if (self->end - at < 2 || (at[0] != 0xc4 && (at[0] & 0xe0) != 0xa0)) // Not a short value or string
         return mp_bytes_slow (self, bytes);
-    *bytes = bytes_of (at + 2, at[1]);
-    self->at = at + 2 + at[1];
+    size_t size = at[0] == 0xc4 ? at[1] : at[0] & 0x1fu;
+    at += at[0] == 0xc4 ? 2 : 1;
+    if (size > (size_t) (self->end - at))
+        return false;
+    *bytes = bytes_of (at, size);
+    self->at = at + size;
     return true;
 }
 

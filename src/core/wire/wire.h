@@ -285,9 +285,12 @@ wire_add_real (buf_t *out, double number);
 void
 wire_add_nil (buf_t *out);
 void
-wire_add_text (buf_t *out, const char *text);
-void
 wire_add_str (buf_t *out, bytes_t text);
+static inline void
+wire_add_text (buf_t *out, const char *text)
+{
+    wire_add_str (out, bytes_str (text));
+}
 void
 wire_add_array (buf_t *out, uint32_t count);
 void

@@ -186,12 +186,6 @@ wire_add_str (buf_t *out, bytes_t text)
 }
 
 void
-wire_add_text (buf_t *out, const char *text)
-{
-    wire_add_str (out, bytes_str (text));
-}
-
-void
 wire_add_array (buf_t *out, uint32_t count)
 {
     msgpack_packer packer;
@@ -258,7 +252,7 @@ s_plain_reply (mp_reader_t *reader, reply_t *reply)
         return false;
     reply->status = (unsigned) status;
     reply->meta = bytes_of (NULL, 0);
-    *reader = walk;
+    reader->at = walk.at;
     return true;
 }
 

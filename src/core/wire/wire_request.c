@@ -135,7 +135,7 @@ s_plain_request (mp_reader_t *reader, request_t *request)
     request->fault = NULL;
     request->has_key = true;
     request->raw = bytes_of (reader->at, (size_t) (walk.at - reader->at));
-    *reader = walk;
+    reader->at = walk.at;
     return true;
 }
 
@@ -592,26 +592,15 @@ const op_info_t op_infos[OP_LIMIT] = {
 #undef OP
 };
 
+//  Unlike a loop over the table, this lets the compiler compare with constants.
 op_t
-op_find (bytes_t name)
+op_find (bytes_t text)
 {
-    //  The most frequent ones first
-    if (name.size == 3 && name.data[1] == 'E' && name.data[0] == 'G' && name.data[2] == 'T')
-        return OP_GET;
-    if (name.size == 3 && name.data[1] == 'U' && name.data[0] == 'P' && name.data[2] == 'T')
-        return OP_PUT;
-    if (name.size == 4 && memcmp (name.data, "WITH", 4) == 0)
-        return OP_WITH;
-    if (name.size == 6 && memcmp (name.data, "UPDATE", 6) == 0)
-        return OP_UPDATE;
-    if (name.size == 5 && memcmp (name.data, "QUERY", 5) == 0)
-        return OP_QUERY;
-    for (unsigned op = 1; op < OP_LIMIT; op++) {
-        const op_info_t *known = &op_infos[op];
-        if (known->name_size == name.size && name.size && known->name[0] == (char) name.data[0]
-            && memcmp (known->name, name.data, name.size) == 0)
-            return (op_t) op;
-    }
+#define OP(name, number, ...)                                                                                \
+    if (text.size == sizeof #name - 1 && memcmp (text.data, #name, sizeof #name - 1) == 0)                   \
+        return (op_t) number;
+#include "op.def"
+#undef OP
     return OP_NONE;
 }
 
