@@ -25,6 +25,8 @@ AC_DEFUN([ZG_COMPILER], [
                  -Wwrite-strings -Wvla -Wcast-qual -Wno-unused-parameter; do
     ZG_TRY_FLAG([$zg_flag], [])
   done
+  #  On x86, GCC clears and copies structures with string instructions, which take long to start.
+  ZG_TRY_FLAG([-mstringop-strategy=libcall], [])
   AS_IF([test "$enable_werror" = yes], [ZG_TRY_FLAG([-Werror], [AC_MSG_ERROR([-Werror does not work])])])
   AS_IF([test "$enable_sanitizer" != no], [
     ZG_TRY_FLAG([-fsanitize=$enable_sanitizer], [AC_MSG_ERROR([this sanitizer does not work])])

@@ -365,6 +365,8 @@ slab_alloc (slab_t *self, size_t size)
         block = start + page->free * block_size;
         MEM_UNPOISON (block, block_size);
         memcpy (&page->free, block, sizeof page->free);
+        if (page->free != S_NONE) // The next allocation reads it, and it has probably left the cache
+            __builtin_prefetch (start + page->free * block_size, 1);
     } else {
         block = start + page->fresh++ * block_size;
         MEM_UNPOISON (block, block_size);

@@ -201,6 +201,5 @@ TEST (a_busy_queue_keeps_the_pages_that_it_reuses)
 {
     s_cycle_queue (10);
     long faults = s_cycle_queue (100);
-
     ck_assert_msg (TEST_SANITIZED || faults < 300, "%ld page faults", faults);
 }

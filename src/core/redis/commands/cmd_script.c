@@ -146,7 +146,7 @@ s_compute (optimistic_t *attempt)
             continue;
         if (!s_change (request, key->ttl, &record, &options))
             return;
-        record = far_expiry_adapt (request->gateway, &record, &options);
+        (void) far_expiry_adapt (request->gateway, &record, &record, &options);
         exec_value_record (&attempt->changes, &record);
     }
     optimistic_commit (attempt);

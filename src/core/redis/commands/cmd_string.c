@@ -376,7 +376,7 @@ s_get_and_set (redis_request_t *request, op_t op, value_t time)
     *way = (s_time_t) { op, time };
     exec_value_t value = { .records_count = 0 };
     options_t options;
-    set = far_expiry_adapt (request_gateway (request), &set, &options);
+    (void) far_expiry_adapt (request_gateway (request), &set, &set, &options);
     exec_value_record (&value, &get);
     exec_value_record (&value, &set);
     bool whole = exec_value_write (&value, request_scratch (request));

@@ -83,8 +83,7 @@ s_keep_excerpt (redis_request_t *request)
         timing->words[at].size = (uint32_t) args[at].size;
     }
     timing->request_size = (uint32_t) (last->data + last->size - args[0].data);
-    //  GCC would inline memcpy as a string instruction, which is slow for so few bytes.
-    memmove (timing->excerpt, args[0].data, MIN (timing->request_size, COMMAND_EXCERPT_BYTES));
+    memcpy (timing->excerpt, args[0].data, MIN (timing->request_size, COMMAND_EXCERPT_BYTES));
 }
 
 void

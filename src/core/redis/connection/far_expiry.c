@@ -25,11 +25,11 @@ s_unit (const grid_request_t *record)
     }
 }
 
-grid_request_t
-far_expiry_adapt (const gateway_t *gateway, const grid_request_t *record, options_t *room)
+const grid_request_t *
+far_expiry_adapt (const gateway_t *gateway, const grid_request_t *record, grid_request_t *adapted,
+                  options_t *room)
 {
     bool exact = !gateway->view || gateway->view->level >= WIRE_FAR_LEVEL;
-    grid_request_t adapted = *record;
     uint64_t unit = s_unit (record), time = 0;
     bool reports = record->op == OP_TTL
                    || (record->op == OP_GET && record->options && record->options->given & OPT_withttl);
@@ -42,18 +42,19 @@ far_expiry_adapt (const gateway_t *gateway, const grid_request_t *record, option
     bool absolute = unit & (OPT_exat | OPT_pxat);
     uint64_t near = absolute ? gateway->moment.wall + WIRE_TTL_MAX - S_CLOCK_MARGIN_MS : WIRE_TTL_MAX;
     if (time <= near && !(reports && exact))
-        return adapted;
+        return record;
+    *adapted = *record;
     if (record->options != room)
         *room = record->options ? *record->options : (options_t) { .given = 0 };
     room->given |= exact ? OPT_far : 0;
     room->far = reports ? 0 : time - near;
-    adapted.options = room;
+    adapted->options = room;
     if (record->op == OP_PUT) {
         room->given = (room->given & ~S_TIMES) | (absolute ? OPT_pxat : OPT_px);
         room->time = near;
     } else if (unit) {
-        adapted.op = absolute ? OP_PEXPIREAT : OP_PEXPIRE;
-        adapted.value = value_int ((int64_t) near);
+        adapted->op = absolute ? OP_PEXPIREAT : OP_PEXPIRE;
+        adapted->value = value_int ((int64_t) near);
     }
     return adapted;
 }

@@ -6,11 +6,12 @@
 
 #include "redis_request.h"
 
-//  Returns the record, changed if necessary so that it sets or reports a far expiry time. The result may
-//  point to `room`. Below WIRE_FAR_LEVEL, a far time is shortened to about 100 years. request_send does this
-//  itself.
-grid_request_t
-    far_expiry_adapt (const gateway_t *gateway, const grid_request_t *record, options_t *room);
+//  Returns the record itself, or a version in `adapted` and `room` that sets or reports a far expiry time.
+//  `adapted` may be the record. Below WIRE_FAR_LEVEL, a far time is shortened to about 100 years.
+//  request_send does this itself.
+const grid_request_t *
+    far_expiry_adapt (const gateway_t *gateway, const grid_request_t *record, grid_request_t *adapted,
+                      options_t *room);
 
 //  The options of a PUT that keeps the remaining TTL of a key that was read; a negative TTL means none.
 options_t

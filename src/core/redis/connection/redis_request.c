@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "base/mem.h"
+#include "base/prefetch.h"
 #include "wire/status.h"
 #include "redis/transactions/transaction.h"
 #include "far_expiry.h"
@@ -17,6 +18,15 @@
 #define S_COPY_MAX (8u << 20) // Estimated bytes of values read at a time
 #define S_SHOWN 128           // Bytes of an argument quoted in an error
 #define S_KEEP_ROOM 4096      // Of a buffer that a spare request keeps
+#define S_USUAL_EXCERPT 64    // Bytes of a typical command
+
+//  With deep pipelines, the requests in flight do not fit into the processor's cache.
+PREFETCH_INLINE void
+s_prefetch (const redis_request_t *request, size_t size)
+{
+    for (size_t at = 0; request && at < size; at += 64)
+        __builtin_prefetch ((const uint8_t *) request + at, 1);
+}
 
 //  Allocates a request or reuses a spare one; NULL if out of memory.
 static redis_request_t *
@@ -26,6 +36,7 @@ s_allocate (gateway_t *gateway)
     if (self) {
         gateway->spare = self->next;
         gateway->spares--;
+        s_prefetch (gateway->spare, offsetof (redis_request_t, timing.excerpt) + S_USUAL_EXCERPT);
     } else if (!(self = mem_alloc_zero (1, sizeof (redis_request_t))))
         return NULL;
     self->next = NULL;
@@ -570,6 +581,7 @@ request_reply (redis_request_t *request, redis_reply_fn *then, const reply_t *re
         then (request, reply, mark);
         return;
     }
+    s_prefetch (request->next, offsetof (redis_request_t, timing.words)); // Its reply usually comes next
     request->pending--;
     if (mark & GATEWAY_MARK_WRITES && request->connection) {
         request->writes--;
@@ -645,8 +657,8 @@ request_send_as_server (redis_request_t *request, const grid_request_t *record, 
 {
     gateway_t *gateway = request->gateway;
     options_t options;
-    grid_request_t adapted = far_expiry_adapt (gateway, record, &options);
-    record = &adapted;
+    grid_request_t adapted;
+    record = far_expiry_adapt (gateway, record, &adapted, &options);
     if (request->in_multi && transaction_accepts (request->connection->multi.transaction, record)) {
         if (!transaction_add (request->connection->multi.transaction, request, record, then, mark))
             return request_fail (request, REDIS_OOM);
@@ -655,8 +667,11 @@ request_send_as_server (redis_request_t *request, const grid_request_t *record, 
     }
     //  Publishing changes no entry
     bool writes = op_info (record->op)->writes && record->op != OP_PUBLISH;
-    if (writes && gateway->group->tickets)
+    if (writes && gateway->group->tickets) {
+        adapted = *record;
+        record = &adapted;
         s_offer_to_yield (request, &adapted, &options);
+    }
     //  Earlier queued reads may have to go to the grid: they must be sent before this write
     for (uint32_t at = 0; writes && !gateway->reading && at < gateway->reads_count; at++)
         if (gateway->reads[at].request->connection == request->connection)
@@ -672,14 +687,6 @@ request_send_as_server (redis_request_t *request, const grid_request_t *record, 
     request->writes += writes;
     request->connection->writes += writes;
     return true;
-}
-
-void
-request_send_key (redis_request_t *request, op_t op, value_t value, const options_t *options,
-                  redis_reply_fn *then)
-{
-    grid_request_t record = { op, request_map (request), request_arg (request, 1), true, value, options };
-    request_send (request, &record, then, 0);
 }
 
 static bool

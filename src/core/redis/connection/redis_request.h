@@ -120,9 +120,13 @@ request_send_as_server (redis_request_t *request, const grid_request_t *record, 
                         uint64_t mark);
 
 //  The same as request_send for an operation on the key args[1] in the selected database.
-void
+static inline void
 request_send_key (redis_request_t *request, op_t op, value_t value, const options_t *options,
-                  redis_reply_fn *then);
+                  redis_reply_fn *then)
+{
+    grid_request_t record = { op, request_map (request), request_arg (request, 1), true, value, options };
+    request_send (request, &record, then, 0);
+}
 
 //  Reads an entry, directly from memory if possible and if this connection has no write in flight, otherwise
 //  through the grid. `then` is called once with a reply of GET (with meta.ttl, and

@@ -6,6 +6,7 @@
 #include <zgrid_error.h>
 
 #include "base/mem.h"
+#include "base/prefetch.h"
 #include "collection/string_commands.h"
 #include "connection_impl.h"
 #include "gateway_impl.h"
@@ -253,12 +254,20 @@ upstream_body (upstream_t *self, gateway_body_t *body)
 //  ------------------------------------------------------------------------------------------------
 //  Records
 
+PREFETCH_INLINE void
+s_prefetch_slot (const upstream_t *self, uint32_t slot)
+{
+    __builtin_prefetch (&self->slots[slot], 1);
+    __builtin_prefetch (&self->slots[slot].next, 1);
+}
+
 static uint32_t
 s_take_slot (upstream_t *self)
 {
     uint32_t slot = self->free;
     if (slot) {
         self->free = self->slots[slot].next;
+        s_prefetch_slot (self, self->free);
         return slot;
     }
     if (self->used == self->room) {
@@ -406,6 +415,7 @@ static void
 s_answer (upstream_t *self, uint32_t slot, const reply_t *reply, upstream_reply_fn *fn)
 {
     s_slot_t it = self->slots[slot];
+    s_prefetch_slot (self, it.next); // It was taken after this one, so its reply probably follows
     s_free_slot (self, slot);
     s_release (self, it.body);
     fn (it.request, it.then, reply, it.mark);
