@@ -15,6 +15,7 @@ import urllib.request
 
 from cluster import check, free_ports, main, say, wait, zgp
 from secured import HOSTS, SecuredSite, tool
+from storage import Disk
 
 BACKLOG = 200000
 ARGUMENT = "an-argument-that-is-data"
@@ -160,6 +161,22 @@ def dashboard(operator):
         check("a queue has 200000 ready jobs and no workers" in text, "%s does not learn of the backlog" % user)
 
 
+def check_no_traffic(rows):
+    check(rows and all(has(row, added_per_min=0, removed_per_min=0) and row["state"] != "moving" for row in rows),
+          "loading counts as traffic: %s" % rows)
+
+
+def standalone_restart():
+    with Disk(sets={"storage.sync": "always"}) as disk:
+        disk.begin()
+        with zgp.Peer(disk.context, disk.node.endpoint, 20) as peer:
+            peer.batch([("UPDATE", "jobs", b"list", words) for words in [["RPUSH", b"j"]] * 50 + [["LPOP"]] * 10])
+        disk.node.kill()
+        disk.begin()
+        with zgp.Peer(disk.context, disk.node.endpoint, 20) as peer:
+            check_no_traffic(peer.ask("STATS", None, None, "queues").value["rows"])
+
+
 def failover(operator):
     """The replicas have kept count, and so does a member that loads its disk."""
     site = operator.site
@@ -170,6 +187,7 @@ def failover(operator):
     site.serve()
     check(has(operator.queue("invoices"), ready=BACKLOG) and has(operator.queue("emails"), ready=2, leased=1, delayed=1)
           and has(operator.queue("billing"), ready=3, leased=2), "after a restart: %s" % operator.rows("queues"))
+    check_no_traffic(operator.rows("queues"))
     primary = site.primary(b"emails")
     site.end(primary.name)
     with zgp.Peer(site.context, site.living[0].endpoint, 20) as peer:
@@ -191,6 +209,7 @@ def play():
             dashboard(operator)
             check(peer.ask("DESTROY", "filler").status == zgp.OK, "DESTROY")
         failover(operator)
+    standalone_restart()
 
 
 if __name__ == "__main__":

@@ -5,6 +5,7 @@
 #include "cluster/sound_to.h"
 #include "journal/journal_block.h"
 #include "storage/map.h"
+#include "storage/queue_tracker.h"
 #include "replica.h"
 
 #define S_TRIM_PAGES 4096
@@ -230,6 +231,7 @@ storage_restored (storage_t *self)
         if (!whole) // The process ended while it learned
             replica_drop_data (self, part, 0);
         s_fit (self, local);
+        queue_report_reset_rates (self, local);
         uint64_t sound_to = self->config.sound_to ? self->config.sound_to[part->id] : SOUND_WHOLE;
         bool holes = sound_to == SOUND_DAMAGED || sound_to == SOUND_ACCEPTED;
         bool damaged = sound_to == SOUND_DAMAGED && !LEFT_OUT (damage_barred);

@@ -4,6 +4,7 @@
 #include "eventual/ap.h"
 #include "storage/storage_limits.h"
 #include "storage/map.h"
+#include "storage/queue_tracker.h"
 #include "replica.h"
 #include "session_id.h"
 
@@ -26,6 +27,7 @@ s_take_over (storage_t *self, partition_t *part, uint64_t now)
     self->locks_at = 0;
     buf_clear (&part->follower.partial);
     part->follower.partial_seq = 0;
+    queue_report_reset_rates (self, (uint32_t) (part - self->partitions));
     return true;
 }
 

@@ -6,6 +6,18 @@
 #define S_WINDOW_MIN_MS 5000 // A shorter window would turn a queue's first job into a high rate
 
 bool
+queue_flow_has_moved (const queue_flow_t *self)
+{
+    return self->has_moved || self->removed;
+}
+
+void
+queue_flow_reset (queue_flow_t *self)
+{
+    *self = (queue_flow_t) { .waiting_since = self->waiting_since, .has_moved = queue_flow_has_moved (self) };
+}
+
+bool
 queue_flow_sample (queue_flow_t *self, uint64_t ready, uint64_t now)
 {
     bool has_added = self->added != self->latest.added, has_removed = self->removed != self->latest.removed;
@@ -57,7 +69,11 @@ queue_flow_state (const queue_flow_t *self, const queue_counts_t *counts, bool h
         return "moving";
     if (!counts->ready)
         return counts->leased ? "busy" : "idle";
+    bool is_stalled = queue_flow_stalled_ms (self) >= QUEUE_STALLED_MS;
     if (counts->leased || counts->blocked)
-        return queue_flow_stalled_ms (self) >= QUEUE_STALLED_MS ? QUEUE_STALLED : "busy";
-    return holds_jobs ? QUEUE_NO_WORKERS : "not consumed";
+        return is_stalled ? QUEUE_STALLED : "busy";
+    if (holds_jobs)
+        return QUEUE_NO_WORKERS;
+    //  Workers that pop without blocking hold no lease, so they are invisible while they work on a job.
+    return queue_flow_has_moved (self) && !is_stalled ? "busy" : "not consumed";
 }

@@ -26,7 +26,15 @@ typedef struct {
     queue_sample_t older, newer, latest;
     uint64_t moving_until;
     uint64_t waiting_since; // Jobs have been ready since then, and none was removed
+    bool has_moved;         // Jobs were removed before the counts were last reset
 } queue_flow_t;
+
+//  Sets the counts and rates to zero, but remembers for how long jobs have been waiting.
+void
+queue_flow_reset (queue_flow_t *self);
+//  Returns true if a job has ever been removed.
+bool
+queue_flow_has_moved (const queue_flow_t *self);
 
 //  Call it every few seconds, and before the functions below. Returns true if a count has changed.
 bool

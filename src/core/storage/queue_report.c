@@ -126,10 +126,11 @@ s_read_group (consumer_group_t *group, const tracked_queue_t *stream, uint64_t n
     for (uint32_t at = 0; at < stream->group_count; at++)
         if (stream->groups[at].number == state->group && stream->groups[at].flow.added <= added)
             *tracked = stream->groups[at];
-    if (!tracked->flow.latest.at) // What was added before now does not belong in the rate
+    if (!tracked->flow.latest.at) // What happened before now does not belong in the rate
         tracked->flow.older.added = tracked->flow.newer.added = added;
+    else
+        tracked->flow.removed += s_count_deliveries (group, tracked, rank);
     tracked->flow.added = added;
-    tracked->flow.removed += s_count_deliveries (group, tracked, rank);
     tracked->delivered = state->id;
     tracked->entries_read = state->entries_read;
     tracked->name_size = sooner (state->name.size, S_GROUP_NAME_MAX);
@@ -186,7 +187,8 @@ s_refresh (s_refresh_t *self, tracked_queue_t *queue)
                     + (stream ? queue->group_count : 0);
     if (queue_flow_sample (&queue->flow, counts->ready, self->now) || size || !queue->active_at)
         queue->active_at = self->now;
-    if (!size && (queue->size.kind == TRACKED_PLAIN || self->now >= queue->active_at + S_FORGET_MS)) {
+    bool may_have_workers = queue->size.kind == TRACKED_WORK || queue_flow_has_moved (&queue->flow);
+    if (!size && (!may_have_workers || self->now >= queue->active_at + S_FORGET_MS)) {
         queue_tracker_forget (tracker, queue);
         return;
     }
@@ -213,6 +215,21 @@ queue_report_tick (storage_t *storage, uint64_t now)
         return;
     storage->queues->refresh_at = now + S_TICK_MS;
     s_refresh_oldest (storage, S_QUEUES_PER_TICK, now);
+}
+
+void
+queue_report_reset_rates (storage_t *storage, uint32_t local)
+{
+    tracked_queue_t *queue;
+    if (!storage->queues)
+        return;
+    TAILQ_FOREACH (queue, &storage->queues->by_refresh, by_refresh) {
+        if (queue->local != local)
+            continue;
+        queue_flow_reset (&queue->flow);
+        for (uint32_t at = 0; at < queue->group_count; at++)
+            queue_flow_reset (&queue->groups[at].flow);
+    }
 }
 
 //  ------------------------------------------------------------------------------------------------

@@ -63,6 +63,10 @@ queue_tracker_forget (queue_tracker_t *self, tracked_queue_t *queue);
 //  queue_report.c: refreshes the counts and rates of a few queues.
 void
 queue_report_tick (struct storage *storage, uint64_t now);
+//  Call it when a partition has been loaded or promoted, because replaying a log or receiving a copy changes
+//  its lists just as clients do.
+void
+queue_report_reset_rates (struct storage *storage, uint32_t local);
 //  Adds the rows of the table `queues`. Returns false if out of memory.
 bool
 queue_report (struct storage *storage, stats_table_t *table, uint64_t now);

@@ -107,6 +107,27 @@ TEST (the_state_follows_the_workers)
     ck_assert_str_eq (s_describe ("q"), "queue, no workers, 3 0 0 0");
 }
 
+TEST (a_list_whose_workers_do_not_block_is_busy_between_their_pops)
+{
+    rig_command (&s_rig, "RPUSH wait a b c");
+    rig_command (&s_rig, "RPOP wait");
+    ck_assert_str_eq (s_describe ("wait"), "list, moving, 2 0 0 0");
+    rig_pass (&s_rig, 30000);
+    ck_assert_str_eq (s_describe ("wait"), "list, busy, 2 0 0 0");
+    rig_pass (&s_rig, 31000);
+    ck_assert_str_eq (s_describe ("wait"), "list, not consumed, 2 0 0 0");
+}
+
+TEST (a_list_that_was_emptied_keeps_its_rates)
+{
+    rig_command (&s_rig, "RPUSH wait a");
+    rig_command (&s_rig, "RPOP wait");
+    ck_assert_uint_eq (s_report (), 0);
+    rig_command (&s_rig, "RPUSH wait b");
+    ck_assert_str_eq (s_describe ("wait"), "list, moving, 1 0 0 0");
+    ck_assert_uint_gt (s_row ("wait")[CELL_queues_removed_per_min].number, 0);
+}
+
 TEST (a_queue_is_listed_while_all_its_jobs_are_leased)
 {
     s_push ("q", 0);
