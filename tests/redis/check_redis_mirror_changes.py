@@ -173,6 +173,19 @@ def switches_over(source, target):
         check(drain(new) == ["early", "a1", "a3", "b1", "b3", "b2", "b4"], "the jobs after promote")
 
 
+def waits_quietly_for_finish(source, target):
+    """The second mirror starts while `--finish` is copying a map that is still being written."""
+    def write():
+        return source.send([("DM.PUT", "busy", "key", os.urandom(8).hex())])
+    write()
+    with Mirror(source, target, "busy", "--finish") as finish:
+        wait("--finish copies the map", lambda: write() and target.entries("busy"), 60)
+        with Mirror(source, target, "busy") as mirror:
+            wait("the mirror has started", lambda: write() and mirror.lines, 60)
+            finish.ends(0)
+            check(not mirror.ends(0).errors, "the mirror warns: " + mirror.errors)
+
+
 def reports_what_is_missing(source, target):
     source.send([("DM.PUT", "cache", "key:%d" % number, "value", "EX", 5000) for number in range(3)])
     with Mirror(source, target, "cache") as mirror:
@@ -208,8 +221,8 @@ def scenario():
             mirror.converges("the snapshot arrives")
             repeats_changes(source, target, mirror)
             mirror.stop()
-        for test in (keeps_a_busy_list_whole, switches_over, reports_what_is_missing, keeps_delayed_jobs_that_the_queue_refuses,
-                     imports_a_busy_list_whole):
+        for test in (keeps_a_busy_list_whole, switches_over, waits_quietly_for_finish, reports_what_is_missing,
+                     keeps_delayed_jobs_that_the_queue_refuses, imports_a_busy_list_whole):
             say(test.__name__)
             test(source, target)
 

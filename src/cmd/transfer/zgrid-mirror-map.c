@@ -26,6 +26,7 @@
 #define RETRY_PAUSE_MS 250
 #define RECOVERY_MS 1000 // A session that lasts this long has overcome the last error
 #define WARNINGS_MAX 20
+#define FINISH_LOCK_PREFIX "\xff" // No map's name starts with this byte
 
 struct mirror_map {
     const mirror_config_t *config;
@@ -44,7 +45,7 @@ struct mirror_map {
     bool checked;
     uint64_t extra_keys; // Counted by the check
     //  The state in the target
-    uint64_t token, renewed_at;
+    uint64_t token, finish_token, renewed_at;
     buf_t cursor; // As saved, with a terminating zero
     uint64_t cursor_version, saved_at, verified_at;
     bool wrote_without_lock;
@@ -114,11 +115,29 @@ s_fail_source_replaced (mirror_map_t *self)
 //  ------------------------------------------------------------------------------------------------
 //  The lock and the cursor
 
+//  `--finish` holds a second lock, so that a running mirror can tell it from a rival. That lock is left to
+//  expire, which also covers the time in which the target takes over.
+static int
+s_take_finish_lock (mirror_map_t *self, uint64_t lease_ms)
+{
+    char name[1 + TARGET_MAP_MAX];
+    snprintf (name, sizeof name, FINISH_LOCK_PREFIX "%s", self->name);
+    if (self->finish_token
+        && zgrid_client_lease (self->target_client, MIRROR_STATE_MAP, zgrid_str (name), self->finish_token,
+                               lease_ms)
+               == ZGRID_OK)
+        return ZGRID_OK;
+    return zgrid_client_trylock (self->target_client, MIRROR_STATE_MAP, zgrid_str (name), lease_ms,
+                                 &self->finish_token);
+}
+
 static bool
 s_lock (mirror_map_t *self)
 {
     zgrid_bytes_t key = zgrid_str (self->name);
     uint64_t now = s_now ();
+    if (self->config->tool->finish)
+        (void) s_take_finish_lock (self, MIRROR_LEASE_MS); // Without it, another mirror only warns
     int status = self->token ? zgrid_client_lease (self->target_client, MIRROR_STATE_MAP, key, self->token,
                                                    MIRROR_LEASE_MS)
                              : zgrid_client_trylock (self->target_client, MIRROR_STATE_MAP, key,
@@ -582,6 +601,18 @@ s_is_temporary (int status)
            || status == ZGRID_SESSION_EXPIRED;
 }
 
+//  During a switch-over, either `--finish` or the running mirror does the copying, and the other one waits.
+static bool
+s_is_switching_over (mirror_map_t *self)
+{
+    int status = self->error.status;
+    if (status == ZGRID_LOCKED
+        && (self->config->tool->finish || s_take_finish_lock (self, 1) == ZGRID_LOCKED))
+        return true;
+    return (status == ZGRID_LOCKED || status == ZGRID_MISMATCH) && s_load_cursor (self)
+           && mirror_is_finished_mark (zgrid_str ((const char *) self->cursor.data));
+}
+
 static void *
 s_run (void *arg)
 {
@@ -608,12 +639,7 @@ s_run (void *arg)
             break;
         mirror_status_set_busy (&self->status, s_now ());
         s_publish (self);
-        //  With --finish, the mirror that is already running can do the copying.
-        bool is_expected = self->error.status == ZGRID_LOCKED
-                               ? self->config->tool->finish
-                               : self->error.status == ZGRID_MISMATCH && s_load_cursor (self)
-                                     && mirror_is_finished_mark (
-                                         zgrid_str ((const char *) self->cursor.data));
+        bool is_expected = s_is_switching_over (self);
         if (reported != self->error.status && !is_expected)
             tool_warn (self->config->tool, "%s. Retrying", self->error.text);
         reported = is_expected ? reported : self->error.status;
