@@ -65,6 +65,7 @@ zgrid_SOURCES += src/cmd/transfer/zgrid-collections.c src/cmd/transfer/zgrid-col
     src/cmd/transfer/zgrid-input-lines.c src/cmd/transfer/zgrid-input-lines.h src/cmd/transfer/zgrid-input-tsv.c \
     src/cmd/transfer/zgrid-load.c src/cmd/transfer/zgrid-metrics-server.c src/cmd/transfer/zgrid-metrics-server.h \
     src/cmd/transfer/zgrid-mirror-finish.c src/cmd/transfer/zgrid-mirror-finish.h \
+    src/cmd/transfer/zgrid-mirror-leases.c src/cmd/transfer/zgrid-mirror-leases.h \
     src/cmd/transfer/zgrid-mirror-jobs.c src/cmd/transfer/zgrid-mirror-jobs.h src/cmd/transfer/zgrid-target-write.c \
     src/cmd/transfer/zgrid-mirror-map.c src/cmd/transfer/zgrid-mirror-map.h src/cmd/transfer/zgrid-mirror.c \
     src/cmd/transfer/zgrid-resp-client.c src/cmd/transfer/zgrid-resp-client.h src/cmd/transfer/zgrid-source-olric.c \

@@ -10,10 +10,10 @@ import os
 import subprocess
 import tempfile
 
-from releases import build, current_level, try_programs
+from releases import build, current_level, run, try_programs
 from deployment import NAMES, Counter, Deployment, Transfers, Worker, compare, fill
 import sample_collections as samples
-from cluster import BUILD, check, main, say, wait, zgp
+from cluster import BUILD, Cluster, check, main, say, wait, zgp
 from storage import STORAGE_VERSION
 
 OLD = build("0.3")
@@ -128,6 +128,40 @@ def try_standalone(scratch):
             verify_collections(node, receipt)
 
 
+def try_switch_over(scratch):
+    """The old release's watches do not report leases, so `mirror --finish` has to find them."""
+    with Deployment(OLD, scratch, NAMES[:1]) as source, Cluster(copies=1) as target:
+        reader = os.path.join(source.scratch, "reader.key")
+        run(OLD, "zgrid", "keys", "user", "reader", "read:*", "monitor", "--dir", source.keys, "--members", "127.0.3.1",
+            "--key", reader)
+        source.launch(OLD, "n1")
+        target.add("new")
+        new = target.nodes["new"]
+        new.start().ready()
+
+        def finish(key, *phrases):
+            done = subprocess.run([os.path.join(BUILD, "zgrid"), "-s", source.endpoints, "--key", key, "mirror",
+                                   new.endpoint.replace("tcp", "zgrid"), "--finish"], capture_output=True, text=True,
+                                  timeout=60, check=False)
+            check(bool(done.returncode) == bool(phrases) and all(phrase in done.stderr for phrase in phrases), done)
+
+        jobs = {b"jobs": [b"first", b"2" * 900000, b"ready"], b"all-leased": [b"only"]}
+        with source.peer() as old, zgp.Peer(target.context, new.endpoint, 20) as peer:
+            for key, values in jobs.items():
+                old.ask("UPDATE", "work", key, ["RPUSH", *values])
+            old.ask("UPDATE", "work", b"ranked", ["ZADD", "1", "job"])
+            for key in b"jobs", b"jobs", b"all-leased":
+                check(old.ask("TAKE", "work", key, None, {"ex": HOUR}).status == zgp.OK, "TAKE")
+            receipt = old.ask("TAKE", "work", b"ranked", "ZPOPMIN", {"ex": HOUR}).value[0]
+            finish(reader, "has not taken over", "admin permission")
+            finish(source.key, "has not taken over", "sorted set")
+            check(old.ask("ACK", "work", b"ranked", receipt).status == zgp.OK, "ACK")
+            for _ in range(2):
+                finish(source.key)
+                found = {key: peer.ask("QUERY", "work", key, ["LRANGE", "0", "-1"]).value for key in jobs}
+                check(found == jobs, "the target's jobs: %.300r" % found)
+
+
 def replace_members(cluster, workers):
     """Upgrades all members, one of them after a crash, and then takes one back to the old release for a while."""
     for name, program in ("n1", BUILD), ("n2", BUILD), ("n3", BUILD), ("n1", OLD), ("n1", BUILD):
@@ -183,6 +217,7 @@ def scenario():
     say("the tools, the library and the dump are compatible")
     with tempfile.TemporaryDirectory(prefix="zgrid-release-") as scratch:
         try_standalone(scratch)
+        try_switch_over(scratch)
         return "steps during the upgrade: " + try_rolling_upgrade(scratch)
 
 

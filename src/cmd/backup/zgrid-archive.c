@@ -16,7 +16,6 @@
 #include <unistd.h>
 
 #include "host/clocks.h"
-#include "wire/slot.h"
 
 #define UNFINISHED ".unfinished"
 #define MARKER "zgrid" UNFINISHED // Marks an incomplete backup in a directory that has its final name
@@ -26,23 +25,6 @@ uint64_t
 archive_now (void)
 {
     return clocks_ms (CLOCK_REALTIME);
-}
-
-archive_key_t *
-archive_keys (uint32_t partitions)
-{
-    archive_key_t *keys = calloc (partitions, sizeof *keys);
-    uint32_t found = 0;
-    for (unsigned number = 0; keys && found < partitions; number++) {
-        archive_key_t key;
-        int size = snprintf (key, sizeof key, "%u", number);
-        uint32_t partition = slot_partition (slot_of_key (bytes_of (key, (size_t) size)), partitions);
-        if (keys[partition][0])
-            continue;
-        memcpy (keys[partition], key, sizeof key);
-        found++;
-    }
-    return keys;
 }
 
 const char *

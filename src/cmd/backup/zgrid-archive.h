@@ -14,11 +14,6 @@
 uint64_t
     archive_now (void);
 
-//  Text of a key that belongs to each partition, to name it in requests. NULL without memory; to be freed.
-typedef char archive_key_t[12];
-archive_key_t *
-    archive_keys (uint32_t partitions);
-
 //  ----------------------------------------------------------------------------------------------
 //  Writing. Functions return false after a failure, which is reported.
 

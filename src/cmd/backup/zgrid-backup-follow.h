@@ -7,12 +7,13 @@
 #include "archive/archive_cut.h"
 #include "base/hash.h"
 #include "zgrid-archive.h"
+#include "cmd/zgrid/zgrid-cluster.h"
 
 //  The caller sets and owns the first six fields.
 typedef struct {
     tool_t *tool;
     const archive_out_t *out;
-    archive_key_t *keys;
+    partition_key_t *keys;
     uint32_t partitions;
     uint64_t id; // Of the backup
     const hash_secret_t *secret;

@@ -40,7 +40,7 @@ typedef struct {
     archive_part_t part;   // The file being written
     archive_part_t source; // The snapshot being read
     uint64_t position;     // The last log entry in the file being written
-    archive_key_t *keys;
+    partition_key_t *keys;
     follower_t follower;
     bool follows;  // Changes are being collected, so the backup can still become one moment
     bool degraded; // The cluster supports that, but the attempt had to be given up
@@ -750,7 +750,7 @@ s_prepare (backup_t *self, json_t *tree)
     hash_secret (&self->secret, (const uint8_t *) seed);
     self->manifest.head.cluster = strtoull (cluster_text (tree, "cluster"), NULL, 16);
     self->manifest.partitions = partitions;
-    self->keys = archive_keys (partitions);
+    self->keys = cluster_partition_keys (partitions);
     self->partitions = calloc (partitions, sizeof *self->partitions);
     self->follower = (follower_t) { .tool = self->tool,
                                     .out = &self->out,

@@ -33,7 +33,7 @@ typedef struct {
     const char *folder;
     archive_manifest_t manifest;
     uint32_t partitions; // Of the cluster
-    archive_key_t *keys;
+    partition_key_t *keys;
     restore_batch_t *batches; // By partition
     size_t waiting;           // Bytes in them
     uint64_t moment;          // Of the file that is read
@@ -473,7 +473,7 @@ s_look (restore_t *self, int *code)
     self->partitions = (uint32_t) cluster_number (tree, "partitions");
     self->level = (unsigned) cluster_number (tree, "level");
     json_decref (tree);
-    self->keys = archive_keys (self->partitions);
+    self->keys = cluster_partition_keys (self->partitions);
     self->batches = calloc (self->partitions, sizeof *self->batches);
     return (self->keys && self->batches) || s_fail (self, ZGRID_NOMEM, NULL);
 }

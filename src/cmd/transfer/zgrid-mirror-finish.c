@@ -10,6 +10,7 @@
 #include "base/mem.h"
 #include "watch/watch_cursor.h"
 #include "zgrid-mirror-jobs.h"
+#include "zgrid-mirror-leases.h"
 #include "zgrid-mirror-map.h"
 
 #define QUIET_MS 1000
@@ -119,6 +120,48 @@ s_compare_counts (zgrid_client_t *source, copy_error_t *error, const char *map, 
 }
 
 static bool
+s_watch_source (const s_probe_t *probes, copy_error_t *error, const char *const *maps, size_t count,
+                const char **waits_for)
+{
+    uint64_t until = clocks_ms (CLOCK_MONOTONIC) + QUIET_MS;
+    for (size_t at = 0; !*waits_for && at < count; at++) {
+        *waits_for = s_stays_quiet (probes[at].watch, until) ? NULL : maps[at];
+        if (*waits_for && probes[at].is_finished)
+            return copy_fail (
+                error, ZGRID_EXISTS,
+                "the target has already taken over map %s, and the source's changes since then are "
+                "not copied; check that no client still uses the source",
+                maps[at]);
+    }
+    return true;
+}
+
+//  Taking or returning a job changes its queue, so the leases are valid if the watches are still quiet
+//  afterward. A map that has been taken over must not get its jobs a second time.
+static bool
+s_copy_leases (const s_probe_t *probes, zgrid_client_t *source, copy_target_t *target,
+               const char *const *maps, size_t count, const char **waits_for)
+{
+    const char **unfinished = calloc (count, sizeof *unfinished);
+    size_t found = 0;
+    if (!unfinished)
+        return copy_out_of_memory (target->error);
+    for (size_t at = 0; at < count; at++)
+        if (!probes[at].is_finished)
+            unfinished[found++] = maps[at];
+    copy_batch_t leases = { 0 };
+    bool good = found == 0
+                || (mirror_leases_read (source, target, unfinished, found, &leases)
+                    && s_watch_source (probes, target->error, maps, count, waits_for));
+    for (size_t at = 0; good && !*waits_for && at < found; at++)
+        good = mirror_jobs_forget (target, unfinished[at]);
+    good = good && (*waits_for || mirror_jobs_write (target, &leases, true));
+    copy_batch_clear (&leases);
+    free (unfinished);
+    return good;
+}
+
+static bool
 s_examine (s_probe_t *probes, zgrid_client_t *source, copy_target_t *target, const char *const *maps,
            size_t count, const char **waits_for)
 {
@@ -132,22 +175,16 @@ s_examine (s_probe_t *probes, zgrid_client_t *source, copy_target_t *target, con
         if (!probes[at].watch || !s_count (target->client, maps[at], true, &probes[at].found))
             *waits_for = maps[at];
     }
-    uint64_t until = clocks_ms (CLOCK_MONOTONIC) + QUIET_MS;
-    for (size_t at = 0; !*waits_for && at < count; at++) {
-        *waits_for = s_stays_quiet (probes[at].watch, until) ? NULL : maps[at];
-        if (*waits_for && probes[at].is_finished)
-            return copy_fail (
-                target->error, ZGRID_EXISTS,
-                "the target has already taken over map %s, and the source's changes since then are "
-                "not copied; check that no client still uses the source",
-                maps[at]);
-    }
+    if (!s_watch_source (probes, target->error, maps, count, waits_for))
+        return false;
     //  After taking over, the target may have been changed by the application.
     for (size_t at = 0; !*waits_for && at < count; at++)
         if (!probes[at].is_finished
             && !s_compare_counts (source, target->error, maps[at], probes[at].found, waits_for))
             return false;
-    return true;
+    //  Watches have reported leases for as long as there have been consumer groups.
+    return *waits_for || count == 0 || target_has_groups (&(copy_target_t) { .client = source }, maps[0])
+           || s_copy_leases (probes, source, target, maps, count, waits_for);
 }
 
 bool

@@ -30,31 +30,38 @@ s_belongs_to (bytes_t key, const char *map)
 }
 
 bool
-mirror_jobs_add_change (copy_batch_t *leases, const char *map, const zgrid_change_t *change,
-                        uint64_t value_max)
+mirror_jobs_add (copy_batch_t *leases, const char *map, const mirror_job_t *job, uint64_t value_max)
 {
-    bytes_t queue = bytes_of (change->key.data, change->key.size),
-            note = bytes_of (change->value.data, change->value.size), receipt = tree_text (note, "receipt"),
-            job = tree_text (note, "job");
+    bytes_t queue = job->queue;
     uint64_t hash = htole64 (hash_bytes (queue));
-    s_head_t head = { htole64 (change->version), htole32 ((uint32_t) queue.size) };
+    s_head_t head = { htole64 (job->version), htole32 ((uint32_t) queue.size) };
     buf_t data = BUF_INIT;
     buf_add (&data, &(uint8_t) { KEY_MARK }, 1);
     buf_add (&data, map, strlen (map) + 1);
     buf_add (&data, &hash, sizeof hash);
-    buf_add (&data, receipt.data, receipt.size);
+    buf_add (&data, job->receipt.data, job->receipt.size);
     size_t key_size = data.size;
     buf_add (&data, &head, sizeof head);
     buf_add (&data, queue.data, queue.size);
-    buf_add (&data, job.data, job.size);
+    buf_add (&data, job->value.data, job->value.size);
     if (data.size - key_size > value_max)
         data.size = key_size;
     bool good = !data.failed
                 && copy_batch_add (leases, &(copy_entry_t) { bytes_of (data.data, key_size),
                                                              bytes_after (buf_bytes (&data), key_size),
-                                                             .present = job.data != NULL });
+                                                             .present = job->value.data != NULL });
     buf_clear (&data);
     return good;
+}
+
+bool
+mirror_jobs_add_change (copy_batch_t *leases, const char *map, const zgrid_change_t *change,
+                        uint64_t value_max)
+{
+    bytes_t note = bytes_of (change->value.data, change->value.size);
+    const mirror_job_t job = { bytes_of (change->key.data, change->key.size), tree_text (note, "receipt"),
+                               tree_text (note, "job"), change->version };
+    return mirror_jobs_add (leases, map, &job, value_max);
 }
 
 bool

@@ -15,8 +15,16 @@
 bool
 mirror_jobs_is_key (bytes_t key);
 
-//  Adds the entry for a change of kind "lease". It is absent if the lease has ended. Returns false if out of
-//  memory.
+typedef struct {
+    bytes_t queue, receipt;
+    bytes_t value;    // Its data is NULL if the lease has ended
+    uint64_t version; // Of the TAKE
+} mirror_job_t;
+
+//  Adds a job's entry, which is absent if the lease has ended. Returns false if out of memory.
+bool
+mirror_jobs_add (copy_batch_t *leases, const char *map, const mirror_job_t *job, uint64_t value_max);
+//  The same for a change of kind "lease".
 bool
 mirror_jobs_add_change (copy_batch_t *leases, const char *map, const zgrid_change_t *change,
                         uint64_t value_max);

@@ -372,10 +372,6 @@ s_finish (mirror_t *self)
         tool_warn (self->tool,
                    "the AP maps are missing from the target; copy them with `zgrid dump` and `zgrid load`");
     self->lacks_data = self->has_ap_maps;
-    //  Watches have reported leases for as long as there have been consumer groups.
-    if (self->count && !target_has_groups (&(copy_target_t) { .client = self->tool->client }, self->names[0]))
-        tool_warn (self->tool,
-                   "the source is below format level 4, so jobs that are leased there are not copied");
     return mirror_take_over (self->tool, &self->target, self->names, self->count, true, &self->lacks_data);
 }
 

@@ -3,6 +3,7 @@
 #include "zgrid-cluster.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "wire/slot.h"
@@ -124,4 +125,21 @@ cluster_write_column (FILE *out, const char *text, size_t width)
 {
     tool_write_escaped (out, zgrid_str (text));
     fprintf (out, "%*s  ", (int) (strlen (text) < width ? width - strlen (text) : 0), "");
+}
+
+partition_key_t *
+cluster_partition_keys (uint32_t partitions)
+{
+    partition_key_t *keys = calloc (partitions, sizeof *keys);
+    uint32_t found = 0;
+    for (unsigned number = 0; keys && found < partitions; number++) {
+        partition_key_t key;
+        int size = snprintf (key, sizeof key, "%u", number);
+        uint32_t partition = slot_partition (slot_of_key (bytes_of (key, (size_t) size)), partitions);
+        if (keys[partition][0])
+            continue;
+        memcpy (keys[partition], key, sizeof key);
+        found++;
+    }
+    return keys;
 }

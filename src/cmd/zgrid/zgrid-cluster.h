@@ -21,6 +21,11 @@ json_t *
 json_t *
     cluster_fetch (zgrid_client_t *client, const char *map, const char *part, int *status);
 
+//  Returns a key for each partition, to select it in requests, or NULL if out of memory. The caller frees it.
+typedef char partition_key_t[12];
+partition_key_t *
+cluster_partition_keys (uint32_t partitions);
+
 //  zgrid-map.c: all maps of a reply to CLUSTER, declared or not: their names, settings and sizes. The caller
 //  owns it. If a member did not answer, sizes are left out, undeclared maps may be missing, and *complete
 //  (which may be NULL) is false.

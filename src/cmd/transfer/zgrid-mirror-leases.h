@@ -1,0 +1,15 @@
+//  zgrid-mirror-leases: reads the leased jobs of a source below format level 4. Its watches do not report
+//  them, so the only way to see them is a snapshot of each partition, as for a backup.
+//  SPDX-License-Identifier: MPL-2.0
+#ifndef ZGRID_MIRROR_LEASES_H_INCLUDED
+#define ZGRID_MIRROR_LEASES_H_INCLUDED
+
+#include "zgrid-target.h"
+
+//  Adds an entry of zgrid-mirror-jobs.h for each leased job of the maps. It needs the admin permission, and
+//  fails if a job could not be returned to its place in the target. It writes nothing to the target.
+bool
+mirror_leases_read (zgrid_client_t *source, const copy_target_t *target, const char *const *maps,
+                    size_t count, copy_batch_t *leases);
+
+#endif
