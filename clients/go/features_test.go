@@ -30,7 +30,7 @@ func TestFeatures(t *testing.T) {
 		"bad watches": checkBadWatches, "transactions": checkTransactions, "bad transactions": checkBadTransactions,
 		"election": checkElection, "cut off": checkCutOff, "loader": checkLoader, "failing loaders": checkFailingLoaders,
 		"counters and deadlines": checkCountersAndDeadlines, "queue": checkQueue, "waiting takes": checkWaitingTakes,
-		"collections": checkCollections} {
+		"collections": checkCollections, "closed watch": checkClosedWatch} {
 		all.Add(1)
 		go func() {
 			defer all.Done()
@@ -101,6 +101,19 @@ func checkWatch(ctx context.Context, t *testing.T, grid *Grid) {
 	want(t, ErrClosed, nil, <-ended)
 	grid.Close()
 	want(t, ErrClosed, nil, <-ended)
+}
+
+func checkClosedWatch(ctx context.Context, t *testing.T, _ *Grid) {
+	grid := must(Connect(ctx, flag.Arg(1))) // The cluster's user may not monitor
+	defer grid.Close()
+	isListed := func() bool {
+		return strings.Contains(fmt.Sprint(must(grid.Request(ctx, "STATS", Record{Value: "watchers"})).Value), "go closed")
+	}
+	watch := must(MapOf[int](grid, "go closed").Watch(ctx))
+	want(t, true, isListed(), watch.Close())
+	for isListed() {
+		time.Sleep(10 * time.Millisecond)
+	}
 }
 
 func checkBadWatches(ctx context.Context, t *testing.T, grid *Grid) {

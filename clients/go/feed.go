@@ -62,6 +62,13 @@ func (f *feed) request() *request {
 	return r
 }
 
+// release returns the CHANGES that closes the watch, which the server would otherwise report as hung. A server of
+// release 0.3 returns a change instead.
+func (f *feed) release() *request {
+	r, _ := newRequest(read, -1, "CHANGES", f.table, nil, f.cursor, []pair{{"release", true}, {"count", int64(1)}})
+	return r
+}
+
 // accept takes the reply to a CHANGES.
 func (f *feed) accept(r *request) error {
 	if err := check(r, "CHANGES", f.table, ""); err != nil {

@@ -236,9 +236,15 @@ func (w *Watch[V]) restart() {
 func (w *Watch[V]) Close() error {
 	w.mutex.Lock()
 	defer w.mutex.Unlock()
+	if w.life.Err() != nil {
+		return nil
+	}
 	w.end()
 	if w.poll != nil {
 		w.source.grid.sockets.abandon(w.life, w.poll)
+	}
+	if w.feed.cursor != "" {
+		w.source.grid.sockets.start(w.feed.release())
 	}
 	return nil
 }

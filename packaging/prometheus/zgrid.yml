@@ -114,10 +114,9 @@ groups:
           summary: "Clients of {{ $labels.instance }} do not read their replies"
           manual: doc/troubleshooting.md#zgridslowclients
       - alert: ZgridWatcherBehind
-        #  A silent watcher may have been closed. If your watches never close, add |silent to the states
         expr: >-
-          max by (job, map) (zgrid_watcher_lag_seconds{state=~"behind"}) > 60
-          or max by (job, map) (zgrid_watcher_expiry_percent{state=~"behind"}) > 75
+          max by (job, map) (zgrid_watcher_lag_seconds{state="behind"}) > 60
+          or max by (job, map) (zgrid_watcher_expiry_percent{state="behind"}) > 75
         for: 2m
         labels: {severity: warning}
         annotations:

@@ -371,6 +371,18 @@ zgrid_watch_new (zgrid_watch_t **self_p, zgrid_client_t *client, const char *map
     return status;
 }
 
+//  Otherwise the server would report the watch as hung. A server of release 0.3 returns a change instead.
+static void
+s_announce_close (zgrid_watch_t *self)
+{
+    if (!self->opened || self->client->closing || fork_is_inherited (self->client))
+        return;
+    self->options = (options_t) { .given = OPT_release | OPT_count, .count = 1 };
+    zgrid_future_t *future = s_send (self);
+    zgrid_future_destroy (&future);
+    zgrid_client_flush (self->client);
+}
+
 void
 zgrid_watch_destroy (zgrid_watch_t **self_p)
 {
@@ -380,6 +392,7 @@ zgrid_watch_destroy (zgrid_watch_t **self_p)
     *self_p = NULL;
     zgrid_future_destroy (&self->request);
     zgrid_future_destroy (&self->batch.future);
+    s_announce_close (self);
     buf_clear (&self->batch.changes);
     buf_clear (&self->batch.marks);
     buf_clear (&self->cursor);

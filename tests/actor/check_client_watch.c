@@ -3,6 +3,7 @@
 #include <sys/wait.h>
 
 #include "client/client_impl.h"
+#include "http/tree.h"
 #include "one_node.h"
 
 TEST_CASE ("watch", .setup = one_node_setup, .teardown = one_node_teardown, .timeout = TEST_TIMEOUT);
@@ -72,6 +73,25 @@ TEST_LOOP (a_snapshot_is_followed_by_the_changes_to_the_prefix, 0, 2)
     ck_assert_int_eq (zgrid_watch_next (watch, &change, 0), ZGRID_TIMEOUT);
     ck_assert_int_eq (zgrid_watch_next (watch, &change, 5), ZGRID_TIMEOUT);
     zgrid_watch_destroy (&watch);
+}
+
+static bool
+s_has_watchers (zgrid_client_t *client)
+{
+    zgrid_bytes_t table = zgrid_str ("watchers");
+    zgrid_entry_t reply;
+    uint32_t rows;
+    ck_assert_int_eq (zgrid_client_call (client, "STATS", "m", NULL, &table, NULL, &reply), ZGRID_OK);
+    (void) tree_array (bytes_of (reply.value.data, reply.value.size), "rows", &rows);
+    return rows > 0;
+}
+
+TEST_LOOP (the_server_learns_that_a_watch_was_closed, 0, 2)
+{
+    zgrid_watch_t *watch = s_open (one_node_clients[_i], NULL);
+    ck_assert (s_has_watchers (one_node_clients[_i]));
+    zgrid_watch_destroy (&watch);
+    ck_assert (!s_has_watchers (one_node_clients[_i]));
 }
 
 TEST_LOOP (the_cursor_resumes_after_any_change_of_a_batch, 0, 2)

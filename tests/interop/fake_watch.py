@@ -71,6 +71,8 @@ class Watches:
         watch = self.watches[int(match[1])] if match else None
         if not watch or watch[0] != name or (key is not None and scope != watch[1]):
             raise Refused(MALFORMED, "the cursor")
+        if "release" in options:
+            return OK, [], 0, None
         wait = 0 if 90 in self.wrong else options.get("wait", 0)
         checkpoints = "checkpoints" in options and 103 not in self.wrong
         request = (int(match[1]), int(match[2]), options.get("count", 4096), time.monotonic() + wait / 1000, checkpoints,

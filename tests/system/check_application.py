@@ -8,12 +8,14 @@ import base64
 import contextlib
 import json
 import os
+import re
 import shutil
+import signal
 import socket
 import subprocess
 import urllib.request
 
-from cluster import check, free_ports, main, say, wait, zgp
+from cluster import BUILD, check, free_ports, main, say, wait, zgp
 from secured import HOSTS, SecuredSite, tool
 from storage import Disk
 
@@ -131,6 +133,25 @@ def watchers(operator, peer):
     wait("a disconnected watcher is forgotten", lambda: not operator.rows("watchers"), 20)
 
 
+@contextlib.contextmanager
+def hung_watcher(operator, peer):
+    """Stops `zgrid watch`. The other checks run during the ten seconds that it needs to fall behind."""
+    site = operator.site
+    with subprocess.Popen([os.path.join(BUILD, "zgrid"), "--server", site.endpoints, "--key", site.admin_key,
+                           "--map", "hung", "watch"], stdout=subprocess.PIPE) as process:
+        try:
+            wait("the watch is open", lambda: any(has(row, state="current") for row in operator.rows("watchers")), 20)
+            process.send_signal(signal.SIGSTOP)
+            os.waitpid(process.pid, os.WUNTRACED)
+            check(peer.ask("PUT", "hung", b"key", b"value").status == zgp.OK, "PUT")
+            yield
+            wait("the warning", lambda: re.search('a watcher of map "hung" .* has stopped reading', operator.hints()), 40)
+            check(re.search(r'lag_seconds{map="hung".*state="behind"} \d\d', operator.metrics()), "the alert's metric")
+        finally:
+            process.kill()
+    wait("a killed watcher is forgotten", lambda: not operator.rows("watchers"), 20)
+
+
 def full_member(operator, peer):
     def is_reported():
         peer.batch([("PUT", "filler", os.urandom(8).hex().encode(), b"x" * 20000) for _ in range(50)])
@@ -159,6 +180,23 @@ def dashboard(operator):
         names = {name for name in ("emails", "invoices", "filler", "billing", "report") if name in text}
         check(names == shown, "%s sees %s" % (user, names))
         check("a queue has 200000 ready jobs and no workers" in text, "%s does not learn of the backlog" % user)
+
+
+def permissions(operator):
+    """As in earlier releases, `monitor` allows names in the statistics, but no values, arguments or script texts."""
+    with operator.redis("n3") as send:
+        check(send("RPUSH orders " + ARGUMENT) == ":1", "RPUSH")
+        send('EVAL "for i = 1, 3000000 do end return \'%s\'" 1 report %s' % (ARGUMENT, ARGUMENT))
+    paths = [line.partition(":")[0] for line in operator.get("/api/", "metrics").splitlines() if line.startswith("/api/")]
+    texts = {path: "".join(operator.get(path, "metrics", member) for member in operator.pages) for path in paths + ["/metrics"]}
+    for command in "queues", "slow", "watchers", "clients", "check":
+        texts[command] = operator.site.tool("--key", operator.site.path("metrics.key"), "--json", command)
+    for place, text in texts.items():
+        texts[place] += str([base64.b64decode(code) for code in re.findall('"base64":"(.*?)"', text)])
+    for place in "/api/stats/queues", "/metrics", "queues", "check":
+        check("invoices" in texts[place], "%s does not name the queue" % place)
+    leaks = [place for place, text in texts.items() if ARGUMENT in text]
+    check(not leaks, "a user who may only monitor sees data in %s" % leaks)
 
 
 def check_no_traffic(rows):
@@ -205,8 +243,10 @@ def play():
             check(peer.ask("STATS", None, None, "usage@n9").status == zgp.NOTFOUND, "an unknown member")
             queues(operator, peer)
             watchers(operator, peer)
-            full_member(operator, peer)
-            dashboard(operator)
+            with hung_watcher(operator, peer):
+                full_member(operator, peer)
+                dashboard(operator)
+                permissions(operator)
             check(peer.ask("DESTROY", "filler").status == zgp.OK, "DESTROY")
         failover(operator)
     standalone_restart()

@@ -49,7 +49,7 @@ def scenario():
         site = stack.enter_context(SecuredSite(profile="lan"))
         site.serve()
         site.admin("map", "loose", "mode", "ap")
-        victim, other = site.nodes["n1"], stack.enter_context(sealed())
+        victim, other = site.nodes["n1"], stack.enter_context(sealed("monitor"))
         url = site.url(victim.name, options="&timeout=%d" % (20 * PATIENCE))
         programs = [stack.enter_context(running([*command, url, other.url])) for command in installed]
         for program in programs:

@@ -182,14 +182,14 @@ class Sealed:
 
 
 @contextlib.contextmanager
-def sealed():
+def sealed(*more_permissions):
     def tool(*words):
         subprocess.run([os.path.join(BUILD, "zgrid"), "keys", *words], check=True, stdout=subprocess.DEVNULL)
     with tempfile.TemporaryDirectory() as folder:
         keys, key, certificate = (os.path.join(folder, name) for name in ("keys", "app.key", "keys/tls.crt"))
         tool("new", keys, "--members", "127.0.0.1", "--key", os.path.join(folder, "admin.key"))
-        tool("user", "app", "read,write,publish:*", "subscribe:news*", "--folder", keys, "--members", "127.0.0.1",
-             "--key", key)
+        tool("user", "app", "read,write,publish:*", "subscribe:news*", *more_permissions, "--folder", keys,
+             "--members", "127.0.0.1", "--key", key)
         with open(key, encoding="ascii") as file:
             secret = dict(line.split() for line in file)["secret"]
         command = [os.path.join(BUILD, "zgridd")]

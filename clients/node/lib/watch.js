@@ -110,8 +110,13 @@ class Watch extends Stream {
   }
 
   async close() {
+    if (this.#closed) return;
     this.#closed = true;
-    if (this.#request) this.#map.grid.sockets.abandon(this.#request);
+    const { sockets } = this.#map.grid;
+    if (this.#request) sockets.abandon(this.#request);
+    //  Otherwise the server would report the watch as hung. A server of release 0.3 returns a change instead.
+    const release = new Request(['CHANGES', this.#map.name, null, this.cursor, { release: true, count: 1 }], POLL_SLOT, POLLS);
+    sockets.run(release).catch(() => {});
   }
 }
 

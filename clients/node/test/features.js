@@ -67,6 +67,17 @@ const checks = {
     same(await waiting, { value: undefined, done: true });
   },
 
+  async closedWatch() {
+    const grid = await zgrid.connect(OTHER_SERVER, { timeout: 60 }); // The cluster's user may not monitor
+    const table = () => grid.request('STATS', { value: 'watchers' });
+    const isListed = async () => (await table()).value.rows.some(({ map }) => map === 'js closed');
+    const changes = await grid.map('js closed').watch();
+    same(await isListed(), true);
+    await changes.close();
+    while (await isListed()) await sleep(10);
+    await grid.close();
+  },
+
   async badWatches(grid) {
     const users = grid.map('js bad watches');
     const other = await zgrid.connect(OTHER_SERVER, { timeout: 60 });

@@ -92,6 +92,15 @@ def check_watch(grid):
         changes.poll(0)
 
 
+def check_closed_watch(_):
+    def is_listed():
+        return any(row["map"] == "py closed" for row in other.request("STATS", value="watchers").value["rows"])
+    with zgrid.connect(OTHER_URL, timeout=PATIENCE) as other:  # The cluster's user may not monitor.
+        with other.map("py closed").watch():
+            assert is_listed()
+        wait_for(lambda: not is_listed())
+
+
 def check_bad_watches(grid):
     users = grid.map("bad watches")
     with zgrid.connect(OTHER_URL, timeout=PATIENCE) as other:

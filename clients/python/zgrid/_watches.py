@@ -4,6 +4,7 @@ SPDX-License-Identifier: MPL-2.0
 """
 import math
 from collections import deque
+from contextlib import suppress
 from time import monotonic
 from typing import Any, Deque, Dict, List, NamedTuple, Optional
 
@@ -111,6 +112,15 @@ class WatchState:
         return None
 
     def close(self) -> None:
-        self.closed = True
+        was_open, self.closed = self.opened and not self.closed, True
         if self.request:
             self.runtime.cancel(self.request)
+        if was_open and not self.runtime.closing:
+            with suppress(RuntimeError):  # The process cannot start threads, or the event loop has ended.
+                self.runtime.spawn(self._release())
+
+    async def _release(self) -> None:
+        """Otherwise the server would report the watch as hung. A server of release 0.3 returns a change instead."""
+        request = Request(("CHANGES", self.name, None, self.cursor, {"release": True, "count": 1}), POLL_SLOT, POLLS)
+        with suppress(E.Error):
+            await self.runtime.run(([request], P.first))

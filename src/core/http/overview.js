@@ -417,7 +417,7 @@ function showOverview(now) {
     mapOf(row) + (row.hidden || row.scope === 'map' ? '' : ` ${visible(row.key)}${row.scope === 'prefix' ? '*' : ''}`),
     clientOf(row), row.state, row.lag_ms < 1000 ? `${row.lag_ms} ms` : period(row.lag_ms),
     row.expiry_percent < 100 ? `${row.expiry_percent}%` : 'expired']);
-  highlight('watchers', 2, now.watchers.rows.map((row) => row.state === 'behind' || row.state === 'silent'));
+  highlight('watchers', 2, now.watchers.rows.map((row) => row.state === 'behind'));
   now.maps.rows.sort((a, b) => b.used_bytes - a.used_bytes);
   showRows('maps', now.maps, [0], 'No maps', (row) => [mapOf(row), count(row.entries), size(row.used_bytes),
     row.get_hits + row.get_misses ? `${Math.round(100 * row.get_hits / (row.get_hits + row.get_misses))}%` : '–',

@@ -837,6 +837,27 @@ s_open_watcher (forward_t *self, const request_t *request, const options_t *opti
     return ZGRID_OK;
 }
 
+//  Only the monitor needs to know that a watch has ended. A request that is still waiting runs its course.
+static unsigned
+s_close (forward_t *self, group_t *group, const request_t *request, const options_t *options, uint64_t now,
+         const char **why)
+{
+    static const uint8_t empty_array = 0x90;
+    watch_cursor_t *cursor = NULL;
+    if (request->value.kind != VALUE_BYTES)
+        return s_refuse (why, ZGRID_MALFORMED, "release needs the watch's cursor");
+    unsigned status = s_make_cursor (self, request, options, &cursor, why);
+    if (status == ZGRID_OK) {
+        watch_monitor_note_close (self, bytes_of (group->client->route, group->client->route_size),
+                                  request->map, &cursor->filter, now);
+        wire_reply (&group->replies, request->id, ZGRID_OK,
+                    (value_t) { .kind = VALUE_TREE, .bytes = bytes_of (&empty_array, 1) }, 0, NULL);
+        group->said++;
+    }
+    mem_free (cursor);
+    return status;
+}
+
 void
 forward_watch_request (forward_t *self, group_t *group, const request_t *request, const options_t *options,
                        uint64_t now)
@@ -845,15 +866,17 @@ forward_watch_request (forward_t *self, group_t *group, const request_t *request
     watcher_t *watcher = NULL;
     unsigned status = s_check_request (self, request, options, &why);
     if (status == ZGRID_OK)
-        status = s_open_watcher (self, request, options, now, &watcher, &why);
-    if (status != ZGRID_OK) {
+        status = options->given & OPT_release ? s_close (self, group, request, options, now, &why)
+                                              : s_open_watcher (self, request, options, now, &watcher, &why);
+    if (status != ZGRID_OK)
         group_reply_error (group, request->id, status, why);
+    if (status != ZGRID_OK || !watcher)
         return;
-    }
     uint64_t wait = (options->given & OPT_wait) && !watcher->opening ? options->wait : 0;
+    //  Clients have closed their watches for as long as they have asked for checkpoints.
     watch_monitor_note_request (self, &watcher->monitored,
                                 bytes_of (group->client->route, group->client->route_size), watcher->map,
-                                watcher->cursor, now);
+                                watcher->cursor, options->given & OPT_checkpoints, now);
     watcher->group = group;
     watcher->id = request->id;
     options_list_ignored (request->options, options, &watcher->ignored);

@@ -2,6 +2,8 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "watch_monitor.h"
 
+#include <sys/param.h>
+
 #include "base/mem.h"
 #include "forward_impl.h"
 #include "stats/stats_request.h"
@@ -12,9 +14,8 @@
 #define S_SILENT_MAX 1024
 #define S_PROBES_PER_ROUND 64
 #define S_PARKED_MS 100 // A request that has waited for this long has found no changes
-#define S_LAG_MS                                                                                             \
-    10000           // From this lag on a watch is behind, and after this long without a request it is silent
-#define S_EXPIRY 50 // It is also behind from this percentage on
+#define S_LAG_MS 10000  // From this lag on a watch is behind
+#define S_EXPIRY 50     // It is also behind from this percentage on
 #define S_KEY_SHOWN 64
 #define S_ROWS_MAX 1000 // Watches without lag that one router reports
 
@@ -34,7 +35,8 @@ struct monitored_watch {
     uint64_t continued_at;          // When its present watcher took it over
     uint64_t asked_at, answered_at; // The last request, and the last reply
     uint64_t measured_at;           // 0: never
-    bool is_waiting, is_released;
+    bool is_waiting, is_released, is_closed;
+    bool can_close;  // Its client announces the end of a watch
     bool has_gap;    // A probe of the present measurement has failed
     bool was_behind; // When it last asked
     watch_lag_t lag, partial;
@@ -146,7 +148,7 @@ s_lag_ms (const monitored_watch_t *watch, uint64_t now)
 
 void
 watch_monitor_note_request (forward_t *self, monitored_watch_t **watch_p, bytes_t route, bytes_t map,
-                            const watch_cursor_t *cursor, uint64_t now)
+                            const watch_cursor_t *cursor, bool can_close, uint64_t now)
 {
     if (*watch_p && !bytes_equal ((*watch_p)->route, route)) { // Another connection continues it
         s_free (self, *watch_p, now);
@@ -161,7 +163,24 @@ watch_monitor_note_request (forward_t *self, monitored_watch_t **watch_p, bytes_
     watch->was_behind = s_lag_ms (watch, now) >= S_LAG_MS;
     watch->asked_at = now;
     watch->is_waiting = true;
+    watch->is_closed = false;
+    watch->can_close = can_close;
     s_set_position (watch, cursor);
+}
+
+void
+watch_monitor_note_close (forward_t *self, bytes_t route, bytes_t map, const watch_filter_t *filter,
+                          uint64_t now)
+{
+    hash_link_t *link = hash_table_find (&self->monitor.by_identity, s_hash (self, route, map, filter));
+    while (link) {
+        monitored_watch_t *watch = (monitored_watch_t *) link;
+        link = hash_table_next (link);
+        if (watch->is_released)
+            s_free (self, watch, now);
+        else
+            watch->is_closed = true;
+    }
 }
 
 void
@@ -181,10 +200,11 @@ watch_monitor_release (forward_t *self, monitored_watch_t *watch, uint64_t now)
     watch_monitor_t *all = &self->monitor;
     if (!watch)
         return;
-    if (watch->is_waiting) // Its request has failed
+    bool has_opened = watch->answered_at && watch->cursor->spans[0].seq; // Otherwise nobody will close it
+    if (watch->is_waiting)                                               // Its request has failed
         watch->answered_at = now;
     watch->is_waiting = false;
-    if (watch->cursor->spans[0].seq == 0 || s_is_replaced (self, watch)) {
+    if (watch->is_closed || !has_opened || s_is_replaced (self, watch)) {
         s_free (self, watch, now);
         return;
     }
@@ -224,6 +244,9 @@ s_probe_done (forward_t *self, void *owner, unsigned status, bytes_t value, cons
     mem_free (probe);
     if (!LIST_EMPTY (&watch->probes) || (watch->has_gap && !watch->partial.changes))
         return;
+    //  The history no longer has the oldest unread change of an expired cursor.
+    if (watch->partial.expiry == WATCH_LAG_EXPIRED && watch->asked_at <= watch->measured_at)
+        watch->partial.age_ms = MAX (watch->partial.age_ms, s_lag_ms (watch, now));
     watch->lag = watch->partial;
     watch->measured_at = now;
 }
@@ -285,8 +308,8 @@ watch_monitor_turn (forward_t *self, forward_connected_fn *is_connected, void *a
     for (uint32_t left = all->by_identity.count; watch && left; left--, watch = next) {
         next = TAILQ_NEXT (watch, by_turn);
         bool has_expired = watch->is_released && watch->lag.expiry == WATCH_LAG_EXPIRED;
-        if (watch->is_released
-            && (now >= watch->answered_at + WATCH_MONITOR_SILENT_MS || !is_connected (arg, watch->route)))
+        uint64_t kept_ms = watch->can_close ? WATCH_MONITOR_SILENT_MS : WATCH_MONITOR_OLD_SILENT_MS;
+        if (watch->is_released && (now >= watch->answered_at + kept_ms || !is_connected (arg, watch->route)))
             s_free (self, watch, now);
         else if (watch->is_waiting && now >= watch->asked_at + S_PARKED_MS) {
             watch->lag = (watch_lag_t) { 0 };
@@ -313,13 +336,22 @@ s_is_in_snapshot (const watch_cursor_t *cursor)
     return false;
 }
 
-//  A watch that was keeping up until its last request may have been closed, so it does not count as behind.
+//  Watches of one key are often short-lived. If its client cannot close it, one that was keeping up until its
+//  last request has most likely ended.
+static bool
+s_has_probably_ended (const monitored_watch_t *watch, uint64_t lag_ms, uint64_t idle_ms)
+{
+    return !watch->can_close && watch->cursor->filter.scope == WATCH_KEY && !watch->was_behind
+           && lag_ms < idle_ms + S_LAG_MS / 2;
+}
+
 static const char *
 s_state (const monitored_watch_t *watch, uint64_t lag_ms, uint64_t idle_ms)
 {
     bool lags = lag_ms >= S_LAG_MS, is_at_risk = watch->lag.expiry >= S_EXPIRY;
-    if (idle_ms >= S_LAG_MS && !(lags && (watch->was_behind || lag_ms >= idle_ms + S_LAG_MS / 2)))
-        return WATCHER_SILENT;
+    if (idle_ms >= WATCHER_SILENT_MS)
+        return (lags || is_at_risk) && !s_has_probably_ended (watch, lag_ms, idle_ms) ? WATCHER_BEHIND
+                                                                                      : WATCHER_SILENT;
     if (!watch->measured_at)
         return "unknown";
     if (!is_at_risk && s_is_in_snapshot (watch->cursor))
@@ -336,7 +368,7 @@ watch_monitor_report (const forward_t *self, watch_monitor_client_fn *describe, 
     TAILQ_FOREACH (watch, &self->monitor.by_turn, by_turn) {
         const watch_filter_t *filter = &watch->cursor->filter;
         uint64_t lag_ms = s_lag_ms (watch, now), idle_ms = watch->is_waiting ? 0 : now - watch->answered_at;
-        if (!watch->is_waiting && s_is_replaced (self, watch))
+        if (watch->is_closed || (!watch->is_waiting && s_is_replaced (self, watch)))
             continue;
         if (!lag_ms && ++current > S_ROWS_MAX) {
             stats_table_more (table);

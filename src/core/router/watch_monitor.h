@@ -1,8 +1,9 @@
 //  watch_monitor: follows the watches that clients read through a router, and asks the primaries how far each
 //  one is behind (ADR 79). A watch's position is the cursor that its client has last sent.
 //
-//  Clients do not announce the end of a watch, so one that has stopped reading looks like one that was
-//  closed. Both remain as *silent* until their connection closes, or for WATCH_MONITOR_SILENT_MS.
+//  A watch that is no longer read keeps falling behind until its client closes it or disconnects. It is
+//  forgotten after a while even so, because a program may abandon a watch without closing it. That happens
+//  sooner for clients of release 0.3, which cannot close one.
 //  SPDX-License-Identifier: MPL-2.0
 #ifndef WATCH_MONITOR_H_INCLUDED
 #define WATCH_MONITOR_H_INCLUDED
@@ -12,14 +13,19 @@
 #include "watch/watch_cursor.h"
 
 #define WATCH_MONITOR_ROUND_MS 1000
-#define WATCH_MONITOR_SILENT_MS 600000
+#define WATCH_MONITOR_SILENT_MS 3600000
+#define WATCH_MONITOR_OLD_SILENT_MS 600000
 
 typedef struct monitored_watch monitored_watch_t;
 
 //  A client has sent a request. *watch_p is NULL for a new watcher, and stays NULL if there is no room.
 void
 watch_monitor_note_request (forward_t *self, monitored_watch_t **watch_p, bytes_t route, bytes_t map,
-                            const watch_cursor_t *cursor, uint64_t now);
+                            const watch_cursor_t *cursor, bool can_close, uint64_t now);
+//  A client has closed a watch. Any identical one of that client is listed again after its next request.
+void
+watch_monitor_note_close (forward_t *self, bytes_t route, bytes_t map, const watch_filter_t *filter,
+                          uint64_t now);
 //  These two accept NULL. After the second, the watch belongs to the monitor.
 void
 watch_monitor_note_reply (monitored_watch_t *watch, const watch_cursor_t *cursor, uint64_t now);

@@ -9,7 +9,6 @@
 
 #define S_FULL_PERCENT 80
 #define S_DISK_RESERVE_SHARE 20 // After a full disk, writes resume once this share of it is free
-#define S_SILENT_LAG_MS 10000
 
 void
 warning_write_period (uint64_t ms, buf_t *out)
@@ -89,15 +88,11 @@ s_write_queue (const cell_t *cells, bool shows_names, buf_t *out)
     return stalled_ms >= QUEUE_FLOW_WINDOW_MS ? WARNING_CERTAIN : WARNING_POSSIBLE;
 }
 
-//  Watches of one key are often short-lived, so a silent one has most likely been closed.
 static warning_t
 s_write_watcher (const cell_t *cells, bool shows_names, buf_t *out)
 {
-    bool is_behind = bytes_is (cells[CELL_watchers_state].bytes, WATCHER_BEHIND);
     uint64_t lag_ms = cells[CELL_watchers_lag_ms].number, expiry = cells[CELL_watchers_expiry_percent].number;
-    if (!is_behind
-        && (!bytes_is (cells[CELL_watchers_state].bytes, WATCHER_SILENT) || lag_ms < S_SILENT_LAG_MS
-            || bytes_is (cells[CELL_watchers_scope].bytes, "key")))
+    if (!bytes_is (cells[CELL_watchers_state].bytes, WATCHER_BEHIND))
         return WARNING_NONE;
     buf_add_text (out, "a watcher");
     if (shows_names) {
@@ -106,14 +101,15 @@ s_write_watcher (const cell_t *cells, bool shows_names, buf_t *out)
         buf_add_text (out, " at ");
         text_quote (out, cells[CELL_watchers_address].bytes);
     }
-    buf_add_text (out, is_behind ? " is " : " has stopped reading or was closed; it is ");
+    bool is_reading = cells[CELL_watchers_idle_ms].number < WATCHER_SILENT_MS;
+    buf_add_text (out, is_reading ? " is " : " has stopped reading; it is ");
     warning_write_period (lag_ms, out);
     if (expiry >= 100)
         buf_add_text (out, " behind, and its cursor has expired");
     else
         text_printf (out, " behind, and its cursor is %" PRIu64 "%% of the way to expiring", expiry);
     buf_add_text (out, "; see `zgrid watchers`");
-    return is_behind ? WARNING_CERTAIN : WARNING_POSSIBLE;
+    return WARNING_CERTAIN;
 }
 
 warning_t

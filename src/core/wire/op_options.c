@@ -73,7 +73,8 @@ const op_options_t op_options[OP_LIMIT] = {
     [OP_IDLE] = S_KEY_READ (0),
     [OP_BACKUP] = S_READ (OPT_read | OPT_ifversion),
     [OP_RESTORE] = S_KEY_WRITE (OPT_px | OPT_pxat, 0),
-    [OP_CHANGES] = S_READ (OPT_prefix | OPT_snapshot | OPT_wait | OPT_count | OPT_checkpoints | OPT_elements),
+    [OP_CHANGES] = S_READ (OPT_prefix | OPT_snapshot | OPT_wait | OPT_count | OPT_checkpoints | OPT_elements
+                           | OPT_release),
     [OP_TRANSACT] = S_WRITE (OPT_fence, 0),
     [OP_POLL] = S_READ (OPT_partition | OPT_wait | OPT_count),
     [OP_BARRIER] = S_READ (OPT_read | OPT_ifversion),

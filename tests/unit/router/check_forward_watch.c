@@ -87,7 +87,7 @@ s_reply (void *arg, bytes_t route, const bytes_t *envelope, size_t envelope_coun
     ck_assert (wire_open (body, &reader) && wire_next_reply (&reader, &reply) == WIRE_RECORD);
     s_got.count++;
     s_got.status = reply.status;
-    if (reply.status != ZGRID_OK)
+    if (reply.status != ZGRID_OK || bytes_is (reply.value.bytes, "\x90")) // The watch was closed
         return;
     reader = mp_of (reply.value.bytes);
     ck_assert (mp_array (&reader, &count) && mp_bytes (&reader, &cursor) && mp_array (&reader, &count));
@@ -672,14 +672,59 @@ TEST (changes_of_other_keys_are_no_lag_but_bring_expiry_closer)
     ck_assert_uint_eq (s_lag.expiry, 100);
 }
 
-TEST_LOOP (a_silent_watch_is_forgotten_in_the_end, 0, 2)
+TEST (a_hung_watcher_falls_behind_once_its_map_changes)
+{
+    s_open (NULL, OPT_checkpoints);
+    ck_assert_str_eq (s_measure (20000, true), "silent");
+    s_put ("a", "1");
+    ck_assert_str_eq (s_measure (20000, true), "behind");
+    ck_assert_uint_eq (s_lag.lag_ms, 20000);
+    s_put_many ("k", 200);
+    ck_assert_str_eq (s_measure (1000, true), "behind");
+    ck_assert (s_lag.lag_ms == 21000 && s_lag.expiry == 100);
+    ck_assert_str_eq (s_measure (1000, true), "behind");
+    ck_assert_uint_eq (s_lag.lag_ms, 22000);
+    ck_assert_str_eq (s_measure (1000, false), "");
+}
+
+TEST_LOOP (a_hung_watcher_is_forgotten_in_the_end, 0, 2)
+{
+    s_open (NULL, _i ? OPT_checkpoints : 0);
+    s_put ("a", "1");
+    ck_assert_str_eq (s_measure (20000, true), "behind");
+    rig_pass (&s_rig, (_i ? WATCH_MONITOR_SILENT_MS : WATCH_MONITOR_OLD_SILENT_MS) - 30000);
+    ck_assert_str_eq (s_measure (1000, true), "behind");
+    ck_assert_str_eq (s_measure (10000, true), "");
+}
+
+TEST_LOOP (a_silent_watch_of_one_key_is_behind_only_if_its_client_could_have_closed_it, 0, 2)
+{
+    s_open ("a", _i ? OPT_checkpoints : 0);
+    s_put ("a", "1");
+    ck_assert_str_eq (s_measure (20000, true), _i ? "behind" : "silent");
+}
+
+TEST (a_watch_that_fails_to_open_is_not_listed)
 {
     s_open (NULL, 0);
+    ck_assert_str_eq (s_measure (20000, false), "");
+    s_put_many ("k", 200);
+    ck_assert_int_eq (s_next (0, 1), ZGRID_CURSOR_EXPIRED);
+    ck_assert_str_eq (s_measure (20000, true), "");
+}
+
+//  It is closed while a request waits, just after a reply, or much later.
+TEST_LOOP (a_closed_watch_is_not_listed, 0, 3)
+{
+    s_open (NULL, OPT_checkpoints);
+    if (_i == 0)
+        ck_assert_int_eq (s_next (5000, 100), -1);
+    ck_assert_str_ne (s_measure (_i == 2 ? 20000 : 1000, true), "");
+    ck_assert_int_eq (s_ask_in ("m", NULL, s_got.cursor, (options_t) { .given = OPT_release }), ZGRID_OK);
     s_put ("a", "1");
-    ck_assert_str_eq (s_measure (20000, true), "silent");
-    ck_assert_uint_eq (s_lag.lag_ms, 20000);
-    rig_pass (&s_rig, _i ? WATCH_MONITOR_SILENT_MS : 0);
-    ck_assert_str_eq (s_measure (1000, _i), "");
+    ck_assert_str_eq (s_measure (1000, true), "");
+    ck_assert_str_eq (s_measure (20000, true), "");
+    ck_assert_int_eq (s_ask_in ("m", NULL, NULL, (options_t) { .given = OPT_release }), ZGRID_MALFORMED);
 }
 
 TEST (a_watch_that_is_opened_again_leaves_no_silent_one)

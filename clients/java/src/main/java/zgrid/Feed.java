@@ -27,6 +27,11 @@ final class Feed {
         return new Request(Kind.READ, -1, "CHANGES", map, null, cursor(), Map.of("wait", WAIT, "checkpoints", true));
     }
 
+    /** Closes the watch, which the server would otherwise report as hung. Release 0.3 returns a change instead. */
+    synchronized Request release(String map) {
+        return new Request(Kind.READ, -1, "CHANGES", map, null, cursor(), Map.of("release", true, "count", 1L));
+    }
+
     /** Takes the value of the reply to a CHANGES. */
     synchronized void accept(Object reply) {
         Object[] parts = (Object[]) reply;

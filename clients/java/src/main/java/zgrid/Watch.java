@@ -118,8 +118,10 @@ public final class Watch<K, V> implements Iterable<Change<K, V>>, AutoCloseable 
     /** Ends the watch, also for threads that are waiting. Its cursor stays valid. */
     @Override
     public void close() {
+        if (closed) return;
         closed = true;
         Request request = pending;
         if (request != null) sockets.abandon(request);
+        if (!sockets.isClosed()) sockets.run(feed.release(operations.name()));
     }
 }

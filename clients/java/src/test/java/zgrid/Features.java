@@ -8,6 +8,7 @@ import static zgrid.Server.same;
 import java.lang.reflect.Field;
 import java.time.Duration;
 import java.util.ArrayList;
+import java.util.Arrays;
 import java.util.Collections;
 import java.util.List;
 import java.util.Map;
@@ -54,7 +55,7 @@ final class Features {
         List<Check> checks = List.of(Features::watch, Features::badWatches, Features::transactions,
             Features::badTransactions, Features::election, Features::cutOff, Features::loader,
             Features::failingLoaders, Features::countersAndDeadlines, Features::queue, Features::waitingTakes,
-            Features::collections, Features::loneCaller, Features::pipelines);
+            Features::collections, Features::loneCaller, Features::pipelines, Features::closedWatch);
         for (Future<?> one : checks.stream().map(Features::start).toList()) result(one);
         result(start(Features::failover));
         System.out.printf("Java: %d checks passed%n", checks.size() + 1);
@@ -133,6 +134,19 @@ final class Features {
         same(false, result(first));
         grid.close();
         result(second);
+    }
+
+    private static void closedWatch(Grid grid) throws Exception {
+        try (Grid other = Grid.connect(otherUrl)) { // The cluster's user may not monitor
+            Callable<Boolean> isListed = () -> {
+                Map<?, ?> table = (Map<?, ?>) other.request("STATS", null, null, "watchers", Map.of()).value();
+                return Arrays.deepToString(table.values().toArray()).contains("java closed");
+            };
+            Watch<?, ?> changes = other.map("java closed").watch().open();
+            check(isListed.call(), "the open watch is not listed");
+            changes.close();
+            while (isListed.call()) Thread.sleep(10);
+        }
     }
 
     private static void badWatches(Grid grid) {
