@@ -152,14 +152,13 @@ def try_switch_over(scratch):
             old.ask("UPDATE", "work", b"ranked", ["ZADD", "1", "job"])
             for key in b"jobs", b"jobs", b"all-leased":
                 check(old.ask("TAKE", "work", key, None, {"ex": HOUR}).status == zgp.OK, "TAKE")
-            receipt = old.ask("TAKE", "work", b"ranked", "ZPOPMIN", {"ex": HOUR}).value[0]
+            check(old.ask("TAKE", "work", b"ranked", "ZPOPMIN", {"ex": HOUR}).status == zgp.OK, "TAKE")
             finish(reader, "has not taken over", "admin permission")
-            finish(source.key, "has not taken over", "sorted set")
-            check(old.ask("ACK", "work", b"ranked", receipt).status == zgp.OK, "ACK")
             for _ in range(2):
                 finish(source.key)
                 found = {key: peer.ask("QUERY", "work", key, ["LRANGE", "0", "-1"]).value for key in jobs}
                 check(found == jobs, "the target's jobs: %.300r" % found)
+                check(peer.ask("QUERY", "work", b"ranked", ["ZSCORE", "job"]).value == 1, "the job from a sorted set")
 
 
 def replace_members(cluster, workers):

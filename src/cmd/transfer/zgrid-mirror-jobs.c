@@ -10,6 +10,7 @@
 
 #define KEY_MARK 0xff // No map's name starts with this byte
 #define RETURN_BATCH 256
+#define HAS_SCORE 0x80000000U
 
 typedef struct __attribute__ ((packed)) {
     uint64_t version;
@@ -34,7 +35,8 @@ mirror_jobs_add (copy_batch_t *leases, const char *map, const mirror_job_t *job,
 {
     bytes_t queue = job->queue;
     uint64_t hash = htole64 (hash_bytes (queue));
-    s_head_t head = { htole64 (job->version), htole32 ((uint32_t) queue.size) };
+    s_head_t head = { htole64 (job->version),
+                      htole32 ((uint32_t) queue.size | (job->score.size ? HAS_SCORE : 0)) };
     buf_t data = BUF_INIT;
     buf_add (&data, &(uint8_t) { KEY_MARK }, 1);
     buf_add (&data, map, strlen (map) + 1);
@@ -43,6 +45,10 @@ mirror_jobs_add (copy_batch_t *leases, const char *map, const mirror_job_t *job,
     size_t key_size = data.size;
     buf_add (&data, &head, sizeof head);
     buf_add (&data, queue.data, queue.size);
+    if (job->score.size) {
+        buf_add (&data, job->score.data, job->score.size);
+        buf_add (&data, "", 1);
+    }
     buf_add (&data, job->value.data, job->value.size);
     if (data.size - key_size > value_max)
         data.size = key_size;
@@ -60,7 +66,7 @@ mirror_jobs_add_change (copy_batch_t *leases, const char *map, const zgrid_chang
 {
     bytes_t note = bytes_of (change->value.data, change->value.size);
     const mirror_job_t job = { bytes_of (change->key.data, change->key.size), tree_text (note, "receipt"),
-                               tree_text (note, "job"), change->version };
+                               tree_text (note, "job"), change->version, tree_text (note, "score") };
     return mirror_jobs_add (leases, map, &job, value_max);
 }
 
@@ -108,7 +114,7 @@ mirror_jobs_forget (copy_target_t *target, const char *map)
 
 typedef struct {
     uint64_t version;
-    bytes_t key, queue, job;
+    bytes_t key, queue, job, score;
 } s_job_t;
 
 static bool
@@ -119,11 +125,18 @@ s_parse_job (copy_entry_t entry, s_job_t *job)
         return false;
     memcpy (&head, entry.value.data, sizeof head);
     bytes_t rest = bytes_after (entry.value, sizeof head);
-    size_t size = le32toh (head.queue_size);
+    size_t size = le32toh (head.queue_size) & ~HAS_SCORE;
     if (size > rest.size)
         return false;
     *job = (s_job_t) { le64toh (head.version), entry.key, bytes_of (rest.data, size),
-                       bytes_after (rest, size) };
+                       .job = bytes_after (rest, size) };
+    if (!(le32toh (head.queue_size) & HAS_SCORE))
+        return true;
+    const uint8_t *end = memchr (job->job.data, 0, job->job.size);
+    if (!end)
+        return false;
+    job->score = bytes_of (job->job.data, (size_t) (end - job->job.data));
+    job->job = bytes_after (job->job, job->score.size + 1);
     return true;
 }
 
@@ -146,15 +159,20 @@ s_push (copy_target_t *target, const char *map, const s_job_t *jobs, size_t coun
     zgrid_pipeline_reset (target->pipeline);
     for (const s_job_t *job = jobs; added >= 0 && job < jobs + count; job++) {
         buf_reset (&words);
-        wire_add_array (&words, 2);
-        wire_add_text (&words, "LPUSH");
+        wire_add_array (&words, job->score.size ? 4 : 2);
+        wire_add_text (&words, job->score.size ? "ZADD" : "LPUSH");
+        if (job->score.size) {
+            wire_add_text (&words, "NX");
+            wire_add_bytes (&words, job->score);
+        }
         wire_add_bytes (&words, job->job);
         buf_reset (&request);
         wire_add_array (&request, 2);
         wire_add_array (&request, 0);
         wire_add_array (&request, 1);
         wire_request (&request, 1, OP_UPDATE, bytes_str (map), &job->queue,
-                      &(value_t) { .kind = VALUE_TREE, .bytes = buf_bytes (&words) }, &queue);
+                      &(value_t) { .kind = VALUE_TREE, .bytes = buf_bytes (&words) },
+                      job->score.size ? NULL : &queue);
         added = words.failed || request.failed
                     ? -1
                     : zgrid_pipeline_call (target->pipeline, "EXEC", map,

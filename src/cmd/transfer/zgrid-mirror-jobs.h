@@ -4,7 +4,8 @@
 //      key   = 0xff, the map, 0, a hash of the queue's key u64, the receipt
 //      value = the version of the TAKE u64, the size of the queue's key u32, that key, the job
 //
-//  The value is empty if it would be too large for the target.
+//  For a member of a sorted set, the size has its top bit set, and the job is the score as text, 0, and the
+//  member. The value is empty if it would be too large for the target.
 //  SPDX-License-Identifier: MPL-2.0
 #ifndef ZGRID_MIRROR_JOBS_H_INCLUDED
 #define ZGRID_MIRROR_JOBS_H_INCLUDED
@@ -19,6 +20,7 @@ typedef struct {
     bytes_t queue, receipt;
     bytes_t value;    // Its data is NULL if the lease has ended
     uint64_t version; // Of the TAKE
+    bytes_t score;    // As text; empty for a job from a list
 } mirror_job_t;
 
 //  Adds a job's entry, which is absent if the lease has ended. Returns false if out of memory.
@@ -37,7 +39,8 @@ mirror_jobs_write (copy_target_t *target, const copy_batch_t *leases, bool prese
 bool
 mirror_jobs_forget (copy_target_t *target, const char *map);
 
-//  Moves a map's jobs to the front of their queues, and counts those that were too large to be kept.
+//  Moves a map's jobs to the front of their queues or into their sorted sets, and counts those that were too
+//  large to be kept.
 bool
 mirror_jobs_return (copy_target_t *target, const char *map, uint64_t *returned, uint64_t *lost);
 

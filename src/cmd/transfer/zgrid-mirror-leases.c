@@ -19,7 +19,6 @@ typedef struct {
     size_t count;
     copy_batch_t *leases;
     uint64_t archive_id;
-    const char *blocked_map; // It has a lease that cannot be copied
 } s_reader_t;
 
 static bool
@@ -46,21 +45,18 @@ s_find_owner (const s_reader_t *self, bytes_t name)
     return NULL;
 }
 
-//  The target returns jobs only to the front of a list.
+//  Batches do not exist below format level 4, so each lease has one job.
 static bool
 s_add_lease (s_reader_t *self, const char *map, const snapshot_chunk_entry_t *entry)
 {
     job_lease_t lease;
-    char receipt[LEASE_RECEIPT_DIGITS];
+    char receipt[LEASE_RECEIPT_DIGITS], score[LEASE_SCORE_SIZE];
     if (entry->key.size != LEASE_KEY_SIZE || !lease_decode (entry->value, &lease))
         return true;
-    if (lease.command != COLLECTION_LPOP || lease.is_batch) {
-        self->blocked_map = map;
-        return true;
-    }
     lease_print_receipt (bytes_load8 (entry->key.data + PAGES_TAG_SIZE), receipt);
-    const mirror_job_t job = { lease.queue, bytes_of (receipt, sizeof receipt), lease.element,
-                               entry->version };
+    const mirror_job_t job = { lease.queue, bytes_of (receipt, sizeof receipt), lease.element, entry->version,
+                               lease_has_score (lease.command) ? lease_print_score (lease.score, score)
+                                                               : bytes_of (NULL, 0) };
     return mirror_jobs_add (self->leases, map, &job, self->target->value_max)
            || copy_out_of_memory (self->target->error);
 }
@@ -107,7 +103,6 @@ s_read_piece (s_reader_t *self, archive_part_t *part, const char *key, uint64_t 
     return true;
 }
 
-//  It reads to the end even if a lease cannot be copied, because an abandoned snapshot delays the next one.
 static bool
 s_read_partition (s_reader_t *self, uint32_t partition, const char *key)
 {
@@ -118,13 +113,7 @@ s_read_partition (s_reader_t *self, uint32_t partition, const char *key)
         good = tool_stop_requested () ? s_fail (self, ZGRID_TIMEOUT, "interrupted")
                                       : s_read_piece (self, &part, key, number);
     archive_part_end (&part);
-    if (!good || !self->blocked_map)
-        return good;
-    return copy_fail (self->target->error, ZGRID_TRYAGAIN,
-                      "the target has not taken over, because map %s has a leased job from a sorted set or "
-                      "the tail of a list, which cannot be copied; run this command again once it has been "
-                      "acknowledged or its lease has ended",
-                      self->blocked_map);
+    return good;
 }
 
 bool
@@ -132,7 +121,7 @@ mirror_leases_read (zgrid_client_t *source, const copy_target_t *target, const c
                     size_t count, copy_batch_t *leases)
 {
     //  A member answers a repeated ID from its previous snapshot, so each reading needs a new one.
-    s_reader_t self = { source, target, maps, count, leases, clocks_ms (CLOCK_REALTIME), NULL };
+    s_reader_t self = { source, target, maps, count, leases, clocks_ms (CLOCK_REALTIME) };
     int status;
     json_t *tree = cluster_fetch (source, maps[0], NULL, &status);
     if (!tree)

@@ -7,7 +7,7 @@
 #include "zgrid-target.h"
 
 //  Adds an entry of zgrid-mirror-jobs.h for each leased job of the maps. It needs the admin permission, and
-//  fails if a job could not be returned to its place in the target. It writes nothing to the target.
+//  writes nothing to the target.
 bool
 mirror_leases_read (zgrid_client_t *source, const copy_target_t *target, const char *const *maps,
                     size_t count, copy_batch_t *leases);

@@ -1,6 +1,9 @@
 //  job_lease: see job_lease.h.
 //  SPDX-License-Identifier: MPL-2.0
 #include "job_lease.h"
+
+#include <stdio.h>
+
 #include "collection/job_list.h"
 
 static const char s_digits[] = "0123456789abcdef";
@@ -86,6 +89,12 @@ lease_count (job_lease_t lease)
     for (job_lease_t single; lease.is_batch && lease_split (&lease, &single);)
         count++;
     return count;
+}
+
+bytes_t
+lease_print_score (double score, char text[LEASE_SCORE_SIZE])
+{
+    return bytes_of (text, (size_t) snprintf (text, LEASE_SCORE_SIZE, "%.17g", score));
 }
 
 void

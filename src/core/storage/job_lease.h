@@ -16,6 +16,7 @@
 #include "op_context.h"
 
 #define LEASE_RECEIPT_DIGITS 16
+#define LEASE_SCORE_SIZE 32
 
 typedef struct {
     uint8_t command; // collection_command_id_t
@@ -34,18 +35,22 @@ typedef struct {
     uint8_t key[LEASE_KEY_SIZE];
 } lease_address_t;
 
-//  True for one job of a native queue, which watches report.
-static inline bool
-lease_is_job (const job_lease_t *lease)
-{
-    return lease->is_queue && !lease->is_batch;
-}
-
 //  True for the commands that TAKE accepts.
 bool
 lease_is_pop (unsigned command);
 bool
 lease_has_score (unsigned command);
+
+//  True for one job of a native queue or a sorted set, which watches report.
+static inline bool
+lease_is_job (const job_lease_t *lease)
+{
+    return (lease->is_queue || lease_has_score (lease->command)) && !lease->is_batch;
+}
+
+//  Returns the score as an argument of ZADD, without loss.
+bytes_t
+lease_print_score (double score, char text[LEASE_SCORE_SIZE]);
 //  Replaces `out` by the lease's value up to its element.
 void
 lease_encode_head (const job_lease_t *lease, buf_t *out);

@@ -153,7 +153,7 @@ s_add_entry (s_poll_t *self, const watch_span_t *span, const s_found_t *found)
     entry_parts (found->entry, &change.key, &change.value);
     if (found->is_lease && lease_decode (change.value, &lease)) {
         version = lease_version (self->storage, change.key.data);
-        watch_note_encode_lease (note, change.key, &lease.element);
+        watch_note_encode_lease (note, change.key, &lease);
         self->out->failed |= note->failed;
         change = (history_change_t) { HISTORY_COLLECTION, lease.queue, buf_bytes (note), change.deadline, 0 };
     } else if (entry_is_collection (found->entry)) {

@@ -13,8 +13,7 @@
 
 #define S_LEASE_MS 30000
 #define S_RETURN_BYTES 8192 // What returning one element of a batch may add to the log, besides the element
-#define S_SCORE_SIZE 32
-#define S_RECORDED_MAX 128 // A larger element is not logged again as the result, because the lease has it
+#define S_RECORDED_MAX 128  // A larger element is not logged again as the result, because the lease has it
 
 //  Reads ex or px. False: replied.
 static bool
@@ -277,28 +276,22 @@ s_put_back (op_context_t *call, job_return_t *plan, bool is_queue)
     return call_commit_command (call, op, queue_mark_apply (call, op, is_queue), &version);
 }
 
-static bytes_t
-s_print_score (double score, char text[S_SCORE_SIZE])
-{
-    return bytes_of (text, (size_t) snprintf (text, S_SCORE_SIZE, "%.17g", score));
-}
-
 //  The last element is pushed first, which restores their order. Returns false after replying.
 static bool
 s_put_back_batch (op_context_t *call, const request_t *queue, job_lease_t batch)
 {
     bool has_score = lease_has_score (batch.command);
     uint32_t count = lease_count (batch), words = has_score ? 1 + 2 * count : count;
-    bytes_t *args = mem_alloc ((words + 1) * sizeof *args + (size_t) count * S_SCORE_SIZE);
+    bytes_t *args = mem_alloc ((words + 1) * sizeof *args + (size_t) count * LEASE_SCORE_SIZE);
     if (!args)
         return call_refuse_no_memory (call);
     bytes_t *arg = args + words;
     char *score = (char *) arg;
     args[0] = bytes_str ("NX");
-    for (job_lease_t single; lease_split (&batch, &single); score += S_SCORE_SIZE) {
+    for (job_lease_t single; lease_split (&batch, &single); score += LEASE_SCORE_SIZE) {
         *--arg = single.element;
         if (has_score)
-            *--arg = s_print_score (single.score, score);
+            *--arg = lease_print_score (single.score, score);
     }
     collection_command_id_t push = batch.command == COLLECTION_LPOP ? COLLECTION_LPUSH : COLLECTION_RPUSH;
     job_return_t plan = { *queue, { .args = args, .count = words }, has_score ? COLLECTION_ZADD : push };
@@ -325,8 +318,8 @@ static void
 s_release (op_context_t *call, const request_t *queue, const lease_address_t *address,
            const job_lease_t *lease)
 {
-    char score[S_SCORE_SIZE];
-    const bytes_t zadd[] = { bytes_str ("NX"), s_print_score (lease->score, score), lease->element };
+    char score[LEASE_SCORE_SIZE];
+    const bytes_t zadd[] = { bytes_str ("NX"), lease_print_score (lease->score, score), lease->element };
     job_return_t plan = { *queue, { .args = &lease->element, .count = 1 }, COLLECTION_ZADD };
     uint64_t version;
     if (lease_has_score (lease->command))

@@ -75,16 +75,22 @@ watch_note_collection (op_context_t *call, const collection_op_t *op)
 }
 
 void
-watch_note_encode_lease (buf_t *out, bytes_t lease_key, const bytes_t *job)
+watch_note_encode_lease (buf_t *out, bytes_t lease_key, const job_lease_t *lease)
 {
+    bool has_score = lease && lease_has_score (lease->command);
     char receipt[LEASE_RECEIPT_DIGITS];
     lease_print_receipt (bytes_load8 (lease_key.data + PAGES_TAG_SIZE), receipt);
-    s_begin (out, "", 2);
+    s_begin (out, "", 2 + has_score);
+    if (has_score) {
+        char score[LEASE_SCORE_SIZE];
+        wire_add_text (out, "score");
+        wire_add_str (out, lease_print_score (lease->score, score));
+    }
     wire_add_text (out, "receipt");
     wire_add_str (out, bytes_of (receipt, sizeof receipt));
     wire_add_text (out, "job");
-    if (job)
-        wire_add_bytes (out, *job);
+    if (lease)
+        wire_add_bytes (out, lease->element);
     else
         wire_add_nil (out);
 }
@@ -95,7 +101,6 @@ watch_note_lease (op_context_t *call, const lease_address_t *address, const job_
     bytes_t map = companion_owner (address->request.map);
     if (!lease_is_job (lease) || !watch_notes_are_wanted (call, map))
         return;
-    watch_note_encode_lease (&call->storage->note_text, address->request.key,
-                             begins ? &lease->element : NULL);
+    watch_note_encode_lease (&call->storage->note_text, address->request.key, begins ? lease : NULL);
     s_attach (call, map, lease->queue);
 }
