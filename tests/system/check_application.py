@@ -51,8 +51,13 @@ class Operator:
     def queue(self, name):
         return next((row for row in self.rows("queues") if name in (row.get("key"), row["group"])), {})
 
-    def hints(self):
-        return "\n".join(json.loads(self.site.tool("--json", "check")).get("hints", []))
+    def hints(self, user="all"):
+        """Filling a member can move partitions, and `check` exits with 1 until that is done."""
+        done = subprocess.run([os.path.join(BUILD, "zgrid"), "--server", self.site.endpoints, "--key",
+                               self.site.path(user + ".key"), "--json", "check"], capture_output=True, timeout=60, check=False)
+        report = json.loads(done.stdout)
+        check(all("being copied or moved" in finding for finding in report["findings"]), report)
+        return "\n".join(report.get("hints", []))
 
     @contextlib.contextmanager
     def redis(self, member):
@@ -189,8 +194,9 @@ def permissions(operator):
         send('EVAL "for i = 1, 3000000 do end return \'%s\'" 1 report %s' % (ARGUMENT, ARGUMENT))
     paths = [line.partition(":")[0] for line in operator.get("/api/", "metrics").splitlines() if line.startswith("/api/")]
     texts = {path: "".join(operator.get(path, "metrics", member) for member in operator.pages) for path in paths + ["/metrics"]}
-    for command in "queues", "slow", "watchers", "clients", "check":
+    for command in "queues", "slow", "watchers", "clients":
         texts[command] = operator.site.tool("--key", operator.site.path("metrics.key"), "--json", command)
+    texts["check"] = operator.hints("metrics")
     for place, text in texts.items():
         texts[place] += str([base64.b64decode(code) for code in re.findall('"base64":"(.*?)"', text)])
     for place in "/api/stats/queues", "/metrics", "queues", "check":
