@@ -99,6 +99,29 @@ def check_closed_watch(_):
         with other.map("py closed").watch():
             assert is_listed()
         wait_for(lambda: not is_listed())
+        dropped = other.map("py closed").watch()
+        assert is_listed()
+        del dropped
+        wait_for(lambda: not is_listed())
+
+
+def check_watch_closed_at_exit(_):
+    programs = ["""
+def changes():
+    with zgrid.connect(sys.argv[1]).map("py exit").watch():
+        yield
+suspended = changes()
+next(suspended)
+""", """
+async def main():
+    async with (await zgrid.aio.connect(sys.argv[1])).map("py exit").watch():
+        pass
+asyncio.new_event_loop().run_until_complete(main())
+"""]
+    for program in programs:
+        done = subprocess.run([sys.executable, "-B", "-c", "import asyncio, sys, zgrid.aio" + program, URL], cwd=HOME,
+                              capture_output=True, timeout=PATIENCE, check=False)
+        same((done.returncode, done.stderr), (0, b""))
 
 
 def check_bad_watches(grid):

@@ -91,6 +91,10 @@ class Runtime(ABC):
         """Ends the wait of a LOCK, CHANGES or WAIT request. Any thread may call it."""
 
     @abstractmethod
+    def post(self, request: Request) -> None:
+        """Sends a request if it can, and ignores the outcome. Any thread, signal handler or finalizer may call it."""
+
+    @abstractmethod
     async def call(self, function: Callable[..., Any], *arguments: Any) -> Any:
         """Calls a function of the program."""
 

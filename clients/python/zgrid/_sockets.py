@@ -14,12 +14,14 @@ import select
 import selectors
 import socket
 import ssl
+import sys
 import threading
 import weakref
+from collections import deque
 from concurrent.futures import Future
 from functools import partial
 from time import monotonic, sleep
-from typing import Any, Callable, Dict, List, Optional, Sequence, Set, TypeVar
+from typing import Any, Callable, Deque, Dict, List, Optional, Sequence, Set, TypeVar
 
 from . import errors as E
 from ._core import CONNECT_MIN, RELEASE_TIME, Machine
@@ -35,6 +37,7 @@ IDLE = 0.02  # Seconds without a look at the sockets
 TURN_MS = 500  # How long a leader waits at most
 TURN = TURN_MS / 1000
 GRACE = 0.25  # Seconds that a leader may be overdue
+POSTED_MAX = 4096  # Beyond this, the oldest posted requests are dropped
 READING, WRITING = selectors.EVENT_READ, selectors.EVENT_READ | selectors.EVENT_WRITE
 
 
@@ -76,7 +79,8 @@ class Sockets:
         self.inside: Dict[int, bool] = {}      # Threads in a call; True after an exception that left the state intact
         self.spare: Optional[Sockets] = None   # For calls that interrupt a call of the same thread
         self.damaged = False                   # An exception has interrupted a change of the state
-        self.cancelling = self.withdrawing = False
+        self.cancelling = self.withdrawing = self.posting = False
+        self.posted: Deque[Request] = deque(maxlen=POSTED_MAX)
         self.selector = selectors.DefaultSelector()
         self.leading: Any = None               # The leader's call or request
         self.narrow = False                    # The leader waits for one server only
@@ -182,6 +186,22 @@ class Sockets:
         self._ring()
         if self.spare:
             self.spare.cancel(request)
+
+    def post(self, request: Request) -> None:
+        """Sends a request from a background thread. Those cannot start while the interpreter shuts down."""
+        self.posted.append(request)
+        if not (self.posting or self.closed or sys.is_finalizing()):
+            self.posting = True
+            in_background("post", self._send_posted)
+
+    def _send_posted(self) -> None:
+        while True:
+            with contextlib.suppress(E.Error, IndexError):
+                self.run(([self.posted.popleft()], len))
+            self.posting = False
+            if not self.posted:
+                return
+            self.posting = True
 
     def _guarded(self, action: Callable[[List[Request]], None], requests: List[Request], closing: bool = False) -> bool:
         """Runs an action with the lock held. Returns False instead if this thread is in the middle of another one."""

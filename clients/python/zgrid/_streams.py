@@ -131,6 +131,15 @@ class Streams:
         if self.loop and not self.loop.is_closed():
             self.loop.call_soon_threadsafe(abandon)
 
+    def post(self, request: Request) -> None:
+        """Sends a request that nobody waits for. It uses no task, which could outlive the event loop."""
+        def ask() -> None:
+            if not self.closing:
+                self.machine.ask(Call([request]), self.loop.time())
+                self.act()
+        if self.loop and not self.loop.is_closed():
+            self.loop.call_soon_threadsafe(ask)
+
     async def connect(self, endpoint: str, opener: Callable[..., Awaitable[T]]) -> T:
         """Connects, and passes the socket to a function like asyncio.open_connection."""
         host, port = address(endpoint)

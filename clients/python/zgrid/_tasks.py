@@ -63,6 +63,9 @@ class TaskRuntime(Runtime):
     def cancel(self, request: Request) -> None:
         self.streams.cancel(request)
 
+    def post(self, request: Request) -> None:
+        self.streams.post(request)
+
     async def call(self, function: Callable[..., Any], *arguments: Any) -> Any:
         result = function(*arguments)
         return await result if inspect.isawaitable(result) else result

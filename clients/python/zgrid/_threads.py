@@ -65,6 +65,9 @@ class ThreadRuntime(Runtime):
     def cancel(self, request: Request) -> None:
         self.sockets.cancel(request)
 
+    def post(self, request: Request) -> None:
+        self.sockets.post(request)
+
     async def call(self, function: Callable[..., Any], *arguments: Any) -> Any:
         result = function(*arguments)
         if isinstance(result, Coroutine):

@@ -4,7 +4,6 @@ SPDX-License-Identifier: MPL-2.0
 """
 import math
 from collections import deque
-from contextlib import suppress
 from time import monotonic
 from typing import Any, Deque, Dict, List, NamedTuple, Optional
 
@@ -115,12 +114,6 @@ class WatchState:
         was_open, self.closed = self.opened and not self.closed, True
         if self.request:
             self.runtime.cancel(self.request)
-        if was_open and not self.runtime.closing:
-            with suppress(RuntimeError):  # The process cannot start threads, or the event loop has ended.
-                self.runtime.spawn(self._release())
-
-    async def _release(self) -> None:
-        """Otherwise the server would report the watch as hung. A server of release 0.3 returns a change instead."""
-        request = Request(("CHANGES", self.name, None, self.cursor, {"release": True, "count": 1}), POLL_SLOT, POLLS)
-        with suppress(E.Error):
-            await self.runtime.run(([request], P.first))
+        if was_open:  # Otherwise the server would report it as hung. Release 0.3 returns a change instead.
+            options = {"release": True, "count": 1}
+            self.runtime.post(Request(("CHANGES", self.name, None, self.cursor, options), POLL_SLOT, POLLS))
