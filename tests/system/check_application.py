@@ -150,7 +150,7 @@ def hung_watcher(operator, peer):
             os.waitpid(process.pid, os.WUNTRACED)
             check(peer.ask("PUT", "hung", b"key", b"value").status == zgp.OK, "PUT")
             yield
-            wait("the warning", lambda: re.search('a watcher of map "hung" .* has stopped reading', operator.hints()), 40)
+            wait("the warning", lambda: re.search('a watcher of map "hung" .* has sent no request', operator.hints()), 40)
             check(re.search(r'lag_seconds{map="hung".*state="behind"} \d\d', operator.metrics()), "the alert's metric")
         finally:
             process.kill()

@@ -92,6 +92,7 @@ static warning_t
 s_write_watcher (const cell_t *cells, bool shows_names, buf_t *out)
 {
     uint64_t lag_ms = cells[CELL_watchers_lag_ms].number, expiry = cells[CELL_watchers_expiry_percent].number;
+    uint64_t idle_ms = cells[CELL_watchers_idle_ms].number;
     if (!bytes_is (cells[CELL_watchers_state].bytes, WATCHER_BEHIND))
         return WARNING_NONE;
     buf_add_text (out, "a watcher");
@@ -101,8 +102,12 @@ s_write_watcher (const cell_t *cells, bool shows_names, buf_t *out)
         buf_add_text (out, " at ");
         text_quote (out, cells[CELL_watchers_address].bytes);
     }
-    bool is_reading = cells[CELL_watchers_idle_ms].number < WATCHER_SILENT_MS;
-    buf_add_text (out, is_reading ? " is " : " has stopped reading; it is ");
+    if (idle_ms >= WATCHER_SILENT_MS) {
+        buf_add_text (out, " has sent no request for ");
+        warning_write_period (idle_ms, out);
+        buf_add_text (out, "; it");
+    }
+    buf_add_text (out, " is ");
     warning_write_period (lag_ms, out);
     if (expiry >= 100)
         buf_add_text (out, " behind, and its cursor has expired");

@@ -8,7 +8,7 @@
 
 #define WATCHER_BEHIND "behind"
 #define WATCHER_SILENT "silent"
-#define WATCHER_SILENT_MS 10000 // After this long without a request, a watcher has stopped reading
+#define WATCHER_SILENT_MS 10000 // After this long without a request, a watcher may have stopped
 #define WARNINGS_PER_TABLE 5
 
 typedef enum {
