@@ -173,20 +173,24 @@ def switches_over(source, target):
         check(drain(new) == ["early", "a1", "a3", "b1", "b3", "b2", "b4"], "the jobs after promote")
 
 
-def returns_jobs_to_sorted_sets(source, target):
-    """One job is leased before the snapshot, and two after it. The last of them is acknowledged."""
+def returns_jobs_to_their_places(source, target):
+    """Jobs are leased from a sorted set and from the tail of a list, both before and after the snapshot."""
     with zgrid.connect(source.url) as old, zgrid.connect(target.url) as new:
         def take():
             return old.request("TAKE", "ranked", b"jobs", "ZPOPMIN", ex=600).value[0]
         old.request("UPDATE", "ranked", b"jobs", ["ZADD", "-inf", "a", "0.1", "b\0b", "2", "done", "3", "ready"])
+        old.request("UPDATE", "ranked", b"list", ["RPUSH", *"abcd"])
+        old.request("TAKE", "ranked", b"list", "RPOP", ex=600)
         take()
         with Mirror(source, target, "ranked") as mirror:
             jobs = new.map("ranked", codec="text").sorted_set("jobs")
             wait("the set arrives", lambda: jobs.range(0, -1), 60)
             take()
+            old.request("TAKE", "ranked", b"list", "RPOP", ex=600)
             old.request("ACK", "ranked", b"jobs", take())
-            check(Mirror(source, target, "ranked", "--finish").ends(0).lines[-1]["returned_jobs"] == 2, "the returned jobs")
+            check(Mirror(source, target, "ranked", "--finish").ends(0).lines[-1]["returned_jobs"] == 4, "the returned jobs")
             mirror.ends(0)
+        check(new.request("QUERY", "ranked", b"list", ["LRANGE", "0", "-1"]).value == [b"a", b"b", b"c", b"d"], "the list")
         check(jobs.range(0, -1) == [("a", float("-inf")), ("b\0b", 0.1), ("ready", 3)], jobs.range(0, -1))
 
 
@@ -239,7 +243,7 @@ def scenario():
             repeats_changes(source, target, mirror)
             mirror.stop()
         for test in (keeps_a_busy_list_whole, switches_over, waits_quietly_for_finish, reports_what_is_missing,
-                     returns_jobs_to_sorted_sets, keeps_delayed_jobs_that_the_queue_refuses, imports_a_busy_list_whole):
+                     returns_jobs_to_their_places, keeps_delayed_jobs_that_the_queue_refuses, imports_a_busy_list_whole):
             say(test.__name__)
             test(source, target)
 

@@ -154,6 +154,10 @@ def try_switch_over(scratch):
                 check(old.ask("TAKE", "work", key, None, {"ex": HOUR}).status == zgp.OK, "TAKE")
             check(old.ask("TAKE", "work", b"ranked", "ZPOPMIN", {"ex": HOUR}).status == zgp.OK, "TAKE")
             finish(reader, "has not taken over", "admin permission")
+            promote = [os.path.join(BUILD, "zgrid"), "-s", new.endpoint, "promote"]
+            done = subprocess.run(promote, capture_output=True, text=True, timeout=60, check=False)
+            check(done.returncode == 6 and "below format level 4" in done.stderr, done)
+            check(peer.ask("DEL", "zgrid.mirror", b"work").status == zgp.OK, "the map can be mirrored again")
             for _ in range(2):
                 finish(source.key)
                 found = {key: peer.ask("QUERY", "work", key, ["LRANGE", "0", "-1"]).value for key in jobs}

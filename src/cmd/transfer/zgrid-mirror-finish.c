@@ -243,13 +243,13 @@ s_mark (copy_target_t *target, const char *map, bool is_verified, bool *is_incom
 
 //  A mirror releases the lock when it sees the mark, so nothing is written to the map afterward.
 static bool
-s_return_jobs (copy_target_t *target, const char *map, uint64_t *returned, uint64_t *lost)
+s_return_jobs (copy_target_t *target, const char *map, mirror_jobs_result_t *result)
 {
     uint64_t token;
     if (!s_check_state (target, zgrid_client_lock (target->client, MIRROR_STATE_MAP, zgrid_str (map),
                                                    LOCK_WAIT_MS, LOCK_WAIT_MS, &token)))
         return false;
-    bool good = mirror_jobs_return (target, map, returned, lost);
+    bool good = mirror_jobs_return (target, map, result);
     (void) zgrid_client_unlock (target->client, MIRROR_STATE_MAP, zgrid_str (map), token); // Or it expires
     return good;
 }
@@ -258,7 +258,7 @@ bool
 mirror_take_over (const tool_t *tool, copy_target_t *target, const char *const *maps, size_t count,
                   bool is_verified, bool *lacks_data)
 {
-    uint64_t jobs = 0, lost = 0;
+    mirror_jobs_result_t result = { 0 };
     for (size_t at = 0; at < count; at++) {
         bool is_incomplete;
         if (!s_mark (target, maps[at], is_verified, &is_incomplete))
@@ -269,8 +269,14 @@ mirror_take_over (const tool_t *tool, copy_target_t *target, const char *const *
         *lacks_data |= is_incomplete;
     }
     for (size_t at = 0; at < count; at++)
-        if (!s_return_jobs (target, maps[at], &jobs, &lost))
+        if (!s_return_jobs (target, maps[at], &result))
             return false;
+    uint64_t jobs = result.returned, lost = result.lost;
+    if (result.are_unreported && !is_verified) {
+        tool_warn (tool,
+                   "any jobs that were leased are missing, because the source was below format level 4");
+        *lacks_data = true;
+    }
     if (lost)
         tool_warn (tool,
                    "leased jobs are missing, because they exceed the target's limits.value_max: %" PRIu64,

@@ -2,6 +2,7 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "zgrid-mirror-jobs.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "base/mem.h"
@@ -11,6 +12,7 @@
 #define KEY_MARK 0xff // No map's name starts with this byte
 #define RETURN_BATCH 256
 #define HAS_SCORE 0x80000000U
+#define IS_TAIL 0x40000000U
 
 typedef struct __attribute__ ((packed)) {
     uint64_t version;
@@ -35,8 +37,8 @@ mirror_jobs_add (copy_batch_t *leases, const char *map, const mirror_job_t *job,
 {
     bytes_t queue = job->queue;
     uint64_t hash = htole64 (hash_bytes (queue));
-    s_head_t head = { htole64 (job->version),
-                      htole32 ((uint32_t) queue.size | (job->score.size ? HAS_SCORE : 0)) };
+    uint32_t flags = (job->score.size ? HAS_SCORE : 0) | (job->is_tail ? IS_TAIL : 0);
+    s_head_t head = { htole64 (job->version), htole32 ((uint32_t) queue.size | flags) };
     buf_t data = BUF_INIT;
     buf_add (&data, &(uint8_t) { KEY_MARK }, 1);
     buf_add (&data, map, strlen (map) + 1);
@@ -65,8 +67,12 @@ mirror_jobs_add_change (copy_batch_t *leases, const char *map, const zgrid_chang
                         uint64_t value_max)
 {
     bytes_t note = bytes_of (change->value.data, change->value.size);
-    const mirror_job_t job = { bytes_of (change->key.data, change->key.size), tree_text (note, "receipt"),
-                               tree_text (note, "job"), change->version, tree_text (note, "score") };
+    const mirror_job_t job = { bytes_of (change->key.data, change->key.size),
+                               tree_text (note, "receipt"),
+                               tree_text (note, "job"),
+                               change->version,
+                               tree_text (note, "score"),
+                               tree_number (note, "tail") != 0 };
     return mirror_jobs_add (leases, map, &job, value_max);
 }
 
@@ -79,6 +85,16 @@ mirror_jobs_write (copy_target_t *target, const copy_batch_t *leases, bool prese
             return false;
     }
     return target_flush (target, MIRROR_STATE_MAP);
+}
+
+bool
+mirror_jobs_note_source (copy_target_t *target, const char *map, bool reports_leases)
+{
+    char key[1 + TARGET_MAP_MAX];
+    int size = snprintf (key, sizeof key, "%c%s", KEY_MARK, map);
+    const copy_entry_t entry = { bytes_of (key, (size_t) size + 1), bytes_str (""),
+                                 .present = !reports_leases };
+    return target_add (target, MIRROR_STATE_MAP, &entry) && target_flush (target, MIRROR_STATE_MAP);
 }
 
 typedef struct {
@@ -115,6 +131,7 @@ mirror_jobs_forget (copy_target_t *target, const char *map)
 typedef struct {
     uint64_t version;
     bytes_t key, queue, job, score;
+    bool is_tail;
 } s_job_t;
 
 static bool
@@ -125,11 +142,11 @@ s_parse_job (copy_entry_t entry, s_job_t *job)
         return false;
     memcpy (&head, entry.value.data, sizeof head);
     bytes_t rest = bytes_after (entry.value, sizeof head);
-    size_t size = le32toh (head.queue_size) & ~HAS_SCORE;
+    size_t size = le32toh (head.queue_size) & ~(HAS_SCORE | IS_TAIL);
     if (size > rest.size)
         return false;
     *job = (s_job_t) { le64toh (head.version), entry.key, bytes_of (rest.data, size),
-                       .job = bytes_after (rest, size) };
+                       .job = bytes_after (rest, size), .is_tail = le32toh (head.queue_size) & IS_TAIL };
     if (!(le32toh (head.queue_size) & HAS_SCORE))
         return true;
     const uint8_t *end = memchr (job->job.data, 0, job->job.size);
@@ -160,7 +177,7 @@ s_push (copy_target_t *target, const char *map, const s_job_t *jobs, size_t coun
     for (const s_job_t *job = jobs; added >= 0 && job < jobs + count; job++) {
         buf_reset (&words);
         wire_add_array (&words, job->score.size ? 4 : 2);
-        wire_add_text (&words, job->score.size ? "ZADD" : "LPUSH");
+        wire_add_text (&words, job->score.size ? "ZADD" : job->is_tail ? "RPUSH" : "LPUSH");
         if (job->score.size) {
             wire_add_text (&words, "NX");
             wire_add_bytes (&words, job->score);
@@ -193,7 +210,7 @@ s_push (copy_target_t *target, const char *map, const s_job_t *jobs, size_t coun
 }
 
 bool
-mirror_jobs_return (copy_target_t *target, const char *map, uint64_t *returned, uint64_t *lost)
+mirror_jobs_return (copy_target_t *target, const char *map, mirror_jobs_result_t *result)
 {
     s_search_t search = { target, .map = map };
     bool good = target_scan (target, MIRROR_STATE_MAP, true, s_collect, &search)
@@ -202,14 +219,20 @@ mirror_jobs_return (copy_target_t *target, const char *map, uint64_t *returned, 
     s_job_t *jobs = good ? mem_alloc_zero (search.jobs.count + 1, sizeof *jobs) : NULL;
     size_t found = 0;
     good = good && (jobs || copy_out_of_memory (target->error));
-    for (uint32_t at = 0; good && at < search.jobs.count; at++)
-        found += s_parse_job (copy_batch_get (&search.jobs, at), &jobs[found]);
+    for (uint32_t at = 0; good && at < search.jobs.count; at++) {
+        copy_entry_t entry = copy_batch_get (&search.jobs, at);
+        if (entry.key.size == strlen (map) + 2)
+            result->are_unreported = true;
+        else if (s_parse_job (entry, &jobs[found]))
+            found++;
+        else
+            result->lost++;
+    }
     if (found)
         qsort (jobs, found, sizeof *jobs, s_compare_newest_first);
     for (size_t at = 0; good && at < found; at += RETURN_BATCH)
         good = s_push (target, map, jobs + at, found - at < RETURN_BATCH ? found - at : RETURN_BATCH);
-    *returned += found;
-    *lost += search.jobs.count - found;
+    result->returned += found;
     mem_free (jobs);
     copy_batch_clear (&search.jobs);
     return good;

@@ -5,7 +5,8 @@
 //      value = the version of the TAKE u64, the size of the queue's key u32, that key, the job
 //
 //  For a member of a sorted set, the size has its top bit set, and the job is the score as text, 0, and the
-//  member. The value is empty if it would be too large for the target.
+//  member. The next bit marks a job from a list's tail. The value is empty if it would be too large for the
+//  target. An empty entry without a hash and a receipt says that the source does not report its leases.
 //  SPDX-License-Identifier: MPL-2.0
 #ifndef ZGRID_MIRROR_JOBS_H_INCLUDED
 #define ZGRID_MIRROR_JOBS_H_INCLUDED
@@ -21,6 +22,7 @@ typedef struct {
     bytes_t value;    // Its data is NULL if the lease has ended
     uint64_t version; // Of the TAKE
     bytes_t score;    // As text; empty for a job from a list
+    bool is_tail;     // It was taken with RPOP
 } mirror_job_t;
 
 //  Adds a job's entry, which is absent if the lease has ended. Returns false if out of memory.
@@ -35,13 +37,22 @@ mirror_jobs_add_change (copy_batch_t *leases, const char *map, const zgrid_chang
 bool
 mirror_jobs_write (copy_target_t *target, const copy_batch_t *leases, bool present);
 
+//  Records whether the copies of a map's jobs can be complete, for a promotion without the source.
+bool
+mirror_jobs_note_source (copy_target_t *target, const char *map, bool reports_leases);
+
 //  Deletes a map's jobs.
 bool
 mirror_jobs_forget (copy_target_t *target, const char *map);
 
-//  Moves a map's jobs to the front of their queues or into their sorted sets, and counts those that were too
-//  large to be kept.
+typedef struct {
+    uint64_t returned;
+    uint64_t lost;       // They were too large to be kept
+    bool are_unreported; // See mirror_jobs_note_source
+} mirror_jobs_result_t;
+
+//  Moves a map's jobs back to where they were taken from, and adds the outcome to `result`.
 bool
-mirror_jobs_return (copy_target_t *target, const char *map, uint64_t *returned, uint64_t *lost);
+mirror_jobs_return (copy_target_t *target, const char *map, mirror_jobs_result_t *result);
 
 #endif

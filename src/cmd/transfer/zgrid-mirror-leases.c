@@ -28,7 +28,7 @@ s_fail (const s_reader_t *self, int status, const char *why)
         return copy_fail (self->target->error, status,
                           "the target has not taken over, because reading the leased jobs of a source below "
                           "format level 4 needs the admin permission; run this command as an admin of the "
-                          "source or, if no jobs are leased, run `zgrid promote` against the target");
+                          "source, or run `zgrid promote` against the target to do without those jobs");
     return copy_fail (self->target->error, status,
                       "the target has not taken over, because the source's leased jobs cannot be read: %s; "
                       "run this command again",
@@ -54,9 +54,10 @@ s_add_lease (s_reader_t *self, const char *map, const snapshot_chunk_entry_t *en
     if (entry->key.size != LEASE_KEY_SIZE || !lease_decode (entry->value, &lease))
         return true;
     lease_print_receipt (bytes_load8 (entry->key.data + PAGES_TAG_SIZE), receipt);
-    const mirror_job_t job = { lease.queue, bytes_of (receipt, sizeof receipt), lease.element, entry->version,
-                               lease_has_score (lease.command) ? lease_print_score (lease.score, score)
-                                                               : bytes_of (NULL, 0) };
+    mirror_job_t job = { lease.queue, bytes_of (receipt, sizeof receipt), lease.element, entry->version,
+                         .is_tail = lease.command == COLLECTION_RPOP };
+    if (lease_has_score (lease.command))
+        job.score = lease_print_score (lease.score, score);
     return mirror_jobs_add (self->leases, map, &job, self->target->value_max)
            || copy_out_of_memory (self->target->error);
 }

@@ -345,7 +345,8 @@ s_wait_until_complete (mirror_t *self)
         if (tool_stop_requested () || progress_now () >= deadline)
             return copy_fail (&self->error, ZGRID_TIMEOUT,
                               "the target has not taken over, because it lacks changes to map %s; stop the "
-                              "application's writers and workers, and run this command again",
+                              "application's writers and workers, check that the target has room, and run "
+                              "this command again",
                               waits_for);
         if (progress_now () - shown_at >= WAITING_INTERVAL && !tool->json) {
             terminal_printf (stderr, "zgrid: waiting until map %s is copied and is no longer written\n",

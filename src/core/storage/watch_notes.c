@@ -78,9 +78,12 @@ void
 watch_note_encode_lease (buf_t *out, bytes_t lease_key, const job_lease_t *lease)
 {
     bool has_score = lease && lease_has_score (lease->command);
+    bool is_tail = lease && lease->command == COLLECTION_RPOP;
     char receipt[LEASE_RECEIPT_DIGITS];
     lease_print_receipt (bytes_load8 (lease_key.data + PAGES_TAG_SIZE), receipt);
-    s_begin (out, "", 2 + has_score);
+    s_begin (out, "", 2 + has_score + is_tail);
+    if (is_tail)
+        wire_add_named_uint (out, "tail", 1);
     if (has_score) {
         char score[LEASE_SCORE_SIZE];
         wire_add_text (out, "score");
