@@ -99,10 +99,11 @@ def check_closed_watch(_):
         with other.map("py closed").watch():
             assert is_listed()
         wait_for(lambda: not is_listed())
-        dropped = other.map("py closed").watch()
-        assert is_listed()
-        del dropped
-        wait_for(lambda: not is_listed())
+        for start in other.map("py closed").watch, lambda: other.observe("leader", map="py closed"):
+            dropped = start()
+            assert is_listed()
+            del dropped
+            wait_for(lambda: not is_listed())
 
 
 def check_watch_closed_at_exit(_):

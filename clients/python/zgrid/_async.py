@@ -44,10 +44,6 @@ class Watch:
         """Another task may call it to end the iteration."""
         self._state.close()
 
-    def __del__(self) -> None:
-        """A program may leave its loop without closing the watch, which the server would then report as hung."""
-        self._state.close()
-
     def __aiter__(self) -> "Watch":
         return self
 

@@ -43,10 +43,6 @@ class Watch:
         """Another thread or a signal handler may call it to end the iteration."""
         self._state.close()
 
-    def __del__(self) -> None:
-        """A program may leave its loop without closing the watch, which the server would then report as hung."""
-        self._state.close()
-
     def __iter__(self) -> "Watch":
         return self
 

@@ -117,3 +117,8 @@ class WatchState:
         if was_open:  # Otherwise the server would report it as hung. Release 0.3 returns a change instead.
             options = {"release": True, "count": 1}
             self.runtime.post(Request(("CHANGES", self.name, None, self.cursor, options), POLL_SLOT, POLLS))
+
+    def __del__(self) -> None:
+        """A program may leave its loop without closing the watch. `opened` is missing if the constructor has raised."""
+        if getattr(self, "opened", False) and not self.closed:
+            self.close()
