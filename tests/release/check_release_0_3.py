@@ -128,9 +128,9 @@ def try_standalone(scratch):
             verify_collections(node, receipt)
 
 
-def try_switch_over(scratch):
-    """The old release's watches do not report leases, so `mirror --finish` has to find them."""
-    with Deployment(OLD, scratch, NAMES[:1]) as source, Cluster(copies=1) as target:
+def try_switch_over(scratch, upgrades):
+    """Watches never report the old release's leases, so `mirror --finish` has to find them, even after an upgrade."""
+    with Deployment(OLD, scratch, NAMES[:1], {"storage.sync": "always"}) as source, Cluster(copies=1) as target:
         reader = os.path.join(source.scratch, "reader.key")
         run(OLD, "zgrid", "keys", "user", "reader", "read:*", "monitor", "--dir", source.keys, "--members", "127.0.3.1",
             "--key", reader)
@@ -154,10 +154,15 @@ def try_switch_over(scratch):
                 check(old.ask("TAKE", "work", key, None, {"ex": HOUR}).status == zgp.OK, "TAKE")
             check(old.ask("TAKE", "work", b"ranked", "ZPOPMIN", {"ex": HOUR}).status == zgp.OK, "TAKE")
             finish(reader, "has not taken over", "admin permission")
-            promote = [os.path.join(BUILD, "zgrid"), "-s", new.endpoint, "promote"]
-            done = subprocess.run(promote, capture_output=True, text=True, timeout=60, check=False)
-            check(done.returncode == 6 and "below format level 4" in done.stderr, done)
-            check(peer.ask("DEL", "zgrid.mirror", b"work").status == zgp.OK, "the map can be mirrored again")
+            if upgrades:
+                source.crash_all()
+                source.launch(BUILD, "n1")
+                source.tool(BUILD, "upgrade", "finish")
+            else:
+                promote = [os.path.join(BUILD, "zgrid"), "-s", new.endpoint, "promote"]
+                done = subprocess.run(promote, capture_output=True, text=True, timeout=60, check=False)
+                check(done.returncode == 6 and "below format level 4" in done.stderr, done)
+                check(peer.ask("DEL", "zgrid.mirror", b"work").status == zgp.OK, "the map can be mirrored again")
             for _ in range(2):
                 finish(source.key)
                 found = {key: peer.ask("QUERY", "work", key, ["LRANGE", "0", "-1"]).value for key in jobs}
@@ -220,7 +225,8 @@ def scenario():
     say("the tools, the library and the dump are compatible")
     with tempfile.TemporaryDirectory(prefix="zgrid-release-") as scratch:
         try_standalone(scratch)
-        try_switch_over(scratch)
+        for upgrades in False, True:
+            try_switch_over(scratch, upgrades)
         return "steps during the upgrade: " + try_rolling_upgrade(scratch)
 
 

@@ -161,6 +161,16 @@ s_copy_leases (const s_probe_t *probes, zgrid_client_t *source, copy_target_t *t
     return good;
 }
 
+//  Watches have reported leases for as long as there have been consumer groups.
+static bool
+s_may_lack_leases (zgrid_client_t *source, copy_target_t *target, const char *const *maps, size_t count)
+{
+    for (size_t at = 0; at < count; at++)
+        if (mirror_jobs_may_be_unreported (target, maps[at]))
+            return true;
+    return !target_has_groups (&(copy_target_t) { .client = source }, maps[0]);
+}
+
 static bool
 s_examine (s_probe_t *probes, zgrid_client_t *source, copy_target_t *target, const char *const *maps,
            size_t count, const char **waits_for)
@@ -182,8 +192,7 @@ s_examine (s_probe_t *probes, zgrid_client_t *source, copy_target_t *target, con
         if (!probes[at].is_finished
             && !s_compare_counts (source, target->error, maps[at], probes[at].found, waits_for))
             return false;
-    //  Watches have reported leases for as long as there have been consumer groups.
-    return *waits_for || count == 0 || target_has_groups (&(copy_target_t) { .client = source }, maps[0])
+    return *waits_for || count == 0 || !s_may_lack_leases (source, target, maps, count)
            || s_copy_leases (probes, source, target, maps, count, waits_for);
 }
 

@@ -87,14 +87,29 @@ mirror_jobs_write (copy_target_t *target, const copy_batch_t *leases, bool prese
     return target_flush (target, MIRROR_STATE_MAP);
 }
 
+static bytes_t
+s_unreported_key (const char *map, char key[1 + TARGET_MAP_MAX])
+{
+    return bytes_of (key, (size_t) snprintf (key, 1 + TARGET_MAP_MAX, "%c%s", KEY_MARK, map) + 1);
+}
+
 bool
-mirror_jobs_note_source (copy_target_t *target, const char *map, bool reports_leases)
+mirror_jobs_note_unreported (copy_target_t *target, const char *map)
 {
     char key[1 + TARGET_MAP_MAX];
-    int size = snprintf (key, sizeof key, "%c%s", KEY_MARK, map);
-    const copy_entry_t entry = { bytes_of (key, (size_t) size + 1), bytes_str (""),
-                                 .present = !reports_leases };
+    const copy_entry_t entry = { s_unreported_key (map, key), bytes_str (""), .present = true };
     return target_add (target, MIRROR_STATE_MAP, &entry) && target_flush (target, MIRROR_STATE_MAP);
+}
+
+bool
+mirror_jobs_may_be_unreported (copy_target_t *target, const char *map)
+{
+    char room[1 + TARGET_MAP_MAX];
+    bytes_t key = s_unreported_key (map, room);
+    zgrid_entry_t entry;
+    return zgrid_client_get (target->client, MIRROR_STATE_MAP, (zgrid_bytes_t) { key.data, key.size }, NULL,
+                             &entry)
+           != ZGRID_NOTFOUND;
 }
 
 typedef struct {

@@ -37,18 +37,22 @@ mirror_jobs_add_change (copy_batch_t *leases, const char *map, const zgrid_chang
 bool
 mirror_jobs_write (copy_target_t *target, const copy_batch_t *leases, bool present);
 
-//  Records whether the copies of a map's jobs can be complete, for a promotion without the source.
+//  Records that a map was copied from a source that does not report leases. An upgrade of the source does not
+//  change that, because the leases from before it are never reported.
 bool
-mirror_jobs_note_source (copy_target_t *target, const char *map, bool reports_leases);
+mirror_jobs_note_unreported (copy_target_t *target, const char *map);
+//  Returns false only if it is certain that there is no such record.
+bool
+mirror_jobs_may_be_unreported (copy_target_t *target, const char *map);
 
-//  Deletes a map's jobs.
+//  Deletes a map's jobs, and that record.
 bool
 mirror_jobs_forget (copy_target_t *target, const char *map);
 
 typedef struct {
     uint64_t returned;
     uint64_t lost;       // They were too large to be kept
-    bool are_unreported; // See mirror_jobs_note_source
+    bool are_unreported; // See mirror_jobs_note_unreported
 } mirror_jobs_result_t;
 
 //  Moves a map's jobs back to where they were taken from, and adds the outcome to `result`.

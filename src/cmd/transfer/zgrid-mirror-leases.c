@@ -25,10 +25,11 @@ static bool
 s_fail (const s_reader_t *self, int status, const char *why)
 {
     if (status == ZGRID_DENIED)
-        return copy_fail (self->target->error, status,
-                          "the target has not taken over, because reading the leased jobs of a source below "
-                          "format level 4 needs the admin permission; run this command as an admin of the "
-                          "source, or run `zgrid promote` against the target to do without those jobs");
+        return copy_fail (
+            self->target->error, status,
+            "the target has not taken over, because reading the leased jobs of a source that was "
+            "below format level 4 needs the admin permission; run this command as an admin of the "
+            "source, or run `zgrid promote` against the target to do without those jobs");
     return copy_fail (self->target->error, status,
                       "the target has not taken over, because the source's leased jobs cannot be read: %s; "
                       "run this command again",
@@ -45,13 +46,13 @@ s_find_owner (const s_reader_t *self, bytes_t name)
     return NULL;
 }
 
-//  Batches do not exist below format level 4, so each lease has one job.
+//  A batch belongs to a blocking pop that is being answered, and not to a worker.
 static bool
 s_add_lease (s_reader_t *self, const char *map, const snapshot_chunk_entry_t *entry)
 {
     job_lease_t lease;
     char receipt[LEASE_RECEIPT_DIGITS], score[LEASE_SCORE_SIZE];
-    if (entry->key.size != LEASE_KEY_SIZE || !lease_decode (entry->value, &lease))
+    if (entry->key.size != LEASE_KEY_SIZE || !lease_decode (entry->value, &lease) || lease.is_batch)
         return true;
     lease_print_receipt (bytes_load8 (entry->key.data + PAGES_TAG_SIZE), receipt);
     mirror_job_t job = { lease.queue, bytes_of (receipt, sizeof receipt), lease.element, entry->version,

@@ -436,8 +436,8 @@ s_check (mirror_map_t *self)
 static bool
 s_note_source (mirror_map_t *self)
 {
-    bool reports_leases = target_has_groups (&(copy_target_t) { .client = self->source }, self->name);
-    return s_note_write (self, mirror_jobs_note_source (&self->state, self->name, reports_leases));
+    return target_has_groups (&(copy_target_t) { .client = self->source }, self->name)
+           || s_note_write (self, mirror_jobs_note_unreported (&self->state, self->name));
 }
 
 //  The watch is opened before extra keys are deleted, so a key that is deleted later still arrives as a
