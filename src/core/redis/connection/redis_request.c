@@ -3,7 +3,6 @@
 #include <stdio.h>
 
 #include "base/mem.h"
-#include "base/prefetch.h"
 #include "wire/status.h"
 #include "redis/transactions/transaction.h"
 #include "far_expiry.h"
@@ -20,14 +19,6 @@
 #define S_KEEP_ROOM 4096      // Of a buffer that a spare request keeps
 #define S_USUAL_EXCERPT 64    // Bytes of a typical command
 
-//  With deep pipelines, the requests in flight do not fit into the processor's cache.
-PREFETCH_INLINE void
-s_prefetch (const redis_request_t *request, size_t size)
-{
-    for (size_t at = 0; request && at < size; at += 64)
-        __builtin_prefetch ((const uint8_t *) request + at, 1);
-}
-
 //  Allocates a request or reuses a spare one; NULL if out of memory.
 static redis_request_t *
 s_allocate (gateway_t *gateway)
@@ -36,7 +27,7 @@ s_allocate (gateway_t *gateway)
     if (self) {
         gateway->spare = self->next;
         gateway->spares--;
-        s_prefetch (gateway->spare, offsetof (redis_request_t, timing.excerpt) + S_USUAL_EXCERPT);
+        request_prefetch (gateway->spare, offsetof (redis_request_t, timing.excerpt) + S_USUAL_EXCERPT);
     } else if (!(self = mem_alloc_zero (1, sizeof (redis_request_t))))
         return NULL;
     self->next = NULL;
@@ -581,7 +572,6 @@ request_reply (redis_request_t *request, redis_reply_fn *then, const reply_t *re
         then (request, reply, mark);
         return;
     }
-    s_prefetch (request->next, offsetof (redis_request_t, timing.words)); // Its reply usually comes next
     request->pending--;
     if (mark & GATEWAY_MARK_WRITES && request->connection) {
         request->writes--;

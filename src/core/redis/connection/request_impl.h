@@ -4,6 +4,7 @@
 #ifndef REQUEST_IMPL_H_INCLUDED
 #define REQUEST_IMPL_H_INCLUDED
 
+#include "base/prefetch.h"
 #include "command_stats.h"
 #include "redis_request.h"
 
@@ -52,6 +53,17 @@ struct request {
     redis_reply_fn *on_orphan_reply;           // Gets replies once its connection has closed; may be NULL
     command_timing_t timing;
 };
+
+//  With deep pipelines, the requests in flight do not fit into the processor's cache. This loads the first
+//  `size` bytes of one. It accepts NULL.
+PREFETCH_INLINE void
+request_prefetch (const redis_request_t *request, size_t size)
+{
+    for (size_t at = 0; request && at < size; at += 64)
+        __builtin_prefetch ((const uint8_t *) request + at, 1);
+    if (request)
+        __builtin_prefetch ((const uint8_t *) request + size - 1, 1);
+}
 
 redis_request_t *
 request_new (redis_connection_t *connection, const bytes_t *args, uint32_t count);

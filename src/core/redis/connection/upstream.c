@@ -15,7 +15,8 @@
 #define S_FIRST 1024
 #define S_SPARE_MAX 16 // Batches kept for reuse
 #define S_SPARE_BYTES (2 * UPSTREAM_BODY_BYTES)
-#define S_LOOK_MS 500 // Interval between checks for lost records
+#define S_LOOK_MS 500  // Interval between checks for lost records
+#define S_READ_AHEAD 8 // Replies
 
 typedef struct body body_t;
 
@@ -415,7 +416,6 @@ static void
 s_answer (upstream_t *self, uint32_t slot, const reply_t *reply, upstream_reply_fn *fn)
 {
     s_slot_t it = self->slots[slot];
-    s_prefetch_slot (self, it.next); // It was taken after this one, so its reply probably follows
     s_free_slot (self, slot);
     s_release (self, it.body);
     fn (it.request, it.then, reply, it.mark);
@@ -455,32 +455,53 @@ s_is_upgrade_pending (const reply_t *reply)
                || bytes_is (meta.error, STRING_COMMANDS_TOO_EARLY));
 }
 
+static uint32_t
+s_slot_of (const upstream_t *self, const reply_t *reply)
+{
+    uint32_t slot = (uint32_t) (reply->id & (UPSTREAM_MAX - 1));
+    return slot < self->used ? slot : 0;
+}
+
+static void
+s_receive (upstream_t *self, reply_t *reply, upstream_reply_fn *fn, uint64_t now)
+{
+    uint32_t slot = s_slot_of (self, reply);
+    const s_slot_t *it = &self->slots[slot];
+    if (!it->request || (it->generation & 0x7ffU) != (uint32_t) reply->id >> S_SLOT_BITS || it->due) {
+        self->stats->late += reply->id != 0;
+        return;
+    }
+    if (s_is_upgrade_pending (reply))
+        reply->status = ZGRID_TRYAGAIN;
+    if (it->denied && reply->status == ZGRID_LOCKED)
+        reply->status = ZGRID_DENIED;
+    bool is_temporary = reply->status == ZGRID_BUSY || reply->status == ZGRID_TRYAGAIN;
+    if (is_temporary && now < it->until) {
+        s_wait (self, slot, reply, now);
+        return;
+    }
+    if (is_temporary)
+        reply->status = ZGRID_TIMEOUT; // The deadline has passed without execution
+    s_answer (self, slot, reply, fn);
+}
+
+//  Replies are read in small groups, so that the cache misses for their slots and requests overlap.
 void
 upstream_receive (upstream_t *self, bytes_t body, upstream_reply_fn *fn, uint64_t now)
 {
     mp_reader_t reader;
-    reply_t reply;
-    wire_step_t step = WIRE_BROKEN;
-    if (wire_open (body, &reader))
-        while ((step = wire_next_reply (&reader, &reply)) == WIRE_RECORD) {
-            uint32_t slot = (uint32_t) (reply.id & (UPSTREAM_MAX - 1));
-            s_slot_t *it = slot < self->used ? &self->slots[slot] : &self->slots[0];
-            if (!it->request || (it->generation & 0x7ffu) != (uint32_t) reply.id >> S_SLOT_BITS || it->due) {
-                self->stats->late += reply.id != 0;
-                continue;
-            }
-            if (s_is_upgrade_pending (&reply))
-                reply.status = ZGRID_TRYAGAIN;
-            if (it->denied && reply.status == ZGRID_LOCKED)
-                reply.status = ZGRID_DENIED;
-            if ((reply.status == ZGRID_BUSY || reply.status == ZGRID_TRYAGAIN) && now < it->until)
-                s_wait (self, slot, &reply, now);
-            else {
-                if (reply.status == ZGRID_BUSY || reply.status == ZGRID_TRYAGAIN)
-                    reply.status = ZGRID_TIMEOUT; // The deadline has passed without execution
-                s_answer (self, slot, &reply, fn);
-            }
-        }
+    reply_t replies[S_READ_AHEAD];
+    wire_step_t step = wire_open (body, &reader) ? WIRE_RECORD : WIRE_BROKEN;
+    while (step == WIRE_RECORD) {
+        size_t count = 0;
+        while (count < S_READ_AHEAD && (step = wire_next_reply (&reader, &replies[count])) == WIRE_RECORD)
+            s_prefetch_slot (self, s_slot_of (self, &replies[count++]));
+        for (size_t at = 0; at < count; at++)
+            request_prefetch (self->slots[s_slot_of (self, &replies[at])].request,
+                              offsetof (redis_request_t, timing.words));
+        for (size_t at = 0; at < count; at++)
+            s_receive (self, &replies[at], fn, now);
+    }
     self->stats->broken += step == WIRE_BROKEN;
 }
 
