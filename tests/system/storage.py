@@ -14,7 +14,7 @@ import sys
 import tempfile
 import time
 
-from cluster import BUILD, SANITIZED, Cluster, check, say
+from cluster import BUILD, SANITIZED, Cluster, check, say, wait
 
 POWER = os.path.join(BUILD, "tests", "system", ".libs", "power.so")
 STORAGE_VERSION = 5  # Of a data directory at the newest format level
@@ -132,6 +132,12 @@ def play(disk, count, after_kill=lambda: None):
         lost = after_kill()
         say("round %d: killed%s" % (number + 1, "" if lost is None else "; %d bytes were not synced" % lost))
         disk.begin()
+
+    def has_resumed():
+        reply = disk.node.ask(op="STATS")
+        return reply and reply.value.get("puts", 0) > 200
+    #  A client whose retries have all met a kill waits for up to four seconds before the next one.
+    wait("the load has resumed", has_resumed, 30)
     time.sleep(1)
     report = load.finish(None)
     check(report["operations"] > 100, "the load has done next to nothing")
