@@ -162,9 +162,9 @@ async function server(redis) {
   equal((await redis.time()).length, 2);
   equal((await redis.role())[0], 'master');
   assert.ok((await redis.memory('USAGE', '{k}n')) > 0);
-  // Earlier commands may have been slow on a busy machine.
-  await redis.slowlog('RESET');
-  equal(await redis.slowlog('LEN'), 0);
+  // The log need not be empty afterward, because a cluster client may send these to different members.
+  equal(await redis.slowlog('RESET'), 'OK');
+  assert.ok(Number.isInteger(await redis.slowlog('LEN')));
 }
 
 async function cluster(redis) {
