@@ -156,6 +156,8 @@ s_copy_leases (const s_probe_t *probes, zgrid_client_t *source, copy_target_t *t
     for (size_t at = 0; good && !*waits_for && at < found; at++)
         good = mirror_jobs_forget (target, unfinished[at]);
     good = good && (*waits_for || mirror_jobs_write (target, &leases, true));
+    for (size_t at = 0; good && !*waits_for && at < found; at++) // Only now, in case this is interrupted
+        good = mirror_jobs_note_unreported (target, unfinished[at], false);
     copy_batch_clear (&leases);
     free (unfinished);
     return good;

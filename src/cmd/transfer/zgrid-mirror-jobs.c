@@ -29,7 +29,7 @@ static bool
 s_belongs_to (bytes_t key, const char *map)
 {
     size_t size = strlen (map) + 1;
-    return key.size > size && *key.data == KEY_MARK && memcmp (key.data + 1, map, size) == 0;
+    return key.size > 1 + size && *key.data == KEY_MARK && memcmp (key.data + 1, map, size) == 0;
 }
 
 bool
@@ -94,10 +94,10 @@ s_unreported_key (const char *map, char key[1 + TARGET_MAP_MAX])
 }
 
 bool
-mirror_jobs_note_unreported (copy_target_t *target, const char *map)
+mirror_jobs_note_unreported (copy_target_t *target, const char *map, bool is_unreported)
 {
     char key[1 + TARGET_MAP_MAX];
-    const copy_entry_t entry = { s_unreported_key (map, key), bytes_str (""), .present = true };
+    const copy_entry_t entry = { s_unreported_key (map, key), bytes_str (""), .present = is_unreported };
     return target_add (target, MIRROR_STATE_MAP, &entry) && target_flush (target, MIRROR_STATE_MAP);
 }
 
@@ -234,20 +234,15 @@ mirror_jobs_return (copy_target_t *target, const char *map, mirror_jobs_result_t
     s_job_t *jobs = good ? mem_alloc_zero (search.jobs.count + 1, sizeof *jobs) : NULL;
     size_t found = 0;
     good = good && (jobs || copy_out_of_memory (target->error));
-    for (uint32_t at = 0; good && at < search.jobs.count; at++) {
-        copy_entry_t entry = copy_batch_get (&search.jobs, at);
-        if (entry.key.size == strlen (map) + 2)
-            result->are_unreported = true;
-        else if (s_parse_job (entry, &jobs[found]))
-            found++;
-        else
-            result->lost++;
-    }
+    for (uint32_t at = 0; good && at < search.jobs.count; at++)
+        found += s_parse_job (copy_batch_get (&search.jobs, at), &jobs[found]);
     if (found)
         qsort (jobs, found, sizeof *jobs, s_compare_newest_first);
     for (size_t at = 0; good && at < found; at += RETURN_BATCH)
         good = s_push (target, map, jobs + at, found - at < RETURN_BATCH ? found - at : RETURN_BATCH);
     result->returned += found;
+    result->lost += search.jobs.count - found;
+    result->are_unreported |= mirror_jobs_may_be_unreported (target, map);
     mem_free (jobs);
     copy_batch_clear (&search.jobs);
     return good;

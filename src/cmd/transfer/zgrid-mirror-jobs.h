@@ -40,12 +40,12 @@ mirror_jobs_write (copy_target_t *target, const copy_batch_t *leases, bool prese
 //  Records that a map was copied from a source that does not report leases. An upgrade of the source does not
 //  change that, because the leases from before it are never reported.
 bool
-mirror_jobs_note_unreported (copy_target_t *target, const char *map);
+mirror_jobs_note_unreported (copy_target_t *target, const char *map, bool is_unreported);
 //  Returns false only if it is certain that there is no such record.
 bool
 mirror_jobs_may_be_unreported (copy_target_t *target, const char *map);
 
-//  Deletes a map's jobs, and that record.
+//  Deletes a map's jobs, but not that record.
 bool
 mirror_jobs_forget (copy_target_t *target, const char *map);
 

@@ -434,10 +434,11 @@ s_check (mirror_map_t *self)
 
 //  Watches have reported leases for as long as there have been consumer groups.
 static bool
-s_note_source (mirror_map_t *self)
+s_note_source (mirror_map_t *self, bool is_new_copy)
 {
-    return target_has_groups (&(copy_target_t) { .client = self->source }, self->name)
-           || s_note_write (self, mirror_jobs_note_unreported (&self->state, self->name));
+    bool reports_leases = target_has_groups (&(copy_target_t) { .client = self->source }, self->name);
+    return (reports_leases && !is_new_copy)
+           || s_note_write (self, mirror_jobs_note_unreported (&self->state, self->name, !reports_leases));
 }
 
 //  The watch is opened before extra keys are deleted, so a key that is deleted later still arrives as a
@@ -451,7 +452,7 @@ s_begin_session (mirror_map_t *self)
         || !s_lock (self) || !s_open_watch (self, &resumed))
         return false;
     if (resumed)
-        return s_note_source (self);
+        return s_note_source (self, false);
     if (self->cursor_version || self->saved_at) {
         tool_warn (self->config->tool, "cannot resume map %s from a saved cursor; copying it again",
                    self->name);
@@ -460,7 +461,7 @@ s_begin_session (mirror_map_t *self)
     self->status.in_snapshot = true;
     s_publish (self);
     return target_scan (&self->target, self->name, false, s_delete_extra_keys, self)
-           && s_note_write (self, mirror_jobs_forget (&self->state, self->name)) && s_note_source (self)
+           && s_note_write (self, mirror_jobs_forget (&self->state, self->name)) && s_note_source (self, true)
            && s_save_cursor (self);
 }
 
