@@ -162,9 +162,12 @@ async function server(redis) {
   equal((await redis.time()).length, 2);
   equal((await redis.role())[0], 'master');
   assert.ok((await redis.memory('USAGE', '{k}n')) > 0);
-  // The log need not be empty afterward, because a cluster client may send these to different members.
-  equal(await redis.slowlog('RESET'), 'OK');
-  assert.ok(Number.isInteger(await redis.slowlog('LEN')));
+  // Each member has its own log. After a reset it can hold only the RESET itself, if that was slow.
+  const member = kind === 'cluster' ? redis.nodes('master')[0] : redis;
+  equal(await member.slowlog('RESET'), 'OK');
+  const length = await member.slowlog('LEN');
+  const commands = (await member.slowlog('GET', -1)).map((entry) => entry[3].join(' ').toUpperCase());
+  equal(length, commands.filter((command) => command === 'SLOWLOG RESET').length);
 }
 
 async function cluster(redis) {
