@@ -51,7 +51,7 @@ typedef enum {
     ZGRID_CHANGE_COLLECTION = 4, // A hash, list, set, sorted set or stream was written
     //  Only with the option `elements`. The value is a MessagePack map, as in protocol.md (R104).
     ZGRID_CHANGE_ELEMENTS = 5, // The commands that have changed a collection
-    ZGRID_CHANGE_LEASE = 6     // A job of a queue or sorted set was leased, or its lease has ended
+    ZGRID_CHANGE_LEASE = 6     // A job of a list or sorted set was leased, or its lease has ended
 } zgrid_change_kind_t;
 
 typedef struct {

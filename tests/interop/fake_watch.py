@@ -52,7 +52,8 @@ class Watches:
         self.leases[name] = present
 
     def lease(self, place, job):
-        return "lease", place[0], {"receipt": place[1].decode(), "job": job}, self.store.clock, None
+        state = {"ended": True} if job is None else {"command": "LPOP", "queue": True, "jobs": [job]}
+        return "lease", place[0], {"receipt": place[1].decode(), **state}, self.store.clock, None
 
     def execute(self, number, name, key, cursor, options, arrival):
         """The answer, or None if it comes later."""

@@ -116,7 +116,8 @@ def elements(server):
     check(peer.ask("QUERY", server.map, b"copy", ["LRANGE", "0", "-1"]).value == [b"b"], "the commands: %r" % (found,))
     snapshot = read_all(peer, server.map, changes(peer, server.map, snapshot=True, elements=True)[0], elements=True)
     for source in found, snapshot:
-        check([change[2]["job"] for change in source if change[0] == "lease"] == [b"a"], "the leases: %r" % (source,))
+        leases = [[change[2][name] for name in ("command", "queue", "jobs")] for change in source if change[0] == "lease"]
+        check(leases == [["LPOP", True, [b"a"]]], "the leases: %r" % (source,))
     check({change[0] for change in read_all(peer, server.map, cursor)} == {"collection"}, "a watch without the option")
 
 

@@ -167,7 +167,7 @@ def switches_over(source, target):
             Mirror(source, target, "work", "--finish").ends(1, "MISMATCH", "lacks 1 of the keys in map work")
             check(drain(old) == ["a2", "a4"], "the source's jobs")
             lease_some(old, "b")
-            wait("the jobs arrive", lambda: len(new) == 2 and len(target.tool("--map", "zgrid.mirror", "dump").lines) == 8, 60)
+            wait("the jobs arrive", lambda: len(new) == 2 and len(target.tool("--map", "zgrid.mirror", "dump").lines) == 11, 60)
             check(target.tool("promote", "work").lines[-1]["returned_jobs"] == 5, "the jobs that promote returns")
             mirror.ends(0)
         check(drain(new) == ["early", "a1", "a3", "b1", "b3", "b2", "b4"], "the jobs after promote")
@@ -192,6 +192,52 @@ def returns_jobs_to_their_places(source, target):
             mirror.ends(0)
         check(new.request("QUERY", "ranked", b"list", ["LRANGE", "0", "-1"]).value == [b"a", b"b", b"c", b"d"], "the list")
         check(jobs.range(0, -1) == [("a", float("-inf")), ("b\0b", 0.1), ("ready", 3)], jobs.range(0, -1))
+
+
+def returns_what_blocking_pops_hold(source, target):
+    """A gateway leases elements like this until its client has received them. The map has nothing else."""
+    with zgrid.connect(source.url) as old, zgrid.connect(target.url) as new:
+        def take():
+            for count in 1, 2:
+                old.request("TAKE", "popped", b"list", "LPOP", ex=600, plain=True, count=count)
+                old.request("TAKE", "popped", b"set", "ZPOPMAX", ex=600, plain=True, count=count)
+        elements = [b"%d" % number for number in range(6)]
+        old.request("UPDATE", "popped", b"list", ["RPUSH", *elements])
+        old.request("UPDATE", "popped", b"set", ["ZADD", *(word for element in elements for word in (element, element))])
+        take()
+        with Mirror(source, target, "popped") as mirror:
+            wait("the map arrives", lambda: len(target.entries("popped")) == 2, 60)
+            take()
+            check(Mirror(source, target, "popped", "--finish").ends(0).lines[-1]["returned_jobs"] == 12, "the returned jobs")
+            mirror.ends(0)
+        check(new.request("QUERY", "popped", b"list", ["LRANGE", "0", "-1"]).value == elements, "the list")
+        check(new.request("QUERY", "popped", b"list", ["ISQUEUE"]).value == 0, "the list has become a native queue")
+        found = new.map("popped", codec="text").sorted_set("set").range(0, -1)
+        check(found == [(str(number), number) for number in range(6)], found)
+
+
+def returns_each_job_once_after_a_failure(source, target):
+    jobs = [b"%04d" % number * 250 for number in range(300)]
+    with zgrid.connect(source.url) as old, zgrid.connect(target.url) as new:
+        queue, copy = (grid.map("limited", codec="bytes").queue("jobs", lease=600) for grid in (old, new))
+        queue.push(*jobs)
+        for _ in jobs:
+            queue.take(timeout=0)
+        target.tool("map", "set", "limited", "max_bytes", "100000")
+        Mirror(source, target, "limited", "--finish").ends(5, "NOMEM", "limited")
+        check(0 < len(copy) < len(jobs), "the target has accepted %d jobs" % len(copy))
+        target.tool("map", "set", "limited", "max_bytes", "0")
+        Mirror(source, target, "limited", "--finish").ends(0)
+        check(drain(copy) == jobs, "the jobs after the second attempt")
+
+
+def reports_oversized_jobs(source, target):
+    with zgrid.connect(source.url) as old, zgrid.connect(target.url) as new, Mirror(source, target, "large") as mirror:
+        queue, copy = (grid.map("large", codec="bytes").queue("jobs", lease=600) for grid in (old, new))
+        queue.push(b"x" * (17 << 20), b"y" * (17 << 20), b"ready")
+        mirror.until("the jobs arrive", lambda: len(copy) == 3)
+        check(queue.take(timeout=0) and queue.take(timeout=0).ack(), "the jobs are taken")
+        Mirror(source, target, "large", "--finish").ends(6, None, "a quarter of the source's: 1")
 
 
 def waits_quietly_for_finish(source, target):
@@ -243,7 +289,8 @@ def scenario():
             repeats_changes(source, target, mirror)
             mirror.stop()
         for test in (keeps_a_busy_list_whole, switches_over, waits_quietly_for_finish, reports_what_is_missing,
-                     returns_jobs_to_their_places, keeps_delayed_jobs_that_the_queue_refuses, imports_a_busy_list_whole):
+                     returns_jobs_to_their_places, returns_what_blocking_pops_hold, returns_each_job_once_after_a_failure,
+                     reports_oversized_jobs, keeps_delayed_jobs_that_the_queue_refuses, imports_a_busy_list_whole):
             say(test.__name__)
             test(source, target)
 

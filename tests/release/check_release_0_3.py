@@ -128,8 +128,9 @@ def try_standalone(scratch):
             verify_collections(node, receipt)
 
 
-def try_switch_over(scratch, upgrades):
-    """Watches never report the old release's leases, so `mirror --finish` has to find them, even after an upgrade."""
+def try_switch_over(scratch, copier, upgrades):
+    """Jobs that were leased under the old release reach the target. `copier` is the build whose mirror begins the copy
+    before any upgrade, or None if the copy begins only afterward."""
     with Deployment(OLD, scratch, NAMES[:1], {"storage.sync": "always"}) as source, Cluster(copies=1) as target:
         reader = os.path.join(source.scratch, "reader.key")
         run(OLD, "zgrid", "keys", "user", "reader", "read:*", "monitor", "--dir", source.keys, "--members", "127.0.3.1",
@@ -139,10 +140,12 @@ def try_switch_over(scratch, upgrades):
         new = target.nodes["new"]
         new.start().ready()
 
+        def mirror(program, key):
+            return [os.path.join(program, "zgrid"), "-s", source.endpoints, "--key", key, "mirror",
+                    new.endpoint.replace("tcp", "zgrid")]
+
         def finish(key, *phrases):
-            done = subprocess.run([os.path.join(BUILD, "zgrid"), "-s", source.endpoints, "--key", key, "mirror",
-                                   new.endpoint.replace("tcp", "zgrid"), "--finish"], capture_output=True, text=True,
-                                  timeout=60, check=False)
+            done = subprocess.run([*mirror(BUILD, key), "--finish"], capture_output=True, text=True, timeout=60, check=False)
             check(bool(done.returncode) == bool(phrases) and all(phrase in done.stderr for phrase in phrases), done)
 
         jobs = {b"jobs": [b"first", b"2" * 900000, b"ready"], b"all-leased": [b"only"]}
@@ -153,7 +156,14 @@ def try_switch_over(scratch, upgrades):
             for key in b"jobs", b"jobs", b"all-leased":
                 check(old.ask("TAKE", "work", key, None, {"ex": HOUR}).status == zgp.OK, "TAKE")
             check(old.ask("TAKE", "work", b"ranked", "ZPOPMIN", {"ex": HOUR}).status == zgp.OK, "TAKE")
-            finish(reader, "has not taken over", "admin permission")
+            if copier == BUILD:
+                finish(reader, "has not taken over", "admin permission")
+            elif copier:
+                with subprocess.Popen([*mirror(OLD, reader), "work"]) as process:
+                    try:
+                        wait("the old mirror saves its cursor", lambda: peer.ask("GET", "zgrid.mirror", b"work").value, 60)
+                    finally:
+                        process.terminate()
             if upgrades:
                 source.crash_all()
                 source.launch(BUILD, "n1")
@@ -164,7 +174,7 @@ def try_switch_over(scratch, upgrades):
                 check(done.returncode == 6 and "below format level 4" in done.stderr, done)
                 check(peer.ask("DEL", "zgrid.mirror", b"work").status == zgp.OK, "the map can be mirrored again")
             for _ in range(2):
-                finish(source.key)
+                finish(source.key if copier else reader)
                 found = {key: peer.ask("QUERY", "work", key, ["LRANGE", "0", "-1"]).value for key in jobs}
                 check(found == jobs, "the target's jobs: %.300r" % found)
                 check(peer.ask("QUERY", "work", b"ranked", ["ZSCORE", "job"]).value == 1, "the job from a sorted set")
@@ -225,8 +235,8 @@ def scenario():
     say("the tools, the library and the dump are compatible")
     with tempfile.TemporaryDirectory(prefix="zgrid-release-") as scratch:
         try_standalone(scratch)
-        for upgrades in False, True:
-            try_switch_over(scratch, upgrades)
+        for copier, upgrades in (BUILD, False), (BUILD, True), (OLD, True), (None, True):
+            try_switch_over(scratch, copier, upgrades)
         return "steps during the upgrade: " + try_rolling_upgrade(scratch)
 
 

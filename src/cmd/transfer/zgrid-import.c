@@ -66,7 +66,7 @@ s_check_map (import_t *self, import_map_t *map)
     if (!s_name_map (self, map) || !target_check_map (&self->target, map->name, &size))
         return false;
     map->refusal = target_collection_refusal (&self->target, map->name);
-    map->skips_groups = !target_has_groups (&self->target, map->name);
+    map->skips_groups = target_probe_level_4 (self->target.client, map->name) == ZGRID_MALFORMED;
     map->needs_prune = size > 0 && (tool->follow || tool->replace);
     //  If the source has restarted without its data, the target may hold the only copy
     if (map->needs_prune && source_key_count (self->source) == 0)

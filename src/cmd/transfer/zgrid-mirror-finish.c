@@ -16,9 +16,14 @@
 #define QUIET_MS 1000
 #define REPLY_WAIT_MS 5000
 #define LOCK_WAIT_MS 30000
-#define MARK_VERIFIED MIRROR_FINISHED " at " // The last cursor follows
-#define MARK_PROMOTED MIRROR_FINISHED " by promote"
-#define MARK_INCOMPLETE MIRROR_FINISHED " by promote during the first copy"
+
+typedef enum { MARK_VERIFIED, MARK_PROMOTED, MARK_INCOMPLETE } s_mark_t;
+
+static const char *const s_marks[] = {
+    [MARK_VERIFIED] = MIRROR_FINISHED " at ", // The last cursor follows
+    [MARK_PROMOTED] = MIRROR_FINISHED " by promote",
+    [MARK_INCOMPLETE] = MIRROR_FINISHED " by promote during the first copy",
+};
 
 static bool
 s_check_state (copy_target_t *target, int status)
@@ -49,7 +54,7 @@ s_open_probe (s_probe_t *self, zgrid_client_t *source, copy_target_t *target, co
         || entry.value.size == 0)
         return;
     bytes_t text = bytes_of (entry.value.data, entry.value.size);
-    self->is_finished = bytes_strip_prefix (&text, MARK_VERIFIED);
+    self->is_finished = bytes_strip_prefix (&text, s_marks[MARK_VERIFIED]);
     self->was_promoted = !self->is_finished && mirror_is_finished_mark (entry.value);
     char *cursor = strndup ((const char *) text.data, text.size);
     zgrid_watch_options_t options = ZGRID_WATCH_OPTIONS_INIT;
@@ -136,8 +141,9 @@ s_watch_source (const s_probe_t *probes, copy_error_t *error, const char *const 
     return true;
 }
 
-//  Taking or returning a job changes its queue, so the leases are valid if the watches are still quiet
-//  afterward. A map that has been taken over must not get its jobs a second time.
+//  Copies the leases that the watches have not reported. Taking or returning a job changes its queue, so they
+//  are valid if the watches are still quiet afterward. A map that has been taken over must not get its jobs a
+//  second time.
 static bool
 s_copy_leases (const s_probe_t *probes, zgrid_client_t *source, copy_target_t *target,
                const char *const *maps, size_t count, const char **waits_for)
@@ -147,7 +153,7 @@ s_copy_leases (const s_probe_t *probes, zgrid_client_t *source, copy_target_t *t
     if (!unfinished)
         return copy_out_of_memory (target->error);
     for (size_t at = 0; at < count; at++)
-        if (!probes[at].is_finished)
+        if (!probes[at].is_finished && !mirror_jobs_are_reported (target, maps[at]))
             unfinished[found++] = maps[at];
     copy_batch_t leases = { 0 };
     bool good = found == 0
@@ -156,21 +162,9 @@ s_copy_leases (const s_probe_t *probes, zgrid_client_t *source, copy_target_t *t
     for (size_t at = 0; good && !*waits_for && at < found; at++)
         good = mirror_jobs_forget (target, unfinished[at]);
     good = good && (*waits_for || mirror_jobs_write (target, &leases, true));
-    for (size_t at = 0; good && !*waits_for && at < found; at++) // Only now, in case this is interrupted
-        good = mirror_jobs_note_unreported (target, unfinished[at], false);
     copy_batch_clear (&leases);
     free (unfinished);
     return good;
-}
-
-//  Watches have reported leases for as long as there have been consumer groups.
-static bool
-s_may_lack_leases (zgrid_client_t *source, copy_target_t *target, const char *const *maps, size_t count)
-{
-    for (size_t at = 0; at < count; at++)
-        if (mirror_jobs_may_be_unreported (target, maps[at]))
-            return true;
-    return !target_has_groups (&(copy_target_t) { .client = source }, maps[0]);
 }
 
 static bool
@@ -194,8 +188,7 @@ s_examine (s_probe_t *probes, zgrid_client_t *source, copy_target_t *target, con
         if (!probes[at].is_finished
             && !s_compare_counts (source, target->error, maps[at], probes[at].found, waits_for))
             return false;
-    return *waits_for || count == 0 || !s_may_lack_leases (source, target, maps, count)
-           || s_copy_leases (probes, source, target, maps, count, waits_for);
+    return *waits_for || count == 0 || s_copy_leases (probes, source, target, maps, count, waits_for);
 }
 
 bool
@@ -229,7 +222,7 @@ s_is_past_snapshot (bytes_t text)
 
 //  Replaces a map's cursor by a mark, unless that has been done.
 static bool
-s_mark (copy_target_t *target, const char *map, bool is_verified, bool *is_incomplete)
+s_mark (copy_target_t *target, const char *map, bool is_verified, s_mark_t *kind)
 {
     zgrid_entry_t entry = { .status = ZGRID_OK };
     int status = zgrid_client_get (target->client, MIRROR_STATE_MAP, zgrid_str (map), NULL, &entry);
@@ -237,12 +230,14 @@ s_mark (copy_target_t *target, const char *map, bool is_verified, bool *is_incom
         return false;
     bytes_t text = bytes_of (entry.value.data, entry.value.size);
     if (mirror_is_finished_mark (entry.value)) {
-        *is_incomplete = bytes_is (text, MARK_INCOMPLETE);
+        *kind = bytes_is (text, s_marks[MARK_INCOMPLETE]) ? MARK_INCOMPLETE
+                : bytes_is (text, s_marks[MARK_PROMOTED]) ? MARK_PROMOTED
+                                                          : MARK_VERIFIED;
         return true;
     }
-    *is_incomplete = !is_verified && !s_is_past_snapshot (text);
+    *kind = is_verified ? MARK_VERIFIED : s_is_past_snapshot (text) ? MARK_PROMOTED : MARK_INCOMPLETE;
     buf_t mark = BUF_INIT;
-    buf_add_text (&mark, is_verified ? MARK_VERIFIED : *is_incomplete ? MARK_INCOMPLETE : MARK_PROMOTED);
+    buf_add_text (&mark, s_marks[*kind]);
     buf_add (&mark, text.data, is_verified ? text.size : 0);
     bool good = (!mark.failed || copy_out_of_memory (target->error))
                 && s_check_state (target,
@@ -270,29 +265,30 @@ mirror_take_over (const tool_t *tool, copy_target_t *target, const char *const *
                   bool is_verified, bool *lacks_data)
 {
     mirror_jobs_result_t result = { 0 };
+    bool lacks_leases = false;
     for (size_t at = 0; at < count; at++) {
-        bool is_incomplete;
-        if (!s_mark (target, maps[at], is_verified, &is_incomplete))
+        s_mark_t mark;
+        if (!s_mark (target, maps[at], is_verified, &mark))
             return false;
-        if (is_incomplete)
+        lacks_leases |= mark == MARK_PROMOTED && !mirror_jobs_are_reported (target, maps[at]);
+        if (mark == MARK_INCOMPLETE)
             tool_warn (tool, "map %s lacks keys, because its copy was not complete; restore it from a backup",
                        maps[at]);
-        *lacks_data |= is_incomplete;
+        *lacks_data |= mark == MARK_INCOMPLETE;
     }
     for (size_t at = 0; at < count; at++)
         if (!s_return_jobs (target, maps[at], &result))
             return false;
     uint64_t jobs = result.returned, lost = result.lost;
-    if (result.are_unreported && !is_verified) {
-        tool_warn (tool,
-                   "any jobs that were leased are missing, because the source was below format level 4");
-        *lacks_data = true;
-    }
+    if (lacks_leases)
+        tool_warn (tool, "any jobs that were leased are missing, because the copy began below format "
+                         "level 4 or with release 0.3");
     if (lost)
         tool_warn (tool,
-                   "leased jobs are missing, because they exceed the target's limits.value_max: %" PRIu64,
+                   "leased jobs are missing, because they exceed the target's limits.value_max "
+                   "or a quarter of the source's: %" PRIu64,
                    lost);
-    *lacks_data |= lost > 0;
+    *lacks_data |= lacks_leases || lost > 0;
     if (tool->json)
         tool_print_json (json_pack ("{s:s, s:I, s:I}", "stage", "finished", "maps", (json_int_t) count,
                                     "returned_jobs", (json_int_t) jobs));

@@ -6,18 +6,13 @@
 #include <stdlib.h>
 
 #include "base/mem.h"
+#include "collection/collection.h"
 #include "http/tree.h"
 #include "zgrid-mirror-map.h"
 
 #define KEY_MARK 0xff // No map's name starts with this byte
+#define KEY_HEAD_SIZE (1 + PAGES_TAG_SIZE)
 #define RETURN_BATCH 256
-#define HAS_SCORE 0x80000000U
-#define IS_TAIL 0x40000000U
-
-typedef struct __attribute__ ((packed)) {
-    uint64_t version;
-    uint32_t queue_size;
-} s_head_t;
 
 bool
 mirror_jobs_is_key (bytes_t key)
@@ -29,36 +24,43 @@ static bool
 s_belongs_to (bytes_t key, const char *map)
 {
     size_t size = strlen (map) + 1;
-    return key.size > 1 + size && *key.data == KEY_MARK && memcmp (key.data + 1, map, size) == 0;
+    return key.size > KEY_HEAD_SIZE + size && *key.data == KEY_MARK
+           && memcmp (key.data + KEY_HEAD_SIZE, map, size) == 0;
+}
+
+typedef uint8_t s_key_t[KEY_HEAD_SIZE + TARGET_MAP_MAX + sizeof (uint64_t) + LEASE_RECEIPT_DIGITS];
+
+//  Without a receipt, this is the key of the record that the source reports its leases.
+static bytes_t
+s_make_key (s_key_t key, const char *map, bytes_t queue, bytes_t receipt)
+{
+    uint64_t hash = htole64 (hash_bytes (queue));
+    size_t size = KEY_HEAD_SIZE + 1
+                  + (size_t) snprintf ((char *) key + KEY_HEAD_SIZE, TARGET_MAP_MAX, "%s", map);
+    key[0] = KEY_MARK;
+    pages_slot_tag (queue, key + 1);
+    if (receipt.size != LEASE_RECEIPT_DIGITS)
+        return bytes_of (key, size);
+    memcpy (key + size, &hash, sizeof hash);
+    memcpy (key + size + sizeof hash, receipt.data, receipt.size);
+    return bytes_of (key, size + sizeof hash + receipt.size);
 }
 
 bool
-mirror_jobs_add (copy_batch_t *leases, const char *map, const mirror_job_t *job, uint64_t value_max)
+mirror_jobs_add (copy_batch_t *leases, const char *map, bytes_t receipt, uint64_t version,
+                 const job_lease_t *lease, uint64_t value_max)
 {
-    bytes_t queue = job->queue;
-    uint64_t hash = htole64 (hash_bytes (queue));
-    uint32_t flags = (job->score.size ? HAS_SCORE : 0) | (job->is_tail ? IS_TAIL : 0);
-    s_head_t head = { htole64 (job->version), htole32 ((uint32_t) queue.size | flags) };
-    buf_t data = BUF_INIT;
-    buf_add (&data, &(uint8_t) { KEY_MARK }, 1);
-    buf_add (&data, map, strlen (map) + 1);
-    buf_add (&data, &hash, sizeof hash);
-    buf_add (&data, job->receipt.data, job->receipt.size);
-    size_t key_size = data.size;
-    buf_add (&data, &head, sizeof head);
-    buf_add (&data, queue.data, queue.size);
-    if (job->score.size) {
-        buf_add (&data, job->score.data, job->score.size);
-        buf_add (&data, "", 1);
-    }
-    buf_add (&data, job->value.data, job->value.size);
-    if (data.size - key_size > value_max)
-        data.size = key_size;
-    bool good = !data.failed
-                && copy_batch_add (leases, &(copy_entry_t) { bytes_of (data.data, key_size),
-                                                             bytes_after (buf_bytes (&data), key_size),
-                                                             .present = job->value.data != NULL });
-    buf_clear (&data);
+    s_key_t key;
+    buf_t value = BUF_INIT;
+    lease_encode_head (lease, &value);
+    buf_add (&value, lease->element.data, lease->element.size);
+    buf_add (&value, &(uint64_t) { htole64 (version) }, sizeof version);
+    bool good = !value.failed
+                && copy_batch_add (
+                    leases, &(copy_entry_t) { s_make_key (key, map, lease->queue, receipt),
+                                              bytes_of (value.data, value.size > value_max ? 0 : value.size),
+                                              .present = true });
+    buf_clear (&value);
     return good;
 }
 
@@ -66,14 +68,21 @@ bool
 mirror_jobs_add_change (copy_batch_t *leases, const char *map, const zgrid_change_t *change,
                         uint64_t value_max)
 {
-    bytes_t note = bytes_of (change->value.data, change->value.size);
-    const mirror_job_t job = { bytes_of (change->key.data, change->key.size),
-                               tree_text (note, "receipt"),
-                               tree_text (note, "job"),
-                               change->version,
-                               tree_text (note, "score"),
-                               tree_number (note, "tail") != 0 };
-    return mirror_jobs_add (leases, map, &job, value_max);
+    bytes_t note = bytes_of (change->value.data, change->value.size), receipt = tree_text (note, "receipt");
+    job_lease_t lease = { .is_queue = tree_number (note, "queue"),
+                          .is_batch = true,
+                          .queue = bytes_of (change->key.data, change->key.size) };
+    const collection_command_t *command = collection_find (tree_text (note, "command"));
+    uint32_t count;
+    mp_reader_t jobs = tree_array (note, "jobs", &count);
+    s_key_t key;
+    if (!command || count == 0)
+        return copy_batch_add (leases,
+                               &(copy_entry_t) { s_make_key (key, map, lease.queue, receipt), bytes_str (""),
+                                                 .present = !tree_number (note, "ended") });
+    lease.command = (uint8_t) (command - collection_commands);
+    lease.element = bytes_of (jobs.at, (size_t) (jobs.end - jobs.at));
+    return mirror_jobs_add (leases, map, receipt, change->version, &lease, value_max);
 }
 
 bool
@@ -87,29 +96,24 @@ mirror_jobs_write (copy_target_t *target, const copy_batch_t *leases, bool prese
     return target_flush (target, MIRROR_STATE_MAP);
 }
 
-static bytes_t
-s_unreported_key (const char *map, char key[1 + TARGET_MAP_MAX])
-{
-    return bytes_of (key, (size_t) snprintf (key, 1 + TARGET_MAP_MAX, "%c%s", KEY_MARK, map) + 1);
-}
-
 bool
-mirror_jobs_note_unreported (copy_target_t *target, const char *map, bool is_unreported)
+mirror_jobs_note_reported (copy_target_t *target, const char *map, bool are_reported)
 {
-    char key[1 + TARGET_MAP_MAX];
-    const copy_entry_t entry = { s_unreported_key (map, key), bytes_str (""), .present = is_unreported };
+    s_key_t key;
+    bytes_t empty = bytes_str ("");
+    const copy_entry_t entry = { s_make_key (key, map, empty, empty), empty, .present = are_reported };
     return target_add (target, MIRROR_STATE_MAP, &entry) && target_flush (target, MIRROR_STATE_MAP);
 }
 
 bool
-mirror_jobs_may_be_unreported (copy_target_t *target, const char *map)
+mirror_jobs_are_reported (copy_target_t *target, const char *map)
 {
-    char room[1 + TARGET_MAP_MAX];
-    bytes_t key = s_unreported_key (map, room);
+    s_key_t room;
+    bytes_t key = s_make_key (room, map, bytes_str (""), bytes_str (""));
     zgrid_entry_t entry;
     return zgrid_client_get (target->client, MIRROR_STATE_MAP, (zgrid_bytes_t) { key.data, key.size }, NULL,
                              &entry)
-           != ZGRID_NOTFOUND;
+           == ZGRID_OK;
 }
 
 typedef struct {
@@ -145,31 +149,20 @@ mirror_jobs_forget (copy_target_t *target, const char *map)
 
 typedef struct {
     uint64_t version;
-    bytes_t key, queue, job, score;
-    bool is_tail;
+    copy_entry_t copy;
+    job_lease_t lease;
 } s_job_t;
 
 static bool
-s_parse_job (copy_entry_t entry, s_job_t *job)
+s_parse_job (copy_entry_t copy, s_job_t *job)
 {
-    s_head_t head;
-    if (entry.value.size < sizeof head)
+    if (copy.value.size < sizeof job->version)
         return false;
-    memcpy (&head, entry.value.data, sizeof head);
-    bytes_t rest = bytes_after (entry.value, sizeof head);
-    size_t size = le32toh (head.queue_size) & ~(HAS_SCORE | IS_TAIL);
-    if (size > rest.size)
-        return false;
-    *job = (s_job_t) { le64toh (head.version), entry.key, bytes_of (rest.data, size),
-                       .job = bytes_after (rest, size), .is_tail = le32toh (head.queue_size) & IS_TAIL };
-    if (!(le32toh (head.queue_size) & HAS_SCORE))
-        return true;
-    const uint8_t *end = memchr (job->job.data, 0, job->job.size);
-    if (!end)
-        return false;
-    job->score = bytes_of (job->job.data, (size_t) (end - job->job.data));
-    job->job = bytes_after (job->job, job->score.size + 1);
-    return true;
+    size_t size = copy.value.size - sizeof job->version;
+    job->version = bytes_load8 (copy.value.data + size);
+    job->copy = copy;
+    return lease_decode (bytes_of (copy.value.data, size), &job->lease)
+           && lease_count (job->lease) <= WIRE_TAKE_MAX;
 }
 
 //  Each job is pushed ahead of the previous one, so the one that was taken first has to come last.
@@ -180,48 +173,75 @@ s_compare_newest_first (const void *left, const void *right)
     return (a->version < b->version) - (a->version > b->version);
 }
 
-//  The copies are deleted afterward, so an interruption can repeat a job but not lose it. As on a server, a
-//  job is dropped if its key now holds another type.
-static bool
-s_push (copy_target_t *target, const char *map, const s_job_t *jobs, size_t count)
+//  Writes the command that undoes a lease's pop. The last element goes first, which restores their order.
+static void
+s_encode_push (job_lease_t lease, buf_t *words)
+{
+    job_lease_t singles[WIRE_TAKE_MAX];
+    uint32_t count = lease_count (lease);
+    bool has_score = lease_has_score (lease.command);
+    singles[0] = lease;
+    for (uint32_t at = 0; lease.is_batch && at < count; at++)
+        lease_split (&lease, &singles[at]);
+    wire_add_array (words, has_score ? 2 + 2 * count : 1 + count);
+    wire_add_text (words, has_score ? "ZADD" : lease.command == COLLECTION_RPOP ? "RPUSH" : "LPUSH");
+    if (has_score)
+        wire_add_text (words, "NX");
+    while (count--) {
+        char score[LEASE_SCORE_SIZE];
+        if (has_score)
+            wire_add_bytes (words, lease_print_score (singles[count].score, score));
+        wire_add_bytes (words, singles[count].element);
+    }
+}
+
+//  One EXEC deletes the copy and pushes the job, so an interruption neither loses nor repeats it.
+static int
+s_add_move (copy_target_t *target, const char *map, const s_job_t *job)
 {
     static const options_t queue = { .given = OPT_queue };
+    const job_lease_t *lease = &job->lease;
     buf_t words = BUF_INIT, request = BUF_INIT;
-    int added = 0;
-    zgrid_pipeline_reset (target->pipeline);
-    for (const s_job_t *job = jobs; added >= 0 && job < jobs + count; job++) {
-        buf_reset (&words);
-        wire_add_array (&words, job->score.size ? 4 : 2);
-        wire_add_text (&words, job->score.size ? "ZADD" : job->is_tail ? "RPUSH" : "LPUSH");
-        if (job->score.size) {
-            wire_add_text (&words, "NX");
-            wire_add_bytes (&words, job->score);
-        }
-        wire_add_bytes (&words, job->job);
-        buf_reset (&request);
-        wire_add_array (&request, 2);
-        wire_add_array (&request, 0);
-        wire_add_array (&request, 1);
-        wire_request (&request, 1, OP_UPDATE, bytes_str (map), &job->queue,
-                      &(value_t) { .kind = VALUE_TREE, .bytes = buf_bytes (&words) },
-                      job->score.size ? NULL : &queue);
-        added = words.failed || request.failed
+    s_encode_push (*lease, &words);
+    wire_add_array (&request, 2);
+    wire_add_array (&request, 0);
+    wire_add_array (&request, 2);
+    wire_request (&request, 1, OP_DEL, bytes_str (MIRROR_STATE_MAP), &job->copy.key, NULL, NULL);
+    wire_request (&request, 1, OP_UPDATE, bytes_str (map), &lease->queue,
+                  &(value_t) { .kind = VALUE_TREE, .bytes = buf_bytes (&words) },
+                  lease->is_queue ? &queue : NULL);
+    int added = words.failed || request.failed
                     ? -1
                     : zgrid_pipeline_call (target->pipeline, "EXEC", map,
-                                           &(zgrid_bytes_t) { job->queue.data, job->queue.size },
+                                           &(zgrid_bytes_t) { lease->queue.data, lease->queue.size },
                                            &(zgrid_bytes_t) { request.data, request.size }, NULL);
-    }
     buf_clear (&words);
     buf_clear (&request);
+    return added;
+}
+
+//  As on a server, a job is dropped if its key now holds another type. A full target refuses the whole EXEC,
+//  but other errors fail only the push, so then the copy has to be stored again.
+static bool
+s_move (copy_target_t *target, const char *map, const s_job_t *jobs, size_t count)
+{
+    copy_batch_t refused = { 0 };
+    int added = 0;
+    zgrid_pipeline_reset (target->pipeline);
+    for (size_t at = 0; added >= 0 && at < count; at++)
+        added = s_add_move (target, map, &jobs[at]);
     bool good = target_execute_all (target, map, added);
-    for (size_t at = 0; good && at < count; at++) {
-        int status = collections_status (&target->collections, zgrid_pipeline_entry (target->pipeline, at));
-        good = status == ZGRID_OK || status == ZGRID_WRONGTYPE
-               || target_fail (target, status, map, target->collections.detail);
+    for (size_t at = 0; at < count; at++) {
+        const zgrid_entry_t *reply = zgrid_pipeline_entry (target->pipeline, at);
+        int status = collections_status (&target->collections, reply);
+        if (reply->status == ZGRID_OK && status != ZGRID_OK && status != ZGRID_WRONGTYPE)
+            good = copy_batch_add (&refused, &jobs[at].copy)
+                       ? target_fail (target, status, map, target->collections.detail)
+                       : copy_out_of_memory (target->error);
     }
-    for (size_t at = 0; good && at < count; at++)
-        good = target_add (target, MIRROR_STATE_MAP, &(copy_entry_t) { .key = jobs[at].key });
-    return good && target_flush (target, MIRROR_STATE_MAP);
+    good = mirror_jobs_write (target, &refused, true) && good;
+    copy_batch_clear (&refused);
+    return good;
 }
 
 bool
@@ -239,10 +259,10 @@ mirror_jobs_return (copy_target_t *target, const char *map, mirror_jobs_result_t
     if (found)
         qsort (jobs, found, sizeof *jobs, s_compare_newest_first);
     for (size_t at = 0; good && at < found; at += RETURN_BATCH)
-        good = s_push (target, map, jobs + at, found - at < RETURN_BATCH ? found - at : RETURN_BATCH);
-    result->returned += found;
+        good = s_move (target, map, jobs + at, found - at < RETURN_BATCH ? found - at : RETURN_BATCH);
+    for (size_t at = 0; at < found; at++)
+        result->returned += lease_count (jobs[at].lease);
     result->lost += search.jobs.count - found;
-    result->are_unreported |= mirror_jobs_may_be_unreported (target, map);
     mem_free (jobs);
     copy_batch_clear (&search.jobs);
     return good;

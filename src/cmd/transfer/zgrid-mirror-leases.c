@@ -8,7 +8,6 @@
 #include "host/clocks.h"
 #include "archive/archive_file.h"
 #include "replication/snapshot_chunk.h"
-#include "storage/job_lease.h"
 #include "cmd/zgrid/zgrid-cluster.h"
 #include "zgrid-mirror-jobs.h"
 
@@ -27,9 +26,9 @@ s_fail (const s_reader_t *self, int status, const char *why)
     if (status == ZGRID_DENIED)
         return copy_fail (
             self->target->error, status,
-            "the target has not taken over, because reading the leased jobs of a source that was "
-            "below format level 4 needs the admin permission; run this command as an admin of the "
-            "source, or run `zgrid promote` against the target to do without those jobs");
+            "the target has not taken over, because the copy began below format level 4 or with "
+            "release 0.3, and reading its leased jobs needs the admin permission; run this command as an "
+            "admin of the source, or run `zgrid promote` against the target to do without those jobs");
     return copy_fail (self->target->error, status,
                       "the target has not taken over, because the source's leased jobs cannot be read: %s; "
                       "run this command again",
@@ -46,20 +45,16 @@ s_find_owner (const s_reader_t *self, bytes_t name)
     return NULL;
 }
 
-//  A batch belongs to a blocking pop that is being answered, and not to a worker.
 static bool
 s_add_lease (s_reader_t *self, const char *map, const snapshot_chunk_entry_t *entry)
 {
     job_lease_t lease;
-    char receipt[LEASE_RECEIPT_DIGITS], score[LEASE_SCORE_SIZE];
-    if (entry->key.size != LEASE_KEY_SIZE || !lease_decode (entry->value, &lease) || lease.is_batch)
+    char receipt[LEASE_RECEIPT_DIGITS];
+    if (entry->key.size != LEASE_KEY_SIZE || !lease_decode (entry->value, &lease))
         return true;
     lease_print_receipt (bytes_load8 (entry->key.data + PAGES_TAG_SIZE), receipt);
-    mirror_job_t job = { lease.queue, bytes_of (receipt, sizeof receipt), lease.element, entry->version,
-                         .is_tail = lease.command == COLLECTION_RPOP };
-    if (lease_has_score (lease.command))
-        job.score = lease_print_score (lease.score, score);
-    return mirror_jobs_add (self->leases, map, &job, self->target->value_max)
+    return mirror_jobs_add (self->leases, map, bytes_of (receipt, sizeof receipt), entry->version, &lease,
+                            self->target->value_max)
            || copy_out_of_memory (self->target->error);
 }
 

@@ -1,5 +1,5 @@
-//  zgrid-mirror-leases: reads the leased jobs of a source below format level 4. Its watches do not report
-//  them, so the only way to see them is a snapshot of each partition, as for a backup.
+//  zgrid-mirror-leases: reads the leased jobs that a source's watches have not reported. Below format
+//  level 4, the only way to see them is a snapshot of each partition, as for a backup.
 //  SPDX-License-Identifier: MPL-2.0
 #ifndef ZGRID_MIRROR_LEASES_H_INCLUDED
 #define ZGRID_MIRROR_LEASES_H_INCLUDED

@@ -432,15 +432,6 @@ s_check (mirror_map_t *self)
                self->name, self->extra_keys, self->extra_keys == 1 ? "" : "s");
 }
 
-//  Watches have reported leases for as long as there have been consumer groups.
-static bool
-s_note_source (mirror_map_t *self, bool is_new_copy)
-{
-    bool reports_leases = target_has_groups (&(copy_target_t) { .client = self->source }, self->name);
-    return (reports_leases && !is_new_copy)
-           || s_note_write (self, mirror_jobs_note_unreported (&self->state, self->name, !reports_leases));
-}
-
 //  The watch is opened before extra keys are deleted, so a key that is deleted later still arrives as a
 //  change. The cursor is saved afterward, so an interruption repeats the deletion.
 static bool
@@ -448,11 +439,15 @@ s_begin_session (mirror_map_t *self)
 {
     bool resumed;
     if (!s_connect (self) || (!self->checked && !s_check (self))
-        || (self->wrote_without_lock && !s_repair_late_write (self)) || !s_check_not_finished (self)
-        || !s_lock (self) || !s_open_watch (self, &resumed))
+        || (self->wrote_without_lock && !s_repair_late_write (self)) || !s_check_not_finished (self))
+        return false;
+    //  Watches report leases from level 4 on. The level may rise at any time, so it is checked first.
+    int probe = target_probe_level_4 (self->source, self->name);
+    if ((probe != ZGRID_MALFORMED && !s_check_source (self, probe)) || !s_lock (self)
+        || !s_open_watch (self, &resumed))
         return false;
     if (resumed)
-        return s_note_source (self, false);
+        return true;
     if (self->cursor_version || self->saved_at) {
         tool_warn (self->config->tool, "cannot resume map %s from a saved cursor; copying it again",
                    self->name);
@@ -461,7 +456,9 @@ s_begin_session (mirror_map_t *self)
     self->status.in_snapshot = true;
     s_publish (self);
     return target_scan (&self->target, self->name, false, s_delete_extra_keys, self)
-           && s_note_write (self, mirror_jobs_forget (&self->state, self->name)) && s_note_source (self, true)
+           && s_note_write (self,
+                            mirror_jobs_forget (&self->state, self->name)
+                                && mirror_jobs_note_reported (&self->state, self->name, probe == ZGRID_OK))
            && s_save_cursor (self);
 }
 

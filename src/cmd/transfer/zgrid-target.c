@@ -109,12 +109,13 @@ target_collection_refusal (copy_target_t *self, const char *map)
     return status == ZGRID_NOT_IN_AP_MODE ? "an AP map cannot hold collections; use a CP map" : NULL;
 }
 
-bool
-target_has_groups (copy_target_t *self, const char *map)
+int
+target_probe_level_4 (zgrid_client_t *client, const char *map)
 {
-    zgrid_bytes_t key = zgrid_str ("-"),
+    zgrid_bytes_t key = zgrid_str ("zgrid.probe"),
                   words = zgrid_str ("\x93\xa6XREADY\xa1-\xa1>"); // ["XREADY", "-", ">"]
-    return zgrid_client_call (self->client, "QUERY", map, &key, &words, NULL, NULL) != ZGRID_MALFORMED;
+    int status = zgrid_client_call (client, "QUERY", map, &key, &words, NULL, NULL);
+    return status == ZGRID_MISMATCH || status == ZGRID_WRONGTYPE ? ZGRID_OK : status; // The group is missing
 }
 
 const char *

@@ -75,9 +75,10 @@ target_check_map (copy_target_t *self, const char *map, uint64_t *size);
 const char *
 target_collection_refusal (copy_target_t *self, const char *map);
 
-//  Returns false if the format level is too low for consumer groups.
-bool
-    target_has_groups (copy_target_t *self, const char *map);
+//  Finds out whether a cluster has consumer groups, and thus format level 4, without the monitor permission.
+//  Returns ZGRID_OK if it has, ZGRID_MALFORMED if it has not, or the reason why that is unknown.
+int
+target_probe_level_4 (zgrid_client_t *client, const char *map);
 
 //  Returns the reason why the target cannot store an entry, or NULL.
 const char *

@@ -173,6 +173,19 @@ lease_encode_head (const job_lease_t *lease, buf_t *out)
     buf_add (out, lease->queue.data, lease->queue.size);
 }
 
+void
+lease_encode_elements (const job_lease_t *lease, buf_t *out)
+{
+    if (lease->is_batch)
+        buf_add (out, lease->element.data, lease->element.size);
+    else if (lease_has_score (lease->command)) {
+        wire_add_array (out, 2);
+        wire_add_bytes (out, lease->element);
+        wire_add_real (out, lease->score);
+    } else
+        wire_add_bytes (out, lease->element);
+}
+
 bool
 lease_identify (const entry_t *entry, bytes_t *queue_p, char receipt[LEASE_RECEIPT_DIGITS])
 {

@@ -41,19 +41,15 @@ lease_is_pop (unsigned command);
 bool
 lease_has_score (unsigned command);
 
-//  True for one job of a native queue or a sorted set, which watches report.
-static inline bool
-lease_is_job (const job_lease_t *lease)
-{
-    return (lease->is_queue || lease_has_score (lease->command)) && !lease->is_batch;
-}
-
 //  Returns the score as an argument of ZADD, without loss.
 bytes_t
 lease_print_score (double score, char text[LEASE_SCORE_SIZE]);
 //  Replaces `out` by the lease's value up to its element.
 void
 lease_encode_head (const job_lease_t *lease, buf_t *out);
+//  Appends its elements in the form that a batch has them.
+void
+lease_encode_elements (const job_lease_t *lease, buf_t *out);
 //  Returns false if the value is malformed. The lease points into it.
 bool
 lease_decode (bytes_t value, job_lease_t *lease);

@@ -138,7 +138,7 @@ s_collect_lease (void *arg, slot_t *slot, entry_t *entry, uint64_t hash)
     (void) slot;
     if (hash >= scan->span->scan && entry_key (entry).size == LEASE_KEY_SIZE
         && lease_version (scan->poll->storage, entry_key (entry).data) <= scan->span->seq
-        && lease_decode (entry_value (entry), &lease) && lease_is_job (&lease)
+        && lease_decode (entry_value (entry), &lease)
         && watch_filter_matches (&scan->poll->request->filter, lease.queue))
         buf_add (&scan->found, &(s_found_t) { hash, entry, true }, sizeof (s_found_t));
 }

@@ -36,6 +36,14 @@ s_begin (buf_t *out, const char *type, uint32_t fields)
 }
 
 static void
+s_add_flag (buf_t *out, const char *name, bool is_set)
+{
+    enum { S_FALSE = 0xc2, S_TRUE = 0xc3 }; // MessagePack
+    wire_add_text (out, name);
+    buf_add (out, &(uint8_t) { is_set ? S_TRUE : S_FALSE }, 1);
+}
+
+static void
 s_attach (op_context_t *call, bytes_t map, bytes_t key)
 {
     storage_t *storage = call->storage;
@@ -51,7 +59,6 @@ s_attach (op_context_t *call, bytes_t map, bytes_t key)
 void
 watch_note_collection (op_context_t *call, const collection_op_t *op)
 {
-    enum { S_FALSE = 0xc2, S_TRUE = 0xc3 }; // MessagePack
     const entry_t *entry = call->place.entry;
     const effects_t *effects = op && op->command ? op->effects : NULL;
     buf_t *out = &call->storage->note_text;
@@ -64,8 +71,7 @@ watch_note_collection (op_context_t *call, const collection_op_t *op)
     wire_add_text (out, "type");
     wire_add_text (out, type);
     wire_add_named_uint (out, "previous", entry ? entry_version (entry) : 0);
-    wire_add_text (out, "queue");
-    buf_add (out, &(uint8_t) { head_is_queue (head) ? S_TRUE : S_FALSE }, 1);
+    s_add_flag (out, "queue", head_is_queue (head));
     wire_add_text (out, "commands");
     wire_add_array (out, effects ? effects->count : 0);
     if (effects)
@@ -74,36 +80,41 @@ watch_note_collection (op_context_t *call, const collection_op_t *op)
     s_attach (call, call->request->map, call->request->key);
 }
 
+static void
+s_begin_lease (buf_t *out, bytes_t lease_key, uint32_t fields)
+{
+    char receipt[LEASE_RECEIPT_DIGITS];
+    lease_print_receipt (bytes_load8 (lease_key.data + PAGES_TAG_SIZE), receipt);
+    s_begin (out, "", 1 + fields);
+    wire_add_text (out, "receipt");
+    wire_add_str (out, bytes_of (receipt, sizeof receipt));
+}
+
 void
 watch_note_encode_lease (buf_t *out, bytes_t lease_key, const job_lease_t *lease)
 {
-    bool has_score = lease && lease_has_score (lease->command);
-    bool is_tail = lease && lease->command == COLLECTION_RPOP;
-    char receipt[LEASE_RECEIPT_DIGITS];
-    lease_print_receipt (bytes_load8 (lease_key.data + PAGES_TAG_SIZE), receipt);
-    s_begin (out, "", 2 + has_score + is_tail);
-    if (is_tail)
-        wire_add_named_uint (out, "tail", 1);
-    if (has_score) {
-        char score[LEASE_SCORE_SIZE];
-        wire_add_text (out, "score");
-        wire_add_str (out, lease_print_score (lease->score, score));
-    }
-    wire_add_text (out, "receipt");
-    wire_add_str (out, bytes_of (receipt, sizeof receipt));
-    wire_add_text (out, "job");
-    if (lease)
-        wire_add_bytes (out, lease->element);
-    else
-        wire_add_nil (out);
+    s_begin_lease (out, lease_key, 3);
+    wire_add_text (out, "command");
+    wire_add_text (out, collection_commands[lease->command].name);
+    s_add_flag (out, "queue", lease->is_queue);
+    wire_add_text (out, "jobs");
+    wire_add_array (out, lease_count (*lease));
+    lease_encode_elements (lease, out);
 }
 
+//  The log entry holds the job already, so it has no room for a second copy of a very large one.
 void
 watch_note_lease (op_context_t *call, const lease_address_t *address, const job_lease_t *lease, bool begins)
 {
     bytes_t map = companion_owner (address->request.map);
-    if (!lease_is_job (lease) || !watch_notes_are_wanted (call, map))
+    buf_t *out = &call->storage->note_text;
+    if (!watch_notes_are_wanted (call, map))
         return;
-    watch_note_encode_lease (&call->storage->note_text, address->request.key, begins ? lease : NULL);
+    if (begins && lease->element.size <= call->storage->config.value_max / 4)
+        watch_note_encode_lease (out, address->request.key, lease);
+    else {
+        s_begin_lease (out, address->request.key, 1);
+        s_add_flag (out, begins ? "oversized" : "ended", true);
+    }
     s_attach (call, map, lease->queue);
 }

@@ -25,7 +25,7 @@ watch_note_collection (op_context_t *call, const collection_op_t *op);
 void
 watch_note_lease (op_context_t *call, const lease_address_t *address, const job_lease_t *lease, bool begins);
 
-//  Replaces `out` by the note about a lease. `lease` is NULL at its end.
+//  Replaces `out` by the note about a lease that has begun.
 void
 watch_note_encode_lease (buf_t *out, bytes_t lease_key, const job_lease_t *lease);
 
