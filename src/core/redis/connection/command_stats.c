@@ -78,12 +78,12 @@ s_keep_excerpt (redis_request_t *request)
 {
     command_timing_t *timing = &request->timing;
     const bytes_t *args = request->args, *last = &args[request->count - 1];
-    for (uint32_t at = 0; at < MIN (request->count, COMMAND_EXCERPT_WORDS); at++) {
-        timing->words[at].offset = (uint32_t) (args[at].data - args[0].data);
-        timing->words[at].size = (uint32_t) args[at].size;
-    }
+    uint32_t count = MIN (request->count, COMMAND_EXCERPT_WORDS);
+    for (uint32_t at = 0; at < count; at++)
+        timing->words[at] = (command_word_t) { (uint32_t) (args[at].data - args[0].data),
+                                               (uint32_t) args[at].size };
     timing->request_size = (uint32_t) (last->data + last->size - args[0].data);
-    memcpy (timing->excerpt, args[0].data, MIN (timing->request_size, COMMAND_EXCERPT_BYTES));
+    memcpy (timing->words + count, args[0].data, MIN (timing->request_size, COMMAND_EXCERPT_BYTES));
 }
 
 void

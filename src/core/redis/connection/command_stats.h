@@ -14,17 +14,19 @@
 #define COMMAND_EXCERPT_WORDS 8
 #define COMMAND_EXCERPT_BYTES 192
 
+typedef struct {
+    uint32_t offset, size;
+} command_word_t;
+
 //  A request's share of the state.
 typedef struct {
     bool is_timed;
     bool has_failed;
-    uint64_t began; // Nanoseconds; 0 while the command is blocked
-    //  The first arguments of a command that does not keep them, in case it turns out to be slow.
-    struct {
-        uint32_t offset, size;
-    } words[COMMAND_EXCERPT_WORDS];
     uint32_t request_size;
-    uint8_t excerpt[COMMAND_EXCERPT_BYTES];
+    uint64_t began; // Nanoseconds; 0 while the command is blocked
+    //  The first arguments of a command that does not keep them, in case it turns out to be slow. Their
+    //  bytes follow the last word that is used, so that a short command touches few cache lines.
+    command_word_t words[COMMAND_EXCERPT_WORDS + COMMAND_EXCERPT_BYTES / sizeof (command_word_t)];
 } command_timing_t;
 
 typedef struct {

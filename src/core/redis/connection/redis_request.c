@@ -27,7 +27,7 @@ s_allocate (gateway_t *gateway)
     if (self) {
         gateway->spare = self->next;
         gateway->spares--;
-        request_prefetch (gateway->spare, offsetof (redis_request_t, timing.excerpt) + S_USUAL_EXCERPT);
+        request_prefetch (gateway->spare, offsetof (redis_request_t, timing.words) + S_USUAL_EXCERPT);
     } else if (!(self = mem_alloc_zero (1, sizeof (redis_request_t))))
         return NULL;
     self->next = NULL;

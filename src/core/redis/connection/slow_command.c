@@ -112,7 +112,8 @@ s_arg (const redis_request_t *request, uint32_t index, uint64_t *size)
     }
     uint32_t offset = request->timing.words[index].offset;
     *size = request->timing.words[index].size;
-    return bytes_of (request->timing.excerpt + offset, MIN (*size, COMMAND_EXCERPT_BYTES - offset));
+    const void *excerpt = request->timing.words + MIN (request->count, COMMAND_EXCERPT_WORDS);
+    return bytes_of ((const uint8_t *) excerpt + offset, MIN (*size, COMMAND_EXCERPT_BYTES - offset));
 }
 
 static command_keys_t
