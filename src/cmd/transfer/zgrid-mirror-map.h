@@ -3,12 +3,13 @@
 #ifndef ZGRID_MIRROR_MAP_H_INCLUDED
 #define ZGRID_MIRROR_MAP_H_INCLUDED
 
+#include "wire/wire.h"
 #include "cmd/transfer/copy/copy_error.h"
 #include "cmd/transfer/copy/mirror_status.h"
 #include "cmd/zgrid/zgrid-tool.h"
 
 //  The map in the target that has a cursor and a lock for each mirrored map, under that map's name.
-#define MIRROR_STATE_MAP "zgrid.mirror"
+#define MIRROR_STATE_MAP WIRE_MIRROR_MAP
 //  Replaces a map's cursor once the target has taken over, which stops every mirror of that map.
 //  Further words follow (zgrid-mirror-finish.c).
 #define MIRROR_FINISHED "finished"

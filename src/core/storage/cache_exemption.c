@@ -6,6 +6,7 @@
 #include <stdio.h>
 
 #include "replication/partition.h"
+#include "wire/wire.h"
 
 //  A leader holds the lock with the entry's name, and stores "TOKEN IDENTITY" with the lease as its TTL.
 static bool
@@ -25,5 +26,6 @@ s_names_leader (const partition_t *part, bytes_t map, const entry_t *entry)
 bool
 entry_is_cache_exempt (const partition_t *part, bytes_t map, const entry_t *entry)
 {
-    return entry_is_collection (entry) ? entry_is_queue (entry) : s_names_leader (part, map, entry);
+    return entry_is_collection (entry) ? entry_is_queue (entry)
+                                       : bytes_is (map, WIRE_MIRROR_MAP) || s_names_leader (part, map, entry);
 }

@@ -19,6 +19,7 @@
 #define WIRE_ENVELOPE_MAX 8             // Maximum number of envelope frames
 #define WIRE_ATTACHED 1                 // MessagePack ext type: the value is in an attachment frame
 #define WIRE_MAP_NAME_MAX 255           // Bytes
+#define WIRE_MIRROR_MAP "zgrid.mirror" // Map in which `zgrid mirror` keeps its cursors and the leased jobs
 #define WIRE_INTENT_MAP "zgrid.intents" // Map of the prepared parts of transactions (commit/intent.h)
 
 typedef enum {

@@ -186,6 +186,29 @@ TEST_LOOP (idleness_and_eviction_remove_only_cached_data, 0, 3)
     ck_assert_uint_eq (rig_do (&s_rig, OP_TRYLOCK, "locked", NULL, "px=1").status, ZGRID_LOCKED);
 }
 
+TEST_LOOP (eviction_spares_the_state_of_a_mirror, MAP_POLICY_LRU, MAP_POLICY_S3FIFO + 1)
+{
+    rig_t rig;
+    storage_config_t config = rig_config (1, 1);
+    config.entries_limit = 20;
+    config.policy = (map_policy_t) _i;
+    rig_open_with (&rig, &config, NULL);
+    rig_request_t request = rig_words (OP_PUT, "job", "leased", "");
+    request.map = bytes_str (WIRE_MIRROR_MAP);
+    ck_assert_uint_eq (rig_ask (&rig, &request).status, ZGRID_OK);
+    for (int at = 0; at < 1000; at++) {
+        char key[16];
+        (void) snprintf (key, sizeof key, "key%d", at);
+        ck_assert_uint_eq (rig_do (&rig, OP_PUT, key, "v", "").status, ZGRID_OK);
+        rig_pass (&rig, 10);
+    }
+    request = rig_words (OP_GET, "job", NULL, "");
+    request.map = bytes_str (WIRE_MIRROR_MAP);
+    ck_assert_uint_eq (rig_ask (&rig, &request).status, ZGRID_OK);
+    ck_assert_uint_eq (rig_do (&rig, OP_GET, "key0", NULL, "").status, ZGRID_NOTFOUND);
+    rig_close (&rig);
+}
+
 TEST (a_cache_that_is_full_of_queues_rejects_a_push)
 {
     s_configure ((map_settings_t) { .max_entries = 2, .policy = MAP_POLICY_LRU }, 4);
