@@ -106,6 +106,9 @@ def queues(operator, peer):
         wait("five blocked readers", lambda: has(operator.queue("audit"), state="idle", blocked=5), 20)
         check(not operator.queue("ranking"), "a sorted set is listed")
     check('queue "invoices" in map "jobs" has 200000 ready jobs and no workers' in operator.hints(), operator.hints())
+    peer.batch([("UPDATE", "more", b"%d" % number, ["RPUSH", b"j"], {"queue": True}) for number in range(8)])
+    check("these are the first 5 of " in operator.hints(), operator.hints())
+    check(peer.ask("DESTROY", "more").status == zgp.OK, "DESTROY")
     check(operator.metrics().count('zgrid_queue_ready{map="jobs",key="invoices",group="",type="queue"} 200000\n') == 1,
           "one member has the metric")
     for member in operator.pages:

@@ -149,15 +149,18 @@ s_find_warnings (json_t *hints, stats_table_t *table)
 {
     buf_t text = BUF_INIT;
     uint32_t rows = stats_table_settle (table), found = 0;
-    for (uint32_t row = 0; row < rows && found < WARNINGS_PER_TABLE; row++) {
+    for (uint32_t row = 0; row < rows; row++) {
         buf_reset (&text);
         if (warning_write (stats_table_which (table), stats_table_row (table, row), true, &text)
                 == WARNING_NONE
             || text.failed)
             continue;
-        s_find (hints, "%.*s", (int) text.size, (const char *) text.data);
-        found++;
+        if (found++ < WARNINGS_PER_TABLE)
+            s_find (hints, "%.*s", (int) text.size, (const char *) text.data);
     }
+    if (found > WARNINGS_PER_TABLE)
+        s_find (hints, "these are the first %d of %u warnings of this kind", WARNINGS_PER_TABLE,
+                (unsigned) found);
     buf_clear (&text);
 }
 
