@@ -540,14 +540,26 @@ s_free_destroyed (storage_t *self, uint64_t more)
         left = lazy_work (&pool->lazy, S_FREE_STEPS);
 }
 
+//  Memory that can be evicted makes room without an operator.
+static bool
+s_evicts (const storage_t *self)
+{
+    bool evicts = self->eviction.policy != MAP_POLICY_NONE;
+    for (uint32_t at = 0; at < self->evictors_count; at++)
+        evicts = evicts || self->evictors[at]->policy != MAP_POLICY_NONE;
+    return evicts;
+}
+
 //  Records that a limit of the node has refused this many bytes.
 static void
 s_alarm_full (storage_t *self, uint64_t bytes, uint64_t now)
 {
     s_usage_t usage = s_usage (self, NULL);
     bool entries = self->entries.share && portion_room (&self->entries, usage.entries) == 0;
-    s_raise (self, entries ? FINDING_ENTRIES : FINDING_MEMORY, entries ? &self->entries : &self->bytes,
-             entries ? usage.entries : usage.bytes, bytes_of (NULL, 0), now);
+    finding_kind_t kind = entries ? FINDING_ENTRIES : FINDING_MEMORY;
+    s_raise (self, kind, entries ? &self->entries : &self->bytes, entries ? usage.entries : usage.bytes,
+             bytes_of (NULL, 0), now);
+    alarms_stand (&self->alarms, kind, !s_evicts (self)); // So that it ends as soon as there is room
     self->alarm_bytes = entries ? self->alarm_bytes : bytes;
 }
 
@@ -566,16 +578,6 @@ s_make_node_room (storage_t *self, const entry_t *keep, s_usage_t more, size_t l
 
 //  ------------------------------------------------------------------------------------------------
 //  Alarms
-
-//  Memory that can be evicted makes room without an operator.
-static bool
-s_evicts (const storage_t *self)
-{
-    bool evicts = self->eviction.policy != MAP_POLICY_NONE;
-    for (uint32_t at = 0; at < self->evictors_count; at++)
-        evicts = evicts || self->evictors[at]->policy != MAP_POLICY_NONE;
-    return evicts;
-}
 
 static bool
 s_is_full (const portion_t *portion, uint64_t used, uint64_t more)

@@ -118,6 +118,29 @@ TEST (a_full_node_says_so_until_there_is_room)
     rig_close (&rig);
 }
 
+TEST (the_alarm_ends_if_room_is_made_before_the_next_tick)
+{
+    char key[24];
+    rig_t rig;
+    storage_config_t config = rig_config (1, 4);
+    config.memory_limit = 64 << 10;
+    ck_assert (rig_open_with (&rig, &config, NULL));
+    unsigned stored = 0;
+    do
+        snprintf (key, sizeof key, "key%u", stored++);
+    while (rig_do (&rig, OP_PUT, key, "some value", "").status == ZGRID_OK);
+    ck_assert (s_is_on (&rig, FINDING_MEMORY));
+
+    while (stored--) {
+        snprintf (key, sizeof key, "key%u", stored);
+        rig_do (&rig, OP_DEL, key, NULL, "");
+    }
+    rig_pass (&rig, 5000);
+
+    ck_assert (!s_is_on (&rig, FINDING_MEMORY));
+    rig_close (&rig);
+}
+
 //  What is gone is not full.
 TEST (a_full_map_says_so_until_it_has_room_or_is_gone)
 {
