@@ -1,5 +1,5 @@
 //  big_entries: the largest entries of a storage actor. Every write, and a background scan, reports its
-//  entry; entries that were removed or have shrunk are corrected when the list is requested.
+//  entry; entries that were removed or have shrunk are corrected on each tick.
 //  SPDX-License-Identifier: MPL-2.0
 #ifndef BIG_ENTRIES_H_INCLUDED
 #define BIG_ENTRIES_H_INCLUDED

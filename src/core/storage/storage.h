@@ -492,6 +492,9 @@ storage_counters (storage_t *self);
 //  NULL: there is none.
 op_stats_t *
 storage_census (storage_t *self);
+//  Corrects the list of large entries, so that removed or shrunken ones do not keep others out.
+void
+storage_review_large_entries (storage_t *self, uint64_t now);
 
 //  Adds this storage's rows to a table; the rows about clients come from the actor. Bounded work. False
 //  without memory.

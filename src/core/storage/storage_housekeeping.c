@@ -236,8 +236,10 @@ s_tidy (storage_t *self, uint64_t now)
     bool behind = s_sweep (self, now, steps) >= s_expiry_limit (self);
     companion_sort_leases (self);
     self->expired_ticks = behind ? self->expired_ticks + 1 : 0;
-    if (self->op_stats)
+    if (self->op_stats) {
+        storage_review_large_entries (self, now);
         s_find_large_entries (self);
+    }
     size_t idle = storage_sweep_idle (self, S_EXPIRED_PER_TICK, now);
     bool compacting = !self->due.garbage.size && s_is_fragmented (self); // Garbage is not worth moving
     if (compacting)

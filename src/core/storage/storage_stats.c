@@ -365,20 +365,31 @@ s_length (const entry_t *entry, collection_type_t type)
     return fields;
 }
 
+void
+storage_review_large_entries (storage_t *self, uint64_t now)
+{
+    big_entries_t *big = &self->op_stats->big;
+    for (uint32_t at = 0; at < big->count;) {
+        map_t *map;
+        entry_t *entry = s_find_big (self, &big->keys[at], &map);
+        if (!entry || entry_expired (entry, now))
+            big_entries_drop (big, at);
+        else
+            big->keys[at++].bytes = draft_guess_size (entry);
+    }
+    big_entries_settle (big);
+}
+
 //  Lists only the entries of primaries, so that each entry is reported by one member.
 static bool
 s_big (storage_t *self, stats_table_t *table, uint64_t now)
 {
     big_entries_t *big = &self->op_stats->big;
-    for (uint32_t at = 0; at < big->count;) {
+    storage_review_large_entries (self, now);
+    for (uint32_t at = 0; at < big->count; at++) {
         big_entries_key_t *key = &big->keys[at];
         map_t *map;
         entry_t *entry = s_find_big (self, key, &map);
-        if (!entry || entry_expired (entry, now)) {
-            big_entries_drop (big, at);
-            continue;
-        }
-        at++;
         key->bytes = draft_measure_size (self, &self->partitions[key->partition], map_name (map), entry);
         if (self->partitions[key->partition].role != ROLE_PRIMARY)
             continue;

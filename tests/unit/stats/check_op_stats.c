@@ -483,6 +483,29 @@ TEST (the_largest_entries_are_told_as_they_are_now)
     s_assert_big (3, "small", 6);
 }
 
+TEST (deleted_entries_do_not_keep_out_smaller_ones)
+{
+    static char value[5001];
+    char key[16];
+    s_open (1, 7);
+    memset (value, 'x', 5000);
+    s_put ("m", "small", "v");
+    for (int at = 0; at < 2 * BIG_ENTRIES_ROOM; at++) {
+        snprintf (key, sizeof key, "k%d", at % BIG_ENTRIES_ROOM);
+        if (at < BIG_ENTRIES_ROOM)
+            s_put ("m", key, value);
+        else
+            s_do (OP_DEL, "m", key);
+    }
+    rig_pass (&s_rig, 1000);
+    value[4000] = 0;
+    s_put ("m", "large", value);
+
+    ck_assert_uint_gt (s_report ("big"), 0);
+
+    s_assert_big (0, "large", 4005);
+}
+
 TEST_LOOP (a_collection_is_ranked_by_all_of_its_elements, 0, 2)
 {
     static char value[5001];
