@@ -295,12 +295,13 @@ s_member (const zgrid_node_t *self, const beacon_question_t *question, const mem
         primaries += view->parts[partition].primary == member->id;
         copies += part_has (&view->parts[partition], member->id);
     }
-    wire_add_map (out, 15);
+    wire_add_map (out, 16);
     s_hex (out, "id", member->id);
     wire_add_named_text (out, "name", member->name);
     wire_add_named_text (out, "zone", member->zone);
     wire_add_named_text (out, "host", member->host);
     wire_add_named_text (out, "status", member->status <= MEMBER_LEAVING ? words[member->status] : "?");
+    s_flag (out, "slow", member_is_slow (member));
     wire_add_named_uint (out, "generation", member_returns (member));
     s_flag (out, "witness", member->witness);
     wire_add_named_uint (out, "weight", member->weight);

@@ -46,6 +46,9 @@ def scenario():
             took = time.monotonic() - began
             wait("no commit waits for it",
                  lambda: all(slow not in row["copies"] for row in site.query(healthy, "partitions")), 40)
+        for command in "storage", "slow", "watchers", "clients":
+            status, text = site.tool(healthy, command)[:2]
+            check(status == 0 and (command != "storage" or slow in text), "%s lacks the slow member: %s" % (command, text))
         for key in KEYS:
             check(site.tool(healthy, "get", key) == (0, "open\n"), key + " is gone")
             check(site.tool(healthy, "put", key, "paid")[0] == 0, "cannot write " + key)

@@ -22,7 +22,7 @@ s_count_silent (all_stats_t *self, json_t *tree)
         if (found)
             continue;
         self->silent++;
-        self->away += strcmp (cluster_text (member, "status"), "SUSPECT") == 0;
+        self->away += !cluster_member_responds (member);
         tool_complain (
             self->tool,
             strcmp (cluster_text (member, "router"), "-") == 0

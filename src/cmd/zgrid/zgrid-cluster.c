@@ -113,6 +113,12 @@ cluster_flag (json_t *map, const char *name)
     return json_is_true (json_object_get (map, name));
 }
 
+bool
+cluster_member_responds (json_t *member)
+{
+    return strcmp (cluster_text (member, "status"), "SUSPECT") != 0 || cluster_flag (member, "slow");
+}
+
 const char *
 cluster_text (json_t *map, const char *name)
 {

@@ -87,4 +87,8 @@ int
 int
     check_report_waiting (tool_t *self, int (*command) (tool_t *), const char *reason);
 
+//  Returns false if the other members do not hear from this one. A slow member is SUSPECT, but still answers.
+bool
+cluster_member_responds (json_t *member);
+
 #endif

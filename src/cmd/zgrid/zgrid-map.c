@@ -123,8 +123,7 @@ s_ask_members (const tool_t *tool, json_t *tree, stats_table_t *sum)
         return s_add_sizes (sum, tool->client);
     member_clients_t clients = { .timeout_ms = tool->timeout_ms };
     size_t index, expected = 0, answered = 0;
-    json_array_foreach (members, index, member)
-        expected += strcmp (cluster_text (member, "status"), "SUSPECT") != 0;
+    json_array_foreach (members, index, member) expected += cluster_member_responds (member);
     member_clients_follow (&clients, tree);
     for (size_t at = 0; at < clients.count; at++)
         answered += s_add_sizes (sum, clients.ships[at].client);

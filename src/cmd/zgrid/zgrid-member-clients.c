@@ -35,12 +35,11 @@ s_close (member_clients_ship_t *ship)
     ship->again_at = progress_now () + AGAIN;
 }
 
-//  True if the member is likely to answer: SUSPECT ones would take long.
+//  True if the member is likely to answer. Waiting for the others would take long.
 static bool
 s_is_at (json_t *member, const char *endpoint)
 {
-    return strcmp (cluster_text (member, "router"), endpoint) == 0
-           && strcmp (cluster_text (member, "status"), "SUSPECT") != 0;
+    return strcmp (cluster_text (member, "router"), endpoint) == 0 && cluster_member_responds (member);
 }
 
 static bool

@@ -81,7 +81,7 @@ overview_begin (overview_t *self, bytes_t state, uint64_t now)
         if (!name.size || name.size > VIEW_NAME_MAX || tree_number (row, "witness"))
             continue;
         s_member_t *member = &self->members[self->member_count++];
-        bool is_reachable = !bytes_is (tree_text (row, "status"), "SUSPECT");
+        bool is_reachable = !bytes_is (tree_text (row, "status"), "SUSPECT") || tree_number (row, "slow");
         *member = (s_member_t) { .waiting = is_reachable ? (1U << S_TABLES) - 1 : 0,
                                  .is_incomplete = !is_reachable };
         memcpy (member->name, name.data, name.size);
