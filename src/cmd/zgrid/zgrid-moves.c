@@ -72,7 +72,9 @@ s_wait (progress_wait_t *self, FILE *out)
             if (code < 0 && tool->wait_ms && progress_now () >= until) {
                 code = EXIT_UNREACHABLE;
                 snprintf (why, sizeof why,
-                          "not finished after %" PRIu64 " ms; migration continues in the background",
+                          sample.left ? "not finished after %" PRIu64
+                                        " ms; migration continues in the background"
+                                      : "stopped waiting after %" PRIu64 " ms; no migration is left",
                           tool->wait_ms);
             }
             shown = migration_progress_show (&watch, &sample, code >= 0);
