@@ -217,13 +217,14 @@ def returns_what_blocking_pops_hold(source, target):
 
 
 def returns_each_job_once_after_a_failure(source, target):
-    jobs = [b"%04d" % number * 250 for number in range(300)]
+    """The small jobs would fit where the large ones do not, but must not overtake them."""
+    jobs = [b"%04d" % number * (1 if number % 2 else 2500) for number in range(300)]
     with zgrid.connect(source.url) as old, zgrid.connect(target.url) as new:
         queue, copy = (grid.map("limited", codec="bytes").queue("jobs", lease=600) for grid in (old, new))
         queue.push(*jobs)
         for _ in jobs:
             queue.take(timeout=0)
-        target.tool("map", "set", "limited", "max_bytes", "100000")
+        target.tool("map", "set", "limited", "max_bytes", "500000")
         Mirror(source, target, "limited", "--finish").ends(5, "NOMEM", "limited")
         check(0 < len(copy) < len(jobs), "the target has accepted %d jobs" % len(copy))
         target.tool("map", "set", "limited", "max_bytes", "0")

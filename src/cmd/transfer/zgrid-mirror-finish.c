@@ -15,7 +15,7 @@
 
 #define QUIET_MS 1000
 #define REPLY_WAIT_MS 5000
-#define LOCK_WAIT_MS 30000
+#define LOCK_MS 30000
 
 typedef enum { MARK_VERIFIED, MARK_PROMOTED, MARK_INCOMPLETE } s_mark_t;
 
@@ -135,7 +135,8 @@ s_watch_source (const s_probe_t *probes, copy_error_t *error, const char *const 
             return copy_fail (
                 error, ZGRID_EXISTS,
                 "the target has already taken over map %s, and the source's changes since then are "
-                "not copied; check that no client still uses the source",
+                "not copied; check that no client still uses the source, although an expired lease is a "
+                "change too. If the switch-over was interrupted, run `zgrid promote` against the target",
                 maps[at]);
     }
     return true;
@@ -249,14 +250,21 @@ s_mark (copy_target_t *target, const char *map, bool is_verified, s_mark_t *kind
 
 //  A mirror releases the lock when it sees the mark, so nothing is written to the map afterward.
 static bool
-s_return_jobs (copy_target_t *target, const char *map, mirror_jobs_result_t *result)
+s_return_jobs (const tool_t *tool, copy_target_t *target, const char *map, mirror_jobs_result_t *result)
 {
     uint64_t token;
-    if (!s_check_state (target, zgrid_client_lock (target->client, MIRROR_STATE_MAP, zgrid_str (map),
-                                                   LOCK_WAIT_MS, LOCK_WAIT_MS, &token)))
+    zgrid_bytes_t name = zgrid_str (map);
+    int status = zgrid_client_lock (target->client, MIRROR_STATE_MAP, name, LOCK_MS, 2 * MIRROR_LEASE_MS,
+                                    &token);
+    if (status == ZGRID_LOCKED) {
+        tool_warn (tool, "another switch-over has locked map %s; waiting for up to %d s", map,
+                   LOCK_MS / 1000);
+        status = zgrid_client_lock (target->client, MIRROR_STATE_MAP, name, LOCK_MS, LOCK_MS, &token);
+    }
+    if (!s_check_state (target, status))
         return false;
     bool good = mirror_jobs_return (target, map, result);
-    (void) zgrid_client_unlock (target->client, MIRROR_STATE_MAP, zgrid_str (map), token); // Or it expires
+    (void) zgrid_client_unlock (target->client, MIRROR_STATE_MAP, name, token); // Or it expires
     return good;
 }
 
@@ -277,7 +285,7 @@ mirror_take_over (const tool_t *tool, copy_target_t *target, const char *const *
         *lacks_data |= mark == MARK_INCOMPLETE;
     }
     for (size_t at = 0; at < count; at++)
-        if (!s_return_jobs (target, maps[at], &result))
+        if (!s_return_jobs (tool, target, maps[at], &result))
             return false;
     uint64_t jobs = result.returned, lost = result.lost;
     if (lacks_leases)

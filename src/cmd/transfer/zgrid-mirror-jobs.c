@@ -4,6 +4,7 @@
 
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "base/mem.h"
 #include "collection/collection.h"
@@ -12,7 +13,9 @@
 
 #define KEY_MARK 0xff // No map's name starts with this byte
 #define KEY_HEAD_SIZE (1 + PAGES_TAG_SIZE)
-#define RETURN_BATCH 256
+#define MOVES_MAX 256         // In one pipeline
+#define MOVE_JOBS_MAX 256     // Leases in one EXEC
+#define MOVE_BYTES_MAX 65536U // Unless its only lease is larger
 
 bool
 mirror_jobs_is_key (bytes_t key)
@@ -165,55 +168,98 @@ s_parse_job (copy_entry_t copy, s_job_t *job)
            && lease_count (job->lease) <= WIRE_TAKE_MAX;
 }
 
+//  Jobs that one command can return compare as equal.
+static int
+s_compare_places (const s_job_t *a, const s_job_t *b)
+{
+    int order = bytes_compare (a->lease.queue, b->lease.queue);
+    return order ? order : a->lease.command - b->lease.command;
+}
+
 //  Each job is pushed ahead of the previous one, so the one that was taken first has to come last.
 static int
 s_compare_newest_first (const void *left, const void *right)
 {
     const s_job_t *a = left, *b = right;
-    return (a->version < b->version) - (a->version > b->version);
+    int order = s_compare_places (a, b);
+    return order ? order : (a->version < b->version) - (a->version > b->version);
 }
 
-//  Writes the command that undoes a lease's pop. The last element goes first, which restores their order.
+//  Jobs that return to the same place in one EXEC.
+typedef struct {
+    const s_job_t *first, *end;
+} s_move_t;
+
+static s_move_t
+s_plan_move (const copy_target_t *target, const s_job_t *first, const s_job_t *end)
+{
+    s_move_t move = { first, first };
+    uint64_t bytes = 0, limit = MIN (MOVE_BYTES_MAX, target->value_max / 4);
+    for (; move.end < end && move.end - first < MOVE_JOBS_MAX && s_compare_places (first, move.end) == 0;
+         move.end++) {
+        bytes += move.end->copy.key.size + move.end->copy.value.size;
+        if (bytes > limit && move.end > first)
+            break;
+    }
+    return move;
+}
+
+//  The last element goes first, which restores their order.
 static void
-s_encode_push (job_lease_t lease, buf_t *words)
+s_add_elements (job_lease_t lease, buf_t *words)
 {
     job_lease_t singles[WIRE_TAKE_MAX];
     uint32_t count = lease_count (lease);
-    bool has_score = lease_has_score (lease.command);
     singles[0] = lease;
     for (uint32_t at = 0; lease.is_batch && at < count; at++)
         lease_split (&lease, &singles[at]);
-    wire_add_array (words, has_score ? 2 + 2 * count : 1 + count);
-    wire_add_text (words, has_score ? "ZADD" : lease.command == COLLECTION_RPOP ? "RPUSH" : "LPUSH");
-    if (has_score)
-        wire_add_text (words, "NX");
     while (count--) {
         char score[LEASE_SCORE_SIZE];
-        if (has_score)
+        if (lease_has_score (lease.command))
             wire_add_bytes (words, lease_print_score (singles[count].score, score));
         wire_add_bytes (words, singles[count].element);
     }
 }
 
-//  One EXEC deletes the copy and pushes the job, so an interruption neither loses nor repeats it.
-static int
-s_add_move (copy_target_t *target, const char *map, const s_job_t *job)
+//  Writes the command that undoes the pops.
+static void
+s_encode_push (s_move_t move, buf_t *words)
 {
-    static const options_t queue = { .given = OPT_queue };
-    const job_lease_t *lease = &job->lease;
+    unsigned command = move.first->lease.command;
+    uint32_t count = 0;
+    for (const s_job_t *job = move.first; job < move.end; job++)
+        count += lease_count (job->lease);
+    wire_add_array (words, lease_has_score (command) ? 2 + 2 * count : 1 + count);
+    wire_add_text (words, lease_has_score (command)    ? "ZADD"
+                          : command == COLLECTION_RPOP ? "RPUSH"
+                                                       : "LPUSH");
+    if (lease_has_score (command))
+        wire_add_text (words, "NX");
+    for (const s_job_t *job = move.first; job < move.end; job++)
+        s_add_elements (job->lease, words);
+}
+
+//  One EXEC deletes the copies and pushes the jobs, so an interruption neither loses nor repeats any.
+static int
+s_add_move (copy_target_t *target, const char *map, s_move_t move)
+{
+    bytes_t queue = move.first->lease.queue;
+    options_t options = { .given = 0 };
     buf_t words = BUF_INIT, request = BUF_INIT;
-    s_encode_push (*lease, &words);
+    s_encode_push (move, &words);
     wire_add_array (&request, 2);
     wire_add_array (&request, 0);
-    wire_add_array (&request, 2);
-    wire_request (&request, 1, OP_DEL, bytes_str (MIRROR_STATE_MAP), &job->copy.key, NULL, NULL);
-    wire_request (&request, 1, OP_UPDATE, bytes_str (map), &lease->queue,
-                  &(value_t) { .kind = VALUE_TREE, .bytes = buf_bytes (&words) },
-                  lease->is_queue ? &queue : NULL);
+    wire_add_array (&request, (uint32_t) (move.end - move.first) + 1);
+    for (const s_job_t *job = move.first; job < move.end; job++) {
+        wire_request (&request, 1, OP_DEL, bytes_str (MIRROR_STATE_MAP), &job->copy.key, NULL, NULL);
+        options.given |= job->lease.is_queue ? OPT_queue : 0;
+    }
+    wire_request (&request, 1, OP_UPDATE, bytes_str (map), &queue,
+                  &(value_t) { .kind = VALUE_TREE, .bytes = buf_bytes (&words) }, &options);
     int added = words.failed || request.failed
                     ? -1
                     : zgrid_pipeline_call (target->pipeline, "EXEC", map,
-                                           &(zgrid_bytes_t) { lease->queue.data, lease->queue.size },
+                                           &(zgrid_bytes_t) { queue.data, queue.size },
                                            &(zgrid_bytes_t) { request.data, request.size }, NULL);
     buf_clear (&words);
     buf_clear (&request);
@@ -221,25 +267,39 @@ s_add_move (copy_target_t *target, const char *map, const s_job_t *job)
 }
 
 //  As on a server, a job is dropped if its key now holds another type. A full target refuses the whole EXEC,
-//  but other errors fail only the push, so then the copy has to be stored again.
+//  but other errors fail only the push, so then its copies are added to `refused` to be stored again.
 static bool
-s_move (copy_target_t *target, const char *map, const s_job_t *jobs, size_t count)
+s_check_move (copy_target_t *target, const char *map, s_move_t move, const zgrid_entry_t *reply,
+              copy_batch_t *refused)
 {
+    int status = collections_status (&target->collections, reply);
+    if (reply->status != ZGRID_OK || status == ZGRID_OK || status == ZGRID_WRONGTYPE)
+        return true;
+    for (const s_job_t *job = move.first; job < move.end; job++)
+        if (!copy_batch_add (refused, &job->copy))
+            return copy_out_of_memory (target->error);
+    return target_fail (target, status, map, target->collections.detail);
+}
+
+//  Returns as many jobs as fit into one pipeline, and advances *next. There is only one move for each
+//  place, because a second one could succeed after the first has failed, and so change the order.
+static bool
+s_return_some (copy_target_t *target, const char *map, const s_job_t **next, const s_job_t *end)
+{
+    s_move_t moves[MOVES_MAX];
     copy_batch_t refused = { 0 };
-    int added = 0;
+    size_t count = 0;
+    int added;
     zgrid_pipeline_reset (target->pipeline);
-    for (size_t at = 0; added >= 0 && at < count; at++)
-        added = s_add_move (target, map, &jobs[at]);
+    do {
+        moves[count] = s_plan_move (target, *next, end);
+        added = s_add_move (target, map, moves[count]);
+        *next = moves[count++].end;
+    } while (added >= 0 && count < MOVES_MAX && *next < end && s_compare_places (*next - 1, *next) != 0);
     bool good = target_execute_all (target, map, added);
-    for (size_t at = 0; at < count; at++) {
-        const zgrid_entry_t *reply = zgrid_pipeline_entry (target->pipeline, at);
-        int status = collections_status (&target->collections, reply);
-        if (reply->status == ZGRID_OK && status != ZGRID_OK && status != ZGRID_WRONGTYPE)
-            good = copy_batch_add (&refused, &jobs[at].copy)
-                       ? target_fail (target, status, map, target->collections.detail)
-                       : copy_out_of_memory (target->error);
-    }
-    good = mirror_jobs_write (target, &refused, true) && good;
+    for (size_t at = 0; at < count; at++)
+        good &= s_check_move (target, map, moves[at], zgrid_pipeline_entry (target->pipeline, at), &refused);
+    good &= mirror_jobs_write (target, &refused, true);
     copy_batch_clear (&refused);
     return good;
 }
@@ -258,8 +318,8 @@ mirror_jobs_return (copy_target_t *target, const char *map, mirror_jobs_result_t
         found += s_parse_job (copy_batch_get (&search.jobs, at), &jobs[found]);
     if (found)
         qsort (jobs, found, sizeof *jobs, s_compare_newest_first);
-    for (size_t at = 0; good && at < found; at += RETURN_BATCH)
-        good = s_move (target, map, jobs + at, found - at < RETURN_BATCH ? found - at : RETURN_BATCH);
+    for (const s_job_t *next = jobs; good && next < jobs + found;)
+        good = s_return_some (target, map, &next, jobs + found);
     for (size_t at = 0; at < found; at++)
         result->returned += lease_count (jobs[at].lease);
     result->lost += search.jobs.count - found;
