@@ -1,5 +1,7 @@
 //  storage_stats: counters, and the tables about maps, partitions, keys and slow requests (stats_table.def).
 //  SPDX-License-Identifier: MPL-2.0
+#include <assert.h>
+
 #include "base/mem.h"
 #include "base/utf8.h"
 #include "collection/collection.h"
@@ -390,6 +392,7 @@ s_big (storage_t *self, stats_table_t *table, uint64_t now)
         big_entries_key_t *key = &big->keys[at];
         map_t *map;
         entry_t *entry = s_find_big (self, key, &map);
+        assert (entry); // The review has just found it
         key->bytes = draft_measure_size (self, &self->partitions[key->partition], map_name (map), entry);
         if (self->partitions[key->partition].role != ROLE_PRIMARY)
             continue;
