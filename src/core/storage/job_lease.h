@@ -22,9 +22,9 @@ typedef struct {
     uint8_t command; // collection_command_id_t
     bool is_queue;   // The list is a native queue (queue_mark.h)
     bool is_batch;
-    double score;
-    uint64_t tag;          // What the job had in its list, so 0 on the first attempt
     uint16_t max_attempts; // 0: no limit
+    double score;
+    uint64_t tag; // What the job had in its list, so 0 on the first attempt
     bytes_t queue, element;
 } job_lease_t;
 
