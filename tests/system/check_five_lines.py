@@ -79,6 +79,7 @@ def serve_users(machines):
     tool = [os.path.join(BUILD, "zgrid"), "--key", os.path.join(folder, "tool.key"), "--map", "tool"]
     run(*tool, "put", "k", SECRETS[1])
     check(run(*tool, "get", "k") == SECRETS[1] + "\n", "the tool reads")
+    check(machines[0].address in run(*tool, "ping"), "ping does not name the servers in the key file")
     say("the C client")
     for machine in machines if shutil.which("redis-cli") else []:
         client = ["redis-cli", "-h", machine.address, "-p", "3320", "--tls", "--cacert", os.path.join(folder, "tls.crt"),

@@ -11,6 +11,7 @@
 #include "base/text_input.h"
 #include "base/text_lines.h"
 #include "base/url.h"
+#include "host/secret_file.h"
 #include "zgrid-server.h"
 
 bool
@@ -99,6 +100,16 @@ s_standard_key (void)
 {
     static char path[PATH_ROOM];
     return context_path (path, "/default.key") && access (path, F_OK) == 0 ? path : NULL;
+}
+
+bool
+context_read_key (buf_t *why, const char *path, client_key_t *key)
+{
+    buf_t text = BUF_INIT;
+    bool good = secret_file_read (path, KEYS_FILE_MAX, &text, why)
+                && keys_read_client (key, path, buf_bytes (&text), why);
+    secret_file_forget (&text);
+    return good;
 }
 
 bool

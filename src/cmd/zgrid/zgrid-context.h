@@ -4,6 +4,7 @@
 #ifndef ZGRID_CONTEXT_H_INCLUDED
 #define ZGRID_CONTEXT_H_INCLUDED
 
+#include "security/keys.h"
 #include "zgrid-tool.h"
 
 //  Sets the endpoint and the map, unless they were given, by the context with that name; NULL: by the one in
@@ -25,5 +26,9 @@ bool
 //  Makes that folder. False: errno says why, or no variable names it.
 bool
     context_make_folder (void);
+
+//  Reads a user's key file. Returns false with the reason in `why`. The caller must wipe the key after use.
+bool
+context_read_key (buf_t *why, const char *path, client_key_t *key);
 
 #endif

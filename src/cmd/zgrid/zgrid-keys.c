@@ -96,17 +96,6 @@ s_create_shared (buf_t *why, const char *path, bytes_t text)
     return text_fail (why, "%s: %s", path, strerror (errno));
 }
 
-//  Reads a key file. False: see why.
-static bool
-s_read_client (buf_t *why, const char *path, client_key_t *key)
-{
-    buf_t text = BUF_INIT;
-    bool good = secret_file_read (path, KEYS_FILE_MAX, &text, why)
-                && keys_read_client (key, path, buf_bytes (&text), why);
-    secret_file_forget (&text);
-    return good;
-}
-
 static bool
 s_read_cluster (buf_t *why, const char *path, cluster_keys_t *keys)
 {
@@ -155,7 +144,7 @@ s_find_endpoints (buf_t *why, const tool_t *self, char endpoints[KEYS_ENDPOINTS_
     client_key_t own;
     if (self->members)
         return s_endpoints (why, self->members, endpoints);
-    bool good = s_own_path (why, path, "default", false) && s_read_client (why, path, &own);
+    bool good = s_own_path (why, path, "default", false) && context_read_key (why, path, &own);
     if (good)
         memcpy (endpoints, own.endpoints, sizeof own.endpoints);
     else
@@ -449,7 +438,7 @@ s_update_client (buf_t *why, const char *path, const cluster_keys_t *keys)
     client_key_t key;
     buf_t text = BUF_INIT;
     buf_reserve (&text, sizeof key + 512); // A growing buffer would leave copies
-    bool good = s_read_client (why, path, &key);
+    bool good = context_read_key (why, path, &key);
     if (good) {
         key.server_count = 1;
         keys_public (&keys->server[keys->server_count - 1], &key.server[0]);
@@ -667,7 +656,7 @@ s_show (tool_t *self)
     public_key_t half;
     const char *given = self->operand_count > 1 ? self->operands[1] : self->key;
     if ((given ? !s_copy_path (&why, path, given) : !s_own_path (&why, path, "default", false))
-        || !s_read_client (&why, path, &key))
+        || !context_read_key (&why, path, &key))
         return s_fail (self, &why);
     keys_public (&key.secret, &half);
     int code = self->z85 ? s_show_z85 (self, &key, &half) : s_show_key (self, &key, &half);

@@ -1,5 +1,6 @@
 //  zgrid-nodes: the state of the cluster, as text and JSON: ping, routes, members, partitions, owner, status.
 //  SPDX-License-Identifier: MPL-2.0
+#include <sodium.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -9,7 +10,9 @@
 #include "base/json.h"
 #include "wire/slot.h"
 #include "zgrid-cluster.h"
+#include "zgrid-context.h"
 #include "zgrid-migration-progress.h"
+#include "zgrid-server.h"
 
 #define NOBODY 0xffff // Owner of a partition that has none
 
@@ -33,9 +36,16 @@ command_ping (tool_t *self)
         || memcmp (entry.value.data, value.data, value.size))
         return tool_report (self, ZGRID_WRONGTYPE,
                             "invalid reply: PING did not echo the value that was sent");
+    client_key_t key;
+    buf_t why = BUF_INIT;
+    bool is_from_key = server_is_in_key_file (self->endpoint)
+                       && context_read_key (&why, server_key (NULL), &key) && *key.endpoints;
+    const char *endpoints = is_from_key ? key.endpoints : self->endpoint;
+    sodium_memzero (&key.secret, sizeof key.secret);
+    buf_clear (&why);
     if (self->json)
-        return tool_print_json (json_pack ("{s:s, s:f}", "endpoint", self->endpoint, "ms", took));
-    printf ("%s answered in %.3f ms\n", self->endpoint, took);
+        return tool_print_json (json_pack ("{s:s, s:f}", "endpoint", endpoints, "ms", took));
+    printf ("%s answered in %.3f ms\n", endpoints, took);
     return EXIT_DONE;
 }
 
