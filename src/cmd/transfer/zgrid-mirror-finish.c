@@ -307,6 +307,13 @@ mirror_take_over (const tool_t *tool, copy_target_t *target, const char *const *
     return true;
 }
 
+int
+mirror_report_failure (const tool_t *tool, const copy_error_t *error)
+{
+    return tool_report (tool, error->status == ZGRID_PARTIAL ? ZGRID_UNAVAILABLE : error->status,
+                        error->text);
+}
+
 //  ------------------------------------------------------------------------------------------------
 //  zgrid promote
 
@@ -365,8 +372,9 @@ command_promote (tool_t *tool)
 {
     copy_error_t error = { .status = ZGRID_OK };
     s_promotion_t self = { tool, .maps = json_object () };
+    tool_catch_stop_signals (); // One signal must not leave the jobs half returned
     bool good = target_open (&self.target, tool->client, &error) && s_promote (&self);
     target_close (&self.target);
     json_decref (self.maps);
-    return !good ? tool_report (tool, error.status, error.text) : self.lacks_data ? EXIT_PARTLY : EXIT_DONE;
+    return !good ? mirror_report_failure (tool, &error) : self.lacks_data ? EXIT_PARTLY : EXIT_DONE;
 }

@@ -20,4 +20,9 @@ bool
 mirror_take_over (const tool_t *tool, copy_target_t *target, const char *const *maps, size_t count,
                   bool is_verified, bool *lacks_data);
 
+//  Reports a failed switch-over and returns its exit status. That is never EXIT_PARTLY, which would mean that
+//  the target has taken over.
+int
+mirror_report_failure (const tool_t *tool, const copy_error_t *error);
+
 #endif

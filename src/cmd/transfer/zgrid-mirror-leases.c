@@ -32,7 +32,7 @@ s_fail (const s_reader_t *self, int status, const char *why)
     return copy_fail (self->target->error, status,
                       "the target has not taken over, because the source's leased jobs cannot be read: %s; "
                       "run this command again",
-                      why);
+                      *why ? why : zgrid_status_text (status));
 }
 
 //  Returns the mirrored map whose leases are stored under this name, or NULL.

@@ -399,6 +399,7 @@ command_mirror (tool_t *tool)
     if (!good && !tool->finish && self.started && !tool->json && isatty (STDERR_FILENO))
         fputc ('\n', stderr);
     if (!good)
-        return tool_report (tool, self.error.status, self.error.text);
+        return tool->finish ? mirror_report_failure (tool, &self.error)
+                            : tool_report (tool, self.error.status, self.error.text);
     return self.lacks_data ? EXIT_PARTLY : EXIT_DONE;
 }
