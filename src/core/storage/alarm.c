@@ -34,6 +34,15 @@ alarms_stand (alarms_t *self, finding_kind_t kind, bool stands)
 }
 
 bool
+alarms_any_stands (const alarms_t *self)
+{
+    for (unsigned at = 0; at < ALARM_COUNT; at++)
+        if (self->list[at].stands)
+            return true;
+    return false;
+}
+
+bool
 alarm_is_on (const alarm_t *self, uint64_t now)
 {
     return self->count && (self->stands || (self->at && now < self->at + ALARM_LASTS_MS));

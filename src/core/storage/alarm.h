@@ -46,6 +46,10 @@ void
 void
     alarms_stand (alarms_t *self, finding_kind_t kind, bool stands);
 
+//  True if any alarm stands.
+bool
+    alarms_any_stands (const alarms_t *self);
+
 //  True if it is to be reported at that time.
 bool
     alarm_is_on (const alarm_t *self, uint64_t now);

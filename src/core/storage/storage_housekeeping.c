@@ -262,7 +262,9 @@ s_tidy (storage_t *self, uint64_t now)
     bool sweeping = self->pool.expiring || (self->idle.shortest && self->pool.entries);
     if (sweeping || self->moving || compacting || releasing || asking || reclaim_waiting (self->pool.reclaim))
         return S_TICK_MS;
-    return self->pool.entries || self->pool.index_bytes ? S_ROUND_MS / 4 : UINT64_MAX;
+    //  Even an empty actor has to review its alarms, because another one may free the memory that they share.
+    return self->pool.entries || self->pool.index_bytes || alarms_any_stands (&self->alarms) ? S_ROUND_MS / 4
+                                                                                             : UINT64_MAX;
 }
 
 //  Garbage is freed every millisecond. The other work takes larger steps, so it must keep its slower pace.

@@ -141,6 +141,23 @@ TEST (the_alarm_ends_if_room_is_made_before_the_next_tick)
     rig_close (&rig);
 }
 
+TEST (an_empty_actor_keeps_reviewing_its_alarm)
+{
+    static char value[100000];
+    rig_t rig;
+    storage_config_t config = rig_config (1, 4);
+    config.memory_limit = 64 << 10;
+    ck_assert (rig_open_with (&rig, &config, NULL));
+    memset (value, 'x', sizeof value - 1);
+    ck_assert_uint_eq (rig_do (&rig, OP_PUT, "key", value, "").status, ZGRID_NOMEM);
+
+    rig_pass (&rig, 60000);
+
+    ck_assert (s_is_on (&rig, FINDING_MEMORY));
+    ck_assert_uint_le (storage_tick (rig.storage[0], rig.moment.now), 1000);
+    rig_close (&rig);
+}
+
 //  What is gone is not full.
 TEST (a_full_map_says_so_until_it_has_room_or_is_gone)
 {
