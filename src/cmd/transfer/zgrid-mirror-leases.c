@@ -32,7 +32,7 @@ s_fail (const s_reader_t *self, int status, const char *why)
     return copy_fail (self->target->error, status,
                       "the target has not taken over, because the source's leased jobs cannot be read: %s; "
                       "run this command again",
-                      *why ? why : zgrid_status_text (status));
+                      why);
 }
 
 //  Returns the mirrored map whose leases are stored under this name, or NULL.
@@ -86,9 +86,9 @@ s_read_piece (s_reader_t *self, archive_part_t *part, const char *key, uint64_t 
     zgrid_entry_t reply;
     options.if_version = &self->archive_id;
     int status = zgrid_client_call (self->source, "BACKUP", "backup", &name, &value, &options, &reply);
-    if (status != ZGRID_OK)
+    if (status != ZGRID_OK && status != ZGRID_MISMATCH)
         return s_fail (self, status, zgrid_client_error (self->source));
-    if (!archive_part_continues (part, reply.version))
+    if (status == ZGRID_MISMATCH || !archive_part_continues (part, reply.version))
         return s_fail (self, ZGRID_MISMATCH, "a member has restarted its snapshot");
     bytes_t records = bytes_of (reply.value.data, reply.value.size), chunk;
     for (archive_what_t found; (found = archive_part_read (part, &records, &chunk)) != ARCHIVE_END;) {
