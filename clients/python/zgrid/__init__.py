@@ -19,7 +19,7 @@ from .codecs import Codec
 from .errors import (Cancelled, Closed, CodecError, Conflict, CursorExpired, Error, Fenced, Full, InvalidCursor, LeaseLost,
                      Locked, LockLost, Maybe, Refused, ServerTooOld, Timeout, Unavailable)
 
-__version__ = "0.4.0"
+__version__ = "0.5.0"
 #  List and Set are left out, so that `from zgrid import *` does not hide those of the typing module.
 __all__ = ["Cancelled", "Change", "Closed", "Codec", "CodecError", "Conflict", "CursorExpired", "Election", "Entry",
            "Error", "Fenced", "Full", "Grid", "Hash", "InvalidCursor", "Job", "Leader", "LeaseLost", "Lock", "LockLost",

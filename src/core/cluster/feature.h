@@ -49,6 +49,13 @@ typedef enum {
     FEATURE_STALE_INDEX = 4,     // Index items of removed members may remain (ADR 73)
     FEATURE_ELEMENT_CHANGES = 4, // Watches report the changes of elements, and leases (ADR 77)
     FEATURE_JOBS = 4, // Attempts, delays and dead letters; queues and fences in transactions (ADR 74)
+
+    //  Release 0.5
+    FEATURE_HISTORY_CHECK = 5,    // Replicas compare their logs after a restart
+    FEATURE_VERIFY = 5,           // Replicas compare digests of their data
+    FEATURE_CLUSTER_TIME = 5,     // Deadlines on disk follow the voters' clocks
+    FEATURE_CLUSTER_SETTINGS = 5, // Settings that safety rests on have one value in force
+    FEATURE_STALL_REPORTS = 5,    // Members report work that stands still
 } feature_t;
 
 #endif

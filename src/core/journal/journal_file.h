@@ -6,7 +6,7 @@
 
 #include "base/buf.h"
 
-#define JOURNAL_VERSION 5 // The newest; older ones are read, later ones refused
+#define JOURNAL_VERSION 6 // The newest; older ones are read, later ones refused
 #define JOURNAL_VERSION_MEMBER 3 // Of all other files of a cluster member
 #define JOURNAL_VERSION_ALONE 1 // What a node alone writes: it needs nothing newer
 #define JOURNAL_HEAD 64   // Bytes
@@ -16,7 +16,7 @@
 static inline uint16_t
 journal_version_of_level (unsigned level)
 {
-    return level >= 4 ? 5 : level == 3 ? 4 : JOURNAL_VERSION_ALONE;
+    return level >= 3 ? (uint16_t) (level + 1) : JOURNAL_VERSION_ALONE;
 }
 
 typedef enum {
