@@ -227,7 +227,7 @@ class Cluster:
         self.loads = []
         self.kept = False
         settings = {"cluster.copies": copies, "cluster.partitions": partitions, "cluster.voters": voters,
-                    "cluster.profile": profile, "storage.actors": 2, "log.level": "info"}
+                    "cluster.profile": profile, "node.routers": 3, "storage.actors": 4, "log.level": "info"}
         if SANITIZED:
             settings.update({"cluster.lease": LEASE_MS, "cluster.detection": LEASE_MS})
         settings.update(sets)
