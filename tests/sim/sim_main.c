@@ -76,32 +76,51 @@ typedef struct {
 
 static s_shared_t *s_shared;
 
+//  The options that add something to each schedule. seeds.txt and mutants.txt use the same words.
+static const struct {
+    const char *name;
+    unsigned sides;
+} s_kinds[] = {
+    { "ap", SIDE_AP },
+    { "locks", SIDE_LOCKS },
+    { "exec", SIDE_EXEC },
+    { "levels", SIDE_LEVELS },
+    { "calls", SIDE_CALLS },
+    { "commits", SIDE_COMMITS },
+    { "transact", SIDE_TRANSACT },
+    { "joined", SIDE_JOINED },
+    { "pipelines", SIDE_PIPELINES },
+    { "disks", SIDE_DISKS },
+    { "mishaps", SIDE_MISHAPS },
+    { "backup", SIDE_BACKUP },
+    { "partial", SIDE_PARTIAL },
+    { "full", SIDE_FULL },
+    { "watches", SIDE_WATCHES },
+    { "collections", SIDE_COLLECTIONS },
+    { "zones", SIDE_ZONES },
+    { "slow", SIDE_PARTIAL | SIDE_SLOW },
+    { "outage", SIDE_COMMITS | SIDE_DISKS },
+    { "restores", SIDE_COLLECTIONS | SIDE_BACKUP },
+};
+#define S_KINDS (sizeof s_kinds / sizeof s_kinds[0])
+#define S_FIRST_KIND 256 // What getopt_long returns for the first of them
+
 static void
 s_report (const s_options_t *options, uint64_t seed, const char *why)
 {
     if (options->quiet)
         return;
+    buf_t kinds = BUF_INIT;
+    for (size_t at = 0; at < S_KINDS; at++)
+        if ((options->sides & s_kinds[at].sides) == s_kinds[at].sides) {
+            buf_add_text (&kinds, " --");
+            buf_add_text (&kinds, s_kinds[at].name);
+        }
+    buf_add (&kinds, "", 1);
+    assert (!kinds.failed);
     fprintf (stderr, "seed %" PRIu64 " copies %" PRIu32 "%s: %s\n", seed, options->copies,
-             options->sides & SIDE_FULL          ? " full"
-             : options->sides & SIDE_SLOW        ? " slow"
-             : options->sides & SIDE_PARTIAL     ? " partial"
-             : options->sides & SIDE_COLLECTIONS ? " collections"
-             : options->sides & SIDE_WATCHES     ? " watches"
-             : options->sides & SIDE_LOCKS       ? " locks"
-             : options->sides & SIDE_EXEC        ? " exec"
-             : options->sides & SIDE_AP          ? " ap"
-             : options->sides & SIDE_LEVELS      ? " levels"
-             : options->sides & SIDE_CALLS       ? " calls"
-             : options->sides & SIDE_COMMITS     ? " commits"
-             : options->sides & SIDE_TRANSACT    ? " transact"
-             : options->sides & SIDE_JOINED      ? " joined"
-             : options->sides & SIDE_PIPELINES   ? " pipelines"
-             : options->sides & SIDE_DISKS       ? " disks"
-             : options->sides & SIDE_MISHAPS     ? " mishaps"
-             : options->sides & SIDE_BACKUP      ? " backup"
-             : options->sides & SIDE_ZONES       ? " zones"
-                                                 : "",
-             why);
+             (const char *) kinds.data, why);
+    buf_clear (&kinds);
 }
 
 static double
@@ -439,30 +458,14 @@ s_open (const char *name)
     return file;
 }
 
+//  A line of a list has room for only one word, so "collections" includes disks there.
 static unsigned
 s_sides (const char *word)
 {
-    return strcmp (word, "ap") == 0            ? SIDE_AP
-           : strcmp (word, "locks") == 0       ? SIDE_LOCKS
-           : strcmp (word, "exec") == 0        ? SIDE_EXEC
-           : strcmp (word, "levels") == 0      ? SIDE_LEVELS
-           : strcmp (word, "calls") == 0       ? SIDE_CALLS
-           : strcmp (word, "commits") == 0     ? SIDE_COMMITS
-           : strcmp (word, "transact") == 0    ? SIDE_TRANSACT
-           : strcmp (word, "joined") == 0      ? SIDE_JOINED
-           : strcmp (word, "pipelines") == 0   ? SIDE_PIPELINES
-           : strcmp (word, "outage") == 0      ? SIDE_COMMITS | SIDE_DISKS
-           : strcmp (word, "disks") == 0       ? SIDE_DISKS
-           : strcmp (word, "mishaps") == 0     ? SIDE_MISHAPS
-           : strcmp (word, "backup") == 0      ? SIDE_BACKUP
-           : strcmp (word, "partial") == 0     ? SIDE_PARTIAL
-           : strcmp (word, "full") == 0        ? SIDE_FULL
-           : strcmp (word, "slow") == 0        ? SIDE_PARTIAL | SIDE_SLOW
-           : strcmp (word, "watches") == 0     ? SIDE_WATCHES
-           : strcmp (word, "collections") == 0 ? SIDE_COLLECTIONS | SIDE_DISKS
-           : strcmp (word, "restores") == 0    ? SIDE_COLLECTIONS | SIDE_BACKUP
-           : strcmp (word, "zones") == 0       ? SIDE_ZONES
-                                               : 0;
+    for (size_t at = 0; at < S_KINDS; at++)
+        if (strcmp (word, s_kinds[at].name) == 0)
+            return s_kinds[at].sides | (s_kinds[at].sides == SIDE_COLLECTIONS ? SIDE_DISKS : 0);
+    return 0;
 }
 
 static bool
@@ -608,47 +611,6 @@ s_set (s_options_t *options, int option)
         case 'C':
             options->scenarios = true;
             return true;
-        case 'A':
-            options->sides |= SIDE_AP;
-            return true;
-        case 'L':
-            options->sides |= SIDE_LOCKS;
-            return true;
-        case 'X':
-            options->sides |= SIDE_EXEC;
-            return true;
-        case 'V':
-            options->sides |= SIDE_LEVELS;
-            return true;
-        case 'B':
-            options->sides |= SIDE_CALLS;
-            return true;
-        case 'P':
-            options->sides |= SIDE_COMMITS;
-            return true;
-        case 'R':
-            options->sides |= SIDE_TRANSACT;
-            return true;
-        case 'D':
-            options->sides |= SIDE_DISKS;
-            return true;
-        case 'H':
-            options->sides |= SIDE_MISHAPS;
-            return true;
-        case 'K':
-            options->sides |= SIDE_BACKUP;
-            return true;
-        case 'I':
-        case 'w':
-            options->sides |= SIDE_PARTIAL | (option == 'w' ? SIDE_SLOW : 0);
-            return true;
-        case 'u':
-        case 'Z':
-            options->sides |= option == 'u' ? SIDE_FULL : SIDE_ZONES;
-            return true;
-        case 'W':
-            options->sides |= SIDE_WATCHES;
-            return true;
         case 'N':
         case 'l':
             *(option == 'N' ? &options->need : &options->list) = true;
@@ -662,19 +624,17 @@ static bool
 s_parse (s_options_t *options, int argc, char **argv)
 {
     static const struct option s_long[] = {
-        { "first", 1, NULL, 'f' },       { "count", 1, NULL, 'n' },     { "copies", 1, NULL, 'c' },
-        { "jobs", 1, NULL, 'j' },        { "trace", 0, NULL, 't' },     { "seeds", 1, NULL, 's' },
-        { "scale", 0, NULL, 'S' },       { "seconds", 1, NULL, 'T' },   { "need", 0, NULL, 'N' },
-        { "stop", 1, NULL, 'x' },        { "scenarios", 0, NULL, 'C' }, { "mutant", 1, NULL, 'm' },
-        { "mutants", 1, NULL, 'M' },     { "list", 0, NULL, 'l' },      { "ap", 0, NULL, 'A' },
-        { "locks", 0, NULL, 'L' },       { "exec", 0, NULL, 'X' },      { "levels", 0, NULL, 'V' },
-        { "calls", 0, NULL, 'B' },       { "commits", 0, NULL, 'P' },   { "disks", 0, NULL, 'D' },
-        { "mishaps", 0, NULL, 'H' },     { "backup", 0, NULL, 'K' },    { "zones", 0, NULL, 'Z' },
-        { "partial", 0, NULL, 'I' },     { "transact", 0, NULL, 'R' },  { "watches", 0, NULL, 'W' },
-        { "collections", 0, NULL, 'O' }, { "slow", 0, NULL, 'w' },      { "full", 0, NULL, 'u' },
-        { "joined", 0, NULL, 'J' },      { "pipelines", 0, NULL, 'p' }, { NULL, 0, NULL, 0 }
+        { "first", 1, NULL, 'f' },   { "count", 1, NULL, 'n' },     { "copies", 1, NULL, 'c' },
+        { "jobs", 1, NULL, 'j' },    { "trace", 0, NULL, 't' },     { "seeds", 1, NULL, 's' },
+        { "scale", 0, NULL, 'S' },   { "seconds", 1, NULL, 'T' },   { "need", 0, NULL, 'N' },
+        { "stop", 1, NULL, 'x' },    { "scenarios", 0, NULL, 'C' }, { "mutant", 1, NULL, 'm' },
+        { "mutants", 1, NULL, 'M' }, { "list", 0, NULL, 'l' },
     };
-    for (int option; (option = getopt_long (argc, argv, "", s_long, NULL)) != -1;) {
+    struct option all[S_KINDS + sizeof s_long / sizeof s_long[0] + 1] = { { NULL, 0, NULL, 0 } };
+    for (size_t at = 0; at < S_KINDS; at++)
+        all[at] = (struct option) { s_kinds[at].name, 0, NULL, S_FIRST_KIND + (int) at };
+    memcpy (all + S_KINDS, s_long, sizeof s_long);
+    for (int option; (option = getopt_long (argc, argv, "", all, NULL)) != -1;) {
         uint64_t number = optarg ? strtoull (optarg, NULL, 10) : 0;
         if (option == 'f')
             options->first = number;
@@ -686,12 +646,8 @@ s_parse (s_options_t *options, int argc, char **argv)
             options->jobs = (uint32_t) number;
         else if (option == 'x')
             options->stop = number;
-        else if (option == 'J')
-            options->sides |= SIDE_JOINED;
-        else if (option == 'p')
-            options->sides |= SIDE_PIPELINES;
-        else if (option == 'O')
-            options->sides |= SIDE_COLLECTIONS;
+        else if (option >= S_FIRST_KIND)
+            options->sides |= s_kinds[option - S_FIRST_KIND].sides;
         else if (option == 'T') {
             options->seconds = number;
             options->count = UINT64_MAX;
