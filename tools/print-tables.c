@@ -239,19 +239,21 @@ s_settings (void)
 {
     enum { UINT, BOOL, TEXT, CHOICE };
     static const char *const s_types[] = { "integer", "true or false", "text", "one of" };
+    enum { MEMBER, COMPARED, AGREED, BOOTSTRAP };
+    static const char *const s_scopes[] = { "member", "compared", "agreed", "bootstrap" };
     static const struct {
         const char *name;
-        int type;
+        int scope, type;
         const char *standard;
         unsigned long long min, max;
         const char *unit, *purpose;
     } s_list[] = {
-#define SETTING(section, name, type, standard, min, max, unit, purpose)                                      \
-    { #section "." #name, type, standard, min, max, unit, purpose },
+#define SETTING(section, name, scope, type, standard, min, max, unit, purpose)                               \
+    { #section "." #name, scope, type, standard, min, max, unit, purpose },
 #include "setting.def"
 #undef SETTING
     };
-    printf ("| Setting | Type | Default | Range | Unit | Meaning |\n|---|---|---|---|---|---|\n");
+    printf ("| Setting | Type | Default | Range | Unit | Scope | Meaning |\n|---|---|---|---|---|---|---|\n");
     for (size_t at = 0; at < sizeof s_list / sizeof s_list[0]; at++) {
         int type = s_list[at].type;
         printf ("|");
@@ -268,6 +270,7 @@ s_settings (void)
         else
             s_cell (type == CHOICE ? s_list[at].unit : "");
         s_cell (type == CHOICE ? "" : s_list[at].unit);
+        s_cell (s_scopes[s_list[at].scope]);
         s_cell (s_list[at].purpose);
         printf ("\n");
     }

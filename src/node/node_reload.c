@@ -58,8 +58,7 @@ s_is_live (setting_t id)
 static bool
 s_is_for_bootstrap (setting_t id)
 {
-    return id == SETTING_cluster_partitions || id == SETTING_cluster_copies || id == SETTING_cluster_voters
-           || id == SETTING_cluster_on_lost || id == SETTING_cluster_move_rate;
+    return settings_scope (id) == SCOPE_BOOTSTRAP;
 }
 
 static memory_limits_t

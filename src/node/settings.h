@@ -10,11 +10,14 @@
 #define SETTINGS_MAPS "maps"  // The section with the settings of maps
 
 typedef enum {
-#define SETTING(section, name, type, standard, min, max, unit, purpose) SETTING_##section##_##name,
+#define SETTING(section, name, scope, type, standard, min, max, unit, purpose) SETTING_##section##_##name,
 #include "setting.def"
 #undef SETTING
     SETTING_LIMIT
 } setting_t;
+
+//  What happens if members have different values; see setting.def.
+typedef enum { SCOPE_MEMBER, SCOPE_COMPARED, SCOPE_AGREED, SCOPE_BOOTSTRAP } setting_scope_t;
 
 typedef struct settings settings_t;
 
@@ -78,6 +81,9 @@ void
 //  "section.name".
 const char *
     settings_name (setting_t id);
+
+setting_scope_t
+    settings_scope (setting_t id);
 
 //  -1 if there is no such setting.
 int

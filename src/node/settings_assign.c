@@ -12,13 +12,20 @@
 #include "base/utf8.h"
 
 const setting_info_t settings_infos[SETTING_LIMIT] = {
-#define SETTING(section, name, type, standard, min, max, unit, purpose)                                      \
+#define SETTING(section, name, scope, type, standard, min, max, unit, purpose)                               \
     [SETTING_##section##_##name] = {                                                                         \
-        #section, #name, #section "." #name, SETTING_TYPE_##type, standard, min, max, unit, purpose          \
+        #section, #name,  #section "." #name, SCOPE_##scope, SETTING_TYPE_##type, standard, min, max,        \
+        unit,     purpose                                                                                    \
     },
 #include "setting.def"
 #undef SETTING
 };
+
+setting_scope_t
+settings_scope (setting_t id)
+{
+    return settings_infos[id].scope;
+}
 
 //  Parses a number with the setting's unit.
 static quantity_kind_t

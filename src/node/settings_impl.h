@@ -12,6 +12,7 @@ typedef enum { SETTING_TYPE_UINT, SETTING_TYPE_BOOL, SETTING_TYPE_TEXT, SETTING_
 typedef struct {
     const char *section, *name;
     const char *full; // "section.name"
+    setting_scope_t scope;
     setting_type_t type;
     const char *standard;
     uint64_t min, max; // UINT: range of the number; TEXT: of the size in bytes

@@ -93,12 +93,12 @@ TEST (every_setting_has_its_default_and_takes_its_own_value)
         char value[5000];
         snprintf (value, sizeof value, "%s", settings_value (s_settings, (setting_t) id));
         static const char *const names[] = {
-#define SETTING(section, name, type, standard, min, max, unit, purpose) #section "." #name,
+#define SETTING(section, name, scope, type, standard, min, max, unit, purpose) #section "." #name,
 #include "setting.def"
 #undef SETTING
         };
         static const char *const standards[] = {
-#define SETTING(section, name, type, standard, min, max, unit, purpose) standard,
+#define SETTING(section, name, scope, type, standard, min, max, unit, purpose) standard,
 #include "setting.def"
 #undef SETTING
         };
