@@ -1,4 +1,5 @@
 #  SPDX-License-Identifier: MPL-2.0
+libzgrid_core_la_SOURCES += src/core/checkup/checkup.c src/core/checkup/checkup.h
 libzgrid_core_la_SOURCES += src/core/setting.def
 libzgrid_core_la_SOURCES += src/core/clients/backpressure.c src/core/clients/backpressure.h \
     src/core/clients/cache.c src/core/clients/cache.h src/core/clients/client_stats.c \

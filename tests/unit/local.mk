@@ -23,6 +23,7 @@ CORE_TESTS += tests/unit/base/check_url
 tests_unit_base_check_url_CPPFLAGS = $(UNIT_CPPFLAGS) $(JANSSON_CFLAGS)
 tests_unit_base_check_url_LDADD = $(UNIT_LIBS) $(JANSSON_LIBS)
 
+CORE_TESTS += tests/unit/checkup/check_checkup
 CORE_TESTS += tests/unit/clients/check_backpressure
 CORE_TESTS += tests/unit/clients/check_cache
 CORE_TESTS += tests/unit/clients/check_client_stats

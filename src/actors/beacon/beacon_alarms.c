@@ -8,8 +8,6 @@
 #include <stdatomic.h>
 #include <stdio.h>
 
-#include "base/mem.h"
-
 #define S_SKEW_MS 1000         // A clock error that is reported…
 #define S_SKEW_STEADY_MS 1500  // …once it has lasted for so long
 #define S_JITTER_MS 10         // Changes of the cluster's clock that are ignored
@@ -284,41 +282,4 @@ beacon_alarms_turn (beacon_t *self)
         alarms->report_at = self->now + S_REPORT_MS;
     }
     return next;
-}
-
-static void
-s_collect_from (const beacon_t *self, node_id_t node, bytes_t report, beacon_found_t *found)
-{
-    alarms_t alarms = { .changed = false };
-    if (report.size == 0 || !alarms_decode (&alarms, report, self->now))
-        return;
-    for (unsigned at = 0; at < ALARM_COUNT && found->count < BEACON_FOUND_MAX; at++) {
-        const alarm_t *alarm = &alarms.list[at];
-        //  Too few copies are visible in the view, and so is a node that does not get views
-        if (!alarm_is_on (alarm, self->now) || ALARM_FIRST + at == FINDING_MIN_SYNC
-            || (ALARM_FIRST + at == FINDING_UNREACHED && node == self->id))
-            continue;
-        memcpy (found->maps[found->count], alarm->map, sizeof alarm->map);
-        found->list[found->count] = (finding_t) { .kind = (finding_kind_t) (ALARM_FIRST + at),
-                                                  .node = node,
-                                                  .number = alarm->number,
-                                                  .limit = alarm->limit,
-                                                  .map = found->maps[found->count] };
-        found->count++;
-    }
-}
-
-beacon_found_t *
-beacon_find_alarms (const beacon_t *self, view_t *view, uint64_t survey)
-{
-    beacon_found_t *found = mem_alloc_zero (1, sizeof *found);
-    for (uint32_t at = 0; found && view && at < view->members_count; at++) {
-        node_id_t node = view->members[at].id;
-        if (found->count < BEACON_FOUND_MAX)
-            found->count += cluster_find_slowness (self->cluster, view, &view->members[at],
-                                                   &found->list[found->count], found->maps[found->count],
-                                                   sizeof *found->maps);
-        s_collect_from (self, node, cluster_report (self->cluster, survey, node), found);
-    }
-    return found;
 }

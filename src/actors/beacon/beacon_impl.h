@@ -59,14 +59,6 @@ typedef struct {
     uint64_t report_at;
 } beacon_alarms_t;
 
-//  The alarms of all members, for one reply.
-#define BEACON_FOUND_MAX 64
-typedef struct {
-    uint32_t count;
-    finding_t list[BEACON_FOUND_MAX];
-    char maps[BEACON_FOUND_MAX][VIEW_MAP_MAX + 1];
-} beacon_found_t;
-
 //  The last message of a member.
 typedef struct {
     node_id_t node;
@@ -175,10 +167,6 @@ uint64_t
 //  Reports changes. Returns the milliseconds until the next report; UINT64_MAX: none.
 uint64_t
     beacon_alarms_turn (beacon_t *self);
-//  Alarms and slow members that a survey has found, for the view from cluster_observe. NULL without memory.
-//  The caller frees it (mem_free).
-beacon_found_t *
-    beacon_find_alarms (const beacon_t *self, view_t *view, uint64_t survey);
 
 //  beacon_view.c
 

@@ -2,7 +2,7 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "beacon_impl.h"
 
-#include "base/mem.h"
+#include "checkup/checkup.h"
 
 #define S_RELOAD_MS 10
 #define S_WORDS_MAX 32 // More than the cluster accepts, which replies with an error
@@ -28,42 +28,31 @@ s_refuse (beacon_t *self, uint64_t asked, uint64_t id, unsigned status, const ch
 }
 
 static void
-s_add_found (void *arg, const finding_t *finding)
-{
-    beacon_found_t *found = arg;
-    if (found->count < BEACON_FOUND_MAX)
-        found->list[found->count++] = *finding;
-}
-
-static void
 s_answer_cluster (beacon_t *self, const beacon_ask_t *ask)
 {
     buf_t tree = BUF_INIT, reply = BUF_INIT;
-    const view_t *view = cluster_view (self->cluster);
-    view_t *observed = cluster_observe (self->cluster, ask->survey);
-    beacon_found_t *found = beacon_find_alarms (self, observed, ask->survey);
-    bool known = (!view || observed) && found;
-    if (observed && found)
-        cluster_find_capacity (self->cluster, observed, s_add_found, found);
+    checkup_t *checkup = checkup_new (self->cluster, self->id, ask->survey, self->now);
+    if (!checkup) {
+        s_refuse (self, ask->asked, ask->id, ZGRID_NOMEM, "out of memory");
+        return;
+    }
     beacon_question_t question = { .cluster = self->cluster,
-                                   .view = observed,
+                                   .view = checkup->view,
                                    .links = peer_links_stats (self->links),
                                    .moves = self->moves.list,
                                    .moves_count = self->moves.count,
                                    .brief = ask->brief,
                                    .plan = ask->plan,
-                                   .alarms = found ? found->list : NULL,
-                                   .alarms_count = found ? found->count : 0,
+                                   .alarms = checkup->findings,
+                                   .alarms_count = checkup->count,
                                    .now = self->now };
-    if (known)
-        self->words.cluster (self->words.arg, &question, &tree);
-    if (known && !tree.failed)
+    self->words.cluster (self->words.arg, &question, &tree);
+    if (!tree.failed)
         wire_reply (&reply, ask->id, ZGRID_OK, (value_t) { .kind = VALUE_TREE, .bytes = buf_bytes (&tree) },
                     0, NULL);
     else
         wire_reply_error (&reply, ask->id, ZGRID_NOMEM, "out of memory");
-    view_destroy (&observed);
-    mem_free (found);
+    checkup_destroy (&checkup);
     buf_clear (&tree);
     s_answer (self, ask->asked, &reply);
 }
