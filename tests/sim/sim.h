@@ -474,195 +474,7 @@ void
 void
     script_begin (sim_t *sim, sim_client_t *client);
 
-//  ------------------------------------------------------------------------------------------------
-//  A cache at the members' limits (sim_full.c), if the plan has one
-
-//  The memory limit of each of the process's storage actors.
-uint64_t
-    full_side_limit (const process_t *process);
-void
-    full_side_start (sim_t *sim);
-bool
-    full_side_settled (sim_t *sim, char *why, size_t size);
-
-//  ------------------------------------------------------------------------------------------------
-//  A map in ap mode (sim_ap.c), if the plan has one
-
-typedef struct ap_side ap_side_t;
-
-void
-    ap_side_start (sim_t *sim);
-void
-    ap_side_destroy (sim_t *sim);
-event_fn ap_side_on_reply;
-//  All copies of it are equal. why: what is missing.
-bool
-    ap_side_settled (sim_t *sim, char *why, size_t size);
-//  Then: nothing was invented, nothing deleted is back, nothing is lost that a living member wrote.
-void
-    ap_side_check (sim_t *sim);
-
-#define SIM_AP_MAP "anywhere"
-#define SIM_AP_KEYS 6
-
-//  An entry of that map in a backup.
-typedef struct {
-    char key[16], value[24];
-    uint64_t version; // 0: there is none
-    uint32_t process; // That has acknowledged its restoring; SIM_NOBODY: not known
-} saved_ap_t;
-
-//  Reads the entries, as `zgrid backup` does.
-void
-    ap_side_save (sim_t *sim, saved_ap_t saved[SIM_AP_KEYS]);
-//  Orders the map's mode. True: the newest view has it.
-bool
-    ap_side_declare (sim_t *sim);
-//  Every copy has these entries with greater versions, and no others.
-void
-    ap_side_check_restored (sim_t *sim, const saved_ap_t saved[SIM_AP_KEYS]);
-
-//  ------------------------------------------------------------------------------------------------
-//  Watches (sim_watch.c), if the plan has them
-
-typedef struct watch_side watch_side_t;
-
-void
-    watch_side_start (sim_t *sim);
-void
-    watch_side_destroy (sim_t *sim);
-event_fn watch_side_on_reply;
-//  Call it when a log entry is committed for the first time.
-void
-    watch_side_committed (sim_t *sim, uint32_t partition, uint64_t seq, bytes_t entry);
-//  True if every watcher's copy equals the map. why: the first difference.
-bool
-    watch_side_settled (sim_t *sim, char *why, size_t size);
-
-//  ------------------------------------------------------------------------------------------------
-//  Locks (sim_lock.c, sim_lock_check.c), if the plan has them
-
-typedef struct lock_side lock_side_t;
-
-void
-    lock_side_start (sim_t *sim);
-void
-    lock_side_destroy (sim_t *sim);
-event_fn lock_side_on_reply;
-//  An entry of the log is committed, for the first time.
-void
-    lock_side_committed (sim_t *sim, uint32_t partition, uint64_t seq, bytes_t entry);
-//  Everybody has been answered, and nothing is held any more. why: what is missing.
-bool
-    lock_side_settled (sim_t *sim, char *why, size_t size);
-//  Then: what was told can be explained.
-void
-    lock_side_check (sim_t *sim);
-
-#define SIM_LOCK_MAP "locks"
-
-//  A lock in a backup.
-typedef struct {
-    char key[16];
-    uint64_t token, left; // 0: it is not held
-    uint64_t fence;       // The smallest token that a write may carry
-} saved_lock_t;
-
-//  Its restoring is requested, perhaps not for the first time; and it is acknowledged.
-void
-    lock_side_restoring (sim_t *sim, const saved_lock_t *saved);
-void
-    lock_side_restored (sim_t *sim, const saved_lock_t *saved);
-//  Lockers begin. Those who hold a restored lock go on with it.
-void
-    lock_side_begin (sim_t *sim);
-
-//  ------------------------------------------------------------------------------------------------
-//  Transactions over several partitions (sim_commit.c), if the plan has them
-
-typedef struct commit_side commit_side_t;
-
-void
-    commit_side_start (sim_t *sim);
-void
-    commit_side_destroy (sim_t *sim);
-event_fn commit_side_on_reply;
-//  Whatever members that are gone have left behind is over. why: what is missing.
-bool
-    commit_side_settled (sim_t *sim, char *why, size_t size);
-void
-    commit_side_check (sim_t *sim);
-
-//  ------------------------------------------------------------------------------------------------
-//  Clients that send each TRANSACT several times (sim_transact.c), if the plan has them
-
-typedef struct transact_side transact_side_t;
-
-void
-    transact_side_start (sim_t *sim);
-void
-    transact_side_destroy (sim_t *sim);
-event_fn transact_side_on_reply;
-//  True if every client has read its keys after the faults. why: what is missing.
-bool
-    transact_side_settled (sim_t *sim, char *why, size_t size);
-
-//  ------------------------------------------------------------------------------------------------
-//  Collections and queues (sim_collection.c, sim_collection_nodes.c), if the plan has them
-
-typedef struct collection_side collection_side_t;
-struct collection_model;
-
-//  Takes ownership of `restored`, which is what a backup will bring. NULL: the cluster starts empty.
-void
-    collection_side_start (sim_t *sim, struct collection_model *restored);
-//  Starts the clients.
-void
-    collection_side_begin (sim_t *sim);
-void
-    collection_side_destroy (sim_t *sim);
-event_fn collection_side_on_reply;
-//  Call it when a log entry is committed for the first time.
-void
-    collection_side_committed (sim_t *sim, uint32_t partition, uint64_t seq, bytes_t entry);
-//  True if the clients have read every key, all leases have ended, and all garbage is freed.
-bool
-    collection_side_settled (sim_t *sim, char *why, size_t size);
-//  Returns what a backup up to these log entries must contain. The caller frees it.
-struct collection_model *
-    collection_side_save (const sim_t *sim, const uint64_t upto[SIM_PARTITIONS_MAX]);
-//  Fails if the primary lacks a node. Returns how many entries of the companion belong to no collection.
-uint64_t
-    collection_check_nodes (sim_t *sim, uint32_t partition);
-//  Fails if a command or a patch has found damage.
-void
-    collection_check_actor (const actor_t *actor);
-
-//  ------------------------------------------------------------------------------------------------
-//  Backups, and their restoring into another cluster (sim_backup.c), if the plan has them
-
-typedef struct backup_side backup_side_t;
-
-//  Makes backups; or restores the one that sim->backup has already, and starts the clients then.
-void
-    backup_side_start (sim_t *sim);
-bool
-    backup_side_restores (const sim_t *sim);
-//  True if the backup contains that key.
-bool
-    backup_side_has (const sim_t *sim, const char *map, bytes_t key);
-void
-    backup_side_destroy (backup_side_t **self_p);
-event_fn backup_side_on_reply;
-//  An entry of the log is committed, for the first time.
-void
-    backup_side_committed (sim_t *sim, uint32_t partition, uint64_t seq, bytes_t entry);
-//  Each partition is saved, or restored. why: what is missing.
-bool
-    backup_side_settled (sim_t *sim, char *why, size_t size);
-//  Then: saves the map in ap mode; or checks that a restored cluster has what the backup has.
-void
-    backup_side_check (sim_t *sim);
+#include "sim_sides.h"
 
 //  ------------------------------------------------------------------------------------------------
 //  Disks that are lost, damaged or copied, and operators who accept losses (sim_mishap.c)
@@ -766,7 +578,7 @@ const view_t *
 #define SIM_TOTALS \
     TOTAL (operations) TOTAL (retries) TOTAL (deduplicated) TOTAL (moved) TOTAL (refused) TOTAL (in_doubt) \
     TOTAL (sessions) TOTAL (expired_sessions) TOTAL (forwarded) TOTAL (called) TOTAL (called_late) \
-    TOTAL (confirmed) TOTAL (destroyed) \
+    TOTAL (confirmed) TOTAL (destroyed) TOTAL (health_checks) \
     TOTAL (elections) TOTAL (views) TOTAL (failovers) TOTAL (joins) TOTAL (handovers) TOTAL (removals) \
     TOTAL (upgrades) TOTAL (voter_swaps) TOTAL (suspects) TOTAL (takeovers) TOTAL (kills) TOTAL (pauses) \
     TOTAL (pauses_in_turn) TOTAL (stalls) TOTAL (isolations) TOTAL (cuts) TOTAL (role_cuts) \
@@ -826,6 +638,8 @@ struct plan {
     bool same_port;      // A process that starts again uses the same ports
     cluster_timing_t timing;
     uint64_t quiet; // Microseconds of faults
+    bool faultless; // Nothing goes wrong
+    bool lasting;   // The usual faults are followed by some that last
     bool ap;        // A map in ap mode is used, too
     bool locks;     // Locks are used, too
     bool exec;      // Clients change keys together
@@ -911,6 +725,8 @@ struct sim {
 #define SIDE_CALLS 16u // Requests that routers execute themselves
 #define SIDE_COMMITS 32u // Transactions over several partitions
 #define SIDE_DISKS 64u // Members keep their data, and all of them may end at once
+#define SIDE_FAULTLESS 128u // Nothing goes wrong
+#define SIDE_LASTING 256u // The usual faults are followed by some that last
 #define SIDE_MISHAPS 1024u // And their disks are lost, damaged and copied
 #define SIDE_BACKUP 2048u // Backups are made, and the last one is restored into another cluster with disks
 #define SIDE_TRANSACT 262144u // Clients send each TRANSACT to several members

@@ -7,6 +7,8 @@
 //    sim --scale                messages of each member, by the size of the cluster
 //    sim --scenarios            what is put together by hand
 //    sim --seconds N            goes on with seeds that nobody has tried, for so long
+//    sim --faultless            nothing goes wrong, so a health check may find nothing
+//    sim --lasting              the usual faults are followed by some that last for over 30 seconds
 //    sim --ap                   in each schedule a map in ap mode is used as well
 //    sim --locks                and locks
 //    sim --exec                 and keys that are changed together
@@ -81,6 +83,8 @@ static const struct {
     const char *name;
     unsigned sides;
 } s_kinds[] = {
+    { "faultless", SIDE_FAULTLESS },
+    { "lasting", SIDE_LASTING },
     { "ap", SIDE_AP },
     { "locks", SIDE_LOCKS },
     { "exec", SIDE_EXEC },

@@ -6,7 +6,7 @@
 #include <stdlib.h>
 
 #include "base/fault_rules.h"
-#include "sim.h"
+#include "sim_health.h"
 
 //  ------------------------------------------------------------------------------------------------
 //  Its clock
@@ -113,6 +113,7 @@ s_after (process_t *self)
         process_kill (self, chance_between (&sim->chance, 50000, 1000000));
         return;
     }
+    health_judge_after_beacon (self);
     uint64_t wake = next == UINT64_MAX ? UINT64_MAX : process_time (self, next > local ? next : local + 1);
     if (wake == self->beacon_wake || wake == UINT64_MAX)
         return;

@@ -5,6 +5,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+#include "sim_health.h"
 #include "sim_joined.h"
 #include "wire/status.h"
 #include "sim_pipeline.h"
@@ -285,7 +286,9 @@ route_reply (process_t *from, const route_t *route, bytes_t body)
 {
     sim_t *sim = from->sim;
     bool routed = route->via != SIM_NOBODY;
-    if (route->client == SIM_QUIET_CLIENT)
+    if (route->client == SIM_HEALTH_CLIENT)
+        health_judge_on_reply (sim, route, body);
+    if (route->client == SIM_QUIET_CLIENT || route->client == SIM_HEALTH_CLIENT)
         return;
     event_t *event = event_new (routed                               ? router_on_reply
                                 : route->client >= SIM_LOCK_CLIENT   ? lock_side_on_reply

@@ -5,7 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "sim.h"
+#include "sim_health.h"
 #include "sim_joined.h"
 #include "sim_pipeline.h"
 
@@ -82,10 +82,15 @@ s_on_look (sim_t *sim, event_t *event)
     event_free (event);
     switch (run->phase) {
         case PHASE_WORK:
-            if (sim->now < sim->plan.quiet || (!sim->plan.partial && s_faults (&sim->totals) < 5)) {
+            if (sim->now < sim->plan.quiet || (sim->faults_on && s_faults (&sim->totals) < 5)) {
                 s_look_in (sim, 500000);
                 return;
             }
+            if (sim->plan.lasting && sim->faults_on) {
+                sim->plan.quiet = health_judge_prolong_faults (sim);
+                break;
+            }
+            sim->network->impaired = false;
             nemesis_stop (sim);
             run->phase = PHASE_HEAL;
             run->heal_until = sim->now + S_PATIENCE;
@@ -178,6 +183,9 @@ s_set_up (sim_t *sim)
         partial_start (sim);
     else
         sim_at (sim, 1500000, event_new (nemesis_on_step, bytes_of (NULL, 0)));
+    if (sim->plan.faultless)
+        nemesis_stop (sim);
+    health_judge_start (sim);
     s_look_in (sim, 1000000);
 }
 
@@ -206,6 +214,18 @@ s_tear_down (sim_t *sim)
 }
 
 static void
+s_plan_faultless (plan_t *plan)
+{
+    plan->faultless = plan->on_time = true;
+    plan->quiet = 25 * SIM_SECOND;
+    plan->think *= 4;
+    plan->memory_limit = 0;
+    plan->full_disk = 0;
+    plan->slow_sync = 20000;
+    plan->slow_wait = 1000;
+}
+
+static void
 s_plan (sim_t *sim, uint32_t copies, unsigned sides)
 {
     sim->chance.state = sim->seed * 0x9e3779b97f4a7c15 + copies + (sim->backup ? 16 : 0);
@@ -216,6 +236,7 @@ s_plan (sim_t *sim, uint32_t copies, unsigned sides)
     }
     if (sides & SIDE_COLLECTIONS)
         plan_collections (&sim->plan, &sim->chance);
+    sim->plan.lasting = sides & SIDE_LASTING;
     sim->plan.backup = sides & SIDE_BACKUP;
     sim->plan.full = sides & SIDE_FULL;
     if (sim->plan.backup || sim->plan.full)
@@ -271,6 +292,8 @@ s_live (uint64_t seed, uint32_t copies, unsigned sides, unsigned trace, totals_t
     sim->backup = *backup;
     sim->wall = *backup ? S_BACKUP_AGE : 0;
     s_plan (sim, copies, sides);
+    if (sides & SIDE_FAULTLESS)
+        s_plan_faultless (&sim->plan);
     s_set_up (sim);
     event_t *event;
     while (!sim->failed && run.phase != PHASE_OVER && (event = kernel_take (sim)) != NULL) {
