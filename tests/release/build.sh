@@ -7,8 +7,9 @@ case $1 in
 0.1) commit=2dc3c3529cbeabeb64e1381e8bd7ca5e77cddc00 ;;
 0.2) commit=8a00f6fae6910acbb80f878312d40ff78605d18f ;;
 0.3) commit=b31bbf1081c709c08aa4aab60284cbf87a0dadc1 ;;
+0.4) commit=9eecfce3a256ca2be54584b49a858c27504c67e6 ;;
 *)
-    echo "unknown release '$1': expected 0.1, 0.2 or 0.3"
+    echo "unknown release '$1': expected 0.1, 0.2, 0.3 or 0.4"
     exit 2
     ;;
 esac

@@ -24,6 +24,12 @@ ENTRIES = 600
 ACCOUNTS = ["account:%d" % number for number in range(8)]
 
 
+def format_version(*path):
+    """The version in the header of a file in a data directory or backup."""
+    with open(os.path.join(*path), "rb") as file:
+        return int.from_bytes(file.read(12)[10:], "little")
+
+
 class Deployment(Cluster):
     """Members with authentication, each with a data directory that outlives its process. `old` is the directory of
     the earlier release."""
@@ -87,10 +93,7 @@ class Deployment(Cluster):
 
     def formats(self):
         """The storage versions of the data directories."""
-        def version(name):
-            with open(os.path.join(self.scratch, name, "folder"), "rb") as file:
-                return int.from_bytes(file.read(12)[10:], "little")
-        return {version(node.name) for node in self.living}
+        return {format_version(self.scratch, node.name, "folder") for node in self.living}
 
     def check_old_release_cannot_join(self):
         self.add("late")

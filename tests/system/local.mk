@@ -92,7 +92,7 @@ EXTRA_DIST += tests/system/sandbox.py tests/system/secured.py
 
 #  Earlier releases, from the repository's history
 RELEASE_TESTS = tests/release/check_release.py tests/release/check_release_0_2.py tests/release/check_release_0_3.py
-RELEASE_TESTS += tests/release/check_new_options.py
+RELEASE_TESTS += tests/release/check_release_0_4.py tests/release/check_files_0_4.py tests/release/check_new_options.py
 check_PROGRAMS += tests/release/new_options
 tests_release_new_options_SOURCES = tests/release/new_options.c
 tests_release_new_options_CPPFLAGS = $(USER_CPPFLAGS) $(CZMQ_CFLAGS) $(ZMQ_CFLAGS)
@@ -100,6 +100,7 @@ tests_release_new_options_LDADD = libzgrid.la $(CZMQ_LIBS) $(ZMQ_LIBS)
 dist_check_SCRIPTS += $(RELEASE_TESTS)
 TESTS += $(RELEASE_TESTS)
 EXTRA_DIST += tests/release/releases.py tests/release/deployment.py tests/release/build.sh tests/release/packages.sh
+EXTRA_DIST += tests/release/upgrades.py tests/release/level_4_samples.py tests/release/files-0.4.tar.xz
 
 #  Clusters of real processes; each is a row of the table in doc/consistency.md
 CLUSTER_TESTS = tests/system/check_cluster_kill.py tests/system/check_cluster_kill_two.py \
