@@ -54,6 +54,7 @@ libzgrid_inner_la_SOURCES += src/actors/runtime/actor.c src/actors/runtime/actor
     src/actors/runtime/pressure.h src/actors/runtime/process_info.c src/actors/runtime/process_info.h \
     src/actors/runtime/proofs.c src/actors/runtime/proofs.h src/actors/runtime/reject_log.c \
     src/actors/runtime/reject_log.h src/actors/runtime/storage_msg.h src/actors/runtime/wait_reason.c \
+    src/actors/runtime/cluster_time.h \
     src/actors/runtime/wait_reason.h src/actors/runtime/zap_actor.c src/actors/runtime/zap_actor.h
 libzgrid_inner_la_SOURCES += src/actors/storage/cluster_link.c src/actors/storage/cluster_link.h \
     src/actors/storage/journal_link.c src/actors/storage/journal_link.h \

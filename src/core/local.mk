@@ -29,6 +29,7 @@ BUILT_SOURCES += src/core/http/overview.inc
 CLEANFILES += src/core/http/overview.inc
 EXTRA_DIST += $(OVERVIEW) tools/embed-page.sh
 libzgrid_core_la_SOURCES += src/core/journal/disk_watch.c src/core/journal/disk_watch.h \
+    src/core/journal/directory_clock.c src/core/journal/directory_clock.h \
     src/core/journal/journal_shrink.c src/core/journal/journal_shrink.h
 libzgrid_core_la_SOURCES += src/core/journal/journal_block.c src/core/journal/journal_block.h \
     src/core/journal/journal_file.c src/core/journal/journal_file.h src/core/journal/journal_reader.c \

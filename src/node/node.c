@@ -129,7 +129,7 @@ s_start_storage (zgrid_node_t *self, uint32_t index, const char *endpoint, const
                                   .index = index,
                                   .node = self->id,
                                   .lease = &self->lease,
-                                  .wall = &self->status.wall,
+                                  .time = &self->status.time,
                                   .info = &self->info,
                                   .logger = node_log_fn (self),
                                   .budgets = index == 0 ? self->budgets : NULL,
@@ -187,6 +187,7 @@ s_start_router (zgrid_node_t *self, uint32_t index)
         .queue_max = S_QUEUE_MAX,
         .node = self->id,
         .lease = &self->lease,
+        .time = &self->status.time,
         .pubsub_inproc = self->pubsub_inproc,
         .beacon_inproc = self->beacon_inproc,
         .reach = &self->reach,
@@ -465,12 +466,13 @@ s_name (zgrid_node_t *self)
     self->name = strdup (node_text (self, SETTING_node_name));
 }
 
-//  Starts all actors and waits until they serve; starts again if the cluster's foundation was blocked. The
-//  old sockets' ports become free a moment later.
+//  Starts all actors and waits until they serve; starts again if the cluster's foundation was blocked, or if
+//  the data was loaded by a wrong clock. The old sockets' ports become free a moment later.
 static int
 s_start_serving (zgrid_node_t *self)
 {
     uint64_t until = 0;
+    self->load_time.reloads = 0;
     for (;;) {
         bool started = s_start_all (self);
         int status = started ? node_await_cluster (self) : ZGRID_UNAVAILABLE;
@@ -480,6 +482,7 @@ s_start_serving (zgrid_node_t *self)
             return status;
         s_stop_all (self);
         if (status == ZGRID_TRYAGAIN) {
+            if (!node_correct_load_time (self))
             log_line (self->log, LEVEL_WARNING,
                       "could not join or bootstrap a cluster; trying again with a new ID", NULL);
             until = actor_moment ().now + S_REBIND_MS;

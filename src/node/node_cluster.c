@@ -52,6 +52,8 @@ node_begin_life (zgrid_node_t *self)
     atomic_store (&self->status.state, CLUSTER_MEETING);
     atomic_store (&self->status.serving, false);
     atomic_store (&self->status.others, 0);
+    atomic_store (&self->status.time.offset, 0);
+    atomic_store (&self->status.time.state, CLUSTER_TIME_UNKNOWN);
     self->info = (node_info_t) { .name = self->name,
                                  .version = ZGRID_VERSION,
                                  .started = actor_moment ().now };
@@ -130,6 +132,7 @@ s_fill_cluster (const zgrid_node_t *self, cluster_config_t *config, const char *
     config->before = self->disk.member ? NULL : self->disk.view;
     config->vote = self->disk.member ? &self->disk.vote : NULL;
     config->sound_to = node_sound_to (self);
+    config->load_time = self->load_time;
     config->maps = settings_maps (settings, &config->maps_count);
     config->timing = self->timing;
 }
@@ -243,6 +246,8 @@ s_hint (const zgrid_node_t *self, int state, uint64_t waited, char *why, size_t 
         char *missing = actor_command (self->beacon, "MISSING");
         snprintf (why, room, "%s", missing ? missing : "");
         zstr_free (&missing);
+        if (!*why && state == CLUSTER_MEMBER && atomic_load (&self->status.time.state) != CLUSTER_TIME_KNOWN)
+            return "the voters have not agreed on the time yet; check NTP, and start any missing voter";
         return *why ? why : NULL;
     }
     if (state == CLUSTER_JOINING && waited > S_SAY_MS)
@@ -320,7 +325,7 @@ node_await_cluster (zgrid_node_t *self)
             zstr_free (&why);
             return ZGRID_CLUSTER_MISMATCH;
         }
-        if (state == CLUSTER_STUCK)
+        if (state == CLUSTER_STUCK || atomic_load (&self->status.time.state) == CLUSTER_TIME_RELOAD)
             return ZGRID_TRYAGAIN;
         uint64_t now = actor_moment ().now;
         if (now >= say) {

@@ -123,6 +123,34 @@ s_keep_new_id (zgrid_node_t *self, buf_t *why)
     return kept;
 }
 
+//  The first load assumes that this machine's clock is right, so that it need not wait for the voters.
+static void
+s_choose_load_time (zgrid_node_t *self)
+{
+    journal_load_config_t *config = &self->disk_config;
+    int64_t own = (int64_t) (config->now.wall - config->now.now);
+    if (!self->load_time.reloads)
+        self->load_time.offset = own;
+    config->skew = own - self->load_time.offset;
+    config->time = &self->status.time;
+}
+
+bool
+node_correct_load_time (zgrid_node_t *self)
+{
+    char error[24];
+    if (atomic_load (&self->status.time.state) != CLUSTER_TIME_RELOAD)
+        return false;
+    int64_t offset = atomic_load (&self->status.time.offset);
+    snprintf (error, sizeof error, "%" PRId64, self->load_time.offset - offset);
+    log_line (self->log, LEVEL_WARNING,
+              "the clock was wrong at startup; reloading the data directory with the cluster's time",
+              "ahead_ms", error, "hint", "check NTP on this machine", NULL);
+    self->load_time.offset = offset;
+    self->load_time.reloads++;
+    return true;
+}
+
 bool
 node_open_disk (zgrid_node_t *self)
 {
@@ -130,8 +158,10 @@ node_open_disk (zgrid_node_t *self)
     if (!node_has_disk (self))
         return true;
     self->disk_config = s_config (self);
+    s_choose_load_time (self);
     if (!s_report (self, journal_load_open (&self->disk, &self->disk_config, &why), &why))
         return false;
+    self->load_time.last_write = self->disk.member ? self->disk.left : 0;
     if (s_is_renewed (self))
         return s_renew (self);
     if (self->disk.member)

@@ -63,6 +63,7 @@ struct zgrid_node {
     journal_load_t disk;
     journal_votes_t *votes;
     journal_load_config_t disk_config;
+    cluster_load_time_t load_time;
     char *journal_inproc;
     bool view_unkept; // Used by the beacon: the last view could not be written
     node_gateway_t *gateway_own;
@@ -388,6 +389,10 @@ bool
 node_open_disk (zgrid_node_t *self);
 bool
 node_read_disk (zgrid_node_t *self);
+//  If the data directory was loaded by a wrong clock, makes the next load use the cluster's time and returns
+//  true.
+bool
+    node_correct_load_time (zgrid_node_t *self);
 bool
 node_start_journal (zgrid_node_t *self);
 //  As in cluster_config_t.

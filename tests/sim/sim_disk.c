@@ -11,6 +11,7 @@
 #include "journal/journal_reader.h"
 #include "journal/journal_table.h"
 #include "sim.h"
+#include "sim_clocks.h"
 
 #define S_LOG_MAX 3000 // Bytes of a partition's log from which it gets a new snapshot
 #define S_PARTS_MAX 512
@@ -568,6 +569,7 @@ disk_read (process_t *process)
     if (reader.damages && !self->harmed_at)
         sim_fail (process->sim, "n%" PRIu32 ": the log has lost what was synced at %" PRIu64, process->slot,
                   reader.damaged);
+    round.clock = clocks_disk_time (process, round.clock, reader.clock);
     for (uint32_t at = 0; at < process->actors_count; at++) {
         timestamps_t moment = actor_moment (&process->actors[at]);
         storage_return (process->actors[at].storage, moment, moment.wall - (round.clock - reader.clock));

@@ -7,6 +7,7 @@
 
 #include "base/fault_rules.h"
 #include "sim_health.h"
+#include "sim_clocks.h"
 
 //  ------------------------------------------------------------------------------------------------
 //  Its clock
@@ -95,6 +96,8 @@ s_after (process_t *self)
 {
     sim_t *sim = self->sim;
     uint64_t local = process_local (self);
+    if (!clocks_turn (self))
+        return;
     uint64_t next = cluster_tick (self->cluster, local);
     const view_t *view = cluster_view (self->cluster);
     if (view && (!self->view || view->version != self->view->version)) {
@@ -295,6 +298,7 @@ s_start_beacon (process_t *self, bool first, const cluster_vote_t *vote, const u
         .slow_wait = plan->slow_wait,
         .vote = vote,
         .sound_to = sound_to,
+        .load_time = clocks_start (self, vote != NULL),
         .timing = plan->timing
     };
     for (size_t at = 0; at < sizeof config.random; at += 8) {

@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "sim.h"
+#include "sim_clocks.h"
 
 #define S_NEVER (1000 * SIM_SECOND) // Until a process starts again by itself
 #define S_RETURN_WAIT 8000
@@ -151,7 +152,7 @@ disk_scenario_run (const char *rule, char *why, size_t size)
     while (at < S_SCENARIOS && strcmp (s_scenarios[at].rule, rule) != 0)
         at++;
     if (at == S_SCENARIOS)
-        return false;
+        return clock_scenario_run (rule, why, size);
     memset (&sim, 0, sizeof sim);
     quiet_plan (&sim, 5);
     sim.plan.disks = sim.plan.mishaps = true;
@@ -178,5 +179,5 @@ disk_scenarios_run (void)
         printf ("scenario %s: %s\n", s_scenarios[at].rule, why[0] ? why : "right");
         right = right && !why[0];
     }
-    return right;
+    return clock_scenarios_run () && right;
 }

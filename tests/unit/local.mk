@@ -96,6 +96,7 @@ CORE_TESTS += tests/unit/journal/check_journal_block
 CORE_TESTS += tests/unit/journal/check_journal_file
 CORE_TESTS += tests/unit/journal/check_journal_reader
 CORE_TESTS += tests/unit/journal/check_journal_shrink
+CORE_TESTS += tests/unit/journal/check_directory_clock
 CORE_TESTS += tests/unit/journal/check_journal_table
 
 CORE_TESTS += tests/unit/lock/check_lock

@@ -337,6 +337,8 @@ s_turn (void *arg, const timestamps_t *moment)
     uint64_t next = probes_turn (&self->probes, s_refused, self, now);
     uint64_t tick = cluster_tick (self->cluster, now);
     next = sooner (next, tick == UINT64_MAX ? UINT64_MAX : tick > now ? tick - now : 0);
+    if (!self->view) // A node that has just bootstrapped a cluster needs the time before its first view
+        beacon_look_at_clock (self);
     beacon_update_view (self); // It depends on the view
     if (!beacon_publish (self))
         next = sooner (next, S_AGAIN_MS);

@@ -5,6 +5,7 @@
 #define BEACON_ACTOR_H_INCLUDED
 
 #include "actors/runtime/actor.h"
+#include "actors/runtime/cluster_time.h"
 #include "beacon_log.h"
 #include "cluster/health.h"
 #include "host/keyring.h"
@@ -57,7 +58,7 @@ typedef struct {
     _Atomic uint32_t held; // Copies, primaries and votes of this node in the view
     _Atomic bool last_copy; // Of some partition no other member that is UP has a copy in sync
     _Atomic uint64_t left_at; // Last progress while leaving (leave.h); 0: not leaving
-    _Atomic int64_t wall; // Difference of the cluster's wall clock and the boot clock; 0: unknown
+    cluster_time_t time;
 } beacon_status_t;
 
 typedef struct {

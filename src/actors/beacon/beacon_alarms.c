@@ -57,12 +57,15 @@ beacon_look_at_clock (beacon_t *self)
     cluster_clock (self->cluster, self->now, self->wall);
     int64_t skew = cluster_skew (self->cluster);
     //  A node without cluster compares with its own clock
-    bool others = self->view && self->view->members_count > 1;
+    const view_t *view = cluster_view (self->cluster);
+    cluster_time_state_t state = cluster_time_state (self->cluster);
+    bool others = state != CLUSTER_TIME_UNKNOWN && (!view || view->members_count > 1);
     //  Differences of a few milliseconds are those of messages; times that users give must not vary with them
     int64_t wall = others ? (int64_t) (self->wall - self->now) - skew : 0,
-            known = atomic_load (&self->status->wall);
+            known = atomic_load (&self->status->time.offset);
     if (!wall || !known || wall - known > S_JITTER_MS || known - wall > S_JITTER_MS)
-        atomic_store (&self->status->wall, wall);
+        atomic_store (&self->status->time.offset, wall);
+    atomic_store (&self->status->time.state, (int) state);
     uint64_t wrong = skew < 0 ? (uint64_t) -skew : (uint64_t) skew;
     bool skewed = wrong >= S_SKEW_MS;
     int64_t change = skew - alarms->skew;

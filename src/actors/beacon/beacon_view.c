@@ -223,6 +223,8 @@ beacon_update_view (beacon_t *self)
     if (!view || (self->view && view->version <= self->view->version)
         || (!self->view && !view_member (view, self->id)))
         return;
+    if (atomic_load (&self->status->time.state) != CLUSTER_TIME_KNOWN) // AP maps serve without a lease
+        return;
     view_t *copy = view_copy (view);
     if (!copy)
         return; // Retried in the next turn

@@ -388,7 +388,7 @@ s_choose_place (s_journal_t *self, uint64_t now)
 static void
 s_go_on (s_journal_t *self, uint64_t now)
 {
-    if (self->halt >= HALT_FAILED || self->stuck)
+    if (self->halt >= HALT_FAILED || self->stuck || !journal_writer_knows_time (self->writer))
         return;
     uint32_t partition = self->cutting ? UINT32_MAX : s_choose_place (self, now);
     uint32_t actor = partition % self->partitions % self->actors;

@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "base/mem.h"
+#include "cluster/feature.h"
 #include "journal_crew.h"
 #include "journal_sound.h"
 #include "base/text.h"
@@ -370,6 +371,26 @@ s_judge_damage (journal_load_t *self, const journal_load_config_t *config, buf_t
     return true;
 }
 
+static uint64_t
+s_assumed_time (const journal_load_config_t *config)
+{
+    return config->now.wall - (uint64_t) config->skew;
+}
+
+//  Durability 24: the clock of a returning member's directory stands still until the voters confirm the time.
+static void
+s_set_clock (journal_load_t *self, const journal_load_config_t *config, uint64_t stopped_at)
+{
+    directory_clock_t *clock = &self->state.clock;
+    *clock = (directory_clock_t) { .stopped_at = stopped_at,
+                                   .last_write = self->left,
+                                   .trusts_cluster = self->member && self->view->voters_count >= 3
+                                                     && self->view->level >= FEATURE_CLUSTER_TIME };
+    self->state.time = config->time;
+    if (!self->member || !stopped_at || !config->time)
+        directory_clock_resume (clock, config->now.now, config->now.wall, config->now.wall);
+}
+
 bool
 journal_load_open (journal_load_t *self, const journal_load_config_t *config, buf_t *why)
 {
@@ -380,8 +401,6 @@ journal_load_open (journal_load_t *self, const journal_load_config_t *config, bu
     state->folder = &self->folder;
     state->node = config->node;
     state->version = config->member ? JOURNAL_VERSION_MEMBER : JOURNAL_VERSION_ALONE;
-    state->clock = config->now.wall;
-    state->boot = config->now.now;
     if (!journal_table_begin (&state->table, JOURNAL_PLACES * config->partitions)
         || !journal_damage_begin (&self->damage, state))
         return text_fail (why, "out of memory");
@@ -406,9 +425,7 @@ journal_load_open (journal_load_t *self, const journal_load_config_t *config, bu
     state->cluster = self->view ? self->view->cluster : 0;
     if (self->member && !journal_sound_read (&self->folder, config->partitions, self->left, &self->sound_to))
         return folder_fail (&self->folder, "read", "unsynced", why);
-    //  Durability 24: the directory's clock advances by the downtime, and never goes backwards
-    if (reader.clock)
-        state->clock = reader.clock + (config->now.wall > self->left ? config->now.wall - self->left : 0);
+    s_set_clock (self, config, reader.clock);
     return true;
 }
 
@@ -540,15 +557,17 @@ bool
 journal_load_read (journal_load_t *self, const journal_load_config_t *config, storage_t *const *storages,
                    uint32_t actors, buf_t *why)
 {
+    directory_clock_t assumed = self->state.clock;
+    directory_clock_resume (&assumed, config->now.now, config->now.wall, s_assumed_time (config));
     s_round_t round = { .load = self,
                         .reader = { .each = s_apply },
                         .config = config,
                         .crew = journal_crew_new (storages, actors, s_total (self)),
                         .actors = actors,
-                        .clock = self->state.clock };
+                        .clock = directory_clock_read (&assumed, config->now.now) };
     if (!round.crew)
         return text_fail (why, "out of memory");
-    uint64_t wall = config->now.wall > self->left ? config->now.wall : self->left;
+    uint64_t wall = s_assumed_time (config) > self->left ? s_assumed_time (config) : self->left;
     for (uint32_t actor = 0; actor < actors; actor++)
         storage_return (storages[actor], (timestamps_t) { config->now.now, wall }, self->left);
     s_begin_round (&round);

@@ -17,7 +17,7 @@ typedef struct {
     cluster_vote_t vote;
     bool member; // It was kept by a member of a cluster, with that vote and id
     uint64_t register_number;
-    uint64_t left;      // The wall clock when the directory was last written
+    uint64_t left;      // The Unix time when the directory was last written
     uint64_t last_size; // Of the log's last file without a torn end
     bool finished;      // The last process has ended in order (journal_writer_finish)
     journal_damage_t damage;
@@ -34,6 +34,8 @@ typedef struct {
     bool later;    // Which acknowledges what is not on disk yet
     uint64_t memory; // The node's memory limit; 0: none
     timestamps_t now;
+    int64_t skew;         // How far now.wall is known to be ahead of the cluster's time
+    cluster_time_t *time; // NULL: the downtime is not confirmed by a cluster
 } journal_load_config_t;
 
 //  Opens the folder, and reads what is needed of it. False: see why.

@@ -11,6 +11,7 @@
 
 #include "actors/runtime/actor.h"
 #include "base/mem.h"
+#include "cluster/cluster.h"
 #include "base/text.h"
 
 #define S_FILE_MAX (64u << 20) // Size of a file, unless a block is larger
@@ -51,8 +52,9 @@ struct journal_writer {
     uint64_t logs;       // Bytes of all files of the log
     uint64_t synced_at, sync_ns;
     uint64_t slowest[2], minute; // Of the present minute and the one before; when it ends
-    uint64_t clock, boot;
-    uint64_t wall_offset; // The wall clock minus the boot clock, when the current file was begun
+    directory_clock_t clock;
+    cluster_time_t *time;
+    uint64_t wall_offset; // The Unix time minus the directory's clock, as the current file records it
     uint8_t *zeros;       // S_AHEAD of them; NULL: the log is not synced often
     uint64_t filled;      // Position up to which they were written
     bool spare;           // There is one, with the size of the next file
@@ -173,9 +175,27 @@ s_delete_replaced (journal_writer_t *self)
 
 //  The directory's clock at that time of the boot clock (durability 24).
 static uint64_t
-s_clock (const journal_writer_t *self, uint64_t boot)
+s_clock (journal_writer_t *self, uint64_t boot)
 {
-    return self->clock + (boot - self->boot);
+    if (!self->clock.runs && self->time && atomic_load (&self->time->state) == CLUSTER_TIME_KNOWN) {
+        timestamps_t own = actor_moment ();
+        own = (timestamps_t) { boot, own.wall - (own.now - boot) };
+        directory_clock_resume (&self->clock, boot, own.wall, cluster_time_apply (self->time, own).wall);
+    }
+    return directory_clock_read (&self->clock, boot);
+}
+
+//  The Unix time that belongs to the value that s_clock has just returned for that moment.
+static uint64_t
+s_wall (const journal_writer_t *self, timestamps_t moment)
+{
+    return directory_clock_wall (&self->clock, cluster_time_apply (self->time, moment).wall);
+}
+
+bool
+journal_writer_knows_time (const journal_writer_t *self)
+{
+    return self->clock.runs;
 }
 
 //  Writes a block at an offset of a file.
@@ -256,10 +276,10 @@ s_fill (journal_writer_t *self, const journal_span_t *span)
 }
 
 static journal_outcome_t
-s_append (journal_writer_t *self, const bytes_t *parts, size_t count, uint64_t now)
+s_append (journal_writer_t *self, const bytes_t *parts, size_t count, uint64_t clock)
 {
     const journal_span_t *span = &self->files[self->files_count - 1];
-    journal_block_t block = { .position = self->end, .synced = self->synced, .clock = s_clock (self, now) };
+    journal_block_t block = { .position = self->end, .synced = self->synced, .clock = clock };
     journal_outcome_t outcome = s_write_block (self, self->file, self->end - span->position, &block, parts,
                                                count);
     if (outcome != JOURNAL_WRITTEN)
@@ -341,12 +361,13 @@ s_begin_file (journal_writer_t *self, uint64_t position, uint64_t size)
     self->end = position + JOURNAL_HEAD;
     bytes_t table = buf_bytes (&self->table_records);
     timestamps_t moment = actor_moment ();
-    journal_outcome_t outcome = s_outcome (s_write_head (self, file, JOURNAL_LOG, position, moment.wall));
+    uint64_t clock = s_clock (self, moment.now), wall = s_wall (self, moment);
+    journal_outcome_t outcome = s_outcome (s_write_head (self, file, JOURNAL_LOG, position, wall));
     if (outcome == JOURNAL_WRITTEN)
-        outcome = s_append (self, &table, 1, moment.now);
+        outcome = s_append (self, &table, 1, clock);
     if (outcome == JOURNAL_WRITTEN) {
         self->logs += size;
-        self->wall_offset = moment.wall - moment.now;
+        self->wall_offset = wall - clock;
         if (previous >= 0)
             close (previous);
         return outcome;
@@ -437,7 +458,7 @@ journal_writer_write (journal_writer_t *self, const bytes_t *parts, size_t count
     for (size_t at = 0; at < count; at++)
         size += parts[at].size;
     journal_outcome_t outcome = s_make_room (self, size);
-    return outcome == JOURNAL_WRITTEN ? s_append (self, parts, count, actor_boot ()) : outcome;
+    return outcome == JOURNAL_WRITTEN ? s_append (self, parts, count, s_clock (self, actor_boot ())) : outcome;
 }
 
 //  Not worth a new file.
@@ -446,7 +467,7 @@ journal_writer_mark (journal_writer_t *self)
 {
     if (!s_fits (self, JOURNAL_BLOCK))
         return JOURNAL_WRITTEN;
-    journal_outcome_t outcome = s_append (self, NULL, 0, actor_boot ());
+    journal_outcome_t outcome = s_append (self, NULL, 0, s_clock (self, actor_boot ()));
     self->dirty = 0; // It need not reach the disk
     return outcome;
 }
@@ -454,7 +475,8 @@ journal_writer_mark (journal_writer_t *self)
 journal_outcome_t
 journal_writer_follow_clock (journal_writer_t *self, timestamps_t now)
 {
-    int64_t step = (int64_t) (now.wall - now.now - self->wall_offset);
+    uint64_t clock = s_clock (self, now.now);
+    int64_t step = (int64_t) (s_wall (self, now) - clock - self->wall_offset);
     return step >= S_STEP_MS || step <= -S_STEP_MS ? s_leave_file (self) : JOURNAL_WRITTEN;
 }
 
@@ -754,7 +776,7 @@ journal_writer_cut_done (journal_writer_t *self)
     errno = ENOMEM;
     outcome = record.failed || !buf_reserve (&self->replaced, sizeof before)
                   ? JOURNAL_RETRY
-                  : s_append (self, &bytes, 1, actor_boot ());
+                  : s_append (self, &bytes, 1, s_clock (self, actor_boot ()));
     buf_clear (&record);
     self->replaced.failed = false;
     if (outcome != JOURNAL_WRITTEN)
@@ -782,7 +804,7 @@ journal_part_seal (const journal_state_at_start_t *start, uint32_t place, uint64
                                       .node = start->node,
                                       .cluster = start->cluster,
                                       .clock = start->clock,
-                                      .boot = start->boot };
+                                      .time = start->time };
     uint64_t number = start->table.places[place].snapshot, offset = sound ? sound : JOURNAL_HEAD;
     char name[JOURNAL_NAME];
     journal_part_name (name, place, number);
@@ -849,7 +871,7 @@ journal_writer_new (journal_state_at_start_t *start, uint64_t log_bytes, bool of
                                  .log_bytes = log_bytes,
                                  .sizes = start->sizes,
                                  .clock = start->clock,
-                                 .boot = start->boot,
+                                 .time = start->time,
                                  .part = -1 };
     self->file_bytes = log_bytes / 4 < S_FILE_MIN   ? S_FILE_MIN
                        : log_bytes / 4 > S_FILE_MAX ? S_FILE_MAX

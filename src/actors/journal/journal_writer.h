@@ -4,6 +4,8 @@
 #ifndef JOURNAL_WRITER_H_INCLUDED
 #define JOURNAL_WRITER_H_INCLUDED
 
+#include "actors/runtime/cluster_time.h"
+#include "journal/directory_clock.h"
 #include "journal/journal_shrink.h"
 #include "storage/storage.h"
 #include "journal_files.h"
@@ -28,8 +30,8 @@ typedef struct {
     journal_span_t *files; // By position, ascending
     uint32_t files_count, files_room;
     uint64_t end;       // Position behind the last block; 0: there is none
-    uint64_t clock;     // The folder's clock,
-    uint64_t boot;      // and the boot clock at the same moment
+    directory_clock_t clock;
+    cluster_time_t *time; // May be NULL
     uint64_t *sizes;    // Bytes of the snapshot of each place of the table
     _Atomic bool has_view; // The registers have been written
 } journal_state_at_start_t;
@@ -72,10 +74,15 @@ journal_outcome_t
 journal_outcome_t
     journal_writer_mark (journal_writer_t *self);
 
-//  The header of a log file has the wall clock, and its first block the directory's clock at the same moment.
-//  The next start computes the downtime from this pair, so a new file is begun if the wall clock was stepped.
+//  The header of a log file has the cluster's time, and its first block the directory's clock at that moment.
+//  The next start computes the downtime from this pair, so a new file is begun if the time was stepped.
 journal_outcome_t
     journal_writer_follow_clock (journal_writer_t *self, timestamps_t now);
+
+//  False while a returning member waits for the cluster's time. It must not write snapshots until then,
+//  because it may have loaded its data by a wrong clock.
+bool
+    journal_writer_knows_time (const journal_writer_t *self);
 
 //  Bytes written to the log so far.
 uint64_t

@@ -109,6 +109,7 @@ s_create (const void *args, buf_t *why)
         return NULL;
     self->index = given->index;
     self->directory = given->directory;
+    self->time = given->time;
     self->actors = given->actors;
     self->partitions = given->partitions;
     self->queue_max = given->queue_max;
@@ -183,10 +184,11 @@ s_receive_client (router_t *self, bool plain)
 static void
 s_set_time (router_t *self, const timestamps_t *moment)
 {
+    timestamps_t agreed = cluster_time_apply (self->time, *moment);
     if (self->gateway && moment->now != self->now)
-        gateway_clock (gateway_host_gateway (self->gateway), *moment);
+        gateway_clock (gateway_host_gateway (self->gateway), agreed);
     self->now = moment->now;
-    self->wall = moment->wall;
+    self->wall = agreed.wall;
 }
 
 static bool

@@ -7,6 +7,7 @@
 
 #include "actors/redis/gateway_host.h"
 #include "actors/runtime/actor_directory.h"
+#include "actors/runtime/cluster_time.h"
 #include "actors/runtime/client_socket.h"
 #include "actors/runtime/node_info.h"
 #include "actors/base/log_fn.h"
@@ -29,6 +30,7 @@ typedef struct {
     uint32_t queue_max; // Most messages queued for one storage actor, or for the pubsub actor
     node_id_t node; // This member
     const lease_t *lease; // Its lease; NULL: it is never isolated
+    cluster_time_t *time;
     const char *pubsub_inproc; // The pubsub actor's `inproc`; NULL: there is none
     const char *beacon_inproc; // The beacon's ROUTER "inner"; may be bound later
     _Atomic uint64_t *queued_ms; // See committer_config_t

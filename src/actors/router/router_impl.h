@@ -43,6 +43,7 @@ typedef struct router {
     uint32_t actors, partitions, queue_max;
     uint64_t batch_max;
     uint64_t now, wall;
+    cluster_time_t *time;
     bool serving;  // This node has been a member in some view
     bool borrowed; // Another actor's thread is running this router, and may hold a storage actor
     bool maintenance_due;

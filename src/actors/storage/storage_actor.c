@@ -101,7 +101,7 @@ s_join (storage_actor_t *self, const storage_actor_args_t *given, buf_t *why)
                                  .started = given->info->started };
     self->node = given->node;
     self->lease = given->lease;
-    self->cluster_wall = given->wall;
+    self->time = given->time;
     self->push = push_new (PUSH_MAX);
     self->cluster_link = self->push ? cluster_link_new (&config, self->counters, why) : NULL;
     self->stream = self->cluster_link ? migration_channel_new (given->index, given->moves_inproc) : NULL;

@@ -5,6 +5,7 @@
 #define STORAGE_ACTOR_H_INCLUDED
 
 #include "actors/runtime/actor_directory.h"
+#include "actors/runtime/cluster_time.h"
 #include "actors/runtime/client_socket.h"
 #include "actors/runtime/node_info.h"
 #include "actors/base/log_fn.h"
@@ -39,8 +40,7 @@ typedef struct {
     uint32_t index; // Index of this storage actor
     node_id_t node; // This member
     const lease_t *lease; // Must outlive the actor
-    const _Atomic int64_t *wall; // Difference of the cluster's wall clock and the boot clock, 0: unknown.
-                                 // NULL: none
+    cluster_time_t *time; // May be NULL
     const node_info_t *info; // Name, version, started; copied
     const char *journal_inproc; // The journal's ROUTER (journal_msg.h); NULL: nothing is kept on disk
     uint64_t journal_most; // storage.queue_bytes

@@ -65,7 +65,7 @@ typedef struct {
     const http_status_t *http;
     const journal_status_t *journal_status;
     const lease_t *lease;
-    const _Atomic int64_t *cluster_wall;
+    cluster_time_t *time;
     node_id_t node;
     bool view_waits; // The storage had no memory to apply the newest view
     push_t *push;

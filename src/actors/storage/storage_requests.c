@@ -22,8 +22,7 @@ s_read_clock (storage_actor_t *self)
 uint64_t
 storage_actor_wall (const storage_actor_t *self, const timestamps_t *moment)
 {
-    int64_t wall = self->cluster_wall ? atomic_load ((_Atomic int64_t *) (uintptr_t) self->cluster_wall) : 0;
-    return self->now + (wall ? (uint64_t) wall : moment->wall - moment->now);
+    return cluster_time_apply (self->time, *moment).wall + (self->now - moment->now);
 }
 
 //  Delays the reply. Its last frame keeps the arrival time of the request, for the latency statistics.

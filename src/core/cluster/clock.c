@@ -1,34 +1,47 @@
-//  clock: the cluster's time: the median of the voters' wall clocks. Expiry and versions of ap maps use it,
-//  so that one wrong clock does no harm. Voters send theirs with each HB_ACK.
+//  clock: the cluster's time, which is the median of the voters' wall clocks, so that one wrong clock does no
+//  harm (replication 10). Voters send their own clocks with each HB_ACK. All clocks are kept as offsets from
+//  this member's boot clock.
 //  SPDX-License-Identifier: MPL-2.0
 #include "cluster_impl.h"
 
 #define S_FRESH_MS 5000    // How long the reading with the least delay is kept
 #define S_STALE_MS 15000   // Older readings are ignored
 #define S_TOLERANCE_MS 300 // Smaller differences may come from the network
+#define S_AGREE_MS 1000    // Clocks that differ by no more than this agree
+#define S_TIE_MS 10000     // How long a starting member waits for a missing voter to break a tie
 
-void
-cluster_clock (cluster_t *self, uint64_t now, uint64_t wall)
+static bool
+s_is_within (int64_t one, int64_t other, uint64_t limit)
 {
-    self->wall_offset = (int64_t) (wall - now);
-    self->has_wall = true;
+    return (one > other ? (uint64_t) one - (uint64_t) other : (uint64_t) other - (uint64_t) one) <= limit;
 }
 
 uint64_t
 clock_wall (const cluster_t *self)
 {
-    return self->has_wall ? self->now + (uint64_t) self->wall_offset : 0;
+    return self->clock.has_own ? self->now + (uint64_t) self->clock.own : 0;
 }
 
-//  Messages are delayed, never early: the largest reading is the most accurate.
-void
-clock_note (cluster_t *self, peer_t *peer, uint64_t wall)
+static bool
+s_has_reading (const cluster_t *self, const peer_t *peer, uint64_t max_age)
 {
-    int64_t offset = (int64_t) (wall - self->now);
-    if (wall == 0 || (peer->wall_at && self->now - peer->wall_at < S_FRESH_MS && offset < peer->wall_offset))
-        return;
-    peer->wall_offset = offset;
-    peer->wall_at = self->now ? self->now : 1;
+    return peer && peer->wall_at && self->now - peer->wall_at < max_age;
+}
+
+//  Messages are delayed but never early, so the largest reading is the most accurate.
+void
+clock_note (cluster_t *self, peer_t *peer, const hb_ack_msg_t *ack)
+{
+    //  Release 0.1 sends no clock. It counts as agreeing, or a member could not start beside such voters.
+    bool has_clock = ack->has_wall_clock && ack->wall_clock && ack->wall_clock < INT64_MAX / 2;
+    int64_t offset = has_clock ? (int64_t) (ack->wall_clock - self->now) : self->clock.own;
+    //  Replies that have queued up while this process was paused would all set the time back.
+    bool is_late = ack->sent_at && self->now - ack->sent_at > S_AGREE_MS;
+    if (self->clock.has_own
+        && !(s_has_reading (self, peer, is_late ? UINT64_MAX : S_FRESH_MS) && offset < peer->wall_offset)) {
+        peer->wall_offset = offset;
+        peer->wall_at = self->now ? self->now : 1;
+    }
 }
 
 static void
@@ -39,20 +52,92 @@ s_insert (int64_t *offsets, size_t count, int64_t offset)
     offsets[count] = offset;
 }
 
+//  Finds the range in which the median lies, whatever the clocks of the missing voters show. Returns false
+//  if no majority has answered.
+static bool
+s_bound_median (const cluster_t *self, int64_t *low, int64_t *high)
+{
+    int64_t offsets[VIEW_VOTERS_MAX] = { 0 };
+    size_t count = 0, all = self->known ? self->known->view->voters_count : 0;
+    for (size_t at = 0; at < all; at++) {
+        node_id_t voter = self->known->view->voters[at];
+        const peer_t *peer = peer_find (self, voter);
+        if (voter == self->id)
+            s_insert (offsets, count++, self->clock.own);
+        else if (s_has_reading (self, peer, S_STALE_MS))
+            s_insert (offsets, count++, peer->wall_offset);
+    }
+    if (2 * count <= all)
+        return false;
+    *high = offsets[(all - 1) / 2];
+    *low = offsets[(all - 1) / 2 - (all - count)];
+    return true;
+}
+
+//  Chooses the time of a member that has none yet. Returns false while it waits for more voters.
+static bool
+s_choose_first (cluster_t *self, int64_t low, int64_t high)
+{
+    cluster_clock_t *clock = &self->clock;
+    const cluster_load_time_t *load = &self->config.load_time;
+    if (!clock->quorum_at)
+        clock->quorum_at = self->now;
+    if (load->reloads) // It has made this choice before it reloaded
+        clock->agreed = load->offset;
+    else if (HOLDS (clock_tie, s_is_within (low, high, S_AGREE_MS) || self->now - clock->quorum_at >= S_TIE_MS))
+        //  The earlier time expires nothing early, but it cannot be right if it precedes the last write.
+        clock->agreed = self->now + (uint64_t) low >= load->last_write ? low : high;
+    else
+        return false;
+    return true;
+}
+
+//  Compares the cluster's time with the time by which the data directory was loaded.
+static cluster_time_state_t
+s_check_load (cluster_t *self)
+{
+    cluster_clock_t *clock = &self->clock;
+    const cluster_load_time_t *load = &self->config.load_time;
+    if (!load->last_write || load->reloads >= CLUSTER_RELOADS_MAX
+        || HOLDS (clock_reload, s_is_within (load->offset, clock->agreed, S_AGREE_MS)))
+        return CLUSTER_TIME_KNOWN;
+    //  The first replies may only have been slow, and reloading is expensive.
+    if (!clock->differs_at)
+        clock->differs_at = self->now;
+    return self->now - clock->differs_at > 2 * cluster_heartbeat (self) ? CLUSTER_TIME_RELOAD
+                                                                        : CLUSTER_TIME_UNKNOWN;
+}
+
+void
+cluster_clock (cluster_t *self, uint64_t now, uint64_t wall)
+{
+    cluster_clock_t *clock = &self->clock;
+    int64_t low, high;
+    clock->own = (int64_t) (wall - now);
+    clock->has_own = true;
+    if (!s_bound_median (self, &low, &high) || (!clock->has_agreed && !s_choose_first (self, low, high)))
+        return;
+    //  The time moves only as far as a majority proves it wrong, so losing a voter does not change it.
+    clock->has_agreed = true;
+    if (clock->agreed < low || LEFT_OUT (clock_holdover))
+        clock->agreed = low;
+    else if (clock->agreed > high)
+        clock->agreed = high;
+    if (clock->state == CLUSTER_TIME_UNKNOWN)
+        clock->state = s_check_load (self);
+}
+
+cluster_time_state_t
+cluster_time_state (const cluster_t *self)
+{
+    return self->clock.has_own ? self->clock.state : CLUSTER_TIME_KNOWN;
+}
+
 int64_t
 cluster_skew (const cluster_t *self)
 {
-    node_id_t voters[2 * VIEW_VOTERS_MAX];
-    int64_t offsets[2 * VIEW_VOTERS_MAX];
-    size_t count = 0, all = self->known && self->has_wall ? view_voters (self->known->view, voters) : 0;
-    for (size_t at = 0; at < all; at++) {
-        const peer_t *peer = peer_find (self, voters[at]);
-        if (voters[at] == self->id)
-            s_insert (offsets, count++, self->wall_offset);
-        else if (peer && peer->wall_at && self->now - peer->wall_at < S_STALE_MS)
-            s_insert (offsets, count++, peer->wall_offset);
-    }
-    //  Of two the slower one, so that all members choose the same
-    int64_t skew = count ? self->wall_offset - offsets[(count - 1) / 2] : 0;
-    return skew > S_TOLERANCE_MS || skew < -S_TOLERANCE_MS ? skew : 0;
+    const cluster_clock_t *clock = &self->clock;
+    return !clock->has_agreed || s_is_within (clock->own, clock->agreed, S_TOLERANCE_MS)
+               ? 0
+               : clock->own - clock->agreed;
 }

@@ -35,6 +35,21 @@ typedef struct {
     uint8_t level; // The highest format level that the node has accepted or learned of
 } cluster_vote_t;
 
+#define CLUSTER_RELOADS_MAX 3 // A member then starts anyway, because the voters' clocks keep changing
+
+//  The time by which a returning member has loaded its data directory (replication 10).
+typedef struct {
+    uint64_t last_write; // The Unix time of the directory's last write; 0: nothing was loaded
+    int64_t offset;      // The assumed Unix time minus the boot clock
+    unsigned reloads;    // How often this start has reached CLUSTER_TIME_RELOAD
+} cluster_load_time_t;
+
+typedef enum {
+    CLUSTER_TIME_UNKNOWN, // The member must not use its data yet
+    CLUSTER_TIME_KNOWN,
+    CLUSTER_TIME_RELOAD // Its data was loaded by a wrong clock, so it must start again with the cluster's time
+} cluster_time_state_t;
+
 typedef struct {
     member_t self; // id, name, addresses…; status is ignored, and of generation all but member_starts
     uint32_t partitions;
@@ -59,6 +74,7 @@ typedef struct {
     //  With a vote: for each partition, up to when its disk has all that it had acknowledged (milliseconds
     //  since 1970); 0: it has all. NULL: of all partitions. Must live as long
     const uint64_t *sound_to;
+    cluster_load_time_t load_time;
     const map_settings_t *maps; // Declared when this node bootstraps a cluster. Must live as long
     uint32_t maps_count;
     cluster_timing_t timing;
@@ -181,6 +197,9 @@ void
 //  or it is not known.
 int64_t
     cluster_skew (const cluster_t *self);
+//  Only cluster_clock changes this. A member that is never given a wall clock does not wait for the time.
+cluster_time_state_t
+    cluster_time_state (const cluster_t *self);
 
 //  True if the cluster never had and never expected another member: no seeds, or configured to start alone.
 bool

@@ -89,6 +89,14 @@ typedef struct {
     wait_window_t window;
 } cpu_waits_t;
 
+typedef struct {
+    int64_t own, agreed; // This machine's wall clock and the cluster's, minus `now`
+    bool has_own, has_agreed;
+    uint64_t quorum_at;  // When a majority of the voters had first sent their clocks
+    uint64_t differs_at; // When the cluster's time first contradicted the time of the load
+    cluster_time_state_t state;
+} cluster_clock_t;
+
 //  What a restarted member has reported about its replicas (recovery.h).
 typedef struct {
     uint64_t starts; // The start that the report describes
@@ -392,8 +400,7 @@ struct cluster {
     survey_t survey;
     cluster_sizes_t sizes;
     cpu_waits_t cpu_waits;
-    int64_t wall_offset; // The wall clock of this node less `now`
-    bool has_wall;
+    cluster_clock_t clock;
     cluster_stats_t stats;
     uint32_t under_replicated; // As coordinator: partitions in the last view
     uint64_t refused_at;       // The last EVENT_REFUSED: at most one a second
@@ -630,7 +637,7 @@ void
 uint64_t
     clock_wall (const cluster_t *self);
 void
-    clock_note (cluster_t *self, peer_t *peer, uint64_t wall);
+    clock_note (cluster_t *self, peer_t *peer, const hb_ack_msg_t *ack);
 
 //  ------------------------------------------------------------------------------------------------
 //  survey.c

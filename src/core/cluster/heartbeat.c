@@ -448,8 +448,7 @@ heartbeat_on_hb_ack (cluster_t *self, node_id_t from, const peer_message_t *mess
         self->coordinator = ack->coordinator;
         self->coordinator_at = self->now;
     }
-    if (ack->has_wall_clock) // Release 0.1 does not send it
-        clock_note (self, peer, ack->wall_clock);
+    clock_note (self, peer, ack);
     //  Later than that only if its machine has started again, and its clock with it
     if (ack->clock > peer->voter.clock || peer->voter.clock - ack->clock > 4 * self->config.timing.lease)
         peer->voter.clock = ack->clock;

@@ -93,6 +93,8 @@ recovery_check_listed (cluster_t *self)
     if (self->state != CLUSTER_MEMBER || !member
         || (self->returns && !HOLDS (start_listed, member_starts (member) == starts)))
         return;
+    if (self->returns && cluster_time_state (self) != CLUSTER_TIME_KNOWN)
+        return;
     self->reg.unkept = true; // Saving this view completes the adoption of a copied directory
     if (!recovery_save_vote (self))
         return;

@@ -1,0 +1,273 @@
+//  sim_clocks: see sim_clocks.h.
+//  SPDX-License-Identifier: MPL-2.0
+#include "sim_clocks.h"
+
+#include <assert.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "wire/slot.h"
+#include "wire/status.h"
+
+#define S_MEMBERS 3
+#define S_KEYS 40
+#define S_EPOCH UINT64_C (1700000000000)
+#define S_HOUR INT64_C (3600000)
+#define S_SLACK_MS 2000
+#define S_SCHEDULES 12
+#define S_STEPS 8
+
+typedef struct {
+    int64_t error;      // How far its wall clock is ahead
+    int64_t load_error; // The same for the time by which its disk was loaded
+    unsigned reloads;
+    uint64_t last_write;
+} machine_t;
+
+static struct {
+    bool active;
+    machine_t machines[SIM_SLOTS_MAX];
+    uint64_t deadline; // The true time at which the keys expire
+} s_clocks;
+
+static uint64_t
+s_true_time (const sim_t *sim)
+{
+    return S_EPOCH + sim->now / 1000;
+}
+
+static int64_t
+s_cluster_error (const process_t *process)
+{
+    return s_clocks.machines[process->slot].error - cluster_skew (process->cluster);
+}
+
+cluster_load_time_t
+clocks_start (const process_t *process, bool returns)
+{
+    machine_t *machine = &s_clocks.machines[process->slot];
+    if (!machine->reloads)
+        machine->load_error = machine->error;
+    int64_t offset = (int64_t) (s_true_time (process->sim) - process_local (process)) + machine->load_error;
+    return (cluster_load_time_t) { returns ? machine->last_write : 0, offset, machine->reloads };
+}
+
+uint64_t
+clocks_disk_time (const process_t *process, uint64_t present, uint64_t last_write)
+{
+    uint64_t assumed = present + (uint64_t) s_clocks.machines[process->slot].load_error;
+    return assumed > last_write ? assumed : last_write;
+}
+
+bool
+clocks_turn (process_t *process)
+{
+    if (!s_clocks.active)
+        return true;
+    sim_t *sim = process->sim;
+    machine_t *machine = &s_clocks.machines[process->slot];
+    cluster_clock (process->cluster, process_local (process), s_true_time (sim) + (uint64_t) machine->error);
+    cluster_time_state_t state = cluster_time_state (process->cluster);
+    int64_t error = s_cluster_error (process);
+    if (state == CLUSTER_TIME_RELOAD) {
+        machine->load_error = error;
+        machine->reloads++;
+        process_kill (process, 10000);
+    } else if (state == CLUSTER_TIME_KNOWN) {
+        machine->reloads = 0;
+        machine->last_write = s_true_time (sim);
+        if (llabs (error) > S_SLACK_MS)
+            sim_fail (sim, "n%" PRIu32 " uses a time that is off by %" PRId64 " ms", process->slot, error);
+    }
+    return state != CLUSTER_TIME_RELOAD;
+}
+
+//  ------------------------------------------------------------------------------------------------
+//  Keys with a TTL
+
+static uint32_t
+s_key (const sim_t *sim, unsigned number, char text[24])
+{
+    snprintf (text, 24, "session%u", number);
+    return slot_partition (slot_of_key (bytes_str (text)), sim->plan.partitions);
+}
+
+//  Executes a request at one replica. Returns the number in its reply, or -1.
+static int64_t
+s_execute (process_t *process, op_t op, unsigned number, const options_t *options)
+{
+    char text[24];
+    actor_t *actor = &process->actors[s_key (process->sim, number, text) % process->actors_count];
+    bytes_t key = bytes_str (text);
+    value_t value = value_bytes (key);
+    buf_t request = BUF_INIT, out = BUF_INIT;
+    wire_begin (&request);
+    wire_request (&request, 1, op, bytes_str ("map"), &key, op == OP_PUT ? &value : NULL, options);
+    wire_begin (&out);
+    request_batch_t batch = { .moment = actor_moment (actor), .body_size = request.size };
+    mp_reader_t replies;
+    reply_t reply;
+    bool answered = wire_open (buf_bytes (&request), &batch.reader)
+                    && !storage_batch (actor->storage, &batch, &out, 1 << 20)
+                    && wire_open (buf_bytes (&out), &replies) && wire_next_reply (&replies, &reply) == WIRE_RECORD;
+    assert (answered);
+    int64_t result = reply.status == ZGRID_OK && reply.value.kind == VALUE_INT ? reply.value.integer : -1;
+    storage_settle (actor->storage, &batch, &out, process_local (process));
+    storage_flush (actor->storage, process_local (process));
+    disk_take (actor);
+    buf_clear (&request);
+    buf_clear (&out);
+    return result;
+}
+
+static void
+s_fill (sim_t *sim)
+{
+    const options_t options = { .given = OPT_px, .time = S_HOUR };
+    char text[24];
+    s_clocks.deadline = s_true_time (sim) + S_HOUR;
+    for (unsigned number = 0; number < S_KEYS; number++) {
+        node_id_t primary = check_newest (sim)->parts[s_key (sim, number, text)].primary;
+        s_execute (process_of (sim, primary), OP_PUT, number, &options);
+    }
+    quiet_run (sim, sim->now + 2 * SIM_SECOND);
+}
+
+//  Runs for that long, lets the cluster settle, and checks the deadline of every key on every replica.
+static void
+s_check_after (sim_t *sim, uint64_t seconds)
+{
+    const options_t options = { .given = OPT_read, .read = bytes_str ("stale") };
+    char why[300], text[24];
+    quiet_run (sim, sim->now + seconds * SIM_SECOND);
+    for (unsigned waited = 0; !sim->failed && !check_settled (sim, why, sizeof why); waited++) {
+        if (waited == 60)
+            sim_fail (sim, "the cluster does not settle: %.200s", why);
+        quiet_run (sim, sim->now + SIM_SECOND);
+    }
+    for (unsigned number = 0; number < S_KEYS && !sim->failed; number++) {
+        const part_t *row = &check_newest (sim)->parts[s_key (sim, number, text)];
+        for (unsigned at = 0; at < row->reps_count; at++) {
+            int64_t left = s_execute (process_of (sim, row->reps[at]), OP_TTL, number, &options);
+            int64_t expected = (int64_t) (s_clocks.deadline - s_true_time (sim));
+            if (llabs (left - expected) > S_SLACK_MS)
+                sim_fail (sim, "%s has a TTL of %" PRId64 " ms instead of %" PRId64, text, left, expected);
+        }
+    }
+}
+
+//  ------------------------------------------------------------------------------------------------
+//  Scenarios
+
+//  One machine's clock keeps changing, and any members restart, up to five seconds apart.
+static void
+s_random_restarts (sim_t *sim)
+{
+    static const int64_t errors[] = { 2 * S_HOUR, -2 * S_HOUR, 5000, -5000, 0 };
+    machine_t *machine = &s_clocks.machines[chance_below (&sim->chance, S_MEMBERS)];
+    for (unsigned step = 0; step < S_STEPS && !sim->failed; step++) {
+        uint32_t victims = chance_below (&sim->chance, 1 << S_MEMBERS);
+        uint64_t downtime = chance_below (&sim->chance, 20);
+        for (uint32_t slot = 0; slot < S_MEMBERS; slot++)
+            if (victims >> slot & 1)
+                process_kill (sim->at[slot],
+                              downtime * SIM_SECOND + chance_between (&sim->chance, 1000, 5 * SIM_SECOND));
+        machine->error = errors[chance_below (&sim->chance, sizeof errors / sizeof errors[0])];
+        s_check_after (sim, downtime + 7);
+    }
+}
+
+//  The slow clock is plausible, because its error is below the downtime. Only the third voter can tell.
+static void
+s_late_voter (sim_t *sim)
+{
+    for (uint32_t slot = 0; slot < S_MEMBERS; slot++)
+        process_kill (sim->at[slot], (slot == 2 ? 67 : 60) * SIM_SECOND);
+    s_clocks.machines[0].error = -30000;
+    s_check_after (sim, 70);
+}
+
+//  Without the third voter, the other two must still serve, and by the right one of their clocks.
+static void
+s_missing_voter (sim_t *sim)
+{
+    for (int64_t sign = -1; sign <= 1 && !sim->failed; sign += 2) {
+        for (uint32_t slot = 0; slot < S_MEMBERS; slot++)
+            process_kill (sim->at[slot], (slot == 2 ? 40 : 10) * SIM_SECOND);
+        s_clocks.machines[0].error = sign * 2 * S_HOUR;
+        quiet_run (sim, sim->now + 35 * SIM_SECOND);
+        for (uint32_t slot = 0; slot < 2; slot++)
+            if (!lease_is_current (&sim->at[slot]->lease, process_local (sim->at[slot])))
+                sim_fail (sim, "n%" PRIu32 " does not serve without the third voter", slot);
+        s_check_after (sim, 10);
+    }
+}
+
+//  A voter with a right clock stops, which leaves one right clock and one slow one.
+static void
+s_lost_voter (sim_t *sim)
+{
+    s_clocks.machines[0].error = -2 * S_HOUR;
+    process_kill (sim->at[1], 30 * SIM_SECOND);
+    s_check_after (sim, 35);
+}
+
+static const struct {
+    const char *rule;
+    void (*run) (sim_t *sim);
+    unsigned schedules;
+} s_scenarios[] = { { "clock_reload", s_random_restarts, S_SCHEDULES },
+                    { "clock_tie", s_late_voter, 1 },
+                    { "clock_tie_ends", s_missing_voter, 1 },
+                    { "clock_holdover", s_lost_voter, 1 } };
+#define S_SCENARIOS (sizeof s_scenarios / sizeof s_scenarios[0])
+
+static void
+s_play (void (*run) (sim_t *sim), unsigned seed, char *why, size_t size)
+{
+    static sim_t sim;
+    memset (&sim, 0, sizeof sim);
+    s_clocks.active = true;
+    quiet_plan (&sim, S_MEMBERS);
+    sim.chance.state += seed;
+    sim.plan.disks = true;
+    sim.plan.return_wait = 60000;
+    quiet_start (&sim);
+    if (quiet_settle (&sim, why, size)) {
+        why[0] = 0;
+        s_fill (&sim);
+        run (&sim);
+    }
+    if (sim.failed)
+        snprintf (why, size, "schedule %u: %.250s", seed, sim.why);
+    quiet_tear_down (&sim);
+    memset (&s_clocks, 0, sizeof s_clocks);
+}
+
+bool
+clock_scenario_run (const char *rule, char *why, size_t size)
+{
+    for (size_t at = 0; at < S_SCENARIOS; at++) {
+        if (strcmp (s_scenarios[at].rule, rule) != 0)
+            continue;
+        why[0] = 0;
+        for (unsigned seed = 0; seed < s_scenarios[at].schedules && !why[0]; seed++)
+            s_play (s_scenarios[at].run, seed, why, size);
+        return true;
+    }
+    return false;
+}
+
+bool
+clock_scenarios_run (void)
+{
+    bool right = true;
+    for (size_t at = 0; at < S_SCENARIOS; at++) {
+        char why[300] = "";
+        clock_scenario_run (s_scenarios[at].rule, why, sizeof why);
+        printf ("scenario %s: %s\n", s_scenarios[at].rule, why[0] ? why : "right");
+        right = right && !why[0];
+    }
+    return right;
+}
