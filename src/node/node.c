@@ -90,6 +90,7 @@ s_make_storage (zgrid_node_t *self, uint32_t index, const uint8_t *seed)
     if (node_has_gateway (self)) // A node that runs no scripts for Redis clients runs none for anyone
         config.scripts = primary_script_functions (&self->script_config);
     config.node_barrier = &self->barrier;
+    config.confirms_reads = strcmp (node_text (self, SETTING_cluster_read), "confirm") == 0;
     config.durable = (uint8_t) node_durable (self);
     config.member = node_has_disk (self) && node_has_peers (self);
     config.returns = self->disk.member;

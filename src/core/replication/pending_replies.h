@@ -12,6 +12,7 @@ typedef struct {
     uint32_t offset, end; // Position in the message
     uint32_t partition;   // Local index
     uint8_t kind;         // reply_dep_kind_t
+    bool confirms; // A read that must be confirmed even under the read lease
     uint64_t id;          // Request id
     uint64_t seq;         // Log entry that must be committed before the reply may be sent; 0: none
 } reply_dep_t;

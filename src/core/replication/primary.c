@@ -288,7 +288,8 @@ s_confirm_read (storage_t *self, reply_dep_t *mark, uint64_t now)
     partition_t *part = &self->partitions[mark->partition];
     if (!replica_lease (self, now))
         return false;
-    if (HOLDS (read_confirm, replica_reads_locally (self, part, now)))
+    bool has_successor = part->primary.others_count || part->standby || part->primary.move.state == MOVE_JOINT;
+    if (HOLDS (read_confirm, replica_reads_locally (self, part, now)) && !(mark->confirms && has_successor))
         return true;
     if (part->primary.confirmed_message != self->cluster.late_messages) {
         bool commits = replica_serves (self, part) && primary_logs_writes (&part->primary)
@@ -301,7 +302,7 @@ s_confirm_read (storage_t *self, reply_dep_t *mark, uint64_t now)
     return true;
 }
 
-//  Handles a message after the read lease has ended. Each read is confirmed, or replaced with TRYAGAIN.
+//  Handles a message whose reads cannot rely on the read lease. Each is confirmed, or replaced with TRYAGAIN.
 static void
 s_settle_late_reads (storage_t *self, buf_t *out, uint64_t now)
 {
@@ -339,7 +340,7 @@ storage_answers (storage_t *self, mp_reader_t records, uint64_t now)
 {
     request_t request;
     self->cluster.now = now;
-    if (self->cluster.ap)
+    if (self->cluster.ap || (self->config.confirms_reads && !self->cluster.alone))
         return false;
     while (wire_next_request (&records, &request) == WIRE_RECORD) {
         if (request.op == OP_WITH)
@@ -390,7 +391,7 @@ storage_settle (storage_t *self, request_batch_t *batch, buf_t *out, uint64_t no
     }
     if (LEFT_OUT (lease_after))
         now = batch->moment.now;
-    if (!replica_read_lease (self, now))
+    if (!replica_read_lease (self, now) || self->config.confirms_reads || cluster->halt)
         s_settle_late_reads (self, out, now);
     bool any = false;
     for (uint32_t index = 0; index < cluster->mark_count; index++) {

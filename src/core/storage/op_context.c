@@ -243,6 +243,16 @@ s_has_room (replication_t *cluster)
     return true;
 }
 
+//  Backups and watches follow the log instead of reading keys, and a barrier would hold up its own
+//  confirmation. While the disk takes no writes, s_confirm cannot serve the option, which must not be ignored.
+static bool
+s_needs_confirmation (const op_context_t *call)
+{
+    const storage_t *self = call->storage;
+    return (self->config.confirms_reads || (self->cluster.halt && s_option_is (call, "confirm")))
+           && !op_is_archive (call->request->op) && call->request->op != OP_POLL;
+}
+
 static void
 s_mark (op_context_t *call)
 {
@@ -269,6 +279,7 @@ s_mark (op_context_t *call)
         .end = (uint32_t) call->out->size,
         .partition = (uint32_t) (part - call->storage->partitions),
         .kind = (uint8_t) kind,
+        .confirms = s_needs_confirmation (call),
         .id = call->request->id,
         .seq = seq
     };

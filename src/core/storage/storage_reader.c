@@ -28,6 +28,7 @@ struct storage_reader {
     epoch_place_t *place;
     storage_t *storage; // Any of them, for what they have in common
     const lease_t *lease;
+    bool confirms_reads;
     uint64_t (*now) (void);
     uint32_t partitions;
     uint32_t map_size; // Of the name below; 0: none yet
@@ -49,6 +50,7 @@ storage_reader_new (storage_t *const *storages, uint32_t actors, uint32_t partit
     self->place = &epochs->places[place];
     self->storage = storages[0];
     self->lease = self->storage->lease;
+    self->confirms_reads = self->storage->config.confirms_reads;
     self->now = now;
     self->partitions = partitions;
     for (uint32_t partition = 0; partition < partitions; partition++) {
@@ -201,7 +203,7 @@ S_STEP bool
 s_lease_valid (const storage_reader_t *self, uint64_t generation)
 {
     return !self->lease || lease_is_forever (self->lease, generation)
-           || lease_covers_reads (self->lease, generation, self->now ());
+           || (!self->confirms_reads && lease_covers_reads (self->lease, generation, self->now ()));
 }
 
 void
