@@ -484,8 +484,8 @@ s_start_serving (zgrid_node_t *self)
         s_stop_all (self);
         if (status == ZGRID_TRYAGAIN) {
             if (!node_correct_load_time (self))
-            log_line (self->log, LEVEL_WARNING,
-                      "could not join or bootstrap a cluster; trying again with a new ID", NULL);
+                log_line (self->log, LEVEL_WARNING,
+                          "could not join or bootstrap a cluster; trying again with a new ID", NULL);
             until = actor_moment ().now + S_REBIND_MS;
         } else if (started || actor_moment ().now >= until)
             return status;

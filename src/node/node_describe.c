@@ -620,7 +620,7 @@ node_describe_cluster (void *arg, const beacon_question_t *question, buf_t *out)
         s_counters (self, question->cluster, question->links, out);
         return;
     }
-    wire_add_map (out, question->brief ? 14 : question->plan ? 33 : 32);
+    wire_add_map (out, question->brief ? 14 : question->plan ? 34 : 33);
     s_who (self, question, out);
     s_summary (self, question, out);
     if (question->brief)
@@ -636,4 +636,5 @@ node_describe_cluster (void *arg, const beacon_question_t *question, buf_t *out)
     s_table (view, out);
     s_unavailable (view, out);
     s_maps (view, out);
+    wire_add_named_uint (out, "time_ms", cluster_time_apply (&self->status.time, actor_moment ()).wall);
 }

@@ -183,7 +183,8 @@ node_gateway_config (const zgrid_node_t *self)
         .node = self->id,
         .run_id = self->gateway_own ? self->gateway_own->run_id : "",
         .endpoint_host = "", // Until node_attach_gateway
-        .started = actor_moment ().wall
+        .started = actor_moment ().wall,
+        .started_boot = actor_boot ()
     };
 }
 

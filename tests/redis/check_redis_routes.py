@@ -10,7 +10,7 @@ import os
 import re
 
 import servers
-from servers import PATIENCE, Wire, check, say
+from servers import Wire, check, log_in, say
 from cluster import zgp
 from secured import SecuredSite
 from wire import Error, plain, request
@@ -224,14 +224,6 @@ def fill_watched_entry(client):
     replies = pipeline(client, [["SET", "{0}old", value], ["MULTI"], ["EXPIRE", "{0}old", 1000],
                                 ["SET", "{0}new", value], ["EXEC"]])
     check(replies[-1] == [1, b"OK"], "a watch has made a transaction fail: %r" % (replies[-1],))
-
-
-def log_in(site, node):
-    with open(site.admin_key, encoding="ascii") as file:
-        login = dict(line.split() for line in file)
-    client = Wire((node.host, node.client_port), 30 * PATIENCE)
-    check(client.value("AUTH", login["user"], login["secret"]) == b"OK", "cannot log in")
-    return client
 
 
 def scenario():

@@ -38,6 +38,7 @@ EXTRA_DIST += tests/redis/random_groups.py tests/redis/queues/faststream_app.py
 REDIS_TESTS += tests/redis/check_redis_routers.py
 REDIS_TESTS += tests/redis/check_redis_bits.py tests/redis/check_redis_bit_failures.py
 REDIS_TESTS += tests/redis/check_redis_routes.py tests/redis/check_redis_script_pipelines.py
+REDIS_TESTS += tests/redis/check_redis_confirm.py tests/redis/check_redis_wrong_clock.py
 REDIS_TESTS += tests/redis/check_redis_tls.py
 REDIS_TESTS += tests/redis/check_redis_blocking.py tests/redis/check_redis_delivery.py tests/redis/check_redis_outage.py
 REDIS_TESTS += tests/redis/check_redis_waiters.py

@@ -158,3 +158,12 @@ def run(command, seconds=60, **others):
     check(done.returncode == 0, "%s fails (%d): %s" % (" ".join(command)[:120], done.returncode, text[-1500:]))
     say("%s: %.1f s" % (os.path.basename(command[0]), time.monotonic() - start))
     return text
+
+
+def log_in(site, node):
+    """Connects to a member of a SecuredSite as the administrator."""
+    with open(site.admin_key, encoding="ascii") as file:
+        login = dict(line.split() for line in file)
+    client = Wire((node.host, node.client_port), 30 * PATIENCE)
+    check(client.value("AUTH", login["user"], login["secret"]) == b"OK", "cannot log in")
+    return client

@@ -110,7 +110,8 @@ s_execute (process_t *process, op_t op, unsigned number, const options_t *option
     reply_t reply;
     bool answered = wire_open (buf_bytes (&request), &batch.reader)
                     && !storage_batch (actor->storage, &batch, &out, 1 << 20)
-                    && wire_open (buf_bytes (&out), &replies) && wire_next_reply (&replies, &reply) == WIRE_RECORD;
+                    && wire_open (buf_bytes (&out), &replies)
+                    && wire_next_reply (&replies, &reply) == WIRE_RECORD;
     assert (answered);
     int64_t result = reply.status == ZGRID_OK && reply.value.kind == VALUE_INT ? reply.value.integer : -1;
     storage_settle (actor->storage, &batch, &out, process_local (process));

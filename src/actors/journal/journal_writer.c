@@ -458,7 +458,8 @@ journal_writer_write (journal_writer_t *self, const bytes_t *parts, size_t count
     for (size_t at = 0; at < count; at++)
         size += parts[at].size;
     journal_outcome_t outcome = s_make_room (self, size);
-    return outcome == JOURNAL_WRITTEN ? s_append (self, parts, count, s_clock (self, actor_boot ())) : outcome;
+    return outcome == JOURNAL_WRITTEN ? s_append (self, parts, count, s_clock (self, actor_boot ()))
+                                      : outcome;
 }
 
 //  Not worth a new file.
@@ -799,12 +800,9 @@ journal_writer_cut_done (journal_writer_t *self)
 bool
 journal_part_seal (const journal_state_at_start_t *start, uint32_t place, uint64_t sound)
 {
-    const journal_writer_t writer = { .folder = start->folder,
-                                      .version = start->version,
-                                      .node = start->node,
-                                      .cluster = start->cluster,
-                                      .clock = start->clock,
-                                      .time = start->time };
+    const journal_writer_t writer = {
+        .folder = start->folder, .version = start->version, .node = start->node, .cluster = start->cluster
+    };
     uint64_t number = start->table.places[place].snapshot, offset = sound ? sound : JOURNAL_HEAD;
     char name[JOURNAL_NAME];
     journal_part_name (name, place, number);
@@ -813,7 +811,7 @@ journal_part_seal (const journal_state_at_start_t *start, uint32_t place, uint64
         return false;
     const journal_record_t whole = { .partition = (uint16_t) place, .what = JOURNAL_WHOLE };
     journal_block_t block = { .position = number << JOURNAL_SHIFT | offset,
-                              .clock = s_clock (&writer, actor_boot ()) };
+                              .clock = directory_clock_read (&start->clock, actor_boot ()) };
     buf_t record = BUF_INIT;
     journal_record_end (&record, journal_record_begin (&whole, &record));
     bytes_t bytes = buf_bytes (&record);

@@ -21,10 +21,22 @@
 #define MARKER "zgrid" UNFINISHED // Marks an incomplete backup in a directory that has its final name
 #define MANIFEST_MAX (256u << 20) // Bytes
 
+#define CLOCK_TOLERANCE_MS 1000 // A smaller difference may be the delay of the reply
+
+static int64_t s_clock_correction;
+
+void
+archive_follow_clock (json_t *cluster)
+{
+    int64_t time = json_integer_value (json_object_get (cluster, "time_ms"));
+    int64_t difference = time > 0 ? time - (int64_t) clocks_ms (CLOCK_REALTIME) : 0;
+    s_clock_correction = llabs (difference) > CLOCK_TOLERANCE_MS ? difference : 0;
+}
+
 uint64_t
 archive_now (void)
 {
-    return clocks_ms (CLOCK_REALTIME);
+    return clocks_ms (CLOCK_REALTIME) + (uint64_t) s_clock_correction;
 }
 
 const char *

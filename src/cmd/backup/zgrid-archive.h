@@ -10,6 +10,10 @@
 #define ARCHIVE_MANIFEST "manifest"
 #define ARCHIVE_PATH 4096
 
+//  Makes archive_now follow the cluster's time, by which the TTLs in a backup age. `cluster` is a fresh reply
+//  to CLUSTER, or NULL. Releases before 0.5 do not report their time.
+void
+    archive_follow_clock (json_t *cluster);
 //  The Unix time in milliseconds.
 uint64_t
     archive_now (void);

@@ -10,6 +10,7 @@
 #include <time.h>
 #include <zgrid_version.h>
 
+#include "host/clocks.h"
 #include "archive/archive_merge.h"
 #include "cluster/feature.h"
 #include "cluster/map_settings_text.h"
@@ -652,7 +653,7 @@ static bool
 s_write_manifest (backup_t *self)
 {
     buf_t file = BUF_INIT;
-    self->manifest.head.wall = archive_now ();
+    self->manifest.head.wall = clocks_ms (CLOCK_REALTIME); // Pruning compares it with this machine's clock
     archive_manifest_encode (&self->manifest, &file);
     bool good = !file.failed && archive_out_create (&self->out, ARCHIVE_MANIFEST)
                 && archive_out_write (&self->out, file.data, file.size) && archive_out_close (&self->out);
@@ -682,7 +683,7 @@ s_record_time (const backup_t *self, json_t *tree)
     //  A backup of one map must not silence the alert
     if (cluster_number (tree, "level") < 3 || self->manifest.map.size || self->degraded)
         return;
-    snprintf (seconds, sizeof seconds, "%" PRIu64, (uint64_t) self->manifest.head.wall / 1000);
+    snprintf (seconds, sizeof seconds, "%" PRIu64, archive_now () / 1000);
     if (cluster_order (self->tool, (const char *[]) { "backup", "done", seconds }, 3, &entry) != ZGRID_OK)
         terminal_printf (stderr,
                          "zgrid: the backup is complete, but the cluster did not record its time: %s\n",
@@ -824,14 +825,16 @@ command_backup (tool_t *tool)
     backup_t *self = calloc (1, sizeof *self);
     if (!self)
         return tool_fail (tool, ZGRID_NOMEM, NULL);
-    *self = (backup_t) { .tool = tool,
-                         .manifest = { .head = { .folder = s_random (), .wall = archive_now () },
-                                       .release = bytes_str (ZGRID_VERSION) } };
+    *self = (backup_t) {
+        .tool = tool, .manifest = { .head = { .folder = s_random () }, .release = bytes_str (ZGRID_VERSION) }
+    };
     if (tool->map_explicit)
         self->manifest.map = bytes_str (tool->map);
     int code = EXIT_USAGE;
     if (archive_out_begin (&self->out, tool, folder)) {
         json_t *tree = cluster_read (tool, &code), *maps = s_covered (self, json_object_get (tree, "maps"));
+        archive_follow_clock (tree);
+        self->manifest.head.wall = archive_now ();
         self->only_ap = tool->map_explicit
                         && strcmp (cluster_text (json_array_get (maps, 0), "mode"), "ap") == 0;
         if (tree)

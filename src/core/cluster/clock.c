@@ -84,7 +84,8 @@ s_choose_first (cluster_t *self, int64_t low, int64_t high)
         clock->quorum_at = self->now;
     if (load->reloads) // It has made this choice before it reloaded
         clock->agreed = load->offset;
-    else if (HOLDS (clock_tie, s_is_within (low, high, S_AGREE_MS) || self->now - clock->quorum_at >= S_TIE_MS))
+    else if (HOLDS (clock_tie,
+                    s_is_within (low, high, S_AGREE_MS) || self->now - clock->quorum_at >= S_TIE_MS))
         //  The earlier time expires nothing early, but it cannot be right if it precedes the last write.
         clock->agreed = self->now + (uint64_t) low >= load->last_write ? low : high;
     else

@@ -47,7 +47,7 @@ typedef struct {
 typedef enum {
     CLUSTER_TIME_UNKNOWN, // The member must not use its data yet
     CLUSTER_TIME_KNOWN,
-    CLUSTER_TIME_RELOAD // Its data was loaded by a wrong clock, so it must start again with the cluster's time
+    CLUSTER_TIME_RELOAD // Its data was loaded by a wrong clock, so it must load it again
 } cluster_time_state_t;
 
 typedef struct {

@@ -288,7 +288,8 @@ s_confirm_read (storage_t *self, reply_dep_t *mark, uint64_t now)
     partition_t *part = &self->partitions[mark->partition];
     if (!replica_lease (self, now))
         return false;
-    bool has_successor = part->primary.others_count || part->standby || part->primary.move.state == MOVE_JOINT;
+    bool has_successor = part->primary.others_count || part->standby
+                         || part->primary.move.state == MOVE_JOINT;
     if (HOLDS (read_confirm, replica_reads_locally (self, part, now)) && !(mark->confirms && has_successor))
         return true;
     if (part->primary.confirmed_message != self->cluster.late_messages) {

@@ -244,7 +244,7 @@ s_has_room (replication_t *cluster)
 }
 
 //  Backups and watches follow the log instead of reading keys, and a barrier would hold up its own
-//  confirmation. While the disk takes no writes, s_confirm cannot serve the option, which must not be ignored.
+//  confirmation. While the disk takes no writes, s_confirm cannot honor the option.
 static bool
 s_needs_confirmation (const op_context_t *call)
 {

@@ -6,6 +6,7 @@
 #define S_HOUR 3600000
 
 static grid_t s_grid;
+static int64_t s_errors[5];
 
 static void
 s_setup (void)
@@ -24,12 +25,14 @@ static void
 s_set (unsigned node, int64_t wrong)
 {
     uint64_t wall = UINT64_C (1700000000000) + s_grid.now + (uint64_t) wrong;
+    s_errors[node] = wrong;
     cluster_clock (s_grid.nodes[node].cluster, s_grid.now, wall);
 }
 
 static int64_t
 s_skew (unsigned node)
 {
+    s_set (node, s_errors[node]); // A beacon passes its clocks in every turn
     return cluster_skew (s_grid.nodes[node].cluster);
 }
 
@@ -47,7 +50,7 @@ TEST (one_wrong_clock_of_many_is_found_by_its_node_alone)
 {
     grid_begin (&s_grid, 5);
     for (unsigned node = 0; node < 5; node++) // Releases that do not tell theirs: nobody can say
-        s_expect (node, 0);
+        ck_assert_int_eq (cluster_skew (s_grid.nodes[node].cluster), 0);
     for (unsigned node = 0; node < 5; node++)
         s_set (node, 0);
     for (unsigned wrong = 0; wrong < 5; wrong++) {

@@ -11,7 +11,9 @@
 static uint64_t
 s_downtime (bool trusts_cluster, int own, int cluster)
 {
-    directory_clock_t clock = { .stopped_at = S_STOPPED_AT, .last_write = S_LAST_WRITE, .trusts_cluster = trusts_cluster };
+    directory_clock_t clock = { .stopped_at = S_STOPPED_AT,
+                                .last_write = S_LAST_WRITE,
+                                .trusts_cluster = trusts_cluster };
     directory_clock_resume (&clock, S_BOOT, S_LAST_WRITE + (uint64_t) own, S_LAST_WRITE + (uint64_t) cluster);
     return directory_clock_read (&clock, S_BOOT) - S_STOPPED_AT;
 }

@@ -12,6 +12,7 @@ static const info_gateway_t s_gateway = { .version = "9.9",
                                           .port = 6380,
                                           .wall = 90061000,
                                           .started = 1000,
+                                          .uptime = 90060000,
                                           .stats = { .connections = 3, .errors = 2 } };
 
 static const char *

@@ -130,6 +130,8 @@ s_fill (const redis_request_t *request, info_gateway_t *about)
     about->waiting = gateway->waiting;
     about->wall = (int64_t) request_moment (request).wall;
     about->started = config->started;
+    about->uptime = request_moment (request).now
+                    - sooner (config->started_boot, request_moment (request).now);
     about->memory_limit = s_memory_limit (gateway);
     about->connections_max = config->connections_max;
     about->persists = strcmp (gateway_setting (gateway, "appendonly", room), "yes") == 0;

@@ -153,9 +153,7 @@ s_ratio (uint64_t part, uint64_t whole)
 static void
 s_server (const info_facts_t *facts, const info_gateway_t *gateway, buf_t *out)
 {
-    uint64_t seconds = (uint64_t) gateway->wall > gateway->started
-                           ? ((uint64_t) gateway->wall - gateway->started) / 1000
-                           : 0;
+    uint64_t seconds = gateway->uptime / 1000;
     LINE ("redis_version:" INFO_VERSION);
     LINE ("redis_git_sha1:00000000");
     LINE ("redis_git_dirty:0");

@@ -65,6 +65,7 @@ typedef struct {
     uint32_t port;
     int64_t wall;     // Milliseconds since 1970
     uint64_t started; // The same
+    uint64_t uptime;  // Milliseconds
     gateway_stats_t stats;
     uint64_t memory_limit, connections_max, blocked;
     uint64_t names[SUBSCRIPTION_KINDS]; // Subscribed channels and patterns

@@ -57,6 +57,7 @@ typedef struct {
     uint32_t port;
     uint32_t cluster_port;        // With REDIRECT_AUTO: all who come to it are cluster clients; 0: none
     uint64_t started;             // timestamps_t.wall
+    uint64_t started_boot;        // The same moment on the boot clock
     uint8_t seed[HASH_SEED_SIZE]; // Random
     void (*execute) (struct request *request);  // commands_execute
     const struct interpreter_port *interpreter; // NULL: only the scripts of usual locks are known
