@@ -131,7 +131,7 @@ groups:
       - alert: ZgridFault
         #  <!-- table otherfaults -->
         expr: >-
-          max by (job, name) (zgrid_findings{name=~"slow|memory missing|few members|restoring|another cluster|memory.limit|memory.entries|map full|limits.maps|no memory|copy refused|clock|unreached|min_sync|slow disk|damaged|certificate expired"}) > 0
+          max by (job, name) (zgrid_findings{name=~"slow|memory missing|few members|restoring|another cluster|memory.limit|memory.entries|map full|limits.maps|no memory|copy refused|clock|unreached|min_sync|slow disk|damaged|locked keys|certificate expired"}) > 0
         #  <!-- end of table -->
         for: 15m
         labels: {severity: warning}

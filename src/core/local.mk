@@ -51,6 +51,8 @@ libzgrid_core_la_SOURCES += src/core/storage/intent_waiters.c src/core/storage/i
 libzgrid_core_la_SOURCES += src/core/storage/tickets.c src/core/storage/tickets.h
 libzgrid_core_la_SOURCES += src/core/storage/resume.c
 libzgrid_core_la_SOURCES += src/core/storage/write_set.c src/core/storage/write_set.h
+libzgrid_core_la_SOURCES += src/core/storage/min_sync.c src/core/storage/min_sync.h
+libzgrid_core_la_SOURCES += src/core/storage/intent_monitor.c src/core/storage/intent_monitor.h
 libzgrid_core_la_SOURCES += src/core/storage/lock_index.c src/core/storage/lock_index.h
 libzgrid_core_la_SOURCES += src/core/http/overview.c src/core/http/overview.h \
     src/core/router/watch_monitor.c src/core/router/watch_monitor.h src/core/stats/queue_flow.c \

@@ -184,7 +184,6 @@ s_start_router (zgrid_node_t *self, uint32_t index)
         .batch_max = settings_uint (self->settings, SETTING_limits_batch_records),
         .value_max = settings_uint (self->settings, SETTING_limits_value_max),
         .slow_ms = (settings_uint (self->settings, SETTING_stats_slow) + 999) / 1000,
-        .resolves = first && !has_gateway && (node_has_peers (self) || node_has_disk (self)),
         .queue_max = S_QUEUE_MAX,
         .node = self->id,
         .lease = &self->lease,
@@ -197,7 +196,7 @@ s_start_router (zgrid_node_t *self, uint32_t index)
         .describe_replay = node_describe_replay,
         .describe_arg = self,
         .info = &self->info,
-        .logger = node_log_fn (self)
+        .logger = node_log_fn (self),
     };
     args.client_socket.subs = &self->subs;
     args.client_socket.redis = node_shares_redis (self) ? &self->redis_clients : NULL;

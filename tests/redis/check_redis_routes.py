@@ -1,10 +1,13 @@
 #!/usr/bin/python3 -B
 """check_redis_routes: every writing command has the same reply and effect alone, in MULTI, and in a script at the primary or on
-a gateway, within one partition and across several. One that exceeds a limit changes nothing.
+a gateway, within one partition and across several. One that exceeds a limit changes nothing, and none is
+acknowledged below min_sync.
 
 SPDX-License-Identifier: MPL-2.0
 """
 import collections
+import concurrent.futures
+import contextlib
 import itertools
 import os
 import re
@@ -226,6 +229,26 @@ def fill_watched_entry(client):
     check(replies[-1] == [1, b"OK"], "a watch has made a transaction fail: %r" % (replies[-1],))
 
 
+def fall_below_min_sync():
+    """With three replicas and min_sync 3, every write needs the silent member. All begin before its silence is noticed."""
+    commands = [line.split() for line in ("INCR $number", "MSETNX $new a $new2 b", "RENAME $list $text", "HSET $hash c 3",
+                                          "LMOVE $list $list2 LEFT RIGHT", "BRPOP $list 1", "XACK $stream busy 1-1",
+                                          "SUNIONSTORE $set $set $set2", "PFMERGE $visitors $visitors2")]
+    with SecuredSite(copies=3, profile="lan", sets={"cluster.detection": 2000}) as site, contextlib.ExitStack() as stack:
+        site.serve()
+        trials = [Trial(stack.enter_context(log_in(site, site.living[0])), command, route)
+                  for command in commands for route in ROUTES]
+        site.admin("map", "default", "min_sync", "3")
+        site.wait_settled(3)
+        site.living[-1].pause()
+        with concurrent.futures.ThreadPoolExecutor(len(trials)) as threads:
+            replies = list(threads.map(Trial.run, trials))
+        #  A blocking pop may also time out.
+        wrong = [(trial.command, trial.route, reply) for trial, reply in zip(trials, replies)
+                 if reply is not None and not isinstance(reply, Error)]
+        check(not wrong, "acknowledged below min_sync: %s" % wrong)
+
+
 def scenario():
     check_that_all_are_listed()
     with SecuredSite(sets={"limits.value_max": VALUE_MAX, "storage.sync": "second", "storage.log_bytes": "64MiB"}) as site:
@@ -244,6 +267,7 @@ def scenario():
             reach_limit(client)
             exceed_limits(client)
     fail_to_store()
+    fall_below_min_sync()
 
 
 servers.cluster.main("commands by every route", scenario)

@@ -18,7 +18,7 @@ for rule in $($sim --list); do
         read_lease_level) side=--levels ;;
         run_* | read_lease* | read_confirm | renewal_* | standby_lease) side=--pipelines ;;
         joined_*) side=--joined ;;
-        outcome*) side=--transact ;;
+        outcome* | min_sync_*) side=--transact ;;
         vote_synced | ack_synced | start_* | learner_synced | cut_co* | doubts | ahead_*) side=--disks ;;
         cut_* | read_synced | copy_kept | doubts_* | numbers_jump | damage_* | adopted_*) side=--mishaps ;;
         removal_proven | second_opinion | resign_* | quarantine* | relay) side=--partial ;;

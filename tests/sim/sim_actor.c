@@ -7,6 +7,7 @@
 #include "base/fault_rules.h"
 #include "sim_parked.h"
 #include "wire/status.h"
+#include "sim_intents.h"
 
 #define S_WALL UINT64_C (1700000000000)
 #define S_REPLY_MAX (4u << 20)
@@ -237,6 +238,7 @@ s_take (actor_t *self, const event_t *item)
     switch ((item_t) item->kind) {
         case ITEM_PEER:
             storage_peer (self->storage, event_body (item), local);
+            transact_side_observe (self);
             break;
         case ITEM_VIEW:
             if (!self->view || item->view->version > self->view->version) {
@@ -318,6 +320,7 @@ s_end_turn (actor_t *self)
     storage_flush (self->storage, local);
     uint64_t polls = storage_answer_polls (self->storage, local);
     next = polls < next ? polls : next;
+    next = sooner (next, intents_side_turn (self, local));
     disk_take (self);
     disk_probe (self);
     if (next == 0 || disk_cut_on (self))

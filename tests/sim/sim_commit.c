@@ -21,7 +21,7 @@
 #define S_CALM_ROUNDS 24   // Operations of those with transactions after the faults, which leave little done
 #define S_KEYS 5
 #define S_ROUNDS 25
-#define S_ASKS 32                   // Requests of one gateway that are under way
+#define S_ASKS 256                  // Requests of one gateway that are under way
 #define S_DEADLINE (5 * SIM_SECOND) // A refused request is repeated for so long,
 #define S_LOST (8 * SIM_SECOND)     // and one without an answer given up
 
@@ -372,8 +372,9 @@ s_tidy (s_gateway_t *self)
         s_judge (self);
     if (!self->commit || !commit_is_over (self->commit))
         return;
-    if (commit_is_troubled (self->commit))
-        resolver_wake (self->resolver, s_now (self));
+    bytes_t key;
+    for (uint32_t position = 0; commit_next_leftover (self->commit, &position, &key);)
+        resolver_add (self->resolver, key, true);
     commit_destroy (&self->commit);
 }
 
@@ -480,7 +481,8 @@ s_arrive (s_gateway_t *self)
     self->start = ++sim->commits->last_start;
     self->resolver = resolver_new (s_ask_for_resolver, s_is_gone, self);
     assert (self->resolver);
-    resolver_wake (self->resolver, s_now (self));
+    if (sim->seed % 2) // In the other schedules, only the primaries find what a gateway has left behind
+        resolver_scan (self->resolver, s_now (self));
 }
 
 static void

@@ -191,7 +191,7 @@ s_on_reply (sim_t *sim, event_t *event)
     else {
         buf_reset (&ask->body);
         self->successes = 0;
-        committer_set_view (self->committer, self->process->view, true, now);
+        committer_set_view (self->committer, self->process->view);
         committer_reply (self->committer, ask->tag,
                          is_refused ? &(reply_t) { .status = ZGRID_TIMEOUT } : &reply, now);
         sim->totals.commits_joined += self->successes > 1;
@@ -363,7 +363,7 @@ s_on_step (sim_t *sim, event_t *event)
     if (!self->process || self->process->paused_until > sim->now)
         return;
     uint64_t now = process_local (self->process);
-    committer_set_view (self->committer, self->process->view, true, now);
+    committer_set_view (self->committer, self->process->view);
     committer_turn (self->committer, now);
     if (sim->faults_on && (committer_is_idle (self->committer) || chance_of (&side->chance, 0.1)))
         s_submit_burst (self);

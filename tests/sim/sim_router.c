@@ -9,6 +9,7 @@
 #include "sim_joined.h"
 #include "wire/status.h"
 #include "sim_pipeline.h"
+#include "sim_intents.h"
 
 //  ------------------------------------------------------------------------------------------------
 //  What it asks for
@@ -221,7 +222,7 @@ router_learn (process_t *self, const view_t *view)
     view_t *copy = view_copy (view);
     assert (copy);
     forward_set_view (self->forward, &copy);
-    transact_follow_view (self->transact, process_local (self));
+    transact_follow_view (self->transact);
     s_turn (self);
 }
 
@@ -262,6 +263,19 @@ router_on_request (sim_t *sim, event_t *event)
     network_arrived (sim, event);
     if (self)
         router_submit (self, event->route.client, event_body (event));
+    event_free (event);
+}
+
+void
+router_on_intents (sim_t *sim, event_t *event)
+{
+    process_t *self = sim->processes[event->process];
+    if (self->alive) {
+        if (process_defer (self, event))
+            return;
+        transact_resolve (self->transact, event_body (event));
+        s_turn (self);
+    }
     event_free (event);
 }
 
@@ -319,8 +333,7 @@ router_start (process_t *self)
                                                   .partitions = self->sim->plan.partitions,
                                                   .start = &self->commit_start,
                                                   .random = (uint64_t) (self->index + 1) << 32 },
-                                   .value_max = 1U << 20,
-                                   .resolves = self->sim->plan.transacts || self->sim->plan.joined };
+                                   .value_max = 1U << 20 };
     self->transact = transact_new (&transact, self->forward);
     assert (self->forward && self->transact);
 }

@@ -8,6 +8,7 @@
 #include "sim_health.h"
 #include "sim_joined.h"
 #include "sim_pipeline.h"
+#include "sim_intents.h"
 
 #define S_PATIENCE (60 * SIM_SECOND) // After the faults, until everything must be well
 #define S_BACKUP_AGE 3600000         // Milliseconds between the foundings of the two clusters
@@ -106,6 +107,7 @@ s_on_look (sim_t *sim, event_t *event)
                      && joined_side_settled (sim, run->missing, sizeof run->missing)
                      && lock_side_settled (sim, run->missing, sizeof run->missing)
                      && commit_side_settled (sim, run->missing, sizeof run->missing)
+                     && intents_side_settled (sim, run->missing, sizeof run->missing)
                      && watch_side_settled (sim, run->missing, sizeof run->missing)
                      && collection_side_settled (sim, run->missing, sizeof run->missing)
                      && backup_side_settled (sim, run->missing, sizeof run->missing)) {

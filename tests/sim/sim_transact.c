@@ -1,6 +1,7 @@
 //  sim_transact: clients that send each TRANSACT to several members at once, repeat it until it is answered,
 //  and repeat it again long afterwards. Only its owner writes a client's keys, so every outcome and every
 //  read can be predicted. All clients sometimes write one further key, so that they conflict.
+//  In every third schedule the map has min_sync 2, and acknowledged values must have reached a second member.
 //  SPDX-License-Identifier: MPL-2.0
 #include <assert.h>
 #include <inttypes.h>
@@ -9,6 +10,8 @@
 
 #include "sim.h"
 #include "wire/status.h"
+#include "sim_intents.h"
+#include "storage/map.h"
 
 #define S_CLIENTS 3
 #define S_KEYS 3  // Of a client. The last one is its flag, which is stored and deleted in turn
@@ -29,6 +32,7 @@ typedef struct {
     buf_t body;  // The present request; empty once it is answered
     uint64_t resend_at;
     bool reads;
+    bool is_strict;          // All members knew of min_sync 2 when the present request began
     s_state_t state, next;   // Before and after the present write
     bool in_doubt;           // The session has expired, so the next read has to tell which of the two holds
     uint8_t expected[S_IDS]; // The status of each write, plus 1
@@ -38,6 +42,7 @@ typedef struct {
 struct transact_side {
     chance_t chance;
     s_client_t clients[S_CLIENTS];
+    uint64_t replicated[SIM_PARTITIONS_MAX]; // The last log entry that a backup or learner has ever had
 };
 
 static void
@@ -57,6 +62,77 @@ s_on_late (sim_t *sim, event_t *event)
     if (sim->faults_on)
         s_send (sim, event->number, event_body (event));
     event_free (event);
+}
+
+//  ------------------------------------------------------------------------------------------------
+//  min_sync
+
+static bool
+s_is_strict (const view_t *view)
+{
+    return view && view_map (view, bytes_str (S_MAP))->min_sync > 1;
+}
+
+static bool
+s_is_strict_everywhere (sim_t *sim)
+{
+    bool is_strict = s_is_strict (check_newest (sim));
+    for (uint32_t slot = 0; slot < sim->plan.slots; slot++) {
+        const process_t *process = process_at (sim, slot);
+        for (uint32_t at = 0; process && at < process->actors_count; at++)
+            is_strict = is_strict && s_is_strict (process->actors[at].view)
+                        && s_is_strict (forward_view (process->forward));
+    }
+    return is_strict;
+}
+
+static void
+s_declare_min_sync (sim_t *sim)
+{
+    if (sim->seed % 3 || sim->plan.copies < 2 || sim->plan.partial || s_is_strict (check_newest (sim)))
+        return;
+    process_t *via = process_at (sim, chance_below (&sim->transacts->chance, sim->plan.slots));
+    bytes_t words[] = { bytes_str ("map"), bytes_str (S_MAP), bytes_str ("min_sync"), bytes_str ("2") };
+    if (via && process_is_up (via))
+        process_admin (via, words, 4);
+}
+
+void
+transact_side_observe (const actor_t *actor)
+{
+    transact_side_t *side = actor->process->sim->transacts;
+    for (uint32_t local = 0; side && local < actor->storage->local_partitions; local++) {
+        const partition_t *part = &actor->storage->partitions[local];
+        if ((part->role == ROLE_BACKUP || part->role == ROLE_LEARNER)
+            && part->sequence > side->replicated[part->id])
+            side->replicated[part->id] = part->sequence;
+    }
+}
+
+//  Only committed entries count, because a deposed primary may have executed the same part.
+static void
+s_check_replicated (sim_t *sim, storage_t *storage, bytes_t key)
+{
+    map_t *map = map_find (storage, bytes_str (S_MAP));
+    for (uint32_t local = 0; map && local < storage->local_partitions; local++) {
+        const partition_t *part = &storage->partitions[local];
+        store_t *store = part->role == ROLE_PRIMARY ? map_store (map, local) : NULL;
+        const entry_t *entry = store ? store_find (store, hash_key (&storage->secret, key), key).entry : NULL;
+        if (entry && entry_version (entry) <= part->commit
+            && entry_version (entry) > sim->transacts->replicated[part->id])
+            sim_fail (sim, "transact: %.*s is acknowledged with one replica despite min_sync 2",
+                      (int) key.size, key.data);
+    }
+}
+
+static void
+s_check_min_sync (sim_t *sim, bytes_t key)
+{
+    for (uint32_t slot = 0; slot < sim->plan.slots; slot++) {
+        process_t *process = process_at (sim, slot);
+        for (uint32_t at = 0; process && at < process->actors_count; at++)
+            s_check_replicated (sim, process->actors[at].storage, key);
+    }
 }
 
 //  ------------------------------------------------------------------------------------------------
@@ -124,6 +200,8 @@ s_begin (sim_t *sim, s_client_t *self)
 {
     chance_t *chance = &sim->transacts->chance;
     buf_t tree = BUF_INIT;
+    s_declare_min_sync (sim);
+    self->is_strict = s_is_strict_everywhere (sim);
     self->id++;
     self->reads = !sim->faults_on || self->in_doubt || chance_of (chance, 0.4);
     wire_add_array (&tree, 2);
@@ -213,6 +291,9 @@ s_on_written (sim_t *sim, s_client_t *self, const reply_t *reply, bool present)
         sim_fail (sim, "transact: request %" PRIu64 " of client %" PRIu32 " got %s", reply->id, self->index,
                   status_name ((int) reply->status));
     else if (present) {
+        char text[32];
+        for (uint32_t at = 0; self->is_strict && reply->status == ZGRID_OK && at < S_KEYS; at++)
+            s_check_min_sync (sim, s_key (self, at, text));
         self->state = self->next;
         sim->totals.transacts++;
     } else

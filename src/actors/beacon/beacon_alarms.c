@@ -33,6 +33,14 @@ s_sum (beacon_t *self)
     for (unsigned at = 0; at < ALARM_COUNT; at++)
         if (alarms->own.list[at].count)
             alarm_add (&alarms->sum.list[at], &alarms->own.list[at]);
+    //  The oldest lock matters, not the one that was reported last.
+    alarm_t *oldest = &alarms->sum.list[FINDING_LOCKED_KEYS - ALARM_FIRST];
+    for (uint32_t actor = 0; actor < self->actors; actor++) {
+        alarm_t lock = alarms->actors[actor].list[FINDING_LOCKED_KEYS - ALARM_FIRST];
+        lock.count = oldest->count;
+        if (lock.stands && lock.number > oldest->number)
+            *oldest = lock;
+    }
 }
 
 void
@@ -203,6 +211,9 @@ s_wording (finding_kind_t kind)
                                "detail" };
     if (kind == FINDING_CLOCK)
         return (s_wording_t) { "the clock is wrong", "the clock is correct again", "how" };
+    if (kind == FINDING_LOCKED_KEYS)
+        return (s_wording_t) { "a transaction keeps keys locked", "no transaction keeps keys locked any more",
+                               "intent" };
     if (kind == FINDING_CERTIFICATE_INVALID)
         return (s_wording_t) { "a TLS certificate is not valid", "all TLS certificates are valid again",
                                "detail" };

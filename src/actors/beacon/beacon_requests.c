@@ -301,6 +301,9 @@ beacon_receive_inner (beacon_t *self)
             message.number = message.number * NODE_ROUTERS_MAX + (message.index - NODE_MSG_ROUTER);
             s_record (self, &message);
             break;
+        case NODE_MSG_INTENTS:
+            beacon_send_inner (self, &self->inners[self->actors + message.index % self->routers], &message);
+            break;
         case NODE_MSG_ALARMS:
             beacon_receive_alarms (self, message.index, message.record);
             break;

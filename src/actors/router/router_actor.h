@@ -26,7 +26,6 @@ typedef struct {
     uint64_t batch_max;
     uint64_t value_max;
     uint64_t slow_ms; // Forwarded requests that take this long are logged; 0: none is
-    bool resolves; // It looks for abandoned transactions when the members change, because no gateway does
     uint32_t queue_max; // Most messages queued for one storage actor, or for the pubsub actor
     node_id_t node; // This member
     const lease_t *lease; // Its lease; NULL: it is never isolated

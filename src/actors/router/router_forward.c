@@ -96,7 +96,7 @@ s_receive_view (router_t *self, const node_msg_t *message)
     owner_connections_set_view (self->owners, forward_view (self->forward), view);
     beacon_link_confirm_view (&self->beacon, view->version);
     forward_set_view (self->forward, &view);
-    transact_follow_view (self->transact, self->now);
+    transact_follow_view (self->transact);
 }
 
 static void
@@ -125,6 +125,8 @@ router_receive_beacon (router_t *self)
         forward_give (self->forward, message.number, message.record, self->now);
     else if (message.kind == NODE_MSG_EVENTS)
         s_receive_events (self, &message);
+    else if (message.kind == NODE_MSG_INTENTS)
+        transact_resolve (self->transact, message.record);
     return true;
 }
 
@@ -226,8 +228,7 @@ s_make_transact (const router_t *self, const router_actor_args_t *given)
                        .queued_ms = given->queued_ms,
                        .locks = gateways ? &gateways->locks : NULL,
                        .locks_linger = gateways ? given->gateway->config.deadline : 0 },
-        .value_max = given->value_max,
-        .resolves = given->resolves
+        .value_max = given->value_max
     };
     uint64_t *random = &config.committer.random;
     if (!self->forward || getrandom (random, sizeof *random, 0) != (ssize_t) sizeof *random)

@@ -19,6 +19,7 @@ typedef enum {
     NODE_MSG_MOVED,     // From a storage actor: the state of a migration (migration.h)
     NODE_MSG_EVENTS,    // To the router and the pubsub actor: events
     NODE_MSG_ALARMS,    // From a storage actor: its alarms (alarms_encode), in `record`
+    NODE_MSG_INTENTS,   // From a storage actor, and on to a router: abandoned intents, in `record`
     NODE_MSG_OFFER,     // To a storage actor: storage_offer
     NODE_MSG_APPLIED,   // From a storage actor or router: it has applied the view with version `number`
     NODE_MSG_SIZES,     // From a storage actor: storage_encode_sizes, in `record`

@@ -9,6 +9,7 @@
 #include "actors/runtime/bind.h"
 #include "host/context.h"
 #include "base/mem.h"
+#include "storage/intent_monitor.h"
 
 #define S_DATA_BYTES (512u << 20) // Of incomplete messages of other storage actors, all together
 #define S_HEADERS 64              // Of the frames of a message
@@ -213,6 +214,21 @@ cluster_link_report_moves (cluster_link_t *self, storage_t *storage, uint64_t no
     self->telling = count > 0;
     self->tell_at = now + S_TELL_MS;
     return self->telling ? S_TELL_MS : UINT64_MAX;
+}
+
+uint64_t
+cluster_link_report_intents (cluster_link_t *self, storage_t *storage, uint64_t now)
+{
+    buf_t report = BUF_INIT;
+    uint64_t next = intent_monitor_turn (storage, now, &report);
+    if (report.size) { // If the message is lost, the intents are reported again
+        node_msg_t message = { .kind = NODE_MSG_INTENTS,
+                               .index = self->index,
+                               .record = buf_bytes (&report) };
+        (void) node_msg_send (self->beacon.socket, NULL, &message);
+        buf_clear (&report);
+    }
+    return next;
 }
 
 uint64_t

@@ -45,6 +45,10 @@ struct alarms;
 uint64_t
     cluster_link_report_alarms (cluster_link_t *self, struct alarms *alarms, uint64_t now);
 
+//  Passes abandoned intents to a router's resolver. Returns the milliseconds until the next call.
+uint64_t
+    cluster_link_report_intents (cluster_link_t *self, storage_t *storage, uint64_t now);
+
 //  Reports the sizes of the replicas to the beacon when they have changed. It needs no timer, because
 //  replication wakes the actor several times per second.
 void

@@ -88,6 +88,7 @@ storage_actor_turn_cluster (storage_actor_t *self, uint64_t now)
     next = sooner (next, storage_answer_polls (self->storage, now));
     next = sooner (next, cluster_link_turn (self->cluster_link, now));
     next = sooner (next, cluster_link_report_moves (self->cluster_link, self->storage, now));
+    next = sooner (next, cluster_link_report_intents (self->cluster_link, self->storage, now));
     next = sooner (next,
                    cluster_link_report_alarms (self->cluster_link, storage_alarms (self->storage), now));
     cluster_link_report_sizes (self->cluster_link, self->storage, now);

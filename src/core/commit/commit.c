@@ -52,6 +52,9 @@ struct commit {
     bool partial; // Otherwise, a record has failed after the decision
     buf_t keys;   // Of all intents, encoded
     buf_t first, value, intent;
+    buf_t strictest_map; // The written map with the largest min_sync; empty if that is 1
+    buf_t conditions;    // For s_with_min_sync
+    bool is_unconfirmed; // It has committed, but a part may have fewer replicas than min_sync requires
 };
 
 //  ------------------------------------------------------------------------------------------------
@@ -187,6 +190,19 @@ s_listed_parts (const commit_t *self, const commit_part_t *part)
     return s_list (self->parts.count, &self->keys);
 }
 
+//  Adds a condition that always holds, but makes the part's primary apply the min_sync of the strictest map,
+//  even if the part has no key in that map. Check self->conditions.failed afterward.
+static intent_list_t
+s_with_min_sync (commit_t *self, const commit_part_t *part, intent_list_t conditions)
+{
+    if (!self->strictest_map.size)
+        return conditions;
+    buf_reset (&self->conditions);
+    buf_add (&self->conditions, conditions.bytes.data, conditions.bytes.size);
+    intent_add_condition (&self->conditions, buf_bytes (&self->strictest_map), bytes_str (part->key), 0);
+    return s_list (conditions.count + 1, &self->conditions);
+}
+
 static void
 s_prepare (commit_t *self, commit_part_t *part)
 {
@@ -199,7 +215,9 @@ s_prepare (commit_t *self, commit_part_t *part)
                         .conditions = conditions,
                         .records = s_list (part->records_count, &part->records) };
     self->asked++;
-    if (!s_exec (self, part, &intent, &none, &conditions, &takeover))
+    if (part == self->parts.items)
+        conditions = s_with_min_sync (self, part, conditions);
+    if (self->conditions.failed || !s_exec (self, part, &intent, &none, &conditions, &takeover))
         self->status = ZGRID_NOMEM;
 }
 
@@ -210,8 +228,9 @@ s_commit (commit_t *self)
     intent_under_t under = { bytes_str (home->key), home->version };
     intent_list_t records = s_list (home->records_count, &home->records);
     intent_t intent = { .state = INTENT_COMMITTED, .parts = s_list (self->parts.count, &self->keys) };
+    intent_list_t conditions = s_with_min_sync (self, home, (intent_list_t) { 0 });
     self->phase = S_COMMITTING;
-    if (!s_exec (self, home, &intent, &under, NULL, &records))
+    if (self->conditions.failed || !s_exec (self, home, &intent, &under, &conditions, &records))
         self->status = ZGRID_NOMEM;
 }
 
@@ -296,20 +315,26 @@ s_record (commit_t *self)
 
 //  Sends each part a condition on one of its keys, which is answered once that key is no longer locked. Reads
 //  of single keys would wait for the lock themselves, but SCAN and SIZE would not.
+//  The replies also confirm min_sync, for which the home is asked too.
 static void
 s_await (commit_t *self)
 {
-    request_t record;
+    bool is_strict = self->strictest_map.size != 0;
     self->phase = S_AWAITING;
-    for (const commit_part_t *part = self->parts.items + 1; part < self->parts.items + self->parts.count;
-         part++) {
+    for (uint32_t at = is_strict ? 0 : 1; at < self->parts.count; at++) {
+        const commit_part_t *part = &self->parts.items[at];
         mp_reader_t reader = mp_of (buf_bytes (&part->records));
-        if (wire_next_request (&reader, &record) != WIRE_RECORD)
+        request_t record;
+        bool has_record = wire_next_request (&reader, &record) == WIRE_RECORD;
+        if (!has_record && at > 0)
             continue;
         buf_reset (&self->first);
-        intent_add_condition (&self->first, record.map, record.key, 0);
-        if (!self->first.failed)
-            (void) s_exec_plain (self, part, s_list (1, &self->first), (intent_list_t) { .count = 0 }, NULL);
+        if (has_record)
+            intent_add_condition (&self->first, record.map, record.key, 0);
+        intent_list_t conditions = s_with_min_sync (self, part, s_list (has_record, &self->first));
+        if (self->first.failed || self->conditions.failed
+            || !s_exec_plain (self, part, conditions, (intent_list_t) { 0 }, NULL))
+            self->is_unconfirmed = is_strict;
     }
 }
 
@@ -627,6 +652,7 @@ s_go_on (commit_t *self, uint64_t now)
             break;
         case S_FINISHING:
             self->answered = true;
+            self->is_unconfirmed = self->is_unconfirmed || (self->troubled && self->strictest_map.size);
             self->phase = self->troubled ? S_OVER : S_FORGETTING;
             if (!self->troubled)
                 s_remove (self, self->parts.items);
@@ -671,8 +697,11 @@ commit_reply (commit_t *self, const reply_t *reply, uint32_t mark, uint64_t now)
             part->state = reply->status == ZGRID_OK ? PART_FREE : part->state;
             break;
         case S_AWAITING:
+            self->is_unconfirmed = self->is_unconfirmed || (!has_ended && self->strictest_map.size);
             break;
         case S_FINISHING:
+            if (intent_ended_below_min_sync (reply))
+                has_ended = self->is_unconfirmed = true;
             s_finished (self, part, reply);
             self->troubled = self->troubled || !has_ended;
             s_finish_more (self, has_ended ? part : NULL);
@@ -695,6 +724,19 @@ s_needs_no_locks (const commit_t *self, const commit_request_t *request)
                || request->conditions.count + request->records.count <= EXEC_RECORDS_LARGE / 2);
 }
 
+//  Returns false if out of memory.
+static bool
+s_find_strictest_map (commit_t *self, const view_t *view)
+{
+    const map_settings_t *strictest = NULL;
+    for (uint32_t at = 0; view && self->parts.writes && at < self->parts.count; at++)
+        intent_find_strictest_map (view, bytes_of (NULL, 0), buf_bytes (&self->parts.items[at].records),
+                                   &strictest);
+    if (strictest)
+        buf_add (&self->strictest_map, strictest->name, strlen (strictest->name));
+    return !self->strictest_map.failed;
+}
+
 commit_t *
 commit_new (const commit_port_t *port, uint64_t serial, const commit_request_t *request, uint64_t now)
 {
@@ -714,7 +756,9 @@ commit_new (const commit_port_t *port, uint64_t serial, const commit_request_t *
     if (request->parts) {
         self->parts = *request->parts;
         *request->parts = (commit_parts_t) { 0 };
-    } else if (!commit_parts_divide (&self->parts, request, port->partitions)) {
+    }
+    if ((!request->parts && !commit_parts_divide (&self->parts, request, port->partitions))
+        || !s_find_strictest_map (self, request->view)) {
         commit_destroy (&self);
         return NULL;
     }
@@ -744,6 +788,8 @@ commit_destroy (commit_t **self_p)
     buf_clear (&self->first);
     buf_clear (&self->value);
     buf_clear (&self->intent);
+    buf_clear (&self->strictest_map);
+    buf_clear (&self->conditions);
     mem_free (self);
     *self_p = NULL;
 }
@@ -761,9 +807,15 @@ commit_is_over (const commit_t *self)
 }
 
 bool
-commit_is_troubled (const commit_t *self)
+commit_next_leftover (const commit_t *self, uint32_t *position, bytes_t *key)
 {
-    return self->troubled;
+    while (self->troubled && *position < self->parts.count) {
+        const commit_part_t *part = &self->parts.items[(*position)++];
+        *key = bytes_str (part->key);
+        if (part->state != PART_FREE)
+            return true;
+    }
+    return false;
 }
 
 static bool
@@ -784,7 +836,7 @@ commit_outcome (commit_t *self, buf_t *room)
     //  A transaction that only reads has no effect to be in doubt about, so it is safe to repeat as a whole
     if (!self->parts.writes && (self->committed ? s_has_lost_replies (self) : self->status == ZGRID_MAYBE))
         return (reply_t) { .status = ZGRID_TIMEOUT };
-    if (self->partial)
+    if (self->partial || (self->is_unconfirmed && !LEFT_OUT (min_sync_outcome)))
         return (reply_t) { .status = ZGRID_MAYBE };
     if (!self->committed || !self->keeps_replies)
         return outcome;

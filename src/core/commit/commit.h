@@ -70,6 +70,7 @@ typedef struct {
     //  Replaces the bytes of the lists if another thread has divided them already. The commit takes its
     //  content, and the outcome then has no value, as with `brief`. May be NULL.
     struct commit_parts *parts;
+    const view_t *view; // Only read by commit_new. May be NULL if no map has a min_sync above 1
 } commit_request_t;
 
 //  Starts a transaction, and copies the request. serial: another number each time. NULL: out of memory, or
@@ -90,9 +91,10 @@ commit_is_answered (const commit_t *self);
 //  True: nothing is left to be done. It may be destroyed.
 bool
 commit_is_over (const commit_t *self);
-//  True: something may be left for a resolver.
+//  Iterates over the keys of the intents that a commit may have left behind. *position starts at 0. Returns
+//  false after the last one.
 bool
-commit_is_troubled (const commit_t *self);
+commit_next_leftover (const commit_t *self, uint32_t *position, bytes_t *key);
 
 //  The outcome, as EXEC would have replied. The reply is valid until the next call with this buffer. Commands
 //  whose replies were lost have MAYBE. If none of the commands writes, the whole outcome is TIMEOUT instead.

@@ -57,9 +57,9 @@ struct committer {
     uint64_t start;
     resolver_t *resolver;
     const view_t *view;
-    uint64_t members; // Sum of hashes of the members that are up, and of their numbers of starts
-    uint32_t *tags;   // NULL before the first transaction
-    place_t **tails;  // The same. By key hash, the last place in its queue
+    bool has_strict_maps; // A map has a min_sync above 1
+    uint32_t *tags;       // NULL before the first transaction
+    place_t **tails;      // The same. By key hash, the last place in its queue
     hash_table_t runs;
     TAILQ_HEAD (, run) ready; // They have reached the front of all their queues
     uint64_t last_number;
@@ -96,7 +96,7 @@ s_is_gone (void *arg, const intent_name_t *name)
     //  A member with a data directory keeps its ID when it restarts.
     if (name->start != self->start)
         return true;
-    //  Another committer of this node wakes its own resolver if it abandons an intent.
+    //  Another committer of this node tells its own resolver if it abandons an intent.
     if (serial % S_INDEXES != self->config.index)
         return false;
     return !hash_table_find (&self->runs, serial / S_INDEXES)
@@ -104,9 +104,15 @@ s_is_gone (void *arg, const intent_name_t *name)
 }
 
 void
-committer_resolve (committer_t *self, uint64_t now)
+committer_resolve (committer_t *self, bytes_t key, bool is_orphan)
 {
-    resolver_wake (self->resolver, now);
+    resolver_add (self->resolver, key, is_orphan);
+}
+
+void
+committer_scan (committer_t *self, uint64_t now)
+{
+    resolver_scan (self->resolver, now);
 }
 
 bool
@@ -116,18 +122,12 @@ committer_is_resolving (const committer_t *self)
 }
 
 void
-committer_set_view (committer_t *self, const view_t *view, bool resolves, uint64_t now)
+committer_set_view (committer_t *self, const view_t *view)
 {
-    uint64_t members = 0;
-    for (uint32_t at = 0; view && at < view->members_count; at++) {
-        const member_t *member = &view->members[at];
-        if (member->status != MEMBER_SUSPECT)
-            members += hash_mix (member->id + member_starts (member));
-    }
     self->view = view;
-    if (resolves && members != self->members)
-        resolver_wake (self->resolver, now);
-    self->members = members;
+    self->has_strict_maps = false;
+    for (uint32_t at = 0; view && at < view->maps_count; at++)
+        self->has_strict_maps = self->has_strict_maps || view->maps[at].min_sync > 1;
 }
 
 uint64_t
@@ -344,6 +344,7 @@ s_begin (run_t *run, uint64_t now)
     commit_request_t request = run->job.request;
     buf_t joined = BUF_INIT;
     request.records = s_gather (run, &joined);
+    request.view = self->has_strict_maps ? self->view : NULL;
     request.may_probe = !self->view || self->view->level >= FEATURE_MISSING_KEY_VERSIONS;
     for (run_t *member = run; member; member = member->next_joined) {
         s_count_wait (member, now);
@@ -459,8 +460,9 @@ s_settle (run_t *run, uint64_t now)
     }
     if (!commit_is_over (run->commit))
         return;
-    if (commit_is_troubled (run->commit))
-        resolver_wake (self->resolver, now);
+    bytes_t key;
+    for (uint32_t position = 0; commit_next_leftover (run->commit, &position, &key);)
+        resolver_add (self->resolver, key, true);
     if (run->answered)
         s_remove (run);
     else

@@ -73,10 +73,9 @@ committer_submit (committer_t *self, const committer_job_t *job, uint64_t now);
 void
 committer_reply (committer_t *self, uint64_t tag, const reply_t *reply, uint64_t now);
 
-//  The view must stay valid until the next call; NULL means that this node is alone. With `resolves`, a
-//  change of the members makes the resolver look for abandoned transactions.
+//  The view must stay valid until the next call; NULL means that this node is alone.
 void
-committer_set_view (committer_t *self, const view_t *view, bool resolves, uint64_t now);
+committer_set_view (committer_t *self, const view_t *view);
 
 //  Returns the milliseconds until the next call; UINT64_MAX: after the next event.
 uint64_t
@@ -86,9 +85,13 @@ committer_turn (committer_t *self, uint64_t now);
 bool
 committer_is_idle (const committer_t *self);
 
-//  Makes the resolver look for abandoned intents soon.
+//  See resolver_add.
 void
-committer_resolve (committer_t *self, uint64_t now);
+committer_resolve (committer_t *self, bytes_t key, bool is_orphan);
+
+//  See resolver_scan.
+void
+committer_scan (committer_t *self, uint64_t now);
 
 //  See resolver_is_busy.
 bool

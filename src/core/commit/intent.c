@@ -7,6 +7,7 @@
 
 #include "base/mem.h"
 #include "wire/slot.h"
+#include "wire/status.h"
 
 void
 intent_add_list (buf_t *out, const intent_list_t *list)
@@ -192,4 +193,39 @@ intent_exec (buf_t *out, const intent_under_t *under, const intent_list_t *condi
     buf_add (out, first->data, first->size);
     buf_add (out, records->bytes.data, records->bytes.size);
     out->failed = out->failed || first->failed;
+}
+
+static void
+s_note_map (const view_t *view, bytes_t name, const map_settings_t **strictest)
+{
+    const map_settings_t *map = view_map (view, name);
+    if (map->min_sync > (*strictest ? (*strictest)->min_sync : 1))
+        *strictest = map;
+}
+
+void
+intent_find_strictest_map (const view_t *view, bytes_t conditions, bytes_t records,
+                           const map_settings_t **strictest)
+{
+    mp_reader_t reader = mp_of (conditions);
+    for (bytes_t map, key; intent_next_condition (&reader, &map, &key);)
+        s_note_map (view, map, strictest);
+    reader = mp_of (records);
+    for (request_t record; wire_next_request (&reader, &record) == WIRE_RECORD;) {
+        bytes_t keys[2];
+        options_t options;
+        const char *why;
+        s_note_map (view, record.map, strictest);
+        if (intent_keys_of (&record, keys) == 2 && options_decode (record.options, &options, &why)
+            && options.given & OPT_into)
+            s_note_map (view, options.into, strictest);
+    }
+}
+
+bool
+intent_ended_below_min_sync (const reply_t *reply)
+{
+    meta_t meta;
+    return reply->status == ZGRID_MAYBE && meta_decode (reply->meta, &meta) && meta.given & META_error
+           && bytes_is (meta.error, STATUS_ENDED_BELOW_MIN_SYNC);
 }

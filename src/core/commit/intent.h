@@ -15,9 +15,11 @@
 #define INTENT_H_INCLUDED
 
 #include "cluster/feature.h"
+#include "cluster/view.h"
 #include "wire/wire.h"
 
 #define INTENT_KEY_MAX 64      // Bytes, with the zero at the end
+#define INTENT_PATIENCE_MS 6000 // A transaction that makes no progress for this long counts as abandoned
 #define INTENT_GONE_MS 3600000 // For how long INTENT_ABORTED stays: longer than any request is under way
 
 //  Limits for the records of an EXEC, and for its conditions. The larger one applies from format level 3 on,
@@ -81,6 +83,16 @@ bool
 //  The keys that a record uses: one, or two (RENAME and COPY). Returns their number.
 uint32_t
     intent_keys_of (const request_t *record, bytes_t keys[2]);
+
+//  Updates *strictest to the map with the largest min_sync that the lists name. It stays NULL if none of them
+//  needs more than one replica.
+void
+intent_find_strictest_map (const view_t *view, bytes_t conditions, bytes_t records,
+                           const map_settings_t **strictest);
+
+//  True for a MAYBE that stands for OK or MISMATCH: the step is over, but must not be acknowledged.
+bool
+intent_ended_below_min_sync (const reply_t *reply);
 
 //  For each partition a number whose decimal digits, as a hash tag, fall into it. NULL without memory. Freed
 //  by the caller (mem_free).

@@ -111,6 +111,7 @@ typedef struct {
     uint64_t learned;    // A learner's data was loaded. It may include uncommitted entries up to here, unless
                          // a later entry was committed; 0: none
     uint64_t replayed;   // The tables may already reflect entries up to here, so their patches need not fit
+    uint64_t last_before_start; // The last log entry that was written before this process started
     bool has_holes;      // Its disk has lost data in the middle, so its histories must end
     bool unreadable;     // While loading: one of its records could not be read
     uint64_t commit;     // Leftover: its commit index when it left the in-sync set

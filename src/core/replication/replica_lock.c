@@ -4,6 +4,7 @@
 #include "wire/status.h"
 #include "storage/op_context.h"
 #include "replica.h"
+#include "storage/min_sync.h"
 
 #define S_AGAIN 20      // Milliseconds until a retry, if nothing can be changed now
 #define S_PER_TURN 1024 // Expirations per partition and turn, so that others are not delayed
@@ -301,6 +302,11 @@ replica_lock_serve (storage_t *self, partition_t *part, lock_t *lock, uint64_t n
         bool last = lock->waiters == 1, over = waiter->ends <= now;
         if (!over && !waiter->attached) { // The client may reconnect; otherwise it loses its place
             locks_postpone (&part->locks, &lock->lease, UINT64_MAX);
+            return true;
+        }
+        if (!over && !min_sync_is_met (self, part, lock_map (lock))) { // The waiter keeps its place
+            locks_postpone (&part->locks, &lock->lease, now + S_AGAIN);
+            replica_lock_wake (self, part);
             return true;
         }
         bool done = over ? s_leave (self, part, waiter, true, now) : s_grant (self, part, waiter, now);

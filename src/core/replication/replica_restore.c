@@ -14,6 +14,7 @@
 static bool
 s_settle (storage_t *self, partition_t *part, uint64_t upto, const restore_clock_t *clock)
 {
+    part->recovery.last_before_start = part->sequence;
     part->recovery.loaded = part->journal.written = part->follower.matched = part->sequence;
     part->recovery.loaded_at = clock->now;
     bool applied = replica_apply (self, part, upto, clock->now);

@@ -318,7 +318,8 @@ s_answer (forward_t *self, forward_record_t *record, const reply_t *reply, bytes
         s_expired_session (self, record, now);
     else if (record->session_owner == SESSION_OWNER_ROUTER && status == ZGRID_STALE_REQUEST)
         record_fail (self, record, ZGRID_MAYBE, "the primary no longer has the result of this request", now);
-    else if (record->write && status == ZGRID_MAYBE) { // Repeating it with the same id returns the result
+    else if (record->write && status == ZGRID_MAYBE && !intent_ended_below_min_sync (reply)) {
+        //  Repeating it with the same ID returns the result.
         if (record->state != RECORD_DUE)
             record_delay (self, record, now + s_backoff (record));
     } else

@@ -11,6 +11,7 @@
 #include "base/key_index.h"
 #include "collection/job_list.h"
 #include "wire/queue_keys.h"
+#include "storage/intent_monitor.h"
 
 #define S_KEEP (1U << 16) // Buffer size that is kept between replies
 //  Bounds for what a push adds to the log besides its jobs: split nodes, and a link or a key for each job.
@@ -284,9 +285,19 @@ transact_record (transact_t *self, group_t *group, const request_t *request, con
 }
 
 void
-transact_follow_view (transact_t *self, uint64_t now)
+transact_follow_view (transact_t *self)
 {
-    committer_set_view (self->committer, forward_view (self->forward), self->config.resolves, now);
+    committer_set_view (self->committer, forward_view (self->forward));
+}
+
+void
+transact_resolve (transact_t *self, bytes_t report)
+{
+    mp_reader_t reader = mp_of (report);
+    bytes_t key;
+    bool is_orphan;
+    while (forward_view (self->forward) && intent_monitor_read (&reader, &key, &is_orphan))
+        committer_resolve (self->committer, key, is_orphan);
 }
 
 uint64_t

@@ -16,7 +16,6 @@ typedef struct transact transact_t;
 typedef struct {
     committer_config_t committer;
     uint64_t value_max; // limits.value_max
-    bool resolves;      // See committer_set_view
 } transact_config_t;
 
 //  `forward` must outlive it. Returns NULL if out of memory.
@@ -29,7 +28,11 @@ transact_destroy (transact_t **self_p);
 
 //  Must be called after each forward_set_view.
 void
-transact_follow_view (transact_t *self, uint64_t now);
+transact_follow_view (transact_t *self);
+
+//  Resolves the intents in a report of intent_monitor_turn.
+void
+transact_resolve (transact_t *self, bytes_t report);
 
 //  Adds a TRANSACT to a group, like forward_record. There must be a view. `wall` is the Unix time in
 //  milliseconds.

@@ -41,8 +41,8 @@ s_update_index (storage_t *self, partition_t *part)
 }
 
 //  Changes of intents are published only while the partition is served to local readers.
-static const lock_index_t *
-s_index (storage_t *self, partition_t *part)
+const lock_index_t *
+intents_index (storage_t *self, partition_t *part)
 {
     bool is_current = read_guard_is_served (part->shared) && !part->locked_keys.is_incomplete;
     return is_current ? &part->locked_keys : s_update_index (self, part);
@@ -73,7 +73,7 @@ bool
 intents_conflict (storage_t *self, partition_t *part, const intent_conflict_t *conflict)
 {
     return s_store (self, part) && !LEFT_OUT (intent_keys)
-           && lock_index_conflicts (s_index (self, part), conflict->key_hash, conflict->own);
+           && lock_index_conflicts (intents_index (self, part), conflict->key_hash, conflict->own);
 }
 
 bool
@@ -109,7 +109,7 @@ intents_allow (op_context_t *call, const bytes_t *own, const bytes_t *keys, uint
 {
     if (!intents_any (call))
         return true;
-    const lock_index_t *index = s_index (call->storage, call->partition);
+    const lock_index_t *index = intents_index (call->storage, call->partition);
     intent_conflict_t *conflict = &call->conflict;
     for (unsigned at = 0; at < 2; at++)
         conflict->own[at] = own ? lock_index_holder (own[at]) : 0;

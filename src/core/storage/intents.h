@@ -7,6 +7,9 @@
 
 #define INTENTS_RETRY_MS 2 // A transaction takes about a millisecond
 
+//  The partition's up-to-date index of intents.
+const lock_index_t *
+    intents_index (storage_t *self, partition_t *part);
 //  True if the call's partition has intents.
 bool
     intents_any (const op_context_t *call);

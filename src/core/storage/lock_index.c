@@ -19,7 +19,8 @@ struct indexed_intent {
     hash_link_t link; // The hash covers the intent's key and version
     uint64_t holder, summary;
     promise_t promise;
-    bool exists; // The current update has found it in the store
+    open_intent_t open; // The key follows the locks. It is empty if the intent needs no resolver
+    bool exists;        // The current update has found it in the store
     uint32_t count;
     key_lock_t locks[];
 };
@@ -93,17 +94,23 @@ s_add_intent (update_t *update, entry_t *entry, uint64_t hash)
 {
     lock_index_t *self = update->index;
     intent_t intent;
-    if (!intent_read (entry_value (entry), &intent) || intent.state != INTENT_PREPARED)
+    bool is_open = intent_read (entry_value (entry), &intent) && intent.state != INTENT_ABORTED;
+    bytes_t name = bytes_of (entry_key (entry).data, is_open ? entry_key (entry).size : 0);
+    if (!is_open || intent.state != INTENT_PREPARED)
         intent = (intent_t) { 0 };
     size_t keys = intent.conditions.count + (size_t) 2 * intent.records.count;
     if (!hash_table_reserve (&self->intents) || !hash_table_reserve (&self->locks))
         return NULL;
-    update->adding = mem_alloc (sizeof (indexed_intent_t) + 2 * keys * sizeof (key_lock_t));
+    update->adding = mem_alloc (sizeof (indexed_intent_t) + 2 * keys * sizeof (key_lock_t) + name.size);
     if (!update->adding)
         return NULL;
     *update->adding = (indexed_intent_t) { .link.hash = hash,
                                            .promise = self->next_promise,
                                            .holder = lock_index_holder (entry_key (entry)) };
+    name.data = memcpy (update->adding->locks + 2 * keys, name.data, name.size);
+    update->adding->open = (open_intent_t) { .key = name,
+                                             .version = entry_version (entry),
+                                             .locks_keys = keys > 0 };
     hash_table_add (&self->intents, &update->adding->link);
     update->last_map = bytes_of (NULL, 0);
 
@@ -176,6 +183,15 @@ lock_index_update (lock_index_t *self, store_t *intents, const hash_secret_t *se
     }
     if (self->locks.count == 0)
         hash_table_clear (&self->locks, NULL);
+}
+
+void
+lock_index_visit (const lock_index_t *self, void (*visit) (void *arg, open_intent_t *intent), void *arg)
+{
+    size_t place = 0;
+    for (hash_link_t *link = NULL; (link = hash_table_each (&self->intents, &place, link));)
+        if (((indexed_intent_t *) link)->open.key.size)
+            visit (arg, &((indexed_intent_t *) link)->open);
 }
 
 bool

@@ -15,6 +15,14 @@ typedef struct {
     uint64_t deferred_bytes; // More bytes, for which entries are evicted only after the commit
 } promise_t;
 
+//  An intent that still has to be ended. The times and `owner_starts` belong to intent_monitor.c.
+typedef struct {
+    bytes_t key;
+    uint64_t version;
+    bool locks_keys; // Otherwise it is a decision that waits for the other parts
+    uint64_t seen_at, report_at, owner_starts;
+} open_intent_t;
+
 //  Initialize with zeros.
 typedef struct {
     hash_table_t intents, locks;
@@ -30,6 +38,10 @@ lock_index_clear (lock_index_t *self);
 //  Follows the changes in the partition's store of intents, which may be NULL. Only new intents are decoded.
 void
 lock_index_update (lock_index_t *self, store_t *intents, const hash_secret_t *secret);
+
+//  Visits all intents except the records of aborts.
+void
+lock_index_visit (const lock_index_t *self, void (*visit) (void *arg, open_intent_t *intent), void *arg);
 
 //  Identifies the holder of an intent's locks. The slices of a transaction share their locks.
 uint64_t

@@ -12,6 +12,7 @@
 #include "load_ticket.h"
 #include "storage_limits.h"
 #include "watch_notes.h"
+#include "min_sync.h"
 
 #define S_RESULT 160               // Upper bound for a reply without a value
 #define S_RESULT_REAL 5248         // Upper bound for one with a decimal number
@@ -308,16 +309,12 @@ call_await_disk (op_context_t *call)
         s_await_batch (call, call->storage->cluster.batch);
 }
 
-//  Applies to a single node as well, which has one copy. False: too few, and replied.
+//  Returns false after refusing the request.
 static bool
 s_has_min_sync (op_context_t *call)
 {
-    const view_t *view = call->storage->cluster.view;
-    if (!view || !view->maps_count
-        || call->partition->primary.others_count + 1u >= view_map (view, call->request->map)->min_sync)
-        return true;
-    call_refuse_min_sync (call, call->request->map);
-    return false;
+    return min_sync_is_met (call->storage, call->partition, call->request->map)
+           || call_refuse_min_sync (call, call->request->map);
 }
 
 //  Keeps a run in order, however its records were refused, lost or resent (replication 8). A stale
@@ -353,8 +350,10 @@ call_admit (op_context_t *call)
         return false;
     if (!call->has_session || (s_is_ours (call) && s_is_new (call)))
         return true;
-    if (call->settled)
+    if (call->settled) {
+        min_sync_check_reply (call);
         s_mark (call);
+    }
     return false;
 }
 
@@ -667,6 +666,9 @@ call_finish (op_context_t *call)
         s_await_batch (call, call->storage->cluster.step_batch);
     if (!call->storage->cluster.waits || call->parked)
         return;
+    if (call->decided && call->is_below_min_sync
+        && (call->status == ZGRID_OK || call->status == ZGRID_MISMATCH))
+        min_sync_check_reply (call);
     s_confirm (call);
     s_mark (call);
 }

@@ -36,6 +36,7 @@ typedef struct op_context {
     const change_t *note;   // What the history gets in place of that change (watch_notes.h); may be NULL
     change_kind_t change;   // The kind with which it is logged
     bool decided;           // It ends a transaction that has been decided: nothing may prevent that
+    bool is_below_min_sync; // Valid with `decided`: one of its maps has too few replicas
     bool frees;             // It frees space, so a full disk does not prevent it
     bool keeps_result;      // A retry needs the result whatever its size, because it cannot be read again
     bool forgets_result;    // A retry rebuilds the result, so it is not recorded

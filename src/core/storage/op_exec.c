@@ -150,6 +150,7 @@ s_read (s_exec_t *self)
             return s_refuse (call, ZGRID_MALFORMED, why);
     if (!s_find_intents (self))
         return false;
+    call->is_below_min_sync = false;
     call->decided = self->ends || (call->batch->wide && !call->batch->tries);
     return true;
 }
@@ -180,9 +181,10 @@ exec_check_place (op_context_t *call, const request_t *request)
     const map_settings_t *settings = view_map (view, request->map);
     if (settings->mode == MAP_AP)
         return s_refuse (call, ZGRID_NOT_IN_AP_MODE, "a map in ap mode has no transactions");
-    if (!call->decided && call->partition->primary.others_count + 1u < settings->min_sync)
-        return call_refuse_min_sync (call, request->map);
-    return true;
+    if (call->partition->primary.others_count + 1U >= settings->min_sync)
+        return true;
+    call->is_below_min_sync = true;
+    return call->decided || call_refuse_min_sync (call, request->map);
 }
 
 //  Options of the request, not of the operation.

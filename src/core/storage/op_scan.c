@@ -5,6 +5,7 @@
 #include "replication/replica.h"
 #include "intents.h"
 #include "load_ticket.h"
+#include "min_sync.h"
 
 //  The source of a page's entries.
 typedef struct {
@@ -213,6 +214,11 @@ op_partition (op_context_t *call)
     if (!(options->given & OPT_partition)) {
         if (!self->cluster.alone) {
             call_malformed (call, "the partition option is required in a cluster");
+            return;
+        }
+        if (call->request->op == OP_DESTROY
+            && !min_sync_is_met (self, self->partitions, call->request->map)) {
+            call_refuse_min_sync (call, call->request->map);
             return;
         }
         if (call->request->op == OP_DESTROY && !intents_admit_destroy (call, 0, self->local_partitions))

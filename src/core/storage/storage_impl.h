@@ -106,6 +106,7 @@ struct storage {
     uint64_t working_bytes; // What it has reported with budgets_add_working
     bool grants_grace;      // See limits_report_intents
     intent_waiters_t intent_waiters;
+    uint64_t intent_monitor_at; // When intent_monitor.c looks at the intents again
     //  Watches
     histories_t histories;
     parked_polls_t polls;

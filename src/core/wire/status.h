@@ -6,6 +6,8 @@
 #include <zgrid_error.h>
 
 #define STATUS_NO_QUORUM "this member has no quorum; use another member, or run `zgrid check`"
+//  The text of a MAYBE for a step that has ended an intent. Routers do not retry such a step.
+#define STATUS_ENDED_BELOW_MIN_SYNC "the transaction has fewer replicas than min_sync requires"
 
 //  Never NULL; see zgrid_status_name and zgrid_status_text.
 const char *

@@ -462,11 +462,30 @@ TEST (transactions_follow_one_another)
 //  ------------------------------------------------------------------------------------------------
 //  Gateways that die
 
-//  Until the resolver rests, or for some rounds.
+//  Reports all intents, as their primaries do when the owner is alive but has made no progress.
+static void
+s_report_all (resolver_t *resolver)
+{
+    reply_t reply;
+    uint32_t count;
+    rig_ask (&s_rig, &(rig_request_t) { .op = OP_SCAN,
+                                        .map = intent_map (),
+                                        .options = { .given = OPT_count, .count = 1000 } });
+    mp_reader_t reader = mp_of (buf_bytes (&s_rig.out));
+    ck_assert_int_eq (wire_next_reply (&reader, &reply), WIRE_RECORD);
+    reader = mp_of (reply.value.bytes);
+    ck_assert (mp_array (&reader, &count));
+    for (bytes_t key; mp_bytes (&reader, &key);)
+        resolver_add (resolver, key, false);
+}
+
 static void
 s_resolve (resolver_t *resolver, unsigned rounds)
 {
-    resolver_wake (resolver, s_rig.moment.now);
+    if (s_alive)
+        s_report_all (resolver);
+    else
+        resolver_scan (resolver, s_rig.moment.now);
     while (rounds--) {
         uint64_t next = resolver_turn (resolver, s_rig.moment.now);
         while (s_count)
@@ -706,6 +725,53 @@ TEST (a_decided_commit_that_is_cut_off_ends_after_one_round_of_timeouts)
     resolver_destroy (&resolver);
 }
 
+//  The coordinator prepares one slice between two looks of the resolver, and stops early in the second loop.
+TEST_LOOP (a_sliced_transaction_is_aborted_only_if_it_stands_still, 0, 2)
+{
+    resolver_t *resolver = resolver_new (s_ask, s_is_gone, NULL);
+    s_work_t work = { .commit = NULL };
+    s_append_digits (&work);
+    for (int look = 0; look < 6; look++) {
+        if (!_i || look < 3)
+            s_execute (0, NULL);
+        uint32_t waiting = s_count;
+        s_report_all (resolver);
+        resolver_turn (resolver, s_rig.moment.now);
+        while (s_count > waiting)
+            s_execute (waiting, resolver);
+        rig_pass (&s_rig, INTENT_PATIENCE_MS);
+    }
+    s_run ();
+    ck_assert_uint_eq (s_end (&work), _i ? ZGRID_TIMEOUT : ZGRID_OK);
+    resolver_destroy (&resolver);
+}
+
+TEST (intents_without_replies_do_not_hold_up_others)
+{
+    resolver_t *resolver = resolver_new (s_ask, s_is_gone, NULL);
+    s_work_t work = { .commit = NULL };
+    for (unsigned at = 0; at < 200; at++) {
+        char key[INTENT_KEY_MAX];
+        intent_key (key, s_tags[0], &(intent_name_t) { S_OWNER, 1, .serial = 1000000 + at });
+        resolver_add (resolver, bytes_str (key), true);
+    }
+    for (unsigned sent = 0; sent < 200; rig_pass (&s_rig, 100)) {
+        resolver_turn (resolver, s_rig.moment.now);
+        ck_assert_uint_gt (s_count, 0);
+        for (; s_count; sent++)
+            s_drop (0);
+    }
+    s_set_all (&work, "new");
+    for (unsigned steps = s_count + 1; steps; steps--) // The preparations and the decision
+        s_execute (0, NULL);
+    while (s_count)
+        s_drop (0);
+    commit_destroy (&work.commit);
+    s_resolve (resolver, 1);
+    ck_assert_uint_eq (s_have ("new"), S_KEYS);
+    resolver_destroy (&resolver);
+}
+
 //  One of the resolver's requests finds nothing, as if it had overtaken the preparation of that slice.
 TEST_LOOP (a_resolver_does_not_skip_a_slice, 0, 12)
 {
@@ -718,8 +784,8 @@ TEST_LOOP (a_resolver_does_not_skip_a_slice, 0, 12)
         s_drop (0);
     commit_destroy (&work.commit);
     s_alive = false;
-    resolver_wake (resolver, s_rig.moment.now);
-    resolver_turn (resolver, s_rig.moment.now + RESOLVER_HURRY_MS);
+    resolver_scan (resolver, s_rig.moment.now);
+    resolver_turn (resolver, s_rig.moment.now + RESOLVER_RETRY_MS);
     for (int reads = 0; s_count;) {
         uint32_t mark = s_queue[0].mark;
         if (s_queue[0].op == OP_GET && reads++ == _i) {

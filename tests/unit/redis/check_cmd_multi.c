@@ -347,7 +347,7 @@ TEST (intents_of_an_earlier_start_are_resolved_at_once)
 
     redis_rig_set_view (&s_rig, 1, VIEW_LEVEL, 1);
     redis_rig_says (&s_rig, "GET b\r\n", "");
-    redis_rig_pass (&s_rig, RESOLVER_HURRY_MS);
+    redis_rig_pass (&s_rig, RESOLVER_RETRY_MS);
     redis_rig_pass (&s_rig, 10);
     redis_rig_says (&s_rig, "", "$-1\r\n");
 }

@@ -261,7 +261,7 @@ TEST (a_transaction_of_another_gateway_is_not_aborted)
     ck_assert (!storage_batch (s_rigs[1].storage, &batch, &replies, SIZE_MAX));
 
     redis_rig_set_view (&s_rigs[0], 1, VIEW_LEVEL, 1);
-    redis_rig_pass (&s_rigs[0], RESOLVER_HURRY_MS);
+    redis_rig_pass (&s_rigs[0], RESOLVER_RETRY_MS);
     ck_assert_uint_gt (s_rigs[0].records, 0);
     ck_assert_str_eq (s_send (0, "GET b\r\n"), ""); // Still locked
 

@@ -8,6 +8,7 @@
 #include "lib/command_rig.h"
 #include "lib/test.h"
 #include "router/transact.h"
+#include "storage/intents.h"
 
 #define S_PARTITIONS 8
 #define S_BODIES 256
@@ -100,18 +101,17 @@ s_set_view (s_router_t *self, uint32_t members, uint8_t level)
     snprintf (eventual.name, sizeof eventual.name, "ap");
     ck_assert (view_set_map (view, &eventual));
     forward_set_view (self->forward, &view);
-    transact_follow_view (self->transact, s_rig.moment.now);
+    transact_follow_view (self->transact);
 }
 
 static void
-s_open_router (s_router_t *self, uint8_t level, bool resolves)
+s_open_router (s_router_t *self, uint8_t level)
 {
     node_id_t node = self == s_one ? 1 : 2;
     forward_port_t port = { .arg = self, .send = s_send, .reply = s_reply, .session = s_session };
     transact_config_t config = {
         .committer = { .node = node, .partitions = S_PARTITIONS, .start = &self->start, .random = 1 },
-        .value_max = S_VALUE_MAX,
-        .resolves = resolves
+        .value_max = S_VALUE_MAX
     };
     *self = (s_router_t) { .forward = forward_new (&(forward_config_t) { .self = node }, &port) };
     self->transact = transact_new (&config, self->forward);
@@ -140,8 +140,8 @@ static void
 s_open_with (const storage_config_t *config)
 {
     ck_assert (rig_open_with (&s_rig, config, NULL));
-    s_open_router (s_one, TRANSACT_LEVEL, false);
-    s_open_router (s_two, TRANSACT_LEVEL, false);
+    s_open_router (s_one, TRANSACT_LEVEL);
+    s_open_router (s_two, TRANSACT_LEVEL);
     s_clear ();
 }
 
@@ -473,7 +473,7 @@ TEST_LOOP (a_map_beyond_the_limit_prevents_all, 0, 2)
 TEST (a_cluster_has_to_finish_its_upgrade)
 {
     s_close_router (s_one);
-    s_open_router (s_one, TRANSACT_LEVEL - 1, false);
+    s_open_router (s_one, TRANSACT_LEVEL - 1);
     s_put_all ("1");
     s_expect_error (ZGRID_BADOP, "zgrid upgrade finish");
 }
@@ -606,14 +606,32 @@ TEST (concurrent_attempts_write_once)
     }
 }
 
+static void
+s_report_orphan (void *arg, open_intent_t *intent)
+{
+    wire_add_bytes (arg, intent->key);
+    wire_add_uint (arg, true);
+}
+
+//  The rig's storage has no view, so this stands in for its intent monitor.
+static void
+s_remove_second_member (void)
+{
+    buf_t report = BUF_INIT;
+    s_set_view (s_one, 1, TRANSACT_LEVEL);
+    storage_t *storage = s_rig.storage[0];
+    for (uint32_t at = 0; at < S_PARTITIONS; at++)
+        lock_index_visit (intents_index (storage, &storage->partitions[at]), s_report_orphan, &report);
+    transact_resolve (s_one->transact, buf_bytes (&report));
+    buf_clear (&report);
+}
+
 //  The first router stalls after each of its steps in turn, and is removed from the cluster. It continues
 //  when the retry has been answered.
 TEST_LOOP (a_retry_completes_what_a_failed_member_began, 0, 2)
 {
     for (uint32_t steps = 0; steps < 6; steps++) {
         s_reset ();
-        s_close_router (s_one);
-        s_open_router (s_one, TRANSACT_LEVEL, true);
         if (_i)
             s_if ("b", 0);
         s_put_all ("1");
@@ -621,7 +639,7 @@ TEST_LOOP (a_retry_completes_what_a_failed_member_began, 0, 2)
         s_run (steps);
         s_two->stalled = true;
         s_submit (s_one, 1);
-        s_set_view (s_one, 1, TRANSACT_LEVEL);
+        s_remove_second_member ();
         while (s_one->statuses[1] == S_NO_REPLY)
             s_pass (20);
         ck_assert_uint_eq (s_one->statuses[1], ZGRID_OK);
@@ -638,13 +656,11 @@ TEST_LOOP (a_retry_completes_what_a_failed_member_began, 0, 2)
 //  The abort must not be recorded as a MISMATCH, because the transaction has no conditions.
 TEST (an_aborted_attempt_can_be_retried)
 {
-    s_close_router (s_one);
-    s_open_router (s_one, TRANSACT_LEVEL, true);
     s_put_all ("1");
     s_submit (s_two, 1);
     s_run (1);
     s_two->stalled = true;
-    s_set_view (s_one, 1, TRANSACT_LEVEL);
+    s_remove_second_member ();
     s_pass (400);
     s_two->stalled = false;
     s_pass (100);

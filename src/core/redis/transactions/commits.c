@@ -33,6 +33,7 @@ struct commits {
     redis_request_t asker; // Receives the replies for the committer
     committer_t *committer;
     const view_t *view;
+    bool is_standalone;
     SLIST_HEAD (, caller) executed; // Executed directly, not answered yet
     LIST_HEAD (, commits_claim) claims;
     uint64_t now;
@@ -217,11 +218,15 @@ commits_claim (commits_t *self, commits_claim_t *claim)
 }
 
 void
-commits_end_claim (commits_t *self, commits_claim_t *claim, bool in_doubt)
+commits_end_claim (commits_claim_t *claim)
 {
     LIST_REMOVE (claim, list);
-    if (in_doubt)
-        committer_resolve (self->committer, self->now);
+}
+
+void
+commits_abandon (commits_t *self, bytes_t intent_key)
+{
+    committer_resolve (self->committer, intent_key, true);
 }
 
 void
@@ -244,7 +249,7 @@ commits_lock_keys (const commits_t *self, const command_t *command, const bytes_
 {
     command_keys_t keys;
     //  The keys of abandoned intents are unknown. In a cluster the router keeps a key's requests in order.
-    bool unknown = self->view && self->view->members_count < 2 && committer_is_resolving (self->committer);
+    bool unknown = self->is_standalone && committer_is_resolving (self->committer);
     uint64_t reserved = 0;
     if (!self->view || self->view->members_count < 2)
         for (const commits_claim_t *claim = LIST_FIRST (&self->claims); claim;
@@ -317,9 +322,12 @@ commits_set_view (commits_t *self, const view_t *view, uint64_t now)
 {
     self->view = view;
     self->now = now;
-    //  In a cluster one resolver of each member is enough. On a standalone node see commits_lock_keys.
-    committer_set_view (self->committer, view,
-                        self->functions->index == 0 || !view || view->members_count < 2, now);
+    committer_set_view (self->committer, view);
+    //  On a standalone node, commits_lock_keys has to know whether an earlier process has left keys locked.
+    bool is_standalone = view && view->members_count == 1;
+    if (is_standalone && !self->is_standalone)
+        committer_scan (self->committer, now);
+    self->is_standalone = is_standalone;
 }
 
 uint64_t

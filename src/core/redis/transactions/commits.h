@@ -42,9 +42,11 @@ typedef struct commits_claim {
 //  Fills in the name and the tags. Returns false if out of memory.
 bool
     commits_claim (commits_t *self, commits_claim_t *claim);
-//  in_doubt: some of its intents may be left.
 void
-    commits_end_claim (commits_t *self, commits_claim_t *claim, bool in_doubt);
+    commits_end_claim (commits_claim_t *claim);
+//  Leaves an intent that may still exist to the resolver.
+void
+    commits_abandon (commits_t *self, bytes_t intent_key);
 void
     commits_claim_key (commits_t *self, commits_claim_t *claim, bytes_t key);
 //  Sends a request on the map of intents. Returns false if out of memory, or after commits_end.

@@ -238,7 +238,11 @@ s_free_if_unlocked (reservation_t *self)
 {
     if (self->releasing)
         return;
-    commits_end_claim (self->gateway->commits, &self->claim, self->in_doubt);
+    char key[INTENT_KEY_MAX];
+    for (uint32_t partition = 0; self->in_doubt && partition < self->gateway->config.partitions; partition++)
+        if (self->states[partition] != S_FREE)
+            commits_abandon (self->gateway->commits, s_intent_key (self, partition, key));
+    commits_end_claim (&self->claim);
     mem_free (self);
 }
 
