@@ -15,6 +15,7 @@ SPDX-License-Identifier: MPL-2.0
 import concurrent.futures
 import contextlib
 import itertools
+import ssl
 import threading
 import time
 
@@ -237,6 +238,7 @@ class EveryWrite:
         self.addresses = [(site.nodes[name].host, site.nodes[name].client_port) for name in names]
         self.login, url = None, "zgrid://%s/" % ",".join("%s:%d" % address for address in self.addresses)
         if hasattr(site, "app_key"):
+            self.tls = ssl.create_default_context(cafile=site.keys + "/tls.crt")
             with open(site.app_key, encoding="ascii") as file:
                 self.login, url = dict(line.split() for line in file if not line.startswith("#")), site.url(*names)
         self.grid = zgrid.connect(url, codec="text", timeout=self.timeout)
@@ -264,7 +266,10 @@ class EveryWrite:
         return next(key for key in keys if zgp.partition_of(key.encode(), self.partitions) == partition)
 
     def connect(self, turn):
-        wire = Wire(self.addresses[turn % len(self.addresses)], self.timeout)
+        host, port = self.addresses[turn % len(self.addresses)]
+        wire = Wire((host, port), self.timeout)
+        if self.login:
+            wire.socket = self.tls.wrap_socket(wire.socket, server_hostname=host)
         if self.login and wire.value("AUTH", self.login["user"], self.login["secret"]) != b"OK":
             wire.close()
             raise Closed

@@ -166,6 +166,11 @@ TESTS += $(PROGRESS_TESTS)
 EXTRA_DIST += tests/system/progress.py tests/system/progress_clients.py tests/system/progress_conditions.py \
     tests/system/progress_remote.py tests/system/progress_workload.py
 
+#  The consistency guarantees, with every kind of write
+dist_check_SCRIPTS += tests/system/check_write_faults.py tests/system/check_write_faults_all.py
+TESTS += tests/system/check_write_faults.py tests/system/check_write_faults_all.py
+EXTRA_DIST += tests/system/every_write.py tests/system/write_faults.py
+
 #  Cluster and storage tests in full, until SECONDS are over
 soak-live: all $(check_PROGRAMS)
 	ZGRID_BUILD='$(abs_top_builddir)' ZGRID_SOURCE='$(abs_top_srcdir)' ZG_SANITIZER='$(ZG_SANITIZER)' \

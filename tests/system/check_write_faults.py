@@ -1,0 +1,8 @@
+#!/usr/bin/python3 -B
+"""check_write_faults: a short selection of the attempts in write_faults.py.
+
+SPDX-License-Identifier: MPL-2.0
+"""
+from write_faults import write_faults_main
+
+write_faults_main(["crash", "min_sync", "late_intents"])
