@@ -304,7 +304,7 @@ s_read_slice (resolver_t *self, intent_task_t *task, uint32_t slice)
     return s_get (self, task, S_READS, bytes_str (task->key));
 }
 
-//  True if nothing is left to do for the current slice. The record of an abort expires by itself.
+//  True if nothing is left to do for the current slice. The record of an abort expires automatically.
 static bool
 s_is_resolved (const intent_task_t *task, const reply_t *reply)
 {
