@@ -41,6 +41,7 @@ libzgrid_inner_la_SOURCES += src/actors/router/router_actor.c src/actors/router/
     src/actors/router/router_dispatch.c src/actors/router/router_slow.c \
     src/actors/router/router_stats.c src/actors/router/router_storage.c \
     src/actors/router/router_relay.c \
+    src/actors/runtime/watchdog.c src/actors/runtime/watchdog.h \
     src/actors/router/router_reply.c src/actors/router/router_visit.c \
     src/actors/router/router_pubsub.c src/actors/router/router_reach.c
 libzgrid_inner_la_SOURCES += src/actors/runtime/actor.c src/actors/runtime/actor.h \

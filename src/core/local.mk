@@ -130,6 +130,7 @@ libzgrid_core_la_SOURCES += src/core/base/args.h src/core/base/buf.c src/core/ba
     src/core/base/quantity.c src/core/base/quantity.h src/core/base/sha1.c src/core/base/sha1.h \
     src/core/base/shared_buffer.c src/core/base/shared_buffer.h src/core/base/text.c src/core/base/text.h \
     src/core/base/text_input.c src/core/base/text_input.h src/core/base/text_lines.c src/core/base/text_lines.h \
+    src/core/base/stall_timer.c src/core/base/stall_timer.h \
     src/core/base/timer_heap.c src/core/base/timer_heap.h src/core/base/token_bucket.c src/core/base/token_bucket.h \
     src/core/base/tsan_annotate.h src/core/base/url.c src/core/base/url.h src/core/base/utf8.h
 libzgrid_core_la_SOURCES += src/core/base/string_patch.c src/core/base/string_patch.h src/core/collection/hyperloglog.c \
@@ -177,6 +178,7 @@ libzgrid_core_la_SOURCES += src/core/stats/queue_watch.c src/core/stats/queue_wa
 libzgrid_core_la_SOURCES += src/core/replication/apply.c src/core/replication/archive.c src/core/replication/archive.h \
     src/core/replication/archive_changes.c src/core/replication/archive_changes.h src/core/replication/backup.c \
     src/core/replication/barrier.c src/core/replication/barrier.h src/core/replication/change_feed.c \
+    src/core/replication/commit_stalls.c src/core/checkup/stuck_threads.c src/core/checkup/stuck_threads.h \
     src/core/replication/change_feed.h src/core/replication/commit_waits.c src/core/replication/dedup.c \
     src/core/replication/dedup.h src/core/replication/learner.c src/core/replication/leave.c \
     src/core/replication/leave.h src/core/replication/link_monitor.c src/core/replication/log_entry.c \

@@ -21,6 +21,7 @@ typedef struct {
     bool copied;           // It is a copy, adopted, and has not been accepted
     journal_folder_t self; // Its identity
     _Atomic uint64_t *work; // The counters of disk_watch.h; NULL: the disk is not watched
+    _Atomic uint64_t *tasks; // Progress counters of the helper threads, by disk_work_t; may be NULL
 } folder_t;
 
 //  Opens and locks the folder; creates it if it does not exist. adopt: accept that it is a copy. Changes

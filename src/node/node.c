@@ -154,6 +154,7 @@ s_start_storage (zgrid_node_t *self, uint32_t index, const char *endpoint, const
 static bool
 s_open_queues (zgrid_node_t *self)
 {
+    self->accepted.stuck = self->redis_clients.stuck = &self->directory.stuck_routers;
     bool open = conn_queue_open (&self->subs, 1)
                 && (self->router_count == 1 || !node_listens (self)
                     || conn_queue_open (&self->accepted, self->router_count))
@@ -385,6 +386,14 @@ s_log_gone (const zgrid_node_t *self, uint64_t entries)
               "reason", "storage.path is not set", NULL);
 }
 
+//  The beacon outlives the actors that it watches.
+static void
+s_stop_watchdog (zgrid_node_t *self)
+{
+    if (self->beacon)
+        free (actor_command (self->beacon, "UNWATCH"));
+}
+
 static void
 s_stop_all (zgrid_node_t *self)
 {
@@ -393,6 +402,7 @@ s_stop_all (zgrid_node_t *self)
     const actor_t *beacon = self->beacon, *rebalancer = self->rebalancer, *pubsub = self->pubsub;
     uint64_t drain = settings_uint (self->settings, SETTING_limits_drain);
     node_allow_reloads (self, false);
+    s_stop_watchdog (self);
     actor_destroy (&self->limiter, 0);
     node_stop_http (self, drain);
     node_stop_scripts (self);

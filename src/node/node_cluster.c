@@ -192,6 +192,7 @@ node_start_beacon (zgrid_node_t *self)
         .discover_port = (uint16_t) settings_uint (self->settings, SETTING_discover_port)
     };
     s_fill_cluster (self, &args.cluster, seeds, count);
+    node_list_threads (self, &args.watchdog);
     bool random = getrandom (args.cluster.random, sizeof args.cluster.random, 0)
                   == (ssize_t) sizeof args.cluster.random;
     if (!random)

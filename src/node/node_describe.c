@@ -301,7 +301,7 @@ s_member (const zgrid_node_t *self, const beacon_question_t *question, const mem
     wire_add_named_text (out, "zone", member->zone);
     wire_add_named_text (out, "host", member->host);
     wire_add_named_text (out, "status", member->status <= MEMBER_LEAVING ? words[member->status] : "?");
-    s_flag (out, "slow", member_is_slow (member));
+    s_flag (out, "slow", member_is_slow (member) && member->quarantined != LINK_STUCK);
     wire_add_named_uint (out, "generation", member_returns (member));
     s_flag (out, "witness", member->witness);
     wire_add_named_uint (out, "weight", member->weight);
@@ -573,7 +573,8 @@ s_summary (zgrid_node_t *self, const beacon_question_t *question, buf_t *out)
     s_health (view, &health, out);
     s_flag (out, "safe", health_is_safe (&seen, HEALTH_STOP_ANY));
     s_flag (out, "safe_orderly", health_is_safe (&seen, HEALTH_STOP_ORDERLY));
-    s_flag (out, "ready", seen.leased && !self->journal_status.hung && !self->journal_status.failed);
+    s_flag (out, "ready",
+            seen.leased && !self->status.stuck && !self->journal_status.hung && !self->journal_status.failed);
     s_findings (&seen, out);
     wire_add_text (out, "members");
     wire_add_array (out, view->members_count);

@@ -235,6 +235,7 @@ node_start_journal (zgrid_node_t *self)
                                   .directory = &self->directory,
                                   .confirm = storage_actor_confirm };
     self->disk.folder.work = self->journal_status.work;
+    self->disk.folder.tasks = self->journal_status.tasks;
     self->journal_status.logger = node_log_fn (self);
     self->journal_status.path = self->disk.folder.path;
     self->journal_status.sync = sync;

@@ -128,6 +128,10 @@ node_fail (zgrid_node_t *self, const char *format, ...) __attribute__ ((format (
 actor_t *
 node_start_actor (zgrid_node_t *self, const char *subject, const actor_spec_t *spec, const void *args);
 
+//  node_watchdog.c: adds the node's running threads to the watchdog.
+void
+node_list_threads (zgrid_node_t *self, watchdog_t *watchdog);
+
 //  The text of a setting.
 const char *
 node_text (const zgrid_node_t *self, setting_t id);

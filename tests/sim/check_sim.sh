@@ -37,6 +37,8 @@ for copies in 2 3; do
     "$sim" --first 1 --count $((count / 10 + 99)) --copies $copies --jobs "$jobs" --need --mishaps || exit 1
     "$sim" --first 1 --count $((count / 10 + 40)) --copies $copies --jobs "$jobs" --partial || exit 1
     "$sim" --first 1 --count $few --copies $copies --jobs "$jobs" --slow || exit 1
+    "$sim" --first 1 --count $few --copies $copies --jobs "$jobs" --lasting || exit 1
+    "$sim" --first 1 --count $few --copies $copies --jobs "$jobs" --lasting --disks || exit 1
     "$sim" --first 1 --count $few --copies $copies --jobs "$jobs" --full || exit 1
     "$sim" --first 1 --count $few --copies $copies --jobs "$jobs" --full --disks || exit 1
     "$sim" --first 1 --count $few --copies $copies --jobs "$jobs" --mishaps --locks --ap || exit 1

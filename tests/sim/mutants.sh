@@ -22,6 +22,8 @@ for rule in $($sim --list); do
         vote_synced | ack_synced | start_* | learner_synced | cut_co* | doubts | ahead_*) side=--disks ;;
         cut_* | read_synced | copy_kept | doubts_* | numbers_jump | damage_* | adopted_*) side=--mishaps ;;
         removal_proven | second_opinion | resign_* | quarantine* | relay) side=--partial ;;
+        vote_* | stall_*) side=--slow ;;
+        stuck_reported) side=--lasting ;;
         archive_kept | restore_anew) side=--backup ;;
         *) side= ;;
     esac

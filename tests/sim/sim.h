@@ -304,6 +304,9 @@ bool
 //  While it hangs no sync returns, and no vote is stored. After five seconds the member notices.
 void
     disk_hang (process_t *process, bool hangs);
+//  The same, but the member does not notice. disk_hang ends it.
+void
+    disk_stop_journal (process_t *process);
 //  From now on each sync takes that many microseconds; 0: the disk is fast again.
 void
     disk_slow_down (process_t *process, uint64_t sync_time);

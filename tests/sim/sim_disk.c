@@ -300,6 +300,12 @@ disk_hang (process_t *process, bool hangs)
 }
 
 void
+disk_stop_journal (process_t *process)
+{
+    process->disk->hangs_since = process->sim->now;
+}
+
+void
 disk_slow_down (process_t *process, uint64_t sync_time)
 {
     process->disk->sync_time = sync_time;

@@ -6,7 +6,9 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "base/stall_timer.h"
 #include "checkup/checkup.h"
+#include "checkup/stuck_threads.h"
 #include "storage/alarm.h"
 #include "wire/slot.h"
 #include "wire/status.h"
@@ -27,6 +29,10 @@ static struct {
     uint32_t turn;      // The machine that is asked next
     process_t *asked;   // The member whose survey is running, or NULL
     uint64_t survey;
+    struct {
+        stall_timer_t timers[SIM_ACTORS_MAX];
+        alarms_t alarms;
+    } watchdogs[SIM_SLOTS_MAX];
 } s_state;
 
 //  ------------------------------------------------------------------------------------------------
@@ -99,11 +105,26 @@ s_find_unavailable (const sim_t *sim)
 //  ------------------------------------------------------------------------------------------------
 //  Health checks
 
+//  Does the part of the watchdog, for which a stalled storage actor has work that does not advance.
+static void
+s_watch_threads (process_t *process)
+{
+    uint64_t now = process_local (process), longest = 0;
+    for (uint32_t actor = 0; actor < process->actors_count; actor++) {
+        uint64_t counter = stall_counter (process->index,
+                                          process->actors[actor].stalled_until > process->sim->now);
+        uint64_t stalled = stall_timer_sample (&s_state.watchdogs[process->slot].timers[actor], counter, now);
+        longest = stalled >= STALL_MS && stalled > longest ? stalled : longest;
+    }
+    stuck_threads_report (process->cluster, process->id, &s_state.watchdogs[process->slot].alarms, longest,
+                          "storage", now);
+}
+
 //  Does the part of the beacon actor, which sums up the alarms of the member's storage actors.
 static void
 s_pass_alarms (process_t *process)
 {
-    alarms_t sum = { .changed = false };
+    alarms_t sum = s_state.watchdogs[process->slot].alarms;
     for (uint32_t actor = 0; actor < process->actors_count; actor++) {
         const alarms_t *alarms = storage_alarms (process->actors[actor].storage);
         for (unsigned at = 0; at < ALARM_COUNT; at++)
@@ -188,6 +209,9 @@ s_on_step (sim_t *sim, event_t *event)
 {
     const view_t *view = check_newest (sim);
     uint32_t unavailable = s_find_unavailable (sim);
+    for (uint32_t slot = 0; slot < sim->plan.slots_max; slot++)
+        if (process_at (sim, slot) && process_is_up (process_at (sim, slot)))
+            s_watch_threads (process_at (sim, slot));
     if (unavailable == SIM_NOBODY)
         s_state.denied_at = 0;
     else if (s_state.denied_at && sim->now > s_state.denied_at + S_RETRIES)

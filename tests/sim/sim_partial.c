@@ -11,6 +11,7 @@
 #define S_STEP (SIM_SECOND / 4)
 #define S_WRITABLE (10 * SIM_SECOND)
 #define S_WRITABLE_HUNG (15 * SIM_SECOND)
+#define S_FAILOVER_SYNCS 16               // An election and the views of a failover, with two syncs each
 #define S_ROUTER_NOTICES (3 * SIM_SECOND) // As in actors/router/router_reach.c
 #define S_AFTERMATH (4 * SIM_SECOND)      // How long writes go on after the end of the sickness
 
@@ -21,8 +22,11 @@ typedef enum {
     SICK_DISK,
     //  The following need plan_t.slow_wait
     SICK_SLOW_DISK,
-    SICK_STARVED,  // It gets the CPU for a moment every second or two
-    SICK_ALL_DISKS // All disks become slow within two seconds, so nobody is to blame
+    SICK_STARVED,       // It gets the CPU for a moment every second or two
+    SICK_ALL_DISKS,     // All disks become slow within two seconds, so nobody is to blame
+    SICK_STUCK_JOURNAL, // It stores nothing, and neither the disk's watch nor the watchdog notices
+    SICK_STUCK_ACTOR,   // One storage actor stands still
+    SICK_SLOW_VOTES     // The coordinator dies, and the election needs a voter with a slow disk
 } sickness_t;
 
 //  Schedules run one after the other, so one state is enough.
@@ -33,6 +37,8 @@ static struct {
     bool dies, over;
     uint64_t sync_time; // Of slow disks
     uint64_t written;   // A bit for each partition that gets writes all the time
+    process_t *slow_voter;
+    bool is_out; // The victim has been quarantined as stuck
 } s_state;
 
 void
@@ -135,6 +141,52 @@ s_slow_down_disks (sim_t *sim, uint64_t sync_time)
     }
 }
 
+//  For how long a partition may commit no write.
+static uint64_t
+s_outage_max (void)
+{
+    if (s_state.sickness == SICK_SLOW_VOTES)
+        return S_WRITABLE / 2 + S_FAILOVER_SYNCS * s_state.sync_time;
+    return s_state.sickness >= SICK_DISK ? S_WRITABLE_HUNG : S_WRITABLE;
+}
+
+static void
+s_slow_down_votes (sim_t *sim, process_t *coordinator)
+{
+    s_state.sickness = SICK_SLOW_VOTES;
+    s_state.victim = coordinator;
+    const view_t *view = check_newest (sim);
+    while (!s_state.slow_voter || s_state.slow_voter == coordinator)
+        s_state.slow_voter = process_of (sim, view->voters[chance_below (&sim->chance, view->voters_count)]);
+    s_state.sync_time = chance_between (&sim->chance, 400000, 4000000);
+    s_state.ends = sim->now + s_outage_max () + SIM_SECOND;
+    disk_slow_down (s_state.slow_voter, s_state.sync_time);
+    sim->totals.kills++;
+    process_kill (coordinator, s_state.ends - sim->now);
+}
+
+//  Returns false if the schedule keeps another sickness.
+static bool
+s_choose_stall (sim_t *sim, process_t *coordinator)
+{
+    process_t *victim = s_state.victim;
+    uint32_t kind = chance_below (&sim->chance, 8);
+    if (kind > 2 || !victim->actors_count || !victim->disk)
+        return false;
+    s_state.written = UINT64_MAX;
+    s_state.ends = sim->now + chance_between (&sim->chance, 4 * SIM_SECOND, 45 * SIM_SECOND);
+    if (kind == 0 && coordinator)
+        s_slow_down_votes (sim, coordinator);
+    else if (kind == 1) {
+        s_state.sickness = SICK_STUCK_ACTOR;
+        victim->actors[chance_below (&sim->chance, victim->actors_count)].stalled_until = s_state.ends;
+    } else {
+        s_state.sickness = SICK_STUCK_JOURNAL;
+        disk_stop_journal (victim);
+    }
+    return true;
+}
+
 static void
 s_fall_sick (sim_t *sim)
 {
@@ -153,9 +205,9 @@ s_fall_sick (sim_t *sim)
                    + chance_between (chance, S_STEP, (chance_of (chance, 0.5) ? 6 : 18) * SIM_SECOND);
     s_state.dies = chance_of (chance, 0.8);
     s_state.written = chance_of (chance, 0.6) ? UINT64_MAX : chance_next (chance);
-    if (sim->plan.slow_wait)
+    if (sim->plan.slow_wait && !s_choose_stall (sim, coordinator))
         s_choose_slowness (sim);
-    TRACE (sim, "n%" PRIu32 " falls sick (%d) until %.3f", victim->slot, s_state.sickness,
+    TRACE (sim, "n%" PRIu32 " falls sick (%d) until %.3f", s_state.victim->slot, s_state.sickness,
            (double) s_state.ends / 1e6);
     if (s_state.sickness == SICK_NETWORK)
         s_impair (sim, UINT64_MAX);
@@ -217,7 +269,7 @@ s_end_sickness (sim_t *sim)
     s_state.over = true;
     sim->network->impaired = false;
     s_slow_down_disks (sim, 0);
-    if (victim->alive && s_state.sickness == SICK_DISK)
+    if (victim->alive && (s_state.sickness == SICK_DISK || s_state.sickness == SICK_STUCK_JOURNAL))
         disk_hang (victim, false);
     if (!s_state.dies || !victim->alive)
         return;
@@ -253,7 +305,7 @@ s_check_writable (sim_t *sim, uint32_t partition)
     const check_t *check = &sim->check;
     uint64_t last = check->last[partition] ? check->log[partition][check->last[partition]].at : 0;
     uint64_t since = last > s_state.began ? last : s_state.began;
-    if (sim->now - since > (s_state.sickness >= SICK_DISK ? S_WRITABLE_HUNG : S_WRITABLE))
+    if (sim->now - since > s_outage_max ())
         sim_fail (sim, "I10: p%" PRIu32 " has committed no write since %.3f", partition,
                   (double) since / 1e6);
 }
@@ -264,10 +316,14 @@ s_check_slow_member (sim_t *sim, const view_t *view)
 {
     const process_t *victim = s_state.victim;
     const member_t *member = view_member (view, victim->id);
-    bool holds_up = s_state.sickness == SICK_STARVED
+    bool holds_up = s_state.sickness == SICK_STARVED || s_state.sickness == SICK_STUCK_ACTOR
                     || (s_state.sickness == SICK_SLOW_DISK && !disk_is_later (sim, victim->slot));
     if (s_state.sickness == SICK_ALL_DISKS && member_is_slow (member))
         sim_fail (sim, "I10: n%" PRIu32 " is quarantined, although all disks are slow", victim->slot);
+    bool is_out = member && member->quarantined == LINK_STUCK;
+    if (s_state.is_out && !is_out && !s_state.over)
+        sim_fail (sim, "I10: n%" PRIu32 " has returned, although it is still stuck", victim->slot);
+    s_state.is_out = is_out;
     if (!holds_up || s_state.over || sim->now - s_state.began < S_WRITABLE_HUNG)
         return;
     for (uint32_t partition = 0; partition < view->partitions; partition++)
@@ -281,7 +337,8 @@ s_check_view (sim_t *sim, const view_t *view)
     const process_t *victim = s_state.victim;
     for (uint32_t index = 0; index < view->members_count; index++) {
         const process_t *process = process_of (sim, view->members[index].id);
-        if (view->members[index].status == MEMBER_SUSPECT && process->slot != victim->slot)
+        if (view->members[index].status == MEMBER_SUSPECT && process->slot != victim->slot
+            && process != s_state.slow_voter)
             sim_fail (sim, "I10: n%" PRIu32 " is healthy, but SUSPECT", process->slot);
     }
     for (uint32_t partition = 0; partition < view->partitions; partition++)
@@ -298,7 +355,7 @@ s_on_step (sim_t *sim, event_t *event)
         && view->voters_count >= 3 && !view->voters_new_count && check_settled (sim, why, sizeof why))
         s_fall_sick (sim);
     if (s_state.victim && view) {
-        if (!s_state.over && (sim->now >= s_state.ends || !s_state.victim->alive))
+        if (!s_state.over && (sim->now >= s_state.ends || (!s_state.victim->alive && !s_state.slow_voter)))
             s_end_sickness (sim);
         if (!s_state.over)
             s_stay_sick (sim);

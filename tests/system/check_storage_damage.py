@@ -128,7 +128,7 @@ def last_copies(site):
     site.end("n2")
     site.begin("n1").ready()
     wait("`zgrid check` names n2", lambda: re.search(
-        r"partition (\d+) is waiting for n2; to continue without their data, run `zgrid recover \1 --accept-data-loss",
+        r"partition (\d+) is waiting for n2; start or reconnect them; .* run `zgrid recover \1 --accept-data-loss",
         checked(site)), 20)
     flip(site, "n2", "log-", b"first of all")
     for _ in range(2):  # The second start does not find the damage, and remembers it

@@ -137,7 +137,7 @@ tests_system_wrong_clock_la_LDFLAGS = $(tests_system_power_la_LDFLAGS)
 endif
 EXTRA_DIST += tests/system/operated.py tests/system/wrong_clock.py
 STORAGE_TESTS = tests/system/check_storage.py tests/system/check_storage_ap.py tests/system/check_storage_kill.py \
-    tests/system/check_unavailable.py tests/system/check_slow_member.py \
+    tests/system/check_unavailable.py tests/system/check_slow_member.py tests/system/check_stuck_threads.py \
     tests/system/check_storage_power.py tests/system/check_storage_recover.py tests/system/check_transact.py \
     tests/system/check_starting.py tests/system/check_tokens.py tests/system/check_zones.py \
     tests/system/check_contention_hint.py \

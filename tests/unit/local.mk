@@ -18,6 +18,7 @@ CORE_TESTS += tests/unit/base/check_quantity
 CORE_TESTS += tests/unit/base/check_sha1
 CORE_TESTS += tests/unit/base/check_shared_buffer
 CORE_TESTS += tests/unit/base/check_text_input
+CORE_TESTS += tests/unit/base/check_stall_timer
 CORE_TESTS += tests/unit/base/check_token_bucket
 CORE_TESTS += tests/unit/base/check_url
 tests_unit_base_check_url_CPPFLAGS = $(UNIT_CPPFLAGS) $(JANSSON_CFLAGS)

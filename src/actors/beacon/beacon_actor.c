@@ -273,6 +273,7 @@ s_create (const void *args, buf_t *why)
     self->reach = given->reach;
     self->queued_ms = given->queued_ms;
     self->words = given->words;
+    self->watchdog = given->watchdog;
     self->ring = given->ring;
     self->actors = given->actors;
     self->routers = given->routers;
@@ -335,6 +336,7 @@ s_turn (void *arg, const timestamps_t *moment)
     s_probe (self);
     uint64_t found = self->discover ? s_discover (self) : UINT64_MAX;
     uint64_t next = probes_turn (&self->probes, s_refused, self, now);
+    next = sooner (next, beacon_look_at_threads (self));
     uint64_t tick = cluster_tick (self->cluster, now);
     next = sooner (next, tick == UINT64_MAX ? UINT64_MAX : tick > now ? tick - now : 0);
     if (!self->view) // A node that has just bootstrapped a cluster needs the time before its first view
@@ -380,6 +382,8 @@ s_command (void *arg, const char *name)
         cluster_missing (self->cluster, self->missing, sizeof self->missing);
         return self->missing;
     }
+    if (strcmp (name, "UNWATCH") == 0)
+        self->watchdog.count = 0;
     if (strcmp (name, "LEAVE") == 0)
         s_leave (self);
     return NULL;

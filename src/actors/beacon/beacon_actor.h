@@ -10,6 +10,7 @@
 #include "cluster/health.h"
 #include "host/keyring.h"
 #include "actors/runtime/node_msg.h"
+#include "actors/runtime/watchdog.h"
 #include "actors/net/peer_links.h"
 #include "cluster/migration.h"
 #include "actors/reach.h"
@@ -51,6 +52,7 @@ typedef struct {
 typedef struct {
     _Atomic int state; // cluster_state_t
     _Atomic bool serving; // UP in a view that all actors of the node have, with a valid lease
+    _Atomic bool stuck; // The watchdog has found a stuck thread
     _Atomic uint32_t others; // Number of other members that are UP
     _Atomic uint64_t heard; // Time of the last message of a member that is UP: milliseconds of the boot clock
     _Atomic uint64_t foreign; // Messages to the peer endpoint that are not of this protocol
@@ -67,6 +69,7 @@ typedef struct {
     beacon_status_t *status;
     _Atomic uint64_t *queued_ms; // See committer_config_t
     const reach_t *reach; // NULL: not available
+    watchdog_t watchdog; // Its threads must exist until the command "UNWATCH"
     beacon_words_t words;
     const char *peer_endpoint; // For other beacons; NULL: a node without cluster
     const char *advertise_ports; // A port map (base/port_map.h); NULL: none

@@ -8,6 +8,8 @@
 #include <stdatomic.h>
 #include <stdio.h>
 
+#include "checkup/stuck_threads.h"
+
 #define S_SKEW_MS 1000         // A clock error that is reported…
 #define S_SKEW_STEADY_MS 1500  // …once it has lasted for so long
 #define S_JITTER_MS 10         // Changes of the cluster's clock that are ignored
@@ -175,6 +177,25 @@ beacon_look_at_certificates (beacon_t *self)
     return S_CERTIFICATES_MS;
 }
 
+uint64_t
+beacon_look_at_threads (beacon_t *self)
+{
+    beacon_alarms_t *alarms = &self->alarms;
+    char names[VIEW_MAP_MAX + 1];
+    if (self->now < self->watchdog_at)
+        return self->watchdog_at - self->now;
+    self->watchdog_at = self->now + WATCHDOG_INTERVAL_MS;
+    uint64_t stalled = watchdog_sample (&self->watchdog, self->now, names, sizeof names);
+    if (!atomic_exchange (&self->status->stuck, stalled != 0) && !stalled)
+        return WATCHDOG_INTERVAL_MS;
+    stuck_threads_report (self->cluster, self->id, &alarms->own, stalled, names, self->now);
+    alarms->voices[FINDING_STUCK_THREAD - ALARM_FIRST].unsaid = stalled != 0;
+    alarms->any = true;
+    alarms->report_at = 0;
+    s_sum (self);
+    return WATCHDOG_INTERVAL_MS;
+}
+
 //  This is only advice, so it is neither logged nor published as an event.
 uint64_t
 beacon_look_at_contention (beacon_t *self)
@@ -206,6 +227,10 @@ s_wording (finding_kind_t kind)
     if (kind == FINDING_LINK)
         return (s_wording_t) { "the replication link to a member fails", "no replication link fails any more",
                                "member" };
+    if (kind == FINDING_STUCK_THREAD)
+        return (s_wording_t) { "a thread is stuck", "no thread is stuck any more", "threads" };
+    if (kind == FINDING_COMMIT_WAITING)
+        return (s_wording_t) { "commits make no progress", "commits make progress again", "waiting_for" };
     if (kind == FINDING_SLOW_DISK)
         return (s_wording_t) { "the disk of storage.path is slow", "the disk of storage.path is fast again",
                                "detail" };

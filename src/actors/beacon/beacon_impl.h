@@ -107,6 +107,8 @@ typedef struct {
     beacon_ask_t asks[BEACON_ASKS_MAX];
     uint32_t asks_open;
     beacon_alarms_t alarms;
+    watchdog_t watchdog;
+    uint64_t watchdog_at; // Time of its next sample
     bool leased;                  // Last logged state
     uint64_t lease_at;            // Since when it is different; 0: it is not
     view_t *view;                 // The newest view given to the node's actors; this node is in it
@@ -161,6 +163,9 @@ void
 //  UINT64_MAX: none.
 uint64_t
     beacon_look_at_certificates (beacon_t *self);
+//  Reports stuck threads. Returns the milliseconds until the next call.
+uint64_t
+    beacon_look_at_threads (beacon_t *self);
 //  Raises or ends the hint about hash tags. Returns the milliseconds until the next call.
 uint64_t
     beacon_look_at_contention (beacon_t *self);

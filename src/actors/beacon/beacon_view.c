@@ -279,8 +279,9 @@ s_log_lease (beacon_t *self, const member_t *own)
         self->lease_at = self->now;
     if (self->now - self->lease_at < self->timing.lease)
         return;
-    const char *why = leased                 ? "the quorum is reachable again"
-                      : member_is_slow (own) ? "this member is quarantined, because it is slow"
+    const char *why = leased                           ? "the quorum is reachable again"
+                      : own->quarantined == LINK_STUCK ? "this member is quarantined, because it is stuck"
+                      : member_is_slow (own)           ? "this member is quarantined, because it is slow"
                       : own->quarantined
                           ? "this member is quarantined, because its connections to two others fail"
                           : "no quorum is reachable";

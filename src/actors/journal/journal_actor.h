@@ -32,6 +32,8 @@ typedef struct {
     //  Written by the first storage actor, which watches these counters
     _Atomic uint64_t pending_ms; // For how long the oldest pending call has made no progress
     _Atomic bool hung;
+    _Atomic uint64_t tasks[DISK_WORK_KINDS]; // Progress counters of the helper threads (base/stall_timer.h)
+    _Atomic uint32_t stuck; // One bit for each of the journal's threads that is stuck, set by the watchdog
     //  Set before the actors start
     log_fn_t logger;
     const char *path, *sync; // Settings; NULL: nothing is kept on disk

@@ -46,6 +46,8 @@ s_work (journal_files_t *self)
     pthread_mutex_lock (&self->gate);
     self->error = error;
     self->done++;
+    if (self->folder->tasks)
+        stall_counter_advance (&self->folder->tasks[DISK_WORK_FILES], self->done < self->given);
     pthread_cond_signal (&self->changed);
 }
 
@@ -114,6 +116,8 @@ s_give (journal_files_t *self, int file, uint64_t size, const char *name)
     task->file = file;
     task->size = size;
     snprintf (task->name, sizeof task->name, "%s", name);
+    if (self->folder->tasks)
+        stall_counter_expect (&self->folder->tasks[DISK_WORK_FILES]);
     if (!self->started)
         s_work (self);
     pthread_cond_signal (&self->changed);

@@ -46,6 +46,8 @@ s_run (void *arg)
             error = errno ? errno : EIO;
         folder_work_end ();
         pthread_mutex_lock (&self->mutex);
+        if (self->disk->folder.tasks)
+            stall_counter_advance (&self->disk->folder.tasks[DISK_WORK_VOTES], false);
         self->error = error;
         self->state = S_FINISHED;
         pthread_cond_broadcast (&self->changed);
@@ -129,6 +131,8 @@ s_write (journal_votes_t *self, const cluster_vote_t *vote)
         return;
     }
     self->state = S_WRITING;
+    if (self->disk->folder.tasks)
+        stall_counter_expect (&self->disk->folder.tasks[DISK_WORK_VOTES]);
     pthread_cond_broadcast (&self->changed);
     clock_gettime (CLOCK_MONOTONIC, &deadline);
     uint64_t nanoseconds = (uint64_t) deadline.tv_nsec + self->timeout * S_NS_PER_MS;

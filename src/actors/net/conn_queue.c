@@ -64,13 +64,22 @@ conn_queue_descriptor (const conn_queue_t *self, uint32_t lane)
     return self->lane[lane].fd;
 }
 
+static uint32_t
+s_choose_lane (conn_queue_t *self)
+{
+    uint32_t stuck = self->stuck ? *self->stuck : 0, lane = self->next++ % self->lanes;
+    for (uint32_t tries = 1; tries < self->lanes && stuck >> lane & 1; tries++)
+        lane = (lane + 1) % self->lanes;
+    return lane;
+}
+
 bool
 conn_queue_put (conn_queue_t *self, const moved_conn_t *conn)
 {
     conn_item_t *item = self->lanes ? mem_alloc (sizeof *item) : NULL;
     if (!item)
         return false;
-    struct conn_lane *lane = &self->lane[self->next++ % self->lanes];
+    struct conn_lane *lane = &self->lane[s_choose_lane (self)];
     item->conn = *conn;
     pthread_mutex_lock (&lane->lock);
     STAILQ_INSERT_TAIL (&lane->items, item, link);

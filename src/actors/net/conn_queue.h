@@ -26,6 +26,7 @@ typedef struct {
     struct conn_lane *lane; // An array
     uint32_t lanes;
     _Atomic uint32_t next;
+    const _Atomic uint32_t *stuck; // One bit for each lane whose thread takes no connections; may be NULL
 } conn_queue_t;
 
 //  False: no descriptors or no memory. To be closed either way.

@@ -8,12 +8,18 @@
 
 #define S_WAIT_NS 200000 // Between two checks whether a busy router has parked or stopped
 
+//  A stuck router is left out, because a single INFO would otherwise stop the other routers too.
 static void
-s_visit_other (directory_router_t *other, void (*fn) (void *arg, router_t *router), void *arg)
+s_visit_other (actor_directory_t *directory, uint32_t index, void (*fn) (void *arg, router_t *router),
+               void *arg)
 {
+    directory_router_t *other = &directory->routers[index];
     router_t *borrowed = NULL, *parked = NULL;
-    while (other->running && !borrowed && !(parked = other->parked))
+    while (other->running && !borrowed && !(parked = other->parked)) {
         borrowed = actor_borrow (other->actor, S_WAIT_NS);
+        if (directory->stuck_routers >> index & 1)
+            break;
+    }
     if (borrowed || parked)
         fn (arg, borrowed ? borrowed : parked);
     if (borrowed)
@@ -31,7 +37,7 @@ router_visit (router_t *self, void (*fn) (void *arg, router_t *router), void *ar
         if (index == self->index)
             fn (arg, self);
         else if (routers[index].actor) {
-            s_visit_other (&routers[index], fn, arg);
+            s_visit_other (self->directory, index, fn, arg);
             if (wake)
                 actor_wake (routers[index].actor);
         }

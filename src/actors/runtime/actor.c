@@ -21,6 +21,7 @@
 #include "host/threads.h"
 #include "actor_pipe.h"
 #include "base/mem.h"
+#include "base/stall_timer.h"
 #include "base/text.h"
 
 #define S_MESSAGES_PER_TURN 64   // From one socket, before others are read
@@ -49,6 +50,7 @@ struct actor {
     bool stopped;            // Used by the creator
     _Atomic uint32_t unread; // One bit for each socket in which a borrower has seen a message
     _Atomic uint64_t borrow_wait_ns;
+    _Atomic uint64_t progress; // Counts the rounds of its loop (base/stall_timer.h)
 
     //  Its holder may use the state. The actor holds it except while it waits.
     pthread_mutex_t turn;
@@ -311,6 +313,7 @@ s_loop (s_run_t *self)
     s_read_pipe (self);
     for (;;) {
         timestamps_t moment = actor_moment ();
+        stall_counter_advance (&self->actor->progress, false);
         s_receive (self, &moment);
         uint64_t next = self->spec->turn ? self->spec->turn (self->state, &moment) : UINT64_MAX;
         if (self->stopping) {
@@ -580,4 +583,12 @@ actor_wake (actor_t *self)
 {
     self->unread = UINT32_MAX;
     eventfd_write (self->bell, 1);
+}
+
+uint64_t
+actor_probe (actor_t *self, uint64_t previous)
+{
+    if (previous % 2 == 0 && atomic_compare_exchange_strong (&self->progress, &previous, previous + 1))
+        eventfd_write (self->bell, 1);
+    return self->progress;
 }

@@ -79,6 +79,11 @@ actor_borrow_wait_ns (const actor_t *self);
 void
 actor_wake (actor_t *self);
 
+//  Returns the actor's progress counter (base/stall_timer.h). If that is still the `previous` result, the
+//  actor is asked for a turn, which tells an idle actor from a stuck one. Thread-safe.
+uint64_t
+actor_probe (actor_t *self, uint64_t previous);
+
 //  due: time of the boot clock for the actor's next turn; UINT64_MAX: unchanged.
 void
 actor_return (actor_t *self, uint64_t due);

@@ -24,6 +24,7 @@ typedef struct {
     _Atomic (actor_t *) storages[VIEW_ACTORS_MAX]; // NULL: not started yet, or storage.borrow is false
     directory_router_t routers[NODE_ROUTERS_MAX];
     _Atomic uint64_t commit_start; // committer_config_t.start of a node without gateways
+    _Atomic uint32_t stuck_routers; // One bit for each router, set by the watchdog
     pthread_mutex_t visiting; // Held during router_visit
 } actor_directory_t;
 

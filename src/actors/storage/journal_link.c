@@ -27,7 +27,7 @@ struct journal_link {
     journal_status_t *status;
     disk_watch_t watch;
     uint64_t watch_at; // Time of the next sample
-    bool hung;
+    bool hung, stuck;
 };
 
 journal_link_t *
@@ -109,7 +109,8 @@ journal_link_due (const journal_link_t *self)
 bool
 journal_link_is_idle (const journal_link_t *self)
 {
-    return (self->on_way == 0 && self->records.size == 0) || self->halt > HALT_FULL || self->hung;
+    return (self->on_way == 0 && self->records.size == 0) || self->halt > HALT_FULL || self->hung
+           || self->stuck;
 }
 
 //  The worst of what the journal has reported and what this link sees.
@@ -118,6 +119,8 @@ s_halt (const journal_link_t *self)
 {
     if (self->hung && self->halt < HALT_FAILED)
         return HALT_HUNG;
+    if (self->stuck && self->halt < HALT_FAILED)
+        return HALT_STUCK;
     bool behind = self->on_way + self->records.size > self->most;
     if (behind && self->halt == HALT_FULL) // Removals must not fill the queue either
         return HALT_EXHAUSTED;
@@ -135,6 +138,7 @@ s_watch_disk (journal_link_t *self, uint64_t now)
     uint64_t pending = disk_watch_sample (&self->watch, counters, now);
     self->watch_at = now + DISK_WATCH_MS;
     self->hung = pending >= DISK_HUNG_MS;
+    self->stuck = status->stuck != 0;
     if (self->index != 0)
         return;
     status->pending_ms = pending;
@@ -277,7 +281,7 @@ s_state (const journal_status_t *status)
     int halt = status->halt;
     if (halt >= HALT_FAILED)
         return halt == HALT_MISSING ? "missing" : "failed";
-    return status->hung ? "hung" : halt == HALT_NONE ? "ok" : "full";
+    return status->hung || status->stuck ? "hung" : halt == HALT_NONE ? "ok" : "full";
 }
 
 //  Where replies do not wait, the journal tells of changes before they are on disk, and counts these itself.

@@ -77,7 +77,12 @@ cluster_read_findings (tool_t *self, int *code)
 {
     int status;
     json_t *tree = s_request (self->client, self->map, NULL, &status);
-    if (!tree)
+    if (status == ZGRID_TIMEOUT)
+        *code = tool_report (
+            self, status,
+            "the server accepted the connection but does not answer health checks, so its "
+            "beacon thread may be stuck; see its log, and ask another member if there is one");
+    else if (!tree)
         *code = s_fail (self, status);
     return tree;
 }

@@ -84,7 +84,7 @@ s_look_for_obstacles (json_t *tree, char *text, size_t room)
     else if (s_suspects (tree, names, sizeof names))
         snprintf (text, room, "%s (unreachable; removed after a minute unless it returns)", names);
     else if (lost)
-        snprintf (text, room, "%lld partitions with no replica; see zgrid recover", lost);
+        snprintf (text, room, "%lld partitions with no replica; see zgrid check", lost);
 }
 
 migration_progress_sample_t

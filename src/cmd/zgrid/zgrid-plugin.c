@@ -146,10 +146,10 @@ s_print_figure (const s_figure_t *figure, int decimals)
 static bool
 s_is_grave (json_t *tree)
 {
-    static const char *const names[] = { "gone",         "no coordinator", "lost",      "no lease",
-                                         "memory.limit", "memory.entries", "no memory", "map full",
-                                         "limits.maps",  "min_sync",       "disk",      "unavailable",
-                                         "unusable" };
+    static const char *const names[] = { "gone",         "no coordinator", "lost",           "no lease",
+                                         "memory.limit", "memory.entries", "no memory",      "map full",
+                                         "limits.maps",  "min_sync",       "disk",           "unavailable",
+                                         "unusable",     "electing",       "commit waiting", "stalled" };
     size_t index;
     json_t *finding;
     json_array_foreach (json_object_get (tree, "findings"), index, finding)

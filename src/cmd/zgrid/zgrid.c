@@ -328,7 +328,9 @@ s_run (tool_plan_t *plan)
         char detail[1024];
         snprintf (detail, sizeof detail, "%s%s%s", status == ZGRID_MALFORMED ? "" : "no response from ",
                   server_name (tool->endpoint),
-                  silent ? "; check that this is the server's node.client endpoint" : "");
+                  silent ? "; check that this is the server's node.client endpoint, and that its log "
+                           "reports no stuck thread"
+                         : "");
         return tool_fail (tool, status, detail);
     }
     int code = plan->command->run (tool);

@@ -727,7 +727,9 @@ s_send (cluster_t *self, admin_t *admin)
 static void
 s_refound (cluster_t *self, admin_t *admin)
 {
-    if (self->leased_until > self->now) {
+    //  A SUSPECT member has no lease even if the quorum is there.
+    if (self->leased_until > self->now
+        || (self->known && view_quorum (self->known->view, cluster_hears, self))) {
         s_settle (self, admin, ZGRID_MISMATCH,
                   "the cluster still has a quorum, so there is nothing to recover");
         return;

@@ -78,6 +78,7 @@ typedef struct {
 typedef struct {
     wait_report_t disk, cpu;   // According to itself
     wait_report_t acks[2];     // According to two members
+    wait_report_t stall, stalls[2]; // For how long its work has stood still: as above
     uint64_t hold, held_until; // Coordinator: the least length of its last quarantine, and when that ends
 } slowness_t;
 
@@ -193,6 +194,12 @@ typedef struct {
 typedef enum { CONSENSUS_IDLE, CONSENSUS_ASKING, CONSENSUS_CANDIDATE,
     CONSENSUS_COORDINATOR } consensus_role_t;
 
+//  The voters that support a ballot of this node.
+typedef struct {
+    node_id_t ids[2 * VIEW_VOTERS_MAX];
+    uint8_t count;
+} tally_t;
+
 //  replication 2 and 3. accepted is NULL on nodes that are not voters.
 typedef struct {
     ballot_t promised, accepted_ballot, mine;
@@ -205,8 +212,10 @@ typedef struct {
     bool unkept;  // What is on disk is older
     uint64_t dirty_since; // When the disk first did not take it in time; 0: the disk is up to date
     ballot_t owed_vote;   // This vote is sent once it is on disk; node 0: none
-    node_id_t votes[2 * VIEW_VOTERS_MAX];
-    uint8_t votes_count;
+    tally_t prevotes, votes;
+    ballot_t campaign;       // The ballot for which `votes` are counted; node 0: none
+    uint8_t campaigns;       // How often it has asked for votes since it last knew a coordinator
+    uint64_t others_done_at; // Coordinator: since when only its own disk holds up a commit, or 0
     uint64_t heard_at; // From a coordinator
     uint64_t election_at;
     bool deferred; // election_at was postponed, so that other voters stand first
@@ -474,6 +483,9 @@ void
 //  delayed messages, and members that can send but not receive.
 bool
     coordinator_is_responsive (const cluster_t *self, node_id_t id);
+//  True if heartbeats with that member work in both directions. Can be passed to view_quorum.
+bool
+    cluster_hears (const void *cluster, node_id_t id);
 bool
     member_is (const view_t *view, node_id_t id, member_status_t status);
 //  Makes a member SUSPECT for a time that doubles with each occasion, so that it does not flap.
@@ -613,7 +625,7 @@ void
     slow_members_tick (cluster_t *self);
 void
     slow_members_decide (draft_t *draft);
-//  True while a member that was quarantined for being slow must stay out.
+//  True while a member that was quarantined for being slow or stuck must stay out.
 bool
     slow_members_holds (const cluster_t *self, node_id_t id);
 

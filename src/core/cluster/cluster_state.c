@@ -121,6 +121,18 @@ coordinator_is_responsive (const cluster_t *self, node_id_t id)
            && self->now - peer->liveness.fresh_at <= 4 * cluster_heartbeat (self);
 }
 
+bool
+cluster_hears (const void *cluster, node_id_t id)
+{
+    const cluster_t *self = cluster;
+    const peer_t *peer = peer_find (self, id);
+    if (!peer || peer->liveness.gone_at)
+        return false;
+    //  Only voters receive heartbeats. The other members know a voter by its answers to theirs.
+    return coordinator_is_responsive (self, id)
+           || (peer->voter.ack_sent_at && self->now - peer->voter.ack_sent_at <= cluster_recent (self));
+}
+
 const char *
 cluster_foreign (const cluster_t *self)
 {

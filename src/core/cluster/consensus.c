@@ -5,6 +5,14 @@
 #include "cluster_impl.h"
 #include "recovery.h"
 #include "renewals.h"
+#include "base/timer_heap.h"
+#include "journal/disk_watch.h"
+
+#define S_PROMPT_CAMPAIGNS 2 // A split vote is normal, so this many campaigns have no backoff
+#define S_DOUBLINGS_MAX 5
+#define S_SLOWER 4 // A coordinator makes way for voters whose disks are this many times faster
+//  A vote takes two syncs and may wait for an earlier vote. A disk that needs longer than this is hung.
+#define S_VOTE_MAX_MS (UINT64_C (4) * DISK_HUNG_MS)
 
 //  ------------------------------------------------------------------------------------------------
 //  Times. They are the same shares of the lease as in the executed model.
@@ -23,19 +31,27 @@ s_loyal (const cluster_t *self)
 static bool
 s_voted (const void *arg, node_id_t id)
 {
-    const consensus_t *reg = arg;
-    return node_is_among (reg->votes, reg->votes_count, id);
+    const tally_t *tally = arg;
+    return node_is_among (tally->ids, tally->count, id);
 }
 
 //  True if those nodes are a quorum.
 static bool
-s_count_vote (cluster_t *self, node_id_t from)
+s_count_vote (const cluster_t *self, tally_t *tally, node_id_t from)
 {
-    consensus_t *reg = &self->reg;
-    if (!s_voted (reg, from) && view_is_voter (reg->accepted->view, from)
-        && reg->votes_count < sizeof reg->votes / sizeof *reg->votes)
-        reg->votes[reg->votes_count++] = from;
-    return view_quorum (reg->accepted->view, s_voted, reg);
+    const view_t *view = self->reg.accepted->view;
+    if (!s_voted (tally, from) && view_is_voter (view, from)
+        && tally->count < sizeof tally->ids / sizeof *tally->ids)
+        tally->ids[tally->count++] = from;
+    return view_quorum (view, s_voted, tally);
+}
+
+//  True while a vote of this node is waiting for the disk, or has just reached it and is not sent yet.
+static bool
+s_is_storing_vote (const consensus_t *reg)
+{
+    return reg->dirty_since || reg->owed_vote.node
+           || (reg->role == CONSENSUS_CANDIDATE && reg->votes.count == 0);
 }
 
 //  ------------------------------------------------------------------------------------------------
@@ -129,7 +145,7 @@ s_check_commit (cluster_t *self)
     bool first = !reg->barrier;
     reg->pending = false;
     reg->barrier = true;
-    reg->rounds = 0;
+    reg->rounds = reg->campaigns = 0;
     self->stats.commits++;
     self->coordinator = self->id;
     self->coordinator_at = self->now;
@@ -162,6 +178,7 @@ s_propose (cluster_t *self)
     consensus_t *reg = &self->reg;
     reg->accepted_ballot = reg->mine;
     reg->pending = reg->unkept = true;
+    reg->others_done_at = 0;
     renewals_begin (self);
     s_send_accept (self);
     s_check_commit (self);
@@ -251,6 +268,8 @@ s_win (cluster_t *self)
     consensus_t *reg = &self->reg;
     reg->role = CONSENSUS_COORDINATOR;
     reg->pending = reg->barrier = false;
+    reg->mine = reg->campaign;
+    reg->campaign.node = 0; // A duplicate vote must not elect it under the same ballot again
     self->stats.elections++;
     for (uint32_t index = 0; index < self->peers_count; index++)
         self->peers[index].voter.accepted_at = self->now;
@@ -269,6 +288,19 @@ s_win (cluster_t *self)
     s_propose (self);
 }
 
+//  Each campaign that fails although a quorum was willing to vote doubles the time that the next one gets.
+static void
+s_back_off (cluster_t *self)
+{
+    consensus_t *reg = &self->reg;
+    if (reg->campaigns < S_PROMPT_CAMPAIGNS + S_DOUBLINGS_MAX)
+        reg->campaigns++;
+    if (reg->campaigns <= S_PROMPT_CAMPAIGNS)
+        return;
+    consensus_await (self);
+    reg->election_at = self->now + ((reg->election_at - self->now) << (reg->campaigns - S_PROMPT_CAMPAIGNS));
+}
+
 //  A candidate asks for votes once its own vote is on disk. Until then it has counted none.
 static void
 s_campaign (cluster_t *self)
@@ -278,8 +310,10 @@ s_campaign (cluster_t *self)
             consensus_step_down (self);
         return;
     }
+    self->reg.campaign = self->reg.mine;
+    s_back_off (self);
     s_request_votes (self, PEER_REQ_VOTE);
-    if (s_count_vote (self, self->id))
+    if (s_count_vote (self, &self->reg.votes, self->id))
         s_win (self);
 }
 
@@ -290,7 +324,7 @@ s_stand (cluster_t *self)
     reg->role = CONSENSUS_CANDIDATE;
     reg->promised = reg->mine; // It votes for itself
     reg->unkept = true;
-    reg->votes_count = 0;
+    reg->votes.count = 0;
     s_campaign (self);
 }
 
@@ -303,7 +337,7 @@ s_prevote (cluster_t *self)
     reg->role = CONSENSUS_ASKING;
     uint64_t counter = reg->promised.counter > reg->counter_seen ? reg->promised.counter : reg->counter_seen;
     reg->mine = (ballot_t) { counter + 1, self->id };
-    reg->votes_count = 0;
+    reg->prevotes.count = 0;
     consensus_await (self);
     //  Voters that were away for long may not know this node: the view shows them that it is a member
     if (reg->rounds++ % 2 && self->known) {
@@ -316,7 +350,7 @@ s_prevote (cluster_t *self)
         }
     }
     s_request_votes (self, PEER_PREVOTE);
-    if (s_count_vote (self, self->id))
+    if (s_count_vote (self, &reg->prevotes, self->id))
         s_stand (self);
 }
 
@@ -363,7 +397,8 @@ consensus_on_prevote (cluster_t *self, node_id_t from, const peer_message_t *mes
     const candidacy_msg_t *candidacy = &message->candidacy;
     if (candidacy->ballot.node != from)
         return false;
-    if (s_grants (self, from, candidacy))
+    //  A new ballot would make the vote that is being stored worthless, and a slow disk would never catch up.
+    if (s_grants (self, from, candidacy) && HOLDS (vote_undisturbed, !s_is_storing_vote (&self->reg)))
         cluster_send (self, from, &(peer_message_t) { PEER_PREVOTE_ANSWER, .ballot = candidacy->ballot });
     return true;
 }
@@ -373,7 +408,7 @@ consensus_on_prevote_answer (cluster_t *self, node_id_t from, const peer_message
 {
     ballot_t ballot = message->ballot;
     if (self->reg.role == CONSENSUS_ASKING && ballot_order (ballot, self->reg.mine) == 0
-        && ballot_order (ballot, self->reg.promised) > 0 && s_count_vote (self, from))
+        && ballot_order (ballot, self->reg.promised) > 0 && s_count_vote (self, &self->reg.prevotes, from))
         s_stand (self);
     return true;
 }
@@ -396,12 +431,17 @@ consensus_on_req_vote (cluster_t *self, node_id_t from, const peer_message_t *me
     return true;
 }
 
+//  A vote may arrive after the campaign has timed out. It counts until this node promises another ballot,
+//  because its accepted state cannot change before that.
 bool
 consensus_on_vote (cluster_t *self, node_id_t from, const peer_message_t *message)
 {
+    consensus_t *reg = &self->reg;
     ballot_t ballot = message->ballot;
-    if (self->reg.role == CONSENSUS_CANDIDATE && ballot_order (ballot, self->reg.mine) == 0
-        && s_count_vote (self, from))
+    bool stands = reg->role == CONSENSUS_CANDIDATE
+                  || (reg->role == CONSENSUS_ASKING && !LEFT_OUT (vote_late));
+    if (stands && ballot.node == self->id && ballot_order (ballot, reg->campaign) == 0
+        && ballot_order (ballot, reg->promised) == 0 && s_count_vote (self, &reg->votes, from))
         s_win (self);
     return true;
 }
@@ -465,10 +505,14 @@ s_resume_election (cluster_t *self)
     consensus_t *reg = &self->reg;
     if (reg->unkept)
         return;
-    if (reg->owed_vote.node && ballot_order (reg->owed_vote, reg->promised) == 0)
+    if (reg->owed_vote.node && ballot_order (reg->owed_vote, reg->promised) == 0) {
         cluster_send (self, reg->owed_vote.node, &(peer_message_t) { PEER_VOTE, .ballot = reg->owed_vote });
+        //  Every election timer has run out by now, so the candidate needs protection until it is heard.
+        reg->heard_at = self->now;
+        consensus_await (self);
+    }
     reg->owed_vote.node = 0;
-    if (reg->role == CONSENSUS_CANDIDATE && reg->votes_count == 0) {
+    if (reg->role == CONSENSUS_CANDIDATE && reg->votes.count == 0) {
         consensus_await (self);
         s_campaign (self);
     }
@@ -478,16 +522,22 @@ static bool
 s_is_other (const void *arg, node_id_t id)
 {
     const cluster_t *self = arg;
-    return id != self->id && s_answers (self, id);
+    return id != self->id && s_answers (self, id) && s_accepted_by (self, id);
 }
 
-//  A coordinator commits nothing while its disk hangs. It makes way if the other voters are a quorum.
+//  A coordinator commits nothing while its disk hangs. It makes way if the other voters are a quorum and have
+//  stored the state much faster. If their disks are slow too, another election would only add to the delay.
 static bool
-s_blocks_others (const cluster_t *self)
+s_blocks_others (cluster_t *self)
 {
-    const consensus_t *reg = &self->reg;
-    return reg->dirty_since && self->now - reg->dirty_since > self->config.timing.lease * 2
-           && view_quorum (reg->accepted->view, s_is_other, self) && !LEFT_OUT (resign_unkept);
+    consensus_t *reg = &self->reg;
+    if (!reg->dirty_since || !view_quorum (reg->accepted->view, s_is_other, self))
+        return false;
+    if (reg->others_done_at < reg->dirty_since)
+        reg->others_done_at = self->now;
+    uint64_t took = reg->others_done_at - reg->dirty_since, waited = self->now - reg->dirty_since;
+    return waited > self->config.timing.lease * 2 && waited > sooner (S_SLOWER * took, S_VOTE_MAX_MS)
+           && !LEFT_OUT (resign_unkept);
 }
 
 void
@@ -520,7 +570,8 @@ s_is_unfit (const cluster_t *self)
 static bool
 s_may_stand (const cluster_t *self)
 {
-    return consensus_votes (self) && self->reg.role != CONSENSUS_COORDINATOR && !self->reg.dirty_since;
+    return consensus_votes (self) && self->reg.role != CONSENSUS_COORDINATOR
+           && !s_is_storing_vote (&self->reg);
 }
 
 void
@@ -679,12 +730,16 @@ s_on_offer (cluster_t *self, node_id_t from, const s_offer_t *offer)
     reg->unkept = reg->unkept || ballot_order (reg->promised, offer->ballot) != 0;
     reg->promised = offer->ballot;
     reg->heard_at = self->now;
-    reg->rounds = 0;
+    reg->rounds = reg->campaigns = 0;
     consensus_await (self);
     self->coordinator = from;
     self->coordinator_at = self->now;
-    if (!recovery_save_vote (self))
+    if (!recovery_save_vote (self)) {
+        //  Version 0 accepts nothing, but tells the coordinator that this voter is worth waiting for.
+        if (reg->dirty_since && self->now - reg->dirty_since < S_VOTE_MAX_MS && !LEFT_OUT (vote_awaited))
+            cluster_send (self, from, PEER_MESSAGE (ACCEPTED, .ballot = offer->ballot, .version = 0));
         return;
+    }
     bool is_heartbeat = !offer->by_deltas && offer->whole.size == 0;
     bytes_t renewals = is_heartbeat ? bytes_of (NULL, 0) : renewals_report (self);
     cluster_send (self, from,

@@ -54,7 +54,7 @@ s_list (draft_t *draft, member_t *member, const member_t *now)
     if (peer) {
         peer->coord.listed_at = draft->cluster->now;
         //  These reports describe its last run, and the restart may have been the repair.
-        peer->slowness.disk = peer->slowness.cpu = (wait_report_t) { 0 };
+        peer->slowness.disk = peer->slowness.cpu = peer->slowness.stall = (wait_report_t) { 0 };
     }
     //  Its heartbeats begin when it has this view: the silence so far was that of its earlier start
     if (peer && !coordinator_is_responsive (draft->cluster, member->id)) {

@@ -126,6 +126,8 @@ s_find_members (const view_t *view, const s_reporter_t *reporter)
             continue;
         if (member->status == MEMBER_LEAVING)
             finding.kind = FINDING_LEAVING;
+        else if (member->quarantined == LINK_STUCK)
+            finding.kind = FINDING_STUCK_QUARANTINED;
         else if (member_is_slow (member)) {
             finding.kind = FINDING_SLOW_QUARANTINED;
             finding.map = health_slow_part ((link_kind_t) member->quarantined);
@@ -246,6 +248,24 @@ health_count_unavailable (const view_t *view)
     return count;
 }
 
+static bool
+s_is_running (const void *view, node_id_t node)
+{
+    const member_t *member = view_member (view, node);
+    return member && (member->status != MEMBER_SUSPECT || member->heard);
+}
+
+//  True if a running member has all of the partition's data, so that it needs no help from an operator. A
+//  quarantined member counts, because it returns when it has the last replica.
+static bool
+s_recovers_by_itself (const view_t *view, const part_t *part)
+{
+    for (unsigned rep = 0; rep < part->reps_count; rep++)
+        if (s_is_running (view, part->reps[rep]) && !(part->unusable >> rep & 1))
+            return true;
+    return part->electable && !part->unusable && s_is_running (view, part->standby);
+}
+
 //  The members whose return would bring a partition back. A replica that may be incomplete waits for all the
 //  others, including those without persistence, because they may still be running.
 static unsigned
@@ -268,7 +288,7 @@ s_find_awaited (const view_t *view, const s_reporter_t *reporter)
     for (uint32_t partition = 0; partition < view->partitions; partition++) {
         const part_t *part = &view->parts[partition];
         const member_t *awaited[VIEW_REPS_MAX];
-        unsigned count = view_live (view, part) == 0 ? s_list_awaited (view, part, awaited) : 0;
+        unsigned count = s_recovers_by_itself (view, part) ? 0 : s_list_awaited (view, part, awaited);
         char names[VIEW_REPS_MAX * (VIEW_NAME_MAX + 4) + 1] = "";
         size_t size = 0;
         bool is_new = false;
@@ -300,8 +320,8 @@ s_votes (const void *view, node_id_t node)
     return member && (member->quarantined || member->status != MEMBER_SUSPECT);
 }
 
-//  A vote counts only once it is on disk, which can take longer than an election may. Returns a voter with a
-//  slow disk if there is no quorum without such voters, and otherwise 0.
+//  A vote counts only once it is on disk, so a slow disk delays each step of a failover. Returns a voter with
+//  a slow disk if there is no quorum without such voters, and otherwise 0.
 static node_id_t
 s_needed_slow_voter (const view_t *view)
 {
@@ -314,7 +334,7 @@ s_needed_slow_voter (const view_t *view)
 }
 
 //  Reports each partition that does not answer under one of four causes. Without a quorum no member has a
-//  lease, and with a slow one no failover may succeed. Both have their own findings.
+//  lease, and with a slow one a failover takes long. Both have their own findings.
 static void
 s_find_unavailable (const health_t *self, const s_reporter_t *reporter)
 {
@@ -326,8 +346,8 @@ s_find_unavailable (const health_t *self, const s_reporter_t *reporter)
     for (uint32_t partition = 0; partition < view->partitions; partition++) {
         const part_t *part = &view->parts[partition];
         const member_t *awaited[VIEW_REPS_MAX];
-        if (view_live (view, part) > 0)
-            leaderless += self->coordinator && !slow_voter && !health_is_serving (view, part);
+        if (s_recovers_by_itself (view, part))
+            leaderless += !slow_voter && !health_is_serving (view, part);
         else if (s_list_awaited (view, part, awaited))
             waiting++;
         else if (part->unusable)
@@ -335,11 +355,14 @@ s_find_unavailable (const health_t *self, const s_reporter_t *reporter)
         else
             lost++;
     }
-    s_report (reporter, FINDING_LOST, lost, 0);
+    //  A member without a coordinator may be cut off while the others serve the data, so it must not advise
+    //  `zgrid recover`.
+    s_report (reporter, self->coordinator ? FINDING_LOST : FINDING_UNDECIDED,
+              self->coordinator ? lost : lost + unusable, 0);
     s_report (reporter, FINDING_UNAVAILABLE, waiting, 0);
-    //  This advises `zgrid recover`, which needs a quorum. The other members may also be serving the data.
-    if (self->coordinator)
-        s_find_awaited (view, reporter);
+    if (!self->coordinator)
+        return;
+    s_find_awaited (view, reporter);
     s_report (reporter, FINDING_UNUSABLE, unusable, 0);
     s_report (reporter, FINDING_NO_PRIMARY, leaderless, 0);
 }
@@ -422,7 +445,9 @@ health_find (const health_t *self, health_fn *report, void *arg)
     s_report (&reporter, FINDING_GONE, self->gone, 0);
     if (self->gone)
         return;
-    s_report (&reporter, FINDING_NO_COORDINATOR, self->coordinator == 0, 0);
+    if (!self->coordinator)
+        s_report (&reporter,
+                  view_quorum (view, s_is_running, view) ? FINDING_ELECTING : FINDING_NO_COORDINATOR, 1, 0);
     s_find_members (view, &reporter);
     s_find_unavailable (self, &reporter);
     s_report (&reporter, FINDING_SHORT, health.under_replicated, copies);

@@ -4,6 +4,9 @@
 //  Each member reports long waits to the voters: for its own disk, for its backups (commit_waits.c) and for
 //  the CPU. A member is believed about itself. Waits for its acknowledgements need two witnesses,
 //  because a single one may be the slow end of the link.
+//
+//  Work that stands still is the extreme case, and follows the same rules (ADR 85). Those reports come from
+//  commit_stalls.c and from the beacon's watchdog.
 //  SPDX-License-Identifier: MPL-2.0
 #include <stdio.h>
 
@@ -24,6 +27,14 @@ s_applies (const cluster_t *self)
     return self->config.slow_wait && self->known && self->known->view->level >= VIEW_LEVEL_SLOW;
 }
 
+//  cluster.slow_wait does not apply to stalls, because nobody wants to wait forever.
+static bool
+s_accepts (const cluster_t *self, link_kind_t cause)
+{
+    return cause == LINK_STUCK ? self->known && self->known->view->level >= FEATURE_STALL_REPORTS
+                               : s_applies (self);
+}
+
 //  ------------------------------------------------------------------------------------------------
 //  Reports
 
@@ -35,10 +46,13 @@ s_read (const cluster_t *self, const wait_report_t *report)
 
 //  Of the reports about a member's acknowledgements, the worst two from different members are kept.
 static wait_report_t *
-s_choose_slot (const cluster_t *self, slowness_t *slowness, link_kind_t cause, node_id_t from)
+s_choose_slot (const cluster_t *self, peer_t *peer, link_kind_t cause, node_id_t from)
 {
-    wait_report_t *acks = slowness->acks;
-    if (cause != LINK_SLOW_ACKS)
+    slowness_t *slowness = &peer->slowness;
+    wait_report_t *acks = cause == LINK_STUCK ? slowness->stalls : slowness->acks;
+    if (cause == LINK_STUCK && from == peer->id)
+        return &slowness->stall;
+    if (cause < LINK_SLOW_ACKS)
         return cause == LINK_SLOW_DISK ? &slowness->disk : &slowness->cpu;
     if (acks[0].from == from || acks[1].from == from)
         return &acks[acks[1].from == from];
@@ -53,7 +67,7 @@ s_store (cluster_t *self, node_id_t from, node_id_t node, link_kind_t cause, wai
     peer_t *peer = peer_find (self, node);
     if (!peer)
         return;
-    wait_report_t *slot = s_choose_slot (self, &peer->slowness, cause, from);
+    wait_report_t *slot = s_choose_slot (self, peer, cause, from);
     bool milder = summary.usual != slot->summary.usual ? summary.usual < slot->summary.usual
                                                        : summary.peak < slot->summary.peak;
     if (milder && self->now - slot->at <= S_LIFETIME_MS / 2)
@@ -76,7 +90,7 @@ void
 slow_members_report (cluster_t *self, node_id_t node, link_kind_t cause, wait_summary_t summary)
 {
     node_id_t voters[2 * VIEW_VOTERS_MAX];
-    if (!s_applies (self))
+    if (!s_accepts (self, cause))
         return;
     s_store (self, self->id, node, cause, summary);
     for (size_t index = view_voters (self->known->view, voters); index-- > 0;)
@@ -99,6 +113,9 @@ slow_members_repeat (cluster_t *self, node_id_t to)
         s_repeat (self, to, peer->id, LINK_SLOW_CPU, &peer->slowness.cpu);
         s_repeat (self, to, peer->id, LINK_SLOW_ACKS, &peer->slowness.acks[0]);
         s_repeat (self, to, peer->id, LINK_SLOW_ACKS, &peer->slowness.acks[1]);
+        s_repeat (self, to, peer->id, LINK_STUCK, &peer->slowness.stall);
+        s_repeat (self, to, peer->id, LINK_STUCK, &peer->slowness.stalls[0]);
+        s_repeat (self, to, peer->id, LINK_STUCK, &peer->slowness.stalls[1]);
     }
 }
 
@@ -106,10 +123,10 @@ bool
 slow_members_on_waits (cluster_t *self, node_id_t from, const peer_message_t *message)
 {
     const waits_msg_t *waits = &message->waits;
-    if (waits->cause < LINK_SLOW_DISK || waits->cause > LINK_SLOW_ACKS || waits->peak > UINT16_MAX
-        || waits->usual > waits->peak || (waits->cause != LINK_SLOW_ACKS && waits->node != from))
+    if (waits->cause < LINK_SLOW_DISK || waits->cause > LINK_STUCK || waits->peak > UINT16_MAX
+        || waits->usual > waits->peak || (waits->cause < LINK_SLOW_ACKS && waits->node != from))
         return false;
-    if (s_applies (self) && peer_find (self, from))
+    if (s_accepts (self, (link_kind_t) waits->cause) && peer_find (self, from))
         s_store (self, from, waits->node, (link_kind_t) waits->cause,
                  (wait_summary_t) { (uint16_t) waits->usual, (uint16_t) waits->peak });
     return true;
@@ -149,6 +166,16 @@ typedef struct {
     uint64_t wait;
 } s_delay_t;
 
+//  For how long a member's work has stood still, according to itself or to two others.
+static uint64_t
+s_stall (const cluster_t *self, const peer_t *peer)
+{
+    const slowness_t *slowness = &peer->slowness;
+    uint64_t one = s_read (self, &slowness->stalls[0]).usual, two = s_read (self, &slowness->stalls[1]).usual;
+    uint64_t own = s_read (self, &slowness->stall).usual, witnessed = one < two ? one : two;
+    return own > witnessed ? own : witnessed;
+}
+
 static s_delay_t
 s_find_delay (const cluster_t *self, const peer_t *peer, uint64_t limit)
 {
@@ -156,6 +183,8 @@ s_find_delay (const cluster_t *self, const peer_t *peer, uint64_t limit)
     uint64_t cpu = s_read (self, &slowness->cpu).usual, disk = s_read (self, &slowness->disk).usual;
     uint64_t one = s_read (self, &slowness->acks[0]).usual, two = s_read (self, &slowness->acks[1]).usual;
     uint64_t acks = one < two ? one : two;
+    if (s_stall (self, peer) && !LEFT_OUT (stall_quarantine))
+        return (s_delay_t) { LINK_STUCK, s_stall (self, peer) };
     if (disk > limit && disk > S_CONTRAST * cpu)
         return (s_delay_t) { LINK_SLOW_DISK, disk };
     if (cpu * S_CPU_WEIGHT > limit)
@@ -178,7 +207,8 @@ s_commit_peak (const cluster_t *self, const peer_t *peer, node_id_t ignored)
 
 //  The member is judged by its usual wait and the others by their peaks, so that nobody stands out when all
 //  become slow within a few seconds. Overload also makes several members late, so only slow disks, which each
-//  member measures for itself, may affect more than one.
+//  member measures for itself, and stalls may affect more than one. A stall keeps growing, so in the end it
+//  stands out from any member that is merely slow.
 static bool
 s_stands_out (const cluster_t *self, const view_t *view, node_id_t id, s_delay_t delay)
 {
@@ -191,9 +221,11 @@ s_stands_out (const cluster_t *self, const view_t *view, node_id_t id, s_delay_t
             continue;
         uint64_t cpu = s_read (self, &peer->slowness.cpu).peak;
         uint64_t commits = delay.cause == LINK_SLOW_CPU ? 0 : s_commit_peak (self, peer, id);
-        similar += member_is_slow (member) || (cpu > commits ? cpu : commits) * S_CONTRAST >= delay.wait;
+        similar += s_stall (self, peer) || (member_is_slow (member) && delay.cause != LINK_STUCK)
+                   || (cpu > commits ? cpu : commits) * S_CONTRAST >= delay.wait;
     }
-    return similar == 0 || (delay.cause == LINK_SLOW_DISK && 2 * (similar + 1) < members);
+    return similar == 0
+           || ((delay.cause == LINK_SLOW_DISK || delay.cause == LINK_STUCK) && 2 * (similar + 1) < members);
 }
 
 static uint32_t
@@ -246,16 +278,18 @@ void
 slow_members_decide (draft_t *draft)
 {
     cluster_t *self = draft->cluster;
-    for (uint32_t index = 0; s_applies (self) && index < draft->view->members_count; index++) {
+    for (uint32_t index = 0; index < draft->view->members_count; index++) {
         member_t *member = &draft->view->members[index];
         peer_t *peer = peer_find (self, member->id);
         //  A slow member may be SUSPECT already, and still acknowledge enough to stay in the in-sync sets.
-        if (!peer || member->witness || member->quarantined
+        if (!peer || member->witness || member->quarantined == LINK_STUCK
             || (member->status == MEMBER_SUSPECT
                 && self->now - peer->liveness.heard_at > self->config.timing.detection))
             continue;
         s_delay_t delay = s_find_delay (self, peer, self->config.slow_wait);
-        if (delay.cause == LINK_NONE || s_find_obstacle (draft, member->id, delay))
+        //  A stuck thread explains the failed links or long waits for which the member may be out already.
+        if (delay.cause == LINK_NONE || (member->quarantined && delay.cause != LINK_STUCK)
+            || s_find_obstacle (draft, member->id, delay))
             continue;
         if (member->id == self->id) {
             self->coord.resigns = true;
@@ -284,8 +318,10 @@ slow_members_holds (const cluster_t *self, node_id_t id)
 {
     const peer_t *peer = peer_find (self, id);
     uint64_t limit = self->config.slow_wait;
-    if (!peer || !s_applies (self) || s_is_needed (self->known->view))
+    if (!peer || s_is_needed (self->known->view))
         return false;
+    if (s_stall (self, peer))
+        return true;
     return self->now < peer->slowness.held_until || s_commit_peak (self, peer, 0) * 4 > limit
            || (uint64_t) s_read (self, &peer->slowness.cpu).peak * S_CPU_WEIGHT * 2 > limit;
 }
@@ -299,7 +335,7 @@ cluster_find_slowness (cluster_t *self, view_t *view, const member_t *member, fi
 {
     const peer_t *peer = peer_find (self, member->id);
     uint64_t limit = self->config.slow_wait;
-    if (!s_applies (self) || !peer || member->witness || member->quarantined)
+    if (!peer || member->witness || member->quarantined)
         return false;
     s_delay_t delay = s_find_delay (self, peer, limit);
     bool slow = delay.cause != LINK_NONE;
@@ -309,10 +345,13 @@ cluster_find_slowness (cluster_t *self, view_t *view, const member_t *member, fi
         return false;
     const draft_t draft = { .cluster = self, .base = view, .view = view };
     const char *obstacle = slow ? s_find_obstacle (&draft, member->id, delay) : NULL;
-    snprintf (text, room, "%s%s%s", health_slow_part (delay.cause),
+    snprintf (text, room, "%s%s%s", delay.cause == LINK_STUCK ? "" : health_slow_part (delay.cause),
               obstacle ? "; it keeps its replicas because " : "", obstacle ? obstacle : "");
-    *finding = (finding_t) {
-        .kind = slow ? FINDING_SLOW : FINDING_SLOWER, .node = member->id, .number = delay.wait, .map = text
-    };
+    *finding = (finding_t) { .kind = delay.cause == LINK_STUCK ? FINDING_STALLED
+                                     : slow                    ? FINDING_SLOW
+                                                               : FINDING_SLOWER,
+                             .node = member->id,
+                             .number = delay.wait,
+                             .map = text };
     return true;
 }

@@ -10,11 +10,12 @@
 #define S_REPORT_MAX 8192  // Bytes
 #define S_UNREPORTED_MAX 2 // Requests to a member that may be of release 0.1, which logs each one
 
-//  Members that are SUSPECT by agreement are not waited for.
+//  Members that are SUSPECT by agreement are not waited for, except that only a stuck member can tell which
+//  of its threads is at fault.
 static bool
 s_is_requested (const cluster_t *self, const member_t *member)
 {
-    return member->id != self->id && member->status != MEMBER_SUSPECT;
+    return member->id != self->id && (member->status != MEMBER_SUSPECT || member->quarantined == LINK_STUCK);
 }
 
 static void
@@ -248,6 +249,7 @@ cluster_observe (cluster_t *self, uint64_t survey)
         const peer_t *peer = peer_find (self, member->id);
         member->unleased = member->id == self->id ? self->leased_until <= self->now
                                                   : peer && peer->survey.unleased;
+        member->heard = cluster_hears (self, member->id);
     }
     const draft_t draft = { .cluster = self, .base = agreed, .view = view };
     for (uint32_t partition = 0; partition < view->partitions; partition++) {

@@ -56,7 +56,8 @@ typedef enum {
     LINK_REQUESTS,
     LINK_SLOW_DISK,
     LINK_SLOW_CPU,
-    LINK_SLOW_ACKS // Other members wait for its acknowledgements
+    LINK_SLOW_ACKS, // Other members wait for its acknowledgements
+    LINK_STUCK      // Its work makes no progress at all
 } link_kind_t;
 
 typedef struct {
@@ -82,6 +83,7 @@ typedef struct {
     uint8_t keys;                       // member_keys_t; level 1 does not know it
     uint8_t quarantined; // link_kind_t: it is SUSPECT because these connections to it fail, or it is slow
     bool unleased;       // Only in an observed view (health.h): it reports that it has no lease
+    bool heard;          // Only in an observed view: its heartbeats arrive, even if it is SUSPECT
 } member_t;
 
 //  The upper half of a generation counts the starts of the member's folder, so that a view tells which of
@@ -93,7 +95,7 @@ member_starts (const member_t *self)
     return self->generation >> MEMBER_STARTS_SHIFT;
 }
 
-//  True if the member is quarantined for being slow. Accepts NULL.
+//  True if the member is quarantined for being slow or stuck. Accepts NULL.
 static inline bool
 member_is_slow (const member_t *self)
 {

@@ -28,6 +28,14 @@ void
 wait_summary_t
     wait_window_summarize (wait_window_t *self, uint64_t now);
 
+//  The summary of a single wait that has not ended, which is reported with LINK_STUCK.
+static inline wait_summary_t
+wait_summary_of_stall (uint64_t stalled)
+{
+    uint16_t wait = stalled < UINT16_MAX ? (uint16_t) stalled : UINT16_MAX;
+    return (wait_summary_t) { .usual = wait, .peak = wait };
+}
+
 //  A summary and its cause (link_kind_t) in one number, as a storage actor passes them to cluster_request.
 static inline uint64_t
 wait_summary_pack (wait_summary_t summary, unsigned cause)

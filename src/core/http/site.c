@@ -185,8 +185,8 @@ s_reasons (bytes_t state, bool unsafe, buf_t *out)
     for (bytes_t finding; count && mp_raw (&findings, &finding); count--) {
         bytes_t text = tree_text (finding, "text"), name = tree_text (finding, "name");
         bool serving = !bytes_equal (name, bytes_str ("no lease")) && !bytes_equal (name, bytes_str ("gone"))
-                       && !bytes_equal (name, bytes_str ("no coordinator"))
-                       && !bytes_equal (name, bytes_str ("disk"));
+                       && !bytes_equal (name, bytes_str ("no coordinator")) && !bytes_is (name, "electing")
+                       && !bytes_is (name, "stuck thread") && !bytes_equal (name, bytes_str ("disk"));
         if (unsafe ? !tree_number (finding, "unsafe") : serving)
             continue;
         buf_add (out, text.data, text.size);

@@ -5,9 +5,9 @@
 #ifndef DISK_WATCH_H_INCLUDED
 #define DISK_WATCH_H_INCLUDED
 
-#include <stdint.h>
+#include "base/stall_timer.h"
 
-#define DISK_HUNG_MS 5000 // A disk that makes no progress for this long is hung
+#define DISK_HUNG_MS STALL_MS // A disk that makes no progress for this long is hung
 #define DISK_WATCH_MS 500 // Interval between samples
 
 typedef enum {
@@ -20,9 +20,7 @@ typedef enum {
 
 //  Starts as all zeros.
 typedef struct {
-    uint64_t counters[DISK_WORK_KINDS];
-    uint64_t stalled[DISK_WORK_KINDS]; // Milliseconds for which each counter has had the same odd value
-    uint64_t sampled_at;
+    stall_timer_t timers[DISK_WORK_KINDS];
 } disk_watch_t;
 
 //  Takes a sample. Returns the milliseconds for which the oldest pending call has made no progress.

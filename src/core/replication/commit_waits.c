@@ -30,7 +30,7 @@ s_begin (storage_t *self, wait_meter_t *meter, const partition_t *part, uint64_t
     meter->seq = seq;
 }
 
-//  A wait that does not end is a failure, which other mechanisms handle, so it stops counting.
+//  A wait that does not end is a failure, which commit_stalls.c handles, so it stops counting.
 static void
 s_update (wait_meter_t *meter, bool waits, uint64_t now)
 {
@@ -65,6 +65,12 @@ s_waits_for_disk (const storage_t *self, const partition_t *part, uint64_t seq)
     return replica_sync_limit (&self->config, &part->journal) < seq;
 }
 
+bool
+commit_waits_for_journal (const storage_t *self, const partition_t *part)
+{
+    return s_waits_for_disk (self, part, s_last_entry (part));
+}
+
 static void
 s_update_samples (storage_t *self, bool paused, uint64_t now)
 {
@@ -88,7 +94,7 @@ s_begin_samples (storage_t *self, uint64_t now)
 {
     for (uint32_t local = 0; local < self->local_partitions; local++) {
         const partition_t *part = &self->partitions[local];
-        if (s_waits_for_disk (self, part, s_last_entry (part)))
+        if (commit_waits_for_journal (self, part))
             s_begin (self, &self->cluster.commit_waits.disk, part, s_last_entry (part), now);
         for (unsigned at = 0; at < part->primary.others_count; at++) {
             const copy_t *copy = &part->primary.others[at];
@@ -159,7 +165,7 @@ commit_waits_tick (storage_t *self, bool paused)
     if (!self->config.slow_wait || !self->cluster.view || self->cluster.alone)
         return false;
     s_update_samples (self, paused, now);
-    if (waits->probing)
+    if (waits->probing && self->cluster.halt != HALT_STUCK)
         wait_window_note (&waits->disk.window, now - waits->probe_at, now);
     if (now >= waits->sample_at) {
         waits->sample_at = now + S_SAMPLE_MS;
@@ -180,7 +186,8 @@ bool
 storage_begin_disk_probe (storage_t *self, uint64_t now)
 {
     commit_waits_t *waits = &self->cluster.commit_waits;
-    if (waits->probing || now < waits->probe_at || self->config.index != 0 || !s_is_quarantined (self))
+    if (waits->probing || now < waits->probe_at || self->config.index != 0 || !s_is_quarantined (self)
+        || self->cluster.halt == HALT_STUCK)
         return false;
     waits->probing = true;
     waits->probe_at = now;

@@ -5,6 +5,7 @@
 
 #include <assert.h>
 
+#include "base/stall_timer.h"
 #include "base/fault_rules.h"
 #include "cluster/view.h"
 #include "lock/lock.h"
@@ -142,6 +143,7 @@ typedef struct partition {
     replica_follower_t follower;
     replica_journal_t journal;
     replica_recovery_t recovery;
+    stall_timer_t commit_stall; // For how long the oldest uncommitted entry has waited
     room_t evictable; // As of the last footprint_measure
 } partition_t;
 

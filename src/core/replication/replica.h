@@ -151,6 +151,13 @@ link_monitor_tick (storage_t *self, bool paused);
 //  paused: as for link_monitor_tick. Returns true if it is watching an entry on its way to the disk.
 bool
 commit_waits_tick (storage_t *self, bool paused);
+//  True if this replica cannot commit or acknowledge an entry until the journal has stored it.
+bool
+commit_waits_for_journal (const storage_t *self, const partition_t *part);
+
+//  commit_stalls.c: reports commits that stand still, and the member that causes it ----------------
+void
+commit_stalls_tick (storage_t *self, uint64_t now);
 
 //  primary.c --------------------------------------------------
 void

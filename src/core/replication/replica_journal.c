@@ -344,6 +344,7 @@ static const struct {
                 [HALT_FULL] = { "the disk is full", "is full" },
                 [HALT_EXHAUSTED] = { "the disk is full, and its reserve is used up", "is full" },
                 [HALT_HUNG] = { "the disk does not respond", "does not respond" },
+                [HALT_STUCK] = { "the disk is not being written, because a thread is stuck", NULL },
                 [HALT_FAILED] = { "the disk has failed", "has failed" },
                 [HALT_MISSING] = { "the disk has lost the data directory or one of its files",
                                    "has lost the data directory or one of its files" } };
@@ -355,14 +356,16 @@ storage_halt (storage_t *self, halt_t halt, uint64_t now)
     if (cluster->halt == HALT_FAILED || halt == cluster->halt)
         return;
     cluster->halt_reason = s_halts[halt].reason;
-    if (halt >= HALT_FULL)
+    if (s_halts[halt].alarm)
         alarms_raise (&self->alarms, FINDING_DISK, 0, 0, bytes_str (s_halts[halt].alarm), now);
     //  A hang began well before it was noticed, so primaries hand over their role without further delay
     if (cluster->halt < HALT_FULL)
-        cluster->halted_at = halt == HALT_HUNG && now > DISK_HUNG_MS ? now - DISK_HUNG_MS : now;
+        cluster->halted_at = (halt == HALT_HUNG || halt == HALT_STUCK) && now > DISK_HUNG_MS
+                                 ? now - DISK_HUNG_MS
+                                 : now;
     halt = halt < HALT_FAILED ? halt : HALT_FAILED;
     cluster->halt = (uint8_t) halt;
-    alarms_stand (&self->alarms, FINDING_DISK, halt >= HALT_FULL);
+    alarms_stand (&self->alarms, FINDING_DISK, s_halts[halt].alarm != NULL);
     if (halt != HALT_FAILED || self->config.member)
         return;
     //  Whether the last writes are on disk will not become known. What is in memory can still be read

@@ -257,6 +257,8 @@ storage_replicate (storage_t *self, uint64_t now)
     uint64_t ap = cluster->ap ? ap_tick (cluster->ap, now) : UINT64_MAX;
     ap = ap < locks ? ap : locks;
     ap = ap < barrier ? ap : barrier;
+    if (now >= cluster->commit_waits.stalls_at)
+        commit_stalls_tick (self, now);
     if (!cluster->waits && cluster->pending_replies.count) { // See replica_order_step
         replica_late (self, now);
         return ap < S_TICK_MS ? ap : S_TICK_MS;

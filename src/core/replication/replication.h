@@ -3,6 +3,7 @@
 #ifndef REPLICATION_H_INCLUDED
 #define REPLICATION_H_INCLUDED
 
+#include "base/stall_timer.h"
 #include "cluster/wait_window.h"
 #include "lock/lock_waiters.h"
 #include "storage/storage.h"
@@ -32,6 +33,8 @@ typedef struct {
     uint64_t probe_at; // When the running test of the disk began, or when the next one may
     bool probing;
     bool slow_disk; // The alarm stands
+    stall_timer_t journal_stall;
+    uint64_t stalls_at; // When commit_stalls_tick takes its next sample
 } commit_waits_t;
 
 //  Outgoing messages for one storage actor of one member.

@@ -390,6 +390,7 @@ typedef enum {
     HALT_FULL,      // Removals are still accepted: they use the reserve
     HALT_EXHAUSTED, // The disk is full, and the reserve is used up
     HALT_HUNG,      // See journal/disk_watch.h
+    HALT_STUCK,     // One of the journal's threads is stuck outside the file system
     HALT_FAILED,
     HALT_MISSING // The data directory, or a file in it, was deleted
 } halt_t;

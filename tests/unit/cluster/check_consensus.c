@@ -5,6 +5,7 @@
 #include "lib/grid.h"
 #include "lib/test.h"
 #include "base/mem.h"
+#include "cluster/cluster_impl.h"
 #include "wire/wire.h"
 
 static grid_t s_grid;
@@ -445,4 +446,32 @@ TEST (a_control_plane_without_memory_is_none)
     }
     ck_assert_uint_gt (countdown, 2);
     cluster_destroy (&cluster);
+}
+
+//  Lets s_voter win every prevote and never get a vote. Returns the milliseconds until its next prevote.
+static uint64_t
+s_fail_campaign (void)
+{
+    const consensus_t *reg = &s_grid.nodes[s_voter].cluster->reg;
+    uint64_t began = s_grid.now;
+    s_write (s_coordinator, s_voter, PEER_PREVOTE_ANSWER, 2,
+             (uint64_t[]) { reg->mine.counter, reg->mine.node });
+    s_deliver (s_voter);
+    while (reg->role != CONSENSUS_ASKING)
+        grid_run (&s_grid, 10);
+    return s_grid.now - began;
+}
+
+TEST_CASE ("backoff", .setup = s_setup, .teardown = s_teardown, .timeout = TEST_TIMEOUT);
+
+TEST (failed_campaigns_get_more_time_up_to_a_limit)
+{
+    uint64_t lease = s_grid.config.timing.lease;
+    s_grid.nodes[s_voter].cut = true;
+    grid_run (&s_grid, 10000); // Prevotes that nobody answers cause no backoff
+    ck_assert_uint_le (s_fail_campaign (), lease);
+    ck_assert_uint_le (s_fail_campaign (), lease);
+    for (unsigned round = 0; round < 8; round++)
+        ck_assert_uint_le (s_fail_campaign (), 29 * lease);
+    ck_assert_uint_ge (s_fail_campaign (), 12 * lease);
 }

@@ -227,6 +227,38 @@ TEST (a_member_without_a_quorum_does_not_advise_giving_up_data_on_disk)
     s_end ();
 }
 
+TEST (a_member_without_a_quorum_does_not_advise_giving_up_data_in_memory)
+{
+    s_begin (3, 2);
+    view_member (s_view, 2)->status = view_member (s_view, 3)->status = MEMBER_SUSPECT;
+    s_find (&(health_t) { .view = s_view });
+    ck_assert (s_found[FINDING_UNDECIDED] && !s_found[FINDING_LOST]);
+    s_end ();
+}
+
+TEST (nothing_is_to_be_given_up_while_a_suspect_member_is_running)
+{
+    s_begin (3, 2);
+    view_member (s_view, 2)->status = view_member (s_view, 3)->status = MEMBER_SUSPECT;
+    view_member (s_view, 2)->heard = true;
+    s_find (&(health_t) { .view = s_view });
+    ck_assert (s_found[FINDING_ELECTING] && !s_found[FINDING_NO_COORDINATOR]);
+    s_find (&(health_t) { .view = s_view, .coordinator = 1 });
+    ck_assert (s_found[FINDING_NO_PRIMARY] && !s_found[FINDING_LOST]);
+    s_end ();
+}
+
+TEST (a_partition_whose_standby_can_take_over_is_not_lost)
+{
+    s_begin (3, 1);
+    s_view->parts[1].standby = 3;
+    s_view->parts[1].electable = true;
+    s_silent = 2;
+    s_look (true, false);
+    ck_assert (s_found[FINDING_NO_PRIMARY] && !s_found[FINDING_LOST]);
+    s_end ();
+}
+
 TEST (the_firewall_is_not_blamed_for_a_member_that_is_down)
 {
     s_begin (3, 2);

@@ -1,8 +1,11 @@
 //  check_slow_members: when the coordinator quarantines a slow member, and when it only reports it.
 //  SPDX-License-Identifier: MPL-2.0
+#include "checkup/stuck_threads.h"
+#include "cluster/feature.h"
 #include "cluster/wait_window.h"
 #include "lib/grid.h"
 #include "lib/test.h"
+#include "wire/status.h"
 
 static grid_t s_grid;
 static unsigned s_leader, s_one, s_other; // The coordinator at the start, and two other members
@@ -213,4 +216,76 @@ TEST (nobody_is_quarantined_below_format_level_4)
     s_begin (3, 3);
     s_slow_disk_for (10000, s_one, 4000);
     ck_assert_uint_eq (s_count_quarantines (), 0);
+}
+
+//  `reporters` has a bit for each member that says that the work of `node` stands still. GRID_MAX: its own.
+static void
+s_stall_for (uint64_t milliseconds, unsigned reporters, unsigned node)
+{
+    for (uint64_t passed = 0; passed < milliseconds; passed += WAIT_REPORT_MS) {
+        for (unsigned from = 0; from < s_grid.count; from++)
+            if (reporters >> from & 1)
+                cluster_request (s_grid.nodes[from].cluster, PEER_WAITS, 0,
+                                 wait_summary_pack (wait_summary_of_stall (5000 + passed), LINK_STUCK),
+                                 grid_id (&s_grid, node == GRID_MAX ? from : node), s_grid.now);
+        grid_run (&s_grid, WAIT_REPORT_MS);
+    }
+}
+
+TEST_LOOP (a_stuck_member_stays_out_until_it_recovers_even_without_slow_wait, 0, 2)
+{
+    grid_init (&s_grid, 11);
+    s_grid.config.level = VIEW_LEVEL;
+    unsigned stuck = (grid_begin (&s_grid, 3) + (unsigned) _i) % 3;
+    s_stall_for (70000, 1u << stuck, stuck);
+    ck_assert_uint_eq (s_quarantine (stuck), LINK_STUCK);
+    ck_assert_uint_eq (s_count_quarantines (), 1);
+    grid_until (&s_grid, 10000, grid_healthy);
+}
+
+TEST (a_stall_that_others_report_needs_two_witnesses)
+{
+    s_begin (3, VIEW_LEVEL);
+    s_stall_for (5000, 1u << s_leader, s_one);
+    ck_assert_uint_eq (s_count_quarantines (), 0);
+    s_stall_for (1000, 1u << s_leader | 1u << s_other, s_one);
+    ck_assert_uint_eq (s_quarantine (s_one), LINK_STUCK);
+}
+
+TEST (a_stall_is_only_reported_if_all_members_have_one)
+{
+    s_begin (3, VIEW_LEVEL);
+    s_stall_for (30000, 7, GRID_MAX);
+    ck_assert_uint_eq (s_count_quarantines (), 0);
+    ck_assert_uint_eq (s_check (s_other, s_one), FINDING_STALLED);
+    ck_assert_ptr_nonnull (strstr (s_text, "other members are slow too"));
+}
+
+TEST (older_format_levels_have_no_quarantine_for_stalls)
+{
+    s_begin (3, FEATURE_STALL_REPORTS - 1);
+    s_stall_for (5000, 7, s_one);
+    ck_assert_uint_eq (s_count_quarantines (), 0);
+}
+
+TEST (a_quarantined_member_cannot_force_a_quorum_while_the_voters_are_there)
+{
+    const char *text;
+    s_begin (3, VIEW_LEVEL);
+    s_slow_disk_for (5000, s_one, 4000);
+    ck_assert (!grid_leased (&s_grid, s_one));
+    ck_assert_uint_eq (grid_admin (&s_grid, s_one, "refound accept-data-loss", &text), ZGRID_MISMATCH);
+}
+
+TEST (a_stuck_thread_raises_an_alarm_and_reaches_the_coordinator)
+{
+    alarms_t alarms = { .changed = false };
+    s_begin (3, VIEW_LEVEL);
+    cluster_t *cluster = s_grid.nodes[s_one].cluster;
+    stuck_threads_report (cluster, grid_id (&s_grid, s_one), &alarms, 6000, "journal", s_grid.now);
+    grid_run (&s_grid, 1000);
+    ck_assert (alarms_any_stands (&alarms));
+    ck_assert_uint_eq (s_quarantine (s_one), LINK_STUCK);
+    stuck_threads_report (cluster, grid_id (&s_grid, s_one), &alarms, 0, "", s_grid.now);
+    ck_assert (!alarms_any_stands (&alarms));
 }

@@ -125,3 +125,21 @@ TEST (a_quarantined_member_keeps_testing_its_disk)
     }
     ck_assert (!s_has_alarm (2));
 }
+
+TEST_LOOP (the_oldest_waiting_commit_is_reported_with_its_cause_until_it_commits, 0, 2)
+{
+    s_open (true);
+    const alarm_t *alarm = &storage_alarms (s_copies.storage[0])->list[FINDING_COMMIT_WAITING - ALARM_FIRST];
+    s_put ();
+    copies_run (&s_copies, 10);
+    s_sync (!_i);
+    copies_run (&s_copies, 4000);
+    ck_assert (!alarm->stands);
+    copies_run (&s_copies, 4000);
+    ck_assert (alarm->stands);
+    ck_assert_uint_ge (alarm->number, 7);
+    ck_assert_ptr_nonnull (strstr (alarm->map, _i ? "member" : "its journal"));
+    s_sync (_i);
+    copies_run (&s_copies, 1000);
+    ck_assert (!alarm_is_on (alarm, s_copies.now));
+}

@@ -1,0 +1,67 @@
+//  commit_stalls: finds commits that stand still, whatever the cause (ADR 85). It raises an alarm for the
+//  oldest one, and tells the voters which member it waits for. cluster/slow_members.c draws the conclusions.
+//  SPDX-License-Identifier: MPL-2.0
+#include <stdio.h>
+
+#include "replica.h"
+
+//  A commit may wait for two syncs of a slow disk, so nobody is blamed before that time has passed.
+static void
+s_blame (storage_t *self, node_id_t node, uint64_t stalled)
+{
+    if (stalled >= REPLICA_SLOW_DISK && !LEFT_OUT (stall_reported))
+        self->cluster.port.ask (self->cluster.port.arg, PEER_WAITS, 0,
+                                wait_summary_pack (wait_summary_of_stall (stalled), LINK_STUCK), node);
+}
+
+//  The first backup that lacks the oldest uncommitted entry, or NULL.
+static const copy_t *
+s_find_laggard (const partition_t *part)
+{
+    for (unsigned at = 0; at < part->primary.others_count; at++)
+        if (!part->primary.others[at].synced || part->primary.others[at].ack <= part->commit)
+            return &part->primary.others[at];
+    return NULL;
+}
+
+static void
+s_report_oldest (storage_t *self, const partition_t *part, uint64_t now)
+{
+    const copy_t *copy = s_find_laggard (part);
+    const member_t *member = copy ? view_member (self->cluster.view, copy->id) : NULL;
+    bool unsynced = self->config.durable && replica_kept (self, part) <= part->commit;
+    char cause[VIEW_NAME_MAX + 16];
+    snprintf (cause, sizeof cause, "%s%s", member ? "member " : "",
+              member     ? member->name
+              : unsynced ? "its journal"
+                         : "the voters");
+    alarms_raise (&self->alarms, FINDING_COMMIT_WAITING, part->commit_stall.stalled / 1000, part->id,
+                  bytes_str (cause), now);
+    //  A backup that is silent or declines is removed by other rules, which also consider the link.
+    if (copy && copy->up && copy->synced && !copy->declined
+        && now <= copy->last_heard_at + self->config.silence && now > copy->progress_at)
+        s_blame (self, copy->id, sooner (part->commit_stall.stalled, now - copy->progress_at));
+}
+
+void
+commit_stalls_tick (storage_t *self, uint64_t now)
+{
+    replication_t *cluster = &self->cluster;
+    const partition_t *oldest = NULL;
+    bool awaits_journal = false;
+    cluster->commit_waits.stalls_at = now + WAIT_REPORT_MS;
+    for (uint32_t local = 0; cluster->waits && local < self->local_partitions; local++) {
+        partition_t *part = &self->partitions[local];
+        bool pending = part->role == ROLE_PRIMARY && part->commit < part->sequence;
+        uint64_t stalled = stall_timer_sample (&part->commit_stall, stall_counter (part->commit, pending),
+                                               now);
+        if (stalled >= STALL_MS && (!oldest || stalled > oldest->commit_stall.stalled))
+            oldest = part;
+        awaits_journal = awaits_journal || commit_waits_for_journal (self, part);
+    }
+    if (oldest)
+        s_report_oldest (self, oldest, now);
+    alarms_stand (&self->alarms, FINDING_COMMIT_WAITING, oldest != NULL);
+    uint64_t journal = stall_counter (cluster->synced, awaits_journal);
+    s_blame (self, cluster->self, stall_timer_sample (&cluster->commit_waits.journal_stall, journal, now));
+}
