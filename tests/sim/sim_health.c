@@ -140,6 +140,7 @@ s_pass_alarms (process_t *process)
 static void
 s_begin_check (sim_t *sim)
 {
+    assert (sim->plan.slots_max);
     process_t *asked = process_at (sim, s_state.turn++ % sim->plan.slots_max);
     if (!asked || !process_is_up (asked) || !asked->view)
         return;

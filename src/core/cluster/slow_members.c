@@ -238,6 +238,19 @@ s_min_sync (const view_t *view)
     return most;
 }
 
+typedef struct {
+    const view_t *view;
+    node_id_t without;
+} s_voters_t;
+
+static bool
+s_is_other_voter (const void *arg, node_id_t id)
+{
+    const s_voters_t *voters = arg;
+    const member_t *member = view_member (voters->view, id);
+    return id != voters->without && member && (member->status != MEMBER_SUSPECT || member->quarantined);
+}
+
 //  Why a slow member must keep its replicas; NULL if nothing speaks against its quarantine.
 static const char *
 s_find_obstacle (const draft_t *draft, node_id_t id, s_delay_t delay)
@@ -260,7 +273,12 @@ s_find_obstacle (const draft_t *draft, node_id_t id, s_delay_t delay)
         return "it has the last in-sync replica of a partition";
     if (fewest < s_min_sync (view))
         return "fewer replicas than min_sync would remain";
-    return view->voters_count == 1 && view->voters[0] == id ? "it is the only voter" : NULL;
+    if (view->voters_count == 1 && view->voters[0] == id)
+        return "it is the only voter";
+    //  Each step of the failover would wait for the same disk, and its partitions would be down meanwhile.
+    if (delay.cause == LINK_SLOW_DISK && !view_quorum (view, s_is_other_voter, &(s_voters_t) { view, id }))
+        return "a quorum needs its vote";
+    return NULL;
 }
 
 //  Some members are slow only under load, and look healthy while they are quarantined. Each relapse therefore

@@ -289,3 +289,13 @@ TEST (a_stuck_thread_raises_an_alarm_and_reaches_the_coordinator)
     stuck_threads_report (cluster, grid_id (&s_grid, s_one), &alarms, 0, "", s_grid.now);
     ck_assert (!alarms_any_stands (&alarms));
 }
+
+TEST (a_slow_disk_whose_vote_is_needed_is_only_reported)
+{
+    s_begin (3, VIEW_LEVEL);
+    grid_kill (&s_grid, s_other);
+    grid_run (&s_grid, 10000);
+    s_slow_disk_for (5000, s_one, 4000);
+    ck_assert_uint_eq (s_check (s_leader, s_one), FINDING_SLOW);
+    ck_assert_ptr_nonnull (strstr (s_text, "a quorum needs its vote"));
+}
