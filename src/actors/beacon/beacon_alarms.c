@@ -22,6 +22,19 @@ s_alarm (alarms_t *alarms, unsigned at)
     return &alarms->list[at];
 }
 
+//  For an alarm whose number is an age, the oldest case matters, not the one that was reported last.
+static void
+s_keep_oldest (beacon_t *self, finding_kind_t kind)
+{
+    alarm_t *oldest = &self->alarms.sum.list[kind - ALARM_FIRST];
+    for (uint32_t actor = 0; actor < self->actors; actor++) {
+        alarm_t alarm = self->alarms.actors[actor].list[kind - ALARM_FIRST];
+        alarm.count = oldest->count;
+        if (alarm.stands && alarm.number > oldest->number)
+            *oldest = alarm;
+    }
+}
+
 //  Totals of this node's storage actors.
 static void
 s_sum (beacon_t *self)
@@ -32,6 +45,7 @@ s_sum (beacon_t *self)
         for (unsigned at = 0; at < ALARM_COUNT; at++)
             if (alarms->actors[actor].list[at].count)
                 alarm_add (&alarms->sum.list[at], &alarms->actors[actor].list[at]);
+    s_keep_oldest (self, FINDING_COMMIT_WAITING);
     for (unsigned at = 0; at < ALARM_COUNT; at++)
         if (alarms->own.list[at].count)
             alarm_add (&alarms->sum.list[at], &alarms->own.list[at]);
