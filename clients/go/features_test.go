@@ -245,6 +245,12 @@ func checkCutOff(ctx context.Context, t *testing.T, grid *Grid) {
 	}
 	grid.sockets.mutex.Unlock()
 	want(t, ErrLockLost, nil, contested.Release(ctx))
+
+	// A holder that is told of the loss has the rest of its lease to stop.
+	began := time.Now()
+	must(grid.Lock(ctx, "go lost", Lease(3*time.Second), AutoRenew)).renewal.finish(true)
+	_, err = other.Lock(ctx, "go lost")
+	want(t, true, time.Since(began) > 2900*time.Millisecond, err)
 }
 
 func constant(value string) func(context.Context, string) (string, error) {

@@ -70,7 +70,9 @@ func (l *Lock) keepRenewing(sent time.Time) {
 	k.timer.Stop()
 	close(k.stopped)
 	if k.isLost() {
-		l.startUnlock(context.Background()) // The lease may still be running, and others need not wait for it
+		// The program has the rest of the lease to stop its work, unless it releases the lock or closes the client.
+		pause(l.grid.sockets.renewals, time.Until(k.expires.Add(k.lease/10)))
+		l.startUnlock(context.Background()) // A late renewal may have extended the lease on the server
 	}
 }
 

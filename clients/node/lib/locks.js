@@ -5,7 +5,7 @@
 const { check, milliseconds } = require('./calls.js');
 const { Request, WAITS, WRITE } = require('./core.js');
 const { Fenced, LockLost, Locked, Maybe, S } = require('./errors.js');
-const { INTERVAL, Renewal } = require('./renewal.js');
+const { INTERVAL, Renewal, TRUSTED } = require('./renewal.js');
 const { RETRY_PAUSE, isTransient, sleep } = require('./timing.js');
 const { slotOf } = require('./wire.js');
 
@@ -97,7 +97,7 @@ class Lock {
     let sentAt = lockSentAt;
     if (performance.now() - sentAt > INTERVAL * this.lease * 1000) { // The lease began at some unknown time during the wait.
       sentAt = performance.now();
-      await this.extend(token).catch((fault) => {
+      await this.extend(token, this.briefTimeout).catch((fault) => {
         if (!isTransient(fault) && !(fault instanceof Maybe)) throw fault;
         throw new LockLost(`the lock "${this.key}" was granted, but could not be renewed: ${fault.message}`);
       });
@@ -112,8 +112,9 @@ class Lock {
   //  A subclass may do more after each automatic renewal.
   async renewed() {}
 
-  async extend(token) {
-    check(await this.ask('LEASE', WRITE, token, { px: milliseconds(this.lease, 'lease') }, { timeout: this.briefTimeout }));
+  //  A slow reply still extends the lease, so the request is given up only when its lease could no longer be trusted.
+  async extend(token, timeout = Math.min(this.grid.timeout, Math.ceil(TRUSTED * this.lease * 1000))) {
+    check(await this.ask('LEASE', WRITE, token, { px: milliseconds(this.lease, 'lease') }, { timeout }));
   }
 
   async unlock(token) {
@@ -123,7 +124,10 @@ class Lock {
   async release() {
     const token = this.#heldToken();
     this.#token = undefined;
-    this.#renewal?.lost.throwIfAborted();
+    if (this.#renewal?.lost.aborted) {
+      this.#renewal.endGrace();
+      throw this.lost.reason;
+    }
     this.#renewal?.stop();
     try {
       await this.unlock(token);

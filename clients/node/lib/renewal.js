@@ -62,15 +62,31 @@ class Renewal {
     this.lock.grid.renewals.delete(this);
   }
 
-  //  Tells the program that it no longer holds the lock.
   abort(why) {
     this.stop();
+    this.#report(why);
+  }
+
+  //  Tells the program that it no longer holds the lock.
+  #report(why) {
     this.#controller.abort(new LockLost(`the lock "${this.lock.key}" was lost, because ${why}`, S.NOSUCHLOCK));
   }
 
+  //  The program has the rest of the lease to stop its work. A late renewal may have extended the lease on the server, so
+  //  the lock is then released.
   lose(why) {
     if (this.#ended) return;
-    this.abort(why);
+    this.stop();
+    this.lock.grid.renewals.add(this); // Closing the client releases it earlier.
+    const left = this.#trustedUntil + (1 - TRUSTED) * this.lease - performance.now();
+    this.#timer = setTimeout(() => this.endGrace(), Math.max(0, left));
+    this.#report(why);
+  }
+
+  //  Releases a lost lock, unless that has been done or the client is closing.
+  endGrace() {
+    if (!this.lock.grid.renewals.has(this)) return;
+    this.stop();
     this.giveBack();
   }
 
@@ -79,4 +95,4 @@ class Renewal {
   }
 }
 
-module.exports = { INTERVAL, Renewal };
+module.exports = { INTERVAL, Renewal, TRUSTED };

@@ -1,7 +1,7 @@
 //  features: watches, transactions, renewing locks, elections, loaders and queues.
 //
 //  Usage: features.js URL OTHER_URL, as started by tests/system/check_client_features.py. The checks use separate maps and
-//  run at the same time, because most of them wait for leases.
+//  run in concurrent groups, because most of them wait for leases.
 //  SPDX-License-Identifier: MPL-2.0
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
@@ -31,6 +31,18 @@ async function waitFor(condition) {
 function cutOff({ sockets: { machine } }) {
   Object.defineProperty(machine, 'sends', { get: () => [], set() {} });
   machine.receive = () => {};
+}
+
+//  Holds back the client's replies until the returned function is called. Its requests still reach the server.
+function holdReplies({ sockets }) {
+  const held = [];
+  sockets.machine.receive = (link, data) => held.push([link, link.transport, data]);
+  return () => {
+    delete sockets.machine.receive;
+    for (const [link, transport, data] of held)
+      if (link.transport === transport) sockets.machine.receive(link, data, performance.now());
+    sockets.act();
+  };
 }
 
 const checks = {
@@ -142,6 +154,7 @@ const checks = {
     await rejects(grid.commit({ put }), 'Refused', /TOOBIG/);
     await rejects(grid.commit({ put: [put[0], { ...put[0], map: 'loose' }] }), 'Refused', /NOT_IN_AP_MODE/);
     await rejects(grid.commit({ expect: [{ map, key: 'a' }], put: [put[0]] }), 'TypeError', /version/);
+    await map.add('n');
     await rejects(grid.transact(async (tx) => {
       tx.map(map).set('a', await tx.map(map).get('n') ?? 0);
       await map.add('n');
@@ -184,6 +197,25 @@ const checks = {
     lock = await grid.lock('js renewed', options);
     await grid.close();
     assert.ok(lock.lost.reason instanceof zgrid.LockLost);
+  },
+
+  async slowRenewal(grid) {
+    const lock = await grid.lock('js slow', { lease: 9, renew: true });
+    const deliver = holdReplies(grid);
+    await Promise.all([lock.extend(lock.token), sleep(3300).then(deliver)]); // More than a third of the lease
+    await lock.release();
+  },
+
+  //  A holder that is told of the loss has the rest of its lease to stop, unless it releases the lock earlier.
+  async lostLock(grid) {
+    const lock = await grid.lock('js lost', { lease: 3, renew: true });
+    const unlocks = () => grid.sockets.machine.unfinished.filter(({ record }) => record[0] === 'UNLOCK').length;
+    const deliver = holdReplies(grid);
+    await lostOf(lock);
+    same(unlocks(), 0);
+    await rejects(lock.release(), 'LockLost');
+    same(unlocks(), 1);
+    deliver();
   },
 
   async holderCutOff(grid) {
@@ -412,7 +444,12 @@ async function run(check) {
 }
 
 process.removeAllListeners('warning'); // A state callback fails on purpose.
-const results = [...await Promise.all(Object.values(checks).map(run)), await run(failover)];
+//  On a busy machine, the handshakes and large requests of the other checks block the event loop for longer than a lease. The
+//  checks that need their renewals to be on time therefore run afterward.
+const renewing = [checks.election, checks.renewal, checks.slowRenewal, checks.lostLock, checks.holderCutOff, checks.loader];
+const results = [];
+for (const group of [Object.values(checks).filter((check) => !renewing.includes(check)), renewing, [failover]])
+  results.push(...await Promise.all(group.map(run)));
 const failed = results.filter((passed) => !passed).length;
 console.log(`Node.js: ${results.length - failed} passed, ${failed} failed`);
 process.exit(failed ? 1 : 0);

@@ -247,6 +247,24 @@ def check_renewal(grid):
     assert lock.lost.is_set()
 
 
+def check_lost_lock(grid):
+    """A renewal may take over a third of the lease. If all fail, the holder still has the rest of its lease to stop."""
+    lock, began = grid.lock("lost", lease=6, renew=True), time.monotonic()
+    lock.acquire()
+    runtime, sent = grid._runtime, {}
+    run_plan = runtime.run
+
+    async def fail_renewals(plan):
+        request = plan[0][0]
+        sent[request.record[0]] = time.monotonic() - began, request.timeout
+        if request.record[0] == "LEASE":
+            raise zgrid.Unavailable("from the test")
+        return await run_plan(plan)
+    runtime.run = fail_renewals
+    wait_for(lambda: "UNLOCK" in sent)
+    assert lock.lost.is_set() and sent["UNLOCK"][0] >= 6 and sent["LEASE"][1] > 4, sent
+
+
 def check_holder_cut_off(grid):
     states = []
     with zgrid.connect(URL, on_state=states.append) as holder, holder.election("cut", lease=4) as old:

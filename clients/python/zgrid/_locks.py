@@ -16,7 +16,7 @@ from typing import Any, Iterator, List, Optional, Set, Tuple, Type, TypeVar
 from . import _plans as P
 from . import errors as E
 from ._plans import Key, Plan
-from ._renewal import INTERVAL, LEASE_MIN, Renewal
+from ._renewal import INTERVAL, LEASE_MIN, TRUSTED, Renewal
 from ._requests import NEVER, Request
 from ._runtime import RETRY_PAUSE, TRANSIENT, Runtime
 
@@ -114,7 +114,9 @@ class LockState:
 
     async def _start_renewal(self, hold: Hold, token: int, sent_at: float) -> None:
         async def renew() -> None:
-            await self.run_briefly(P.renew(self.name, self.key, token, self.lease))
+            #  A slow reply still extends the lease, so the request is given up only when its lease could no longer be trusted.
+            timeout = min(self.runtime.timeout, TRUSTED * self.lease)
+            await self.runtime.run(P.with_timeout(P.renew(self.name, self.key, token, self.lease), timeout))
 
         clean_up = partial(self._clean_up, hold, token)
         self.runtime.holds[hold] = partial(self.release_requests, token)
@@ -122,7 +124,7 @@ class LockState:
             if monotonic() - sent_at > INTERVAL * self.lease:  # The lease began at some unknown time during the wait.
                 sent_at = monotonic()
                 try:
-                    await renew()
+                    await self.run_briefly(P.renew(self.name, self.key, token, self.lease))
                 except (E.Maybe, *TRANSIENT) as fault:
                     raise E.LockLost("the lock %r was granted, but could not be renewed" % (self.key,)) from fault
             await self.acquired(token)

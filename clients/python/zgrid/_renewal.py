@@ -18,10 +18,11 @@ class Renewal:
     def __init__(self, runtime: Runtime, lease: float, sent_at: float) -> None:
         self.runtime, self.lease, self.sent_at = runtime, lease, sent_at
         self.lost, self.ended = runtime.event(), runtime.event()
+        self.unwanted = runtime.event()  # The program has released the lock or closed the client.
 
     def start(self, renew: Step, renewed: Step, clean_up: Step) -> None:
         """A separate timer reports the loss, so that a request that hangs cannot delay it."""
-        self.runtime.on_close.add(self._lose)
+        self.runtime.on_close.add(self._close)
         self.runtime.spawn(self._guard())
         self.runtime.spawn(self._keep_renewing(renew, renewed, clean_up))
 
@@ -32,14 +33,19 @@ class Renewal:
 
     def stop(self) -> bool:
         """Returns False if the lock was lost before."""
-        self.runtime.on_close.discard(self._lose)
+        self.runtime.on_close.discard(self._close)
+        self.unwanted.set()
         self.ended.set()
         return not self.lost.is_set()
 
     def _lose(self) -> None:
         if not self.ended.is_set():
             self.lost.set()
-            self.stop()
+            self.ended.set()
+
+    def _close(self) -> None:
+        self._lose()
+        self.stop()
 
     def _time_left(self) -> float:
         return self.sent_at + TRUSTED * self.lease - monotonic()
@@ -57,6 +63,8 @@ class Renewal:
             now = monotonic()
             try:
                 await renew()
+                if self.ended.is_set():
+                    break
                 self.sent_at, due = now, now + INTERVAL * self.lease
                 await renewed()
             except (E.LockLost, E.Fenced, E.Closed):
@@ -64,4 +72,7 @@ class Renewal:
             except E.Error:
                 due = monotonic() + min(RETRY_PAUSE, self.lease / 10)
         if self.lost.is_set():
+            #  The program has the rest of the lease to stop its work. A late renewal may have extended the lease on the server.
+            await self.runtime.wait(self.unwanted, self.sent_at + self.lease - monotonic())
+            self.stop()
             await clean_up()

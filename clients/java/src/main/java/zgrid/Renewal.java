@@ -19,6 +19,7 @@ final class Renewal {
     private long expires;
     private boolean over; // The lock has been released or lost
     private boolean lost;
+    private volatile boolean unwanted; // The program no longer needs the rest of the lease
 
     /** sent: a time before the lease began. */
     Renewal(Grid grid, GridLock lock, LeaderRecord record, long sent) {
@@ -49,9 +50,16 @@ final class Renewal {
         }
         if (isLost()) {
             reported.complete(null);
-            lock.startUnlock(); // The lease may still be running, and others need not wait for it
+            awaitLeaseEnd();
+            lock.startUnlock(); // A late renewal may have extended the lease on the server
         }
         grid.holdings.renewals.remove(this);
+    }
+
+    /** After a loss, the program has the rest of the lease to stop its work. */
+    private void awaitLeaseEnd() {
+        long end = expires + lease / 10;
+        while (!unwanted && end - System.nanoTime() > 0) LockSupport.parkNanos(end - System.nanoTime());
     }
 
     private int renew(long sent) {
@@ -94,6 +102,7 @@ final class Renewal {
             over = true;
             lost = asLost;
         }
+        unwanted = true;
         LockSupport.unpark(thread);
     }
 }

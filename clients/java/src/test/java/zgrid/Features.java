@@ -262,6 +262,15 @@ final class Features {
             }
             fails(ZgridException.LockLost.class, contested::token);
             fails(ZgridException.LockLost.class, calling(contested::close));
+
+            long began = System.nanoTime();
+            GridLock late = grid.renewingLock("java lost", LEASE, PATIENCE);
+            Renewal renewal = grid.holdings.renewals.stream().filter(one -> one.lock == late).findAny().orElseThrow();
+            synchronized (renewal) { // This keeps its thread from renewing
+                while (!late.isLost()) Thread.sleep(5);
+            }
+            other.lock("java lost");
+            check(System.nanoTime() - began > LEASE.minusMillis(50).toNanos(), "the holder had no time to stop");
         }
     }
 
