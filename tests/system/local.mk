@@ -90,6 +90,16 @@ dist_check_SCRIPTS += $(NETWORK_TESTS)
 TESTS += $(NETWORK_TESTS)
 EXTRA_DIST += tests/system/sandbox.py tests/system/secured.py
 
+#  Members that are far apart, and members with many cores
+if HAVE_SHARED
+check_LTLIBRARIES += tests/system/many_cores.la
+tests_system_many_cores_la_SOURCES = tests/system/many_cores.c
+tests_system_many_cores_la_LDFLAGS = -module -avoid-version -shared -rpath /nowhere
+endif
+dist_check_SCRIPTS += tests/system/check_distant_members.py tests/system/check_many_cores.py
+TESTS += tests/system/check_distant_members.py tests/system/check_many_cores.py
+EXTRA_DIST += tests/system/distant.py tests/system/many_cores.py
+
 #  Earlier releases, from the repository's history
 RELEASE_TESTS = tests/release/check_release.py tests/release/check_release_0_2.py tests/release/check_release_0_3.py
 RELEASE_TESTS += tests/release/check_release_0_4.py tests/release/check_files_0_4.py tests/release/check_new_options.py
