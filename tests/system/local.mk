@@ -102,6 +102,8 @@ EXTRA_DIST += tests/system/distant.py tests/system/many_cores.py
 
 #  Earlier releases, from the repository's history
 RELEASE_TESTS = tests/release/check_release.py tests/release/check_release_0_2.py tests/release/check_release_0_3.py
+RELEASE_TESTS += tests/release/check_tool_output.py
+EXTRA_DIST += tests/release/pinned_output.py tests/release/tool-output.txt
 RELEASE_TESTS += tests/release/check_release_0_4.py tests/release/check_files_0_4.py tests/release/check_new_options.py
 check_PROGRAMS += tests/release/new_options
 tests_release_new_options_SOURCES = tests/release/new_options.c
