@@ -9,7 +9,7 @@ import os
 import subprocess
 import tempfile
 
-from releases import build, current_level, run, try_programs
+from releases import adapt_settings, build, current_level, run, try_programs
 from cluster import BUILD, Cluster, check, main, say, wait
 
 OLD = build("0.1")
@@ -29,6 +29,7 @@ def replace(cluster, name, program, disks):
 def try_cluster(disks):
     """Forwards and back, then for good."""
     with Cluster(profile="lan") as cluster:
+        adapt_settings(cluster, OLD)
         cluster.add("n1", "n2", "n3")
         for name, node in cluster.nodes.items():
             node.program = OLD

@@ -11,7 +11,7 @@ import sys
 import tempfile
 import threading
 
-from releases import current_level, run
+from releases import adapt_settings, current_level, run
 from check_cluster_keys import context_of
 from cluster import SOURCE, Cluster, check, say, wait, zgp
 from storage import STORAGE_VERSION
@@ -44,6 +44,7 @@ class Deployment(Cluster):
         self.user, self.secret = fields["user"], fields["secret"]
         super().__init__(copies=min(2, len(names)), partitions=16, sets={"node.keys": self.keys, **dict(sets)},
                          context=context_of(self.key), profile="lan")
+        adapt_settings(self, old)
         self.size = len(names)
         self.add(*names)
 

@@ -32,6 +32,13 @@ def run(folder, *words, data=None, code=0, env=None):
     return done.stdout
 
 
+def adapt_settings(cluster, release):
+    """Releases 0.1 and 0.2 reject node.routers. Without it, current members start one router per storage actor."""
+    if release.endswith(("-0.1", "-0.2")):
+        at = next(at for at, flag in enumerate(cluster.flags) if flag.startswith("node.routers="))
+        del cluster.flags[at - 1:at + 1]
+
+
 def try_tool(tools, endpoint):
     """Most commands of everyday use."""
     def zgrid(*words, **more):
@@ -55,6 +62,7 @@ def try_programs(release):
     """Each tool works with the other release's server, an old dump loads, and an old program runs with the new library.
     Returns what the new tool prints about the old server's members."""
     with Cluster(copies=1) as cluster:
+        adapt_settings(cluster, release)
         cluster.add("old", "new")
         cluster.nodes["old"].program = release
         for node in cluster.nodes.values():
