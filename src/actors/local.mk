@@ -58,6 +58,7 @@ libzgrid_inner_la_SOURCES += src/actors/runtime/actor.c src/actors/runtime/actor
     src/actors/runtime/cluster_time.h \
     src/actors/runtime/wait_reason.h src/actors/runtime/zap_actor.c src/actors/runtime/zap_actor.h
 libzgrid_inner_la_SOURCES += src/actors/storage/cluster_link.c src/actors/storage/cluster_link.h \
+    src/actors/storage/diverged_saver.c src/actors/storage/diverged_saver.h \
     src/actors/storage/journal_link.c src/actors/storage/journal_link.h \
     src/actors/storage/migration_channel.c src/actors/storage/migration_channel.h \
     src/actors/storage/regex.c src/actors/storage/regex.h src/actors/storage/storage_actor.c \

@@ -192,6 +192,9 @@ libzgrid_core_la_SOURCES += src/core/replication/apply.c src/core/replication/ar
     src/core/replication/replica_feed.c src/core/replication/replica_history.c src/core/replication/replica_history.h \
     src/core/replication/replica_intents.c src/core/replication/replica_journal.c src/core/replication/replica_lock.c \
     src/core/replication/replica_migration.c src/core/replication/replica_restore.c \
+    src/core/cluster/start_number.h \
+    src/core/replication/log_check.c src/core/replication/log_check.h \
+    src/core/replication/diverged.c src/core/replication/diverged.h \
     src/core/replication/replica_room.c src/core/replication/replica_room.h src/core/replication/replica_state.c \
     src/core/replication/replica_state.def src/core/replication/replica_state.h src/core/replication/replica_view.c \
     src/core/replication/replication.c src/core/replication/replication.h src/core/replication/session_id.c \

@@ -15,6 +15,7 @@
 
 #include "sync_name.h"
 #include "base/text.h"
+#include "cluster/start_number.h"
 
 #define S_MACHINE_ID "/etc/machine-id"
 #define S_MODE 0600
@@ -22,7 +23,6 @@
 #define S_WRITE_BACK (4u << 20) // Bytes in one step of folder_write_back
 #define S_RETRIES 4
 #define S_RETRY_NS 10000000
-#define S_ADOPTIONS 1024 // Starts of an adopted copy that are told apart
 
 bool
 folder_fail (const folder_t *self, const char *what, const char *name, buf_t *why)
@@ -466,7 +466,7 @@ s_see_log (void *arg, const char *name)
 }
 
 static bool
-s_identify (folder_t *self, bool adopt, buf_t *why)
+s_identify (folder_t *self, bool adopts, buf_t *why)
 {
     buf_t file = BUF_INIT;
     journal_folder_t here;
@@ -495,7 +495,7 @@ s_identify (folder_t *self, bool adopt, buf_t *why)
         return false;
     self->copied = self->self.inode != here.inode
                    || memcmp (self->self.machine, here.machine, sizeof here.machine) != 0;
-    return !self->copied || adopt
+    return !self->copied || adopts
            || text_fail (why,
                          "%s was copied. If the original will never be used again, start once with --adopt. "
                          "Otherwise, use --new-member to join as a new member that resyncs from this data",
@@ -503,7 +503,7 @@ s_identify (folder_t *self, bool adopt, buf_t *why)
 }
 
 bool
-folder_open (folder_t *self, const char *path, bool adopt, buf_t *why)
+folder_open (folder_t *self, const char *path, bool adopts, buf_t *why)
 {
     *self = (folder_t) { .path = strdup (path), .folder = -1, .lock = -1 };
     if (!self->path)
@@ -516,7 +516,7 @@ folder_open (folder_t *self, const char *path, bool adopt, buf_t *why)
     self->absolute = self->folder < 0 ? NULL : realpath (path, NULL);
     if (!self->absolute)
         return folder_fail (self, "open", NULL, why);
-    return s_lock (self, why) && s_identify (self, adopt, why);
+    return s_lock (self, why) && s_identify (self, adopts, why);
 }
 
 void
@@ -546,14 +546,6 @@ s_write_identity (folder_t *self, buf_t *why)
            || folder_fail (self, "write", FOLDER_IDENTITY, why);
 }
 
-//  However often an adopted copy is started, its number stays behind the next start of the original.
-static uint64_t
-s_next_start (const folder_t *self)
-{
-    uint64_t starts = self->self.starts, next = (starts / S_ADOPTIONS + 1) * S_ADOPTIONS;
-    return !self->copied ? next : starts + 1 < next ? starts + 1 : starts;
-}
-
 bool
 folder_begin (folder_t *self, const folder_use_t *use, buf_t *why)
 {
@@ -568,7 +560,8 @@ folder_begin (folder_t *self, const folder_use_t *use, buf_t *why)
     own->head.version = own->head.version > use->version ? own->head.version : use->version;
     own->head.node = use->node;
     own->head.wall = use->wall;
-    own->head.number = own->starts = s_next_start (self);
+    own->head.number = own->starts = start_number_next (own->starts, self->copied,
+                                                        use->judged ? use->wall : 0);
     if (self->fresh && !sync_name (self->absolute))
         return folder_fail (self, "sync the parent directory of", NULL, why);
     if (self->fresh && !folder_write (self, FOLDER_IDENTITY, bytes_of (NULL, 0)))
@@ -596,11 +589,20 @@ folder_raise_version (folder_t *self, uint16_t version)
 }
 
 bool
-folder_accept (folder_t *self)
+folder_note_listed (folder_t *self, uint64_t listed)
 {
+    uint64_t starts = self->self.starts;
+    bool copied = self->copied;
+    if (copied ? listed != starts : listed <= starts || !start_number_repeats (starts, listed))
+        return true;
     buf_t why = BUF_INIT;
     self->copied = false;
-    self->copied = !s_write_identity (self, &why);
+    self->self.head.number = self->self.starts = listed;
+    bool written = s_write_identity (self, &why);
     buf_clear (&why);
-    return !self->copied;
+    if (!written) {
+        self->copied = copied;
+        self->self.head.number = self->self.starts = starts;
+    }
+    return written;
 }

@@ -24,10 +24,10 @@ typedef struct {
     _Atomic uint64_t *tasks; // Progress counters of the helper threads, by disk_work_t; may be NULL
 } folder_t;
 
-//  Opens and locks the folder; creates it if it does not exist. adopt: accept that it is a copy. Changes
+//  Opens and locks the folder; creates it if it does not exist. adopts: accept that it is a copy. Changes
 //  nothing else. False: see why.
 bool
-    folder_open (folder_t *self, const char *path, bool adopt, buf_t *why);
+    folder_open (folder_t *self, const char *path, bool adopts, buf_t *why);
 
 //  Accepts a folder that is not open.
 void
@@ -36,7 +36,7 @@ void
 typedef struct {
     uint16_t version;
     uint64_t node, wall;
-    bool judged; // Others know whether a copy is the newest one: it stays a copy until folder_accept
+    bool judged; // Others know whether a copy is the newest one: it stays a copy until it is listed
 } folder_use_t;
 
 //  Notes on disk that this process uses it from now on.
@@ -47,9 +47,10 @@ bool
 bool
     folder_raise_version (folder_t *self, uint16_t version);
 
-//  An adopted copy is the original from now on. False: see errno.
+//  Takes note of the start that the cluster has listed. If it is this one, an adopted copy is the original
+//  from now on. A start that had to take a higher number stores that number. False: see errno.
 bool
-    folder_accept (folder_t *self);
+    folder_note_listed (folder_t *self, uint64_t listed);
 
 //  Appends a file's content to out. False: there is none (errno is ENOENT), or it cannot be read.
 bool

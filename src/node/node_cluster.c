@@ -322,6 +322,7 @@ node_await_cluster (zgrid_node_t *self)
         }
         if (state == CLUSTER_REFUSED) {
             char *why = actor_command (self->beacon, "WHY");
+            node_note_rejection (self, why);
             node_fail (self, "the cluster rejected this node: %s", why ? why : "");
             zstr_free (&why);
             return ZGRID_CLUSTER_MISMATCH;

@@ -8,6 +8,9 @@
 #include "actors/storage/storage_actor.h"
 #include "node_impl.h"
 #include "base/text.h"
+#include "cluster/start_number.h"
+
+#define S_OUTDATED "outdated" // This file marks a directory that the cluster has rejected as an older copy
 
 bool
 node_has_disk (const zgrid_node_t *self)
@@ -114,7 +117,8 @@ s_keep_new_id (zgrid_node_t *self, buf_t *why)
     vote.encoded = buf_bytes (&encoded);
     vote.listed = self->disk.folder.self.starts;
     bool kept = encoded.failed ? text_fail (why, "out of memory")
-                               : journal_load_vote (&self->disk, &vote, vote.view->cluster)
+                               : (journal_load_vote (&self->disk, &vote, vote.view->cluster)
+                                  && folder_remove (&self->disk.folder, S_OUTDATED))
                                      || folder_fail (&self->disk.folder, "write to", NULL, why);
     buf_clear (&encoded);
     if (kept)
@@ -151,6 +155,34 @@ node_correct_load_time (zgrid_node_t *self)
     return true;
 }
 
+//  Every start raises the directory's start number, so without the mark it would soon look current. An
+//  adopted copy needs none, because its number stays behind.
+void
+node_note_rejection (zgrid_node_t *self, const char *why)
+{
+    if (why && strcmp (why, START_NUMBER_OUTDATED) == 0 && !self->disk.vote.adopted
+        && !folder_write (&self->disk.folder, S_OUTDATED, bytes_of (NULL, 0)))
+        log_line (self->log, LEVEL_ERROR, "cannot mark storage.path as outdated; do not start from it again",
+                  "reason", strerror (errno), NULL);
+}
+
+//  A new member may start from an outdated directory, as from any other copy.
+static bool
+s_check_outdated (zgrid_node_t *self)
+{
+    folder_t *folder = &self->disk.folder;
+    uint64_t size;
+    if (!self->disk.member || !folder_size (folder, S_OUTDATED, &size))
+        return true;
+    folder->copied = true;
+    return s_is_renewed (self)
+           || node_fail (
+               self,
+               "%s is an older copy of the member's data; start once with --new-member, or delete the "
+               "file '" S_OUTDATED "' in it if all other members have been rolled back too",
+               folder->path);
+}
+
 bool
 node_open_disk (zgrid_node_t *self)
 {
@@ -159,7 +191,8 @@ node_open_disk (zgrid_node_t *self)
         return true;
     self->disk_config = s_config (self);
     s_choose_load_time (self);
-    if (!s_report (self, journal_load_open (&self->disk, &self->disk_config, &why), &why))
+    if (!s_report (self, journal_load_open (&self->disk, &self->disk_config, &why), &why)
+        || !s_check_outdated (self))
         return false;
     self->load_time.last_write = self->disk.member ? self->disk.left : 0;
     if (s_is_renewed (self))

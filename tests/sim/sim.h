@@ -546,6 +546,7 @@ typedef struct {
     uint64_t accepted[SIM_PARTITIONS_MAX]; // Version of the view when a loss was accepted; 0: none
     uint64_t kept[SIM_PARTITIONS_MAX]; // The last entry that was not, before it went on with other numbers
     uint64_t epochs_room[SIM_PARTITIONS_MAX];
+    bool ignores_logs; // A scenario has destroyed committed entries, so I3 and I4 are not checked
 } check_t;
 
 //  A view that a beacon shows as committed. Returns the one copy of it that all share.
@@ -599,6 +600,7 @@ const view_t *
     TOTAL (syncs) TOTAL (snapshots) TOTAL (torn) TOTAL (restarts) TOTAL (blackouts) TOTAL (full_disks) \
     TOTAL (recovered) TOTAL (cut_off) TOTAL (ranges_equal) TOTAL (ranges_replaced) \
     TOTAL (lost_disks) TOTAL (damages) TOTAL (moved_disks) TOTAL (outdated_disks) TOTAL (accepted_losses) \
+    TOTAL (rollbacks) TOTAL (diverged) \
     TOTAL (renewed_disks) TOTAL (quarantines) TOTAL (bad_links) TOTAL (slow_members) TOTAL (hung_disks) \
     TOTAL (slow_disks) \
     TOTAL (evictions) \
@@ -661,6 +663,7 @@ struct plan {
     uint64_t later, never; // Machines that acknowledge what is not on disk: storage.sync second, and no
     uint64_t slow_sync; // Microseconds that a sync may take
     double full_disk;   // Probability that a disk is full when it shall sync
+    bool rollbacks;     // Disks are shortened or restored from snapshots
     bool mishaps;       // Disks are lost, damaged and copied;
     bool reckless;      // also those with the last copy
     uint64_t return_wait; // cluster.return_wait
@@ -731,6 +734,7 @@ struct sim {
 #define SIDE_FAULTLESS 128u // Nothing goes wrong
 #define SIDE_LASTING 256u // The usual faults are followed by some that last
 #define SIDE_MISHAPS 1024u // And their disks are lost, damaged and copied
+#define SIDE_ROLLBACKS 268435456u // Or they are shortened or restored from snapshots
 #define SIDE_BACKUP 2048u // Backups are made, and the last one is restored into another cluster with disks
 #define SIDE_TRANSACT 262144u // Clients send each TRANSACT to several members
 #define SIDE_JOINED 4194304u // Gateways join waiting transactions into one commit

@@ -298,7 +298,7 @@ check_committed (void *arg, uint32_t partition, uint64_t epoch, uint64_t seq, by
     sim_t *sim = actor->process->sim;
     check_t *check = &sim->check;
     uint64_t base = seq & ~S_SEQ_MASK; // A partition that begins anew begins there
-    if (s_is_left_over (actor, partition, seq))
+    if (check->ignores_logs || s_is_left_over (actor, partition, seq))
         return;
     s_check_base (actor, partition, epoch, base);
     if (base < check->base[partition] && seq <= check->kept[partition])
@@ -346,7 +346,7 @@ s_check_primary (actor_t *actor, uint32_t partition, const partition_state_t *be
     if (before->role == ROLE_PRIMARY && before->epoch == now->epoch)
         return;
     s_claim_epoch (sim, partition, now->epoch, actor->process->id);
-    if (before->role == ROLE_PRIMARY)
+    if (before->role == ROLE_PRIMARY || check->ignores_logs)
         return;
     sim->totals.takeovers++;
     s_check_base (actor, partition, now->epoch, now->last & ~S_SEQ_MASK);

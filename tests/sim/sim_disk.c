@@ -8,16 +8,17 @@
 
 #include "base/fault_rules.h"
 #include "cluster/sound_to.h"
+#include "cluster/start_number.h"
 #include "journal/journal_reader.h"
 #include "journal/journal_table.h"
 #include "sim.h"
 #include "sim_clocks.h"
+#include "sim_rollback.h"
 
 #define S_LOG_MAX 3000 // Bytes of a partition's log from which it gets a new snapshot
 #define S_PARTS_MAX 512
-#define S_ADOPTIONS 1024 // As in host/folder.c
-#define S_SECOND 300000  // Microseconds between two syncs with storage.sync=second: schedules are short
-#define S_NEVER 4000000  // With storage.sync=no, at most
+#define S_SECOND 300000 // Microseconds between two syncs with storage.sync=second: schedules are short
+#define S_NEVER 4000000 // With storage.sync=no, at most
 
 //  A snapshot: pieces, each with its time and size in front.
 typedef struct {
@@ -45,6 +46,7 @@ struct disk {
     uint64_t table_at; // Where a start has written the whole table, as into a new file; 0: nowhere
     uint64_t harmed_at;
     bool harmed, lost, copied, accepts; // See disk_state, and disk_accept_loss
+    disk_t *snapshot;                   // See disk_take_snapshot
     //  While a process uses it
     buf_t waiting; // Records for the next block
     bool syncing;
@@ -370,6 +372,7 @@ void
 disk_take (actor_t *actor)
 {
     disk_t *self = actor->process->disk;
+    rollback_save_diverged (actor);
     if (!self || (!s_take_settled (actor) && actor->journal.size == 0))
         return;
     buf_add (&self->waiting, actor->journal.data, actor->journal.size);
@@ -397,6 +400,8 @@ disk_keep (void *arg, const cluster_vote_t *vote)
     self->vote.view = self->view;
     self->vote.encoded = bytes_of (NULL, 0);
     self->voted = true;
+    if (!self->copied && vote->listed > self->starts && start_number_repeats (self->starts, vote->listed))
+        self->starts = vote->listed;
     self->copied = self->copied && vote->listed != self->starts;
     return true;
 }
@@ -651,8 +656,9 @@ disk_start (const sim_t *sim, uint32_t slot, uint64_t *id, uint64_t *starts, con
     if (returns)
         *id = self->member;
     self->member = *id;
-    self->starts = sim->plan.mishaps && !self->copied ? (self->starts / S_ADOPTIONS + 1) * S_ADOPTIONS
-                                                      : self->starts + 1;
+    self->starts = sim->plan.mishaps || sim->plan.rollbacks
+                       ? start_number_next (self->starts, self->copied, sim->now)
+                       : self->starts + 1;
     *starts = self->starts;
     self->vote.adopted = self->copied;
     journal_reader_t reader = s_read_table (sim, self);
@@ -689,6 +695,18 @@ s_stops_whole (process_t *process)
     return true;
 }
 
+static void
+s_forget_process (disk_t *self)
+{
+    buf_reset (&self->waiting);
+    self->syncing = self->cutting = self->halted = self->full = false;
+    self->sync_at = 0;
+    memset (self->settled, 0, sizeof self->settled);
+    memset (self->given, 0, sizeof self->given);
+    memset (self->written, 0, sizeof self->written);
+    memset (self->told, 0, sizeof self->told);
+}
+
 //  What was not synced may be lost from any byte on, or garbled.
 void
 disk_stop (process_t *process)
@@ -708,13 +726,7 @@ disk_stop (process_t *process)
         self->log.size = self->synced + kept;
         sim->totals.torn += kept < rest;
     }
-    buf_reset (&self->waiting);
-    self->syncing = self->cutting = self->halted = self->full = false;
-    self->sync_at = 0;
-    memset (self->settled, 0, sizeof self->settled);
-    memset (self->given, 0, sizeof self->given);
-    memset (self->written, 0, sizeof self->written);
-    memset (self->told, 0, sizeof self->told);
+    s_forget_process (self);
 }
 
 //  ------------------------------------------------------------------------------------------------
@@ -785,6 +797,7 @@ disk_copy (const disk_t *self)
     assert (copy);
     *copy = *self;
     copy->copied = true;
+    copy->snapshot = NULL;
     copy->vote.view = copy->view = self->view ? view_copy (self->view) : NULL;
     copy->log = s_copy_of (&self->log);
     copy->waiting = (buf_t) BUF_INIT;
@@ -792,6 +805,41 @@ disk_copy (const disk_t *self)
     for (uint32_t at = 0; at < self->parts_count; at++)
         copy->parts[at].pieces = s_copy_of (&self->parts[at].pieces);
     return copy;
+}
+
+void
+disk_take_snapshot (disk_t *self)
+{
+    disk_destroy (&self->snapshot);
+    disk_t *snapshot = disk_copy (self);
+    snapshot->copied = self->copied;
+    if (self->synced > JOURNAL_HEAD)
+        snapshot->log.size = self->synced;
+    s_forget_process (snapshot);
+    self->snapshot = snapshot;
+}
+
+const disk_t *
+disk_snapshot (const disk_t *self)
+{
+    return self->snapshot;
+}
+
+void
+disk_roll_back (disk_t *self)
+{
+    disk_t *snapshot = self->snapshot, present = *self;
+    *self = *snapshot;
+    *snapshot = present;
+    snapshot->snapshot = NULL;
+    self->snapshot = snapshot;
+}
+
+void
+disk_shorten (disk_t *self, uint64_t bytes)
+{
+    self->log.size = self->log.size > JOURNAL_HEAD + bytes ? self->log.size - bytes : JOURNAL_HEAD;
+    self->synced = self->log.size;
 }
 
 void
@@ -831,6 +879,7 @@ disk_destroy (disk_t **self_p)
     view_destroy (&self->view);
     buf_clear (&self->log);
     buf_clear (&self->waiting);
+    disk_destroy (&self->snapshot);
     free (self);
     *self_p = NULL;
 }

@@ -20,6 +20,7 @@
 //    sim --calls                and routers execute requests themselves where they can
 //    sim --disks                and members keep their data on disks, and may all end at once
 //    sim --mishaps              and disks are lost, damaged and copied
+//    sim --rollbacks            or they are shortened or restored from snapshots
 //    sim --backup               and backups are made; the last one is restored into another cluster
 //    sim --partial              instead of the usual faults: one member is sick in some way, and then dies
 //    sim --slow                 the same with slow disks and CPUs, for which members are quarantined
@@ -96,6 +97,7 @@ static const struct {
     { "pipelines", SIDE_PIPELINES },
     { "disks", SIDE_DISKS },
     { "mishaps", SIDE_MISHAPS },
+    { "rollbacks", SIDE_DISKS | SIDE_ROLLBACKS },
     { "backup", SIDE_BACKUP },
     { "partial", SIDE_PARTIAL },
     { "full", SIDE_FULL },

@@ -9,6 +9,7 @@
 #include "sim_joined.h"
 #include "sim_pipeline.h"
 #include "sim_intents.h"
+#include "sim_rollback.h"
 
 #define S_PATIENCE (60 * SIM_SECOND) // After the faults, until everything must be well
 #define S_BACKUP_AGE 3600000         // Milliseconds between the foundings of the two clusters
@@ -167,6 +168,7 @@ s_set_up (sim_t *sim)
         clients_start (sim);
     backup_side_start (sim);
     mishap_start (sim);
+    rollback_start (sim);
     ap_side_start (sim);
     full_side_start (sim);
     lock_side_start (sim);
@@ -259,6 +261,8 @@ s_plan (sim_t *sim, uint32_t copies, unsigned sides)
     sim->plan.joined = (sides & SIDE_JOINED) && !sim->plan.memory_limit;
     if (sides & (SIDE_DISKS | SIDE_MISHAPS | SIDE_BACKUP))
         plan_disks (&sim->plan, &sim->chance);
+    if (sides & SIDE_ROLLBACKS)
+        rollback_plan (&sim->plan);
     if (sides & SIDE_MISHAPS)
         plan_mishaps (&sim->plan, &sim->chance);
     if (sim->plan.mishaps && sim->plan.commits) // Also between the steps of a transaction

@@ -6,6 +6,7 @@
 
 #include "sim.h"
 #include "sim_clocks.h"
+#include "sim_rollback.h"
 
 #define S_NEVER (1000 * SIM_SECOND) // Until a process starts again by itself
 #define S_RETURN_WAIT 8000
@@ -152,7 +153,7 @@ disk_scenario_run (const char *rule, char *why, size_t size)
     while (at < S_SCENARIOS && strcmp (s_scenarios[at].rule, rule) != 0)
         at++;
     if (at == S_SCENARIOS)
-        return clock_scenario_run (rule, why, size);
+        return clock_scenario_run (rule, why, size) || rollback_scenario_run (rule, why, size);
     memset (&sim, 0, sizeof sim);
     quiet_plan (&sim, 5);
     sim.plan.disks = sim.plan.mishaps = true;
@@ -179,5 +180,6 @@ disk_scenarios_run (void)
         printf ("scenario %s: %s\n", s_scenarios[at].rule, why[0] ? why : "right");
         right = right && !why[0];
     }
-    return clock_scenarios_run () && right;
+    right = clock_scenarios_run () && right;
+    return rollback_scenarios_run () && right;
 }

@@ -157,6 +157,7 @@ STORAGE_TESTS = tests/system/check_storage.py tests/system/check_storage_ap.py t
     tests/system/check_storage_formats.py tests/system/check_storage_cluster.py \
     tests/system/check_storage_disks.py tests/system/check_storage_power_cluster.py \
     tests/system/check_storage_power_later.py tests/system/check_storage_damage.py \
+    tests/system/check_disk_failures.py tests/system/check_disk_failures_all.py \
     tests/system/check_storage_hang.py tests/system/check_storage_space.py tests/system/check_storage_clock.py
 STORAGE_TESTS += tests/system/check_c_order.py
 check_PROGRAMS += tests/system/ordered_writer
@@ -168,7 +169,7 @@ TESTS += $(STORAGE_TESTS)
 EXTRA_DIST += tests/system/storage.py tests/system/storage-format-1.tar.gz \
     tests/system/storage-format-2.tar.gz tests/system/storage-format-3.tar.gz \
     tests/system/storage-format-4.tar.gz tests/system/storage-format-5.tar.gz \
-    tests/system/sample_collections.py \
+    tests/system/sample_collections.py tests/system/disk_failures.py \
     tests/system/backup-format-1.tar.gz tests/system/backup-format-2.tar.gz tests/system/backup-format-3.tar.gz
 
 #  Whether work continues under ordinary troubles

@@ -163,6 +163,7 @@ CORE_TESTS += tests/unit/replication/check_pace
 CORE_TESTS += tests/unit/replication/check_range_sums
 CORE_TESTS += tests/unit/replication/check_read_guard
 CORE_TESTS += tests/unit/replication/check_replica
+CORE_TESTS += tests/unit/replication/check_log_check
 CORE_TESTS += tests/unit/replication/check_replica_room
 CORE_TESTS += tests/unit/replication/check_replica_ap
 CORE_TESTS += tests/unit/replication/check_replica_intents

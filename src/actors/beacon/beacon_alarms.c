@@ -253,6 +253,12 @@ s_wording (finding_kind_t kind)
     if (kind == FINDING_LOCKED_KEYS)
         return (s_wording_t) { "a transaction keeps keys locked", "no transaction keeps keys locked any more",
                                "intent" };
+    if (kind == FINDING_BEHIND)
+        return (s_wording_t) { "the data directory lacks committed writes, which other replicas will supply",
+                               "no further replica has turned out to lack writes", "detail" };
+    if (kind == FINDING_DIVERGED)
+        return (s_wording_t) { "this member had committed writes that the cluster has continued without",
+                               "this member keeps no diverged replica any more", "detail" };
     if (kind == FINDING_CERTIFICATE_INVALID)
         return (s_wording_t) { "a TLS certificate is not valid", "all TLS certificates are valid again",
                                "detail" };

@@ -673,7 +673,7 @@ journal_load_vote (journal_load_t *self, const cluster_vote_t *vote, uint64_t cl
     if (!s_write_register (self, &next, cluster) || !s_write_register (self, &next, cluster))
         return false;
     self->state.has_view = true;
-    return !self->folder.copied || vote->listed != self->folder.self.starts || folder_accept (&self->folder);
+    return folder_note_listed (&self->folder, vote->listed);
 }
 
 void

@@ -81,6 +81,7 @@ s_destroy (void **self_p)
     cluster_link_destroy (&self->cluster_link);
     migration_channel_destroy (&self->stream);
     journal_link_destroy (&self->journal);
+    diverged_saver_destroy (&self->saver);
     push_destroy (&self->push);
     buf_clear (&self->info_copies);
     storage_output_trim (&self->output, 0);
@@ -115,6 +116,11 @@ s_join (storage_actor_t *self, const storage_actor_args_t *given, buf_t *why)
                                           given->journal_waits, given->journal);
     if (!self->stream || (given->journal_inproc && !self->journal))
         return false;
+    if (self->journal && given->journal) {
+        self->saver = diverged_saver_new (self->storage, given->journal->path, given->info->version);
+        if (!self->saver)
+            return false;
+    }
     storage_port_t port = { .arg = self,
                             .send = s_port_send,
                             .stream = s_port_stream,
@@ -291,6 +297,8 @@ s_turn (void *arg, const timestamps_t *moment)
     next = sooner (next, storage_actor_end_round (self));
     if (self->journal)
         next = sooner (next, journal_link_turn (self->journal, self->storage, self->now));
+    if (self->saver)
+        next = sooner (next, diverged_saver_turn (self->saver, (timestamps_t) { self->now, self->wall }));
     return self->replies_due || client_socket_wants_turn (self->clients) ? 0 : next;
 }
 

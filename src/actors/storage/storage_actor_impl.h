@@ -4,6 +4,7 @@
 #define STORAGE_ACTOR_IMPL_H_INCLUDED
 
 #include "cluster_link.h"
+#include "diverged_saver.h"
 #include "journal_link.h"
 #include "replication/pace.h"
 #include "actors/runtime/pressure.h"
@@ -53,6 +54,7 @@ typedef struct {
     cluster_link_t *cluster_link;
     migration_channel_t *stream;
     journal_link_t *journal; // NULL: nothing is kept on disk
+    diverged_saver_t *saver; // NULL without a data directory
     pace_t pace;
     uint64_t round_at; // Nanoseconds: time of the first message in this round; 0: none yet
     uint64_t asked;    // Clients' messages in this round

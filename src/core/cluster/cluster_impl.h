@@ -376,6 +376,7 @@ struct cluster {
     node_id_t coordinator; // The last known one
     uint64_t coordinator_at;
     bool returns; // It was a member before it started, and has its folder still
+    bool adopted; // Its data directory was a copy at this start
     uint64_t abstains_until; // That is a copy: until then it votes only if the cluster lists this start
     bool listed;  // The known view lists this start; always true without a folder
     bool leaving; // This process is shutting down

@@ -210,6 +210,7 @@ s_carry_out (draft_t *draft, const coordinator_request_t *ask)
                 && part_raise (draft, ask->partition)) {
                 part->reps[part->reps_count++] = ask->node;
                 part->learner = 0;
+                part->fork.alone = false;
                 coordinator_unblock (self, ask->node);
             }
             break;
@@ -225,6 +226,9 @@ s_carry_out (draft_t *draft, const coordinator_request_t *ask)
             if (part->electable && !member_is (draft->view, ask->from, MEMBER_SUSPECT)
                 && part_raise (draft, ask->partition))
                 part->electable = false;
+            break;
+        case PEER_FORK:
+            recovery_record_fork (draft, ask->partition, ask->node);
             break;
         case PEER_OFFER:
             coordinator_promote_standby (draft, ask->partition);

@@ -131,6 +131,15 @@ s_is_back (const draft_t *draft, const member_t *member, const peer_t *peer)
            || quarantine_exempts (draft->view, peer->id);
 }
 
+//  After a restart of all members, one sends heartbeats only once it is listed, and its port may have refused
+//  connections until just now. It gets time to appear, because it may have the only intact replicas.
+static bool
+s_may_be_starting (const cluster_t *self, const member_t *member, const peer_t *peer)
+{
+    return self->returns && member_starts (member) && !peer->liveness.lives_at
+           && self->now - self->coord.since <= self->config.timing.detection;
+}
+
 //  Of one other member.
 static void
 s_look_at (draft_t *draft, member_t *member)
@@ -151,6 +160,10 @@ s_look_at (draft_t *draft, member_t *member)
             peer->coord.suspect_at = self->now;
             draft->changed = true;
         }
+        return;
+    }
+    if (s_may_be_starting (self, member, peer)) {
+        coord->restless = true;
         return;
     }
     bool gone = peer->liveness.gone_at != 0 && silent > cluster_recent (self);

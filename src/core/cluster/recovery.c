@@ -6,6 +6,7 @@
 
 #include "base/text.h"
 #include "sound_to.h"
+#include "start_number.h"
 #include "wire/status.h"
 
 //  An outdated copy of a data directory has forgotten votes. Running members reject it within this many
@@ -31,6 +32,7 @@ recovery_load_vote (cluster_t *self, const cluster_vote_t *vote, edition_t **com
     if (!edition)
         return false;
     self->returns = true;
+    self->adopted = vote->adopted;
     self->cluster = view->cluster;
     self->state = CLUSTER_JOINING;
     if (vote->adopted && view->members_count > 1 && !LEFT_OUT (adopted_waits))
@@ -77,17 +79,58 @@ recovery_save_vote (cluster_t *self)
     return !reg->unkept;
 }
 
+//  Start numbers never decrease from one view to the next. If they do, a quorum has continued from disks that
+//  were rolled back, and the accepted view belongs to a history that the cluster has abandoned.
+static bool
+s_is_abandoned (const view_t *accepted, const view_t *committed)
+{
+    for (uint32_t at = 0; accepted->version >= committed->version && at < accepted->members_count; at++) {
+        const member_t *member = view_member (committed, accepted->members[at].id);
+        if (member && member_starts (member) > member_starts (&accepted->members[at]))
+            return true;
+    }
+    return false;
+}
+
+//  Such a view could win an election and undo the views since. The voter keeps only its promise.
+static void
+s_drop_abandoned_view (cluster_t *self)
+{
+    consensus_t *reg = &self->reg;
+    if (!self->known || !reg->accepted || !s_is_abandoned (reg->accepted->view, self->known->view)
+        || LEFT_OUT (abandoned_view) || !peers_follow (self, self->known, NULL))
+        return;
+    if (reg->role != CONSENSUS_IDLE)
+        consensus_step_down (self);
+    edition_drop (&reg->accepted);
+    reg->accepted_ballot = (ballot_t) { 0, 0 };
+    reg->accepted_version = 0;
+    reg->unkept = true;
+}
+
+//  A disk that was rolled back by one start counts that start again, as happens when members are stopped in
+//  turn for their snapshots. The coordinator lists only higher numbers, so this start takes the next one.
+static void
+s_outbid_lost_start (cluster_t *self, uint64_t listed)
+{
+    uint64_t starts = member_starts (&self->config.self);
+    if (listed <= starts || !start_number_repeats (starts, listed + 1))
+        return;
+    self->config.self.generation = (listed + 1) << MEMBER_STARTS_SHIFT;
+    peer_find (self, self->id)->trust.starts = listed + 1;
+}
+
 void
 recovery_check_listed (cluster_t *self)
 {
     const member_t *member = heartbeat_self (self);
+    s_drop_abandoned_view (self);
+    if (self->returns && member && !self->adopted)
+        s_outbid_lost_start (self, member_starts (member));
     uint64_t starts = member_starts (&self->config.self);
     //  A later start may have cast votes and acknowledged writes that this copy of the directory lacks.
     if (self->returns && member && member_starts (member) > starts) {
-        cluster_end (
-            self, CLUSTER_REFUSED,
-            "this data directory is an older copy of the member's data; move it away, and the member "
-            "will fetch its data from the others");
+        cluster_end (self, CLUSTER_REFUSED, START_NUMBER_OUTDATED);
         return;
     }
     if (self->state != CLUSTER_MEMBER || !member
@@ -413,6 +456,20 @@ recovery_choose_replica (draft_t *draft, uint32_t partition)
     else if (tally.best
              && HOLDS (doubts_all, tally.heard == part->reps_count)) // A missing one may have newer writes
         s_keep_only (draft, partition, tally.best);
+}
+
+void
+recovery_record_fork (draft_t *draft, uint32_t partition, uint64_t last)
+{
+    part_t *part = &draft->view->parts[partition];
+    //  A SUSPECT primary is about to lose its lease, and then its standby is needed.
+    if (draft->view->level < FEATURE_HISTORY_CHECK || member_is (draft->view, part->primary, MEMBER_SUSPECT)
+        || !part_raise (draft, partition))
+        return;
+    part->fork = (part_fork_t) { .last = last,
+                                 .epoch = (uint32_t) part->epoch,
+                                 .alone = part->reps_count == 1 };
+    part->electable = false;
 }
 
 bool

@@ -72,6 +72,9 @@ bool
 //  Applies the rule above to one partition.
 void
     recovery_choose_replica (draft_t *draft, uint32_t partition);
+//  Records that the partition's primary is about to continue from a log that ends at `last`.
+void
+    recovery_record_fork (draft_t *draft, uint32_t partition, uint64_t last);
 //  Continues a lost partition from an unverified replica, or else empty. Returns false if no member can.
 bool
     recovery_wipe (draft_t *draft, uint32_t partition);

@@ -117,6 +117,14 @@ member_port (const member_t *self, uint32_t actor)
     return self->router_port && actor < self->actors ? self->client_ports[actor] : 0;
 }
 
+//  Where a partition last continued from a disk that could not be compared with all replicas. An absent
+//  replica that has committed more than that has diverged (replication 14).
+typedef struct {
+    uint64_t last;  // The end of the log on that disk
+    uint32_t epoch; // The epoch that recorded the fork; 0 if there is none
+    bool alone;     // The partition has had only one in-sync replica ever since
+} part_fork_t;
+
 //  One row of the partition table.
 typedef struct {
     uint64_t epoch;
@@ -131,6 +139,7 @@ typedef struct {
     //  From level 4 on
     node_id_t replaced; // The replica that is removed once the learner is in sync; 0: placement decides
     bool pinned;        // An operator has placed its replicas, so balancing leaves them alone
+    part_fork_t fork;   // From level 5 on
 } part_t;
 
 typedef enum { MAP_CP, MAP_AP } map_mode_t;

@@ -3,7 +3,7 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include <assert.h>
 
-#include "replica.h"
+#include "log_check.h"
 #include "wire/status.h"
 
 //  A new primary still needs the entries for the other copies (replica_view.c), and the journal those that
@@ -51,13 +51,6 @@ replica_send_ack (storage_t *self, partition_t *part)
     part->follower.acked_at = self->cluster.now;
 }
 
-void
-replica_decline (storage_t *self, const partition_t *part, unsigned status)
-{
-    if (part->role == ROLE_BACKUP && self->cluster.view->level >= VIEW_LEVEL_QUARANTINE)
-        replica_reply (self, part, PEER_MESSAGE (DECLINE, .status = status));
-}
-
 static void
 s_truncate (storage_t *self, partition_t *part, uint64_t last)
 {
@@ -85,8 +78,8 @@ replica_new_epoch (storage_t *self, partition_t *part, const new_epoch_msg_t *me
 {
     bool unusable = replica_is (part, REPLICA_MISSING) || replica_is (part, REPLICA_BROKEN);
     if (unusable)
-        replica_decline (self, part, ZGRID_UNAVAILABLE);
-    if (unusable || !replica_is (part, REPLICA_VERIFIED))
+        replica_decline (self, part, part->check.unchecked ? ZGRID_MISMATCH : ZGRID_UNAVAILABLE);
+    if (unusable || !replica_is (part, REPLICA_VERIFIED) || !log_check_may_follow (self, part, message))
         return;
     //  Replication 7: truncate once per tenure, to the tenure's start
     bool first = part->follower.tenure < message->tenure;
@@ -103,6 +96,7 @@ replica_new_epoch (storage_t *self, partition_t *part, const new_epoch_msg_t *me
     }
     if (first)
         part->follower.tenure = message->tenure;
+    part->follower.tenure_start = message->tenure_start;
     part->follower.epoch = part->epoch;
     if (message->commit > part->follower.commit)
         part->follower.commit = message->commit;

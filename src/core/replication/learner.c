@@ -302,6 +302,8 @@ s_begin (storage_t *self, partition_t *part, const snap_begin_msg_t *begin, uint
     replica_state_set (&part->state, REPLICA_NORMAL);
     part->follower.commit = base;
     part->follower.tenure = begin->tenure;
+    part->follower.tenure_start = begin->base;
+    part->recovery.left_commit = 0;
     receiver->counted = !receiver->complete;
     self->cluster.learning += receiver->counted;
 }
@@ -309,7 +311,7 @@ s_begin (storage_t *self, partition_t *part, const snap_begin_msg_t *begin, uint
 void
 replica_learn_begin (storage_t *self, partition_t *part, const snap_begin_msg_t *begin, uint64_t now)
 {
-    if (replica_learn_id (&part->follower) > begin->snapshot)
+    if (replica_learn_id (&part->follower) > begin->snapshot || part->recovery.diverged)
         return;
     if (self->cluster.halt >= HALT_FULL) {
         s_decline (self, part, begin->snapshot);

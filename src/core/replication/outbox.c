@@ -43,3 +43,10 @@ replica_reply (storage_t *self, const partition_t *part, peer_message_t *message
     uint32_t actor = primary && primary->actors ? part->id % primary->actors : 0;
     return replica_post (self, part, part->primary_id, actor, message);
 }
+
+void
+replica_decline (storage_t *self, const partition_t *part, unsigned status)
+{
+    if (part->role == ROLE_BACKUP && self->cluster.view->level >= VIEW_LEVEL_QUARANTINE)
+        replica_reply (self, part, PEER_MESSAGE (DECLINE, .status = status));
+}

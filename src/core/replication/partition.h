@@ -7,7 +7,7 @@
 
 #include "base/stall_timer.h"
 #include "base/fault_rules.h"
-#include "cluster/view.h"
+#include "cluster/peer.h"
 #include "lock/lock.h"
 #include "storage/footprint.h"
 #include "dedup.h"
@@ -33,6 +33,9 @@ typedef struct {
     uint64_t progress_at; // When ack last grew, or nothing was outstanding
     uint64_t last_heard_at, sent_at;
     bool declined; // It has said that it cannot store entries, or lacks some that the log has dropped
+    bool mismatched;   // It has said that its log does not fit the primary's
+    bool compared;     // It has told a candidate where its log ends (log_check.h)
+    log_end_msg_t end; // That answer
 } copy_t;
 
 typedef struct sender sender_t;
@@ -78,6 +81,7 @@ typedef struct {
     uint64_t matched;       // The log equals the primary's up to here; the rest is from an earlier tenure
     uint64_t commit;        // The primary's commit index, which may be ahead of this log
     uint64_t epoch, tenure; // In which it last synchronized with the primary
+    uint64_t tenure_start;  // The log belongs to that tenure only once it matches up to here
     uint64_t heard_at;      // When it last received a message from the primary
     uint64_t acked_at;      // When it last sent an acknowledgement
     bool ack_due;           // More of its log is on disk than the primary knows
@@ -118,7 +122,21 @@ typedef struct {
     uint64_t commit;     // Leftover: its commit index when it left the in-sync set
     uint64_t keep_until; // Leftover: it is dropped after this time, if other members have all replicas
     uint64_t offered;    // The epoch in which it last offered its data to the coordinator
+    uint64_t left_commit, left_tenure; // Leftover: what it knew to be committed, and its log's tenure
+    bool diverged;                     // Leftover: it must be saved before it is dropped (diverged.h)
 } replica_recovery_t;
+
+//  The comparison of logs after a restart (log_check.h). All fields are 0 once it is over.
+typedef struct {
+    bool unchecked;      // It has not been compared since it was loaded
+    bool is_candidate;   // The view makes it the primary, but it has not taken that role yet
+    bool reported;       // An alarm has said that it is behind
+    bool same_tenure;    // Its log and the rival's come from the same primary
+    bool conflicts;      // It has committed entries that would be lost if the rival won
+    node_id_t rival;     // The replica that it was last compared with
+    uint64_t checksum;   // Of the loaded entries; 0 if unknown
+    uint64_t fork_epoch; // The epoch in which it last asked the coordinator to record a fork
+} replica_check_t;
 
 typedef struct partition {
     read_guard_t *shared; // Guard for local readers, in storage_t.words
@@ -144,6 +162,7 @@ typedef struct partition {
     replica_journal_t journal;
     replica_recovery_t recovery;
     stall_timer_t commit_stall; // For how long the oldest uncommitted entry has waited
+    replica_check_t check;
     room_t evictable; // As of the last footprint_measure
 } partition_t;
 

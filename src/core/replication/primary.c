@@ -108,14 +108,14 @@ replica_send (storage_t *self, partition_t *part, uint64_t now)
 static bool
 s_is_at_unknown_jump (const partition_t *part, uint64_t last)
 {
-    return last > part->sequence && last % (UINT64_C (1) << REPLICA_FRESH_SHIFT) == 0;
+    return last > part->sequence && replica_is_jump (last);
 }
 
 void
 replica_new_epoch_ack (storage_t *self, partition_t *part, copy_t *copy, uint64_t last, uint64_t now)
 {
     bool cannot_follow = last < part->log.base || s_is_at_unknown_jump (part, last);
-    if (s_is_learner (part, copy) || (last > part->sequence && !cannot_follow))
+    if (s_is_learner (part, copy) || copy->mismatched || (last > part->sequence && !cannot_follow))
         return;
     copy->last_heard_at = now;
     copy->declined = copy->declined || (!copy->synced && cannot_follow);
@@ -207,10 +207,8 @@ s_tick_copy (storage_t *self, partition_t *part, copy_t *copy, uint64_t now)
     return behind || copy->commit_has < part->commit;
 }
 
-//  Replication 5, rule 7: a backup that is silent, or makes no progress, is to be removed. Only the primary
-//  requests that. Meanwhile it probes the link, which gives the coordinator the evidence that it needs.
-static void
-s_check_copy (storage_t *self, partition_t *part, const copy_t *copy, uint64_t now)
+void
+replica_check_backup (storage_t *self, partition_t *part, const copy_t *copy, uint64_t now)
 {
     uint64_t silence = self->config.silence + s_patience (part);
     //  Durability 6: its disk may be slow
@@ -224,7 +222,7 @@ s_check_copy (storage_t *self, partition_t *part, const copy_t *copy, uint64_t n
     //  A slow backup still makes progress. It stays in sync until it is replaced or holds up a commit.
     bool slow = !copy->up && part->commit < part->sequence
                 && member_is_slow (view_member (self->cluster.view, copy->id));
-    if ((stuck || gone || slow) && replica_lease (self, now))
+    if ((stuck || gone || slow || copy->mismatched) && replica_lease (self, now))
         replica_request (self, part, declined ? PEER_DROP_REPLICA : PEER_RECONF, copy->id, now);
 }
 
@@ -261,7 +259,7 @@ replica_tick (storage_t *self, partition_t *part, uint64_t now)
     for (unsigned at = 0; at < part->primary.others_count; at++) {
         copy_t *copy = &part->primary.others[at];
         busy = s_tick_copy (self, part, copy, now) || busy;
-        s_check_copy (self, part, copy, now);
+        replica_check_backup (self, part, copy, now);
     }
     if (primary_feeds_learner (&part->primary))
         s_tick_copy (self, part, &part->primary.learner, now);

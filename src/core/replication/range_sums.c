@@ -146,6 +146,15 @@ s_sum_or_name (void *arg, slot_t *slot, entry_t *entry, uint64_t hash)
     }
 }
 
+uint64_t
+range_sums_total (storage_t *storage, const partition_t *part)
+{
+    uint64_t halves[2] = { 0, 0 };
+    s_span_t span = { .since = UINT64_MAX, .bits = 1, .count = 2, .sums = halves };
+    s_visit (&span, storage, part, s_sum_or_name);
+    return halves[0] + halves[1];
+}
+
 uint32_t
 range_sums_write (range_sums_t *self, storage_t *storage, const partition_t *part, uint32_t first,
                   size_t most, buf_t *out)

@@ -84,4 +84,8 @@ bool
 bool
     range_sums_remove (storage_t *storage, const partition_t *part, bytes_t removal);
 
+//  One checksum of all the partition's entries. It reads them all at once, so it is only for use at startup.
+uint64_t
+    range_sums_total (storage_t *storage, const partition_t *part);
+
 #endif

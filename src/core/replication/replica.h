@@ -37,6 +37,13 @@ replica_find (storage_t *self, uint64_t partition)
     return own ? &self->partitions[partition / self->config.actors] : NULL;
 }
 
+//  True if the position is where a log starts or has jumped to, and not the number of an entry.
+static inline bool
+replica_is_jump (uint64_t position)
+{
+    return position % (UINT64_C (1) << REPLICA_FRESH_SHIFT) == 0;
+}
+
 //  Sends the ready records of the replies that are split (request_batch_t.split).
 void
 replica_send_ready_replies (storage_t *self);
@@ -125,6 +132,9 @@ replica_post (storage_t *self, const partition_t *part, node_id_t node, uint32_t
 //  Posts a message to the partition's primary.
 bool
 replica_reply (storage_t *self, const partition_t *part, peer_message_t *message);
+//  Tells the primary that this backup cannot store entries, which is evidence enough for its removal.
+void
+replica_decline (storage_t *self, const partition_t *part, unsigned status);
 //  The outbox for a storage actor, to which messages can be appended. NULL: out of memory.
 buf_t *
 replica_out_plain (storage_t *self, node_id_t node, uint32_t actor);
@@ -165,15 +175,16 @@ replica_send (storage_t *self, partition_t *part, uint64_t now);
 //  Returns true if something is in progress.
 bool
 replica_tick (storage_t *self, partition_t *part, uint64_t now);
+//  Asks the coordinator to remove a backup that is silent or makes no progress (replication 5, rule 7).
+//  Meanwhile it probes the link, which gives the coordinator the evidence that it needs.
+void
+replica_check_backup (storage_t *self, partition_t *part, const copy_t *copy, uint64_t now);
 void
 replica_new_epoch_ack (storage_t *self, partition_t *part, copy_t *copy, uint64_t last, uint64_t now);
 void
 replica_ack (storage_t *self, partition_t *part, copy_t *copy, const repl_ack_msg_t *ack, uint64_t now);
 
 //  backup.c --------------------------------------------------
-//  Tells the primary that this backup cannot store entries, which is evidence enough for its removal.
-void
-replica_decline (storage_t *self, const partition_t *part, unsigned status);
 void
 replica_new_epoch (storage_t *self, partition_t *part, const new_epoch_msg_t *message, uint64_t now);
 void

@@ -57,6 +57,24 @@ s_add_begin (partition_t *part, buf_t *out)
     return true;
 }
 
+//  A later tenure wins over a longer log (log_check.h), so a replica must not claim it while catching up.
+static uint64_t
+s_log_tenure (const partition_t *part)
+{
+    if (part->role == ROLE_PRIMARY)
+        return part->tenure;
+    return part->follower.matched >= part->follower.tenure_start ? part->follower.tenure : 0;
+}
+
+//  A backup applies committed entries only after this record is made. The record includes them, because it
+//  may become the only proof that they were committed (diverged.h).
+static uint64_t
+s_known_commit (const partition_t *part)
+{
+    uint64_t announced = sooner (part->follower.commit, part->follower.matched);
+    return part->role == ROLE_BACKUP && announced > part->commit ? announced : part->commit;
+}
+
 //  Adds the partition's new entries as one record. False: out of memory, they stay.
 static bool
 s_add_entries (storage_t *self, partition_t *part, buf_t *out)
@@ -72,9 +90,8 @@ s_add_entries (storage_t *self, partition_t *part, buf_t *out)
     journal_record_t record = { .partition = (uint16_t) part->id,
                                 .what = JOURNAL_ENTRIES,
                                 .number = part->journal.written + 1,
-                                .commit = self->cluster.waits ? part->commit : last,
-                                .tenure = (uint32_t) (part->role == ROLE_PRIMARY ? part->tenure
-                                                                                 : part->follower.tenure),
+                                .commit = self->cluster.waits ? s_known_commit (part) : last,
+                                .tenure = (uint32_t) s_log_tenure (part),
                                 .count = count };
     size_t begin = journal_record_begin (&record, out);
     buf_add (out, slice.data, slice.size);
@@ -228,7 +245,8 @@ replica_drop_data (storage_t *self, partition_t *part, uint64_t start)
     part->sequence = part->commit = part->follower.matched = start;
     part->removed = part->tenure = part->tenure_start = 0;
     part->follower.commit = part->follower.epoch = part->follower.tenure = 0;
-    part->recovery.loaded = part->recovery.replayed = 0;
+    part->recovery.loaded = part->recovery.replayed = part->recovery.left_commit = 0;
+    part->journal.tenure = part->check.checksum = 0;
     replica_state_set (&part->state, REPLICA_NORMAL);
 }
 
@@ -473,6 +491,8 @@ storage_cut_next (storage_t *self, buf_t *out, uint64_t now)
                                    .what = JOURNAL_WHOLE,
                                    .number = reader->base,
                                    .tenure = (uint32_t) part->tenure };
+        if (self->config.member && cluster->view->level >= FEATURE_HISTORY_CHECK)
+            whole.count = (uint32_t) part->journal.tenure;
         journal_record_end (out, journal_record_begin (&whole, out));
         storage_cut_end (self);
         return false;

@@ -6,7 +6,7 @@
 #include "journal/journal_block.h"
 #include "storage/map.h"
 #include "storage/queue_tracker.h"
-#include "replica.h"
+#include "log_check.h"
 
 #define S_TRIM_PAGES 4096
 
@@ -126,6 +126,10 @@ s_restore (storage_t *self, partition_t *part, const journal_record_t *record, c
             return s_restore_piece (self, part, record, clock);
         case JOURNAL_BEGINS:
             return s_restore_begin (self, part, record);
+        case JOURNAL_WHOLE:
+            if (record->count)
+                part->follower.tenure = record->count;
+            return true;
         default:
             return true;
     }
@@ -245,6 +249,8 @@ storage_restored (storage_t *self)
         part->follower.commit = part->follower.matched = part->journal.commit = part->commit;
         part->journal.tenure = part->follower.tenure;
         part->recovery.replayed = part->sequence;
+        if (self->config.returns)
+            log_check_begin (self, part);
         read = read && (!whole || !part->recovery.unreadable || holes);
     }
     return read;

@@ -5,7 +5,8 @@
 #include "storage/storage_limits.h"
 #include "storage/map.h"
 #include "storage/queue_tracker.h"
-#include "replica.h"
+#include "diverged.h"
+#include "log_check.h"
 #include "session_id.h"
 
 //  ------------------------------------------------------------------------------------------------
@@ -120,14 +121,20 @@ s_has_data (const partition_t *part)
            || replica_is (part, REPLICA_LOADED);
 }
 
+//  True if the replica is still as it was loaded, even if it has become a backup since.
+static bool
+s_is_from_disk (const partition_t *part)
+{
+    return replica_is (part, REPLICA_LOADED) || (part->check.unchecked && replica_is_in_sync (part));
+}
+
 //  Durability 19: the log's end may be lost, and its numbers may be known to clients, so they are not used
 //  again.
 static void
 s_go_on (storage_t *self, partition_t *part, const part_t *row)
 {
     uint64_t next = row->epoch << REPLICA_FRESH_SHIFT;
-    bool watched = self->cluster.watch && replica_is (part, REPLICA_LOADED)
-                   && replica_is (part, REPLICA_VERIFIED);
+    bool watched = self->cluster.watch && s_is_from_disk (part) && replica_is (part, REPLICA_VERIFIED);
     for (uint64_t seq = part->commit + 1; watched && seq <= part->sequence; seq++)
         if (seq > part->log.base)
             self->cluster.watch (self->cluster.watch_arg, part->id, part->epoch, seq,
@@ -164,8 +171,7 @@ s_start_of (const storage_t *self, const partition_t *part, const part_t *row)
     if (only && part->recovery.offered && part->recovery.offered == part->epoch
         && (replica_state_is_leftover (part->state) || s_has_data (part)))
         return part->standby ? S_RESUMES : S_RECOVERS;
-    bool jumps = replica_is (part, REPLICA_LOADED)
-                 && (!self->config.returns || (only && !LEFT_OUT (only_jumps)));
+    bool jumps = s_is_from_disk (part) && (!self->config.returns || (only && !LEFT_OUT (only_jumps)));
     return jumps || !replica_is (part, REPLICA_VERIFIED) ? S_JUMPS : S_CONTINUES;
 }
 
@@ -188,6 +194,7 @@ s_become_primary (storage_t *self, partition_t *part, const part_t *row, s_start
             part->removed = part->sequence;
         }
         part->primary.maybe_reported = part->sequence;
+        part->check = (replica_check_t) { .unchecked = false };
     } else if (!LEFT_OUT (tenure_start))
         return true;
     part->tenure = row->epoch;
@@ -251,6 +258,8 @@ s_set_aside (storage_t *self, partition_t *part, const part_t *row, bool brought
         part->follower.matched = part->sequence;
         replica_apply (self, part, part->sequence, now);
     }
+    diverged_on_leave (self, part);
+    kept = diverged_detect (self, part, row) || kept;
     replica_state_t leftover = part->role == ROLE_PRIMARY ? REPLICA_DEMOTED : REPLICA_LEFTOVER;
     replica_state_set (&part->state, !kept ? REPLICA_NORMAL : brought ? REPLICA_HEAD_START : leftover);
     part->recovery.commit = part->commit;
@@ -264,7 +273,8 @@ replica_tick_leftover (storage_t *self, partition_t *part, uint64_t now)
     const view_t *view = self->cluster.view;
     bool needed = now < part->recovery.keep_until || !s_is_covered (view, &view->parts[part->id]);
     bool promised = replica_is (part, REPLICA_HEAD_START) || part->recovery.offered == part->epoch;
-    if (part->role == ROLE_NONE && !(needed && (promised || self->cluster.halt < HALT_FULL)))
+    if (part->role == ROLE_NONE && !part->recovery.diverged
+        && !(needed && (promised || self->cluster.halt < HALT_FULL)))
         replica_begin (self, part, 0, JOURNAL_BEGINS_GONE);
 }
 
@@ -331,6 +341,33 @@ s_end_unreliable_history (storage_t *self, partition_t *part, s_start_t start, u
     part->recovery.has_holes = false;
 }
 
+//  The row lists this member as the learner, or not at all.
+static void
+s_leave_set (storage_t *self, partition_t *part, const part_t *row, role_t role, uint64_t now)
+{
+    bool brought = !replica_is (part, REPLICA_VERIFIED) || s_is_from_disk (part);
+    s_settle (self, part);
+    if (s_has_data (part) && !replica_is (part, REPLICA_BROKEN))
+        s_set_aside (self, part, row, brought, now);
+    part->check = (replica_check_t) { .unchecked = false };
+    if (!replica_state_is_leftover (part->state))
+        replica_begin (self, part, 0, JOURNAL_BEGINS_GONE);
+    else if (diverged_detect (self, part, row) && replica_is (part, REPLICA_HEAD_START))
+        replica_state_set (&part->state, REPLICA_LEFTOVER); // A resync cannot build on another history
+    s_set_role (self, part, role, now);
+}
+
+//  A candidate keeps its role and its data as they are, so it serves nothing and can still become a backup.
+static void
+s_become_candidate (storage_t *self, partition_t *part, const part_t *row, uint64_t now)
+{
+    part->epoch = row->epoch;
+    part->primary_id = row->primary;
+    part->primary.requested_at = 0;
+    s_set_copies (self, part, row, now);
+    part->primary.learner.id = 0;
+}
+
 void
 replica_apply_row (storage_t *self, partition_t *part, const part_t *row, uint64_t now)
 {
@@ -342,6 +379,13 @@ replica_apply_row (storage_t *self, partition_t *part, const part_t *row, uint64
         s_renew (self, part, row, now);
     if (LEFT_OUT (copy_kept) && replica_is (part, REPLICA_LOADED))
         replica_drop_data (self, part, 0);
+    if (log_check_defers (self, part, row)) {
+        s_become_candidate (self, part, row, now);
+        return;
+    }
+    if (replica_learn_complete (&part->follower) && part->follower.matched >= part->follower.tenure_start)
+        part->journal.tenure = part->follower.tenure;
+    part->recovery.diverged = part->recovery.diverged && !part_has (row, self->cluster.self);
     role_t role = part_role (row, self->cluster.self);
     role_t old = part->role;
     bool starts_empty = start == S_CONTINUES && !s_has_data (part);
@@ -368,14 +412,8 @@ replica_apply_row (storage_t *self, partition_t *part, const part_t *row, uint64
         }
     } else if (role == ROLE_BACKUP)
         s_become_backup (self, part, row, now);
-    else {
-        s_settle (self, part);
-        if (s_has_data (part) && !replica_is (part, REPLICA_BROKEN))
-            s_set_aside (self, part, row, !verified || replica_is (part, REPLICA_LOADED), now);
-        if (!replica_state_is_leftover (part->state))
-            replica_begin (self, part, 0, JOURNAL_BEGINS_GONE);
-        s_set_role (self, part, role, now);
-    }
+    else
+        s_leave_set (self, part, row, role, now);
     part->standby = row->electable && (role == ROLE_PRIMARY || row->standby == self->cluster.self);
     part->primary_id = row->primary;
     if (role != ROLE_PRIMARY)
@@ -469,9 +507,9 @@ storage_set_view (storage_t *self, const view_t *view, uint64_t now)
     for (uint32_t local = 0; local < self->local_partitions; local++) {
         partition_t *part = &self->partitions[local];
         const part_t *row = &copy->parts[part->id];
-        if (row->epoch > part->epoch)
+        if (row->epoch > part->epoch || (alone && part->check.is_candidate))
             replica_apply_row (self, part, row, now);
-        else if (part->role == ROLE_PRIMARY)
+        else if (part->role == ROLE_PRIMARY || part->check.is_candidate)
             s_refresh_copies (self, part);
         replica_share (self, part);
     }

@@ -2,7 +2,8 @@
 //  see replica.h and peer.def.
 //  SPDX-License-Identifier: MPL-2.0
 #include "eventual/ap.h"
-#include "replica.h"
+#include "storage/storage_limits.h"
+#include "log_check.h"
 #include "replica_room.h"
 #include "wire/status.h"
 
@@ -36,6 +37,10 @@ s_from_primary (storage_t *self, partition_t *part, const peer_message_t *messag
             else if (current && part->role == ROLE_BACKUP)
                 replica_new_epoch (self, part, &message->new_epoch, now);
             return;
+        case PEER_COMPARE:
+            if (current && part->role == ROLE_BACKUP)
+                log_check_on_compare (self, part, &message->compare.end);
+            return;
         case PEER_REPL:
             if (s_accepts_entries (part, epoch, message->repl.snapshot))
                 replica_entries (self, part, &message->repl);
@@ -66,13 +71,14 @@ s_from_copy (storage_t *self, partition_t *part, node_id_t from, const peer_mess
         return;
     if (message->type == PEER_REPL_ACK)
         replica_ack (self, part, copy, &message->repl_ack, now);
-    else if (message->row.epoch != part->epoch)
+    else if (message->row.epoch != part->epoch || message->type == PEER_COMPARE_ACK)
         return;
     else if (message->type == PEER_NEW_EPOCH_ACK)
         replica_new_epoch_ack (self, part, copy, message->new_epoch_ack.last, now);
-    else if (message->type == PEER_DECLINE)
+    else if (message->type == PEER_DECLINE) {
         copy->declined = true;
-    else if (message->type == PEER_EVICT)
+        copy->mismatched = copy->mismatched || (!copy->synced && message->decline.status == ZGRID_MISMATCH);
+    } else if (message->type == PEER_EVICT)
         replica_room_on_request (self, part, message->evict.keep);
     else if (message->type == PEER_SNAP_BEGIN_ACK)
         replica_snapshot_begun (self, part, from, &message->snap_begin_ack, now);
@@ -84,7 +90,7 @@ static bool
 s_is_answer (peer_type_t type)
 {
     return type == PEER_NEW_EPOCH_ACK || type == PEER_REPL_ACK || type == PEER_SNAP_BEGIN_ACK
-           || type == PEER_SNAP_ACK || type == PEER_DECLINE || type == PEER_EVICT;
+           || type == PEER_SNAP_ACK || type == PEER_DECLINE || type == PEER_EVICT || type == PEER_COMPARE_ACK;
 }
 
 static const char *
@@ -119,7 +125,8 @@ s_receive (storage_t *self, bytes_t body, bytes_t *relayed, uint64_t now)
     uint32_t count;
     peer_type_t type;
     while ((type = peer_next (&reader, &count)) != PEER_NONE) {
-        bool replicates = (type >= PEER_NEW_EPOCH && type <= PEER_DECLINE) || type == PEER_EVICT;
+        bool replicates = (type >= PEER_NEW_EPOCH && type <= PEER_DECLINE) || type == PEER_EVICT
+                          || type == PEER_COMPARE || type == PEER_COMPARE_ACK;
         if (!replicates && ap_handles (type) && cluster->ap) {
             if (ap_peer (cluster->ap, head.from, type, &reader, count, now))
                 continue;
@@ -138,6 +145,8 @@ s_receive (storage_t *self, bytes_t body, bytes_t *relayed, uint64_t now)
         bool answer = s_is_answer (type);
         if (answer && part->role == ROLE_PRIMARY)
             s_from_copy (self, part, head.from, &message, now);
+        else if (answer && part->check.is_candidate)
+            log_check_on_answer (self, part, head.from, &message);
         else if (!answer && (part->role == ROLE_BACKUP || part->role == ROLE_LEARNER)
                  && (head.from == part->primary_id || LEFT_OUT (repl_epoch)))
             s_from_primary (self, part, &message, now);
@@ -249,6 +258,16 @@ storage_replicates_at (const storage_t *self)
     return self->cluster.waits ? self->cluster.replicate_at : UINT64_MAX;
 }
 
+static void
+s_tick_candidate (storage_t *self, partition_t *part, uint64_t now)
+{
+    if (!log_check_tick (self, part, now))
+        return;
+    replica_apply_row (self, part, &self->cluster.view->parts[part->id], now);
+    replica_share (self, part);
+    limits_refresh (self);
+}
+
 uint64_t
 storage_replicate (storage_t *self, uint64_t now)
 {
@@ -292,7 +311,10 @@ storage_replicate (storage_t *self, uint64_t now)
             replica_tick_leftover (self, part, now);
         if (self->config.member && now - part->journal.commit_at >= REPLICA_IDLE / 2)
             replica_write_commit (self, part);
-        if (part->role == ROLE_PRIMARY)
+        if (part->check.is_candidate) {
+            s_tick_candidate (self, part, now);
+            busy = true;
+        } else if (part->role == ROLE_PRIMARY)
             busy = replica_tick (self, part, now) || busy;
         else if (part->role != ROLE_NONE && part->follower.commit > part->commit)
             busy = !replica_apply (self, part, part->follower.commit, now) || busy;

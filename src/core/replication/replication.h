@@ -77,6 +77,7 @@ typedef struct {
     uint64_t floor_at;                    // When old sessions were last dropped
     uint64_t snapshots;                   // Counter for snapshot ids
     uint32_t learning;                    // Learners that wait for chunks
+    bool has_diverged;                    // A replica may be waiting to be saved (diverged.h)
     bool is_short;                        // It is asking other members to evict (replica_room.h)
     bool is_shrinking;                    // Some partition is evicting for another member
     uint64_t ask_at;                      // When it next checks whether it has to ask

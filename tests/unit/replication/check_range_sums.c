@@ -291,10 +291,13 @@ TEST (another_value_under_the_same_version_is_replaced)
 {
     s_open (0, 300);
     storage_t *primary = s_read_back (0, s_copies.journal[0].size);
+    storage_t *backup = s_read_back (1, s_copies.journal[1].size);
     s_write (OP_PUT, 5, "one value");
     s_pass (2000);
     copies_return (&s_copies, 0, primary);
+    copies_return (&s_copies, 1, backup);
     s_set_row (1, 2, 0); // Alone in the set it would go on with other numbers
+    s_pass (50);
     s_restart (1);
     s_write (OP_PUT, 5, "another");
     for (unsigned number = 0; number < 20; number++)

@@ -380,11 +380,12 @@ TEST (a_learner_joins_only_after_the_primary_has_synced_its_jump)
     }
 }
 
-TEST (a_backup_that_is_ahead_never_counts_and_is_dropped_only_at_a_jump)
+TEST (a_backup_that_is_ahead_takes_over_unless_an_older_format_shows_only_a_jump)
 {
     storage_config_t config = s_config ();
     for (uint64_t entries = 0; entries < 2; entries++) {
         copies_open_settled (&s_copies, 2, 2, &config);
+        s_copies.view->level = 4;
         journal_record_t jump = { .what = JOURNAL_BEGINS,
                                   .number = (UINT64_C (2) << 40) + entries,
                                   .count = JOURNAL_BEGINS_EMPTY };
@@ -392,11 +393,16 @@ TEST (a_backup_that_is_ahead_never_counts_and_is_dropped_only_at_a_jump)
         s_restart_primary (0);
         copies_return (&s_copies, 1, s_read_back (1));
         s_next_epoch ();
+        copies_run (&s_copies, 50);
         s_put (0, 1, "a", "1");
         s_run_syncing (0);
         s_run_syncing (1);
-        ck_assert_ptr_null (copies_reply (&s_copies, 1));
+        if (entries)
+            ck_assert_uint_eq (copies_reply (&s_copies, 1)->status, ZGRID_TRYAGAIN);
+        else
+            ck_assert_ptr_null (copies_reply (&s_copies, 1));
         copies_run (&s_copies, 30000);
+        ck_assert_uint_eq (s_copies.asked_node, entries ? 1 : 2);
         ck_assert_int_eq (s_copies.asked[PEER_DROP_REPLICA] > 0, entries == 0);
         copies_close (&s_copies);
     }
@@ -412,6 +418,7 @@ TEST (a_primary_repeats_the_jump_of_a_restore_that_its_disk_has_lost)
     s_run_syncing (1);
     s_restart_primary (synced);
     s_next_epoch ();
+    copies_run (&s_copies, 50);
     s_put (0, 1, "a", "1");
     s_run_syncing (0);
     s_run_syncing (1);

@@ -1,0 +1,268 @@
+//  log_check: see log_check.h.
+//  SPDX-License-Identifier: MPL-2.0
+#include "log_check.h"
+
+#include "wire/status.h"
+#include "range_sums.h"
+
+static bool
+s_has_compare_messages (const storage_t *self)
+{
+    return self->cluster.view->level >= FEATURE_HISTORY_CHECK;
+}
+
+//  A snapshot can contain entries beyond the commit index, so only a fully committed replica gets a checksum.
+void
+log_check_begin (storage_t *self, partition_t *part)
+{
+    part->check.unchecked = true;
+    if (part->commit == part->sequence && replica_is (part, REPLICA_LOADED)
+        && replica_is (part, REPLICA_VERIFIED) && !LEFT_OUT (compare_contents))
+        part->check.checksum = range_sums_total (self, part) | 1;
+}
+
+uint64_t
+log_check_tenure (const storage_t *self, const partition_t *part)
+{
+    if (self->config.member)
+        return part->journal.tenure;
+    return part->tenure > part->follower.tenure ? part->tenure : part->follower.tenure;
+}
+
+//  ------------------------------------------------------------------------------------------------
+//  Comparing two logs
+
+static log_end_msg_t
+s_own_end (const storage_t *self, const partition_t *part)
+{
+    if (replica_is (part, REPLICA_MISSING) || replica_is (part, REPLICA_BROKEN))
+        return (log_end_msg_t) { .last = 0 };
+    return (log_end_msg_t) { .tenure = log_check_tenure (self, part),
+                             .last = part->sequence,
+                             .commit = part->commit,
+                             .checksum = part->check.checksum,
+                             .checked = !part->check.unchecked };
+}
+
+static bool
+s_is_newer (const log_end_msg_t *one, const log_end_msg_t *other, bool by_tenure)
+{
+    if (by_tenure && one->tenure != other->tenure && !LEFT_OUT (compare_tenure))
+        return one->tenure > other->tenure;
+    return LEFT_OUT (compare_length) ? one->commit > other->last : one->last > other->last;
+}
+
+static bool
+s_contents_differ (const log_end_msg_t *one, const log_end_msg_t *other)
+{
+    return one->last == other->last && one->checksum && other->checksum && one->checksum != other->checksum;
+}
+
+//  Remembers how this log relates to that of a replica which may become its primary.
+static void
+s_note_rival (partition_t *part, node_id_t id, const log_end_msg_t *own, const log_end_msg_t *other)
+{
+    bool superseded = own->tenure && other->tenure > own->tenure;
+    part->check.rival = id;
+    part->check.same_tenure = own->tenure && own->tenure == other->tenure;
+    part->check.conflicts = s_contents_differ (own, other) || (superseded && own->commit > other->last);
+}
+
+static void
+s_report_behind (storage_t *self, partition_t *part)
+{
+    if (!part->check.reported)
+        alarms_raise (&self->alarms, FINDING_BEHIND, part->id, 0, bytes_str (""), self->cluster.now);
+    part->check.reported = true;
+}
+
+//  ------------------------------------------------------------------------------------------------
+//  The candidate
+
+//  True if the view has to record where this log ends, because an absent replica may have more of it.
+static bool
+s_must_record_fork (const storage_t *self, const partition_t *part, const part_t *row)
+{
+    const part_fork_t *fork = &row->fork;
+    if (!s_has_compare_messages (self) || row->reps_count >= self->cluster.view->copies
+        || LEFT_OUT (fork_recorded))
+        return false;
+    for (unsigned at = 0; at < part->primary.others_count; at++)
+        if (part->primary.others[at].end.checked)
+            return false;
+    if (part->check.fork_epoch && fork->epoch > part->check.fork_epoch && fork->last == part->sequence)
+        return false;
+    //  No other replica has been in sync since the recorded fork, so that one still matters most.
+    return !fork->alone || part->sequence >> REPLICA_FRESH_SHIFT < fork->epoch;
+}
+
+bool
+log_check_defers (storage_t *self, partition_t *part, const part_t *row)
+{
+    replica_check_t *check = &part->check;
+    bool has_won = check->is_candidate && part->epoch == row->epoch;
+    if (check->is_candidate)
+        part->primary.others_count = 0;
+    check->is_candidate = check->unchecked && row->primary == self->cluster.self && !has_won
+                          && !self->cluster.alone && replica_is (part, REPLICA_VERIFIED)
+                          && !LEFT_OUT (compare_first)
+                          && (row->reps_count > 1 || row->electable || s_must_record_fork (self, part, row));
+    return check->is_candidate;
+}
+
+//  Older formats have only NEW_EPOCH, whose answer shows whether a backup has committed more than this log.
+static void
+s_ask (storage_t *self, partition_t *part, copy_t *copy, uint64_t now)
+{
+    peer_message_t *question = s_has_compare_messages (self)
+                                   ? PEER_MESSAGE (COMPARE, .end = s_own_end (self, part))
+                                   : PEER_MESSAGE (NEW_EPOCH, .tenure = part->epoch,
+                                                   .tenure_start = part->sequence, .commit = part->commit);
+    if (replica_post (self, part, copy->id, copy->actor, question))
+        copy->sent_at = now;
+}
+
+void
+log_check_on_answer (storage_t *self, partition_t *part, node_id_t from, const peer_message_t *message)
+{
+    copy_t *copy = primary_find_copy (&part->primary, from);
+    if (!copy || message->row.epoch != part->epoch)
+        return;
+    if (message->type == PEER_COMPARE_ACK) {
+        copy->end = message->compare.end;
+        copy->compared = true;
+    } else if (!s_has_compare_messages (self) && message->type == PEER_NEW_EPOCH_ACK) {
+        uint64_t last = message->new_epoch_ack.last;
+        copy->end.last = copy->end.commit = replica_is_jump (last) ? 0 : last;
+        copy->compared = true;
+    } else if (!s_has_compare_messages (self) && message->type == PEER_DECLINE)
+        copy->compared = true;
+}
+
+//  Returns the backup whose log wins, or NULL if the candidate's does.
+static const copy_t *
+s_find_winner (const partition_t *part, const log_end_msg_t *own)
+{
+    const copy_t *first = part->primary.others, *end = first + part->primary.others_count, *winner = NULL;
+    //  Tenures count only if all are known. Otherwise, the role could be passed around in a circle.
+    bool by_tenure = own->tenure != 0;
+    for (const copy_t *copy = first; copy < end; copy++)
+        by_tenure = by_tenure && copy->end.tenure;
+    for (const copy_t *copy = first; copy < end; copy++)
+        if (s_is_newer (&copy->end, winner ? &winner->end : own, by_tenure))
+            winner = copy;
+    //  Among logs that end at the same position, a majority with other contents overrules the candidate.
+    for (const copy_t *copy = first; !winner && copy < end; copy++) {
+        unsigned votes = 0;
+        for (const copy_t *other = first; other < end; other++)
+            votes += other->end.checksum == copy->end.checksum && s_contents_differ (own, &other->end)
+                     && !s_is_newer (own, &other->end, by_tenure);
+        if (2 * votes > part->primary.others_count + 1u)
+            winner = copy;
+    }
+    return winner;
+}
+
+//  A primary sends entries before it syncs them, so it is often slightly behind after a power failure. It
+//  then stays in sync as a backup. If it has provably lost data, it leaves the set and cannot be promoted.
+static void
+s_yield (storage_t *self, partition_t *part, const log_end_msg_t *own, const copy_t *winner, uint64_t now)
+{
+    bool behind = own->last < winner->end.commit;
+    s_note_rival (part, winner->id, own, &winner->end);
+    if (behind)
+        s_report_behind (self, part);
+    if (behind || part->check.conflicts || view_member (self->cluster.view, winner->id)->status != MEMBER_UP)
+        replica_request (self, part, PEER_RECONF, self->cluster.self, now);
+    else
+        replica_request (self, part, PEER_HANDOVER, winner->id, now);
+}
+
+//  Returns true if the candidate may become the primary.
+static bool
+s_decide (storage_t *self, partition_t *part, uint64_t now)
+{
+    const part_t *row = &self->cluster.view->parts[part->id];
+    log_end_msg_t own = s_own_end (self, part);
+    const copy_t *winner = s_find_winner (part, &own);
+    if (winner)
+        s_yield (self, part, &own, winner, now);
+    else if (s_must_record_fork (self, part, row)) {
+        part->check.fork_epoch = part->epoch;
+        replica_request (self, part, PEER_FORK, part->sequence, now);
+    } else if (row->electable) // Taking the role alone commits entries that the standby may lack
+        replica_request (self, part, PEER_COMMIT_ALONE, row->standby, now);
+    else
+        return true;
+    return false;
+}
+
+//  The answer of a SUSPECT member is discarded, so that it is treated like any other absent replica.
+bool
+log_check_tick (storage_t *self, partition_t *part, uint64_t now)
+{
+    bool complete = true;
+    for (unsigned at = 0; at < part->primary.others_count; at++) {
+        copy_t *copy = &part->primary.others[at];
+        if (copy->compared && copy->up) {
+            copy->progress_at = copy->last_heard_at = now;
+            continue;
+        }
+        complete = false;
+        if (copy->sent_at == 0 || now - copy->sent_at >= self->config.resend)
+            s_ask (self, part, copy, now);
+        replica_check_backup (self, part, copy, now);
+    }
+    return complete && s_decide (self, part, now);
+}
+
+//  ------------------------------------------------------------------------------------------------
+//  A backup
+
+void
+log_check_on_compare (storage_t *self, partition_t *part, const log_end_msg_t *candidate)
+{
+    if (!replica_is (part, REPLICA_VERIFIED) || part->follower.epoch == part->epoch)
+        return;
+    log_end_msg_t own = s_own_end (self, part);
+    s_note_rival (part, part->primary_id, &own, candidate);
+    //  If the voters' disks were rolled back, the new tenure can have a number that this disk already knows.
+    if (part->follower.tenure >= part->epoch)
+        part->follower.tenure = 0;
+    replica_reply (self, part, PEER_MESSAGE (COMPARE_ACK, .end = own));
+}
+
+//  A backup normally trusts its entries up to the primary's commit index. But a disk that was rolled back can
+//  have entries there which a later primary has replaced.
+static bool
+s_has_unproven_entries (const storage_t *self, const partition_t *part, const new_epoch_msg_t *message)
+{
+    bool same_source = part->follower.tenure == message->tenure
+                       || (part->check.rival == part->primary_id && part->check.same_tenure);
+    return part->check.unchecked && s_has_compare_messages (self) && !same_source
+           && part->commit < sooner (part->sequence, message->commit) && !LEFT_OUT (compare_tail);
+}
+
+bool
+log_check_may_follow (storage_t *self, partition_t *part, const new_epoch_msg_t *message)
+{
+    replica_check_t *check = &part->check;
+    if (part->follower.epoch == part->epoch)
+        return true;
+    bool ahead = part->commit > message->tenure_start && part->commit > message->commit;
+    bool behind = check->unchecked && part->sequence < message->commit;
+    check->conflicts = (check->conflicts && check->rival == part->primary_id)
+                       || (ahead && !replica_is_jump (part->commit));
+    if (behind)
+        s_report_behind (self, part);
+    if (ahead || behind || check->conflicts || s_has_unproven_entries (self, part, message)) {
+        replica_decline (self, part, ZGRID_MISMATCH);
+        if (ahead && !s_has_compare_messages (self))
+            replica_reply (self, part, PEER_MESSAGE (NEW_EPOCH_ACK, .last = part->commit));
+        return false;
+    }
+    if (check->unchecked && part->follower.tenure > message->tenure)
+        part->follower.tenure = 0;
+    *check = (replica_check_t) { .unchecked = false };
+    return true;
+}

@@ -1,0 +1,303 @@
+//  sim_scenario_rollback: rollbacks of disks that random schedules rarely produce, or that lose writes.
+//  SPDX-License-Identifier: MPL-2.0
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "sim_rollback.h"
+#include "wire/slot.h"
+#include "wire/status.h"
+
+#define S_NEVER (1000 * SIM_SECOND)
+#define S_MEMBERS 3
+#define S_KEY "key"
+
+static uint32_t
+s_partition (const sim_t *sim)
+{
+    return slot_partition (slot_of_key (bytes_str (S_KEY)), sim->plan.partitions);
+}
+
+//  Returns the slot of the key's primary, or of one of its backups.
+static uint32_t
+s_holder (sim_t *sim, bool primary)
+{
+    const part_t *row = &check_newest (sim)->parts[s_partition (sim)];
+    return process_of (sim, primary ? row->primary : row->reps[row->reps[0] == row->primary])->slot;
+}
+
+static void
+s_run_for (sim_t *sim, uint64_t milliseconds)
+{
+    quiet_run (sim, sim->now + milliseconds * 1000);
+}
+
+//  Executes a request at the primary, and returns the first byte of the value if the reply is immediate.
+static int
+s_call (sim_t *sim, op_t op, const value_t *value)
+{
+    const route_t route = { .client = SIM_QUIET_CLIENT, .via = SIM_NOBODY };
+    const bytes_t key = bytes_str (S_KEY);
+    buf_t body = BUF_INIT, out = BUF_INIT;
+    mp_reader_t reader;
+    reply_t reply;
+    wire_begin (&body);
+    wire_request (&body, 1, op, bytes_str ("map"), &key, value, NULL);
+    for (unsigned tries = 0; !sim->failed; tries++) {
+        process_t *primary = sim->at[s_holder (sim, true)];
+        actor_t *actor = &primary->actors[s_partition (sim) % primary->actors_count];
+        if (primary->alive && actor_call (actor, buf_bytes (&body), 0, value ? &route : NULL, &out))
+            break;
+        s_run_for (sim, 1);
+        if (tries == 1000)
+            sim_fail (sim, "the partition does not serve");
+    }
+    bool found = !value && wire_open (buf_bytes (&out), &reader)
+                 && wire_next_reply (&reader, &reply) == WIRE_RECORD && reply.status == ZGRID_OK;
+    int first = found ? reply.value.bytes.data[0] : '-';
+    buf_clear (&body);
+    buf_clear (&out);
+    return first;
+}
+
+static void
+s_put (sim_t *sim, const char *text, uint64_t milliseconds)
+{
+    const value_t value = value_bytes (bytes_str (text));
+    s_call (sim, OP_PUT, &value);
+    s_run_for (sim, milliseconds);
+}
+
+static void
+s_stop_all (sim_t *sim)
+{
+    for (uint32_t slot = 0; slot < S_MEMBERS; slot++)
+        if (sim->at[slot]->alive)
+            process_kill (sim->at[slot], S_NEVER);
+    kernel_clear (sim); // No message outlasts the downtime
+}
+
+static void
+s_start_all_but (sim_t *sim, uint32_t absent)
+{
+    for (uint32_t slot = 0; slot < S_MEMBERS; slot++)
+        if (!sim->at[slot]->alive && slot != absent)
+            process_start (sim, slot);
+    s_run_for (sim, 5000);
+}
+
+//  The invariants about logs no longer hold once a scenario has destroyed committed entries on purpose.
+static void
+s_allow_loss (sim_t *sim)
+{
+    sim->check.ignores_logs = true;
+    for (uint32_t at = 0; at < sim->plan.partitions; at++)
+        sim->check.cut[at] = true;
+}
+
+//  Rolls back every disk but one, and makes the judges forget the views that are lost.
+static void
+s_roll_back_all_but (sim_t *sim, uint32_t intact)
+{
+    s_stop_all (sim);
+    for (uint32_t slot = 0; slot < S_MEMBERS; slot++)
+        if (slot != intact)
+            disk_roll_back (sim->disks[slot]);
+    check_destroy (sim);
+    memset (&sim->check, 0, sizeof sim->check);
+    s_allow_loss (sim);
+}
+
+static void
+s_snapshot_all (sim_t *sim)
+{
+    for (uint32_t slot = 0; slot < S_MEMBERS; slot++)
+        disk_take_snapshot (sim->disks[slot]);
+}
+
+//  Starts everyone. The replicas must become equal and have this value.
+static void
+s_expect (sim_t *sim, int value, bool diverged)
+{
+    char why[300];
+    s_start_all_but (sim, S_MEMBERS);
+    s_run_for (sim, 10000);
+    if (!sim->failed && !check_settled (sim, why, sizeof why))
+        sim_fail (sim, "%s", why);
+    int found = s_call (sim, OP_GET, NULL);
+    if (found != value)
+        sim_fail (sim, "the key is %c instead of %c", found, value);
+    if ((sim->totals.diverged > 0) != diverged)
+        sim_fail (sim, "%" PRIu64 " replicas were saved as diverged", sim->totals.diverged);
+}
+
+//  The backup's disk has the last write, but does not know yet that it is committed.
+static void
+s_longest_log (sim_t *sim)
+{
+    disk_t *disk = sim->disks[s_holder (sim, true)];
+    disk_take_snapshot (disk);
+    s_put (sim, "b", 50);
+    s_stop_all (sim);
+    disk_roll_back (disk);
+    s_expect (sim, 'b', false);
+}
+
+//  The primary's snapshot has entries that never reached its backup, and that the next tenure replaces.
+static void
+s_restore_stale_entries (sim_t *sim, unsigned count)
+{
+    uint32_t former = s_holder (sim, true);
+    for (uint32_t slot = 0; slot < S_MEMBERS; slot++)
+        network_cut (sim, former, slot);
+    while (count--)
+        s_put (sim, "x", 10);
+    disk_take_snapshot (sim->disks[former]);
+    process_kill (sim->at[former], S_NEVER);
+    network_heal (sim);
+    s_run_for (sim, 4000);
+    s_put (sim, "b", 1000);
+    s_expect (sim, 'b', false);
+    if (!part_has (&check_newest (sim)->parts[s_partition (sim)], sim->at[former]->id))
+        sim_fail (sim, "the former primary has not got its replica back");
+    s_stop_all (sim);
+    disk_roll_back (sim->disks[former]);
+    s_expect (sim, 'b', false);
+}
+
+static void
+s_longer_stale_log (sim_t *sim)
+{
+    s_restore_stale_entries (sim, 5);
+}
+
+static void
+s_equally_long_stale_log (sim_t *sim)
+{
+    s_restore_stale_entries (sim, 1);
+}
+
+//  The cluster runs twice from the same snapshots, and then one disk of the first run comes back.
+static void
+s_two_histories (sim_t *sim)
+{
+    s_snapshot_all (sim);
+    s_stop_all (sim);
+    s_start_all_but (sim, S_MEMBERS);
+    s_put (sim, "b", 2000);
+    s_roll_back_all_but (sim, S_MEMBERS);
+    s_start_all_but (sim, S_MEMBERS);
+    s_put (sim, "c", 2000);
+    s_stop_all (sim);
+    disk_roll_back (sim->disks[s_holder (sim, false)]);
+    s_expect (sim, 'c', true);
+}
+
+//  One replica is rolled back, and continues while the intact one is away.
+static void
+s_continue_without (sim_t *sim, bool primary)
+{
+    uint32_t absent = s_holder (sim, primary), restored = s_holder (sim, !primary);
+    disk_take_snapshot (sim->disks[restored]);
+    s_put (sim, "b", 2000);
+    s_stop_all (sim);
+    disk_roll_back (sim->disks[restored]);
+    s_allow_loss (sim);
+    s_start_all_but (sim, absent);
+    s_put (sim, "c", 1000);
+    s_stop_all (sim); // The fork must outlast another restart
+    s_start_all_but (sim, absent);
+    s_expect (sim, 'c', true);
+}
+
+static void
+s_absent_backup (sim_t *sim)
+{
+    s_continue_without (sim, false);
+}
+
+static void
+s_absent_primary (sim_t *sim)
+{
+    s_continue_without (sim, true);
+}
+
+//  The disks are restored from snapshots taken one after another, and the backup's is the last.
+static void
+s_staggered_snapshots (sim_t *sim)
+{
+    s_snapshot_all (sim);
+    s_put (sim, "b", 2000);
+    disk_take_snapshot (sim->disks[s_holder (sim, false)]);
+    s_put (sim, "c", 2000);
+    s_roll_back_all_but (sim, S_MEMBERS);
+    s_expect (sim, 'b', false);
+}
+
+//  Two voters continue from old snapshots. The third returns later, with more views and a higher ballot.
+static void
+s_rolled_back_quorum (sim_t *sim)
+{
+    uint32_t intact = s_holder (sim, false);
+    s_snapshot_all (sim);
+    for (unsigned round = 0; round < 6 && !sim->failed; round++) {
+        nemesis_coordinator (sim)->paused_until = sim->now + 3 * SIM_SECOND;
+        s_run_for (sim, 8000);
+    }
+    s_put (sim, "b", 2000);
+    bool has_replica = part_has (&check_newest (sim)->parts[s_partition (sim)], sim->at[intact]->id);
+    s_roll_back_all_but (sim, intact);
+    s_start_all_but (sim, intact);
+    s_put (sim, "c", 1000);
+    if (!sim->failed) // The next election needs the third voter
+        nemesis_coordinator (sim)->paused_until = sim->now + 3 * SIM_SECOND;
+    s_expect (sim, 'c', has_replica);
+}
+
+static const struct {
+    const char *name; // A rule's name if the scenario fails without that rule
+    void (*run) (sim_t *sim);
+} s_scenarios[] = { { "compare_length", s_longest_log },
+                    { "compare_tenure", s_longer_stale_log },
+                    { "compare_tail", s_equally_long_stale_log },
+                    { "compare_contents", s_two_histories },
+                    { "fork_recorded", s_absent_backup },
+                    { "absent_primary", s_absent_primary },
+                    { "staggered_snapshots", s_staggered_snapshots },
+                    { "abandoned_view", s_rolled_back_quorum } };
+#define S_SCENARIOS (sizeof s_scenarios / sizeof s_scenarios[0])
+
+bool
+rollback_scenario_run (const char *rule, char *why, size_t size)
+{
+    static sim_t sim;
+    size_t at = 0;
+    while (at < S_SCENARIOS && strcmp (s_scenarios[at].name, rule) != 0)
+        at++;
+    if (at == S_SCENARIOS)
+        return false;
+    memset (&sim, 0, sizeof sim);
+    quiet_plan (&sim, S_MEMBERS);
+    sim.plan.disks = sim.plan.rollbacks = true;
+    sim.plan.return_wait = 60000;
+    quiet_start (&sim);
+    if (quiet_settle (&sim, why, size)) {
+        s_put (&sim, "a", 2000);
+        s_scenarios[at].run (&sim);
+        snprintf (why, size, "%.250s", sim.why);
+    }
+    quiet_tear_down (&sim);
+    return true;
+}
+
+bool
+rollback_scenarios_run (void)
+{
+    bool right = true;
+    for (size_t at = 0; at < S_SCENARIOS; at++) {
+        char why[300];
+        rollback_scenario_run (s_scenarios[at].name, why, sizeof why);
+        printf ("scenario %s: %s\n", s_scenarios[at].name, why[0] ? why : "right");
+        right = right && !why[0];
+    }
+    return right;
+}

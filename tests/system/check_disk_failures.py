@@ -1,0 +1,11 @@
+#!/usr/bin/python3 -B
+"""check_disk_failures: a member whose disk has silently lost writes cannot overrule the others.
+
+SPDX-License-Identifier: MPL-2.0
+"""
+import disk_failures as attempts
+from cluster import main
+
+main("shortened and rolled-back disks", lambda: attempts.play(
+    attempts.an_older_copy_stays_rejected, attempts.one_log_loses_its_end, attempts.one_disk_is_rolled_back,
+    attempts.an_absent_replica_has_more), 400)

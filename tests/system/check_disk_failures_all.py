@@ -1,0 +1,18 @@
+#!/usr/bin/python3 -B
+"""check_disk_failures_all: the attempts that check_disk_failures leaves out, and rollbacks with three replicas.
+
+SPDX-License-Identifier: MPL-2.0
+"""
+import disk_failures as attempts
+from cluster import main
+
+
+def scenario():
+    two = attempts.play(attempts.one_member_stops, attempts.all_stop_one_by_one, attempts.all_disks_are_rolled_back,
+                        attempts.all_stop_together, attempts.one_log_is_corrupt, attempts.one_log_loses_its_newest_file,
+                        attempts.one_directory_is_lost)
+    three = attempts.play(attempts.one_disk_is_rolled_back, attempts.one_log_loses_its_end, copies=3)
+    return "%s with two replicas, %s with three" % (two, three)
+
+
+main("the failure table of the manual", scenario, 800)

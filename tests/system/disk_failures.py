@@ -1,0 +1,213 @@
+"""disk_failures: attempts to break each row of the failure table in doc/storage.md, with every kind of write.
+
+Each attempt gets a settled cluster and its workload, and leaves all members running.
+
+SPDX-License-Identifier: MPL-2.0
+"""
+import glob
+import os
+import shutil
+import subprocess
+
+from check_cluster_keys import tool
+from cluster import BUILD, check, say, wait
+from every_write import EveryWrite, Plain
+from secured import SecuredSite
+from storage import Disk
+
+PAGE = 4096
+
+
+def take_snapshot(site, name):
+    """Copies a member's files at one moment, as a hypervisor would."""
+    node, snapshot = site.nodes[name], site.path(name + ".snapshot")
+    shutil.rmtree(snapshot, ignore_errors=True)
+    if node.alive:
+        node.pause()
+    shutil.copytree(site.path(name), snapshot)
+    if node.alive:
+        node.resume()
+
+
+def roll_back(site, name):
+    """The file `folder` keeps its inode, so the directory does not look like a copy."""
+    for path in files(site, name, "*"):
+        if os.path.basename(path) != "folder":
+            os.remove(path)
+    shutil.copytree(site.path(name + ".snapshot"), site.path(name), dirs_exist_ok=True)
+
+
+def files(site, name, pattern):
+    return sorted(glob.glob(os.path.join(site.path(name), pattern)))
+
+
+def used_bytes(path):
+    with open(path, "rb") as file:
+        return len(file.read().rstrip(b"\0"))
+
+
+def health(site):
+    words = [os.path.join(BUILD, "zgrid"), "--server", site.endpoints, "--key", site.admin_key, "check"]
+    return subprocess.run(words, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, timeout=60, check=False)
+
+
+def await_finding(site, text):
+    wait("check says '%s'" % text, lambda: text in health(site).stdout, 60)
+
+
+def restart(site, name):
+    site.end(name)
+    site.begin(name).ready()
+    site.wait_settled(3)
+
+
+def start_together(site):
+    """No member may be late, or the others would continue without comparing their logs with it."""
+    for name in site.names:
+        site.begin(name, "--set", "cluster.detection=10000")
+    site.begin_all()
+
+
+def power_failure(site, writes, harm):
+    """Kills all members in the middle of their writes, harms the disks, and starts them again."""
+    with writes.running(pause=0.02):
+        writes.await_progress()
+        writes.await_progress()
+        site.end(*site.names)
+        harm()
+        start_together(site)
+
+
+def discard_diverged(site):
+    for name in site.names:
+        for path in files(site, name, "diverged-*"):
+            shutil.rmtree(path)
+
+
+def one_member_stops(site, writes):
+    with writes.running():
+        site.end("n1")
+        writes.await_progress()
+        site.begin_all()
+
+
+def all_stop_together(site, writes):
+    power_failure(site, writes, lambda: None)
+
+
+def all_stop_one_by_one(site, writes):
+    with writes.running():
+        site.end("n2")
+        writes.await_progress()
+        site.end("n3")
+        site.end("n1")
+        site.begin_all(1)
+
+
+def one_directory_is_lost(site, writes):
+    power_failure(site, writes, lambda: shutil.rmtree(site.path("n3")))
+
+
+def one_log_is_corrupt(site, writes):
+    def harm():
+        for path in files(site, "n1", "log-*") + files(site, "n1", "part-*"):
+            with open(path, "r+b") as file:
+                file.seek(used_bytes(path) // 2)
+                file.write(b"garbage!")
+    power_failure(site, writes, harm)
+
+
+def one_log_loses_its_end(site, writes):
+    def harm():
+        newest = files(site, "n2", "log-*")[-1]
+        os.truncate(newest, used_bytes(newest) // 2 // PAGE * PAGE)
+    power_failure(site, writes, harm)
+
+
+def one_log_loses_its_newest_file(site, writes):
+    restart(site, "n3")  # This starts another file.
+    power_failure(site, writes, lambda: os.remove(files(site, "n3", "log-*")[-1]))
+
+
+def one_disk_is_rolled_back(site, writes):
+    """The snapshot has unfinished transactions, and lacks the member's last start."""
+    with writes.running(pause=0):
+        writes.await_progress()
+        take_snapshot(site, "n1")
+    restart(site, "n1")
+    power_failure(site, writes, lambda: roll_back(site, "n1"))
+    await_finding(site, "member n1 returned without committed writes")
+
+
+def an_older_copy_stays_rejected(site, writes):
+    take_snapshot(site, "n2")
+    for _ in range(2):
+        restart(site, "n2")
+    writes.write()
+    site.end("n2")
+    roll_back(site, "n2")
+    for _ in range(4):
+        check(site.begin("n2").process.wait(timeout=60) != 0, "an older copy was accepted")
+        check("an older copy" in site.said("n2"), "the member does not say why it stops")
+    site.begin("n2", "--new-member").ready()
+    site.wait_settled(3)
+    restart(site, "n2")
+
+
+def an_absent_replica_has_more(site, writes):
+    """The cluster continues from a rolled-back disk. Every lost write must be in the absent member's backups."""
+    take_snapshot(site, "n1")
+    with EveryWrite(site, kinds=[Plain], width=32, prefix="late") as late:
+        late.write(2)  # The second write records that the first is committed.
+        site.end(*site.names)
+        roll_back(site, "n1")
+        for node in [site.begin(name, "--set", "cluster.detection=3000") for name in ("n1", "n2")]:
+            node.ready()
+        check(late.verify(may_lose=True), "the rollback has lost nothing")
+        lost = {writer.keys[0] for writer in late.writers if 0 not in writer.numbers("acknowledged")}
+    site.begin_all()
+    site.wait_settled(3)
+    restart(site, "n3")
+    await_finding(site, "member n3 had committed writes that the cluster has continued without")
+    check(health(site).returncode != 0, "the cluster counts as healthy")
+    with Disk() as spare:
+        spare.begin()
+        for backup in files(site, "n2", "diverged-*") + files(site, "n3", "diverged-*"):
+            tool("--server", spare.endpoints, "restore", backup, "--map", "default", "--merge")
+        for key in lost:
+            check(tool("--server", spare.endpoints, "get", key).split() == ["0", "1"], "%s was not saved" % key)
+    discard_diverged(site)
+
+
+def all_disks_are_rolled_back(site, writes):
+    """The members are stopped in turn for their snapshots. Later writes may be lost or torn, but earlier ones may not."""
+    with EveryWrite(site, prefix="staggered") as later:
+        with later.running():
+            for name in site.names:
+                later.await_progress()
+                site.end(name)
+                take_snapshot(site, name)
+                site.begin(name).ready()
+                site.wait_settled(3)
+        site.end(*site.names)
+        for name in site.names:
+            roll_back(site, name)
+        start_together(site)
+        later.write()
+    await_finding(site, "committed writes")
+    site.wait_settled(3)
+    discard_diverged(site)
+
+
+def play(*attempts, **options):
+    with SecuredSite(**options) as site:
+        site.serve()
+        with EveryWrite(site) as writes:
+            writes.write()
+            for attempt in attempts:
+                say(attempt.__name__.replace("_", " "))
+                attempt(site, writes)
+                writes.verify()
+                site.wait_settled(3)
+                wait("the cluster is healthy", lambda: health(site).returncode == 0, 60)
+    return "%d attempts" % len(attempts)

@@ -1,0 +1,158 @@
+//  check_log_check: replicas that return from shortened disks, and those that bring back lost writes.
+//  SPDX-License-Identifier: MPL-2.0
+#include "lib/copies.h"
+#include "lib/rig.h"
+#include "lib/test.h"
+#include "replication/diverged.h"
+
+static copies_t s_copies;
+static size_t s_short[2]; // The size of each journal before the key "b" was written
+
+static storage_config_t
+s_config (void)
+{
+    storage_config_t config = rig_config (1, 1);
+    config.durable = DURABLE_ALWAYS;
+    config.member = true;
+    memset (config.seed, 0, sizeof config.seed);
+    return config;
+}
+
+static void
+s_put (uint64_t id, const char *key)
+{
+    copies_ask (&s_copies, 0, &(copies_ask_t) { .op = OP_PUT, .id = id, .key = key, .value = "1" });
+    for (int index = 0; index < 2; index++) {
+        copies_pump (&s_copies);
+        storage_synced (s_copies.storage[index], s_copies.batch[index], s_copies.now);
+        storage_flush (s_copies.storage[index], s_copies.now);
+    }
+    copies_pump (&s_copies);
+    ck_assert_uint_eq (copies_reply (&s_copies, id)->status, ZGRID_OK);
+}
+
+static void
+s_open (int level)
+{
+    storage_config_t config = s_config ();
+    copies_open (&s_copies, 2, 2, &config);
+    s_copies.view->level = (uint8_t) level;
+    copies_publish (&s_copies, -1);
+    copies_run (&s_copies, 100);
+    s_put (1, "a");
+    for (int index = 0; index < 2; index++)
+        s_short[index] = s_copies.journal[index].size;
+    s_put (2, "b");
+}
+
+static void
+s_close (void)
+{
+    copies_close (&s_copies);
+}
+
+static void
+s_next_epoch (void)
+{
+    copies_part (&s_copies)->epoch++;
+    copies_publish (&s_copies, -1);
+    copies_run (&s_copies, 100);
+}
+
+//  Restarts both members. The one with the index `shortened` has lost the key "b".
+static void
+s_restart (int shortened)
+{
+    storage_config_t config = s_config ();
+    restore_clock_t clock = { s_copies.now, s_copies.now };
+    config.returns = true;
+    copies_lose (&s_copies);
+    for (int index = 0; index < 2; index++) {
+        storage_t *storage = storage_new (&config, NULL);
+        bytes_t log = buf_bytes (&s_copies.journal[index]);
+        log.size = index == shortened ? s_short[index] : log.size;
+        for (journal_record_t record; journal_record_next (&record, &log);)
+            ck_assert (storage_restore (storage, &record, &clock));
+        ck_assert (storage_restored (storage));
+        copies_return (&s_copies, index, storage);
+    }
+    s_next_epoch ();
+}
+
+static unsigned
+s_get (int index, uint64_t id)
+{
+    copies_ask (&s_copies, index, &(copies_ask_t) { .op = OP_GET, .id = id, .key = "b" });
+    copies_run (&s_copies, 10);
+    return copies_reply (&s_copies, id)->status;
+}
+
+TEST_CASE ("log check", .teardown = s_close, .timeout = TEST_TIMEOUT);
+
+TEST_LOOP (a_restarted_primary_serves_only_after_its_backup_has_answered, 2, VIEW_LEVEL + 1)
+{
+    s_open (_i);
+    s_copies.cut[1][0] = true;
+    s_restart (-1);
+    ck_assert_uint_eq (s_get (0, 3), ZGRID_TRYAGAIN);
+    s_copies.cut[1][0] = false;
+    copies_run (&s_copies, 300);
+    ck_assert_uint_eq (s_get (0, 4), ZGRID_OK);
+}
+
+TEST_LOOP (a_primary_without_committed_entries_leaves_at_every_level, 2, VIEW_LEVEL + 1)
+{
+    s_open (_i);
+    copies_run (&s_copies, 1000);
+    s_restart (0);
+    ck_assert_uint_eq (s_get (0, 3), ZGRID_TRYAGAIN);
+    ck_assert_uint_gt (s_copies.asked[PEER_RECONF], 0);
+    ck_assert_uint_eq (s_copies.asked_node, 1);
+}
+
+TEST (the_longer_log_wins_although_its_commit_index_lags)
+{
+    s_open (VIEW_LEVEL);
+    s_restart (0);
+    ck_assert_uint_eq (s_get (0, 3), ZGRID_TRYAGAIN);
+    ck_assert_uint_gt (s_copies.asked[PEER_HANDOVER], 0);
+    ck_assert_uint_eq (storage_partition_state (s_copies.storage[1], 0).last, 2);
+}
+
+TEST (a_backup_without_committed_entries_is_removed_at_once)
+{
+    s_open (VIEW_LEVEL);
+    copies_run (&s_copies, 1000);
+    s_restart (1);
+    ck_assert_uint_eq (s_get (0, 3), ZGRID_OK);
+    ck_assert_uint_gt (s_copies.asked[PEER_DROP_REPLICA], 0);
+}
+
+TEST (an_ordinary_failover_needs_no_comparison)
+{
+    s_open (VIEW_LEVEL);
+    *copies_part (&s_copies) = (part_t) { .epoch = 2, .primary = 2, .reps_count = 1, .reps = { 2 } };
+    copies_publish (&s_copies, -1);
+    ck_assert_uint_eq (storage_partition_state (s_copies.storage[1], 0).role, ROLE_PRIMARY);
+}
+
+TEST (a_replica_beyond_the_fork_is_rebuilt_only_once_it_is_saved)
+{
+    s_open (VIEW_LEVEL);
+    copies_run (&s_copies, 1000);
+    part_t *row = copies_part (&s_copies);
+    row->reps_count = 1;
+    s_restart (0);
+    ck_assert_uint_eq (s_get (0, 3), ZGRID_TRYAGAIN);
+    ck_assert_uint_gt (s_copies.asked[PEER_FORK], 0);
+    row->fork = (part_fork_t) { s_copies.asked_node, (uint32_t) row->epoch + 1, true };
+    row->learner = 2;
+    s_next_epoch ();
+    ck_assert_uint_eq (s_get (0, 4), ZGRID_NOTFOUND);
+    ck_assert_uint_eq (diverged_next (s_copies.storage[1]), 0);
+    ck_assert_uint_eq (s_copies.states[MOVE_SNAPSHOT], 0);
+    diverged_release (s_copies.storage[1], 0);
+    copies_run (&s_copies, 300);
+    ck_assert_uint_eq (diverged_next (s_copies.storage[1]), DIVERGED_NONE);
+    ck_assert_uint_eq (s_copies.states[MOVE_SNAPSHOT], 1);
+}
