@@ -10,7 +10,7 @@ from cluster import main
 def scenario():
     two = attempts.play(attempts.one_member_stops, attempts.all_stop_one_by_one, attempts.all_disks_are_rolled_back,
                         attempts.all_stop_together, attempts.one_log_is_corrupt, attempts.one_log_loses_its_newest_file,
-                        attempts.one_directory_is_lost)
+                        attempts.one_directory_is_lost, attempts.the_last_replicas_are_lost)
     three = attempts.play(attempts.one_disk_is_rolled_back, attempts.one_log_loses_its_end, copies=3)
     return "%s with two replicas, %s with three" % (two, three)
 

@@ -46,9 +46,13 @@ def used_bytes(path):
         return len(file.read().rstrip(b"\0"))
 
 
-def health(site):
-    words = [os.path.join(BUILD, "zgrid"), "--server", site.endpoints, "--key", site.admin_key, "check"]
+def command(site, *arguments):
+    words = [os.path.join(BUILD, "zgrid"), "--server", site.endpoints, "--key", site.admin_key, *arguments]
     return subprocess.run(words, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, timeout=60, check=False)
+
+
+def health(site):
+    return command(site, "check")
 
 
 def await_finding(site, text):
@@ -106,6 +110,19 @@ def all_stop_one_by_one(site, writes):
 
 def one_directory_is_lost(site, writes):
     power_failure(site, writes, lambda: shutil.rmtree(site.path("n3")))
+
+
+def the_last_replicas_are_lost(site, writes):
+    """The partitions continue from the older replicas of a member that had stopped, and lose only what came later."""
+    with EveryWrite(site, prefix="recent") as recent:
+        check(site.nodes["n1"].leave() == 0, "the member has not stopped cleanly")
+        recent.write()
+        site.end("n2")
+        shutil.rmtree(site.path("n2"))
+        site.begin_all()
+        await_finding(site, "--accept-data-loss")
+        wait("the loss is accepted", lambda: command(site, "recover", "--all", "--accept-data-loss").returncode == 0, 60)
+        recent.write()
 
 
 def one_log_is_corrupt(site, writes):
