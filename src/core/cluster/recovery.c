@@ -108,13 +108,21 @@ s_drop_abandoned_view (cluster_t *self)
     reg->unkept = true;
 }
 
+static bool
+s_has_same_ports (const member_t *one, const member_t *other)
+{
+    return one->actors == other->actors
+           && memcmp (one->peer_ports, other->peer_ports, one->actors * sizeof *one->peer_ports) == 0;
+}
+
 //  A disk that was rolled back by one start counts that start again, as happens when members are stopped in
 //  turn for their snapshots. The coordinator lists only higher numbers, so this start takes the next one.
 static void
-s_outbid_lost_start (cluster_t *self, uint64_t listed)
+s_outbid_lost_start (cluster_t *self, const member_t *member)
 {
-    uint64_t starts = member_starts (&self->config.self);
-    if (listed <= starts || !start_number_repeats (starts, listed + 1))
+    uint64_t starts = member_starts (&self->config.self), listed = member_starts (member);
+    bool is_own = listed == starts && s_has_same_ports (member, &self->config.self);
+    if (listed < starts || is_own || !start_number_repeats (starts, listed + 1))
         return;
     self->config.self.generation = (listed + 1) << MEMBER_STARTS_SHIFT;
     peer_find (self, self->id)->trust.starts = listed + 1;
@@ -126,7 +134,7 @@ recovery_check_listed (cluster_t *self)
     const member_t *member = heartbeat_self (self);
     s_drop_abandoned_view (self);
     if (self->returns && member && !self->adopted)
-        s_outbid_lost_start (self, member_starts (member));
+        s_outbid_lost_start (self, member);
     uint64_t starts = member_starts (&self->config.self);
     //  A later start may have cast votes and acknowledged writes that this copy of the directory lacks.
     if (self->returns && member && member_starts (member) > starts) {

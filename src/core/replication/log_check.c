@@ -128,6 +128,7 @@ log_check_on_answer (storage_t *self, partition_t *part, node_id_t from, const p
     copy_t *copy = primary_find_copy (&part->primary, from);
     if (!copy || message->row.epoch != part->epoch)
         return;
+    copy->last_heard_at = self->cluster.now;
     if (message->type == PEER_COMPARE_ACK) {
         copy->end = message->compare.end;
         copy->compared = true;
@@ -197,21 +198,26 @@ s_decide (storage_t *self, partition_t *part, uint64_t now)
     return false;
 }
 
-//  The answer of a SUSPECT member is discarded, so that it is treated like any other absent replica.
+//  A SUSPECT member cannot take over, so the candidate waits until it returns or has been removed. If it has
+//  committed entries that the candidate lacks, it is removed only once it has stopped answering.
 bool
 log_check_tick (storage_t *self, partition_t *part, uint64_t now)
 {
+    log_end_msg_t own = s_own_end (self, part);
     bool complete = true;
     for (unsigned at = 0; at < part->primary.others_count; at++) {
         copy_t *copy = &part->primary.others[at];
-        if (copy->compared && copy->up) {
+        bool may_win = copy->end.last > own.last || copy->end.tenure > own.tenure
+                       || s_contents_differ (&own, &copy->end);
+        if (copy->compared && (copy->up || !may_win)) {
             copy->progress_at = copy->last_heard_at = now;
             continue;
         }
         complete = false;
         if (copy->sent_at == 0 || now - copy->sent_at >= self->config.resend)
             s_ask (self, part, copy, now);
-        replica_check_backup (self, part, copy, now);
+        if (copy->end.commit <= own.last || now - copy->last_heard_at > self->config.silence)
+            replica_check_backup (self, part, copy, now);
     }
     return complete && s_decide (self, part, now);
 }
@@ -222,14 +228,16 @@ log_check_tick (storage_t *self, partition_t *part, uint64_t now)
 void
 log_check_on_compare (storage_t *self, partition_t *part, const log_end_msg_t *candidate)
 {
-    if (!replica_is (part, REPLICA_VERIFIED) || part->follower.epoch == part->epoch)
+    if (!replica_is (part, REPLICA_VERIFIED))
         return;
     log_end_msg_t own = s_own_end (self, part);
+    replica_reply (self, part, PEER_MESSAGE (COMPARE_ACK, .end = own));
+    if (part->follower.epoch == part->epoch) // The question is late, or the format level has just risen
+        return;
     s_note_rival (part, part->primary_id, &own, candidate);
     //  If the voters' disks were rolled back, the new tenure can have a number that this disk already knows.
     if (part->follower.tenure >= part->epoch)
         part->follower.tenure = 0;
-    replica_reply (self, part, PEER_MESSAGE (COMPARE_ACK, .end = own));
 }
 
 //  A backup normally trusts its entries up to the primary's commit index. But a disk that was rolled back can

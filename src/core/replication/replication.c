@@ -44,6 +44,8 @@ s_from_primary (storage_t *self, partition_t *part, const peer_message_t *messag
         case PEER_REPL:
             if (s_accepts_entries (part, epoch, message->repl.snapshot))
                 replica_entries (self, part, &message->repl);
+            else if (current && part->check.unchecked) // A repeated start number has hidden the restart
+                replica_decline (self, part, ZGRID_MISMATCH);
             return;
         case PEER_REPL_PART:
             if (s_accepts_entries (part, epoch, message->repl_part.snapshot))

@@ -110,6 +110,31 @@ TEST_LOOP (a_primary_without_committed_entries_leaves_at_every_level, 2, VIEW_LE
     ck_assert_uint_eq (s_copies.asked_node, 1);
 }
 
+TEST (the_comparison_survives_an_upgrade)
+{
+    s_open (4);
+    s_copies.cut[1][0] = true;
+    s_restart (-1);
+    s_copies.view->level = VIEW_LEVEL;
+    copies_publish (&s_copies, -1);
+    s_copies.cut[1][0] = false;
+    copies_run (&s_copies, 300);
+    ck_assert_uint_eq (s_get (0, 3), ZGRID_OK);
+}
+
+TEST (a_suspect_backup_with_more_commits_stays_while_it_answers)
+{
+    s_open (VIEW_LEVEL);
+    copies_run (&s_copies, 1000);
+    s_copies.view->members[1].status = MEMBER_SUSPECT;
+    s_restart (0);
+    copies_run (&s_copies, 20000);
+    ck_assert_uint_eq (s_copies.asked[PEER_RECONF], 0);
+    s_copies.cut[1][0] = true;
+    copies_run (&s_copies, 3000);
+    ck_assert_uint_eq (s_copies.asked_node, 2);
+}
+
 TEST (the_longer_log_wins_although_its_commit_index_lags)
 {
     s_open (VIEW_LEVEL);
