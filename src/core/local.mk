@@ -173,6 +173,9 @@ libzgrid_core_la_SOURCES += src/core/cluster/about.c src/core/cluster/admin.c sr
     src/core/cluster/view_field.h src/core/cluster/voters.c src/core/cluster/voters.h src/core/cluster/wait_window.c \
     src/core/cluster/wait_window.h
 libzgrid_core_la_SOURCES += src/core/cluster/renewals.c src/core/cluster/renewals.h
+libzgrid_core_la_SOURCES += src/core/cluster/agreed_settings.c src/core/cluster/agreed_settings.h \
+    src/core/cluster/member_fit.c src/core/cluster/member_fit.h src/core/cluster/settings_findings.c \
+    src/core/cluster/settings_report.c src/core/cluster/settings_report.h
 libzgrid_core_la_SOURCES += src/core/cluster/feature.h
 libzgrid_core_la_SOURCES += src/core/stats/queue_watch.c src/core/stats/queue_watch.h
 libzgrid_core_la_SOURCES += src/core/replication/apply.c src/core/replication/archive.c src/core/replication/archive.h \

@@ -62,6 +62,14 @@ s_client_socket_config (const zgrid_node_t *self)
     };
 }
 
+//  A member replays its data directory before it hears from the cluster, so it uses the last agreed value.
+static uint64_t
+s_ap_grace (const zgrid_node_t *self)
+{
+    uint64_t agreed = self->disk.member && self->disk.view ? self->disk.view->agreed.ap_grace : 0;
+    return agreed ? agreed : settings_uint (self->settings, SETTING_storage_ap_grace);
+}
+
 static bool
 s_make_storage (zgrid_node_t *self, uint32_t index, const uint8_t *seed)
 {
@@ -76,7 +84,7 @@ s_make_storage (zgrid_node_t *self, uint32_t index, const uint8_t *seed)
                                 .batch_max = settings_uint (settings, SETTING_limits_batch_records),
                                 .silence = self->timing.detection,
                                 .slow_wait = settings_uint (settings, SETTING_cluster_slow_wait),
-                                .ap_grace = settings_uint (settings, SETTING_storage_ap_grace),
+                                .ap_grace = s_ap_grace (self),
                                 .ap_round = settings_uint (settings, SETTING_storage_ap_round) };
     op_stats_config_t op_stats = { .clock = actor_nanoseconds,
                                    .sampling = (uint32_t) settings_uint (settings, SETTING_stats_sampling),

@@ -49,6 +49,7 @@ node_begin_life (zgrid_node_t *self)
     };
     lease_init (&self->lease);
     self->maps_compared = false;
+    atomic_store (&self->settings_reported, false);
     atomic_store (&self->status.state, CLUSTER_MEETING);
     atomic_store (&self->status.serving, false);
     atomic_store (&self->status.others, 0);
@@ -128,6 +129,7 @@ s_fill_cluster (const zgrid_node_t *self, cluster_config_t *config, const char *
     config->moves_max = (uint32_t) settings_uint (settings, SETTING_cluster_moves);
     config->slow_wait = settings_uint (settings, SETTING_cluster_slow_wait);
     config->return_wait = settings_uint (settings, SETTING_cluster_return_wait);
+    config->ap_grace = settings_uint (settings, SETTING_storage_ap_grace);
     config->move_rate = settings_uint (settings, SETTING_cluster_move_rate);
     config->before = self->disk.member ? NULL : self->disk.view;
     config->vote = self->disk.member ? &self->disk.vote : NULL;
@@ -177,6 +179,7 @@ node_start_beacon (zgrid_node_t *self)
                    .keep = s_keep_view,
                    .begin_reload = node_begin_reload,
                    .end_reload = node_end_reload,
+                   .settings = node_report_settings,
                    .vote = node_has_disk (self) && node_has_peers (self) ? node_keep_vote : NULL,
                    .logger = node_log_fn (self) },
         .peer_endpoint = node_has_peers (self) ? node_text (self, SETTING_node_peer) : NULL,

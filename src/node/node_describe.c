@@ -411,10 +411,10 @@ s_counters (const zgrid_node_t *self, const cluster_t *cluster, const peer_links
 
 //  Remaining milliseconds of the lease; for one that never ends, the full time.
 static uint64_t
-s_lease_left (const zgrid_node_t *self, uint64_t now)
+s_lease_left (const zgrid_node_t *self, uint64_t length, uint64_t now)
 {
     uint64_t until = atomic_load (&((zgrid_node_t *) (uintptr_t) self)->lease.word) >> LEASE_GENERATION_BITS;
-    return until <= now ? 0 : until - now < self->timing.lease ? until - now : self->timing.lease;
+    return until <= now ? 0 : until - now < length ? until - now : length;
 }
 
 static void
@@ -633,7 +633,8 @@ node_describe_cluster (void *arg, const beacon_question_t *question, buf_t *out)
     wire_add_named_uint (out, "era", view->era);
     s_settings (self, question, out);
     s_voters (self, question, out);
-    wire_add_named_uint (out, "lease_ms", s_lease_left (self, question->now));
+    wire_add_named_uint (out, "lease_ms",
+                         s_lease_left (self, cluster_timing (question->cluster).lease, question->now));
     s_table (view, out);
     s_unavailable (view, out);
     s_maps (view, out);

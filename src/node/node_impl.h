@@ -34,6 +34,7 @@ typedef struct node_reload node_reload_t;
 struct zgrid_node {
     settings_t *settings;
     node_reload_t *reload;
+    _Atomic bool settings_reported; // The beacon has the current settings
     memory_limits_t limits; // In effect. Actors read them only when they start or are commanded to
     log_t *log;
     audit_log_t *audit;
@@ -186,6 +187,9 @@ node_join_reload (zgrid_node_t *node);
 //  Copies the settings that a reload can change into `settings`. Thread-safe.
 void
 node_refresh_settings (const zgrid_node_t *node, settings_t *settings);
+//  For beacon_words_t.settings.
+void
+node_report_settings (void *arg, cluster_t *cluster);
 
 //  A beacon_words_t.begin_reload, and .end_reload.
 bool

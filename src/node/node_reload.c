@@ -158,6 +158,25 @@ node_join_reload (zgrid_node_t *node)
 }
 
 void
+node_report_settings (void *arg, cluster_t *cluster)
+{
+    zgrid_node_t *node = arg;
+    if (atomic_exchange (&node->settings_reported, true))
+        return;
+    pthread_mutex_lock (&node->reload->lock);
+    settings_t *settings = settings_clone (node->reload->current);
+    pthread_mutex_unlock (&node->reload->lock);
+    buf_t report = BUF_INIT;
+    if (settings)
+        settings_review (settings, node->timing.lease, node->timing.detection, &report);
+    if (!settings || report.failed
+        || !cluster_set_settings (cluster, (map_policy_t) s_limits (settings).policy, buf_bytes (&report)))
+        atomic_store (&node->settings_reported, false); // The beacon's next turn tries again
+    buf_clear (&report);
+    settings_destroy (&settings);
+}
+
+void
 node_refresh_settings (const zgrid_node_t *node, settings_t *settings)
 {
     node_reload_t *self = node->reload;
@@ -204,6 +223,7 @@ s_apply (zgrid_node_t *node, const settings_t *fresh, const s_outcome_t *outcome
     pthread_mutex_lock (&self->lock);
     settings_destroy (&self->current);
     self->current = next;
+    atomic_store (&node->settings_reported, false);
     pthread_mutex_unlock (&self->lock);
 
     log_set_level (node->log, settings_text (next, SETTING_log_level));

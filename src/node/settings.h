@@ -59,6 +59,11 @@ int
 int
     settings_check (const settings_t *self, buf_t *why);
 
+//  Writes the report for health checks (cluster/settings_report.h). `lease` and `detection` are the
+//  configured values after cluster.profile has been applied.
+void
+    settings_review (settings_t *self, uint64_t lease, uint64_t detection, buf_t *report);
+
 //  Whether a setting has the same value in both.
 bool
     settings_equal (const settings_t *self, const settings_t *other, setting_t id);

@@ -41,6 +41,8 @@ for copies in 2 3; do
     "$sim" --first 1 --count $few --copies $copies --jobs "$jobs" --lasting --disks || exit 1
     "$sim" --first 1 --count $few --copies $copies --jobs "$jobs" --full || exit 1
     "$sim" --first 1 --count $few --copies $copies --jobs "$jobs" --full --disks || exit 1
+    "$sim" --first 1 --count $((few * 2)) --copies $copies --jobs "$jobs" --settings || exit 1
+    "$sim" --first 1 --count $((few * 2)) --copies $copies --jobs "$jobs" --settings --disks || exit 1
     "$sim" --first 1 --count $few --copies $copies --jobs "$jobs" --mishaps --locks --ap || exit 1
     "$sim" --first 1 --count $few --copies $copies --jobs "$jobs" --rollbacks --commits || exit 1
     "$sim" --first 1 --count $few --copies $copies --jobs "$jobs" --rollbacks --locks || exit 1

@@ -17,6 +17,7 @@ for rule in $($sim --list); do
         intent* | parked_commit) side=--commits ;;
         read_lease_level) side=--levels ;;
         run_* | read_lease* | read_confirm | renewal_* | standby_lease) side=--pipelines ;;
+        agreed_*) side=--settings ;;
         joined_*) side=--joined ;;
         outcome* | min_sync_*) side=--transact ;;
         vote_synced | ack_synced | start_* | learner_synced | cut_co* | doubts | ahead_*) side=--disks ;;

@@ -670,6 +670,7 @@ struct plan {
     bool backup;        // Backups are made, or one is restored
     uint64_t zones;     // Four bits for each slot, which choose its zone; 0: there are no zones
     bool on_time;   // No faults, no drift: for figures
+    bool settings;      // Members are configured with different leases
     bool full;          // A cache keeps the members at their memory limits
     uint64_t slow_wait; // As in cluster_config_t
     bool partial;   // One member is sick, and nothing else goes wrong
@@ -743,6 +744,7 @@ struct sim {
 #define SIDE_ZONES 65536u // Members are in zones of unequal size
 #define SIDE_WATCHES 131072u // Watchers rebuild a map
 #define SIDE_FULL 2097152u // A cache keeps the members at their memory limits
+#define SIDE_SETTINGS (1u << 27) // Members are configured with different leases
 #define SIDE_SLOW 1048576u // With SIDE_PARTIAL: slow members are quarantined, and the sick one is mostly slow
 #define SIDE_COLLECTIONS 524288u // Clients use collections and queues
 

@@ -51,9 +51,8 @@ s_write (sim_t *sim, const view_t *view)
     buf_clear (&body);
 }
 
-//  This stands in for the messages from the storage actors to their beacon.
-static void
-s_report_sizes (process_t *process)
+void
+full_side_report_sizes (process_t *process)
 {
     for (uint32_t at = 0; at < process->actors_count; at++) {
         buf_t report = BUF_INIT;
@@ -73,7 +72,7 @@ s_on_step (sim_t *sim, event_t *event)
         s_write (sim, view);
     process_t *process = process_at (sim, chance_below (&sim->chance, sim->plan.slots_max));
     if (process && process_is_up (process))
-        s_report_sizes (process);
+        full_side_report_sizes (process);
     sim_at (sim, sim->now + S_STEP, event);
 }
 

@@ -24,6 +24,7 @@
 //    sim --backup               and backups are made; the last one is restored into another cluster
 //    sim --partial              instead of the usual faults: one member is sick in some way, and then dies
 //    sim --slow                 the same with slow disks and CPUs, for which members are quarantined
+//    sim --settings             with members that ask for different leases
 //    sim --full                 with a cache that keeps the members at their memory limits
 //    sim --zones                and members are in zones, which the voters must follow
 //    sim --watches              and watchers rebuild a map
@@ -101,6 +102,7 @@ static const struct {
     { "backup", SIDE_BACKUP },
     { "partial", SIDE_PARTIAL },
     { "full", SIDE_FULL },
+    { "settings", SIDE_SETTINGS },
     { "watches", SIDE_WATCHES },
     { "collections", SIDE_COLLECTIONS },
     { "zones", SIDE_ZONES },

@@ -8,6 +8,7 @@
 #include "base/fault_rules.h"
 #include "sim_health.h"
 #include "sim_clocks.h"
+#include "sim_settings.h"
 
 //  ------------------------------------------------------------------------------------------------
 //  Its clock
@@ -283,7 +284,7 @@ s_start_beacon (process_t *self, bool first, const cluster_vote_t *vote, const u
         .self = self->self,
         .level = (plan->levels ? !old : plan->disks) || plan->later || plan->partial || plan->full
                          || plan->transacts || plan->joined || plan->watches || plan->collections
-                         || ((plan->zones || plan->pipelines || parks) && !plan->levels)
+                         || plan->settings || ((plan->zones || plan->pipelines || parks) && !plan->levels)
                      ? VIEW_LEVEL
                      : 1,
         .partitions = plan->partitions,
@@ -299,7 +300,7 @@ s_start_beacon (process_t *self, bool first, const cluster_vote_t *vote, const u
         .vote = vote,
         .sound_to = sound_to,
         .load_time = clocks_start (self, vote != NULL),
-        .timing = plan->timing
+        .timing = settings_side_timing (sim)
     };
     for (size_t at = 0; at < sizeof config.random; at += 8) {
         uint64_t word = chance_next (&sim->chance);

@@ -10,6 +10,7 @@
 #include "sim_pipeline.h"
 #include "sim_intents.h"
 #include "sim_rollback.h"
+#include "sim_settings.h"
 
 #define S_PATIENCE (60 * SIM_SECOND) // After the faults, until everything must be well
 #define S_BACKUP_AGE 3600000         // Milliseconds between the foundings of the two clusters
@@ -171,6 +172,7 @@ s_set_up (sim_t *sim)
     rollback_start (sim);
     ap_side_start (sim);
     full_side_start (sim);
+    settings_side_start (sim);
     lock_side_start (sim);
     if (!restores) {
         lock_side_begin (sim);
@@ -243,6 +245,7 @@ s_plan (sim_t *sim, uint32_t copies, unsigned sides)
     sim->plan.lasting = sides & SIDE_LASTING;
     sim->plan.backup = sides & SIDE_BACKUP;
     sim->plan.full = sides & SIDE_FULL;
+    sim->plan.settings = sides & SIDE_SETTINGS;
     if (sim->plan.backup || sim->plan.full)
         sim->plan.memory_limit = 0;
     //  Batches must be much smaller than the limits, but not so small that a move takes minutes.

@@ -6,6 +6,7 @@
 
 #include "cluster/view_delta.h"
 #include "sim.h"
+#include "sim_settings.h"
 #include "wire/status.h"
 
 static process_t *
@@ -304,6 +305,12 @@ static const struct {
                     { "lease_cfg", s_lease_cfg, false },
                     { "lease_after", s_lease_after, false },
                     { "delta_base", s_delta_base, false },
+                    { "agreed_lease", scenario_agreed_lease, true },
+                    { "agreed_renewal", scenario_agreed_renewal, true },
+                    { "agreed_former_lease", scenario_agreed_former_lease, true },
+                    { "agreed_by_all", scenario_agreed_by_all, true },
+                    { "agreed_policy", scenario_agreed_policy, true },
+                    { "too_small", scenario_too_small, true },
                     { "read_confirm", s_read_confirm, true },
                     { "renewal_restart", s_renewal_restart, true },
                     { "renewal_voters", s_renewal_voters, true } };

@@ -11,6 +11,9 @@ uint64_t
     full_side_limit (const process_t *process);
 void
     full_side_start (sim_t *sim);
+//  This stands in for the messages from the storage actors to their beacon.
+void
+    full_side_report_sizes (process_t *process);
 bool
     full_side_settled (sim_t *sim, char *why, size_t size);
 

@@ -23,6 +23,8 @@ TESTS += tests/system/check_copied_maps.py
 #  Members at their memory limits
 dist_check_SCRIPTS += tests/system/check_cluster_memory.py
 TESTS += tests/system/check_cluster_memory.py
+dist_check_SCRIPTS += tests/system/check_cluster_settings.py
+TESTS += tests/system/check_cluster_settings.py
 #  Nodes that find each other
 dist_check_SCRIPTS += tests/system/check_discover.sh
 TESTS += tests/system/check_discover.sh

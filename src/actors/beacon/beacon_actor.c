@@ -330,6 +330,9 @@ s_turn (void *arg, const timestamps_t *moment)
     beacon_t *self = arg;
     uint64_t now = self->now = moment->now;
     self->wall = moment->wall;
+    if (self->words.settings)
+        self->words.settings (self->words.arg, self->cluster);
+    self->timing = cluster_timing (self->cluster);
     beacon_look_at_clock (self);
     beacon_look_at_reach (self);
     beacon_update_view (self);

@@ -46,6 +46,8 @@ typedef struct {
     //  returns the value of the reply once, when it is ready, and NULL until then.
     bool (*begin_reload) (void *arg);
     const buf_t *(*end_reload) (void *arg);
+    //  Calls cluster_set_settings if the settings are new or have been reloaded. May be NULL.
+    void (*settings) (void *arg, cluster_t *cluster);
 } beacon_words_t;
 
 //  State that the node reads on its own thread.

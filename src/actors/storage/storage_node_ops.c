@@ -28,8 +28,7 @@ s_add_usage (storage_actor_t *self, stats_table_t *table)
         [CELL_usage_process_limit] = { .number = limits->process },
         [CELL_usage_entries] = { .number = stats->entries },
         [CELL_usage_entries_limit] = { .number = limits->entries },
-        [CELL_usage_evicts] = { .number = limits->policy != MAP_POLICY_NODE
-                                          && limits->policy != MAP_POLICY_NONE }
+        [CELL_usage_evicts] = { .number = stats->evicting }
     };
     if (self->journal) {
         const journal_status_t *disk = self->journal_status;

@@ -75,6 +75,7 @@ checkup_new (cluster_t *cluster, node_id_t own_id, uint64_t survey, uint64_t now
                       now);
     }
     cluster_find_capacity (cluster, view, checkup_add, self);
+    cluster_find_settings (cluster, view, checkup_add, self);
     return self;
 }
 

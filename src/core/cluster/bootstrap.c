@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "base/mem.h"
+#include "agreed_settings.h"
 #include "cluster_impl.h"
 #include "voters.h"
 
@@ -301,6 +302,7 @@ s_go_on (cluster_t *self)
 static bool
 s_begin_cluster (cluster_t *self, view_t *view)
 {
+    agreed_settings_bootstrap (self, view);
     self->cluster = view->cluster;
     self->founding = true;
     self->state = CLUSTER_JOINING;

@@ -19,7 +19,7 @@ s_lasting (const view_t *view, const part_t *part)
     uint32_t count = part->learner != 0;
     for (unsigned rep = 0; rep < part->reps_count; rep++) {
         const member_t *member = view_member (view, part->reps[rep]);
-        count += member && member->status == MEMBER_UP;
+        count += member && member_takes_replicas (member);
     }
     return count;
 }

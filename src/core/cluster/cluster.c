@@ -1,6 +1,7 @@
 //  cluster: creates and destroys the cluster state of a member, and answers queries; see cluster.h.
 //  SPDX-License-Identifier: MPL-2.0
 #include "base/mem.h"
+#include "agreed_settings.h"
 #include "cluster_impl.h"
 #include "recovery.h"
 
@@ -62,6 +63,7 @@ cluster_new (const cluster_config_t *config, const cluster_port_t *port, lease_t
     self->config.level = config->level ? config->level : VIEW_LEVEL;
     self->config.copies = config->copies ? config->copies : 1;
     self->config.voters_max = config->voters_max >= 5 ? 5 : config->voters_max >= 3 ? 3 : 1;
+    agreed_settings_init (self);
     self->port = *port;
     self->lease = lease;
     self->id = config->self.id;
@@ -103,6 +105,7 @@ cluster_destroy (cluster_t **self_p)
     peers_free (self);
     mem_free (self->gone);
     mem_free (self->contacts);
+    buf_clear (&self->settings.report);
     buf_clear (&self->list);
     buf_clear (&self->body);
     mem_free (self);
@@ -116,6 +119,12 @@ const view_t *
 cluster_view (const cluster_t *self)
 {
     return self->known && self->listed ? self->known->view : NULL;
+}
+
+cluster_timing_t
+cluster_timing (const cluster_t *self)
+{
+    return self->config.timing;
 }
 
 cluster_state_t

@@ -67,6 +67,7 @@ typedef struct {
     uint64_t move_rate; // Bytes a second; used when this node founds the cluster
     uint64_t return_wait; // Milliseconds for which missing copies wait for a member with a folder
     uint64_t slow_wait;   // A member for which commits keep waiting longer is slow; 0: none is
+    uint64_t ap_grace;    // storage.ap_grace, which the storage actors take from the view
     const view_t
         *before; // Of a node alone that has its data from the disk: the view that it had; NULL: none.
                  // Must live as long
@@ -189,6 +190,17 @@ void
 //  Reports the findings of capacity.h for a view from health_observe. A survey brings the sizes up to date.
 void
     cluster_find_capacity (cluster_t *self, const view_t *observed, health_fn *report, void *arg);
+
+//  Sets this member's memory.policy and its settings report (settings_report.h), at the start and after each
+//  reload. Returns false if there is no memory to copy the report.
+bool
+    cluster_set_settings (cluster_t *self, map_policy_t policy, bytes_t report);
+//  Reports differing and implausible settings after a survey. A finding's text is valid only during the call.
+void
+    cluster_find_settings (const cluster_t *self, const view_t *observed, health_fn *report, void *arg);
+//  The timing in force, which can differ from the configured one.
+cluster_timing_t
+    cluster_timing (const cluster_t *self);
 
 //  Both clocks, whenever they are read: `now` in milliseconds, and milliseconds since 1970.
 void

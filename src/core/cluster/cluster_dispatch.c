@@ -1,5 +1,6 @@
 //  cluster_dispatch: checks the messages of other members and passes each to its handler.
 //  SPDX-License-Identifier: MPL-2.0
+#include "agreed_settings.h"
 #include "cluster_impl.h"
 #include "recovery.h"
 
@@ -52,6 +53,7 @@ static cluster_handler_fn *const s_handlers[PEER_LIMIT] = {
     [PEER_REPORT_PLEASE] = survey_on_report_please,
     [PEER_REPORT] = survey_on_report,
     [PEER_SIZES] = cluster_sizes_on_report,
+    [PEER_SETTINGS] = agreed_settings_on_message,
     [PEER_SWIM_PING] = s_on_gossip,
     [PEER_SWIM_ACK] = s_on_gossip,
     [PEER_SWIM_PING_REQ] = s_on_gossip,

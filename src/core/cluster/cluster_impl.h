@@ -149,6 +149,14 @@ typedef struct {
     unsigned unreported;      // Consecutive requests for a report that it has not answered
 } peer_survey_t;
 
+//  A member's configuration (agreed_settings.h).
+typedef struct {
+    agreed_settings_t requested;
+    uint64_t starts, serial; // Which start and which reload this describes
+    uint64_t expires_at;     // When the request lapses unless it is repeated; 0 before the first one
+    buf_t report;            // See settings_report.h
+} member_settings_t;
+
 //  What this node knows of a member, itself included. Peers are sorted by ID.
 typedef struct {
     node_id_t id;
@@ -158,6 +166,7 @@ typedef struct {
     peer_survey_t survey;
     trust_report_t trust;
     slowness_t slowness;
+    member_settings_t settings;
     uint64_t known_version; // As in its last heartbeat
     uint64_t published_at, published_version;
     bool published_delta;           // That version was sent as deltas
@@ -167,7 +176,7 @@ typedef struct {
     int64_t wall_offset;            // Its wall clock minus our `now`
     uint64_t wall_at;               // When that was measured, or 0
     bool has_sizes;                 // It has sent a report (sizes.h)
-    uint64_t memory_limit;          // As in that report
+    size_limit_t limit;             // As in that report
     char endpoint[CLUSTER_ENDPOINT_MAX];
 } peer_t;
 
@@ -346,7 +355,8 @@ typedef struct {
 } cluster_sizes_t;
 
 struct cluster {
-    cluster_config_t config;
+    cluster_config_t config; // Its agreed settings follow the view
+    member_settings_t settings;
     cluster_port_t port;
     lease_t *lease;
     node_id_t id;

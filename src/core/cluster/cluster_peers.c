@@ -124,8 +124,10 @@ s_same (const cluster_t *self, const view_t *known, const view_t *accepted)
 void
 peers_free (cluster_t *self)
 {
-    for (uint32_t index = 0; index < self->peers_count; index++)
+    for (uint32_t index = 0; index < self->peers_count; index++) {
         buf_clear (&self->peers[index].trust.sound_to);
+        buf_clear (&self->peers[index].settings.report);
+    }
     mem_free (self->peers);
 }
 
@@ -162,6 +164,7 @@ peers_follow (cluster_t *self, const edition_t *known, const edition_t *accepted
         if (old) {
             peers[count] = *old;
             old->trust.sound_to = (buf_t) BUF_INIT;
+            old->settings.report = (buf_t) BUF_INIT;
         } else {
             peers[count].id = member->id;
             peers[count].liveness.heard_at = self->now;

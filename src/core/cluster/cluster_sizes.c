@@ -28,15 +28,15 @@ static bool
 s_store (cluster_t *self, peer_t *peer, bytes_t report)
 {
     mp_reader_t reader = mp_of (report);
-    uint64_t limit;
+    size_limit_t limit;
     if (!sizes_decode_limit (&reader, &limit))
         return false;
     if (!self->sizes.parts)
         self->sizes.parts = mem_alloc_zero (self->config.partitions, sizeof *self->sizes.parts);
     if (!peer || !self->known || !self->sizes.parts)
         return true;
-    self->sizes.changed |= !peer->has_sizes || peer->memory_limit != limit;
-    peer->memory_limit = limit;
+    self->sizes.changed |= !peer->has_sizes || peer->limit.bytes != limit.bytes;
+    peer->limit = limit;
     peer->has_sizes = true;
     while (!mp_at_end (&reader)) {
         uint32_t partition;
@@ -144,7 +144,7 @@ cluster_sizes_loads (const cluster_t *self, const view_t *view)
         const member_t *member = &view->members[at];
         const peer_t *peer = peer_find (self, member->id);
         if (peer && peer->has_sizes)
-            loads->members[at].limit = peer->memory_limit;
+            loads->members[at].limit = peer->limit.bytes;
         else if (member->status != MEMBER_SUSPECT && !member->witness)
             loads->complete = false;
     }

@@ -1,7 +1,9 @@
 //  cluster_tick: advances the time of a member and runs its timers.
 //  SPDX-License-Identifier: MPL-2.0
 #include "base/timer_heap.h"
+#include "agreed_settings.h"
 #include "cluster_impl.h"
+#include "member_fit.h"
 #include "recovery.h"
 
 static uint64_t
@@ -85,6 +87,8 @@ cluster_tick (cluster_t *self, uint64_t now)
         bootstrap_query_members (self);
         about_tick (self);
         cluster_sizes_tick (self);
+        agreed_settings_tick (self);
+        member_fit_tick (self);
         admin_tick (self);
     }
     if (self->state == CLUSTER_MEMBER && self->now >= self->swim_at)

@@ -3,7 +3,9 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "base/mem.h"
 #include "base/timer_heap.h"
+#include "agreed_settings.h"
 #include "cluster_impl.h"
+#include "member_fit.h"
 #include "recovery.h"
 
 void
@@ -280,6 +282,8 @@ s_decide (cluster_t *self)
         return;
     }
     coordinator_members (&draft);
+    agreed_settings_decide (&draft);
+    member_fit_decide (&draft);
     coordinator_requests (&draft);
     s_carry_out_requests (&draft);
     coordinator_parts (&draft);

@@ -79,7 +79,7 @@ s_obstacle (const view_t *view, const byte_move_t *move)
     if (part_has (part, move->to->id))
         return "the target already has a replica of that partition; see `zgrid partitions`";
     if (!member_takes_replicas (move->to))
-        return "the target must be UP and must not be a witness";
+        return "the target must be UP and must not be a witness or too small";
     if (byte_move_loses_zone (view, move))
         return "the target's zone already has a replica of that partition; choose a member in another zone";
     return NULL;

@@ -188,7 +188,7 @@ s_returned (const moving_t *moving, uint32_t partition)
     const peer_t *peer = member ? peer_find (self, node) : NULL;
     bool back = peer && peer->coord.listed_at
                 && self->now - peer->coord.listed_at < self->config.timing.forget
-                && member->status == MEMBER_UP && !member->witness && member->weight > 0;
+                && member_takes_replicas (member) && member->weight > 0;
     return back && !s_barred (self, partition, node) ? node : 0;
 }
 
@@ -310,7 +310,7 @@ s_lasting (const view_t *view, const part_t *part)
 {
     uint32_t count = 0;
     for (unsigned index = 0; index < part->reps_count; index++)
-        count += !member_is (view, part->reps[index], MEMBER_LEAVING)
+        count += !member_gives_up_replicas (view_member (view, part->reps[index]))
                  && !s_is_quarantined (view, part->reps[index]);
     return count;
 }
@@ -363,7 +363,7 @@ s_heal (moving_t *moving, uint32_t partition)
         moving->waits = true;
         return;
     }
-    if (member_is (draft->view, part->primary, MEMBER_LEAVING))
+    if (member_gives_up_replicas (view_member (draft->view, part->primary)))
         s_hand_over (moving, partition);
     uint32_t lasting = s_lasting (draft->view, part);
     if (lasting && lasting < moving->copies && lasting + moving->returning >= moving->copies)
@@ -422,7 +422,8 @@ s_look (moving_t *moving)
     bool needs = false;
     for (uint32_t partition = 0; partition < view->partitions; partition++) {
         part_t *part = &draft->view->parts[partition];
-        if (part->learner && !member_is (view, part->learner, MEMBER_UP) && part_raise (draft, partition))
+        const member_t *learner = part->learner ? view_member (view, part->learner) : NULL;
+        if (part->learner && !(learner && member_takes_replicas (learner)) && part_raise (draft, partition))
             part->learner = 0;
         if (part->replaced && part->reps_count + (part->learner ? 1U : 0U) <= moving->copies) {
             part->replaced = 0; // The move has failed, or the replica is needed after all

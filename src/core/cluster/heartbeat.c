@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "base/mem.h"
+#include "agreed_settings.h"
 #include "cluster_impl.h"
 #include "recovery.h"
 
@@ -101,7 +102,7 @@ s_update_swim (cluster_t *self, const view_t *before, const view_t *view)
     self->swim_at = self->now;
 }
 
-//  Members that have started again may have new addresses.
+//  Members that have started again may have new addresses and limits.
 static void
 s_follow_addresses (cluster_t *self, const view_t *before, const view_t *view)
 {
@@ -111,6 +112,8 @@ s_follow_addresses (cluster_t *self, const view_t *before, const view_t *view)
         peer_t *peer = was && was->generation == member->generation ? NULL : peer_find (self, member->id);
         if (peer)
             member_endpoint (member, peer->endpoint);
+        if (peer && was && member_starts (was) != member_starts (member))
+            peer->has_sizes = false;
     }
 }
 
@@ -187,6 +190,7 @@ heartbeat_learn (cluster_t *self, edition_t *edition)
         reg->unkept = true; // The data directory must be marked for the records of the new level
     s_update_swim (self, old, edition->view);
     recovery_follow_view (self);
+    agreed_settings_follow (self);
     s_see_self (self, old, was);
     if (!votes && reg->accepted) {
         if (reg->role != CONSENSUS_IDLE)

@@ -23,7 +23,8 @@
 typedef struct {
     _Atomic uint64_t word;        // until (milliseconds of the boot clock) << 20 | generation
     _Atomic uint64_t isolated_at; // When the member becomes isolated unless the lease is renewed; 0: never
-    _Atomic uint64_t read_gap;    // The read lease ends this much earlier. It is set before the first renewal
+    _Atomic uint64_t read_word;   // Like `word`, for the read lease
+    uint64_t read_gap;            // The next read lease ends this much earlier. Only the writer uses it
 } lease_t;
 
 //  For lease_valid: a node alone in its cluster always has a lease.
@@ -49,44 +50,55 @@ static inline void
 lease_enable_read_lease (lease_t *self, uint64_t length)
 {
     uint64_t read = lease_read_length (length);
-    atomic_store (&self->read_gap, length - lease_margin (length) - (read - lease_margin (read)));
+    self->read_gap = length - lease_margin (length) - (read - lease_margin (read));
 }
 
 static inline void
 lease_init (lease_t *self)
 {
     atomic_store (&self->word, 0);
-    atomic_store (&self->read_gap, 0);
+    atomic_store (&self->read_word, 0);
+    self->read_gap = 0;
     atomic_store (&self->isolated_at, 0);
 }
 
+//  Each lease has its own word, so that a reader never combines an end and a gap of different lease lengths.
 static inline void
 lease_set (lease_t *self, uint64_t until, uint64_t generation)
 {
-    atomic_store_explicit (&self->word, until << LEASE_GENERATION_BITS | (generation & LEASE_GENERATION_MASK),
+    uint64_t read_until = until > self->read_gap ? until - self->read_gap : 0;
+    generation &= LEASE_GENERATION_MASK;
+    atomic_store_explicit (&self->word, until << LEASE_GENERATION_BITS | generation, memory_order_release);
+    atomic_store_explicit (&self->read_word, read_until << LEASE_GENERATION_BITS | generation,
                            memory_order_release);
+}
+
+static inline bool
+lease_word_is_valid (const _Atomic uint64_t *shared, uint64_t generation, uint64_t now)
+{
+    uint64_t word = atomic_load_explicit ((_Atomic uint64_t *) (uintptr_t) shared, memory_order_acquire);
+    return (word & LEASE_GENERATION_MASK) == (generation & LEASE_GENERATION_MASK)
+           && now < word >> LEASE_GENERATION_BITS;
 }
 
 //  Read `now` after the data that the lease shall protect.
 static inline bool
 lease_valid (const lease_t *self, uint64_t generation, uint64_t now)
 {
-    uint64_t word = atomic_load_explicit (&((lease_t *) (uintptr_t) self)->word, memory_order_acquire);
-    return (word & LEASE_GENERATION_MASK) == (generation & LEASE_GENERATION_MASK)
-           && now < word >> LEASE_GENERATION_BITS;
-}
-
-static inline uint64_t
-lease_read_gap (const lease_t *self)
-{
-    return atomic_load_explicit (&((lease_t *) (uintptr_t) self)->read_gap, memory_order_relaxed);
+    return lease_word_is_valid (&self->word, generation, now);
 }
 
 //  As lease_valid, for the read lease.
 static inline bool
 lease_covers_reads (const lease_t *self, uint64_t generation, uint64_t now)
 {
-    return lease_valid (self, generation, now + lease_read_gap (self));
+    return lease_word_is_valid (&self->read_word, generation, now);
+}
+
+static inline uint64_t
+lease_read_end (const lease_t *self)
+{
+    return atomic_load (&((lease_t *) (uintptr_t) self)->read_word) >> LEASE_GENERATION_BITS;
 }
 
 static inline uint64_t

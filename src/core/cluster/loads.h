@@ -50,12 +50,6 @@ load_fraction (const member_load_t *load, uint64_t bytes)
     return load->limit ? (double) bytes / (double) load->limit : 0;
 }
 
-static inline bool
-member_takes_replicas (const member_t *member)
-{
-    return member->status == MEMBER_UP && !member->witness;
-}
-
 //  True if the partition has a replica on a member that is UP and in the same zone as `member`. The replica
 //  on `except` is ignored.
 bool

@@ -80,7 +80,7 @@ s_look_at_members (placement_t *self)
     for (uint32_t place = 0; place < self->members; place++) {
         const member_t *member = &self->view->members[place];
         self->frozen |= !member->witness && member->status == MEMBER_SUSPECT;
-        self->takes[place] = !member->witness && member->status == MEMBER_UP && member->weight > 0;
+        self->takes[place] = member_takes_replicas (member) && member->weight > 0;
         takers += self->takes[place];
         if (!self->takes[place] || seen[self->zone[place]])
             continue;
@@ -105,7 +105,7 @@ s_look_at_part (placement_t *self, uint32_t partition)
             continue;
         uint32_t place = (uint32_t) (member - view->members);
         placement_flip (self->had, self, place, partition);
-        if ((member->status == MEMBER_LEAVING || member->quarantined || member->id == part->replaced)
+        if ((member_gives_up_replicas (member) || member->quarantined || member->id == part->replaced)
             && !self->idle)
             continue;
         placement_add (self, partition, place);
@@ -248,7 +248,7 @@ placement_anyone (const view_t *view, uint32_t partition, placement_loads_t *cou
     const member_t *best = NULL;
     for (uint32_t place = 0; place < view->members_count; place++) {
         const member_t *member = &view->members[place];
-        if (member->witness || member->status != MEMBER_UP || member->weight == 0
+        if (!member_takes_replicas (member) || member->weight == 0
             || part_role (&view->parts[partition], member->id) != ROLE_NONE)
             continue;
         //  A standby is the last choice, because it would have to discard the data that it keeps.

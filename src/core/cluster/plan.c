@@ -45,7 +45,7 @@ s_lasting (const placement_t *placement, uint32_t partition)
     unsigned count = part->learner != 0;
     for (unsigned rep = 0; rep < part->reps_count; rep++) {
         const member_t *member = view_member (view, part->reps[rep]);
-        count += member && member->status != MEMBER_LEAVING;
+        count += member && !member_gives_up_replicas (member);
     }
     return count;
 }

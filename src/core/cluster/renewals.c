@@ -54,6 +54,14 @@ renewals_add (cluster_t *self, bytes_t report)
     }
 }
 
+//  A member that has missed a change of the lease still holds the former one (replication 21).
+static uint64_t
+s_longest_lease (const cluster_t *self)
+{
+    uint64_t former = self->known->view->former_lease;
+    return former > self->config.timing.lease ? former : self->config.timing.lease;
+}
+
 static uint64_t
 s_end (uint64_t start, uint64_t length)
 {
@@ -65,7 +73,7 @@ uint64_t
 renewals_lease_end (const cluster_t *self, node_id_t id)
 {
     const peer_t *peer = peer_find (self, id);
-    return peer && peer->coord.suspect_at ? s_end (peer->coord.suspect_at, self->config.timing.lease)
+    return peer && peer->coord.suspect_at ? s_end (peer->coord.suspect_at, s_longest_lease (self))
                                           : CLUSTER_NEVER;
 }
 
@@ -77,5 +85,5 @@ cluster_takeover_time (const cluster_t *self, node_id_t id)
         return CLUSTER_NEVER;
     if (!HOLDS (read_lease_level, self->known->view->level >= FEATURE_READ_LEASE))
         return renewals_lease_end (self, id);
-    return s_end (peer->coord.last_renewal, lease_read_length (self->config.timing.lease));
+    return s_end (peer->coord.last_renewal, lease_read_length (s_longest_lease (self)));
 }

@@ -2,6 +2,7 @@
 //  requests are sent before it, so that their answers arrive first: for the coordinator's newer view, and for
 //  a report.
 //  SPDX-License-Identifier: MPL-2.0
+#include "agreed_settings.h"
 #include "cluster_impl.h"
 #include "recovery.h"
 
@@ -156,6 +157,7 @@ bool
 survey_on_report_please (cluster_t *self, node_id_t from, const peer_message_t *message)
 {
     cluster_sizes_send (self, from);
+    agreed_settings_report (self, from);
     const member_t *own = self->listed ? heartbeat_self (self) : NULL;
     slow_members_repeat (self, from);
     buf_reset (&self->list);

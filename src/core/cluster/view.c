@@ -185,7 +185,7 @@ view_copies (const view_t *self)
 {
     uint32_t holders = 0;
     for (uint32_t index = 0; index < self->members_count; index++)
-        holders += !self->members[index].witness && self->members[index].status != MEMBER_LEAVING;
+        holders += !self->members[index].witness && !member_gives_up_replicas (&self->members[index]);
     return holders < self->copies ? holders : self->copies;
 }
 

@@ -40,6 +40,7 @@ typedef uint64_t node_id_t;
 #define VIEW_MAP_MAX 255
 #define VIEW_TTL_MAX (UINT64_C (100) * 366 * 24 * 3600 * 1000) // Milliseconds: 100 years
 #define VIEW_IDLE_MAX (UINT64_C (7) * 24 * 3600 * 1000)        // The clock of accesses wraps after 12 days
+#define VIEW_TIMEOUT_MAX 60000 // Milliseconds
 #define VIEW_LIMIT_MAX ((uint64_t) INT64_MAX)
 #define VIEW_EPOCH_MAX ((UINT64_C (1) << 24) - 1) // Versions and tokens are epoch << 40 | count
 
@@ -59,6 +60,10 @@ typedef enum {
     LINK_SLOW_ACKS, // Other members wait for its acknowledgements
     LINK_STUCK      // Its work makes no progress at all
 } link_kind_t;
+
+//  The coordinator's verdict on a member's memory limits (member_fit.h). A member without limits needs none.
+typedef enum { FIT_UNCHECKED, FIT_ENOUGH, FIT_TOO_SMALL } member_fit_t;
+#define FIT_FACTOR 2 // A member is too small only if its replicas exceed a limit by more than this factor
 
 typedef struct {
     node_id_t id;
@@ -82,6 +87,7 @@ typedef struct {
     char release[VIEW_RELEASE_MAX + 1]; // "": not known
     uint8_t keys;                       // member_keys_t; level 1 does not know it
     uint8_t quarantined; // link_kind_t: it is SUSPECT because these connections to it fail, or it is slow
+    uint8_t fit;         // member_fit_t
     bool unleased;       // Only in an observed view (health.h): it reports that it has no lease
     bool heard;          // Only in an observed view: its heartbeats arrive, even if it is SUSPECT
 } member_t;
@@ -100,6 +106,25 @@ static inline bool
 member_is_slow (const member_t *self)
 {
     return self && self->quarantined >= LINK_SLOW_DISK;
+}
+
+static inline bool
+member_is_too_small (const member_t *self)
+{
+    return self && self->fit == FIT_TOO_SMALL;
+}
+
+//  True if the member's replicas are to move to other members. Accepts NULL.
+static inline bool
+member_gives_up_replicas (const member_t *self)
+{
+    return self && (self->status == MEMBER_LEAVING || member_is_too_small (self));
+}
+
+static inline bool
+member_takes_replicas (const member_t *self)
+{
+    return self->status == MEMBER_UP && !self->witness && !member_is_too_small (self);
 }
 
 //  The lower half, for people.
@@ -164,6 +189,13 @@ typedef struct {
 
 typedef enum { ON_LOST_REFUSE, ON_LOST_WIPE } on_lost_t;
 
+//  The settings with the scope AGREED (agreed_settings.h).
+typedef struct {
+    //  In milliseconds. If a view's `lease` is 0, none of these is agreed yet, and each member uses its own.
+    uint64_t lease, detection, return_wait, slow_wait, ap_grace;
+    uint64_t policy; // A map_policy_t. In a view, MAP_POLICY_NODE means that each member uses its own
+} agreed_settings_t;
+
 typedef struct view {
     uint8_t level;    // 1 to VIEW_LEVEL
     uint64_t cluster; // Its id: random, never 0
@@ -191,7 +223,18 @@ typedef struct view {
     uint64_t restoring;           // A backup is being restored: its id, and VIEW_EMPTIED; 0: none is
     uint64_t last_backup;         // When the last complete backup began, in Unix seconds; 0: unknown
     uint8_t by_bytes;             // 1: replicas are balanced by byte_balance.h instead of placement.h
+    agreed_settings_t agreed;
+    uint64_t former_lease;  // A longer lease that some member may still hold, or 0
+    uint64_t lease_version; // The version that replaced it
 } view_t;
+
+//  The memory.policy in force, or MAP_POLICY_NODE if this member's own applies. Accepts NULL. An only member
+//  does not wait for a new view, so a reload changes its limits and its policy at the same moment.
+static inline map_policy_t
+view_policy (const view_t *self)
+{
+    return self && self->members_count > 1 ? (map_policy_t) self->agreed.policy : MAP_POLICY_NODE;
+}
 
 //  `restoring`: the partitions have begun anew. Without an id: what was restored is being removed
 #define VIEW_EMPTIED UINT64_C (1)

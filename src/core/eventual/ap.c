@@ -94,6 +94,8 @@ ap_set_view (ap_t *self, const view_t *view, uint64_t now)
 {
     bool first = self->view == NULL;
     self->view = view;
+    if (view->agreed.ap_grace)
+        self->config.grace = view->agreed.ap_grace;
     if (self->has_old || first)
         s_review_stale_shares (self, first, now);
     self->round_again = self->in_round;

@@ -317,7 +317,7 @@ s_send_heartbeats (pubsub_t *self)
     const lease_t *lease = self->config.lease;
     topic_t *topic;
     self->heartbeat_at = self->now + EVENT_HEARTBEAT_MS;
-    if (lease && !lease_is_current (lease, self->now + lease_read_gap (lease)))
+    if (lease && self->now >= lease_read_end (lease))
         return;
     LIST_FOREACH (topic, &self->heartbeats, heartbeats)
         s_send_heartbeat (self, topic);

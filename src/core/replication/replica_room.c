@@ -77,6 +77,8 @@ s_fraction (const storage_t *self, const portion_t *portion, int64_t left, uint6
 static void
 s_ask (storage_t *self, const partition_t *part, double fraction, uint64_t least)
 {
+    if (self->fit != FIT_ENOUGH) // It may have to give up this replica instead (replication 21)
+        return;
     uint64_t keep = fraction < 1 ? (uint64_t) ((double) part->evictable.bytes * (1 - fraction)) : 0;
     replica_reply (self, part, PEER_MESSAGE (EVICT, .keep = keep > least ? keep : least));
 }

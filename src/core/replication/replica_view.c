@@ -502,6 +502,10 @@ storage_set_view (storage_t *self, const view_t *view, uint64_t now)
     cluster->flushes = waits || self->config.durable;
     cluster->generation = me ? me->generation : 0;
     cluster->restoring = copy->restoring;
+    if (copy->agreed.detection) {
+        self->config.silence = copy->agreed.detection;
+        self->config.slow_wait = copy->agreed.slow_wait;
+    }
     replica_feed_view (self);
     storage_apply_settings (self);
     for (uint32_t local = 0; local < self->local_partitions; local++) {

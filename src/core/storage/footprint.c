@@ -117,7 +117,11 @@ storage_encode_sizes (storage_t *self, uint64_t now, buf_t *out)
 {
     footprint_measure (self, now);
     const struct ap *ap = self->cluster.ap;
-    sizes_encode_limit (self->bytes.share ? portion_most (&self->bytes) : 0, out);
+    bool with_entries = storage_level (self) >= FEATURE_CLUSTER_SETTINGS;
+    size_limit_t limit = { .bytes = self->bytes.share ? portion_most (&self->bytes) : 0,
+                           .entries = with_entries && self->entries.share ? portion_most (&self->entries)
+                                                                          : 0 };
+    sizes_encode_limit (limit, out);
     for (uint32_t local = 0; local < self->local_partitions; local++) {
         const partition_t *part = &self->partitions[local];
         if (!replica_is_in_sync (part))
@@ -126,7 +130,8 @@ storage_encode_sizes (storage_t *self, uint64_t now, buf_t *out)
         uint64_t evictable = part->evictable.bytes < used ? part->evictable.bytes : used;
         uint64_t ap_bytes = ap ? s_with_tables (ap_pool (ap), ap_partition_bytes (ap, local)) : 0;
         partition_size_t size = { .bytes = s_with_tables (&self->pool, used) + ap_bytes,
-                                  .kept = s_with_tables (&self->pool, used - evictable) + ap_bytes };
+                                  .kept = s_with_tables (&self->pool, used - evictable) + ap_bytes,
+                                  .entries = with_entries ? self->tallies[local].entries : 0 };
         sizes_encode_partition (part->id, size, out);
     }
 }

@@ -19,7 +19,7 @@ static bool
 s_has_cache_settings (const storage_t *storage, bytes_t map)
 {
     const map_settings_t *settings = view_map (storage->cluster.view, map);
-    unsigned policy = settings->policy == MAP_POLICY_NODE ? storage->config.policy : settings->policy;
+    unsigned policy = settings->policy == MAP_POLICY_NODE ? storage->eviction.policy : settings->policy;
     bool is_limited = settings->max_entries || settings->max_bytes || storage->config.memory_limit
                       || storage->config.entries_limit;
     return settings->ttl || settings->idle || (policy != MAP_POLICY_NONE && is_limited);

@@ -61,6 +61,7 @@ struct storage {
     uint32_t follow;          // Next map whose portions are adjusted
     bool maps_declared;       // In the last view
     bool limits_due;          // Out of memory: call limits_refresh again
+    uint8_t fit;              // This member's member_fit_t; FIT_ENOUGH where no verdict will come
     bool cannot_evict;        // A limit of the node needed an eviction, and none was possible here
     footprint_t footprint;
     //  For local readers

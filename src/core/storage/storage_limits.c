@@ -1,5 +1,6 @@
 //  storage_limits: applies the limits and eviction policies of maps and of the node, as the view has them.
 //  SPDX-License-Identifier: MPL-2.0
+#include "base/fault_rules.h"
 #include "base/mem.h"
 
 #include "commit/intent.h"
@@ -107,7 +108,7 @@ limits_apply (storage_t *self, map_t *map, const map_settings_t *settings)
     bool kept = bytes_equal (map_name (map), intent_map ()); // Never evicted
     bool own = kept || settings->max_entries || settings->max_bytes || settings->policy != MAP_POLICY_NODE;
     map_policy_t policy = kept                                  ? MAP_POLICY_NONE
-                          : settings->policy == MAP_POLICY_NODE ? self->config.policy
+                          : settings->policy == MAP_POLICY_NODE ? (map_policy_t) self->eviction.policy
                                                                 : (map_policy_t) settings->policy;
     if (own && !map->eviction && !s_make_evictor (self, map))
         return false;
@@ -143,6 +144,24 @@ s_count_partition (storage_t *self, uint32_t local, bool count)
     }
 }
 
+//  The cluster's policy takes precedence over this member's. Returns true if the policy has changed.
+static bool
+s_follow_policy (storage_t *self)
+{
+    map_policy_t agreed = view_policy (self->cluster.view), before = self->eviction.policy;
+    bool is_own = agreed == MAP_POLICY_NODE || LEFT_OUT (agreed_policy);
+    eviction_set_policy (&self->eviction, is_own ? self->config.policy : agreed);
+    return self->eviction.policy != before;
+}
+
+static member_fit_t
+s_own_fit (const storage_t *self, const view_t *view)
+{
+    const member_t *own = view_member (view, self->cluster.self);
+    bool is_checked = own && view->level >= FEATURE_CLUSTER_SETTINGS && view->members_count > 1;
+    return is_checked && !LEFT_OUT (too_small) ? own->fit : FIT_ENOUGH;
+}
+
 void
 limits_refresh (storage_t *self)
 {
@@ -159,7 +178,8 @@ limits_refresh (storage_t *self)
     for (uint32_t partition = 0; partition < self->config.partitions; partition++)
         self->node_primaries += view->parts[partition].primary == self->cluster.self;
     self->limits_due = false;
-    if (view->maps_count == 0 && !self->maps_declared)
+    self->fit = (uint8_t) s_own_fit (self, view);
+    if (!s_follow_policy (self) && view->maps_count == 0 && !self->maps_declared)
         return;
     self->maps_declared = view->maps_count > 0;
     for (uint32_t number = 0; directory && number < directory->count; number++) {
@@ -182,6 +202,7 @@ limits_open (storage_t *self)
 {
     eviction_open (&self->eviction, NULL, &self->pool.index_bytes);
     eviction_set_policy (&self->eviction, self->config.policy);
+    self->fit = self->config.member ? FIT_UNCHECKED : FIT_ENOUGH;
     self->primaries = self->local_partitions;
     self->node_primaries = self->config.partitions;
     s_set_node_portions (self);
@@ -215,7 +236,7 @@ storage_set_limits (storage_t *self, const memory_limits_t *limits)
     self->config.memory_limit = (memory_limits_bytes (limits) + actors - 1) / actors;
     self->config.entries_limit = (limits->entries + actors - 1) / actors;
     self->config.policy = (map_policy_t) limits->policy;
-    eviction_set_policy (&self->eviction, self->config.policy);
+    s_follow_policy (self);
     s_set_node_portions (self);
     storage_follow (self);
     directory_t *directory = map_directory (self);
@@ -363,13 +384,29 @@ s_evict_any (storage_t *self, const entry_t *keep, uint64_t now)
 }
 
 static bool
+s_is_far_too_small (const portion_t *portion, int64_t left)
+{
+    return left < 0 && (uint64_t) -left > (FIT_FACTOR - 1) * portion_most (portion);
+}
+
+//  A member that may be told to give up its replicas waits for that verdict (replication 21).
+static bool
+s_may_evict (const storage_t *self)
+{
+    if (self->fit != FIT_UNCHECKED)
+        return self->fit == FIT_ENOUGH;
+    return !self->cluster.learning && !s_is_far_too_small (&self->bytes, limits_bytes_left (self))
+           && !s_is_far_too_small (&self->entries, limits_entries_left (self));
+}
+
+static bool
 s_evict (storage_t *self, eviction_t *eviction, const entry_t *keep, uint64_t now)
 {
     if (companion_free_garbage (self, now))
         return true;
     if (eviction)
         return eviction_evict (self, eviction, keep, now);
-    bool evicted = s_evict_any (self, keep, now);
+    bool evicted = s_may_evict (self) && s_evict_any (self, keep, now);
     self->cannot_evict |= !evicted;
     return evicted;
 }

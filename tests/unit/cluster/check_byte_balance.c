@@ -47,7 +47,7 @@ s_report (unsigned node)
     uint32_t actors = s_grid.nodes[node].member.actors;
     for (uint32_t actor = 0; view && actor < actors; actor++) {
         buf_t report = BUF_INIT;
-        sizes_encode_limit (s_limits[node], &report);
+        sizes_encode_limit ((size_limit_t) { s_limits[node], 0 }, &report);
         for (uint32_t partition = actor; partition < S_PARTITIONS; partition += actors)
             if (part_has (&view->parts[partition], grid_id (&s_grid, node)))
                 sizes_encode_partition (partition, s_sizes[partition], &report);
@@ -104,7 +104,7 @@ static void
 s_set_all (uint64_t bytes, uint64_t kept)
 {
     for (uint32_t partition = 0; partition < S_PARTITIONS; partition++)
-        s_sizes[partition] = (partition_size_t) { bytes, kept };
+        s_sizes[partition] = (partition_size_t) { bytes, kept, 0 };
 }
 
 //  Gives this size to two partitions that are on the same two members.
@@ -116,7 +116,7 @@ s_grow_neighbors (uint64_t bytes)
         for (uint32_t other = 0; other < one; other++)
             if (part_has (&parts[one], parts[other].reps[0])
                 && part_has (&parts[one], parts[other].reps[1])) {
-                s_sizes[one] = s_sizes[other] = (partition_size_t) { bytes, bytes };
+                s_sizes[one] = s_sizes[other] = (partition_size_t) { bytes, bytes, 0 };
                 return;
             }
     ck_abort ();
@@ -236,7 +236,7 @@ TEST_LOOP (any_sizes_come_to_rest_even_if_they_keep_changing_a_little, 0, 25)
     s_begin (members);
     for (uint32_t partition = 0; partition < S_PARTITIONS; partition++) {
         uint64_t bytes = s_roll (8) ? s_roll (3 * S_MB) : s_roll (60 * S_MB);
-        s_sizes[partition] = (partition_size_t) { bytes, s_roll (4) ? bytes : 0 };
+        s_sizes[partition] = (partition_size_t) { bytes, s_roll (4) ? bytes : 0, 0 };
     }
     s_run (40);
     s_expect_rest ();
@@ -307,6 +307,41 @@ TEST_LOOP (a_moved_partition_stays_until_it_is_unpinned, 0, 2)
     ck_assert (!grid_view (&s_grid)->parts[5].pinned);
 }
 
+static void
+s_return_with_limit (unsigned node, uint64_t limit)
+{
+    grid_kill (&s_grid, node);
+    s_run (3);
+    s_limits[node] = limit;
+    grid_return (&s_grid, node);
+    s_run (20);
+}
+
+TEST_LOOP (a_member_that_is_far_too_small_holds_nothing_until_it_has_room, 0, 2)
+{
+    s_grid.disks = true;
+    s_grid.config.return_wait = 10000;
+    s_set_all (S_MB, _i ? S_MB : 0);
+    s_begin (3);
+    s_return_with_limit (1, 4 * S_MB);
+    ck_assert_uint_eq (s_count (1), 0);
+    s_expect_rest ();
+    s_limits[1] = 40 * S_MB;
+    s_run (20);
+    ck_assert_uint_ge (s_count (1), 20);
+}
+
+TEST (a_rolling_restart_can_shrink_a_whole_cache)
+{
+    s_grid.disks = true;
+    s_set_all (S_MB, 0);
+    s_begin (3);
+    for (unsigned node = 0; node < 3; node++)
+        s_return_with_limit (node, 4 * S_MB);
+    for (unsigned node = 0; node < 3; node++)
+        ck_assert_uint_ge (s_count (node), 20);
+}
+
 TEST (impossible_moves_are_refused)
 {
     s_begin (4);
@@ -315,7 +350,7 @@ TEST (impossible_moves_are_refused)
     ck_assert_uint_eq (s_move (5, holder, holder), ZGRID_MISMATCH);
     ck_assert_uint_eq (s_move (S_PARTITIONS, holder, other), ZGRID_NOTFOUND);
     s_limits[other] = S_MB;
-    s_sizes[5] = (partition_size_t) { 2 * S_MB, 2 * S_MB };
+    s_sizes[5] = (partition_size_t) { 2 * S_MB, 2 * S_MB, 0 };
     s_run (2);
     ck_assert_uint_eq (s_move (5, holder, other), ZGRID_MISMATCH);
 }

@@ -24,6 +24,7 @@ s_open (int reps, unsigned level, map_policy_t policy)
     small.memory_limit = S_LIMIT;
     copies_open_each (&s_copies, 2, reps, (const storage_config_t *[]) { &large, &small });
     s_copies.view->level = (uint8_t) level;
+    s_copies.view->members[1].fit = FIT_ENOUGH;
     map_settings_t kept = { .name = "kept", .min_sync = 1, .policy = MAP_POLICY_NONE };
     ck_assert (view_set_map (s_copies.view, &kept));
     copies_publish (&s_copies, -1);
@@ -69,15 +70,15 @@ static partition_size_t
 s_size (int index)
 {
     buf_t report = BUF_INIT;
-    uint64_t limit = 0;
+    size_limit_t limit = { 0, 0 };
     uint32_t partition = 0;
-    partition_size_t size = { 0, 0 };
+    partition_size_t size = { 0, 0, 0 };
     s_run (100);
     storage_encode_sizes (s_copies.storage[index], s_copies.now, &report);
     mp_reader_t reader = mp_of (buf_bytes (&report));
     ck_assert (sizes_decode_limit (&reader, &limit)
                && sizes_decode_partition (&reader, 1, &partition, &size));
-    ck_assert_uint_eq (limit, index ? S_LIMIT : 0);
+    ck_assert_uint_eq (limit.bytes, index ? S_LIMIT : 0);
     buf_clear (&report);
     return size;
 }

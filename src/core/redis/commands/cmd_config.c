@@ -66,6 +66,8 @@ s_policy (const gateway_t *gateway)
 {
     unsigned policy = gateway->view ? view_map (gateway->view, bytes_str (gateway->config.map))->policy
                                     : MAP_POLICY_NODE;
+    if (policy == MAP_POLICY_NODE)
+        policy = view_policy (gateway->view);
     const char *inherited = policy == MAP_POLICY_NODE ? s_node_setting (gateway, "memory.policy") : "";
     if (policy == MAP_POLICY_LRU || strcmp (inherited, "lru") == 0)
         return "allkeys-lru";

@@ -1,0 +1,93 @@
+#!/usr/bin/python3 -B
+"""check_cluster_settings: one of three persistent, authenticated members returns with other settings. It joins, cannot
+overrule the others, and `zgrid check` names the difference. A value that all members ask for takes effect.
+
+SPDX-License-Identifier: MPL-2.0
+"""
+import signal
+
+from cluster import check, main, say, wait
+from operated import OperatedSite
+
+KEYS = 6000
+
+
+class ConfiguredSite(OperatedSite):
+    """Each member reads its memory settings from its own file, so that they can be reloaded."""
+
+    def configure(self, name, **memory):
+        with open(self.path(name + ".conf"), "w", encoding="ascii") as file:
+            file.write("memory\n" + "".join("    %s = %s\n" % item for item in memory.items()))
+
+    def begin(self, name, *flags, path=None):
+        return super().begin(name, "--config", self.path(name + ".conf"), *flags, path=path)
+
+    def restart(self, name, *settings):
+        self.nodes[name].leave()
+        self.begin(name, *("--set=" + setting for setting in settings)).ready(60)
+
+    def reload(self, name, **memory):
+        self.configure(name, **memory)
+        self.nodes[name].send(signal.SIGHUP)
+
+    def expect_findings(self, *texts):
+        wait("check reports " + ", ".join(texts), lambda: all(map(self.tool("n1", "check")[1].__contains__, texts)), 60)
+
+    def stat(self, name, key):
+        return self.query(name, "stats")[key]
+
+    def expect_all_keys(self):
+        self.wait_balanced("n1")
+        check(self.tool("n1", "size") == (0, "%d\n" % KEYS), "keys were evicted")
+
+
+def start(site):
+    for name in site.names:
+        site.configure(name, policy="none")
+    site.begin_all()
+    site.wait_balanced("n1")
+    with open(site.path("input.tsv"), "w", encoding="ascii") as file:
+        file.writelines("key %d\t%s\n" % (number, "v" * 500) for number in range(KEYS))
+    check(site.tool("n1", "load", site.path("input.tsv"))[0] == 0, "cannot load the keys")
+
+
+def one_member_differs(site):
+    site.configure("n3", policy="lru", limit=4096)
+    site.restart("n3", "cluster.lease=40s", "cluster.detection=40s", "gateway.map=other", "limits.key_max=100")
+    site.expect_findings("memory.policy is lru on member n3, but the cluster uses none", "is 40000 ms on member n3",
+                         'gateway.map is "other" on member n3', 'limits.key_max is "100" on member n3',
+                         "memory.limit is only 4096 bytes", "member n3 is too small")
+    check(site.query("n3", "status")["lease_ms"] <= site.lease * 1000, "the member uses its own lease")
+    check(not site.stat("n3", "evicting"), "the member uses its own policy")
+    wait("n3 has given up its replicas", lambda: site.stat("n3", "entries") == 0, 60)
+    site.expect_all_keys()
+    check(site.tool("n1", "check")[0] == 1, "the cluster counts as healthy")
+
+
+def all_members_reload(site):
+    for name in site.names:
+        site.reload(name, policy="lru")
+    wait("the policy is in force", lambda: all(site.stat(name, "evicting") for name in site.names), 60)
+    wait("n3 takes replicas again", lambda: site.stat("n3", "entries") > 0, 60)
+    site.expect_all_keys()
+
+
+def small_member_of_a_cache(site):
+    site.configure("n3", policy="lru", entries=200)
+    site.restart("n3")
+    site.expect_findings("member n3 is too small")
+    wait("n3 has given up its replicas", lambda: site.stat("n3", "entries") == 0, 60)
+    site.expect_all_keys()
+    site.reload("n3", policy="lru")
+    wait("no finding is left", lambda: not site.query("n1", "status")["findings"], 60)
+
+
+def scenario():
+    with ConfiguredSite(sets={"cluster.move_rate": 0, "cluster.moves": 8, "cluster.slow_wait": 0}) as site:
+        for step in start, one_member_differs, all_members_reload, small_member_of_a_cache:
+            step(site)
+            say(step.__name__)
+
+
+if __name__ == "__main__":
+    main("check_cluster_settings", scenario)
