@@ -539,6 +539,13 @@ recovery_on_offer (cluster_t *self, const coordinator_request_t *offer)
     }
 }
 
+//  A quarantined member is alive, and may have the newest data. Its quarantine ends if it is chosen.
+static bool
+s_can_offer (const member_t *member)
+{
+    return member && (member->status != MEMBER_SUSPECT || member->quarantined);
+}
+
 //  Starts over if the epoch has changed, or if the member with the best offer has become unreachable.
 static void
 s_begin_offers (draft_t *draft, order_t *request, uint32_t partition)
@@ -548,8 +555,7 @@ s_begin_offers (draft_t *draft, order_t *request, uint32_t partition)
     node_id_t best = request->recovery.best;
     if (request->recovery.partition == partition && request->recovery.epoch == epoch
         && (!best
-            || (view_member (draft->view, best) && !member_is (draft->view, best, MEMBER_SUSPECT)
-                && coordinator_is_responsive (self, best))))
+            || (s_can_offer (view_member (draft->view, best)) && coordinator_is_responsive (self, best))))
         return;
     if (request->recovery.partition != partition)
         request->asked_at = 0;
@@ -572,8 +578,8 @@ s_collect (draft_t *draft, order_t *request, uint32_t partition)
         const member_t *member = &draft->view->members[index];
         const peer_t *peer = peer_find (self, member->id);
         bool keeps_leftovers = member_starts (member) || member->id == part->standby;
-        if (!keeps_leftovers || member->witness || member->status == MEMBER_SUSPECT
-            || part_has (part, member->id) || (peer && peer->coord.offered & s_request_bit (self, request)))
+        if (!keeps_leftovers || member->witness || !s_can_offer (member) || part_has (part, member->id)
+            || (peer && peer->coord.offered & s_request_bit (self, request)))
             continue;
         missing = member;
         if (due && peer)
