@@ -105,6 +105,16 @@ agreed_settings_report (cluster_t *self, node_id_t to)
     s_send (self, to, buf_bytes (&self->settings.report));
 }
 
+//  A new member does not know the coordinator yet, so requests go to all voters, like heartbeats.
+static void
+s_send_request (cluster_t *self)
+{
+    node_id_t voters[2 * VIEW_VOTERS_MAX];
+    size_t count = self->known ? view_voters (self->known->view, voters) : 0;
+    for (size_t index = 0; index < count; index++)
+        s_send (self, voters[index], bytes_of (NULL, 0));
+}
+
 static bool
 s_store_report (member_settings_t *settings, bytes_t report)
 {
@@ -121,7 +131,7 @@ cluster_set_settings (cluster_t *self, map_policy_t policy, bytes_t report)
 {
     self->settings.requested.policy = policy;
     self->settings.serial++;
-    s_send (self, self->coordinator, bytes_of (NULL, 0)); // This withdraws an earlier request at once
+    s_send_request (self); // This withdraws an earlier request at once
     return s_store_report (&self->settings, report);
 }
 
@@ -141,6 +151,10 @@ agreed_settings_on_message (cluster_t *self, node_id_t from, const peer_message_
         return true;
     if (sent->report.size || sent->starts != known->starts)
         (void) s_store_report (known, sent->report);
+    //  A new cache rejects writes at its limit until its policy is agreed, so this must not wait for a tick.
+    if (consensus_coordinates (self) && sent->policy != known->requested.policy
+        && sent->policy != self->known->view->agreed.policy)
+        coordinator_wake (self);
     known->requested = (agreed_settings_t) { sent->lease,     sent->detection, sent->return_wait,
                                              sent->slow_wait, sent->ap_grace,  sent->policy };
     known->starts = sent->starts;
@@ -286,5 +300,5 @@ agreed_settings_tick (cluster_t *self)
         if (!s_equal (&next, agreed) || s_former_lease_has_ended (self))
             coordinator_wake (self);
     } else if (!self->config.self.witness && !s_equal (&self->settings.requested, agreed))
-        s_send (self, self->coordinator, bytes_of (NULL, 0));
+        s_send_request (self);
 }

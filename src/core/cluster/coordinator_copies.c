@@ -168,7 +168,8 @@ s_placement (draft_t *draft)
             parts[plea->partition].primary = plea->node;
     }
     placement_t *placement = placement_new (draft->view, s_barred, self);
-    for (unsigned index = 0; index < CLUSTER_PLEAS_MAX; index++)
+    //  Undo in reverse order. A partition can have two requests, because a longer lease revives expired ones.
+    for (unsigned index = CLUSTER_PLEAS_MAX; index-- > 0;)
         if (s_pleaded (self, &self->coord.pleas[index]))
             parts[self->coord.pleas[index].partition].primary = primaries[index];
     return placement;

@@ -106,6 +106,21 @@ TEST (much_shorter_timeouts_make_nobody_suspect)
     ck_assert_uint_eq (cluster_stats (coordinator)->suspects, 0);
 }
 
+TEST (revived_handover_requests_do_not_change_a_primary)
+{
+    cluster_t *coordinator = s_grid.nodes[grid_begin (&s_grid, 3)].cluster;
+    grid_run (&s_grid, 5000);
+    const part_t before = grid_view (&s_grid)->parts[0];
+    node_id_t backup = before.reps[before.reps[0] == before.primary];
+    coordinator->coord.pleas[0] = coordinator->coord.pleas[1] = (plea_t) { 0, before.epoch, backup,
+                                                                           coordinator->now };
+    draft_t draft = { .cluster = coordinator, .base = cluster_view (coordinator), .changed = true };
+    draft.view = view_copy (draft.base);
+    coordinator_copies (&draft);
+    ck_assert_uint_eq (draft.view->parts[0].primary, before.primary);
+    view_destroy (&draft.view);
+}
+
 TEST (an_unusable_timing_is_never_put_in_force)
 {
     grid_begin (&s_grid, 3);
@@ -125,6 +140,25 @@ TEST (a_withdrawn_request_does_not_count_and_a_dead_member_does_not_block)
     grid_kill (&s_grid, 2);
     grid_run (&s_grid, 5000);
     ck_assert_uint_eq (s_agreed ()->policy, MAP_POLICY_LRU);
+}
+
+static bool
+s_has_view (grid_t *grid)
+{
+    return cluster_view (grid->nodes[0].cluster) != NULL;
+}
+
+TEST_LOOP (a_new_cluster_evicts_at_once_unless_any_founder_objects, 0, 4)
+{
+    s_grid.config.timing.lease = s_grid.config.timing.detection = 5000;
+    s_grid.config.expect = 3;
+    for (int node = 0; node < 3; node++) {
+        cluster_t *cluster = s_grid.nodes[grid_start (&s_grid, true)].cluster;
+        cluster_set_settings (cluster, node == _i ? MAP_POLICY_NONE : MAP_POLICY_LRU, bytes_of (NULL, 0));
+    }
+    grid_until (&s_grid, 30000, s_has_view);
+    grid_run (&s_grid, 150);
+    ck_assert_uint_eq (s_agreed ()->policy, _i < 3 ? MAP_POLICY_NONE : MAP_POLICY_LRU);
 }
 
 TEST (one_of_two_members_cannot_decide_while_the_other_is_down)
