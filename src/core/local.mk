@@ -14,6 +14,10 @@ libzgrid_core_la_SOURCES += src/core/commit/commit_probes.c src/core/commit/comm
 libzgrid_core_la_SOURCES += src/core/commit/commit_parts.c src/core/commit/commit_parts.h
 libzgrid_core_la_SOURCES += src/core/eventual/ap.c src/core/eventual/ap.h src/core/eventual/ap_disk.c \
     src/core/eventual/ap_maps.c src/core/eventual/ap_sync.c src/core/eventual/ap_tombstones.c \
+    src/core/eventual/ap_verify.c src/core/eventual/ap_verify.h src/core/storage/op_verify.c \
+    src/core/replication/slice_digest.c src/core/replication/slice_digest.h src/core/replication/verifier.c \
+    src/core/replication/verifier.h src/core/replication/verifier_backup.c src/core/replication/verifier_impl.h \
+    src/core/replication/verifier_pass.c src/core/replication/verifier_repair.c \
     src/core/eventual/ap_execute.c src/core/eventual/ap_impl.h src/core/eventual/ap_record.c src/core/eventual/hlc.h
 libzgrid_core_la_SOURCES += src/core/http/http.c src/core/http/http.h src/core/http/http_parser.c \
     src/core/http/history.c src/core/http/history.h \

@@ -136,6 +136,7 @@ s_is_small (const request_t *request)
         case OP_BACKUP: // Their keys stand for partitions
         case OP_RESTORE:
         case OP_BARRIER:
+        case OP_VERIFY:
             return false;
         default:
             return !request->faulty && request->has_key && op_info (request->op)->routing == ROUTING_KEY

@@ -6,6 +6,7 @@
 
 #include "base/fault_rules.h"
 #include "sim_parked.h"
+#include "sim_verify.h"
 #include "wire/status.h"
 #include "sim_intents.h"
 
@@ -327,6 +328,7 @@ s_end_turn (actor_t *self)
         next = 1;
     s_wake_at (self, next < self->tick_at - local ? local + next : self->tick_at);
     check_actor (self);
+    verify_check (self);
     self->turning = self->first != NULL;
     if (self->turning)
         s_turn_at (self, s_on_turn, sim->now + chance_between (&sim->chance, 10, 300));
@@ -541,6 +543,7 @@ actor_start (actor_t *self, process_t *process, uint32_t index, bool returns, co
                                 .sound_to = sound_to };
     if (returns)
         memcpy (config.seed, disk_seed (process->disk), sizeof config.seed);
+    verify_configure (process->sim, &config);
     self->storage = storage_new (&config, NULL);
     assert (self->storage);
 }

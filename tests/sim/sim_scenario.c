@@ -7,6 +7,7 @@
 #include "cluster/view_delta.h"
 #include "sim.h"
 #include "sim_settings.h"
+#include "sim_verify.h"
 #include "wire/status.h"
 
 static process_t *
@@ -323,7 +324,8 @@ scenario_run (const char *rule, char *why, size_t size)
     while (at < sizeof s_scenarios / sizeof s_scenarios[0] && strcmp (s_scenarios[at].rule, rule) != 0)
         at++;
     if (at == sizeof s_scenarios / sizeof s_scenarios[0])
-        return disk_scenario_run (rule, why, size) || standby_scenario_run (rule, why, size);
+        return disk_scenario_run (rule, why, size) || standby_scenario_run (rule, why, size)
+               || verify_scenario_run (rule, why, size);
     memset (&sim, 0, sizeof sim);
     why[0] = 0;
     quiet_plan (&sim, 3);
@@ -347,6 +349,7 @@ scenarios_run (void)
         printf ("scenario %s: %s\n", s_scenarios[at].rule, why[0] ? why : "right");
         right = right && !why[0];
     }
+    right = verify_scenarios_run () && right;
     right = standby_scenarios_run () && right;
     return disk_scenarios_run () && right;
 }

@@ -90,7 +90,7 @@ NETWORK_TESTS = tests/system/check_network_clients.py tests/system/check_network
     tests/system/check_network_names.py tests/system/check_addresses.py
 dist_check_SCRIPTS += $(NETWORK_TESTS)
 TESTS += $(NETWORK_TESTS)
-EXTRA_DIST += tests/system/sandbox.py tests/system/secured.py
+EXTRA_DIST += tests/system/sandbox.py tests/system/secured.py tests/system/divergence.py
 
 #  Members that are far apart, and members with many cores
 if HAVE_SHARED
@@ -153,7 +153,7 @@ EXTRA_DIST += tests/system/operated.py tests/system/wrong_clock.py
 STORAGE_TESTS = tests/system/check_storage.py tests/system/check_storage_ap.py tests/system/check_storage_kill.py \
     tests/system/check_unavailable.py tests/system/check_slow_member.py tests/system/check_stuck_threads.py \
     tests/system/check_storage_power.py tests/system/check_storage_recover.py tests/system/check_transact.py \
-    tests/system/check_starting.py tests/system/check_tokens.py tests/system/check_zones.py \
+    tests/system/check_starting.py tests/system/check_tokens.py tests/system/check_verify.py tests/system/check_zones.py \
     tests/system/check_contention_hint.py \
     tests/system/check_load_tickets.py tests/system/check_pure_actors.py tests/system/check_quiet_watch.py \
     tests/system/check_storage_formats.py tests/system/check_storage_cluster.py \

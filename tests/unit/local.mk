@@ -173,6 +173,7 @@ CORE_TESTS += tests/unit/replication/check_replica_journal
 CORE_TESTS += tests/unit/replication/check_replica_restore
 CORE_TESTS += tests/unit/replication/check_replica_state
 CORE_TESTS += tests/unit/replication/check_session_id
+CORE_TESTS += tests/unit/replication/check_verifier
 
 CORE_TESTS += tests/unit/router/check_fan_in
 CORE_TESTS += tests/unit/router/check_forward

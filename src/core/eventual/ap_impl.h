@@ -198,6 +198,9 @@ uint64_t
 //  disk takes no changes.
 bool
     record_put (ap_t *self, share_t *share, lookup_t *place, const ap_record_t *record, uint64_t now);
+//  Removes the entry at that place from memory, without leaving a tombstone.
+void
+    record_remove (ap_t *self, share_t *share, lookup_t *place);
 //  Begins a record about the share for the disk, with the map's name; see journal_record_end.
 size_t
     record_disk_begin (const ap_t *self, const share_t *share, journal_ap_t kind, uint64_t version,

@@ -169,8 +169,8 @@ record_bury (const ap_t *self, const ap_record_t *present, uint64_t destroyed)
     return dead;
 }
 
-static void
-s_remove (ap_t *self, share_t *share, lookup_t *place)
+void
+record_remove (ap_t *self, share_t *share, lookup_t *place)
 {
     ap_record_t record;
     if (record_of (place->entry, &record))
@@ -274,7 +274,7 @@ record_merge (ap_t *self, share_t *share, bytes_t key, uint64_t hash, ap_record_
         if (out)
             s_write_journal (self, share, key, record, out);
         if (has)
-            s_remove (self, share, &place);
+            record_remove (self, share, &place);
         return MERGE_KNOWN;
     }
     bool lost = has && s_is_loss (&present, record, wall); // `present` is invalid afterwards
@@ -297,7 +297,7 @@ record_yield (ap_t *self, share_t *share, bytes_t key, uint64_t hash, ap_record_
         || !s_greater (record, &present))
         return;
     self->stats.lost += s_is_loss (&present, record, wall);
-    s_remove (self, share, &place);
+    record_remove (self, share, &place);
 }
 
 void

@@ -4,6 +4,7 @@
 #include <assert.h>
 
 #include "log_check.h"
+#include "verifier.h"
 #include "wire/status.h"
 
 //  A new primary still needs the entries for the other copies (replica_view.c), and the journal those that
@@ -33,6 +34,8 @@ replica_apply (storage_t *self, partition_t *part, uint64_t upto, uint64_t now)
             break;
         }
         part->commit = seq;
+        if (seq == part->follower.digest_at)
+            verifier_send_digest (self, part, now);
         s_drop (self, part);
     }
     return part->commit >= upto;

@@ -45,7 +45,7 @@ typedef enum {
     PRIMARY_INACTIVE,  // No view has made this replica the primary, or its promotion is not complete
     PRIMARY_UNLOGGED,  // No disk and no other replica needs its writes, so they bypass the log
     PRIMARY_STREAMING, // Writes go to the log
-    PRIMARY_YIELDING   // Its disk accepts no writes, so it is sealed until another replica takes over
+    PRIMARY_YIELDING   // Its disk or its data is bad, so it is sealed until another replica takes over
 } primary_state_t;
 
 //  Where a barrier (barrier.h) cuts the log.
@@ -90,6 +90,7 @@ typedef struct {
     buf_t partial;          // A large entry that is arriving in parts
     uint64_t partial_seq, partial_size;
     uint64_t no_room_since; // Learner: since when it has waited for evictions; 0: it does not
+    uint64_t digest_at;     // Backup: the log entry after which it owes a digest (verifier.h); 0: none
 } replica_follower_t;
 
 typedef enum {

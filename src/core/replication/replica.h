@@ -234,6 +234,10 @@ replica_restore (storage_t *self, partition_t *part, bytes_t chunk, uint64_t pas
 //  Ends a migration as a newer epoch's row requires.
 void
 replica_move_over (storage_t *self, partition_t *part, const part_t *row, uint64_t now);
+//  Makes a primary with backups stop serving and leave the in-sync set. It abandons its learner, which must
+//  not have asked to join.
+void
+replica_yield (storage_t *self, partition_t *part, uint64_t now);
 //  Starts a migration to the target.
 void
 replica_move_begin (storage_t *self, partition_t *part, migration_state_t state, node_id_t target,

@@ -70,16 +70,24 @@ s_yields (const storage_t *self, const partition_t *part, uint64_t now)
     return true;
 }
 
+void
+replica_yield (storage_t *self, partition_t *part, uint64_t now)
+{
+    replica_move_over (self, part, &self->cluster.view->parts[part->id], now);
+    part->primary.learner.id = 0;
+    s_seal (self, part, part->primary.others[0].id, now);
+    primary_set_state (&part->primary, PRIMARY_YIELDING);
+    replica_move (self, part, MOVE_HANDOVER, now);
+    self->cluster.replicate_at = 0;
+}
+
 //  Replication 9, rule 5: request the handover when the partition is sealed, everything is committed, and the
 //  target has it.
 bool
 replica_handover_tick (storage_t *self, partition_t *part, uint64_t now)
 {
-    if (s_yields (self, part, now)) {
-        s_seal (self, part, part->primary.others[0].id, now);
-        primary_set_state (&part->primary, PRIMARY_YIELDING);
-        replica_move (self, part, MOVE_HANDOVER, now);
-    }
+    if (s_yields (self, part, now))
+        replica_yield (self, part, now);
     if (part->primary.move.state != MOVE_SEALED && part->primary.move.state != MOVE_HANDOVER)
         return false;
     if (part->primary.state == PRIMARY_YIELDING) {

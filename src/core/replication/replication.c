@@ -5,6 +5,7 @@
 #include "storage/storage_limits.h"
 #include "log_check.h"
 #include "replica_room.h"
+#include "verifier.h"
 #include "wire/status.h"
 
 //  ------------------------------------------------------------------------------------------------
@@ -141,6 +142,8 @@ s_receive (storage_t *self, bytes_t body, bytes_t *relayed, uint64_t now)
                 continue;
             return s_refuse (self, "malformed probe or relayed message");
         }
+        if (valid && verifier_handles (type) && verifier_receive (self, head.from, &message, now))
+            continue;
         partition_t *part = valid && replicates ? replica_find (self, message.row.partition) : NULL;
         if (!part)
             return s_refuse (self, "invalid message, or meant for another storage actor");
@@ -280,6 +283,7 @@ storage_replicate (storage_t *self, uint64_t now)
     ap = ap < barrier ? ap : barrier;
     if (now >= cluster->commit_waits.stalls_at)
         commit_stalls_tick (self, now);
+    ap = sooner (ap, verifier_tick (self, now));
     if (!cluster->waits && cluster->pending_replies.count) { // See replica_order_step
         replica_late (self, now);
         return ap < S_TICK_MS ? ap : S_TICK_MS;

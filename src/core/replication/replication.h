@@ -83,6 +83,7 @@ typedef struct {
     uint64_t ask_at;                      // When it next checks whether it has to ask
     uint32_t stream_first;                // Partition that may send first when the channel accepts more
     struct ap *ap;                        // NULL until a map in ap mode is declared, or read back
+    struct verifier *verifier;            // NULL until there are replicas to compare
     timestamps_t returned;                // storage_return
     uint64_t left;
     double growth; // Of tables that are read back: see storage_restore_progress

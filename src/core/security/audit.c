@@ -33,7 +33,11 @@ audit_describe_request (const request_t *request, audit_action_t *action)
                 s_add (action, word);
         return;
     }
-    if (request->op != OP_BACKUP) // A backup reads all maps of a partition
+    bool chooses = request->op == OP_VERIFY && request->value.kind == VALUE_BYTES
+                   && request->value.bytes.size > 5 && memcmp (request->value.bytes.data, "keep ", 5) == 0;
+    if (chooses)
+        s_add (action, request->value.bytes);
+    else if (request->op != OP_BACKUP && request->op != OP_VERIFY) // These read all maps of a partition
         s_add (action, request->map);
     options_t options;
     const char *why;
@@ -41,7 +45,7 @@ audit_describe_request (const request_t *request, audit_action_t *action)
         options.given = 0;
     action->forwarded = options.given & (OPT_fwd | OPT_relayed);
     if (request->op != OP_DESTROY) {
-        action->scope = AUDIT_CHUNK;
+        action->scope = chooses ? AUDIT_WHOLE : AUDIT_CHUNK;
         return;
     }
     if (options.given & OPT_locks)

@@ -33,7 +33,7 @@ typedef struct {
 static inline bool
 audit_covers (unsigned op)
 {
-    return op == OP_DESTROY || op == OP_ADMIN || op == OP_BACKUP || op == OP_RESTORE;
+    return op == OP_DESTROY || op == OP_ADMIN || op == OP_BACKUP || op == OP_RESTORE || op == OP_VERIFY;
 }
 
 //  Describes a native request that audit_covers. Keys and values are left out.

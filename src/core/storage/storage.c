@@ -8,6 +8,7 @@
 #include "eventual/ap.h"
 #include "replication/archive.h"
 #include "replication/replica.h"
+#include "replication/verifier.h"
 #include "job_grace.h"
 #include "storage_limits.h"
 #include "map.h"
@@ -169,6 +170,7 @@ storage_destroy (storage_t **self_p)
     if (self->pool.reclaim)
         reclaim_set_readers (self->pool.reclaim, false);
     queue_tracker_close (self);
+    verifier_close (self);
     s_clear_cluster (self);
     s_clear_collections (self);
     archive_end (self);

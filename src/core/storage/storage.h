@@ -80,6 +80,8 @@ typedef struct {
     uint64_t history_bytes;  // For the changes of watched maps; 0: 64 MiB
     uint64_t ap_grace;       // Milliseconds that ap maps keep tombstones; 0: an hour
     uint64_t ap_round;       // Milliseconds between two comparisons of ap copies; 0: 10,000
+    uint64_t verify_interval; // Milliseconds between two comparisons of a partition's replicas; 0: 12 hours
+    uint64_t verify_step;     // Entries that one step of a comparison reads; 0: 2,048
     uint8_t durable;         // durable_t
     bool member;             // Of a cluster: other members' partitions are kept on disk as well
     bool returns;            // And what is read back was kept by this member, not by a node alone

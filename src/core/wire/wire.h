@@ -61,7 +61,7 @@ op_info (unsigned op)
 static inline bool
 op_is_archive (unsigned op)
 {
-    return op == OP_BACKUP || op == OP_RESTORE || op == OP_BARRIER;
+    return op == OP_BACKUP || op == OP_RESTORE || op == OP_BARRIER || op == OP_VERIFY;
 }
 
 //  OP_NONE if unknown.

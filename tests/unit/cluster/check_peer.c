@@ -107,6 +107,11 @@ static const sample_t s_samples[] = {
     SAMPLE (AP_DIGEST, "\x95\x3d\xc4\1m\1\2\xc4\1x", .map = RAW ("m"), ROW, .digests = RAW ("x")),
     SAMPLE (AP_PULL, "\x95\x3e\xc4\1m\1\2\3", .map = RAW ("m"), ROW, .buckets = 3),
     SAMPLE (AP_ACK, "\x92\x3f\1", .number = 1),
+    SAMPLE (DIGEST_PLEASE, "\x99\x44\1\2\3\4\5\6\7\1", ROW, .number = 3, .seq = 4, .bits = 5, .index = 6,
+            .delay = 7, .scrub = 1),
+    SAMPLE (DIGEST, "\x9c\x45\1\2\3\4\5\6\7\x08\x09\xc4\1t\xc4\1s", ROW, .number = 3, .bits = 4, .delay = 5,
+            .sum = 6, .items = 7, .ap_written = 8, .ap_stored = 9, .ttls = RAW ("t"), .sample = RAW ("s")),
+    SAMPLE (VERDICT, "\x95\x46\1\2\1\xc4\1x", ROW, .outcome = 1, .report = RAW ("x")),
 };
 
 #define SAMPLES (sizeof s_samples / sizeof *s_samples)

@@ -1,0 +1,197 @@
+//  sim_verify: see sim_verify.h.
+//  SPDX-License-Identifier: MPL-2.0
+#include "sim_verify.h"
+
+#include <assert.h>
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "replication/replica.h"
+#include "storage/map.h"
+#include "wire/slot.h"
+
+#define S_MAP "map"
+#define S_KEY "key"
+#define S_HOUR 3600000
+
+typedef enum { S_VALUE, S_DEADLINE, S_LOCK } s_damage_t;
+
+typedef struct {
+    const char *rule;
+    uint32_t copies;
+    s_damage_t damage;
+    bool on_primary;
+    bool keeps_damage; // With two replicas: the operator chooses the damaged one
+} s_scenario_t;
+
+static const s_scenario_t s_scenarios[] = {
+    { "verify_values", 3, S_VALUE, false, false },  { "verify_deadlines", 3, S_DEADLINE, false, false },
+    { "verify_locks", 3, S_LOCK, false, false },    { "verify_primary", 3, S_VALUE, true, false },
+    { "verify_majority", 2, S_VALUE, true, false }, { "verify_choice", 2, S_VALUE, true, true },
+};
+#define S_SCENARIOS (sizeof s_scenarios / sizeof *s_scenarios)
+
+static sim_t s_sim; // The only simulation in which replicas may differ
+
+//  Quiet clusters count their messages, so they keep the default pace.
+void
+verify_configure (const sim_t *sim, storage_config_t *config)
+{
+    if (sim->plan.on_time && sim != &s_sim)
+        return;
+    config->verify_interval = 700;
+    config->verify_step = sim->plan.full ? 64 : 4u << sim->seed % 4;
+}
+
+void
+verify_check (const actor_t *actor)
+{
+    sim_t *sim = actor->process->sim;
+    if (actor->storage->stats.verify_differences && sim != &s_sim)
+        sim_fail (sim, "I6: the comparison at n%" PRIu32 " reports that replicas differ",
+                  actor->process->slot);
+}
+
+//  ------------------------------------------------------------------------------------------------
+//  Scenarios
+
+static uint32_t
+s_partition (void)
+{
+    return slot_partition (slot_of_key (bytes_str (S_KEY)), s_sim.plan.partitions);
+}
+
+static const part_t *
+s_row (void)
+{
+    return &check_newest (&s_sim)->parts[s_partition ()];
+}
+
+static storage_t *
+s_storage (node_id_t id)
+{
+    return process_of (&s_sim, id)->actors[0].storage;
+}
+
+static void
+s_send (op_t op, const char *name, value_t value, const options_t *options)
+{
+    const bytes_t key = bytes_str (name);
+    buf_t body = BUF_INIT;
+    wire_begin (&body);
+    wire_request (&body, 1, op, bytes_str (S_MAP), &key, &value, options);
+    network_send_quietly (&s_sim, check_newest (&s_sim), s_partition (), buf_bytes (&body));
+    buf_clear (&body);
+}
+
+//  Writes continue throughout, so the simulator's invariants show if a repair loses one.
+static void
+s_run_for (unsigned seconds)
+{
+    for (unsigned step = 0; step < 50 * seconds; step++) {
+        s_send (OP_INCR, "{" S_KEY "}counter", value_int (1), NULL);
+        quiet_run (&s_sim, s_sim.now + SIM_SECOND / 50);
+    }
+}
+
+//  Returns true if the replica has this damage, after inflicting it if `inflicts` is set.
+static bool
+s_has_damage (node_id_t id, s_damage_t damage, bool inflicts)
+{
+    storage_t *storage = s_storage (id);
+    const bytes_t map = bytes_str (S_MAP), key = bytes_str (S_KEY);
+    store_t *store = map_store (map_find (storage, map), s_partition ());
+    lookup_t place = store_find (store, hash_key (&storage->secret, key), key);
+    lock_t *lock = locks_find (&replica_find (storage, s_partition ())->locks, map, key);
+    assert (place.entry && lock);
+    uint8_t *value = (uint8_t *) (uintptr_t) entry_value (place.entry).data;
+    if (inflicts && damage == S_VALUE)
+        value[0] = 'V';
+    else if (inflicts && damage == S_DEADLINE)
+        store_set_deadline (store, &place, entry_version (place.entry),
+                            entry_deadline (place.entry) - S_HOUR / 2);
+    else if (inflicts)
+        lock->token = 1;
+    return value[0] == 'V' || lock->token == 1
+           || entry_deadline (place.entry) < storage->cluster.now + S_HOUR * 3 / 4;
+}
+
+static void
+s_expect (const s_scenario_t *scenario, unsigned damaged, bool alarm)
+{
+    const part_t *row = s_row ();
+    unsigned found = 0;
+    for (unsigned at = 0; at < row->reps_count; at++)
+        found += s_has_damage (row->reps[at], scenario->damage, false);
+    if (row->reps_count != scenario->copies || found != damaged)
+        sim_fail (&s_sim, "%u of %u replicas are damaged; expected %u", found, row->reps_count, damaged);
+    if (s_storage (row->primary)->alarms.list[FINDING_REPLICAS_DIFFER - ALARM_FIRST].stands != alarm)
+        sim_fail (&s_sim, "the alarm is %s", alarm ? "missing" : "still on");
+}
+
+static void
+s_play (const s_scenario_t *scenario)
+{
+    const options_t hour = { .given = OPT_px, .time = S_HOUR };
+    s_send (OP_PUT, S_KEY, value_bytes (bytes_str ("value")), &hour);
+    s_send (OP_TRYLOCK, S_KEY, value_nil (), &hour);
+    s_run_for (1);
+    node_id_t primary = s_row ()->primary, backup = s_row ()->reps[s_row ()->reps[0] == primary];
+    s_has_damage (scenario->on_primary ? primary : backup, scenario->damage, true);
+    s_run_for (6);
+    if (scenario->copies == 2) {
+        s_expect (scenario, 1, true);
+        char words[VIEW_NAME_MAX + 8];
+        node_id_t kept = scenario->keeps_damage == scenario->on_primary ? primary : backup;
+        snprintf (words, sizeof words, "keep %s", process_of (&s_sim, kept)->self.name);
+        s_send (OP_VERIFY, S_KEY, value_bytes (bytes_str (words)), NULL);
+        s_run_for (4);
+    }
+    s_expect (scenario, scenario->keeps_damage ? scenario->copies : 0, false);
+}
+
+static void
+s_run (const s_scenario_t *scenario, bool disks, char *why, size_t size)
+{
+    memset (&s_sim, 0, sizeof s_sim);
+    quiet_plan (&s_sim, 3);
+    s_sim.plan.copies = scenario->copies;
+    s_sim.plan.disks = disks;
+    s_sim.plan.partial = true; // This selects the newest format level
+    s_sim.plan.return_wait = disks ? 60000 : 0;
+    quiet_start (&s_sim);
+    if (quiet_settle (&s_sim, why, size)) {
+        why[0] = 0;
+        s_play (scenario);
+    }
+    if (s_sim.failed)
+        (void) snprintf (why, size, "%s disks: %.200s", disks ? "with" : "without", s_sim.why);
+    quiet_tear_down (&s_sim);
+}
+
+bool
+verify_scenario_run (const char *rule, char *why, size_t size)
+{
+    for (size_t at = 0; at < S_SCENARIOS; at++) {
+        if (strcmp (s_scenarios[at].rule, rule) != 0)
+            continue;
+        s_run (&s_scenarios[at], false, why, size);
+        if (!why[0])
+            s_run (&s_scenarios[at], true, why, size);
+        return true;
+    }
+    return false;
+}
+
+bool
+verify_scenarios_run (void)
+{
+    bool right = true;
+    for (size_t at = 0; at < S_SCENARIOS; at++) {
+        char why[300] = "";
+        verify_scenario_run (s_scenarios[at].rule, why, sizeof why);
+        printf ("scenario %s: %s\n", s_scenarios[at].rule, why[0] ? why : "right");
+        right = right && !why[0];
+    }
+    return right;
+}

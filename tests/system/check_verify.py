@@ -1,0 +1,70 @@
+#!/usr/bin/python3 -B
+"""check_verify: `zgrid verify` is quiet under load, and finds one changed byte in a member's memory. A majority or a
+checksum repairs it. Otherwise `zgrid check` names the command that chooses a replica.
+
+SPDX-License-Identifier: MPL-2.0
+"""
+from check_cluster_keys import tool
+from cluster import SANITIZED, check, main, say, wait
+from divergence import PATIENT, VerifiedSite
+
+KEYS = 2000
+
+
+def reports_difference(site):
+    state = site.living[0].state(10)
+    return state and any(finding["name"] == "replicas differ" for finding in state["findings"])
+
+
+def expect_value(site, key, value, map_name="default"):
+    found = site.tool(*PATIENT, "--map", map_name, "get", key).strip()
+    check(found == value, "%s is %s instead of %s" % (key, found, value))
+
+
+def operator_chooses(site, replica):
+    partition, member, value = site.corrupt("chosen", replica)
+    intact = next(name for name in site.row(partition) if name != member)
+    text = site.tool("verify", code=1)
+    say(text)
+    check(value in text and value[:-1] + "X" in text and '"chosen"' in text, "the difference is not shown")
+    wait("the health check reports it", lambda: reports_difference(site), 30)
+    check("zgrid repair %d MEMBER" % partition in site.tool("check", code=1), "check does not name the command")
+    site.tool("repair", str(partition), intact, code=2)
+    site.tool("repair", str(partition), "nobody", "--accept-data-loss", code=1)
+    check("1 repaired" in site.tool("repair", str(partition), intact, "--accept-data-loss"), "nothing was repaired")
+    expect_value(site, "chosen", value)
+    wait("the finding ends", lambda: reports_difference(site) is False, 30)
+
+
+def evidence_decides(site, replica, map_name):
+    before = site.total("verify_repairs")
+    partition, _, value = site.corrupt("decided", replica, map_name)
+    say(site.tool("verify"))
+    wait("the replicas have converged", lambda: not site.verify(str(partition))["unconverged"], 60)
+    check(site.total("verify_repairs") == before + 1, "there was not exactly one repair")
+    expect_value(site, "decided", value, map_name)
+
+
+def scenario():
+    with VerifiedSite() as site:
+        site.serve()
+        site.fill(KEYS)
+        check(site.verify()["entries"] == KEYS, "not every entry was compared once")
+        site.tool("verify", str(site.partitions), code=2)
+        tool("--server", site.endpoints, "--key", site.app_key, "verify", code=5)
+        say("quiet in %d runs" % site.stays_quiet(0, 200))
+        if SANITIZED:  # Their shadow memory is too large to search
+            return
+        for replica in (0, 1):
+            operator_chooses(site, replica)
+        check(any("VERIFY keep" in site.said(name) for name in site.names), "the choice is not in the audit log")
+        evidence_decides(site, 0, "available")
+        site.tool("set", "copies", "3")
+        evidence_decides(site, 0, "default")
+        site.wait_settled(3)
+        site.end(*site.names)
+        site.serve()
+        check(site.verify()["equal"] == site.partitions, "the replicas differ after a restart")
+
+
+main("verify", scenario)
