@@ -104,7 +104,7 @@ s_add_store (s_walk_t *walk, store_t *store, uint64_t position)
     }
 }
 
-//  Each member numbers its maps differently, so they are read in hash order. Returns false if memory runs out.
+//  Each member numbers its maps differently, so this sorts them by hash. Returns false if memory runs out.
 static bool
 s_add_maps (s_walk_t *walk, storage_t *storage, uint32_t local, uint64_t low)
 {
