@@ -262,6 +262,12 @@ s_wording (finding_kind_t kind)
     if (kind == FINDING_CERTIFICATE_INVALID)
         return (s_wording_t) { "a TLS certificate is not valid", "all TLS certificates are valid again",
                                "detail" };
+    if (kind == FINDING_REPLICAS_DIFFER)
+        return (s_wording_t) { "the replicas of a partition differ; run `zgrid verify`",
+                               "this member no longer reports replicas that differ", "detail" };
+    if (kind == FINDING_REPLICA_REPAIRED)
+        return (s_wording_t) { "repairing a partition whose replicas differ",
+                               "the notice about a repaired partition has ended", "detail" };
     if (kind == FINDING_CERTIFICATE_EXPIRING)
         return (s_wording_t) { "a TLS certificate expires soon",
                                "the expiry notice for a TLS certificate has ended", "detail" };
