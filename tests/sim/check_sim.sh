@@ -63,6 +63,7 @@ done
 "$sim" --first 1 --count $((count / 20 + 20)) --jobs "$jobs" --mishaps --exec --commits || exit 1
 "$sim" --first 1 --count $single --copies 1 --jobs "$jobs" || exit 1
 "$sim" --first 1 --count $single --copies 1 --jobs "$jobs" --locks || exit 1
-"$sim" --first 1 --count $few --jobs "$jobs" --faultless --disks --commits --locks --ap --collections || exit 1
+"$sim" --first 1 --count $few --jobs "$jobs" --faultless --disks --commits --locks --ap --collections \
+    || exit 1
 "$sim" --scenarios || exit 1
 "$sim" --scale || exit 1

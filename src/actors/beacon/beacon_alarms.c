@@ -46,17 +46,10 @@ s_sum (beacon_t *self)
             if (alarms->actors[actor].list[at].count)
                 alarm_add (&alarms->sum.list[at], &alarms->actors[actor].list[at]);
     s_keep_oldest (self, FINDING_COMMIT_WAITING);
+    s_keep_oldest (self, FINDING_LOCKED_KEYS);
     for (unsigned at = 0; at < ALARM_COUNT; at++)
         if (alarms->own.list[at].count)
             alarm_add (&alarms->sum.list[at], &alarms->own.list[at]);
-    //  The oldest lock matters, not the one that was reported last.
-    alarm_t *oldest = &alarms->sum.list[FINDING_LOCKED_KEYS - ALARM_FIRST];
-    for (uint32_t actor = 0; actor < self->actors; actor++) {
-        alarm_t lock = alarms->actors[actor].list[FINDING_LOCKED_KEYS - ALARM_FIRST];
-        lock.count = oldest->count;
-        if (lock.stands && lock.number > oldest->number)
-            *oldest = lock;
-    }
 }
 
 void
