@@ -22,7 +22,7 @@ groups:
       - alert: ZgridNotSafe
         #  <!-- table unsafefaults -->
         expr: >-
-          max by (job) (zgrid_findings{name=~"gone|replaying|waiting for quorum|waiting for cluster|no coordinator|electing|silent|silent voter|quarantined|quarantined as slow|quarantined as stuck|stalled|slow quorum|leaving|lost|undecided|unavailable|awaited|unusable|no primary|short|moving|voters change|no lease|disk|stuck thread|commit waiting|replication link"}) > 0
+          max by (job) (zgrid_findings{name=~"gone|replaying|waiting for quorum|waiting for cluster|no coordinator|electing|silent|silent voter|quarantined|quarantined as slow|quarantined as stuck|stalled|slow quorum|leaving|lost|undecided|unavailable|awaited|unusable|no primary|short|moving|voters change|no lease|disk|stuck thread|commit waiting|replicas differ|replication link"}) > 0
         #  <!-- end of table -->
         for: 10m
         labels: {severity: warning}
@@ -131,7 +131,7 @@ groups:
       - alert: ZgridFault
         #  <!-- table otherfaults -->
         expr: >-
-          max by (job, name) (zgrid_findings{name=~"slow|memory missing|few members|restoring|another cluster|memory.limit|memory.entries|map full|limits.maps|no memory|copy refused|clock|unreached|min_sync|slow disk|damaged|locked keys|certificate expired"}) > 0
+          max by (job, name) (zgrid_findings{name=~"slow|memory missing|few members|restoring|another cluster|too small|gateway.map|memory.limit|memory.entries|map full|limits.maps|no memory|copy refused|clock|unreached|min_sync|slow disk|damaged|diverged|locked keys|certificate expired"}) > 0
         #  <!-- end of table -->
         for: 15m
         labels: {severity: warning}
