@@ -33,6 +33,7 @@ SANITIZED = os.environ.get("ZG_SANITIZER", "no") not in ("", "no")
 #  Sanitized processes are slow, and there are many of them on few cores
 PATIENCE = 4 if SANITIZED else 1
 LEASE_MS = 5000 if SANITIZED else 1000
+STORAGE_ACTORS = 4
 PROFILE_LEASES_MS = {"fast": 500, "lan": 1000, "wan": 5000}
 
 
@@ -227,7 +228,7 @@ class Cluster:
         self.loads = []
         self.kept = False
         settings = {"cluster.copies": copies, "cluster.partitions": partitions, "cluster.voters": voters,
-                    "cluster.profile": profile, "node.routers": 3, "storage.actors": 4, "log.level": "info"}
+                    "cluster.profile": profile, "node.routers": 3, "storage.actors": STORAGE_ACTORS, "log.level": "info"}
         if SANITIZED:
             settings.update({"cluster.lease": LEASE_MS, "cluster.detection": LEASE_MS})
         settings.update(sets)
