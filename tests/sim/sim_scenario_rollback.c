@@ -237,20 +237,19 @@ s_staggered_snapshots (sim_t *sim)
 static void
 s_rolled_back_quorum (sim_t *sim)
 {
-    uint32_t intact = s_holder (sim, false);
     s_snapshot_all (sim);
     for (unsigned round = 0; round < 6 && !sim->failed; round++) {
         nemesis_coordinator (sim)->paused_until = sim->now + 3 * SIM_SECOND;
         s_run_for (sim, 8000);
     }
     s_put (sim, "b", 2000);
-    bool has_replica = part_has (&check_newest (sim)->parts[s_partition (sim)], sim->at[intact]->id);
+    uint32_t intact = s_holder (sim, false); // The pauses may have moved the replicas
     s_roll_back_all_but (sim, intact);
     s_start_all_but (sim, intact);
     s_put (sim, "c", 1000);
     if (!sim->failed) // The next election needs the third voter
         nemesis_coordinator (sim)->paused_until = sim->now + 3 * SIM_SECOND;
-    s_expect (sim, 'c', has_replica);
+    s_expect (sim, 'c', true);
 }
 
 static const struct {
