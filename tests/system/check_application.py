@@ -15,7 +15,7 @@ import socket
 import subprocess
 import urllib.request
 
-from cluster import BUILD, check, free_ports, main, say, wait, zgp
+from cluster import BUILD, STORAGE_ACTORS, check, free_ports, main, say, wait, zgp
 from secured import HOSTS, SecuredSite, tool
 from storage import Disk
 
@@ -245,7 +245,7 @@ def failover(operator):
 
 
 def play():
-    with SecuredSite({"memory.limit": "12MiB", "memory.history": "512KiB"}, profile="lan") as site:
+    with SecuredSite({"memory.limit": "12MiB", "memory.history": "%dKiB" % (256 * STORAGE_ACTORS)}, profile="lan") as site:
         operator = Operator(site)
         with zgp.Peer(site.context, site.nodes["n1"].endpoint, 20) as peer:
             check(peer.ask("STATS", None, None, "usage@n2").value["name"] == "n2", "the first relayed request")
