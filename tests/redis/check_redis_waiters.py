@@ -8,7 +8,7 @@ import itertools
 import os
 import random
 
-from servers import PATIENCE, Grid, Redis, check, cluster, need, wait
+from servers import PATIENCE, Grid, Redis, check, cluster, wait
 from wire import Wire, plain, request
 
 COMMANDS = int(os.environ.get("WAITERS_COMMANDS", "600"))
@@ -100,7 +100,6 @@ def check_replies_match_redis(grid: Grid, protocol: int) -> None:
 
 
 def scenario() -> str:
-    need("redis-server")
     for members, protocol in ((1, 2), (3, 3)):
         with Grid(profile="lan") as grid, contextlib.ExitStack() as stack:
             grid.up(members)
