@@ -216,10 +216,12 @@ log_entry_age (uint8_t *entry, uint64_t passed)
             log_entry_set_left (entry, &change, change.left > passed ? change.left - passed : 1);
 }
 
+//  A lock's lease counts too, because a replica that catches up late gets only what is left of it.
 static bool
 s_has_ttl (const change_t *change)
 {
-    return change->kind == CHANGE_RESTORE || (change_sets_ttl (change->kind) && change->left);
+    bool sets_lease = change->kind == CHANGE_LOCK + LOCK_GRANTED || change->kind == CHANGE_LOCK + LOCK_LEASED;
+    return change->kind == CHANGE_RESTORE || ((change_sets_ttl (change->kind) || sets_lease) && change->left);
 }
 
 //  Everything but `left` stands at the same places.

@@ -342,3 +342,28 @@ TEST (what_is_forgotten_is_freed_in_pieces)
     ck_assert_uint_eq (sessions.bytes, 0);
     ck_assert_ptr_eq (sessions.lazy, &lazy);
 }
+
+static bytes_t
+s_lease_entry (buf_t *out, lock_kind_t kind, uint64_t token, uint64_t left)
+{
+    const lock_change_t change = {
+        .kind = kind, .map = bytes_str ("map"), .key = bytes_str ("lock"), .token = token, .left = left
+    };
+    buf_reset (out);
+    size_t begin = log_entry_begin (out);
+    log_entry_lock (out, &change);
+    log_entry_end (out, begin);
+    return buf_bytes (out);
+}
+
+//  Otherwise a backup would truncate committed entries when a replica that caught up late takes over.
+TEST_LOOP (entries_agree_although_a_lease_has_aged, 0, 2)
+{
+    lock_kind_t kind = _i ? LOCK_LEASED : LOCK_GRANTED;
+    buf_t one = BUF_INIT, other = BUF_INIT;
+    bytes_t original = s_lease_entry (&one, kind, 7, 1500);
+    ck_assert (log_entry_agrees (original, s_lease_entry (&other, kind, 7, 1400)));
+    ck_assert (!log_entry_agrees (original, s_lease_entry (&other, kind, 8, 1500)));
+    buf_clear (&one);
+    buf_clear (&other);
+}
