@@ -58,6 +58,9 @@ done
 "$sim" --first 1 --count $((count / 50 + 40)) --jobs "$jobs" --need --mishaps --backup --locks --ap || exit 1
 "$sim" --first 1 --count $few --jobs "$jobs" --collections || exit 1
 "$sim" --first 1 --count $((count / 50 + 40)) --jobs "$jobs" --need --collections --mishaps --backup || exit 1
+#  A replica that caught up late has an aged lease; a member rejoins while a deposed coordinator is cut off
+"$sim" --first 20121 --count 1 --copies 3 --rollbacks --commits --locks || exit 1
+"$sim" --first 20080 --count 1 --copies 2 --transact --disks || exit 1
 #  A late repetition of the first request of a backup
 "$sim" --first 10727 --count 1 --copies 2 --mishaps --backup || exit 1
 "$sim" --first 1 --count $((count / 20 + 20)) --jobs "$jobs" --mishaps --exec --commits || exit 1

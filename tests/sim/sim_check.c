@@ -13,7 +13,7 @@
 
 #define S_SEQ_MASK ((UINT64_C (1) << 40) - 1) // Above it: the epoch in which a partition began
 
-//  Of an entry without its TTLs: they grow shorter while it waits on a disk.
+//  Of an entry without its TTLs and leases: they grow shorter while it waits on a disk.
 static uint64_t
 s_hash (bytes_t entry)
 {
@@ -23,9 +23,11 @@ s_hash (bytes_t entry)
     log_entry_age (copy.data, UINT64_MAX);
     log_entry_t decoded;
     change_t change;
-    if (log_entry_open (buf_bytes (&copy), &decoded) && log_entry_next (&decoded, &change)
-        && change.kind == CHANGE_RESTORE)
-        log_entry_set_left (copy.data, &change, 0);
+    bool opened = log_entry_open (buf_bytes (&copy), &decoded);
+    while (opened && log_entry_next (&decoded, &change))
+        if (change.kind == CHANGE_RESTORE || change.kind == CHANGE_LOCK + LOCK_GRANTED
+            || change.kind == CHANGE_LOCK + LOCK_LEASED)
+            log_entry_set_left (copy.data, &change, 0);
     uint64_t hash = 0xcbf29ce484222325 ^ copy.size;
     for (size_t at = 0; at < copy.size; at++)
         hash = (hash ^ copy.data[at]) * 0x100000001b3;
@@ -490,7 +492,8 @@ check_takeover_times (const process_t *coordinator)
         const process_t *holder = member->status == MEMBER_SUSPECT ? process_of (sim, member->id) : NULL;
         uint64_t takeover = holder && holder->alive ? cluster_takeover_time (coordinator->cluster, member->id)
                                                     : UINT64_MAX;
-        if (takeover == UINT64_MAX)
+        //  Only a deposed coordinator can have missed a start that has a lease, and it cannot commit.
+        if (takeover == UINT64_MAX || member_starts (&holder->self) > member_starts (member))
             continue;
         uint64_t then_us = holder->offset
                            + (uint64_t) ((double) process_time (coordinator, takeover) * holder->rate);
