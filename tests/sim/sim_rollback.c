@@ -25,7 +25,12 @@ rollback_save_diverged (actor_t *actor)
 {
     sim_t *sim = actor->process->sim;
     for (uint32_t partition; (partition = diverged_next (actor->storage)) != DIVERGED_NONE;) {
-        if (!sim->check.accepted[partition] && !sim->check.cut[partition])
+        //  A fork is recorded before the primary commits again, which is when the other judges see the loss.
+        const check_t *check = &sim->check;
+        const part_fork_t *fork = &actor->view->parts[partition].fork;
+        bool is_losing = fork->epoch > check->base[partition] >> 40 && fork->alone
+                         && fork->last < check->base[partition] + check->last[partition];
+        if (!check->accepted[partition] && !check->cut[partition] && !is_losing)
             sim_fail (sim, "n%" PRIu32 " reports that p%" PRIu32 " has diverged, but nothing was lost",
                       actor->process->slot, partition);
         sim->totals.diverged++;

@@ -96,6 +96,17 @@ s_must_record_fork (const storage_t *self, const partition_t *part, const part_t
     return !fork->alone || part->sequence >> REPLICA_FRESH_SHIFT < fork->epoch;
 }
 
+//  The coordinator chooses among replicas that may lack their last writes. But if such a replica was already
+//  alone in the set when its member returned, nothing has been compared, and a former replica may have more.
+static bool
+s_needs_check (const storage_t *self, const partition_t *part, const part_t *row)
+{
+    if (replica_is (part, REPLICA_VERIFIED))
+        return row->reps_count > 1 || row->electable || s_must_record_fork (self, part, row);
+    return replica_is (part, REPLICA_UNVERIFIED) && row->reps_count == 1 && part->role == ROLE_NONE
+           && s_must_record_fork (self, part, row);
+}
+
 bool
 log_check_defers (storage_t *self, partition_t *part, const part_t *row)
 {
@@ -104,9 +115,8 @@ log_check_defers (storage_t *self, partition_t *part, const part_t *row)
     if (check->is_candidate)
         part->primary.others_count = 0;
     check->is_candidate = check->unchecked && row->primary == self->cluster.self && !has_won
-                          && !self->cluster.alone && replica_is (part, REPLICA_VERIFIED)
-                          && !LEFT_OUT (compare_first)
-                          && (row->reps_count > 1 || row->electable || s_must_record_fork (self, part, row));
+                          && !self->cluster.alone && !LEFT_OUT (compare_first)
+                          && s_needs_check (self, part, row);
     return check->is_candidate;
 }
 
