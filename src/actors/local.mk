@@ -11,6 +11,7 @@ libzgrid_inner_la_SOURCES += src/actors/journal/journal_actor.c src/actors/journ
     src/actors/journal/journal_files.c src/actors/journal/journal_files.h \
     src/actors/journal/journal_damage.c src/actors/journal/journal_damage.h \
     src/actors/journal/journal_load.c src/actors/journal/journal_load.h \
+    src/actors/journal/journal_newest.c src/actors/journal/journal_newest.h \
     src/actors/journal/journal_msg.h src/actors/journal/journal_sound.c src/actors/journal/journal_sound.h \
     src/actors/journal/journal_votes.c src/actors/journal/journal_votes.h \
     src/actors/journal/journal_writer.c src/actors/journal/journal_writer.h

@@ -6,6 +6,12 @@ SPDX-License-Identifier: MPL-2.0
 import disk_failures as attempts
 from cluster import main
 
-main("shortened and rolled-back disks", lambda: attempts.play(
-    attempts.an_older_copy_stays_rejected, attempts.one_log_loses_its_end, attempts.one_disk_is_rolled_back,
-    attempts.an_absent_replica_has_more), 400)
+
+def scenario():
+    attempts.play(attempts.the_last_replica_is_rolled_back, sets={"storage.sync": "second"})
+    attempts.a_standalone_node_loses_its_newest_file()
+    attempts.play(attempts.an_older_copy_stays_rejected, attempts.one_log_loses_its_end, attempts.one_disk_is_rolled_back,
+                  attempts.an_absent_replica_has_more)
+
+
+main("shortened and rolled-back disks", scenario, 400)

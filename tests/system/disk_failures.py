@@ -88,6 +88,19 @@ def discard_diverged(site):
             shutil.rmtree(path)
 
 
+def check_saved(site, lost):
+    """The lost keys must be reported, and be in the backups of the diverged replicas."""
+    await_finding(site, "member n3 had committed writes that the cluster has continued without")
+    check(health(site).returncode != 0, "the cluster counts as healthy")
+    with Disk() as spare:
+        spare.begin()
+        for backup in files(site, "n2", "diverged-*") + files(site, "n3", "diverged-*"):
+            tool("--server", spare.endpoints, "restore", backup, "--map", "default", "--merge")
+        for key in lost:
+            check(tool("--server", spare.endpoints, "get", key).split() == ["0", "1"], "%s was not saved" % key)
+    discard_diverged(site)
+
+
 def one_member_stops(site, writes):
     with writes.running():
         site.end("n1")
@@ -185,15 +198,24 @@ def an_absent_replica_has_more(site, writes):
     site.begin_all()
     site.wait_settled(3)
     restart(site, "n3")
-    await_finding(site, "member n3 had committed writes that the cluster has continued without")
-    check(health(site).returncode != 0, "the cluster counts as healthy")
-    with Disk() as spare:
-        spare.begin()
-        for backup in files(site, "n2", "diverged-*") + files(site, "n3", "diverged-*"):
-            tool("--server", spare.endpoints, "restore", backup, "--map", "default", "--merge")
-        for key in lost:
-            check(tool("--server", spare.endpoints, "get", key).split() == ["0", "1"], "%s was not saved" % key)
-    discard_diverged(site)
+    check_saved(site, lost)
+
+
+def the_last_replica_is_rolled_back(site, writes):
+    """The intact member has left the in-sync sets, so the rolled-back one has nothing to compare its logs with."""
+    take_snapshot(site, "n1")
+    with EveryWrite(site, kinds=[Plain], width=32, prefix="last") as late:
+        late.write(2)
+        check(site.nodes["n3"].leave() == 0, "the member has not stopped cleanly")
+        wait("n3 has left the in-sync sets", lambda: all("n3" not in row[3] for row in site.newest()["table"]), 60)
+        site.end("n1")
+        roll_back(site, "n1")
+        site.begin("n3").ready()
+        site.begin_all()
+        site.wait_settled(3)
+        check(late.verify(may_lose=True), "the rollback has lost nothing")
+        lost = {writer.keys[0] for writer in late.writers if 0 not in writer.numbers("acknowledged")}
+    check_saved(site, lost)
 
 
 def all_disks_are_rolled_back(site, writes):
@@ -214,6 +236,23 @@ def all_disks_are_rolled_back(site, writes):
     await_finding(site, "committed writes")
     site.wait_settled(3)
     discard_diverged(site)
+
+
+def a_standalone_node_loses_its_newest_file():
+    with Disk() as disk:
+        for key in ("older", "newer"):  # Each start begins another file.
+            disk.begin()
+            tool("--server", disk.endpoints, "put", key, "value")
+            disk.node.kill()
+        os.remove(sorted(glob.glob(os.path.join(disk.data, "log-*")))[-1])
+        for _ in range(2):
+            disk.node.start("--set", "node.peer=", "--path", disk.data)
+            check(not disk.node.ready(60, wanted=False), "the node serves without its newest writes")
+            check(disk.node.process.wait(timeout=60) != 0, "the node does not report a failure")
+        for flags in (["--accept-data-loss"], []):
+            disk.begin(*flags)
+            check(tool("--server", disk.endpoints, "get", "older").strip() == "value", "the older write is lost too")
+            disk.node.kill()
 
 
 def play(*attempts, **options):

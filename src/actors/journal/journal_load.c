@@ -9,6 +9,7 @@
 #include "base/mem.h"
 #include "cluster/feature.h"
 #include "journal_crew.h"
+#include "journal_newest.h"
 #include "journal_sound.h"
 #include "base/text.h"
 
@@ -353,6 +354,30 @@ s_check_damage (journal_load_t *self, const journal_reader_t *reader)
         journal_damage_log (&self->damage, last->position + self->last_size, last->position + last->size);
 }
 
+static bool
+s_has_other_replicas (const journal_load_t *self)
+{
+    return self->member && view_copies (self->view) > 1;
+}
+
+//  With other replicas, the comparison of logs finds a missing segment instead (replication 14).
+static bool
+s_check_newest (journal_load_t *self, const journal_load_config_t *config, buf_t *why)
+{
+    const journal_state_at_start_t *state = &self->state;
+    uint64_t newest = journal_newest_read (&self->folder);
+    char name[JOURNAL_NAME];
+    if (state->files_count == 0 || newest <= state->files[state->files_count - 1].position)
+        return true;
+    if (config->accept_loss || s_has_other_replicas (self))
+        return journal_newest_forget (&self->folder) || folder_fail (&self->folder, "write to", NULL, why);
+    journal_log_name (name, newest);
+    return text_fail (why,
+                      "%s/%s is missing: restore the data directory from a copy, or start once with "
+                      "--accept-data-loss to continue without its writes",
+                      self->folder.path, name);
+}
+
 //  Durability 14: a member fetches from others what is damaged. Where there are none, an operator decides.
 static bool
 s_judge_damage (journal_load_t *self, const journal_load_config_t *config, buf_t *why)
@@ -360,7 +385,7 @@ s_judge_damage (journal_load_t *self, const journal_load_config_t *config, buf_t
     const buf_t *found = &self->damage.found;
     if (found->failed)
         return text_fail (why, "out of memory");
-    if (found->size && !config->accept_loss && !(self->member && view_copies (self->view) > 1))
+    if (found->size && !config->accept_loss && !s_has_other_replicas (self))
         return text_fail (
             why,
             "%.*s: restore the data directory from a copy, or start once with --accept-data-loss "
@@ -413,7 +438,8 @@ journal_load_open (journal_load_t *self, const journal_load_config_t *config, bu
     if (self->member && !config->member)
         return text_fail (why, "%s belongs to a cluster member, but node.peer is not set", self->folder.path);
     journal_reader_t reader;
-    if (!s_read_table (self, &reader, why) || !s_measure_snapshots (self, why))
+    if (!s_check_newest (self, config, why) || !s_read_table (self, &reader, why)
+        || !s_measure_snapshots (self, why))
         return false;
     s_check_log (self);
     //  The view is on disk before anything is stored
@@ -422,6 +448,7 @@ journal_load_open (journal_load_t *self, const journal_load_config_t *config, bu
     self->finished = state->files_count && state->files[state->files_count - 1].size == self->last_size;
     state->end = reader.end;
     state->has_view = self->view != NULL;
+    state->records_newest = self->folder.self.head.version >= JOURNAL_NEWEST_VERSION;
     state->cluster = self->view ? self->view->cluster : 0;
     if (self->member && !journal_sound_read (&self->folder, config->partitions, self->left, &self->sound_to))
         return folder_fail (&self->folder, "read", "unsynced", why);
@@ -673,6 +700,7 @@ journal_load_vote (journal_load_t *self, const cluster_vote_t *vote, uint64_t cl
     if (!s_write_register (self, &next, cluster) || !s_write_register (self, &next, cluster))
         return false;
     self->state.has_view = true;
+    self->state.records_newest = self->folder.self.head.version >= JOURNAL_NEWEST_VERSION;
     return folder_note_listed (&self->folder, vote->listed);
 }
 
