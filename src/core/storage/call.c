@@ -15,6 +15,15 @@ call_answer (op_context_t *call, unsigned status, value_t value, uint64_t versio
     wire_reply (call->out, call->request->id, status, value, version, call->stale ? &meta : NULL);
 }
 
+void
+call_answer_tree (op_context_t *call, const buf_t *tree)
+{
+    if (tree->failed)
+        call_refuse_no_memory (call);
+    else
+        call_answer (call, ZGRID_OK, (value_t) { .kind = VALUE_TREE, .bytes = buf_bytes (tree) }, 0);
+}
+
 bool
 call_refuse (op_context_t *call, unsigned status, const char *text)
 {

@@ -161,10 +161,7 @@ s_list_positions (op_context_t *call, uint64_t id)
             wire_add_uint (&tree, part->id);
             wire_add_uint (&tree, id ? part->primary.barrier.position : part->sequence);
         }
-    if (tree.failed)
-        call_refuse_no_memory (call);
-    else
-        call_answer (call, ZGRID_OK, (value_t) { .kind = VALUE_TREE, .bytes = buf_bytes (&tree) }, 0);
+    call_answer_tree (call, &tree);
     buf_clear (&tree);
 }
 

@@ -67,6 +67,9 @@ typedef void (op_fn) (op_context_t *call);
 //  call.c: replies, arguments, and the key of a call
 void
 call_answer (op_context_t *call, unsigned status, value_t value, uint64_t version);
+//  Answers OK with a MessagePack value, or NOMEM if the buffer could not be filled.
+void
+call_answer_tree (op_context_t *call, const buf_t *tree);
 //  This and the other functions that refuse a call return false, for the caller to return.
 bool
 call_refuse (op_context_t *call, unsigned status, const char *text);

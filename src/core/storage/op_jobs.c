@@ -91,8 +91,5 @@ op_jobs (op_context_t *call)
     }
     call->request = queue;
     call->saw = call->partition->sequence;
-    if (tree->failed)
-        call_refuse_no_memory (call);
-    else
-        call_answer (call, ZGRID_OK, (value_t) { .kind = VALUE_TREE, .bytes = buf_bytes (tree) }, 0);
+    call_answer_tree (call, tree);
 }

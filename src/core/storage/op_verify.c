@@ -29,10 +29,7 @@ s_answer (op_context_t *call, const s_status_t *status)
         wire_add_text (&tree, "difference");
         buf_add (&tree, status->report.data, status->report.size);
     }
-    if (tree.failed)
-        call_refuse_no_memory (call);
-    else
-        call_answer (call, ZGRID_OK, (value_t) { .kind = VALUE_TREE, .bytes = buf_bytes (&tree) }, 0);
+    call_answer_tree (call, &tree);
     buf_clear (&tree);
 }
 
