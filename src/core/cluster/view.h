@@ -15,7 +15,7 @@
 typedef uint64_t node_id_t;
 
 //  The format level of a cluster determines the fields that its nodes send each other (doc/dev/formats.md).
-//  Releases 0.1, 0.2 and 0.3 use levels 1, 2 and 3, which are frozen.
+//  Releases 0.1 to 0.4 use levels 1 to 4, which are frozen.
 #define VIEW_LEVEL 5 // The newest that this release supports
 
 //  From this level on, a replica is removed only on evidence from a second member (ADR 44).
