@@ -225,7 +225,50 @@ class Lock(Writer):
         return [held]
 
 
+class Put(Writer):
+    """An AP map cannot append, so each write gets a new key in the same partition."""
+
+    def key(self, number):
+        return "{%s}%d" % (self.keys[0], number)
+
+    def write(self, number):
+        self.redis(["SET", self.key(number), number])
+
+    def is_stored(self, number):
+        return self.redis(["GET", self.key(number)]) == b"%d" % number
+
+    def read(self):
+        return [list(filter(self.is_stored, range(len(self.outcomes))))]
+
+
+class NativePut(Put):
+    def write(self, number):
+        self.grid.map("default")[self.key(number)] = str(number)
+
+
+class Expire(Put):
+    def write(self, number):
+        super().write(number)
+        if not self.redis(["EXPIRE", self.key(number), LEASE]):
+            raise NotExecuted("this replica does not have the key yet")
+
+    def is_stored(self, number):
+        return self.redis(["TTL", self.key(number)]) > 0
+
+
+class Delete(Put):
+    """Deletes the key that the previous write created, which the other replica therefore has too."""
+
+    def write(self, number):
+        super().write(number + 1)
+        self.redis(["DEL", self.key(number)])
+
+    def is_stored(self, number):
+        return self.outcomes[number] == ACKNOWLEDGED and not super().is_stored(number)
+
+
 KINDS = (Plain, Collection, Script, SpreadScript, Multi, Transaction, SpreadTransaction, Queue, Worker, Lock)
+AP_KINDS = (Put, NativePut, Expire, Delete)
 
 
 class EveryWrite:
@@ -286,13 +329,17 @@ class EveryWrite:
 
     def attempt(self):
         """All writers try one write at the same time. Returns a dictionary of the outcomes by writer."""
-        return dict(zip(self.writers, self._finish(self._start(Writer.attempt))))
+        return dict(zip(self.writers, self.each(Writer.attempt)))
+
+    def each(self, work):
+        """Calls work(writer) for all writers at the same time, and returns the results."""
+        return self._finish(self._start(work))
 
     def write(self, count=1, seconds=60):
         """Returns once every writer has had that many more writes acknowledged."""
         deadline = time.monotonic() + seconds * PATIENCE
         for _ in range(count):
-            self._finish(self._start(lambda writer: writer.write_until_acknowledged(deadline)))
+            self.each(lambda writer: writer.write_until_acknowledged(deadline))
 
     @contextlib.contextmanager
     def running(self, pause=PAUSE):
@@ -327,4 +374,4 @@ class EveryWrite:
         """Checks the stored data, and that every key can be written within that time. With `may_lose`, acknowledged writes
         may be missing as a whole, and their number is returned."""
         deadline = time.monotonic() + seconds * PATIENCE
-        return sum(self._finish(self._start(lambda writer: writer.verify(deadline, may_lose))))
+        return sum(self.each(lambda writer: writer.verify(deadline, may_lose)))
