@@ -290,6 +290,16 @@ node_attach_gateway (zgrid_node_t *self)
 }
 
 void
+node_list_script_threads (const zgrid_node_t *self, watchdog_t *watchdog)
+{
+    watched_thread_t thread = { .name = "scripts", .has_long_steps = true };
+    for (int at = 0; self->gateway_own && at < SCRIPT_ACTORS; at++) {
+        thread.actor = self->gateway_own->scripts[at];
+        watchdog_add (watchdog, &thread);
+    }
+}
+
+void
 node_stop_scripts (zgrid_node_t *self)
 {
     if (!self->gateway_own)

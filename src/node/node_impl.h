@@ -132,6 +132,11 @@ node_start_actor (zgrid_node_t *self, const char *subject, const actor_spec_t *s
 //  node_watchdog.c: adds the node's running threads to the watchdog.
 void
 node_list_threads (zgrid_node_t *self, watchdog_t *watchdog);
+//  Its parts in node_gateway.c and node_keys.c.
+void
+node_list_script_threads (const zgrid_node_t *self, watchdog_t *watchdog);
+void
+node_list_login_threads (const zgrid_node_t *self, watchdog_t *watchdog);
 
 //  The text of a setting.
 const char *

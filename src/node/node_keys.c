@@ -372,6 +372,16 @@ node_denials (const zgrid_node_t *self)
     return self->keys ? self->keys->denials : NULL;
 }
 
+void
+node_list_login_threads (const zgrid_node_t *self, watchdog_t *watchdog)
+{
+    if (!self->keys)
+        return;
+    watchdog_add (watchdog, &(watched_thread_t) { .name = "zap", .actor = self->keys->zap });
+    watchdog_add (watchdog, &(watched_thread_t) {
+                                .name = "password", .actor = self->keys->passwords, .has_long_steps = true });
+}
+
 const char *
 node_passwords (const zgrid_node_t *self)
 {

@@ -1,5 +1,4 @@
-//  node_watchdog: lists the threads that the beacon watches. Threads whose work may take any time, such as
-//  those for scripts and passwords, are left out.
+//  node_watchdog: lists the threads that the beacon watches.
 //  SPDX-License-Identifier: MPL-2.0
 #include "node_impl.h"
 
@@ -45,4 +44,6 @@ node_list_threads (zgrid_node_t *self, watchdog_t *watchdog)
     }
     watchdog_add (watchdog, &(watched_thread_t) { .name = "rebalancer", .actor = self->rebalancer });
     watchdog_add (watchdog, &(watched_thread_t) { .name = "pubsub", .actor = self->pubsub });
+    node_list_script_threads (self, watchdog);
+    node_list_login_threads (self, watchdog);
 }

@@ -121,8 +121,8 @@ def standalone():
             wait("check shows the commit", lambda: says("has been stuck", "s: journal", "s for its journal"), 60)
             check(tool("ready") == "no\n", "it claims to be ready")
         wait("it recovers", lambda: says("healthy"), 60)
-        with stuck(disk.node, "router-1"), stuck(disk.node, "storage-2"):
-            wait("check names both threads", lambda: says("router-1", "storage-2"), 60)
+        with stuck(disk.node, "router-1"), stuck(disk.node, "storage-2"), stuck(disk.node, "scripts"):
+            wait("check names all three threads", lambda: says("router-1", "storage-2", "scripts"), 60)
             check(all(says("router-1") for _ in range(6)), "the stuck router still gets new connections")
         wait("it recovers", lambda: says("healthy"), 60)
         with stuck(disk.node, "disk-files"):

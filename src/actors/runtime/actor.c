@@ -51,6 +51,7 @@ struct actor {
     _Atomic uint32_t unread; // One bit for each socket in which a borrower has seen a message
     _Atomic uint64_t borrow_wait_ns;
     _Atomic uint64_t progress; // Counts the rounds of its loop (base/stall_timer.h)
+    clockid_t cpu_clock;       // Of its thread
 
     //  Its holder may use the state. The actor holds it except while it waits.
     pthread_mutex_t turn;
@@ -360,6 +361,8 @@ s_actor (zsock_t *pipe, void *args)
     actor_t *actor = args;
     s_run_t self = { .spec = actor->spec, .actor = actor, .pipe = pipe };
     threads_set_name ("%s", actor->spec->name);
+    if (pthread_getcpuclockid (pthread_self (), &actor->cpu_clock) != 0)
+        actor->cpu_clock = CLOCK_MONOTONIC;
     zsock_signal (pipe, 0);
     //  Numbers are parsed and printed as in C, independent of the host's locale; affects only this thread
     locale_t before = uselocale (actor->neutral);
@@ -591,4 +594,10 @@ actor_probe (actor_t *self, uint64_t previous)
     if (previous % 2 == 0 && atomic_compare_exchange_strong (&self->progress, &previous, previous + 1))
         eventfd_write (self->bell, 1);
     return self->progress;
+}
+
+uint64_t
+actor_cpu_time (const actor_t *self)
+{
+    return clocks_ns (self->cpu_clock);
 }

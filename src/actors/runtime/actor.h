@@ -83,6 +83,9 @@ actor_wake (actor_t *self);
 //  actor is asked for a turn, which tells an idle actor from a stuck one. Thread-safe.
 uint64_t
 actor_probe (actor_t *self, uint64_t previous);
+//  Returns the nanoseconds for which the actor's thread has run. Thread-safe.
+uint64_t
+    actor_cpu_time (const actor_t *self);
 
 //  due: time of the boot clock for the actor's next turn; UINT64_MAX: unchanged.
 void

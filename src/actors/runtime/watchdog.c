@@ -11,12 +11,16 @@ watchdog_add (watchdog_t *self, const watched_thread_t *thread)
 }
 
 static uint64_t
-s_read_counter (const watched_thread_t *thread)
+s_read_counter (watched_thread_t *thread)
 {
     for (size_t at = 0; at < sizeof thread->disk / sizeof *thread->disk; at++)
         if (thread->disk[at] && *thread->disk[at] % 2 == 1)
             return 0;
-    return thread->actor ? actor_probe (thread->actor, thread->timer.counter) : *thread->tasks;
+    if (!thread->actor)
+        return *thread->tasks;
+    thread->probed = actor_probe (thread->actor, thread->probed);
+    return thread->has_long_steps ? stall_counter (actor_cpu_time (thread->actor), thread->probed % 2 == 1)
+                                  : thread->probed;
 }
 
 uint64_t

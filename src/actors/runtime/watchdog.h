@@ -8,7 +8,7 @@
 #include "base/stall_timer.h"
 
 #define WATCHDOG_INTERVAL_MS 1000
-#define WATCHDOG_THREADS_MAX (VIEW_ACTORS_MAX + NODE_ROUTERS_MAX + 8)
+#define WATCHDOG_THREADS_MAX (VIEW_ACTORS_MAX + NODE_ROUTERS_MAX + 12)
 
 typedef struct {
     char name[24];
@@ -18,6 +18,8 @@ typedef struct {
     const _Atomic uint64_t *disk[2];
     _Atomic uint32_t *flags; // The bit `flag` is set here while the thread is stuck; may be NULL
     uint32_t flag;
+    bool has_long_steps; // A step may take any time, so using the CPU also counts as progress
+    uint64_t probed;     // The last result of actor_probe
     stall_timer_t timer;
 } watched_thread_t;
 
