@@ -180,6 +180,7 @@ agreed_settings_of (const cluster_t *self, const member_t *member)
 typedef struct {
     agreed_settings_t lowest, highest;
     uint32_t members, requests; // Witnesses do not count
+    bool awaits_member;         // One that may only be restarting
 } s_tally_t;
 
 static void
@@ -219,6 +220,8 @@ s_tally (const cluster_t *self, s_tally_t *tally)
             s_count (tally, &settings->requested);
         else if ((member->status != MEMBER_SUSPECT || member->quarantined) && !LEFT_OUT (agreed_by_all))
             return false;
+        else if (coordinator_awaits (self, member))
+            tally->awaits_member = true;
     }
     return 2 * tally->requests > tally->members;
 }
@@ -233,7 +236,9 @@ s_next_values (const cluster_t *self)
     const agreed_settings_t *lowest = &tally.lowest, *highest = &tally.highest;
     //  Until a value is first agreed after an upgrade, every member uses its own, so all must be heard.
     bool is_complete = tally.requests == tally.members;
-    if (lowest->policy == highest->policy && (next.policy || is_complete))
+    //  Evictions cannot be undone, so a mere restart of the last member that objects must not start them.
+    bool is_premature = tally.awaits_member && next.policy == MAP_POLICY_NONE;
+    if (lowest->policy == highest->policy && (next.policy || is_complete) && !is_premature)
         next.policy = highest->policy;
     bool is_first = !next.lease;
     if (is_first && (!is_complete || !settings_timing_is_usable (highest)))

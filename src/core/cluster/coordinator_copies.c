@@ -344,8 +344,8 @@ s_drop_surplus (moving_t *moving, uint32_t partition)
 }
 
 //  Durability 23: a member brings its copies back sooner than others can make them anew.
-static bool
-s_is_coming (const cluster_t *self, const member_t *member)
+bool
+coordinator_awaits (const cluster_t *self, const member_t *member)
 {
     const peer_t *peer = member->status == MEMBER_SUSPECT ? peer_find (self, member->id) : NULL;
     //  The time is not set yet if it becomes SUSPECT with this draft
@@ -438,7 +438,7 @@ s_look (moving_t *moving)
     for (uint32_t index = 0; index < view->members_count; index++) {
         const member_t *member = &view->members[index];
         moving->missing |= !member->witness && member->status == MEMBER_SUSPECT;
-        moving->returning += s_is_coming (draft->cluster, member);
+        moving->returning += coordinator_awaits (draft->cluster, member);
     }
     return needs;
 }

@@ -142,6 +142,19 @@ TEST (a_withdrawn_request_does_not_count_and_a_dead_member_does_not_block)
     ck_assert_uint_eq (s_agreed ()->policy, MAP_POLICY_LRU);
 }
 
+TEST (a_restart_of_the_last_member_that_objects_does_not_turn_on_eviction)
+{
+    s_grid.config.return_wait = 20000;
+    grid_begin (&s_grid, 3);
+    s_request_policy (0, MAP_POLICY_LRU);
+    s_request_policy (1, MAP_POLICY_LRU);
+    grid_kill (&s_grid, 2);
+    grid_run (&s_grid, 10000);
+    ck_assert_uint_eq (s_agreed ()->policy, MAP_POLICY_NONE);
+    grid_run (&s_grid, 20000);
+    ck_assert_uint_eq (s_agreed ()->policy, MAP_POLICY_LRU);
+}
+
 static bool
 s_has_view (grid_t *grid)
 {
