@@ -202,6 +202,7 @@ libzgrid_core_la_SOURCES += src/core/replication/apply.c src/core/replication/ar
     src/core/cluster/start_number.h \
     src/core/replication/log_check.c src/core/replication/log_check.h \
     src/core/replication/diverged.c src/core/replication/diverged.h \
+    src/core/replication/former_replicas.c src/core/replication/former_replicas.h \
     src/core/replication/replica_room.c src/core/replication/replica_room.h src/core/replication/replica_state.c \
     src/core/replication/replica_state.def src/core/replication/replica_state.h src/core/replication/replica_view.c \
     src/core/replication/replication.c src/core/replication/replication.h src/core/replication/session_id.c \

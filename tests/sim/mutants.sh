@@ -25,7 +25,7 @@ for rule in $($sim --list); do
         removal_proven | second_opinion | resign_* | quarantine* | relay) side=--partial ;;
         vote_* | stall_*) side=--slow ;;
         stuck_reported) side=--lasting ;;
-        compare_*) side=--rollbacks ;;
+        compare_* | former_*) side=--rollbacks ;;
         archive_kept | restore_anew) side=--backup ;;
         *) side= ;;
     esac

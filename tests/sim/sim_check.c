@@ -224,6 +224,32 @@ s_begin_anew (check_t *check, uint32_t partition, uint64_t base)
     check->base[partition] = base;
 }
 
+//  Returns the last view in which the partition's epoch was lower, or 0.
+static uint64_t
+s_version_before (const check_t *check, uint32_t partition, uint64_t epoch)
+{
+    uint64_t version = check->newest;
+    while (version && (!check->views[version] || check->views[version]->parts[partition].epoch >= epoch))
+        version--;
+    return version;
+}
+
+//  A restarted replica serves nothing before its fork, so it is judged by the set that it returned to.
+static uint64_t
+s_version_of_return (const check_t *check, uint32_t partition, uint64_t version)
+{
+    while (version && check->views[version]->parts[partition].reps_count == 1) {
+        const part_t *part = &check->views[version]->parts[partition];
+        uint64_t earlier = s_version_before (check, partition, part->epoch);
+        if (!earlier || !part_has (&check->views[earlier]->parts[partition], part->primary)
+            || member_starts (view_member (check->views[earlier], part->primary))
+                   != member_starts (view_member (check->views[version], part->primary)))
+            break;
+        version = earlier;
+    }
+    return version;
+}
+
 //  All copies in sync have ended, and the partition goes on from what one disk has (durability 18, 19). What
 //  is lost may be lost.
 static void
@@ -231,10 +257,17 @@ s_check_recovery (const actor_t *actor, uint32_t partition, uint64_t epoch, uint
 {
     sim_t *sim = actor->process->sim;
     check_t *check = &sim->check;
-    uint64_t stored = actor->stored[partition], version = check->newest;
+    const part_fork_t *fork =
+        &check->views[s_version_before (check, partition, epoch + 1)]->parts[partition].fork;
+    bool forked = fork->alone && fork->epoch > check->base[partition] >> 40;
+    uint64_t version = s_version_before (check, partition, forked ? fork->epoch : epoch);
+    //  A former replica that has claimed the partition must have everything that the in-sync ones must have.
+    bool claimed = forked && version
+                   && !part_has (&check->views[version]->parts[partition], actor->process->id);
+    uint64_t stored = claimed ? fork->last : actor->stored[partition];
     uint64_t kept = stored > check->base[partition] ? stored & S_SEQ_MASK : 0;
-    while (version && (!check->views[version] || check->views[version]->parts[partition].epoch >= epoch))
-        version--;
+    if (forked)
+        version = s_version_of_return (check, partition, version);
     if (check->accepted[partition] && check->accepted[partition] < version) // It may have skipped views
         version = check->accepted[partition];
     const part_t *part = version ? &check->views[version]->parts[partition] : NULL;
@@ -246,7 +279,7 @@ s_check_recovery (const actor_t *actor, uint32_t partition, uint64_t epoch, uint
     if (holes && !check->accepted[partition])
         sim_fail (sim, "p%" PRIu32 " goes on from the damaged disk of n%" PRIu32, partition,
                   actor->process->slot);
-    if (sim->plan.mishaps && !in_sync && !check->accepted[partition])
+    if (sim->plan.mishaps && !in_sync && !claimed && !check->accepted[partition])
         sim_fail (sim, "p%" PRIu32 " goes on from n%" PRIu32 ", which was not in sync", partition,
                   actor->process->slot);
     uint64_t sure = holes || (check->accepted[partition] && !in_sync) ? 0 : kept;

@@ -7,6 +7,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "sim_rollback.h"
 #include "wire/slot.h"
 #include "wire/status.h"
 
@@ -23,6 +24,7 @@ typedef struct {
     int64_t load_error; // The same for the time by which its disk was loaded
     unsigned reloads;
     uint64_t last_write;
+    bool loads_slowly;
 } machine_t;
 
 static struct {
@@ -73,7 +75,7 @@ clocks_turn (process_t *process)
     if (state == CLUSTER_TIME_RELOAD) {
         machine->load_error = error;
         machine->reloads++;
-        process_kill (process, 10000);
+        process_kill (process, machine->loads_slowly ? 8 * SIM_SECOND : 10000);
     } else if (state == CLUSTER_TIME_KNOWN) {
         machine->reloads = 0;
         machine->last_write = s_true_time (sim);
@@ -189,6 +191,25 @@ s_late_voter (sim_t *sim)
     s_check_after (sim, 70);
 }
 
+//  One disk is rolled back, and an intact member takes so long to reload that it leaves the in-sync sets.
+static void
+s_slow_reload (sim_t *sim)
+{
+    for (uint32_t slow = 0; slow < S_MEMBERS && !sim->failed; slow++) {
+        disk_t *restored = sim->disks[(slow + 1) % S_MEMBERS];
+        disk_take_snapshot (restored);
+        quiet_run (sim, sim->now + 5 * SIM_SECOND);
+        s_fill (sim);
+        for (uint32_t slot = 0; slot < S_MEMBERS; slot++) {
+            process_kill (sim->at[slot], SIM_SECOND);
+            s_clocks.machines[slot].error = slot == slow ? 5000 : 0;
+            s_clocks.machines[slot].loads_slowly = slot == slow;
+        }
+        disk_roll_back (restored);
+        s_check_after (sim, 20);
+    }
+}
+
 //  Without the third voter, the other two must still serve, and by the right one of their clocks.
 static void
 s_missing_voter (sim_t *sim)
@@ -221,6 +242,7 @@ static const struct {
 } s_scenarios[] = { { "clock_reload", s_random_restarts, S_SCHEDULES },
                     { "clock_tie", s_late_voter, 1 },
                     { "clock_tie_ends", s_missing_voter, 1 },
+                    { "reload_awaited", s_slow_reload, 1 },
                     { "clock_holdover", s_lost_voter, 1 } };
 #define S_SCENARIOS (sizeof s_scenarios / sizeof s_scenarios[0])
 

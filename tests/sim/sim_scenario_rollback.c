@@ -221,6 +221,62 @@ s_absent_primary (sim_t *sim)
     s_continue_without (sim, true);
 }
 
+//  Stops the key's backup, so that its primary is alone in the in-sync set. Returns the backup's slot.
+static uint32_t
+s_leave_primary_alone (sim_t *sim)
+{
+    uint32_t backup = s_holder (sim, false);
+    disk_take_snapshot (sim->disks[s_holder (sim, true)]);
+    s_put (sim, "b", 2000);
+    process_kill (sim->at[backup], S_NEVER);
+    s_run_for (sim, 6000);
+    return backup;
+}
+
+//  The members stop in turn, and the last replica is rolled back. The intact one starts a little late.
+static void
+s_former_replica_starts_late (sim_t *sim)
+{
+    uint32_t former = s_leave_primary_alone (sim), last = s_holder (sim, true);
+    uint64_t version = check_newest (sim)->version;
+    s_stop_all (sim);
+    disk_roll_back (sim->disks[last]);
+    for (uint32_t slot = 0; slot < S_MEMBERS; slot++)
+        if (slot != former)
+            process_start (sim, slot);
+    for (unsigned tries = 0; tries < 1000 && check_newest (sim)->version == version; tries++)
+        s_run_for (sim, 10);
+    s_run_for (sim, sim->plan.timing.detection / 2);
+    s_expect (sim, 'b', false);
+}
+
+//  The former replica is up when the last one returns, either rolled back or with a newer write.
+static void
+s_return_to_former_replica (sim_t *sim, bool rolled_back)
+{
+    s_leave_primary_alone (sim);
+    uint32_t last = s_holder (sim, true);
+    if (!rolled_back)
+        s_put (sim, "c", 1000);
+    s_stop_all (sim);
+    if (rolled_back)
+        disk_roll_back (sim->disks[last]);
+    s_start_all_but (sim, last);
+    s_expect (sim, rolled_back ? 'b' : 'c', false);
+}
+
+static void
+s_former_replica_has_more (sim_t *sim)
+{
+    s_return_to_former_replica (sim, true);
+}
+
+static void
+s_former_replica_has_less (sim_t *sim)
+{
+    s_return_to_former_replica (sim, false);
+}
+
 //  The disks are restored from snapshots taken one after another, and the backup's is the last.
 static void
 s_staggered_snapshots (sim_t *sim)
@@ -255,14 +311,14 @@ s_rolled_back_quorum (sim_t *sim)
 static const struct {
     const char *name; // A rule's name if the scenario fails without that rule
     void (*run) (sim_t *sim);
-} s_scenarios[] = { { "compare_length", s_longest_log },
-                    { "compare_tenure", s_longer_stale_log },
-                    { "compare_tail", s_equally_long_stale_log },
-                    { "compare_contents", s_two_histories },
-                    { "fork_recorded", s_absent_backup },
-                    { "absent_primary", s_absent_primary },
-                    { "staggered_snapshots", s_staggered_snapshots },
-                    { "abandoned_view", s_rolled_back_quorum } };
+} s_scenarios[] = {
+    { "compare_length", s_longest_log },           { "compare_tenure", s_longer_stale_log },
+    { "compare_tail", s_equally_long_stale_log },  { "compare_contents", s_two_histories },
+    { "fork_recorded", s_absent_backup },          { "former_asked", s_former_replica_has_more },
+    { "former_ahead", s_former_replica_has_less }, { "former_awaited", s_former_replica_starts_late },
+    { "absent_primary", s_absent_primary },        { "staggered_snapshots", s_staggered_snapshots },
+    { "abandoned_view", s_rolled_back_quorum }
+};
 #define S_SCENARIOS (sizeof s_scenarios / sizeof s_scenarios[0])
 
 bool

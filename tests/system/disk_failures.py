@@ -82,6 +82,20 @@ def power_failure(site, writes, harm):
         start_together(site)
 
 
+def await_logged(site):
+    """Returns once every member has written its earlier log records to a file, which storage.sync=second delays."""
+    marker = os.urandom(8).hex()
+
+    def has_marker(name):
+        with open(files(site, name, "log-*")[-1], "rb") as file:
+            return marker.encode() in file.read()
+
+    def logged():
+        command(site, "put", os.urandom(8).hex(), marker)
+        return all(has_marker(name) for name in site.names)
+    wait("the logs are written", logged, 60)
+
+
 def discard_diverged(site):
     for name in site.names:
         for path in files(site, name, "diverged-*"):
@@ -202,7 +216,7 @@ def an_absent_replica_has_more(site, writes):
 
 
 def the_last_replica_is_rolled_back(site, writes):
-    """The intact member has left the in-sync sets, so the rolled-back one has nothing to compare its logs with."""
+    """The intact member has left the in-sync sets, but is running when the rolled-back one returns."""
     take_snapshot(site, "n1")
     with EveryWrite(site, kinds=[Plain], width=32, prefix="last") as late:
         late.write(2)
@@ -213,9 +227,22 @@ def the_last_replica_is_rolled_back(site, writes):
         site.begin("n3").ready()
         site.begin_all()
         site.wait_settled(3)
-        check(late.verify(may_lose=True), "the rollback has lost nothing")
-        lost = {writer.keys[0] for writer in late.writers if 0 not in writer.numbers("acknowledged")}
-    check_saved(site, lost)
+        late.verify()
+
+
+def a_cleanly_stopped_disk_is_restored(site, writes):
+    """With storage.sync=second, the restored disk looks complete, and the newer ones that have crashed do not."""
+    check(site.nodes["n1"].leave() == 0, "the member has not stopped cleanly")
+    take_snapshot(site, "n1")
+    site.begin_all()
+    site.wait_settled(3)
+    with EveryWrite(site, kinds=[Plain], width=32, prefix="clean") as late:
+        late.write(2)
+        await_logged(site)
+        site.end(*site.names)
+        roll_back(site, "n1")
+        start_together(site)
+        late.verify()
 
 
 def all_disks_are_rolled_back(site, writes):

@@ -109,6 +109,19 @@ s_check_load (cluster_t *self)
                                                                         : CLUSTER_TIME_UNKNOWN;
 }
 
+//  A member is silent while it reloads, but may have the only intact replicas (replication 14).
+static void
+s_announce_reload (cluster_t *self)
+{
+    const view_t *view = self->known->view;
+    if (view->level < FEATURE_HISTORY_CHECK || self->now < self->clock.announce_at)
+        return;
+    self->clock.announce_at = self->now + cluster_heartbeat (self);
+    for (size_t at = 0; at < view->voters_count; at++)
+        if (view->voters[at] != self->id)
+            cluster_send (self, view->voters[at], PEER_MESSAGE (RELOADING, .has_more = false));
+}
+
 void
 cluster_clock (cluster_t *self, uint64_t now, uint64_t wall)
 {
@@ -126,6 +139,8 @@ cluster_clock (cluster_t *self, uint64_t now, uint64_t wall)
         clock->agreed = high;
     if (clock->state == CLUSTER_TIME_UNKNOWN)
         clock->state = s_check_load (self);
+    if (clock->state != CLUSTER_TIME_KNOWN)
+        s_announce_reload (self);
 }
 
 cluster_time_state_t

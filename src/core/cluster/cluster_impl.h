@@ -96,6 +96,7 @@ typedef struct {
     uint64_t quorum_at;  // When a majority of the voters had first sent their clocks
     uint64_t differs_at; // When the cluster's time first contradicted the time of the load
     cluster_time_state_t state;
+    uint64_t announce_at; // When the next RELOADING may be sent
 } cluster_clock_t;
 
 //  What a restarted member has reported about its replicas (recovery.h).
@@ -114,6 +115,7 @@ typedef struct {
     uint64_t fresh_at;            // The latest reading of our clock that it has echoed
     uint64_t met_at;              // Its last MEET or answer to one, or 0
     uint64_t lives_at;            // Its last heartbeat as a process that the view lists, or 0
+    uint64_t reloading_at;        // When it last announced that it will reload its data, or 0
     uint64_t later, later_at;     // A later start of its data directory, and when we first heard of that
     uint64_t missed_since;        // Since when heartbeats with it have been failing, or 0
     uint64_t missed_elsewhere_at; // When another voter last reported the same, or 0

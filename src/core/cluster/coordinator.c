@@ -123,10 +123,12 @@ coordinator_new (cluster_t *self)
 //  ------------------------------------------------------------------------------------------------
 //  Requests of primaries
 
-//  A request counts in its epoch only. It comes from the primary, except for a standby's offer of its data.
+//  A request counts in its epoch only. It comes from the primary, unless a former replica offers its data.
 static bool
 s_is_current (const part_t *part, const coordinator_request_t *ask)
 {
+    if (ask->what == PEER_CLAIM)
+        return part->epoch == ask->epoch && !part_has (part, ask->from);
     if (ask->what == PEER_OFFER)
         return part->epoch == ask->epoch && part->electable && part->standby == ask->from && ask->node;
     return part->epoch == ask->epoch && part->primary == ask->from;
@@ -231,6 +233,9 @@ s_carry_out (draft_t *draft, const coordinator_request_t *ask)
             break;
         case PEER_FORK:
             recovery_record_fork (draft, ask->partition, ask->node);
+            break;
+        case PEER_CLAIM:
+            recovery_grant_claim (draft, ask->partition, ask->from, ask->node);
             break;
         case PEER_OFFER:
             coordinator_promote_standby (draft, ask->partition);

@@ -2,6 +2,7 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "base/mem.h"
 #include "cluster_impl.h"
+#include "recovery.h"
 
 void
 coordinator_join (cluster_t *self, const member_t *member, uint8_t level)
@@ -131,15 +132,6 @@ s_is_back (const draft_t *draft, const member_t *member, const peer_t *peer)
            || quarantine_exempts (draft->view, peer->id);
 }
 
-//  After a restart of all members, one sends heartbeats only once it is listed, and its port may have refused
-//  connections until just now. It gets time to appear, because it may have the only intact replicas.
-static bool
-s_may_be_starting (const cluster_t *self, const member_t *member, const peer_t *peer)
-{
-    return self->returns && member_starts (member) && !peer->liveness.lives_at
-           && self->now - self->coord.since <= self->config.timing.detection;
-}
-
 //  Of one other member.
 static void
 s_look_at (draft_t *draft, member_t *member)
@@ -162,7 +154,7 @@ s_look_at (draft_t *draft, member_t *member)
         }
         return;
     }
-    if (s_may_be_starting (self, member, peer)) {
+    if (recovery_may_be_starting (self, member, peer)) {
         coord->restless = true;
         return;
     }

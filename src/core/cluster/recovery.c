@@ -466,18 +466,81 @@ recovery_choose_replica (draft_t *draft, uint32_t partition)
         s_keep_only (draft, partition, tally.best);
 }
 
+//  After a restart of all members, one sends heartbeats only once it is listed, and its port may have refused
+//  connections until just now. It gets time to appear, because it may have the only intact replicas.
+bool
+recovery_may_be_starting (const cluster_t *self, const member_t *member, const peer_t *peer)
+{
+    return self->returns && member_starts (member) && !peer->liveness.lives_at
+           && self->now - self->coord.since <= self->config.timing.detection;
+}
+
+bool
+recovery_on_reloading (cluster_t *self, node_id_t from, const peer_message_t *message)
+{
+    (void) message;
+    peer_t *peer = peer_find (self, from);
+    if (peer)
+        peer->liveness.reloading_at = self->now;
+    return true;
+}
+
+//  Heartbeats that arrive well after the last announcement show that the member is back.
+static bool
+s_is_reloading (const cluster_t *self, const peer_t *peer)
+{
+    uint64_t since = peer->liveness.reloading_at;
+    return since && !LEFT_OUT (reload_awaited) && self->now - since <= self->config.return_wait
+           && peer->liveness.lives_at <= since + 4 * cluster_heartbeat (self);
+}
+
+//  True if a member outside the in-sync set is about to return, or has returned so recently that the
+//  partition's primary may not have asked it for its replica yet.
+static bool
+s_expects_member (const draft_t *draft, const part_t *part)
+{
+    const cluster_t *self = draft->cluster;
+    for (uint32_t index = 0; index < draft->view->members_count && !LEFT_OUT (former_awaited); index++) {
+        const member_t *member = &draft->view->members[index];
+        const peer_t *peer = peer_find (self, member->id);
+        if (!peer || member->id == self->id || member->witness || part_has (part, member->id))
+            continue;
+        if (recovery_may_be_starting (self, member, peer) || s_is_reloading (self, peer)
+            || (peer->coord.listed_at && self->now - peer->coord.listed_at < cluster_heartbeat (self)))
+            return true;
+    }
+    return false;
+}
+
+static void
+s_set_fork (part_t *part, uint64_t last)
+{
+    part->fork = (part_fork_t) { .last = last,
+                                 .epoch = (uint32_t) part->epoch,
+                                 .alone = part->reps_count == 1 };
+    part->electable = false;
+}
+
 void
 recovery_record_fork (draft_t *draft, uint32_t partition, uint64_t last)
 {
     part_t *part = &draft->view->parts[partition];
     //  A SUSPECT primary is about to lose its lease, and then its standby is needed.
     if (draft->view->level < FEATURE_HISTORY_CHECK || member_is (draft->view, part->primary, MEMBER_SUSPECT)
-        || !part_raise (draft, partition))
+        || s_expects_member (draft, part) || !part_raise (draft, partition))
         return;
-    part->fork = (part_fork_t) { .last = last,
-                                 .epoch = (uint32_t) part->epoch,
-                                 .alone = part->reps_count == 1 };
-    part->electable = false;
+    s_set_fork (part, last);
+}
+
+//  No lease has to expire, because the primary has served nothing in this epoch.
+void
+recovery_grant_claim (draft_t *draft, uint32_t partition, node_id_t id, uint64_t last)
+{
+    part_t *part = &draft->view->parts[partition];
+    const member_t *member = view_member (draft->view, id);
+    if (draft->view->level >= FEATURE_HISTORY_CHECK && member && member->status != MEMBER_SUSPECT
+        && !s_expects_member (draft, part) && s_keep_only (draft, partition, id))
+        s_set_fork (part, last);
 }
 
 bool

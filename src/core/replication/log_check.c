@@ -3,6 +3,7 @@
 #include "log_check.h"
 
 #include "wire/status.h"
+#include "former_replicas.h"
 #include "range_sums.h"
 
 static bool
@@ -96,14 +97,14 @@ s_must_record_fork (const storage_t *self, const partition_t *part, const part_t
     return !fork->alone || part->sequence >> REPLICA_FRESH_SHIFT < fork->epoch;
 }
 
-//  The coordinator chooses among replicas that may lack their last writes. But if such a replica was already
-//  alone in the set when its member returned, nothing has been compared, and a former replica may have more.
+//  The coordinator chooses among replicas that may lack their last writes. It does not see their logs, so
+//  a former replica may have more than the one that is left.
 static bool
 s_needs_check (const storage_t *self, const partition_t *part, const part_t *row)
 {
     if (replica_is (part, REPLICA_VERIFIED))
         return row->reps_count > 1 || row->electable || s_must_record_fork (self, part, row);
-    return replica_is (part, REPLICA_UNVERIFIED) && row->reps_count == 1 && part->role == ROLE_NONE
+    return replica_is (part, REPLICA_UNVERIFIED) && row->reps_count == 1
            && s_must_record_fork (self, part, row);
 }
 
@@ -136,6 +137,8 @@ void
 log_check_on_answer (storage_t *self, partition_t *part, node_id_t from, const peer_message_t *message)
 {
     copy_t *copy = primary_find_copy (&part->primary, from);
+    if (!copy && message->row.epoch == part->epoch && message->type == PEER_COMPARE_ACK)
+        former_replicas_on_answer (self, part, from, &message->compare.end);
     if (!copy || message->row.epoch != part->epoch)
         return;
     copy->last_heard_at = self->cluster.now;
@@ -189,6 +192,16 @@ s_yield (storage_t *self, partition_t *part, const log_end_msg_t *own, const cop
         replica_request (self, part, PEER_HANDOVER, winner->id, now);
 }
 
+static void
+s_request_fork (storage_t *self, partition_t *part, const log_end_msg_t *own, uint64_t now)
+{
+    if (former_replicas_ask (self, part, own, now)) {
+        part->check.fork_epoch = part->epoch;
+        replica_request (self, part, PEER_FORK, part->sequence, now);
+    } else if (part->check.search.best && replica_is (part, REPLICA_VERIFIED))
+        s_report_behind (self, part);
+}
+
 //  Returns true if the candidate may become the primary.
 static bool
 s_decide (storage_t *self, partition_t *part, uint64_t now)
@@ -198,10 +211,9 @@ s_decide (storage_t *self, partition_t *part, uint64_t now)
     const copy_t *winner = s_find_winner (part, &own);
     if (winner)
         s_yield (self, part, &own, winner, now);
-    else if (s_must_record_fork (self, part, row)) {
-        part->check.fork_epoch = part->epoch;
-        replica_request (self, part, PEER_FORK, part->sequence, now);
-    } else if (row->electable) // Taking the role alone commits entries that the standby may lack
+    else if (s_must_record_fork (self, part, row) || part->check.yield_epoch == part->epoch)
+        s_request_fork (self, part, &own, now);
+    else if (row->electable) // Taking the role alone commits entries that the standby may lack
         replica_request (self, part, PEER_COMMIT_ALONE, row->standby, now);
     else
         return true;

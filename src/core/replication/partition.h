@@ -127,6 +127,15 @@ typedef struct {
     bool diverged;                     // Leftover: it must be saved before it is dropped (diverged.h)
 } replica_recovery_t;
 
+//  A candidate's search for a better replica outside the in-sync set (former_replicas.h).
+typedef struct {
+    uint64_t epoch, members; // The epoch and a hash of the member list, for which the answers are valid
+    uint64_t since, resend_at;
+    node_id_t best; // 0 if no replica is known to be ahead
+    log_end_msg_t best_end;
+    uint8_t answered[(VIEW_MEMBERS_MAX + 7) / 8]; // One bit for each member of the view
+} former_search_t;
+
 //  The comparison of logs after a restart (log_check.h). All fields are 0 once it is over.
 typedef struct {
     bool unchecked;      // It has not been compared since it was loaded
@@ -137,6 +146,8 @@ typedef struct {
     node_id_t rival;     // The replica that it was last compared with
     uint64_t checksum;   // Of the loaded entries; 0 if unknown
     uint64_t fork_epoch; // The epoch in which it last asked the coordinator to record a fork
+    uint64_t yield_epoch; // The epoch in which it last asked a former replica to take over
+    former_search_t search;
 } replica_check_t;
 
 typedef struct partition {

@@ -6,6 +6,7 @@
 #include "storage/map.h"
 #include "storage/queue_tracker.h"
 #include "diverged.h"
+#include "former_replicas.h"
 #include "log_check.h"
 #include "session_id.h"
 
@@ -171,6 +172,8 @@ s_start_of (const storage_t *self, const partition_t *part, const part_t *row)
     if (only && part->recovery.offered && part->recovery.offered == part->epoch
         && (replica_state_is_leftover (part->state) || s_has_data (part)))
         return part->standby ? S_RESUMES : S_RECOVERS;
+    if (only && former_replicas_has_claimed (self, part, row))
+        return S_RECOVERS;
     bool jumps = s_is_from_disk (part) && (!self->config.returns || (only && !LEFT_OUT (only_jumps)));
     return jumps || !replica_is (part, REPLICA_VERIFIED) ? S_JUMPS : S_CONTINUES;
 }

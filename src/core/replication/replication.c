@@ -3,6 +3,7 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "eventual/ap.h"
 #include "storage/storage_limits.h"
+#include "former_replicas.h"
 #include "log_check.h"
 #include "replica_room.h"
 #include "verifier.h"
@@ -129,7 +130,7 @@ s_receive (storage_t *self, bytes_t body, bytes_t *relayed, uint64_t now)
     peer_type_t type;
     while ((type = peer_next (&reader, &count)) != PEER_NONE) {
         bool replicates = (type >= PEER_NEW_EPOCH && type <= PEER_DECLINE) || type == PEER_EVICT
-                          || type == PEER_COMPARE || type == PEER_COMPARE_ACK;
+                          || type == PEER_COMPARE || type == PEER_COMPARE_ACK || type == PEER_TAKE_OVER;
         if (!replicates && ap_handles (type) && cluster->ap) {
             if (ap_peer (cluster->ap, head.from, type, &reader, count, now))
                 continue;
@@ -152,6 +153,9 @@ s_receive (storage_t *self, bytes_t body, bytes_t *relayed, uint64_t now)
             s_from_copy (self, part, head.from, &message, now);
         else if (answer && part->check.is_candidate)
             log_check_on_answer (self, part, head.from, &message);
+        else if (type == PEER_TAKE_OVER
+                 || (type == PEER_COMPARE && (part->role == ROLE_NONE || part->role == ROLE_LEARNER)))
+            former_replicas_on_request (self, part, head.from, &message);
         else if (!answer && (part->role == ROLE_BACKUP || part->role == ROLE_LEARNER)
                  && (head.from == part->primary_id || LEFT_OUT (repl_epoch)))
             s_from_primary (self, part, &message, now);

@@ -161,17 +161,56 @@ TEST (an_ordinary_failover_needs_no_comparison)
     ck_assert_uint_eq (storage_partition_state (s_copies.storage[1], 0).role, ROLE_PRIMARY);
 }
 
-TEST (a_replica_beyond_the_fork_is_rebuilt_only_once_it_is_saved)
+TEST_LOOP (a_former_replica_with_more_commits_takes_over, 0, 2)
 {
     s_open (VIEW_LEVEL);
     copies_run (&s_copies, 1000);
     part_t *row = copies_part (&s_copies);
     row->reps_count = 1;
     s_restart (0);
+    ck_assert_uint_gt (s_copies.asked[PEER_CLAIM], 0);
+    ck_assert_uint_eq (s_copies.asked[PEER_FORK], 0);
+    uint64_t last = s_copies.asked_node;
+    if (_i) { // It restarts while its claim is in flight
+        s_copies.cut[0][1] = true;
+        s_restart (0);
+    }
+    row->fork = (part_fork_t) { last, (uint32_t) row->epoch + 1, true };
+    row->primary = row->reps[0] = 2;
+    s_next_epoch ();
+    storage_synced (s_copies.storage[1], s_copies.batch[1], s_copies.now);
+    ck_assert_uint_eq (s_get (1, 3), ZGRID_OK);
+    ck_assert_uint_eq (diverged_next (s_copies.storage[0]), DIVERGED_NONE);
+}
+
+TEST (an_intact_primary_is_not_replaced_by_a_former_replica)
+{
+    s_open (VIEW_LEVEL);
+    copies_run (&s_copies, 1000);
+    copies_part (&s_copies)->reps_count = 1;
+    s_restart (-1);
+    ck_assert_uint_eq (s_copies.asked[PEER_CLAIM], 0);
+    ck_assert_uint_gt (s_copies.asked[PEER_FORK], 0);
+}
+
+TEST (a_replica_beyond_the_fork_is_rebuilt_only_once_it_is_saved)
+{
+    s_open (VIEW_LEVEL);
+    copies_run (&s_copies, 1000);
+    part_t *row = copies_part (&s_copies);
+    row->reps_count = 1;
+    s_copies.cut[1][0] = true;
+    s_restart (0);
+    ck_assert_uint_eq (s_copies.asked[PEER_FORK], 0);
+    copies_run (&s_copies, 10000); // The wait for the former replica's answer is limited
+    s_copies.cut[1][0] = false;
+    s_copies.view->members[1].status = MEMBER_SUSPECT;
+    copies_publish (&s_copies, -1);
     ck_assert_uint_eq (s_get (0, 3), ZGRID_TRYAGAIN);
     ck_assert_uint_gt (s_copies.asked[PEER_FORK], 0);
     row->fork = (part_fork_t) { s_copies.asked_node, (uint32_t) row->epoch + 1, true };
     row->learner = 2;
+    s_copies.view->members[1].status = MEMBER_UP;
     s_next_epoch ();
     ck_assert_uint_eq (s_get (0, 4), ZGRID_NOTFOUND);
     ck_assert_uint_eq (diverged_next (s_copies.storage[1]), 0);
