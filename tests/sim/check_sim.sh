@@ -61,6 +61,9 @@ done
 #  A replica that caught up late has an aged lease; a member rejoins while a deposed coordinator is cut off
 "$sim" --first 20121 --count 1 --copies 3 --rollbacks --commits --locks || exit 1
 "$sim" --first 20080 --count 1 --copies 2 --transact --disks || exit 1
+#  A member without a disk claims a partition, which must not be reported as wiped
+"$sim" --first 20033 --count 1 --copies 3 --outage || exit 1
+"$sim" --first 20033 --count 1 --copies 3 --outage --trace 2>&1 | grep 'partition wiped' && exit 1
 #  A late repetition of the first request of a backup
 "$sim" --first 10727 --count 1 --copies 2 --mishaps --backup || exit 1
 "$sim" --first 1 --count $((count / 20 + 20)) --jobs "$jobs" --mishaps --exec --commits || exit 1

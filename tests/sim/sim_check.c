@@ -273,7 +273,8 @@ s_check_recovery (const actor_t *actor, uint32_t partition, uint64_t epoch, uint
     const part_t *part = version ? &check->views[version]->parts[partition] : NULL;
     TRACE (sim, "p%" PRIu32 " goes on from n%" PRIu32 ", with %" PRIu64 " of %" PRIu64 " entries", partition,
            actor->process->slot, kept, check->last[partition]);
-    uint64_t sound_to = disk_state (actor->process->disk).sound_to[partition];
+    const disk_t *disk = actor->process->disk;
+    uint64_t sound_to = disk ? disk_state (disk).sound_to[partition] : SOUND_WHOLE;
     bool holes = sound_to == SOUND_DAMAGED || sound_to == SOUND_ACCEPTED;
     bool in_sync = part && part_has (part, actor->process->id);
     if (holes && !check->accepted[partition])
@@ -308,7 +309,12 @@ s_check_base (const actor_t *actor, uint32_t partition, uint64_t epoch, uint64_t
         sim->check.kept[partition] = restored;
         s_begin_anew (&sim->check, partition, restored);
     }
-    if (base > sim->check.base[partition] && actor->process->disk)
+    if (base <= sim->check.base[partition])
+        return;
+    //  A member without a disk can only continue from a claim, which records a fork.
+    const view_t *view = sim->check.views[s_version_before (&sim->check, partition, epoch + 1)];
+    if (actor->process->disk
+        || (view && view->parts[partition].fork.epoch > sim->check.base[partition] >> 40))
         s_check_recovery (actor, partition, epoch, base);
 }
 
