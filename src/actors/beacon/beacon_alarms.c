@@ -246,6 +246,8 @@ s_wording (finding_kind_t kind)
     if (kind == FINDING_LOCKED_KEYS)
         return (s_wording_t) { "a transaction keeps keys locked", "no transaction keeps keys locked any more",
                                "intent" };
+    if (kind == FINDING_NEAR_LIMIT)
+        return (s_wording_t) { "a limit is almost reached", "no limit is close any more", "of" };
     if (kind == FINDING_BEHIND)
         return (s_wording_t) { "the data directory lacks committed writes, which other replicas will supply",
                                "no further replica has turned out to lack writes", "detail" };

@@ -56,6 +56,11 @@ typedef enum {
     FEATURE_CLUSTER_TIME = 5,     // Deadlines on disk follow the voters' clocks
     FEATURE_CLUSTER_SETTINGS = 5, // Settings that safety rests on have one value in force
     FEATURE_STALL_REPORTS = 5,    // Members report work that stands still
+    FEATURE_SESSION_END = 5,      // Clients end their sessions, whose number only memory limits
+    FEATURE_MANY_FENCES = 5,      // Only memory limits the number of locks and fences
+    FEATURE_HISTORY_END = 5,      // A map's history ends when no cursor can resume
+    FEATURE_STRING_EDITS = 5,     // A watched map logs only the edit of a string
+    FEATURE_WIDE_NUMBERS = 5,     // Versions and tokens no longer grow with every epoch
 } feature_t;
 
 #endif

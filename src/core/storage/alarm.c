@@ -22,6 +22,13 @@ alarms_raise (alarms_t *self, finding_kind_t kind, uint64_t number, uint64_t lim
 }
 
 void
+alarms_check_limit (alarms_t *self, uint64_t used, uint64_t limit, const char *what, uint64_t now)
+{
+    if (limit && used >= limit - limit / 5)
+        alarms_raise (self, FINDING_NEAR_LIMIT, used, limit, bytes_str (what), now);
+}
+
+void
 alarms_stand (alarms_t *self, finding_kind_t kind, bool stands)
 {
     alarm_t *alarm = &self->list[kind - ALARM_FIRST];
