@@ -149,7 +149,7 @@ check_LTLIBRARIES += tests/system/wrong_clock.la
 tests_system_wrong_clock_la_SOURCES = tests/system/wrong_clock.c
 tests_system_wrong_clock_la_LDFLAGS = $(tests_system_power_la_LDFLAGS)
 endif
-EXTRA_DIST += tests/system/operated.py tests/system/wrong_clock.py
+EXTRA_DIST += tests/system/operated.py tests/system/wrong_clock.py tests/system/churn.py tests/system/footprint.py
 STORAGE_TESTS = tests/system/check_storage.py tests/system/check_storage_ap.py tests/system/check_storage_kill.py \
     tests/system/check_unavailable.py tests/system/check_slow_member.py tests/system/check_stuck_threads.py \
     tests/system/check_storage_power.py tests/system/check_storage_recover.py tests/system/check_transact.py \
