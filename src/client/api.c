@@ -561,11 +561,11 @@ s_run (zgrid_client_t *self, op_t op, const char *map, zgrid_bytes_t key, uint64
 static void
 s_await_session (zgrid_client_t *self)
 {
+    uint64_t until = session_begin_call (self) + S_SESSION_MS;
     if (!client_claim (self) || self->inside || self->guard_apart || self->asked_apart
         || !(self->guard || self->awaits_session))
         return;
     self->asked_apart = true;
-    uint64_t until = wait_clock () + S_SESSION_MS;
     while (!self->guard_apart && !wait_is_over (self, until)) {
         if (!learn_busy (self))
             learn_soon (self);

@@ -147,7 +147,7 @@ batch_finish (batch_t *self, zgrid_client_t *client, uint64_t until)
 int
 batch_run (batch_t *self, zgrid_client_t *client, uint32_t timeout_ms)
 {
-    uint64_t until = wait_clock () + timeout_ms;
+    uint64_t until = session_begin_call (client) + timeout_ms;
     batch_start (self, client, 0);
     int status = batch_finish (self, client, until);
     future_call (client);

@@ -16,7 +16,7 @@ typedef struct {
     client_request_t items[CLIENT_SCOUTS]; // HELLO to the candidates of this round
     uint8_t data[48];
     uint64_t until;     // End of the round; 0: none is running
-    uint32_t begun;     // Modulo 2^32
+    uint64_t begun;
     bool silent;        // The present router does not answer; otherwise it refuses requests
     bool wanted, wanted_silent; // scout_begin was called; for which reason
     connection_t *stranger;     // Of another cluster that has taken the place of this one: to be adopted
@@ -26,7 +26,7 @@ typedef struct {
     uint64_t best_epoch;
     size_t told_turn, own_turn; // Next candidate in the learned list, and in the caller's
     size_t asked;               // In this cycle
-    uint32_t cycle_begun;       // Modulo 2^32
+    uint64_t cycle_begun;
     bool alone;                 // There is no other candidate
     bool ours;                  // A member of the cluster has answered in this cycle
     uint8_t barren;             // Consecutive cycles without such an answer

@@ -62,6 +62,7 @@
 #define CLIENT_LEARN_MS 100u         // Shortest interval between two ROUTES
 #define CLIENT_CONFIRM_MS 10000u     // While the router is used, its cluster is checked at this interval
 #define CLIENT_WATCH_MS 1500u        // The same while a request waits, which gets no other messages
+#define CLIENT_IDLE_MS 600000u       // A session may expire after this long without use
 #define CLIENT_KEY_WAIT_MS 2000u     // The longest time that a server holds a WAIT
 #define CLIENT_FORSAKEN_MAX 1024u    // Abandoned locks that are still asked about,
 #define CLIENT_FORSAKEN_MS 60000u    // and for how long
@@ -103,8 +104,8 @@ struct client_request {
     uint32_t charge;     // What it costs in the window
     uint32_t queued_as;  // While QUEUED: its position in the queue, modulo 2^32
     uint32_t index;      // In its batch
-    uint32_t sent_at;    // While SENT: milliseconds, modulo 2^32
-    uint32_t wait_until; // LOCK: time until which it is retried if the queue is full; modulo 2^32
+    uint64_t sent_at;    // While SENT: when it was sent
+    uint64_t wait_until; // LOCK: time until which it is retried if the queue is full
     uint16_t slot;       // SLOT_NONE: chosen by the router
     uint16_t guard;      // Number of the session under which it was sent; 0: none
     uint8_t op, kind;
@@ -112,9 +113,9 @@ struct client_request {
     uint8_t moves, tries; // Number of MOVED replies; of BUSY, TRYAGAIN and similar ones
     uint8_t sends;        // Since the last refusal
     uint8_t refused;      // The status of the last refusal
-    uint32_t stamp;       // Stamp of the near cache, if the reply is to be stored there; else 0
-    uint32_t asked_at;    // Then: time of the request in milliseconds of the boot clock, modulo 2^32
-    uint32_t sent_on;     // While SENT: the stream_number of its connection when it was sent
+    uint64_t stamp;       // Stamp of the near cache, if the reply is to be stored there; else 0
+    uint64_t asked_at;    // Then: time of the request in milliseconds of the boot clock
+    uint64_t sent_on;     // While SENT: the stream_number of its connection when it was sent
     bool writes;
     bool guarded;     // Under a session: repeating it is safe
     bool routed;      // It goes to the router; the slot only keeps its order among others
@@ -176,15 +177,15 @@ struct connection {
     zmq_msg_t instant; // The reply to a batch that this thread executed itself (local_run)
     bool has_instant;
     connection_state_t state; // Changed by connection_set_state
-    uint32_t watched;         // Its descriptor's number (stream_number) in the client's epoll set; 0: none
+    uint64_t watched;         // Its descriptor's number (stream_number) in the client's epoll set; 0: none
     short watched_events;
     cluster_id_t cluster; // From its last HELLO
     uint32_t position;    // The queued_as of the request that was queued last
     uint32_t number;      // Unique in this client
     uint64_t invalidated; // Number of the last push INVALIDATE
-    uint32_t received_on; // The stream_number of the last attempt to receive
-    uint32_t tracked_on;  // The stream_number on which the near cache got its copies
-    uint32_t heard_at;    // Time of the last message, modulo 2^32
+    uint64_t received_on; // The stream_number of the last attempt to receive
+    uint64_t tracked_on;  // The stream_number on which the near cache got its copies
+    uint64_t heard_at;    // Time of the last message, or 0 if there was none
     uint64_t doubt_until; // Avoided until then; 0: not avoided
     int receive_ms;       // Present value of ZMQ_RCVTIMEO
 };
@@ -367,7 +368,7 @@ struct zgrid_client {
     uint16_t guard;                         // Number of the present session; 0: none
     uint16_t guard_apart;                   // The same of the session for LOCK
     uint16_t guard_last;                    // The last number used
-    bool awaits_session;  // After a fork: writes wait in their lanes until HELLO is answered
+    bool awaits_session;  // After a fork or a long pause, writes wait in their lanes for a HELLO reply
     bool asked_apart;     // A LOCK has waited for that session
     size_t abandoned;     // Abandoned locks that may still be granted
     char **inner_ends;    // Client of an embedded node: pairs of public and inproc endpoint, then NULL

@@ -110,6 +110,21 @@ session_find (const zgrid_client_t *client, uint16_t number)
 void
     session_expired (zgrid_client_t *client, uint16_t number);
 
+//  Returns the current time. After a long pause, it also makes writes wait for a new session: the old one
+//  may have expired, and a write that was first sent on a dead connection could then only end with MAYBE.
+static inline uint64_t
+session_begin_call (zgrid_client_t *client)
+{
+    uint64_t now = wait_clock ();
+    if (now > client->learned_at + CLIENT_IDLE_MS && client->guard && !client->inner) {
+        client->awaits_session = true;
+        client->guard_apart = 0;
+        client->asked_apart = false;
+        learn_soon (client);
+    }
+    return now;
+}
+
 //  Writes the WITH record for a body.
 void
     session_write (const client_session_t *self, pending_t *pending, uint8_t *at);

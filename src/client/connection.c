@@ -93,6 +93,19 @@ s_nearer (const zgrid_client_t *client, const char *endpoint)
     return endpoint;
 }
 
+//  The counter can wrap, so this skips 0 and the numbers of open connections.
+static uint32_t
+s_next_number (zgrid_client_t *client)
+{
+    bool taken = true;
+    while (taken) {
+        taken = ++client->numbers == 0;
+        for (size_t at = 0; at < client->connection_count; at++)
+            taken = taken || client->connections[at]->number == client->numbers;
+    }
+    return client->numbers;
+}
+
 connection_t *
 connection_to (zgrid_client_t *client, const char *endpoint)
 {
@@ -113,8 +126,8 @@ connection_to (zgrid_client_t *client, const char *endpoint)
         connection_destroy (&connection);
         return NULL;
     }
-    connection->number = ++client->numbers;
     client->connections = connections;
+    connection->number = s_next_number (client);
     connections[client->connection_count++] = connection;
     connection_watch (client, connection);
     return connection;
@@ -192,7 +205,7 @@ s_plan (const connection_t *self, zgrid_client_t *client)
 static bool
 s_blocks_too_long (const connection_t *self, const client_request_t *blocker)
 {
-    return (uint32_t) wait_clock () - blocker->sent_at >= CLIENT_BLOCKED_MS + self->queued / S_QUEUED_PER_MS;
+    return wait_clock () - blocker->sent_at >= CLIENT_BLOCKED_MS + self->queued / S_QUEUED_PER_MS;
 }
 
 static client_request_t *
@@ -254,7 +267,7 @@ s_pack (connection_t *self, zgrid_client_t *client, const s_plan_t *plan, const 
         bool small, uint8_t *at)
 {
     uint64_t now = wait_clock ();
-    uint32_t stream = self->stream ? stream_number (self->stream) : 0;
+    uint64_t stream = self->stream ? stream_number (self->stream) : 0;
     memcpy (at, WIRE_SIGNATURE, WIRE_SIGNATURE_SIZE);
     at += WIRE_SIGNATURE_SIZE;
     if (guard) {
@@ -276,7 +289,7 @@ s_pack (connection_t *self, zgrid_client_t *client, const s_plan_t *plan, const 
         at = runs_send (client, item, at, request_copy (at, item, small));
         STAILQ_REMOVE_HEAD (&self->queue, place);
         item_set_state (item, ITEM_SENT);
-        item->sent_at = (uint32_t) now;
+        item->sent_at = now;
         item->sent_on = stream;
         item->sends += item->sends < UINT8_MAX;
         self->queued_bytes -= item->size;
@@ -471,7 +484,7 @@ connection_watch (zgrid_client_t *self, connection_t *connection)
     size_t size = sizeof item.fd;
     if (item.socket)
         zmq_getsockopt (item.socket, ZMQ_FD, &item.fd, &size);
-    uint32_t number = connection->stream ? stream_number (connection->stream) : 1;
+    uint64_t number = connection->stream ? stream_number (connection->stream) : 1;
     if (item.fd < 0 || (number == connection->watched && item.events == connection->watched_events))
         return;
     struct epoll_event event = { .events = item.events & ZMQ_POLLOUT && !item.socket ? EPOLLIN | EPOLLOUT

@@ -551,7 +551,7 @@ s_stranger (const zgrid_client_t *client)
     for (size_t place = 0; s_name (client->endpoints, place, name); place++)
         for (size_t at = 0; at < client->connection_count; at++) {
             connection_t *connection = client->connections[at];
-            bool now = at == 0 || (int32_t) (connection->heard_at - client->scouting.cycle_begun) >= 0;
+            bool now = at == 0 || connection->heard_at >= client->scouting.cycle_begun;
             if (now && connection->state == CONNECTION_FOREIGN && strcmp (connection->endpoint, name) == 0
                 && (at == 0 || !found))
                 found = connection;
@@ -568,7 +568,7 @@ s_round (zgrid_client_t *client, uint64_t now)
     const char *told = client->indirect ? NULL : client->routes.routers, *own = client->endpoints;
     size_t asked = 0;
     if (self->asked == 0) {
-        self->cycle_begun = (uint32_t) now;
+        self->cycle_begun = now;
         self->ours = false;
     }
     self->best = NULL;
@@ -604,7 +604,7 @@ static bool
 s_has_answered (const zgrid_client_t *client)
 {
     const connection_t *router = client->connections[0];
-    return router->state != CONNECTION_FOREIGN && (int32_t) (router->heard_at - client->scouting.begun) > 0;
+    return router->state != CONNECTION_FOREIGN && router->heard_at > client->scouting.begun;
 }
 
 //  No other router was found. If the present one is merely silent, the timeout of HELLO decides instead.
@@ -630,7 +630,7 @@ s_begin (zgrid_client_t *client)
     if (s_has_answered (client))
         scout_ours (client);
     self->silent = silent;
-    self->begun = (uint32_t) now;
+    self->begun = now;
     self->asked = 0;
     if (!s_round (client, now) && client->connections[0]->state != CONNECTION_FOREIGN) {
         self->until = 0;

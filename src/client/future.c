@@ -337,7 +337,7 @@ future_start (zgrid_client_t *client, record_t record, const options_t *options,
     }
     request_item (client, &record, bytes_of (self->data, self->room), &self->item);
     self->item.stamp = stamp;
-    self->until = wait_clock () + timeout_ms;
+    self->until = session_begin_call (client) + timeout_ms;
     s_start (client, self);
     return self;
 }
@@ -365,7 +365,7 @@ s_end_wait (client_request_t *item)
         size_t size = (size_t) (reader.at - number); // A type byte and big-endian digits, or a single byte
         memset (number + 1, 0, size - 1);
         number[size - 1] = 1;
-        item->wait_until = (uint32_t) wait_clock ();
+        item->wait_until = wait_clock ();
     }
 }
 

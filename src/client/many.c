@@ -93,7 +93,7 @@ s_round (zgrid_client_t *self, s_many_t *many, size_t from, size_t count, uint32
     if (many->over)
         s_fail_all (batch->entries, count, ZGRID_TIMEOUT);
     else {
-        uint64_t until = wait_clock () + timeout_ms;
+        uint64_t until = session_begin_call (self) + timeout_ms;
         bool added = batch_reserve (batch, count) && s_start (self, many, from, count);
         batch_finish (batch, self, until);
         if (!added) {

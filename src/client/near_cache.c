@@ -280,7 +280,7 @@ near_cache_started (zgrid_client_t *client, client_request_t *item)
     bool named = s_read (item, &map, &key);
     if (item->stamp) {
         item->stamp = cache_stamp (cache, map, key);
-        item->asked_at = (uint32_t) s_clock ();
+        item->asked_at = s_clock ();
     } else if (named)
         cache_drop (cache, map, key);
     else if (map.size)
@@ -298,11 +298,10 @@ near_cache_answered (zgrid_client_t *client, client_request_t *item, const zgrid
     bool found = entry->status == ZGRID_OK;
     if (!item->stamp || (!found && entry->status != ZGRID_NOTFOUND) || !s_read (item, &map, &key))
         return;
-    uint64_t now = s_clock ();
     cache_entry_t copy = { .found = found,
                            .value = found ? request_bytes (entry->value) : bytes_of (NULL, 0),
                            .version = entry->version,
-                           .asked_at = now - (uint32_t) ((uint32_t) now - item->asked_at),
+                           .asked_at = item->asked_at,
                            .source = item->connection->number };
     item->connection->tracked_on = item->connection->received_on;
     cache_store (client->cached->cache, map, key, item->stamp, &copy);

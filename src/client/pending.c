@@ -70,19 +70,35 @@ pending_remove (pending_t *self, client_request_t *item)
     item->id = 0;
 }
 
+//  A long poll belongs to no session, so it must not hold back the ack.
+static bool
+s_holds_back_ack (const client_request_t *item, bool apart)
+{
+    return item && item->apart == apart && !item_is_long_poll (item);
+}
+
+static uint64_t
+s_lowest_from (const pending_t *self, uint64_t first, bool apart)
+{
+    uint64_t lowest = self->last + 1;
+    for (size_t at = 0; at < self->size; at++) {
+        const client_request_t *item = self->slots[at];
+        if (s_holds_back_ack (item, apart) && item->id >= first && item->id < lowest)
+            lowest = item->id;
+    }
+    return lowest;
+}
+
 uint64_t
 pending_low (pending_t *self, bool apart)
 {
     uint64_t *low = apart ? &self->low_apart : &self->low;
     if (*low < PENDING_FIRST)
         *low = PENDING_FIRST;
-    //  Examines each id once
-    for (; *low <= self->last; ++*low) {
-        const client_request_t *item = pending_find (self, *low);
-        //  A long poll belongs to no session, so it must not hold back the ack
-        if (item && item->apart == apart && !item_is_long_poll (item))
-            break;
-    }
+    //  Billions of ids may have been used since the session's last request, so a long walk is cut short.
+    uint64_t limit = *low + self->size;
+    while (*low <= self->last && !s_holds_back_ack (pending_find (self, *low), apart))
+        *low = *low < limit ? *low + 1 : s_lowest_from (self, *low, apart);
     return *low;
 }
 

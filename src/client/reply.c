@@ -345,7 +345,7 @@ reply_receive (zgrid_client_t *client, connection_t *connection, int wait_ms)
         zmq_msg_init (&spare);
         message = &spare;
     }
-    uint32_t stream = connection->received_on;
+    uint64_t stream = connection->received_on;
     bool received = connection_receive (connection, message, wait_ms);
     //  No reply will come for the requests that were sent on the previous connection.
     if (connection->flying && stream != connection->received_on)
@@ -356,7 +356,7 @@ reply_receive (zgrid_client_t *client, connection_t *connection, int wait_ms)
         near_cache_received (client, connection);
     if (!received)
         return false;
-    connection->heard_at = (uint32_t) wait_clock ();
+    connection->heard_at = wait_clock ();
     connection->doubt_until = 0;
     if (connection->more)
         s_drop_rest (connection);
@@ -465,8 +465,8 @@ s_note (zgrid_client_t *client, unsigned status, const meta_t *meta)
 static uint64_t
 s_patience (const client_request_t *item)
 {
-    int32_t left = (int32_t) (item->wait_until - (uint32_t) wait_clock ());
-    return left > 0 ? (uint64_t) left : 0;
+    uint64_t now = wait_clock ();
+    return item->wait_until > now ? item->wait_until - now : 0;
 }
 
 //  Handles BUSY, TRYAGAIN, UNAVAILABLE, MAYBE.

@@ -246,7 +246,7 @@ s_classify (const zgrid_client_t *client, const record_t *record, client_request
     uint64_t wait = record->options ? record->options->wait : 0;
     item->waits = item_is_long_poll (item) || (record->op == OP_LOCK && wait);
     if (item->waits)
-        item->wait_until = (uint32_t) (wait_clock () + wait);
+        item->wait_until = wait_clock () + wait;
     item->guarded = item->writes && item->slot != SLOT_NONE && !item->routed;
     item->in_run = record->key && !item->routed && op_keeps_order (record->op);
     item->needs_order = record->op == OP_TRANSACT || record->op == OP_EXEC || record->op == OP_RENAME

@@ -258,13 +258,13 @@ s_overdue (const zgrid_client_t *client, const client_request_t *item, uint64_t 
     //  Each copy of a long poll would wait at the server, so it is repeated only on a new connection
     if (item_is_long_poll (item))
         return gone || (s_is_cut_off (item) && stream_is_open (connection->stream));
-    return gone || (uint32_t) now - item->sent_at >= s_patience (client, item);
+    return gone || now >= item->sent_at + s_patience (client, item);
 }
 
 static bool
 s_unheard (const client_request_t *item)
 {
-    return (int32_t) (item->connection->heard_at - item->sent_at) <= 0;
+    return item->connection->heard_at <= item->sent_at;
 }
 
 //  A LOCK that waits does not show that its server is silent, unless the server accepts no connection: it may
@@ -320,9 +320,9 @@ s_resend (zgrid_client_t *client, uint64_t now)
                 retry_resend (client, item);
                 continue;
             }
-            item->sent_at = (uint32_t) now;
+            item->sent_at = now;
         }
-        uint64_t look = now + (s_patience (client, item) - ((uint32_t) now - item->sent_at));
+        uint64_t look = item->sent_at + s_patience (client, item);
         if (item_is_long_poll (item))
             look = now + (s_is_cut_off (item) ? CLIENT_BACKOFF_MS : CLIENT_SILENCE_MS);
         client->look_at = look < client->look_at ? look : client->look_at;

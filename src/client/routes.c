@@ -267,6 +267,15 @@ s_named (const routes_t *routes, const connection_t *connection)
     return false;
 }
 
+//  A search needs to remember that an endpoint belongs to another cluster only while it is a candidate.
+static bool
+s_is_foreign_candidate (const zgrid_client_t *client, const connection_t *connection)
+{
+    return connection->state == CONNECTION_FOREIGN
+           && ((client->endpoints && strstr (client->endpoints, connection->endpoint))
+               || s_lists (client->routes.routers, connection->endpoint));
+}
+
 void
 routes_trim (zgrid_client_t *client)
 {
@@ -274,8 +283,9 @@ routes_trim (zgrid_client_t *client)
     size_t kept = 1;
     for (size_t at = 1; at < client->connection_count; at++) {
         connection_t *connection = client->connections[at];
-        bool idle = connection->queued + connection->flying == 0 && !connection->has_unsent;
-        if (idle && connection->state != CONNECTION_FOREIGN && connection != client->scouting.best
+        //  An unsent message does not count, because its requests have ended or gone elsewhere.
+        bool idle = connection->queued + connection->flying == 0;
+        if (idle && !s_is_foreign_candidate (client, connection) && connection != client->scouting.best
             && !s_named (&client->routes, connection)) {
             if (client->cached)
                 near_cache_left (client, connection);

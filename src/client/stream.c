@@ -44,8 +44,8 @@ struct stream {
     enum { S_WAITS, S_CONNECTS, S_GREETS, S_OPEN } state;
     descriptor_t socket;
     uint64_t again;               // In S_WAITS: when to connect. In S_CONNECTS: when to give up
-    uint32_t attempt;             // Counts descriptors
-    uint32_t failures;            // Attempts since it was last open; selects the next address of a name
+    uint64_t attempt;             // Counts descriptors
+    uint64_t failures;            // Attempts since it was last open; selects the next address of a name
     resolver_address_t address;   // Of the present attempt
     struct sockaddr_un file_name; // The address of an ipc endpoint
     socklen_t file_name_size;     // 0 for TCP
@@ -416,7 +416,7 @@ stream_events (const stream_t *self)
     return (short) (writes ? POLLIN | POLLOUT : POLLIN);
 }
 
-uint32_t
+uint64_t
 stream_number (const stream_t *self)
 {
     return self->attempt + 1;

@@ -47,7 +47,7 @@ short
     stream_events (const stream_t *self);
 
 //  The number of the present descriptor, from 1.
-uint32_t
+uint64_t
     stream_number (const stream_t *self);
 
 //  True while it is connected, with the handshake behind it.

@@ -123,10 +123,10 @@ TEST (a_dead_storage_endpoint_is_passed_over)
     ck_assert_uint_eq (one_client->counters.failovers, 0);
 }
 
-static uint32_t
+static uint64_t
 s_count_sockets_opened (void)
 {
-    uint32_t count = 0;
+    uint64_t count = 0;
     for (size_t at = 0; at < one_client->connection_count; at++)
         if (one_client->connections[at]->stream)
             count += stream_number (one_client->connections[at]->stream);
@@ -140,7 +140,7 @@ TEST (a_flush_does_not_wait_for_a_dead_storage_endpoint)
     one_set (FAKE_CLOSE, 1);
     ck_assert_int_eq (one_incr (s_key_of (1, key)), ZGRID_OK);
     zgrid_client_flush (one_client);
-    uint32_t opened = s_count_sockets_opened ();
+    uint64_t opened = s_count_sockets_opened ();
 
     for (int at = 0; at < 20; at++)
         zgrid_client_flush (one_client);

@@ -113,7 +113,7 @@ TEST_LOOP (an_embedded_client_follows_a_new_key, 0, 2)
         s_put_all (client);
         zmq_poll (NULL, 0, 10);
     }
-    uint32_t before = stream_number (s_open_stream (client));
+    uint64_t before = stream_number (s_open_stream (client));
 
     keys.server[0] = keys.server[_i];
     keys.server_count = 1;

@@ -11,6 +11,7 @@ tests_lib_libactors_a_SOURCES += tests/actor/beacons.c tests/actor/beacons.h \
 LIBRARY_TESTS += tests/actor/check_actor
 LIBRARY_TESTS += tests/actor/check_beacon
 LIBRARY_TESTS += tests/actor/check_borrow
+LIBRARY_TESTS += tests/actor/check_client_age
 LIBRARY_TESTS += tests/actor/check_client_calls
 LIBRARY_TESTS += tests/actor/check_client_failover
 LIBRARY_TESTS += tests/actor/check_client_faults

@@ -35,8 +35,8 @@ struct cache {
     s_copy_t *oldest, *newest, *hand;
     hash_link_t *dead, *stale;
     uint64_t hits, misses, invalidations;
-    uint32_t base; // Added to all stamps
-    uint32_t stamps[S_STAMPS];
+    uint64_t base; // Added to all stamps
+    uint64_t stamps[S_STAMPS];
     s_source_t sources[S_SOURCES];
 };
 
@@ -152,15 +152,14 @@ cache_find (cache_t *self, bytes_t map, bytes_t key, uint64_t now, cache_entry_t
     return true;
 }
 
-uint32_t
+uint64_t
 cache_stamp (const cache_t *self, bytes_t map, bytes_t key)
 {
-    uint32_t stamp = self->base + self->stamps[s_hash (self, map, key) % S_STAMPS];
-    return stamp ? stamp : 1;
+    return self->base + self->stamps[s_hash (self, map, key) % S_STAMPS];
 }
 
 void
-cache_store (cache_t *self, bytes_t map, bytes_t key, uint32_t stamp, const cache_entry_t *entry)
+cache_store (cache_t *self, bytes_t map, bytes_t key, uint64_t stamp, const cache_entry_t *entry)
 {
     size_t size = sizeof (s_copy_t) + map.size + key.size + entry->value.size;
     s_source_t *known = &self->sources[entry->source % S_SOURCES];

@@ -51,13 +51,13 @@ bool
     cache_find (cache_t *self, bytes_t map, bytes_t key, uint64_t now, cache_entry_t *entry);
 
 //  To be called before a request for the key; never 0.
-uint32_t
+uint64_t
     cache_stamp (const cache_t *self, bytes_t map, bytes_t key);
 
 //  Stores a reply, unless the key was invalidated since the stamp was taken, the entry is too large, or
 //  memory is short.
 void
-    cache_store (cache_t *self, bytes_t map, bytes_t key, uint32_t stamp, const cache_entry_t *entry);
+    cache_store (cache_t *self, bytes_t map, bytes_t key, uint64_t stamp, const cache_entry_t *entry);
 
 //  Invalidate: a key; a map; slots first to last of a map (empty: of all); replies of one source; everything.
 void

@@ -133,7 +133,7 @@ TEST (it_shows_what_was_kept_last_and_nothing_that_is_too_old)
             cache_entry_t entry = { .found = step % 3, .value = bytes_str (value), .version = step };
             entry.asked_at = now - s_roll (&dice, 100);
             entry.source = (uint32_t) s_roll (&dice, S_SOURCES);
-            uint32_t stamp = cache_stamp (s_cache, s_map ((unsigned) map), s_key (key));
+            uint64_t stamp = cache_stamp (s_cache, s_map ((unsigned) map), s_key (key));
             bool late = s_roll (&dice, 10) == 0; // It changed while the answer was under way
             if (late)
                 s_drop_something (&dice, map, key);
@@ -174,7 +174,7 @@ TEST (an_answer_under_way_while_its_key_changed_is_not_kept)
     s_open (10, 1u << 20);
     cache_entry_t entry = { true, bytes_str ("old"), 1, 100, 0 };
     for (int how = 0; how < 5; how++) {
-        uint32_t stamp = cache_stamp (s_cache, s_map (0), s_key (1));
+        uint64_t stamp = cache_stamp (s_cache, s_map (0), s_key (1));
         ck_assert_uint_ne (stamp, 0);
         if (how == 0)
             cache_drop (s_cache, s_map (0), s_key (1));
