@@ -449,6 +449,7 @@ func (p *player) step(s step) error {
 	}
 	if p.machine == nil {
 		p.machine = newMachine(p.servers, 5000)
+		p.machine.lastID += uint64(p.now)
 		p.machine.onInvalidate, p.machine.onDone = p.near.invalidated, p.near.done
 		p.near.used.Store(true)
 	}
@@ -475,7 +476,28 @@ func (p *player) step(s step) error {
 	return nil
 }
 
+func TestDepartedMembers(t *testing.T) {
+	m, owner := newMachine([]string{"tcp://a:3320"}, 5000), &Subscription{grid: &Grid{}, room: 1 << 20}
+	owner.topics = map[string]bool{"cnews": true}
+	reader := &subscriber{owner: owner, numbers: map[string]uint64{}}
+	for member := range 1500 {
+		m.closed(m.link(fmt.Sprintf("tcp://m%d:3320", member)), "refused", 0)
+		m.trim()
+		body := must(appendAny([]byte(signature), []any{member, "news", 1, ""}))
+		want(t, nil, nil, reader.take([][]byte{[]byte("cnews"), body}))
+	}
+	want(t, 0, len(m.links)+len(m.search.causes), nil)
+	want(t, "1500 1 true", fmt.Sprint(len(owner.messages), owner.lost.Load(), len(reader.numbers) < 1024), nil)
+}
+
+// Each scenario also runs with a clock and request IDs that start just below 2^31 and 2^32.
 func TestScenarios(t *testing.T) {
+	for _, start := range []int64{0, 1<<31 - 7, 1<<32 - 7} {
+		playScenarios(t, start)
+	}
+}
+
+func playScenarios(t *testing.T, start int64) {
 	all := readCases(t).Scenarios
 	for _, one := range all {
 		steps := one.Steps
@@ -485,7 +507,7 @@ func TestScenarios(t *testing.T) {
 			}
 		}
 		p := &player{servers: []string{"tcp://a:3320"}, ids: map[string]any{}, requests: map[*request]string{},
-			did: map[string][]any{}}
+			did: map[string][]any{}, now: start}
 		for at, step := range steps {
 			if err := p.step(step); err != nil {
 				t.Errorf("step %d of %q: %v", at+1, one.Name, err)

@@ -257,7 +257,7 @@ func (m *machine) release() {
 			m.laterAt = min(m.laterAt, waiting.due)
 		}
 	}
-	slices.SortFunc(requests, func(one, other *request) int { return int(one.id) - int(other.id) })
+	slices.SortFunc(requests, func(one, other *request) int { return cmp.Compare(one.id, other.id) })
 	for _, r := range requests {
 		if r.state != later {
 			continue

@@ -180,6 +180,7 @@ func (m *machine) trim() {
 		}
 		link.queue = nil // Else flush would connect it again, and nobody would close it
 		delete(m.links, endpoint)
+		m.search.forget(endpoint)
 		if link.tells {
 			m.onInvalidate(nil)
 		}

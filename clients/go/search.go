@@ -202,6 +202,13 @@ func (s *search) failed(link *link, why string) {
 	}
 }
 
+// forget drops the last error of an endpoint that is no longer used, unless error messages still need it.
+func (s *search) forget(endpoint string) {
+	if !slices.Contains(s.configured, endpoint) {
+		delete(s.causes, endpoint)
+	}
+}
+
 // denied: no server knows the user, so that waiting is of no use.
 func (s *search) denied() bool {
 	return s.machine.router == nil && !slices.ContainsFunc(s.configured, func(end string) bool { return s.causes[end] != refusedUser })

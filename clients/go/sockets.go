@@ -15,8 +15,9 @@ import (
 
 const (
 	readSize = 1 << 16
-	lateMin  = 10 // Milliseconds by which the timer must be late to suggest that the program was paused
-	graceMax = 50 // Milliseconds that the readers then get
+	lateMin  = 10      // Milliseconds by which the timer must be late to suggest that the program was paused
+	graceMax = 50      // Milliseconds that the readers then get
+	timerMax = 1 << 36 // Milliseconds; a much longer delay would overflow a time.Duration
 	notSent  = "the request was not sent"
 )
 
@@ -274,7 +275,7 @@ func (s *sockets) act() {
 	}
 	if due := m.nextAt(); due < s.timerAt {
 		s.timerAt, s.firesAt = due, max(due, s.now())
-		s.timer.Reset(max(0, time.Until(s.begin.Add(time.Duration(min(due, never/1e7))*time.Millisecond))))
+		s.timer.Reset(max(0, time.Until(s.begin.Add(time.Duration(min(due, s.now()+timerMax))*time.Millisecond))))
 	}
 }
 

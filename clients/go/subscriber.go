@@ -19,6 +19,9 @@ import (
 // While nothing arrives, it subscribes to a token, which the server confirms. It measures silence by counting fruitless
 // waits instead of reading the clock, so that a pause of this program is never blamed on the server.
 
+// publishersMax is the number of members whose message numbers are remembered, for each topic.
+const publishersMax = 1024
+
 const (
 	topicWait    = 250 * time.Millisecond
 	topicQuiet   = 4                      // Waits until it asks for a confirmation
@@ -193,6 +196,11 @@ func (t *subscriber) take(parts [][]byte) error {
 	}
 	if !t.owner.topics[topic] || len(body) < 3 || string(body[:3]) != signature {
 		return nil
+	}
+	if len(t.numbers) > publishersMax*len(t.owner.topics) {
+		// Most of these members have left the cluster. Forgetting their numbers could hide a gap, so it counts as one.
+		clear(t.numbers)
+		t.owner.lost.Add(1)
 	}
 	for d := (&decoder{data: body[3:]}); d.more(); {
 		record, _ := d.next(0).([]any)

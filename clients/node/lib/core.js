@@ -812,6 +812,7 @@ class Machine {
       for (const question of this.questions.values()) if (question.link === link) this.questions.delete(question.id);
       link.queue = []; // Else flush would connect it again, and nobody would close it
       this.links.delete(endpoint);
+      this.search.forget(endpoint);
       if (link.tells) this.onInvalidate(null);
       if (link.state !== IDLE) {
         link.state = IDLE;

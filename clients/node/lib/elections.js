@@ -16,7 +16,7 @@ const CODEC = {
   decode(data) {
     const [, token, identity = ''] = /^(\d+)(?: (.*))?$/s.exec(data.toString()) ?? [];
     if (!token) throw new TypeError('expected a token and an identity');
-    return { token: Number(token), identity };
+    return { token: Number.isSafeInteger(Number(token)) ? Number(token) : BigInt(token), identity };
   },
 };
 

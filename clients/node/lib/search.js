@@ -137,6 +137,11 @@ class Search {
     if (this.denied()) this.machine.lookAt = this.machine.now;
   }
 
+  //  Drops the last error of an endpoint that is no longer used, unless error messages still need it.
+  forget(endpoint) {
+    if (!this.configured.includes(endpoint)) this.causes.delete(endpoint);
+  }
+
   //  No server knows the user: waiting is of no use.
   denied() {
     return !this.machine.router && this.configured.every((end) => this.causes.get(end) === REFUSED);

@@ -11,18 +11,28 @@ const TIMER_MAX = 2 ** 31 - 1; // Milliseconds; a longer timer would fire at onc
 //  The request was not executed, and a later attempt may succeed.
 const isTransient = (fault) => fault instanceof Timeout || fault instanceof Unavailable;
 
+//  Like setTimeout, but for a delay of any length. Returns a function that cancels the timer.
+function startTimer(callback, delay) {
+  let timer;
+  const wait = (left) => {
+    timer = left > TIMER_MAX ? setTimeout(wait, TIMER_MAX, left - TIMER_MAX) : setTimeout(callback, left);
+  };
+  if (delay < Infinity) wait(delay);
+  return () => clearTimeout(timer);
+}
+
 //  Resolves with whether the promise was fulfilled before the time `end`, and rejects if the promise does.
 async function fulfilledBy(promise, end) {
   const left = Math.max(0, Math.ceil(end - performance.now()));
-  let timer;
+  let cancel;
   const late = new Promise((resolve) => {
-    if (left <= TIMER_MAX) timer = setTimeout(resolve, left, false);
+    cancel = startTimer(() => resolve(false), left);
   });
   try {
     return await Promise.race([promise.then(() => true), late]);
   } finally {
-    clearTimeout(timer);
+    cancel();
   }
 }
 
-module.exports = { RETRY_PAUSE, TIMER_MAX, fulfilledBy, isTransient, sleep };
+module.exports = { RETRY_PAUSE, TIMER_MAX, fulfilledBy, isTransient, sleep, startTimer };

@@ -8,11 +8,13 @@ const { inspect } = require('node:util');
 const { dial } = require('./dial.js');
 const { Closed, S, Unavailable, errorOf } = require('./errors.js');
 const { Decoder } = require('./msgpack.js');
+const { startTimer } = require('./timing.js');
 const { Denied, Frames, SIGNATURE, frame } = require('./wire.js');
 
 const QUIET = 1000; // Then it asks
 const MOST = 10000; // Messages that wait here; more wait at the server, which drops them at its own limit
 const PATIENCE = 1000; // For each step of connecting, if there are other members to try; doubled with each round
+const PUBLISHERS_MAX = 1024; // Members whose message numbers are remembered, for each topic
 const DEAD = 5000; // Then it connects to another member: longer than a failover takes
 
 //  A name with one of * ? [ and \ is a pattern.
@@ -38,7 +40,7 @@ class Subscription {
     this.numbers = new Map(); // The last message on this connection, by publisher and topic
     this.first = Math.floor(Math.random() * 65536); // Spreads subscribers over the members
     this.attempts = 0; // Since the last confirmation
-    this.deadline = setTimeout(() => setImmediate(() => this.expire()), Math.min(timeout, 2 ** 31 - 1));
+    this.cancelDeadline = startTimer(() => setImmediate(() => this.expire()), timeout);
     this.connect();
   }
 
@@ -146,11 +148,16 @@ class Subscription {
   take(topic, body) {
     if (!this.live && this.tokens.some((token) => token.equals(topic))) {
       Object.assign(this, { isConfirmed: true, live: true, first: this.first + this.attempts, attempts: 0 });
-      clearTimeout(this.deadline);
+      this.cancelDeadline();
       this.confirm(this);
     }
     const name = topic.toString('latin1');
     if (!this.topics.has(name) || !body.subarray(0, 3).equals(SIGNATURE)) return;
+    if (this.numbers.size > PUBLISHERS_MAX * this.topics.size) {
+      //  Most of these members have left the cluster. Forgetting their numbers could hide a gap, so it counts as one.
+      this.numbers.clear();
+      this.lost++;
+    }
     for (const decoder = new Decoder(body, 3); !decoder.done;) {
       const [publisher, channel, number, data] = decoder.next();
       const from = `${publisher} ${name}`;
@@ -195,7 +202,7 @@ class Subscription {
     if (this.closed) return;
     this.closed = true;
     clearTimeout(this.retry);
-    clearTimeout(this.deadline);
+    this.cancelDeadline();
     this.fail(new Closed('this subscription was closed'));
     for (const { resolve } of this.waiting.splice(0)) resolve({ done: true, value: undefined });
     const { socket } = this;

@@ -4,16 +4,21 @@ import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { failure } from '../lib/calls.js';
 import { Machine, POLLS, POLL_SLOT, READ, Request, UNGUARDED, WAITS, WRITE } from '../lib/core.js';
+import { leadersOf } from '../lib/elections.js';
 import { S } from '../lib/errors.js';
 import { Grid } from '../lib/grid.js';
 import { Decoder, encode } from '../lib/msgpack.js';
 import { Near } from '../lib/near.js';
 import { Job } from '../lib/queues.js';
+import { TIMER_MAX, fulfilledBy } from '../lib/timing.js';
+import { Subscription } from '../lib/topics.js';
 import { parse } from '../lib/url.js';
 import { Watch } from '../lib/watch.js';
 import { Frames, SIGNATURE, frame, slotOf } from '../lib/wire.js';
 
 const READY = Buffer.concat([new Frames().begin().subarray(0, 64), Buffer.from('\x04\x06\x05READY')]);
+//  Each scenario also runs with a clock and request IDs that start just below 2^31 and 2^32.
+const STARTS = [0, 2 ** 31 - 7, 2 ** 32 - 7];
 const KINDS = { LOCK: WAITS, CHANGES: POLLS, WAIT: POLLS, PUBLISH: UNGUARDED, DESTROY: UNGUARDED, GET: READ, QUERY: READ,
   JOBS: READ, PING: READ, SIZE: READ };
 
@@ -106,6 +111,7 @@ class Player {
       return;
     }
     this.machine ??= Object.assign(new Machine(this.servers), {
+      lastId: 1 + this.now,
       onInvalidate: (what) => this.near.invalidated(what), onDone: (request) => this.near.done(request),
       onConnected: (connected) => Object.assign(this, { connected }) });
     const { machine } = this;
@@ -159,8 +165,8 @@ class Player {
   }
 }
 
-function play(scenario, scenarios) {
-  const player = new Player();
+function play(scenario, scenarios, start) {
+  const player = Object.assign(new Player(), { now: start });
   const before = scenario.after ? scenarios.find((one) => one.name === scenario.after).steps : [];
   for (const [number, step] of [...before, ...scenario.steps].entries()) {
     try {
@@ -170,6 +176,39 @@ function play(scenario, scenarios) {
       throw fault;
     }
   }
+}
+
+async function departedMembers() {
+  const machine = new Machine(['tcp://a:3320']);
+  const subscription = new Subscription(['news'], String, () => new Promise(() => {}), Infinity, {});
+  subscription.live = true;
+  for (let member = 0; member < 1500; member++) {
+    machine.closed(machine.link(`tcp://m${member}:3320`), 'refused', 0);
+    machine.trim();
+    subscription.take(Buffer.from('cnews\0'), Buffer.concat([SIGNATURE, encode([member, 'news', 1, ''])]));
+  }
+  assert.equal(machine.links.size + machine.search.causes.size, 0);
+  assert.deepEqual([subscription.messages.length, subscription.lost, subscription.numbers.size < 1024], [1500, 1, true]);
+  await subscription.close();
+}
+
+function largeTokens() {
+  const { codec } = leadersOf({ map: (name, options) => options });
+  for (const token of [2 ** 53 - 1, 2n ** 53n, 2n ** 53n + 1n, 2n ** 63n + 1n]) {
+    assert.equal(new Decoder(encode(token), 0).next(), token);
+    assert.equal(codec.decode(codec.encode({ token, identity: 'me' })).token, token);
+  }
+}
+
+async function longTimers() {
+  const [realTimer, timers, year] = [globalThis.setTimeout, [], 365 * 86400 * 1000];
+  globalThis.setTimeout = (...timer) => { timers.push(timer); };
+  const outcome = fulfilledBy(new Promise(() => {}), performance.now() + year);
+  for (const [callback, , ...values] of timers) callback(...values);
+  globalThis.setTimeout = realTimer;
+  assert.ok(timers.every(([, delay]) => delay <= TIMER_MAX));
+  assert.ok(Math.abs(timers.reduce((sum, [, delay]) => sum + delay, 0) - year) < 60000);
+  assert.equal(await outcome, false);
 }
 
 function stream({ name, in: pieces, messages, out = '', user }) {
@@ -262,9 +301,11 @@ const cases = JSON.parse(readFileSync(new URL('../../cases.json', import.meta.ur
 const tests = [...cases.slots.map(([key, slot]) => () => assert.equal(slotOf(Buffer.from(key, 'hex')), slot, key)),
   ...cases.urls.map((one) => () => url(...one)), ...cases.streams.map((one) => () => stream(one)),
   ...[...cases.errors, ...cases.feature_errors].map((one) => () => error(...one)),
-  ...[...cases.scenarios, ...cases.feature_scenarios, ...cases.queue_scenarios].map((one) => () => play(one, cases.scenarios)),
+  ...[...cases.scenarios, ...cases.feature_scenarios, ...cases.queue_scenarios]
+    .flatMap((one) => STARTS.map((start) => () => play(one, cases.scenarios, start))),
   ...[...cases.cursors, ...cases.collection_cursors].map((one) => () => cursors(one)),
-  ...[...cases.transactions, ...cases.queue_transactions].map((one) => () => transaction(one)), near, oldServer];
+  ...[...cases.transactions, ...cases.queue_transactions].map((one) => () => transaction(one)), near, oldServer,
+  departedMembers, largeTokens, longTimers];
 let failed = 0;
 for (const test of tests) {
   try {

@@ -12,8 +12,11 @@ sys.path.insert(0, os.path.join(HERE, ".."))
 import msgpack  # noqa: E402
 import zgrid  # noqa: E402
 from zgrid import _core, _near, _ordering, _plans, _queues, _runtime, _transactions, _url, _watches, _wire, codecs  # noqa: E402
+from zgrid._topics import Topics  # noqa: E402
 
 READY = (b"\xff" + bytes(7) + b"\x01\x7f\x03\x00NULL").ljust(64, b"\0") + b"\x04\x06\x05READY"
+#  Each scenario also runs with a clock and request IDs that start just below 2^31 and 2^32.
+STARTS = (0, 2**31 - 7, 2**32 - 7)
 KINDS = {"LOCK": _core.WAITS, "CHANGES": _core.POLLS, "WAIT": _core.POLLS,
          "PUBLISH": _core.UNGUARDED, "DESTROY": _core.UNGUARDED}
 
@@ -41,8 +44,9 @@ def real(value):
 
 
 class Player:
-    def __init__(self):
-        self.now, self.machine, self.names, self.ids, self.calls = 0.0, None, {}, {}, {}
+    def __init__(self, start=0):
+        self.start = start
+        self.now, self.machine, self.names, self.ids, self.calls = start / 1000, None, {}, {}, {}
         self.servers, self.near = ["tcp://a:3320"], _near.Near()
         self.near.use()
         self.connected = False
@@ -109,6 +113,7 @@ class Player:
             return
         if self.machine is None:
             self.machine = _core.Machine(self.servers)
+            self.machine.last_id += self.start
             self.near.watch(self.machine)
             self.machine.on_connected = lambda connected: setattr(self, "connected", connected)
         machine = self.machine
@@ -145,7 +150,7 @@ class Player:
         elif "wait" in step:
             end = self.now + step["wait"] / 1000
             self.pump()
-            while machine.next_at() <= end + 1e-9:
+            while machine.next_at() <= end + 1e-6:
                 self.now = max(self.now, machine.next_at())
                 machine.tick(self.now)
                 self.pump()
@@ -169,14 +174,26 @@ class Player:
             self.begin_anew()
 
 
-def play(scenario, scenarios):
-    player = Player()
+def play(scenario, scenarios, start):
+    player = Player(start)
     steps = []
     if "after" in scenario:
         steps += next(one for one in scenarios if one["name"] == scenario["after"])["steps"]
     steps += scenario["steps"]
     for number, step in enumerate(steps):
         player.step(step, "step %d of %r: %s" % (number + 1, scenario["name"], json.dumps(step)))
+
+
+def departed_members():
+    machine, topics = _core.Machine(["tcp://a:3320"]), Topics(["news"])
+    topics.connect(0, 1)
+    topics.receive(READY, 0)
+    for member in range(1500):
+        machine.closed(machine.link("tcp://m%d:3320" % member), "refused", 0)
+        machine.trim()
+        topics.receive(b"\x01\x06cnews\0" + _wire.frame(_wire.SIGNATURE + msgpack.packb([member, b"news", 1, b""])), 0)
+    assert not machine.links and not machine.search.causes
+    assert (len(topics.messages), topics.lost) == (1500, 1) and len(topics.numbers) < 1024
 
 
 def streams(case):
@@ -332,11 +349,11 @@ def main():
     tests += [(lambda case=case: urls(*case)) for case in cases["urls"]]
     tests += [(lambda case=case: errors(*case)) for case in cases["errors"] + cases["feature_errors"]]
     tests += [(lambda case=case: streams(case)) for case in cases["streams"]]
-    tests += [(lambda case=case: play(case, cases["scenarios"]))
+    tests += [(lambda case=case, start=start: play(case, cases["scenarios"], start)) for start in STARTS
               for case in cases["scenarios"] + cases["feature_scenarios"] + cases["queue_scenarios"]]
     tests += [(lambda case=case: cursors(case)) for case in cases["cursors"] + cases["collection_cursors"]]
     tests += [(lambda case=case: transactions(case)) for case in cases["transactions"] + cases["queue_transactions"]]
-    tests += [near] + [(lambda seed=seed: random_rejections(cases["scenarios"][0], seed)) for seed in range(30)]
+    tests += [near, departed_members] + [(lambda seed=seed: random_rejections(cases["scenarios"][0], seed)) for seed in range(30)]
     failed = 0
     for test in tests:
         try:

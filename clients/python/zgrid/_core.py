@@ -538,7 +538,7 @@ class Machine:
         self.learn_soon()
         request.moves += 1
         if request.moves > 3:
-            return min(0.001 * 2.0 ** (request.moves - 3), 0.05)
+            return min(0.001 * 2.0 ** min(request.moves - 3, 10), 0.05)
         owner = self.link(meta.get("owner") or "")
         if owner and self.owners and meta.get("epoch", 0) >= self.epoch:
             self.owners[request.slot * len(self.owners) >> 14] = owner
@@ -880,6 +880,7 @@ class Machine:
                     del self.questions[question.id]
                 link.queue = []  # Else flush would connect it again, and nobody would close it
                 del self.links[endpoint]
+                self.search.forget(endpoint)
                 if self.on_invalidate and link.tells:
                     self.on_invalidate(link, None)
                 if link.state != IDLE:

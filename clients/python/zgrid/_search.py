@@ -146,6 +146,11 @@ class Search:
         if self.denied():
             self.machine.look_at = self.machine.now
 
+    def forget(self, endpoint: str) -> None:
+        """Drops the last error of an endpoint that is no longer used, unless error messages still need it."""
+        if endpoint not in self.configured:
+            self.causes.pop(endpoint, None)
+
     def denied(self) -> bool:
         """No server knows the user: waiting is of no use."""
         return self.machine.router is None and all(self.causes.get(end) == REFUSED for end in self.configured)

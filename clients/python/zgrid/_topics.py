@@ -18,6 +18,7 @@ from ._wire import SIGNATURE, Broken, Denied, Frames, User, frame, unpacker
 QUIET = 1.0   # Then it asks
 DEAD = 5.0    # Then it connects to another member: longer than a failover takes
 PATIENCE = 1.0  # For each step of connecting, if there are other members to try; doubled with each round
+PUBLISHERS_MAX = 1024  # Members whose message numbers are remembered, for each topic
 AGAIN = 0.05  # After no member has taken it
 
 
@@ -100,6 +101,10 @@ class Topics:
             self.confirmed = True
         if topic not in self.topics or body[:3] != SIGNATURE:
             return
+        if len(self.numbers) > PUBLISHERS_MAX * len(self.topics):
+            #  Most of these members have left the cluster. Forgetting their numbers could hide a gap, so it counts as one.
+            self.numbers.clear()
+            self.lost += 1
         self.unpacker.feed(memoryview(body)[3:])
         for message in self.unpacker:
             publisher, channel, number, data = message[:4]

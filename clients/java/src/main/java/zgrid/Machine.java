@@ -66,7 +66,7 @@ final class Machine {
     final long timeout;
     private boolean isolated; // The router has no quorum
     private final Safety safety;
-    private final Search search;
+    final Search search;
     private final Map<Long, Request> questions = new LinkedHashMap<>(); // The client's own
     private final Map<Integer, Lane> later = new HashMap<>(); // By slot
     private final KeyOrder order = new KeyOrder(this::place);
@@ -83,7 +83,7 @@ final class Machine {
     private long batch = 1;
     private long windowBytes = 1 << 16;
     private long frameMax = 1 << 16;
-    private long lastId = 1; // 1 is the id of WITH
+    long lastId = 1; // 1 is the id of WITH
     private long laterAt = NEVER;
     long lookAt = NEVER;
     private long learnAt = NEVER;
@@ -802,7 +802,7 @@ final class Machine {
     }
 
     /** Closes links that nothing needs. */
-    private void trim() {
+    void trim() {
         Set<Link> needed = new HashSet<>(Arrays.asList(owners));
         needed.add(router);
         needed.addAll(search.asked);
@@ -812,6 +812,7 @@ final class Machine {
             questions.values().removeIf(question -> question.link == link);
             link.queue.clear(); // Else flush would connect it again, and nobody would close it
             links.remove(link.endpoint);
+            search.forget(link.endpoint);
             if (link.tells) onInvalidate.accept(null);
             if (link.state != Link.State.IDLE) {
                 link.state = Link.State.IDLE;

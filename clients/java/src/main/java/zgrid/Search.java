@@ -43,7 +43,7 @@ final class Search {
     private boolean ours;
     private Found spare; // A member to take if there is no better one
     private Found foreign; // Another cluster at a configured address
-    private final Map<String, String> causes = new HashMap<>();
+    final Map<String, String> causes = new HashMap<>();
 
     Search(Machine machine, List<String> configured) {
         this.machine = machine;
@@ -173,6 +173,11 @@ final class Search {
         if (foreign != null && foreign.link == link) foreign = null;
         if (active && asked.isEmpty() && !left.isEmpty()) due = machine.now; // The next ones at once
         if (denied()) machine.lookAt = machine.now;
+    }
+
+    /** Drops the last error of an endpoint that is no longer used, unless error messages still need it. */
+    void forget(String endpoint) {
+        if (!configured.contains(endpoint)) causes.remove(endpoint);
     }
 
     /** No server knows the user: waiting is of no use. */

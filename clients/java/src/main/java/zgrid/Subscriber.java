@@ -27,6 +27,7 @@ final class Subscriber implements Runnable {
     private static final int WAIT = 250; // Milliseconds
     private static final int QUIET = 4; // Waits until it asks for a confirmation
     private static final int DEAD = 20; // Waits until it gives the member up, which is longer than a failover takes
+    private static final long PUBLISHERS_MAX = 1024; // Members whose message numbers are remembered, for each topic
     private static final int STAGGER = 500; // Milliseconds until it connects to another member as well
     private static final int PAUSE = 1000; // Milliseconds without running that count as a pause of the program
     private static final int BACKLOG = 256 << 10; // With fewer bytes waiting, the server's queue cannot have been full
@@ -180,7 +181,7 @@ final class Subscriber implements Runnable {
         peer.connection.add(Wire.frame(new byte[] {1}, Wire.latin(token)));
     }
 
-    private void take(byte[] first, byte[] body) {
+    void take(byte[] first, byte[] body) {
         String topic = Wire.latin(first, 0, first.length);
         if (topic.startsWith("s")) { // Any token counts, because a distant server answers after the next one was sent
             //  The server drops messages while its queue is full, and no later message may come to reveal that
@@ -190,6 +191,11 @@ final class Subscriber implements Runnable {
             subscription.confirm();
         }
         if (!topics.contains(topic) || !Wire.isBody(body, 0)) return;
+        if (numbers.size() > PUBLISHERS_MAX * topics.size()) {
+            //  Most of these members have left. Forgetting their numbers could hide a gap, so it counts as one
+            numbers.clear();
+            subscription.lose(1);
+        }
         for (Pack.Reader reader = new Pack.Reader(body, 3, body.length); !reader.done();) {
             Object[] record = (Object[]) reader.next(); // Publisher, channel, number, message
             long number = (Long) record[2];

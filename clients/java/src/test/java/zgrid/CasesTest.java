@@ -18,6 +18,7 @@ import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
+import java.util.Set;
 import zgrid.Request.Kind;
 
 /** The state machine does what clients/cases.json says, without a server. Usage: CasesTest [FILE] */
@@ -75,6 +76,7 @@ public final class CasesTest {
         each(list(cases.get("urls")), one -> url(list(one)));
         each(List.of(1), one -> near());
         each(List.of(1), one -> givenUp());
+        each(List.of(1), one -> departedMembers());
         each(List.of("RSA", "EC"), one -> traditionalKey((String) one));
         Path directory = Files.createTempDirectory("zgrid");
         Path key = Files.writeString(directory.resolve("app.key"),
@@ -198,7 +200,28 @@ public final class CasesTest {
         same(one.get("out") == null ? "" : one.get("out"), answer.toString(), "answer to \"" + one.get("name") + "\"");
     }
 
+    private static void departedMembers() {
+        Machine machine = new Machine(List.of("tcp://a:3320"), 5000, Safety.NONE);
+        Subscription<String> subscription = new Subscription<>(null, List::of, null, null, "news");
+        Subscriber subscriber = new Subscriber(subscription, Set.of("cnews"), List::of, null, null);
+        for (int member = 0; member < 1500; member++) {
+            machine.closed(machine.link("tcp://m" + member + ":3320"), "refused", 0);
+            machine.trim();
+            byte[] message = Pack.record("news", 1L, "");
+            Pack.setId(message, member);
+            byte[] body = ByteBuffer.allocate(3 + message.length).put(Wire.SIGNATURE).put(message).array();
+            subscriber.take(Wire.latin("cnews"), body);
+        }
+        same(0, machine.links.size() + machine.search.causes.size(), "endpoints that are remembered");
+        same(1L, subscription.lost(), "times that the publishers were forgotten");
+    }
+
+    /** Each scenario also runs with a clock and request IDs that start just below 2^31 and 2^32. */
     private static void play(Map<?, ?> scenario, List<?> all) {
+        for (long start : new long[] {0, (1L << 31) - 7, (1L << 32) - 7}) play(scenario, all, start);
+    }
+
+    private static void play(Map<?, ?> scenario, List<?> all, long start) {
         List<Object> steps = new ArrayList<>();
         for (Object one : all) {
             Map<?, ?> other = (Map<?, ?>) one;
@@ -206,6 +229,7 @@ public final class CasesTest {
         }
         steps.addAll(list(scenario.get("steps")));
         Player player = new Player();
+        player.now = start;
         for (int at = 0; at < steps.size(); at++) {
             try {
                 player.step((Map<?, ?>) steps.get(at));
@@ -328,6 +352,7 @@ public final class CasesTest {
                 machine = new Machine(servers, 5000, Safety.NONE);
                 machine.onInvalidate = near::invalidated;
                 machine.onDone = near::done;
+                machine.lastId += now;
                 near.use();
             }
             if (step.get("ask") instanceof String name) ask(name, list(step.get("record")), (Long) step.get("timeout"));
