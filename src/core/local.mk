@@ -106,6 +106,8 @@ libzgrid_core_la_SOURCES += src/core/watch/map_history.c src/core/watch/map_hist
     src/core/watch/history_chunk.h src/core/watch/parked_polls.c src/core/watch/parked_polls.h \
     src/core/watch/watch_cursor.c src/core/watch/watch_cursor.h src/core/watch/watch_poll.c \
     src/core/watch/watch_poll.h src/core/router/forward_watch.c src/core/storage/op_poll.c \
+    src/core/storage/history_end.c src/core/storage/history_end.h \
+    src/core/router/history_sweep.c src/core/router/history_sweep.h \
     src/core/storage/watch_notes.c src/core/storage/watch_notes.h \
     src/core/storage/past_versions.c src/core/storage/past_versions.h \
     src/core/collection/effects.c src/core/collection/effects.h src/core/collection/command_effects.c

@@ -11,6 +11,7 @@ for rule in $($sim --list); do
     case $rule in
         lock*) side=--locks ;;
         exec* | write_set*) side=--exec ;;
+        history_checkpoint) side=--replays ;;
         watch_* | history_*) side=--watches ;;
         call*) side=--calls ;;
         intent*synced | read_validation) side='--commits --disks' ;;

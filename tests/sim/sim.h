@@ -607,6 +607,7 @@ const view_t *
     TOTAL (barriers) \
     TOTAL (saved_partitions) TOTAL (restored_entries) TOTAL (restored_locks) TOTAL (restored_ap) \
     TOTAL (watch_changes) TOTAL (watch_resumed) TOTAL (watch_expired) \
+    TOTAL (histories_outrun) TOTAL (histories_swept) \
     TOTAL (deltas_sent) TOTAL (deltas_applied) TOTAL (asked_for_whole) TOTAL (delta_bytes_saved)
 
 typedef struct {

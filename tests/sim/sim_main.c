@@ -28,6 +28,7 @@
 //    sim --full                 with a cache that keeps the members at their memory limits
 //    sim --zones                and members are in zones, which the voters must follow
 //    sim --watches              and watchers rebuild a map
+//    sim --replays              the same with disks
 //    sim --collections          and clients use collections and queues
 //    sim --need                 fails if no failover, join… happened in any of them
 //    sim --stop N               stops at the Nth schedule that is wrong (8 without it)
@@ -104,6 +105,7 @@ static const struct {
     { "full", SIDE_FULL },
     { "settings", SIDE_SETTINGS },
     { "watches", SIDE_WATCHES },
+    { "replays", SIDE_WATCHES | SIDE_DISKS },
     { "collections", SIDE_COLLECTIONS },
     { "zones", SIDE_ZONES },
     { "slow", SIDE_PARTIAL | SIDE_SLOW },

@@ -7,13 +7,19 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/string_patch.h"
 #include "replication/replica.h"
+#include "router/forward_impl.h"
 #include "sim.h"
 #include "storage/map.h"
 #include "wire/slot.h"
 #include "wire/status.h"
 
 #define S_MAP "watched"
+#define S_SPARSE_MAP "sparse" // It has one entry and an idle cursor, so its histories must stay
+#define S_EMPTY_MAP "empty"   // Its histories may end
+#define S_BREAK_FROM (5 * SIM_SECOND / 2)
+#define S_BREAK_UNTIL (13 * SIM_SECOND / 2)
 #define S_KEYS 24
 #define S_WATCHERS 4
 #define S_WRITER (SIM_WATCH_CLIENT + S_WATCHERS)
@@ -39,6 +45,10 @@ struct watch_side {
     bool lossless; // No committed write can be lost, so the log says exactly what watchers must get
     char keys[S_KEYS][16];
     buf_t changes[S_KEYS];
+    buf_t values[S_KEYS]; // As committed
+    bool takes_break;     // All watchers stop for a while, so that the histories outrun them and end
+    bool sweeps;          // Maps count as abandoned after a second
+    bool has_sparse_entry;
     s_watcher_t watchers[S_WATCHERS];
     uint64_t last_id;
 };
@@ -73,6 +83,32 @@ s_covers (const s_watcher_t *watcher, const char *key)
     return watch_filter_matches (&filter, bytes_str (key));
 }
 
+//  Returns the hash of a key's value after a change, or 0 if it has none.
+static uint64_t
+s_commit_value (buf_t *value, const change_t *change)
+{
+    if (change->kind == CHANGE_STRING_PATCH)
+        string_patch_apply_to_buffer (change->value, value);
+    else if (change->kind != CHANGE_DEADLINE)
+        buf_reset (value);
+    if (change->kind == CHANGE_PUT)
+        buf_add (value, change->value.data, change->value.size);
+    return value->size ? hash_bytes (buf_bytes (value)) : 0;
+}
+
+static void
+s_check_history_end (sim_t *sim, const change_t *change)
+{
+    bool is_sparse = bytes_is (change->map, S_SPARSE_MAP);
+    sim->watches->has_sparse_entry |= is_sparse && change->kind == CHANGE_PUT;
+    if (change->kind != CHANGE_WATCH || change->left)
+        return;
+    sim->totals.histories_outrun += bytes_is (change->map, S_MAP);
+    sim->totals.histories_swept += bytes_is (change->map, S_EMPTY_MAP);
+    if (is_sparse && sim->watches->lossless && !sim->plan.history_bytes)
+        sim_fail (sim, "I11: the history of a map that has an entry ended under an idle cursor");
+}
+
 void
 watch_side_committed (sim_t *sim, uint32_t partition, uint64_t seq, bytes_t entry)
 {
@@ -82,20 +118,20 @@ watch_side_committed (sim_t *sim, uint32_t partition, uint64_t seq, bytes_t entr
     if (!self || !log_entry_open (entry, &decoded))
         return;
     while (log_entry_next (&decoded, &change)) {
-        if (change.kind > CHANGE_DESTROY || !bytes_equal (change.map, bytes_str (S_MAP)))
+        s_check_history_end (sim, &change);
+        if ((change.kind > CHANGE_DESTROY && change.kind != CHANGE_STRING_PATCH)
+            || !bytes_equal (change.map, bytes_str (S_MAP)))
             continue;
         for (uint32_t key = 0; key < S_KEYS; key++) {
             uint32_t count;
             const s_change_t *changes = s_changes (self, key, &count);
             uint64_t present = count ? changes[count - 1].value : 0;
-            s_change_t made = { seq,
-                                change.kind == CHANGE_PUT        ? hash_bytes (change.value)
-                                : change.kind == CHANGE_DEADLINE ? present
-                                                                 : 0,
-                                sim->now };
             bool concerns = change.kind == CHANGE_DESTROY ? s_partition (sim, key) == partition
                                                           : key == s_key_number (self, change.key);
-            if (concerns && (present || made.value))
+            if (!concerns)
+                continue;
+            s_change_t made = { seq, s_commit_value (&self->values[key], &change), sim->now };
+            if (present || made.value)
                 buf_add (&self->changes[key], &made, sizeof made);
         }
     }
@@ -117,11 +153,31 @@ s_send (sim_t *sim, uint32_t client, uint32_t slot, buf_t *body)
 //  The writer, which ignores its replies
 
 static void
+s_add_setbit (sim_t *sim, uint32_t key, buf_t *out)
+{
+    char offset[16];
+    buf_t words = BUF_INIT;
+    snprintf (offset, sizeof offset, "%" PRIu32, (uint32_t) chance_below (&sim->chance, 2000));
+    wire_add_array (&words, 3);
+    wire_add_text (&words, "SETBIT");
+    wire_add_text (&words, offset);
+    wire_add_text (&words, "1");
+    bytes_t name = bytes_str (sim->watches->keys[key]);
+    value_t value = { .kind = VALUE_TREE, .bytes = buf_bytes (&words) };
+    wire_request (out, ++sim->watches->last_id, OP_UPDATE, bytes_str (S_MAP), &name, &value, NULL);
+    buf_clear (&words);
+}
+
+static void
 s_add_write (sim_t *sim, uint32_t key, buf_t *out)
 {
     watch_side_t *self = sim->watches;
     char text[320];
     uint32_t dice = chance_below (&sim->chance, 10);
+    if (dice >= 6) {
+        s_add_setbit (sim, key, out);
+        return;
+    }
     int width = chance_of (&sim->chance, 0.1) ? 300 : 1; // Larger than some schedules' chunks
     snprintf (text, sizeof text, "%0*" PRIu64, width, ++self->last_id);
     bytes_t name = bytes_str (self->keys[key]);
@@ -160,6 +216,45 @@ s_on_write (sim_t *sim, event_t *event)
 }
 
 //  ------------------------------------------------------------------------------------------------
+//  Idle cursors
+
+static void
+s_hasten_sweep (process_t *process)
+{
+    if (!process || !process->forward)
+        return;
+    process->forward->watchers.sweep.due_at = 1;
+    for (uint32_t actor = 0; actor < process->actors_count; actor++)
+        if (process->actors[actor].storage)
+            process->actors[actor].storage->histories.abandoned_ms = 1000;
+}
+
+//  Opens watches that nobody reads, and makes the routers sweep several times a second.
+static void
+s_on_sweep (sim_t *sim, event_t *event)
+{
+    watch_side_t *self = sim->watches;
+    for (uint32_t slot = 0; slot < sim->plan.slots; slot++)
+        s_hasten_sweep (process_at (sim, slot));
+    if (sim->now < S_BREAK_FROM) {
+        buf_t body = BUF_INIT;
+        bytes_t map = bytes_str (S_SPARSE_MAP);
+        value_t value = value_bytes (map);
+        wire_begin (&body);
+        if (self->has_sparse_entry)
+            wire_request (&body, ++self->last_id, OP_CHANGES, map, NULL, NULL, NULL);
+        else
+            wire_request (&body, ++self->last_id, OP_PUT, map, &map, &value, NULL);
+        wire_request (&body, ++self->last_id, OP_CHANGES, bytes_str (S_EMPTY_MAP), NULL, NULL, NULL);
+        s_send (sim, S_WRITER, chance_below (&sim->chance, sim->plan.slots), &body);
+    }
+    if (sim->now < sim->plan.quiet)
+        sim_at (sim, sim->now + SIM_SECOND / 4, event);
+    else
+        event_free (event);
+}
+
+//  ------------------------------------------------------------------------------------------------
 //  Watchers
 
 static event_fn s_on_ask;
@@ -182,13 +277,18 @@ s_on_ask (sim_t *sim, event_t *event)
     event_free (event);
     if (!is_current)
         return;
+    bool before_break = sim->watches->takes_break && sim->now < S_BREAK_UNTIL;
+    if (before_break && sim->now >= S_BREAK_FROM) {
+        s_ask_in (sim, index, S_BREAK_UNTIL - sim->now);
+        return;
+    }
     if (chance_of (&sim->chance, 0.2) || !process_at (sim, watcher->slot))
         watcher->slot = chance_below (&sim->chance, sim->plan.slots);
     bytes_t key = bytes_str (watcher->key);
     value_t cursor = watcher->cursor.size ? value_bytes (buf_bytes (&watcher->cursor)) : value_nil ();
     options_t options = { .given = OPT_wait | OPT_count | (watcher->prefix ? OPT_prefix : 0)
                                    | (watcher->snapshot ? OPT_snapshot : 0),
-                          .wait = chance_of (&sim->chance, 0.1) ? 0 : 400,
+                          .wait = before_break || chance_of (&sim->chance, 0.1) ? 0 : 400,
                           .count = 1 + chance_below (&sim->chance, watcher->in_snapshot ? 3 : 20) };
     buf_t body = BUF_INIT;
     wire_begin (&body);
@@ -292,7 +392,7 @@ watch_side_on_reply (sim_t *sim, event_t *event)
     if (watcher && wire_open (event_body (event), &reader) && wire_next_reply (&reader, &reply) == WIRE_RECORD
         && reply.id == watcher->id) {
         uint64_t pause = 20000;
-        bool may_expire = !sim->watches->lossless || sim->plan.history_bytes;
+        bool may_expire = !sim->watches->lossless || sim->plan.history_bytes || sim->watches->sweeps;
         if (reply.status == ZGRID_OK)
             pause = s_accept (sim, watcher, reply.value.bytes);
         else if (reply.status == ZGRID_CURSOR_EXPIRED && may_expire) {
@@ -317,6 +417,10 @@ watch_side_start (sim_t *sim)
     watch_side_t *self = sim->watches = calloc (1, sizeof *self);
     assert (self);
     self->lossless = !sim->plan.later && !sim->plan.mishaps && sim->plan.copies > 1;
+    self->takes_break = chance_of (&sim->chance, sim->plan.history_bytes ? 0.7 : 0.3);
+    self->sweeps = chance_of (&sim->chance, 0.2);
+    if (self->sweeps)
+        sim_at (sim, sim->now + 100000, event_new (s_on_sweep, bytes_of (NULL, 0)));
     for (uint32_t key = 0; key < S_KEYS; key++)
         snprintf (self->keys[key], sizeof self->keys[key], "%c{%" PRIu32 "}", 'a' + key % 2, key / 2);
     self->watchers[0] = (s_watcher_t) { .snapshot = true };
@@ -380,8 +484,10 @@ void
 watch_side_destroy (sim_t *sim)
 {
     watch_side_t *self = sim->watches;
-    for (uint32_t key = 0; self && key < S_KEYS; key++)
+    for (uint32_t key = 0; self && key < S_KEYS; key++) {
         buf_clear (&self->changes[key]);
+        buf_clear (&self->values[key]);
+    }
     for (uint32_t index = 0; self && index < S_WATCHERS; index++)
         buf_clear (&self->watchers[index].cursor);
     free (self);

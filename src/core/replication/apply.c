@@ -281,13 +281,16 @@ replica_apply_entry (storage_t *self, partition_t *part, bytes_t entry, uint64_t
     change_t change;
     if (!log_entry_open (entry, &decoded))
         return true; // Was validated on arrival
-    bool watched = false;
+    history_recorder_t recorder = { .storage = self, .part = part, .seq = seq, .now = now };
     while (log_entry_next (&decoded, &change)) {
         bool done = true;
         lock_change_t lock;
-        watched = watched || change.watched;
-        if (change.kind == CHANGE_WATCH || change.kind == CHANGE_NOTE)
+        if (change.watched && !history_recorder_prepare (&recorder, &change))
+            return false;
+        if (change.kind == CHANGE_WATCH || change.kind == CHANGE_NOTE) {
+            history_recorder_add (&recorder, &change);
             continue;
+        }
         if (log_entry_lock_change (&change, &lock)) {
             if (!replica_learn_lock (self, part, &lock, seq, now))
                 return false;
@@ -319,9 +322,9 @@ replica_apply_entry (storage_t *self, partition_t *part, bytes_t entry, uint64_t
             dedup_raise_floor (&part->sessions, (uint32_t) change.left);
         if (!done)
             return false;
+        if (change.watched)
+            history_recorder_add (&recorder, &change);
     }
-    if (watched && !replica_record_entry (self, part, entry, seq, now))
-        return false;
     return !decoded.has_session
            || (decoded.whole_result ? dedup_record_whole : dedup_record) (&part->sessions, &decoded.request,
                                                                           seq, decoded.result);

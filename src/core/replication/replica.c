@@ -61,7 +61,7 @@ replica_full (const storage_t *self, const partition_t *part)
     //  An empty log accepts one entry of any size (replication 5, rule 6)
     return part->log.count && !self->cluster.alone
            && (part->log.count >= self->config.log_records
-               || oplog_size (&part->log) >= self->config.log_bytes);
+               || oplog_size (&part->log) >= self->config.log_bytes || replica_edits_are_behind (self, part));
 }
 
 void

@@ -2,6 +2,7 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "replica_history.h"
 
+#include "base/string_patch.h"
 #include "collection/collection.h"
 #include "storage/map.h"
 #include "log_tail.h"
@@ -26,13 +27,14 @@ s_wake (storage_t *self, parked_poll_t *poll)
     for (uint32_t at = 0; at < poll->request.count; at++) {
         watch_span_t *span = &poll->spans[at];
         const partition_t *part = &self->partitions[span->partition / self->config.actors];
-        const map_history_t *history = histories_find (&self->histories, poll->map, s_local (self, part));
+        map_history_t *history = histories_find (&self->histories, poll->map, s_local (self, part));
         uint64_t visible = LEFT_OUT (watch_committed) ? part->sequence : replica_visible (self, part);
         if (!history || history->floor.seq > visible)
             continue;
         history_position_t last = history_position (history, history_count_upto (history, visible));
         poll->advanced[at] = !history_position_equal (last, watch_span_position (span));
         watch_span_advance (span, last);
+        history->newest_cursor = part->sequence;
     }
     parked_polls_wake (&self->polls, poll);
 }
@@ -122,7 +124,7 @@ s_record (storage_t *self, map_history_t *history, const change_t *change, uint6
         s_append (self, history, seq, &record);
     } else if (change->kind == CHANGE_DESTROY)
         s_append_destroyed (self, history, change->value, seq, record.time);
-    else // A new TTL or a string patch whose value did not fit into the log entry
+    else // A new TTL or a string patch whose result is not known
         s_skip (self, history, seq);
 }
 
@@ -141,11 +143,9 @@ s_change_watch (storage_t *self, uint32_t local, const change_t *change, uint64_
         histories_remove_partition (&self->histories, local);
 }
 
-void
-replica_record_change (storage_t *self, partition_t *part, const change_t *change, uint64_t seq, uint64_t now)
+static void
+s_record_watched (storage_t *self, partition_t *part, const change_t *change, uint64_t seq, uint64_t now)
 {
-    if (part->tail && change->kind != CHANGE_WATCH && change->kind != CHANGE_NOTE)
-        log_tail_add (self, part, change, seq, now);
     map_history_t *history = change->watched ? replica_history (self, part, change->map) : NULL;
     if (change->kind == CHANGE_WATCH)
         s_change_watch (self, s_local (self, part), change, seq);
@@ -153,22 +153,93 @@ replica_record_change (storage_t *self, partition_t *part, const change_t *chang
         s_record (self, history, change, seq, now);
 }
 
-bool
-replica_record_entry (storage_t *self, partition_t *part, bytes_t entry, uint64_t seq, uint64_t now)
+void
+replica_record_change (storage_t *self, partition_t *part, const change_t *change, uint64_t seq, uint64_t now)
 {
-    uint32_t local = s_local (self, part);
-    log_entry_t decoded, again;
-    change_t change;
-    if (seq <= self->histories.partitions[local].applied || !log_entry_open (entry, &decoded))
+    if (part->tail && change->kind != CHANGE_WATCH && change->kind != CHANGE_NOTE)
+        log_tail_add (self, part, change, seq, now);
+    s_record_watched (self, part, change, seq, now);
+}
+
+static bool
+s_is_edit (const change_t *change)
+{
+    return change->kind == CHANGE_DEADLINE || change->kind == CHANGE_STRING_PATCH;
+}
+
+//  Returns the changed key's entry if it is a string of that version, and otherwise NULL.
+static const entry_t *
+s_find_string (const history_recorder_t *self, const change_t *change, uint64_t version)
+{
+    storage_t *storage = self->storage;
+    const map_t *map = map_find (storage, change->map);
+    const store_t *store = map ? map_store (map, s_local (storage, self->part)) : NULL;
+    if (!store)
+        return NULL;
+    const entry_t *entry = store_find (store, hash_key (&storage->secret, change->key), change->key).entry;
+    return entry && !entry_is_collection (entry) && entry_version (entry) == version ? entry : NULL;
+}
+
+//  The value of an edit starts with the version that it applies to. All changes of a log entry make the same
+//  version, so that one proves nothing once an edit has been missed.
+static bool
+s_edit_fits (const history_recorder_t *self, const change_t *change)
+{
+    uint64_t base;
+    bytes_t value = change->value;
+    return bytes_take (&value, &base, sizeof base) && (base != self->seq || !self->has_misfit)
+           && s_find_string (self, change, base);
+}
+
+bool
+history_recorder_prepare (history_recorder_t *self, const change_t *change)
+{
+    histories_t *histories = &self->storage->histories;
+    uint32_t local = s_local (self->storage, self->part);
+    const partition_histories_t *all = &histories->partitions[local];
+    self->changes++;
+    self->is_new = self->seq > all->applied
+                   || (self->seq == all->applied && all->applied_changes
+                       && self->changes > all->applied_changes);
+    if (!self->is_new)
         return true;
+    self->fits = s_is_edit (change) && s_edit_fits (self, change);
+    self->has_misfit |= s_is_edit (change) && !self->fits;
     //  A learner may get a change before the snapshot tells it that the map is watched
-    for (again = decoded; log_entry_next (&decoded, &change);)
-        if (change.watched && change.map.size && !histories_open (&self->histories, change.map, local, now))
-            return false;
-    while (log_entry_next (&again, &change))
-        replica_record_change (self, part, &change, seq, now);
-    self->histories.partitions[local].applied = seq;
-    return true;
+    return change->map.size == 0 || histories_open (histories, change->map, local, self->now);
+}
+
+void
+history_recorder_add (history_recorder_t *self, const change_t *change)
+{
+    storage_t *storage = self->storage;
+    if (!self->is_new)
+        return;
+    if (change->kind == CHANGE_STRING_PATCH) {
+        self->patched_bytes += string_patch_size (change->value);
+        self->fits &= self->patched_bytes <= replica_patched_bytes_max (storage);
+    }
+    change_t result = *change;
+    const entry_t *entry = self->fits ? s_find_string (self, change, self->seq) : NULL;
+    if (entry) {
+        result.kind = CHANGE_PUT;
+        result.value = LEFT_OUT (history_edit) ? change->value : entry_value (entry);
+    }
+    s_record_watched (storage, self->part, &result, self->seq, self->now);
+    partition_histories_t *all = &storage->histories.partitions[s_local (storage, self->part)];
+    all->applied = self->seq;
+    all->applied_changes = self->changes;
+}
+
+void
+replica_count_edit (storage_t *self, const partition_t *part, uint64_t seq, size_t value_size)
+{
+    partition_histories_t *all = &self->histories.partitions[s_local (self, part)];
+    if (part->commit >= all->edits_from || all->edits_from > seq) {
+        all->edits_from = seq;
+        all->edit_bytes = 0;
+    }
+    all->edit_bytes += value_size;
 }
 
 void
@@ -177,6 +248,7 @@ replica_drop_history (storage_t *self, partition_t *part)
     uint32_t local = s_local (self, part);
     histories_remove_partition (&self->histories, local);
     self->histories.partitions[local].applied = 0;
+    self->histories.partitions[local].applied_changes = 0;
     part->recovery.has_holes = false;
     log_tail_end (self, part);
 }

@@ -40,9 +40,46 @@ void
 replica_record_change (storage_t *self, partition_t *part, const change_t *change, uint64_t seq,
                        uint64_t now);
 
-//  Records the watched changes of an entry that a replica has applied. False: out of memory.
+//  Records the watched changes of a log entry while a replica applies it. The log has only the edit of a
+//  string, so the value for watchers comes from the replica's own table.
+typedef struct {
+    storage_t *storage;
+    partition_t *part;
+    uint64_t seq, now;
+    //  The remaining fields start as zeros
+    uint32_t changes;
+    uint64_t patched_bytes;
+    bool is_new;     // The current change is not in the history yet
+    bool fits;       // It is an edit of the version that the table has
+    bool has_misfit; // An earlier edit was not
+} history_recorder_t;
+
+//  Call these before and after applying each watched change. The first returns false if out of memory.
 bool
-replica_record_entry (storage_t *self, partition_t *part, bytes_t entry, uint64_t seq, uint64_t now);
+history_recorder_prepare (history_recorder_t *self, const change_t *change);
+void
+history_recorder_add (history_recorder_t *self, const change_t *change);
+
+//  The most bytes that one transaction copies for its patches. Beyond that the history gets a gap, because a
+//  watch must not make a write fail.
+static inline uint64_t
+replica_patched_bytes_max (const storage_t *self)
+{
+    return 2 * self->config.value_max + (16U << 20);
+}
+
+//  An edit is small in the log, but every replica copies the whole value into its history. A primary counts
+//  those bytes like the log's own, so that it cannot give its replicas seconds of work at once.
+void
+replica_count_edit (storage_t *self, const partition_t *part, uint64_t seq, size_t value_size);
+
+static inline bool
+replica_edits_are_behind (const storage_t *self, const partition_t *part)
+{
+    const partition_histories_t *all = &self->histories.partitions[part - self->partitions];
+    return self->histories.count && all->edit_bytes >= self->config.log_bytes
+           && part->commit < all->edits_from && all->edits_from <= part->sequence;
+}
 
 //  Forgets the partition's histories and its log tail.
 void

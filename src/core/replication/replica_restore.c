@@ -83,6 +83,7 @@ s_restore_piece (storage_t *self, partition_t *part, const journal_record_t *rec
         part->sequence = part->commit = record->number;
         oplog_reset (&part->log, part->sequence);
         self->histories.partitions[part - self->partitions].applied = record->number;
+        self->histories.partitions[part - self->partitions].applied_changes = 0;
     }
     return replica_learn_stored (self, part, record->count, record->body,
                                  record->what == JOURNAL_STATE ? clock->now : clock->then);

@@ -371,6 +371,12 @@ s_load_history (snapshot_reader_t *self, const storage_t *storage, const partiti
         self->large_waits = self->large.size != 0;
         if (self->large_waits)
             return;
+        //  A member's checkpoint has values that are newer than its base. Replay cannot tell from those what
+        //  an earlier edit produced, so the history must reach as far as they do.
+        uint64_t recorded = storage->histories.partitions[local].applied;
+        if (!self->history.upto && self->newest > self->base && !LEFT_OUT (history_checkpoint)
+            && storage_level (storage) >= FEATURE_STRING_EDITS)
+            self->history.upto = recorded > s_applied (part) ? recorded : s_applied (part);
         history_chunk_write (&storage->histories, local, self->base, &self->history,
                              S_HISTORY_PIECES * self->most, now, &self->large);
         if (self->large.size || self->large.failed)

@@ -9,6 +9,7 @@
 #include "base/hash_table.h"
 #include "base/timer_heap.h"
 #include "forward.h"
+#include "history_sweep.h"
 #include "lock/lock.h"
 #include "store/slab.h"
 #include "wire/status.h"
@@ -266,6 +267,7 @@ typedef struct {
     uint32_t polls;  // In flight; they have a separate limit, so that they cannot displace requests
     uint16_t *spans; // Scratch space: two for each partition
     buf_t scratch;
+    history_sweep_t sweep;
 } watchers_t;
 
 //  The state of watch_monitor.c.

@@ -649,6 +649,7 @@ forward_watch_turn (forward_t *self, uint64_t now)
     if (self->watchers.bytes >= S_BYTES_MAX)
         s_make_room (self, now);
     self->stats.watchers = timers->count;
+    history_sweep_turn (self, now);
 }
 
 //  Forgets which primaries have answered, and makes the watcher ask them all again.
@@ -716,6 +717,7 @@ forward_watch_clear (forward_t *self)
 {
     forward_watch_end (self, NULL, NULL, 0);
     watch_monitor_clear (self);
+    history_sweep_clear (self);
     hash_table_clear (&self->watchers.by_cursor, NULL);
     mem_free (self->watchers.timers.timers);
     mem_free (self->watchers.spans);

@@ -454,16 +454,10 @@ call_open (op_context_t *call, change_kind_t kind, bytes_t first, bytes_t second
     call->watched = !note && kind != CHANGE_RESTORE && replica_history (call->storage, part, map)
                     && (kind != CHANGE_REMOVE || call->place.entry);
     bytes_t none = bytes_of (NULL, 0);
-    //  Replication 9, rule 3: a learner may lack the entry whose deadline changes, because a chunk omits what
-    //  is newer than the snapshot; so it gets the whole entry. So do watchers.
-    if (kind == CHANGE_DEADLINE
-        && ((!LEFT_OUT (log_whole) && replica_snapshot_running (part))
-            || (call->watched && watch_notes_reserve (call, entry_value (call->place.entry).size)))) {
-        kind = CHANGE_PUT;
-        first = entry_value (call->place.entry);
-        second = none;
-    }
+    uint64_t base;
     call->change = kind;
+    if (kind == CHANGE_DEADLINE)
+        kind = watch_encode_deadline (call, &base, &first);
     if (!primary_logs_writes (&part->primary))
         return true;
     size_t room = LOG_ENTRY_CHANGE_HEAD + map.size + key.size + first.size + second.size;
@@ -871,8 +865,7 @@ call_put (op_context_t *call, const call_value_t *value, uint64_t deadline, uint
     if (draft)
         draft_publish (draft, version, call->moment.now);
     if (s_is_recorded (call))
-        call_record_change (call, value->is_string_patch ? value->first : entry_value (call->place.entry),
-                            deadline);
+        call_record_change (call, watch_recorded_value (call, value), deadline);
     if (!call->store->hidden)
         s_announce (call, is_new, before);
     *version_p = version;

@@ -5,12 +5,13 @@
 
 #include "collection/collection.h"
 #include "replication/replica.h"
+#include "history_end.h"
 #include "op_context.h"
 #include "watch/watch_lag.h"
 #include "watch_notes.h"
 
-#define S_STEPS 16384       // Records or buckets that one poll examines, so that other requests wait little
-#define S_UNUSED_MS 600000  // At the limit of watched maps, one that was not read for this long gives way
+#define S_STEPS 16384  // Records or buckets that one poll examines, so that other requests wait little
+#define S_HOLD_MS 2000 // A history outlives each poll by this long, since a router may be about to repeat it
 #define S_KEEP (256u << 10) // Buffer size that is kept between polls
 #define S_REFRESH_SHARE 4   // Cursors are refreshed whenever this share of the history has been replaced
 #define S_REFRESH_MS 50
@@ -21,6 +22,7 @@ typedef struct {
     bytes_t map;
     const watch_poll_t *request;
     uint64_t now;
+    uint64_t wait; // How long it may be parked
     buf_t *out;
     uint32_t changes, steps; // How many are left
     bool answers;            // There is something to report, so the poll must not wait
@@ -57,22 +59,20 @@ s_add_change (s_poll_t *self, const watch_span_t *span, const history_change_t *
 //  ------------------------------------------------------------------------------------------------
 //  Opening
 
-//  False: the limit is reached, and all watched maps are in use.
-static bool
-s_make_room (s_poll_t *self, partition_t *part)
+static void
+s_hold (const s_poll_t *self, map_history_t *history)
 {
-    storage_t *storage = self->storage;
-    const partition_histories_t *all = &storage->histories.partitions[part - storage->partitions];
-    const map_history_t *history;
-    if (all->count < storage->config.maps_max)
-        return true;
-    //  A learner could receive the history after the entry that ends it
-    if (part->primary.sender || self->now < part->primary.since + S_UNUSED_MS)
-        return false;
-    TAILQ_FOREACH (history, &all->by_age, by_age)
-        if (self->now >= history->polled_at + S_UNUSED_MS)
-            return replica_log_watch (storage, part, history_map_name (history), false, self->now);
-    return false;
+    uint64_t until = self->now + (self->wait > S_HOLD_MS ? self->wait : S_HOLD_MS);
+    history->held_until = until > history->held_until ? until : history->held_until;
+}
+
+//  Keeps the history for the cursor that this poll hands out (history_end.h).
+static void
+s_note_reader (const s_poll_t *self, const partition_t *part, map_history_t *history)
+{
+    history->polled_at = self->now;
+    history->newest_cursor = part->sequence;
+    s_hold (self, history);
 }
 
 static void
@@ -81,7 +81,7 @@ s_open (s_poll_t *self, partition_t *part, watch_span_t *span)
     storage_t *storage = self->storage;
     map_history_t *history = replica_history (storage, part, self->map);
     if (!history && !storage->cluster.halt && !replica_full (storage, part)) {
-        if (!s_make_room (self, part)) {
+        if (!history_end_make_room (storage, part, self->now)) {
             s_add_status (self, span, WATCH_ITEM_TOO_MANY);
             return;
         }
@@ -89,12 +89,13 @@ s_open (s_poll_t *self, partition_t *part, watch_span_t *span)
             history = replica_history (storage, part, self->map);
         replica_advance (storage, part, self->now);
     }
+    if (history)
+        s_note_reader (self, part, history);
     uint64_t visible = replica_visible (storage, part);
     if (!history || history->floor.seq > visible || history->floor.seq == 0) {
         s_add_status (self, span, WATCH_ITEM_RETRY);
         return;
     }
-    history->polled_at = self->now;
     watch_span_advance (span, history_position (history, history_count_upto (history, visible)));
     s_add_status (self, span, WATCH_ITEM_END);
     self->answers = true;
@@ -312,7 +313,7 @@ s_read_partition (s_poll_t *self, watch_span_t *span, bool moved)
         s_add_status (self, span, WATCH_ITEM_EXPIRED);
         return;
     }
-    history->polled_at = self->now;
+    s_note_reader (self, part, history);
     if (span->in_snapshot)
         s_read_snapshot (self, part, history, span);
     else
@@ -330,7 +331,10 @@ s_find_history (void *arg, uint32_t partition, const map_history_t **history_p)
     partition_t *part = replica_find (self->storage, partition);
     if (!part || !replica_serves (self->storage, part))
         return false;
-    *history_p = replica_history (self->storage, part, self->map);
+    map_history_t *history = replica_history (self->storage, part, self->map);
+    if (history) // The next measurement can then tell how far an expired watcher is behind
+        s_hold (self, history);
+    *history_p = history;
     return true;
 }
 
@@ -367,16 +371,17 @@ s_check_request (op_context_t *call, watch_poll_t *request)
         || request->count == 0 || request->count > call->storage->config.partitions
         || (options->given & needed) != needed || options->partition >= call->storage->config.partitions
         || options->count == 0 || options->count > WATCH_COUNT_MAX || request->bytes > WATCH_REPLY_BYTES
-        || ((options->given & OPT_wait) && options->wait > WATCH_WAIT_MAX))
+        || ((options->given & OPT_wait) && options->wait > WATCH_WAIT_MAX)
+        || (request->sweep && !bytes_is (call->request->map, WIRE_INTENT_MAP)))
         return call_malformed (call, "POLL is internal; send CHANGES to a public endpoint instead");
-    if (request->filter.key.size > call->storage->config.key_max)
+    if (!request->sweep && request->filter.key.size > call->storage->config.key_max)
         return call_too_big (call, "key", request->filter.key.size, "limits.key_max",
                              call->storage->config.key_max);
     if (storage_level (call->storage) < HISTORY_LEVEL)
         return call_refuse (call, ZGRID_UNAVAILABLE,
                             "watches need format level 3; run `zgrid upgrade finish`");
     const view_t *view = call->storage->cluster.view;
-    if (view && view_map (view, call->request->map)->mode == MAP_AP)
+    if (view && !request->sweep && view_map (view, call->request->map)->mode == MAP_AP)
         return call_refuse (call, ZGRID_NOT_IN_AP_MODE, "a map in AP mode cannot be watched");
     call->partition = replica_find (call->storage, options->partition);
     if (!call->partition)
@@ -395,6 +400,7 @@ op_poll (op_context_t *call)
                       .map = call->request->map,
                       .request = &request,
                       .now = call->moment.now,
+                      .wait = call->options.given & OPT_wait ? call->options.wait : 0,
                       .out = &storage->scratch,
                       .changes = (uint32_t) call->options.count,
                       .steps = S_STEPS };
@@ -403,13 +409,15 @@ op_poll (op_context_t *call)
         watch_lag_t lag = watch_lag_measure (&storage->histories, &request, s_find_history, &poll, poll.now);
         buf_add (poll.out, &lag, sizeof lag);
         poll.answers = true;
-    }
-    for (uint32_t at = 0; at < request.count && !request.measures; at++) {
-        watch_span_t span = request.spans[at];
-        s_read_partition (&poll, &span, false);
-    }
-    bool waits = (call->options.given & OPT_wait) && call->options.wait && call->batch->before
-                 && call->batch->before_count;
+    } else if (request.sweep) {
+        history_end_sweep (storage, &request, poll.now, poll.out);
+        poll.answers = true;
+    } else
+        for (uint32_t at = 0; at < request.count; at++) {
+            watch_span_t span = request.spans[at];
+            s_read_partition (&poll, &span, false);
+        }
+    bool waits = poll.wait && call->batch->before && call->batch->before_count;
     if (poll.out->failed)
         call_refuse (call, ZGRID_NOMEM, "out of memory");
     else if (waits && !poll.answers)

@@ -4,6 +4,7 @@
 #include "replication/log_tail.h"
 #include "replication/replica_room.h"
 #include "companion_sweep.h"
+#include "history_end.h"
 #include "job_grace.h"
 #include "job_lease.h"
 #include "queue_mark.h"
@@ -251,6 +252,7 @@ s_tidy (storage_t *self, uint64_t now)
     queue_report_tick (self, now);
     archive_tick (self, now);
     log_tail_tick (self, now);
+    history_end_tick (self, now);
     bool shrinking = storage_shrink (self, now);
     shrinking = replica_room_evict (self, now) || shrinking;
     bool asking = replica_room_tick (self, now);

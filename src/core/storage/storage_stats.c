@@ -63,6 +63,8 @@ storage_stats (storage_t *self)
     stats->sessions = stats->log_bytes = stats->locks = stats->lock_waiters = stats->lock_floors = 0;
     stats->history_changes = self->histories.records;
     stats->history_bytes = self->histories.bytes;
+    stats->histories = self->histories.count;
+    stats->histories_ended = self->histories.ended;
     stats->history_dropped = self->histories.dropped;
     stats->watch_polls = self->polls.envelopes.count;
     stats->key_waiters = self->waiters.timers.count;

@@ -5,12 +5,13 @@
 #include "base/string_patch.h"
 #include "replication/replica.h"
 
-//  Watchers get whole values. If those of a transaction do not fit into its log entry, the history gets a gap
-//  instead, because a watch must not make a write fail.
+//  Replicas of earlier releases can record only whole values for watchers. If those of a transaction do not
+//  fit into its log entry, the history gets a gap instead, because a watch must not make a write fail.
 static bool
 s_is_wanted_by_watch (op_context_t *call, size_t size)
 {
-    if (!replica_history (call->storage, call->partition, call->request->map))
+    if (storage_level (call->storage) >= FEATURE_STRING_EDITS
+        || !replica_history (call->storage, call->partition, call->request->map))
         return false;
     if (call->grouped && (!call->logs_values || call->group_bytes + size > call->storage->config.value_max))
         return false;

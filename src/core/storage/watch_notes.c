@@ -3,7 +3,7 @@
 #include "watch_notes.h"
 
 #include "collection/effects.h"
-#include "replication/replica_history.h"
+#include "replication/replica.h"
 
 #define S_KEEP (256U << 10) // Buffer size that is kept between notes
 
@@ -117,4 +117,39 @@ watch_note_lease (op_context_t *call, const lease_address_t *address, const job_
         s_add_flag (out, begins ? "oversized" : "ended", true);
     }
     s_attach (call, map, lease->queue);
+}
+
+//  ------------------------------------------------------------------------------------------------
+//  Edits
+
+change_kind_t
+watch_encode_deadline (op_context_t *call, uint64_t *base_p, bytes_t *value_p)
+{
+    bytes_t value = entry_value (call->place.entry);
+    //  A learner may lack the entry, because a chunk omits what is newer than the snapshot (replication 9)
+    bool is_for_learner = !LEFT_OUT (log_whole) && replica_snapshot_running (call->partition);
+    bool is_edit = !is_for_learner && !call->type && storage_level (call->storage) >= FEATURE_STRING_EDITS;
+    bytes_t logged = is_edit ? bytes_of (base_p, sizeof *base_p) : value;
+    if (!is_for_learner && !(call->watched && watch_notes_reserve (call, logged.size)))
+        return CHANGE_DEADLINE;
+    *base_p = entry_version (call->place.entry);
+    *value_p = logged;
+    call->change = CHANGE_PUT; // The history gets the whole value either way
+    uint64_t seq = call->partition->sequence + !(call->grouped && call->group_version);
+    if (is_edit)
+        replica_count_edit (call->storage, call->partition, seq, value.size);
+    return is_edit ? CHANGE_DEADLINE : CHANGE_PUT;
+}
+
+bytes_t
+watch_recorded_value (op_context_t *call, const call_value_t *value)
+{
+    storage_t *storage = call->storage;
+    bytes_t whole = entry_value (call->place.entry);
+    if (value->is_string_patch && call->watched && storage_level (storage) >= FEATURE_STRING_EDITS
+        && storage->write_set.notices.size + whole.size <= replica_patched_bytes_max (storage)) {
+        call->change = CHANGE_PUT;
+        replica_count_edit (storage, call->partition, call->partition->sequence, whole.size);
+    }
+    return call->change == CHANGE_STRING_PATCH ? value->first : whole;
 }

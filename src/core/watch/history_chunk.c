@@ -59,6 +59,7 @@ history_chunk_write (const histories_t *self, uint32_t local, uint64_t base, his
     size_t full = out->size + most;
     history_chunk_place_t reached = *place;
     const map_history_t *history;
+    base = place->upto > base ? place->upto : base;
     TAILQ_FOREACH (history, &self->partitions[local].by_age, by_age) {
         uint32_t count;
         if (out->size >= full || out->failed)
@@ -72,7 +73,7 @@ history_chunk_write (const histories_t *self, uint32_t local, uint64_t base, his
         if (position.seq > base)
             position = (history_position_t) { base, UINT32_MAX };
         count = s_write_section (history, position, count, full, now, out);
-        reached = (history_chunk_place_t) { .serial = history->serial };
+        reached = (history_chunk_place_t) { .serial = history->serial, .upto = place->upto };
         if (count)
             reached.next = history_position (history, count);
     }
@@ -121,6 +122,11 @@ s_read_section (histories_t *self, uint32_t local, bytes_t *rest, uint64_t now)
     if (!history)
         return HISTORY_CHUNK_NO_MEMORY;
     history_position_t position = { section.seq, section.index }, previous;
+    partition_histories_t *partition = &self->partitions[local];
+    if (position.seq > partition->applied) {
+        partition->applied = position.seq;
+        partition->applied_changes = 0;
+    }
     if (history->floor.seq == 0)
         history->floor = position;
     for (uint32_t at = 0; at < section.count; at++, position = previous) {

@@ -2,6 +2,7 @@
 //
 //  A snapshot holds the changes up to its base, and the log holds the later ones. The receiver may apply
 //  either first, so records are sent from the newest to the oldest and are added before what it has.
+//  The history in a member's checkpoint may reach beyond the base, and replay then skips those changes.
 //
 //      chunk    = section…
 //      section  = position, count u32, name size u8, name, record × count
@@ -22,6 +23,7 @@
 typedef struct {
     uint64_t serial;         // Of the history that is being written, or after which the next one follows
     history_position_t next; // Its next record; 0: it is complete
+    uint64_t upto;           // Changes up to this log entry are written even if they are after the base
 } history_chunk_place_t;
 
 //  Appends about `most` bytes of the changes up to log entry `base`. Appends nothing at the end.

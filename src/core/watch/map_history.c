@@ -81,6 +81,19 @@ s_free_map_if_unused (histories_t *self, watched_map_t *map)
     mem_free (map);
 }
 
+static const watched_map_t *
+s_map_at (const histories_t *self, uint32_t number)
+{
+    uint8_t *timer = (uint8_t *) self->by_size.timers[number];
+    return (watched_map_t *) (void *) (timer - offsetof (watched_map_t, size));
+}
+
+bytes_t
+histories_map_at (const histories_t *self, uint32_t number)
+{
+    return s_map_at (self, number)->name;
+}
+
 bytes_t
 history_map_name (const map_history_t *self)
 {
@@ -254,14 +267,14 @@ void
 histories_trim (histories_t *self)
 {
     while (self->bytes > self->limit) {
-        uint8_t *largest = (uint8_t *) self->by_size.timers[0];
-        const watched_map_t *map = (watched_map_t *) (void *) (largest - offsetof (watched_map_t, size));
+        const watched_map_t *map = s_map_at (self, 0); // The largest
         map_history_t *history = (map_history_t *) map->by_oldest.timers[0];
         if (self->bytes - s_weight (history_record (history, 0)) < self->limit)
             return;
         uint64_t oldest = history->oldest.at, latest = self->time + S_TIME_BIAS, records = self->records;
         s_drop_oldest (self, history, oldest + (latest > oldest ? (latest - oldest) / S_BATCH_SHARE : 0),
                        self->limit / S_SLACK_SHARE);
+        self->partitions[history->local].has_new_floor = true;
         self->dropped += records - self->records;
     }
 }
@@ -329,6 +342,7 @@ histories_restart (histories_t *self, map_history_t *history, history_position_t
 {
     s_drop_all (self, history);
     history->floor = floor;
+    self->partitions[history->local].has_new_floor = true;
     s_note_change (self, history);
 }
 
@@ -410,7 +424,7 @@ histories_percent_since (const histories_t *self, const map_history_t *history, 
 bool
 histories_init (histories_t *self, uint32_t partitions, uint64_t limit)
 {
-    *self = (histories_t) { .limit = limit };
+    *self = (histories_t) { .limit = limit, .abandoned_ms = HISTORY_ABANDONED_MS };
     self->partitions = mem_alloc_zero (partitions + 1, sizeof (partition_histories_t));
     if (!self->partitions)
         return false;
@@ -459,6 +473,7 @@ histories_open (histories_t *self, bytes_t name, uint32_t local, uint64_t now)
     partition_histories_t *partition = &self->partitions[local];
     TAILQ_INSERT_TAIL (&partition->by_age, history, by_age);
     TAILQ_INSERT_TAIL (&partition->by_change, history, by_change);
+    self->count++;
     partition->count++;
     map->count++;
     return map->histories[local] = history;
@@ -472,6 +487,7 @@ histories_remove (histories_t *self, map_history_t *history)
     s_drop_all (self, history);
     TAILQ_REMOVE (&partition->by_age, history, by_age);
     TAILQ_REMOVE (&partition->by_change, history, by_change);
+    self->count--;
     partition->count--;
     map->histories[history->local] = NULL;
     map->count--;

@@ -17,6 +17,7 @@
 
 #define HISTORY_LEVEL FEATURE_WATCHES
 #define HISTORY_BYTES_DEFAULT (64u << 20)
+#define HISTORY_ABANDONED_MS (UINT64_C (7) * 24 * 3600 * 1000)
 
 //  Identifies a change, in the same way on every replica.
 typedef struct {
@@ -76,6 +77,8 @@ typedef struct map_history {
     TAILQ_ENTRY (map_history) by_age, by_change;
     uint64_t serial;    // Increases along by_age
     uint64_t polled_at; // When a watcher last read it
+    uint64_t newest_cursor; // No cursor that this primary has handed out is beyond this log entry
+    uint64_t held_until;    // It must not end before this time, because a poll may be waiting
     //  The position before the first record. It is 0 while a learner waits for the older records.
     history_position_t floor;
     struct history_block *prepend_block; // The one that prepended records go into; NULL: none
@@ -86,12 +89,20 @@ typedef struct {
     TAILQ_HEAD (, map_history) by_change; // The one that changed last first
     uint32_t count;
     uint64_t applied; // Log entries up to this one must not be recorded again
+    uint32_t applied_changes; // If not 0, only this many changes of that entry have been recorded
+    bool has_new_floor;       // A floor has risen, so some history may be of no use any more
+    //  The bytes that edits have copied into the histories, from that log entry on (replica_edits_are_behind)
+    uint64_t edit_bytes, edits_from;
 } partition_histories_t;
 
 typedef struct {
     uint64_t limit, bytes, records;
     uint64_t appended; // Bytes of all changes that were ever appended
     uint64_t dropped;  // Records removed because of the limit
+    uint64_t count;    // Of histories
+    uint64_t ended;    // Histories that this storage actor has ended as their primary
+    uint64_t review_at;    // When history_end_tick is due
+    uint64_t abandoned_ms; // How long the history of an empty map outlives its last use
     uint64_t serial;
     uint64_t time; // Of the last change that was appended
     hash_table_t maps;
@@ -146,6 +157,10 @@ histories_trim (histories_t *self);
 //  them are dropped. `history` is any of the map's, and is not empty.
 unsigned
 histories_percent_since (const histories_t *self, const map_history_t *history, uint64_t time);
+
+//  Lists the watched maps in no particular order. `number` is below self->maps.count.
+bytes_t
+histories_map_at (const histories_t *self, uint32_t number);
 
 bytes_t
 history_map_name (const map_history_t *self);

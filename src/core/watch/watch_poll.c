@@ -4,6 +4,8 @@
 
 #define S_NOTES 128U
 #define S_MEASURES 64U
+#define S_SWEEP_SHIFT 4
+#define S_SWEEP (3U << S_SWEEP_SHIFT)
 
 typedef struct __attribute__ ((packed)) {
     uint8_t scope;
@@ -34,6 +36,14 @@ watch_poll_begin_measuring (buf_t *out, const watch_filter_t *filter)
     buf_add (out, filter->key.data, filter->key.size);
 }
 
+void
+watch_poll_begin_sweep (buf_t *out, watch_sweep_t step, bytes_t names)
+{
+    s_request_t head = { (uint8_t) (step << S_SWEEP_SHIFT), (uint32_t) names.size, 0 };
+    buf_add (out, &head, sizeof head);
+    buf_add (out, names.data, names.size);
+}
+
 bool
 watch_poll_decode (bytes_t encoded, watch_poll_t *poll)
 {
@@ -43,7 +53,8 @@ watch_poll_decode (bytes_t encoded, watch_poll_t *poll)
     memcpy (&head, encoded.data, sizeof head);
     size_t rest = encoded.size - sizeof head;
     bool wants_notes = head.scope & S_NOTES, measures = head.scope & S_MEASURES;
-    head.scope &= (uint8_t) ~(S_NOTES | S_MEASURES);
+    watch_sweep_t sweep = (watch_sweep_t) ((head.scope & S_SWEEP) >> S_SWEEP_SHIFT);
+    head.scope &= (uint8_t) ~(S_NOTES | S_MEASURES | S_SWEEP);
     if (head.scope > WATCH_KEY || head.key_size > rest || (rest - head.key_size) % sizeof (watch_span_t))
         return false;
     const uint8_t *key = encoded.data + sizeof head;
@@ -51,6 +62,7 @@ watch_poll_decode (bytes_t encoded, watch_poll_t *poll)
                              .bytes = head.bytes,
                              .wants_notes = wants_notes,
                              .measures = measures,
+                             .sweep = sweep,
                              .spans = (const watch_span_t *) (key + head.key_size),
                              .count = (uint32_t) ((rest - head.key_size) / sizeof (watch_span_t)) };
     return true;

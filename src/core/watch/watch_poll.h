@@ -10,6 +10,9 @@
 //  Adding 64 instead asks only for the lag, and the reply is then a watch_lag_t.
 //  `bytes` limits the size of the reply. Each item has its partition's span as it is after that item.
 //  Partitions without an item have no changes.
+//
+//  From level 5, adding 16 times a watch_sweep_t makes it a step of a sweep. Its key and its reply are then
+//  lists of map names, each preceded by its size (u8), and only the partitions of its spans matter.
 //  SPDX-License-Identifier: MPL-2.0
 #ifndef WATCH_POLL_H_INCLUDED
 #define WATCH_POLL_H_INCLUDED
@@ -65,12 +68,21 @@ watch_span_advance (watch_span_t *self, history_position_t position)
         self->seen = 0;
 }
 
+//  The steps of router/history_sweep.h. They are sent to WIRE_INTENT_MAP, because they concern all maps.
+typedef enum {
+    WATCH_SWEEP_NONE,
+    WATCH_SWEEP_LIST,  // Returns some watched maps that are empty and idle in these partitions
+    WATCH_SWEEP_CHECK, // Returns those of the given maps that are
+    WATCH_SWEEP_END    // Also ends their histories there
+} watch_sweep_t;
+
 typedef struct {
     watch_filter_t filter;
     uint32_t bytes;
     const watch_span_t *spans;
     uint32_t count;
     bool wants_notes, measures;
+    watch_sweep_t sweep;
 } watch_poll_t;
 
 //  Appends a request without its spans, which the caller appends.
@@ -78,6 +90,8 @@ void
 watch_poll_begin (buf_t *out, const watch_filter_t *filter, uint32_t bytes, bool wants_notes);
 void
 watch_poll_begin_measuring (buf_t *out, const watch_filter_t *filter);
+void
+watch_poll_begin_sweep (buf_t *out, watch_sweep_t step, bytes_t names);
 //  The result points into `encoded`. False: malformed.
 bool
 watch_poll_decode (bytes_t encoded, watch_poll_t *poll);

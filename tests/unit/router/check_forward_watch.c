@@ -201,6 +201,7 @@ s_setup (void)
     for (uint32_t partition = 0; partition < S_PARTITIONS; partition++)
         s_view->parts[partition] = (part_t) { .primary = 1, .reps = { 1 }, .reps_count = 1 };
     s_config = rig_config (1, S_PARTITIONS);
+    memcpy (s_view->seed, s_config.seed, sizeof s_view->seed); // Or loaded entries could not be found
     s_config.history_bytes = 10000;
     s_config.maps_max = 4;
     s_start (bytes_of (NULL, 0), false);
@@ -552,6 +553,96 @@ TEST (a_restore_wakes_and_expires_a_waiting_watcher)
     s_publish_view ();
     s_run (0);
     ck_assert_uint_eq (s_got.status, ZGRID_CURSOR_EXPIRED);
+}
+
+//  ------------------------------------------------------------------------------------------------
+//  What a watch costs
+
+//  Lets time pass in one step, and then runs the housekeeping.
+static void
+s_skip_time (uint64_t milliseconds)
+{
+    s_rig.moment.now += milliseconds;
+    storage_tick (s_rig.storage[0], s_rig.moment.now);
+    s_run (20);
+}
+
+TEST_LOOP (watchers_get_whole_values_although_only_edits_are_logged, 0, 3)
+{
+    char value[501] = { 0 }, expected[sizeof s_got.changes];
+    s_view->level = _i == 2 ? FEATURE_STRING_EDITS - 1 : VIEW_LEVEL;
+    s_restart (0, false);
+    s_put ("k", memset (value, 'a', 500));
+    s_open ("k", 0);
+    size_t before = s_journal.size;
+    RIG_EXPECT (&s_rig, "0", "SETBIT k 6 1");
+    ck_assert_uint_eq (rig_do (&s_rig, OP_PEXPIRE, "k", "90000", "").status, ZGRID_OK);
+    RIG_EXPECT (&s_rig, "0", "SETBIT k 5 1");
+    s_run (0);
+    ck_assert (_i == 2 ? s_journal.size - before > 1500 : s_journal.size - before < 300);
+    if (_i)
+        s_restart (SIZE_MAX, false);
+    snprintf (expected, sizeof expected, "put k=c%s put k=c%s put k=g%s", value + 1, value + 1, value + 1);
+    s_expect (expected);
+    ck_assert_int_gt (s_got.ttl, 80000);
+}
+
+TEST (a_history_ends_once_it_has_outrun_its_cursors)
+{
+    char cursor[sizeof s_got.cursor];
+    s_restart (0, false);
+    s_open (NULL, 0);
+    memcpy (cursor, s_got.cursor, sizeof cursor);
+    for (int round = 0; round < 2; round++) {
+        s_put_many ("k", 2000);
+        s_skip_time (10000);
+    }
+    ck_assert (rig_stats (&s_rig).histories == 0 && rig_stats (&s_rig).history_bytes == 0);
+    s_restart (SIZE_MAX, false);
+    ck_assert_uint_eq (rig_stats (&s_rig).histories, 0);
+    s_open (NULL, 0);
+    ck_assert_int_eq (s_ask_in ("m", NULL, cursor, (options_t) { 0 }), ZGRID_CURSOR_EXPIRED);
+}
+
+TEST (a_parked_poll_keeps_a_history_that_has_outrun_its_cursor)
+{
+    s_open ("quiet", OPT_prefix);
+    ck_assert_int_eq (s_next (60000, 10), -1);
+    s_put_many ("k", 1000);
+    storage_tick (s_rig.storage[0], s_rig.moment.now += 3000);
+    s_skip_time (1001);
+    s_put ("quiet", "1");
+    s_run (20);
+    ck_assert_str_eq (s_got.changes, "put quiet=1");
+}
+
+TEST (an_idle_cursor_of_a_small_map_stays_valid_for_a_year)
+{
+    s_restart (0, false);
+    s_open (NULL, 0);
+    s_put ("k", "1");
+    for (int month = 0; month < 12; month++) {
+        s_restart (SIZE_MAX, false);
+        s_run (0);
+        s_skip_time (5 * HISTORY_ABANDONED_MS);
+    }
+    s_expect ("put k=1");
+}
+
+TEST_LOOP (the_history_of_an_empty_map_ends_a_week_after_its_last_use, 0, 2)
+{
+    const uint64_t most_of_a_week = HISTORY_ABANDONED_MS / 7 * 6;
+    s_put ("k", "1");
+    s_open (NULL, 0);
+    s_skip_time (most_of_a_week);
+    rig_do (&s_rig, _i ? OP_DESTROY : OP_DEL, _i ? NULL : "k", NULL, "");
+    s_skip_time (most_of_a_week);
+    s_expect ("delete k");
+    s_skip_time (most_of_a_week);
+    ck_assert_uint_eq (rig_stats (&s_rig).histories, S_PARTITIONS);
+    s_skip_time (most_of_a_week);
+    ck_assert_uint_eq (rig_stats (&s_rig).histories, 0);
+    ck_assert_int_eq (s_next (0, 10), ZGRID_CURSOR_EXPIRED);
 }
 
 //  ------------------------------------------------------------------------------------------------
