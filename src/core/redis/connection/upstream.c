@@ -15,8 +15,9 @@
 #define S_FIRST 1024
 #define S_SPARE_MAX 16 // Batches kept for reuse
 #define S_SPARE_BYTES (2 * UPSTREAM_BODY_BYTES)
-#define S_LOOK_MS 500  // Interval between checks for lost records
-#define S_READ_AHEAD 8 // Replies
+#define S_LOOK_MS 500          // Interval between checks for lost records
+#define S_READ_AHEAD 8         // Replies
+#define S_RESERVED_MS 86400000 // How long the slot of a lost record waits for a late reply
 
 typedef struct body body_t;
 
@@ -33,7 +34,8 @@ struct body {
     buf_t bytes;
     const redis_connection_t *connection; // Of its last record; only for comparison
     uint32_t records;
-    uint32_t refs;          // Unanswered records
+    uint32_t refs; // Unanswered records
+    bool is_sent;
     bool alone;             // No other record may join it
     bool waits;             // For a lock: it does not count in the window, which would be full for long
     bytes_t value;          // Of its only record, if sent as an attachment
@@ -41,18 +43,20 @@ struct body {
 };
 
 typedef struct {
-    redis_request_t *request; // NULL: free
+    redis_request_t *request; // NULL: free or reserved
+    uint64_t id; // Of its last record: 31 bits of the connection, 11 of the generation, and the slot
     redis_reply_fn *then;
     uint64_t mark;
     body_t *body;
     uint64_t offset, size; // Position of the record in the batch
-    uint64_t until;        // Deadline for retries
+    uint64_t until;        // Deadline for retries, or the end of the reservation
     uint64_t due;          // Time of the next retry; 0: none
     uint32_t next;         // In the free list or the retry queue
     uint16_t generation;   // Distinguishes successive records in this slot
     bool writes;
-    bool detached; // A LOCK whose wait has been ended
-    bool denied;   // That was because its user has lost the permission
+    bool is_reserved; // Its record was given up, but the reply may still arrive
+    bool detached;    // A LOCK whose wait has been ended
+    bool denied;      // That was because its user has lost the permission
 } s_slot_t;
 
 struct upstream {
@@ -190,6 +194,7 @@ s_open (upstream_t *self, s_queue_t *queue, const redis_request_t *request, uint
     body->records = body->refs = 0;
     body->alone = alone;
     body->waits = false;
+    body->is_sent = false;
     body->queue = queue;
     body->connection = request->connection;
     if (queue->last)
@@ -200,13 +205,30 @@ s_open (upstream_t *self, s_queue_t *queue, const redis_request_t *request, uint
     return body;
 }
 
-//  A record of a sent batch is completed.
+//  A LOCK can be answered while the record that would end its wait is still queued.
+static void
+s_unqueue (body_t *body)
+{
+    s_queue_t *queue = body->queue;
+    body_t *previous = NULL, **link = &queue->first;
+    while (*link != body) {
+        previous = *link;
+        link = &previous->next;
+    }
+    *link = body->next;
+    if (queue->last == body)
+        queue->last = previous;
+}
+
+//  A record of the batch is completed.
 static void
 s_release (upstream_t *self, body_t *body)
 {
     if (--body->refs)
         return;
-    if (!body->waits) {
+    if (!body->is_sent)
+        s_unqueue (body);
+    else if (!body->waits) {
         body->queue->flying_records -= body->records;
         body->queue->flying_bytes -= s_weight (body);
     }
@@ -234,6 +256,7 @@ s_take_body (upstream_t *self, s_queue_t *queue, gateway_body_t *body)
         && (queue->flying_records + first->records > self->config->window_records
             || queue->flying_bytes + s_weight (first) > self->config->window_bytes))
         return false;
+    first->is_sent = true;
     queue->first = first->next;
     if (!queue->first)
         queue->last = NULL;
@@ -285,13 +308,21 @@ s_take_slot (upstream_t *self)
 }
 
 static void
-s_free_slot (upstream_t *self, uint32_t slot)
+s_recycle_slot (upstream_t *self, uint32_t slot)
 {
-    self->slots[slot].request = NULL;
+    self->slots[slot].is_reserved = false;
     self->slots[slot].generation++;
     self->slots[slot].next = self->free;
     self->free = slot;
+}
+
+static void
+s_free_slot (upstream_t *self, uint32_t slot)
+{
+    self->slots[slot].request = NULL;
     self->count--;
+    if (!self->slots[slot].is_reserved)
+        s_recycle_slot (self, slot);
 }
 
 //  Attaches the value without copying it, as the batch's only record.
@@ -340,6 +371,7 @@ s_add (upstream_t *self, s_queue_t *queue, redis_request_t *request, const grid_
                       owner ? &attached : &record->value, record->options);
         if (!body->bytes.failed) {
             *it = (s_slot_t) { .request = request,
+                               .id = id,
                                .then = then,
                                .mark = mark,
                                .body = body,
@@ -467,7 +499,9 @@ s_receive (upstream_t *self, reply_t *reply, upstream_reply_fn *fn, uint64_t now
 {
     uint32_t slot = s_slot_of (self, reply);
     const s_slot_t *it = &self->slots[slot];
-    if (!it->request || (it->generation & 0x7ffU) != (uint32_t) reply->id >> S_SLOT_BITS || it->due) {
+    if (!it->request || it->id != reply->id || it->due) {
+        if (it->is_reserved && it->id == reply->id)
+            s_recycle_slot (self, slot);
         self->stats->late += reply->id != 0;
         return;
     }
@@ -518,15 +552,6 @@ upstream_end (upstream_t *self, upstream_reply_fn *fn)
     }
 }
 
-static bool
-s_is_queued (const s_slot_t *it)
-{
-    const body_t *body = it->body->queue->first;
-    while (body && body != it->body)
-        body = body->next;
-    return body != NULL;
-}
-
 //  Ends the wait of a LOCK whose client has disconnected, or whose user has lost the permission. The router
 //  then answers the LOCK, with its token if it has been granted already.
 static void
@@ -541,8 +566,7 @@ s_detach (upstream_t *self, s_slot_t *it)
     bool is_connected = connection && !connection->finished;
     it->denied = is_connected && connection->gateway->users
                  && !(connection->user && users_may (connection->user, RIGHT_LOCK, lock.map));
-    //  s_is_queued walks the whole queue, so it must not be called for each of many waiting records.
-    if ((is_connected && !it->denied) || s_is_queued (it))
+    if ((is_connected && !it->denied) || !it->body->is_sent)
         return;
     buf_t record = BUF_INIT;
     wire_request (&record, lock.id, OP_LOCK, lock.map, &lock.key, NULL, &detach);
@@ -570,6 +594,8 @@ s_find_lost (upstream_t *self, upstream_reply_fn *fn, uint64_t now)
     self->must_recheck = self->has_waits = false;
     for (uint32_t slot = 1; slot < self->used && self->count; slot++) {
         s_slot_t *it = &self->slots[slot];
+        if (it->is_reserved && now >= it->until)
+            s_recycle_slot (self, slot);
         bool waits = it->request && it->body->waits;
         self->has_waits = self->has_waits || waits;
         if (waits && !it->due)
@@ -577,8 +603,11 @@ s_find_lost (upstream_t *self, upstream_reply_fn *fn, uint64_t now)
         if (!it->request || it->due || now < it->until + UPSTREAM_LINGER_MS)
             continue;
         reply_t lost = { .status = it->writes ? ZGRID_MAYBE : ZGRID_TIMEOUT };
-        if (s_is_queued (it))
+        if (!it->body->is_sent)
             continue; // The window is full: sent records must be answered first
+        //  A busy slot repeats its IDs within milliseconds, so it must not be used until the reply is in.
+        it->is_reserved = true;
+        it->until = now + S_RESERVED_MS;
         s_answer (self, slot, &lost, fn);
     }
 }
