@@ -178,7 +178,10 @@ context_serve (uint64_t place)
 {
     context_t *self = context_here ();
     pthread_mutex_lock (&s_mutex);
-    if (self->places_count < S_PLACES_MAX)
+    size_t at = 0;
+    while (at < self->places_count && self->places[at] != place) // A port can be reopened many times
+        at++;
+    if (at == self->places_count && at < S_PLACES_MAX)
         self->places[self->places_count++] = place;
     pthread_mutex_unlock (&s_mutex);
 }

@@ -67,7 +67,7 @@ conn_queue_descriptor (const conn_queue_t *self, uint32_t lane)
 static uint32_t
 s_choose_lane (conn_queue_t *self)
 {
-    uint32_t stuck = self->stuck ? *self->stuck : 0, lane = self->next++ % self->lanes;
+    uint32_t stuck = self->stuck ? *self->stuck : 0, lane = (uint32_t) (self->next++ % self->lanes);
     for (uint32_t tries = 1; tries < self->lanes && stuck >> lane & 1; tries++)
         lane = (lane + 1) % self->lanes;
     return lane;

@@ -25,7 +25,7 @@ void
 typedef struct {
     struct conn_lane *lane; // An array
     uint32_t lanes;
-    _Atomic uint32_t next;
+    _Atomic uint64_t next;
     const _Atomic uint32_t *stuck; // One bit for each lane whose thread takes no connections; may be NULL
 } conn_queue_t;
 

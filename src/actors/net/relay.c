@@ -96,7 +96,7 @@ struct relay {
     s_pair_t *pairs;
     unsigned count;
     s_pair_t *guests[S_GUESTS_MAX]; // A ring in the order of their arrival; NULL, or known: the place is free
-    unsigned next_guest;
+    uint64_t next_guest;
     bool dirty; // Some pairs are finished
 };
 

@@ -24,7 +24,7 @@ struct zmtp_client {
     endpoint_t endpoint;
     resolver_address_t address; // Of the latest attempt
     uint64_t tried, backoff;    // The time of that attempt, and the delay from then until the next one
-    uint32_t failures;          // Attempts since the connection was last open
+    uint64_t failures;          // Attempts since the connection was last open
     int fd;
     zmtp_conn_t conn;
 };
@@ -105,7 +105,7 @@ zmtp_client_connect (zmtp_client_t *self, const curve_config_t *keys, bool alter
         if (!resolver_lookup (&self->endpoint, RESOLVER_RETRY_MS, &answer))
             return now + S_RESOLVE_MS;
         //  While attempts alternate, each address must be tried both ways.
-        uint32_t attempt = self->failures++;
+        uint64_t attempt = self->failures++;
         self->address = answer.addresses[attempt / (alternates ? 2 : 1) % answer.count];
         self->backoff = attempt ? MIN (2 * self->backoff, S_BACKOFF_MAX_MS) : S_BACKOFF_MS;
         self->tried = now;

@@ -88,7 +88,7 @@ typedef struct router {
     const lease_t *lease;
     reach_t *reach;
     uint64_t reach_at; // Time of the next check of a member
-    uint32_t reach_next;
+    uint64_t reach_next;
     log_fn_t logger;
     reject_log_t reject_log;
 } router_t;

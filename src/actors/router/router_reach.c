@@ -21,11 +21,11 @@ static void
 s_probe_next (router_t *self, const view_t *view)
 {
     for (uint32_t tries = 0; tries < view->members_count; tries++) {
-        uint32_t at = self->reach_next++ % view->members_count;
+        uint32_t at = (uint32_t) (self->reach_next++ % view->members_count);
         const member_t *member = &view->members[at];
         if (!s_is_probed (self, member))
             continue;
-        uint32_t actor = self->reach_next / view->members_count % member->actors;
+        uint32_t actor = (uint32_t) (self->reach_next / view->members_count % member->actors);
         if (router_open_line (self, member->id, actor))
             owner_connections_probe (self->owners, member->id, actor, self->now);
         return;

@@ -151,7 +151,8 @@ committer_announce (const committer_t *self, uint16_t hash, uint64_t now)
     committer_locks_t *locks = self->config.locks;
     if (!s_shares_locks (self))
         return;
-    locks->until[hash] = (uint16_t) ((now + self->config.locks_linger) / 1000 + 1);
+    uint16_t until = (uint16_t) ((now + self->config.locks_linger) / 1000 + 1);
+    locks->until[hash] = until ? until : 1; // Zero would mean that the key was never locked
     if (!locks->any)
         locks->any = true;
 }

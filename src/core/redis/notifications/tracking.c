@@ -63,7 +63,7 @@ struct tracker {
     bool excepted, broken;
     uint64_t readable; // Bit mask of the databases that both its user and the receiver's user may read
     s_change_t own[S_OWN];
-    uint32_t own_next;
+    uint64_t own_next;
     buf_t queued;              // Keys of commands between MULTI and EXEC: a size, then the key
     prefix_entry_t **prefixes; // Sorted, as Redis lists them
     uint32_t prefixes_count, prefixes_room;
