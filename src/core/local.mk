@@ -47,7 +47,7 @@ libzgrid_core_la_SOURCES += src/core/pubsub/event_heartbeat.c src/core/pubsub/ev
     src/core/pubsub/pubsub.c src/core/pubsub/pubsub.h src/core/pubsub/pubsub_barrier.c \
     src/core/pubsub/pubsub_impl.h src/core/pubsub/pubsub_query.c src/core/pubsub/subscribers.c \
     src/core/pubsub/subscribers.h src/core/pubsub/topic.c src/core/pubsub/topic.h src/core/pubsub/topics.c \
-    src/core/pubsub/topics.h
+    src/core/pubsub/topics.h src/core/pubsub/backlog.c src/core/pubsub/backlog.h
 libzgrid_core_la_SOURCES += src/core/archive/archive_file.c src/core/archive/archive_file.h \
     src/core/storage/op_archive.c src/core/archive/archive_cut.c src/core/archive/archive_cut.h \
     src/core/archive/archive_merge.c src/core/archive/archive_merge.h

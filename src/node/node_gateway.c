@@ -252,6 +252,7 @@ node_prepare_gateway (zgrid_node_t *self, uint32_t index, gateway_host_args_t *a
                   .setting = s_setting },
         .logger = node_log_fn (self),
         .xpub_inproc = self->gateway_inproc,
+        .pubsub = &self->pubsub_status,
         .audit = self->audit,
         .ring = node_keyring (self),
         .denials = node_denials (self),

@@ -414,3 +414,15 @@ TEST (what_was_sent_arrives_although_the_server_ends)
     zmq_msg_close (&reply);
     zmq_close (client);
 }
+
+TEST (routing_ids_differ_and_keep_their_place_across_wraps)
+{
+    const uint64_t wrap = UINT64_C (1) << 40, numbers[] = { 1, (UINT64_C (1) << 32) + 1, wrap - 1, wrap };
+    uint8_t id[CONN_ID_SIZE], previous[CONN_ID_SIZE] = { 0 };
+    for (size_t at = 0; at < sizeof numbers / sizeof *numbers; at++) {
+        conn_id_write (id, CONN_PLACES_MAX - 2, numbers[at]);
+        ck_assert_uint_eq (zmtp_server_place (bytes_of (id, sizeof id)), CONN_PLACES_MAX - 2);
+        ck_assert_mem_ne (id, previous, sizeof id);
+        memcpy (previous, id, sizeof id);
+    }
+}

@@ -73,6 +73,7 @@ CORE_TESTS += tests/unit/collection/check_pages
 CORE_TESTS += tests/unit/collection/check_tree_edit
 
 CORE_TESTS += tests/unit/commit/check_commit
+CORE_TESTS += tests/unit/commit/check_committer
 
 CORE_TESTS += tests/unit/copy/check_archive_collections
 CORE_TESTS += tests/unit/copy/check_copy_batch
@@ -103,6 +104,7 @@ CORE_TESTS += tests/unit/journal/check_journal_table
 
 CORE_TESTS += tests/unit/lock/check_lock
 
+CORE_TESTS += tests/unit/pubsub/check_backlog
 CORE_TESTS += tests/unit/pubsub/check_event_heartbeat
 CORE_TESTS += tests/unit/pubsub/check_key_event
 CORE_TESTS += tests/unit/pubsub/check_message
@@ -149,6 +151,7 @@ CORE_TESTS += tests/unit/redis/check_tracking_feed
 CORE_TESTS += tests/unit/stats/check_queue_watch
 CORE_TESTS += tests/unit/commit/check_contention
 CORE_TESTS += tests/unit/redis/check_trial
+CORE_TESTS += tests/unit/redis/check_upstream
 
 CORE_TESTS += tests/unit/replication/check_apply
 CORE_TESTS += tests/unit/replication/check_barrier

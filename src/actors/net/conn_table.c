@@ -19,8 +19,8 @@ struct conn_table {
 void
 conn_entry_init (conn_entry_t *self, int fd, const char *door, uint32_t place, uint64_t now)
 {
-    static _Atomic uint32_t s_last;
-    uint32_t number = atomic_fetch_add_explicit (&s_last, 1, memory_order_relaxed);
+    static _Atomic uint64_t s_last;
+    uint64_t number = atomic_fetch_add_explicit (&s_last, 1, memory_order_relaxed);
     char address[TCP_NAME_MAX];
     tcp_name (fd, true, address);
     const char *port = strrchr (address, ':');
@@ -29,9 +29,7 @@ conn_entry_init (conn_entry_t *self, int fd, const char *door, uint32_t place, u
     self->door = door;
     self->began = now;
     conn_entry_set (&self->last, now);
-    self->id[0] = 0;
-    memcpy (self->id + 1, &place, 4);
-    memcpy (self->id + 5, &number, 4);
+    conn_id_write (self->id, place, number);
 }
 
 conn_table_t *

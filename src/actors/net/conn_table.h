@@ -11,6 +11,23 @@
 #include "stats/stats_table.h"
 
 #define CONN_ID_SIZE 9 // Bytes; libzmq's routing ids have 5
+#define CONN_PLACES_MAX (1u << 24)
+
+//  An ID is a zero byte, a 24-bit place, and the low 40 bits of the connection's serial number.
+static inline void
+conn_id_write (uint8_t id[CONN_ID_SIZE], uint32_t place, uint64_t number)
+{
+    uint64_t bits = number << 24 | place;
+    id[0] = 0;
+    for (int at = 1; at < CONN_ID_SIZE; at++, bits >>= 8)
+        id[at] = (uint8_t) bits;
+}
+
+static inline uint32_t
+conn_id_place (const uint8_t id[CONN_ID_SIZE])
+{
+    return id[1] | (uint32_t) id[2] << 8 | (uint32_t) id[3] << 16;
+}
 
 typedef struct conn_table conn_table_t;
 
@@ -29,8 +46,7 @@ typedef struct conn_entry {
     bool listed;
 } conn_entry_t;
 
-//  Sets its descriptor, address, times and id. place: any number of the owner. The other part of the id is
-//  a number that no other open connection of the process has.
+//  Sets its descriptor, address, times and id. The owner chooses `place`, below CONN_PLACES_MAX.
 void
     conn_entry_init (conn_entry_t *self, int fd, const char *door, uint32_t place, uint64_t now);
 

@@ -27,6 +27,7 @@ typedef struct conn {
     uint64_t counted; // Its bytes in the common counter
     uint64_t guest;   // Bytes held for it during its handshake
     bool blocked;     // The socket's buffer is full: waits for its descriptor
+    bool paused;      // Its socket is not read
     bool changed;     // In the list of those to be written
     bool broken;      // To be closed
     bool half;        // One of `halves`
@@ -142,7 +143,8 @@ s_make_room (zmtp_server_t *self)
         self->free_from++;
     if (self->free_from < self->conns_end)
         return true;
-    if (!mem_reserve (&self->conns, &self->conns_room, self->conns_end, sizeof (conn_t *)))
+    if (self->conns_end == CONN_PLACES_MAX
+        || !mem_reserve (&self->conns, &self->conns_room, self->conns_end, sizeof (conn_t *)))
         return false;
     self->conns[self->conns_end++] = NULL;
     return true;
@@ -367,6 +369,34 @@ s_put_aside (zmtp_server_t *self, conn_t *conn)
 }
 
 static void
+s_update_events (conn_t *conn)
+{
+    poll_watch_change (&conn->base.watch, (conn->paused ? 0 : EPOLLIN) | (conn->blocked ? EPOLLOUT : 0));
+}
+
+void
+zmtp_server_pause (zmtp_server_t *self, bytes_t route)
+{
+    conn_t *conn = s_find (self, route);
+    if (!conn)
+        return;
+    conn->paused = true;
+    s_update_events (conn);
+}
+
+void
+zmtp_server_resume_all (zmtp_server_t *self)
+{
+    for (uint32_t place = 0; place < self->conns_end; place++) {
+        conn_t *conn = self->conns[place];
+        if (conn && conn->paused) {
+            conn->paused = false;
+            s_update_events (conn);
+        }
+    }
+}
+
+static void
 s_write (zmtp_server_t *self, conn_t *conn)
 {
     zmtp_conn_t *zmtp = &conn->zmtp;
@@ -380,8 +410,8 @@ s_write (zmtp_server_t *self, conn_t *conn)
     }
     bool blocked = zmtp_conn_unsent (zmtp) && !conn->broken;
     if (blocked != conn->blocked) {
-        poll_watch_change (&conn->base.watch, blocked ? EPOLLIN | EPOLLOUT : EPOLLIN);
         conn->blocked = blocked;
+        s_update_events (conn);
         self->blocked += blocked ? 1 : UINT32_MAX;
     }
     s_count (self, conn);

@@ -80,6 +80,12 @@ zmtp_server_receive (zmtp_server_t *self, multipart_t *message, uint64_t now);
 bool
 zmtp_server_has_more (zmtp_server_t *self);
 
+//  Stops reading a client's socket. Messages that were already read are still received.
+void
+zmtp_server_pause (zmtp_server_t *self, bytes_t route);
+void
+zmtp_server_resume_all (zmtp_server_t *self);
+
 //  Sends a message without its routing id; it leaves with the next turn.
 backpressure_sent_t
 zmtp_server_send (zmtp_server_t *self, bytes_t route, const bytes_t *frames, size_t count);
@@ -89,9 +95,7 @@ zmtp_server_send (zmtp_server_t *self, bytes_t route, const bytes_t *frames, siz
 static inline uint32_t
 zmtp_server_place (bytes_t route)
 {
-    uint32_t place;
-    memcpy (&place, route.data + 1, sizeof place);
-    return place;
+    return conn_id_place (route.data);
 }
 
 backpressure_sent_t

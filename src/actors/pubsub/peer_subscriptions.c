@@ -48,7 +48,7 @@ peer_subscriptions_new (node_id_t node, int64_t message_max, int rcvhwm, int io_
     }
     self->keys = context_connects_with ();
     sock_set (self->socket, ZMQ_LINGER, 0);
-    sock_set (self->socket, ZMQ_SNDHWM, 0); // Subscriptions above the limit would be lost silently
+    sock_set (self->socket, ZMQ_SNDHWM, 0); // pubsub/backlog.h limits this queue
     sock_set (self->socket, ZMQ_RCVHWM, rcvhwm);
     sock_set (self->socket, ZMQ_RECONNECT_IVL, S_RECONNECT_MS);
     sock_set (self->socket, ZMQ_RECONNECT_IVL_MAX, S_RECONNECT_MAX_MS);
@@ -184,6 +184,14 @@ peer_subscriptions_turn (peer_subscriptions_t *self, uint64_t now)
         self->follow_at = now + (all ? S_FOLLOW_MS : S_RESOLVE_MS);
     }
     return self->peers ? self->follow_at - now : UINT64_MAX;
+}
+
+void
+peer_subscriptions_reconnect (peer_subscriptions_t *self, node_id_t member)
+{
+    for (s_peer_t *peer = self->peers; peer; peer = peer->next)
+        if (peer->node == member)
+            s_disconnect (self, peer);
 }
 
 void

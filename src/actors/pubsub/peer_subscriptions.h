@@ -30,6 +30,10 @@ bool
 uint64_t
     peer_subscriptions_turn (peer_subscriptions_t *self, uint64_t now);
 
+//  Discards what is queued for a member. The next turn connects again, and sends the current subscriptions.
+void
+    peer_subscriptions_reconnect (peer_subscriptions_t *self, node_id_t member);
+
 //  Subscribes at all members, or unsubscribes.
 void
     peer_subscriptions_follow (peer_subscriptions_t *self, bytes_t topic, bool on);

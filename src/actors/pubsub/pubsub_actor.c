@@ -3,6 +3,7 @@
 #include "pubsub_actor.h"
 
 #include "actors/base/multipart.h"
+#include "actors/base/poll_hint.h"
 #include "actors/runtime/node_msg.h"
 #include "actors/runtime/reject_log.h"
 #include "base/mem.h"
@@ -100,6 +101,14 @@ pubsub_actor_follow (void *arg, bytes_t topic, bool on)
 {
     pubsub_actor_t *self = arg;
     peer_subscriptions_follow (self->peer_subscriptions, topic, on);
+}
+
+static void
+s_reconnect (void *arg, node_id_t member)
+{
+    pubsub_actor_t *self = arg;
+    self->status->reconnects++;
+    peer_subscriptions_reconnect (self->peer_subscriptions, member);
 }
 
 //  ------------------------------------------------------------------------------------------------
@@ -215,8 +224,9 @@ s_receive_xpub (pubsub_actor_t *self, xpub_socket_t *xpub)
 {
     subscriber_event_t heard;
     bytes_t token;
-    if (!(xpub ? xpub_socket_receive (xpub, self->now, &heard, &token)
-               : sub_server_receive (self->clients, self->now, &heard, &token)))
+    if (!(xpub
+              ? xpub_socket_receive (xpub, self->now, &heard, &token)
+              : sub_server_receive (self->clients, pubsub_backlog (self->pubsub), self->now, &heard, &token)))
         return false;
     self->status->key_events = topics_stats (pubsub_topics (self->pubsub))->key_events;
     if (heard == SUB_EVENT_SYNC && xpub && xpub == self->members)
@@ -232,6 +242,17 @@ s_receive_xpub (pubsub_actor_t *self, xpub_socket_t *xpub)
                         "a connection subscribed to too much, or to what its user may not hear", NULL, 0);
     }
     return true;
+}
+
+//  The socket hides duplicate subscriptions, so the count is too high until the socket is found empty.
+static bool
+s_receive_gateway (pubsub_actor_t *self)
+{
+    uint64_t queued = self->status->queued_changes;
+    bool received = s_receive_xpub (self, self->gateway);
+    if (queued)
+        self->status->queued_changes -= received ? 1 : queued;
+    return received;
 }
 
 //  ------------------------------------------------------------------------------------------------
@@ -340,7 +361,7 @@ pubsub_actor_make (pubsub_actor_t *self, const pubsub_actor_args_t *given, buf_t
                                .idle_max = given->names_max,
                                .lease = given->lease };
     memcpy (config.seed, given->seed, sizeof config.seed);
-    pubsub_port_t port = { self, pubsub_actor_send, pubsub_actor_follow };
+    pubsub_port_t port = { self, pubsub_actor_send, pubsub_actor_follow, s_reconnect };
     self->pubsub = pubsub_new (&config, &port);
     return self->pubsub && s_make_clients (self, given, why) && s_make_inner (self, given)
            && s_make_xpub (self, given, &self->local, given->local_inproc, why)
@@ -416,7 +437,7 @@ s_receive (void *arg, size_t which, const timestamps_t *moment)
         case PUBSUB_LOCAL_XPUB:
             return s_receive_xpub (self, self->local);
         case PUBSUB_GATEWAY_XPUB:
-            return s_receive_xpub (self, self->gateway);
+            return s_receive_gateway (self);
         case PUBSUB_MESH_XPUB:
             return s_receive_xpub (self, self->members);
         case PUBSUB_MESH_MONITOR:
@@ -445,6 +466,8 @@ s_export_status (pubsub_actor_t *self)
                             + clients->subscriptions;
     status->topics = topics->channels;
     status->patterns = topics->patterns;
+    status->idle_topics = topics->idle;
+    status->unconfirmed_changes = pubsub_backlog (self->pubsub);
     status->key_events = topics->key_events;
     status->published = stats->published;
     status->sent = stats->sent;
@@ -459,12 +482,15 @@ s_turn (void *arg, const timestamps_t *moment)
 {
     pubsub_actor_t *self = arg;
     self->now = moment->now;
+    //  The socket does not become readable if all queued changes are duplicates.
+    if (self->status->queued_changes && s_receive_gateway (self))
+        poll_hint_set (xpub_socket_socket (self->gateway));
     uint64_t next = pubsub_turn (self->pubsub, self->now);
     next = sooner (next, reject_log_turn (&self->reject_log, &self->logger, "pubsub", self->now));
     next = sooner (next, beacon_link_turn (&self->beacon, self->now));
     if (self->members)
         xpub_socket_turn (self->members);
-    next = sooner (next, sub_server_turn (self->clients, self->now));
+    next = sooner (next, sub_server_turn (self->clients, pubsub_backlog (self->pubsub), self->now));
     next = sooner (next, peer_subscriptions_turn (self->peer_subscriptions, self->now));
     s_export_status (self);
     return next;

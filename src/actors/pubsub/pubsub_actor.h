@@ -30,6 +30,10 @@
     COUNT (subscriptions) \
     COUNT (topics) \
     COUNT (patterns) \
+    COUNT (idle_topics) \
+    COUNT (queued_changes) \
+    COUNT (unconfirmed_changes) \
+    COUNT (reconnects) \
     COUNT (published) \
     COUNT (sent) \
     COUNT (received) \
@@ -38,6 +42,7 @@
     COUNT (cut) \
     COUNT (junk)
 
+//  Only the pubsub actor writes these, except that gateways add what they send to queued_changes.
 typedef struct {
 #define COUNT(name) _Atomic uint64_t name;
     PUBSUB_COUNTS (COUNT)

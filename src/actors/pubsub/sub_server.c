@@ -6,6 +6,8 @@
 #include "actors/base/inflight_replies.h"
 #include "actors/net/zmtp_server.h"
 #include "base/mem.h"
+#include "base/timer_heap.h"
+#include "pubsub/backlog.h"
 #include "sub_rights.h"
 
 #define S_FRAMES 2 // Of a message: topic and body
@@ -21,6 +23,8 @@ struct sub_server {
     const keyring_state_t *users; // Of it, and its version
     uint64_t users_version;
     uint64_t now;
+    uint64_t resume_backlog; // The largest backlog at which a paused client may continue; 0 if none is paused
+    uint64_t resume_at;      // When that is checked next
 };
 
 //  The message that is being sent.
@@ -113,7 +117,8 @@ s_user (const keyring_state_t *users, const uint8_t *key)
 }
 
 bool
-sub_server_receive (sub_server_t *self, uint64_t now, subscriber_event_t *heard, bytes_t *token)
+sub_server_receive (sub_server_t *self, uint64_t backlog, uint64_t now, subscriber_event_t *heard,
+                    bytes_t *token)
 {
     self->now = now;
     multipart_close (&self->frames);
@@ -129,6 +134,11 @@ sub_server_receive (sub_server_t *self, uint64_t now, subscriber_event_t *heard,
         *heard = subscribers_receive (self->subscribers, place, frame, now, token);
     if (*heard == SUB_EVENT_EXCESS)
         zmtp_server_refuse (self->server, route, allowed ? S_TOO_MUCH : S_DENIED);
+    uint64_t limit = backlog_limit (subscribers_recent_changes (self->subscribers, place));
+    if (backlog > limit) {
+        zmtp_server_pause (self->server, route);
+        self->resume_backlog = limit > self->resume_backlog ? limit : self->resume_backlog;
+    }
     return true;
 }
 
@@ -160,8 +170,22 @@ s_stays (void *arg, const uint8_t *key)
     return !sub_rights_differ (s_user (change->before, key), s_user (change->now, key));
 }
 
+//  Gateways poll the backlog, so resuming these clients without delay could starve the Redis clients.
+static uint64_t
+s_resume (sub_server_t *self, uint64_t backlog)
+{
+    if (self->resume_backlog && self->now >= self->resume_at) {
+        self->resume_at = self->now + BACKLOG_POLL_MS;
+        if (backlog <= self->resume_backlog) {
+            self->resume_backlog = 0;
+            zmtp_server_resume_all (self->server);
+        }
+    }
+    return self->resume_backlog ? self->resume_at - self->now : UINT64_MAX;
+}
+
 uint64_t
-sub_server_turn (sub_server_t *self, uint64_t now)
+sub_server_turn (sub_server_t *self, uint64_t backlog, uint64_t now)
 {
     self->now = now;
     if (self->keyring && keyring_version (self->keyring) != self->users_version) {
@@ -170,5 +194,6 @@ sub_server_turn (sub_server_t *self, uint64_t now)
         zmtp_server_review (self->server, s_stays, &change);
         keyring_release (self->keyring, change.before);
     }
-    return zmtp_server_turn (self->server, now);
+    uint64_t next = s_resume (self, backlog);
+    return sooner (next, zmtp_server_turn (self->server, now));
 }

@@ -41,8 +41,10 @@ poll_source_t *
     sub_server_source (sub_server_t *self);
 
 //  Receives an event, as xpub_socket_receive.
+//  Pauses the sender if the backlog is too large for it (pubsub/backlog.h), until a turn finds it smaller.
 bool
-    sub_server_receive (sub_server_t *self, uint64_t now, subscriber_event_t *heard, bytes_t *token);
+    sub_server_receive (sub_server_t *self, uint64_t backlog, uint64_t now, subscriber_event_t *heard,
+                        bytes_t *token);
 
 //  Sends a message to the topic's subscribers. It leaves with the next turn.
 void
@@ -51,7 +53,7 @@ void
 //  Writes messages; after a change of keys and users, disconnects those whose rights have changed. Returns
 //  the milliseconds until the next call; UINT64_MAX: none.
 uint64_t
-    sub_server_turn (sub_server_t *self, uint64_t now);
+    sub_server_turn (sub_server_t *self, uint64_t backlog, uint64_t now);
 
 const subscribers_stats_t *
     sub_server_stats (const sub_server_t *self);

@@ -30,7 +30,8 @@ struct gateway_host {
     log_fn_t logger;
     gateway_host_port_t router;
     redis_subscriber_t *xpub; // NULL: there is no pubsub actor
-    proofs_t *users;          // NULL: there are none
+    pubsub_status_t *pubsub;
+    proofs_t *users; // NULL: there are none
     audit_log_t *audit;
     denial_log_t *denials;           // The same
     void *scripts[SCRIPT_ACTORS];    // NULL: there are none
@@ -84,6 +85,14 @@ s_follow (void *arg, bytes_t topic, bool on)
 {
     gateway_host_t *self = arg;
     redis_subscriber_follow (self->xpub, topic, on);
+    self->pubsub->queued_changes++;
+}
+
+static uint64_t
+s_backlog (void *arg)
+{
+    const gateway_host_t *self = arg;
+    return self->pubsub->queued_changes + self->pubsub->unconfirmed_changes;
 }
 
 static uint64_t
@@ -316,6 +325,7 @@ s_make (gateway_host_t *self, const gateway_host_args_t *given, buf_t *why)
                             .read = given->port.read ? s_read : NULL,
                             .exec = given->port.exec ? s_exec : NULL,
                             .follow = self->xpub ? s_follow : NULL,
+                            .backlog = self->xpub ? s_backlog : NULL,
                             .in_transit = s_in_transit,
                             .reset = s_reset,
                             .identify = s_identify,
@@ -341,6 +351,7 @@ gateway_host_new (const gateway_host_args_t *given, const gateway_host_port_t *r
     gateway_host_t *self = mem_alloc_zero (1, sizeof (gateway_host_t));
     if (self) {
         self->status = given->status;
+        self->pubsub = given->pubsub;
         self->port = given->port;
         self->logger = given->logger;
         self->router = *router;

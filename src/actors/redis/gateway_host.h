@@ -5,6 +5,7 @@
 #ifndef GATEWAY_HOST_H_INCLUDED
 #define GATEWAY_HOST_H_INCLUDED
 
+#include "actors/pubsub/pubsub_actor.h"
 #include "actors/runtime/actor.h"
 #include "actors/runtime/audit_log.h"
 #include "actors/base/denial_log.h"
@@ -30,6 +31,7 @@ typedef struct {
     gateway_port_t port;     // Its arg, group, index, read, exec and setting; the host sets the rest
     log_fn_t logger;           // Writes to the log
     const char *xpub_inproc;   // pubsub_actor_args_t.gateway_inproc; NULL: there is no such actor
+    pubsub_status_t *pubsub;   // That actor's counters, if there is one. Must outlive the actor
     keyring_t *ring;           // Users; NULL: there are none
     denial_log_t *denials;     // The same
     const char *password_inproc; // password_actor.h, if there are users. Must be bound before the start

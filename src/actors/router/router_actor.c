@@ -85,6 +85,14 @@ s_destroy (void **self_p)
     *self_p = NULL;
 }
 
+static void
+s_forget_client (void *arg, bytes_t route)
+{
+    const router_t *self = arg;
+    push_remove (self->push, route);
+    push_remove (self->listeners, route);
+}
+
 static bool
 s_listen (router_t *self, const router_actor_args_t *given, buf_t *why)
 {
@@ -92,6 +100,8 @@ s_listen (router_t *self, const router_actor_args_t *given, buf_t *why)
     const gateway_host_port_t port = { self, s_submit, s_flush, s_visit, s_wake };
     client_socket_config_t clients = given->client_socket;
     clients.door = "router";
+    clients.closed = s_forget_client;
+    clients.closed_arg = self;
     self->connections = clients.table;
     self->clients = client_socket_new (&clients, endpoints, 2, &self->counters, why);
     if (self->clients && given->gateway)

@@ -21,6 +21,8 @@ typedef struct {
 } s_draining_t;
 
 struct client_socket {
+    void (*closed) (void *arg, bytes_t route);
+    void *closed_arg;
     void *socket;
     zmtp_server_t *server;
     const char *door;
@@ -158,6 +160,8 @@ s_note_closed (void *arg, bytes_t route)
     client_socket_t *self = arg;
     const client_stat_t *client = self->client_stats ? client_stats_find (self->client_stats, route) : NULL;
     self->lost_client = self->lost_client || !client || client->in_flight > 0;
+    if (self->closed)
+        self->closed (self->closed_arg, route);
 }
 
 static zmtp_server_t *
@@ -197,6 +201,8 @@ client_socket_new (const client_socket_config_t *config, const char *const *endp
     }
     self->counters = counters;
     self->door = config->door;
+    self->closed = config->closed;
+    self->closed_arg = config->closed_arg;
     self->linger = config->linger;
     self->keyring = config->keyring;
     self->denials = config->denials;
@@ -242,6 +248,7 @@ client_socket_destroy (client_socket_t **self_p)
             free (self->bound[at]);
         }
     sock_close (&self->socket);
+    self->closed = NULL; // The owner may have freed its tables already
     zmtp_server_destroy (&self->server);
     backpressure_destroy (&self->flow);
     inflight_replies_destroy (&self->large);

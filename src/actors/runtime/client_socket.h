@@ -36,6 +36,9 @@ typedef struct {
     keyring_t *keyring;                      // Keys and rights of users; NULL: there are no keys. Not owned
     denial_log_t *denials;                   // Then. Not owned
     audit_log_t *audit;                      // NULL: actions are not logged. Not owned
+    //  Called when a TCP or IPC connection has ended, but not during client_socket_destroy. May be NULL.
+    void (*closed) (void *arg, bytes_t route);
+    void *closed_arg;
 } client_socket_config_t;
 
 typedef struct client_socket client_socket_t;

@@ -89,6 +89,14 @@ s_destroy (void **self_p)
     *self_p = NULL;
 }
 
+static void
+s_forget_client (void *arg, bytes_t route)
+{
+    const storage_actor_t *self = arg;
+    push_remove (self->push, route);
+    invalidation_forget (self->track, route);
+}
+
 static bool
 s_join (storage_actor_t *self, const storage_actor_args_t *given, buf_t *why)
 {
@@ -152,6 +160,8 @@ s_create (const void *args, buf_t *why)
     const char *endpoints[] = { given->client_endpoint, given->client_inproc, given->forward_endpoint };
     client_socket_config_t clients = given->client_socket;
     clients.door = self->name;
+    clients.closed = s_forget_client;
+    clients.closed_arg = self;
     self->clients = client_socket_new (&clients, endpoints, 3, self->counters, why);
     self->limits = given->limits;
     if (given->limits)
@@ -292,6 +302,7 @@ s_turn (void *arg, const timestamps_t *moment)
         self->tick_at = next == UINT64_MAX ? now + 1000 : now + next;
         self->tick_latest = self->tick_at + (next > S_TICK_SLACK_MS ? S_TICK_SLACK_MS : 0);
         self->idle = next == UINT64_MAX;
+        storage_actor_check_limits (self);
     }
     uint64_t next = sooner (storage_actor_finish_round (self), pressure_turn (&self->pressure, now));
     next = sooner (next, storage_actor_end_round (self));

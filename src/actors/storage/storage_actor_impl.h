@@ -111,6 +111,10 @@ storage_actor_now (storage_actor_t *self)
 uint64_t
 storage_actor_finish_round (storage_actor_t *self);
 
+//  storage_node_ops.c: reports nearly full tables that are kept outside the storage.
+void
+storage_actor_check_limits (storage_actor_t *self);
+
 //  storage_node_ops.c: the request_batch_t.node of a storage actor.
 void
 storage_actor_node_operation (void *arg, const request_t *request, buf_t *out);

@@ -1,6 +1,7 @@
 //  storage_node_ops: answers the requests that concern the node instead of a key, such as HELLO and STATS.
 //  SPDX-License-Identifier: MPL-2.0
 #include "storage_actor_impl.h"
+#include "storage/alarm.h"
 
 #include "actors/runtime/process_info.h"
 
@@ -147,4 +148,17 @@ storage_actor_node_operation (void *arg, const request_t *request, buf_t *out)
     wire_reply (out, request->id, ZGRID_OK, (value_t) { .kind = VALUE_TREE, .bytes = buf_bytes (&tree) }, 0,
                 NULL);
     buf_clear (&tree);
+}
+
+void
+storage_actor_check_limits (storage_actor_t *self)
+{
+    alarms_t *alarms = storage_alarms (self->storage);
+    uint64_t names = 0;
+    for (size_t at = 0; self->gateway && at < NODE_ROUTERS_MAX; at++)
+        names += self->gateway[at].sentinel_names;
+    alarms_check_limit (alarms, names, SENTINEL_NAMES_MAX,
+                        "Sentinel master names; list yours in gateway.sentinel_names", self->now);
+    alarms_check_limit (alarms, self->counters->tracked_clients, INVALIDATION_CLIENTS_MAX,
+                        "near cache connections; enable the cache in fewer clients", self->now);
 }

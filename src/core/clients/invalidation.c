@@ -202,6 +202,7 @@ static void
 s_free_client (invalidation_t *self, s_client_t *client)
 {
     hash_table_remove (&self->clients, &client->link);
+    self->counters->tracked_clients = self->clients.count;
     if (client->listed_idle)
         TAILQ_REMOVE (&self->idle, client, idle);
     s_forget_keys (self, client);
@@ -282,6 +283,7 @@ s_make_client (invalidation_t *self, const invalidation_client_t *given, uint64_
         at += size;
     }
     hash_table_add (&self->clients, &client->link);
+    self->counters->tracked_clients = self->clients.count;
     s_list_if_idle (self, client);
     return client;
 }

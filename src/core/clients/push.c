@@ -171,6 +171,13 @@ push_add (push_t *self, bytes_t route, const bytes_t *envelope, size_t envelope_
 }
 
 void
+push_remove (push_t *self, bytes_t route)
+{
+    if (self)
+        (void) s_forget_route (self, route, s_hash (route));
+}
+
+void
 push_publish (push_t *self, uint64_t version)
 {
     if (version <= self->version)

@@ -36,6 +36,10 @@ void
 bool
     push_add (push_t *self, bytes_t route, const bytes_t *envelope, size_t envelope_count, uint64_t known);
 
+//  Removes a client that has disconnected, so that it cannot displace a connected one. Accepts NULL.
+void
+    push_remove (push_t *self, bytes_t route);
+
 //  Announces a new version; older ones are skipped.
 void
     push_publish (push_t *self, uint64_t version);

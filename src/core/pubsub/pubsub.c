@@ -21,6 +21,8 @@ pubsub_new (const pubsub_config_t *config, const pubsub_port_t *port)
         return NULL;
     self->config = *config;
     self->port = *port;
+    self->backlog = (backlog_t) { .node = config->node,
+                                  .port = { port->arg, port->follow, port->reconnect } };
     self->streams = hash_bytes (bytes_of (config->seed, sizeof config->seed));
     self->topics = topics_new (config->seed, config->idle_max);
     if (!self->topics) {
@@ -42,6 +44,7 @@ pubsub_destroy (pubsub_t **self_p)
         return;
     topics_destroy (&self->topics);
     pubsub_sync_clear (self);
+    backlog_clear (&self->backlog);
     mem_free (self->members);
     buf_clear (&self->body);
     mem_free (self);
@@ -60,6 +63,12 @@ pubsub_stats (const pubsub_t *self)
     return &self->stats;
 }
 
+uint64_t
+pubsub_backlog (const pubsub_t *self)
+{
+    return backlog_size (&self->backlog);
+}
+
 bool
 pubsub_all_accept_large (const pubsub_t *self)
 {
@@ -70,6 +79,7 @@ void
 pubsub_set_view (pubsub_t *self, const view_t *view)
 {
     self->early = view->level < PUBSUB_LARGE_LEVEL;
+    backlog_set_view (&self->backlog, view);
     node_id_t *members = mem_alloc (((size_t) view->members_count + 1) * sizeof (node_id_t));
     if (!members)
         return; // Keep the members of the previous view
@@ -106,7 +116,7 @@ s_flush (pubsub_t *self, topic_t *topic)
         self->stats.dropped++; // Receivers see the gap in the numbers
     else if (topic->batch.size)
         s_send (self, topic, buf_bytes (&topic->batch), true);
-    buf_trim (&topic->batch, 2 * PUBSUB_BATCH);
+    buf_trim (&topic->batch, topic_wanted (topic) ? 2 * PUBSUB_BATCH : 0);
     buf_reset (&topic->batch);
 }
 
@@ -362,6 +372,7 @@ pubsub_relay (pubsub_t *self, bytes_t topic, bytes_t body)
         return;
     }
     if (kind == TOPIC_SYNC) {
+        backlog_receive (&self->backlog, topic, node);
         pubsub_synced (self, topic, node);
         return;
     }
@@ -398,7 +409,7 @@ s_changed (void *arg, topic_t *topic)
         uint8_t frame[TOPIC_SIZE_MAX];
         size_t size = topic_write ((topic_kind_t) topic->kind, topic_name (topic), frame);
         topic->followed = follow;
-        self->port.follow (self->port.arg, bytes_of (frame, size), follow);
+        backlog_send (&self->backlog, bytes_of (frame, size), follow);
     }
     if (topic->changed || (topic->here > 1 ? topic->here : 1) == (topic->reported ? topic->reported : 1))
         return;
@@ -414,7 +425,7 @@ pubsub_subscribers_port (pubsub_t *self)
 }
 
 static void
-s_send_count (const pubsub_t *self, const topic_t *topic, uint32_t count, bool on)
+s_send_count (pubsub_t *self, const topic_t *topic, uint32_t count, bool on)
 {
     uint8_t frame[1 + TOPIC_SIZE_MAX + 12];
     frame[0] = 'n';
@@ -422,7 +433,7 @@ s_send_count (const pubsub_t *self, const topic_t *topic, uint32_t count, bool o
     char digits[12];
     snprintf (digits, sizeof digits, "%u", count);
     memcpy (frame + size, digits, strlen (digits));
-    self->port.follow (self->port.arg, bytes_of (frame, size + strlen (digits)), on);
+    backlog_send (&self->backlog, bytes_of (frame, size + strlen (digits)), on);
 }
 
 //  A count of one is implied by the subscription. The new count is sent before the old one is removed.
@@ -465,9 +476,6 @@ pubsub_turn (pubsub_t *self, uint64_t now)
     if (!LIST_EMPTY (&self->heartbeats))
         next = sooner (next, self->heartbeat_at - now);
     pubsub_sync_turn (self);
-    if (now >= self->sweep_at) {
-        topics_sweep (self->topics, now);
-        self->sweep_at = now + S_SWEEP_MS;
-    }
-    return sooner (next, self->sweep_at - now);
+    next = sooner (next, backlog_turn (&self->backlog, now));
+    return topics_sweep (self->topics, now) ? 0 : sooner (next, S_SWEEP_MS);
 }

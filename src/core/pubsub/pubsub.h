@@ -18,6 +18,7 @@
 #define PUBSUB_BATCH 32768           // Approximate size of a batch
 #define PUBSUB_REPORT_MS 20          // Minimum interval between updates of counts to other members
 #define PUBSUB_SYNCS_MAX 4096        // Barriers waiting for an answer
+#define PUBSUB_SYNC_AGAIN_MS 1000    // A barrier is repeated after this time, because answers can be dropped
 #define PUBSUB_LIST_MAX (4u << 20)   // Bytes of names in one reply…
 #define PUBSUB_STEPS_MAX 20000000    // …and steps of matching them; beyond that the reply is PARTIAL
 #define PUBSUB_ASK_MAX 65536         // Channels in one NUMSUB
@@ -31,6 +32,8 @@ typedef struct {
     void (*send) (void *arg, bytes_t topic, bytes_t body, bool here, bool members);
     //  Subscribes to a topic at all other members, or unsubscribes.
     void (*follow) (void *arg, bytes_t topic, bool on);
+    //  Replaces the connection to a member, and discards the changes queued for it. May be NULL.
+    void (*reconnect) (void *arg, node_id_t member);
 } pubsub_port_t;
 
 typedef struct {
@@ -106,6 +109,10 @@ void
 //  UINT64_MAX: none.
 uint64_t
     pubsub_turn (pubsub_t *self, uint64_t now);
+
+//  Returns the number of subscription changes that other members have not confirmed (backlog.h).
+uint64_t
+    pubsub_backlog (const pubsub_t *self);
 
 const pubsub_stats_t *
     pubsub_stats (const pubsub_t *self);

@@ -51,7 +51,7 @@ s_end (pubsub_t *self)
     }
     if (syncs->round) {
         char text[S_TOKEN_ROOM];
-        self->port.follow (self->port.arg, s_token (self, text), false);
+        backlog_send (&self->backlog, s_token (self, text), false);
     }
     syncs->round = 0;
     buf_reset (&syncs->now);
@@ -99,6 +99,13 @@ void
 pubsub_sync_turn (pubsub_t *self)
 {
     pubsub_syncs_t *syncs = &self->syncs;
+    char text[S_TOKEN_ROOM];
+    //  A member drops its answer, like any other message, if its queue to this node is full.
+    if (syncs->round && self->now >= syncs->asked_at + PUBSUB_SYNC_AGAIN_MS) {
+        syncs->asked_at = self->now;
+        backlog_send (&self->backlog, s_token (self, text), false);
+        backlog_send (&self->backlog, s_token (self, text), true);
+    }
     if (syncs->round || syncs->next.size == 0)
         return;
     size_t size = self->members_count * sizeof (node_id_t);
@@ -114,8 +121,8 @@ pubsub_sync_turn (pubsub_t *self)
     }
     memcpy (syncs->missing, self->members, size);
     syncs->round = ++syncs->rounds;
-    char text[S_TOKEN_ROOM];
-    self->port.follow (self->port.arg, s_token (self, text), true);
+    syncs->asked_at = self->now;
+    backlog_send (&self->backlog, s_token (self, text), true);
 }
 
 void

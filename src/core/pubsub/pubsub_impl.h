@@ -3,6 +3,7 @@
 #ifndef PUBSUB_IMPL_H_INCLUDED
 #define PUBSUB_IMPL_H_INCLUDED
 
+#include "backlog.h"
 #include "pubsub.h"
 
 //  Barriers: tokens of subscribers that wait, and members that have not answered. One round is in flight at a
@@ -12,6 +13,7 @@ typedef struct {
     uint32_t waiting; // Tokens in both
     uint64_t round;   // 0: none in flight
     uint64_t rounds;  // Number of rounds so far
+    uint64_t asked_at; // When the current round's token was last sent
     node_id_t *missing;
     uint32_t missing_count;
 } pubsub_syncs_t;
@@ -23,13 +25,14 @@ struct pubsub {
     pubsub_stats_t stats;
     topic_t *waiting, *last_waiting; // Topics with messages to send, in order
     topic_t *changed;                // Topics with counts to send to other members
-    uint64_t report_at, sweep_at;
+    uint64_t report_at;
     uint64_t now;                  // Of the last turn
     LIST_HEAD (, topic) heartbeats; // Heartbeat channels with subscribers (event_heartbeat.h)
     uint64_t heartbeat_at;         // 0: a new subscriber is waiting for its first heartbeat
     uint64_t streams;              // State of the generator of stream ids
     uint64_t losses;               // Counts the times that events were dropped before they were numbered
     pubsub_syncs_t syncs;
+    backlog_t backlog;
     node_id_t *members; // Other members that can answer
     uint32_t members_count;
     bool early; // The cluster's format level is below PUBSUB_LARGE_LEVEL
@@ -50,7 +53,7 @@ void
 //  A member has answered.
 void
     pubsub_synced (pubsub_t *self, bytes_t token, node_id_t node);
-//  Starts the next round, if needed.
+//  Starts the next round or repeats the current one, if needed.
 void
     pubsub_sync_turn (pubsub_t *self);
 void

@@ -136,6 +136,7 @@ s_add (subscribers_t *self, sub_connection_t *of, topic_t *topic)
     if (self->config.listed)
         LIST_INSERT_HEAD (&topic->listed, subscription, siblings);
     of->count++;
+    topic->references++;
     self->stats.subscriptions++;
     return subscription;
 }
@@ -148,6 +149,7 @@ s_remove (subscribers_t *self, topic_subscription_t *subscription)
     if (self->config.listed)
         LIST_REMOVE (subscription, siblings);
     subscription->of->count--;
+    subscription->topic->references--;
     self->stats.subscriptions--;
     mem_free (subscription);
 }
@@ -225,6 +227,13 @@ subscribers_is_open (const subscribers_t *self, uint32_t key)
 {
     const sub_connection_t *connection = s_connection (self, key);
     return connection && !connection->excess;
+}
+
+uint64_t
+subscribers_recent_changes (const subscribers_t *self, uint32_t key)
+{
+    const sub_connection_t *connection = s_connection (self, key);
+    return connection ? connection->heard : 0;
 }
 
 void

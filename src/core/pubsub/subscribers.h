@@ -73,6 +73,10 @@ void
 bool
     subscribers_is_open (const subscribers_t *self, uint32_t key);
 
+//  Returns how many frames a connection has sent in its current period of SUBSCRIBERS_CHURN_MS.
+uint64_t
+    subscribers_recent_changes (const subscribers_t *self, uint32_t key);
+
 //  Drops the subscriptions of members that are not in the view.
 void
     subscribers_keep (subscribers_t *self, const view_t *view, uint64_t now);

@@ -8,7 +8,7 @@
 #include "key_event.h"
 
 #define S_REMEMBERED 1024 // Cached channels
-#define S_SWEEP 1024      // Buckets per call
+#define S_SWEEP 1024      // Topics per call
 
 typedef struct {
     uint64_t version; // Of the list of patterns; 0: unused
@@ -28,7 +28,7 @@ struct topics {
     buf_t found;
     uint64_t sent;
     uint64_t idle_max, idle_bytes;
-    size_t sweep;
+    TAILQ_HEAD (, topic) idle; // Topics without subscribers, in the order of their removal
     topics_stats_t stats;
 };
 
@@ -40,6 +40,7 @@ topics_new (const uint8_t seed[HASH_SEED_SIZE], uint64_t idle_max)
         return NULL;
     hash_secret (&self->secret, seed);
     self->version = 1;
+    TAILQ_INIT (&self->idle);
     self->idle_max = idle_max;
     self->matches = mem_alloc_zero (S_REMEMBERED, sizeof (s_matches_t));
     if (!self->matches)
@@ -119,6 +120,26 @@ s_matches_events (topic_kind_t kind, bytes_t name)
     return !channel[at] || (kind == TOPIC_PATTERN && at < name.size && strchr ("*?[\\", name.data[at]));
 }
 
+//  An idle topic is kept for its message numbers. Barrier tokens have none, so they are removed first.
+static void
+s_set_idle (topics_t *self, topic_t *topic, bool idle)
+{
+    //  Idle patterns are still matched against published channels, so fewer of the expensive ones are kept.
+    uint64_t weight = sizeof *topic
+                      + (topic->kind == TOPIC_PATTERN ? topic_cost (topic_name (topic)) : topic->size);
+    topic->idle = idle;
+    self->idle_bytes += idle ? weight : -weight;
+    self->stats.idle += idle ? 1 : UINT64_MAX;
+    if (!idle)
+        TAILQ_REMOVE (&self->idle, topic, by_idle_time);
+    else if (topic->kind == TOPIC_SYNC)
+        TAILQ_INSERT_HEAD (&self->idle, topic, by_idle_time);
+    else
+        TAILQ_INSERT_TAIL (&self->idle, topic, by_idle_time);
+    if (idle && !topic->waiting)
+        buf_clear (&topic->batch);
+}
+
 topic_t *
 topics_add (topics_t *self, topic_kind_t kind, bytes_t name)
 {
@@ -133,7 +154,6 @@ topics_add (topics_t *self, topic_kind_t kind, bytes_t name)
     topic->kind = (uint8_t) kind;
     topic->size = (uint8_t) name.size;
     memcpy (topic->name, name.data, name.size);
-    topic->idle = true;
     if (kind == TOPIC_PATTERN && !s_add_pattern (self, topic)) {
         mem_free (topic);
         return NULL;
@@ -142,7 +162,7 @@ topics_add (topics_t *self, topic_kind_t kind, bytes_t name)
         self->sent++; // Some may have been left out
     topic->number = topic->own = self->sent;
     hash_table_add (&self->topics, &topic->link);
-    self->idle_bytes += topic->size;
+    s_set_idle (self, topic, true);
     return topic;
 }
 
@@ -150,7 +170,7 @@ static void
 s_remove (topics_t *self, topic_t *topic)
 {
     hash_table_remove (&self->topics, &topic->link);
-    self->idle_bytes -= topic->size;
+    s_set_idle (self, topic, false);
     self->stats.key_events -= s_matches_events ((topic_kind_t) topic->kind, topic_name (topic));
     if (topic->kind == TOPIC_PATTERN) {
         topic_t *last = self->patterns[--self->patterns_count];
@@ -184,9 +204,8 @@ topics_update (topics_t *self, topic_t *topic, uint64_t now)
     s_charge (self, topic);
     if (idle == topic->idle)
         return;
-    topic->idle = idle;
+    s_set_idle (self, topic, idle);
     topic->idle_since = now;
-    self->idle_bytes = idle ? self->idle_bytes + topic->size : self->idle_bytes - topic->size;
     if (topic->kind == TOPIC_PATTERN)
         self->stats.patterns += idle ? UINT64_MAX : 1;
     else if (topic->kind == TOPIC_CHANNEL)
@@ -194,22 +213,31 @@ topics_update (topics_t *self, topic_t *topic, uint64_t now)
 }
 
 static bool
-s_forgettable (const topics_t *self, const topic_t *topic, uint64_t now)
+s_is_due (const topics_t *self, const topic_t *topic, uint64_t now)
 {
-    return topic->idle && !topic->waiting && !topic->changed
-           && (now >= topic->idle_since + TOPICS_KEEP_MS || self->idle_bytes > self->idle_max);
+    return topic->kind == TOPIC_SYNC || now >= topic->idle_since + TOPICS_KEEP_MS
+           || self->idle_bytes > self->idle_max;
 }
 
-void
+bool
 topics_sweep (topics_t *self, uint64_t now)
 {
-    uint32_t room = self->topics.room;
-    for (uint32_t left = room < S_SWEEP ? room : S_SWEEP; left; left--)
-        for (hash_link_t *link = self->topics.buckets[self->sweep++ & (room - 1)], *next; link; link = next) {
-            next = link->next;
-            if (s_forgettable (self, (topic_t *) link, now))
-                s_remove (self, (topic_t *) link);
+    bool has_removed = false;
+    topic_t *topic = TAILQ_FIRST (&self->idle);
+    for (int left = S_SWEEP; topic && s_is_due (self, topic, now); left--) {
+        if (left == 0)
+            return has_removed;
+        topic_t *next = TAILQ_NEXT (topic, by_idle_time);
+        if (topic->references || topic->waiting || topic->changed) { // It must not hold up the others
+            TAILQ_REMOVE (&self->idle, topic, by_idle_time);
+            TAILQ_INSERT_TAIL (&self->idle, topic, by_idle_time);
+        } else {
+            s_remove (self, topic);
+            has_removed = true;
         }
+        topic = next;
+    }
+    return false;
 }
 
 void

@@ -21,6 +21,8 @@ struct topic {
     uint32_t here;        // Subscribers of this node
     uint32_t members;     // Connections of other members that subscribe to it
     uint32_t place;       // Index in the list of patterns
+    uint32_t references;  // Subscriptions that point to it, including those that only hold a count
+    TAILQ_ENTRY (topic) by_idle_time; // While it has no subscribers
     LIST_HEAD (, topic_subscription) listed; // subscribers_config_t.listed
     //  For pubsub.c: unsent messages; counts sent to other members
     buf_t batch;
@@ -50,7 +52,7 @@ topic_wanted (const topic_t *self)
 
 typedef struct topics topics_t;
 
-//  idle_max: maximum bytes of names without subscribers. NULL if out of memory. The caller owns it.
+//  idle_max: the memory for topics without subscribers. NULL if out of memory. The caller owns it.
 topics_t *
     topics_new (const uint8_t seed[HASH_SEED_SIZE], uint64_t idle_max);
 //  Accepts NULL.
@@ -79,8 +81,9 @@ size_t
 void
     topics_count (topics_t *self);
 
-//  Removes topics without subscribers for TOPICS_KEEP_MS. Each call checks a part of them.
-void
+//  Removes topics that have had no subscribers for TOPICS_KEEP_MS, and the oldest ones above idle_max.
+//  Returns true if it stopped early and should be called again.
+bool
     topics_sweep (topics_t *self, uint64_t now);
 
 //  Iterates in no particular order: start with *place 0; NULL at the end. Nothing may be added meanwhile.
@@ -89,6 +92,7 @@ topic_t *
 
 typedef struct {
     uint64_t channels, patterns; // With subscribers
+    uint64_t idle;               // Topics without subscribers
     uint64_t names, names_there; // Bytes of names subscribed to at this node; at other members
     uint64_t costs;              // Maximum steps to match a channel against the patterns of this node
     //  Topics, also without subscribers, that events of keys may reach (key_event.h). 0: nobody would notice

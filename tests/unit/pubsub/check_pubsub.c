@@ -149,7 +149,7 @@ s_make (s_node_t *self, int at)
     pubsub_config_t config = {
         .node = (node_id_t) at + 1, .message_max = 1000, .early_message_max = s_early_max, .idle_max = 10000
     };
-    pubsub_port_t port = { self, s_send, s_follow };
+    pubsub_port_t port = { self, s_send, s_follow, NULL };
     self->pubsub = pubsub_new (&config, &port);
     subscribers_port_t changes = pubsub_subscribers_port (self->pubsub);
     subscribers_config_t clients = { .subscriptions_max = 1000, .names_max = 100000 };
@@ -537,6 +537,17 @@ TEST (a_token_comes_back_when_all_members_have_answered)
     s_turn (0);
     ck_assert_uint_eq (s_synced, 3);
     view_destroy (&view);
+}
+
+TEST (a_dropped_answer_does_not_block_barriers_forever)
+{
+    s_nodes[2].deaf = true;
+    s_subscribe (0, 0, true, TOPIC_SYNC, "one");
+    s_turn (0);
+    s_nodes[2].deaf = false;
+    ck_assert_uint_eq (s_synced, 0);
+    s_turn (PUBSUB_SYNC_AGAIN_MS);
+    ck_assert_uint_eq (s_synced, 1);
 }
 
 TEST (without_memory_nothing_breaks)

@@ -161,6 +161,26 @@ TEST (what_nobody_wants_is_bounded)
     ck_assert_uint_le (bytes, 1000);
 }
 
+TEST (idle_topics_count_with_all_their_memory_and_the_oldest_go_first)
+{
+    char name[32];
+    topic_t *referenced = s_want (TOPIC_CHANNEL, "referenced", 5);
+    referenced->references++;
+    s_leave (referenced, 5);
+    for (int at = 0; at < 10000; at++) {
+        snprintf (name, sizeof name, "%d", at);
+        s_leave (s_want (TOPIC_CHANNEL, name, 5), 5);
+    }
+    s_leave (s_want (TOPIC_SYNC, "token", 5), 5);
+    while (topics_sweep (s_topics, 5))
+        ;
+    ck_assert_uint_le (topics_stats (s_topics)->idle * sizeof (topic_t), 1 << 20);
+    ck_assert_ptr_null (topics_find (s_topics, TOPIC_SYNC, bytes_str ("token")));
+    ck_assert_ptr_null (topics_find (s_topics, TOPIC_CHANNEL, bytes_str ("0")));
+    ck_assert_ptr_nonnull (topics_find (s_topics, TOPIC_CHANNEL, bytes_str (name)));
+    ck_assert_ptr_eq (topics_find (s_topics, TOPIC_CHANNEL, bytes_str ("referenced")), referenced);
+}
+
 TEST (names_and_costs_of_what_is_wanted_here_are_added_up)
 {
     const topics_stats_t *stats = topics_stats (s_topics);

@@ -8,6 +8,7 @@
 #include "redis/connection/connection_impl.h"
 #include "lib/test.h"
 #include "base/mem.h"
+#include "pubsub/backlog.h"
 #include "pubsub/pubsub.h"
 #include "wire/status.h"
 
@@ -21,7 +22,7 @@ static buf_t s_queue; // Messages of the pubsub actor, on their way to the gatew
 static buf_t s_later; // Replies to what is written, which the test gives when it likes
 static buf_t s_said[TALKS];
 static bool s_silent; // The pubsub actor answers no rounds
-static uint64_t s_now;
+static uint64_t s_now, s_backlog;
 
 //  ------------------------------------------------------------------------------------------------
 //  The pubsub actor
@@ -59,6 +60,13 @@ s_follow (void *arg, bytes_t topic, bool on)
     ck_assert (heard == SUB_EVENT_OK || heard == SUB_EVENT_SYNC);
     if (heard == SUB_EVENT_SYNC && !s_silent)
         pubsub_sync (s_pubsub, token);
+}
+
+static uint64_t
+s_get_backlog (void *arg)
+{
+    (void) arg;
+    return s_backlog;
 }
 
 static void
@@ -182,11 +190,12 @@ s_set_up (void)
                                 .node = 1,
                                 .run_id = "0123456789012345678901234567890123456789",
                                 .endpoint_host = "" };
-    gateway_port_t port = { .follow = s_follow };
+    gateway_port_t port = { .follow = s_follow, .backlog = s_get_backlog };
     pubsub_config_t about = { .node = 1, .message_max = 65536, .idle_max = 1000 };
-    pubsub_port_t out = { NULL, s_send, s_nobody };
+    pubsub_port_t out = { NULL, s_send, s_nobody, NULL };
     subscribers_config_t wishes = { .keyless = true, .counts = true, .subscriptions_max = UINT32_MAX };
     s_now = 1000;
+    s_backlog = 0;
     s_silent = false;
     wire_begin (&s_later);
     s_pubsub = pubsub_new (&about, &out);
@@ -319,6 +328,32 @@ TEST (commands_behind_a_subscription_are_answered_behind_it)
     s_silent = false;
     s_says (2, "SUBSCRIBE c");
     ck_assert_str_eq (s_says (1, "PUBLISH b x"), ":2|>3|$7|message|$1|b|$1|x|");
+}
+
+TEST (a_backlog_pauses_only_the_client_that_subscribes_a_lot)
+{
+    for (int count = 0; count < BACKLOG_MANY; count++)
+        s_says (0, "SUBSCRIBE a");
+    s_backlog = BACKLOG_SOFT_MAX + 1;
+    ck_assert_str_eq (s_says (0, "PSUBSCRIBE b*\r\nPING"), "");
+    ck_assert_uint_le (gateway_turn (s_gateway), BACKLOG_POLL_MS);
+    ck_assert_str_eq (s_says (1, "SUBSCRIBE c"), ">3|$9|subscribe|$1|c|:1|");
+    ck_assert_str_eq (s_says (2, "CLIENT UNPAUSE\r\nPUBLISH a x"), "+OK|:1|");
+    ck_assert_str_eq (s_heard (0), "*3|$7|message|$1|a|$1|x|");
+    s_backlog = BACKLOG_SOFT_MAX;
+    s_pump ();
+    ck_assert_str_eq (s_heard (0), "*3|$10|psubscribe|$2|b*|:2|*2|$4|pong|$0||");
+}
+
+TEST (a_huge_backlog_delays_all_subscribing_but_no_unsubscribing)
+{
+    s_says (0, "SUBSCRIBE a");
+    s_backlog = BACKLOG_HARD_MAX + 1;
+    ck_assert_str_eq (s_says (1, "MULTI\r\nSUBSCRIBE b"), "+OK|");
+    ck_assert_str_eq (s_says (0, "UNSUBSCRIBE a"), "*3|$11|unsubscribe|$1|a|:0|");
+    s_backlog = BACKLOG_HARD_MAX;
+    s_pump ();
+    ck_assert_str_eq (s_heard (1), "+QUEUED|");
 }
 
 TEST (who_hears_of_something_finds_it_written)

@@ -25,7 +25,7 @@ typedef enum {
     CONNECTION_IDLE,    // Waits for input, for the grid, or until its output is written
     CONNECTION_RUNNING, // Executes commands
     CONNECTION_BEHIND,  // The next command waits until all earlier ones are answered
-    CONNECTION_PAUSED,  // The next command waits for the end of CLIENT PAUSE
+    CONNECTION_PAUSED,  // The next command waits for the end of CLIENT PAUSE, or of a subscription backlog
     CONNECTION_CLOSING, // To be closed when all replies are written
     CONNECTION_REFUSED, // The same after an error, while more input may be arriving
     CONNECTION_DEAD     // To be closed at once
@@ -72,6 +72,7 @@ struct connection {
     bool authenticated;         // AUTH succeeded or is not needed
     const user_t *user;         // If there are users
     subscriber_t *subscriber;   // Subscriptions; NULL: none so far
+    uint64_t churn, churn_until; // Its subscriptions in the current period, and the end of that period
     tracker_t *tracker;         // CLIENT TRACKING; NULL: off
     const listener_t *listener; // Set with it
     redirect_t *redirect;       // NULL: no connection has named it in CLIENT TRACKING REDIRECT

@@ -19,6 +19,8 @@
 #include "redis/transactions/transaction.h"
 #include "base/endpoint.h"
 #include "base/mem.h"
+#include "pubsub/backlog.h"
+#include "pubsub/subscribers.h"
 
 #define S_CHAIN_MAX 32            // Scripts of one connection that are prepared at a time
 #define S_CHAIN_BYTES (32U << 10) // Larger arguments end a chain
@@ -164,6 +166,30 @@ s_must_pause (const redis_connection_t *self, const command_t *command, uint32_t
     return command && command_has_handler (command) && command_has_arity (command, count)
            && (self->authenticated || command->flags & COMMAND_NO_AUTH)
            && s_is_paused (&self->gateway->pause, command, &self->multi);
+}
+
+//  Returns false if the command would add to a subscription backlog that is too large for this client.
+//  Unsubscribing never waits: it frees memory, and is limited by what was subscribed.
+static bool
+s_admit_subscriptions (redis_connection_t *self, const command_t *command, uint32_t count)
+{
+    gateway_t *gateway = self->gateway;
+    bool subscribes = command->flags & COMMAND_PUBSUB ? command->rights & RIGHT_SUBSCRIBE
+                                                      : command->id == COMMAND_ID_CLIENT_TRACKING;
+    if (!subscribes || !gateway->port.backlog)
+        return true;
+    if (gateway->moment.now >= self->churn_until) {
+        self->churn_until = gateway->moment.now + SUBSCRIBERS_CHURN_MS;
+        self->churn = 0;
+    }
+    uint64_t churn = self->churn + count - 1, limit = backlog_limit (churn);
+    if (gateway->port.backlog (gateway->port.arg) <= limit) {
+        self->churn = churn;
+        return true;
+    }
+    gateway->stats.subscribers_paused++;
+    gateway->resume_backlog = limit > gateway->resume_backlog ? limit : gateway->resume_backlog;
+    return false;
 }
 
 static bool
@@ -312,6 +338,8 @@ s_execute (redis_connection_t *self, const bytes_t *args, uint32_t count)
         return CONNECTION_PAUSED;
     if (!queues && s_must_wait (self, inner, args, count))
         return CONNECTION_BEHIND;
+    if (inner && !s_admit_subscriptions (self, inner, count))
+        return CONNECTION_PAUSED;
     redis_request_t *request = request_new (self, args, count);
     if (!request) {
         redis_connection_close (self, CONNECTION_DEAD);

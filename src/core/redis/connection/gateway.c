@@ -8,6 +8,7 @@
 #include "connection_impl.h"
 #include "delivery.h"
 #include "gateway_impl.h"
+#include "pubsub/backlog.h"
 #include "redis/commands/cmd_config.h"
 #include "redis/notifications/celery_results.h"
 #include "redis/notifications/tracking.h"
@@ -311,11 +312,12 @@ gateway_set_users (gateway_t *self, const users_t *users)
     tracking_users_changed (self);
 }
 
-void
-gateway_unpause (gateway_t *self)
+//  A connection that still has a reason to wait pauses again.
+static void
+s_resume_paused (gateway_t *self)
 {
     redis_connection_t *connection;
-    self->pause = (pause_t) { .until = 0 };
+    self->resume_backlog = 0;
     TAILQ_FOREACH (connection, &self->connections, list)
         if (connection->state == CONNECTION_PAUSED) {
             redis_connection_set_state (connection, CONNECTION_IDLE);
@@ -324,10 +326,19 @@ gateway_unpause (gateway_t *self)
 }
 
 void
+gateway_unpause (gateway_t *self)
+{
+    self->pause = (pause_t) { .until = 0 };
+    s_resume_paused (self);
+}
+
+void
 gateway_settle (gateway_t *self)
 {
     if (self->pause.until && self->moment.now >= self->pause.until)
         gateway_unpause (self);
+    if (self->resume_backlog && self->port.backlog (self->port.arg) <= self->resume_backlog)
+        s_resume_paused (self);
     tracking_receive (self);
     if (!TAILQ_EMPTY (&self->postponed) && self->moment.now >= self->postponed_until) {
         TAILQ_CONCAT (&self->deferred, &self->postponed, list);
@@ -436,6 +447,8 @@ gateway_turn (gateway_t *self)
     next = sooner (next, celery_results_turn (self));
     if (!TAILQ_EMPTY (&self->postponed))
         next = sooner (next, S_POSTPONED_MS);
+    if (self->resume_backlog)
+        next = sooner (next, BACKLOG_POLL_MS);
     if (self->garbage.first && lazy_work (&self->garbage, S_FREED_PER_TURN))
         next = sooner (next, 1);
     uint64_t room = s_report_memory (self);

@@ -121,6 +121,8 @@ typedef struct {
     //  Adds or removes a ZeroMQ subscription at the node's pubsub actor (subscriptions.h). NULL: there is
     //  none.
     void (*follow) (void *arg, bytes_t topic, bool on);
+    //  Returns the node's number of unprocessed subscription changes (pubsub/backlog.h). May be NULL.
+    uint64_t (*backlog) (void *arg);
     //  Returns an upper bound for the written bytes that have not reached the client. NULL: all have.
     uint64_t (*in_transit) (void *arg, const redis_connection_t *connection);
     //  Discards those bytes when the connection is closed. May be NULL.

@@ -71,6 +71,7 @@ struct gateway {
     LIST_HEAD (, connection) ready;        // With output, or to be closed
     LIST_HEAD (, connection) resuming;     // May continue with input already read
     bool stalled;                          // Some connection stopped because the gateway was full
+    uint64_t resume_backlog; // The largest backlog at which a paused subscriber may continue, or 0
     redis_request_t *spare;
     uint32_t spares;
     read_t reads[GATEWAY_READS_MAX];

@@ -93,7 +93,7 @@ sentinel_note_name (gateway_t *gateway, bytes_t name)
     for (bytes_t listed; sentinel_names_next (&list, &listed);)
         if (bytes_equal (name, listed))
             return;
-    sentinel_names_add (&gateway->group->sentinel_names, name);
+    gateway->stats.sentinel_names += sentinel_names_add (&gateway->group->sentinel_names, name);
 }
 
 //  ------------------------------------------------------------------------------------------------

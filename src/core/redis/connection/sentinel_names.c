@@ -19,17 +19,18 @@ sentinel_names_at (const sentinel_names_t *self, unsigned slot)
 }
 
 //  If two threads add the same name simultaneously, its events are sent twice, which clients tolerate.
-void
+bool
 sentinel_names_add (sentinel_names_t *self, bytes_t name)
 {
     if (!s_is_valid (name))
-        return;
+        return false;
     for (unsigned at = 0; at < SENTINEL_NAMES_MAX && !bytes_equal (name, sentinel_names_at (self, at)); at++)
         if (!atomic_exchange (&self->slots[at].is_taken, true)) {
             memcpy (self->slots[at].text, name.data, name.size);
             self->slots[at].size = (uint8_t) name.size;
-            return;
+            return true;
         }
+    return false;
 }
 
 bool

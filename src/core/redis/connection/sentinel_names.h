@@ -22,8 +22,8 @@ typedef struct {
     } slots[SENTINEL_NAMES_MAX];
 } sentinel_names_t;
 
-//  Does nothing if the name is known or invalid, or if there is no room.
-void
+//  Returns false if the name is known or invalid, or if there is no room.
+bool
 sentinel_names_add (sentinel_names_t *self, bytes_t name);
 
 //  Returns an empty name if the slot is unused.
