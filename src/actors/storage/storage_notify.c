@@ -161,6 +161,7 @@ storage_actor_notify (storage_actor_t *self)
     if (users_version != self->track_users_version)
         invalidation_check_permissions (self->track, s_may_read, self);
     self->track_users_version = users_version;
+    invalidation_probe (self->track, CONN_ID_SIZE);
     uint64_t next = invalidation_turn (self->track, s_push, self);
     if (invalidation_keys (self->track) == 0 && next == UINT64_MAX)
         storage_feed_all (self->storage, self->tracking = false);

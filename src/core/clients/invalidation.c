@@ -39,6 +39,7 @@ struct s_client {
     bool marked; // While a partition is dropped: already notified
     bool excess; // Beyond clients_max: it is removed after its push
     bool listed_idle;
+    bool is_forgotten; // It is removed in the next turn, unless it has read another key
     TAILQ_ENTRY (s_client) idle;
     LIST_HEAD (, s_key) keys;
     uint64_t pushes;   // Number of pushes sent
@@ -55,6 +56,7 @@ struct invalidation {
     hash_table_t copies, keys, clients;
     TAILQ_HEAD (, s_client) idle; // Clients that had no keys and no queued items when they were added here
     size_t bytes;
+    uint64_t arrivals; // Clients added since the last probe
     s_key_t *oldest, *newest;
     s_client_t *dirty;
     buf_t elements, body;
@@ -283,6 +285,7 @@ s_make_client (invalidation_t *self, const invalidation_client_t *given, uint64_
         at += size;
     }
     hash_table_add (&self->clients, &client->link);
+    self->arrivals++;
     self->counters->tracked_clients = self->clients.count;
     s_list_if_idle (self, client);
     return client;
@@ -316,6 +319,7 @@ invalidation_forget (invalidation_t *self, bytes_t route)
         buf_clear (&client->waiting);
         client->sent_bytes = 0;
         client->all = false;
+        client->is_forgotten = true;
     } else if (client)
         s_free_client (self, client);
 }
@@ -363,9 +367,9 @@ s_queue (invalidation_t *self, s_client_t *client, s_item_t kind, bytes_t map, b
 }
 
 static void
-s_drop_oldest (invalidation_t *self)
+s_drop_key (invalidation_t *self, s_key_t *key)
 {
-    s_key_t *key = s_remove_key (self, self->oldest);
+    s_remove_key (self, key);
     self->counters->track_dropped++;
     s_queue (self, key->client, S_KEY, s_map (key), s_name (key), key->key_size);
     mem_free (key);
@@ -392,7 +396,7 @@ invalidation_add (invalidation_t *self, const invalidation_client_t *given, byte
     }
     while (self->oldest
            && (self->copies.count >= self->config.keys_max || self->bytes + size > self->config.bytes_max))
-        s_drop_oldest (self);
+        s_drop_key (self, self->oldest);
     s_key_t *made = hash_table_reserve (&self->keys) && hash_table_reserve (&self->copies) ? mem_alloc (size)
                                                                                            : NULL;
     if (!made)
@@ -408,6 +412,24 @@ invalidation_add (invalidation_t *self, const invalidation_client_t *given, byte
         memcpy (made->data + map.size, key.data, key.size);
     s_insert_key (self, made);
     return true;
+}
+
+void
+invalidation_probe (invalidation_t *self, size_t reported_size)
+{
+    if (self->arrivals < INVALIDATION_PROBE_EVERY)
+        return;
+    self->arrivals = 0;
+    size_t place = 0;
+    for (hash_link_t *link = NULL; (link = hash_table_each (&self->clients, &place, link));) {
+        s_client_t *client = (s_client_t *) link;
+        if (client->route_size == reported_size || client->dirty)
+            continue;
+        if (LIST_EMPTY (&client->keys))
+            s_queue_all (self, client);
+        else
+            s_drop_key (self, LIST_FIRST (&client->keys));
+    }
 }
 
 void
@@ -588,7 +610,9 @@ invalidation_turn (invalidation_t *self, backpressure_send_fn *send, void *arg)
         dirty = client->next_dirty;
         client->dirty = false;
         backpressure_sent_t sent = s_push (self, client, send, arg);
-        if (sent == BACKPRESSURE_GONE || (sent == BACKPRESSURE_SENT && client->excess))
+        bool leaves = client->excess || (client->is_forgotten && LIST_EMPTY (&client->keys));
+        client->is_forgotten = false;
+        if (sent == BACKPRESSURE_GONE || (sent == BACKPRESSURE_SENT && leaves))
             s_free_client (self, client);
         else if (sent == BACKPRESSURE_FULL)
             s_touch (self, client);

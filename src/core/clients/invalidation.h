@@ -14,6 +14,7 @@
 #define INVALIDATION_KEYS_MAX 131072       // Per storage actor; a key counts once for each client
 #define INVALIDATION_BYTES_MAX (32u << 20) // Their total size
 #define INVALIDATION_CLIENTS_MAX 4096
+#define INVALIDATION_PROBE_EVERY 256   // New clients
 #define INVALIDATION_WAITING_MAX 65536 // Bytes of keys queued for one client
 #define INVALIDATION_PUSH_KEYS 1024    // Keys in one record
 #define INVALIDATION_PUSH_BYTES 65536  // Approximate bytes of keys in one message
@@ -56,6 +57,11 @@ void
 //  Removes a client's keys and queued invalidations without notifying it.
 void
     invalidation_forget (invalidation_t *self, bytes_t route);
+
+//  Only a failed push reveals that an inproc client has closed. So once enough new clients have arrived, this
+//  invalidates one key of each client. It skips routes of `reported_size`, whose end the caller reports.
+void
+    invalidation_probe (invalidation_t *self, size_t reported_size);
 
 //  Call after permissions have changed. A client that may no longer read a map whose keys it tracks is told
 //  to invalidate everything, and learns no more key names.

@@ -395,3 +395,36 @@ TEST (without_memory_nobody_is_left_with_what_is_not_good)
     invalidation_config_t config = { 1, 1, 1 };
     ck_assert_ptr_null (invalidation_new (&config, &s_counters));
 }
+
+static backpressure_sent_t
+s_send_to_survivor (void *arg, bytes_t route, const bytes_t *frames, size_t count)
+{
+    (void) arg;
+    (void) frames;
+    (void) count;
+    return bytes_is (route, "open") ? BACKPRESSURE_SENT : BACKPRESSURE_GONE;
+}
+
+TEST (clients_that_close_unnoticed_do_not_fill_the_table)
+{
+    stats_t counters = { 0 };
+    invalidation_config_t config = { INVALIDATION_KEYS_MAX, INVALIDATION_BYTES_MAX,
+                                     INVALIDATION_CLIENTS_MAX };
+    invalidation_t *table = invalidation_new (&config, &counters);
+    invalidation_client_t open = { .route = bytes_str ("open") }, tcp = { .route = bytes_str ("tcp") };
+    bytes_t name = bytes_str ("name");
+    ck_assert (invalidation_add (table, &open, name, name, 1, 0));
+    ck_assert (invalidation_add (table, &tcp, name, name, 1, 0));
+    for (uint64_t number = 2; number < 2 * INVALIDATION_CLIENTS_MAX; number++) {
+        invalidation_client_t client = { .route = bytes_of (&number, sizeof number) };
+        ck_assert (invalidation_add (table, &client, name, name, 1, 0));
+        invalidation_probe (table, tcp.route.size);
+        invalidation_turn (table, s_send_to_survivor, NULL);
+    }
+    ck_assert_uint_eq (counters.tracked_clients, 2);
+    invalidation_lost (table); // It disconnects while a push is queued
+    invalidation_forget (table, tcp.route);
+    invalidation_turn (table, s_send_to_survivor, NULL);
+    ck_assert_uint_eq (counters.tracked_clients, 1);
+    invalidation_destroy (&table);
+}
