@@ -67,6 +67,16 @@ struct committer {
     buf_t outcome;
 };
 
+_Static_assert(COMMITTER_NUMBER_MAX == UINT64_MAX / S_INDEXES / COMMIT_ATTEMPTS, "serials must not overflow");
+
+//  Numbers start again at 1 after years, when no intent can have that number any more.
+static uint64_t
+s_next_number (committer_t *self)
+{
+    self->last_number = self->last_number < COMMITTER_NUMBER_MAX ? self->last_number + 1 : 1;
+    return self->last_number;
+}
+
 //  The serial in the name of an intent tells which committer of the node it belongs to.
 static uint64_t
 s_serial (const committer_t *self, uint64_t number)
@@ -423,7 +433,7 @@ s_restart (run_t *run)
     committer_t *self = run->committer;
     commit_destroy (&run->commit);
     hash_table_remove (&self->runs, &run->link);
-    run->link.hash = ++self->last_number;
+    run->link.hash = s_next_number (self);
     hash_table_add (&self->runs, &run->link);
     TAILQ_INSERT_TAIL (&self->ready, run, in_ready);
 }
@@ -517,7 +527,7 @@ committer_submit (committer_t *self, const committer_job_t *job, uint64_t now)
                      : NULL;
     if (!run)
         return false;
-    *run = (run_t) { .link.hash = ++self->last_number, .committer = self, .job = *job, .queued_at = now };
+    *run = (run_t) { .link.hash = s_next_number (self), .committer = self, .job = *job, .queued_at = now };
     hash_table_add (&self->runs, &run->link);
     s_enqueue (run);
     bool waits = run->blocked && job->queues;
@@ -561,7 +571,7 @@ committer_name_reservation (committer_t *self)
 {
     return (intent_name_t) { .owner = self->config.node,
                              .start = self->start,
-                             .serial = s_serial (self, ++self->last_number) * COMMIT_ATTEMPTS,
+                             .serial = s_serial (self, s_next_number (self)) * COMMIT_ATTEMPTS,
                              .reserves = true };
 }
 
@@ -578,6 +588,7 @@ committer_new (const committer_config_t *config, const committer_port_t *port)
     atomic_compare_exchange_strong (config->start, &unset, config->random);
     self->start = *config->start >> 32;
     self->config = *config;
+    self->last_number = config->last_number;
     self->port = *port;
     TAILQ_INIT (&self->ready);
     self->resolver = resolver_new (s_ask_for_resolver, s_is_gone, self);

@@ -11,6 +11,7 @@
 
 #define COMMITTER_GATEWAYS_MAX 64 // The indexes below this belong to gateways, and as many more to routers
 #define COMMITTER_RESOLVER_TAGS 65536 // The tags below this belong to the resolver's requests
+#define COMMITTER_NUMBER_MAX ((UINT64_C (1) << 45) - 1) // Transactions are numbered from 1 to this
 
 typedef struct committer committer_t;
 
@@ -30,6 +31,7 @@ typedef struct {
     committer_locks_t *locks; // Shared by the node's committers; NULL: nobody needs them
     uint64_t locks_linger;    // How long a key stays in `locks`, because refusals may still be on their way
     _Atomic uint64_t *queued_ms; // The node's total of the time that transactions have queued; may be NULL
+    uint64_t last_number; // Numbering continues after this; only tests set it
 } committer_config_t;
 
 //  Identifies the caller's request.

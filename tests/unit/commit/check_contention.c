@@ -52,8 +52,10 @@ s_set_up (void)
 {
     static _Atomic uint64_t start;
     rig_open (&s_rig, 1, S_PARTITIONS);
+    //  Every test crosses the wrap of the transaction numbers.
     s_committer = committer_new (
-        &(committer_config_t) { .node = 1, .partitions = S_PARTITIONS, .start = &start },
+        &(committer_config_t) {
+            .node = 1, .partitions = S_PARTITIONS, .start = &start, .last_number = COMMITTER_NUMBER_MAX - 1 },
         &(committer_port_t) { .ask = s_ask, .answer = s_answer });
     s_steps = s_answers = 0;
 }
